@@ -222,6 +222,7 @@ export class OneMember extends OneCore {
     this.#stamp += given;
     this.decide({
       number,
+      pid: this.core.member.state.questions.outstanding.get(number)?.pid ?? 0,
       ownership,
       results: new Uint8Array(count).fill(verdict),
       stamps: Float64Array.from({ length: given }, (_, i) => first + i),
@@ -235,10 +236,10 @@ export class OneMember extends OneCore {
     this.say({ kind: "verdicts", epoch: this.epoch, batches: [{ ...none, ...batch }] });
   }
 
-  end(offset: number, outcome: keyof typeof Outcome): void {
+  end(offset: number, outcome: keyof typeof Outcome, pid = 0): void {
     this.step({
       type: "results",
-      pid: 0,
+      pid,
       offsets: Float64Array.of(offset),
       outcomes: Uint8Array.of(Outcome[outcome]),
       runMs: Uint32Array.of(0),

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { partitionId } from "../../src/core/identity.ts";
 import { newSlots, type Slots } from "../../src/core/member/slots.ts";
-import { granted, type OneMember } from "./one-member.ts";
+import { granted, OneMember } from "./one-member.ts";
 
 const [REPORTS, EMAILS] = [partitionId(0, 0), partitionId(1, 0)];
 
@@ -143,4 +143,20 @@ test("R23: tasks that fail while others succeed use up their attempts", () => {
   for (const offset of member.started.slice()) member.end(offset, offset % 10 === 0 ? "success" : "failure");
   expect(member.all("topic-fails")).toEqual([]);
   expect(member.all("set-aside")).toHaveLength((TASKS * 9) / 10);
+});
+
+test("R21: two partitions with a backlog get the same share, however many idle partitions the node has", () => {
+  const pids = Array.from({ length: 12 }, (_, partition) => partition);
+  const member = new OneMember({ settings: { concurrency: 1, claimBatchMax: 10 } }).own({ pids });
+  const backlog = Array.from({ length: 500 }, (_, offset) => offset);
+  for (const pid of [0, 1]) member.fetched(0, backlog, backlog.length, { pid });
+  for (let ended = 0; ended < 200; ended++) {
+    member.claim();
+    member.answerAll();
+    member.commitAll();
+    const { pid, offsets } = member.last("execute");
+    member.end(offsets[0]!, "success", pid);
+  }
+  const startedInFirst = member.all("execute").filter(({ pid }) => pid === 0).length;
+  expect(startedInFirst).toBeWithin(90, 111);
 });

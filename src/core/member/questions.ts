@@ -10,6 +10,7 @@ import { NumberList, packOffsets } from "../offsets.ts";
 import type { Doubt } from "./doubt.ts";
 import type { MemberState } from "./state.ts";
 import { State } from "./task-life.ts";
+import { Turns } from "./turns.ts";
 import type { PartitionWindow } from "./window.ts";
 
 export interface Question {
@@ -37,8 +38,8 @@ const NO_NUMBERS = new Float64Array(0);
 export class Questions {
   readonly #state: MemberState;
   readonly #outstanding = new Map<number, Question>();
+  readonly #turns = new Turns();
   #next = 1;
-  #turn = 0;
   #repeatsNotBefore = -Infinity;
 
   constructor(state: MemberState) {
@@ -121,8 +122,7 @@ export class Questions {
     const batches: ClaimBatch[] = [];
     if (!this.#mayAsk) return batches;
     let room = this.#claimRoom();
-    const turn = this.#turn;
-    for (const window of this.#state.windowsFrom(turn)) {
+    for (const window of this.#turns.line(this.#state.windows.values(), ({ held }) => held > 0)) {
       if (room <= 0) break;
       const most = Math.min(room, frame.countOf(QUESTION_BYTES.claim, QUESTION_BYTES.head));
       if (most <= 0 || !this.#isClaimable(window)) continue;
@@ -134,7 +134,7 @@ export class Questions {
       }
       frame.use(QUESTION_BYTES.head + QUESTION_BYTES.claim * batch.offsets.count);
       batches.push(batch);
-      this.#turn = turn + 1;
+      this.#turns.took(window.pid);
       room -= batch.offsets.count;
     }
     return batches;

@@ -4,6 +4,7 @@
  */
 import { type PartitionId, topicIndexOf } from "../identity.ts";
 import type { TopicSettings } from "../settings.ts";
+import { Turns } from "./turns.ts";
 
 interface TopicSlots {
   readonly most: number;
@@ -23,8 +24,8 @@ class SlotsState {
   readonly #topics: readonly TopicSlots[];
   #keptFree = 0;
   #checkWasLast = false;
-  /** Rises when granted tasks start, so that another partition comes first in the next turn. */
-  turn = 0;
+  /** The order in which partitions get free slots for their granted tasks. */
+  readonly turns = new Turns();
 
   constructor(concurrency: number, topics: readonly Pick<TopicSettings, "concurrency">[]) {
     this.concurrency = concurrency;
@@ -83,9 +84,9 @@ class SlotsState {
     this.#count(pid, -count, 0);
   }
 
-  tookGranted(): void {
+  tookGranted(pid: PartitionId): void {
     this.#checkWasLast = false;
-    this.turn++;
+    this.turns.took(pid);
   }
 
   checkBegins(pid: PartitionId): void {

@@ -24,10 +24,8 @@ export function startWork(state: MemberState): void {
 
 function startReady(state: MemberState): void {
   const { slots } = state;
-  let hasStarted = false;
-  for (const window of state.windowsFrom(slots.turn)) {
-    if (slots.free <= 0) break;
-    if (window.stopped !== "" || !window.ready.mayStart) continue;
+  if (slots.free <= 0) return;
+  for (const window of slots.turns.line(state.windows.values(), hasReadyTasks)) {
     const room = state.roomFor(window.pid);
     if (room <= 0) continue;
     offsetsOut.length = 0;
@@ -35,9 +33,12 @@ function startReady(state: MemberState): void {
     if (isWaiting) window.mayRun.waitForCommit();
     if (offsetsOut.length === 0) continue;
     execute(state, window, false);
-    hasStarted = true;
+    slots.tookGranted(window.pid);
   }
-  if (hasStarted) slots.tookGranted();
+}
+
+function hasReadyTasks({ stopped, ready }: PartitionWindow): boolean {
+  return stopped === "" && ready.mayStart;
 }
 
 function offer(state: MemberState, window: PartitionWindow, offset: number): Offer {

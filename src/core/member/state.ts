@@ -72,13 +72,6 @@ class MemberTruth {
     this.lease = new Lease(ctx.now);
   }
 
-  /** Puts another window first each turn, so that a partition with a backlog does not starve the others. */
-  windowsFrom(turn: number): PartitionWindow[] {
-    const windows = [...this.windows.values()];
-    const first = turn % Math.max(1, windows.length);
-    return first === 0 ? windows : [...windows.slice(first), ...windows.slice(0, first)];
-  }
-
   /** How many more tasks of this topic may start now. */
   roomFor(pid: PartitionId): number {
     return Math.min(

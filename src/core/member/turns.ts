@@ -1,0 +1,19 @@
+import type { PartitionId } from "../identity.ts";
+
+/** Lets partitions take turns, so that a partition with a backlog does not starve the others. */
+export class Turns {
+  /** Per partition: the number of its last turn. */
+  readonly #last = new Map<PartitionId, number>();
+  #count = 0;
+
+  /** Returns the partitions that want a turn. The partition that has waited longest comes first. */
+  line<P extends { readonly pid: PartitionId }>(partitions: Iterable<P>, wantsTurn: (partition: P) => boolean): P[] {
+    const line: P[] = [];
+    for (const partition of partitions) if (wantsTurn(partition)) line.push(partition);
+    return line.sort((a, b) => (this.#last.get(a.pid) ?? 0) - (this.#last.get(b.pid) ?? 0));
+  }
+
+  took(pid: PartitionId): void {
+    this.#last.set(pid, ++this.#count);
+  }
+}
