@@ -2,6 +2,7 @@
 import type { Context } from "../context.ts";
 import type { Incarnation, PartitionId } from "../identity.ts";
 import { DIRTY_FLAG, FREE_FLAG, FRESH_FLAG, NAMED_FLAG, Phase } from "../messages.ts";
+import { PlaceMap } from "../place-map.ts";
 import type { DeltaBuilder } from "../replication/delta-builder.ts";
 import type { GrantTable } from "../replication/grant-table.ts";
 import { type Entry, isFinalPhase, type PartitionTable } from "../replication/partition-table.ts";
@@ -20,7 +21,7 @@ class GrantsState {
   readonly #delta: DeltaBuilder;
   readonly #waiting: Waiting;
   /** Per entry: when a run ended with an unknown outcome. Effects of that run may still happen. */
-  readonly #unknownSince = new Map<string, number>();
+  readonly #unknownSince = new PlaceMap<number>();
 
   constructor({ ctx, epoch, replica, replication, waiting }: LeaderParts) {
     this.#ctx = ctx;
@@ -55,8 +56,7 @@ class GrantsState {
     if (!known && (flags & NAMED_FLAG) !== 0) this.index.add(pid, offset, hi, lo);
     this.#delta.change(pid, holder, offset, stamp, phaseByte, unknownRuns, attempts, hi, lo, withHashes);
     // Forget when the last run ended unknown: a later run with an unknown outcome needs its own `effectSettleMs`.
-    if (this.#unknownSince.size > 0 && (holder === "" || isFinalPhase(phase)))
-      this.#unknownSince.delete(`${pid}:${offset}`);
+    if (this.#unknownSince.size > 0 && (holder === "" || isFinalPhase(phase))) this.#unknownSince.delete(pid, offset);
     if (this.#waiting.size > 0 && (isFinalPhase(phase) || (flags & FREE_FLAG) !== 0)) this.#waiting.wake(pid, offset);
     return stamp;
   }
@@ -116,12 +116,12 @@ class GrantsState {
   hasSettled(pid: PartitionId, offset: number): boolean {
     const { now } = this.#ctx;
     const since = this.unknownSince(pid, offset) ?? now;
-    this.#unknownSince.set(`${pid}:${offset}`, since);
+    this.#unknownSince.set(pid, offset, since);
     return now >= since + this.#ctx.topic(pid).effectSettleMs;
   }
 
   unknownSince(pid: PartitionId, offset: number): number | undefined {
-    return this.#unknownSince.get(`${pid}:${offset}`);
+    return this.#unknownSince.get(pid, offset);
   }
 
   get unknownEnds(): number {

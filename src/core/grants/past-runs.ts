@@ -16,6 +16,8 @@ const ROWS_MAX = 65_536;
 const ASK_AGAIN_MS = 2_000;
 /** A journal record can have 700 kB, so at most this many are read at the same time. */
 const READS_MAX = 16;
+/** One read answers at most this many task ids at once. All others are looked up when their nodes ask again. */
+const ANSWERS_PER_READ_MAX = 64;
 const ANSWERS_MAX = 65_536;
 /** Stands for the journal in `leader.waiting`, whose other ids are partitions of tasks. */
 const JOURNAL: PartitionId = -1;
@@ -165,7 +167,7 @@ export class PastRuns {
       if (this.#readings.size >= READS_MAX) return; // the node asks again
       this.#readings.set(offset, (reading = { askedAt: -Infinity, ids: new Map() }));
     }
-    reading.ids.set(keyOf(offset, asked), asked);
+    if (reading.ids.size < ANSWERS_PER_READ_MAX) reading.ids.set(keyOf(offset, asked), asked);
     waiting.waitFor(JOURNAL, offset, asker, asked.pid);
     if (ctx.now < reading.askedAt + ASK_AGAIN_MS) return;
     reading.askedAt = ctx.now;

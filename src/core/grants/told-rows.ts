@@ -50,6 +50,7 @@ export class ToldRows {
 
   /** Whether the index has the rows of every commit that owners of the topic's partitions reported. */
   isComplete(topicOf: PartitionId): boolean {
+    if (this.#reported.size + this.#lost.size === 0) return true;
     const isOfTopic = (pid: PartitionId): boolean => topicIndexOf(pid) === topicIndexOf(topicOf);
     return !this.#reported.keys().some(isOfTopic) && !this.#lost.keys().some(isOfTopic);
   }

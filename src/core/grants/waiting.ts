@@ -1,9 +1,10 @@
 import type { Incarnation, PartitionId } from "../identity.ts";
+import { PlaceMap } from "../place-map.ts";
 
 const ENTRIES_MAX = 65_536;
 
 export class Waiting {
-  readonly #nodes = new Map<string, Map<Incarnation, Set<PartitionId>>>();
+  readonly #nodes = new PlaceMap<Map<Incarnation, Set<PartitionId>>>();
   #nudges = new Map<Incarnation, Set<PartitionId>>();
 
   get size(): number {
@@ -11,17 +12,16 @@ export class Waiting {
   }
 
   nodesAt(pid: PartitionId, offset: number): readonly Incarnation[] {
-    return [...(this.#nodes.get(keyOf(pid, offset))?.keys() ?? [])];
+    return [...(this.#nodes.get(pid, offset)?.keys() ?? [])];
   }
 
   /** `askerPid` is the partition of the task that waits. */
   waitFor(pid: PartitionId, offset: number, asker: Incarnation, askerPid: PartitionId): void {
-    const key = keyOf(pid, offset);
-    let byNode = this.#nodes.get(key);
+    let byNode = this.#nodes.get(pid, offset);
     if (byNode === undefined) {
       if (this.#nodes.size >= ENTRIES_MAX) this.#nodes.clear(); // the nodes ask again anyway
       byNode = new Map();
-      this.#nodes.set(key, byNode);
+      this.#nodes.set(pid, offset, byNode);
     }
     const pids = byNode.get(asker);
     if (pids === undefined) byNode.set(asker, new Set([askerPid]));
@@ -29,10 +29,9 @@ export class Waiting {
   }
 
   wake(pid: PartitionId, offset: number): void {
-    const key = keyOf(pid, offset);
-    const byNode = this.#nodes.get(key);
+    const byNode = this.#nodes.get(pid, offset);
     if (byNode === undefined) return;
-    this.#nodes.delete(key);
+    this.#nodes.delete(pid, offset);
     for (const [node, pids] of byNode) this.nudge(node, pids);
   }
 
@@ -47,8 +46,4 @@ export class Waiting {
     if (nudges.size > 0) this.#nudges = new Map();
     return nudges;
   }
-}
-
-function keyOf(pid: PartitionId, offset: number): string {
-  return `${pid}:${offset}`;
 }
