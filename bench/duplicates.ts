@@ -1,9 +1,10 @@
 /**
- * `bun run bench duplicates [--tasks 80000] [--parts 5] [--new 6000000] [--json FILE]`: measures how fast a node
- * drops tasks that are sent a second time, and how much that slows down the new tasks of another topic.
+ * `bun run bench duplicates [--tasks 200000] [--parts 10] [--rounds 3] [--new 16000000] [--json FILE]`: measures how
+ * fast a node drops tasks that are sent a second time, and how much that slows down the new tasks of another topic.
  *
  * The repeated tasks come in parts, with pauses between them. So the same process runs new tasks alone and beside
- * repeated ones by turns, and changes in the speed of the machine matter little. `--new`: the number of new tasks.
+ * repeated ones by turns. The speed of a machine changes from second to second, so one pair says little: the result is
+ * the sum of all pairs, with its standard error. Each round is a new cell, which reads the same `--new` tasks.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -15,7 +16,7 @@ import { generatedTasks } from "../src/cli/task-lines.ts";
 import { openKafkaTaskLog } from "../src/task-log/kafka/index.ts";
 import { startKafka } from "../test/support/servers/kafka.ts";
 import { startZooKeeper } from "../test/support/servers/zookeeper.ts";
-import { median, writeReport } from "./report.ts";
+import { writeReport } from "./report.ts";
 import { statusOf, VouchProcesses } from "./vouch-process.ts";
 
 const LIMIT_MS = 300_000;
@@ -25,134 +26,153 @@ const WARM_UP_MS = 6_000;
 
 const { values } = parseArgs({
   options: {
-    tasks: { type: "string", default: "80000" },
-    parts: { type: "string", default: "5" },
-    new: { type: "string", default: "6000000" },
+    tasks: { type: "string", default: "200000" },
+    parts: { type: "string", default: "10" },
+    rounds: { type: "string", default: "3" },
+    new: { type: "string", default: "16000000" },
     json: { type: "string" },
   },
 });
 const tasks = Number(values.tasks);
 const parts = Number(values.parts);
-const fresh = Number(values.new);
+const rounds = Number(values.rounds);
+const fresh = 2 * Math.ceil(Number(values.new) / 2);
 const say = (text: string): void => void process.stderr.write(`${text}\n`);
 
 const folder = mkdtempSync(join(tmpdir(), "vouch-duplicates-"));
 const vouch = new VouchProcesses(folder);
-const module = join(folder, "tasks.ts");
-const index = join(import.meta.dir, "..", "src", "index.ts");
-await Bun.write(
-  module,
-  `import { defineTasks } from ${JSON.stringify(index)};
-const tasks = (topic: string) => defineTasks({ topic, onUnknown: "park", execute() {} });
-export default [tasks("repeated"), tasks("new")];
-`,
-);
 
-interface Look {
-  readonly at: number;
-  readonly cpuSeconds: number; // CPU time of the node since its start
+interface Counts {
+  readonly seconds: number;
   readonly executed: number;
   readonly dropped: number;
 }
 
-/** A stretch of time in which the node worked without a change of its load. */
-interface Stretch {
-  readonly seconds: number;
-  readonly executedPerSecond: number;
-  /** The speed of the machine changes. So the tasks per second of CPU time are the steadier measure. */
-  readonly executedPerCpuSecond: number;
-  readonly droppedPerSecond: number;
+/** What the node did while it got repeated tasks, and in the pause after that. */
+interface Pair {
+  readonly beside: Counts;
+  readonly alone: Counts;
 }
 
 await using kafka = await startKafka({ heapMb: 1_024 });
 await using zookeeper = await startZooKeeper({ tickMs: 2_000 });
 const brokers = ["--kafka-brokers", kafka.brokers];
 const log = openKafkaTaskLog({ brokers: [kafka.brokers], clientId: "bench", onWarning: say });
+const producer = log.producer();
 
-function startNode() {
+async function startNode(cell: string, topics: readonly string[]) {
+  const module = join(folder, "tasks.ts");
+  await Bun.write(
+    module,
+    `import { defineTasks } from ${JSON.stringify(join(import.meta.dir, "..", "src", "index.ts"))};
+export default ${JSON.stringify(topics)}.map((topic) => defineTasks({ topic, onUnknown: "park", execute() {} }));
+`,
+  );
   const { flags, url } = freeListeners();
-  const servers = [...brokers, "--zookeeper", zookeeper.address];
-  const args = ["run", module, "--single-node", "--start-at", "earliest", ...flags, ...servers];
+  const servers = [...brokers, "--zookeeper", zookeeper.address, "--cell", cell, "--kafka-group-id", cell];
+  // The new tasks must not push the first runs of the repeated tasks out of the cell's memory.
+  const remember = ["--remember", String(fresh + 2 * tasks)];
+  const args = ["run", module, "--single-node", "--start-at", "earliest", ...remember, ...flags, ...servers];
   return Object.assign(vouch.start(args), { url });
 }
 
-type Node = ReturnType<typeof startNode>;
+type Node = Awaited<ReturnType<typeof startNode>>;
 
-async function look({ process, url }: Node): Promise<Look> {
+/** Returns what the node has done since its start. */
+async function look({ process, url }: Node): Promise<Counts> {
   if (process.exitCode !== null) throw new Error(`the node ended with ${process.exitCode}`);
   const { executed = 0, dropped = 0 } = (await statusOf(url))?.core?.counters ?? {};
-  const metrics = await fetch(`${url}/metrics`).then(
-    (answer) => answer.text(),
-    () => "",
-  );
-  const cpuSeconds = Number(/^process_cpu_seconds_total (.+)$/m.exec(metrics)?.[1] ?? 0);
-  return { at: performance.now(), cpuSeconds, executed, dropped };
+  return { seconds: performance.now() / 1_000, executed, dropped };
 }
 
-/** Looks at the node until `isOver`. Returns null if the new tasks ran out. */
-async function during(node: Node, isOver: (last: Look, first: Look) => boolean): Promise<Stretch | null> {
+/** Waits until `isOver`, and returns what the node did meanwhile. Returns null if the new tasks ran out. */
+async function during(node: Node, isOver: (total: Counts, seconds: number) => boolean): Promise<Counts | null> {
   const first = await look(node);
   for (const end = performance.now() + LIMIT_MS; ; await sleep(LOOK_MS)) {
     if (performance.now() > end) throw new Error(`not done after ${LIMIT_MS} ms`);
     const last = await look(node);
     if (last.executed >= fresh) return null;
-    if (!isOver(last, first)) continue;
-    const seconds = (last.at - first.at) / 1_000;
-    return {
-      seconds,
-      executedPerSecond: Math.round((last.executed - first.executed) / seconds),
-      executedPerCpuSecond: Math.round((last.executed - first.executed) / (last.cpuSeconds - first.cpuSeconds)),
-      droppedPerSecond: Math.round((last.dropped - first.dropped) / seconds),
-    };
+    const seconds = last.seconds - first.seconds;
+    if (isOver(last, seconds))
+      return { seconds, executed: last.executed - first.executed, dropped: last.dropped - first.dropped };
   }
 }
 
-try {
-  await vouch.run(["produce", "repeated", "--count", String(tasks), "--id-prefix", "again-", ...brokers]);
-  await vouch.run(["produce", "new", "--count", "1", "--id-prefix", "first-", ...brokers]);
+function perSecond(what: "executed" | "dropped", stretches: readonly Counts[]): number {
+  const sum = (of: keyof Counts): number => stretches.reduce((total, counts) => total + counts[of], 0);
+  return Math.round(sum(what) / sum("seconds"));
+}
+
+/** How much of their speed the new tasks keep beside repeated ones, in percent. */
+function keptOf(pairs: readonly Pair[]): number {
+  const speed = (when: keyof Pair): number =>
+    perSecond(
+      "executed",
+      pairs.map((pair) => pair[when]),
+    );
+  return (100 * speed("beside")) / speed("alone");
+}
+
+function standardError(samples: readonly number[]): number {
+  const mean = samples.reduce((sum, each) => sum + each, 0) / samples.length;
+  const squares = samples.reduce((sum, each) => sum + (each - mean) ** 2, 0);
+  return Math.sqrt(squares / (samples.length - 1) / samples.length);
+}
+
+function textOf(pairs: readonly Pair[]): string {
+  const beside = pairs.map((pair) => pair.beside);
+  const error = standardError(pairs.map((pair) => keptOf([pair])));
+  return (
+    `${perSecond("dropped", beside)} repeated tasks dropped per second, beside ${perSecond("executed", beside)} new ` +
+    `ones. New tasks keep ${keptOf(pairs).toFixed(1)} % of their speed (± ${error.toFixed(1)}, ${pairs.length} pairs)`
+  );
+}
+
+async function measureRound(cell: string): Promise<Pair[]> {
+  const repeated = `repeated-${cell}`;
+  await vouch.run(["produce", repeated, "--count", String(tasks), "--id-prefix", "again-", ...brokers]);
   {
-    await using node = startNode();
-    await during(node, ({ executed }) => executed === tasks + 1);
+    await using node = await startNode(cell, [repeated]);
+    await during(node, ({ executed }) => executed === tasks);
   }
-  await vouch.run(["produce", "new", "--count", String(fresh), "--id-prefix", "new-", ...brokers]);
-  say(`${fresh} new tasks are written`);
   const again = await Array.fromAsync(generatedTasks(tasks, "again-"));
-  const producer = log.producer();
-  await using node = startNode();
+  await using node = await startNode(cell, [repeated, "new"]);
   await during(node, ({ executed }) => executed > 0);
-  await during(node, ({ at }, since) => at >= since.at + WARM_UP_MS);
-  const alone: Stretch[] = [];
-  const beside: Stretch[] = [];
+  await during(node, (_, seconds) => seconds >= WARM_UP_MS / 1_000);
+  const pairs: Pair[] = [];
   for (let part = 0; part < parts; part++) {
     const [begin, end] = [Math.floor((part * tasks) / parts), Math.floor(((part + 1) * tasks) / parts)];
-    await producer.send("repeated", again.slice(begin, end));
+    await producer.send(repeated, again.slice(begin, end));
     const nearlyAll = end - (end - begin) / 20;
-    const busy = await during(node, ({ dropped }) => dropped >= nearlyAll);
-    if (busy === null) break;
+    const beside = await during(node, ({ dropped }) => dropped >= nearlyAll);
+    if (beside === null) break;
     await during(node, ({ dropped }) => dropped >= end);
-    const pause = await during(node, ({ at }, since) => at >= since.at + 1_000 * busy.seconds);
-    if (pause === null) break;
-    say(
-      `${busy.executedPerSecond} new and ${busy.droppedPerSecond} repeated, then ${pause.executedPerSecond} new per second; ` +
-        `${busy.executedPerCpuSecond}, then ${pause.executedPerCpuSecond} new per CPU second`,
-    );
-    beside.push(busy);
-    alone.push(pause);
+    const alone = await during(node, (_, seconds) => seconds >= beside.seconds);
+    if (alone === null) break;
+    pairs.push({ beside, alone });
   }
-  await producer.close();
-  if (alone.length < 3) throw new Error("too few new tasks to measure: raise --new");
-  const share = (of: "executedPerSecond" | "executedPerCpuSecond"): string =>
-    `${(100 * median(alone.map((pause, i) => beside[i]![of] / pause[of]))).toFixed(0)} %`;
-  say(`new tasks alone: ${median(alone.map(({ executedPerSecond }) => executedPerSecond))} per second`);
-  say(
-    `new tasks beside repeated ones: ${share("executedPerSecond")} as many per second, and ` +
-      `${share("executedPerCpuSecond")} as many per second of CPU time (medians of ${alone.length} pairs)`,
-  );
-  say(`repeated ones dropped: ${median(beside.map(({ droppedPerSecond }) => droppedPerSecond))} per second`);
-  const result = { tasks, alone, beside };
+  if (pairs.length < Math.min(3, parts)) throw new Error("too few new tasks to measure: raise --new");
+  return pairs;
+}
+
+try {
+  await vouch.run(["produce", "new", "--count", "0", ...brokers]);
+  const produceHalf = (prefix: string) =>
+    vouch.run(["produce", "new", "--count", String(fresh / 2), "--id-prefix", prefix, ...brokers]);
+  await Promise.all([produceHalf("a-"), produceHalf("b-")]);
+  say(`${fresh} new tasks are written`);
+  const pairs: Pair[] = [];
+  for (let round = 1; round <= rounds; round++) {
+    const measured = await measureRound(`round-${round}`);
+    say(`round ${round}: ${textOf(measured)}`);
+    pairs.push(...measured);
+  }
+  say(`all rounds: ${textOf(pairs)}`);
+  const result = { tasks, keptPercent: keptOf(pairs), pairs };
   await writeReport(values.json, result);
   process.stdout.write(`${JSON.stringify({ duplicates: result })}\n`);
 } finally {
+  await producer.close();
   await log.close();
   rmSync(folder, { recursive: true });
 }
