@@ -219,6 +219,17 @@ test("rule C2: when the last commit is gone, a new owner names the tasks that ma
   expect(mayHaveRun()).toEqual([3, 4, 5, 7]);
 });
 
+test("rule C2: when the last commit is gone, a new owner also names a letter that another node runs", () => {
+  const member = new OneMember({ settings: { concurrency: 1 } });
+  member.say(syncChunk(1, true));
+  member.say({ kind: "delta", epoch: 1, delta: deltaOf({ 7: Phase.executing }) });
+  member.assign({ committed: null, logEnd: 100 });
+  // A letter is in doubt as soon as it is delivered. Here that is before the leader has answered the partition report.
+  member.fetched(0, [0, 1, 2, 7], 8, { decisions: new Map([[7, [0, 3]]]) });
+  member.inform();
+  expect(named(member)).toContain(7);
+});
+
 test("rule C2: when the last commit is gone, a new owner says that everything below the watermark is final", () => {
   const member = new OneMember({ settings: { concurrency: 3 } });
   member.say(syncChunk(1, true));

@@ -273,8 +273,8 @@ export const mutations: readonly Mutation[] = [
       },
     "rule C2: a new owner names the tasks of the last commit until they are final or granted to the new owner": {
       "c2-carried-on": [
-        "!== State.absent) window.recall(offset, { mayHaveRun: true });",
-        "!== State.absent) continue;",
+        "(offset) !== State.absent) window.recall(offset, { mayHaveRun: true });",
+        "(offset) !== State.absent) continue;",
       ],
     },
     "rule C2: a node without a lease names all tasks of the last commit, because its table can be out of date": {
@@ -282,6 +282,9 @@ export const mutations: readonly Mutation[] = [
     },
     "rule C2: when the last commit is gone, a new owner names the tasks that may have run according to its table": {
       "c2-commit-gone": ["if (!isOurs && !window.anchored) recallFromTable(state, current);", ""],
+    },
+    "rule C2: when the last commit is gone, a new owner also names a letter that another node runs": {
+      "c2-letter-unnamed": ["else if (here !== State.absent) window", "else if (here === State.held) window"],
     },
     "rule C2: when the last commit is gone, a new owner says that everything below the watermark is final": {
       "c2-below-watermark": [

@@ -261,9 +261,10 @@ export function recallFromTable(state: MemberState, window: PartitionWindow): vo
   for (let offset = table.watermark; offset < told; offset++) {
     const isClean = table.isFree(offset) && !table.isDirty(offset) && !isFinalPhase(table.phaseOf(offset));
     if (isClean || (!table.has(offset) && !table.isLost(offset))) continue;
+    const here = window.stateOf(offset);
     if (offset >= window.fetchPosition) unread.add(offset, offset + 1, false);
-    else if (window.stateOf(offset) === State.held) window.recall(offset, { mayHaveRun: true });
-    else if (window.stateOf(offset) === State.absent && offset >= window.base) gaps.push(offset);
+    else if (here !== State.absent) window.recall(offset, { mayHaveRun: true });
+    else if (offset >= window.base) gaps.push(offset);
   }
   window.nameGaps(gaps);
   if (table.lostEnd > lostFrom) unread.add(lostFrom, table.lostEnd, false);

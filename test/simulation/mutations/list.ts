@@ -263,8 +263,8 @@ const rows: readonly Row[] = [
   {
     id: "c2-forgets-read",
     bug: "a new owner does not carry on the names that it read",
-    find: "!== State.absent) window.recall(offset, { mayHaveRun: true });",
-    replace: "!== State.absent) continue;",
+    find: "(offset) !== State.absent) window.recall(offset, { mayHaveRun: true });",
+    replace: "(offset) !== State.absent) continue;",
   },
   {
     id: "c2-forgets-unfetched",
