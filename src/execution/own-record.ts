@@ -23,6 +23,6 @@ export function ownBytes(bytes: Uint8Array | null): Buffer | null {
 export function ownHeaders(given: TaskRecord["headers"]): Readonly<Record<string, Buffer>> {
   if (given === NO_HEADERS) return NO_HEADERS;
   const own = { ...given }; // a spread also copies a header with the name `__proto__`
-  for (const name in own) own[name] = Buffer.from(own[name]!);
+  for (const name of Object.keys(own)) own[name] = Buffer.from(own[name]!);
   return own as Record<string, Buffer>;
 }

@@ -16,7 +16,7 @@ const ROWS_MAX = 65_536;
 const ASK_AGAIN_MS = 2_000;
 /** A journal record can have 700 kB, so at most this many are read at the same time. */
 const READS_MAX = 16;
-/** One read answers at most this many task ids at once. All others are looked up when their nodes ask again. */
+/** When a read ends, the leader looks up at most this many task ids. It looks up the others when nodes ask again. */
 const ANSWERS_PER_READ_MAX = 64;
 const ANSWERS_MAX = 65_536;
 /** Stands for the journal in `leader.waiting`, whose other ids are partitions of tasks. */

@@ -133,8 +133,8 @@ export class Questions {
         this.#repeatsNotBefore = since + batch.offsets.count / REPEATS_PER_MS;
       }
       frame.use(QUESTION_BYTES.head + QUESTION_BYTES.claim * batch.offsets.count);
+      if (batches.length === 0) this.#turns.took(window.pid); // the others only get what is left, and keep their place
       batches.push(batch);
-      this.#turns.took(window.pid);
       room -= batch.offsets.count;
     }
     return batches;

@@ -6,7 +6,7 @@ export class Turns {
   readonly #last = new Map<PartitionId, number>();
   #count = 0;
 
-  /** Returns the partitions that want a turn. The partition that has waited longest comes first. */
+  /** Returns the partitions that want a turn. The partition whose last turn is oldest comes first. */
   line<P extends { readonly pid: PartitionId }>(partitions: Iterable<P>, wantsTurn: (partition: P) => boolean): P[] {
     const line: P[] = [];
     for (const partition of partitions) if (wantsTurn(partition)) line.push(partition);
