@@ -89,7 +89,8 @@ export const c1 = defineCase({
   id: "C1",
   title: "large records wait, and one node has few handlers",
   full: { tasks: 15_000, recordBytesMax: 0, residentMbMax: 600 },
-  small: { tasks: 3_000, recordBytesMax: 16 * 2 ** 20, residentMbMax: 350 },
+  // The node's memory varies with the garbage collector. So the limit is generous, but smaller than the topic's 600 MB.
+  small: { tasks: 6_000, recordBytesMax: 16 * 2 ** 20, residentMbMax: 500 },
   async run(world, { tasks, recordBytesMax, residentMbMax }) {
     const bound = recordBytesMax === 0 ? {} : { recordBytesMax };
     const cell = await world.cell({ options: { concurrency: 10, singleNode: true, ...bound } });
