@@ -192,6 +192,25 @@ test("J5: a leader that no longer has the record of a row reads it again, and th
   expect(leader.doubt("m/1", doubtsOf(2, [0], PAY_7))).toEqual(["duplicate"]);
 });
 
+test("J5: when many tasks wait for a record that the journal no longer has, each is checked after a few reads", () => {
+  const offsets = Array.from({ length: 200 }, (_, offset) => offset);
+  const ids = offsets.map((offset) => `pay-${offset}`);
+  const leader = new OneLeader();
+  leader.recorded(
+    offsets.map((offset) => 1_000 + offset),
+    ids,
+  );
+  leader.activate("m/1").own("m/1");
+  leader.journalAnswers = false;
+  const ask = (number: number): string[] => leader.doubt("m/1", doubtsOf(number, offsets, { ids }));
+  expect(new Set(ask(1))).toEqual(new Set(["wait"]));
+  const [, , , last] = [2, 3, 4, 5].map((number) => {
+    leader.step({ type: "rows-found", offset: leader.last("read-rows").offset, entries: [] });
+    return ask(number);
+  });
+  expect(new Set(last)).toEqual(new Set(["adopted"]));
+});
+
 test("J6: a letter waits for the first record of its task, which has no id of its own, and is dropped if that ran", () => {
   const id = "tasks@topic:0:4";
   const letter = { ids: [id], originals: Float64Array.of(0, 4) };
