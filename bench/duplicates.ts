@@ -2,9 +2,9 @@
  * `bun run bench duplicates [--tasks 200000] [--parts 10] [--rounds 3] [--new 16000000] [--json FILE]`: measures how
  * fast a node drops tasks that are sent a second time, and how much that slows down the new tasks of another topic.
  *
- * The repeated tasks come in parts, with pauses between them. So the same process runs new tasks alone and beside
- * repeated ones by turns. The speed of a machine changes from second to second, so one pair says little: the result is
- * the sum of all pairs, with its standard error. Each round is a new cell, which reads the same `--new` tasks.
+ * The repeated tasks come in parts, and a pause follows each part. A part and its pause are a pair: the same process
+ * runs new tasks beside repeated ones, and then alone. The speed of a machine changes from second to second, so the
+ * result is the mean of many pairs. Each round is a new cell, which reads the same `--new` tasks.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -23,6 +23,8 @@ const LIMIT_MS = 300_000;
 const LOOK_MS = 100;
 /** In its first seconds, a process is slower, because the engine still compiles the code. */
 const WARM_UP_MS = 6_000;
+/** After the last drop, the node still writes rows and commits. That must not slow down the new tasks' time alone. */
+const SETTLE_MS = 300;
 
 const { values } = parseArgs({
   options: {
@@ -78,11 +80,13 @@ export default ${JSON.stringify(topics)}.map((topic) => defineTasks({ topic, onU
 
 type Node = Awaited<ReturnType<typeof startNode>>;
 
-/** Returns what the node has done since its start. */
+/** Returns what the node has done since its start. Waits until the node answers. */
 async function look({ process, url }: Node): Promise<Counts> {
-  if (process.exitCode !== null) throw new Error(`the node ended with ${process.exitCode}`);
-  const { executed = 0, dropped = 0 } = (await statusOf(url))?.core?.counters ?? {};
-  return { seconds: performance.now() / 1_000, executed, dropped };
+  for (; process.exitCode === null; await sleep(LOOK_MS)) {
+    const counters = (await statusOf(url))?.core?.counters;
+    if (counters !== undefined) return { ...counters, seconds: performance.now() / 1_000 };
+  }
+  throw new Error(`the node ended with ${process.exitCode}`);
 }
 
 /** Waits until `isOver`, and returns what the node did meanwhile. Returns null if the new tasks ran out. */
@@ -98,33 +102,29 @@ async function during(node: Node, isOver: (total: Counts, seconds: number) => bo
   }
 }
 
-function perSecond(what: "executed" | "dropped", stretches: readonly Counts[]): number {
-  const sum = (of: keyof Counts): number => stretches.reduce((total, counts) => total + counts[of], 0);
-  return Math.round(sum(what) / sum("seconds"));
-}
+const sumOf = (numbers: readonly number[]): number => numbers.reduce((sum, each) => sum + each, 0);
 
-/** How much of their speed the new tasks keep beside repeated ones, in percent. */
-function keptOf(pairs: readonly Pair[]): number {
-  const speed = (when: keyof Pair): number =>
-    perSecond(
-      "executed",
-      pairs.map((pair) => pair[when]),
-    );
-  return (100 * speed("beside")) / speed("alone");
-}
-
-function standardError(samples: readonly number[]): number {
-  const mean = samples.reduce((sum, each) => sum + each, 0) / samples.length;
-  const squares = samples.reduce((sum, each) => sum + (each - mean) ** 2, 0);
-  return Math.sqrt(squares / (samples.length - 1) / samples.length);
+/** `keptPercent`: the geometric mean of how much of their speed the new tasks keep in each pair. */
+function summaryOf(pairs: readonly Pair[]) {
+  const speedOf = ({ executed, seconds }: Counts): number => executed / seconds;
+  const logs = pairs.map(({ beside, alone }) => Math.log(speedOf(beside) / speedOf(alone)));
+  const mean = sumOf(logs) / logs.length;
+  const variance = sumOf(logs.map((each) => (each - mean) ** 2)) / (logs.length - 1);
+  const total = (of: keyof Counts): number => sumOf(pairs.map(({ beside }) => beside[of]));
+  const keptPercent = 100 * Math.exp(mean);
+  return {
+    droppedPerSecond: Math.round(total("dropped") / total("seconds")),
+    executedPerSecond: Math.round(total("executed") / total("seconds")),
+    keptPercent,
+    standardError: keptPercent * Math.sqrt(variance / logs.length),
+  };
 }
 
 function textOf(pairs: readonly Pair[]): string {
-  const beside = pairs.map((pair) => pair.beside);
-  const error = standardError(pairs.map((pair) => keptOf([pair])));
+  const { droppedPerSecond, executedPerSecond, keptPercent, standardError } = summaryOf(pairs);
   return (
-    `${perSecond("dropped", beside)} repeated tasks dropped per second, beside ${perSecond("executed", beside)} new ` +
-    `ones. New tasks keep ${keptOf(pairs).toFixed(1)} % of their speed (± ${error.toFixed(1)}, ${pairs.length} pairs)`
+    `${droppedPerSecond} repeated tasks dropped per second, beside ${executedPerSecond} new ones. New tasks keep ` +
+    `${keptPercent.toFixed(1)} % of their speed (standard error ${standardError.toFixed(1)}, ${pairs.length} pairs)`
   );
 }
 
@@ -142,11 +142,12 @@ async function measureRound(cell: string): Promise<Pair[]> {
   const pairs: Pair[] = [];
   for (let part = 0; part < parts; part++) {
     const [begin, end] = [Math.floor((part * tasks) / parts), Math.floor(((part + 1) * tasks) / parts)];
-    await producer.send(repeated, again.slice(begin, end));
-    const nearlyAll = end - (end - begin) / 20;
-    const beside = await during(node, ({ dropped }) => dropped >= nearlyAll);
+    const [beside] = await Promise.all([
+      during(node, ({ dropped }) => dropped >= end),
+      producer.send(repeated, again.slice(begin, end)),
+    ]);
     if (beside === null) break;
-    await during(node, ({ dropped }) => dropped >= end);
+    await sleep(SETTLE_MS);
     const alone = await during(node, (_, seconds) => seconds >= beside.seconds);
     if (alone === null) break;
     pairs.push({ beside, alone });
@@ -168,7 +169,7 @@ try {
     pairs.push(...measured);
   }
   say(`all rounds: ${textOf(pairs)}`);
-  const result = { tasks, keptPercent: keptOf(pairs), pairs };
+  const result = { tasks, ...summaryOf(pairs), pairs };
   await writeReport(values.json, result);
   process.stdout.write(`${JSON.stringify({ duplicates: result })}\n`);
 } finally {
