@@ -93,6 +93,9 @@ export const mutations: readonly Mutation[] = [
     "R21: with more topics than slots, each topic can still start a task when a slot is free": {
       "r21-last-slot": ["Math.max(Math.min(own, this.free), this.free - others)", "this.free - others"],
     },
+    "R21: two partitions with a backlog get the same share, however many idle partitions the node has": {
+      "r21-equal-turns": ["this.#last.set(pid, ++this.#count);", ""],
+    },
     "R23: when 20 tasks have failed one after the other, one task at a time is tried, and no attempt is used up": {
       "r23-outage-unseen": ["else return this.#begin(topic, last);", "else return false;"],
       "r23-outage-probes": ["topic.most = 1;", ""],
@@ -172,6 +175,9 @@ export const mutations: readonly Mutation[] = [
         '        this.#read(offset, asked, asker);\n        return "wait";',
         "        this.#read(offset, asked, asker);\n        continue;",
       ],
+    },
+    "J5: when many tasks wait for a record that the journal no longer has, each is checked after a few reads": {
+      "j5-one-per-read": ["reading.ids.size < ANSWERS_PER_READ_MAX", "reading.ids.size < 1"],
     },
     "J6: a letter waits for the first record of its task, which has no id of its own, and is dropped if that ran": {
       "j6-original": ["const before = pastOfOriginal(question);", 'const before = "nothing" as Past;'],
