@@ -1,6 +1,7 @@
 import { type Admin, ConfigResourceTypes } from "kafkajs";
 import { openKafkaTaskLog } from "../../src/task-log/kafka/index.ts";
 import type { OutgoingRecord } from "../../src/task-log/task-log.ts";
+import { createTopics } from "../support/foreign-client.ts";
 import type { KafkaServer } from "../support/servers/kafka.ts";
 import { defineCase } from "./case.ts";
 import { type PlacedMessage, readRecords, writeRecords } from "./copy-records.ts";
@@ -96,7 +97,7 @@ export const e5 = defineCase({
     const sources = ["orders", "payments"];
     const configEntries = [{ name: "min.insync.replicas", value: "2" }];
     const safe = sources.map((topic) => ({ topic, numPartitions: 2, replicationFactor: brokers, configEntries }));
-    await admin.createTopics({ topics: [...safe, { topic: WEAK, numPartitions: 2, replicationFactor: 1 }] });
+    await createTopics(admin, [...safe, { topic: WEAK, numPartitions: 2, replicationFactor: 1 }]);
     const cell = await world.cell({ servers, plainTopicNames: true, topics: sources, partitions: 2 });
     await cell.start(2);
     await cell.ready();

@@ -1,4 +1,4 @@
-import { adminOf } from "../support/foreign-client.ts";
+import { adminOf, createTopics } from "../support/foreign-client.ts";
 import type { KafkaServer } from "../support/servers/kafka.ts";
 import { defineCase } from "./case.ts";
 import type { CaseCell } from "./cell.ts";
@@ -62,12 +62,10 @@ async function copyTasks(cell: CaseCell, to: KafkaServer): Promise<void> {
   const [topic = ""] = cell.topics;
   const records = await readRecords(cell.servers.kafka, topic);
   await using admin = await adminOf({ kafka: to });
-  await admin.createTopics({
-    topics: [
-      { topic, numPartitions: cell.partitions },
-      { topic: `${cell.name}.journal`, numPartitions: 1 },
-    ],
-  });
+  await createTopics(admin, [
+    { topic, numPartitions: cell.partitions },
+    { topic: `${cell.name}.journal`, numPartitions: 1 },
+  ]);
   await writeRecords(
     to,
     topic,

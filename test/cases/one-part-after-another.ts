@@ -1,4 +1,5 @@
 import { AclResourceTypes, type Admin } from "kafkajs";
+import { createTopics } from "../support/foreign-client.ts";
 import { defineCase } from "./case.ts";
 import { expectAllDone } from "./expectations.ts";
 import { addBrokers, type Brokers } from "./more-brokers.ts";
@@ -123,5 +124,5 @@ export const oneAfterAnother = defineCase({
 
 async function createOn(admin: Admin, topic: string, broker: number): Promise<void> {
   const replicaAssignment = Array.from({ length: PARTITIONS }, (_, partition) => ({ partition, replicas: [broker] }));
-  await admin.createTopics({ topics: [{ topic, replicaAssignment }] });
+  await createTopics(admin, [{ topic, replicaAssignment }]);
 }

@@ -5,7 +5,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import type { Admin } from "kafkajs";
 import { sharedServers } from "../support/cluster-servers.ts";
-import { adminOf } from "../support/foreign-client.ts";
+import { adminOf, createTopics } from "../support/foreign-client.ts";
 import { ProcessCell } from "../support/process-cell.ts";
 
 const PARTITIONS = 4;
@@ -85,7 +85,7 @@ test("R23: .dead refuses a record and .parked is gone: the commits wait until a 
   expect(await cell.lag(0)).toBe(2);
 
   await configure(deadTopic(), "max.message.bytes", "1000000");
-  await admin.createTopics({ topics: [{ topic: parkedTopic(), numPartitions: 2 }] });
+  await createTopics(admin, [{ topic: parkedTopic(), numPartitions: 2 }]);
   await cell.settled();
   expect(await idsIn("dead")).toEqual(["fails"]);
   expect(await idsIn("parked")).toEqual(["unknown"]);

@@ -1,4 +1,4 @@
-import { type Admin, Kafka, logLevel } from "kafkajs";
+import { type Admin, type ITopicConfig, Kafka, logLevel } from "kafkajs";
 import { connect } from "node:net";
 import { CellPaths } from "../../src/coordinator/zookeeper/connect-string.ts";
 import { valueOf, withClient } from "../conformance/zookeeper-client.ts";
@@ -11,6 +11,7 @@ const ILLEGAL_GENERATION = 22;
 const GENERATIONS_TRIED = 200;
 const NO_GENERATION = -1; // the broker accepts this only for a group without members
 const ANSWER_WITHIN_MS = 5_000;
+const KNOWN_WITHIN_MS = 30_000;
 
 type Servers = Pick<ClusterServers, "kafka">;
 
@@ -91,8 +92,17 @@ export async function deleteTopic({ servers, topic }: Cluster): Promise<void> {
 
 export async function createTopicAgain({ servers, topic, partitions }: Cluster): Promise<void> {
   await using admin = await adminOf(servers);
-  // With `waitForLeaders` the call fails while a broker does not know the topic yet.
-  await admin.createTopics({ topics: [{ topic, numPartitions: partitions }], waitForLeaders: false });
+  await createTopics(admin, [{ topic, numPartitions: partitions }]);
+}
+
+/** Waits until a broker knows the topics. kafkajs's own `waitForLeaders` fails if the broker does not know them at once. */
+export async function createTopics(admin: Admin, topics: ITopicConfig[]): Promise<void> {
+  await admin.createTopics({ topics, waitForLeaders: false });
+  for (const giveUpAt = performance.now() + KNOWN_WITHIN_MS; ; await Bun.sleep(50)) {
+    const known = await admin.listTopics();
+    if (topics.every(({ topic }) => known.includes(topic))) return;
+    if (performance.now() > giveUpAt) throw new Error(`the new topics are not known after ${KNOWN_WITHIN_MS} ms`);
+  }
 }
 
 /** `count` is the new total. */

@@ -3,7 +3,7 @@ import { type Admin, Kafka, logLevel } from "kafkajs";
 import { VouchError } from "../../../src/errors.ts";
 import { openKafkaTaskLog } from "../../../src/task-log/kafka/index.ts";
 import type { JournalTopic, TaskLog } from "../../../src/task-log/task-log.ts";
-import { adminOf } from "../../support/foreign-client.ts";
+import { adminOf, createTopics } from "../../support/foreign-client.ts";
 import type { ClusterServers } from "../../support/cluster-servers.ts";
 import { type KafkaServer, startKafka } from "../../support/servers/kafka.ts";
 
@@ -31,7 +31,7 @@ afterAll(async () => {
 
 /** The first broker of `replicas` leads the topic. */
 async function create(topic: string, ...replicas: number[]): Promise<JournalTopic> {
-  await admin.createTopics({ topics: [{ topic, replicaAssignment: [{ partition: 0, replicas }] }] });
+  await createTopics(admin, [{ topic, replicaAssignment: [{ partition: 0, replicas }] }]);
   return log.journal(topic);
 }
 

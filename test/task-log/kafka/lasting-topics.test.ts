@@ -3,6 +3,7 @@ import { type Admin, AclOperationTypes, AclResourceTypes, Kafka, logLevel } from
 import { join } from "node:path";
 import { openKafkaTaskLog } from "../../../src/task-log/kafka/index.ts";
 import type { TaskAdmin, TaskLog, TopicDurability } from "../../../src/task-log/task-log.ts";
+import { createTopics } from "../../support/foreign-client.ts";
 import { AUTHORIZER, forbid } from "../../support/rights.ts";
 import { serverJars } from "../../support/servers/jars.ts";
 import { type KafkaServer, startKafka } from "../../support/servers/kafka.ts";
@@ -68,7 +69,7 @@ async function createSource(
   replicationFactor = 2,
 ): Promise<void> {
   const configEntries = Object.entries(configs).map(([name, value]) => ({ name, value }));
-  await company.createTopics({ topics: [{ topic, numPartitions: 3, replicationFactor, configEntries }] });
+  await createTopics(company, [{ topic, numPartitions: 3, replicationFactor, configEntries }]);
   await newTopic(topic);
 }
 
