@@ -155,7 +155,8 @@ export const a3b = defineCase({
 });
 
 const BACKLOG_PARTITIONS = 16;
-const COMMITTING_AGAIN_S = 40;
+/** With the default timing, 30 s of this are fixed waits: for the old sessions, the old in-sync set and the quarantine. */
+const COMMITTING_AGAIN_S = 60;
 const BACKLOG = { waitingPerPartition: 20_000 };
 
 /** With this backlog, each message of the new leader must still fit into one frame. */

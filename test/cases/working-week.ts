@@ -56,7 +56,7 @@ export const b5 = defineCase({
   id: "B5",
   title: "the first task of a partition waits long for its second attempt",
   full: { tasks: 25_000, backoffMs: 180_000, retryInPlaceMs: 30_000 },
-  small: { tasks: 1_000, backoffMs: 20_000, retryInPlaceMs: 1_000 },
+  small: { tasks: 1_000, backoffMs: 30_000, retryInPlaceMs: 1_000 },
   async run(world, { tasks, backoffMs, retryInPlaceMs }) {
     const options = { retryBackoffMs: backoffMs, retryBackoffMaxMs: backoffMs, retryInPlaceMs };
     const cell = await world.cell({ partitions: 1, options });
