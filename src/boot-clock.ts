@@ -6,6 +6,9 @@ import { uptime } from "node:os";
 
 /** The monotonic clock may stop while the machine is suspended, so the uptime is read again after this time. */
 const OFFSET_AGE_MAX_MS = 50;
+/** A slower read of the uptime was interrupted. It may have given an old time, so the clock reads again. */
+export const READ_MAX_MS = 1;
+const READS_MAX = 8;
 
 export function readUptimeMs(): number {
   let text: string;
@@ -21,19 +24,30 @@ export function readUptimeMs(): number {
 export class BootClock {
   /** Changes with each reboot. Never compare times that have different ids. "" if unknown. */
   readonly id = bootClockId();
+  readonly #readUptimeMs: () => number;
   #offsetMs = Number.NEGATIVE_INFINITY;
   #offsetReadAtMs = Number.NEGATIVE_INFINITY;
 
+  constructor(uptimeMs = readUptimeMs) {
+    this.#readUptimeMs = uptimeMs;
+  }
+
   /** Milliseconds since this machine started, suspended time included. Never goes backwards. */
   nowMs(): number {
-    if (performance.now() - this.#offsetReadAtMs >= OFFSET_AGE_MAX_MS) {
-      const uptimeMs = readUptimeMs();
+    if (performance.now() - this.#offsetReadAtMs >= OFFSET_AGE_MAX_MS) this.#readOffset();
+    return performance.now() + this.#offsetMs;
+  }
+
+  #readOffset(): void {
+    for (let reads = 0; reads < READS_MAX; reads++) {
+      const beganMs = performance.now();
+      const uptimeMs = this.#readUptimeMs();
       // Read the monotonic clock second: a delay between the two reads then makes the offset too small, never too
       // large. A clock that is ahead would end other nodes' sessions too early.
       this.#offsetReadAtMs = performance.now();
       this.#offsetMs = Math.max(this.#offsetMs, uptimeMs - this.#offsetReadAtMs);
+      if (this.#offsetReadAtMs - beganMs <= READ_MAX_MS) return;
     }
-    return performance.now() + this.#offsetMs;
   }
 }
 

@@ -1,10 +1,11 @@
 import { afterEach, expect, setSystemTime, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { BootClock } from "../src/boot-clock.ts";
+import { BootClock, READ_MAX_MS } from "../src/boot-clock.ts";
 
 /** /proc/uptime counts hundredths of a second. */
 const RESOLUTION_MS = 10;
+const LATE_MAX_MS = RESOLUTION_MS + READ_MAX_MS;
 
 function uptimeMs(): number {
   return Number.parseFloat(readFileSync("/proc/uptime", "latin1")) * 1_000;
@@ -20,10 +21,21 @@ test("the clock shows the machine's uptime", () => {
     const before = uptimeMs();
     const now = clock.nowMs();
     const after = uptimeMs();
-    expect(now).toBeGreaterThanOrEqual(before - RESOLUTION_MS);
+    expect(now).toBeGreaterThanOrEqual(before - LATE_MAX_MS);
     expect(now).toBeLessThanOrEqual(after + RESOLUTION_MS);
     Bun.sleepSync(1);
   }
+});
+
+test("a process that is interrupted while it reads the uptime does not get a late clock", () => {
+  const pausesMs = [40];
+  const clock = new BootClock(() => {
+    const read = uptimeMs();
+    for (const ms of pausesMs.splice(0)) Bun.sleepSync(ms);
+    return read;
+  });
+  const before = uptimeMs();
+  expect(clock.nowMs()).toBeGreaterThanOrEqual(before + 40 - LATE_MAX_MS);
 });
 
 test("a jump of the wall clock does not change the clock's time", () => {
@@ -44,7 +56,7 @@ test("two processes read the same time", () => {
   const before = clock.nowMs();
   const child = Bun.spawnSync([process.execPath, "-e", program]);
   const seen = Number(child.stdout.toString());
-  expect(seen).toBeGreaterThanOrEqual(before - RESOLUTION_MS);
-  expect(seen).toBeLessThanOrEqual(clock.nowMs() + RESOLUTION_MS);
+  expect(seen).toBeGreaterThanOrEqual(before - LATE_MAX_MS);
+  expect(seen).toBeLessThanOrEqual(clock.nowMs() + LATE_MAX_MS);
   expect(clock.id).toMatch(/^[0-9a-f-]{36}$/);
 });
