@@ -151,6 +151,7 @@ export class LeaderState {
   passWatermark(pid: PartitionId, watermark: number): void {
     const table = this.replica.table.partition(pid);
     table.advance(watermark);
+    this.grants.committed(pid, watermark);
     this.replication.builder.watermark(pid, table);
     this.queue({ kind: "watermark", row: table.rowOf(pid) });
   }

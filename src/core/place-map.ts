@@ -25,6 +25,10 @@ export class PlaceMap<V> {
     if (this.#partitions.get(pid)?.delete(offset) === true) this.#size--;
   }
 
+  deleteBelow(pid: PartitionId, end: number): void {
+    for (const offset of this.#partitions.get(pid)?.keys() ?? []) if (offset < end) this.delete(pid, offset);
+  }
+
   clear(): void {
     this.#partitions.clear();
     this.#size = 0;

@@ -107,6 +107,16 @@ test("R6: step 3: a task that ended unknown on another node is given away to be 
   expect(leader.doubt("n/1", doubtsOf(4, [0], IN_TWO))).toEqual(["adopted"]);
 });
 
+test("R6: step 3: the leader forgets when a run ended unknown as soon as the task is committed", () => {
+  const leader = voting();
+  leader.claim("m/1", claimOf(1, [0, 1]));
+  leader.doubt("m/1", doubtsOf(2, [0, 1], { openRuns: Uint8Array.of(OpenRun.unknown, OpenRun.unknown) }));
+  leader.report("m/1", commitOf(1));
+  const { grants } = leader.core.leader!.state;
+  expect([0, 1].map((offset) => grants.unknownSince(0, offset) !== undefined)).toEqual([false, true]);
+  expect(grants.unknownEnds).toBe(1);
+});
+
 test("R6: step 4: a record is dropped when another with the same full id was executed; the table gets the hash of the dropped one", () => {
   const leader = executed();
   expect(leader.claim("m/1", claimOf(2, [1], PAY_7))).toEqual(["doubtful"]);

@@ -582,6 +582,9 @@ export const mutations: readonly Mutation[] = [
     "R6: step 3: a task that ended unknown on another node is given away to be checked, after effectSettleMs": {
       "r6-unknown-settles": ["if (!grants.hasSettled(pid, offset)) return;", ""],
     },
+    "R6: step 3: the leader forgets when a run ended unknown as soon as the task is committed": {
+      "r6-unknown-kept": ["this.grants.committed(pid, watermark);", ""],
+    },
     "R6: step 4: when the node that executed a record is gone, the leader asks the new owner for the record's id": {
       "r6-owner-not-asked": [
         "const asked = isHere ? holder : leader.owners.of(pid).incarnation;",

@@ -120,6 +120,11 @@ class GrantsState {
     return now >= since + this.#ctx.topic(pid).effectSettleMs;
   }
 
+  /** A task can be committed before the leader hears how it ended. Then its entry ends without a change. */
+  committed(pid: PartitionId, watermark: number): void {
+    this.#unknownSince.deleteBelow(pid, watermark);
+  }
+
   unknownSince(pid: PartitionId, offset: number): number | undefined {
     return this.#unknownSince.get(pid, offset);
   }
