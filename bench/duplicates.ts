@@ -1,10 +1,14 @@
 /**
- * `bun run bench duplicates [--tasks 200000] [--parts 10] [--rounds 3] [--new 16000000] [--json FILE]`: measures how
- * fast a node drops tasks that are sent a second time, and how much that slows down the new tasks of another topic.
+ * `bun run bench duplicates [--tasks 200000] [--shuffled] [--parts 10] [--rounds 3] [--new 16000000] [--json FILE]`:
+ * measures how fast a node drops tasks that are sent a second time, and how much that slows down the new tasks of
+ * another topic. With `--shuffled`, the tasks come again in a random order.
  *
  * The repeated tasks come in parts, and a pause follows each part. A part and its pause are a pair: the same process
  * runs new tasks beside repeated ones, and then alone. The speed of a machine changes from second to second, so the
  * result is the mean of many pairs. Each round is a new cell, which reads the same `--new` tasks.
+ *
+ * The sender and the broker share the machine with the node. So each part is also sent during its pause, to a topic
+ * that no node reads. Then the node's own work is the only difference within a pair.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -29,6 +33,7 @@ const SETTLE_MS = 300;
 const { values } = parseArgs({
   options: {
     tasks: { type: "string", default: "200000" },
+    shuffled: { type: "boolean", default: false },
     parts: { type: "string", default: "10" },
     rounds: { type: "string", default: "3" },
     new: { type: "string", default: "16000000" },
@@ -128,6 +133,11 @@ function textOf(pairs: readonly Pair[]): string {
   );
 }
 
+function shuffled<T>(items: readonly T[]): T[] {
+  const drawn = items.map((item) => ({ item, key: Math.random() }));
+  return drawn.sort((a, b) => a.key - b.key).map(({ item }) => item);
+}
+
 async function measureRound(cell: string): Promise<Pair[]> {
   const repeated = `repeated-${cell}`;
   await vouch.run(["produce", repeated, "--count", String(tasks), "--id-prefix", "again-", ...brokers]);
@@ -135,7 +145,8 @@ async function measureRound(cell: string): Promise<Pair[]> {
     await using node = await startNode(cell, [repeated]);
     await during(node, ({ executed }) => executed === tasks);
   }
-  const again = await Array.fromAsync(generatedTasks(tasks, "again-"));
+  const inOrder = await Array.fromAsync(generatedTasks(tasks, "again-"));
+  const again = values.shuffled ? shuffled(inOrder) : inOrder;
   await using node = await startNode(cell, [repeated, "new"]);
   await during(node, ({ executed }) => executed > 0);
   await during(node, (_, seconds) => seconds >= WARM_UP_MS / 1_000);
@@ -148,7 +159,10 @@ async function measureRound(cell: string): Promise<Pair[]> {
     ]);
     if (beside === null) break;
     await sleep(SETTLE_MS);
-    const alone = await during(node, (_, seconds) => seconds >= beside.seconds);
+    const [alone] = await Promise.all([
+      during(node, (_, seconds) => seconds >= beside.seconds),
+      producer.send("unread", again.slice(begin, end)),
+    ]);
     if (alone === null) break;
     pairs.push({ beside, alone });
   }
@@ -157,7 +171,7 @@ async function measureRound(cell: string): Promise<Pair[]> {
 }
 
 try {
-  await vouch.run(["produce", "new", "--count", "0", ...brokers]);
+  for (const topic of ["new", "unread"]) await vouch.run(["produce", topic, "--count", "0", ...brokers]);
   const produceHalf = (prefix: string) =>
     vouch.run(["produce", "new", "--count", String(fresh / 2), "--id-prefix", prefix, ...brokers]);
   await Promise.all([produceHalf("a-"), produceHalf("b-")]);
@@ -169,7 +183,7 @@ try {
     pairs.push(...measured);
   }
   say(`all rounds: ${textOf(pairs)}`);
-  const result = { tasks, ...summaryOf(pairs), pairs };
+  const result = { tasks, shuffled: values.shuffled, ...summaryOf(pairs), pairs };
   await writeReport(values.json, result);
   process.stdout.write(`${JSON.stringify({ duplicates: result })}\n`);
 } finally {

@@ -215,7 +215,7 @@ export class Leader {
       toldRows.journalEnds(event.end);
     } else {
       if (event.again === true) this.#readJournalAgain();
-      else if (past.isReady) past.keep(event.entries);
+      else if (past.isReady) past.kept.addNewest(event.entries);
       isNews = toldRows.read();
     }
     if (isNews || (!this.#wasReady && past.isReady)) this.#wakeAll("");
@@ -323,6 +323,7 @@ export class Leader {
       this.record.turn();
       leader.toldRows.turn();
     }
+    leader.past.kept.turn(this.#ctx.now);
     leader.flush();
     feedPeers(leader);
     leader.holders.flush();

@@ -3,8 +3,9 @@
  * map is slow.
  */
 export class RecentMap<K, V> {
-  readonly #sizeMax: number;
-  #size = 0;
+  #sizeMax: number;
+  #size = 0; // of the entries in `#newer`
+  #olderSize = 0;
   #newer = new Map<K, V>();
   #older: ReadonlyMap<K, V> = new Map();
 
@@ -29,14 +30,20 @@ export class RecentMap<K, V> {
   set(key: K, value: V, size = 1): void {
     if (this.#size + size > this.#sizeMax / 2 && this.#size > 0) {
       [this.#newer, this.#older] = [new Map(), this.#newer];
-      this.#size = 0;
+      [this.#size, this.#olderSize] = [0, this.#size];
     }
     this.#newer.set(key, value);
     this.#size += size;
   }
 
+  /** Forgets all entries if they are too large for the new `sizeMax`. */
+  resize(sizeMax: number): void {
+    this.#sizeMax = sizeMax;
+    if (this.#size + this.#olderSize > sizeMax) this.clear();
+  }
+
   clear(): void {
     [this.#newer, this.#older] = [new Map(), new Map()];
-    this.#size = 0;
+    [this.#size, this.#olderSize] = [0, 0];
   }
 }

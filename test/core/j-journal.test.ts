@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import type { CoreEvent } from "../../src/core/events.ts";
+import { ROOM_MS } from "../../src/core/grants/kept-records.ts";
 import { End } from "../../src/core/journal/ends.ts";
 import type { JournalEntry } from "../../src/core/journal/rows.ts";
 import { bitAt } from "../../src/core/member/metadata.ts";
@@ -209,6 +210,28 @@ test("J5: when many tasks wait for a record that the journal no longer has, each
     return ask(number);
   });
   expect(new Set(last)).toEqual(new Set(["adopted"]));
+});
+
+test("J5: a leader that needs many old records at once keeps more of them, and frees that memory later", () => {
+  const afterAsking = (offsets: readonly number[]) => {
+    const leader = new OneLeader();
+    leader.journalAnswers = false;
+    for (let offset = 0; offset < 20_000; offset++) leader.recorded([1_000 + offset], [`pay-${offset}`]);
+    leader.journalAnswers = true;
+    leader.step(leader.journal.readFrom(0));
+    leader.activate("m/1").own("m/1");
+    leader.journalAnswers = false;
+    leader.doubt("m/1", doubtsOf(1, offsets, { ids: offsets.map((offset) => `pay-${offset}`) }));
+    leader.step({ type: "rows-found", offset: 0, entries: leader.journal.entries });
+    return leader;
+  };
+  const ask = (leader: OneLeader, offset: number) =>
+    leader.doubt("m/1", doubtsOf(offset, [offset], { ids: [`pay-${offset}`] }));
+  expect(ask(afterAsking([0]), 10)).toEqual(["wait"]);
+  const leader = afterAsking([0, 1, 2, 3, 4]);
+  expect(ask(leader, 10)).toEqual(["duplicate"]);
+  leader.pass(ROOM_MS);
+  expect(ask(leader, 11)).toEqual(["wait"]);
 });
 
 test("J6: a letter waits for the first record of its task, which has no id of its own, and is dropped if that ran", () => {

@@ -179,6 +179,10 @@ export const mutations: readonly Mutation[] = [
     "J5: when many tasks wait for a record that the journal no longer has, each is checked after a few reads": {
       "j5-one-per-read": ["reading.ids.size < ANSWERS_PER_READ_MAX", "reading.ids.size < 1"],
     },
+    "J5: a leader that needs many old records at once keeps more of them, and frees that memory later": {
+      "j5-no-room": ["this.kept.makeRoom(ctx.now);", ";"],
+      "j5-room-stays": ["leader.past.kept.turn(this.#ctx.now);", ""],
+    },
     "J6: a letter waits for the first record of its task, which has no id of its own, and is dropped if that ran": {
       "j6-original": ["const before = pastOfOriginal(question);", 'const before = "nothing" as Past;'],
     },
@@ -229,7 +233,7 @@ export const mutations: readonly Mutation[] = [
       "j8-executed": ["if (isFinalPhase(phase) && !wasDone && isSame(", "if (isFinalPhase(phase) && isSame("],
     },
     "J10: if a record no longer has the row that the index knows, the task is in doubt": {
-      "j10-row-gone": ["return hasHash ? { all, sinceDecided, hangs } : LOST;", "return { all, sinceDecided, hangs };"],
+      "j10-row-gone": ["if (found.length === 0) return LOST;", ""],
     },
     "J10: if the journal lost rows that a commit speaks of, an alarm says so, and tasks with an id wait": {
       "j10-unrecorded": ["ctx.now >= this.#lostAt + GONE_AFTER_MS", "false"],

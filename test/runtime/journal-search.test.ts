@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { End } from "../../src/core/journal/ends.ts";
-import { packFirst } from "../../src/core/journal/rows.ts";
+import { addFirst } from "../../src/core/journal/rows.ts";
 import { openEmbeddedTaskLog } from "../../src/embedded/task-log/embedded-task-log.ts";
 import { FIRST_PAGE, type HistoryPlace, type HistoryQuestion } from "../../src/inspect/history.ts";
 import type { TaskEnd } from "../../src/inspect/task-end.ts";
@@ -81,7 +81,8 @@ const placesOf = (ends: readonly TaskEnd[]): string[] =>
 test("a row is found by the record's place, with everything that it says", async () => {
   await using searched = await Searched.open();
   await searched.write(0, from(0, 17));
-  const first = packFirst({ partition: 0, offset: 4, atMs: START_MS, payloadHi: 1, payloadLo: 2 });
+  const first: number[] = [];
+  addFirst(first, { partition: 0, offset: 4, atMs: START_MS, payloadHi: 1, payloadLo: 2 });
   await searched.write(60, {
     offsets: { base: 17, count: 3, deltas: Uint32Array.of(2, 0, 5) },
     ends: Uint8Array.of(End.dead, End.executed, End.conflict),

@@ -4,18 +4,18 @@
  */
 import { End, Word, wordAt } from "../journal/ends.ts";
 import type { IndexedRow } from "../journal/id-index.ts";
-import { firstOfRow, type FirstRun, type JournalEntry, type JournalRows, namedIn } from "../journal/rows.ts";
+import { firstOfRow, type FirstRun, type JournalEntry, type JournalRows } from "../journal/rows.ts";
 import { type Incarnation, partitionOf, topicIndexOf, type PartitionId } from "../identity.ts";
 import type { LeaderState } from "../leader-state.ts";
 import { offsetAt } from "../offsets.ts";
-import { RowFinder } from "../journal/row-finder.ts";
 import { RecentMap } from "../recent-map.ts";
+import { KeptRecord, KeptRecords } from "./kept-records.ts";
 
-/** How many journal rows each of the two maps keeps in memory, so that full task ids can be compared. */
-const ROWS_MAX = 65_536;
 const ASK_AGAIN_MS = 2_000;
 /** A journal record can have 700 kB, so at most this many are read at the same time. */
 const READS_MAX = 16;
+/** So many reads at once suggest that tasks come again in a new order. Then each record is needed again and again. */
+const MANY_READS = 4;
 /** When a read ends, the leader looks up at most this many task ids. It looks up the others when nodes ask again. */
 const ANSWERS_PER_READ_MAX = 64;
 const ANSWERS_MAX = 65_536;
@@ -53,29 +53,6 @@ interface Hang {
 
 const LOST: InRecord = { all: "unknown", sinceDecided: null, hangs: [] };
 
-/** A record of the journal. Its rows are made ready for searches when the first task is looked up. */
-class KeptEntry {
-  readonly offset: number;
-  readonly atMs: number;
-  readonly writer: Incarnation | undefined;
-  /** The journal had lost this record, so it comes after newer ones. */
-  readonly isBack: boolean;
-  readonly #rows: readonly JournalRows[];
-  #finders: readonly RowFinder[] | null = null;
-
-  constructor({ offset, atMs, rows, writer, formerOffset }: JournalEntry) {
-    this.offset = offset;
-    this.atMs = atMs;
-    this.writer = writer;
-    this.isBack = formerOffset !== undefined;
-    this.#rows = rows;
-  }
-
-  get finders(): readonly RowFinder[] {
-    return (this.#finders ??= this.#rows.map((rows) => new RowFinder(rows)));
-  }
-}
-
 /** A record of the journal that is being read again, and the ids that will be looked up in it. */
 interface Reading {
   askedAt: number;
@@ -83,14 +60,12 @@ interface Reading {
 }
 
 export class PastRuns {
+  readonly kept = new KeptRecords();
   readonly #leader: LeaderState;
   /** Where the journal ended after the new in-sync set was written. Rows that an earlier leader knew are below it. */
   #endAtStart = Infinity;
-  readonly #newest = new RecentMap<number, KeptEntry>(ROWS_MAX);
-  /** Older records that were read again. They have their own map, because new records would soon push them out. */
-  readonly #older = new RecentMap<number, KeptEntry>(ROWS_MAX);
   readonly #readings = new Map<number, Reading>();
-  /** What was found in records that were read again. `#older` may drop such a record before the node asks again. */
+  /** What was found in records that were read again. `kept` may drop such a record before the node asks again. */
   readonly #answers = new RecentMap<string, InRecord>(ANSWERS_MAX);
 
   constructor(leader: LeaderState) {
@@ -109,8 +84,7 @@ export class PastRuns {
   /** The journal lost records, so what is known of its offsets is outdated. */
   forget(): void {
     this.#endAtStart = Infinity;
-    this.#newest.clear();
-    this.#older.clear();
+    this.kept.clear();
     this.#answers.clear();
   }
 
@@ -122,7 +96,7 @@ export class PastRuns {
     const rows = this.#leader.replica.ids.find(asked.hash.hi, asked.hash.lo);
     if (rows.length > 1) {
       // Without a person's decision (J8) the order does not matter, so records that are in memory come first.
-      const mustRead = ({ offset }: IndexedRow): number => Number(!hasDecision && this.#entryAt(offset) === undefined);
+      const mustRead = ({ offset }: IndexedRow): number => Number(!hasDecision && this.kept.at(offset) === undefined);
       rows.sort((a, b) => mustRead(a) - mustRead(b) || a.offset - b.offset);
     }
     let isOverruled = false;
@@ -131,14 +105,14 @@ export class PastRuns {
     for (const { offset, word } of rows) {
       if (offset === last) continue;
       if (!hasDecision && word === Word.failed) continue;
-      const entry = this.#entryAt(offset);
+      const entry = this.kept.at(offset);
       const found = entry === undefined ? this.#answers.get(keyOf(offset, asked)) : findIn(entry, asked);
       if (found === undefined) {
         this.#read(offset, asked, asker);
         return "wait";
       }
       last = offset;
-      hangs.push(...found.hangs);
+      for (const hang of found.hangs) hangs.push(hang);
       // A person's decision overrules the parked record's first row and all older rows. All newer rows count, also if the
       // parked record gets a second row later (J2).
       if (found.sinceDecided === null || isOverruled) past = stronger(past, found.all);
@@ -165,6 +139,7 @@ export class PastRuns {
     if (reading === undefined) {
       if (this.#readings.size >= READS_MAX) this.#forgetOverdue();
       if (this.#readings.size >= READS_MAX) return; // the node asks again
+      if (this.#readings.size >= MANY_READS) this.kept.makeRoom(ctx.now);
       this.#readings.set(offset, (reading = { askedAt: -Infinity, ids: new Map() }));
     }
     if (reading.ids.size < ANSWERS_PER_READ_MAX) reading.ids.set(keyOf(offset, asked), asked);
@@ -182,27 +157,14 @@ export class PastRuns {
 
   /** `asked`: the offset of the record to look for. If `entries` lacks this record, nobody knows what it said. */
   found(asked: number, entries: readonly JournalEntry[]): void {
-    for (const each of entries) keep(this.#older, each);
+    this.kept.addOlder(entries);
     const found = entries.find(({ offset }) => offset === asked);
-    const entry = found === undefined ? null : (this.#entryAt(asked) ?? new KeptEntry(found));
+    const entry = found === undefined ? null : (this.kept.at(asked) ?? new KeptRecord(found));
     for (const [key, id] of this.#readings.get(asked)?.ids ?? [])
       this.#answers.set(key, entry === null ? LOST : findIn(entry, id));
     this.#readings.delete(asked);
     this.#leader.waiting.wake(JOURNAL, asked);
   }
-
-  keep(entries: readonly JournalEntry[]): void {
-    for (const each of entries) keep(this.#newest, each);
-  }
-
-  #entryAt(offset: number): KeptEntry | undefined {
-    return this.#newest.get(offset) ?? this.#older.get(offset);
-  }
-}
-
-function keep(entries: RecentMap<number, KeptEntry>, entry: JournalEntry): void {
-  const size = namedIn(entry.rows);
-  if (size > 0 && entries.get(entry.offset) === undefined) entries.set(entry.offset, new KeptEntry(entry), size);
 }
 
 function keyOf(offset: number, { pid, id, decided }: AskedId): string {
@@ -210,32 +172,29 @@ function keyOf(offset: number, { pid, id, decided }: AskedId): string {
 }
 
 /** If no row has the hash, the journal lost the record that had it (J10), and nobody knows what that record said. */
-function findIn(entry: KeptEntry, { pid, hash, id, decided }: AskedId): InRecord {
+function findIn(entry: KeptRecord, { pid, hash, id, decided }: AskedId): InRecord {
+  const found = entry.find(hash.hi, hash.lo);
+  if (found.length === 0) return LOST;
   let all: Known = "nothing";
   let sinceDecided: Known | null = null;
-  let hasHash = false;
   const hangs: Hang[] = [];
-  for (const finder of entry.finders) {
-    const { rows } = finder;
-    for (const i of finder.find(hash.hi, hash.lo)) {
-      hasHash = true;
-      if (topicIndexOf(rows.pid) !== topicIndexOf(pid) || rows.ids[i] !== id) continue;
-      if (typeof all === "object" && decided == null) return { all, sinceDecided, hangs };
-      const word = wordAt(rows.ends, i);
-      const end = rows.ends[i];
-      const place = { pid: rows.pid, offset: offsetAt(rows.offsets, i) };
-      if (end === End.hanging) hangs.push({ ...place, on: entry.writer ?? "", at: entry.isBack ? 0 : entry.offset });
-      if (end === End.hangEnded) hangs.push({ ...place, on: null, at: entry.offset });
-      const isDecided = rows.pid === decided?.pid && offsetAt(rows.offsets, i) === decided.offset;
-      if (isDecided && word !== Word.executed && !entry.isBack) sinceDecided ??= "nothing";
-      if (isDecided && word === Word.unknown) continue;
-      if (word === Word.failed) continue;
-      const said: Known = word === Word.executed ? { executed: firstOf(entry.atMs, rows, i) } : "unknown";
-      all = stronger(all, said);
-      if (sinceDecided !== null) sinceDecided = stronger(sinceDecided, said);
-    }
+  for (const { rows, i } of found) {
+    if (topicIndexOf(rows.pid) !== topicIndexOf(pid) || rows.ids[i] !== id) continue;
+    if (typeof all === "object" && decided == null) return { all, sinceDecided, hangs };
+    const word = wordAt(rows.ends, i);
+    const end = rows.ends[i];
+    const place = { pid: rows.pid, offset: offsetAt(rows.offsets, i) };
+    if (end === End.hanging) hangs.push({ ...place, on: entry.writer ?? "", at: entry.isBack ? 0 : entry.offset });
+    if (end === End.hangEnded) hangs.push({ ...place, on: null, at: entry.offset });
+    const isDecided = place.pid === decided?.pid && place.offset === decided.offset;
+    if (isDecided && word !== Word.executed && !entry.isBack) sinceDecided ??= "nothing";
+    if (isDecided && word === Word.unknown) continue;
+    if (word === Word.failed) continue;
+    const said: Known = word === Word.executed ? { executed: firstOf(entry.atMs, rows, i) } : "unknown";
+    all = stronger(all, said);
+    if (sinceDecided !== null) sinceDecided = stronger(sinceDecided, said);
   }
-  return hasHash ? { all, sinceDecided, hangs } : LOST;
+  return { all, sinceDecided, hangs };
 }
 
 /** J3: executed counts before unknown, and unknown before nothing. */

@@ -1,5 +1,5 @@
 /** Settle (R6, J5): decides about one task that may have run before. After the answer "wait" the node asks again. */
-import { packFirst, type FirstRun } from "../journal/rows.ts";
+import { addFirst, type FirstRun } from "../journal/rows.ts";
 import { partitionId, partitionOf, topicIndexOf, type PartitionId } from "../identity.ts";
 import type { LeaderState } from "../leader-state.ts";
 import {
@@ -62,7 +62,7 @@ export function settleDoubts(leader: LeaderState, asker: Peer, page: DoubtPage):
       const found = settle(question);
       const verdict = typeof found === "number" ? found : found.verdict;
       results[i] = verdict;
-      if (typeof found !== "number") firsts.push(...packFirst(found.first));
+      if (typeof found !== "number") addFirst(firsts, found.first);
       if (!gives(verdict)) continue;
       stamps.push(table.stampOf(question.offset));
       attempts.push(table.attemptsOf(question.offset));

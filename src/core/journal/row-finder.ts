@@ -1,31 +1,46 @@
-import type { JournalRows } from "./rows.ts";
+import { type JournalRows, namedIn } from "./rows.ts";
 
-/** Finds rows by the hash of their task id. Rows whose hashes end with the same bits form a chain. */
-export class RowFinder {
+export interface FoundRow {
   readonly rows: JournalRows;
-  /** For each chain: its last row, counted from 1. 0: the chain is empty. */
-  readonly #last: Int32Array;
-  /** For each row: the row before it in its chain, counted from 1. 0: there is none. */
-  readonly #before: Int32Array;
+  readonly i: number; // the index of the row in `rows`
+}
 
-  constructor(rows: JournalRows) {
-    const count = rows.hashes.length / 2;
-    this.rows = rows;
+/** A link has three numbers: where the link before it ends (0 if there is none), the part, and the row in that part. */
+const LINK_WORDS = 3;
+
+/** Finds the rows of one journal record by the hash of their task id. Hashes that end with the same bits form a chain. */
+export class RowFinder {
+  readonly #parts: readonly JournalRows[];
+  /** For each chain: where its last link ends in `#links`. 0: the chain is empty. */
+  readonly #last: Int32Array;
+  readonly #links: Int32Array;
+
+  constructor(parts: readonly JournalRows[]) {
+    const count = namedIn(parts);
+    this.#parts = parts;
     this.#last = new Int32Array(2 ** Math.ceil(Math.log2(count + 1)));
-    this.#before = new Int32Array(count);
-    for (let i = 0; i < count; i++) {
-      const slot = rows.hashes[2 * i + 1]! & (this.#last.length - 1);
-      this.#before[i] = this.#last[slot]!;
-      this.#last[slot] = i + 1;
+    this.#links = new Int32Array(LINK_WORDS * count);
+    let end = 0;
+    for (const [part, { hashes }] of parts.entries()) {
+      for (let i = 0; 2 * i < hashes.length; i++) {
+        const chain = hashes[2 * i + 1]! & (this.#last.length - 1);
+        this.#links[end++] = this.#last[chain]!;
+        this.#links[end++] = part;
+        this.#links[end++] = i;
+        this.#last[chain] = end;
+      }
     }
   }
 
-  /** Returns the indexes of the rows, in ascending order. */
-  find(hi: number, lo: number): number[] {
-    const found: number[] = [];
-    const { hashes } = this.rows;
-    for (let at = this.#last[lo & (this.#last.length - 1)]!; at > 0; at = this.#before[at - 1]!)
-      if (hashes[2 * at - 1] === lo && hashes[2 * at - 2] === hi) found.push(at - 1);
-    return found.reverse();
+  /** Returns the rows in the order in which the record has them. */
+  find(hi: number, lo: number): FoundRow[] {
+    const found: FoundRow[] = [];
+    const links = this.#links;
+    for (let end = this.#last[lo & (this.#last.length - 1)]!; end > 0; end = links[end - LINK_WORDS]!) {
+      const rows = this.#parts[links[end - 2]!]!;
+      const i = links[end - 1]!;
+      if (rows.hashes[2 * i + 1] === lo && rows.hashes[2 * i] === hi) found.push({ rows, i });
+    }
+    return found.length > 1 ? found.reverse() : found;
   }
 }

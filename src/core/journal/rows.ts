@@ -32,8 +32,8 @@ export interface FirstRun {
 
 export const FIRST_WORDS = 5;
 
-export function packFirst({ partition, offset, atMs, payloadHi, payloadLo }: FirstRun): readonly number[] {
-  return [partition, offset, atMs, payloadHi, payloadLo];
+export function addFirst(firsts: number[], { partition, offset, atMs, payloadHi, payloadLo }: FirstRun): void {
+  firsts.push(partition, offset, atMs, payloadHi, payloadLo);
 }
 
 /** Returns null if `index` lies beyond the end. */

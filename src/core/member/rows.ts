@@ -2,7 +2,7 @@
 import type { MemberEvent } from "../events.ts";
 import type { PartitionId } from "../identity.ts";
 import { End } from "../journal/ends.ts";
-import { hasFirst, NO_ROWS, packFirst, type FirstRun, type JournalRows, type RowsEnd } from "../journal/rows.ts";
+import { addFirst, hasFirst, NO_ROWS, type FirstRun, type JournalRows, type RowsEnd } from "../journal/rows.ts";
 import { NumberList, packAnyOrder } from "../offsets.ts";
 import { PlaceMap } from "../place-map.ts";
 import type { MemberState } from "./state.ts";
@@ -246,7 +246,7 @@ export class Rows {
     const words: number[] = [];
     offsets.forEach((offset, i) => {
       if (!hasFirst(ends[i]!)) return;
-      words.push(...packFirst(this.#firsts.get(pid, offset) ?? NOT_KNOWN));
+      addFirst(words, this.#firsts.get(pid, offset) ?? NOT_KNOWN);
       this.#firsts.delete(pid, offset);
     });
     return Float64Array.from(words);
