@@ -4,11 +4,11 @@
  * another topic. With `--shuffled`, the tasks come again in a random order.
  *
  * The repeated tasks come in parts, and a pause follows each part. A part and its pause are a pair: the same process
- * runs new tasks beside repeated ones, and then alone. The speed of a machine changes from second to second, so the
+ * runs new tasks beside repeated ones, and then without. The speed of a machine changes from second to second, so the
  * result is the mean of many pairs. Each round is a new cell, which reads the same `--new` tasks.
  *
  * The sender and the broker share the machine with the node. So each part is also sent during its pause, to a topic
- * that no node reads. Then the node's own work is the only difference within a pair.
+ * that no node reads. Then a pair differs only in the work that the node does or causes.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -6,7 +6,7 @@ import { uptime } from "node:os";
 
 /** The monotonic clock may stop while the machine is suspended, so the uptime is read again after this time. */
 const OFFSET_AGE_MAX_MS = 50;
-/** A slower read of the uptime was interrupted. It may have given an old time, so the clock reads again. */
+/** A read of the uptime that takes longer than this may return an old time. Then the clock reads again. */
 export const READ_MAX_MS = 1;
 const READS_MAX = 8;
 

@@ -9,7 +9,7 @@ export class RecentMap<K, V> {
   #newer = new Map<K, V>();
   #older: ReadonlyMap<K, V> = new Map();
 
-  /** `sizeMax`: how large all entries together can get. The map always keeps the newest half of that. */
+  /** `sizeMax`: how large all entries together can get. `set` always keeps the newest half of that. */
   constructor(sizeMax: number) {
     this.#sizeMax = sizeMax;
   }

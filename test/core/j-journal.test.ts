@@ -431,6 +431,22 @@ test("J8: after a decision, an executed row counts, and an older row that is wri
   expect(verdictAfter(...[4, 5, 6, 7].map((offset) => [offset, End.parked] as const), parked)).toBe("granted");
 });
 
+test("J8: the order of rows also counts within one record of the journal, and across its parts", () => {
+  const verdictAfter = (...parts: readonly (readonly number[])[]): string | undefined => {
+    const leader = voting();
+    leader.journalAnswers = false;
+    for (const offsets of parts) {
+      const ids = offsets.map((offset) => (offset < 100 ? "pay-7" : `other-${offset}`));
+      leader.recorded(offsets, ids, { end: End.parked });
+    }
+    const rows = leader.journal.rows();
+    leader.step({ type: "journal-read", entries: [{ offset: 0, atMs: 0, rows }], next: 1 });
+    return leader.doubt("m/1", doubtsOf(1, [9], { ...PAY_7, decided: Float64Array.of(0, 3) }))[0];
+  };
+  expect([verdictAfter([2, 3]), verdictAfter([3, 4])]).toEqual(["granted", "adopted"]);
+  expect([verdictAfter([4, 100], [101], [3]), verdictAfter([3, 100], [101], [4])]).toEqual(["granted", "adopted"]);
+});
+
 test("J8: a decision does not count if the parked record was executed after all", () => {
   const leader = voting();
   leader.doubt("m/1", doubtsOf(1, [3], PAY_7));

@@ -107,7 +107,7 @@ test("R6: step 3: a task that ended unknown on another node is given away to be 
   expect(leader.doubt("n/1", doubtsOf(4, [0], IN_TWO))).toEqual(["adopted"]);
 });
 
-test("R6: step 3: the leader forgets when a run ended unknown as soon as the task is committed", () => {
+test("R6: step 3: when a task is committed, the leader forgets the time of its unknown end", () => {
   const leader = voting();
   leader.claim("m/1", claimOf(1, [0, 1]));
   leader.doubt("m/1", doubtsOf(2, [0, 1], { openRuns: Uint8Array.of(OpenRun.unknown, OpenRun.unknown) }));

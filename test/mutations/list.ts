@@ -226,6 +226,9 @@ export const mutations: readonly Mutation[] = [
     "J8: a node tells about which parked record a person has decided": {
       "j8-told": ["takeLetters(window.decisions, batch.decisions,", "takeLetters(new Map(), batch.decisions,"],
     },
+    "J8: the order of rows also counts within one record of the journal, and across its parts": {
+      "j8-rows-reversed": ["found.length > 1 ? found.reverse() : found", "found"],
+    },
     "J8: after a decision, an executed row counts, and an older row that is written again does not overrule it": {
       "j8-once": ["found.sinceDecided === null || isOverruled", "found.sinceDecided === null"],
     },
@@ -586,7 +589,7 @@ export const mutations: readonly Mutation[] = [
     "R6: step 3: a task that ended unknown on another node is given away to be checked, after effectSettleMs": {
       "r6-unknown-settles": ["if (!grants.hasSettled(pid, offset)) return;", ""],
     },
-    "R6: step 3: the leader forgets when a run ended unknown as soon as the task is committed": {
+    "R6: step 3: when a task is committed, the leader forgets the time of its unknown end": {
       "r6-unknown-kept": ["this.grants.committed(pid, watermark);", ""],
     },
     "R6: step 4: when the node that executed a record is gone, the leader asks the new owner for the record's id": {

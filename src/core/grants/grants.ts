@@ -120,7 +120,7 @@ class GrantsState {
     return now >= since + this.#ctx.topic(pid).effectSettleMs;
   }
 
-  /** A task can be committed before the leader hears how it ended. Then its entry ends without a change. */
+  /** Forgets the times of committed tasks. `change` misses a task that is committed before the leader hears its end. */
   committed(pid: PartitionId, watermark: number): void {
     this.#unknownSince.deleteBelow(pid, watermark);
   }

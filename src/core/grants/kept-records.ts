@@ -9,7 +9,7 @@ const ROWS_MAX = 65_536;
 /** After `makeRoom`, the map of older records keeps this many rows for `ROOM_MS`. */
 const ROOM_ROWS_MAX = 5 * ROWS_MAX;
 export const ROOM_MS = 60_000;
-/** The arrays that hold the rows of one partition take as much memory as this many rows, even if they are short. */
+/** Each partition in a record counts as this many extra rows, because even short arrays take memory. */
 const ROWS_PER_PARTITION = 4;
 
 /** A record of the journal. Its rows are made ready for searches when the first task is looked up. */

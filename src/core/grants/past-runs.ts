@@ -14,7 +14,7 @@ import { KeptRecord, KeptRecords } from "./kept-records.ts";
 const ASK_AGAIN_MS = 2_000;
 /** A journal record can have 700 kB, so at most this many are read at the same time. */
 const READS_MAX = 16;
-/** So many reads at once suggest that tasks come again in a new order. Then each record is needed again and again. */
+/** With this many reads under way, the leader keeps more old records. Tasks in a new order need each one many times. */
 const MANY_READS = 4;
 /** When a read ends, the leader looks up at most this many task ids. It looks up the others when nodes ask again. */
 const ANSWERS_PER_READ_MAX = 64;

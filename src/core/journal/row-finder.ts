@@ -5,7 +5,10 @@ export interface FoundRow {
   readonly i: number; // the index of the row in `rows`
 }
 
-/** A link has three numbers: where the link before it ends (0 if there is none), the part, and the row in that part. */
+/**
+ * A link has three numbers: where the link before it ends (0 if there is none), the part, and the row in that part. A
+ * part is the rows of one partition.
+ */
 const LINK_WORDS = 3;
 
 /** Finds the rows of one journal record by the hash of their task id. Hashes that end with the same bits form a chain. */
