@@ -43,9 +43,10 @@ function firstsText(topic: string, firsts: readonly (FirstRun | null)[]): string
     const { partition, atMs, offset } = run;
     const group = groups.at(-1);
     if (group?.partition === partition && group.atMs === atMs) group.offsets.push(offset);
-    else groups.push({ partition, atMs, offsets: [offset] });
+    else if (groups.length < RANGES_MAX) groups.push({ partition, atMs, offsets: [offset] });
+    else break;
   }
-  const texts = groups.slice(0, RANGES_MAX).flatMap(({ partition, atMs, offsets }) => {
+  const texts = groups.flatMap(({ partition, atMs, offsets }) => {
     const at = atMs === 0 ? "" : `@${new Date(atMs).toISOString()}`;
     return rangesText(offsets)
       .split(" ")

@@ -60,7 +60,6 @@ const TRANSACTIONAL_FLAG = 0x10;
 const CONTROL_FLAG = 0x20;
 const ABORT_MARKER = 0;
 
-const NO_BYTES = new Uint8Array(0);
 const RECORD_BYTES = 160;
 const BYTE_ORDER_MARK = 0xfeff;
 
@@ -265,10 +264,17 @@ function isAbortMarker(buffer: Buffer, at: number, end: number): boolean {
   return key !== null && key.length >= 4 && ((key[2] ?? 0) << 8) + (key[3] ?? 0) === ABORT_MARKER;
 }
 
+function isAsciiAt(buffer: Buffer, start: number, text: string): boolean {
+  for (let i = 0; i < text.length; i++)
+    if (buffer[start + i]! >= 0x80 || buffer[start + i] !== text.charCodeAt(i)) return false;
+  return true;
+}
+
 class RecordReader {
   at: number;
   readonly #buffer: Buffer;
   readonly #end: number;
+  readonly #names: string[] = [];
 
   constructor(buffer: Buffer, at: number, end: number) {
     this.#buffer = buffer;
@@ -324,12 +330,28 @@ class RecordReader {
     if (count <= 0) return NO_HEADERS;
     const headers: Record<string, Uint8Array> = {};
     for (let i = 0; i < count; i++) {
-      const name = this.bytes()?.toString("utf8") ?? "";
-      const value = Uint8Array.prototype.slice.call(this.bytes() ?? NO_BYTES); // a copy, so the answer can be freed
+      const name = this.#name(i);
+      const value = this.#copyOfBytes(); // a copy, so the answer can be freed
       // A plain assignment to `__proto__` would set the object's prototype.
       if (name === "__proto__") Object.defineProperty(headers, name, { value, enumerable: true, configurable: true });
       else headers[name] = value;
     }
     return headers;
+  }
+
+  /** Most records have the same header names as the record before. Comparing a name is faster than decoding it. */
+  #name(index: number): string {
+    const start = this.skipBytes();
+    if (start < 0) return "";
+    const before = this.#names[index];
+    if (before?.length === this.at - start && isAsciiAt(this.#buffer, start, before)) return before;
+    return (this.#names[index] = this.#buffer.toString("utf8", start, this.at));
+  }
+
+  #copyOfBytes(): Buffer {
+    const start = this.skipBytes();
+    const copy = Buffer.allocUnsafeSlow(start < 0 ? 0 : this.at - start);
+    if (start >= 0) this.#buffer.copy(copy, 0, start, this.at);
+    return copy;
   }
 }

@@ -23,8 +23,10 @@ export interface BatchSpec {
   /** Larger than the last of `deltas` if compaction removed the last records. */
   readonly lastDelta?: number;
   readonly value?: (delta: number) => string | null;
-  readonly headers?: readonly (readonly [string, string | null])[];
+  readonly headers?: Headers | ((delta: number) => Headers);
 }
+
+type Headers = readonly (readonly [name: string | Buffer, value: string | null])[];
 
 const CODECS: Readonly<Record<Compression, number>> = {
   none: 0,
@@ -75,15 +77,15 @@ function field(text: string | Buffer | null): Buffer {
 }
 
 function record(delta: number, key: Buffer | null, value: string | null, spec: BatchSpec): Buffer {
-  const headers = (spec.headers ?? []).flatMap(([name, header]) => [field(name), field(header)]);
+  const headers = typeof spec.headers === "function" ? spec.headers(delta) : (spec.headers ?? []);
   const body = Buffer.concat([
     Buffer.from([0]),
     varint(delta * 10), // the timestamp's delta
     varint(delta),
     field(key),
     field(value),
-    varint(spec.headers?.length ?? 0),
-    ...headers,
+    varint(headers.length),
+    ...headers.flatMap(([name, header]) => [field(name), field(header)]),
   ]);
   return Buffer.concat([varint(body.length), body]);
 }

@@ -48,6 +48,16 @@ test("consecutive batches are decoded into offsets, timestamps, values and heade
   expect(list).toEqual(headers.map((header) => [...header]));
 });
 
+test("each record of a batch has its own header names, also if they look like those of the record before", () => {
+  const latin1 = Buffer.from("é", "latin1"); // this is not UTF-8, but its byte is the character's number
+  const names = ["task-id", "task-id", "task-ix", "task", "task-id", "", "é", latin1, "é"];
+  const headers = (delta: number) => [[names[delta]!, `v${delta}`] as const];
+  const [run] = decodeRecordBatches(bytesOf({ baseOffset: 0, deltas: [...names.keys()], headers }), 0, []);
+  expect(run?.records.map((record) => Object.entries(record.headers).join())).toEqual(
+    names.map((name, delta) => `${String(name)},v${delta}`),
+  );
+});
+
 test("a record that waits long keeps only its own batch in memory, not the whole fetch answer", () => {
   const value = (): string => "x".repeat(10_000);
   const headers = [["task-id", "first"]] as const;
