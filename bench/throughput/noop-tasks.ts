@@ -7,7 +7,7 @@ const isAsync = process.env["BENCH_HANDLER"] === "async";
 
 export default defineTasks<{ readonly n: number }>({
   topic: BENCH_TOPIC,
-  // No node fails here, so no task has run before. Versions without the journal still ask about a few new task ids.
+  // No node fails here, so no run is in doubt. Versions without the journal still ask about a few new task ids.
   check: () => "not-executed",
   onUnknown: "park",
   execute: isAsync

@@ -83,7 +83,7 @@ export class TaskMaker {
   }
 
   idOf(record: TaskRecord): string | TaskIdProblem {
-    return this.type.taskId(record) ?? this.#idAt(record.offset);
+    return record.knownId ?? this.type.taskId(record) ?? this.#idAt(record.offset);
   }
 
   /** Formatting a large number is slow, so all digits but the last three are cached. */

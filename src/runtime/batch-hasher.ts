@@ -1,7 +1,7 @@
 /** Hashes task ids. All nodes of a cell must hash alike, so the handshake compares `KEY_FORMAT` (R19). */
 import { KeyTag, type KeyHash } from "../../native-ish/key-hash.ts";
 import type { DeliveredBatch, EarlierLetter, Place } from "../core/events.ts";
-import { decisionIn, earlierLetterOf } from "../execution/task-id.ts";
+import { decisionIn, earlierLetterOf, type TaskIdFound } from "../execution/task-id.ts";
 import { NO_HEADERS, type TaskRecord } from "../task-log/task-log.ts";
 
 /** Change this text, and the protocol version, whenever the same record would get another hash. */
@@ -11,7 +11,7 @@ export interface HashedTopic {
   readonly name: string;
   readonly generation: number;
   /** If `taskId` returns no text, the record's position names the task. */
-  readonly taskId: (record: TaskRecord) => unknown;
+  readonly taskId: (record: TaskRecord) => TaskIdFound;
 }
 
 export type HashedBatch = Pick<
@@ -61,6 +61,7 @@ export class BatchHasher {
       const record = records[index]!;
       offsets[index] = record.offset;
       const id = topic.taskId(record);
+      if (id !== null) record.knownId = id;
       if (typeof id !== "string") {
         this.#writeOffset(record.offset);
         keyHash.hashBytesInto(this.#offset, hashes, index);

@@ -18,6 +18,11 @@ export interface TaskRecord extends RecordBytes {
   readonly headers: Readonly<Record<string, Uint8Array>>;
   readonly timestampMs: number;
   readonly valueText?: () => string;
+  /**
+   * The task id that `BatchHasher` read, or why the id is not valid. So the task gets the id that was hashed, even if
+   * the user's `taskId` would give another answer next time.
+   */
+  knownId?: string | { readonly message: string } | undefined;
   /** If the record has waited in `<topic>.later`: the place that it had in the user's topic. */
   readonly origin?: { readonly partition: number; readonly offset: number };
   /** All headers in order, with null values and repeated names. If absent, `headers` is complete. */

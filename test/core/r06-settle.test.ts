@@ -224,7 +224,7 @@ test("R6: a grant is not sent if its entry has changed since", () => {
   leader.report("n/1", { finished: [factsOf(Phase.executed, [0])] });
   leader.acknowledgeAll();
   expect(leader.words("m/1", 1)).toEqual(["doubtful", "granted"]);
-  expect(leader.verdicts("m/1", 1)!.stamps).toHaveLength(1);
+  expect([...leader.verdicts("m/1", 1)!.stamps]).toEqual([leader.entry(1)!.stamp]);
 });
 
 test("R6: a grant becomes a doubt when the filter of another member knew the task", () => {

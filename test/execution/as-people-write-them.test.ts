@@ -162,10 +162,11 @@ test("a task can be spread, destructured and written as JSON", async () => {
     const { header, payload } = task;
     const written = JSON.parse(JSON.stringify(task)) as { readonly id: string };
     seen = [{ ...task }.payload, { ...task }.id, written.id, payload, header("tenant-id")];
+    seen.push(String({ ...task }.headers["Tenant-Id"]));
   };
   expect(await endOf(takes, {}, { record: () => record(1, "5", { headers }) })).toBe(success);
   const id = "payments@one:3:1";
-  expect(seen).toEqual([5, id, id, 5, "t1"]);
+  expect(seen).toEqual([5, id, id, 5, "t1", "t1"]);
 });
 
 test("a handler does not see the async context of another handler", async () => {

@@ -93,6 +93,21 @@ test("a task that keeps failing is set aside after its attempts, and the tasks a
   expect(await committed(cell)).toBe(20);
 });
 
+test("a task has the id that was voted on, even if `taskId` gives another answer each time", async () => {
+  await using cell = await EmbeddedCell.open();
+  await cell.produce("orders", numbered(2));
+  const calls = [0, 0];
+  const taskId: TaskDefinition["taskId"] = ({ offset }) => {
+    if (++calls[offset]! === 1 && offset === 0) throw new Error("not ready");
+    return `call-${calls[offset]}`;
+  };
+  const ids: string[] = [];
+  const node = await cell.start(tasksOf({ taskId, execute: ({ id }) => void ids.push(id) }));
+  await until(() => node.status()!.core.counters.dead + ids.length === 2);
+  expect(ids).toEqual(["call-1"]); // without an id, the first record could run twice, so it is a dead letter
+  await node.stop();
+});
+
 test("a start that fails closes everything that it opened, and says why", async () => {
   await using cell = await EmbeddedCell.open();
   const taken = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });

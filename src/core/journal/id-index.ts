@@ -38,6 +38,8 @@ export interface IndexedRow {
 class Segment {
   readonly first: number;
   count = 0;
+  /** `touch` writes here, only so that the compiler does not remove its reads. */
+  touched = 0;
   readonly #capacity: number;
   #room: number;
   #slots = 0;
@@ -66,6 +68,13 @@ class Segment {
       while (this.#words[at + 2] !== 0) at = this.#next(at);
       for (let i = 0; i < SLOT_WORDS; i++) this.#words[at + i] = old[from + i]!;
     }
+  }
+
+  /** Reads the slots of some hashes. The processor then fetches them from memory together, not one after another. */
+  touch(hashes: Uint32Array, from: number, to: number): void {
+    let sum = 0;
+    for (let i = from; i < to; i++) sum ^= this.#words[this.#slotOf(hashes[2 * i]!, hashes[2 * i + 1]!) + 2]!;
+    this.touched = sum;
   }
 
   add(hi: number, lo: number, place: number, word: Word): void {
@@ -117,6 +126,11 @@ export class IdIndex {
 
   get count(): number {
     return this.#segments.reduce((sum, { count }) => sum + count, 0);
+  }
+
+  /** Makes `add` faster for the hashes from index `from` up to, but not including, `to`. */
+  prepare(hashes: Uint32Array, from: number, to: number): void {
+    this.#segments.at(-1)?.touch(hashes, from, to);
   }
 
   /** `offset`: the journal record that has the row. Returns whether a new segment was opened. */

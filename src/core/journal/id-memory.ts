@@ -14,6 +14,8 @@ import type { JournalEntry, JournalRows, ListedIds, RowsEnd } from "./rows.ts";
 
 /** The node remembers when each of the newest journal records was written, up to this many records. */
 export const TIMES_MAX = 32_768;
+/** The index reads the slots of this many rows ahead. */
+const PREPARED_ROWS = 64;
 
 export class IdMemory {
   /** The index has every row of the journal below this offset. */
@@ -123,6 +125,7 @@ export class IdMemory {
   }
 
   #addRow(hashes: Uint32Array, i: number, offset: number, word: Word): void {
+    if (i % PREPARED_ROWS === 0) this.#index.prepare(hashes, i, Math.min(i + PREPARED_ROWS, hashes.length / 2));
     if (hashes[2 * i] === 0 && hashes[2 * i + 1] === 0) return; // the node that wrote the row had forgotten the id
     if (!this.#index.add(hashes[2 * i]!, hashes[2 * i + 1]!, offset, word)) return;
     // The filter forgets its oldest generation when the index forgets its oldest segment.

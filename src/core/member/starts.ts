@@ -75,7 +75,7 @@ function execute(state: MemberState, window: PartitionWindow, afterSends: boolea
     ownership: window.ownership,
     epoch: state.epoch,
     validUntil: Math.min(state.lease.until, state.watchdogUntil),
-    offsets: Float64Array.from(offsetsOut),
+    offsets: new Float64Array(offsetsOut),
     stamps,
     attempts,
     afterSends,

@@ -119,10 +119,10 @@ export class DeltaBuilder {
       offsets: packOffsets(this.#offsets.values, 0, n),
       holder: open.holder,
       firstStamp: open.firstStamp,
-      phases: Uint8Array.from(this.#phases.values.subarray(0, n)),
-      unknownRuns: this.#anyCounts ? Uint8Array.from(this.#unknownRuns.values.subarray(0, n)) : EMPTY_BYTES,
-      attempts: this.#anyCounts ? Uint8Array.from(this.#attempts.values.subarray(0, n)) : EMPTY_BYTES,
-      hashes: open.withHashes ? Uint32Array.from(this.#hashes.values.subarray(0, this.#hashes.length)) : EMPTY_WORDS,
+      phases: new Uint8Array(this.#phases.values.subarray(0, n)),
+      unknownRuns: this.#anyCounts ? new Uint8Array(this.#unknownRuns.values.subarray(0, n)) : EMPTY_BYTES,
+      attempts: this.#anyCounts ? new Uint8Array(this.#attempts.values.subarray(0, n)) : EMPTY_BYTES,
+      hashes: open.withHashes ? new Uint32Array(this.#hashes.values.subarray(0, this.#hashes.length)) : EMPTY_WORDS,
     });
     this.#offsets.clear();
     this.#phases.clear();

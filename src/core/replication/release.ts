@@ -58,20 +58,17 @@ function validated(leader: LeaderState, what: PendingVerdicts): VerdictBatch {
   const plain: VerdictBatch = { number, pid, ownership, results, stamps, attempts, firsts };
   if (stamps.length === 0) return plain;
   const table = leader.replica.table.partition(pid);
-  const valid: number[] = [];
+  const withdrawn = new Set<number>();
   let given = 0;
   for (let i = 0; i < results.length; i++) {
     if (!gives(results[i]!)) continue;
-    const stamp = stamps[given]!;
+    const stamp = stamps[given++]!;
     const offset = offsetAt(offsets, i);
-    if (table.stampOf(offset) === stamp && table.holderOf(offset) === what.peer) valid.push(given);
-    else results[i] = Verdict.doubtful;
-    given++;
+    if (table.stampOf(offset) === stamp && table.holderOf(offset) === what.peer) continue;
+    results[i] = Verdict.doubtful;
+    withdrawn.add(given - 1);
   }
-  if (valid.length === stamps.length) return plain;
-  return {
-    ...plain,
-    stamps: Float64Array.from(valid, (at) => stamps[at]!),
-    attempts: attempts.length === 0 ? attempts : Uint8Array.from(valid, (at) => attempts[at]!),
-  };
+  if (withdrawn.size === 0) return plain;
+  const isValid = (_: number, at: number): boolean => !withdrawn.has(at);
+  return { ...plain, stamps: stamps.filter(isValid), attempts: attempts.filter(isValid) };
 }

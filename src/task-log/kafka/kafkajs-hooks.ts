@@ -6,7 +6,7 @@
  * - If a position is out of range, kafkajs commits offset -2 with empty metadata.
  * - kafkajs repeats a failed commit in a newer group generation.
  *
- * It also makes kafkajs write null headers and repeated header names, and write large records faster.
+ * It also makes kafkajs write null headers and repeated header names.
  */
 
 import { type IHeaders, type Kafka, PartitionAssigners } from "kafkajs";
@@ -22,6 +22,7 @@ import fetchRequest, { type FetchRequestTopic } from "kafkajs/src/protocol/reque
 import { keyOf } from "../partition-positions.ts";
 import type { AssignedPartition } from "../task-log.ts";
 import { decodeFetchResponse, type FetchResponse } from "./fetch-response.ts";
+import "./kafkajs-encoder.ts";
 
 export interface GroupHooks {
   join(group: ConsumerGroup, original: () => Promise<void>): Promise<void>;
@@ -66,16 +67,6 @@ const originalOutOfRange = ConsumerGroup.prototype.recoverFromOffsetOutOfRange;
 ConsumerGroup.prototype.recoverFromOffsetOutOfRange = async function (error: unknown): Promise<void> {
   if (!hooksByCluster.has(this.cluster)) return originalOutOfRange.call(this, error);
   throw new KafkaJSNonRetriableError("an out-of-range position reached kafkajs's own recovery");
-};
-
-// kafkajs copies each record into several new buffers, and fills each buffer with zeros first. That takes time. The zeros
-// are not needed, because nothing reads bytes that are not written yet.
-Encoder.prototype.ensureAvailable = function (length: number): void {
-  const needed = this.offset + length;
-  if (needed <= this.buf.length) return;
-  const larger = Buffer.allocUnsafeSlow(Encoder.nextPowerOfTwo(needed));
-  this.buf.copy(larger, 0, 0, this.offset);
-  this.buf = larger;
 };
 
 const NULL_HEADER = Buffer.alloc(0);

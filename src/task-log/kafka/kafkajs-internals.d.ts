@@ -129,6 +129,8 @@ declare module "kafkajs/src/protocol/encoder" {
     buf: Buffer;
     offset: number;
     ensureAvailable: (this: Encoder, length: number) => void;
+    writeEncoder: (this: Encoder, inner: Encoder) => Encoder;
+    writeEncoderArray: (this: Encoder, inners: readonly Encoder[]) => Encoder;
     writeInt8(value: number): this;
     writeInt32(value: number): this;
     writeString(value: string): this;

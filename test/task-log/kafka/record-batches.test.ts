@@ -48,8 +48,8 @@ test("consecutive batches are decoded into offsets, timestamps, values and heade
   expect(list).toEqual(headers.map((header) => [...header]));
 });
 
-test("each record of a batch has its own header names, also if they look like those of the record before", () => {
-  const latin1 = Buffer.from("é", "latin1"); // this is not UTF-8, but its byte is the character's number
+test("each record of a batch has its own header names, even if they look like those of the record before", () => {
+  const latin1 = Buffer.from("é", "latin1"); // 0xE9 is not valid UTF-8, but it equals the character code of é
   const names = ["task-id", "task-id", "task-ix", "task", "task-id", "", "é", latin1, "é"];
   const headers = (delta: number) => [[names[delta]!, `v${delta}`] as const];
   const [run] = decodeRecordBatches(bytesOf({ baseOffset: 0, deltas: [...names.keys()], headers }), 0, []);

@@ -1,0 +1,35 @@
+import { expect, test } from "bun:test";
+import fc from "fast-check";
+import Encoder from "kafkajs/src/protocol/encoder";
+import { LARGE_BYTES, ROOM_BYTES } from "../../../src/task-log/kafka/kafkajs-encoder.ts";
+
+const ENCODERS = 4;
+const bytesOf = ({ buf, offset }: Encoder): Buffer => buf.subarray(0, offset);
+
+test("encoders keep their own bytes, however they are written into each other and used again", () => {
+  const index = fc.nat(ENCODERS - 1);
+  const length = fc.constantFrom(0, 3, ROOM_BYTES / 2, ROOM_BYTES, ROOM_BYTES + 1, LARGE_BYTES);
+  const steps = fc.array(fc.record({ into: index, from: fc.option(index, { freq: 2 }), length }), { maxLength: 12 });
+  fc.assert(
+    fc.property(steps, (all) => {
+      const encoders = Array.from({ length: ENCODERS }, () => new Encoder());
+      const expected = encoders.map(() => Buffer.alloc(0));
+      for (const [step, { into, from, length }] of all.entries()) {
+        if (from === into) continue;
+        const added = from === null ? Buffer.alloc(length, step + 1) : expected[from]!;
+        if (from === null) encoders[into]!.writeBuffer(added);
+        else encoders[into]!.writeEncoderArray([encoders[from]!]);
+        expected[into] = Buffer.concat([expected[into]!, added]);
+      }
+      return encoders.every((encoder, i) => bytesOf(encoder).equals(expected[i]!));
+    }),
+    { numRuns: 3_000 },
+  );
+});
+
+test("a large encoder is not copied when it is written behind a few bytes", () => {
+  const inner = new Encoder().writeBuffer(Buffer.alloc(LARGE_BYTES, 1));
+  const outer = new Encoder().writeInt32(7).writeEncoder(new Encoder().writeInt8(2).writeEncoder(inner));
+  expect(outer.buf.buffer).toBe(inner.buf.buffer);
+  expect([...bytesOf(outer).subarray(0, 6)]).toEqual([0, 0, 0, 7, 2, 1]);
+});
