@@ -29,6 +29,25 @@ export interface EarlierLetter {
   readonly isUnclear: boolean; // nobody knew whether the task had run
 }
 
+/** The failures of a task that used no attempt, because its service was down (R23). */
+export interface Excuses {
+  readonly count: number;
+  readonly agoMs: number; // since the first of them
+}
+
+/** What a record says about the start of its task. */
+export interface Wait {
+  readonly attempts: number;
+  readonly ms: number; // how long the task must still wait
+  readonly excuses?: Excuses;
+}
+
+/** The error of an attempt says that the handler's service is unreachable or overloaded (R23). */
+export interface ServiceTrouble {
+  /** The service refused the request and asks for this pause; 0 if it named none. Null for all other trouble. */
+  readonly retryAfterMs: number | null;
+}
+
 export interface DeliveredBatch {
   readonly pid: PartitionId;
   readonly ownership: number; // changes with every assignment of the partition to this node
@@ -42,11 +61,8 @@ export interface DeliveredBatch {
   readonly decisions?: ReadonlyMap<number, Place>;
   /** Letters from an earlier dedup epoch, by their offset. */
   readonly earlierLetters?: ReadonlyMap<number, EarlierLetter>;
-  /**
-   * Records that must run later, or have waited in `<topic>.later`, by their offset. `ms`: how long they must still
-   * wait.
-   */
-  readonly waits?: ReadonlyMap<number, { readonly attempts: number; readonly ms: number }>;
+  /** Records that must run later, or have waited in `<topic>.later`, by their offset. */
+  readonly waits?: ReadonlyMap<number, Wait>;
   readonly logEpoch: number;
   readonly logEnd: number;
 }
@@ -149,6 +165,7 @@ export type MemberEvent =
       readonly outcomes: Uint8Array;
       readonly runMs: Uint32Array; // how long each handler ran, in whole milliseconds
       readonly handlerMs: number; // the sum of these times before rounding
+      readonly troubles?: ReadonlyMap<number, ServiceTrouble>; // by offset
     }
   | {
       readonly type: "check-result";

@@ -14,6 +14,8 @@ export interface TopicSettings {
   readonly attemptsMax: number;
   readonly retryBackoffMs: number;
   readonly retryBackoffMaxMs: number;
+  /** For this long after its first excused failure, a task uses no attempts in an outage. 0: never (R23). */
+  readonly outageMaxMs: number;
 }
 
 export interface CoreSettings {

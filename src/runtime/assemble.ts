@@ -84,6 +84,7 @@ const NO_HANDLER = {
   attemptsMax: 1,
   retryBackoffMs: 0,
   retryBackoffMaxMs: 0,
+  outageMaxMs: 0,
 } as const;
 
 function topicSettings(topic: CellTopic, own?: OpenedTopic): TopicSettings {
@@ -104,6 +105,7 @@ function topicSettings(topic: CellTopic, own?: OpenedTopic): TopicSettings {
     attemptsMax: task.attemptsMax,
     retryBackoffMs: task.retryBackoffMs,
     retryBackoffMaxMs: task.retryBackoffMaxMs,
+    outageMaxMs: 3_600_000,
   };
 }
 

@@ -207,6 +207,7 @@ export class Cell {
           attemptsMax: 3,
           retryBackoffMs: 100,
           retryBackoffMaxMs: 5_000,
+          outageMaxMs: 3_600_000,
           ...topic,
         },
       ],

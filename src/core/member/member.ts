@@ -9,6 +9,7 @@ import type { PeerMessage } from "../messages.ts";
 import { answer } from "./answers.ts";
 import { applyVerdicts } from "./verdicts.ts";
 import { Commits } from "./commits.ts";
+import { HandOver } from "./hand-over.ts";
 import { assign, deliver, partitionInfo } from "./intake.ts";
 import { partitionProblem, resumePartitions, setSuspended } from "./pauses.ts";
 import { takeSetAsideResult } from "./set-aside.ts";
@@ -23,6 +24,7 @@ export class Member {
   readonly reports: Reports;
   readonly #ctx: Context;
   readonly #send: (message: PeerMessage) => void;
+  readonly #handOver: HandOver;
   #isolationAborted = false;
   #leftGroupAt = -Infinity;
 
@@ -31,6 +33,7 @@ export class Member {
     this.#send = send;
     this.state = newMemberState(ctx, replica);
     this.commits = new Commits(this.state);
+    this.#handOver = new HandOver(this.state, this.commits);
     this.reports = new Reports(this.state, send);
   }
 
@@ -225,7 +228,7 @@ export class Member {
     this.#barrierThrough();
     this.#joinAnew();
     this.#isolation();
-    this.#drain();
+    this.#handOver.turn();
     this.reports.turn();
   }
 
@@ -254,15 +257,6 @@ export class Member {
     if (state.group.isMember && now - lastUntil >= this.#ctx.settings.isolateAfterMs) {
       state.group.leave();
       this.#ctx.log("warn", "isolated: no leader answered for isolateAfterMs; leaving the consumer group");
-      this.#ctx.emit({ type: "leave-group" });
-    }
-  }
-
-  #drain(): void {
-    const { state } = this;
-    if (!state.draining || state.handlersToEnd > 0 || this.commits.busy) return;
-    if (state.group.isMember) {
-      state.group.leave();
       this.#ctx.emit({ type: "leave-group" });
     }
   }
