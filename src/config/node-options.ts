@@ -63,6 +63,8 @@ export interface NodeOptions {
   readonly retryBackoffMs?: NodeConfig["retryBackoffMs"];
   /** Longest wait between two attempts. Default: 10000 ms. */
   readonly retryBackoffMaxMs?: NodeConfig["retryBackoffMaxMs"];
+  /** How long the failures of a task use no attempts in an outage; 0: they always do. Default: 3600000 ms. */
+  readonly outageMaxMs?: NodeConfig["outageMaxMs"];
   /** A task that must wait longer than this moves from TOPIC to TOPIC.later. Default: 30000 ms. */
   readonly retryInPlaceMs?: NodeConfig["retryInPlaceMs"];
   /** A handler that runs longer is aborted; its end is then unknown. Default: 60000 ms. */

@@ -158,6 +158,12 @@ export const nodeOptions = {
   attemptsMax: bound(WORK, "attempts", 5, "attempts of a failing task before it becomes a dead letter", 255),
   retryBackoffMs: ms(WORK, 200, "wait before the second attempt; doubles with each, with jitter"),
   retryBackoffMaxMs: ms(WORK, 10_000, "longest wait between two attempts"),
+  outageMaxMs: ms(
+    WORK,
+    3_600_000,
+    "how long the failures of a task use no attempts in an outage; 0: they always do",
+    0,
+  ),
   retryInPlaceMs: ms(WORK, 30_000, "a task that must wait longer than this moves from TOPIC to TOPIC.later"),
   handlerTimeoutMs: ms(WORK, 60_000, "a handler that runs longer is aborted; its end is then unknown"),
   abortGraceMs: ms(

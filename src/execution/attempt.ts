@@ -73,6 +73,15 @@ export class Attempt implements TaskContext, Clocked {
     return this.deadlineMs - this.#type.handlerTimeoutMs;
   }
 
+  get isLastAttempt(): boolean {
+    return this.attempt >= this.#type.attemptsMax;
+  }
+
+  /** True if the first reason to abort the attempt was its time limit. */
+  get hasTimedOut(): boolean {
+    return this.#reason?.name === "TimeoutError";
+  }
+
   get token(): FencingToken {
     return new FencingToken(this.#epoch, this.#sequence);
   }

@@ -1,5 +1,5 @@
 /** Calls handlers and turns the end of each call into an outcome (R23). */
-import { Outcome } from "../core/events.ts";
+import { Outcome, type ServiceTrouble } from "../core/events.ts";
 import { type PartitionId, logPlace, partitionOf, topicIndexOf } from "../core/identity.ts";
 import { describeError, stackOf } from "../errors.ts";
 import type { TaskRecord } from "../task-log/task-log.ts";
@@ -8,7 +8,7 @@ import { decodeJson } from "./decode-json.ts";
 import type { Task, TaskType } from "./define.ts";
 import type { FailureLog } from "./failure-log.ts";
 import { currentAttempt, type handlerContext } from "./handler-context.ts";
-import { endOf } from "./outcome-errors.ts";
+import { endOf, isFailedForGood, OUTAGE, troubleOf } from "./outcome-errors.ts";
 import type { Outbox } from "./outbox.ts";
 import { failureOf } from "./returned.ts";
 import { PENDING, valueNow, whenSettled } from "./settled.ts";
@@ -316,8 +316,17 @@ export class Attempts implements AttemptHost {
     if (outcome === Outcome.unknown) this.#options.count.unknown++;
     else this.#options.count.failed++;
     this.#end(attempt, outcome);
+    const trouble = this.#troubleOf(attempt, thrown);
+    if (trouble !== null) this.#options.outbox.partition(attempt.pid).addTrouble(attempt.offset, trouble);
     attempt.abort(LEFT_BEHIND, attempt.killAtMs); // cancels requests that the failed handler left open
     this.#tell(message, attempt, thrown);
+  }
+
+  /** The error of an aborted handler comes from the abort, and says nothing about the service. */
+  #troubleOf(attempt: Attempt, thrown: unknown): ServiceTrouble | null {
+    if (!attempt.aborted) return troubleOf(thrown);
+    // Without a check, nobody can find out whether the silent service did the work.
+    return attempt.hasTimedOut && this.typeOf(attempt.pid).check !== null && !isFailedForGood(thrown) ? OUTAGE : null;
   }
 
   #end({ pid, offset, ranMs }: Attempt, outcome: Outcome): void {

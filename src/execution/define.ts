@@ -48,8 +48,10 @@ export interface TaskContext {
   readonly signal: AbortSignal;
   /** Send the token with each write. A sink that refuses older tokens cannot be changed by an older run of the task. */
   readonly token: FencingToken;
-  /** 1 for the first attempt, 0 in a check. */
+  /** 1 for the first attempt, 0 in a check. A failure in an outage uses no attempt, so a number can come again. */
   readonly attempt: number;
+  /** True if a failure now makes the task a dead letter, unless it is a failure in an outage. False in a check. */
+  readonly isLastAttempt: boolean;
   readonly log: TaskLogger;
 }
 
@@ -118,6 +120,8 @@ export interface TaskDefinition<T = unknown> {
   readonly attemptsMax?: number;
   readonly retryBackoffMs?: number;
   readonly retryBackoffMaxMs?: number;
+  /** For how long the failures of a task use no attempts while its service is down or busy. 0: every failure counts. */
+  readonly outageMaxMs?: number;
   readonly handlerTimeoutMs?: number;
   readonly abortGraceMs?: number;
   readonly checkTimeoutMs?: number;
@@ -138,6 +142,7 @@ export interface TaskDefaults {
   readonly attemptsMax: number;
   readonly retryBackoffMs: number;
   readonly retryBackoffMaxMs: number;
+  readonly outageMaxMs: number;
   readonly handlerTimeoutMs: number;
   readonly abortGraceMs: number;
   readonly checkTimeoutMs: number;

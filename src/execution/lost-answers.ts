@@ -2,6 +2,7 @@
  * Recognises errors which mean that a request was sent but its answer got lost: the service may have done the work.
  * Without a check, such a run ends unknown (R23). An error that can mean both counts as a lost answer.
  */
+import { retryAfterIn } from "./retry-after.ts";
 
 /** The operating system's codes for a connection that broke. With the system call `connect`, nothing was sent. */
 const SOCKET_CODES = [
@@ -55,6 +56,21 @@ const UNREACHED = anyOf(
   /ConnectionRefused|FailedToOpenSocket|CONNECT_TIMEOUT|0800[14]|57P03|P1001/,
 );
 
+/** The server has no room for the request. */
+const OVERLOADED = anyOf(
+  /Throttling(?:Exception)?|RequestLimitExceeded|ProvisionedThroughputExceededException/, // AWS, with status 400
+  /53300|ER_CON_COUNT_ERROR/, // PostgreSQL and MySQL: too many connections
+);
+
+/** The server answered, and one bad request is enough to get such an answer. */
+const BAD_ANSWER = anyOf(/ZlibError|\w+DecompressionError|TooManyRedirects|StripeAPIError|InternalError/);
+
+/** 500 is missing, because one bad payload often causes it. Proxies and some APIs use the statuses above 520. */
+const OUTAGE_STATUSES: ReadonlySet<number> = new Set([408, 429, 502, 503, 504, 521, 522, 523, 524, 529]);
+
+/** gRPC: deadline exceeded, unavailable. */
+const GRPC_OUTAGE_CODES: ReadonlySet<unknown> = new Set([4, 14]);
+
 /** gRPC: cancelled, unknown, deadline exceeded, internal, unavailable, data loss. */
 const GRPC_CODES: ReadonlySet<unknown> = new Set([1, 2, 4, 13, 14, 15]);
 
@@ -81,7 +97,25 @@ const LOST_IN_WORDS: readonly RegExp[] = [
   /\b(?:Internal Server Error|Bad Gateway|Service Unavailable|Too Many Requests)\b/i,
 ];
 
-interface Fields {
+/** A response, or an error that has the fields of its response. */
+interface Answer {
+  readonly status?: unknown;
+  readonly statusCode?: unknown;
+  readonly headers?: unknown;
+  readonly redirected?: unknown; // fetch
+  readonly redirectUrls?: { readonly length?: unknown }; // got
+  readonly request?: { readonly _redirectable?: { readonly _isRedirect?: unknown } }; // axios
+}
+
+/** The service did not take the request. */
+export interface Refusal {
+  readonly status: 429 | 503;
+  readonly retryAfterMs: number;
+}
+
+const REFUSAL_IN_WORDS = { 429: /\b429\b|Too Many Requests/gi, 503: /\b503\b|Service Unavailable/gi } as const;
+
+interface Fields extends Answer {
   readonly name?: unknown;
   readonly type?: unknown;
   readonly code?: unknown;
@@ -91,18 +125,23 @@ interface Fields {
   readonly syscall?: unknown;
   readonly metadata?: unknown;
   readonly details?: unknown;
-  readonly status?: unknown;
-  readonly statusCode?: unknown;
   readonly httpStatus?: unknown;
-  readonly response?: { readonly status?: unknown; readonly statusCode?: unknown } | null;
+  readonly response?: Answer | null;
+  readonly $response?: Answer;
   readonly $metadata?: { readonly httpStatusCode?: unknown };
 }
 
-/** `chain`: the error, and all errors around and inside it. */
-export function losesAnswer(error: Fields, chain: readonly Fields[]): boolean {
-  if (isUnclearStatus(statusOf(error))) return true;
+/**
+ * `chain`: the error, and all errors around and inside it. `refusal`: of the error or one inside it. A wrapper often
+ * repeats the status of its cause.
+ */
+export function losesAnswer(error: Fields, chain: readonly Fields[], refusal: Refusal | null): boolean {
+  const status = statusOf(error);
+  if (status === refusal?.status) return false;
+  if (isUnclearStatus(status)) return true;
   if (failedToConnect(error, chain)) return false;
-  const text = typeof error.message === "string" ? error.message : "";
+  const message = typeof error.message === "string" ? error.message : "";
+  const text = refusal === null ? message : message.replace(REFUSAL_IN_WORDS[refusal.status], "");
   const rest = text.replace(UNREACHED_IN_WORDS, "");
   if (SOCKET_CODE_IN_WORDS.test(rest)) return true;
   const labels = labelsOf(error);
@@ -119,6 +158,32 @@ export function losesAnswer(error: Fields, chain: readonly Fields[]): boolean {
 export function isServerTrouble(error: Fields): boolean {
   if (isConnectCall(error) || isBroken(error) || isFailingStatus(statusOf(error))) return true;
   return labelsOf(error).some((label) => UNREACHED.test(label));
+}
+
+/** True if the error says that other requests to the same service would fail too. Reads no message. */
+export function isOutage(error: Fields): boolean {
+  const labels = labelsOf(error);
+  if (labels.some((label) => OVERLOADED.test(label))) return true;
+  const status = statusOf(error);
+  if (status !== null && status >= 400 && status < 600) return OUTAGE_STATUSES.has(status);
+  if (isGrpc(error)) return GRPC_OUTAGE_CODES.has(error.code);
+  return isServerTrouble(error) && !labels.some((label) => BAD_ANSWER.test(label));
+}
+
+/** 429, or 503 with `Retry-After`. After a redirect it is no refusal: the first request may have done the work. */
+export function refusalOf(error: Fields): Refusal | null {
+  const status = statusOf(error);
+  if (status !== 429 && status !== 503) return null;
+  const answer = error.response ?? error.$response ?? error;
+  if (wasRedirected(answer)) return null;
+  const retryAfterMs = retryAfterIn(answer.headers ?? error.headers);
+  return status === 503 && retryAfterMs === null ? null : { status, retryAfterMs: retryAfterMs ?? 0 };
+}
+
+function wasRedirected({ redirected, redirectUrls, request }: Answer): boolean {
+  return (
+    redirected === true || Number(redirectUrls?.length) > 0 || request?.["_redirectable"]?.["_isRedirect"] === true
+  );
 }
 
 export function statusOf({ status, statusCode, httpStatus, response, $metadata }: Fields): number | null {
@@ -139,8 +204,11 @@ function isConnectCall({ syscall }: Fields): boolean {
 
 function isBroken(error: Fields): boolean {
   if (error.name === "S3Error" && S3_CODES.has(error.code)) return true;
-  const isGrpc = error.metadata !== undefined || error.details !== undefined;
-  return (isGrpc && GRPC_CODES.has(error.code)) || labelsOf(error).some((label) => BROKEN.test(label));
+  return (isGrpc(error) && GRPC_CODES.has(error.code)) || labelsOf(error).some((label) => BROKEN.test(label));
+}
+
+function isGrpc({ code, metadata, details }: Fields): boolean {
+  return typeof code === "number" && (metadata !== undefined || details !== undefined);
 }
 
 /** Clients differ in where they say what kind of error it is. Some say it only by the error's class. */

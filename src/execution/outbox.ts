@@ -1,4 +1,4 @@
-import type { CheckResult, Outcome } from "../core/events.ts";
+import type { CheckResult, Outcome, ServiceTrouble } from "../core/events.ts";
 import type { PartitionId } from "../core/identity.ts";
 
 const CAPACITY_FIRST = 64;
@@ -10,6 +10,7 @@ class PartitionResults {
   runMs = new Uint32Array(CAPACITY_FIRST);
   count = 0;
   handlerMs = 0;
+  troubles: Map<number, ServiceTrouble> | null = null;
   readonly #filled: PartitionResults[];
 
   constructor(pid: PartitionId, filled: PartitionResults[]) {
@@ -25,6 +26,10 @@ class PartitionResults {
     this.outcomes[this.count] = outcome;
     this.runMs[this.count] = runMs;
     this.count++;
+  }
+
+  addTrouble(offset: number, trouble: ServiceTrouble): void {
+    (this.troubles ??= new Map()).set(offset, trouble);
   }
 
   #grow(): void {
@@ -47,6 +52,7 @@ export interface HandlerResults {
   readonly outcomes: Uint8Array;
   readonly runMs: Uint32Array;
   readonly handlerMs: number; // how long these handlers ran in total, not rounded
+  readonly troubles?: ReadonlyMap<number, ServiceTrouble>; // by offset
 }
 
 export interface OutboxHandlers {
@@ -118,15 +124,17 @@ export class Outbox {
   #flush(): void {
     this.#scheduled = null;
     for (const results of this.#filled.splice(0)) {
-      const { pid, count, handlerMs } = results;
+      const { pid, count, handlerMs, troubles } = results;
       results.count = 0;
       results.handlerMs = 0;
+      results.troubles = null;
       this.#handlers.onResults({
         pid,
         offsets: results.offsets.slice(0, count),
         outcomes: results.outcomes.slice(0, count),
         runMs: results.runMs.slice(0, count),
         handlerMs,
+        ...(troubles === null ? null : { troubles }),
       });
     }
     const checks = this.#checks;

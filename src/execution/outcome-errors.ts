@@ -2,7 +2,9 @@
  * The errors that handlers throw to say what happened. They are recognised by a mark, not by `instanceof`, because a
  * task module may have loaded another copy of this package than the node.
  */
-import { isServerTrouble, losesAnswer } from "./lost-answers.ts";
+import type { ServiceTrouble } from "../core/events.ts";
+import { isOutage, isServerTrouble, losesAnswer, type Refusal, refusalOf } from "./lost-answers.ts";
+import { pauseOf } from "./retry-after.ts";
 
 const MARK = Symbol.for("vouch.outcome");
 
@@ -10,6 +12,16 @@ const MARK = Symbol.for("vouch.outcome");
 export class NothingHappened extends Error {
   override readonly name = "NothingHappened";
   readonly [MARK] = "failed";
+  readonly retryAfterMs: number | undefined;
+
+  /**
+   * `retryAfterMs`: the service is busy, and asks for this pause (at most a day). The task waits that long, and the
+   * failure uses no attempt, for up to `outageMaxMs`. A response as the `cause` does the same with its `Retry-After`.
+   */
+  constructor(message?: string, options?: { readonly cause?: unknown; readonly retryAfterMs?: number | undefined }) {
+    super(message, options);
+    this.retryAfterMs = options?.retryAfterMs;
+  }
 }
 
 /**
@@ -47,10 +59,39 @@ const CAUSES = ["cause", "error", "suppressed", "originalError", "original", "dr
  */
 export function endOf(thrown: unknown, hasCheck: boolean): ThrownEnd {
   const found = errorsIn(thrown);
-  const own = found[0] === thrown ? markOf(found[0] as object) : null;
+  const own = markOf(thrown);
   if (own === "failed" || own === "failed-for-good") return own;
-  const isLost = (error: object): boolean => markOf(error) === "unknown" || losesAnswer(error, found);
   return hasCheck || holdsForAny(found, isLost) ? "threw" : "failed";
+}
+
+/** Trouble for which the service named no pause. */
+export const OUTAGE: ServiceTrouble = { retryAfterMs: null };
+
+/** What a thrown value says about the handler's service (R23). Returns null unless it is unreachable or overloaded. */
+export function troubleOf(thrown: unknown): ServiceTrouble | null {
+  const own = markOf(thrown);
+  if (own === "failed-for-good") return null;
+  const found = errorsIn(thrown);
+  const refusal = refusalIn(found);
+  const asked = own === "failed" ? orNull(() => (thrown as NothingHappened).retryAfterMs) : null;
+  if (asked !== null) return { retryAfterMs: pauseOf(asked) ?? refusal?.retryAfterMs ?? 0 };
+  if (refusal !== null && (own === "failed" || !holdsForAny(found, isLost)))
+    return { retryAfterMs: refusal.retryAfterMs };
+  return holdsForAny(found, isOutage) ? OUTAGE : null;
+}
+
+export function isFailedForGood(thrown: unknown): boolean {
+  return markOf(thrown) === "failed-for-good";
+}
+
+function isLost(error: object, chain: readonly object[]): boolean {
+  return markOf(error) === "unknown" || losesAnswer(error, chain, refusalIn(errorsIn(error)));
+}
+
+/** Returns the refusal with the longest pause. */
+function refusalIn(errors: readonly object[]): Refusal | null {
+  const refusals = errors.flatMap((error) => orNull(() => refusalOf(error)) ?? []);
+  return refusals.sort((a, b) => b.retryAfterMs - a.retryAfterMs)[0] ?? null;
 }
 
 /** True if the same call of `decode` may succeed later, because a server is down or too slow now. */
@@ -58,14 +99,16 @@ export function canPass(thrown: unknown): boolean {
   return holdsForAny(errorsIn(thrown), isServerTrouble);
 }
 
-function holdsForAny(errors: readonly object[], holds: (error: object) => boolean): boolean {
-  return errors.some((error) => {
-    try {
-      return holds(error);
-    } catch {
-      return false; // the error is a proxy, or has a getter that throws
-    }
-  });
+function holdsForAny(errors: readonly object[], holds: (error: object, chain: readonly object[]) => boolean): boolean {
+  return errors.some((error) => orNull(() => holds(error, errors)) === true);
+}
+
+function orNull<T>(read: () => T | undefined): T | null {
+  try {
+    return read() ?? null;
+  } catch {
+    return null; // the error is a proxy, or has a getter that throws
+  }
 }
 
 function errorsIn(thrown: unknown): readonly object[] {
@@ -88,11 +131,7 @@ function errorsIn(thrown: unknown): readonly object[] {
   return found;
 }
 
-function markOf(error: object): "failed" | "unknown" | "failed-for-good" | null {
-  try {
-    const mark = (error as { readonly [MARK]?: unknown })[MARK];
-    return mark === "failed" || mark === "unknown" || mark === "failed-for-good" ? mark : null;
-  } catch {
-    return null;
-  }
+function markOf(error: unknown): "failed" | "unknown" | "failed-for-good" | null {
+  const mark = orNull(() => (error as { readonly [MARK]?: unknown } | null | undefined)?.[MARK]);
+  return mark === "failed" || mark === "unknown" || mark === "failed-for-good" ? mark : null;
 }

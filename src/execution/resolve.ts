@@ -9,6 +9,7 @@ export const TASK_DEFAULTS: TaskDefaults = {
   attemptsMax: 5,
   retryBackoffMs: 200,
   retryBackoffMaxMs: 10_000,
+  outageMaxMs: 3_600_000,
   handlerTimeoutMs: 60_000,
   abortGraceMs: 1_000,
   checkTimeoutMs: 10_000,
@@ -21,6 +22,7 @@ const LETTER_TOPIC_LENGTH_MAX = 249;
 const LETTER_TOPICS = ["deadTopic", "parkedTopic", "laterTopic"] as const;
 /** One day. A longer time-out is almost certainly a wrong unit. */
 const DURATION_MAX_MS = 86_400_000;
+const OUTAGE_MAX_MS = 2 ** 31 - 1; // as for the node's option: an outage can last a weekend
 const ATTEMPTS_MAX = 255; // messages have one byte for the number of attempts
 const CONCURRENCY_MAX = 100_000;
 const ON_UNKNOWN = ["execute", "drop", "park"];
@@ -31,6 +33,7 @@ const NUMBERS: Readonly<Record<keyof TaskDefaults, readonly [min: number, max: n
   attemptsMax: [1, ATTEMPTS_MAX],
   retryBackoffMs: [0, DURATION_MAX_MS],
   retryBackoffMaxMs: [0, DURATION_MAX_MS],
+  outageMaxMs: [0, OUTAGE_MAX_MS],
   handlerTimeoutMs: [1, DURATION_MAX_MS],
   abortGraceMs: [1, DURATION_MAX_MS],
   checkTimeoutMs: [1, DURATION_MAX_MS],
@@ -220,6 +223,7 @@ function typeOf(definition: TaskDefinition, defaults: TaskDefaults): TaskType {
     attemptsMax: definition.attemptsMax ?? defaults.attemptsMax,
     retryBackoffMs,
     retryBackoffMaxMs: definition.retryBackoffMaxMs ?? Math.max(retryBackoffMs, defaults.retryBackoffMaxMs),
+    outageMaxMs: definition.outageMaxMs ?? defaults.outageMaxMs,
     handlerTimeoutMs: definition.handlerTimeoutMs ?? defaults.handlerTimeoutMs,
     abortGraceMs: definition.abortGraceMs ?? defaults.abortGraceMs,
     checkTimeoutMs: definition.checkTimeoutMs ?? defaults.checkTimeoutMs,

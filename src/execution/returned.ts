@@ -4,10 +4,12 @@ import { statusOf } from "./lost-answers.ts";
 class ResponseNotOk extends Error {
   override readonly name = "ResponseNotOk";
   readonly status: number;
+  readonly response: object; // not the `cause`, because logs and letters would then show its URL
 
-  constructor(status: number) {
+  constructor(status: number, response: object) {
     super(`the handler returned an HTTP response with status ${status}, which counts as an error`);
     this.status = status;
+    this.response = response;
   }
 }
 
@@ -16,7 +18,7 @@ export function failureOf(returned: unknown): Error | null {
   try {
     const status = statusOf(returned);
     if (status === null || !("headers" in returned)) return null;
-    return status >= 200 && status < 300 ? null : new ResponseNotOk(status);
+    return status >= 200 && status < 300 ? null : new ResponseNotOk(status, returned);
   } catch {
     return null;
   }

@@ -105,7 +105,7 @@ function topicSettings(topic: CellTopic, own?: OpenedTopic): TopicSettings {
     attemptsMax: task.attemptsMax,
     retryBackoffMs: task.retryBackoffMs,
     retryBackoffMaxMs: task.retryBackoffMaxMs,
-    outageMaxMs: 3_600_000,
+    outageMaxMs: task.outageMaxMs,
   };
 }
 

@@ -93,7 +93,7 @@ before the node joins anything (exit code 2).
 
 The library takes the same keys: \`startNode({ nodeId: "n1", … }, tasks)\`. A task definition may set, for its topic alone:
 \`attemptsMax\`, \`retryBackoffMs\`, \`retryBackoffMaxMs\`, \`handlerTimeoutMs\`, \`abortGraceMs\`, \`checkTimeoutMs\`, \`effectSettleMs\`,
-\`concurrency\`, \`startAt\`.
+\`outageMaxMs\`, \`concurrency\`, \`startAt\`.
 
 ## Options of a node (\`run\`)
 

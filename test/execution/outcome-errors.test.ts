@@ -20,7 +20,7 @@ test("R23: without a check, onUnknown decides after an error that means a lost a
     new TypeError("fetch failed", { cause: coded("UND_ERR_HEADERS_TIMEOUT") }), // thrown by undici
     coded("ECONNABORTED", { name: "AxiosError" }),
     coded("ERR_BAD_RESPONSE", { response: { status: 503 } }), // thrown by axios
-    coded("ERR_BAD_REQUEST", { response: { status: 429 } }),
+    coded("ERR_BAD_REQUEST", { response: { status: 408 } }),
     coded(14, { details: "", metadata: {} }), // thrown by a gRPC client
     Object.assign(new Error("throttled"), { $metadata: { httpStatusCode: 500 } }), // thrown by the AWS SDK
     new Error("Connection terminated unexpectedly"), // thrown by pg
@@ -41,6 +41,7 @@ test("R23: without a check, onUnknown decides after an error that means a lost a
     coded("ENOTFOUND"),
     new Error("connect ECONNREFUSED 127.0.0.1:1: connection closed"),
     coded("ERR_BAD_REQUEST", { response: { status: 404 } }),
+    coded("ERR_BAD_REQUEST", { response: { status: 429 } }),
     coded("23505"), // PostgreSQL: duplicate key
   ];
   for (const thrown of refused) expect([thrown.message, endOf(thrown, false)]).toEqual([thrown.message, "failed"]);

@@ -38,6 +38,7 @@ describe("a definition is refused", () => {
     [{ ...good, deadTopic: "a b" }, `${aName.replace("topic", "deadTopic").replace("242", "249")} "a b"`],
     [{ ...good, taskId: { headers: "x" } }, 'taskId: expected "key", { header: "name" } or a function, got an object'],
     [{ ...good, attemptsMax: 1.5 }, "attemptsMax: expected a whole number from 1 to 255, got 1.5"],
+    [{ ...good, outageMaxMs: -1 }, "outageMaxMs: expected a whole number from 0 to 2147483647, got -1"],
     [{ ...good, attemptsMax: 256 }, "attemptsMax: expected a whole number from 1 to 255, got 256"],
     [
       { ...good, handlerTimeoutMs: endless },
@@ -71,7 +72,7 @@ describe("a definition is refused", () => {
   test("with all violations of all modules in one error", () => {
     const found = violationsOf([good, { topic: 7, timeout: 5 }], { ...good, topic: "orders", attemptsMax: 0 }, good);
     expect(found.map((line) => line.split(":").slice(0, 2).join(":"))).toEqual([
-      'm0[1]: unknown key "timeout"; known are topic, taskId, onUnknown, onConflict, startAt, deadTopic, parkedTopic, laterTopic, execute, check, decode, concurrency, attemptsMax, retryBackoffMs, retryBackoffMaxMs, handlerTimeoutMs, abortGraceMs, checkTimeoutMs, effectSettleMs',
+      'm0[1]: unknown key "timeout"; known are topic, taskId, onUnknown, onConflict, startAt, deadTopic, parkedTopic, laterTopic, execute, check, decode, concurrency, attemptsMax, retryBackoffMs, retryBackoffMaxMs, outageMaxMs, handlerTimeoutMs, abortGraceMs, checkTimeoutMs, effectSettleMs',
       "m0[1]: topic",
       "m0[1]: execute",
       "m0[1]: onUnknown",

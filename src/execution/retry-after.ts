@@ -1,0 +1,41 @@
+/** Reads the header `Retry-After` (RFC 9110, section 10.2.3). */
+
+/** One day. A longer pause is almost certainly a wrong unit. */
+const PAUSE_MAX_MS = 86_400_000;
+
+const SECONDS = /^\d+(?:\.\d+)?$/;
+const HTTP_DATE = /^[A-Z][a-z]{2,8},? [\w -]{6,11} \d\d:\d\d:\d\d (?:GMT|\d{4})$/;
+
+/** Returns whole milliseconds up to the limit, or null if `ms` is no pause. */
+export function pauseOf(ms: unknown): number | null {
+  return typeof ms === "number" && ms >= 0 ? Math.min(Math.ceil(ms), PAUSE_MAX_MS) : null;
+}
+
+/** `headers`: a `Headers` or a plain object. Returns null if the header is missing or cannot be read. */
+export function retryAfterIn(headers: unknown): number | null {
+  const text = textOf(headers, "retry-after");
+  if (SECONDS.test(text)) return pauseOf(Number(text) * 1_000);
+  // The service's clock may differ from this node's.
+  const now = timeOf(textOf(headers, "date")) || Date.now();
+  return pauseOf(Math.max(0, timeOf(text) - now));
+}
+
+/** Returns NaN for anything but an HTTP date. Its oldest form names no zone, and means GMT. */
+function timeOf(text: string): number {
+  if (!HTTP_DATE.test(text)) return Number.NaN;
+  return Date.parse(text.endsWith("GMT") ? text : `${text} GMT`);
+}
+
+function textOf(headers: unknown, name: string): string {
+  if (typeof headers !== "object" || headers === null) return "";
+  try {
+    const value: unknown =
+      "get" in headers && typeof headers.get === "function"
+        ? headers.get(name)
+        : Object.entries(headers).find(([key]) => key.toLowerCase() === name)?.[1];
+    const first: unknown = Array.isArray(value) ? value[0] : value;
+    return typeof first === "string" || typeof first === "number" ? String(first).trim() : "";
+  } catch {
+    return ""; // the headers are a proxy, or have a getter that throws
+  }
+}
