@@ -35,8 +35,6 @@ export type AlarmCode =
   | "offsets-lost"
   | "journal"
   | "commit-fatal"
-  | "limit-reached"
-  | "waiting-for-members"
   | "takeover-refused";
 
 /** How far a partition was read. If the log's end was cut off below `readTo`, the node stops the partition. */

@@ -125,7 +125,7 @@ function leaderNotes(
 
 function memberNotes({ nodeId, url, status, error }: MemberAnswer): string[] {
   if (status === null) return [`${nodeId || url}: no answer: ${error}`];
-  const notes = status.alarms.map((alarm) => `${nodeId}: ${alarm}`);
+  const notes = alarmNotes(status).map((note) => `${nodeId}: ${note}`);
   if (nodeId !== status.nodeId)
     notes.push(`${nodeId}: at its address answers ${status.nodeId}: was its port given away?`);
   const { groupJoined, groupTrouble } = status;
@@ -136,6 +136,20 @@ function memberNotes({ nodeId, url, status, error }: MemberAnswer): string[] {
   if (status.core.waitingFor !== "") notes.push(`${nodeId}: ${status.core.waitingFor}`);
   else if (!groupJoined && groupTrouble !== "") notes.push(`${nodeId}: not in the consumer group: ${groupTrouble}`);
   return notes;
+}
+
+/** A stopped partition has a note of its own, so its alarm is left out. */
+function alarmNotes({ alarms, raised, topics, core }: NodeStatus): readonly string[] {
+  if (raised === undefined) return alarms;
+  const reasons = new Map(core.partitions.map(({ pid, stopped }) => [partitionName(topics, pid), stopped]));
+  const shown = raised.filter(({ subject, message }) => {
+    const reason = reasons.get(subject) ?? "";
+    return reason === "" || !message.endsWith(reason);
+  });
+  return [...Map.groupBy(shown, ({ alarm }) => alarm)].flatMap(([alarm, all]) => [
+    ...all.slice(0, NOTES_MAX).map(({ message }) => message),
+    ...(all.length > NOTES_MAX ? [`and ${all.length - NOTES_MAX} more alarms ${alarm}; --json has them all`] : []),
+  ]);
 }
 
 interface PartitionRow {

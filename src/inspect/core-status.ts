@@ -37,6 +37,7 @@ export interface LeaderStatus {
   readonly tableEntries: number;
   readonly ledger: number; // executed tasks that are not committed yet
   readonly deltaSeq: number;
+  readonly lacksRows: boolean; // true while the journal lacks rows that a commit names (J10)
 }
 
 export interface CoreStatus {
@@ -147,5 +148,6 @@ function leaderStatus({ state: leader }: Leader): LeaderStatus {
     tableEntries: leader.replica.table.entries,
     ledger: leader.replica.table.ledger,
     deltaSeq: leader.replication.seq,
+    lacksRows: leader.toldRows.hasLost,
   };
 }

@@ -1,4 +1,5 @@
 import { type PartitionId, logPlace, partitionOf, topicIndexOf } from "../core/identity.ts";
+import type { RaisedAlarm } from "./alarm-names.ts";
 import type { CoreStatus } from "./core-status.ts";
 
 export interface NodeStatus {
@@ -22,7 +23,10 @@ export interface NodeStatus {
   readonly records: { readonly bytes: number; readonly heldBack: number };
   readonly edges: Readonly<Record<string, number>>;
   readonly unreadable: readonly string[];
+  /** The messages of `raised`. */
   readonly alarms: readonly string[];
+  /** Nodes of older releases lack this field. */
+  readonly raised?: readonly RaisedAlarm[];
 }
 
 export interface Check {

@@ -12,7 +12,7 @@ export interface HealthLimits {
   readonly leaseMs: number; // only for the text of the alarm
 }
 
-export type AlarmName = "event-loop" | "verdicts";
+type HealthAlarm = "event-loop" | "verdicts";
 
 export interface HealthLook {
   /** How many verdicts came since the start, by duration. `core/verdict-times.ts` has the buckets. */
@@ -21,7 +21,7 @@ export interface HealthLook {
 }
 
 export interface HealthNews {
-  readonly alarm: AlarmName;
+  readonly alarm: HealthAlarm;
   readonly raised: boolean; // false when the alarm is over
   readonly message: string;
 }
@@ -42,7 +42,7 @@ interface Snapshot {
 export class Health {
   readonly #limits: HealthLimits;
   readonly #snapshots: Snapshot[] = [];
-  readonly #alarms = new Map<AlarmName, string>();
+  readonly #raised = new Set<HealthAlarm>();
   #stalledAt = Number.NEGATIVE_INFINITY;
   #worstStallMs = 0;
   verdictP99Ms = 0;
@@ -52,20 +52,12 @@ export class Health {
     this.#limits = limits;
   }
 
-  has(alarm: AlarmName): boolean {
-    return this.#alarms.has(alarm);
-  }
-
-  alarms(): readonly string[] {
-    return [...this.#alarms.values()];
-  }
-
   lagged(lagMs: number, now: number): HealthNews | null {
     const { loopLagMs, leaseMs } = this.#limits;
     if (lagMs < loopLagMs) return null;
     this.stalls++;
     this.#stalledAt = now;
-    const known = this.has("event-loop");
+    const known = this.#raised.has("event-loop");
     if (known && lagMs <= this.#worstStallMs) return null;
     this.#worstStallMs = lagMs;
     const message =
@@ -73,15 +65,15 @@ export class Health {
       `function computed without awaiting anything, or the machine gave this process no CPU. Meanwhile this node answered ` +
       `nobody: longer than its lease (${ageText(leaseMs)}) and its unstarted tasks are given back, and if it leads, all ` +
       `nodes wait for it. Move such work into a Worker or a child process, or give the container more CPU`;
-    this.#alarms.set("event-loop", message);
+    this.#raised.add("event-loop");
     return { alarm: "event-loop", raised: true, message };
   }
 
   /** Call this at least once a second. `slowest` names the member of the cell that answers last, or returns "". */
   look({ verdicts, oldestAskMs }: HealthLook, now: number, slowest: () => string): readonly HealthNews[] {
     const news: HealthNews[] = [];
-    if (this.has("event-loop") && now - this.#stalledAt >= STALL_SHOWN_MS) {
-      this.#alarms.delete("event-loop");
+    if (this.#raised.has("event-loop") && now - this.#stalledAt >= STALL_SHOWN_MS) {
+      this.#raised.delete("event-loop");
       this.#worstStallMs = 0;
       const message = `the event loop has not stood still for ${ageText(STALL_SHOWN_MS)}`;
       news.push({ alarm: "event-loop", raised: false, message });
@@ -98,10 +90,10 @@ export class Health {
     const slow = count >= VERDICTS_MIN && this.verdictP99Ms > verdictMs;
     const stuck = oldestAskMs >= OLDEST_FACTOR * verdictMs;
     if (!slow && !stuck) {
-      if (!this.#alarms.delete("verdicts")) return null;
+      if (!this.#raised.delete("verdicts")) return null;
       return { alarm: "verdicts", raised: false, message: `verdicts come within ${ageText(verdictMs)} again` };
     }
-    if (this.has("verdicts")) return null;
+    if (this.#raised.has("verdicts")) return null;
     const what = stuck
       ? `no verdict for ${ageText(oldestAskMs)}`
       : `one verdict in a hundred took ${this.verdictP99Ms === Infinity ? "over 30 s" : `up to ${ageText(this.verdictP99Ms)}`} in the last minute`;
@@ -110,7 +102,7 @@ export class Health {
       `${what} (alarm at ${ageText(verdictMs)}): each waits for the leader and for the slowest member of the in-sync set` +
       `${who === "" ? "" : `, now ${who}`}. Look there for a blocked event loop, too little CPU or a slow network; ` +
       `a member that lags for inSyncEvictionMs is removed from the set by itself`;
-    this.#alarms.set("verdicts", message);
+    this.#raised.add("verdicts");
     return { alarm: "verdicts", raised: true, message };
   }
 

@@ -1,16 +1,17 @@
 /** Prometheus metrics of one node. Each scrape reads the node's status, so metrics cost nothing between scrapes. */
 import { Counter, Gauge, Registry } from "prom-client";
 import { VERDICT_BOUNDS_MS } from "../core/verdict-times.ts";
-import type { AlarmName, Health } from "./health.ts";
+import { ALARM_NAMES } from "../inspect/alarm-names.ts";
+import type { Alarms } from "./alarms.ts";
+import type { Health } from "./health.ts";
 import { counter, gauge, metricRows, type MetricRow } from "./metric-rows.ts";
 import { type NodeStatus, partitionName } from "../inspect/node-status.ts";
 
 export interface Vitals {
+  readonly alarms: Alarms;
   readonly health: Health;
   readonly takeLagMaxMs: () => number;
 }
-
-const ALARMS: readonly AlarmName[] = ["event-loop", "verdicts"];
 
 export class NodeMetrics {
   readonly contentType: string;
@@ -50,7 +51,8 @@ export class NodeMetrics {
   #processRows(): MetricRow[] {
     const cpu = process.cpuUsage();
     const memory = process.memoryUsage();
-    const { health, takeLagMaxMs } = this.#vitals;
+    const { alarms, health, takeLagMaxMs } = this.#vitals;
+    const raised = new Set(alarms.raised.map(({ alarm }) => alarm));
     return [
       counter("process_cpu_seconds_total", "CPU time of this process, user and system", (cpu.user + cpu.system) / 1e6),
       gauge("process_resident_memory_bytes", "Resident memory of this process", memory.rss),
@@ -70,11 +72,11 @@ export class NodeMetrics {
         "99 of 100 verdicts of the last minute came within this time, rounded up to a bucket; 0 without any",
         health.verdictP99Ms / 1_000,
       ),
-      ...ALARMS.map((alarm) =>
+      ...ALARM_NAMES.map((alarm) =>
         gauge(
           "vouch_alarm",
           "1 while this alarm is raised; the log and /status say what to do",
-          health.has(alarm) ? 1 : 0,
+          raised.has(alarm) ? 1 : 0,
           { alarm },
         ),
       ),

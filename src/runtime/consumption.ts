@@ -269,12 +269,12 @@ export class Consumption {
   }
 
   #onTrouble(partition: string, what: string): void {
-    const before = this.#troubles.get(partition) ?? "";
-    if (what === before) return;
+    if (what === (this.#troubles.get(partition) ?? "")) return;
+    const fields = { alarm: "partition-unavailable" };
     if (what === "") this.#troubles.delete(partition);
     else this.#troubles.set(partition, what);
-    if (what === "") this.#options.log("info", `${partition} can be read again`, {});
-    else this.#options.log("warn", `${partition} cannot be read at the moment: ${what}; it is tried again`, {});
+    if (what === "") this.#options.log("info", `${partition} can be read again`, { ...fields, over: true });
+    else this.#options.log("warn", `${partition} cannot be read at the moment: ${what}; it is tried again`, fields);
   }
 
   #replacedText(topic: string, what: string): string {

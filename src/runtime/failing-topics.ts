@@ -1,17 +1,12 @@
 import type { TaskError } from "../execution/letter.ts";
-import type { RuntimeLog } from "./options.ts";
+import type { Alarms } from "../ops/alarms.ts";
 
 /** Tells people when all tasks of a topic fail, and when they succeed again. */
 export class FailingTopics {
-  readonly #log: RuntimeLog;
-  readonly #alarms = new Map<string, string>();
+  readonly #alarms: Alarms;
 
-  constructor(log: RuntimeLog) {
-    this.#log = log;
-  }
-
-  get alarms(): readonly string[] {
-    return [...this.#alarms.values()];
+  constructor(alarms: Alarms) {
+    this.#alarms = alarms;
   }
 
   begins(topic: string, error: TaskError | null): void {
@@ -19,12 +14,10 @@ export class FailingTopics {
     const message =
       `all tasks of ${topic} fail${last}. So this node tries one task at a time until one succeeds, and uses up no ` +
       `attempts`;
-    this.#alarms.set(topic, message);
-    this.#log("error", message, { alarm: "topic-fails" });
+    this.#alarms.raise({ alarm: "topic-fails", subject: topic, message });
   }
 
   isOver(topic: string): void {
-    this.#alarms.delete(topic);
-    this.#log("info", `a task of ${topic} has succeeded again`, { alarm: "topic-fails", over: true });
+    this.#alarms.end("topic-fails", topic, `a task of ${topic} has succeeded again`);
   }
 }

@@ -5,12 +5,11 @@
  * handler may run (R12). Nothing of the node runs when `ended` resolves, so the next node may start in this process.
  */
 import type { CoreEvent } from "../core/events.ts";
-import { incarnationOf, nodeIdOf, type Incarnation } from "../core/identity.ts";
+import { incarnationOf, type Incarnation } from "../core/identity.ts";
 import type { CoreStatus } from "../inspect/core-status.ts";
 import { describeError, stackOf, toError, VouchError } from "../errors.ts";
 import { currentAttempt } from "../execution/handler-context.ts";
 import { dropText } from "../inspect/drop-text.ts";
-import { Health, type HealthNews } from "../ops/health.ts";
 import { LoopLag } from "../ops/loop-lag.ts";
 import type { HistoryPage, HistoryQuestion } from "../inspect/history.ts";
 import { partitionName, type NodeStatus } from "../inspect/node-status.ts";
@@ -19,9 +18,9 @@ import type { TaskQuery, TaskView } from "../inspect/task-view.ts";
 import { NodeClock } from "./clock.ts";
 import { Driver } from "./driver.ts";
 import { carryOut, type Shell } from "./effects.ts";
-import { FailingTopics } from "./failing-topics.ts";
 import { hangTexts, whyRestart } from "./hanging-handlers.ts";
 import { killDelayMs } from "./execution-bridge.ts";
+import { NodeAlarms } from "./node-alarms.ts";
 import type { RunningCore, RuntimeLog, RuntimeOptions } from "./options.ts";
 import { PartitionNames } from "./partition-names.ts";
 import type { Peers } from "./peers.ts";
@@ -73,8 +72,7 @@ export class RunningNode implements AsyncDisposable {
   #stopping = false;
   #startingOn = "";
   readonly #waits = new WaitNotice();
-  readonly #health: Health;
-  readonly #failing: FailingTopics;
+  readonly #alarms: NodeAlarms;
   #looksAt = 0;
 
   /** Call `startNode` instead. */
@@ -87,8 +85,7 @@ export class RunningNode implements AsyncDisposable {
       uptimeMs: options.self.uptimeMs,
     });
     this.#startedAt = this.#clock.now();
-    this.#health = new Health(options.health);
-    this.#failing = new FailingTopics(this.#options.log);
+    this.#alarms = new NodeAlarms(this.#options, this.#names);
     this.incarnation = incarnationOf(options.nodeId, options.self.bootId);
   }
 
@@ -124,6 +121,7 @@ export class RunningNode implements AsyncDisposable {
   status(): NodeStatus | null {
     if (this.#core === null || this.#parts === null) return null;
     const core = this.#core.status(this.#clock.look());
+    const { raised } = this.#alarms.alarms;
     return {
       nodeId: this.#options.nodeId,
       cell: this.#options.cell,
@@ -144,15 +142,8 @@ export class RunningNode implements AsyncDisposable {
       core: { ...core, waitingFor: waitText(core, this.#parts.peers) },
       records: this.#parts.consumption.memory,
       edges: this.#parts.edges(),
-      alarms: [
-        ...this.#health.alarms(),
-        ...this.#failing.alarms,
-        ...this.#parts.waitingTopics,
-        ...this.#parts.consumption.troubles,
-        ...this.#parts.journal.troubles,
-        ...this.#parts.later.troubles,
-        ...(this.#options.taskLog.troubles ?? []),
-      ],
+      alarms: raised.map(({ message }) => message),
+      raised,
       unreadable: this.#parts.consumption.troubles,
     };
   }
@@ -195,7 +186,7 @@ export class RunningNode implements AsyncDisposable {
   /** Called once, by `startNode`. */
   async start(): Promise<void> {
     await using stack = new AsyncDisposableStack();
-    const lag = stack.use(new LoopLag((lagMs) => this.#tellHealth(this.#health.lagged(lagMs, this.#clock.now()))));
+    const lag = stack.use(new LoopLag((lagMs) => this.#alarms.lagged(lagMs, this.#clock.now())));
     const parts = await openParts(
       this.#options,
       {
@@ -207,7 +198,7 @@ export class RunningNode implements AsyncDisposable {
         status: () => this.status(),
         task: (question) => this.task(question),
         history: (question) => this.history(question),
-        vitals: { health: this.#health, takeLagMaxMs: () => lag.takeMaxMs() },
+        vitals: { alarms: this.#alarms.alarms, health: this.#alarms.health, takeLagMaxMs: () => lag.takeMaxMs() },
         startingOn: () => this.#startingOn,
         unhealthy: () => (this.#error === null ? "" : describeError(this.#error)),
       },
@@ -218,6 +209,7 @@ export class RunningNode implements AsyncDisposable {
       throw new VouchError("closed", `the node was stopped while it was starting${waited}`);
     });
     this.#parts = parts;
+    this.#alarms.watch(parts);
     this.#run(parts, stack);
     parts.acceptPeers();
     this.#stack = stack.move();
@@ -279,18 +271,9 @@ export class RunningNode implements AsyncDisposable {
     if (!this.#stopping) this.#parts.topics.look(now);
     const reason = whyRestart(this.#parts.runner, this.#parts.settings);
     if (reason !== "" && !this.#stopping) this.#fail(new VouchError("closed", reason));
-    for (const news of this.#health.look(core.verdicts(now), now, () => slowestMember(core.status(now)))) {
-      this.#tellHealth(news);
-    }
+    this.#alarms.look(core, now);
     const text = this.#waits.look(waitText(core.waits(), this.#parts.peers), now);
     if (text !== "") this.#log("info", text, {});
-  }
-
-  #tellHealth(news: HealthNews | null): void {
-    if (news === null) return;
-    const { log } = this.#options;
-    if (news.raised) log("error", news.message, { alarm: news.alarm });
-    else log("info", news.message, { alarm: news.alarm, over: true });
   }
 
   #note(effect: Parameters<Shell["onNote"]>[0]): void {
@@ -304,14 +287,7 @@ export class RunningNode implements AsyncDisposable {
       const task = `${partitionName(this.#names.topics, effect.pid).replace("/", ":")}:${effect.offset}`;
       const message = `the handler of ${task} hangs, and another node waits for its task: this process must be restarted`;
       this.#fail(new VouchError("closed", message));
-    } else if (effect.type === "topic-fails") {
-      const topic = this.#names.topicOf(effect.pid);
-      if (effect.isOver) this.#failing.isOver(topic);
-      else this.#failing.begins(topic, this.#parts?.runner.errorOf(effect.pid, effect.offset) ?? null);
-    } else {
-      const partition = effect.pid < 0 ? {} : { partition: partitionName(this.#names.topics, effect.pid) };
-      log("error", effect.message, { alarm: effect.code, ...partition });
-    }
+    } else this.#alarms.note(effect, this.#clock.now());
   }
 
   #fail(error: Error): void {
@@ -353,17 +329,6 @@ export class RunningNode implements AsyncDisposable {
     }
     this.#ended.resolve({ clean: clean && this.#error === null, reason, error: this.#error });
   }
-}
-
-function slowestMember({ leaderStatus }: CoreStatus): string {
-  if (leaderStatus === null) return "";
-  const here = new Set(leaderStatus.peers.map(({ incarnation }) => incarnation));
-  const gone = leaderStatus.inSync.find((incarnation) => !here.has(incarnation));
-  if (gone !== undefined) return `${nodeIdOf(gone)}, which is not connected`;
-  const peers = leaderStatus.peers.filter(({ standing, lag }) => standing === "member" && lag > 0);
-  const [slowest] = peers.toSorted((a, b) => b.lag - a.lag);
-  if (slowest === undefined) return "";
-  return `${nodeIdOf(slowest.incarnation)}, which is ${slowest.lag} ${slowest.lag === 1 ? "change" : "changes"} behind`;
 }
 
 function waitText({ waitingFor, leader }: Pick<CoreStatus, "waitingFor" | "leader">, peers: Peers): string {

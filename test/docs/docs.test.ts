@@ -8,6 +8,7 @@ import { nodeConfig } from "../../src/config/node-config.ts";
 import { quarantineMs } from "../../src/core/settings.ts";
 import { environmentName, flagName } from "../../src/config/option.ts";
 import { nodeOptions } from "../../src/config/option-table.ts";
+import { ALARM_NAMES } from "../../src/inspect/alarm-names.ts";
 import { anchors, blocks, links, ownCommands } from "./markdown.ts";
 
 const ROOT = resolve(import.meta.dir, "../..");
@@ -149,15 +150,18 @@ test("every metric and header that the documents name exists", async () => {
   expect(values.filter((value) => !new RegExp(`["\\s]${value}[":\\s+(]`).test(sources))).toEqual([]);
 });
 
-test("every alarm that a node can give is explained in docs/operating.md", async () => {
+test("every alarm that the source logs is in the list", async () => {
   const sources = await sourceText();
-  const unions = [...sources.matchAll(/export type Alarm(?:Code|Name) =([\s\S]*?);/g)].map((match) => match[1]!);
-  const codes = unions.flatMap((union) => [...union.matchAll(/"([\w-]+)"/g)].map((match) => match[1]!));
-  const beside = [...sources.matchAll(/\balarm: "([\w-]+)"/g)].map((match) => match[1]!);
-  const given = [...codes.filter((code) => sources.split(`"${code}"`).length > 2), ...beside];
-  expect(given.length).toBeGreaterThanOrEqual(8);
-  const text = documents.get("docs/operating.md")!;
-  expect(given.filter((code) => !text.includes(`\`${code}\``))).toEqual([]);
+  const logged = [...sources.matchAll(/\balarm"?\]? ?[:=] ["'`]([^"'`]*)/g)].map((match) => match[1]!);
+  expect(logged).toContain("handler-hangs");
+  const listed: readonly string[] = ALARM_NAMES;
+  expect(logged.filter((name) => !listed.includes(name))).toEqual([]);
+});
+
+test("the table of alarms in docs/operating.md has a cause and a cure for just the alarms of the list", () => {
+  const section = documents.get("docs/operating.md")!.split("\n## Alarms\n")[1]!.split("\n## ")[0]!;
+  const rows = [...section.matchAll(/^\| `([\w-]+)` +\| \S[^|]+\| \S[^|]+\|$/gm)];
+  expect(rows.map((match) => match[1])).toEqual([...ALARM_NAMES]);
 });
 
 test("docs/operating.md explains every reason for parked and dead tasks", async () => {

@@ -1,12 +1,17 @@
 /** The status of a fake node. Each counter has its own value, so that a test can find it in the output. */
 import { partitionId } from "../../src/core/identity.ts";
 import type { CoreStatus } from "../../src/inspect/core-status.ts";
+import { Alarms } from "../../src/ops/alarms.ts";
 import { Health } from "../../src/ops/health.ts";
 import type { Vitals } from "../../src/ops/metrics.ts";
 import type { NodeStatus } from "../../src/inspect/node-status.ts";
 
 export function vitals(takeLagMaxMs: () => number = () => 0): Vitals {
-  return { health: new Health({ loopLagMs: 1_000, verdictMs: 1_000, leaseMs: 3_000 }), takeLagMaxMs };
+  return {
+    alarms: new Alarms(() => undefined),
+    health: new Health({ loopLagMs: 1_000, verdictMs: 1_000, leaseMs: 3_000 }),
+    takeLagMaxMs,
+  };
 }
 
 export function coreStatus(changes: Partial<CoreStatus> = {}): CoreStatus {
@@ -54,6 +59,7 @@ export function coreStatus(changes: Partial<CoreStatus> = {}): CoreStatus {
       tableEntries: 30,
       ledger: 2,
       deltaSeq: 99,
+      lacksRows: false,
     },
     counters: {
       delivered: 1,

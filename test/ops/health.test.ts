@@ -37,11 +37,9 @@ describe("C19: the event loop", () => {
     expect(news!.message).toContain("stood still for 1.8 s (alarm at 1.0 s)");
     expect(news!.message).toContain("Worker");
     expect(news!.message).toContain("lease (3.0 s)");
-    expect(node.alarms()).toEqual([news!.message]);
     expect(node.stalls).toBe(1);
     expect(looks(node, 2_000, 60_000, () => verdicts({}))).toEqual([]);
     expect(looks(node, 61_000, 62_000, () => verdicts({}))).toMatchObject([{ alarm: "event-loop", raised: false }]);
-    expect(node.alarms()).toEqual([]);
   });
 
   test("C19: each standstill is counted, and only a longer one is reported again", () => {
@@ -85,11 +83,9 @@ describe("M10: verdicts", () => {
     expect(news[0]).toMatchObject({ alarm: "verdicts", raised: true });
     expect(news[0]!.message).toContain("took up to 1.0 s in the last minute (alarm at 0.5 s)");
     expect(news[0]!.message).toContain("now n3, which is 120 changes behind");
-    expect(node.alarms()).toEqual([news[0]!.message]);
     expect(node.verdictP99Ms).toBe(1_000);
     const over = looks(node, 50_000, 130_000, slowFrom);
     expect(over).toMatchObject([{ alarm: "verdicts", raised: false }]);
-    expect(node.alarms()).toEqual([]);
     expect(node.verdictP99Ms).toBe(5);
   });
 

@@ -1,0 +1,33 @@
+/** Every alarm that a node can raise. Each is a series of `vouch_alarm`, and has a row in docs/operating.md. */
+export const ALARM_NAMES = [
+  "commit-fatal",
+  "event-loop",
+  "foreign-commit",
+  "handler-hangs",
+  "journal",
+  "later",
+  "no-handler",
+  "offsets-lost",
+  "out-of-range",
+  "partition-unavailable",
+  "position-below-from",
+  "quota",
+  "set-aside-refused",
+  "stalled",
+  "start-at",
+  "takeover-refused",
+  "too-few-nodes",
+  "topic-fails",
+  "truncated",
+  "unreadable",
+  "verdicts",
+] as const;
+
+export type AlarmName = (typeof ALARM_NAMES)[number];
+
+export interface RaisedAlarm {
+  readonly alarm: AlarmName;
+  /** The topic or partition, if the alarm is raised for each by itself; else "". */
+  readonly subject: string;
+  readonly message: string;
+}

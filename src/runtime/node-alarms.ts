@@ -1,0 +1,90 @@
+/** Connects each cause of an alarm with the node's `Alarms`. */
+import type { CoreEffect } from "../core/effects.ts";
+import { nodeIdOf } from "../core/identity.ts";
+import type { CoreStatus } from "../inspect/core-status.ts";
+import { partitionName } from "../inspect/node-status.ts";
+import { Alarms } from "../ops/alarms.ts";
+import { Health, type HealthNews } from "../ops/health.ts";
+import { CoreAlarms } from "./core-alarms.ts";
+import { FailingTopics } from "./failing-topics.ts";
+import { hangTexts } from "./hanging-handlers.ts";
+import type { RunningCore, RuntimeOptions } from "./options.ts";
+import type { PartitionNames } from "./partition-names.ts";
+import type { NodeParts } from "./start-up.ts";
+
+export type AlarmEffect = Extract<CoreEffect, { type: "alarm" | "topic-fails" }>;
+
+export class NodeAlarms {
+  readonly alarms: Alarms;
+  readonly health: Health;
+  readonly #options: RuntimeOptions;
+  readonly #names: PartitionNames;
+  readonly #ofCore: CoreAlarms;
+  readonly #failing: FailingTopics;
+  #parts: NodeParts | null = null;
+
+  constructor(options: RuntimeOptions, names: PartitionNames) {
+    this.#options = options;
+    this.#names = names;
+    this.alarms = new Alarms(options.log);
+    this.health = new Health(options.health);
+    this.#ofCore = new CoreAlarms(this.alarms);
+    this.#failing = new FailingTopics(this.alarms);
+  }
+
+  watch(parts: NodeParts): void {
+    const { alarms } = this;
+    this.#parts = parts;
+    alarms.watch("start-at", () => parts.waitingTopics);
+    alarms.watch("partition-unavailable", () => parts.consumption.troubles);
+    alarms.watch("journal", () => parts.journal.troubles);
+    alarms.watch("later", () => parts.later.troubles);
+    alarms.watch("handler-hangs", () => hangTexts(parts.runner));
+    alarms.watch("set-aside-refused", () => [parts.runner.setAsideTrouble()]);
+  }
+
+  lagged(lagMs: number, now: number): void {
+    this.#tell(this.health.lagged(lagMs, now));
+  }
+
+  note(effect: AlarmEffect, now: number): void {
+    if (effect.type === "alarm") {
+      this.#ofCore.raise(effect, effect.pid < 0 ? "" : partitionName(this.#names.topics, effect.pid), now);
+      return;
+    }
+    const topic = this.#names.topicOf(effect.pid);
+    if (effect.isOver) this.#failing.isOver(topic);
+    else this.#failing.begins(topic, this.#parts?.runner.errorOf(effect.pid, effect.offset) ?? null);
+  }
+
+  /** Call this at least once a second. */
+  look(core: RunningCore, now: number): void {
+    const status = (): CoreStatus => core.status(now);
+    this.#ofCore.look(status, now);
+    for (const news of this.health.look(core.verdicts(now), now, () => slowestMember(status()))) this.#tell(news);
+    const quotas = (this.#options.taskLog.troubles ?? []).join("; ");
+    this.alarms.set(
+      "quota",
+      new Map(quotas === "" ? [] : [["", quotas]]),
+      () => "Kafka no longer makes this node wait",
+    );
+  }
+
+  #tell(news: HealthNews | null): void {
+    if (news === null) return;
+    const { alarm, message } = news;
+    if (news.raised) this.alarms.raise({ alarm, subject: "", message });
+    else this.alarms.end(alarm, "", message);
+  }
+}
+
+function slowestMember({ leaderStatus }: CoreStatus): string {
+  if (leaderStatus === null) return "";
+  const here = new Set(leaderStatus.peers.map(({ incarnation }) => incarnation));
+  const gone = leaderStatus.inSync.find((incarnation) => !here.has(incarnation));
+  if (gone !== undefined) return `${nodeIdOf(gone)}, which is not connected`;
+  const peers = leaderStatus.peers.filter(({ standing, lag }) => standing === "member" && lag > 0);
+  const [slowest] = peers.toSorted((a, b) => b.lag - a.lag);
+  if (slowest === undefined) return "";
+  return `${nodeIdOf(slowest.incarnation)}, which is ${slowest.lag} ${slowest.lag === 1 ? "change" : "changes"} behind`;
+}
