@@ -19,16 +19,21 @@ function lastWords(verdict: Exclude<Verdict, "">, start: WatchdogStart, silentMs
   const stands = silentMs > SILENT_MS ? `, and the event loop has stood still for ${Math.round(silentMs)} ms` : "";
   const name = nameFrom(start.words, start.topics);
   const killing = `killing process ${process.pid}`;
+  const running = Atomics.load(start.words, Word.running);
+  const fewer =
+    stands !== "" && running > 1
+      ? `${running} handlers shared the event loop: lower concurrency in their definition, or --concurrency; also, `
+      : "";
   if (verdict === "lease") {
     const why = `handlers still run (${name}) and this node's time without its cell is over${stands}`;
-    return `${why}; ${killing}. ${WHAT_NOW}handlers must end when their signal is aborted`;
+    return `${why}; ${killing}. ${WHAT_NOW}${fewer}handlers must end when their signal is aborted`;
   }
   const why = `${name} neither ended in its time nor obeyed its abort signal${stands}`;
   const cure =
     stands === ""
       ? "end it when its signal is aborted (give the signal to whatever it waits for), or raise --handler-timeout-ms"
       : "do not compute or wait for long without an await; give such work to a Worker or another process";
-  return `${why}; ${killing}. ${WHAT_NOW}${cure}`;
+  return `${why}; ${killing}. ${WHAT_NOW}${fewer}${cure}`;
 }
 
 function uptimeMs(): number {

@@ -36,6 +36,11 @@ export function runtimeOptions(
   const log = withoutRepeats(own);
   const warn = (message: string): void => log("warn", message, {});
   for (const warning of retiredOptionWarnings(config)) warn(warning);
+  for (const { topic, concurrency } of tasks) {
+    if (concurrency <= config.concurrency) continue;
+    const limit = `this node runs at most ${config.concurrency} handlers`;
+    warn(`topic ${topic} has concurrency ${concurrency}, but ${limit}; raise --concurrency`);
+  }
   const options = assemble(config, tasks, log, {
     self: { bootId: randomBytes(16).toString("hex"), process: ownIdentity(), readProcess, uptimeMs: readUptimeMs },
     coordinator: openCoordinator(config, warn),

@@ -14,6 +14,8 @@ const FOREVER_MS = 60_000;
 const handlers: Record<string, (context: Context) => unknown> = {
   "blocks-forever": () => block(FOREVER_MS),
   "blocks-past-lease": () => block(FOREVER_MS),
+  "wake-together": () => Bun.sleep(1).then(() => block(FOREVER_MS)),
+  "wake-together-past-lease": () => Bun.sleep(1).then(() => block(FOREVER_MS)),
   "ignores-isolation": () => Bun.sleep(FOREVER_MS),
   "obeys-abort": (context) =>
     new Promise((_, reject) => context.signal.addEventListener("abort", () => reject(new Error("stopped")))),
@@ -23,7 +25,7 @@ const handlers: Record<string, (context: Context) => unknown> = {
 };
 
 const mode = process.argv[2] ?? "";
-const endless = mode === "blocks-past-lease" || mode === "ignores-isolation";
+const endless = mode.endsWith("past-lease") || mode === "ignores-isolation";
 const watchdog = await startWatchdog({ lookMs: 20, askMs: 50, healthyMs: FOREVER_MS });
 const types = resolveTasks([
   {
@@ -56,10 +58,16 @@ const runner = new Runner({
   onSetAside: () => undefined,
 });
 
-watchdog.lease(mode === "blocks-past-lease" || mode === "lease-over-while-idle" ? 200 : 30_000);
+watchdog.lease(
+  mode === "wake-together-past-lease"
+    ? 1_500
+    : mode === "blocks-past-lease" || mode === "lease-over-while-idle"
+      ? 200
+      : 30_000,
+);
 console.log("running");
 // Each handler blocks for 200 ms. Twelve of them together block longer than the time limit of one handler.
-const count = mode === "blocks-in-turns" ? 12 : 1;
+const count = mode === "blocks-in-turns" || mode.startsWith("wake-together") ? 12 : 1;
 runner.execute(executeEffect(Array.from({ length: count }, (_, i) => i)));
 if (mode === "ignores-isolation") runner.abortAll("isolated");
 if (mode === "lease-over-while-idle") await Bun.sleep(600);

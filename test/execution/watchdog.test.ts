@@ -32,6 +32,13 @@ describe("R12: the watchdog kills a process", () => {
     const { signal, out, err } = await run(mode);
     expect({ signal, out }).toEqual({ signal: "SIGKILL", out: "running\n" });
     expect(err).toContain(reason);
+    expect(err).not.toContain("concurrency");
+  });
+
+  test.each(["wake-together", "wake-together-past-lease"])("whose handlers %s, and names concurrency", async (mode) => {
+    const { signal, err } = await run(mode);
+    expect(signal).toBe("SIGKILL");
+    expect(err).toContain("To do: 12 handlers shared the event loop: lower concurrency in their definition");
   });
 
   test("that is process 1 of a container, which ignores signals from inside", async () => {
