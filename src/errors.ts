@@ -55,6 +55,19 @@ export class NewerFormatError extends VouchError {
   }
 }
 
+/** A topic takes no record at all: it does not exist, or this node may not write to it. */
+export class TopicRefusedError extends VouchError {
+  constructor(message: string, options: { cause?: unknown } = {}) {
+    super("task-log", message, options);
+  }
+}
+
+/** True if a single bad record can be the reason why a write failed. Then its other records can be written alone. */
+export function mayBeOneRecord(thrown: unknown): boolean {
+  if (!(thrown instanceof VouchError) || thrown instanceof TopicRefusedError) return false;
+  return !thrown.retriable && thrown.code !== "closed";
+}
+
 export function listed(kind: string, violations: readonly string[]): string {
   return `${violations.length} ${kind} error${violations.length === 1 ? "" : "s"}:\n  - ${violations.join("\n  - ")}`;
 }

@@ -2,6 +2,7 @@
  * Records in `<topic>.later`. They wait in partition 0. A record that is due moves to another partition, and nodes run
  * its task from there. The topic is compacted: a record without a value deletes the earlier record with the same key.
  */
+import type { Excuses } from "../core/events.ts";
 import { parseIsoTime } from "../support/iso-time.ts";
 import { readableTextOf, withoutByteOrderMark } from "../support/utf8.ts";
 import { NewerFormatError } from "../errors.ts";
@@ -13,7 +14,7 @@ import {
   type TaskRecord,
 } from "../task-log/task-log.ts";
 import { headerOf } from "./headers.ts";
-import { LetterHeader } from "./letter.ts";
+import { LetterHeader, type TaskError } from "./letter.ts";
 import { originIn, textIn } from "./task-id.ts";
 
 export const WAITING = 0;
@@ -41,9 +42,24 @@ export interface Waiting {
   readonly dueAtMs: number;
   /** The consumer group of the cell. Several cells can work on the same topic, and then share its `<topic>.later`. */
   readonly group: string;
+  readonly excused?: { readonly count: number; readonly sinceMs: number; readonly turn: number };
 }
 
-export function toLater(letter: OutgoingRecord, { dueAtMs, group }: Waiting): OutgoingRecord {
+/** `waitMs` and `excuses` are durations, because the core's clock means nothing to other nodes. */
+export function waitingOf(
+  record: TaskRecord,
+  { waitMs = 0, excuses }: { readonly waitMs?: number; readonly excuses?: Excuses },
+  group: string,
+): Waiting {
+  const now = Date.now();
+  const waiting = { dueAtMs: now + waitMs, group };
+  if (excuses === undefined) return waiting;
+  const last = record instanceof DueRecord ? countIn(record, LetterHeader.turn) : null;
+  const turn = last === null ? record.offset : last + 1;
+  return { ...waiting, excused: { count: excuses.count, sinceMs: now - excuses.agoMs, turn } };
+}
+
+export function toLater(letter: OutgoingRecord, { dueAtMs, group, excused }: Waiting): OutgoingRecord {
   const { key = null, value } = letter;
   const headers = headerListOf(letter.headers);
   const origin = headers.find(([name]) => name === LetterHeader.origin)?.[1];
@@ -54,6 +70,13 @@ export function toLater(letter: OutgoingRecord, { dueAtMs, group }: Waiting): Ou
     ...(key === null ? [] : [[LetterHeader.key, key] as const]),
     ...(value === null ? [[LetterHeader.noValue, "true"] as const] : []),
   ];
+  if (excused !== undefined) {
+    more.push(
+      [LetterHeader.excuses, String(excused.count)],
+      [LetterHeader.excusedSince, new Date(excused.sinceMs).toISOString()],
+      [LetterHeader.turn, String(excused.turn)],
+    );
+  }
   return {
     ...letter,
     partition: WAITING,
@@ -74,6 +97,26 @@ export function dueAtOf({ headers, value }: TaskRecord, group: string): number |
   if (version > LATER_VERSION) throw new NewerFormatError("the record of a delayed task", version, LATER_VERSION);
   const at = parseTime(textIn(headers, LetterHeader.due));
   return Number.isNaN(at) ? null : at;
+}
+
+/** A task with excuses takes the due partitions in turn, because perhaps only some nodes cannot reach its service. */
+export function duePartitionOf(record: TaskRecord, duePartitions: number): number {
+  const turn = countIn(record, LetterHeader.turn);
+  const index = turn === null ? record.offset : (turn % duePartitions) * strideOf(duePartitions);
+  return WAITING + 1 + (index % duePartitions);
+}
+
+/** Neighbouring partitions often have the same owner. So a step is long, and still reaches every partition. */
+function strideOf(partitions: number): number {
+  const divisorOf = (a: number, b: number): number => (b === 0 ? a : divisorOf(b, a % b));
+  let stride = Math.ceil(partitions / 3);
+  while (divisorOf(partitions, stride) > 1) stride++;
+  return stride;
+}
+
+function countIn({ headers }: TaskRecord, name: string): number | null {
+  const text = textIn(headers, name);
+  return /^\d{1,15}$/.test(text) ? Number(text) : null;
 }
 
 /**
@@ -137,6 +180,19 @@ export class DueRecord implements TaskRecord {
 
   get attempts(): number {
     return Number(textIn(this.headers, LetterHeader.attempts)) || 0;
+  }
+
+  get excuses(): Excuses | null {
+    const count = countIn(this, LetterHeader.excuses);
+    if (count === null) return null;
+    const sinceMs = parseTime(textIn(this.headers, LetterHeader.excusedSince));
+    return Number.isNaN(sinceMs) ? null : { count, agoMs: Math.max(0, Date.now() - sinceMs) };
+  }
+
+  /** The last error before the record moved. */
+  get error(): TaskError | null {
+    const [, name, message] = /^(.*?): (.*)$/s.exec(textIn(this.headers, LetterHeader.error)) ?? [];
+    return name === undefined || message === undefined ? null : { name, message };
   }
 
   headerList(): readonly RecordHeader[] {

@@ -21,6 +21,9 @@ export const LetterHeader = {
   group: "vouch-group", // the consumer group of the cell
   key: "vouch-key", // the key that the record had in the user's topic
   noValue: "vouch-no-value", // the record had no value in the user's topic
+  excuses: "vouch-excuses", // how many failures used no attempt (R23)
+  excusedSince: "vouch-excused-since", // the time of the first of them
+  turn: "vouch-turn", // chooses the due partition of a task with excuses; each move adds 1
   ends: "vouch-ends", // the offset of the record that this one deletes
 } as const;
 

@@ -17,6 +17,7 @@ import { type CheckCounters, type CheckEffect, type CheckOptions, Checks } from 
 import type { TaskType } from "./define.ts";
 import { FailureLog } from "./failure-log.ts";
 import { handlerContext } from "./handler-context.ts";
+import { DueRecord, waitingOf } from "./later.ts";
 import type { TaskError } from "./letter.ts";
 import { Outbox, type OutboxHandlers } from "./outbox.ts";
 import { conflictHeaders, describeSetAside, type SetAsideRequest, SetAsideWriter } from "./set-aside.ts";
@@ -216,11 +217,11 @@ export class Runner implements AsyncDisposable {
       taskId: typeof taskId === "string" ? taskId : null,
       reason,
       attempts,
-      error: this.#failures.errorOf(pid, offset),
+      error: this.#failures.errorOf(pid, offset) ?? (record instanceof DueRecord ? record.error : null),
       conflict: conflict === null ? null : conflictHeaders(this.#attempts.typeOf(conflict.pid).topic, conflict),
       dedupEpoch: this.#options.dedupEpoch,
       keepsTime: !this.#options.forgetfulTopics.has(target),
-      waiting: kind === "later" ? { dueAtMs: Date.now() + (effect.waitMs ?? 0), group: this.#options.group } : null,
+      waiting: kind === "later" ? waitingOf(record, effect, this.#options.group) : null,
     });
   }
 

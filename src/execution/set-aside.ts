@@ -5,7 +5,7 @@
 import type { PayloadConflict } from "../core/effects.ts";
 import type { LetterKind } from "../core/journal/ends.ts";
 import { type PartitionId, logPlace, partitionOf } from "../core/identity.ts";
-import { describeError, VouchError } from "../errors.ts";
+import { describeError, mayBeOneRecord } from "../errors.ts";
 import type { OutgoingRecord, TaskProducer } from "../task-log/task-log.ts";
 import type { RunnerLog } from "./attempt.ts";
 import { toLater, type Waiting } from "./later.ts";
@@ -156,7 +156,7 @@ export class SetAsideWriter {
     try {
       await this.#producer.send(target, batch.map(recordOf));
     } catch (thrown) {
-      const isRefused = thrown instanceof VouchError && !thrown.retriable;
+      const isRefused = mayBeOneRecord(thrown);
       // One bad record can make the log refuse a whole batch. Write the records one by one, so that all others get
       // through.
       if (isRefused && batch.length > 1) {

@@ -2,8 +2,8 @@
  * Moves records of one `<topic>.later` from partition 0 to the other partitions when they are due. The node that owns
  * partition 0 does this. If it dies meanwhile, a record can move twice. Then the second is a duplicate of the first.
  */
-import { describeError, NewerFormatError, VouchError } from "../errors.ts";
-import { deletionOf, dueAtOf, endedBy, toDue, WAITING } from "../execution/later.ts";
+import { describeError, mayBeOneRecord, NewerFormatError } from "../errors.ts";
+import { deletionOf, dueAtOf, duePartitionOf, endedBy, toDue, WAITING } from "../execution/later.ts";
 import type { JournalPart, JournalTopic, OutgoingRecord, TaskProducer, TaskRecord } from "../task-log/task-log.ts";
 import type { RuntimeLog } from "./options.ts";
 import { WaitingTasks } from "./waiting-tasks.ts";
@@ -109,11 +109,11 @@ export class LaterTopic {
   /** One bad record can make Kafka refuse a whole write. Then each record moves alone, and only that one waits. */
   async #move(records: readonly TaskRecord[]): Promise<void> {
     const { name, duePartitions, producer } = this.#options;
-    const due = records.map((record) => toDue(record, WAITING + 1 + (record.offset % duePartitions)));
+    const due = records.map((record) => toDue(record, duePartitionOf(record, duePartitions)));
     try {
       await producer.send(name, due);
     } catch (error) {
-      if (!(error instanceof VouchError) || error.retriable || this.#closed) throw error;
+      if (!mayBeOneRecord(error) || this.#closed) throw error;
       if (records.length > 1) for (const record of records) await this.#move([record]);
       else {
         this.#refused.set(records[0]!.offset, describeError(error));

@@ -1,6 +1,6 @@
 /** This node's work on `<topic>.later`: it moves due records, restores them, and deletes them when they are done. */
 import { LATER_FROM, partitionOf, type PartitionId } from "../core/identity.ts";
-import type { DeliveredBatch } from "../core/events.ts";
+import type { DeliveredBatch, Wait } from "../core/events.ts";
 import { deletionOf, DueRecord, runAtOf } from "../execution/later.ts";
 import { NO_HEADERS, type TaskLog, type TaskProducer, type TaskRecord } from "../task-log/task-log.ts";
 import { LaterTopic } from "./later-topic.ts";
@@ -63,14 +63,15 @@ export class LaterTopics {
     return records.flatMap((record) => DueRecord.of(record, topic, this.#options.group) ?? []);
   }
 
-  /** Returns how long each task must still wait, and how many attempts it had before it waited in `<topic>.later`. */
+  /** Returns how long each task must still wait, and its attempts and excuses from before `<topic>.later`. */
   waitsOf(records: readonly TaskRecord[]): Waits | undefined {
-    let waits: Map<number, { attempts: number; ms: number }> | undefined;
+    let waits: Map<number, Wait> | undefined;
     for (const record of records) {
       if (record.headers === NO_HEADERS) continue;
       if (record instanceof DueRecord) {
         waits ??= new Map();
-        waits.set(record.offset, { attempts: record.attempts, ms: 0 });
+        const { attempts, excuses } = record;
+        waits.set(record.offset, excuses === null ? { attempts, ms: 0 } : { attempts, ms: 0, excuses });
         continue;
       }
       const runAt = runAtOf(record);

@@ -1,6 +1,8 @@
 import { expect, test } from "bun:test";
+import { createErrorFromCode } from "kafkajs/src/protocol/error";
 import { VouchError } from "../../src/errors.ts";
 import type { SetAsideEffect } from "../../src/execution/runner.ts";
+import { toWriteError } from "../../src/task-log/kafka/kafka-errors.ts";
 import { Bench, headerTexts, PID, record } from "./support.ts";
 
 function effect(offset: number, more: Partial<SetAsideEffect> = {}): SetAsideEffect {
@@ -192,6 +194,24 @@ test("a record that the log refuses does not delay the others", async () => {
     { offset: 2, acknowledged: false },
     { offset: 3, acknowledged: true },
   ]);
+});
+
+test.each([
+  ["UNKNOWN_TOPIC_OR_PARTITION", 3, [3]],
+  ["TOPIC_AUTHORIZATION_FAILED", 29, [3]],
+  ["MESSAGE_TOO_LARGE", 10, [3, 1, 1, 1, 1, 1, 1]],
+  ["INVALID_TIMESTAMP", 32, [3, 1, 1, 1, 1, 1, 1]],
+])("letters are written one by one only if the refusal can be about a record: %s", async (_, code, expected) => {
+  await using bench = new Bench({});
+  const sizes: number[] = [];
+  bench.producer.guard = async (topic, records) => {
+    sizes.push(records.length);
+    throw toWriteError(topic, createErrorFromCode(code));
+  };
+  for (const offset of [1, 2, 3]) bench.runner.setAside(effect(offset));
+  await bench.runner.idle();
+  expect(sizes).toEqual(expected);
+  expect(bench.setAsides.map(({ acknowledged }) => acknowledged)).toEqual([false, false, false]);
 });
 
 test("a task whose record is gone is not written and not acknowledged", async () => {

@@ -1,6 +1,6 @@
 /** How one `<topic>.later` moves its records, on a log that is compacted as Kafka does it. */
 import { expect, test } from "bun:test";
-import { VouchError } from "../../src/errors.ts";
+import { TopicRefusedError, VouchError } from "../../src/errors.ts";
 import { DueRecord, toLater, WAITING } from "../../src/execution/later.ts";
 import { letterOf } from "../../src/execution/letter.ts";
 import { LaterTopic } from "../../src/runtime/later-topic.ts";
@@ -102,6 +102,21 @@ test("Kafka refuses one due record: its neighbours move once, and the trouble na
   await topic.close();
   expect(due.records.map(textOf)).toEqual(["before", "behind"]);
   expect([topic.count, topic.trouble]).toEqual([1, "1 tasks that are due in orders.later must wait: too large"]);
+}, 10_000);
+
+test("Kafka refuses the whole topic: the due records are not tried one by one, and move when it works", async () => {
+  const [waiting, due] = [new CompactedLog(), new CompactedLog()];
+  for (const offset of [1, 2, 3]) waiting.append(letter({ ...first, offset }, 1, 0));
+  const sizes: number[] = [];
+  const topic = start(waiting, (records) => {
+    if (sizes.push(records.length) === 1) throw new TopicRefusedError("no right to write");
+    for (const record of records) (record.partition === WAITING ? waiting : due).append(record);
+  });
+  await until(() => topic.trouble !== "" || due.records.length === 3);
+  expect(topic.trouble).toBe("tasks that are due in orders.later must wait: no right to write");
+  await until(() => due.records.length === 3);
+  await topic.close();
+  expect(sizes.slice(0, 2)).toEqual([3, 3]);
 }, 10_000);
 
 test("a broker leaves out a record that exists: the record moves later", async () => {

@@ -1,6 +1,6 @@
 /** Appends records. A large `send` takes several transactions, so a failed `send` may have stored some records. */
 
-import { VouchError } from "../../errors.ts";
+import { TopicRefusedError, VouchError } from "../../errors.ts";
 import { split } from "../../task-log/split.ts";
 import { headerListOf, type OutgoingRecord, type TaskProducer } from "../../task-log/task-log.ts";
 import { encodeHeaders, toBytes } from "./header-codec.ts";
@@ -55,7 +55,7 @@ export class EmbeddedProducer implements TaskProducer {
     const known = this.#partitionCounts.get(topic);
     if (known !== undefined) return known;
     const description = await store.describeTopic(topic);
-    if (description === null) throw new VouchError("task-log", `topic ${topic} does not exist`);
+    if (description === null) throw new TopicRefusedError(`topic ${topic} does not exist`);
     this.#partitionCounts.set(topic, description.partitions);
     return description.partitions;
   }

@@ -3,7 +3,7 @@
  * read.
  */
 
-import { describeError, VouchError } from "../../errors.ts";
+import { describeError, TopicRefusedError, VouchError } from "../../errors.ts";
 import type { CommitOutcome } from "../task-log.ts";
 
 const CAUSES_MAX = 10;
@@ -105,7 +105,7 @@ export const isTooLarge = withCode("MESSAGE_TOO_LARGE", "RECORD_LIST_TOO_LARGE")
 
 export const isUnknownTopic = withCode("UNKNOWN_TOPIC_OR_PARTITION");
 
-export function writeAdvice(topic: string, thrown: unknown): string {
+function writeAdvice(topic: string, thrown: unknown): string {
   const has = (...codes: readonly string[]): boolean => withCode(...codes)(thrown);
   if (isTooLarge(thrown)) return `raise max.message.bytes of ${topic}`;
   if (has("NOT_ENOUGH_REPLICAS", "NOT_ENOUGH_REPLICAS_AFTER_APPEND"))
@@ -128,6 +128,12 @@ export function toVouchError(what: string, thrown: unknown, advice = ""): VouchE
   const toDo = advice === "" ? "" : `; to do: ${advice}`;
   const message = `${what}: ${describeError(thrown)}${toDo}`;
   return new VouchError(mayPass ? "unavailable" : "task-log", message, { cause: thrown });
+}
+
+export function toWriteError(topic: string, thrown: unknown): VouchError {
+  const error = toVouchError(`writing to ${topic} failed`, thrown, writeAdvice(topic, thrown));
+  const isWholeTopic = !error.retriable && (isRefused(thrown) || isUnknownTopic(thrown));
+  return isWholeTopic ? new TopicRefusedError(error.message, { cause: thrown }) : error;
 }
 
 /** These errors mean that the group generation is over or about to end. */

@@ -16,7 +16,7 @@ import { split } from "../split.ts";
 import type { OutgoingRecord } from "../task-log.ts";
 import { createClient, type KafkaClient } from "./client.ts";
 import type { KafkaTaskLogOptions } from "./index.ts";
-import { isTooLarge, isTransient, isUnknownTopic, toVouchError, writeAdvice } from "./kafka-errors.ts";
+import { isTooLarge, isTransient, isUnknownTopic, toWriteError } from "./kafka-errors.ts";
 import { leadersOf, newCluster, NO_LEADER, sendTo } from "./kafkajs-hooks.ts";
 import { bytesOf, messagesByPartition } from "./outgoing-records.ts";
 
@@ -87,7 +87,7 @@ export class TopicWriter {
       return end;
     } catch (thrown) {
       this.#endSession();
-      throw toVouchError(`writing to ${this.#topic} failed`, thrown, writeAdvice(this.#topic, thrown));
+      throw toWriteError(this.#topic, thrown);
     }
   }
 
