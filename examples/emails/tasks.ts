@@ -24,7 +24,8 @@ export default defineTasks<Email>({
     });
     if (response.ok) return;
     const answer = `${response.status} ${await response.text()}`;
-    if (response.status >= 500) throw new NothingHappened(answer); // the server promises that nothing was sent
+    // The server promises that nothing was sent. The `cause` gives Vouch the status and its `Retry-After`.
+    if (response.status === 429 || response.status >= 500) throw new NothingHappened(answer, { cause: response });
     throw new FailedForGood(answer); // no such mailbox: the task goes to emails.dead
   },
 

@@ -24,9 +24,10 @@ export default defineTasks<Payment>({
     });
     if (response.ok) return;
     const answer = `${response.status} ${await response.text()}`;
-    if (response.status === 503) throw new NothingHappened(answer); // the provider promises that it booked nothing
+    // The provider promises that it booked nothing. The `cause` gives Vouch the status and its `Retry-After`.
+    if ([429, 503].includes(response.status)) throw new NothingHappened(answer, { cause: response });
     if (response.status < 500) throw new FailedForGood(answer); // such as an unknown account: a dead letter at once
-    throw new Error(answer); // the payment may be booked or not: `check` finds out
+    throw new Error(answer, { cause: response }); // the payment may be booked or not: `check` finds out
   },
 
   async check(task, { signal }) {

@@ -47,12 +47,13 @@ async function deliver(task: Task<Webhook>, { signal }: TaskContext): Promise<vo
     redirect: "manual", // redirects are not followed: the event becomes a dead letter
     signal: AbortSignal.any([signal, AbortSignal.timeout(patienceMs)]),
   }).catch((error: Error & { readonly code?: string }) => {
-    if (error.code === "ECONNREFUSED") throw new NothingHappened("the connection was refused");
+    if (error.code === "ECONNREFUSED") throw new NothingHappened("the connection was refused", { cause: error });
     throw error;
   });
   if (response.ok) return;
   const answer = `${response.status} ${await response.text()}`;
   const tryLater = response.status >= 500 || [408, 425, 429].includes(response.status);
-  if (tryLater) throw new NothingHappened(answer); // these answers promise that the event was not taken
+  // These answers promise that the event was not taken. The `cause` gives Vouch the status and its `Retry-After`.
+  if (tryLater) throw new NothingHappened(answer, { cause: response });
   throw new FailedForGood(answer); // such as 404 or 410: no retry can succeed, so the event becomes a dead letter
 }

@@ -1,6 +1,6 @@
 /** R23: how a task ends after each answer of its service. A mistake in an example could pay twice. */
 import { afterAll, expect, test } from "bun:test";
-import { endOf } from "../../src/execution/outcome-errors.ts";
+import { endOf, troubleOf } from "../../src/execution/outcome-errors.ts";
 import type { Task, TaskContext, TaskDefinition } from "../../src/index.ts";
 
 let status = 200;
@@ -10,7 +10,8 @@ const service = Bun.serve({
   port: 0,
   async fetch(request, server) {
     if (breakOff) await server.stop(true); // closes the connection without an answer
-    return new Response("as ordered", { status, headers: { location: new URL("/elsewhere", request.url).href } });
+    const headers = { location: new URL("/elsewhere", request.url).href, "retry-after": "7" };
+    return new Response("as ordered", { status, headers });
   },
 });
 const url = service.url.origin;
@@ -55,6 +56,14 @@ for (const [example, endings] of EXPECTED) {
   });
 }
 
+test.each(["payments", "emails", "webhooks"])("%s: a busy service gets the pause that it asks for", async (example) => {
+  const tasks = await definition(example);
+  for (status of [429, 503]) {
+    const thrown = await (tasks.execute(task, context) as Promise<void>).catch((error: unknown) => error);
+    expect([endOf(thrown, tasks.check !== undefined), troubleOf(thrown)]).toEqual(["failed", { retryAfterMs: 7_000 }]);
+  }
+});
+
 for (const example of ["payments", "webhooks"]) {
   test(`${example}: only a 404 of the look-up means "not-executed"`, async () => {
     const tasks = await definition(example);
@@ -81,4 +90,6 @@ test("after a broken connection the check or onUnknown decides; after a refused 
   expect(await ending(emails!)).toBe("threw");
   expect(await ending(emails!)).toBe("failed"); // the service has stopped, so the connection is refused
   expect([await ending(payments!), await ending(webhooks!)]).toEqual(["threw", "failed"]);
+  const refused = await (webhooks!.execute(task, context) as Promise<void>).catch((error: unknown) => error);
+  expect(troubleOf(refused)).toEqual({ retryAfterMs: null });
 });
