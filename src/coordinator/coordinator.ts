@@ -93,11 +93,16 @@ export interface CellTopic {
  *
  * `known`: up to which version each node knew the topics when it last wrote the list. A node that is missing there must
  * read the list before it does anything else with the topics. `settleMs` is the node's own `effectSettleMs`, by topic
- * number. Release b037386 does not write it.
+ * number. `handled` has the numbers of the topics for which it has a handler. Release b037386 writes neither.
  */
 export interface TopicList {
   readonly topics: readonly CellTopic[];
-  readonly known: readonly (readonly [incarnation: string, version: number, settleMs?: readonly number[]])[];
+  readonly known: readonly (readonly [
+    incarnation: string,
+    version: number,
+    settleMs?: readonly number[],
+    handled?: readonly number[],
+  ])[];
   readonly oldIds?: readonly (readonly [topic: string, ids: OldIds])[];
 }
 

@@ -155,8 +155,9 @@ export const decodeTopicList = decoderOf<TopicList>({
 
 function isKnownRow(row: unknown): boolean {
   if (!Array.isArray(row)) return false;
-  const [incarnation, version, settleMs = []] = row;
-  return isName(incarnation) && isCount(version) && Array.isArray(settleMs) && settleMs.every(isCount);
+  const [incarnation, version, settleMs = [], handled = []] = row;
+  const areCounts = (values: unknown): boolean => Array.isArray(values) && values.every(isCount);
+  return isName(incarnation) && isCount(version) && areCounts(settleMs) && areCounts(handled);
 }
 
 /** The epoch is stored as a plain number, so that a person can edit it. The other records have the version. */

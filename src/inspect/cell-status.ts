@@ -65,6 +65,7 @@ export function cellText(view: CellView, allPartitions = false): string {
     ...view.members.flatMap(memberNotes),
     ...partitionNotes(rows),
     ...unownedNotes(rows, answered),
+    ...unhandledNotes(answered),
     ...waitingNotes(answered),
     ...dropNotes(answered),
   ];
@@ -242,6 +243,14 @@ function unownedNotes(rows: readonly PartitionRow[], answered: readonly NodeStat
       `${one?.topics[topic]}: no node that answers owns ${which} ${rangesText(unowned)}: a rebalance, or their node died and Kafka waits for its session to end (--kafka-session-ms)`,
     ];
   });
+}
+
+/** A topic with unfinished records has an alarm instead. */
+function unhandledNotes(answered: readonly NodeStatus[]): string[] {
+  const alarms = answered.flatMap(({ raised = [] }) => raised).filter(({ alarm }) => alarm === "no-handler");
+  return [...new Set(answered.flatMap(({ unhandledTopics = [] }) => unhandledTopics))]
+    .filter((topic) => !alarms.some(({ subject }) => subject === topic))
+    .map((topic) => `${topic}: no node has a handler for this topic`);
 }
 
 function waitingNotes(answered: readonly NodeStatus[]): string[] {

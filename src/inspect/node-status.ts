@@ -1,5 +1,5 @@
 import { type PartitionId, logPlace, partitionOf, topicIndexOf } from "../core/identity.ts";
-import type { RaisedAlarm } from "./alarm-names.ts";
+import type { AlarmName, RaisedAlarm } from "./alarm-names.ts";
 import type { CoreStatus } from "./core-status.ts";
 
 export interface NodeStatus {
@@ -27,6 +27,8 @@ export interface NodeStatus {
   readonly alarms: readonly string[];
   /** Nodes of older releases lack this field. */
   readonly raised?: readonly RaisedAlarm[];
+  /** The topics of the cell for which no node has a handler. Nodes of older releases lack this field. */
+  readonly unhandledTopics?: readonly string[];
 }
 
 export interface Check {
@@ -50,6 +52,10 @@ export function readiness(node: NodeStatus | null, startingOn = ""): readonly Ch
     ...stopped.map(({ pid, stopped: why }) => `${partitionName(node.topics, pid)}: ${why}`),
     ...node.unreadable,
   ];
+  const withoutAlarm = (name: string, alarm: AlarmName): Check => {
+    const messages = messagesOf(node, alarm);
+    return check(name, messages.length === 0, messages.join("; "));
+  };
   return [
     check("in-sync", core.member, waiting),
     check("lease", serving && core.leaseRemainingMs > 0, waiting),
@@ -57,7 +63,18 @@ export function readiness(node: NodeStatus | null, startingOn = ""): readonly Ch
     check("partitions", troubles.length === 0, troubles.join("; ")),
     check("handlers", node.hanging.length === 0, node.hanging.join("; ")),
     check("set-aside", node.setAsideTrouble === "", node.setAsideTrouble),
+    withoutAlarm("nodes", "too-few-nodes"),
+    withoutAlarm("starts", "stalled"),
   ];
+}
+
+/** Why tasks wait although this node may be ready. */
+export function readinessNotes(node: NodeStatus | null): readonly string[] {
+  return node === null ? [] : messagesOf(node, "no-handler");
+}
+
+function messagesOf({ raised = [] }: NodeStatus, name: AlarmName): readonly string[] {
+  return raised.filter(({ alarm }) => alarm === name).map(({ message }) => message);
 }
 
 function groupText(trouble: string): string {

@@ -3,6 +3,7 @@
  * milliseconds, null if unknown.
  */
 import { nodeIdOf, partitionOf, topicIndexOf } from "../core/identity.ts";
+import type { RaisedAlarm } from "./alarm-names.ts";
 import { type EndFields, endFields, type FlatFields } from "./flat-fields.ts";
 import type { NodeStatus } from "./node-status.ts";
 import { OUTCOMES, type TaskEnd } from "./task-end.ts";
@@ -43,6 +44,8 @@ export interface NodeTaskAnswer extends TaskQuestion {
   readonly records: readonly NodeRecord[];
   readonly journal: JournalAnswer;
   readonly idsRemembered: number;
+  /** The alarms that say what the cell lacks to start tasks. Nodes of older releases lack this field. */
+  readonly shortages?: readonly RaisedAlarm[];
 }
 
 /** If several records have the task id, the report shows the state that comes first in this list. */
@@ -140,6 +143,7 @@ export function nodeTaskAnswer(
     }),
     journal,
     idsRemembered: view.idsRemembered,
+    shortages: (node.raised ?? []).filter(({ alarm }) => alarm === "too-few-nodes" || alarm === "no-handler"),
   };
 }
 

@@ -4,6 +4,7 @@
  */
 import type { LeaderInfo } from "../coordinator/coordinator.ts";
 import { logPlace, nodeIdOf } from "../core/identity.ts";
+import type { RaisedAlarm } from "./alarm-names.ts";
 import { flatFields } from "./flat-fields.ts";
 import {
   type AskedEnd,
@@ -40,7 +41,10 @@ export function mergeTask(
   );
   const places = new Set([...viewsOf.keys(), ...endsOf.keys()]);
   const nowMs = Math.max(...answers.map(({ at }) => Date.parse(at)));
-  const records = [...places].map((place) => recordReport(viewsOf.get(place) ?? [], endsOf.get(place) ?? [], nowMs));
+  const shortages = answers.flatMap((answer) => answer.shortages ?? []);
+  const records = [...places].map((place) =>
+    recordReport(viewsOf.get(place) ?? [], endsOf.get(place) ?? [], shortages, nowMs),
+  );
   records.sort(byInterest);
   const leading = answers.filter((answer) => answer.leads).sort((a, b) => b.epoch - a.epoch)[0];
   const [first] = records;
@@ -49,13 +53,19 @@ export function mergeTask(
   return {
     ...question,
     state: first?.state ?? "unknown",
-    text: first?.text ?? unknownText(question, answers),
+    text: first?.text ?? unknownText(question, answers, shortageText(shortages, question.topic)),
     seen: answers.length === 0 ? null : answers.some(({ seen, journal }) => seen || journal.ends.length > 0),
     complete: members.length > 0 && answers.length === members.length && leading !== undefined && haveRead,
     leader: named === null ? null : { nodeId: named.nodeId, epoch: named.epoch },
     records,
     nodes: members,
   };
+}
+
+/** What keeps the tasks of this topic from starting, or those of any topic if `topic` is "". */
+function shortageText(shortages: readonly RaisedAlarm[], topic: string): string {
+  const concerning = shortages.filter(({ subject }) => subject === "" || topic === "" || subject === topic);
+  return [...new Map(concerning.map(({ subject, message }) => [subject, message])).values()].join("; ");
 }
 
 function placeOf({ topic, partition, offset }: Pick<NodeRecord, "topic" | "partition" | "offset">): string {
@@ -67,13 +77,19 @@ function byInterest(a: TaskRecordReport, b: TaskRecordReport): number {
   return TASK_STATES.indexOf(a.state) - TASK_STATES.indexOf(b.state) || a.offset - b.offset;
 }
 
-function recordReport(views: readonly View[], ends: readonly AskedEnd[], nowMs: number): TaskRecordReport {
+function recordReport(
+  views: readonly View[],
+  ends: readonly AskedEnd[],
+  shortages: readonly RaisedAlarm[],
+  nowMs: number,
+): TaskRecordReport {
   const end = strongest(ends);
   const word = views.length === 0 ? null : wordOf(views);
   const { topic, partition, offset } = word?.record ?? end!;
   const state = word === null ? "finished" : stateOf(word);
   const isLive = state === "in-flight" || state === "adopted" || state === "doubtful";
-  const live = word !== null && isLive ? liveReport(word, state) : null;
+  const shortage = shortageText(shortages, topic);
+  const live = word !== null && isLive ? liveReport(word, state, shortage) : null;
   const record = {
     topic,
     partition,
@@ -86,7 +102,9 @@ function recordReport(views: readonly View[], ends: readonly AskedEnd[], nowMs: 
     ...flatFields({ live, end }, views, nowMs),
   };
   if (live !== null) return { ...record, text: liveText(state, live, word?.leader ?? null) };
-  return { ...record, text: end === null ? lostText(record, word!.record.place) : endedText(end, nowMs) };
+  if (end !== null) return { ...record, text: endedText(end, nowMs) };
+  const text = lostText(record, word!.record.place);
+  return { ...record, text: state === "unknown" && shortage !== "" ? `${text}; ${shortage}` : text };
 }
 
 /** Several nodes can have written a row about one record. Rows with details count first. */
@@ -104,7 +122,7 @@ interface Word {
   readonly leader: LeaderView | null;
 }
 
-function liveReport(word: Word, state: TaskState): LiveReport {
+function liveReport(word: Word, state: TaskState, shortage: string): LiveReport {
   const { running, owner, keeper, entry, leader } = word;
   const own = (running ?? owner ?? keeper)?.record.own ?? null;
   const doubt = owner?.record.own?.doubt ?? null;
@@ -118,7 +136,9 @@ function liveReport(word: Word, state: TaskState): LiveReport {
     attempts: Math.max(entry?.attempts ?? 0, own?.attempts ?? 0),
     unknownRuns: entry?.unknownRuns ?? 0,
     ageMs: own?.ageMs ?? null,
-    ...waitOf(word, state),
+    ...(shortage === "" || running !== undefined
+      ? waitOf(word, state)
+      : { waitsFor: `a person: ${shortage}`, withinMs: null }),
     verdict: doubt?.verdict ?? "",
     attestation: leader?.attestation ?? "",
     checks: doubt === null ? null : { asked: doubt.checks, answer: doubt.checkAnswer, runs: doubt.checkRuns },

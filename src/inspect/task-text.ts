@@ -61,7 +61,7 @@ export function lostText(
   return `unknown: no node that answered has ${name}`;
 }
 
-export function unknownText({ id, topic }: TaskQuestion, answers: readonly NodeTaskAnswer[]): string {
+export function unknownText({ id, topic }: TaskQuestion, answers: readonly NodeTaskAnswer[], shortage: string): string {
   const topics = answers[0]?.topics;
   if (topics === undefined) return "unknown: no node answered";
   const noTopic = (name: string): string => `unknown: no topic "${name}" in this cell (it has ${topics.join(", ")})`;
@@ -69,7 +69,10 @@ export function unknownText({ id, topic }: TaskQuestion, answers: readonly NodeT
   const position = /^(.+):\d+:\d+$/.exec(id)?.[1];
   if (position !== undefined && !topics.includes(position)) return `${noTopic(position)}, and no task with that id`;
   const remembered = Math.max(...answers.map(({ idsRemembered }) => idsRemembered));
-  const lag = "if its record is not read yet, `vouch status` shows a lag";
+  const lag =
+    shortage === ""
+      ? "if its record is not read yet, `vouch status` shows a lag"
+      : `its record may be unread: ${shortage}`;
   return `unknown: no node has such a task, and it is not among the last ${remembered} remembered task ids; ${lag}`;
 }
 

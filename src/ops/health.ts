@@ -33,6 +33,8 @@ const SNAPSHOTS_MAX = 12; // together they cover a minute
 /** With fewer verdicts in a minute, the slowest one in a hundred is no useful measure. */
 const VERDICTS_MIN = 20;
 const OLDEST_FACTOR = 3;
+/** After a known cause of slow verdicts is gone, the late ones need this long to arrive. */
+const EXCUSED_MS = 10_000;
 
 interface Snapshot {
   readonly at: number;
@@ -45,6 +47,7 @@ export class Health {
   readonly #raised = new Set<HealthAlarm>();
   #stalledAt = Number.NEGATIVE_INFINITY;
   #worstStallMs = 0;
+  #excusedUntil = Number.NEGATIVE_INFINITY;
   verdictP99Ms = 0;
   stalls = 0;
 
@@ -69,6 +72,11 @@ export class Health {
     return { alarm: "event-loop", raised: true, message };
   }
 
+  /** Call this before `look` while the cell has too few nodes. Slow verdicts are then no sign of a slow node. */
+  excuseVerdicts(now: number): void {
+    this.#excusedUntil = now + EXCUSED_MS;
+  }
+
   /** Call this at least once a second. `slowest` names the member of the cell that answers last, or returns "". */
   look({ verdicts, oldestAskMs }: HealthLook, now: number, slowest: () => string): readonly HealthNews[] {
     const news: HealthNews[] = [];
@@ -77,6 +85,12 @@ export class Health {
       this.#worstStallMs = 0;
       const message = `the event loop has not stood still for ${ageText(STALL_SHOWN_MS)}`;
       news.push({ alarm: "event-loop", raised: false, message });
+    }
+    if (now < this.#excusedUntil) {
+      this.#snapshots.length = 0;
+      const message = "verdicts do not wait for a slow node: the cell has too few nodes";
+      if (this.#raised.delete("verdicts")) news.push({ alarm: "verdicts", raised: false, message });
+      return news;
     }
     const minute = this.#lastMinute(verdicts, now);
     this.verdictP99Ms = quantileMs(minute, 0.99);

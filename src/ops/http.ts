@@ -4,7 +4,7 @@ import { type Address, formatAddress } from "../config/option-types.ts";
 import { describeError, listenError } from "../errors.ts";
 import type { NodeMetrics } from "./metrics.ts";
 import { type HistoryPage, type HistoryQuestion, parseHistoryPath } from "../inspect/history.ts";
-import { type NodeStatus, readiness, startingText } from "../inspect/node-status.ts";
+import { type NodeStatus, readiness, readinessNotes, startingText } from "../inspect/node-status.ts";
 import type { NodeTaskAnswer, TaskQuestion } from "../inspect/task-answer.ts";
 import { escapedJson } from "../support/escape.ts";
 
@@ -86,6 +86,7 @@ function readyz(node: NodeStatus | null, startingOn: string): Response {
     role: node?.core.role ?? "starting",
     waitingFor: node?.core.waitingFor ?? startingOn,
     checks,
+    notes: readinessNotes(node),
   });
 }
 

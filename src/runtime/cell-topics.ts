@@ -20,6 +20,10 @@ export interface CellTopicsOptions {
   readonly log: RuntimeLog;
 }
 
+export interface TopicHandlers extends CellTopic {
+  readonly isHandled: boolean;
+}
+
 const LOOK_EVERY_MS = 2_000;
 const KNOWN_MAX = 256;
 
@@ -28,6 +32,7 @@ export class CellTopics {
   readonly #settleTimes: SettleTimes;
   /** The version of the list that this node knows. */
   #version = 0;
+  #list: TopicList = { topics: [], known: [] };
   #looksAt = 0;
   #isLooking = false;
   #begun: readonly string[] = [];
@@ -41,6 +46,16 @@ export class CellTopics {
   /** The topics that this node reads. */
   get begun(): readonly string[] {
     return this.#begun;
+  }
+
+  /** Whether one of these nodes has a handler, for each topic. A node of an older release may have all. */
+  handlers(nodes: readonly Incarnation[]): readonly TopicHandlers[] {
+    const { topics, known } = this.#list;
+    const rows = known.filter(([node]) => nodes.includes(node));
+    return topics.map((topic, at) => ({
+      ...topic,
+      isHandled: rows.some(([, , , handled]) => handled?.includes(at) ?? true),
+    }));
   }
 
   /**
@@ -85,13 +100,15 @@ export class CellTopics {
     const learnt = await this.learn();
     const tell = (now: TopicList): TopicList => this.#withSelf(now, this.#version);
     const list = tell(learnt) === learnt ? learnt : await this.#options.coordinator.changeTopicList(tell);
+    this.#list = list;
     await this.#beginKnown(list);
     return list;
   }
 
   #withSelf(list: TopicList, version: number = versionOf(list.topics)): TopicList {
-    const { incarnation } = this.#options;
-    const row = [incarnation, version, this.#settleTimes.needs(list)] as const;
+    const { incarnation, own } = this.#options;
+    const handled = list.topics.flatMap(({ topic }, at) => (own.some(({ task }) => task.topic === topic) ? [at] : []));
+    const row = [incarnation, version, this.#settleTimes.needs(list), handled] as const;
     if (list.known.some((other) => isDeepStrictEqual(other, row))) return list;
     // The node's earlier process has ended, so its row is removed too.
     const others = list.known.filter(([name]) => nodeIdOf(name) !== nodeIdOf(incarnation));

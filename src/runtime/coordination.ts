@@ -39,6 +39,7 @@ const READ_AGAIN_MS = 250;
 export class Coordination {
   readonly #options: CoordinationOptions;
   #members = new Map<Incarnation, MemberInfo>();
+  #isConnected = false;
   #deadline = Number.NEGATIVE_INFINITY;
   /** What the coordinator stores about each partition. Keep unknown topics too: other nodes may work on them. */
   #rows: Rows = {};
@@ -49,6 +50,11 @@ export class Coordination {
     this.#options = options;
   }
 
+  /** The nodes that the coordinator knows. null without a session: others may have come or gone. */
+  get registered(): readonly Incarnation[] | null {
+    return this.#isConnected ? [...this.#members.keys()] : null;
+  }
+
   addressOf(incarnation: Incarnation): string | null {
     return this.#members.get(incarnation)?.peerAddress ?? null;
   }
@@ -57,6 +63,7 @@ export class Coordination {
     const { post, onMembers, log } = this.#options;
     switch (event.type) {
       case "session":
+        this.#isConnected = event.state === "connected";
         log(event.state === "connected" ? "info" : "warn", `coordinator session ${event.state}`, {});
         post({ type: "session", state: event.state });
         return;

@@ -1,6 +1,6 @@
 /** Connects each cause of an alarm with the node's `Alarms`. */
 import type { CoreEffect } from "../core/effects.ts";
-import { nodeIdOf } from "../core/identity.ts";
+import { type Incarnation, nodeIdOf } from "../core/identity.ts";
 import type { CoreStatus } from "../inspect/core-status.ts";
 import { partitionName } from "../inspect/node-status.ts";
 import { Alarms } from "../ops/alarms.ts";
@@ -10,6 +10,7 @@ import { FailingTopics } from "./failing-topics.ts";
 import { hangTexts } from "./hanging-handlers.ts";
 import type { RunningCore, RuntimeOptions } from "./options.ts";
 import type { PartitionNames } from "./partition-names.ts";
+import { Shortages } from "./shortages.ts";
 import type { NodeParts } from "./start-up.ts";
 
 export type AlarmEffect = Extract<CoreEffect, { type: "alarm" | "topic-fails" }>;
@@ -22,6 +23,7 @@ export class NodeAlarms {
   readonly #ofCore: CoreAlarms;
   readonly #failing: FailingTopics;
   #parts: NodeParts | null = null;
+  #shortages: Shortages | null = null;
 
   constructor(options: RuntimeOptions, names: PartitionNames) {
     this.#options = options;
@@ -32,9 +34,16 @@ export class NodeAlarms {
     this.#failing = new FailingTopics(this.alarms);
   }
 
+  get unhandledTopics(): readonly string[] {
+    return this.#shortages?.unhandledTopics ?? [];
+  }
+
   watch(parts: NodeParts): void {
     const { alarms } = this;
+    const { taskLog, consumer, log } = this.#options;
+    const { settings } = parts;
     this.#parts = parts;
+    this.#shortages = new Shortages({ alarms, settings, admin: () => taskLog.admin(), groupId: consumer.groupId, log });
     alarms.watch("start-at", () => parts.waitingTopics);
     alarms.watch("partition-unavailable", () => parts.consumption.troubles);
     alarms.watch("journal", () => parts.journal.troubles);
@@ -57,10 +66,16 @@ export class NodeAlarms {
     else this.#failing.begins(topic, this.#parts?.runner.errorOf(effect.pid, effect.offset) ?? null);
   }
 
+  /** Call this before `look`, unless the node stops: then the other nodes may be stopping too. */
+  lookAtCell({ coordination: { registered }, topics }: NodeParts, own: Incarnation, now: number): void {
+    if (registered?.includes(own) === true) this.#shortages?.look(registered, topics.handlers(registered), now);
+  }
+
   /** Call this at least once a second. */
   look(core: RunningCore, now: number): void {
     const status = (): CoreStatus => core.status(now);
     this.#ofCore.look(status, now);
+    if (this.#shortages?.lacksNodes === true) this.health.excuseVerdicts(now);
     for (const news of this.health.look(core.verdicts(now), now, () => slowestMember(status()))) this.#tell(news);
     const quotas = (this.#options.taskLog.troubles ?? []).join("; ");
     this.alarms.set(

@@ -144,6 +144,7 @@ export class RunningNode implements AsyncDisposable {
       edges: this.#parts.edges(),
       alarms: raised.map(({ message }) => message),
       raised,
+      unhandledTopics: this.#alarms.unhandledTopics,
       unreadable: this.#parts.consumption.troubles,
     };
   }
@@ -271,6 +272,7 @@ export class RunningNode implements AsyncDisposable {
     if (!this.#stopping) this.#parts.topics.look(now);
     const reason = whyRestart(this.#parts.runner, this.#parts.settings);
     if (reason !== "" && !this.#stopping) this.#fail(new VouchError("closed", reason));
+    if (!this.#stopping) this.#alarms.lookAtCell(this.#parts, this.incarnation, now);
     this.#alarms.look(core, now);
     const text = this.#waits.look(waitText(core.waits(), this.#parts.peers), now);
     if (text !== "") this.#log("info", text, {});

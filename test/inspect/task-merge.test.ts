@@ -280,3 +280,17 @@ test("with long names no line is longer than 80 columns", () => {
   });
   expect(text.split("\n").filter((line) => line.length > 80)).toEqual([]);
 });
+
+test("in a cell with too few nodes, a task that has not started waits for them, and one that runs does not", () => {
+  const cell = running({ settings: { concurrency: 1 } });
+  cell.produce(0, "order-2");
+  cell.advance(500);
+  const shortages = [{ alarm: "too-few-nodes", subject: "", message: "too few nodes" } as const];
+  const waitsFor = (id: string): string => {
+    const answer = { ...answerOf(cell, "owner", id, null), shortages };
+    return mergeTask({ id, topic: "" }, [{ nodeId: "owner", url: "", error: "", answer }], null).records[0]!.live!
+      .waitsFor;
+  };
+  expect(waitsFor("order-1")).toBe("its handler to end");
+  expect(waitsFor("order-2")).toBe("a person: too few nodes");
+});

@@ -89,6 +89,15 @@ describe("M10: verdicts", () => {
     expect(node.verdictP99Ms).toBe(5);
   });
 
+  test("verdicts that wait for missing nodes raise no alarm, also when they come at last", () => {
+    const node = health();
+    expect(looks(node, 0, 1_000, () => verdicts({}), 5_000)).toMatchObject([{ raised: true }]);
+    node.excuseVerdicts(1_000);
+    expect(looks(node, 1_000, 3_000, () => verdicts({}), 5_000)).toMatchObject([{ alarm: "verdicts", raised: false }]);
+    expect(looks(node, 3_000, 30_000, () => verdicts({ 30_000: 50 }))).toEqual([]);
+    expect(looks(node, 30_000, 31_000, () => verdicts({ 30_000: 50 }), 5_000)).toMatchObject([{ raised: true }]);
+  });
+
   test("M10: fewer than 20 slow verdicts per minute raise no alarm", () => {
     expect(looks(health(), 0, 60_000, () => verdicts({ 30_000: 19 }))).toEqual([]);
     expect(looks(health(), 0, 60_000, (at) => verdicts({ 500: at }))).toEqual([]);

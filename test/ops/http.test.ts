@@ -4,6 +4,7 @@ import { type HttpServer, openHttp } from "../../src/ops/http.ts";
 import { NodeMetrics } from "../../src/ops/metrics.ts";
 import { type NodeStatus, readiness } from "../../src/inspect/node-status.ts";
 import { partitionId } from "../../src/core/identity.ts";
+import type { AlarmName } from "../../src/inspect/alarm-names.ts";
 import { coreStatus, nodeStatus, vitals } from "../inspect/node-fixture.ts";
 
 const opened: AsyncDisposable[] = [];
@@ -34,6 +35,7 @@ describe("the HTTP port", () => {
       role: "starting",
       waitingFor: "",
       checks: [{ name: "started", ok: false, detail: "starting" }],
+      notes: [],
     });
     expect((await get(server, "/status")).code).toBe(503);
     expect((await get(server, "/metrics")).body).toContain("process_resident_memory_bytes");
@@ -75,6 +77,10 @@ describe("readiness", () => {
     const stopped = coreStatus().partitions.map((partition) => ({ ...partition, stopped: "truncated" }));
     expect(failing(nodeStatus({}, { partitions: stopped }))).toEqual(["partitions"]);
     expect(failing(nodeStatus({ setAsideTrouble: "payments.dead takes no records" }))).toEqual(["set-aside"]);
+    const raising = (alarm: AlarmName): NodeStatus => nodeStatus({ raised: [{ alarm, subject: "", message: "why" }] });
+    expect(failing(raising("too-few-nodes"))).toEqual(["nodes"]);
+    expect(failing(raising("stalled"))).toEqual(["starts"]);
+    expect(failing(raising("no-handler"))).toEqual([]);
   });
 
   test("the details say what the node waits for and which partition stopped", () => {

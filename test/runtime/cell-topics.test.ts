@@ -201,3 +201,17 @@ test("a node with another laterTopic is refused: its tasks would have the same p
   expect(error).toBeInstanceOf(ConfigurationError);
   expect(String(error)).toContain('laterTopic: expected "orders.later", as this cell uses it, got "elsewhere"');
 });
+
+test("a topic has a handler while a node with one is registered, or a node of an older release", async () => {
+  const cell = new Cell();
+  const [a, b] = [cell.node("a", { topic: "orders" }), cell.node("b", { topic: "mails" })];
+  await a.topics.open();
+  await b.topics.open();
+  cell.list = { ...cell.list, known: [...cell.list.known, ["old/1", 2]] };
+  await a.look();
+  const unhandled = (...nodes: string[]): string[] =>
+    a.topics.handlers(nodes).flatMap(({ topic, isHandled }) => (isHandled ? [] : [topic]));
+  expect(unhandled("a/1", "b/1")).toEqual([]);
+  expect(unhandled("a/1")).toEqual(["mails"]);
+  expect(unhandled("a/1", "old/1")).toEqual([]);
+});
