@@ -333,13 +333,11 @@ export class NodeCore {
       this.#idleSince = Infinity;
     else if (this.#idleSince === Infinity) this.#idleSince = now;
     // After one heartbeat the leader knows which other nodes drain too.
-    if (
-      waitedMs >= this.ctx.settings.heartbeatMs &&
-      this.leader?.state.active === true &&
-      hasSuccessor(this.leader.state)
-    )
-      this.#resign("draining");
+    const knowsPeers = waitedMs >= this.ctx.settings.heartbeatMs;
+    if (knowsPeers && this.leader?.state.active === true && hasSuccessor(this.leader.state)) this.#resign("draining");
     const { leader, member } = this;
+    const alone = this.#members.every((other) => other === this.incarnation);
+    member.state.group.othersAre(!alone && leader?.state.active !== true); // a leader with a successor has resigned
     const lastWords = leader?.record.last === "done" && leader.state.peers.size === 1;
     const stop = mayStop({
       waitedMs,
@@ -347,7 +345,7 @@ export class NodeCore {
       finished: member.state.drained,
       leading: leader === null ? "no" : leader.state.active ? "active" : "activating",
       lastWords,
-      alone: this.#members.every((other) => other === this.incarnation),
+      alone,
       leaderKnown: this.election.leader !== null,
       link: this.#link.welcomed ? "welcomed" : this.#link.exists ? "dialled" : "none",
       stranger: member.state.lease.number === 0,

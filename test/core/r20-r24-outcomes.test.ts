@@ -5,6 +5,7 @@ import { State } from "../../src/core/member/task-life.ts";
 import { OpenRun, Phase, Verdict } from "../../src/core/messages.ts";
 import type { OnUnknown } from "../../src/core/settings.ts";
 import { coreStatus } from "../../src/inspect/core-status.ts";
+import type { Cell } from "../support/cell.ts";
 import { IN_TWO, OneLeader } from "./one-leader.ts";
 import { granted, metadataOf, OneMember } from "./one-member.ts";
 import { claimOf, doubtsOf, factsOf, hashesOf, OneCore, partitionReportOf, reportOf, runningCell } from "./support.ts";
@@ -301,6 +302,51 @@ test("R22: a node that drains repeats its last commit when it gets no answer, so
     cell.drain();
     expect(cell.setAside).toEqual([]);
   }
+});
+
+/** A node runs offset 0 until the test ends that run, and has drained for 10 s. */
+function drainsWithLongHandler(isLeader: boolean): { readonly cell: Cell; readonly name: string } {
+  const cell = runningCell({ nodes: ALL, hasCheck: false });
+  const name = ALL.find((each) => (each === cell.leaderName()) === isLeader)!;
+  cell.move(0, name);
+  cell.handler = () => ({ ms: 0, outcome: "hang" });
+  cell.produce(0);
+  cell.until("it runs", () => cell.runs.length === 1);
+  cell.drainNode(name);
+  cell.advance(10_000);
+  return { cell, name };
+}
+
+test("R22: a node whose handler runs on leaves the group, and joins again if no other node commits the task", () => {
+  const { cell, name } = drainsWithLongHandler(false);
+  expect(cell.node(name).inGroup).toBe(false);
+  for (const other of ALL) if (other !== name) cell.drainNode(other);
+  cell.advance(100);
+  cell.end(cell.runs[0]!, "success");
+  cell.advance(4_000);
+  expect(cell.committed).toEqual([0]);
+  cell.until("it has stopped", () => !cell.node(name).alive, 2_000);
+  expect(cell.committed).toEqual([1]);
+});
+
+test("R22: a draining owner commits a task that its former owner has finished meanwhile", () => {
+  const { cell, name } = drainsWithLongHandler(false);
+  const owner = cell.assignment[0]!;
+  cell.drainNode(ALL.find((each) => each !== name && each !== owner)!);
+  cell.produce(0);
+  cell.advance(3_000);
+  cell.drainNode(owner);
+  cell.end(cell.runs[0]!, "success");
+  cell.advance(100);
+  cell.end(cell.runs[1]!, "success");
+  cell.advance(500);
+  expect(cell.committed).toEqual([2]);
+});
+
+test("R22: a draining node that still has work joins the in-sync set", () => {
+  const { cell, name } = drainsWithLongHandler(true);
+  expect(cell.leaderName()).not.toBe(name);
+  expect(cell.inSync.incarnations).toContain(cell.node(name).incarnation);
 });
 
 test("R22: a drained member stays in the set until another node takes its place", () => {

@@ -1227,6 +1227,18 @@ export const mutations: readonly Mutation[] = [
     "R22: a node that drains repeats its last commit when it gets no answer, so that nothing is in doubt afterwards": {
       "r22-last-again": ['this.#lastLeft = outcome === "unknown" && this.#state.draining', "this.#lastLeft = false"],
     },
+    "R22: a node whose handler runs on leaves the group, and joins again if no other node commits the task": {
+      "r22-leaves-early": ["(group.othersMayWork && ctx.now >= this.#leaveAt)", "false"],
+      "r22-comes-back": ["group.mayComeBack(handlersToEnd > 0);", ""],
+      "r22-reads-first": ["if (group.isBack && !this.#hasRead()) return false;", ""],
+      "r22-new-owner-waits": ["if (open !== undefined) open.quietSince = this.#state.ctx.now;", ""],
+    },
+    "R22: a draining owner commits a task that its former owner has finished meanwhile": {
+      "r22-table-ends": ["    takeEndsFromTable(state);", ""],
+    },
+    "R22: a draining node that still has work joins the in-sync set": {
+      "r22-joins-set": ["!peer.runsNothing &&\n    peer.applied", "!peer.draining &&\n    peer.applied"],
+    },
     "R22: a drained member stays in the set until another node takes its place": {
       "r22-large-enough": ["peer.holdsNothing && leader.inSync.members.length > minInSync;", "true;"],
     },

@@ -132,7 +132,9 @@ export class Commits {
   }
 
   #isWorthIt(window: PartitionWindow, last: boolean): boolean {
-    const { ctx, draining, slots } = this.#state;
+    const { ctx, draining, group, slots } = this.#state;
+    // The node has come back for this commit, and the leader may be unable to answer a partition report (R22).
+    if (last && group.isBack && window.ours && window.stopped === "") return true;
     const namesMany = (draining && slots.running > 0) || this.pace.ahead > ctx.settings.concurrency;
     return worthCommitting(window, last) || (namesMany && window.mayRun.namedAhead > 0 && window.stopped === "");
   }

@@ -1,7 +1,8 @@
 /** This node's place in the consumer group. While `barrier` is true, no task is started or claimed (R14). */
 
 class GroupState {
-  standing: "out" | "joining" | "in" | "leaving" = "out";
+  /** "away": a draining node is out of the group, but may have to join again to commit (R22). */
+  standing: "out" | "joining" | "in" | "leaving" | "away" = "out";
   barrier = false;
   generation = -1;
   /**
@@ -11,6 +12,11 @@ class GroupState {
   joinEpoch = 0;
   /** Rises with each assignment. Answers that belong to an earlier assignment are ignored. */
   ownership = 0;
+  /** False if it is certain that no other node would work on this node's partitions. */
+  othersMayWork = false;
+  /** A draining node has joined again, to commit. */
+  isBack = false;
+  #mayComeBack = false;
 
   get isMember(): boolean {
     return this.standing === "joining" || this.standing === "in";
@@ -19,6 +25,20 @@ class GroupState {
   join(epoch: number): void {
     this.standing = "joining";
     this.joinEpoch = epoch;
+  }
+
+  comeBack(epoch: number): void {
+    this.isBack = true;
+    this.join(epoch);
+  }
+
+  mayComeBack(may: boolean): void {
+    this.#mayComeBack = may;
+    if (!may && this.standing === "away") this.standing = "out";
+  }
+
+  othersAre(mayWork: boolean): void {
+    this.othersMayWork = mayWork;
   }
 
   rebalance(epoch: number): void {
@@ -43,7 +63,7 @@ class GroupState {
   }
 
   left(): void {
-    this.standing = "out";
+    this.standing = this.#mayComeBack ? "away" : "out";
     this.barrier = false;
   }
 }

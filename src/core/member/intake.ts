@@ -52,7 +52,7 @@ function openWindow(state: MemberState, partition: AssignedEvent): PartitionWind
     position: committed ?? (atEnd ? latest : logStart),
     logStart,
     logEnd,
-    paused: state.paused || state.draining,
+    paused: state.paused || (state.draining && !group.isBack),
     hadCommit: committed !== null,
     commit: ours ? commit : null,
     otherCluster: isOtherCluster ? commit.clusterUuid : "",

@@ -33,7 +33,7 @@ export class Member {
     this.#send = send;
     this.state = newMemberState(ctx, replica);
     this.commits = new Commits(this.state);
-    this.#handOver = new HandOver(this.state, this.commits);
+    this.#handOver = new HandOver(this.state, this.commits, send);
     this.reports = new Reports(this.state, send);
   }
 
@@ -188,6 +188,7 @@ export class Member {
           number: message.number,
           items: message.items.map((item) => {
             if (item.revoke) state.hangs.isAskedFor(item.pid, item.offset);
+            if (item.revoke) this.#handOver.isAskedFor(item.pid);
             return answer(state, item);
           }),
         });

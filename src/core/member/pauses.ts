@@ -11,7 +11,7 @@ export function pausePartition(state: MemberState, window: PartitionWindow): voi
 }
 
 export function resumePartitions(state: MemberState): void {
-  if (state.paused || state.draining || state.group.barrier) return;
+  if (state.paused || (state.draining && !state.group.isBack) || state.group.barrier) return;
   const { uncommittedSpanMax, doubtfulMax, limits } = state.ctx.settings;
   const isFull = state.doubtCountToSettle() > doubtfulMax / 2;
   for (const window of state.windows.values()) {
@@ -27,7 +27,9 @@ export function resumePartitions(state: MemberState): void {
   }
 }
 
-export function setSuspended(state: MemberState, suspended: boolean): void {
+export function setSuspended(state: MemberState, hasNoLeader: boolean): void {
+  // A draining node that has come back starts nothing, and must read for its commit also without a leader (R22).
+  const suspended = hasNoLeader && !state.group.isBack;
   if (state.paused === suspended) return;
   state.suspend(suspended);
   if (!suspended) return;

@@ -33,10 +33,16 @@ export function writeSet(leader: LeaderState, next: readonly Incarnation[]): voi
   leader.ctx.emit({ type: "write-in-sync", epoch, incarnations: next, evicted, version: inSync.version });
 }
 
-/** A late node may not join. Otherwise a member that hangs would be added again by the write that removes it. */
+/**
+ * A late node may not join. Otherwise a member that hangs would be added again by the write that removes it. A draining
+ * node joins while it still has work, because its last commit needs an up-to-date table (R22).
+ */
 function joins(leader: LeaderState, peer: Peer): boolean {
   return (
-    peer.standing === "synced" && !peer.draining && peer.applied >= leader.replication.released && !isLate(leader, peer)
+    peer.standing === "synced" &&
+    !peer.runsNothing &&
+    peer.applied >= leader.replication.released &&
+    !isLate(leader, peer)
   );
 }
 
