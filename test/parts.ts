@@ -96,6 +96,7 @@ export const LONG: readonly (readonly Lane[])[] = [
     [
       { name: "speed", argv: TEST, files: judgeSpeed, environment: { TEST_SPEED: "true" }, limitMinutes: 10 },
       script("busy-cases", 60, "cases", "--only", "busy"),
+      script("scheduler-cases", 20, "cases", "--only", "scheduler", "--at-once", "6"),
       script("chaos", 20, "chaos", "--minutes", "3", "--seed", "1", "--json"),
     ],
   ],

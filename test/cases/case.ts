@@ -6,7 +6,8 @@ interface Case<Size> {
   readonly id: string;
   readonly title: string;
   readonly full: Size;
-  readonly small: Size;
+  /** Without it, the case has only one size. */
+  readonly small?: Size;
   run(world: World, size: Size): Promise<void>;
 }
 

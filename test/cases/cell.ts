@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import type { Server } from "node:net";
 import { join } from "node:path";
 import type { NodeConfig } from "../../src/config/option-table.ts";
@@ -74,6 +74,15 @@ export class CaseCell extends CaseTopics implements AsyncDisposable {
     return join(this.#options.folder, "fixed");
   }
 
+  get #checksFile(): string {
+    return join(this.#options.folder, "checks");
+  }
+
+  /** How often a check was asked. */
+  get checks(): number {
+    return statSync(this.#checksFile, { throwIfNoEntry: false })?.size ?? 0;
+  }
+
   /** From now on, no handler fails. */
   fixHandlers(): void {
     writeFileSync(this.#fixedFile, "");
@@ -121,6 +130,7 @@ export class CaseCell extends CaseTopics implements AsyncDisposable {
       topics: this.topics,
       onUnknown: "park",
       check: "none",
+      checks: this.#checksFile,
       checkMs: 0,
       idInPayload: false,
       fixed: this.#fixedFile,
@@ -325,6 +335,12 @@ export class CaseCell extends CaseTopics implements AsyncDisposable {
   alarms(): string[] {
     const entries = logEntries(this.logLines()).filter(({ alarm, partition }) => alarm !== undefined && partition);
     return [...new Set(entries.map(({ message }) => String(message)))];
+  }
+
+  /** Returns the names of the alarms that `/metrics` shows as raised, once for each node. */
+  async raisedAlarms(): Promise<string[]> {
+    const pages = await Promise.all(this.alive().map(async ({ url }) => (await fetch(`${url}/metrics`)).text()));
+    return [...pages.join("\n").matchAll(/^vouch_alarm\{.*\balarm="([^"]+)".*\} 1$/gm)].map(([, name]) => name!);
   }
 
   logLines(nodes: readonly TestNode[] = this.nodes): string[] {

@@ -3,7 +3,7 @@ import { parseArgs } from "node:util";
 import { type ClusterServers, NEVER_KILLED, startServers, TICK_MS } from "../support/cluster-servers.ts";
 import { temporaryFolder } from "../support/servers/processes.ts";
 import type { AnyCase, CaseResult } from "./case.ts";
-import { busyCases, cases, longestCases } from "./list.ts";
+import { busyCases, cases, GROUPS, longestCases } from "./list.ts";
 import { runCase } from "./run.ts";
 import { table } from "./table.ts";
 import { checkOut } from "./version.ts";
@@ -13,8 +13,8 @@ const USAGE = `bun run cases [A2 A3b ...] [options]
 
   --list           the names of the cases, and nothing else
   --small          the smallest size that shows the fault, instead of the full one
-  --only busy      the cases that need the machine for themselves; --only waiting: the others
-  --at-once N      runs N cases side by side
+  --only GROUP     scheduler: tasks that must not wait for other tasks; of the others, busy or waiting
+  --at-once N      runs N cases side by side; a case that needs the machine for itself still runs alone
   --set tasks=500  another number in the size of the cases; can be repeated
   --commit ID      starts the nodes of that commit, for instance to see a case fail as it did before its repair
   --keep           keeps the logs of cases that pass, too
@@ -65,8 +65,8 @@ async function main(): Promise<number> {
     return 2;
   }
   const { only } = values;
-  if (only !== undefined && only !== "busy" && only !== "waiting") {
-    process.stderr.write(`--only: expected busy or waiting, got "${only}"\n`);
+  if (only !== undefined && !Object.hasOwn(GROUPS, only)) {
+    process.stderr.write(`--only: expected one of ${Object.keys(GROUPS).join(", ")}, got "${only}"\n`);
     return 2;
   }
   if (!/^[1-9]\d*$/.test(values["at-once"])) {
@@ -75,7 +75,7 @@ async function main(): Promise<number> {
   }
   const chosen = cases
     .filter((one) => wanted.length === 0 || wanted.some((id) => isMeant(one.id, id)))
-    .filter((one) => only === undefined || busyCases.includes(one) === (only === "busy"));
+    .filter((one) => only === undefined || GROUPS[only]!.includes(one));
   const results = await runAll(chosen, Number(values["at-once"]));
   if (values.json) process.stdout.write(`${JSON.stringify(results)}\n`);
   else process.stdout.write(`\n${table(results)}\n`);
@@ -98,15 +98,17 @@ async function runAll(chosen: readonly AnyCase[], atOnce: number): Promise<CaseR
   const options = { small: values.small, keep: values.keep, changes, ...program, servers };
   const results: CaseResult[] = [];
   // The longest begin first, so that none of them runs alone at the end.
-  const left = [...new Set([...longestCases.filter((one) => chosen.includes(one)), ...chosen])];
-  const work = async (): Promise<void> => {
+  const ordered = [...new Set([...longestCases.filter((one) => chosen.includes(one)), ...chosen])];
+  const { busy = [], waiting = [] } = Object.groupBy(ordered, (one) => (busyCases.includes(one) ? "busy" : "waiting"));
+  const work = async (left: AnyCase[]): Promise<void> => {
     for (let one = left.shift(); one !== undefined; one = left.shift()) {
       const say = progressOf(one);
       say(one.title);
       results[chosen.indexOf(one)] = await runCase(one, { ...options, say });
     }
   };
-  await Promise.all(Array.from({ length: atOnce }, work));
+  await Promise.all(Array.from({ length: atOnce }, () => work(waiting)));
+  await work(busy);
   return results;
 }
 

@@ -29,12 +29,13 @@ export async function runCase(one: AnyCase, options: RunOptions): Promise<CaseRe
 
 async function runIn(folder: string, one: AnyCase, options: RunOptions): Promise<Omit<CaseResult, "folder">> {
   const { id, title } = one;
-  const { small, timed = true, changes = {}, program = "node.ts", servers, say } = options;
+  const small = options.small && one.small !== undefined;
+  const { timed = true, changes = {}, program = "node.ts", servers, say } = options;
   const began = performance.now();
   await using world = new World({ id, folder, small, timed, program, servers, say });
   let error = "";
   try {
-    await one.run(world, { ...(small ? one.small : one.full), ...changes } as never);
+    await one.run(world, { ...(small ? one.small! : one.full), ...changes } as never);
   } catch (thrown) {
     error = thrown instanceof Error ? thrown.message : String(thrown);
     say(`${id} ended early: ${error}`);

@@ -17,10 +17,15 @@ const PRODUCE_BATCH = 5_000;
 const LED_MS = 60_000;
 const ANSWER_MS = 30_000;
 
-/** With `named: false` the record has no task id. */
-export type TaskWork = (
-  index: number,
-) => Omit<TaskPayload, "name"> & { readonly named?: boolean } & Readonly<Record<string, unknown>>;
+type LetterTopic = "dead" | "parked" | "later";
+
+interface TaskHeaders {
+  /** If false, the record has no task id. */
+  readonly named?: boolean;
+  readonly runAt?: number;
+}
+
+export type TaskWork = (index: number) => Omit<TaskPayload, "name"> & TaskHeaders & Readonly<Record<string, unknown>>;
 
 export const MIXED_WORK: TaskWork = (index) => ({ ms: 100 + ((index * 37) % 400) });
 
@@ -105,18 +110,19 @@ export class CaseTopics {
     const index = produced.length;
     const name = `task-${index}`;
     produced.push(taskKey(topic, name));
-    const { named = true, ...does } = work(index);
-    return this.#recordOf(topic, index % this.partitions, { name, ...does }, named);
+    const { named = true, runAt, ...does } = work(index);
+    const headers = { ...(named ? { "task-id": name } : {}), ...(runAt === undefined ? {} : { "run-at": `${runAt}` }) };
+    return { ...this.#recordOf(topic, index % this.partitions, { name, ...does }), headers };
   }
 
-  #recordOf(topic: string, partition: number, payload: TaskPayload, named: boolean): OutgoingRecord {
+  #recordOf(topic: string, partition: number, payload: TaskPayload): OutgoingRecord {
     const { name } = payload;
     // No other program writes into the topic, so each record gets the next offset of its partition.
     const place = `${topic}:${partition}`;
     const offset = this.#nextOffsets.get(place) ?? 0;
     this.#nextOffsets.set(place, offset + 1);
     this.#byPosition.set(`${place}:${offset}`, taskKey(topic, name));
-    return { partition, value: JSON.stringify(payload), headers: named ? { "task-id": name } : {} };
+    return { partition, value: JSON.stringify(payload), headers: { "task-id": name } };
   }
 
   /**
@@ -126,7 +132,7 @@ export class CaseTopics {
   async produceAgain(count: number): Promise<void> {
     const topic = this.topics[0]!;
     const records = Array.from({ length: count }, (_, index) =>
-      this.#recordOf(topic, (index + 1) % this.partitions, { name: `task-${index}` }, true),
+      this.#recordOf(topic, (index + 1) % this.partitions, { name: `task-${index}` }),
     );
     await this.#producer.send(topic, records);
   }
@@ -154,6 +160,10 @@ export class CaseTopics {
   /** The number of tasks in the first topic only. */
   get produced(): number {
     return this.#produced.get(this.topics[0]!)!.length;
+  }
+
+  producedIn(topic: string): readonly string[] {
+    return this.#produced.get(topic)!;
   }
 
   allProduced(): string[] {
@@ -221,8 +231,14 @@ export class CaseTopics {
     };
   }
 
-  /** Returns task keys with the reason why the task is in `<topic>.dead` or `<topic>.parked`. */
-  async letters(kind: "dead" | "parked"): Promise<Map<string, string>> {
+  /** Returns how many records the nodes have written beside the first topic. It costs less than `letters`. */
+  async written(kind: LetterTopic): Promise<number> {
+    const offsets = await this.offsets(`${this.topics[0]!}.${kind}`);
+    return offsets.reduce((sum, { logEnd }) => sum + logEnd, 0);
+  }
+
+  /** Returns task keys with the reason why the task is in `<topic>.dead`, `.parked` or `.later`. */
+  async letters(kind: LetterTopic): Promise<Map<string, string>> {
     const found = new Map<string, string>();
     const text = new TextDecoder();
     for (const topic of this.topics) {

@@ -1,5 +1,6 @@
 import { defineCase } from "./case.ts";
 import { expectAllDone, expectKept } from "./expectations.ts";
+import { SLOTS } from "./scheduler/observe.ts";
 import { taskKey } from "./tasks.ts";
 
 export const b1 = defineCase({
@@ -81,17 +82,20 @@ export const b6 = defineCase({
     const cell = await world.cell();
     await cell.produce(tasks, () => ({ throws: 255 }));
     await cell.start(3);
+    const began = performance.now();
     await cell.started(20);
     await Bun.sleep(downMs);
-    const starts = cell.record.allStarts;
+    const [starts, seconds] = [cell.record.allStarts, Math.ceil((performance.now() - began) / 1_000)];
     const saying = async (): Promise<number> =>
-      (await cell.statuses()).flatMap(({ alarms }) => alarms).filter((text) => text.startsWith("all tasks of")).length;
+      (await cell.raisedAlarms()).filter((alarm) => alarm === "topic-fails").length;
     const lateSeconds = await cell.secondsUntil(async () => (await saying()) === 3, 60_000);
     world.expectEqual("nodes that say so", await saying(), 3);
     world.speed.expectAtMost("further seconds until they say so", lateSeconds, 1);
     cell.fixHandlers();
     world.did(`3 nodes, ${tasks} tasks; every handler fails for ${downMs / 1_000} s`);
-    world.note("handlers that were started meanwhile", starts);
+    world.expectAtMost("handlers that were started meanwhile", starts, tasks + 3 * SLOTS * seconds);
+    // Some tasks wait in `.later`, so the commits do not tell when all have run.
+    world.note("seconds until all have run", await cell.secondsUntil(() => cell.record.effects.size === tasks, 60_000));
     await expectAllDone(world, cell, { limitMs: 60_000 });
   },
 });

@@ -91,6 +91,11 @@ export class World implements AsyncDisposable {
     this.#find({ what, expected: `at least ${shown(least)}`, got: shown(got), holds: got >= least });
   }
 
+  expectMatch(what: string, got: string, pattern: RegExp): void {
+    const found = pattern.exec(got);
+    this.#find({ what, expected: String(pattern), got: found?.[0] ?? got, holds: found !== null });
+  }
+
   /** For figures that depend on how fast the machine is. The gate only notes them. */
   get speed(): Pick<World, "expectAtMost" | "expectAtLeast"> {
     const note = (what: string, got: number): void => this.note(what, got);

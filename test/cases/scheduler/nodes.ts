@@ -1,0 +1,97 @@
+/** Nodes that are busy, drain, or are gone. */
+import { defineCase } from "../case.ts";
+import type { CaseCell } from "../cell.ts";
+import type { World } from "../world.ts";
+import { expectAllRunOnce, expectReason, secondsToRun, settled, startCell, taskText } from "./observe.ts";
+
+const ALARM_MAX_MS = 60_000;
+
+export const w8 = defineCase({
+  id: "W8",
+  title: "handlers that wait and then compute all run once, and no node is killed",
+  full: { tasks: 450, waitMs: 20, computeMs: 250 },
+  async run(world, { tasks, waitMs, computeMs }) {
+    const cell = await startCell(world, 3, { supervised: true });
+    await cell.produce(tasks, () => ({ ms: waitMs, computeMs }));
+    world.did(`3 nodes, ${tasks} tasks that wait ${waitMs} ms and then compute for ${computeMs} ms`);
+    world.note("seconds until all is committed", await cell.committed(2 * tasks * computeMs));
+    world.expectEqual("nodes that were killed", cell.restarts, 0);
+    await expectAllRunOnce(world, cell, 0);
+  },
+});
+
+export const w9 = defineCase({
+  id: "W9",
+  title: "mails go to the other nodes within 5 s while a draining node finishes a long export",
+  full: { exportMs: 75_000, mailEveryMs: 250 },
+  async run(world, { exportMs, mailEveryMs }) {
+    // The export is longer than the default of `handlerTimeoutMs`.
+    const cell = await startCell(world, 3, {
+      topics: ["exports", "mails"],
+      options: { handlerTimeoutMs: 2 * exportMs },
+    });
+    await cell.produce(1, () => ({ ms: exportMs }));
+    await cell.started(1);
+    const node = cell.nodes.find((each) => cell.running([each]) === 1)!;
+    const exitCode = node.drain();
+    const told = Bun.sleep(exportMs / 2).then(() => taskText(cell, "task-0"));
+    const waits: Promise<number>[] = [];
+    for (const until = performance.now() + exportMs; performance.now() < until; await Bun.sleep(mailEveryMs))
+      waits.push(secondsToRun(cell, { count: 1, topic: cell.topics[1]! }));
+    world.did(`3 nodes; SIGTERM to the one that runs a task of ${exportMs} ms; ${waits.length} mails come meanwhile`);
+    world.speed.expectAtMost("seconds that a mail waited", Math.max(...(await Promise.all(waits))), 5);
+    expectReason(world, await told, new RegExp(`${node.name} runs it`));
+    world.expectEqual("exit code", await exitCode, 0);
+    await cell.committed();
+    world.expectEqual("starts of the export", cell.record.starts.get(cell.producedIn(cell.topics[0]!)[0]!)!, 1);
+    await expectAllRunOnce(world, cell);
+  },
+});
+
+/** Expects the reason in `status` and `/readyz`, and an alarm of this name in `/metrics`. */
+async function expectTold(world: World, cell: CaseCell, alarm: string, reason: RegExp): Promise<void> {
+  const isRaised = async (): Promise<boolean> => (await cell.raisedAlarms()).includes(alarm);
+  world.note("seconds until the alarm", await cell.secondsUntil(isRaised, ALARM_MAX_MS));
+  world.expectEqual("alarms in /metrics", [...new Set(await cell.raisedAlarms())].join(), alarm);
+  world.expectMatch("vouch status says", (await cell.ask("status")).replaceAll(/\s+/g, " "), reason);
+  world.expectMatch("/readyz says", await (await fetch(`${cell.alive()[0]!.url}/readyz`)).text(), reason);
+  world.expectEqual("started meanwhile", cell.record.allStarts, 0);
+}
+
+export const w12Nodes = defineCase({
+  id: "W12-nodes",
+  title: "the last of three nodes is not ready, and says that the cell has too few nodes",
+  full: { tasks: 60 },
+  async run(world, { tasks }) {
+    const cell = await startCell(world, 3);
+    for (const node of cell.nodes.slice(1)) await node.drain();
+    await cell.produce(tasks);
+    world.did(`3 nodes are scaled down to 1; ${tasks} tasks come; then a second node starts`);
+    const reason = /min-?in-?sync/i;
+    await expectTold(world, cell, "too-few-nodes", reason);
+    world.expectEqual("/readyz", (await cell.nodes[0]!.readyz()).code, 503);
+    expectReason(world, await taskText(cell, cell.placeOf("task-0")), reason);
+    await cell.restart(cell.nodes[1]!);
+    await expectAllRunOnce(world, cell);
+  },
+});
+
+export const w12Handler = defineCase({
+  id: "W12-handler",
+  title: "when the only node with a topic's handler stops, the others name the topic",
+  full: { tasks: 60 },
+  async run(world, { tasks }) {
+    const cell = await world.cell({ topics: ["invoices", "mails"] });
+    const [invoices = "", mails = ""] = cell.topics;
+    const [only] = await cell.start(1);
+    await cell.start(2, { tasks: { topics: [mails] } });
+    await settled(cell);
+    await only!.drain();
+    await cell.produce(tasks);
+    world.did(`of 3 nodes, the only one with the handler of a topic stops; ${tasks} tasks come; then it starts again`);
+    await expectTold(world, cell, "no-handler", new RegExp(`handler[^;]*${invoices}|${invoices}[^;]*handler`));
+    expectReason(world, await taskText(cell, cell.placeOf("task-0")), /handler/);
+    await cell.restart(only!);
+    await expectAllRunOnce(world, cell);
+  },
+});
