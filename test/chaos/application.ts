@@ -1,6 +1,6 @@
 /** The users' side: it sends tasks at a steady rate, reads the letters, and sends some of them back. */
 import type { Random } from "../simulation/random.ts";
-import { type ChaosTask, drawTask, TOPICS } from "./features.ts";
+import { BACKLOG, type ChaosTask, drawTask, TOPICS } from "./features.ts";
 import type { KafkaClient, KafkaRecord } from "./kafka-client.ts";
 import type { TaskRecord } from "./record.ts";
 
@@ -32,7 +32,7 @@ export class Application {
   async produce(stop: AbortSignal): Promise<void> {
     const began = Date.now();
     const make = (): void => {
-      while (this.#tasks < ((Date.now() - began) / 1_000) * TASKS_PER_SECOND) this.#make();
+      while (this.#tasks < BACKLOG + ((Date.now() - began) / 1_000) * TASKS_PER_SECOND) this.#make();
     };
     await Promise.all([
       this.#repeat(SEND_EVERY_MS, () => stop.aborted, make),

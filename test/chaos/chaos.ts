@@ -8,7 +8,8 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { Random } from "../simulation/random.ts";
 import { drawPlan, FAULTS, type Step } from "./faults.ts";
-import type { Verdict } from "./judge.ts";
+import { HEALTHY_TOPIC } from "./features.ts";
+import type { Standstill, Verdict } from "./judge.ts";
 import { ChaosRun } from "./run.ts";
 
 const KINDS = Object.keys(FAULTS);
@@ -40,14 +41,21 @@ const verdict = await run.carryOut(plan, minutes * 60_000);
 const clean = verdict.clean && run.troubles.length === 0;
 const isKept = !clean || values.keep;
 const violations = Object.entries(verdict.violations);
+const standstills = Object.fromEntries(
+  Object.entries(verdict.standstills).map(([topic, each]) => [topic, shown(each)]),
+);
 const report = {
   clean,
   seed,
   seconds: Math.round(performance.now() / 1_000),
   acknowledged: verdict.acknowledged,
   ...Object.fromEntries(violations.map(([name, tasks]) => [name, tasks.length])),
-  longestStandstillSeconds: (verdict.standstill.to - verdict.standstill.from) / 1_000,
-  longestStandstillFrom: new Date(verdict.standstill.from),
+  stalls: verdict.stalls,
+  longestStandstillSeconds: standstills[HEALTHY_TOPIC]?.seconds,
+  longestStandstillFrom: standstills[HEALTHY_TOPIC]?.from,
+  longestStandstillFaults: standstills[HEALTHY_TOPIC]?.faults,
+  standstills,
+  drainsWithLongHandlers: verdict.drainsWithLongHandlers,
   examples: Object.fromEntries(
     violations.flatMap(([name, tasks]) => (tasks.length > 0 ? [[name, tasks.slice(0, EXAMPLES)]] : [])),
   ),
@@ -68,6 +76,14 @@ process.exitCode = clean ? 0 : 1;
 function refuse(message: string): never {
   console.error(message);
   process.exit(2);
+}
+
+function shown({ from, to, faults }: Standstill): { seconds: number; from: Date; faults: string[] } {
+  return {
+    seconds: (to - from) / 1_000,
+    from: new Date(from),
+    faults: faults.map(({ name, hit }) => `${name} (${hit})`),
+  };
 }
 
 function coverage(steps: readonly Step[]): { met: string[]; notMet: string[] } {

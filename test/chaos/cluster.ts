@@ -1,5 +1,7 @@
 /** Three brokers, three ZooKeeper servers and the nodes, with the product's default times. */
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { logEntries } from "../cases/log-lines.ts";
 import { nodeFlags, TestNode } from "../support/cluster-node.ts";
 import { type KafkaCluster, startKafkaCluster } from "../support/servers/kafka.ts";
 import { freePort } from "../support/servers/processes.ts";
@@ -24,6 +26,9 @@ export class ChaosCluster implements AsyncDisposable {
   readonly #stack = new AsyncDisposableStack();
   /** The addresses of the proxies, by service and node. */
   readonly #addresses = new Map<string, string[]>();
+  readonly #logFiles = new Set<string>();
+  /** The server of the broken tenant: nothing listens there. */
+  #refusingUrl = "";
 
   constructor(folder: string) {
     this.#folder = folder;
@@ -31,6 +36,7 @@ export class ChaosCluster implements AsyncDisposable {
   }
 
   async startServers(): Promise<void> {
+    this.#refusingUrl = `http://127.0.0.1:${await freePort()}`;
     this.zookeeper = this.#stack.use(await startEnsemble(3, { tickMs: ZOOKEEPER_TICK_MS, heapMb: 64 }));
     for (const node of ALL_NODES)
       for (const { port } of this.zookeeper.servers) await this.#proxy("zookeeper", node, port);
@@ -60,13 +66,18 @@ export class ChaosCluster implements AsyncDisposable {
     const node = new TestNode({
       name,
       argv: ["node.ts", "run", join(import.meta.dir, "task-module.ts"), ...flags],
-      environment: { CHAOS_RECORD: join(this.#folder, "record"), CHAOS_NODE: name },
+      environment: {
+        CHAOS_RECORD: join(this.#folder, "record"),
+        CHAOS_NODE: name,
+        CHAOS_REFUSING_URL: this.#refusingUrl,
+      },
       httpPort,
       peerPort,
       logFile: join(this.#folder, `${name}.log`),
     });
     this.#stack.defer(() => node.stop());
     this.nodes.push(node);
+    this.#logFiles.add(node.spec.logFile!);
     return node;
   }
 
@@ -79,6 +90,15 @@ export class ChaosCluster implements AsyncDisposable {
   async notReady(): Promise<string[]> {
     const answers = await Promise.all(this.nodes.map(async (node) => ({ node, ...(await node.readyz()) })));
     return answers.filter(({ code }) => code !== 200).map(({ node, text }) => `${node.name}: ${text || "no answer"}`);
+  }
+
+  /** The log lines with which nodes have raised the alarm `stalled`. */
+  stalls(): string[] {
+    const lines = [...this.#logFiles].flatMap((file) => readFileSync(file, "utf8").split("\n"));
+    const entries = logEntries(lines.filter((line) => line.includes("stalled")));
+    return entries
+      .filter(({ alarm, over }) => alarm === "stalled" && over !== true)
+      .map((each) => JSON.stringify(each));
   }
 
   [Symbol.asyncDispose](): Promise<void> {

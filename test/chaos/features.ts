@@ -1,10 +1,23 @@
-/** The kinds of tasks. Each kind comes in both topics, and with and without an id unless it needs one. */
+/** The kinds of tasks. Each comes in payments and mails, and with and without an id, unless it says otherwise. */
 import type { Random } from "../simulation/random.ts";
 
+/** It has neither the broken tenant nor a backlog. */
+export const HEALTHY_TOPIC = "payments";
+const TENANT_TOPIC = "mails";
+/** More tasks come than its handlers can run. */
+export const SLOW_TOPIC = "reports";
+
 export const TOPICS = [
-  { topic: "payments", hasCheck: true },
-  { topic: "mails", hasCheck: false },
+  { topic: HEALTHY_TOPIC, hasCheck: true, concurrency: 100 },
+  { topic: TENANT_TOPIC, hasCheck: false, concurrency: 100 },
+  { topic: SLOW_TOPIC, hasCheck: false, concurrency: 2 },
 ] as const;
+
+/** The slow topic begins with so many tasks. */
+export const BACKLOG = 4_000;
+
+/** When the load ends, nothing succeeds any more. Then this limit lets the broken tenant's last tasks die. */
+export const OUTAGE_MAX_MS = 30_000;
 
 /** With these options, the wait for the last attempt and most delays lead through `<topic>.later`. */
 export const RETRIES = { attemptsMax: 4, retryBackoffMs: 1_000, retryInPlaceMs: 3_000 };
@@ -22,6 +35,11 @@ export interface ChaosTask {
   readonly transaction?: "commit" | "abort";
   /** So many attempts fail without an effect. */
   readonly failures?: number;
+  /** Each attempt fails in this way, without an effect. */
+  readonly broken?: "refused" | "error";
+  /** So many attempts get the answer 429, which asks for a pause of `retryAfterMs`. */
+  readonly throttles?: number;
+  readonly retryAfterMs?: number;
   /** The first attempt throws `OutcomeUnknown` at this point. */
   readonly losesAnswer?: "before-effect" | "after-effect";
   readonly failsForGood?: boolean;
@@ -37,36 +55,51 @@ interface Feature {
 }
 
 export const FEATURES: Readonly<Record<string, Feature>> = {
-  plain: { weight: 110, draw: () => ({}) },
-  slow: { weight: 2, draw: (random) => ({ workMs: random.between(1_000, 5_000) }) },
-  duplicate: {
+  plain: { weight: 439, draw: () => ({}) },
+  slow: { weight: 10, draw: (random) => ({ workMs: random.between(1_000, 5_000) }) },
+  // About half of the drains meet one.
+  long: { weight: 1, draw: (random) => ({ workMs: random.between(10_000, 20_000) }) },
+  backlog: { weight: 50, draw: () => ({ topic: SLOW_TOPIC, workMs: 1_000 }) },
+  "broken tenant": {
+    weight: 40,
+    draw: (random) => ({ topic: TENANT_TOPIC, broken: random.pick(["refused", "error"]) }),
+  },
+  "throttled tenant": {
     weight: 20,
+    draw: (random) => ({
+      topic: TENANT_TOPIC,
+      throttles: random.between(1, RETRIES.attemptsMax + 1),
+      retryAfterMs: random.pick([1_000, 2_000, 4_000]),
+    }),
+  },
+  duplicate: {
+    weight: 100,
     draw: (random) => ({ hasId: true, sendAgainAfterMs: random.pick([0, random.below(30_000)]) }),
   },
-  delayed: { weight: 20, draw: (random) => ({ runAt: Date.now() + random.between(500, 30_000) }) },
-  retried: { weight: 10, draw: (random) => ({ failures: random.between(1, RETRIES.attemptsMax - 1) }) },
-  "answer lost": { weight: 2, draw: (random) => ({ losesAnswer: random.pick(["before-effect", "after-effect"]) }) },
-  "always fails": { weight: 2, draw: (random) => random.pick([{ failures: ALWAYS }, { failsForGood: true }]) },
+  delayed: { weight: 100, draw: (random) => ({ runAt: Date.now() + random.between(500, 30_000) }) },
+  retried: { weight: 50, draw: (random) => ({ failures: random.between(1, RETRIES.attemptsMax - 1) }) },
+  "answer lost": { weight: 10, draw: (random) => ({ losesAnswer: random.pick(["before-effect", "after-effect"]) }) },
+  "always fails": { weight: 10, draw: (random) => random.pick([{ failures: ALWAYS }, { failsForGood: true }]) },
   "sent back": {
-    weight: 4,
+    weight: 20,
     draw: (random) => ({
       ...random.pick([{ failures: ALWAYS }, { failsForGood: true }]),
       sendBack: random.between(1, 2),
     }),
   },
-  committed: { weight: 20, draw: () => ({ transaction: "commit" }) },
-  aborted: { weight: 10, draw: () => ({ transaction: "abort" }) },
+  committed: { weight: 100, draw: () => ({ transaction: "commit" }) },
+  aborted: { weight: 50, draw: () => ({ transaction: "abort" }) },
 };
 
 export const PARTITIONS = 4;
 const BY_WEIGHT = Object.entries(FEATURES).flatMap(([name, { weight }]) => Array<string>(weight).fill(name));
 
 export function drawTask(task: number, random: Random): ChaosTask {
-  const feature = random.pick(BY_WEIGHT);
+  const feature = task < BACKLOG ? "backlog" : random.pick(BY_WEIGHT);
   return {
     task,
     feature,
-    topic: random.pick(TOPICS).topic,
+    topic: random.pick([HEALTHY_TOPIC, TENANT_TOPIC]),
     partition: random.below(PARTITIONS),
     hasId: random.chance(0.5),
     workMs: random.below(50),

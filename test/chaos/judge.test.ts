@@ -5,17 +5,27 @@ import { temporaryFolder } from "../support/servers/processes.ts";
 import { type Circumstances, judge, STANDSTILL_MAX_MS } from "./judge.ts";
 import { type Happening, TaskRecord } from "./record.ts";
 
-const RUN: Circumstances = { attemptsMax: 2, load: { from: 0, to: 60_000 }, doubts: [{ from: 50_000, to: 55_000 }] };
+const KILL = { name: "node-kill", hit: "node2", from: 50_000, to: 55_000 };
+const DRAIN = { name: "node-drain", hit: "node1", from: 20_000, to: 35_000 };
+const RUN: Circumstances = {
+  attemptsMax: 2,
+  outageMaxMs: 10_000,
+  load: { from: 0, to: 60_000 },
+  doubts: [KILL],
+  faults: [DRAIN, KILL],
+  stalls: [],
+};
 
-const sent = (more = {}): Happening => ({ type: "sent", feature: "plain", hasCheck: false, ...more });
-const [start, effect, failed, failedForGood, answerLost] = (
-  ["start", "effect", "failed", "failed-for-good", "answer-lost"] as const
+const sent = (more = {}): Happening => ({ type: "sent", feature: "plain", topic: "mails", hasCheck: false, ...more });
+const [start, effect, failed, throttled, failedForGood, answerLost] = (
+  ["start", "effect", "failed", "throttled", "failed-for-good", "answer-lost"] as const
 ).map((type): Happening => ({ type, node: "node1", place: "0:0" }));
 const checkSaysNo: Happening = { type: "check", node: "node2", executed: false };
 const dead = (reason: string): Happening => ({ type: "dead", reason });
 const parked = (reason: string): Happening => ({ type: "parked", reason });
 const task = [sent(), { type: "acknowledged" }] as const;
 const checkedTask = [sent({ hasCheck: true }), { type: "acknowledged" }] as const;
+const throttledTask = [sent({ retryAfterMs: 1_000 }), { type: "acknowledged" }, start, throttled] as const;
 
 /** Events are a millisecond apart. A number sets the time. */
 type Story = readonly (Happening | number | undefined)[];
@@ -30,6 +40,11 @@ const GOOD: readonly Story[] = [
   [...checkedTask, start, checkSaysNo, start, effect],
   [...checkedTask, start, effect, 20_000, checkSaysNo, start, effect], // a pause held the first effect back
   [sent({ runAt: 9_000 }), { type: "acknowledged" }, 9_000, start, effect],
+  [sent({ runAt: 54_000 }), { type: "acknowledged" }, 52_000, parked("unknown")], // clocks may differ
+  [...task, start, failed, start, failed, start, failed, dead("attempts")], // an outage excused a failure
+  [...throttledTask, 1_003, start, throttled, 2_004, start, throttled, 3_005, start, effect],
+  [...throttledTask, 11_000, start, throttled, 13_000, start, throttled, dead("attempts")], // after `outageMaxMs`
+  [21_000, ...throttledTask, start, effect], // its partition moved
   [sent(), { type: "aborted" }],
   [sent()],
 ];
@@ -42,6 +57,12 @@ const BAD: readonly (readonly [violation: string, story: Story])[] = [
   ["twice", [...checkedTask, start, effect, checkSaysNo, start, effect]],
   ["startedAgain", [...task, start, start, effect]],
   ["early", [sent({ runAt: 9_000 }), { type: "acknowledged" }, 8_999, start, effect]],
+  ["doubtedEarly", [sent({ runAt: 59_000 }), { type: "acknowledged" }, 52_000, parked("unknown")]],
+  ["doubtedEarly", [sent({ runAt: 9_000 }), { type: "acknowledged" }, checkSaysNo, 9_000, start, effect]],
+  ["impatient", [...throttledTask, 900, start, effect]],
+  ["lost", throttledTask],
+  ["wrongReason", [...throttledTask, 2_000, start, throttled, dead("attempts")]],
+  ["wrongReason", [...throttledTask, parked("unknown")]],
   ["abortedRan", [sent(), { type: "aborted" }, start, effect]],
   ["deadWithEffect", [...task, start, failedForGood, dead("failed-for-good"), start, effect]],
   ["wrongReason", [...task, start, failed, dead("attempts")]],
@@ -71,8 +92,8 @@ async function verdictOn(stories: readonly Story[], run = RUN) {
 test("a record in which every task ends as promised is clean", async () => {
   expect(await verdictOn(GOOD)).toMatchObject({
     clean: true,
-    acknowledged: 9,
-    outcomes: { executed: 5, executedAgain: 1, dead: 1, parked: 1, parkedUnstarted: 1, aborted: 1, none: 1 },
+    acknowledged: 14,
+    outcomes: { executed: 7, executedAgain: 1, dead: 3, parked: 1, parkedUnstarted: 2, aborted: 1, none: 1 },
   });
 });
 
@@ -86,12 +107,37 @@ test("one bad task is enough to make a record unclean", async () => {
   for (const [, story] of BAD) expect((await verdictOn([...GOOD, story])).clean).toBe(false);
 });
 
-test("the judge finds the longest time without an effect, also at the end of the load", async () => {
+test("the judge finds the longest time without an effect and its faults, also at the end of the load", async () => {
   const stories = [1_000, 40_000, 45_000].map((at) => [...task, start, at, effect]);
-  expect(await verdictOn(stories)).toMatchObject({ clean: true, standstill: { from: 1_000, to: 40_000 } });
+  expect(await verdictOn(stories)).toMatchObject({
+    clean: true,
+    standstills: { mails: { from: 1_000, to: 40_000, faults: [DRAIN] } },
+  });
   const to = 45_001 + STANDSTILL_MAX_MS;
   const verdict = await verdictOn(stories, { ...RUN, load: { from: 0, to } });
-  expect(verdict).toMatchObject({ clean: false, standstill: { from: 45_000, to } });
+  expect(verdict).toMatchObject({ clean: false, standstills: { mails: { from: 45_000, to, faults: [KILL] } } });
+});
+
+test("effects in one topic do not hide that another stands still", async () => {
+  const mails = [100_000, 200_000].map((at) => [...task, start, at, effect]);
+  const payment = [sent({ topic: "payments" }), start, 1_000, effect];
+  const run = { ...RUN, load: { from: 0, to: 250_000 } };
+  expect((await verdictOn(mails, run)).clean).toBe(true);
+  const verdict = await verdictOn([...mails, payment], run);
+  expect(verdict).toMatchObject({ clean: false, standstills: { payments: { from: 1_000, to: 250_000 } } });
+});
+
+test("one alarm `stalled` makes a run unclean", async () => {
+  const stalls = ["mails stands still"];
+  expect(await verdictOn(GOOD, { ...RUN, stalls })).toMatchObject({ clean: false, stalls });
+});
+
+test("a drain meets a long handler only if the handler runs on its node, from before it until long after", async () => {
+  const drains = async (...story: Story) => (await verdictOn([[...task, ...story]])).drainsWithLongHandlers;
+  expect(await drains(19_000, start, 30_000, effect)).toBe(1);
+  expect(await drains(10_000, start, 21_000, effect)).toBe(0);
+  expect(await drains(21_000, start, 34_000, effect)).toBe(0);
+  expect(await drains(19_000, { type: "start", node: "node3", place: "0:0" }, 30_000, effect)).toBe(0);
 });
 
 test("a record without tasks is not clean", async () => {

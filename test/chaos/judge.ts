@@ -1,10 +1,16 @@
 /** Accounts for every task of a record. It knows Vouch's promises, and nothing of its source. */
-import type { TaskEvent } from "./record.ts";
+import type { HandlerStep, TaskEvent } from "./record.ts";
 
 /** An effect must land within this time of the handler's last look at its signal. Only a pause makes it later here. */
 const LANDING_MS = 3_300;
 /** The default of the node option `unknownMax`. */
 const UNKNOWN_MAX = 3;
+/** Nodes must take a task for not yet due if its time is further ahead than this. */
+const CLOCKS_DIFFER_MS = 5_000;
+/** Timers and the times in records are whole milliseconds. */
+const ROUNDING_MS = 10;
+/** A draining node hands its partitions on before a handler of this length ends. */
+const LONG_HANDLER_MS = 5_000;
 export const STANDSTILL_MAX_MS = 120_000;
 
 export interface Period {
@@ -12,12 +18,22 @@ export interface Period {
   readonly to: number;
 }
 
+/** It lasts until the cell has recovered. */
+export interface FaultPeriod extends Period {
+  readonly name: string;
+  readonly hit: string; // such as "node1, node2"
+}
+
 export interface Circumstances {
   readonly attemptsMax: number;
+  readonly outageMaxMs: number;
   /** New tasks were sent all the time during this period. */
   readonly load: Period;
   /** The faults that can leave the end of a run unknown, each until the cell had recovered. */
   readonly doubts: readonly Period[];
+  readonly faults: readonly FaultPeriod[];
+  /** Each time that a node raised the alarm `stalled`. */
+  readonly stalls: readonly string[];
 }
 
 class History {
@@ -45,6 +61,25 @@ class History {
     return faults.length + this.all("answer-lost").length;
   }
 
+  /** How many starts may have used an attempt. The answer 429 uses none, until `outageMaxMs` after the first one. */
+  get attemptsUsed(): number {
+    const throttled = this.all("throttled");
+    const excused = throttled.filter(({ at }) => at < throttled[0]!.at + this.run.outageMaxMs - LANDING_MS);
+    return this.all("start").length - excused.length;
+  }
+
+  isFarFromDue(at: number): boolean {
+    return at < (this.sent.runAt ?? 0) - CLOCKS_DIFFER_MS;
+  }
+
+  /** The times from each event of `type` to the next one of `next`. */
+  periods(type: HandlerStep, next: HandlerStep): (Period & { readonly node: string })[] {
+    return this.all(type).flatMap((event) => {
+      const following = this.events.slice(this.events.indexOf(event) + 1).find((each) => each.type === next);
+      return following === undefined ? [] : [{ from: event.at, to: following.at, node: event.node }];
+    });
+  }
+
   /** True if an event of `type` follows another one, and nothing between the two permits that. */
   repeats(type: TaskEvent["type"], permits: (between: TaskEvent, first: TaskEvent) => boolean): boolean {
     let first: TaskEvent | null = null;
@@ -58,10 +93,23 @@ class History {
 }
 
 const checkSaysNo = (event: TaskEvent): boolean => event.type === "check" && !event.executed;
+const reportsFailure = ({ type }: TaskEvent): boolean => type.startsWith("failed") || type === "throttled";
+
+function faultsDuring({ from, to }: Period, run: Circumstances): FaultPeriod[] {
+  return run.faults.filter((fault) => fault.from <= to && fault.to >= from);
+}
+
+/** Only its node knows of a short pause. So a fault, which can move the partition, may end the pause. */
+function ignoresRetryAfter(task: History): boolean {
+  const isShort = ({ from, to }: Period): boolean => to - from < task.sent.retryAfterMs! - ROUNDING_MS;
+  return task
+    .periods("throttled", "start")
+    .some((pause) => isShort(pause) && faultsDuring(pause, task.run).length === 0);
+}
 
 /** When a letter may have each reason. A reason that is not listed is never allowed. */
 const ALLOWED: Readonly<Record<string, (task: History, at: number) => boolean>> = {
-  "dead attempts": (task) => task.has("failed") && task.all("start").length >= task.run.attemptsMax,
+  "dead attempts": (task) => (task.has("failed") || task.has("throttled")) && task.attemptsUsed >= task.run.attemptsMax,
   "dead failed-for-good": (task) => task.has("failed-for-good"),
   "parked unknown": (task, at) => !task.sent.hasCheck && task.doubtsBefore(at) > 0,
   "parked poison": (task, at) => task.doubtsBefore(at) >= UNKNOWN_MAX,
@@ -71,8 +119,10 @@ const ALLOWED: Readonly<Record<string, (task: History, at: number) => boolean>> 
 const VIOLATIONS = {
   lost: (task) => task.has("acknowledged") && outcomeOf(task) === "none",
   twice: (task) => task.repeats("effect", (event, first) => checkSaysNo(event) && event.at > first.at + LANDING_MS),
-  startedAgain: (task) => task.repeats("start", (event) => event.type.startsWith("failed") || checkSaysNo(event)),
+  startedAgain: (task) => task.repeats("start", (event) => reportsFailure(event) || checkSaysNo(event)),
   early: (task) => task.all("start").some(({ at }) => at < (task.sent.runAt ?? 0)),
+  doubtedEarly: (task) => [...task.all("check"), ...task.all("parked")].some(({ at }) => task.isFarFromDue(at)),
+  impatient: ignoresRetryAfter,
   abortedRan: (task) => task.has("aborted") && task.events.some(({ type }) => type !== "sent" && type !== "aborted"),
   deadWithEffect: (task) => task.has("dead") && task.has("effect") && !task.has("sent-back"),
   wrongReason: (task) =>
@@ -90,6 +140,24 @@ function outcomeOf(task: History): string {
   return task.has("aborted") ? "aborted" : "none";
 }
 
+/** The drains whose node ran the task, and needed long to end it. */
+function drainsHeldUpBy(task: History): FaultPeriod[] {
+  const long = task.periods("start", "effect").filter(({ from, to }) => to - from > LONG_HANDLER_MS);
+  return long.flatMap(({ from, to, node }) =>
+    task.run.faults.filter(
+      (fault) =>
+        fault.name.endsWith("drain") &&
+        fault.hit.includes(node) &&
+        fault.from > from &&
+        fault.from < to - LONG_HANDLER_MS,
+    ),
+  );
+}
+
+export interface Standstill extends Period {
+  readonly faults: readonly FaultPeriod[];
+}
+
 export interface Verdict {
   readonly clean: boolean;
   readonly acknowledged: number;
@@ -98,8 +166,10 @@ export interface Verdict {
   readonly features: Readonly<Record<string, number>>;
   /** The tasks that have each violation. */
   readonly violations: Readonly<Record<Violation, readonly number[]>>;
-  /** The longest period of the load without any effect. */
-  readonly standstill: Period;
+  /** For each topic, the longest period of the load without an effect. */
+  readonly standstills: Readonly<Record<string, Standstill>>;
+  readonly stalls: readonly string[];
+  readonly drainsWithLongHandlers: number;
 }
 
 export async function judge(histories: AsyncIterable<readonly TaskEvent[]>, run: Circumstances): Promise<Verdict> {
@@ -107,7 +177,8 @@ export async function judge(histories: AsyncIterable<readonly TaskEvent[]>, run:
   const violations = Object.fromEntries(names.map((name) => [name, [] as number[]])) as Record<Violation, number[]>;
   const outcomes: Record<string, number> = {};
   const features: Record<string, number> = {};
-  const effectTimes: number[] = [];
+  const effectTimes: Record<string, number[]> = {};
+  const drains = new Set<FaultPeriod>();
   let acknowledged = 0;
   for await (const events of histories) {
     const task = new History(events, run);
@@ -115,13 +186,28 @@ export async function judge(histories: AsyncIterable<readonly TaskEvent[]>, run:
     addOne(outcomes, outcomeOf(task));
     addOne(features, task.sent.feature);
     for (const name of names) if (VIOLATIONS[name](task)) violations[name].push(task.sent.task);
-    for (const { at } of task.all("effect")) effectTimes.push(at);
+    (effectTimes[task.sent.topic] ??= []).push(...task.all("effect").map(({ at }) => at));
+    for (const drain of drainsHeldUpBy(task)) drains.add(drain);
   }
   for (const name of names) violations[name].sort((a, b) => a - b);
-  const standstill = longestGap(effectTimes, run.load);
-  const moves = acknowledged > 0 && standstill.to - standstill.from <= STANDSTILL_MAX_MS;
-  const clean = moves && names.every((name) => violations[name].length === 0);
-  return { clean, acknowledged, outcomes, features, violations, standstill };
+  const standstills: Record<string, Standstill> = {};
+  for (const [topic, times] of Object.entries(effectTimes)) {
+    const gap = longestGap(times, run.load);
+    standstills[topic] = { ...gap, faults: faultsDuring(gap, run) };
+  }
+  const { stalls } = run;
+  const moves = acknowledged > 0 && Object.values(standstills).every(({ from, to }) => to - from <= STANDSTILL_MAX_MS);
+  const clean = moves && stalls.length === 0 && names.every((name) => violations[name].length === 0);
+  return {
+    clean,
+    acknowledged,
+    outcomes,
+    features,
+    violations,
+    standstills,
+    stalls,
+    drainsWithLongHandlers: drains.size,
+  };
 }
 
 function addOne(counts: Record<string, number>, name: string): void {

@@ -2,17 +2,24 @@
  * What happened to each task, as the producer, the handlers and the reader of letters saw it. All processes append to
  * the same files. A file has the events of few tasks, so that a check reads little.
  */
-import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
+import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 
 const TASKS_PER_FILE = 100;
 
-export type HandlerStep = "start" | "effect" | "failed" | "failed-for-good" | "answer-lost";
+export type HandlerStep = "start" | "effect" | "failed" | "throttled" | "failed-for-good" | "answer-lost";
 
 export type Happening =
   // The producer. A record that is neither acknowledged nor aborted may or may not be in Kafka.
-  | { readonly type: "sent"; readonly feature: string; readonly hasCheck: boolean; readonly runAt?: number }
+  | {
+      readonly type: "sent";
+      readonly feature: string;
+      readonly topic: string;
+      readonly hasCheck: boolean;
+      readonly runAt?: number;
+      readonly retryAfterMs?: number;
+    }
   | { readonly type: "acknowledged" | "aborted" | "sent-back" }
   // The handler and the check.
   | { readonly type: HandlerStep; readonly node: string; readonly place: string }
@@ -33,6 +40,19 @@ export class TaskRecord {
   /** The line break comes first, so that a line that a kill cut short does not spoil the next one. */
   add(task: number, happening: Happening, at = Date.now()): void {
     appendFileSync(this.#fileOf(task), `\n${JSON.stringify({ task, at, ...happening })}`);
+  }
+
+  /** Tells all processes that no new tasks come. */
+  endLoad(): void {
+    writeFileSync(this.#endFile, "");
+  }
+
+  get hasLoadEnded(): boolean {
+    return existsSync(this.#endFile);
+  }
+
+  get #endFile(): string {
+    return join(this.folder, "load-ended");
   }
 
   historyOf(task: number): TaskEvent[] {

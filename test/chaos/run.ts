@@ -5,8 +5,8 @@ import { Random } from "../simulation/random.ts";
 import { Application, TASKS_PER_SECOND } from "./application.ts";
 import { ChaosCluster, NODES } from "./cluster.ts";
 import { FAULTS, type Step } from "./faults.ts";
-import { PARTITIONS, RETRIES, TOPICS } from "./features.ts";
-import { judge, type Period, type Verdict } from "./judge.ts";
+import { OUTAGE_MAX_MS, PARTITIONS, RETRIES, SLOW_TOPIC, TOPICS } from "./features.ts";
+import { type FaultPeriod, judge, type Period, type Verdict } from "./judge.ts";
 import { type KafkaClient, startKafkaClient } from "./kafka-client.ts";
 import { TaskRecord } from "./record.ts";
 
@@ -19,6 +19,7 @@ const RECOVERY_MS = 180_000;
 const LAG_MAX = 12 * TASKS_PER_SECOND;
 const GROUP = "vouch";
 const TOPIC_NAMES = TOPICS.map(({ topic }) => topic);
+const PROMPT_TOPICS = TOPIC_NAMES.filter((topic) => topic !== SLOW_TOPIC);
 
 export class ChaosRun {
   readonly record: TaskRecord;
@@ -31,6 +32,7 @@ export class ChaosRun {
   readonly #cluster: ChaosCluster;
   readonly #load = { from: 0, to: 0 };
   readonly #doubts: Period[] = [];
+  readonly #faults: FaultPeriod[] = [];
   #client!: KafkaClient;
 
   constructor(folder: string, seed: number) {
@@ -71,6 +73,7 @@ export class ChaosRun {
     this.#load.to = Date.now();
     this.say("no more new tasks");
     load.abort();
+    this.record.endLoad();
     await producing;
     await this.#noteTrouble(() => this.#finish());
     letters.abort();
@@ -84,16 +87,19 @@ export class ChaosRun {
     const from = Date.now();
     const leader = await cluster.leader();
     this.say(`step ${this.met.length + 1}: ${step.join("+")}; ${leader?.name ?? "no node"} leads`);
+    const begun: Omit<FaultPeriod, "to">[] = [];
     const faults = step.map(async (name, index) => {
       const own = random.split(name);
       const any = own.pick(cluster.nodes);
       const node = own.chance(0.5) ? (leader ?? any) : any;
       const holdMs = own.pick(HOLDS_MS);
+      await Bun.sleep(index * own.below(PAIR_OFFSET_MAX_MS));
+      const beganAt = Date.now();
       const hold = (what: string): Promise<void> => {
+        begun.push({ name, hit: what, from: beganAt });
         this.say(`  ${name} for ${holdMs / 1_000} s: ${what}`);
         return Bun.sleep(holdMs);
       };
-      await Bun.sleep(index * own.below(PAIR_OFFSET_MAX_MS));
       await FAULTS[name]!.run({ cluster, client: this.#client, random: own, node, hold });
       this.say(`  ${name} is over`);
     });
@@ -104,7 +110,9 @@ export class ChaosRun {
       this.met.push(step);
       await this.#recover(doubts);
     } finally {
-      if (doubts) this.#doubts.push({ from, to: Date.now() });
+      const to = Date.now();
+      if (doubts) this.#doubts.push({ from, to });
+      this.#faults.push(...begun.map((fault) => ({ ...fault, to })));
     }
   }
 
@@ -118,7 +126,7 @@ export class ChaosRun {
         await node.restart();
       }
       const obstacles = await this.#cluster.notReady();
-      const [weak, lag] = await Promise.all([this.#client.underReplicated(), this.#client.lag(GROUP, TOPIC_NAMES)]);
+      const [weak, lag] = await Promise.all([this.#client.underReplicated(), this.#client.lag(GROUP, PROMPT_TOPICS)]);
       if (weak > 0) obstacles.push(`${weak} partitions lack a replica`);
       if (lag > LAG_MAX) obstacles.push(`${lag} offsets are not committed`);
       return obstacles;
@@ -157,6 +165,13 @@ export class ChaosRun {
   }
 
   #judge(): Promise<Verdict> {
-    return judge(this.record.histories(), { attemptsMax: RETRIES.attemptsMax, load: this.#load, doubts: this.#doubts });
+    return judge(this.record.histories(), {
+      attemptsMax: RETRIES.attemptsMax,
+      outageMaxMs: OUTAGE_MAX_MS,
+      load: this.#load,
+      doubts: this.#doubts,
+      faults: this.#faults,
+      stalls: this.#cluster.stalls(),
+    });
   }
 }
