@@ -7,7 +7,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
 
-/** With "refuses" the service does nothing. With all others it does what the request asks for. */
+/** With "refuses" and "429" the service does nothing. With all others it does what the request asks for. */
 export type Trouble = "" | "late" | "breaks" | "500" | "503" | "429" | "refuses";
 
 /** `before`: the number of earlier requests for the same thing and reference. */
@@ -116,8 +116,8 @@ export class Service implements AsyncDisposable {
     this.#asked.set(key, before + 1);
     const trouble = this.#options.trouble(thing, reference, before);
     await Bun.sleep(WORK_MS);
-    if (trouble === "refuses") {
-      response.writeHead(503).end();
+    if (trouble === "refuses" || trouble === "429") {
+      response.writeHead(trouble === "429" ? 429 : 503).end();
       return;
     }
     if (thing === "accounts" && this.done.has(key)) {
