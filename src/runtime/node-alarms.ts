@@ -75,8 +75,10 @@ export class NodeAlarms {
   look(core: RunningCore, now: number): void {
     const status = (): CoreStatus => core.status(now);
     this.#ofCore.look(status, now);
-    if (this.#shortages?.lacksNodes === true) this.health.excuseVerdicts(now);
-    for (const news of this.health.look(core.verdicts(now), now, () => slowestMember(status()))) this.#tell(news);
+    const verdicts = core.verdicts(now);
+    const isLate = verdicts.oldestAskMs >= this.#options.health.verdictMs;
+    if (isLate && this.#shortages?.lacksNodes === true) this.health.excuseVerdicts(now);
+    for (const news of this.health.look(verdicts, now, () => slowestMember(status()))) this.#tell(news);
     const quotas = (this.#options.taskLog.troubles ?? []).join("; ");
     this.alarms.set(
       "quota",
