@@ -246,8 +246,18 @@ test("J6: a letter waits for the first record of its task, which has no id of it
     return leader.doubt("m/1", doubtsOf(4, [9], letter));
   };
   expect(verdictAfter(Phase.executed)).toEqual(["duplicate"]);
-  expect(verdictAfter(Phase.dead)).toEqual(["granted"]);
+  expect(verdictAfter(Phase.recorded)).toEqual(["granted"]);
   expect(verdictAfter(Phase.parked)).toEqual(["adopted"]);
+});
+
+test("J6: the letter of a dead record waits until a commit says that the record is final", () => {
+  const letter = { ids: ["tasks@topic:0:4"], originals: Float64Array.of(0, 4) };
+  const leader = voting();
+  leader.claim("m/1", claimOf(1, [4]));
+  leader.report("m/1", { finished: [factsOf(Phase.dead, [4])] });
+  expect(leader.doubt("m/1", doubtsOf(2, [9], letter))).toEqual(["wait"]);
+  leader.report("m/1", { finished: [factsOf(Phase.recorded, [4])] });
+  expect(leader.doubt("m/1", doubtsOf(3, [9], letter))).toEqual(["granted"]);
 });
 
 test("J6: a node tells which record a letter came from, and asks about the letter with its full id", () => {

@@ -29,6 +29,22 @@ test("R23: a task whose next attempt is far away is written to the topic for lat
   expect(member.finished.at(-1)!.phase).toBe(Phase.dead);
 });
 
+test("J6: a node tells the leader when an acknowledged commit says that a dead task is final", () => {
+  const member = granted(2, PATIENT);
+  const told = (): Phase[] => {
+    member.tick(200);
+    member.acknowledge();
+    return member.finished.map(({ phase }) => phase);
+  };
+  member.end(1, "failure"); // task 0 still runs, so the position cannot pass task 1
+  written(member, 1);
+  member.commitDone("unknown");
+  expect(told()).toEqual([Phase.dead]);
+  member.commitAll();
+  expect(told()).toEqual([Phase.dead, Phase.recorded]);
+  expect(member.lastCommit.position).toBe(0);
+});
+
 test("R23: a task that may have had an effect is written only when the effect must have happened", () => {
   const member = granted(1, PATIENT);
   member.end(0, "threw");

@@ -28,6 +28,9 @@ function of(file: string, guards: Guards): Mutation[] {
 
 export const mutations: readonly Mutation[] = [
   ...of("later.test.ts", {
+    "J6: a node tells the leader when an acknowledged commit says that a dead task is final": {
+      "j6-commit-untold": ["window.deadToCommit.push(offset);", "continue;"],
+    },
     "R23: a task whose next attempt is far away is written to the topic for later tasks, and then committed past": {
       "r23-never-later": ["return at - ctx.now > ctx.settings.retryInPlaceMs;", "return false;"],
       "r23-later-is-executed": ["  later: End.postponed,\n", "  later: End.executedElsewhere,\n"],
@@ -185,6 +188,13 @@ export const mutations: readonly Mutation[] = [
     },
     "J6: a letter waits for the first record of its task, which has no id of its own, and is dropped if that ran": {
       "j6-original": ["const before = pastOfOriginal(question);", 'const before = "nothing" as Past;'],
+    },
+    "J6: the letter of a dead record waits until a commit says that the record is final": {
+      "j6-before-the-commit": [
+        "if (isFinalPhase(phase) && phase !== Phase.dead) return saysNothing ?",
+        "if (isFinalPhase(phase)) return saysNothing || phase === Phase.dead ?",
+      ],
+      "j6-stays-dead": ["return phase === Phase.recorded && current === Phase.dead;", "return false;"],
     },
     "J6: a letter that names a record which does not exist runs": {
       "j6-no-partition": [
@@ -861,8 +871,8 @@ export const mutations: readonly Mutation[] = [
     },
     "R14: a node tells the leader a position only when the commit of it was acknowledged": {
       "r14-told-after": [
-        "sent.push({ pid: window.pid, ownership: window.ownership, position, anchors });",
-        "sent.push({ pid: window.pid, ownership: window.ownership, position, anchors });\n      state.commitNotes.push({ pid: window.pid, ownership: window.ownership, generation: 1, position });",
+        "sent.push({ pid: window.pid, ownership: window.ownership, position, anchors, dead: window.deadToCommit.length });",
+        "sent.push({ pid: window.pid, ownership: window.ownership, position, anchors, dead: window.deadToCommit.length });\n      state.commitNotes.push({ pid: window.pid, ownership: window.ownership, generation: 1, position });",
       ],
     },
     "R14: after a refused commit a node commits nothing more until the next rebalance, and reports what it executed": {

@@ -34,7 +34,7 @@ export function factsReported(leader: LeaderState, peer: Peer, batch: FactBatch)
     if (!isFinalPhase(phase)) {
       if (!isNews(table, offset, peer.incarnation, batch.phase)) continue;
       flags |= table.isDirty(offset) ? DIRTY_FLAG : 0;
-    } else if (isFinalPhase(current) && (current === Phase.executed || phase !== Phase.executed)) {
+    } else if (isFinalPhase(current) && !replaces(phase, current)) {
       if (kept) continue;
       // The entry had no hash yet. With the hash, duplicates of the task are recognised.
       if (phase !== current) holder = table.holderOf(offset);
@@ -48,6 +48,12 @@ export function factsReported(leader: LeaderState, peer: Peer, batch: FactBatch)
     const attempts = table.attemptsOf(offset);
     leader.grants.change(batch.pid, table, offset, holder, phase, flags, runs, attempts, hi, lo);
   }
+}
+
+/** A final entry changes only if the task was executed after all, or if a commit now has the dead task (J6). */
+function replaces(phase: Phase, current: number): boolean {
+  if (phase === Phase.executed) return current !== Phase.executed;
+  return phase === Phase.recorded && current === Phase.dead;
 }
 
 function isNews(table: PartitionTable, offset: number, incarnation: Incarnation, phase: Phase): boolean {

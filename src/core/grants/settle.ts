@@ -213,8 +213,9 @@ function pastOfOriginal({ leader, asker, pid, hash, original, earlier, decided }
   const { phase, holder } = entry;
   if (phase === Phase.executed || phase === Phase.dropped)
     return { executed: firstOf({ ...original, payloadHi: 0, payloadLo: 0 }) };
-  const saysNothing = phase === Phase.dead || phase === Phase.recorded || isSame(original, decided);
-  if (isFinalPhase(phase)) return saysNothing ? "nothing" : "unknown";
+  const saysNothing = phase === Phase.recorded || isSame(original, decided);
+  // Until a commit says that a dead record is final, it would count as new after the loss of all nodes, and run too.
+  if (isFinalPhase(phase) && phase !== Phase.dead) return saysNothing ? "nothing" : "unknown";
   if (leader.connected(holder)) leader.waiting.waitFor(original.pid, original.offset, asker.incarnation, pid);
   return "wait";
 }

@@ -10,6 +10,7 @@ import { stopPartition } from "./pauses.ts";
 import { formatMetadata } from "./metadata.ts";
 import { Pace } from "./pace.ts";
 import type { MemberState } from "./state.ts";
+import { State } from "./task-life.ts";
 import type { PartitionWindow } from "./window.ts";
 
 /**
@@ -34,8 +35,11 @@ interface InFlight {
     readonly ownership: number;
     readonly position: number;
     readonly anchors: boolean;
+    readonly dead: number; // how many of the window's `deadToCommit` this commit has
   }[];
 }
+
+type Sent = InFlight["windows"][number];
 
 type CommitResult = Extract<CoreEvent, { type: "commit-result" }>;
 
@@ -114,14 +118,14 @@ export class Commits {
     const windows = [...state.windows.values()].filter((window) => this.#isWorthIt(window, last));
     if (windows.length === 0) return;
     const commits: CommitEntry[] = [];
-    const sent: InFlight["windows"][number][] = [];
+    const sent: Sent[] = [];
     const nextOf = last ? () => 0 : this.#planNext();
     for (const window of windows) {
       const position = Math.max(window.committable, window.committed);
       commits.push({ pid: window.pid, position, metadata: this.#describe(window, position, nextOf(window)) });
       window.commitSent();
       const anchors = window.infoKnown || window.anchored;
-      sent.push({ pid: window.pid, ownership: window.ownership, position, anchors });
+      sent.push({ pid: window.pid, ownership: window.ownership, position, anchors, dead: window.deadToCommit.length });
     }
     this.#lastAt = this.#state.ctx.now;
     const { epoch } = state;
@@ -205,7 +209,7 @@ export class Commits {
       const ownOutcome = except.includes(sent.pid) ? "unknown" : outcome;
       window.mayRun.answered(ownOutcome);
       window.ready.commitAnswered();
-      if (ownOutcome === "committed") this.#committed(window, sent.position, sent.anchors);
+      if (ownOutcome === "committed") this.#committed(window, sent);
       else window.commitMisses();
       if (ownOutcome === "committed" && inFlight.epoch === this.#state.epoch) window.confirm();
       if (outcome !== "fatal") continue;
@@ -231,8 +235,14 @@ export class Commits {
     );
   }
 
-  #committed(window: PartitionWindow, position: number, anchors: boolean): void {
+  #committed(window: PartitionWindow, { position, anchors, dead }: Sent): void {
     const state = this.#state;
+    // The letters of these tasks may run now (J6). Below the position, the watermark tells the leader the same.
+    for (const offset of window.deadToCommit.splice(0, dead)) {
+      if (offset < position || window.stateOf(offset) !== State.dead) continue;
+      window.set(offset, State.recorded);
+      state.facts.ended(window.pid, offset, State.recorded);
+    }
     if (anchors) window.anchor();
     if (position > window.committed) state.ctx.emit({ type: "release-records", pid: window.pid, below: position });
     window.committedTo(position);

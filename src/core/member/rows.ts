@@ -3,10 +3,10 @@ import type { MemberEvent } from "../events.ts";
 import type { PartitionId } from "../identity.ts";
 import { End } from "../journal/ends.ts";
 import { addFirst, hasFirst, NO_ROWS, type FirstRun, type JournalRows, type RowsEnd } from "../journal/rows.ts";
-import { NumberList, packAnyOrder } from "../offsets.ts";
+import { NumberList, offsetAt, packAnyOrder } from "../offsets.ts";
 import { PlaceMap } from "../place-map.ts";
 import type { MemberState } from "./state.ts";
-import type { TaskName } from "./task-life.ts";
+import { State, type TaskName } from "./task-life.ts";
 import type { PartitionWindow } from "./window.ts";
 
 const WRITE_AGAIN_MS = 500;
@@ -63,6 +63,14 @@ interface Written {
   readonly rows: JournalRows;
   readonly at: RowsEnd;
   readonly ownership: number;
+}
+
+function takeWritten(window: PartitionWindow, { offsets, ends }: JournalRows, at: RowsEnd): void {
+  window.recorded(offsets, at);
+  for (let i = 0; i < ends.length; i++) {
+    const offset = offsetAt(offsets, i);
+    if (window.stateOf(offset) === State.dead) window.deadToCommit.push(offset);
+  }
 }
 
 export class Rows {
@@ -169,7 +177,7 @@ export class Rows {
       if (window?.ownership !== ownership) continue;
       const isNamed = rows.ids.length > 0;
       if (isNamed && !ids.hasRead(window.journalEnd)) this.#written.push(written);
-      else window.recorded(rows.offsets, isNamed ? at : NO_ROWS);
+      else takeWritten(window, rows, isNamed ? at : NO_ROWS);
     }
   }
 

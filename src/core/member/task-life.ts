@@ -39,7 +39,7 @@ const NEXT: { readonly [from in Name]: readonly Name[] } = {
   writing: ["dead", "parked", "unclear", "hanging"],
   executed: [],
   dropped: [],
-  dead: [],
+  dead: ["recorded"],
   parked: [],
   unclear: [],
   recorded: [],

@@ -42,6 +42,8 @@ class OwnedWindow extends TaskWindow {
   readonly startsAt = new Map<number, number>();
   /** When `decode` first failed because its server was down, by offset. */
   readonly undecodedSince = new Map<number, number>();
+  /** Dead tasks whose rows are written. Their letters wait until a commit says that they are final (J6). */
+  readonly deadToCommit: number[] = [];
   read: ToldByCommit | null;
   namedGaps: readonly number[] = []; // offsets that the commit names although they have no record
 
