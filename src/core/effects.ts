@@ -150,5 +150,7 @@ export type CoreEffect =
   | { readonly type: "hang-blocks"; readonly pid: PartitionId; readonly offset: number }
   /** All tasks of the topic fail, or (`isOver`) one has succeeded again. `offset`: the task that failed last, or -1. */
   | { readonly type: "topic-fails"; readonly pid: PartitionId; readonly offset: number; readonly isOver: boolean }
+  /** Tasks of this partition wait, their topic starts nothing, and no reason explains that; or that is over. */
+  | { readonly type: "stalled"; readonly pid: PartitionId; readonly isOver: boolean }
   | { readonly type: "log"; readonly level: "info" | "warn"; readonly message: string }
   | { readonly type: "stopped"; readonly clean: boolean; readonly reason: string };

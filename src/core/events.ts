@@ -182,6 +182,8 @@ export type MemberEvent =
       readonly acknowledged: boolean;
     }
   | { readonly type: "watchdog"; readonly healthyUntil: number }
+  /** The event loop let the core handle no event for this long. */
+  | { readonly type: "loop-stalled"; readonly ms: number }
   | { readonly type: "clock-jump" }
   | { readonly type: "drain" };
 

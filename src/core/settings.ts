@@ -72,12 +72,14 @@ export interface Limits {
   readonly frameBytesMax: number;
   readonly underWayBytesMax: number;
   readonly slotsMax: number; // offsets per partition; a power of two
+  readonly slowStartSlots: number; // how many handlers a topic may run at first
 }
 
 export const LIMITS: Limits = {
   frameBytesMax: 1024 * 1024,
   underWayBytesMax: 2 * 1024 * 1024,
   slotsMax: 65_536,
+  slowStartSlots: 4,
 };
 
 export interface FilterSettings {

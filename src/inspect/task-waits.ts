@@ -1,4 +1,9 @@
+/** Puts into words what a task, or a topic, waits for on this node. */
+import { topicIndexOf } from "../core/identity.ts";
 import type { LetterKind } from "../core/journal/ends.ts";
+import { type Lane, LANES } from "../core/member/scheduler/lanes.ts";
+import { type Reason, whyLaneWaits, whyNodeWaits } from "../core/member/scheduler/reasons.ts";
+import { checksMax, type TopicSlots } from "../core/member/scheduler/slots.ts";
 import type { MemberState } from "../core/member/state.ts";
 import { State } from "../core/member/task-life.ts";
 import type { PartitionWindow } from "../core/member/window.ts";
@@ -8,90 +13,108 @@ import type { OwnView } from "./task-view.ts";
 
 export type Wait = Pick<OwnView, "waitsFor" | "withinMs" | "awaitsLeader">;
 
-const LEASE_OVER = "an answer of the leader: this node's lease is over";
-const COMMIT = "a commit that names it as one that may run";
+export interface TopicWait {
+  readonly topic: number;
+  readonly running: number;
+  /** Delivered tasks that wait for a slot or for their time. */
+  readonly waiting: number;
+  /** Why the next of them does not start; "" if none waits. */
+  readonly waitsFor: string;
+}
+
+interface Place {
+  readonly state: MemberState;
+  readonly window: PartitionWindow;
+  readonly topic: TopicSlots;
+  readonly now: number;
+}
 
 const NOTHING: Wait = { waitsFor: "", withinMs: null };
 
+const REASONS: Readonly<Record<Reason, (place: Place) => string>> = {
+  draining: () => "another node: this one drains",
+  rebalance: () => "the end of a rebalance of the consumer group",
+  "not-admitted": () => "this node's place in the in-sync set",
+  "no-lease": () => "an answer of the leader: this node's lease is over",
+  watchdog: () => "this node's watchdog: it has not answered lately",
+  stopped: ({ window }) => `a person: the partition stands still (${window.stopped})`,
+  "partition-unknown": () => "what the leader knows about the partition",
+  span: ({ window }) => `the task at offset ${window.committable}: commits cannot pass it (--uncommitted-span-max)`,
+  "circuit-breaker": () => "its turn: the topic is failing with unclear ends, so one task runs at a time",
+  failing: ({ topic }) => `its turn: the topic is failing, so this node starts ${topic.most} attempts per second`,
+  "topic-slots": ({ topic }) => `a free handler of its topic: ${topic.used} of ${topic.most} run (concurrency)`,
+  "slow-start": ({ topic: { slowStart, used }, now }) =>
+    `a free handler: ${used} run, and ${slowStart.isWary(now) ? "more would block the event loop" : "the topic gains slots gradually"}`,
+  "node-slots": ({ state: { slots } }) =>
+    `a free handler: ${slots.concurrency - slots.free} of ${slots.concurrency} run${slots.free > 0 ? ", and the rest is kept for other topics" : ""}`,
+  "retry-slots": () => "a free handler: retries leave a tenth of them to new tasks",
+  "check-slots": ({ state: { slots, ctx } }) =>
+    `a free check: ${slots.checking + slots.overdue} of ${checksMax(ctx.settings)} run`,
+  "commits-unanswered": () => "the task log: it does not acknowledge this node's commits",
+  "leader-silent": () => "the leader's verdict, which is late",
+  "table-full": () => "room in the leader's table (--table-slots-max)",
+  repeats: () => "its turn: the tasks before it are duplicates, which are dropped first",
+};
+
 export function waitOf(state: MemberState, window: PartitionWindow, offset: number, now: number): Wait {
   const current = window.stateOf(offset);
+  const place = { state, window, topic: state.slots.of(window.pid), now };
+  const doubt = window.doubts.get(offset);
   if (current === State.executing) return wait("its handler to end");
   if (current === State.writing) return waitOfWriting(window, offset, now);
   if (current >= State.executed) return offset >= window.committed ? wait("its commit") : NOTHING;
-  if (window.stopped !== "") return wait(`a person: the partition stands still (${window.stopped})`);
-  switch (current) {
-    case State.held:
-      return wait(hindersClaims(state, window, now) || "its turn to be claimed: tasks before it are being executed");
-    case State.asked:
-      return { ...wait("the leader's verdict"), awaitsLeader: true };
-    case State.granted:
-      return waitOfGranted(state, window, offset, now);
-    case State.adopted:
-      return waitOfAdopted(state, window.doubts.get(offset), now);
-    case State.doubtful:
-      return waitOfDoubt(state, window, window.doubts.get(offset), now);
-    default:
-      return NOTHING;
-  }
+  if (current === State.absent) return NOTHING;
+  if (window.stopped !== "") return wait(REASONS.stopped(place));
+  if (current === State.doubtful) return waitOfDoubt(place, doubt!);
+  if (doubt?.checking === true) return wait("its check to answer");
+  const dueAt = window.lanes.timed.get(offset);
+  if (dueAt !== undefined) return wait(timeOf(place, offset), dueAt, now);
+  const lane = current === State.adopted ? "checks" : window.wasTried(offset) ? "retries" : "untried";
+  const reason = offset >= state.questionsEnd(window) ? "span" : whyLaneWaits(state, window, lane, now);
+  // The leader's view may know more about a late verdict.
+  if (current === State.asked && (reason === null || reason === "leader-silent"))
+    return { ...wait("the leader's verdict"), awaitsLeader: true };
+  return wait(reason === null ? turnOf(place) : REASONS[reason](place));
+}
+
+/** One entry for each topic of which this node owns partitions. */
+export function topicWaits(state: MemberState, now: number): TopicWait[] {
+  const byTopic = Map.groupBy(state.windows.values(), ({ pid }) => topicIndexOf(pid));
+  return [...byTopic].map(([number, windows]) => {
+    const topic = state.slots.of(windows[0]!.pid);
+    const waiting = windows.reduce((sum, { lanes }) => sum + lanes.size + lanes.timed.size, 0);
+    const lanes = LANES.flatMap((lane) => windows.map((window) => ({ window, lane })));
+    const next = lanes.find(({ window, lane }) => window.lanes.sizeOf(lane) > 0);
+    const timed = waiting > 0 ? "their time: a back-off or a run-at" : "";
+    const waitsFor = next === undefined ? timed : laneWait({ state, window: next.window, topic, now }, next.lane);
+    return { topic: number, running: topic.running, waiting, waitsFor };
+  });
+}
+
+function laneWait(place: Place, lane: Lane): string {
+  const reason = whyLaneWaits(place.state, place.window, lane, place.now);
+  return reason === null ? turnOf(place) : REASONS[reason](place);
+}
+
+/** No limit is reached at this very moment. */
+function turnOf(place: Place): string {
+  const { health } = place.topic;
+  if (!health.isFailing) return "its turn: tasks before it are being started";
+  return REASONS[health.breaker.isOpen ? "circuit-breaker" : "failing"](place);
+}
+
+function timeOf({ state, window }: Place, offset: number): string {
+  const { checkAttemptsMax } = state.ctx.settings;
+  const doubt = window.doubts.get(offset);
+  if (doubt !== undefined && doubt.checks > 0)
+    return `check ${doubt.checkAttempts + 1} of ${checkAttemptsMax}: the last one gave no usable answer`;
+  if (!window.wasTried(offset)) return "its time (run-at)";
+  const attempt = `attempt ${window.attemptsOf(offset) + 1} of ${state.ctx.topic(window.pid).attemptsMax}`;
+  return `${attempt}, after a back-off${window.excuses.has(offset) ? ": its service is down or busy" : ""}`;
 }
 
 function wait(waitsFor: string, until: number = Infinity, now = 0): Wait {
   return { waitsFor, withinMs: until === Infinity ? null : Math.max(0, until - now) };
-}
-
-function hinders(state: MemberState, now: number): string {
-  if (state.draining) return "another node: this one drains";
-  if (state.group.barrier) return "the end of a rebalance of the consumer group";
-  if (!state.admitted) return "this node's place in the in-sync set";
-  return state.lease.valid(now) ? "" : LEASE_OVER;
-}
-
-function hindersClaims(state: MemberState, window: PartitionWindow, now: number): string {
-  const any = hinders(state, now);
-  if (any !== "") return any;
-  if (!state.leaderActive) return LEASE_OVER;
-  if (!window.infoKnown) return "what the leader knows about the partition";
-  if (!window.anchored) return "the first commit of this node in the partition";
-  return "";
-}
-
-function hindersStarts(state: MemberState, now: number): string {
-  const any = hinders(state, now);
-  if (any !== "") return any;
-  if (now >= state.watchdogUntil) return "this node's watchdog: it has not answered lately";
-  return "";
-}
-
-function waitOfGranted(state: MemberState, window: PartitionWindow, offset: number, now: number): Wait {
-  const retryAt = window.retryAt.get(offset);
-  if (retryAt !== undefined) {
-    const attempt = window.attempts[window.slot(offset)]! + 1;
-    const { attemptsMax } = state.ctx.topic(window.pid);
-    return wait(`attempt ${attempt} of ${attemptsMax}, after a back-off`, retryAt, now);
-  }
-  return wait(
-    hindersStarts(state, now) || hindersSlot(state) || (window.mayRun.mayStart(offset) ? "its start" : COMMIT),
-  );
-}
-
-function hindersSlot({ slots }: MemberState): string {
-  const { free, concurrency } = slots;
-  return free <= 0 ? `a free handler: ${concurrency - free} of ${concurrency} run` : "";
-}
-
-function waitOfAdopted(state: MemberState, doubt: Doubt | undefined, now: number): Wait {
-  if (doubt === undefined) return NOTHING;
-  if (doubt.checking) return wait("its check to answer");
-  const hindered = hindersStarts(state, now);
-  if (hindered !== "") return wait(hindered);
-  const { checkAttemptsMax, checkConcurrency } = state.ctx.settings;
-  if (doubt.checkAt > now) {
-    const asked = `check ${doubt.checkAttempts + 1} of ${checkAttemptsMax}: the last one gave no usable answer`;
-    return wait(asked, doubt.checkAt, now);
-  }
-  return wait(
-    hindersSlot(state) || `a free check: ${state.slots.checking + state.slots.overdue} of ${checkConcurrency} run`,
-  );
 }
 
 const SAID: Readonly<Record<number, string>> = {
@@ -100,10 +123,12 @@ const SAID: Readonly<Record<number, string>> = {
   [Verdict.refused]: "the leader takes another node for the partition's owner",
 };
 
-function waitOfDoubt(state: MemberState, window: PartitionWindow, doubt: Doubt | undefined, now: number): Wait {
-  if (doubt === undefined) return NOTHING;
-  const hindered = hindersClaims(state, window, now);
-  if (hindered !== "") return wait(hindered);
+function waitOfDoubt(place: Place, doubt: Doubt): Wait {
+  const { state, window, now } = place;
+  const reason = whyNodeWaits(state, now) ?? (window.infoKnown ? null : "partition-unknown");
+  if (reason !== null) return wait(REASONS[reason](place));
+  if (!window.anchored) return wait("the first commit of this node in the partition");
+  if (doubt.offset >= state.questionsEnd(window)) return wait(REASONS.span(place));
   if (doubt.asking !== 0) return { ...wait("the leader's answer"), awaitsLeader: true };
   const said = SAID[doubt.said];
   return wait(said === undefined ? "the leader to be asked" : `the next question: ${said}`, doubt.askAt, now);

@@ -12,7 +12,10 @@ export interface Shell {
   readonly journal: Journal;
   readonly runner: Runner;
   readonly onNote: (
-    effect: Extract<CoreEffect, { type: "role" | "alarm" | "log" | "dropped" | "topic-fails" | "hang-blocks" }>,
+    effect: Extract<
+      CoreEffect,
+      { type: "role" | "alarm" | "log" | "dropped" | "topic-fails" | "stalled" | "hang-blocks" }
+    >,
   ) => void;
   readonly onStopped: (effect: Extract<CoreEffect, { type: "stopped" }>) => void;
 }
@@ -79,6 +82,7 @@ export function carryOut(effect: CoreEffect, shell: Shell): void {
     case "log":
     case "dropped":
     case "topic-fails":
+    case "stalled":
     case "hang-blocks":
       return shell.onNote(effect);
     case "stopped":

@@ -20,6 +20,7 @@ import { Driver } from "./driver.ts";
 import { carryOut, type Shell } from "./effects.ts";
 import { hangTexts, whyRestart } from "./hanging-handlers.ts";
 import { killDelayMs } from "./execution-bridge.ts";
+import { senseLoopStalls } from "./loop-stalls.ts";
 import { NodeAlarms } from "./node-alarms.ts";
 import type { RunningCore, RuntimeLog, RuntimeOptions } from "./options.ts";
 import { PartitionNames } from "./partition-names.ts";
@@ -230,7 +231,11 @@ export class RunningNode implements AsyncDisposable {
       now: () => this.#clock.now(),
       carryOut: (effect) => carryOut(effect, shell),
       // The clock comes first: it notices whether the machine slept, so the next sense gets the correct time.
-      senses: [() => (this.#clock.takeJump() ? { type: "clock-jump" } : null), (now) => coordination.sense(now)],
+      senses: [
+        () => (this.#clock.takeJump() ? { type: "clock-jump" } : null),
+        (now) => coordination.sense(now),
+        senseLoopStalls(),
+      ],
       onTick: () => {
         const now = this.#clock.look();
         watchdog.lease(core.isolationDeadline() + delayMs - now);
@@ -289,6 +294,9 @@ export class RunningNode implements AsyncDisposable {
       const task = `${partitionName(this.#names.topics, effect.pid).replace("/", ":")}:${effect.offset}`;
       const message = `the handler of ${task} hangs, and another node waits for its task: this process must be restarted`;
       this.#fail(new VouchError("closed", message));
+    } else if (effect.type === "stalled") {
+      const name = partitionName(this.#names.topics, effect.pid);
+      log(effect.isOver ? "info" : "error", `${name} ${effect.isOver ? "works again" : "is stalled"}`, {});
     } else this.#alarms.note(effect, this.#clock.now());
   }
 

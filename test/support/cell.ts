@@ -244,7 +244,7 @@ export class Cell {
       doubtIntervalMs: 250,
       deltaLogMax: 1_000,
       filter: { remember: 32_000, generations: 5, capacityPerGeneration: 10_000, falsePositiveRate: 1e-3, seed: 7 },
-      limits: LIMITS,
+      limits: { ...LIMITS, slowStartSlots: Infinity },
       ...settings,
     };
   }

@@ -4,7 +4,7 @@
  */
 import type { PartitionId } from "../identity.ts";
 import { OpenRun, Phase } from "../messages.ts";
-import { RangeBuilder, rangesFrom, type Ranges } from "../ranges.ts";
+import { covers, NO_RANGES, RangeBuilder, rangesFrom, type Ranges } from "../ranges.ts";
 import { isFinalPhase } from "../replication/partition-table.ts";
 import { bitAt, BITMAP_BYTES_MAX, bitsEnd, MAY_RUN_RANGES_MAX, OFFSETS_TOLD_MAX, setBit } from "./metadata.ts";
 import type { MemberState } from "./state.ts";
@@ -15,7 +15,6 @@ export interface CommitContent {
   readonly finals: Uint8Array;
   readonly mayRun: Ranges;
   readonly attempts: readonly number[];
-  readonly ahead: number; // how many of the named tasks have not started
 }
 
 interface Draft {
@@ -25,15 +24,17 @@ interface Draft {
   readonly attempts: number[];
 }
 
-/** `next`: how many unstarted tasks to name. */
-export function contentAbove(state: MemberState, window: PartitionWindow, position: number, next = 0): CommitContent {
+/** `next`: the unstarted tasks that the scheduler reserves. */
+export function contentAbove(
+  state: MemberState,
+  window: PartitionWindow,
+  position: number,
+  next: Ranges = NO_RANGES,
+): CommitContent {
   const end = Math.min(window.fetchPosition, position + OFFSETS_TOLD_MAX);
-  const limit = position + state.ctx.settings.uncommittedSpanMax;
   const finals = new Uint8Array(BITMAP_BYTES_MAX);
   const mayRun = new RangeBuilder(MAY_RUN_RANGES_MAX);
   const attempts: number[] = [];
-  let ahead = 0;
-  let checks = 0; // tasks that wait for their check have a limit of their own (rule C3)
   let joins = false; // whether the next named offset extends the last range
   let at = Math.max(position, window.base);
   for (const freshFrom = Math.min(end, window.freshFrom); at < freshFrom; at++) {
@@ -49,36 +50,16 @@ export function contentAbove(state: MemberState, window: PartitionWindow, positi
     if (tried > 0 || standing === State.writing) attempts.push(at, tried);
     // Until the journal has the row of a finished task, the commit says that the task may have run (J2).
     const mayHaveRun = isFinal(standing) || (window.flags[slot]! & MAY_HAVE_RUN) !== 0;
-    const isCheck = standing === State.adopted;
-    const before = isCheck ? checks : ahead;
-    if (!mayHaveRun && (before >= next || at >= limit || !isNextInLine(window, at, standing, state.ctx.now))) {
-      joins = false;
-      continue;
-    }
-    if (!mayHaveRun && isCheck) checks++;
-    else if (!mayHaveRun) ahead++;
-    mayRun.add(at, at + 1, joins);
-    joins = true;
+    const isNamed = mayHaveRun || covers(next, at);
+    if (isNamed) mayRun.add(at, at + 1, joins);
+    joins = isNamed;
   }
-  // All tasks from here on are new. Name the delivered tasks first, then offsets that are not fetched yet.
-  const from = at;
-  for (; at < Math.min(end, limit) && ahead < next; at++) if (window.states[window.slot(at)] !== State.absent) ahead++;
-  if (at === window.fetchPosition) {
-    const unfetched = Math.min(at + next - ahead, window.log.end, limit, position + OFFSETS_TOLD_MAX);
-    if (unfetched > at) {
-      ahead += unfetched - at;
-      at = unfetched;
-    }
-  }
-  if (at > from) mayRun.add(from, at, joins);
+  // All tasks from here on are new.
+  const fresh = rangesFrom(next, at);
+  for (let i = 0; i < fresh.length; i += 2) mayRun.add(fresh[i]!, fresh[i + 1]!, joins && fresh[i] === at);
   keepRead(state, window, { position, finals, mayRun, attempts });
   const used = Math.ceil(bitsEnd(finals) / 8);
-  return { finals: finals.subarray(0, used), mayRun: mayRun.ranges, attempts, ahead: ahead + checks };
-}
-
-function isNextInLine(window: PartitionWindow, offset: number, standing: number, now: number): boolean {
-  if (standing === State.doubtful || standing === State.writing) return false;
-  return !window.retryAt.has(offset) && (window.startsAt.get(offset) ?? 0) <= now;
+  return { finals: finals.subarray(0, used), mayRun: mayRun.ranges, attempts };
 }
 
 /** Repeats what the former owner's commit says about records that this node has not fetched yet (rule C2). */

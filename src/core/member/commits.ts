@@ -8,16 +8,10 @@ import type { PartitionId } from "../identity.ts";
 import { contentAbove } from "./commit-content.ts";
 import { stopPartition } from "./pauses.ts";
 import { formatMetadata } from "./metadata.ts";
-import { Pace } from "./pace.ts";
+import { type Next, NOTHING_NEXT } from "./scheduler/plan.ts";
 import type { MemberState } from "./state.ts";
 import { State } from "./task-life.ts";
 import type { PartitionWindow } from "./window.ts";
-
-/**
- * A commit may name at least this many unstarted tasks per partition, so that a task in an idle partition waits for
- * only one commit.
- */
-const NEXT_MIN = 2;
 
 /** The last commit before a rebalance waits at most this long for rows that the journal does not have yet. */
 const ROWS_WAIT_MS = 3_000;
@@ -44,7 +38,6 @@ type Sent = InFlight["windows"][number];
 type CommitResult = Extract<CoreEvent, { type: "commit-result" }>;
 
 export class Commits {
-  readonly pace = new Pace();
   readonly #state: MemberState;
   #inFlight: InFlight | null = null;
   #next = 1;
@@ -107,27 +100,28 @@ export class Commits {
     for (const window of this.#state.windows.values()) {
       if (window.needsProof) return true;
       if (!window.infoKnown || window.stopped !== "") continue;
-      if (!window.anchored || window.mayRun.startWaits || window.committable - window.committed >= span / 4)
-        return true;
+      if (!window.anchored || window.committable - window.committed >= span / 4) return true;
     }
-    return false;
+    return this.#state.scheduler.needsCommit;
   }
 
   #commit(last: boolean): void {
     const state = this.#state;
-    const windows = [...state.windows.values()].filter((window) => this.#isWorthIt(window, last));
-    if (windows.length === 0) return;
+    const plan = last ? null : state.scheduler.plan();
     const commits: CommitEntry[] = [];
     const sent: Sent[] = [];
-    const nextOf = last ? () => 0 : this.#planNext();
-    for (const window of windows) {
+    for (const window of state.windows.values()) {
+      const next = plan?.of(window) ?? NOTHING_NEXT;
+      if (!worthCommitting(window, next, last)) continue;
       const position = Math.max(window.committable, window.committed);
-      commits.push({ pid: window.pid, position, metadata: this.#describe(window, position, nextOf(window)) });
+      commits.push({ pid: window.pid, position, metadata: this.#describe(window, position, next) });
       window.commitSent();
       const anchors = window.infoKnown || window.anchored;
       sent.push({ pid: window.pid, ownership: window.ownership, position, anchors, dead: window.deadToCommit.length });
     }
+    if (commits.length === 0) return;
     this.#lastAt = this.#state.ctx.now;
+    state.awaitCommit(true);
     const { epoch } = state;
     const { generation } = state.group;
     this.#inFlight = { number: this.#next++, generation, epoch, last, windows: sent };
@@ -135,38 +129,11 @@ export class Commits {
     state.ctx.emit({ type: "commit", number: this.#inFlight.number, generation, commits });
   }
 
-  #isWorthIt(window: PartitionWindow, last: boolean): boolean {
-    const { ctx, draining, group, slots } = this.#state;
-    // The node has come back for this commit, and the leader may be unable to answer a partition report (R22).
-    if (last && group.isBack && window.ours && window.stopped === "") return true;
-    const namesMany = (draining && slots.running > 0) || this.pace.ahead > ctx.settings.concurrency;
-    return worthCommitting(window, last) || (namesMany && window.mayRun.namedAhead > 0 && window.stopped === "");
-  }
-
-  /**
-   * Decides how many unstarted tasks the next commit names per partition (rule C3). The number must be small, because
-   * after a crash every named task may have run.
-   */
-  #planNext(): (window: PartitionWindow) => number {
-    const { ctx, windows } = this.#state;
+  #describe(window: PartitionWindow, position: number, next: Next): string {
+    const { ctx, epoch } = this.#state;
     const { settings } = ctx;
-    const working = [...windows.values()].filter(({ stopped }) => stopped === "");
-    const starved = working.some(({ mayRun }) => mayRun.startWaits);
-    this.pace.plan(this.#state.slots, starved, settings.commitIntervalMs, ctx.now);
-    const shares = sharesOf(
-      this.pace.ahead,
-      working.map(({ line }) => line),
-    );
-    return ({ line }) =>
-      Math.max(NEXT_MIN, Math.ceil(line.reduce((sum, length, part) => sum + Math.min(length, shares[part]!), 0)));
-  }
-
-  #describe(window: PartitionWindow, position: number, next: number): string {
-    const { ctx, epoch, draining } = this.#state;
-    const { settings } = ctx;
-    const startsNone = draining || !window.infoKnown || window.stopped !== "";
-    const { finals, mayRun, attempts, ahead } = contentAbove(this.#state, window, position, startsNone ? 0 : next);
-    window.mayRun.sent(mayRun, ahead);
+    const { finals, mayRun, attempts } = contentAbove(this.#state, window, position, next.ranges);
+    window.mayRun.sent(mayRun, next);
     return formatMetadata({
       position,
       dedupEpoch: settings.dedupEpoch,
@@ -197,6 +164,7 @@ export class Commits {
       }
       ctx.log("info", `commit refused (${reason}): the group rebalances; executed tasks go to the ledger`);
     }
+    if (outcome !== "unknown") this.#state.awaitCommit(false);
     if (outcome === "committed") this.#unansweredSince = Infinity;
     if (outcome === "unknown") {
       ctx.counters.commitsUnknown++;
@@ -208,7 +176,6 @@ export class Commits {
       if (window === undefined || window.ownership !== sent.ownership) continue;
       const ownOutcome = except.includes(sent.pid) ? "unknown" : outcome;
       window.mayRun.answered(ownOutcome);
-      window.ready.commitAnswered();
       if (ownOutcome === "committed") this.#committed(window, sent);
       else window.commitMisses();
       if (ownOutcome === "committed" && inFlight.epoch === this.#state.epoch) window.confirm();
@@ -250,7 +217,7 @@ export class Commits {
   }
 }
 
-function worthCommitting(window: PartitionWindow, last: boolean): boolean {
+function worthCommitting(window: PartitionWindow, next: Next, last: boolean): boolean {
   if (window.commitFatal) return false;
   if (window.needsProof) return true;
   if (window.stopped !== "" && window.committable === window.committed) return false;
@@ -260,29 +227,7 @@ function worthCommitting(window: PartitionWindow, last: boolean): boolean {
     !window.anchored ||
     window.committable > window.committed ||
     window.endsSinceCommit > 0 ||
-    window.mayRun.startWaits ||
-    (last && window.mayRun.namedAhead > 0)
+    window.mayRun.reserved > next.count ||
+    !window.mayRun.allows(next.ranges)
   );
-}
-
-/**
- * Divides `total` tasks fairly among the partitions. Each line has the sizes of one partition's groups of tasks
- * (`PartitionWindow.line`), and earlier groups come first. Returns the most tasks that a partition gets of each group.
- */
-function sharesOf(total: number, lines: readonly (readonly number[])[]): readonly number[] {
-  let left = total;
-  const parts = lines[0]?.length ?? 0;
-  return Array.from({ length: parts }, (_, part) => {
-    const lengths = lines.map((line) => line[part]!).sort((a, b) => a - b);
-    for (let i = 0; i < lengths.length; i++) {
-      const each = left / (lengths.length - i);
-      if (lengths[i]! < each) {
-        left -= lengths[i]!;
-        continue;
-      }
-      left = 0;
-      return each;
-    }
-    return Infinity;
-  });
 }

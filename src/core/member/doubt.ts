@@ -9,7 +9,6 @@ const CHECK_PAUSES_MAX = 32;
 export interface WhyDoubtful {
   readonly verdictLost?: boolean;
   readonly openRun?: OpenRun;
-  readonly retryAt?: number;
 }
 
 class DoubtState {
@@ -23,8 +22,6 @@ class DoubtState {
   checkAttempts = 0;
   checksUnanswered = 0;
   #unansweredSince = 0;
-  retryAt: number; // when the handler may run again
-  checkAt = 0; // when the next check is due. `adopt` changes it, so a new leader can end the pause between two checks
   checking = false;
   atWork = false; // the leader was told that the check or the handler runs here
   // The fields from here on are only shown to people. No decision depends on them.
@@ -40,7 +37,6 @@ class DoubtState {
     this.askAt = now;
     this.verdictLost = why.verdictLost ?? false;
     this.openRun = why.openRun ?? OpenRun.none;
-    this.retryAt = why.retryAt ?? 0;
   }
 
   beginAgain(now: number, why: WhyDoubtful): void {
@@ -48,7 +44,6 @@ class DoubtState {
     this.atWork = false;
     this.verdictLost ||= why.verdictLost ?? false;
     this.openRun = why.openRun ?? this.openRun;
-    this.retryAt = why.retryAt ?? this.retryAt;
   }
 
   ask(question: number): void {
@@ -78,9 +73,8 @@ class DoubtState {
     if (verdict === Verdict.wait) this.waited = true;
   }
 
-  adopt(now: number): void {
+  adopt(): void {
     this.openRun = OpenRun.none; // the leader has counted that run: do not report it again
-    this.checkAt = Math.max(now, this.retryAt);
   }
 
   checkBegins(): void {
@@ -91,10 +85,6 @@ class DoubtState {
   checkEnded(answer: CheckResult): void {
     this.checking = false;
     this.checkSaid = answer;
-  }
-
-  checkAgain(at: number): void {
-    this.checkAt = at;
   }
 
   works(isAtWork: boolean): void {

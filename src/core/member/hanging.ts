@@ -2,7 +2,7 @@
  * Handlers that still run, although their time is over and their signal is aborted (R23). Their records move to
  * `<topic>.later`, so that commits can pass them. The journal says that the handlers run, and then that they ended.
  */
-import { topicIndexOf, type PartitionId } from "../identity.ts";
+import type { PartitionId } from "../identity.ts";
 import { End } from "../journal/ends.ts";
 import { OpenRun } from "../messages.ts";
 import { setAside } from "./set-aside.ts";
@@ -27,8 +27,6 @@ interface Hanging extends TaskName {
 class HangingHandlers {
   readonly #state: MemberState;
   readonly #tasks = new Map<string, Hanging>();
-  /** By topic. */
-  readonly #running = new Map<number, number>();
   #total = 0;
   #isWanted = false;
 
@@ -43,7 +41,8 @@ class HangingHandlers {
 
   begins(pid: PartitionId, offset: number): void {
     const window = this.#state.windows.get(pid);
-    this.#count(pid, 1);
+    this.#total++;
+    this.#state.slots.of(pid).attemptIsOver(pid, offset);
     const isHere = window?.stateOf(offset) === State.executing;
     const { hashHi, hashLo, id } = this.#state.retained.get(pid, offset) ?? { hashHi: 0, hashLo: 0, id: null };
     const name = isHere ? window.nameOf(offset) : { pid, offset, hashHi, hashLo, id };
@@ -55,16 +54,6 @@ class HangingHandlers {
       since: this.#state.ctx.now,
     });
     if (isHere) this.#moves(window, offset);
-  }
-
-  /** How many handlers of this topic hang now. */
-  runningOf(pid: PartitionId): number {
-    return this.#running.get(topicIndexOf(pid)) ?? 0;
-  }
-
-  #count(pid: PartitionId, change: number): void {
-    this.#running.set(topicIndexOf(pid), this.runningOf(pid) + change);
-    this.#total += change;
   }
 
   /** The partition has moved away and back, so this node has the record of the running task again. */
@@ -105,7 +94,7 @@ class HangingHandlers {
   ended(pid: PartitionId, offset: number): void {
     const task = this.#tasks.get(`${pid}:${offset}`);
     if (task === undefined) return;
-    this.#count(pid, -1);
+    this.#total--;
     task.overAt = this.#state.ctx.now + this.#state.ctx.topic(pid).effectSettleMs;
   }
 

@@ -32,7 +32,7 @@ export function assign(state: MemberState, generation: number, partitions: reado
       known: { readTo: window.read?.readTo ?? position, logEpoch: log.epoch },
     };
   });
-  state.slots.share(state.windows.keys());
+  state.slots.own(state.windows.keys());
   state.ctx.emit({ type: "positions", partitions: positions });
 }
 
@@ -165,11 +165,8 @@ function takeRecords(state: MemberState, window: PartitionWindow, batch: Deliver
   }
   letters.push(...takeLetters(window.earlierLetters, batch.earlierLetters, batch.nextPosition));
   letters.push(...takeLetters(window.decisions, batch.decisions, batch.nextPosition));
-  for (const [offset, { attempts, ms }] of batch.waits ?? []) {
-    if (offset >= batch.nextPosition) continue;
-    window.recall(offset, { attempts });
-    window.startsAt.set(offset, state.ctx.now + ms);
-  }
+  for (const [offset, wait] of batch.waits ?? [])
+    if (offset < batch.nextPosition) window.takeWait(offset, wait, state.ctx.now);
   if (offsets.length > 0) window.log.record(offsets[0]!, batch.logEpoch, window.committed);
   if (stopsAtOtherRecords(state, window)) return;
   recallRuns(state, window, batch.fetchedFrom, batch.nextPosition);

@@ -3,12 +3,13 @@
  * all of these commits must name a task before the task starts.
  */
 import { covers, intersect, NO_RANGES, type Ranges } from "../ranges.ts";
+import type { Next } from "./scheduler/plan.ts";
 
 export class MayRun {
-  /** True while a task waits only for a commit that names it. */
-  startWaits = false;
-  /** How many unstarted tasks the last commit named. */
-  namedAhead = 0;
+  /** How many of the tasks that the last commit reserved have not started. */
+  reserved = 0;
+  /** The offset after the last task that the last commit reserved. */
+  nextEnd = 0;
   #acknowledged: Ranges = NO_RANGES;
   #sent: Ranges | null = null;
   /** The offsets that all commits with an unknown outcome name. Null if there is no such commit. */
@@ -21,8 +22,18 @@ export class MayRun {
     return this.#startable.at(-1) ?? 0;
   }
 
-  waitForCommit(): void {
-    this.startWaits = true;
+  /** Whether a commit whose outcome is unknown still limits what may start. */
+  get isUncertain(): boolean {
+    return this.#lost !== null;
+  }
+
+  allows(ranges: Ranges): boolean {
+    const both = intersect(ranges, this.#startable);
+    return both.length === ranges.length && both.every((offset, i) => offset === ranges[i]);
+  }
+
+  started(count: number): void {
+    this.reserved = Math.max(0, this.reserved - count);
   }
 
   mayStart(offset: number): boolean {
@@ -34,9 +45,9 @@ export class MayRun {
     this.#update();
   }
 
-  sent(named: Ranges, ahead: number): void {
-    this.namedAhead = ahead;
-    this.startWaits = false;
+  sent(named: Ranges, next: Next): void {
+    this.reserved = next.count;
+    this.nextEnd = next.ranges.at(-1) ?? 0;
     this.#sent = named;
     this.#update();
   }

@@ -12,8 +12,10 @@ import { Commits } from "./commits.ts";
 import { HandOver } from "./hand-over.ts";
 import { assign, deliver, partitionInfo } from "./intake.ts";
 import { partitionProblem, resumePartitions, setSuspended } from "./pauses.ts";
-import { takeSetAsideResult } from "./set-aside.ts";
-import { startWork, takeCheckResult, takeResults, tickStarts } from "./starts.ts";
+import { takeCheckResult } from "./check-results.ts";
+import { takeResults } from "./results.ts";
+import { takeSetAsideResult, writeAgain } from "./set-aside.ts";
+import { startWork } from "./starts.ts";
 import type { Replica } from "../replication/replica.ts";
 import { Reports } from "./reports.ts";
 import { type MemberState, newMemberState } from "./state.ts";
@@ -124,7 +126,6 @@ export class Member {
         state.hangs.begins(event.pid, event.offset);
         return;
       case "results":
-        this.commits.pace.attemptsEnded(event.offsets.length, event.handlerMs);
         takeResults(state, event);
         return;
       case "rows-written":
@@ -134,13 +135,16 @@ export class Member {
         takeCheckResult(state, event);
         return;
       case "overdue-checks":
-        state.slots.countOverdue(event.pid, event.change);
+        state.slots.countChecks(event.pid, 0, event.change);
         return;
       case "set-aside-result":
         takeSetAsideResult(state, event.pid, event.offset, event.acknowledged);
         return;
       case "watchdog":
         state.watched(event.healthyUntil);
+        return;
+      case "loop-stalled":
+        state.scheduler.loopStalled(event.ms);
         return;
       case "clock-jump":
         state.lease.clockJumped(now);
@@ -220,8 +224,11 @@ export class Member {
     setSuspended(state, !state.lease.valid(now) || !state.admitted);
     resumePartitions(state);
     this.#rejoinGroup();
-    for (const window of state.windows.values()) window.watchOldest(now);
-    tickStarts(state);
+    for (const window of state.windows.values()) {
+      window.watchOldest(now);
+      writeAgain(state, window);
+    }
+    state.scheduler.turn();
     startWork(state);
     state.hangs.turn();
     state.rows.turn();

@@ -10,7 +10,6 @@ import { NumberList, packOffsets } from "../offsets.ts";
 import type { Doubt } from "./doubt.ts";
 import type { MemberState } from "./state.ts";
 import { State } from "./task-life.ts";
-import { Turns } from "./turns.ts";
 import type { PartitionWindow } from "./window.ts";
 
 export interface Question {
@@ -21,15 +20,6 @@ export interface Question {
   readonly askedAt: number;
 }
 
-/**
- * If nearly all tasks of a partition come a second time, the node claims them more slowly while other partitions have
- * work or many tasks are in doubt. So these repeats do not slow down new tasks.
- */
-const REPEATS_PER_MS = 5.3;
-/** After a pause, the node catches up on at most this much time. */
-const REPEATS_LATE_MS = 100;
-const DOUBT_PAGES_AHEAD = 4;
-
 const scratch = new NumberList();
 const NO_BYTES = new Uint8Array(0);
 const NO_WORDS = new Uint32Array(0);
@@ -38,9 +28,7 @@ const NO_NUMBERS = new Float64Array(0);
 export class Questions {
   readonly #state: MemberState;
   readonly #outstanding = new Map<number, Question>();
-  readonly #turns = new Turns();
   #next = 1;
-  #repeatsNotBefore = -Infinity;
 
   constructor(state: MemberState) {
     this.#state = state;
@@ -71,93 +59,28 @@ export class Questions {
     return admitted && leaderActive && !group.barrier && !draining;
   }
 
-  /**
-   * Questions end at this offset. A task further up cannot start yet (rule C3), and a grant for it would block earlier
-   * records with the same task id.
-   */
-  #endOf({ fetchPosition, committed }: PartitionWindow): number {
-    return Math.min(fetchPosition, committed + this.#state.ctx.settings.uncommittedSpanMax);
-  }
-
-  /** Called every turn, so this must be cheap. */
   get hasClaims(): boolean {
-    if (!this.#mayAsk) return false;
-    const isFull = this.#claimRoom() <= 0;
-    if (isFull && this.#hasStartableGrant()) return false;
-    for (const window of this.#state.windows.values())
-      if (this.#isClaimable(window) && window.nextHeld() < this.#claimEnd(window, isFull)) return true;
-    return false;
-  }
-
-  #hasStartableGrant(): boolean {
-    for (const { stopped, ready } of this.#state.windows.values()) if (stopped === "" && ready.mayStart) return true;
-    return false;
-  }
-
-  /**
-   * If the room is full of grants that cannot start, the node still claims the tasks that a commit names. The grants
-   * may be for later tasks, and no commit names those until the earlier tasks have started.
-   */
-  #claimEnd(window: PartitionWindow, isFull: boolean): number {
-    return isFull ? Math.min(this.#endOf(window), window.mayRun.end) : this.#endOf(window);
-  }
-
-  /**
-   * The node holds more grants than it has handlers, so that handlers never wait for the leader. The node claims again
-   * when half of the grants are used, so that not every finished handler costs a claim.
-   */
-  #claimRoom(): number {
-    const { ctx, windows } = this.#state;
-    const { claimBatchMax, concurrency } = ctx.settings;
-    const aheadMax = Math.max(2 * claimBatchMax, 4 * concurrency);
-    let ahead = 0;
-    // The grants of a stopped partition do not start, so they do not count.
-    for (const { stopped, ready } of windows.values()) if (stopped === "") ahead += ready.length;
-    for (const { doubts, pid, offsets } of this.#outstanding.values())
-      if (!doubts && windows.get(pid)?.stopped === "") ahead += offsets.count;
-    return ahead > aheadMax / 2 ? 0 : Math.min(claimBatchMax, aheadMax - ahead);
-  }
-
-  #isClaimable(window: PartitionWindow): boolean {
-    const { now } = this.#state.ctx;
-    if (!window.anchored || !window.infoKnown || window.stopped !== "" || window.held === 0) return false;
-    return now >= window.fullUntil && (now >= this.#repeatsNotBefore || !this.#isSlowed(window));
-  }
-
-  #isSlowed({ repeats }: PartitionWindow): boolean {
-    if (!repeats) return false;
-    if (this.#state.doubtCountToSettle() >= DOUBT_PAGES_AHEAD * this.#state.ctx.settings.doubtPageMax) return true;
-    for (const other of this.#state.windows.values())
-      if (!other.repeats && other.stopped === "" && (other.held > 0 || other.log.end > other.fetchPosition))
-        return true;
-    return false;
+    return this.#mayAsk && this.#state.scheduler.claims.areWanted;
   }
 
   takeClaims(frame: Room): ClaimBatch[] {
     const batches: ClaimBatch[] = [];
     if (!this.#mayAsk) return batches;
-    let room = this.#claimRoom();
-    const isFull = room <= 0;
-    if (isFull && !this.#hasStartableGrant()) room = this.#state.ctx.settings.claimBatchMax;
-    for (const window of this.#turns.line(this.#state.windows.values(), ({ held }) => held > 0)) {
-      if (room <= 0) break;
+    const { claims } = this.#state.scheduler;
+    let room = this.#state.ctx.settings.claimBatchMax;
+    for (const { window, end } of claims.wanted()) {
       const most = Math.min(room, frame.countOf(QUESTION_BYTES.claim, QUESTION_BYTES.head));
-      if (most <= 0 || !this.#isClaimable(window)) continue;
-      const batch = this.#claim(window, most, this.#claimEnd(window, isFull));
-      if (batch === null) continue;
-      if (this.#isSlowed(window)) {
-        const since = Math.max(this.#repeatsNotBefore, this.#state.ctx.now - REPEATS_LATE_MS);
-        this.#repeatsNotBefore = since + batch.offsets.count / REPEATS_PER_MS;
-      }
+      if (most <= 0) break;
+      const batch = this.#claim(window, most, end);
       frame.use(QUESTION_BYTES.head + QUESTION_BYTES.claim * batch.offsets.count);
-      if (batches.length === 0) this.#turns.took(window.pid); // the others only get what is left, and keep their place
+      claims.claimed(window, batch.offsets.count, batches.length === 0);
       batches.push(batch);
       room -= batch.offsets.count;
     }
     return batches;
   }
 
-  #claim(window: PartitionWindow, most: number, end: number): ClaimBatch | null {
+  #claim(window: PartitionWindow, most: number, end: number): ClaimBatch {
     scratch.clear();
     let at = window.nextHeld();
     for (; at < end && scratch.length < most; at++) {
@@ -165,7 +88,6 @@ export class Questions {
       window.set(at, State.asked);
       scratch.push(at);
     }
-    if (scratch.length === 0) return null;
     window.claimedTo(at);
     this.#state.ctx.counters.claimed += scratch.length;
     return this.#ask(window, false);
@@ -185,7 +107,9 @@ export class Questions {
   }
 
   #isAskable(window: PartitionWindow, { offset, asking }: Doubt): boolean {
-    return asking === 0 && offset < this.#endOf(window) && window.states[window.slot(offset)] === State.doubtful;
+    return (
+      asking === 0 && offset < this.#state.questionsEnd(window) && window.states[window.slot(offset)] === State.doubtful
+    );
   }
 
   takeDoubts(frame: Room): DoubtPage[] {

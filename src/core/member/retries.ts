@@ -1,51 +1,146 @@
-/** Decides when a task runs again, and where it waits until then. */
-import { setAside } from "./set-aside.ts";
+/** Decides what a failure costs its task, when the task runs again, and where it waits until then (R23). */
+import { Outcome, type ServiceTrouble } from "../events.ts";
+import type { PartitionId } from "../identity.ts";
+import { OpenRun } from "../messages.ts";
+import { setAside, setAsideFrom } from "./set-aside.ts";
 import type { MemberState } from "./state.ts";
 import type { PartitionWindow } from "./window.ts";
+
+export interface Failure {
+  readonly outcome: (typeof Outcome)["failure" | "threw" | "unknown" | "notYet"];
+  readonly runMs: number;
+  readonly trouble: ServiceTrouble | undefined;
+}
+
+/** From this many excused failures on, a task waits in `<topic>.later`: commits pass it, and other nodes get a turn. */
+const EXCUSES_IN_PLACE = 3;
+/** A move costs several writes, so a task that moves waits at least this long. */
+const MOVED_WAIT_MS_MIN = 1_000;
+/** For this long after its first excuse, a task whose check gives no answer is offered to other nodes. */
+const UNCHECKED_MOVES_MS = 300_000;
+/** The jitter of a back-off is from half of it up to this factor. */
+const JITTER_MAX = 1.5;
 
 export function hasNoAttemptLeft(state: MemberState, window: PartitionWindow, offset: number): boolean {
   return window.attemptsOf(offset) >= state.ctx.topic(window.pid).attemptsMax;
 }
 
-/** Returns when the back-off after the last failed attempt is over. */
-export function retryTime(state: MemberState, window: PartitionWindow, offset: number): number {
+export function attemptFailed(state: MemberState, window: PartitionWindow, offset: number, failure: Failure): void {
+  const { outcome, trouble } = failure;
+  const isUnclear = outcome === Outcome.threw || outcome === Outcome.unknown;
+  const isExcused = judge(state, window, offset, failure);
+  if (isExcused) window.excuse(offset, state.ctx.now);
+  else if (outcome === Outcome.unknown) {
+    state.doubt(window, offset, { openRun: OpenRun.unknown });
+    return;
+  } else window.attemptFailed(offset);
+  const at = retryTime(state, window, offset, trouble?.retryAfterMs ?? 0);
+  const isOften = isExcused && window.excuses.get(offset)!.count >= EXCUSES_IN_PLACE;
+  if (isUnclear) {
+    const hasNoCheckHere = isExcused && state.slots.of(window.pid).health.checksAreSilent;
+    waitForCheck(state, window, offset, { at, moves: isOften || hasNoCheckHere });
+  } else if (!isExcused && hasNoAttemptLeft(state, window, offset))
+    setAside(state, window, offset, { kind: "dead", reason: "attempts" });
+  else if (isOften) setAside(state, window, offset, { kind: "later", reason: "later", at: movedTime(state, at) });
+  else waitUntil(state, window, offset, at);
+}
+
+/** Tells the topic's health of the failure. Returns whether the failure is excused: then it uses no attempt. */
+function judge(state: MemberState, window: PartitionWindow, offset: number, failure: Failure): boolean {
+  const { outcome, trouble } = failure;
   const { now } = state.ctx;
-  if (hasNoAttemptLeft(state, window, offset)) return now;
-  const { retryBackoffMs, retryBackoffMaxMs } = state.ctx.topic(window.pid);
-  const backoff = Math.min(retryBackoffMaxMs, retryBackoffMs * 2 ** (window.attemptsOf(offset) - 1));
-  return now + backoff * (0.5 + state.ctx.random());
+  const { hasCheck, onUnknown, outageMaxMs } = state.ctx.topic(window.pid);
+  const { health } = state.slots.of(window.pid);
+  const excuses = window.excuses.get(offset);
+  const isAlone = health.succeededAt < (excuses?.since ?? lastAttemptAt(state, window, offset, failure));
+  const isFirst = window.failsFirst(offset) && (window.attemptsOf(offset) === 0 || excuses !== undefined);
+  if (isAlone && isFirst) health.firstAttemptFailed(window, offset);
+  const isUnclear = outcome === Outcome.threw || outcome === Outcome.unknown;
+  const endsTask = isUnclear && !hasCheck && onUnknown !== "execute";
+  health.breaker.failed(endsTask, health.isFailing, now);
+  if (outcome === Outcome.notYet) return true; // the handler has not started
+  if (endsTask || now - (excuses?.since ?? now) >= outageMaxMs) return false;
+  if ((trouble?.retryAfterMs ?? null) !== null) return true;
+  if (!isAlone) window.forgetExcuses(offset);
+  // A handler that was aborted because this node is cut off says nothing about the service.
+  const isOutage = health.isFailing && (outcome !== Outcome.unknown || state.lease.valid(now));
+  return isAlone && (trouble !== undefined || isOutage);
+}
+
+/** When the attempt before this one ended at the earliest; for a first attempt, when it began. */
+function lastAttemptAt(state: MemberState, window: PartitionWindow, offset: number, { runMs }: Failure): number {
+  const attempts = window.attemptsOf(offset);
+  return state.ctx.now - runMs - (attempts === 0 ? 0 : JITTER_MAX * backoffMs(state, window, attempts));
+}
+
+/** For a handler whose partition has moved away. */
+export function isExcusedElsewhere(state: MemberState, pid: PartitionId, trouble: ServiceTrouble | undefined): boolean {
+  return state.ctx.topic(pid).outageMaxMs > 0 && (trouble !== undefined || state.slots.of(pid).health.isFailing);
+}
+
+function backoffMs({ ctx }: MemberState, { pid }: PartitionWindow, failures: number): number {
+  const { retryBackoffMs, retryBackoffMaxMs } = ctx.topic(pid);
+  return Math.min(retryBackoffMaxMs, retryBackoffMs * 2 ** Math.min(failures - 1, 64));
+}
+
+/** Returns when the next attempt may begin. `toldMs`: the pause that the service asked for, or 0. */
+function retryTime(state: MemberState, window: PartitionWindow, offset: number, toldMs: number): number {
+  const { ctx } = state;
+  if (hasNoAttemptLeft(state, window, offset)) return ctx.now;
+  if (toldMs > 0) return ctx.now + toldMs;
+  const failures = window.attemptsOf(offset) + (window.excuses.get(offset)?.count ?? 0);
+  return ctx.now + backoffMs(state, window, failures) * (JITTER_MAX - 1 + ctx.random());
+}
+
+function movedTime({ ctx }: MemberState, at: number): number {
+  return Math.max(at, ctx.now + MOVED_WAIT_MS_MIN);
+}
+
+/** The attempt may have had an effect. The check is asked at `at`, and decides whether the task runs again. */
+function waitForCheck(
+  state: MemberState,
+  window: PartitionWindow,
+  offset: number,
+  { at, moves }: { readonly at: number; readonly moves: boolean },
+): void {
+  if (!moves && !isFar(state, at)) {
+    window.startAt(offset, at);
+    state.doubt(window, offset, { openRun: OpenRun.threw });
+    return;
+  }
+  // After the write, the check may be asked for another record of the task. So the effect must have settled before.
+  const from = state.ctx.now + state.ctx.topic(window.pid).effectSettleMs;
+  setAsideFrom(state, window, { offset, from }, { kind: "later", reason: "later-unclear", at: movedTime(state, at) });
 }
 
 /**
- * The server that `decode` needs is down. This uses up no attempt, so it can go on for ever. Therefore all pauses
- * together count against `retryInPlaceMs`.
+ * The check of an adopted task gave no answer. If the handler could not reach its service either, perhaps only this
+ * node is cut off from it. Then the task moves, so that another node gets it. Returns whether it moves.
  */
-export function decodeAgain(state: MemberState, window: PartitionWindow, offset: number): void {
-  const { ctx } = state;
-  const at = ctx.now + ctx.topic(window.pid).retryBackoffMaxMs * (0.5 + ctx.random());
-  const since = window.undecodedSince.get(offset) ?? ctx.now;
-  window.undecodedSince.set(offset, since);
-  if (at - since <= ctx.settings.retryInPlaceMs) window.retry(offset, at);
-  else setAside(state, window, offset, { kind: "later", reason: "later", at });
+export function movesUnchecked(state: MemberState, window: PartitionWindow, offset: number): boolean {
+  const { now, settings } = state.ctx;
+  const since = window.excuses.get(offset)?.since;
+  if (since === undefined || state.slots.of(window.pid).health.succeededAt >= since) return false;
+  if (now - since >= Math.min(UNCHECKED_MOVES_MS, settings.checkRetryMs)) return false;
+  window.excuse(offset, now);
+  const at = movedTime(state, retryTime(state, window, offset, 0));
+  setAside(state, window, offset, { kind: "later", reason: "later-unclear", at });
+  return true;
 }
 
-/** Returns whether the task moves to `<topic>.later`. Otherwise it waits in its partition, which cannot commit past it. */
-export function movesToLater({ ctx }: MemberState, at: number): boolean {
+/** Whether a task that waits until `at` moves to `<topic>.later`. In place, its partition could not commit past it. */
+export function isFar({ ctx }: MemberState, at: number): boolean {
   return at - ctx.now > ctx.settings.retryInPlaceMs;
 }
 
 /** Call this for a task that was granted, or whose attempt has failed without an effect. */
-export function waitUntil(state: MemberState, window: PartitionWindow, offset: number, at: number): void {
-  if (movesToLater(state, at)) setAside(state, window, offset, { kind: "later", reason: "later", at });
+function waitUntil(state: MemberState, window: PartitionWindow, offset: number, at: number): void {
+  if (isFar(state, at)) setAside(state, window, offset, { kind: "later", reason: "later", at });
   else window.retry(offset, at);
 }
 
-/**
- * Returns when a granted task may start, or 0 if it may start at once. It must wait if its record says so, or if an
- * attempt on another node has failed.
- */
-export function startTime(state: MemberState, window: PartitionWindow, offset: number): number {
-  const at = window.startsAt.get(offset);
-  if (at !== undefined) return at > state.ctx.now ? at : 0;
-  return window.attemptsOf(offset) > 0 ? retryTime(state, window, offset) : 0;
+/** A task that was just granted must wait if its record says so, or if an attempt on another node has failed. */
+export function waitIfEarly(state: MemberState, window: PartitionWindow, offset: number): void {
+  const at = window.startsAt.get(offset) ?? (window.attemptsOf(offset) > 0 ? retryTime(state, window, offset, 0) : 0);
+  if (at > state.ctx.now) waitUntil(state, window, offset, at);
 }

@@ -28,8 +28,20 @@ export function setAsideFrom(
 function emitWrite(state: MemberState, window: PartitionWindow, offset: number, aside: Aside): void {
   const { kind, reason, conflict = null, at } = aside;
   const waits = at === undefined ? {} : { waitMs: Math.max(0, at - state.ctx.now) };
+  const excused = kind === "later" ? window.excuses.get(offset) : undefined;
+  const excuses = excused && { excuses: { count: excused.count, agoMs: state.ctx.now - excused.since } };
   const attempts = window.attemptsOf(offset);
-  state.ctx.emit({ type: "set-aside", kind, pid: window.pid, offset, reason, attempts, conflict, ...waits });
+  state.ctx.emit({
+    type: "set-aside",
+    kind,
+    pid: window.pid,
+    offset,
+    reason,
+    attempts,
+    conflict,
+    ...waits,
+    ...excuses,
+  });
 }
 
 export function writeAgain(state: MemberState, window: PartitionWindow): void {

@@ -16,8 +16,8 @@ import { newHangs, type Hangs } from "./hanging.ts";
 import { Lease } from "./lease.ts";
 import { Questions } from "./questions.ts";
 import { newRetainedTasks, type RetainedTasks } from "./retained.ts";
-import { newOutages, type Outages } from "./outages.ts";
-import { newSlots, type Slots } from "./slots.ts";
+import { Scheduler } from "./scheduler/scheduler.ts";
+import { newSlots, type Slots } from "./scheduler/slots.ts";
 import { Rows } from "./rows.ts";
 import { State, stateAfter } from "./task-life.ts";
 import type { PartitionWindow } from "./window.ts";
@@ -40,9 +40,9 @@ class MemberTruth {
   readonly retained: RetainedTasks = newRetainedTasks();
   readonly group = newGroup();
   readonly slots: Slots;
-  readonly outages: Outages;
   readonly lease: Lease;
 
+  readonly scheduler = new Scheduler(this);
   readonly questions = new Questions(this);
   readonly facts = new Facts(this);
   readonly rows = new Rows(this);
@@ -62,22 +62,27 @@ class MemberTruth {
   draining = false;
   paused = false;
   watchdogUntil = 0;
+  /** Since when the task log has answered no commit; Infinity if none is awaited. */
+  commitAwaitedSince = Infinity;
 
   constructor(ctx: Context, { table, ids }: Replica) {
     this.ctx = ctx;
     this.table = table;
     this.ids = ids;
-    this.slots = newSlots(ctx.settings.concurrency, ctx.settings.topics);
-    this.outages = newOutages(ctx);
+    this.slots = newSlots(ctx);
     this.lease = new Lease(ctx.now);
   }
 
-  /** How many more tasks of this topic may start now. */
-  roomFor(pid: PartitionId): number {
-    return Math.min(
-      this.slots.roomFor(pid),
-      this.outages.roomFor(pid, this.slots.usedBy(pid) - this.hangs.runningOf(pid)),
-    );
+  /**
+   * Questions end at this offset. A task further up cannot start yet (rule C3), and a grant for it would block earlier
+   * records with the same task id.
+   */
+  questionsEnd({ fetchPosition, committed }: PartitionWindow): number {
+    return Math.min(fetchPosition, committed + this.ctx.settings.uncommittedSpanMax);
+  }
+
+  awaitCommit(isAwaited: boolean): void {
+    this.commitAwaitedSince = isAwaited ? Math.min(this.commitAwaitedSince, this.ctx.now) : Infinity;
   }
 
   /** The part of the start check that is the same for all tasks (R9). */
@@ -149,7 +154,6 @@ class MemberTruth {
         }
       }
       for (const doubt of window.doubts.values()) doubt.leaderLost(now);
-      window.ready.clear();
     }
     this.questions.forget();
   }

@@ -68,6 +68,11 @@ export function isUnstarted(state: number): boolean {
   return state < State.executing || state === State.adopted || state === State.doubtful;
 }
 
+/** Whether the task waits for its start, and not for a decision about a doubt. */
+export function waitsForStart(state: number): boolean {
+  return state < State.executing || state === State.adopted;
+}
+
 const STATE_OF: Readonly<Record<End, State>> = {
   [End.executed]: State.executed,
   [End.checked]: State.dropped,
@@ -104,6 +109,8 @@ export const RECORDED = 8;
 export const RUN_BLINDLY = 16;
 /** Flag: an earlier node may have written a letter of the task. So the task's row gets the letter's task id. */
 export const MAY_HAVE_LETTER = 32;
+/** Flag: an attempt of the task has failed since it was delivered to this node. */
+export const FAILED_HERE = 64;
 
 export interface Retained {
   readonly state: number;

@@ -2,7 +2,6 @@
  * The tasks of a partition, in a ring of typed arrays without an object per task.
  * Always: base <= committable <= fetchPosition, and committed <= committable.
  */
-import { DueTimes } from "./due-times.ts";
 import { AssertionError } from "../assert.ts";
 import type { PartitionId } from "../identity.ts";
 import type { Offsets } from "../messages.ts";
@@ -10,19 +9,20 @@ import { NO_ROWS, type RowsEnd } from "../journal/rows.ts";
 import { offsetAt } from "../offsets.ts";
 import { moveRing } from "../ring.ts";
 import type { Doubt } from "./doubt.ts";
-import { ReadyTasks } from "./ready-tasks.ts";
+import { DueTimes } from "./scheduler/due-times.ts";
+import { Lanes } from "./scheduler/lanes.ts";
 import {
   CHECKED,
   HAS_ID,
   MAY_HAVE_LETTER,
   impossible,
   isFinal,
-  isUnstarted,
   MAY_HAVE_RUN,
   mayFollow,
   RECORDED,
   RUN_BLINDLY,
   State,
+  waitsForStart,
   type Aside,
   type AsideWrite,
   type TaskName,
@@ -31,7 +31,7 @@ import {
 const SLOTS_MIN = 1_024;
 const NO_DELTAS = new Uint32Array(0);
 
-export class TaskWindow {
+export abstract class TaskWindow {
   readonly pid: PartitionId;
 
   base: number;
@@ -57,9 +57,8 @@ export class TaskWindow {
   running = 0;
   writing = 0;
   adopted = 0;
-  readonly ready = new ReadyTasks();
+  readonly lanes = new Lanes(SLOTS_MIN);
   readonly #doubts = new Map<number, Doubt>();
-  readonly #retryAt = new DueTimes(); // when the next attempt is due, by offset
   readonly writeAt = new DueTimes(); // when to begin or repeat a write, by offset
   readonly #writes = new Map<number, AsideWrite>();
 
@@ -128,10 +127,6 @@ export class TaskWindow {
     return this.#doubts;
   }
 
-  get retryAt(): DueTimes {
-    return this.#retryAt;
-  }
-
   get writes(): ReadonlyMap<number, AsideWrite> {
     return this.#writes;
   }
@@ -158,6 +153,7 @@ export class TaskWindow {
     this.eras = move(this.eras);
     this.hashes = move(this.hashes, 2);
     if (this.payloads.length > 0) this.payloads = move(this.payloads, 2);
+    this.lanes.grow(move);
     this.#mask = mask;
   }
 
@@ -174,6 +170,7 @@ export class TaskWindow {
     const slot = offset & this.#mask;
     this.states[slot] = State.held;
     this.held++;
+    this.lanes.add(offset, "untried");
     this.attempts[slot] = 0;
     this.hashes[2 * slot] = hi;
     this.hashes[2 * slot + 1] = lo;
@@ -204,7 +201,11 @@ export class TaskWindow {
     }
     if (run.stamp !== undefined) this.stamps[slot] = run.stamp;
     if (offset >= this.freshFrom) this.freshFrom = offset + 1;
+    if ((run.attempts ?? 0) > 0 && this.lanes.isUntried(offset)) this.lineUp(offset);
   }
+
+  /** Puts a task that waits for its start into the lane where it belongs now. */
+  protected abstract lineUp(offset: number): void;
 
   set(offset: number, state: State): void {
     const slot = offset & this.#mask;
@@ -214,6 +215,9 @@ export class TaskWindow {
     this.#count(state, 1);
     this.states[slot] = state;
     if (offset >= this.freshFrom) this.freshFrom = offset + 1;
+    if (!waitsForStart(state)) {
+      if (waitsForStart(from)) this.lanes.remove(offset);
+    } else if (!this.lanes.isUntried(offset)) this.lineUp(offset);
   }
 
   #count(state: number, by: number): void {
@@ -227,7 +231,6 @@ export class TaskWindow {
 
   hold(offset: number): void {
     this.set(offset, State.held);
-    this.#retryAt.delete(offset);
     if (offset < this.claimCursor) this.claimCursor = offset;
   }
 
@@ -253,7 +256,6 @@ export class TaskWindow {
     this.flags[slot]! &= ~(MAY_HAVE_RUN | CHECKED | RUN_BLINDLY);
     this.stamps[slot] = stamp;
     this.eras[slot] = era;
-    this.ready.push(offset);
   }
 
   adopt(offset: number, stamp: number): void {
@@ -285,25 +287,8 @@ export class TaskWindow {
     this.endsSinceCommit++;
   }
 
-  attemptFailed(offset: number): number {
-    return ++this.attempts[offset & this.#mask]!;
-  }
-
-  /** Gives the task back the attempts that it used up while its whole topic failed. */
-  giveBack(offset: number, attempts: number): void {
-    const slot = offset & this.#mask;
-    const isOpen = isUnstarted(this.stateOf(offset)) && this.stateOf(offset) !== State.absent;
-    if (isOpen) this.attempts[slot] = Math.max(0, this.attempts[slot]! - attempts);
-  }
-
-  retry(offset: number, at: number): void {
-    if (this.stateOf(offset) !== State.granted) this.set(offset, State.granted);
-    this.#retryAt.set(offset, at);
-  }
-
   doubt(offset: number, doubt: Doubt): void {
     this.set(offset, State.doubtful);
-    this.#retryAt.delete(offset);
     this.#doubts.set(offset, doubt);
   }
 
@@ -325,7 +310,6 @@ export class TaskWindow {
 
   finish(offset: number, state: State): void {
     this.set(offset, state);
-    this.#retryAt.delete(offset);
     this.#writes.delete(offset);
     this.writeAt.delete(offset);
     if (state === State.executed) this.executedCount++;

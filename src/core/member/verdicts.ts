@@ -4,7 +4,7 @@ import { partitionId, topicIndexOf } from "../identity.ts";
 import { firstAt, type FirstRun } from "../journal/rows.ts";
 import { gives, Verdict, type VerdictBatch } from "../messages.ts";
 import { offsetAt } from "../offsets.ts";
-import { startTime, waitUntil } from "./retries.ts";
+import { isFar, waitIfEarly } from "./retries.ts";
 import { setAside } from "./set-aside.ts";
 import { settleBelowWatermark } from "./intake.ts";
 import type { Question } from "./questions.ts";
@@ -12,6 +12,9 @@ import type { MemberState } from "./state.ts";
 import { State } from "./task-life.ts";
 import type { PartitionWindow } from "./window.ts";
 import type { Doubt } from "./doubt.ts";
+
+/** R23: if the time of a task lies further ahead than this, no node can have started it. */
+const CLOCKS_DIFFER_MS_MAX = 60_000;
 
 class Verdicts {
   offset = 0;
@@ -158,8 +161,7 @@ function whyRegranted(doubt: Doubt): "waitedForHolder" | "regranted" | "falsePos
 function grant(state: MemberState, window: PartitionWindow, offset: number, stamp: number): void {
   window.grant(offset, stamp, state.era);
   state.ctx.counters.granted++;
-  const at = startTime(state, window, offset);
-  if (at > 0) waitUntil(state, window, offset, at);
+  waitIfEarly(state, window, offset);
 }
 
 function adopt(state: MemberState, window: PartitionWindow, { offset, stamp }: Verdicts): void {
@@ -169,5 +171,10 @@ function adopt(state: MemberState, window: PartitionWindow, { offset, stamp }: V
     return;
   }
   window.adopt(offset, stamp);
-  doubt.adopt(state.ctx.now);
+  doubt.adopt();
+  const at = window.startsAt.get(offset) ?? 0;
+  if (at - state.ctx.now > CLOCKS_DIFFER_MS_MAX && !window.wasTried(offset)) {
+    state.settleDoubt(window, offset, "regranted");
+    setAside(state, window, offset, { kind: "later", reason: "later", at });
+  } else if (isFar(state, at)) setAside(state, window, offset, { kind: "later", reason: "later-unclear", at });
 }

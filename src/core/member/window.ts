@@ -7,7 +7,7 @@ import { NO_RANGES, union, type Ranges } from "../ranges.ts";
 import { type LogSeen, newLogSeen } from "./log-seen.ts";
 import { MayRun } from "./may-run.ts";
 import { bitsEnd, type ToldByCommit } from "./metadata.ts";
-import { TaskWindow } from "./task-window.ts";
+import { forgetBelow, WaitingWindow } from "./waiting-window.ts";
 
 export interface Beginning {
   readonly position: number;
@@ -22,7 +22,7 @@ export interface Beginning {
   readonly idPrefix?: string;
 }
 
-class OwnedWindow extends TaskWindow {
+class OwnedWindow extends WaitingWindow {
   readonly ownership: number;
   readonly generation: number;
   readonly log: LogSeen;
@@ -38,10 +38,6 @@ class OwnedWindow extends TaskWindow {
   readonly decisions = new Map<number, Place>();
   /** Letters from an earlier dedup epoch, by their offset. */
   readonly earlierLetters = new Map<number, EarlierLetter>();
-  /** The start times of tasks that must run later, or that have waited in `<topic>.later`, by offset. */
-  readonly startsAt = new Map<number, number>();
-  /** When `decode` first failed because its server was down, by offset. */
-  readonly undecodedSince = new Map<number, number>();
   /** Dead tasks whose rows are written. Their letters wait until a commit says that they are final (J6). */
   readonly deadToCommit: number[] = [];
   read: ToldByCommit | null;
@@ -94,11 +90,8 @@ class OwnedWindow extends TaskWindow {
 
   override forgetDone(): void {
     super.forgetDone();
-    for (const letters of [this.decisions, this.earlierLetters, this.startsAt, this.undecodedSince])
-      for (const offset of letters.keys()) {
-        if (offset >= this.base) break;
-        letters.delete(offset);
-      }
+    forgetBelow(this.decisions, this.base);
+    forgetBelow(this.earlierLetters, this.base);
   }
 
   pause(): void {
@@ -170,13 +163,6 @@ class OwnedWindow extends TaskWindow {
     if (this.read === null) return 0;
     const { position, finals, mayRun } = this.read;
     return Math.max(position + bitsEnd(finals), mayRun.at(-1) ?? 0);
-  }
-
-  /** How many tasks could start, in three groups: granted or asked for, delivered, and still in the log. */
-  get line(): readonly number[] {
-    const granted = this.granted + this.asked + this.adopted - this.retryAt.size;
-    if (this.repeats) return [granted, 0, 0]; // nearly all of the others will be dropped
-    return [granted, this.held, Math.max(0, this.log.end - this.fetchPosition)];
   }
 
   reports(): void {

@@ -1,4 +1,4 @@
-import type { PartitionId } from "../identity.ts";
+import type { PartitionId } from "../../identity.ts";
 
 /** Lets partitions take turns, so that a partition with a backlog does not starve the others. */
 export class Turns {
@@ -13,7 +13,9 @@ export class Turns {
     return line.sort((a, b) => (this.#last.get(a.pid) ?? 0) - (this.#last.get(b.pid) ?? 0));
   }
 
-  took(pid: PartitionId): void {
+  /** Returns the number of this turn. */
+  took(pid: PartitionId): number {
     this.#last.set(pid, ++this.#count);
+    return this.#count;
   }
 }

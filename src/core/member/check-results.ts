@@ -1,0 +1,58 @@
+/** Takes the answers of the user's check (R20). */
+import type { MemberEvent } from "../events.ts";
+import { hasNoAttemptLeft, movesUnchecked } from "./retries.ts";
+import { setAside } from "./set-aside.ts";
+import { decideByPolicy, startAdopted } from "./starts.ts";
+import type { MemberState } from "./state.ts";
+import { State } from "./task-life.ts";
+
+export function takeCheckResult(state: MemberState, result: Extract<MemberEvent, { type: "check-result" }>): void {
+  const { pid, offset, epoch, stamp, answer } = result;
+  const { now } = state.ctx;
+  state.slots.countChecks(pid, -1);
+  state.slots.of(pid).health.checkEnded(answer !== "none");
+  if (epoch !== state.epoch) return; // stamps begin again in each epoch, so an equal stamp proves nothing
+  const window = state.windows.get(pid);
+  const doubt = window?.doubts.get(offset);
+  if (window === undefined || doubt === undefined || !doubt.checking) return;
+  if (window.stateOf(offset) !== State.adopted || window.stampOf(offset) !== stamp) return;
+  doubt.checkEnded(answer);
+  if (answer === "executed") {
+    state.settleDoubt(window, offset, "checkedExecuted");
+    state.drop(window, offset, "checked");
+    return;
+  }
+  if (answer === "invalid") {
+    state.settleDoubt(window, offset, "checkedNotExecuted");
+    setAside(state, window, offset, { kind: "dead", reason: "invalid" });
+    return;
+  }
+  if (answer === "not-executed") {
+    if (hasNoAttemptLeft(state, window, offset)) {
+      state.settleDoubt(window, offset, "checkedNotExecuted");
+      setAside(state, window, offset, { kind: "dead", reason: "attempts" });
+      return;
+    }
+    if (startAdopted(state, window, doubt)) {
+      state.settleDoubt(window, offset, "checkedNotExecuted");
+      return;
+    }
+    window.lanes.delay(offset, now);
+    state.facts.endsWork(pid, doubt);
+    return;
+  }
+  state.facts.endsWork(pid, doubt);
+  if (!state.mayStart()) {
+    window.lanes.delay(offset, now); // the answer does not count: this node may be cut off from the check's service
+    return;
+  }
+  if (answer === "none" && movesUnchecked(state, window, offset)) return;
+  const { checkBackoffMs } = state.ctx.settings;
+  const pauses = doubt.pausesAfter(answer, now, state.ctx.settings);
+  if (pauses > 0) {
+    window.lanes.delay(offset, now + checkBackoffMs * pauses * (0.5 + state.ctx.random()));
+    return;
+  }
+  window.lanes.delay(offset, now + checkBackoffMs); // needed only if `decideByPolicy` cannot start the task now
+  decideByPolicy(state, window, doubt);
+}

@@ -1,0 +1,86 @@
+/** Takes the results of handlers (R23). */
+import { type MemberEvent, Outcome } from "../events.ts";
+import { End } from "../journal/ends.ts";
+import { OpenRun } from "../messages.ts";
+import { attemptFailed, type Failure, isExcusedElsewhere } from "./retries.ts";
+import { setAside } from "./set-aside.ts";
+import type { MemberState } from "./state.ts";
+import { State } from "./task-life.ts";
+import type { PartitionWindow } from "./window.ts";
+
+type Results = Extract<MemberEvent, { type: "results" }>;
+
+export function takeResults(state: MemberState, results: Results): void {
+  const { pid, offsets, outcomes, runMs } = results;
+  const window = state.windows.get(pid);
+  const topic = state.slots.of(pid);
+  state.slots.handlersEnded(pid, offsets.length, results.handlerMs);
+  let lastFailed = true; // so that the topic's health hears of the first success
+  for (let i = 0; i < offsets.length; i++) {
+    const offset = offsets[i]!;
+    const outcome = outcomes[i]! as Outcome;
+    topic.attemptIsOver(pid, offset);
+    if (outcome === Outcome.success && lastFailed) topic.health.succeeded(pid);
+    lastFailed = outcome !== Outcome.success;
+    if (isFailure(outcome) || outcome === Outcome.threw) state.ctx.counters.failedAttempts++;
+    if (outcome === Outcome.unknown) state.ctx.counters.unknownEnds++;
+    if (state.hangs.running > 0) state.hangs.ended(pid, offset);
+    if (window?.stateOf(offset) !== State.executing) endElsewhere(state, results, i);
+    else if (outcome === Outcome.success) state.finish(window, offset, End.executed, runMs[i]);
+    else endHere(state, window, offset, { outcome, runMs: runMs[i]!, trouble: results.troubles?.get(offset) });
+  }
+}
+
+type Ending = Omit<Failure, "outcome"> & { readonly outcome: Exclude<Outcome, typeof Outcome.success> };
+
+function endHere(state: MemberState, window: PartitionWindow, offset: number, ending: Ending): void {
+  const { outcome } = ending;
+  if (isUnstarted(outcome) || isFailure(outcome)) window.didNotRun(offset);
+  switch (outcome) {
+    case Outcome.notStarted:
+      window.hold(offset);
+      state.ctx.counters.heldAgain++;
+      return;
+    case Outcome.failedForGood:
+      window.attemptFailed(offset);
+      setAside(state, window, offset, { kind: "dead", reason: "failed-for-good" });
+      return;
+    case Outcome.invalid:
+      setAside(state, window, offset, { kind: "dead", reason: "invalid" });
+      return;
+    default:
+      attemptFailed(state, window, offset, { ...ending, outcome });
+  }
+}
+
+function isUnstarted(outcome: Outcome): boolean {
+  return outcome === Outcome.notStarted || outcome === Outcome.invalid || outcome === Outcome.notYet;
+}
+
+/** Whether the attempt failed without any effect. */
+function isFailure(outcome: Outcome): boolean {
+  return outcome === Outcome.failure || outcome === Outcome.failedForGood;
+}
+
+/** The partition moved away while the handler ran. */
+function endElsewhere(state: MemberState, { pid, offsets, outcomes, runMs, troubles }: Results, i: number): void {
+  const offset = offsets[i]!;
+  const outcome = outcomes[i]! as Outcome;
+  const task = state.retained.get(pid, offset);
+  if (task?.state !== State.executing) return;
+  if (outcome === Outcome.success) {
+    state.retained.change(pid, offset, { state: State.executed });
+    state.ended(pid, offset, End.executed, runMs[i]!, task.id !== null);
+    return;
+  }
+  // A run that failed for good counts as one failed attempt here. The new owner runs the task again and sees the
+  // failure.
+  const hasFailed = isFailure(outcome) || outcome === Outcome.threw;
+  const usesAttempt = hasFailed && !isExcusedElsewhere(state, pid, troubles?.get(offset));
+  const openRun = outcome === Outcome.unknown ? OpenRun.unknown : OpenRun.threw;
+  state.retained.change(pid, offset, {
+    state: State.held,
+    attempts: task.attempts + (usesAttempt ? 1 : 0),
+    openRun: outcome === Outcome.unknown || outcome === Outcome.threw ? openRun : task.openRun,
+  });
+}

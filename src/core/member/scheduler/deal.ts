@@ -1,0 +1,206 @@
+/**
+ * Answers the scheduler's one question: which tasks start next on this node (R21)? It deals the free slots to topics,
+ * a topic's slots to its lanes, and a lane's slots to partitions. Starts and commits use the same deal, each with a
+ * `Taker` of its own.
+ */
+import type { MemberState } from "../state.ts";
+import type { PartitionWindow } from "../window.ts";
+import type { Lane } from "./lanes.ts";
+import { AGAIN, checksMax, countStarts, tenthOf, type TopicSlots, withoutTenth } from "./slots.ts";
+
+export interface Taker {
+  /** True: partitions get equal parts. False: each takes what it can, in turn. */
+  readonly spreads: boolean;
+  /** Takes up to `most` tasks from the front of the lane. Returns how many. */
+  take(window: PartitionWindow, lane: Lane, most: number): number;
+}
+
+/** A topic's slots as they will be when the tasks that were dealt so far have started. */
+interface Seat {
+  readonly topic: TopicSlots;
+  /** The partitions with waiting tasks. The first has the next turn. */
+  readonly windows: PartitionWindow[];
+  readonly untriedSince: { retries: number; checks: number };
+  used: number;
+  limit: number;
+  againMax: number;
+  retrying: number;
+  checking: number;
+  /** What the pace of a failing topic still allows. */
+  attemptsLeft: number;
+  checksLeft: number;
+}
+
+/** While untried tasks wait, one start in ten is a retry. */
+const UNTRIED_PER_RETRY = 9;
+/** With fewer slots, one for retries and one for checks would leave none for untried tasks. */
+const SLOTS_FOR_ALL_LANES = 3;
+const RETRIES_FIRST = AGAIN.toReversed();
+
+export class Deal {
+  readonly #state: MemberState;
+  readonly #taker: Taker;
+  readonly #seats = new Map<TopicSlots, Seat>();
+  #free: number;
+  #againLeft: number;
+  #checksLeft: number;
+
+  /** `windows`: the partitions that have waiting tasks, in the order of their turns. */
+  constructor(state: MemberState, windows: readonly PartitionWindow[], taker: Taker) {
+    const { slots } = state;
+    this.#state = state;
+    this.#taker = taker;
+    this.#free = slots.free;
+    this.#againLeft = slots.againMax - slots.again;
+    this.#checksLeft = checksMax(state.ctx.settings) - slots.checking - slots.overdue;
+    for (const window of windows) {
+      const topic = slots.of(window.pid);
+      const seat = this.#seats.get(topic);
+      if (seat === undefined) this.#seats.set(topic, seatOf(topic, window));
+      else seat.windows.push(window);
+    }
+  }
+
+  /** Deals the slots that are free now. The topic that uses the fewest gets them first. */
+  dealFree(): void {
+    const open = [...this.#seats.values()];
+    while (this.#free > 0 && open.length > 0) {
+      open.sort((a, b) => a.used - b.used || a.topic.lastTurn - b.topic.lastTurn);
+      const seat = open[0]!;
+      const level = levelOf(open, this.#free - this.#keptBeside(open));
+      const count = Math.max(Math.ceil(level - seat.used), seat.used === 0 ? 1 : 0);
+      if (count <= 0) return;
+      const given = this.#give(seat, count);
+      this.#free -= given;
+      if (given < count) open.shift();
+    }
+  }
+
+  /** After `dealFree`: deals the slots that become free within `aheadMs`, and those that are used again and again. */
+  dealAhead(aheadMs: number): void {
+    const reuses = [...this.#seats.values()].map((seat) => {
+      const { topic } = seat;
+      const { finishing, running, retrying } = topic;
+      if (topic.health.isFailing) {
+        seat.attemptsLeft += topic.attemptsAllowed(aheadMs) - topic.attemptsAllowed(0);
+        seat.checksLeft += topic.checksAllowed(aheadMs) - topic.checksAllowed(0);
+      }
+      const freed = Math.min(finishing, running);
+      const retries = freed === 0 ? 0 : Math.floor((retrying * freed) / running);
+      seat.used -= freed;
+      seat.retrying -= retries;
+      this.#againLeft += retries;
+      this.#free += freed;
+      return { seat, count: finishing - freed };
+    });
+    this.dealFree();
+    for (const { seat, count } of reuses) {
+      if (seat.used === 0) continue;
+      seat.limit += count;
+      seat.againMax += count;
+      this.#againLeft += count;
+      this.#give(seat, count);
+    }
+  }
+
+  #keptBeside(open: readonly Seat[]): number {
+    const { slots } = this.#state;
+    let idle = 0;
+    for (const topic of slots.present) if ((this.#seats.get(topic) ?? topic).used === 0) idle++;
+    for (const { used } of open) if (used === 0) idle--;
+    return slots.keptFor(idle);
+  }
+
+  /** Retries and checks get their tenth, then untried tasks come, and then the rest of the retries and checks. */
+  #give(seat: Seat, most: number): number {
+    const count = Math.min(most, seat.limit - seat.used);
+    if (count <= 0) return 0;
+    const slots = seat.used + count;
+    const lanes = seat.topic.wasCheckLast ? RETRIES_FIRST : AGAIN;
+    let left = count;
+    for (const lane of lanes) left -= this.#giveLane(seat, lane, Math.min(left, shareOf(seat, lane, slots)));
+    left -= this.#giveLane(seat, "untried", left);
+    for (const lane of lanes) left -= this.#giveLane(seat, lane, left);
+    return count - left;
+  }
+
+  #giveLane(seat: Seat, lane: Lane, most: number): number {
+    if (most <= 0 || !seat.windows.some(({ lanes }) => lanes.sizeOf(lane) > 0)) return 0;
+    const isCheck = lane === "checks" && seat.topic.hasCheck;
+    const allowed = isCheck ? this.#checkRoom(seat) : seat.attemptsLeft;
+    const againRoom = Math.min(this.#againLeft, seat.againMax - seat.retrying - seat.checking);
+    const count = this.#giveWindows(seat, lane, Math.min(most, allowed, lane === "untried" ? most : againRoom));
+    if (count === 0) return 0;
+    seat.used += count;
+    countStarts(seat.untriedSince, lane, count);
+    if (lane !== "untried") this.#againLeft -= count;
+    if (isCheck) {
+      seat.checking += count;
+      seat.checksLeft -= count;
+      this.#checksLeft -= count;
+    } else {
+      seat.attemptsLeft -= count;
+      if (lane !== "untried") seat.retrying += count;
+    }
+    return count;
+  }
+
+  /** Each topic with checks has its own share of them, so that checks that hang leave room for other topics. */
+  #checkRoom(seat: Seat): number {
+    const { topic } = seat;
+    let topics = 0;
+    for (const other of this.#seats.values()) if (other.windows.some(({ lanes }) => lanes.checks.size > 0)) topics++;
+    const share = Math.ceil(checksMax(this.#state.ctx.settings) / topics) - seat.checking - topic.overdue;
+    return Math.min(this.#checksLeft, share, seat.checksLeft);
+  }
+
+  #giveWindows({ windows }: Seat, lane: Lane, most: number): number {
+    let left = most;
+    let open = windows.filter(({ lanes }) => lanes.sizeOf(lane) > 0);
+    while (left > 0 && open.length > 0) {
+      open = open.filter((window, place, all) => {
+        const part = this.#taker.spreads ? Math.ceil(left / (all.length - place)) : left;
+        const taken = part > 0 ? this.#taker.take(window, lane, part) : 0;
+        if (taken > 0) windows.push(...windows.splice(windows.indexOf(window), 1));
+        left -= taken;
+        return taken === part;
+      });
+    }
+    return most - left;
+  }
+}
+
+function seatOf(topic: TopicSlots, window: PartitionWindow): Seat {
+  const { used, retrying, checking } = topic;
+  return {
+    topic,
+    windows: [window],
+    untriedSince: { ...topic.untriedSince },
+    used,
+    limit: topic.slowStart.limit,
+    againMax: withoutTenth(topic.most),
+    retrying,
+    checking,
+    attemptsLeft: topic.attemptsAllowed(0),
+    checksLeft: topic.checksAllowed(0),
+  };
+}
+
+/** How many slots each topic has if `free` more go to those that use the fewest. `seats` are sorted by their use. */
+function levelOf(seats: readonly Seat[], free: number): number {
+  let total = free;
+  for (const [place, { used }] of seats.entries()) {
+    if (place > 0 && total / place <= used) return total / place;
+    total += used;
+  }
+  return total / seats.length;
+}
+
+/** How many tasks of this lane go before the untried ones, if the topic has `slots`. */
+function shareOf(seat: Seat, lane: "retries" | "checks", slots: number): number {
+  const share = tenthOf(slots) - (lane === "checks" && seat.topic.hasCheck ? seat.checking : seat.retrying);
+  // In a failing topic the starts are scarce, not the slots.
+  if (slots >= SLOTS_FOR_ALL_LANES && !seat.topic.health.isFailing) return share;
+  const isDue = seat.untriedSince[lane] >= Math.min(UNTRIED_PER_RETRY, Math.max(1, slots - 1));
+  return isDue ? Math.min(1, share) : 0;
+}

@@ -1,0 +1,98 @@
+/**
+ * The tasks of one partition that wait for their start. Each is in one lane, or waits for its time. A task that waits
+ * for the leader's decision about a doubt is in none.
+ */
+import type { Move } from "../../ring.ts";
+import { DueTimes } from "./due-times.ts";
+
+export const LANES = ["untried", "retries", "checks"] as const;
+export type Lane = (typeof LANES)[number];
+
+export class Lanes {
+  /** How many tasks were never tried. They start in the order of their offsets. */
+  untried = 0;
+  /** Granted tasks whose next attempt is due, in the order in which they became due. */
+  readonly retries = new Set<number>();
+  /** Adopted tasks whose check is due, in the order in which they became due. */
+  readonly checks = new Set<number>();
+  readonly #timed = new DueTimes();
+  #isUntried: Uint8Array; // a ring, like the columns of the window
+  #first = 0; // no untried task lies below
+  #newest = -1;
+
+  constructor(slots: number) {
+    this.#isUntried = new Uint8Array(slots);
+  }
+
+  /** How many tasks could start now. */
+  get size(): number {
+    return this.untried + this.retries.size + this.checks.size;
+  }
+
+  sizeOf(lane: Lane): number {
+    return lane === "untried" ? this.untried : this[lane].size;
+  }
+
+  /** When each task that waits for its time is due, by offset. */
+  get timed(): ReadonlyMap<number, number> {
+    return this.#timed;
+  }
+
+  grow(move: Move): void {
+    this.#isUntried = move(this.#isUntried);
+  }
+
+  /** The offset must lie in the window. */
+  isUntried(offset: number): boolean {
+    return this.#isUntried[offset & (this.#isUntried.length - 1)] === 1;
+  }
+
+  /** Returns Infinity if there is no untried task. `base`: where the window begins. */
+  firstUntried(base: number): number {
+    if (this.untried === 0) return Infinity;
+    let at = Math.max(this.#first, base);
+    while (!this.isUntried(at)) at++;
+    this.#first = at;
+    return at;
+  }
+
+  /**
+   * The newest untried task from `first` up to `end`; `first` must be one. The answer stays until that task has
+   * started: otherwise each new record would take its place before a commit has named it.
+   */
+  newestUntried(first: number, end: number): number {
+    if (this.#newest < first || this.#newest >= end || !this.isUntried(this.#newest)) {
+      this.#newest = end - 1;
+      while (!this.isUntried(this.#newest)) this.#newest--;
+    }
+    return this.#newest;
+  }
+
+  /** The task must be in no lane. */
+  add(offset: number, lane: Lane): void {
+    if (lane !== "untried") {
+      this[lane].add(offset);
+      return;
+    }
+    this.#isUntried[offset & (this.#isUntried.length - 1)] = 1;
+    if (this.untried++ === 0 || offset < this.#first) this.#first = offset;
+  }
+
+  /** The task leaves its lane until `at`. */
+  delay(offset: number, at: number): void {
+    this.remove(offset);
+    this.#timed.set(offset, at);
+  }
+
+  /** The caller must put these tasks into their lanes. */
+  takeDue(now: number): readonly number[] {
+    return this.#timed.take(now);
+  }
+
+  remove(offset: number): void {
+    if (this.isUntried(offset)) {
+      this.#isUntried[offset & (this.#isUntried.length - 1)] = 0;
+      this.untried--;
+    } else if (!this.retries.delete(offset) && !this.checks.delete(offset)) this.#timed.delete(offset);
+  }
+}

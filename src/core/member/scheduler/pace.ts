@@ -1,0 +1,43 @@
+/** A high pace is forgotten by this factor per interval, so that a short dip does not leave slots without tasks. */
+const KEPT = 0.9;
+
+/** Foretells how many handlers of a topic end in the next two commit intervals (rule C3). */
+export class Pace {
+  readonly #intervalMs: number;
+  /** Both sums fade, so that they cover about one interval. */
+  #ended = 0;
+  #handlerMs = 0;
+  #best = 0; // the most that ended in one interval
+  #endedAt = 0;
+  #busySince = 0;
+
+  constructor(intervalMs: number) {
+    this.#intervalMs = intervalMs;
+  }
+
+  /** Handlers begin while none of the topic runs. */
+  wakes(now: number): void {
+    this.#busySince = now;
+  }
+
+  ended(count: number, handlerMs: number, now: number): void {
+    const faded = Math.exp((this.#endedAt - now) / this.#intervalMs);
+    this.#ended = this.#ended * faded + count;
+    this.#handlerMs = this.#handlerMs * faded + handlerMs;
+    this.#best = Math.max(this.#ended, this.#bestAt(now));
+    this.#endedAt = now;
+  }
+
+  #bestAt(now: number): number {
+    return this.#best * KEPT ** ((now - this.#endedAt) / this.#intervalMs);
+  }
+
+  /** `slots`: how many handlers may run at once. */
+  finishing(running: number, slots: number, now: number): number {
+    const isSlow = running > 0 && now - Math.max(this.#endedAt, this.#busySince) >= this.#intervalMs;
+    if (isSlow || this.#ended === 0) return 0;
+    // `#best` is too high when many slow handlers end at the same moment.
+    const possible = (slots * this.#intervalMs * this.#ended) / this.#handlerMs;
+    return Math.floor(2 * Math.min(this.#bestAt(now), possible));
+  }
+}

@@ -1,0 +1,132 @@
+/** The tasks that a commit reserves: those that the scheduler will start before the commit after it (rule C3). */
+import { NO_RANGES, RangeBuilder, type Ranges, union } from "../../ranges.ts";
+import type { MemberState } from "../state.ts";
+import { State } from "../task-life.ts";
+import type { PartitionWindow } from "../window.ts";
+import type { Taker } from "./deal.ts";
+import type { Lane } from "./lanes.ts";
+
+/** The tasks of one partition that start next. */
+export interface Next {
+  readonly ranges: Ranges;
+  readonly count: number;
+}
+
+export const NOTHING_NEXT: Next = { ranges: NO_RANGES, count: 0 };
+
+interface Chosen {
+  readonly untried: RangeBuilder;
+  readonly others: number[];
+  readonly retries: Iterator<number>;
+  readonly checks: Iterator<number>;
+  at: number; // where the search for untried tasks goes on
+  count: number;
+}
+
+export class Plan implements Taker {
+  readonly spreads = true;
+  readonly #state: MemberState;
+  readonly #chosen = new Map<PartitionWindow, Chosen>();
+
+  constructor(state: MemberState) {
+    this.#state = state;
+  }
+
+  of(window: PartitionWindow): Next {
+    const chosen = this.#chosen.get(window);
+    if (chosen === undefined) return NOTHING_NEXT;
+    const others = new RangeBuilder(Infinity);
+    for (const offset of chosen.others.toSorted((a, b) => a - b)) others.add(offset, offset + 1, false);
+    return { ranges: union([...chosen.untried.ranges], others.ranges), count: chosen.count };
+  }
+
+  /** Whether some chosen task may not start before another commit (rule C1). */
+  get needsCommit(): boolean {
+    for (const window of this.#chosen.keys()) if (!window.mayRun.allows(this.of(window).ranges)) return true;
+    return false;
+  }
+
+  take(window: PartitionWindow, lane: Lane, most: number): number {
+    const chosen = this.#chosenIn(window);
+    const count = lane === "untried" ? this.#takeUntried(window, chosen, most) : takeFrom(chosen, lane, most);
+    chosen.count += count;
+    return count;
+  }
+
+  /**
+   * If quick handlers will finish more tasks than were delivered, the records that come next are reserved too. So
+   * they do not wait for a commit. Not in a partition with delayed tasks: a crash must not put those in doubt.
+   */
+  takeUnfetched(windows: readonly PartitionWindow[]): void {
+    const { slots } = this.#state;
+    const behind = windows.filter((window) => window.log.end > window.fetchPosition && isPlain(window));
+    for (const [topic, some] of Map.groupBy(behind, ({ pid }) => slots.of(pid))) {
+      let left = topic.health.isFailing ? 0 : topic.finishing;
+      for (const [{ pid }, { count }] of this.#chosen) if (slots.of(pid) === topic) left -= count;
+      for (const window of some) this.#takeUnfetched(window, Math.floor(left / some.length));
+    }
+  }
+
+  #takeUnfetched(window: PartitionWindow, most: number): void {
+    const { fetchPosition, lanes, log } = window;
+    const end = Math.min(fetchPosition + most, log.end, this.#spanEnd(window));
+    if (end <= fetchPosition) return;
+    const chosen = this.#chosenIn(window);
+    if (chosen.count < lanes.size) return;
+    chosen.untried.add(fetchPosition, end, false);
+    chosen.count += end - fetchPosition;
+  }
+
+  #chosenIn(window: PartitionWindow): Chosen {
+    let chosen = this.#chosen.get(window);
+    if (chosen !== undefined) return chosen;
+    const { lanes } = window;
+    const [retries, checks] = [lanes.retries.values(), lanes.checks.values()];
+    chosen = { untried: new RangeBuilder(Infinity), others: [], retries, checks, at: window.firstUntried, count: 0 };
+    this.#chosen.set(window, chosen);
+    return chosen;
+  }
+
+  /** The commit moves the position to `committable`. */
+  #spanEnd({ committable }: PartitionWindow): number {
+    return committable + this.#state.ctx.settings.uncommittedSpanMax;
+  }
+
+  #takeUntried(window: PartitionWindow, chosen: Chosen, most: number): number {
+    const { lanes, states } = window;
+    const end = Math.min(window.fetchPosition, this.#spanEnd(window));
+    // The leader will not grant the others soon: they are duplicates, or its table is full.
+    const onlyGranted = window.repeats || this.#state.ctx.now < window.fullUntil;
+    if (chosen.at >= end || (onlyGranted && window.granted === 0)) return 0;
+    const { breaker } = this.#state.slots.of(window.pid).health;
+    if (breaker.isOpen && breaker.takesNewest && !onlyGranted) chosen.at = lanes.newestUntried(chosen.at, end);
+    let count = 0;
+    let joins = false;
+    let { at } = chosen;
+    for (; at < end && count < most; at++) {
+      const state = states[window.slot(at)];
+      if (state === State.absent) continue;
+      const isNext = lanes.isUntried(at) && (!onlyGranted || state === State.granted);
+      if (isNext) {
+        chosen.untried.add(at, at + 1, joins);
+        count++;
+      }
+      joins = isNext;
+    }
+    chosen.at = at;
+    return count;
+  }
+}
+
+function takeFrom(chosen: Chosen, lane: "retries" | "checks", most: number): number {
+  for (let count = 0; count < most; count++) {
+    const next = chosen[lane].next();
+    if (next.done === true) return count;
+    chosen.others.push(next.value);
+  }
+  return most;
+}
+
+function isPlain({ repeats, startsAt }: PartitionWindow): boolean {
+  return !repeats && startsAt.size === 0;
+}

@@ -1,0 +1,70 @@
+/** Says why the tasks of a lane do not start. People see this reason, and without one the topic is stalled. */
+import type { MemberState } from "../state.ts";
+import type { PartitionWindow } from "../window.ts";
+import type { Lane } from "./lanes.ts";
+import { checksMax, type TopicSlots, withoutTenth } from "./slots.ts";
+
+export type Reason =
+  | "draining"
+  | "rebalance"
+  | "not-admitted"
+  | "no-lease"
+  | "watchdog"
+  | "stopped"
+  | "partition-unknown"
+  | "span"
+  | "circuit-breaker"
+  | "failing"
+  | "topic-slots"
+  | "slow-start"
+  | "node-slots"
+  | "retry-slots"
+  | "check-slots"
+  | "commits-unanswered"
+  | "leader-silent"
+  | "table-full"
+  | "repeats";
+
+/** A server that takes longer than this for an answer explains a wait. A normal claim or commit explains nothing. */
+const ANSWER_MS = 1_000;
+
+/** What keeps all tasks of this node from starting (R9). */
+export function whyNodeWaits(state: MemberState, now: number): Reason | null {
+  if (state.draining) return "draining";
+  if (state.group.barrier || state.group.standing !== "in") return "rebalance";
+  if (!state.admitted) return "not-admitted";
+  if (!state.lease.valid(now) || !state.leaderActive) return "no-lease";
+  return now < state.watchdogUntil ? null : "watchdog";
+}
+
+/** Returns null if the front of the lane is about to start. */
+export function whyLaneWaits(state: MemberState, window: PartitionWindow, lane: Lane, now: number): Reason | null {
+  if (window.stopped !== "") return "stopped";
+  const node = whyNodeWaits(state, now);
+  if (node !== null) return node;
+  if (!window.infoKnown) return "partition-unknown";
+  const spanEnd = window.committable + state.ctx.settings.uncommittedSpanMax;
+  if (lane === "untried" && window.lanes.untried > 0 && window.firstUntried >= spanEnd) return "span";
+  const limit = whyNoSlot(state, state.slots.of(window.pid), lane);
+  if (limit !== null) return limit;
+  if (now - state.commitAwaitedSince >= ANSWER_MS || window.mayRun.isUncertain) return "commits-unanswered";
+  if (lane !== "untried") return null;
+  if (state.questions.oldestMs(now) >= ANSWER_MS) return "leader-silent";
+  if (now < window.fullUntil + ANSWER_MS && window.fullUntil > 0) return "table-full";
+  return window.repeats ? "repeats" : null;
+}
+
+function whyNoSlot({ slots, ctx }: MemberState, topic: TopicSlots, lane: Lane): Reason | null {
+  const isCheck = lane === "checks" && topic.hasCheck;
+  if (topic.used >= topic.most && topic.most < slots.concurrency) return "topic-slots";
+  const idle = slots.present.filter(({ used }) => used === 0).length;
+  if (slots.free <= (topic.used === 0 ? 0 : slots.keptFor(idle))) return "node-slots";
+  if ((isCheck ? topic.checksAllowed(0) : topic.attemptsAllowed(0)) <= 0)
+    return topic.health.breaker.isOpen ? "circuit-breaker" : "failing";
+  if (topic.used >= topic.slowStart.limit) return "slow-start";
+  if (lane === "untried") return null;
+  if (isCheck && (topic.checking + topic.overdue > 0 || slots.checking + slots.overdue >= checksMax(ctx.settings)))
+    return "check-slots";
+  const isFull = topic.retrying + topic.checking >= withoutTenth(topic.most) || slots.again >= slots.againMax;
+  return isFull ? "retry-slots" : null;
+}

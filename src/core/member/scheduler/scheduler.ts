@@ -1,0 +1,89 @@
+/**
+ * The scheduler decides which tasks start next on this node (R21). Starts, the offsets that a commit reserves, and
+ * claims all follow that one answer, which `deal.ts` gives. It only chooses among tasks: R9 and rule C1 still guard
+ * each start.
+ */
+import type { MemberState } from "../state.ts";
+import type { PartitionWindow } from "../window.ts";
+import { Claims } from "./claims.ts";
+import { Deal, type Taker } from "./deal.ts";
+import { Plan } from "./plan.ts";
+import { StallWatch } from "./stall-watch.ts";
+import { Turns } from "./turns.ts";
+
+/** A commit lasts until the next one is acknowledged, which is sent one interval later. */
+const INTERVALS_RESERVED = 2;
+
+export class Scheduler {
+  readonly claims: Claims;
+  readonly #state: MemberState;
+  readonly #stalls: StallWatch;
+  readonly #turns = new Turns();
+
+  constructor(state: MemberState) {
+    this.#state = state;
+    this.claims = new Claims(state);
+    this.#stalls = new StallWatch(state);
+  }
+
+  /** Tasks whose time has come enter their lanes, and topics gain slots. */
+  turn(): void {
+    const { ctx, slots, windows } = this.#state;
+    for (const window of windows.values()) window.releaseDue(ctx.now);
+    for (const { slowStart, used } of slots.present) slowStart.turn(used, ctx.now);
+    this.#stalls.turn();
+  }
+
+  loopStalled(ms: number): void {
+    const { ctx, slots } = this.#state;
+    for (const { slowStart, used } of slots.topics) slowStart.stalled(ms, used, ctx.now);
+  }
+
+  /** `start` starts up to `most` tasks of a lane that are granted and reserved, and returns how many. */
+  start(start: Taker["take"]): void {
+    const { slots } = this.#state;
+    const windows = slots.free > 0 ? this.#line() : [];
+    if (windows.length === 0) return;
+    const take: Taker["take"] = (window, lane, most) => {
+      const count = start(window, lane, most);
+      if (count === 0) return 0;
+      slots.of(window.pid).took(lane, count, this.#turns.took(window.pid));
+      window.mayRun.started(count);
+      return count;
+    };
+    new Deal(this.#state, windows, { spreads: false, take }).dealFree();
+  }
+
+  /** Whether a slot is free, and the task that comes next is not reserved. */
+  get needsCommit(): boolean {
+    const windows = this.#state.slots.free > 0 ? this.#line() : [];
+    if (windows.length === 0) return false;
+    const plan = new Plan(this.#state);
+    new Deal(this.#state, windows, plan).dealFree();
+    return plan.needsCommit;
+  }
+
+  /** The tasks for the free slots, and for those that become free in two commit intervals. */
+  plan(): Plan {
+    const state = this.#state;
+    const plan = new Plan(state);
+    if (!state.mayStart()) return plan;
+    const deal = new Deal(state, this.#line(), plan);
+    deal.dealFree();
+    deal.dealAhead(INTERVALS_RESERVED * state.ctx.settings.commitIntervalMs);
+    plan.takeUnfetched([...state.windows.values()].filter(isWorking));
+    return plan;
+  }
+
+  #line(): PartitionWindow[] {
+    return this.#state.mayStart() ? this.#turns.line(this.#state.windows.values(), hasWork) : [];
+  }
+}
+
+function isWorking({ infoKnown, stopped }: PartitionWindow): boolean {
+  return infoKnown && stopped === "";
+}
+
+function hasWork(window: PartitionWindow): boolean {
+  return window.lanes.size > 0 && isWorking(window);
+}

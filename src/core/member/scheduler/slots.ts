@@ -1,0 +1,205 @@
+/**
+ * What runs on this node, and what limits each topic. The user's check function takes a slot too, until it ends: also
+ * if nobody waits for its answer any more.
+ */
+import type { Context } from "../../context.ts";
+import { type PartitionId, topicIndexOf } from "../../identity.ts";
+import { PlaceMap } from "../../place-map.ts";
+import type { CoreSettings, TopicSettings } from "../../settings.ts";
+import { Health } from "./health.ts";
+import type { Lane } from "./lanes.ts";
+import { Pace } from "./pace.ts";
+import { SlowStart } from "./slow-start.ts";
+import { TokenBucket } from "./token-bucket.ts";
+
+class TopicState {
+  /** How many handlers and checks of the topic may ever run at once on this node. */
+  readonly most: number;
+  readonly hasCheck: boolean;
+  readonly health: Health;
+  readonly pace: Pace;
+  readonly slowStart: SlowStart;
+  running = 0;
+  checking = 0;
+  overdue = 0;
+  /** How many untried tasks have started since the last start from each other lane. */
+  readonly untriedSince = { retries: Infinity, checks: Infinity };
+  /** Retries and checks take turns in going first. */
+  wasCheckLast = false;
+  startedAt = -Infinity;
+  lastTurn = 0;
+  readonly #ctx: Context;
+  readonly #retrying = new PlaceMap<true>();
+  /** While the topic is failing, each slot starts one attempt or check per second. */
+  readonly #attemptTokens: TokenBucket;
+  readonly #checkTokens: TokenBucket;
+
+  constructor(ctx: Context, { concurrency, hasCheck }: TopicSettings) {
+    const { settings } = ctx;
+    this.#ctx = ctx;
+    this.most = Math.min(settings.concurrency, concurrency);
+    this.hasCheck = hasCheck;
+    this.health = new Health(ctx);
+    this.pace = new Pace(settings.commitIntervalMs);
+    this.slowStart = new SlowStart(settings.limits.slowStartSlots, this.most);
+    this.#attemptTokens = new TokenBucket(this.most);
+    this.#checkTokens = new TokenBucket(Math.min(this.most, checksMax(settings)));
+  }
+
+  get used(): number {
+    return this.running + this.checking + this.overdue;
+  }
+
+  /** How many of the running handlers make a further attempt. */
+  get retrying(): number {
+    return this.#retrying.size;
+  }
+
+  /** How many attempts the topic's health lets start from now until `aheadMs` later. */
+  attemptsAllowed(aheadMs: number): number {
+    const { now } = this.#ctx;
+    if (!this.health.isFailing) return Infinity;
+    return Math.min(this.#attemptTokens.available(now, aheadMs), this.health.breaker.allows(now + aheadMs));
+  }
+
+  checksAllowed(aheadMs: number): number {
+    return this.health.isFailing ? this.#checkTokens.available(this.#ctx.now, aheadMs) : Infinity;
+  }
+
+  /** How many handlers will end in the next two commit intervals. */
+  get finishing(): number {
+    return this.pace.finishing(this.running, this.slowStart.limit, this.#ctx.now);
+  }
+
+  handlersBegin(pid: PartitionId, offsets: readonly number[], isRetry: boolean): void {
+    const { now } = this.#ctx;
+    if (this.running === 0) this.pace.wakes(now);
+    this.running += offsets.length;
+    if (isRetry) for (const offset of offsets) this.#retrying.set(pid, offset, true);
+    if (!this.health.isFailing) return;
+    this.#attemptTokens.take(offsets.length, now);
+    this.health.breaker.begins(pid, offsets[0]!);
+  }
+
+  /** The handler has ended, or hangs. Then it keeps its slot, but other tasks no longer wait for its end. */
+  attemptIsOver(pid: PartitionId, offset: number): void {
+    if (this.#retrying.size > 0) this.#retrying.delete(pid, offset);
+    if (this.health.breaker.isOpen) this.health.breaker.ended(pid, offset);
+  }
+
+  handlersEnded(count: number, handlerMs: number): void {
+    const { now } = this.#ctx;
+    this.slowStart.ended(count, this.used, now);
+    this.pace.ended(count, handlerMs, now);
+    this.running -= count;
+  }
+
+  countChecks(checking: number, overdue: number): void {
+    if (checking > 0 && this.health.isFailing) this.#checkTokens.take(checking, this.#ctx.now);
+    if (checking < 0) this.slowStart.ended(-checking, this.used, this.#ctx.now);
+    this.checking += checking;
+    this.overdue += overdue;
+  }
+
+  took(lane: Lane, count: number, turn: number): void {
+    this.startedAt = this.#ctx.now;
+    this.lastTurn = turn;
+    countStarts(this.untriedSince, lane, count);
+    if (lane !== "untried") this.wasCheckLast = lane === "checks";
+  }
+}
+
+export type TopicSlots = Readonly<TopicState>;
+
+export function countStarts(untriedSince: { retries: number; checks: number }, lane: Lane, count: number): void {
+  if (lane !== "untried") untriedSince[lane] = 0;
+  else for (const other of AGAIN) untriedSince[other] += count;
+}
+
+/** The lanes of tasks that were tried before. */
+export const AGAIN = ["checks", "retries"] as const;
+
+class SlotsState {
+  readonly concurrency: number;
+  /** By topic number. */
+  readonly topics: readonly TopicSlots[];
+  /** The topics of which this node owns partitions. */
+  present: readonly TopicSlots[] = [];
+  running = 0;
+  /** Checks that have not answered yet. */
+  checking = 0;
+  /** Checks that go on after their time limit. */
+  overdue = 0;
+
+  constructor(ctx: Context) {
+    this.concurrency = ctx.settings.concurrency;
+    this.topics = ctx.settings.topics.map((topic) => new TopicState(ctx, topic));
+  }
+
+  get free(): number {
+    return this.concurrency - this.running - this.checking - this.overdue;
+  }
+
+  of(pid: PartitionId): TopicSlots {
+    return this.topics[topicIndexOf(pid)]!;
+  }
+
+  own(pids: Iterable<PartitionId>): void {
+    this.present = [...new Set(Array.from(pids, (pid) => this.of(pid)))];
+  }
+
+  /** How many slots stay free for `idle` topics in which nothing runs, so that their next task starts at once. */
+  keptFor(idle: number): number {
+    return Math.min(idle, this.concurrency - withoutTenth(this.concurrency));
+  }
+
+  /** How many retries and checks may run on this node together. */
+  get againMax(): number {
+    return withoutTenth(this.concurrency - this.keptFor(Math.max(0, this.present.length - 1)));
+  }
+
+  get again(): number {
+    return this.topics.reduce((sum, { retrying }) => sum + retrying, this.checking);
+  }
+
+  handlersBegin(pid: PartitionId, offsets: readonly number[], isRetry: boolean): void {
+    this.running += offsets.length;
+    this.of(pid).handlersBegin(pid, offsets, isRetry);
+  }
+
+  handlersEnded(pid: PartitionId, count: number, handlerMs: number): void {
+    this.running -= count;
+    this.of(pid).handlersEnded(count, handlerMs);
+  }
+
+  /** `checking` and `overdue` are changes. */
+  countChecks(pid: PartitionId, checking: number, overdue = 0): void {
+    this.checking += checking;
+    this.overdue += overdue;
+    this.of(pid).countChecks(checking, overdue);
+  }
+}
+
+/** At least one. */
+export function tenthOf(slots: number): number {
+  return Math.max(1, Math.floor(slots / 10));
+}
+
+/** At least one. */
+export function withoutTenth(slots: number): number {
+  return Math.max(1, slots - tenthOf(slots));
+}
+
+/** How many checks may run at once. Slow checks must leave slots for new tasks. */
+export function checksMax({
+  concurrency,
+  checkConcurrency,
+}: Pick<CoreSettings, "concurrency" | "checkConcurrency">): number {
+  return Math.min(checkConcurrency, Math.ceil(concurrency / 2));
+}
+
+export type Slots = Readonly<SlotsState>;
+
+export function newSlots(ctx: Context): Slots {
+  return new SlotsState(ctx);
+}

@@ -1,0 +1,55 @@
+/** Raises the alarm `stalled`: a topic has work, none of it starts, and no reason explains that. It means a bug. */
+import type { PartitionId } from "../../identity.ts";
+import type { MemberState } from "../state.ts";
+import { LANES } from "./lanes.ts";
+import { whyLaneWaits } from "./reasons.ts";
+import type { TopicSlots } from "./slots.ts";
+
+const STALLED_MS = 30_000;
+const LOOK_MS = 250;
+
+interface Suspect {
+  readonly pid: PartitionId;
+  readonly since: number;
+  isRaised: boolean;
+}
+
+export class StallWatch {
+  readonly #state: MemberState;
+  readonly #suspects = new Map<TopicSlots, Suspect>();
+  #lookAt = 0;
+
+  constructor(state: MemberState) {
+    this.#state = state;
+  }
+
+  turn(): void {
+    const { ctx } = this.#state;
+    if (ctx.now < this.#lookAt) return;
+    this.#lookAt = ctx.now + LOOK_MS;
+    const unexplained = this.#unexplained();
+    for (const [topic, suspect] of this.#suspects) {
+      const { pid, since, isRaised } = suspect;
+      if (!unexplained.has(topic) || topic.startedAt > since) {
+        this.#suspects.delete(topic);
+        if (isRaised) ctx.emit({ type: "stalled", pid, isOver: true });
+      } else if (!isRaised && ctx.now - since >= STALLED_MS) {
+        suspect.isRaised = true;
+        ctx.emit({ type: "stalled", pid, isOver: false });
+      }
+    }
+    for (const [topic, pid] of unexplained)
+      if (!this.#suspects.has(topic)) this.#suspects.set(topic, { pid, since: ctx.now, isRaised: false });
+  }
+
+  /** For each topic whose tasks wait without a reason: a partition of such tasks. */
+  #unexplained(): Map<TopicSlots, PartitionId> {
+    const state = this.#state;
+    const found = new Map<TopicSlots, PartitionId>();
+    for (const window of state.windows.values())
+      for (const lane of LANES)
+        if (window.lanes.sizeOf(lane) > 0 && whyLaneWaits(state, window, lane, state.ctx.now) === null)
+          found.set(state.slots.of(window.pid), window.pid);
+    return found;
+  }
+}
