@@ -112,7 +112,9 @@ export class Commits {
     const sent: Sent[] = [];
     for (const window of state.windows.values()) {
       const next = plan?.of(window) ?? NOTHING_NEXT;
-      if (!worthCommitting(window, next, last)) continue;
+      // A node that came back during its drain must say what its handlers have done (R22).
+      const isOwed = last && state.group.isBack && window.ours && window.stopped === "";
+      if (!isOwed && !worthCommitting(window, next, last)) continue;
       const position = Math.max(window.committable, window.committed);
       commits.push({ pid: window.pid, position, metadata: this.#describe(window, position, next) });
       window.commitSent();
