@@ -16,7 +16,7 @@ import { askMembersFor, askUrlFor, type NodeReply } from "./ask.ts";
 import type { DropReason } from "../core/counters.ts";
 import { DROP_REASONS, droppedTasks } from "./drop-text.ts";
 import { ageText, columns, countText, rangesText, table, wrap } from "./layout.ts";
-import { type NodeStatus, partitionName } from "./node-status.ts";
+import { type NodeStatus, partitionName, topicWaitTexts } from "./node-status.ts";
 
 export interface MemberAnswer {
   readonly nodeId: string;
@@ -126,7 +126,7 @@ function leaderNotes(
 
 function memberNotes({ nodeId, url, status, error }: MemberAnswer): string[] {
   if (status === null) return [`${nodeId || url}: no answer: ${error}`];
-  const notes = alarmNotes(status).map((note) => `${nodeId}: ${note}`);
+  const notes = [...alarmNotes(status), ...topicWaitTexts(status)].map((note) => `${nodeId}: ${note}`);
   if (nodeId !== status.nodeId)
     notes.push(`${nodeId}: at its address answers ${status.nodeId}: was its port given away?`);
   const { groupJoined, groupTrouble } = status;

@@ -5,6 +5,7 @@ import type { Incarnation, PartitionId } from "../core/identity.ts";
 import type { Leader } from "../core/leader.ts";
 import type { ProgressRow } from "../core/messages.ts";
 import type { NodeCore } from "../core/node.ts";
+import { type TopicWait, topicWaits } from "./task-waits.ts";
 
 export interface PartitionStatus {
   readonly pid: PartitionId;
@@ -62,6 +63,8 @@ export interface CoreStatus {
   readonly filterFill: number; // from 0 to 1
   readonly filterFalsePositiveRate: number;
   readonly partitions: readonly PartitionStatus[];
+  /** `topic` is the place in the node's `topics`. Nodes of older releases lack this field. */
+  readonly topicWaits?: readonly TopicWait[];
   readonly leaderStatus: LeaderStatus | null;
   readonly counters: Readonly<CoreCounters>;
   readonly doubtsSettled: Readonly<DoubtsSettled>;
@@ -120,6 +123,7 @@ export function coreStatus(node: NodeCore, now: number): CoreStatus {
     filterFill: fill,
     filterFalsePositiveRate: falsePositiveRate,
     partitions,
+    topicWaits: topicWaits(state, now),
     leaderStatus: node.leader === null ? null : leaderStatus(node.leader),
     counters: ctx.counters,
     doubtsSettled: ctx.settled,

@@ -1,6 +1,7 @@
 import { type PartitionId, logPlace, partitionOf, topicIndexOf } from "../core/identity.ts";
 import type { AlarmName, RaisedAlarm } from "./alarm-names.ts";
 import type { CoreStatus } from "./core-status.ts";
+import { countText } from "./layout.ts";
 
 export interface NodeStatus {
   readonly nodeId: string;
@@ -70,7 +71,17 @@ export function readiness(node: NodeStatus | null, startingOn = ""): readonly Ch
 
 /** Why tasks wait although this node may be ready. */
 export function readinessNotes(node: NodeStatus | null): readonly string[] {
-  return node === null ? [] : messagesOf(node, "no-handler");
+  return node === null ? [] : [...messagesOf(node, "no-handler"), ...topicWaitTexts(node)];
+}
+
+/** The scheduler's reason for each topic whose tasks wait on this node. */
+export function topicWaitTexts({ topics, core: { topicWaits = [] } }: NodeStatus): readonly string[] {
+  return topicWaits
+    .filter(({ waiting }) => waiting > 0)
+    .map(({ topic, waiting, waitsFor }) => {
+      const tasks = `${countText(waiting)} delivered ${waiting === 1 ? "task waits" : "tasks wait"}`;
+      return `${topics[topic] ?? "?"}: ${tasks} for ${waitsFor}`;
+    });
 }
 
 function messagesOf({ raised = [] }: NodeStatus, name: AlarmName): readonly string[] {

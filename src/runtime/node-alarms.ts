@@ -13,7 +13,7 @@ import type { PartitionNames } from "./partition-names.ts";
 import { Shortages } from "./shortages.ts";
 import type { NodeParts } from "./start-up.ts";
 
-export type AlarmEffect = Extract<CoreEffect, { type: "alarm" | "topic-fails" }>;
+export type AlarmEffect = Extract<CoreEffect, { type: "alarm" | "topic-fails" | "stalled" }>;
 
 export class NodeAlarms {
   readonly alarms: Alarms;
@@ -57,13 +57,17 @@ export class NodeAlarms {
   }
 
   note(effect: AlarmEffect, now: number): void {
-    if (effect.type === "alarm") {
-      this.#ofCore.raise(effect, effect.pid < 0 ? "" : partitionName(this.#names.topics, effect.pid), now);
-      return;
-    }
+    const partition = effect.pid < 0 ? "" : partitionName(this.#names.topics, effect.pid);
+    if (effect.type === "alarm") return this.#ofCore.raise(effect, partition, now);
     const topic = this.#names.topicOf(effect.pid);
-    if (effect.isOver) this.#failing.isOver(topic);
-    else this.#failing.begins(topic, this.#parts?.runner.errorOf(effect.pid, effect.offset) ?? null);
+    if (effect.type === "stalled") {
+      if (effect.isOver) this.alarms.end("stalled", topic, `topic ${topic} is no longer stalled`);
+      else this.alarms.raise({ alarm: "stalled", subject: topic, message: stalledText(topic, partition) });
+    } else if (effect.isOver) this.#failing.isOver(topic);
+    else {
+      const error = this.#parts?.runner.errorOf(effect.pid, effect.offset) ?? null;
+      this.#failing.begins(topic, error, this.#options.tasks.find((task) => task.topic === topic)?.outageMaxMs ?? 0);
+    }
   }
 
   /** Call this before `look`, unless the node stops: then the other nodes may be stopping too. */
@@ -75,6 +79,7 @@ export class NodeAlarms {
   look(core: RunningCore, now: number): void {
     const status = (): CoreStatus => core.status(now);
     this.#ofCore.look(status, now);
+    this.#failing.look(() => new Set(status().partitions.map(({ pid }) => this.#names.topicOf(pid))));
     const verdicts = core.verdicts(now);
     const isLate = verdicts.oldestAskMs >= this.#options.health.verdictMs;
     if (isLate && this.#shortages?.lacksNodes === true) this.health.excuseVerdicts(now);
@@ -93,6 +98,13 @@ export class NodeAlarms {
     if (news.raised) this.alarms.raise({ alarm, subject: "", message });
     else this.alarms.end(alarm, "", message);
   }
+}
+
+function stalledText(topic: string, partition: string): string {
+  return (
+    `topic ${topic} is stalled: tasks of ${partition} wait, handler slots are free, and none has started for ` +
+    `30 s. Nothing explains that, so it is a bug in Vouch: save /status, restart this node, and report it`
+  );
 }
 
 function slowestMember({ leaderStatus }: CoreStatus): string {

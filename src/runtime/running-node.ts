@@ -294,9 +294,6 @@ export class RunningNode implements AsyncDisposable {
       const task = `${partitionName(this.#names.topics, effect.pid).replace("/", ":")}:${effect.offset}`;
       const message = `the handler of ${task} hangs, and another node waits for its task: this process must be restarted`;
       this.#fail(new VouchError("closed", message));
-    } else if (effect.type === "stalled") {
-      const name = partitionName(this.#names.topics, effect.pid);
-      log(effect.isOver ? "info" : "error", `${name} ${effect.isOver ? "works again" : "is stalled"}`, {});
     } else this.#alarms.note(effect, this.#clock.now());
   }
 

@@ -69,6 +69,7 @@ const FROM_OTHER_TESTS: Readonly<Record<string, readonly string[]>> = {
     " cannot be read, so tasks with an id may wait: ",
   ],
   "test/runtime/observed.test.ts": ["the event loop stood still for "],
+  "test/runtime/reasons.test.ts": [" is stalled: tasks of "],
   "test/runtime/shortages.test.ts": ["too few nodes: only ", "no node has a handler for topic "],
   "test/runtime/slow-member.test.ts": ["): each waits for the leader and for the slowest"],
   "test/requirements/bad-input.test.ts": [" cannot be opened yet: Kafka ", ": connect ECONNREFUSED "],
