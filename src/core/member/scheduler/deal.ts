@@ -201,6 +201,7 @@ function shareOf(seat: Seat, lane: "retries" | "checks", slots: number): number 
   const share = tenthOf(slots) - (lane === "checks" && seat.topic.hasCheck ? seat.checking : seat.retrying);
   // In a failing topic the starts are scarce, not the slots.
   if (slots >= SLOTS_FOR_ALL_LANES && !seat.topic.health.isFailing) return share;
-  const isDue = seat.untriedSince[lane] >= Math.min(UNTRIED_PER_RETRY, Math.max(1, slots - 1));
-  return isDue ? Math.min(1, share) : 0;
+  const untriedEach = Math.min(UNTRIED_PER_RETRY, Math.max(1, slots - 1));
+  const starts = Math.min(slots - seat.used, seat.attemptsLeft) + Math.min(seat.untriedSince[lane], untriedEach);
+  return Math.min(share, Math.floor(starts / (untriedEach + 1)));
 }

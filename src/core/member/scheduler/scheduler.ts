@@ -8,6 +8,7 @@ import type { PartitionWindow } from "../window.ts";
 import { Claims } from "./claims.ts";
 import { Deal, type Taker } from "./deal.ts";
 import { Plan } from "./plan.ts";
+import { blameStall } from "./slow-start.ts";
 import { StallWatch } from "./stall-watch.ts";
 import { Turns } from "./turns.ts";
 
@@ -36,7 +37,7 @@ export class Scheduler {
 
   loopStalled(ms: number): void {
     const { ctx, slots } = this.#state;
-    for (const { slowStart, used } of slots.topics) slowStart.stalled(ms, used, ctx.now);
+    blameStall(slots.topics, ms, ctx.now);
   }
 
   /** `start` starts up to `most` tasks of a lane that are granted and reserved, and returns how many. */

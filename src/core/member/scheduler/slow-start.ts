@@ -4,21 +4,22 @@
  */
 
 /** The runtime tells the core when it could not run for this long. */
-export const STALL_MS = 500;
+export const STALL_MS = 1_000;
 /** Handlers that run for long cannot earn slots by ending. Their slots double after this time. */
 const DOUBLE_MS = 500;
 /** For a while after a stall the slots double more slowly: handlers that wait first show their cost late. */
 const WARY_DOUBLE_MS = 5_000;
 const WARY_MS = 60_000;
-/** A single stall below this may be the work of another topic. It takes no slots that have done no harm before. */
-const SHORT_STALL_MS = 3_000;
+/** Nobody knows which topic has caused a stall. One below this is no danger yet, so it costs a topic few slots. */
+const SHORT_STALL_MS = 2_500;
+const KEPT = 0.9;
 const HOLD_MS_MAX = 5_000;
 
 export class SlowStart {
   /** How many handlers and checks of the topic may run at once. */
   limit: number;
   readonly #most: number;
-  #harmless = 0; // how many ran when the last one ended in a calm time
+  #harmless = 0; // the most that ran when one of them ended in a calm time
   #doubleAt = 0;
   #heldUntil = -Infinity;
 
@@ -35,7 +36,7 @@ export class SlowStart {
   /** `used`: the slots in use, with those that become free now. */
   ended(count: number, used: number, now: number): void {
     if (now < this.#heldUntil) return;
-    this.#harmless = used;
+    this.#harmless = Math.max(this.#harmless, used);
     if (this.#isNeeded(used)) this.limit = Math.min(this.#most, this.limit + count);
   }
 
@@ -53,11 +54,21 @@ export class SlowStart {
   }
 
   stalled(ms: number, used: number, now: number): void {
-    if (used === 0) return;
-    const isSingle = ms < SHORT_STALL_MS && now >= this.#heldUntil;
     const fitting = Math.round((used * STALL_MS) / 2 / ms);
-    this.limit = Math.min(this.limit, Math.max(1, fitting, isSingle ? this.#harmless : 0));
-    this.#heldUntil = now + Math.min(HOLD_MS_MAX, 4 * ms);
+    const kept = ms < SHORT_STALL_MS ? Math.floor(KEPT * Math.min(this.#harmless, this.limit)) : 0;
+    this.limit = Math.min(this.limit, Math.max(1, fitting, kept));
+    this.#harmless = Math.min(this.#harmless, this.limit);
+    this.#heldUntil = now + Math.min(HOLD_MS_MAX, 2 * ms);
     this.#doubleAt = now + WARY_DOUBLE_MS;
   }
+}
+
+/**
+ * Takes slots from the topics that may have stalled the loop. If one of them is down to a single slot, a short stall is
+ * taken for the work of that handler. Otherwise the other topics would lose their slots too, to no avail.
+ */
+export function blameStall(topics: readonly { used: number; slowStart: SlowStart }[], ms: number, now: number): void {
+  const busy = topics.filter(({ used }) => used > 0);
+  const single = ms < SHORT_STALL_MS ? busy.filter(({ slowStart }) => slowStart.limit === 1) : [];
+  for (const { slowStart, used } of single.length > 0 ? single : busy) slowStart.stalled(ms, used, now);
 }

@@ -1,0 +1,231 @@
+/**
+ * One real node core in virtual time, with the default options. Its leader grants everything, its log commits
+ * everything, and tasks come back from `<topic>.later` when they are due. Each topic has one partition.
+ */
+import type { CoreEffect } from "../../../src/core/effects.ts";
+import { type CheckResult, type CoreEvent, Outcome, type ServiceTrouble, type Wait } from "../../../src/core/events.ts";
+import { LATER_FROM, partitionId, topicIndexOf } from "../../../src/core/identity.ts";
+import { bitAt, parseMetadata } from "../../../src/core/member/metadata.ts";
+import { STALL_MS } from "../../../src/core/member/scheduler/slow-start.ts";
+import { gives, type ReportMessage, Verdict } from "../../../src/core/messages.ts";
+import { covers } from "../../../src/core/ranges.ts";
+import { type CoreSettings, LIMITS, type TopicSettings } from "../../../src/core/settings.ts";
+import { topicWaits, waitOf } from "../../../src/inspect/task-waits.ts";
+import { Heap } from "../../support/heap.ts";
+import { OneMember } from "../one-member.ts";
+import { hashesOf, listOf, settingsOf, watermarkOf } from "../support.ts";
+
+export interface Ending {
+  readonly ms?: number;
+  /** The handler blocks the event loop for this long before it ends. */
+  readonly computeMs?: number;
+  readonly outcome?: keyof typeof Outcome;
+  readonly trouble?: ServiceTrouble;
+}
+
+export interface Task {
+  readonly topic: number;
+  readonly handler: () => Ending;
+  readonly starts: number[];
+  pid: number;
+  offset: number;
+  checks: number;
+  moves: number;
+  isRunning: boolean;
+  /** The leader answers the claim with "doubtful", and the question with "adopted". */
+  isSuspect: boolean;
+  end: string; // "executed", or the reason of its letter
+  endedAt: number;
+}
+
+const DEFAULTS = { attemptsMax: 5, retryBackoffMs: 200, retryBackoffMaxMs: 10_000, hasCheck: false };
+const SETTINGS = { limits: LIMITS, claimBatchMax: 1_024, checkConcurrency: 10, checkBackoffMs: 1_000, rowDelayMs: 25 };
+const TICK_MS = 20;
+const SERVER_MS = 2;
+
+export const REFUSED: Ending = { outcome: "failure", trouble: { retryAfterMs: null } };
+
+export class BusyNode {
+  readonly member: OneMember;
+  readonly notes: Extract<CoreEffect, { type: "topic-fails" | "stalled" }>[] = [];
+  check: (task: Task) => CheckResult = () => "not-executed";
+  /** False: the leader answers each claim with nothing, as a bug might. */
+  grants = true;
+  longestStallMs = 0;
+  readonly #logs = new Map<number, Task[]>();
+  readonly #metadata = new Map<number, { position: number; metadata: string }>();
+  readonly #timers = new Heap<{ at: number; order: number; run: () => void }>(
+    (a, b) => a.at < b.at || (a.at === b.at && a.order < b.order),
+  );
+  #order = 0;
+  #stamp = 0;
+  #stepAt: number;
+
+  constructor(topics: readonly Partial<TopicSettings>[] = [{}], settings: Partial<CoreSettings> = {}) {
+    const [base] = settingsOf("node").topics;
+    const all = topics.map((topic, i) => ({ ...base!, name: `topic${i}`, ...DEFAULTS, ...topic }));
+    const pids = all.flatMap((_, i) => [partitionId(i, 0), partitionId(i, LATER_FROM + 1)]);
+    for (const pid of pids) this.#logs.set(pid, []);
+    this.member = new OneMember({ settings: { ...SETTINGS, ...settings, topics: all } }).own({ pids, logEnd: 0 });
+    this.member.acknowledge();
+    this.#stepAt = this.now;
+    const tick = (): void => {
+      this.#step({ type: "tick" });
+      this.#after(TICK_MS, tick);
+    };
+    tick();
+  }
+
+  get now(): number {
+    return this.member.now;
+  }
+
+  get state() {
+    return this.member.core.member.state;
+  }
+
+  send(count: number, handler: () => Ending = () => ({}), { topic = 0, inMs = 0, isSuspect = false } = {}): Task[] {
+    const fresh = { pid: 0, offset: 0, checks: 0, moves: 0, isRunning: false, end: "", endedAt: Infinity };
+    const tasks = Array.from({ length: count }, () => ({ ...fresh, topic, handler, isSuspect, starts: [] }));
+    this.#deliver(partitionId(topic, 0), tasks, inMs > 0 ? { attempts: 0, ms: inMs } : undefined);
+    return tasks;
+  }
+
+  /** `each` is called after every event. */
+  run(ms: number, each?: () => void): void {
+    const until = this.now + ms;
+    while (this.#timers.first!.at <= until) {
+      const { at, run } = this.#timers.take();
+      this.member.now = Math.max(this.now, at);
+      run();
+      each?.();
+    }
+    this.member.now = Math.max(this.now, until);
+  }
+
+  /** The tasks that do not run and have not succeeded, and that a crash of all nodes would put in doubt now. */
+  needlessDoubts(): number {
+    let count = 0;
+    for (const [pid, { position, metadata }] of this.#metadata) {
+      const { mayRun, finals } = parseMetadata(metadata, position)!;
+      const log = this.#logs.get(pid)!;
+      for (let at = position; at < (mayRun.at(-1) ?? 0); at++)
+        if (covers(mayRun, at) && !bitAt(finals, at - position) && !log[at]?.isRunning && log[at]?.end !== "executed")
+          count++;
+    }
+    return count;
+  }
+
+  why({ pid, offset }: Task): string {
+    return waitOf(this.state, this.state.windows.get(pid)!, offset, this.now).waitsFor;
+  }
+
+  whyTopic(topic: number): string {
+    return topicWaits(this.state, this.now).find((each) => each.topic === topic)!.waitsFor;
+  }
+
+  #after(ms: number, run: () => void): void {
+    this.#timers.push({ at: this.now + ms, order: this.#order++, run });
+  }
+
+  #deliver(pid: number, tasks: readonly Task[], wait?: Wait): void {
+    const log = this.#logs.get(pid)!;
+    const fetchedFrom = log.length;
+    const offsets = tasks.map((task) => Object.assign(task, { pid, offset: log.push(task) - 1 }).offset);
+    const waits = new Map(wait === undefined ? [] : offsets.map((offset) => [offset, wait]));
+    const records = { offsets: Float64Array.from(offsets), hashes: hashesOf(offsets), ids: null, payloads: null };
+    const { ownership } = this.state.group;
+    const place = { pid, ownership, fetchedFrom, nextPosition: log.length, logEnd: log.length, logEpoch: 0 };
+    this.#step({ type: "delivered", batch: { ...place, ...records, waits } });
+  }
+
+  #step(event: CoreEvent): void {
+    const ms = this.now - this.#stepAt;
+    this.#stepAt = this.now;
+    this.longestStallMs = Math.max(this.longestStallMs, ms);
+    this.member.effects.length = 0;
+    if (ms >= STALL_MS) this.member.step({ type: "loop-stalled", ms });
+    this.member.step(event);
+    for (const effect of this.member.effects.splice(0)) this.#carryOut(effect);
+  }
+
+  #say(message: object): void {
+    const { connection, incarnation: to, epoch } = this.member;
+    this.#step({ type: "message", connection, to, message: { epoch, ...message } as never });
+  }
+
+  #carryOut(effect: CoreEffect): void {
+    if (effect.type === "topic-fails" || effect.type === "stalled") this.notes.push(effect);
+    else if (effect.type === "execute") for (const offset of effect.offsets) this.#execute(effect.pid, offset);
+    else if (effect.type === "set-aside") this.#setAside(effect);
+    else if (effect.type === "check") {
+      const task = this.#logs.get(effect.pid)![effect.offset]!;
+      task.checks++;
+      this.#after(1, () => this.#step({ ...effect, type: "check-result", answer: this.check(task) }));
+    } else if (effect.type === "commit") {
+      for (const commit of effect.commits) this.#metadata.set(commit.pid, commit);
+      const { number } = effect;
+      this.#after(SERVER_MS, () => this.#step({ type: "commit-result", number, outcome: "committed", reason: "" }));
+    } else if (effect.type === "send" && effect.message.kind === "report") {
+      const { message } = effect;
+      this.#after(SERVER_MS, () => this.#answer(message));
+    }
+  }
+
+  #answer({ number, claims, doubts, commits }: ReportMessage): void {
+    this.#say({ kind: "ack", number, leaseMs: 3_000 });
+    const batches = [...claims, ...doubts].map((question) => {
+      const log = this.#logs.get(question.pid)!;
+      const isDoubt = "ids" in question;
+      const results = Uint8Array.from(this.grants ? listOf(question.offsets) : [], (offset) =>
+        isDoubt ? Verdict.adopted : log[offset]!.isSuspect ? Verdict.doubtful : Verdict.granted,
+      );
+      const stamps = Float64Array.from(results.filter(gives), () => ++this.#stamp);
+      return { ...question, results, stamps, attempts: new Uint8Array(0), firsts: new Float64Array(0) };
+    });
+    if (batches.length > 0) this.#say({ kind: "verdicts", batches });
+    const rows = commits.map(({ pid, position }) => ({ ...watermarkOf(position), pid }));
+    if (rows.length > 0) this.#say({ kind: "watermarks", rows });
+  }
+
+  #execute(pid: number, offset: number): void {
+    const task = this.#logs.get(pid)![offset]!;
+    const { ms = 1, computeMs = 0, outcome = "success", trouble } = task.handler();
+    task.starts.push(this.now);
+    task.isRunning = true;
+    this.#after(ms, () => {
+      this.member.now += computeMs;
+      // All handlers that are due compute before the event loop turns.
+      this.#after(0, () => {
+        task.isRunning = false;
+        if (outcome === "success") Object.assign(task, { end: "executed", endedAt: this.now });
+        const handlerMs = this.now - task.starts.at(-1)!;
+        const ends = { offsets: Float64Array.of(offset), outcomes: Uint8Array.of(Outcome[outcome]) };
+        const troubles = new Map(trouble === undefined ? [] : [[offset, trouble]]);
+        this.#step({ type: "results", pid, ...ends, runMs: Uint32Array.of(handlerMs), handlerMs, troubles });
+      });
+    });
+  }
+
+  #setAside({ pid, offset, kind, reason, attempts, waitMs = 0, excuses }: Extract<CoreEffect, { type: "set-aside" }>) {
+    const task = this.#logs.get(pid)![offset]!;
+    this.#after(SERVER_MS, () => this.#step({ type: "set-aside-result", pid, offset, acknowledged: true }));
+    if (kind !== "later") {
+      Object.assign(task, { end: reason, endedAt: this.now });
+      return;
+    }
+    task.moves++;
+    task.isSuspect = reason !== "later";
+    const wait = { attempts, ms: 0, ...(excuses && { excuses: { ...excuses, agoMs: excuses.agoMs + waitMs } }) };
+    this.#after(waitMs, () => this.#deliver(partitionId(topicIndexOf(pid), LATER_FROM + 1), [task], wait));
+  }
+}
+
+/** How many tasks have each end. "" counts those without one. */
+export function endsOf(tasks: readonly Task[]): Record<string, number> {
+  return Object.fromEntries([...Map.groupBy(tasks, ({ end }) => end)].map(([end, some]) => [end, some.length]));
+}
+
+export function startsIn(tasks: readonly Task[], from: number, to: number): number {
+  return tasks.flatMap(({ starts }) => starts).filter((at) => at >= from && at < to).length;
+}

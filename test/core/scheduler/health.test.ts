@@ -1,0 +1,122 @@
+/** R23: what failures cost when the handlers' service is down. */
+import { expect, test } from "bun:test";
+import { BusyNode, type Ending, endsOf, REFUSED, startsIn } from "./busy-node.ts";
+
+const PLAIN: Ending = { outcome: "failure" };
+
+test("19 tasks that fail are no outage, and the 20th gives all of them their attempts back", () => {
+  const few = new BusyNode();
+  const dead = few.send(19, () => PLAIN);
+  few.run(10_000);
+  expect([endsOf(dead), few.notes]).toEqual([{ attempts: 19 }, []]);
+
+  const node = new BusyNode([{ attemptsMax: 2 }]);
+  const tasks = node.send(20, () => PLAIN);
+  node.run(100);
+  expect(tasks.map(({ offset }) => node.member.window.attemptsOf(offset))).toEqual(tasks.map(() => 0));
+  node.run(10_000);
+  expect([endsOf(tasks), node.notes]).toMatchObject([{ "": 20 }, [{ type: "topic-fails", isOver: false }]]);
+});
+
+test("a service that refuses for two minutes makes no dead letter on a quiet topic", () => {
+  const node = new BusyNode();
+  const backAt = node.now + 120_000;
+  const tasks = Array.from({ length: 45 }, () => {
+    node.run(3_000);
+    return node.send(1, () => (node.now < backAt ? REFUSED : {}))[0]!;
+  });
+  node.run(1_000);
+  expect(endsOf(tasks)).toEqual({ executed: 45 });
+});
+
+test("a failing topic starts one attempt per slot and second, and full speed returns with one success", () => {
+  const node = new BusyNode([{ concurrency: 20 }]);
+  const backAt = node.now + 10_000;
+  const tasks = node.send(3_000, () => (node.now < backAt ? REFUSED : {}));
+  node.run(11_000);
+  expect(startsIn(tasks, backAt - 5_000, backAt)).toBeWithin(90, 103);
+  expect(startsIn(tasks, backAt, node.now)).toBeGreaterThan(2_500);
+  expect(node.notes).toMatchObject([{ isOver: false }, { isOver: true }]);
+});
+
+test("while untried tasks wait in a failing topic, about one start in ten is a retry", () => {
+  const node = new BusyNode();
+  const tasks = node.send(3_000, () => REFUSED);
+  node.run(10_000);
+  const retries = tasks.flatMap(({ starts }) => starts.slice(1)).length;
+  expect(retries / startsIn(tasks, 0, node.now)).toBeWithin(0.05, 0.15);
+});
+
+test("a task moves to .later at its third excused failure, and at each one after that", () => {
+  const node = new BusyNode();
+  const [task] = node.send(1, () => REFUSED);
+  node.run(500);
+  expect([task!.starts.length, task!.moves]).toEqual([2, 0]);
+  node.run(3_000);
+  expect([task!.starts.length, task!.moves]).toEqual([5, 3]);
+});
+
+test.each([
+  [0, 5],
+  [20_000, 12],
+])("with outageMaxMs %d, a task whose service never comes back dies after %d calls", (outageMaxMs, calls) => {
+  const node = new BusyNode([{ outageMaxMs }]);
+  const [task] = node.send(1, () => REFUSED);
+  node.run(90_000);
+  expect([task!.end, task!.starts.length]).toEqual(["attempts", calls]);
+});
+
+test("a customer whose server refuses uses up attempts while the tasks of others succeed", () => {
+  const node = new BusyNode();
+  const [task] = node.send(1, () => REFUSED);
+  for (let i = 0; i < 200; i++) {
+    node.send(1);
+    node.run(50);
+  }
+  expect(task).toMatchObject({ end: "attempts", moves: 0 });
+});
+
+test("60 mails leave at the pace of a provider that takes 10 in 5 s and says when to come back", () => {
+  const node = new BusyNode([{ attemptsMax: 2 }]);
+  const taken = new Map<number, number>();
+  const tasks = node.send(60, () => {
+    const period = Math.floor(node.now / 5_000);
+    taken.set(period, (taken.get(period) ?? 0) + 1);
+    const retryAfterMs = 5_000 - (node.now % 5_000);
+    return taken.get(period)! <= 10 ? {} : { outcome: "failure", trouble: { retryAfterMs } };
+  });
+  node.run(26_000);
+  expect(endsOf(tasks)).toEqual({ executed: 60 });
+  expect(startsIn(tasks, 0, node.now)).toBe(60 + 50 + 40 + 30 + 20 + 10);
+});
+
+test("time-outs of a silent service are reported as no unknown runs, which would make the tasks poison", () => {
+  const node = new BusyNode([{ hasCheck: true }]);
+  const backAt = node.now + 30_000;
+  const silent: Ending = { ms: 300, outcome: "unknown", trouble: { retryAfterMs: null } };
+  const tasks = node.send(5, () => (node.now < backAt ? silent : {}));
+  const openRuns = new Set<number>();
+  node.run(45_000, () => node.state.windows.forEach(({ doubts }) => doubts.forEach((it) => openRuns.add(it.openRun))));
+  expect([endsOf(tasks), openRuns.has(1)]).toEqual([{ executed: 5 }, false]);
+});
+
+test("checks of a failing topic are paced, and tasks whose check is silent too move to other nodes", () => {
+  const node = new BusyNode([{ hasCheck: true }]);
+  node.check = () => "none";
+  const tasks = node.send(1_000, () => ({ ...REFUSED, outcome: "threw" }));
+  node.run(30_000);
+  expect(tasks.reduce((sum, { checks }) => sum + checks, 0)).toBeLessThan(30 * 10 + 20);
+  expect(tasks.filter(({ moves }) => moves === 0)).toEqual([]);
+});
+
+test("if each failure parks its task, one task runs at a time with pauses of up to 10 s, newest and oldest in turn", () => {
+  const node = new BusyNode();
+  const tasks = node.send(1_000, () => ({ ms: 10, outcome: "threw" }));
+  node.run(200);
+  const openedAt = node.now;
+  node.run(60_000);
+  const probes = tasks.filter(({ starts }) => starts[0]! > openedAt).toSorted((a, b) => a.starts[0]! - b.starts[0]!);
+  expect(probes.map(({ offset }) => offset > 500)).toEqual(Array.from({ length: 10 }, (_, i) => i % 2 === 0));
+  expect(probes[9]!.starts[0]! - probes[8]!.starts[0]!).toBeWithin(10_000, 10_100);
+  expect(endsOf(tasks)["unknown"]).toBeLessThan(70);
+});

@@ -1,0 +1,53 @@
+/** R21: the scheduler knows why each task waits, and says so when it does not. */
+import { expect, test } from "bun:test";
+import { BusyNode, REFUSED } from "./busy-node.ts";
+
+const LONG = () => ({ ms: 600_000 });
+
+test.each([
+  ["a free handler of its topic: 2 of 2 run (concurrency)", [{ concurrency: 2 }], LONG, 5_000],
+  ["a free handler: 100 of 100 run", [{}], LONG, 5_000],
+  ["a free handler: 99 of 100 run, and the rest is kept for other topics", [{}, {}], LONG, 5_000],
+  ["a free handler: 4 run, and the topic gains slots gradually", [{}], LONG, 100],
+  ["its turn: the topic is failing, so this node starts 100 attempts per second", [{}], () => REFUSED, 5_000],
+  [
+    "its turn: the topic is failing with unclear ends, so one task runs at a time",
+    [{}],
+    () => ({ outcome: "threw" }) as const,
+    5_000,
+  ],
+])("a task in a backlog, and its topic, wait for %s", (reason, topics, handler, ms) => {
+  const node = new BusyNode(topics);
+  const tasks = node.send(3_000, handler);
+  node.run(ms);
+  expect([node.why(tasks[2_500]!), node.whyTopic(0)]).toEqual([reason, reason]);
+  node.run(40_000);
+  expect(node.notes.filter(({ type }) => type === "stalled")).toEqual([]);
+});
+
+test("a task waits for its time, for its service, or for the task that commits cannot pass", () => {
+  const node = new BusyNode([{}], { uncommittedSpanMax: 10 });
+  const [delayed] = node.send(1, undefined, { inMs: 20_000 });
+  const [told] = node.send(1, () => ({ outcome: "failure", trouble: { retryAfterMs: 20_000 } }));
+  const far = node.send(20).at(-1)!;
+  node.run(1_000);
+  expect([delayed!, told!, far].map((task) => node.why(task))).toEqual([
+    "its time (run-at)",
+    "attempt 1 of 5, after a back-off: its service is down or busy",
+    "the task at offset 0: commits cannot pass it (--uncommitted-span-max)",
+  ]);
+});
+
+test("a topic is stalled after 30 s in which its claims bring nothing, until a task starts", () => {
+  const node = new BusyNode();
+  node.grants = false;
+  node.send(1);
+  node.run(29_000);
+  expect(node.notes).toEqual([]);
+  node.run(2_000);
+  expect(node.notes).toEqual([{ type: "stalled", pid: 0, isOver: false }]);
+  node.grants = true;
+  node.send(1);
+  node.run(500);
+  expect(node.notes.at(-1)).toEqual({ type: "stalled", pid: 0, isOver: true });
+});

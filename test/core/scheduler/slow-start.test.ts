@@ -1,0 +1,55 @@
+/** R21: handlers that compute do not block the event loop for long. */
+import { expect, test } from "bun:test";
+import { BusyNode, endsOf } from "./busy-node.ts";
+
+test("handlers that wait 20 ms and then compute for 250 ms stall the loop for less than the lease", () => {
+  const node = new BusyNode();
+  const tasks = node.send(150, () => ({ ms: 20, computeMs: 250 }));
+  node.run(45_000);
+  expect(endsOf(tasks)).toEqual({ executed: 150 });
+  expect(node.longestStallMs).toBeLessThan(2_500);
+});
+
+test("handlers that wait a second before they compute stall the loop for less than the lease", () => {
+  const node = new BusyNode();
+  const tasks = node.send(150, () => ({ ms: 1_000, computeMs: 250 }));
+  node.run(120_000);
+  expect(endsOf(tasks)).toEqual({ executed: 150 });
+  expect(node.longestStallMs).toBeLessThan(3_000);
+});
+
+test("a topic that was quiet begins a burst with few handlers", () => {
+  const node = new BusyNode();
+  for (let i = 0; i < 200; i++) {
+    node.send(1);
+    node.run(100);
+  }
+  node.send(150, () => ({ ms: 20, computeMs: 250 }));
+  node.run(10_000);
+  expect(node.longestStallMs).toBeLessThan(2_500);
+});
+
+test("handlers that only wait get all slots: quick ones by ending, long ones within three seconds", () => {
+  for (const [ms, withinMs] of [
+    [10, 200],
+    [600_000, 3_000],
+  ] as const) {
+    const node = new BusyNode();
+    node.send(5_000, () => ({ ms }));
+    let most = 0;
+    node.run(withinMs, () => (most = Math.max(most, node.state.slots.running)));
+    expect(most).toBe(100);
+  }
+});
+
+test.each([250, 1_500])(
+  "a topic that only waits keeps most of its slots beside one that computes for %d ms",
+  (computeMs) => {
+    const node = new BusyNode([{}, {}]);
+    node.send(10_000, () => ({ ms: 1_000 }));
+    node.run(5_000);
+    node.send(500, () => ({ ms: 20, computeMs }), { topic: 1 });
+    node.run(60_000);
+    expect(node.state.slots.topics[0]!.slowStart.limit).toBeGreaterThan(50);
+  },
+);
