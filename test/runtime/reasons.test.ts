@@ -102,3 +102,15 @@ test("all tasks of a topic fail: the alarm is 1 until one succeeds", async () =>
   isDown = false;
   while (!(await metrics(node)).includes('vouch_alarm{alarm="topic-fails"} 0')) await Bun.sleep(20);
 });
+
+test("a handler hangs: the alarm is 1 until the handler ends", async () => {
+  await using cell = await EmbeddedCell.open();
+  await cell.produce("orders", [{ value: "1" }]);
+  const gate = Promise.withResolvers<void>();
+  const tasks = tasksOf({ execute: () => gate.promise, handlerTimeoutMs: 100 });
+  const node = await cell.start(tasks, { httpListen: LOCAL });
+  while (!(await metrics(node)).includes('vouch_alarm{alarm="handler-hangs"} 1')) await Bun.sleep(20);
+  expect(textOf(node.status())).toContain("a: the handler of orders:0:0 hangs");
+  gate.resolve();
+  while (!(await metrics(node)).includes('vouch_alarm{alarm="handler-hangs"} 0')) await Bun.sleep(20);
+});
