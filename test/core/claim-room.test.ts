@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { Verdict } from "../../src/core/messages.ts";
 import { OneMember } from "./one-member.ts";
 
-test("C3: the first tasks of a partition run, though grants for later tasks fill the room for claims", () => {
+test("C3: the first tasks of a partition run, though the node holds many grants for later tasks", () => {
   const member = new OneMember({ settings: { concurrency: 2, claimBatchMax: 16 } }).own().deliver(0, 60);
   const { number, ownership } = member.claims[0]!;
   const results = new Uint8Array(16).fill(Verdict.granted).fill(Verdict.full, 0, 4);
@@ -12,5 +12,8 @@ test("C3: the first tasks of a partition run, though grants for later tasks fill
     member.tick(200);
     member.claim();
   }
-  expect(member.started).toEqual([0, 1]);
+  expect(member.started).toEqual([4, 5]); // while the table was full, the granted tasks came next
+  for (const offset of [4, 5]) member.end(offset, "success");
+  member.commitAll();
+  expect(member.started).toEqual([4, 5, 0, 1]);
 });

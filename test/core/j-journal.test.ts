@@ -41,6 +41,8 @@ test("J2: a node commits a finished task, or calls it final, only when the journ
   member.tick(200);
   member.end(0, "success");
   rowsWritten(member, 1); // the journal now has the row of task 1 only
+  member.commitDone();
+  member.tick(100);
   expect(member.window.committable).toBe(0);
   expect([0, 1].map((offset) => bitAt(member.lastCommit.finals, offset))).toEqual([false, true]);
   member.commitDone();
@@ -264,8 +266,9 @@ test("J6: a node tells which record a letter came from, and asks about the lette
   const member = new OneMember().own({ idPrefix: "tasks@topic:" });
   member.deliver(0, 2, ["tasks@topic:0:1", "tasks@another topic:0:1"]);
   member.tick(5);
-  expect(member.report.doubts).toMatchObject([{ ids: ["tasks@topic:0:1"], originals: Float64Array.of(0, 1) }]);
-  expect(member.report.claims.map(({ offsets }) => listOf(offsets))).toEqual([[1]]);
+  const doubts = member.reports.flatMap((report) => report.doubts);
+  expect(doubts).toMatchObject([{ ids: ["tasks@topic:0:1"], originals: Float64Array.of(0, 1) }]);
+  expect(member.claimed).toEqual([1]);
 });
 
 test("J10: if a record no longer has the row that the index knows, the task is in doubt", () => {

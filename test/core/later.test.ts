@@ -72,7 +72,7 @@ test("R23: a task that is meant for later moves without a run; a nearer one wait
   ]);
   member.fetched(0, [0, 1, 2], 3, { waits });
   member.claim();
-  expect([...contentAbove(member.core.member.state, member.window, 0, 1).mayRun]).toEqual([2, 3]);
+  expect(member.lastCommit.mayRun).toEqual([2, 3]);
   member.answerAll();
   member.commitAll();
   expect(member.all("set-aside")).toMatchObject([{ kind: "later", offset: 0, attempts: 0, waitMs: 3_600_000 - 6 }]);

@@ -63,15 +63,18 @@ test("rule C1: a commit that got no answer can hold a task back until two later 
 
 test("rule C1: after a refused commit nothing starts until the next rebalance", () => {
   const startsAfter = (outcome: "committed" | "refused"): number => {
-    const member = granted(100, { settings: { concurrency: 2 } });
+    const member = granted(1_000, { settings: { concurrency: 2 } });
     const running = (): number[] => member.started.filter((offset) => member.stateOf(offset) === State.executing);
-    for (let i = 0; i < 10; i++) {
+    for (let i = 0; i < 20; i++) {
       for (const offset of running()) member.end(offset, "success");
       member.tick(2);
       member.commitDone();
     }
-    member.tick(100);
-    expect(member.core.member.commits.busy).toBe(true);
+    while (!member.core.member.commits.busy) {
+      member.end(running()[0]!, "success");
+      member.tick(30);
+    }
+    expect(member.window.mayRun.mayStart(member.started.length)).toBe(true);
     const before = member.started.length;
     member.commitDone(outcome);
     for (const offset of running()) member.end(offset, "success");
@@ -204,19 +207,18 @@ test("rule C2: a node without a lease names all tasks of the last commit, becaus
 
 test("rule C2: when the last commit is gone, a new owner names the tasks that may have run according to its table", () => {
   const member = new OneMember({ settings: { concurrency: 3 } }).own({ committed: null, logEnd: 100 });
-  expect(named(member)).toEqual([0, 1, 2]);
+  expect(named(member)).toEqual([]);
   member.barrier();
   member.say(syncChunk(1, true));
   const ended = { 5: Phase.executed, 6: FREE_FLAG };
   const phases = { 3: Phase.executing, 4: Phase.granted, 7: FREE_FLAG | DIRTY_FLAG, ...ended };
   member.say({ kind: "delta", epoch: 1, delta: deltaOf(phases) });
-  const mayHaveRun = (): number[] => named(member).filter((offset) => offset >= 3);
   member.own({ committed: null, logEnd: 100 });
-  expect(mayHaveRun()).toEqual([3, 4, 7]);
+  expect(named(member)).toEqual([3, 4, 7]);
   member.deliver(0, 10);
   member.answerClaim(Verdict.doubtful);
   member.barrier();
-  expect(mayHaveRun()).toEqual([3, 4, 5, 7]);
+  expect(named(member)).toEqual([3, 4, 5, 7]);
 });
 
 test("rule C2: when the last commit is gone, a new owner also names a letter that another node runs", () => {
@@ -261,14 +263,27 @@ test("rule C2: a node that drains commits how the named tasks ended, also when i
   });
 });
 
-test("rule C3: a commit names one task next in line per handler slot, and none beyond the log's end or the span", () => {
-  const next = (concurrency: number, logEnd: number): number =>
-    named(granted(0, { settings: { concurrency } }, { logEnd })).length;
-  expect([next(10, 1_000), next(1, 1_000), next(10, 1), next(10, 0)]).toEqual([10, 2, 1, 0]);
+test("rule C3: a commit reserves one task per free slot, and none that is not delivered or lies beyond the span", () => {
+  const next = (concurrency: number, delivered: number): number =>
+    named(new OneMember({ settings: { concurrency } }).own().deliver(0, delivered)).length;
+  expect([next(10, 100), next(1, 100), next(10, 1), next(10, 0)]).toEqual([10, 1, 1, 0]);
 
   const spanned = granted(40, { settings: { uncommittedSpanMax: 10 } });
   spanned.commitAll();
   expect(named(spanned)).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
+});
+
+test("rule C3: for quick handlers a commit reserves records that are not fetched yet, but none beyond the log's end", () => {
+  const reservedAfter = (delivered: number): number[] => {
+    const member = granted(delivered, { settings: { concurrency: 1_000 } }, { logEnd: 1_000 });
+    for (let offset = 0; offset < delivered; offset++) member.end(offset, "success");
+    member.tick(100);
+    member.commitDone();
+    member.tick(100);
+    return named(member);
+  };
+  expect(reservedAfter(10).length).toBeWithin(15, 21);
+  expect(reservedAfter(997)).toEqual([997, 998, 999]);
 });
 
 test("rule C3: quick handlers need few commits, and commits without an answer do not name more and more", () => {
@@ -278,6 +293,7 @@ test("rule C3: quick handlers need few commits, and commits without an answer do
     while (ended < member.started.length) member.end(member.started[ended++]!, "success");
   };
   endAll();
+  member.commitDone("unknown"); // this one was sent when the first handler had ended
   let before = Infinity;
   for (let i = 0; i < 10; i++) {
     member.tick(200);
@@ -377,19 +393,16 @@ test("rule C3: the last commit before a rebalance, and all commits of a draining
 });
 
 test("rule C3: a node that drains commits at once that it will start nothing more, since it may be killed soon", () => {
-  const member = granted(20, { settings: { concurrency: 3 } });
-  member.commitAll();
-  member.end(0, "success");
-  for (let i = 0; i < 3; i++) {
+  const member = granted(3, { settings: { concurrency: 5 } }).deliver(3, 10); // the second claim gets no answer
+  for (let i = 0; i < 2; i++) {
     member.commitAll();
     member.tick(1_000);
   }
   expect(member.core.member.commits.busy).toBe(false);
-  expect(named(member).length).toBeGreaterThan(3);
+  expect(named(member)).toEqual([0, 1, 2, 3, 4]);
   member.step({ type: "drain" });
-  member.tick(100);
+  expect(named(member)).toEqual([0, 1, 2]);
   member.commitDone();
-  expect(named(member)).toEqual([1, 2, 3]);
   member.tick(1_000);
   expect(member.core.member.commits.busy).toBe(false);
 });

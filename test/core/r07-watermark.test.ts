@@ -91,9 +91,11 @@ test("R7: the watermark never falls", () => {
 });
 
 test("R7: records that are delivered again below the watermark are dropped, and none above it", () => {
-  const member = new OneMember().own({ info: { watermark: 3 } }).deliver(0, 6);
+  const member = new OneMember().own({ info: { watermark: 3 } }).deliver(0, 6, [], { claim: false });
   const states = [0, 2, 3, 5].map((offset) => member.stateOf(offset));
-  expect(states).toEqual([State.recorded, State.recorded, State.asked, State.asked]);
+  expect(states).toEqual([State.recorded, State.recorded, State.held, State.held]);
+  member.claim();
+  expect(member.claimed).toEqual([3, 4, 5]);
   expect(member.all("commit").flatMap(({ commits }) => commits.map(({ position }) => position))).not.toContain(6);
   expect(member.window.committable).toBe(3);
 });

@@ -37,8 +37,9 @@ test("R14: a partition with a long gap pauses until everything before the gap is
   expect(member.all("resume")).toEqual([]);
   member.end(1, "success");
   member.tick(100);
-  member.commitDone();
+  member.commitAll();
   member.acknowledge();
+  expect(member.window.committed).toBe(2);
   expect(member.all("resume")).toEqual([]);
   member.raise(2);
   expect(member.all("resume")).toHaveLength(1);

@@ -42,13 +42,18 @@ test("R15: a node claims nothing before its anchor is committed and its leader h
 test("R15: a commit that only shows who owns the partition is no anchor, and names the same tasks as before", () => {
   const member = new OneMember();
   member.assign({ committed: 0, metadata: metadataOf({ position: 0, mayRun: [7, 9] }), logEnd: 50 });
+  member.deliver(0, 10, [], { claim: false });
   member.followNext();
   member.tick();
+  expect(member.lastCommit).toMatchObject({ from: 0, mayRun: [7, 9] });
+  member.commitDone("unknown");
+  member.acknowledge(); // with a lease, the node could start tasks
+  member.tick(100);
+  expect(member.all("commit")).toHaveLength(2);
   expect(member.lastCommit).toMatchObject({ from: 0, mayRun: [7, 9] });
   member.commitDone();
   member.tick(600);
   member.inform();
-  member.deliver(0, 10, [], { claim: false });
   member.tick(600);
   expect(member.claimed).toEqual([]);
   member.commitDone();
@@ -211,8 +216,12 @@ test("R15, E18: a commit says how far the log was read, and the log epoch there;
   member.deliver(4, 4, [], { logEpoch: 3 });
   member.answerClaim();
   member.commitAll();
+  member.tick(50);
   for (const offset of [0, 2, 3, 5, 6]) member.end(offset, "success");
-  member.tick(1_000);
+  member.tick(20);
+  member.commitDone();
+  member.tick(79); // the handlers still count as quick, so the commit reserves records that were not read
+  member.tick(1);
   const { position, metadata } = member.last("commit").commits[0]!;
   const { logEpoch, mayRun, finals } = member.lastCommit;
   expect({ position, logEpoch, finals }).toEqual({ position: 1, logEpoch: 3, finals: Uint8Array.of(0b110110) });

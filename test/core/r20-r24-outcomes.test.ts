@@ -57,7 +57,7 @@ test("J5: a record that was given back is new when a record with an equal hash r
 
 test("R20: tasks without a check are claimed ahead like all others", () => {
   const claimed = (topic: { hasCheck: boolean; onUnknown: OnUnknown }): number =>
-    new OneMember({ topic, settings: { concurrency: 8, claimBatchMax: 16 } }).own().deliver(0, 100).claimed.length;
+    new OneMember({ topic, settings: { concurrency: 8, claimBatchMax: 24 } }).own().deliver(0, 100).claimed.length;
   const checked = claimed({ hasCheck: true, onUnknown: "park" });
   expect(checked).toBeGreaterThan(16);
   for (const onUnknown of ["park", "drop", "execute"] as const)
@@ -585,16 +585,20 @@ test("a task whose record cannot be decoded for the check is dead at once", () =
   expect(member.last("set-aside")).toMatchObject({ kind: "dead", reason: "invalid" });
 });
 
-test("if a record cannot be decoded yet, the node tries again after a pause and counts no attempt", () => {
-  const member = granted(1, { topic: { attemptsMax: 1, retryBackoffMaxMs: 1_000 } });
-  for (let times = 1; times < 5; times++) {
-    expect(member.started).toHaveLength(times);
+test("if a record cannot be decoded yet, the node tries again after a growing pause and counts no attempt", () => {
+  const member = granted(1, { topic: { attemptsMax: 1, retryBackoffMs: 400 } });
+  for (const [times, pauseMs] of [
+    [1, 400],
+    [2, 800],
+  ] as const) {
     member.end(0, "notYet");
-    member.tick(100);
+    member.tick(pauseMs - 20);
+    member.commitAll();
     expect(member.started).toHaveLength(times);
-    member.tick(1_500);
+    member.tick(20);
     member.commitAll();
     member.acknowledge();
+    expect(member.started).toHaveLength(times + 1);
   }
   expect([...member.last("execute").attempts]).toEqual([1]);
 });
@@ -607,7 +611,7 @@ test("R23: if the server of `decode` stays down, the task moves to the later top
     member.commitAll();
     member.acknowledge();
   }
-  expect(member.started.length).toBeGreaterThan(2);
+  expect(member.started).toHaveLength(3);
   expect(member.all("set-aside")).toMatchObject([{ kind: "later", reason: "later", attempts: 0 }]);
 });
 

@@ -22,7 +22,7 @@ function deliverToSecond(member: OneMember): number {
 }
 
 test("R21: grants in a stopped partition take no room from the claims of the others", () => {
-  const member = ownerOfTwo({ settings: { concurrency: 2, claimBatchMax: 16 } }, 100);
+  const member = ownerOfTwo({ settings: { concurrency: 10, claimBatchMax: 16 } }, 100);
   member.step(STOP);
   member.answerClaim();
   expect(member.started).toEqual([]);
@@ -116,7 +116,7 @@ test("R14: a node commits nothing more in a partition that was replaced, or whos
       member.commitDone();
     }
     const { window } = member;
-    expect(window.mayRun.namedAhead).toBeGreaterThan(2);
+    expect(window.mayRun.reserved).toBeGreaterThan(2);
     if (problem === "replaced") member.step({ ...STOP, problem, detail: "another topic" });
     else {
       member.tick(200);

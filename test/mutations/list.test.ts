@@ -15,7 +15,7 @@ async function textOf(path: string): Promise<string> {
 async function ruleTests(
   names = /^(r\d\d|may-run|j-journal).*\.test\.ts$/,
 ): Promise<{ file: string; title: string }[]> {
-  const files = (await readdir(join(ROOT, "test/core"))).filter((name) => names.test(name));
+  const files = (await readdir(join(ROOT, "test/core"), { recursive: true })).filter((name) => names.test(name));
   const found: { file: string; title: string }[] = [];
   for (const name of files) {
     const text = await textOf(`test/core/${name}`);

@@ -43,14 +43,14 @@ export const mutations: readonly Mutation[] = [
     },
     "R23: a task that is meant for later moves without a run; a nearer one waits in its partition, and no commit names it":
       {
-        "r23-start-time": ["if (at !== undefined) return at > state.ctx.now ? at : 0;", ""],
-        "r23-later-named": [" && (window.startsAt.get(offset) ?? 0) <= now;", ";"],
+        "r23-start-time": ["if (at > state.ctx.now) waitUntil(state, window, offset, at);", ""],
+        "r23-later-named": ["if (at > 0) {\n      this.lanes.delay", "if (false) {\n      this.lanes.delay"],
       },
     "R23: while a record is being written, commits say so, because the next owner may find a letter of the task": {
       "r23-later-letter": ["if (tried > 0 || standing === State.writing)", "if (tried > 0)"],
     },
     "R23: a task that comes back when it is due goes on with its attempts, at once": {
-      "r23-later-attempts": ["    window.recall(offset, { attempts });\n    window.startsAt", "    window.startsAt"],
+      "r23-later-attempts": ["this.recall(offset, { attempts });", ""],
     },
   }),
   ...of("hanging.test.ts", {
@@ -85,39 +85,45 @@ export const mutations: readonly Mutation[] = [
       "j5-hangs-forever": ["return this.#leader.connected(on) || !holders.isGone(on, pid);", "return true;"],
     },
   }),
-  ...of("topic-shares.test.ts", {
-    "R21: a topic cannot take all handler slots from another": {
-      "r21-shares": ["this.free - others)", "this.free)"],
+  ...of("scheduler/topic-shares.test.ts", {
+    "R21: a topic cannot take all handler slots from another, and a free slot goes to the topic that uses the fewest": {
+      "r21-shares": ["this.#free - this.#keptBeside(open)", "this.#free"],
+      "r21-least-used": ["a.used - b.used || ", "b.used - a.used || "],
+    },
+    "R21: idle topics keep one slot each, and together at most a tenth": {
+      "r21-kept-tenth": ["Math.min(idle, this.concurrency - withoutTenth(this.concurrency))", "idle"],
     },
     "R21: a topic can have a limit of its own, and slots are kept only for topics that this node works on": {
-      "r21-most": ["return Math.min(topic.most - usedBy(topic), ", "return Math.min(Infinity, "],
-      "r21-absent": ["topic.kept = present.has(index) ? ", "topic.kept = true ? "],
+      "r21-most": ["Math.min(settings.concurrency, concurrency);", "settings.concurrency;"],
+      "r21-absent": ["of slots.present) if ((this.#seats", "of slots.topics) if ((this.#seats"],
     },
     "R21: with more topics than slots, each topic can still start a task when a slot is free": {
-      "r21-last-slot": ["Math.max(Math.min(own, this.free), this.free - others)", "this.free - others"],
+      "r21-last-slot": ["seat.used === 0 ? 1 : 0", "0"],
     },
     "R21: two partitions with a backlog get the same share, however many idle partitions the node has": {
       "r21-equal-turns": ["this.#last.set(pid, ++this.#count);", ""],
     },
-    "R23: when 20 tasks have failed one after the other, one task at a time is tried, and no attempt is used up": {
-      "r23-outage-unseen": ["else return this.#begin(topic, last);", "else return false;"],
-      "r23-outage-probes": ["topic.most = 1;", ""],
-      "r23-gives-back": ["each.window.giveBack(each.offset, each.attempts);", ""],
-    },
-    "R23: after the first success the number of tasks at a time doubles, and failures use up attempts again": {
-      "r23-outage-ends": ["Infinity : 2 * topic.most;", "Infinity : topic.most;"],
-    },
-    "R23: during an outage each task is tried once before one is tried again, so one that succeeds is found soon": {
-      "r23-outage-pauses": ["if (topic.tried.has(key)) {", "if (true) {"],
-    },
-    "R23: if an outage was short, the next one begins only when twice as many tasks have failed": {
-      "r23-outage-short": ["Math.min(LEAST_MAX, 2 * topic.least)", "topic.least"],
+  }),
+  ...of("scheduler/outage.test.ts", {
+    "R23: when 20 tasks have failed one after the other, a slot starts one attempt per second, and none is used up": {
+      "r23-outage-unseen": ["this.isFailing = true;", ""],
+      "r23-outage-probes": ["this.#attemptTokens.take(offsets.length, now);", ""],
+      "r23-gives-back": ["each.window.giveBack(each.offset, each.attemptsBefore);", ";"],
     },
     "R23: if a task's partition moves during an outage, the task's failure uses up no attempt": {
-      "r23-outage-moved": [" && !state.outages.isUnderWay(pid);", ";"],
+      "r23-outage-moved": [" || state.slots.of(pid).health.isFailing);", ");"],
+    },
+    "R23: after the first success all slots work again, and failures use up attempts": {
+      "r23-outage-ends": ["    this.isFailing = false;\n", ""],
+    },
+    "R23: during an outage one start in ten is a retry while untried tasks wait, so one that succeeds is found soon": {
+      "r23-outage-untried-first": [" && !seat.topic.health.isFailing) return share;", ") return share;"],
+    },
+    "R23: after an outage, the next one begins only when 20 more tasks have failed": {
+      "r23-outage-early": ["this.#failures.length < FAILURES_MIN", "this.#failures.length < FAILURES_MIN - 1"],
     },
     "R23: tasks that fail while others succeed use up their attempts": {
-      "r23-outage-needs-all": ["if (topic.failed.size > 0) topic.failed.clear();", ""],
+      "r23-outage-needs-all": ["this.#failures.length = 0;", ""],
     },
   }),
   ...of("j-journal.test.ts", {
@@ -318,19 +324,24 @@ export const mutations: readonly Mutation[] = [
     "rule C2: a node that drains commits how the named tasks ended, also when it fetches nothing more": {
       "c2-unread": ["(last && window.namesUnread)", "(false)"],
     },
-    "rule C3: a commit names one task next in line per handler slot, and none beyond the log's end or the span": {
-      "c3-log-end": ["Math.min(at + next - ahead, window.log.end, limit,", "Math.min(at + next - ahead, limit,"],
+    "rule C3: a commit reserves one task per free slot, and none that is not delivered or lies beyond the span": {
+      "c3-free-slots": ["at < end && count < most; at++", "at < end; at++"],
+      "c3-span": ["Math.min(window.fetchPosition, this.#spanEnd(window));", "window.fetchPosition;"],
+    },
+    "rule C3: for quick handlers a commit reserves records that are not fetched yet, but none beyond the log's end": {
+      "c3-log-end": ["fetchPosition + most, log.end, ", "fetchPosition + most, "],
+      "c3-unfetched": ["plan.takeUnfetched([...state.windows.values()].filter(isWorking));", ""],
     },
     "rule C3: quick handlers need few commits, and commits without an answer do not name more and more": {
-      "c3-quick": ["Math.ceil(2 * Math.min(this.#best, possible))", "0"],
+      "c3-quick": ["deal.dealAhead(INTERVALS_RESERVED * state.ctx.settings.commitIntervalMs);", ""],
     },
     "rule C3: after a crash few tasks are in doubt, also when slow tasks followed many quick ones": {
-      "c3-taken-back": ['|| (namesMany && window.mayRun.namedAhead > 0 && window.stopped === "");', ";"],
+      "c3-taken-back": ["const isSlow = running > 0 &&", "const isSlow = false &&"],
     },
     "rule C3: a node does not ask for tasks beyond the span, and makes no commits to name them": {
       "c3-beyond-the-span": [
-        "return Math.min(fetchPosition, committed + this.#state.ctx.settings.uncommittedSpanMax);",
-        "return Math.min(fetchPosition, committed + this.#state.ctx.settings.limits.slotsMax);",
+        "committed + this.ctx.settings.uncommittedSpanMax);",
+        "committed + this.ctx.settings.limits.slotsMax);",
       ],
     },
     "rule C3: a commit names tasks that run or ended unknown; for failed tasks it has the number of attempts": {
@@ -340,10 +351,13 @@ export const mutations: readonly Mutation[] = [
       "c3-blind-run": ["if ((this.flags[slot]! & RUN_BLINDLY) === 0)", ""],
     },
     "rule C3: the last commit before a rebalance, and all commits of a draining node, name only started tasks": {
-      "c3-last-commit": ["const startsNone = draining || ", "const startsNone = "],
+      "c3-last-commit": [
+        "if (!state.mayStart()) return plan;\n    const deal = new Deal(state, this.#line(), plan);",
+        "const deal = new Deal(state, this.#turns.line(state.windows.values(), hasWork), plan);",
+      ],
     },
     "rule C3: a node that drains commits at once that it will start nothing more, since it may be killed soon": {
-      "c3-drain": ["(draining && slots.running > 0) || ", ""],
+      "c3-drain": ["window.mayRun.reserved > next.count ||", ""],
     },
     "rule C3: a commit names at most 64 ranges; the nearest are merged": {
       "c3-ranges": ["if (ranges.length > 2 * this.#most) this.#mergeNearest();", ""],
@@ -381,12 +395,12 @@ export const mutations: readonly Mutation[] = [
       "c5-older-owner": ["owner.mayRun = isLatest &&", "owner.mayRun = "],
     },
   }),
-  ...of("pace.test.ts", {
+  ...of("scheduler/pace.test.ts", {
     "rule C3: ten slow handlers that end in one moment do not count as quick": {
-      "c3-lockstep": ["2 * Math.min(this.#best, possible)", "2 * this.#best"],
+      "c3-lockstep": ["Math.min(this.#bestAt(now), possible)", "this.#bestAt(now)"],
     },
-    "rule C3: while no handler ends, a commit names one task per slot": {
-      "c3-slow-again": ["if (ended === 0 && running > 0) this.#best = 0;", ""],
+    "rule C3: while handlers run and none ends, no slot is expected to become free": {
+      "c3-slow-again": ["if (isSlow || this.#ended === 0)", "if (this.#ended === 0)"],
     },
   }),
   ...of("r01-r02-epochs.test.ts", {
@@ -920,12 +934,12 @@ export const mutations: readonly Mutation[] = [
   }),
   ...of("r15-cold-start.test.ts", {
     "R15: a node claims nothing before its anchor is committed and its leader has answered the partition report": {
-      "r15-report-first": ["if (!window.anchored || !window.infoKnown || ", "if (!window.anchored || "],
-      "r15-unanchored": ["if (!window.anchored || !window.infoKnown || ", "if (!window.infoKnown || "],
+      "r15-report-first": ["=== 0 || !window.anchored || !window.infoKnown || ", "=== 0 || !window.anchored || "],
+      "r15-unanchored": ["=== 0 || !window.anchored || !window.infoKnown || ", "=== 0 || !window.infoKnown || "],
     },
     "R15: a commit that only shows who owns the partition is no anchor, and names the same tasks as before": {
       "r15-no-anchor": ["    if (anchors) window.anchor();\n", "    window.anchor();\n"],
-      "r15-proof-names-nothing": ["draining || !window.infoKnown || window.stopped", "draining || window.stopped"],
+      "r15-proof-names-nothing": ['return infoKnown && stopped === "";', 'return stopped === "";'],
     },
     "R15: a node reports its partition to a new leader only after a commit has shown that the node still owns it": {
       "r15-old-answer": ['"committed" && inFlight.epoch === this.#state.epoch', '"committed"'],
@@ -1168,16 +1182,16 @@ export const mutations: readonly Mutation[] = [
     },
     "R20: tasks without a check are claimed ahead like all others": {
       "r20-claimed-ahead": [
-        "if (most <= 0 || !this.#isClaimable(window)) continue;",
-        "if (most <= 0 || !this.#isClaimable(window) || !this.#state.ctx.topic(window.pid).hasCheck) continue;",
+        "return window.nextHeld() < this.#endOf(",
+        "return this.#state.ctx.topic(window.pid).hasCheck && window.nextHeld() < this.#endOf(",
       ],
     },
     "R20: a check that does not know is asked again with growing pauses, up to checkAttemptsMax times": {
-      "r20-backs-off": ["doubt.checking || doubt.checkAt > state.ctx.now) continue;", "doubt.checking) continue;"],
+      "r20-backs-off": ["checkBackoffMs * pauses * ", "checkBackoffMs * "],
     },
     "R20: a task that may have run starts only if its check says that it did not": {
       "r20-answers": ['if (answer === "executed") {', 'if (answer !== "unknown") {'],
-      "r20-checked-first": ["if (hasCheck) ask(state, window, doubt);", "if (false) ask(state, window, doubt);"],
+      "r20-checked-first": ["else if (hasCheck) {", "else if (false) {"],
     },
     "R20: a task starts as soon as its check has answered; if it cannot start at that moment, it is checked again": {
       "r20-answer-in-time": [
@@ -1207,29 +1221,33 @@ export const mutations: readonly Mutation[] = [
       "r21-no-share": ["kept - entries);", "0);"],
     },
     "R21: when the table was full, a node claims the tasks again a little later; they are not in doubt": {
-      "r21-full-asks-again": ["return now >= window.fullUntil && (", "return ("],
+      "r21-full-asks-again": ["if (now < window.fullUntil || (now", "if ((now"],
     },
     "R21: a member that lacks more deltas than the leader keeps gets the whole state": {
       "r21-delta-log": ["this.#deltas.length - over > this.#countMax ||", ""],
     },
     "R21: handlers and checks share the slots: checks come first in a tenth of them, and take no more than half": {
-      "r21-concurrency": ["      this.slots.roomFor(pid),\n", "      100,\n"],
+      "r21-concurrency": ["Math.min(checkConcurrency, Math.ceil(concurrency / 2))", "checkConcurrency"],
+      "r21-checks-tenth": ["const share = tenthOf(slots) - ", "const share = slots - "],
     },
     "R21: checks and new tasks take turns in a single slot": {
-      "r21-turns": ["return this.#checkWasLast ? 0 : 1;", "return 1;"],
+      "r21-turns": ["return Math.min(share, Math.floor(starts / (untriedEach + 1)));", "return share;"],
     },
     "R21: at most checkConcurrency checks run; a check whose task is given back counts until it ends": {
-      "r21-void-checks": ["  state.slots.checkEnded(pid);\n", ""],
+      "r21-void-checks": ["  state.slots.countChecks(pid, -1);\n", ""],
     },
     "R21: a check that goes on after its time limit keeps its slot until it ends": {
       "r21-overdue-slot": ["this.checking - this.overdue;", "this.checking;"],
     },
     "R21: checks that go on after their time limit count among the checks, and the others still come first": {
-      "r21-overdue-checks": [" + state.slots.overdue >= most", " >= most"],
-      "r21-overdue-first": ["slots.checksFirst + slots.overdue", "slots.checksFirst"],
+      "r21-overdue-checks": ["Math.min(this.#checksLeft, share, seat.checksLeft)", "seat.checksLeft"],
+      "r21-overdue-first": [
+        "hasCheck ? seat.checking : seat.retrying",
+        "hasCheck ? seat.checking + seat.topic.overdue : seat.retrying",
+      ],
     },
     "R23: if the server of `decode` stays down, the task moves to the later topic and has used no attempt": {
-      "r23-decode-moves": ["window.undecodedSince.set(offset, since);", ""],
+      "r23-decode-moves": ["else if (isOften) setAside(", "else if (false) setAside("],
     },
     "R22: a node that drains starts nothing, commits what it finishes, leaves the group, and says that it is done": {
       "r22-claims-nothing": [" && !this.draining && this.lease.valid(now) && now", " && this.lease.valid(now) && now"],
@@ -1278,12 +1296,12 @@ export const mutations: readonly Mutation[] = [
     },
     "R23: a task that failed for good, or is not valid, is dead when the write to the dead topic is acknowledged": {
       "r23-invalid": [
-        'setAside(state, window, offset, { kind: "dead", reason: "invalid" });\n      return;\n    case Outcome.notYet:',
-        "attemptFailed(state, window, offset);\n      return;\n    case Outcome.notYet:",
+        'case Outcome.invalid:\n      setAside(state, window, offset, { kind: "dead", reason: "invalid" });',
+        "case Outcome.invalid:\n      window.retry(offset, 0);",
       ],
       "r23-for-good": [
         'setAside(state, window, offset, { kind: "dead", reason: "failed-for-good" });',
-        "attemptFailed(state, window, offset);",
+        "window.retry(offset, 0);",
       ],
     },
     "R23: a refused write to the dead topic is repeated; only then the task is dead, and the leader is told": {
@@ -1297,13 +1315,10 @@ export const mutations: readonly Mutation[] = [
       "r23-attempts-travel": ["attempts = Math.max(entry.attempts, change.attempts ?? 0);", "{ attempts } = entry;"],
     },
     "R23: a run that ended unknown does not count as failed: the node asks about the task again": {
-      "r23-unknown": [
-        "state.doubt(window, offset, { openRun: OpenRun.unknown });",
-        "attemptFailed(state, window, offset);",
-      ],
+      "r23-unknown": ["state.doubt(window, offset, { openRun: OpenRun.unknown });", "window.retry(offset, 0);"],
     },
     "R23: after an attempt that threw, the check is asked at the end of the back-off, before the next attempt": {
-      "r23-threw-backs-off": ["this.checkAt = Math.max(now, this.retryAt);", "this.checkAt = now;"],
+      "r23-threw-backs-off": ["    window.startAt(offset, at);\n    state.doubt(", "    state.doubt("],
     },
     "R23: when the last attempt threw, the task is dead only if the check says that it did not run": {
       "r23-threw-last": ["    if (hasNoAttemptLeft(state, window, offset)) {", "    if (false) {"],
@@ -1397,6 +1412,9 @@ export const mutations: readonly Mutation[] = [
     },
   }),
   ...of("stopped-partition.test.ts", {
+    "R21: grants in a stopped partition take no room from the claims of the others": {
+      "r21-stopped-claims": ['if (lanes.untried > 0 && stopped === "") busy++;', "if (lanes.untried > 0) busy++;"],
+    },
     "R11: a node gives back the unstarted tasks of a stopped partition when the leader asks about them": {
       "r11-stopped": ['!item.revoke && window.stopped === ""', "!item.revoke"],
     },
@@ -1410,7 +1428,7 @@ export const mutations: readonly Mutation[] = [
       ],
     },
     "R14: a node commits nothing more in a partition that was replaced, or whose commits are refused for good": {
-      "r14-stopped": [' && window.stopped === "");', ");"],
+      "r14-stopped": ['if (window.stopped !== "" && window.committable === window.committed) return false;', ""],
     },
     "R15e: after a lost commit a task with an id does not wait for offsets without a record": {
       "r15-gaps-read-early": ["  window.nameGaps(gaps);\n  if (table.lostEnd", "  if (table.lostEnd"],

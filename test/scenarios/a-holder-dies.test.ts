@@ -19,6 +19,7 @@ import {
   ownerHoldsUnasked,
   QUARANTINE_MS,
   stage,
+  type StageOptions,
   stateAt,
   untilState,
   watermarkAt,
@@ -28,7 +29,15 @@ function leaderGrants(cell: Cell): void {
   cell.until("the leader has decided", () => entryAt(cell, "leader") === "granted to owner");
 }
 
+/** The owner's commits are lost, so none names the task that the owner claims. */
+function unnamedStage(options: StageOptions = {}): Cell {
+  const cell = stage(options);
+  cell.commitOutcome = (node) => (node === "owner" ? "lost" : "committed");
+  return cell;
+}
+
 function diesAndNobodyWaits(cell: Cell): void {
+  expect(isNamed(cell)).toBe(false);
   cell.crash("owner");
   const crashedAt = cell.now;
   losesNothing(cell);
@@ -60,19 +69,18 @@ test("A2: the owner's claim is lost, and the owner dies: the next owner asks and
 });
 
 test("A3: the owner dies while only the leader knows its grant: the next owner runs the task at once", () => {
-  const cell = stage();
+  const cell = unnamedStage();
   loses(cell, "deltas");
   cell.produce(0);
   leaderGrants(cell);
   cell.advance(5);
   expect(entryAt(cell, "other")).toBe("none");
   expect(stateAt(cell, "owner")).toBe("asked");
-  expect(isNamed(cell)).toBe(false);
   diesAndNobodyWaits(cell);
 });
 
 test("A4: owner and leader die while some nodes know the owner's grant: the next owner runs the task", () => {
-  const cell = stage({ spares: ["spare"] });
+  const cell = unnamedStage({ spares: ["spare"] });
   loses(cell, "deltas", { to: "other" });
   cell.produce(0);
   cell.until("one node knows the grant", () => entryAt(cell, "spare") === "granted to owner");
@@ -87,7 +95,7 @@ test("A4: owner and leader die while some nodes know the owner's grant: the next
 });
 
 test("A5: the owner dies when all nodes know its grant, and before the leader answers: the next owner runs the task at once", () => {
-  const cell = stage();
+  const cell = unnamedStage();
   cell.produce(0);
   leaderGrants(cell);
   const verdicts = counts(cell, "verdicts");
@@ -105,35 +113,49 @@ function answerTravels(cell: Cell): void {
 }
 
 test("A6: the owner dies before the leader's answer arrives, and a commit names the task: the next owner checks it after the quarantine", () => {
-  const cell = ownerExecutes();
+  const cell = stage();
   answerTravels(cell);
-  cell.end(onlyRun(cell, 0), "success");
-  cell.until("the next commit names the task", () => isNamed(cell, 1));
-  expect(stateAt(cell, "owner", 1)).toBe("asked");
+  cell.until("a commit names the task", () => isNamed(cell));
+  expect(stateAt(cell, "owner")).toBe("asked");
   cell.crash("owner");
   losesNothing(cell);
   const crashedAt = cell.now;
-  ended(cell, { runs: 2, checks: 1 });
+  ended(cell, { runs: 1, checks: 1 });
   expect(cell.checks[0]!.at - crashedAt).toBeGreaterThan(QUARANTINE_MS);
 });
 
 test("A6: the owner dies before the leader's answer arrives, and no commit names the task: the next owner runs it at once", () => {
-  const cell = stage();
+  const cell = unnamedStage();
   answerTravels(cell);
   expect(stateAt(cell, "owner")).toBe("asked");
   diesAndNobodyWaits(cell);
 });
 
 test("A7: the owner dies before it started a granted task that its last commit names: the next owner checks it after the quarantine", () => {
-  const cell = ownerExecutesAndHolds();
-  expect(entryAt(cell, "other", 1)).toBe("granted to owner");
-  expect(isNamed(cell, 1)).toBe(true);
+  const cell = stage();
+  cell.commitOutcome = (node) => (node === "owner" ? "unknown" : "committed");
+  cell.produce(0);
+  untilState(cell, "owner", "granted");
+  expect(entryAt(cell, "other")).toBe("granted to owner");
+  expect(isNamed(cell)).toBe(true);
 
   cell.crash("owner");
   const crashedAt = cell.now;
-  ended(cell, { runs: 3, checks: 2 });
-  expect(onlyRun(cell, 1).node).toBe("other");
+  ended(cell, { runs: 1, checks: 1 });
+  expect(onlyRun(cell).node).toBe("other");
   expect(cell.checks[0]!.at - crashedAt).toBeGreaterThan(QUARANTINE_MS);
+});
+
+test("A7: the owner dies while a granted task waits for a slot: no commit names the task, so the next owner runs it at once", () => {
+  const cell = ownerExecutesAndHolds();
+  expect(entryAt(cell, "other", 1)).toBe("granted to owner");
+  expect(isNamed(cell, 1)).toBe(false);
+
+  cell.crash("owner");
+  const crashedAt = cell.now;
+  ended(cell, { runs: 3, checks: 1 });
+  expect(cell.checks[0]!.offset).toBe(0);
+  expect(onlyRun(cell, 1).startedAt - crashedAt).toBeLessThan(QUARANTINE_MS);
 });
 
 test("A8: the owner dies while it runs a task: the next owner checks it after the quarantine and runs it", () => {

@@ -10,6 +10,7 @@ import {
   hangs,
   hangsNoMore,
   ignoresDeadline,
+  isNamed,
   isActive,
   LEASE_MS,
   loses,
@@ -114,12 +115,15 @@ test("C4: a leader is cut off from all nodes and the coordinator: it grants itse
 test("C5: the leader stands still with a grant to itself, and another node runs the task: the leader does not start it when it wakes", () => {
   const cell = stage({ partitions: 3 });
   const mine = cell.assignment.indexOf("leader");
+  cell.commitOutcome = (node) => (node === "leader" ? "lost" : "committed"); // so no commit names the task
   cell.produce(mine);
   cell.until("all know the grant", () => entryAt(cell, "other", 0, mine) === "granted to leader");
   expect(stateAt(cell, "leader", 0, mine)).toBe("asked");
   ignoresDeadline(cell);
   cell.pause("leader");
   anotherLeads(cell);
+  expect(isNamed(cell, 0, mine)).toBe(false);
+  cell.commitOutcome = () => "committed";
   hangs(cell);
   cell.rebalanceWithout("leader");
   const next = cell.assignment[mine]!;

@@ -57,7 +57,7 @@ export class Claims {
     const { ctx, windows } = this.#state;
     const { claimBatchMax, concurrency } = ctx.settings;
     let busy = 0;
-    for (const { lanes } of windows.values()) if (lanes.untried > 0) busy++;
+    for (const { lanes, stopped } of windows.values()) if (lanes.untried > 0 && stopped === "") busy++;
     return Math.ceil(Math.max(2 * claimBatchMax, 4 * concurrency) / Math.max(1, busy));
   }
 
