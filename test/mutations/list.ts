@@ -1428,7 +1428,7 @@ export const mutations: readonly Mutation[] = [
       ],
     },
     "R14: a node commits nothing more in a partition that was replaced, or whose commits are refused for good": {
-      "r14-stopped": ['if (window.stopped !== "" && window.committable === window.committed) return false;', ""],
+      "r14-stopped": ["if (window.commitFatal) return false;", ""],
     },
     "R15e: after a lost commit a task with an id does not wait for offsets without a record": {
       "r15-gaps-read-early": ["  window.nameGaps(gaps);\n  if (table.lostEnd", "  if (table.lostEnd"],
