@@ -123,7 +123,7 @@ function planOutages(random: Random, settings: SimulationSettings): PlannedFault
 
 /** The first deploy comes early, so that the nodes work on the new topic for most of the run. */
 function planDeploys(random: Random, settings: SimulationSettings): PlannedFault[] {
-  if (settings.newPartitions === 0) return [];
+  if (settings.newPartitions === 0 || settings.startsWithNew) return [];
   return Array.from({ length: random.between(1, 5) }, (_, index) => ({
     at: random.below(settings.faultMs * (index === 0 ? 0.1 : 0.9)),
     name: "deploy",

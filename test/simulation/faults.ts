@@ -211,9 +211,11 @@ export class Faults {
     const once = (): void => {
       if (!this.#lasting.delete(once)) return;
       undo();
+      this.#simulation.lastingFaults--;
       this.#simulation.healed(kind, node);
     };
     this.#lasting.add(once);
+    this.#simulation.lastingFaults++;
     this.#simulation.time.after(ms, once);
   }
 }

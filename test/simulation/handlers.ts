@@ -3,8 +3,9 @@ import { LetterHeader } from "../../src/execution/letter.ts";
 import { defineTasks, type Task, type TaskContext, type TaskDefinition } from "../../src/execution/define.ts";
 import { FailedForGood, NothingHappened, OutcomeUnknown } from "../../src/execution/outcome-errors.ts";
 import type { History } from "./history.ts";
-import type { Run, SimulationSettings } from "./observer.ts";
+import type { Run, SimulationSettings, Trouble } from "./observer.ts";
 import { BEFORE_NEW, FIRST_TOPIC } from "./places.ts";
+import { isTroubled } from "./troubles.ts";
 import type { SimulatedProcess, VirtualTime } from "./virtual-time.ts";
 
 export interface RunPlan {
@@ -26,6 +27,8 @@ export interface RunPlan {
   /** How long the process is stopped between the start check (R9) and the handler's first instruction. */
   readonly stoppedMs: number;
   readonly blockMs: number;
+  /** Says which error a failure throws. */
+  readonly trouble?: Trouble["kind"];
 }
 
 export interface CheckPlan {
@@ -34,7 +37,7 @@ export interface CheckPlan {
 }
 
 export interface Behaviour {
-  runPlan(run: Run): RunPlan;
+  runPlan(run: Run, isTroubled: boolean): RunPlan;
   checkPlan(taskId: string): CheckPlan;
 }
 
@@ -61,13 +64,14 @@ export class Handlers {
   }
 
   definitionOf(topic: string): TaskDefinition {
-    const { onUnknown, hasCheck, attemptsMax, effectSettleMs, timing, topicConcurrency } = this.#settings;
+    const { onUnknown, hasCheck, attemptsMax, effectSettleMs, outageMaxMs, timing, topicConcurrency } = this.#settings;
     return defineTasks({
       topic,
       concurrency: topicConcurrency,
       onUnknown,
       attemptsMax,
       effectSettleMs,
+      outageMaxMs,
       retryBackoffMs: timing.retryBackoffMs,
       retryBackoffMaxMs: timing.retryBackoffMaxMs,
       handlerTimeoutMs: timing.handlerTimeoutMs,
@@ -90,7 +94,8 @@ export class Handlers {
   async #execute(task: Task<unknown>, context: TaskContext): Promise<void> {
     const process = this.#time.current!;
     const run = this.#newRun(process, task, context);
-    const plan = this.behaviour.runPlan(run);
+    const plan = this.behaviour.runPlan(run, isTroubled(task.key));
+    run.trouble = plan.trouble ?? null;
     if (plan.stoppedMs > 0) await this.#stopFirst(process, plan.stoppedMs);
     this.#begin(run);
     if (plan.blockMs > 0) await this.#block(process, plan.blockMs);
@@ -100,6 +105,10 @@ export class Handlers {
       throw new Error("aborted");
     }
     if (plan.beforeMs > 0) await this.#answer(process, run, plan.beforeMs);
+    if (plan.outcome === "failure" && plan.trouble !== undefined && plan.trouble !== "error") {
+      this.#end(run, plan.trouble === "timeout" || context.signal.aborted ? "unknown" : "failure");
+      throw errorOf(plan.trouble);
+    }
     if (plan.outcome === "failure" || plan.outcome === "failed-for-good") {
       const isCertain = plan.saysMore || plan.outcome === "failed-for-good" || !this.#settings.hasCheck;
       this.#end(run, isCertain && !context.signal.aborted ? "failure" : "unknown");
@@ -141,6 +150,7 @@ export class Handlers {
       endedAt: Infinity,
       effectAt: Infinity,
       outcome: "running",
+      trouble: null,
     };
     this.runs.push(run);
     const ofTask = this.runsByTask.get(run.taskId);
@@ -283,6 +293,12 @@ export class Handlers {
     if (plan.answer === "throw") throw new Error("the check throws");
     return answer;
   }
+}
+
+function errorOf(trouble: Trouble["kind"]): Error {
+  if (trouble === "timeout") return new DOMException("The operation timed out.", "TimeoutError");
+  if (trouble === "refused") return Object.assign(new Error("connect ECONNREFUSED"), { code: "ECONNREFUSED" });
+  return new Error("not sent", { cause: new Response(null, { status: 429, headers: { "Retry-After": "1" } }) });
 }
 
 function numberOf({ topic, partition }: Task<unknown>): number {

@@ -63,7 +63,13 @@ interface Who {
 
 export type HistoryEvent = At &
   (
-    | ({ readonly type: "produced"; readonly taskId: string; readonly payload: number } & Where)
+    | ({
+        readonly type: "produced";
+        readonly taskId: string;
+        readonly payload: number;
+        readonly runAt: number; // the time in the header `run-at`; 0 without one
+        readonly isTroubled: boolean; // the task has the world's trouble on every node
+      } & Where)
     /** `node`: the node that the fault hits; "" if it hits several nodes or a service. */
     | { readonly type: "fault"; readonly kind: FaultKind; readonly node: string; readonly detail: string }
     | { readonly type: "heal"; readonly kind: FaultKind; readonly node: string; readonly detail: string }

@@ -30,6 +30,7 @@ export interface Run {
   endedAt: number;
   effectAt: number;
   outcome: "running" | "success" | "failure" | "unknown" | "died";
+  trouble: Trouble["kind"] | null; // null: the run has none of these troubles, but can fail for another reason
 }
 
 export interface LogRecordTruth {
@@ -52,6 +53,7 @@ export interface World {
   readonly metadata: readonly string[];
   readonly logStart: readonly number[];
   readonly owner: readonly (string | null)[];
+  readonly lastingFaults: number; // how many faults have begun and are not healed yet
   readonly epoch: number;
   readonly inSync: readonly string[];
   readonly inSyncVersion: number;
@@ -70,10 +72,28 @@ export interface WorldLimits extends Limits {
   readonly unsentBytesMax: number;
 }
 
+/** Something that is wrong with some tasks from the beginning of a run to its end. */
+export interface Trouble {
+  /**
+   * - tasks: some tasks among the others.
+   * - key: the tasks of one key, which come in bursts and are all in one partition.
+   * - topic: all tasks of the first topic.
+   * - node: all tasks, but only on the last node.
+   */
+  readonly scope: "tasks" | "key" | "topic" | "node";
+  /** An ordinary error, a refused connection, HTTP 429 with `Retry-After`, a request that times out, or a slow success. */
+  readonly kind: "error" | "refused" | "throttled" | "timeout" | "slow";
+  readonly ms: number; // how long each attempt takes
+  readonly tasks: number;
+}
+
 export interface SimulationSettings {
   readonly nodes: number;
   readonly partitions: number; // of the first topic
   readonly newPartitions: number; // of the topic that a deploy adds; 0: there is one topic
+  readonly startsWithNew: boolean; // all nodes have both topics from the beginning, and there are no deploys
+  readonly trouble: Trouble | null;
+  readonly delayed: number; // share of records with the header `run-at`, 0..1
   readonly tasks: number; // 0: the workload draws the number
   readonly minInSync: number;
   readonly hasCheck: boolean;
@@ -83,6 +103,7 @@ export interface SimulationSettings {
   readonly duplicateIds: number; // share of the records with a task id that repeat an earlier id
   readonly attemptsMax: number;
   readonly retryInPlaceMs: number;
+  readonly outageMaxMs: number;
   readonly effectSettleMs: number;
   readonly remember: number;
   readonly filterFalsePositiveRate: number;
@@ -93,6 +114,7 @@ export interface SimulationSettings {
   readonly concurrency: number;
   readonly topicConcurrency: number; // the limit that the definition of the tasks sets
   readonly checkConcurrency: number;
+  readonly claimBatchMax: number;
   readonly spanMax: number; // offsets above the committed position that a node may read, per partition
   readonly deltaLogMax: number;
   readonly limits: WorldLimits;

@@ -9,6 +9,8 @@ import {
   type PartitionId,
 } from "../../src/core/identity.ts";
 
+export const NODE_NAMES: readonly string[] = ["a", "b", "c", "d", "e", "f", "g"];
+
 export const FIRST_TOPIC = "tasks";
 export const NEW_TOPIC = "tasks-new";
 /** In runs with a second topic, the first one has this many partitions. */
@@ -30,4 +32,9 @@ export function partitionIdOf(partition: number, hasNewTopic: boolean): Partitio
 export function placeOf(number: number, hasNewTopic: boolean): TopicPartition {
   const pid = partitionIdOf(number, hasNewTopic);
   return { topic: topicIndexOf(pid) === 0 ? FIRST_TOPIC : NEW_TOPIC, partition: partitionInTopic(pid) };
+}
+
+/** Returns the index of the topic that has the partition with this number. */
+export function topicOf(number: number, { newPartitions }: { readonly newPartitions: number }): number {
+  return topicIndexOf(partitionIdOf(number, newPartitions > 0));
 }

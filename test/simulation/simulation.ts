@@ -8,11 +8,12 @@ import { decodeEpoch, decodeInSync, decodeLeader } from "../../src/coordinator/r
 import type { CoreEffect } from "../../src/core/effects.ts";
 import type { CoreEvent } from "../../src/core/events.ts";
 import { incarnationOf, LATER_FROM, type PartitionId } from "../../src/core/identity.ts";
-import { FIRST_TOPIC, NEW_TOPIC, partitionOf, partitionIdOf, placeOf } from "./places.ts";
+import { FIRST_TOPIC, NEW_TOPIC, NODE_NAMES, partitionOf, partitionIdOf, placeOf } from "./places.ts";
 import { describeError } from "../../src/errors.ts";
 import { nodeConfig } from "../../src/config/node-config.ts";
 import type { NodeConfig } from "../../src/config/option-table.ts";
 import type { TaskType } from "../../src/execution/define.ts";
+import { RUN_AT, runAtOf } from "../../src/execution/later.ts";
 import { resolveTasks } from "../../src/execution/resolve.ts";
 import type { ProcessState } from "../../src/runtime/process-identity.ts";
 import { Dispatch } from "./dispatch.ts";
@@ -34,6 +35,7 @@ import { losesState } from "./checkers/checker.ts";
 import { NodeInProcess } from "./simulated-node.ts";
 import { JOURNAL, SimulatedKafka } from "./task-log/kafka.ts";
 import type { AppendedRecord } from "./task-log/topic-store.ts";
+import { isTroubled } from "./troubles.ts";
 import { SimulatedProcess, VirtualTime } from "./virtual-time.ts";
 import { watchdogThreads } from "./watchdog-thread.ts";
 import { SimulatedZooKeeper } from "./zookeeper/ensemble.ts";
@@ -49,6 +51,11 @@ interface SimulationOptions {
   readonly withNotes: boolean;
 }
 
+export interface RecordExtras {
+  readonly key?: string;
+  readonly delayMs?: number;
+}
+
 export class Simulation implements World {
   readonly settings: SimulationSettings;
   readonly random: Random;
@@ -61,6 +68,7 @@ export class Simulation implements World {
   readonly nodes = new Map<string, NodeInProcess>();
   readonly names: readonly string[];
   readonly highestCommit: number[] = [];
+  lastingFaults = 0;
   failure: Violation | null = null;
   readonly #observers: Observer[] = [];
   readonly #dispatch: Dispatch;
@@ -84,7 +92,7 @@ export class Simulation implements World {
     this.settings = settings;
     this.random = random;
     this.#withNotes = options.withNotes;
-    this.names = ["a", "b", "c", "d", "e", "f", "g"].slice(0, settings.nodes);
+    this.names = NODE_NAMES.slice(0, settings.nodes);
     this.time = new VirtualTime(random.split("time"));
     this.network = new SimulatedNetwork(this.time, random.split("network"));
     this.network.settings.latencyMs = settings.latencyMs;
@@ -101,7 +109,7 @@ export class Simulation implements World {
     const topics = settings.newPartitions === 0 ? [FIRST_TOPIC] : [FIRST_TOPIC, NEW_TOPIC];
     const exported = topics.map((topic) => this.handlers.definitionOf(topic));
     this.#tasks = resolveTasks([{ name: "simulation", exported }]);
-    if (settings.newPartitions > 0) for (const name of this.names) this.deploy(name, false);
+    if (settings.newPartitions > 0 && !settings.startsWithNew) for (const name of this.names) this.deploy(name, false);
     for (const create of options.observers) this.attach(create(this));
     this.#dispatch = new Dispatch(this.#observers);
     this.#wire();
@@ -386,21 +394,24 @@ export class Simulation implements World {
     }
   }
 
-  produce(partition: number, taskId: string | null, payload: number): number {
+  produce(partition: number, taskId: string | null, payload: number, { key, delayMs }: RecordExtras = {}): number {
     const headers: Record<string, string> = taskId === null ? {} : { "task-id": taskId };
-    return this.append(partition, { key: null, value: String(payload), headers });
+    if (delayMs !== undefined) headers[RUN_AT] = String(Math.ceil(this.kafka.settings.wallMs(this.now + delayMs)));
+    return this.append(partition, { key: key ?? null, value: String(payload), headers });
   }
 
   append(partition: number, record: AppendedRecord): number {
     const offset = this.kafka.append(partition, record);
-    const { payload } = this.kafka.log[partition]![offset]!;
+    const stored = this.kafka.log[partition]![offset]!;
     this.history.add({
       type: "produced",
       at: this.now,
       partition,
       offset,
       taskId: this.taskIdOf(partition, offset),
-      payload,
+      payload: stored.payload,
+      runAt: Math.max(0, runAtOf(stored) - this.kafka.settings.wallMs(0)),
+      isTroubled: isTroubled(stored.key),
     });
     return offset;
   }
@@ -511,7 +522,7 @@ function configOf(settings: SimulationSettings): Partial<NodeConfig> {
     filterFalsePositiveRate: settings.filterFalsePositiveRate,
     concurrency: settings.concurrency,
     uncommittedSpanMax: settings.spanMax,
-    claimBatchMax: Math.min(1_024, settings.spanMax),
+    claimBatchMax: Math.min(settings.claimBatchMax, settings.spanMax),
     checkConcurrency: settings.checkConcurrency,
     deltaLogMax: settings.deltaLogMax,
     recordBytesMax: settings.recordBytesMax,

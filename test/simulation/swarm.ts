@@ -5,6 +5,7 @@ import type { SimulationSettings, WorldLimits } from "./observer.ts";
 import { LOSES_ITS_END, OUTAGES } from "./outages.ts";
 import { BEFORE_NEW } from "./places.ts";
 import type { Random } from "./random.ts";
+import { withTrouble } from "./troubles.ts";
 
 const DEFAULTS = {
   sessionMs: 6_000,
@@ -124,6 +125,7 @@ const SMALL_LIMITS: WorldLimits = {
   frameBytesMax: 4_096,
   underWayBytesMax: 16_384,
   slotsMax: 512,
+  slowStartSlots: 1,
   unsentBytesMax: 65_536,
 };
 const SMALLEST_LIMITS: WorldLimits = { ...SMALL_LIMITS, frameBytesMax: 2_048, underWayBytesMax: 8_192, slotsMax: 256 };
@@ -151,9 +153,13 @@ export const FULL_SIZE: Partial<SimulationSettings> = {
   effectSettleMs: 2_000,
   limits: REAL_LIMITS,
   gapMax: 3,
+  claimBatchMax: 1_024,
+  trouble: null,
 };
 
-const OUTAGES_SHARE = 0.3;
+const TROUBLES_SHARE = 0.25;
+/** Share of the runs without a trouble. */
+const OUTAGES_SHARE = 0.35;
 /** Share of the runs without outages in which deploys add a topic and may remove it again. */
 const DEPLOYS_SHARE = 0.15;
 
@@ -173,6 +179,9 @@ export function swarmSettings(random: Random): SimulationSettings {
     nodes,
     partitions: random.pick([1, 1, 2, 3, 4, 6, 16]),
     newPartitions: 0,
+    startsWithNew: false,
+    trouble: null,
+    delayed: random.split("delayed").pick([0, 0, 0, 0.05, 0.4]),
     tasks: 0,
     minInSync: nodes === 1 ? 1 : 2,
     hasCheck,
@@ -183,6 +192,7 @@ export function swarmSettings(random: Random): SimulationSettings {
     attemptsMax: random.pick([1, 3, 5]),
     // In most runs no back-off is longer than this, so no task moves to the topic for later tasks.
     retryInPlaceMs: random.split("later").pick([30_000, 30_000, 30_000, 100]),
+    outageMaxMs: random.split("excuses").pick([3_600_000, 3_600_000, 5_000, 0]),
     effectSettleMs: isShort ? 400 : 2_000,
     remember: smallFilter ? random.pick([50, 100, 300]) : 40_000,
     filterFalsePositiveRate: smallFilter ? 0.2 : 0.001,
@@ -192,6 +202,7 @@ export function swarmSettings(random: Random): SimulationSettings {
     timing,
     concurrency: random.pick([1, 4, 20, 100]),
     checkConcurrency: random.pick([1, 10]),
+    claimBatchMax: random.split("claims").pick([1_024, 1_024, 8, 2]),
     spanMax: Math.min(spanMax, random.pick([64, 1_000, 20_000])),
     deltaLogMax: random.pick([20, 1_000, 10_000]),
     latencyMs: random.pick([
@@ -205,6 +216,8 @@ export function swarmSettings(random: Random): SimulationSettings {
     topicConcurrency: random.split("share").pick([100_000, 100_000, 100_000, 1, 2, 3]),
     ...limits,
   };
+  const troubles = random.split("troubles");
+  if (troubles.chance(TROUBLES_SHARE)) return withTrouble(troubles, settings);
   const outages = random.split("outages");
   if (outages.chance(OUTAGES_SHARE)) return withOutages(outages, settings);
   const deploys = random.split("deploys");

@@ -58,8 +58,10 @@ class Strip {
 
 function words(event: HistoryEvent): string {
   switch (event.type) {
-    case "produced":
-      return `record ${event.partition}:${event.offset} is task ${event.taskId}`;
+    case "produced": {
+      const more = `${event.isTroubled ? ", troubled" : ""}${event.runAt > 0 ? `, to run at ${event.runAt} ms` : ""}`;
+      return `record ${event.partition}:${event.offset} is task ${event.taskId}${more}`;
+    }
     case "fault":
       return `FAULT ${event.kind} ${event.node} ${event.detail}`;
     case "heal":

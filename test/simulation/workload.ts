@@ -2,18 +2,22 @@
 import { quarantineMs } from "../../src/core/settings.ts";
 import { OUTAGES } from "./outages.ts";
 import type { Behaviour, CheckPlan, RunPlan } from "./handlers.ts";
-import type { Run, SimulationSettings } from "./observer.ts";
+import type { Run, SimulationSettings, Trouble } from "./observer.ts";
+import { NODE_NAMES } from "./places.ts";
 import type { Random } from "./random.ts";
-import type { Simulation } from "./simulation.ts";
+import type { RecordExtras, Simulation } from "./simulation.ts";
 import type { AppendedRecord } from "./task-log/topic-store.ts";
+import { TROUBLED_KEY } from "./troubles.ts";
 
 /** A duplicate repeats one of this many recent task ids. */
 const RECENT_IDS = 40;
 const BACKLOG_SHARE = 0.8;
 const LETTERS_MAX = 60;
+/** No run lasts this long. */
+const FAR_MS = 9 * 86_400_000;
 
 export class Workload implements Behaviour {
-  /** Set when no more faults come. From then on handlers succeed quickly, and every check answers. */
+  /** Set when no more faults come. From then on healthy tasks succeed quickly, and every check answers. */
   calm = false;
   /** These three are above 0 only while a fault lasts: checks fail to answer, handlers are slow, handlers fail. */
   checkTrouble = 0;
@@ -28,6 +32,10 @@ export class Workload implements Behaviour {
   readonly #words: Random;
   readonly #letters: Random;
   readonly #news: Random;
+  readonly #delays: Random;
+  readonly #troubles: Random;
+  /** How attempts fail while the provider is down. */
+  readonly #downKind: Trouble["kind"];
   readonly #total: number;
   readonly #backlog: number;
   readonly #failureRate: number;
@@ -37,7 +45,8 @@ export class Workload implements Behaviour {
   readonly #slowRate: number;
   readonly #lostRate: number;
   readonly #sentBackRate: number;
-  #lettersSent = 0;
+  #lettersLeft: number;
+  #otherIds = 0;
   readonly #ids: string[] = [];
   readonly #payloads: number[] = [];
 
@@ -49,6 +58,10 @@ export class Workload implements Behaviour {
     this.#words = random.split("words");
     this.#letters = random.split("letters");
     this.#news = random.split("new topic");
+    this.#delays = random.split("delays");
+    this.#troubles = random.split("troubles");
+    this.#downKind = this.#troubles.pick(["error", "refused", "throttled"] as const);
+    this.#lettersLeft = Math.min(LETTERS_MAX, settings.trouble?.tasks ?? Infinity);
     const shape = random.split("shape");
     const drawn = shape.pick([60, 80, 120, 120, 160, 320]);
     this.#total = settings.tasks || drawn;
@@ -71,7 +84,10 @@ export class Workload implements Behaviour {
       left -= count;
       for (let i = 0; i < count; i++) simulation.time.after(at + random.below(20), () => this.#produce(simulation));
     };
-    if (this.#settings.newPartitions > 0) this.#scheduleNew(simulation);
+    const { newPartitions, trouble } = this.#settings;
+    if (newPartitions > 0) this.#scheduleNew(simulation);
+    if (trouble !== null && trouble.scope !== "node") this.#scheduleTroubled(simulation, trouble);
+    if (trouble?.scope === "topic") return;
     burst(0, Math.min(left, random.between(1, 40)));
     while (left > 0) burst(random.below(this.#settings.faultMs * 0.97), Math.min(left, random.pick([1, 1, 3, 10, 40])));
   }
@@ -88,6 +104,21 @@ export class Workload implements Behaviour {
     }
   }
 
+  /** The troubled tasks come early, so that healthy ones follow them. */
+  #scheduleTroubled(simulation: Simulation, { scope, tasks }: Trouble): void {
+    const { faultMs, headerIds, partitions } = this.#settings;
+    const random = this.#troubles;
+    const bursts = Array.from({ length: scope === "tasks" ? tasks : random.pick([1, 1, 2]) }, () =>
+      random.below(faultMs * 0.6),
+    );
+    const ofKey = random.below(partitions);
+    for (let number = 0; number < tasks; number++) {
+      const id = random.chance(headerIds) ? `troubled${number}` : null;
+      const partition = scope === "key" ? ofKey : random.below(partitions);
+      simulation.time.after(random.pick(bursts), () => simulation.produce(partition, id, 1, { key: TROUBLED_KEY }));
+    }
+  }
+
   backlog(simulation: Simulation): void {
     for (let i = 0; i < this.#backlog; i++) this.#produce(simulation);
   }
@@ -96,8 +127,8 @@ export class Workload implements Behaviour {
   #sendBack(simulation: Simulation, partition: number, { key = null, value, headers = {} }: AppendedRecord): void {
     const random = this.#letters;
     if (!random.chance(this.#sentBackRate)) return;
-    for (let left = random.pick([1, 1, 2]); left > 0 && this.#lettersSent < LETTERS_MAX; left--) {
-      this.#lettersSent++;
+    for (let left = random.pick([1, 1, 2]); left > 0 && this.#lettersLeft > 0; left--) {
+      this.#lettersLeft--;
       simulation.time.after(random.below(random.pick([100, 10_000])), () => {
         if (!this.calm) simulation.append(partition, { key, value, headers });
       });
@@ -108,6 +139,11 @@ export class Workload implements Behaviour {
     const random = this.#records;
     const partition = random.below(this.#settings.partitions);
     if (random.chance(this.#gapRate)) simulation.kafka.gap(partition, random.between(1, this.#settings.gapMax));
+    if (this.#delays.chance(this.#settings.delayed)) {
+      const id = this.#delays.chance(this.#settings.headerIds) ? `delayed${this.#otherIds++}` : null;
+      simulation.produce(partition, id, 1, this.#delay(simulation));
+      return;
+    }
     if (!random.chance(this.#settings.headerIds)) {
       simulation.produce(partition, null, 1);
       return;
@@ -129,7 +165,22 @@ export class Workload implements Behaviour {
       );
   }
 
-  runPlan(_run: Run): RunPlan {
+  /** Short, a little too long to wait in place, or far beyond the end of the run. */
+  #delay({ now }: Simulation): RecordExtras {
+    const { faultMs, retryInPlaceMs } = this.#settings;
+    const random = this.#delays;
+    const longMs = retryInPlaceMs + 1 + random.below(5_000);
+    const delayMs = random.pick([random.below(random.pick([2_000, 10_000])), longMs, FAR_MS]);
+    return { delayMs: delayMs === longMs && now + longMs > faultMs + 10_000 ? FAR_MS : delayMs };
+  }
+
+  #troubleOf({ node }: Run, isTroubled: boolean): Trouble | null {
+    const { nodes, trouble } = this.#settings;
+    const isHit = trouble?.scope === "node" ? node === NODE_NAMES[nodes - 1] : isTroubled;
+    return isHit ? trouble : null;
+  }
+
+  runPlan(run: Run, isTroubled: boolean): RunPlan {
     const random = this.#handlers;
     const { effectSettleMs, timing } = this.#settings;
     const plan: RunPlan = {
@@ -141,8 +192,13 @@ export class Workload implements Behaviour {
       stoppedMs: 0,
       blockMs: 0,
     };
-    if (this.calm) return plan;
-    if (this.isDown) return { ...plan, outcome: "failure" };
+    const trouble = this.#troubleOf(run, isTroubled);
+    if (trouble !== null) {
+      const { kind, ms } = trouble;
+      return { ...plan, beforeMs: ms, trouble: kind, outcome: kind === "slow" ? "success" : "failure" };
+    }
+    if (this.calm || this.#settings.faults.length === 0) return plan;
+    if (this.isDown) return { ...plan, outcome: "failure", trouble: this.#downKind };
     const slow = this.slowness > 0 ? 0.5 : this.#slowRate;
     const beforeMs = random.chance(slow)
       ? random.below(random.chance(0.8) ? timing.leaseMs : timing.handlerTimeoutMs * 0.9)

@@ -30,6 +30,11 @@ export class Bench implements World {
     nodes: 3,
     partitions: 1,
     newPartitions: 0,
+    trouble: null,
+    drifts: false,
+    recordBytes: 0,
+    topicConcurrency: 100_000,
+    outageMaxMs: 60_000,
     minInSync: 2,
     hasCheck: true,
     checkIsTruthful: true,
@@ -47,6 +52,7 @@ export class Bench implements World {
   readonly metadata: string[] = [""];
   readonly logStart: number[] = [0];
   readonly owner: (string | null)[] = [null];
+  lastingFaults = 0;
   epoch = 1;
   inSync: readonly string[] = [];
   inSyncVersion = 1;
@@ -207,10 +213,13 @@ export class Bench implements World {
   }
 
   produce(...taskIds: readonly string[]): void {
-    for (const taskId of taskIds) {
-      const offset = this.log[0]!.push({ taskId, payload: 1, isGap: false }) - 1;
-      this.tell({ type: "produced", partition: 0, offset, taskId: this.taskIdOf(0, offset), payload: 1 });
-    }
+    for (const taskId of taskIds) this.produceOne({ taskId });
+  }
+
+  produceOne({ taskId = "", runAt = 0, isTroubled = false }): void {
+    const offset = this.log[0]!.push({ taskId, payload: 1, isGap: false }) - 1;
+    const task = { taskId: this.taskIdOf(0, offset), payload: 1, runAt, isTroubled };
+    this.tell({ type: "produced", partition: 0, offset, ...task });
   }
 
   run(node: SimulatedNode, offset: number): Run {
@@ -218,7 +227,7 @@ export class Bench implements World {
     const who = { node: node.name, pid: node.process.pid, taskId: this.taskIdOf(0, offset) };
     const where = { partition: 0, offset, epoch: 1, stamp: number, attempt: 1 };
     const times = { startedAt: this.now, endedAt: Infinity, effectAt: Infinity };
-    const run: Run = { number, ...who, ...where, ...times, hasWaited: false, outcome: "running" };
+    const run: Run = { number, ...who, ...where, ...times, hasWaited: false, outcome: "running", trouble: null };
     this.runs.push(run);
     this.runsByTask.set(run.taskId, [...(this.runsByTask.get(run.taskId) ?? []), run]);
     this.tell({ type: "handler-start", run: number, ...who, ...where });
@@ -296,13 +305,13 @@ export function deltaTo(to: SimulatedNode, seq: number, entries: readonly EntryB
   return { type: "send", connection: 2, to: to.incarnation, message: { kind: "delta", epoch: 1, delta } };
 }
 
-export function resultOf(outcome: number): CoreEvent {
+export function resultOf(outcome: number, runMs = 0): CoreEvent {
   return {
     type: "results",
     pid: 0,
     offsets: Float64Array.of(0),
     outcomes: Uint8Array.of(outcome),
-    runMs: Uint32Array.of(0),
-    handlerMs: 0,
+    runMs: Uint32Array.of(runMs),
+    handlerMs: runMs,
   };
 }

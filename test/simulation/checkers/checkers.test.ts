@@ -10,6 +10,7 @@ import { ONE_ROW } from "../../core/support.ts";
 import { Bench, type BenchNode, deltaTo, entryOf, executeOf, resultOf } from "./bench.ts";
 import { invariants } from "./index.ts";
 import { ruleScenes, type Scene } from "./rule-scenes.ts";
+import { schedulerScenes } from "./scheduler-scenes.ts";
 
 /** The node reads the row of an executed task whose id has the hash `id`. The tasks of `delivered` have the hash 1. */
 function readsRow({ core }: BenchNode, id: number): void {
@@ -401,34 +402,13 @@ const scenes: Readonly<Record<string, Scene>> = {
     const a = bench.node("a");
     bench.produce("");
     if (!isBad) bench.tick(a, executeOf(0, 7));
-    bench.window(a, 1, State.adopted).doubts.get(0)!.adopt(0);
+    bench.window(a, 1, State.adopted).doubts.get(0)!.adopt();
     bench.tick(a, { type: "check", pid: 0, offset: 0, epoch: 1, stamp: 7 });
   },
   "I26: a task is dead although it never started": (bench, isBad) => {
     bench.produce("");
     if (!isBad) bench.tick(bench.node("a"), executeOf(0, 7));
     bench.setAside(0, "dead", "attempts");
-  },
-  "I27: a second task starts while all tasks fail": (bench, isBad) => {
-    const a = bench.node("a");
-    bench.tick(a, { type: "topic-fails", pid: 0, offset: 0, isOver: false });
-    bench.tick(a, executeOf(0, 7));
-    if (!isBad) bench.step(a, resultOf(Outcome.failure));
-    bench.tick(a, executeOf(1, 8));
-  },
-  "I27: a task is dead because of an attempt that failed while all tasks failed": (bench, isBad) => {
-    const a = bench.node("a");
-    bench.tick(a, { type: "topic-fails", pid: 0, offset: 1, isOver: !isBad });
-    bench.step(a, resultOf(Outcome.failure));
-    const letter = { kind: "dead", pid: 0, offset: 0, reason: "attempts", attempts: 1, conflict: null } as const;
-    bench.tick(a, { type: "set-aside", ...letter });
-  },
-  "I27: many tasks fail and none succeeds, and the node goes on as before": (bench, isBad) => {
-    const a = bench.node("a");
-    const offsets = Float64Array.from({ length: 40 }, (_, offset) => offset);
-    const outcomes = new Uint8Array(40).fill(Outcome.failure);
-    if (!isBad) outcomes[39] = Outcome.success;
-    bench.step(a, { type: "results", pid: 0, offsets, outcomes, runMs: new Uint32Array(40), handlerMs: 0 });
   },
   "I28: a node runs two tasks of a topic that allows one": (bench, isBad) => {
     bench.configure({ topicConcurrency: 1 });
@@ -481,7 +461,8 @@ const scenes: Readonly<Record<string, Scene>> = {
   },
   "X1: more handlers run than allowed": (bench, isBad) => {
     const a = bench.node("a");
-    a.core.member.state.slots.handlersBegin(0, a.core.ctx.settings.concurrency + (isBad ? 1 : 0));
+    const offsets = Array.from({ length: a.core.ctx.settings.concurrency + (isBad ? 1 : 0) }, (_, offset) => offset);
+    a.core.member.state.slots.handlersBegin(0, offsets, false);
     bench.tick(a);
   },
   "X2: at rest an entry is left in the table": (bench, isBad) => {
@@ -497,7 +478,7 @@ const scenes: Readonly<Record<string, Scene>> = {
   },
 };
 
-const all = Object.entries({ ...scenes, ...ruleScenes });
+const all = Object.entries({ ...scenes, ...ruleScenes, ...schedulerScenes });
 const idOf = (title: string): string => title.slice(0, title.indexOf(":"));
 
 test.each(all)("%s", (title, scene) => {

@@ -5,6 +5,7 @@
 import type { ObserverFactory } from "../observer.ts";
 import { candidatesNameTheirEpoch, copiesShareParameters, writesAreAskedInTurn } from "./asking.ts";
 import { coldStartIsSafe, commitsAreOwned, watermarkFollowsCommits } from "./commits.ts";
+import { hopelessTasksDie, outagesKillNothing } from "./dead-letters.ts";
 import { answersAreTrue, noCheckWithoutEvidence, noNeedlessDoubt } from "./doubts.ts";
 import {
   checkedBeforeAnotherRun,
@@ -20,11 +21,14 @@ import { activationKnows, releasedIsHeld, setChanges } from "./in-sync.ts";
 import { idleWithoutALease, leasesAreTheLeadersToGive, leasesRunFromTheReport } from "./leases.ts";
 import { cellIsWhole, everythingIsFinished, noStandstill, noStorms, oneOutcomeEach } from "./liveness.ts";
 import { checksComeLate, noDouble, noLoss, noOverlap, nothingSkipped, totalQueue } from "./outcome.ts";
+import { fewAreReserved } from "./reserved.ts";
 import { nothingLeaks, trafficFollowsWork, withinBounds } from "./resources.ts";
 import { copiesAreEqual, executedIsKnown, noFalseNegative } from "./table.ts";
 import { executedIsExecuted, indexTakesOver, rowsComeFirst } from "./rows.ts";
-import { triesOneAtATime, withinItsShare } from "./topics.ts";
+import { nothingBeforeItsTime } from "./run-at.ts";
+import { failingTopicsSlowDown, withinItsShare } from "./topics.ts";
 import { oldEpochsRefused, oneGrant, oneLeader, startsAreGranted, tableNamesHolders } from "./tokens.ts";
+import { healthyTasksStart, neverStalled } from "./waits.ts";
 
 type Row = readonly [id: string, invariant: string, checker: ObserverFactory];
 
@@ -54,17 +58,31 @@ export const invariants: readonly Row[] = [
   ["I24", "a task without an id of its own is checked only if it may have run", noCheckWithoutEvidence],
   ["I25", "the stored commits name all tasks that may have run, and these are checked", coldStartIsSafe],
   ["I26", "only tasks that may have run are checked, parked, dropped or dead", onlyWhatMayHaveRun],
-  ["I27", "while all tasks of a topic fail, a node tries one at a time, and uses up no attempts", triesOneAtATime],
+  [
+    "I27",
+    "a node notices that all tasks of a topic fail; then each slot starts once per second",
+    failingTopicsSlowDown,
+  ],
   [
     "I28",
-    "a node runs no more tasks of a topic than its definition allows, and keeps slots for other topics",
+    "a node runs no more tasks of a topic than its definition allows, and keeps a slot for each other topic",
     withinItsShare,
   ],
+  ["I29", "no task starts or is checked before its time, and none is given up long before it", nothingBeforeItsTime],
+  [
+    "I30",
+    "an outage of the handlers' service that is shorter than `outageMaxMs` makes no dead letter",
+    outagesKillNothing,
+  ],
+  ["I31", "a commit names no more tasks than can start soon, because a total loss puts them in doubt", fewAreReserved],
   ["V1", "at rest the cell has one leader, and all live nodes are in the in-sync set", cellIsWhole],
   ["V2", "at rest everything is finished", everythingIsFinished],
   ["V3", "no partition stands still", noStandstill],
   ["V4", "every request has one outcome", oneOutcomeEach],
   ["V5", "elections, state transfers and checks do not go on without a cause", noStorms],
+  ["V6", "a healthy task waits only for healthy work, and for first attempts in its own topic", healthyTasksStart],
+  ["V7", "no node raises the alarm `stalled`", neverStalled],
+  ["V8", "a task that can never succeed ends as a dead letter", hopelessTasksDie],
   ["X1", "queues and tables stay within their limits", withinBounds],
   ["X2", "at rest no work is left over", nothingLeaks],
   ["X3", "traffic follows the work", trafficFollowsWork],

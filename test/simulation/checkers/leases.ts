@@ -111,7 +111,8 @@ export function idleWithoutALease(world: World): Observer {
         for (const effect of effects)
           if (effect.type === "execute" || effect.type === "check")
             violated("R16", `${node.name} drains, and begins another ${effect.type} at ${world.now}`);
-      if (event.type !== "tick") return;
+      // A draining node that has joined again reads for its last commit, also without a leader (R22).
+      if (event.type !== "tick" || state.group.isBack) return;
       const fetches =
         !state.lease.valid(now) && [...state.windows.values()].some(({ paused, stopped }) => !paused && stopped === "");
       const ticks = fetches ? (fetching.get(node.incarnation) ?? 0) + 1 : 0;

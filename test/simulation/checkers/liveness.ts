@@ -92,6 +92,7 @@ function waitAt(world: World, partition: number, offset: number): string {
   return `${owner.name} waits for ${waitsFor === "" ? "nothing" : waitsFor} (state ${window.stateOf(offset)})`;
 }
 
+/** V3: tasks end, or the commit advances. An attempt that fails is no progress. */
 export function noStandstill(world: World): Observer {
   const { timing, effectSettleMs, minInSync } = world.settings;
   const boundMs =
@@ -118,14 +119,10 @@ export function noStandstill(world: World): Observer {
     return live.every((a) => live.every((b) => a === b || world.linked(a.name, b.name))) ? live.length : 0;
   };
   const moved = (event: HistoryEvent): void => {
-    if (
-      event.type === "committed" ||
-      event.type === "check-start" ||
-      event.type === "set-aside" ||
-      event.type === "handler-start"
-    )
-      progress[event.partition] = event.at;
-    else if (event.type === "handler-end") progress[world.runs[event.run - 1]!.partition] = event.at;
+    const advances = event.type === "committed" && event.position !== event.before;
+    if (advances || event.type === "set-aside" || event.type === "dropped") progress[event.partition] = event.at;
+    else if (event.type === "handler-end" && event.outcome === "success")
+      progress[world.runs[event.run - 1]!.partition] = event.at;
     else if (event.type === "fault" || event.type === "heal" || event.type === "process") disturbedAt = event.at;
   };
   return {

@@ -6,6 +6,9 @@ import { doublesOf } from "./doubles.ts";
 import { stoppedPartitions } from "./stopped.ts";
 import { zombiesOf } from "./timing.ts";
 
+/** A run waits for tasks that are due within this time. Otherwise a task that fails for ever would count as done. */
+const SOON_MS = 60_000;
+
 /** The records that may be committed (G0): the task was executed, or a check or a policy decided against a run. */
 class Ends implements Observer {
   readonly #world: World;
@@ -25,9 +28,10 @@ class Ends implements Observer {
   onHistory(event: HistoryEvent): void {
     if (event.type === "fault" && event.kind === "clock-jump")
       this.#setBackMs += Math.max(0, -Number.parseInt(event.detail));
-    if (event.type === "set-aside" && event.kind === "later")
+    if (event.type === "set-aside" && event.kind === "later") {
       this.#postponed.set(keyOf(event.partition, event.offset), event);
-    else if (event.type === "set-aside" || (event.type === "dropped" && event.reason === "unknown"))
+      this.#decidedIds.delete(event.taskId); // a letter of the task was sent back
+    } else if (event.type === "set-aside" || (event.type === "dropped" && event.reason === "unknown"))
       this.#decide(event);
     else if (event.type === "check-start") this.#checks.set(event.check, event.taskId);
     else if (event.type === "check-end" && event.answer === "executed")
@@ -44,20 +48,20 @@ class Ends implements Observer {
     return this.#postponed.has(keyOf(partition, offset));
   }
 
-  /** Whether a task is due that has no end yet. */
+  /** Whether a task is due, or will be soon, that has no end yet. */
   get anyIsDue(): boolean {
     return this.#postponed.values().some((event) => !this.#isOver(event) && this.#isDue(event));
   }
 
   #isDue({ dueAt }: HistoryEventOf<"set-aside">): boolean {
-    return dueAt + this.#setBackMs <= this.#world.now;
+    return dueAt + this.#setBackMs <= this.#world.now + SOON_MS;
   }
 
   #isOver({ partition, offset, taskId }: HistoryEventOf<"set-aside">): boolean {
     return this.has(partition, offset) || this.#decidedIds.has(taskId);
   }
 
-  /** Whether the record's task has ended, or waits and is not due yet. */
+  /** Whether the record's task has ended, or waits and is not due soon. */
   hasEnded(partition: number, offset: number): boolean {
     const event = this.#postponed.get(keyOf(partition, offset));
     return this.has(partition, offset) || (event !== undefined && (this.#isOver(event) || !this.#isDue(event)));

@@ -98,7 +98,7 @@ export function nothingLeaks(world: World): Observer {
         }
         for (const window of state.windows.values())
           left[`partition ${partitionOf(window.pid)}`] =
-            window.retryAt.size + window.writes.size + window.writing + window.held;
+            window.lanes.size + window.lanes.timed.size + window.writes.size + window.writing + window.held;
         for (const [what, count] of Object.entries(left))
           if (count !== 0) violated("X2", `at rest (${world.now}): ${node.name} has ${count} ${what}`);
       }

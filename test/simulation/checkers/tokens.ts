@@ -234,7 +234,7 @@ export function tableNamesHolders(world: World): Observer {
     const state = window.states[window.slot(offset)]!;
     const isGranted = state === State.granted && window.eras[window.slot(offset)] === node.core!.member.state.era;
     if (!isGranted && state !== State.executing) return;
-    if (window.retryAt.has(offset)) return;
+    if (window.lanes.timed.has(offset) || window.lanes.retries.has(offset)) return; // the table is asked at its start
     const partition = partitionOf(window.pid);
     const runs = world.runsByTask.get(world.taskIdOf(partition, offset)) ?? [];
     // A process that was stopped for longer than the quarantine may report its own run. The table takes this report,

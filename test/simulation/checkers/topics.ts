@@ -4,96 +4,96 @@
  */
 import { Outcome, type CoreEvent } from "../../../src/core/events.ts";
 import type { CoreEffect } from "../../../src/core/effects.ts";
-import { topicIndexOf, type PartitionId } from "../../../src/core/identity.ts";
+import { isLater, topicIndexOf, type PartitionId } from "../../../src/core/identity.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
+import { FAILING_PACE_MS } from "../troubles.ts";
 import { keyOf, violated } from "./checker.ts";
 
 /**
- * After this many different tasks have failed in a row, the node must have noticed the outage. It notices after 20, but
- * does not count tasks whose partition has moved away.
+ * After this many tasks in a row have failed at their first attempt, the node must say that the topic is failing. It
+ * does so after 20, but does not count tasks whose partition has moved away.
  */
 const FAILED_MAX = 40;
 
 const FAILURES: ReadonlySet<number> = new Set([Outcome.failure, Outcome.threw, Outcome.unknown]);
 
 interface Topic {
-  readonly failed: Set<string>; // since the last success
-  readonly failedInOutage: Set<string>;
-  readonly running: Map<string, number>; // the task and when it started
-  readonly checked: Set<string>; // the tasks whose check began before the outage; they may run when the check ends
-  fails: boolean; // an outage is under way
-  hasFailed: boolean; // the node has noticed an outage
+  /** First attempts that began after the last success. */
+  readonly firsts: Set<string>;
+  /** Tasks whose check was asked. Their attempt follows at the pace of the checks. */
+  readonly checked: Set<string>;
+  /** When attempts and checks began since the topic is failing. */
+  readonly starts: { readonly attempts: number[]; readonly checks: number[] };
+  failed: number;
+  isFailing: boolean;
 }
 
-export function triesOneAtATime(world: World): Observer {
+export function failingTopicsSlowDown(world: World): Observer {
   const topics = new Map<string, Topic>();
+  const tried = new Set<string>();
   const topicOf = ({ incarnation }: SimulatedNode, pid: PartitionId): Topic => {
     const name = `${incarnation}|${topicIndexOf(pid)}`;
     let topic = topics.get(name);
     if (topic === undefined) {
-      topic = {
-        failed: new Set(),
-        failedInOutage: new Set(),
-        running: new Map(),
-        checked: new Set(),
-        fails: false,
-        hasFailed: false,
-      };
-      topics.set(name, topic);
+      const starts = { attempts: [], checks: [] };
+      topics.set(name, (topic = { firsts: new Set(), checked: new Set(), starts, failed: 0, isFailing: false }));
     }
     return topic;
   };
 
-  const ended = (topic: Topic, { pid, offsets, outcomes }: Extract<CoreEvent, { type: "results" }>): void => {
+  const ended = (node: SimulatedNode, { pid, offsets, outcomes }: Extract<CoreEvent, { type: "results" }>): void => {
+    const topic = topicOf(node, pid);
     offsets.forEach((offset, i) => {
-      const key = keyOf(pid, offset);
-      topic.running.delete(key);
-      if (outcomes[i] === Outcome.success) topic.failed.clear();
-      if (!FAILURES.has(outcomes[i]!)) return;
-      topic.failed.add(key);
-      if (topic.fails) topic.failedInOutage.add(key);
+      const isFirst = topic.firsts.delete(keyOf(pid, offset));
+      if (isFirst && FAILURES.has(outcomes[i]!) && node.core!.member.state.windows.has(pid)) topic.failed++;
+      if (outcomes[i] !== Outcome.success) return;
+      topic.firsts.clear();
+      topic.failed = 0;
     });
   };
 
-  const started = (node: SimulatedNode, topic: Topic, effect: Extract<CoreEffect, { type: "execute" }>): void => {
-    const { handlerTimeoutMs, abortGraceMs } = world.settings.timing;
+  const begins = (node: SimulatedNode, topic: Topic, what: keyof Topic["starts"]): void => {
+    if (!topic.isFailing) return;
+    const slots = Math.min(world.settings.concurrency, world.settings.topicConcurrency);
     const now = node.process.monotonicMs();
-    for (const [key, at] of topic.running) if (now > at + handlerTimeoutMs + abortGraceMs) topic.running.delete(key); // it hangs
-    const keys = [...effect.offsets].map((offset) => keyOf(effect.pid, offset));
-    for (const key of keys) topic.running.set(key, now);
-    if (topic.fails && topic.running.size > 1 && keys.some((key) => !topic.checked.has(key)))
-      violated("I27", `${node.name} runs ${topic.running.size} tasks at ${world.now} while all tasks fail`);
+    const times = topic.starts[what];
+    times.push(now);
+    while (times[0]! <= now - FAILING_PACE_MS) times.shift();
+    // A node may save up the starts of a tenth of a second.
+    if (times.length > slots + Math.ceil(slots / 10))
+      violated("I27", `${node.name} began ${times.length} ${what} in the second up to ${world.now}; all tasks fail`);
+  };
+
+  const started = (node: SimulatedNode, { pid, offsets }: Extract<CoreEffect, { type: "execute" }>): void => {
+    const topic = topicOf(node, pid);
+    for (const offset of offsets) {
+      const key = keyOf(pid, offset);
+      if (!topic.checked.delete(key)) begins(node, topic, "attempts");
+      if (!tried.has(key) && !isLater(pid)) topic.firsts.add(key);
+      tried.add(key);
+    }
   };
 
   return {
     quietSteps: ["results"],
     onStep(node, event, effects) {
-      if (event.type === "results") ended(topicOf(node, event.pid), event);
+      if (event.type === "results") ended(node, event);
       for (const effect of effects) {
-        if (!("pid" in effect)) continue;
-        const topic = topicOf(node, effect.pid);
-        if (effect.type === "topic-fails") {
-          topic.fails = !effect.isOver;
-          topic.hasFailed = true;
-          topic.failedInOutage.clear();
-        } else if (effect.type === "check" && !topic.fails) topic.checked.add(keyOf(effect.pid, effect.offset));
-        else if (effect.type === "execute") started(node, topic, effect);
-        else if (effect.type === "set-aside" && effect.reason === "attempts") {
-          const key = keyOf(effect.pid, effect.offset);
-          if (topic.failedInOutage.has(key))
-            violated(
-              "I27",
-              `${node.name}: ${key} is dead at ${world.now}, and its attempt failed while all tasks failed`,
-            );
+        if (effect.type === "execute") started(node, effect);
+        else if (effect.type === "check") {
+          const topic = topicOf(node, effect.pid);
+          topic.checked.add(keyOf(effect.pid, effect.offset));
+          begins(node, topic, "checks");
+        } else if (effect.type === "topic-fails") {
+          const topic = topicOf(node, effect.pid);
+          topic.isFailing = !effect.isOver;
+          for (const times of Object.values(topic.starts)) times.length = 0;
         }
       }
       if (event.type !== "results") return;
-      const { hasFailed, failed } = topicOf(node, event.pid);
-      if (!hasFailed && failed.size >= FAILED_MAX)
-        violated(
-          "I27",
-          `${failed.size} tasks failed on ${node.name} in a row at ${world.now}, and it goes on as before`,
-        );
+      const { isFailing, failed } = topicOf(node, event.pid);
+      if (!isFailing && failed >= FAILED_MAX)
+        violated("I27", `${failed} tasks failed on ${node.name} in a row at ${world.now}, and it goes on as before`);
     },
   };
 }
@@ -101,8 +101,7 @@ export function triesOneAtATime(world: World): Observer {
 export function withinItsShare(world: World): Observer {
   const mostOf = (topics: number): number => {
     const { concurrency, topicConcurrency } = world.settings;
-    const keptForOther = Math.min(topicConcurrency, Math.max(1, Math.floor(concurrency / 4)));
-    return Math.min(topicConcurrency, topics > 1 && concurrency > 1 ? concurrency - keptForOther : Infinity);
+    return Math.min(topicConcurrency, topics > 1 && concurrency > 1 ? concurrency - 1 : Infinity);
   };
   const running = new Map<string, number>();
   const count = ({ incarnation }: SimulatedNode, pid: PartitionId, more: number): number => {

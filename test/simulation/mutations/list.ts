@@ -16,6 +16,22 @@ interface Row {
 
 export type SeededBug = Row & Required<Pick<Row, "find" | "replace">>;
 
+/** One node without faults: nothing but the bug can explain a wait. */
+const CALM = {
+  faults: [],
+  nodes: 1,
+  minInSync: 1,
+  partitions: 1,
+  newPartitions: 0,
+  startsWithNew: true,
+  concurrency: 20,
+  topicConcurrency: 100_000,
+  checkConcurrency: 10,
+  recordBytes: 0,
+  outageMaxMs: 0,
+  faultMs: 30_000,
+} as const;
+
 const rows: readonly Row[] = [
   { id: "j2-commit-first", bug: "a commit passes a finished task whose row is not in the journal yet" },
   { id: "j2-done-elsewhere", bug: "no row is written for a task that another node finished" },
@@ -257,8 +273,8 @@ const rows: readonly Row[] = [
   {
     id: "c1-retry",
     bug: "a retry is not named again",
-    find: 'if (!window.mayRun.mayStart(offset)) return "waits";',
-    replace: 'if (window.attemptsOf(offset) === 0 && !window.mayRun.mayStart(offset)) return "waits";',
+    find: "  if (!window.mayRun.mayStart(offset)) return false;\n",
+    replace: "  if (window.attemptsOf(offset) === 0 && !window.mayRun.mayStart(offset)) return false;\n",
   },
   {
     id: "c2-forgets-read",
@@ -324,14 +340,69 @@ const rows: readonly Row[] = [
     overrides: { newPartitions: 2, partitions: 4, headerIds: 1 },
   },
   { id: "r20-answers", bug: '"not executed" drops the task' },
-  { id: "r20-checked-first", bug: "an adoption starts unchecked" },
-  { id: "r21-concurrency", bug: "more handlers run than may" },
+  {
+    id: "r20-checked-first",
+    bug: "an adoption starts unchecked",
+    find: "      ask(state, window, doubt);\n",
+    replace: "      if (startAdopted(state, window, doubt)) state.endDoubt(window, offset);\n",
+  },
+  {
+    id: "r21-concurrency",
+    bug: "more handlers run than may",
+    find: "this.most = Math.min(settings.concurrency, concurrency);",
+    replace: "this.most = concurrency + 1;",
+    overrides: { topicConcurrency: 2, concurrency: 20 },
+  },
   {
     id: "r21-shares",
     bug: "one topic can take all slots of a node",
+    find: "return slots.keptFor(idle);",
+    replace: "return 0;",
     overrides: { newPartitions: 2, partitions: 4, topicConcurrency: 100_000, concurrency: 4 },
   },
-  { id: "r21-most", bug: "a node ignores the limit of a topic", overrides: { topicConcurrency: 1, concurrency: 20 } },
+  {
+    id: "r21-most",
+    bug: "a node ignores the limit of a topic",
+    find: "limit: topic.slowStart.limit,",
+    replace: "limit: Infinity,",
+    overrides: { topicConcurrency: 1, concurrency: 20 },
+  },
+  {
+    id: "r21-claim-room",
+    bug: "the room for claims is counted over all topics",
+    find: "    return window.nextHeld() < this.#endOf(window, Math.ceil(ahead / 2));",
+    replace:
+      "    const granted = this.#state.windows.values().reduce((sum, each) => sum + each.granted, 0);\n    return granted <= ahead / 2 && window.nextHeld() < this.#endOf(window, Math.ceil(ahead / 2));",
+    overrides: {
+      ...CALM,
+      trouble: { scope: "topic", kind: "slow", ms: 1_000, tasks: 60 },
+      partitions: 4,
+      newPartitions: 1,
+      concurrency: 4,
+      claimBatchMax: 2,
+    },
+  },
+  {
+    id: "r21-retries-first",
+    bug: "retries start before untried tasks",
+    find: "Math.min(left, shareOf(seat, lane, slots))",
+    replace: "left",
+    overrides: { ...CALM, trouble: { scope: "key", kind: "error", ms: 1_500, tasks: 150 }, attemptsMax: 5 },
+  },
+  {
+    id: "c3-by-offset",
+    bug: "a commit reserves the unstarted tasks with the lowest offsets, also those that cannot start",
+    find: "let { at } = chosen;\n    for (; at < end && count < most; at++) {\n      const state = states[window.slot(at)];\n      if (state === State.absent) continue;\n      const isNext = lanes.isUntried(at) &&",
+    replace:
+      "let at = chosen.count === 0 ? window.committable : chosen.at;\n    for (; at < end && count < most; at++) {\n      const state = states[window.slot(at)];\n      if (state === State.absent) continue;\n      const isNext = state < State.executing &&",
+    overrides: { ...CALM, trouble: null, delayed: 0.4, retryInPlaceMs: 30_000, concurrency: 4 },
+  },
+  {
+    id: "c3-many",
+    bug: "a commit reserves many tasks although handlers are slow",
+    find: "if (isSlow || this.#ended === 0) return 0;",
+    replace: "if (isSlow || this.#ended === 0) return 50;",
+  },
   {
     id: "r22-claims-nothing",
     bug: "a draining node goes on starting",
@@ -340,12 +411,37 @@ const rows: readonly Row[] = [
   {
     id: "r23-outage-unseen",
     bug: "a node does not notice that all tasks fail",
-    overrides: { faults: ["a provider is down"], tasks: 300, partitions: 1 },
+    find: "if (this.#failures.length < FAILURES_MIN) return;",
+    replace: "if (this.#failures.length > 0) return;",
+    overrides: { ...CALM, trouble: { scope: "key", kind: "error", ms: 2, tasks: 150 } },
   },
   {
-    id: "r23-outage-probes",
-    bug: "a node goes on with many tasks at a time although all fail",
-    overrides: { faults: ["a provider is down"], tasks: 300, partitions: 1, concurrency: 20 },
+    id: "r23-outage-pace",
+    bug: "a node starts attempts as fast as before although all fail",
+    find: "this.#attemptTokens.take(offsets.length, now);",
+    replace: "",
+    overrides: { ...CALM, trouble: { scope: "key", kind: "error", ms: 2, tasks: 150 } },
+  },
+  {
+    id: "r23-never-excused",
+    bug: "a refused connection uses an attempt",
+    find: "return isAlone && (trouble !== undefined || isOutage);",
+    replace: "return isAlone && isOutage;",
+    overrides: { ...CALM, trouble: { scope: "key", kind: "refused", ms: 2, tasks: 5 }, outageMaxMs: 25_000 },
+  },
+  {
+    id: "r23-always-excused",
+    bug: "failures are excused for longer than `outageMaxMs`",
+    find: "if (endsTask || now - (excuses?.since ?? now) >= outageMaxMs) return false;",
+    replace: "if (endsTask) return false;",
+    overrides: { ...CALM, trouble: { scope: "key", kind: "throttled", ms: 2, tasks: 5 }, outageMaxMs: 3_000 },
+  },
+  {
+    id: "r23-adoption-early",
+    bug: "an adopted task is checked and started before its `run-at`",
+    find: "    if (at > 0) {\n      this.lanes.delay(offset, at);",
+    replace: "    if (at > 0 && this.stateOf(offset) !== State.adopted) {\n      this.lanes.delay(offset, at);",
+    overrides: { faults: ["kill", "offsets-lost", "power-loss"], delayed: 0.4, retryInPlaceMs: 30_000, hasCheck: true },
   },
   { id: "r23-unknown", bug: "a run that ended unknown counts as a failure" },
   {

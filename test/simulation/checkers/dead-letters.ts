@@ -1,0 +1,103 @@
+/** Which failures make dead letters: an outage of the handlers' service makes none, a hopeless task makes one (R23). */
+import { topicIndexOf } from "../../../src/core/identity.ts";
+import type { HistoryEventOf } from "../history.ts";
+import type { Observer, Run, World } from "../observer.ts";
+import { topicOf } from "../places.ts";
+import { violated } from "./checker.ts";
+
+/** Each clock may be wrong by 1 %. */
+const DRIFT = 0.98;
+/** A node cannot tell the order of results that come within this time. */
+const TURN_MS = 10;
+/** The time of the first excuse travels through `<topic>.later`, and loses a little on each way. */
+const CARRIED_MS = 500;
+
+/**
+ * I30: a dead letter needs `attemptsMax` failures without an excuse. A failure has one if it comes within
+ * `outageMaxMs` of the task's first failure, and
+ * - the service answered with `Retry-After`, or
+ * - no task of the topic has succeeded on that node since then, and the service was unreachable or the topic failing.
+ */
+export function outagesKillNothing(world: World): Observer {
+  const successes = new Map<string, number[]>();
+  const failing = new Set<string>();
+  const endedWhileFailing = new Set<Run>();
+  let hasClockJumped = false;
+  const placeOf = ({ pid, partition }: Run): string => `${pid}|${topicOf(partition, world.settings)}`;
+  const isExcused = (run: Run, index: number, runs: readonly Run[]): boolean => {
+    if (run.outcome === "died" || run.endedAt >= runs[0]!.endedAt + DRIFT * world.settings.outageMaxMs) return false;
+    if (run.trouble === "throttled") return true;
+    if (run.trouble !== "refused" && run.trouble !== "timeout" && !endedWhileFailing.has(run)) return false;
+    // A node knows the time of an earlier attempt only as exactly as the jitter of the back-off allows.
+    const since = runs[0]!.startedAt - (index === 0 ? 0 : world.settings.timing.retryBackoffMaxMs) - TURN_MS;
+    return !(successes.get(placeOf(run)) ?? []).some((at) => at >= since && at <= run.endedAt + TURN_MS);
+  };
+  const judge = ({ taskId }: HistoryEventOf<"set-aside">): void => {
+    const runs = (world.runsByTask.get(taskId) ?? []).filter(({ endedAt }) => endedAt !== Infinity);
+    const excused = runs.filter(isExcused).length;
+    if (excused === 0 || runs.length - excused >= world.settings.attemptsMax) return;
+    const attempts = `${excused} of its ${runs.length} attempts failed in an outage`;
+    violated("I30", `${taskId} is dead at ${world.now}, and ${attempts} that began at ${runs[0]!.endedAt}`);
+  };
+  const ended = (run: Run): void => {
+    const place = placeOf(run);
+    if (run.outcome === "success") {
+      if (!successes.has(place)) successes.set(place, []);
+      successes.get(place)!.push(run.endedAt);
+    } else if (run.trouble === "error" && failing.has(place)) endedWhileFailing.add(run);
+  };
+  return {
+    quietSteps: [],
+    onStep({ process }, _event, effects) {
+      for (const effect of effects)
+        if (effect.type === "topic-fails")
+          failing[effect.isOver ? "delete" : "add"](`${process.pid}|${topicIndexOf(effect.pid)}`);
+    },
+    onHistory(event) {
+      if (event.type === "fault") hasClockJumped ||= event.kind === "clock-jump";
+      else if (event.type === "handler-end") ended(world.runs[event.run - 1]!);
+      else if (event.type === "set-aside" && event.reason === "attempts" && !hasClockJumped) judge(event);
+    },
+  };
+}
+
+/**
+ * V8: without faults, a task that always fails without an effect ends as a dead letter. None of its attempts is
+ * repeated for longer than `outageMaxMs`.
+ */
+export function hopelessTasksDie(world: World): Observer {
+  const open = new Set<string>();
+  /** A dead letter that is sent back has all its attempts again. */
+  const records = new Map<string, number>();
+  let isDisturbed = false;
+  const isHopeless = (): boolean => {
+    const { trouble, hasCheck, checkIsTruthful, onUnknown } = world.settings;
+    if (isDisturbed || trouble === null || trouble.kind === "slow" || (hasCheck && !checkIsTruthful)) return false;
+    return trouble.kind !== "timeout" || hasCheck || onUnknown === "execute";
+  };
+  const judge = (taskId: string): void => {
+    const runs = world.runsByTask.get(taskId)!;
+    const { attempt } = runs.at(-1)!;
+    // The first failure may be given back instead, when the topic begins to fail.
+    const excused = runs.slice(runs.findLastIndex((run) => run.attempt !== attempt) + 2, -1);
+    if (excused.length === 0) return;
+    const ms = excused.at(-1)!.endedAt - excused[0]!.endedAt;
+    if (ms <= world.settings.outageMaxMs / DRIFT + CARRIED_MS) return;
+    violated("V8", `${taskId} makes attempt ${attempt} again at ${world.now}, after ${ms} ms of excuses`);
+  };
+  return {
+    onHistory(event) {
+      if (event.type === "fault") isDisturbed = true;
+      else if (event.type === "produced" && event.isTroubled) {
+        open.add(event.taskId);
+        records.set(event.taskId, (records.get(event.taskId) ?? 0) + 1);
+      } else if (event.type === "set-aside" && event.kind === "dead") open.delete(event.taskId);
+      else if (event.type === "handler-start" && records.get(event.taskId) === 1 && isHopeless()) judge(event.taskId);
+    },
+    atRest() {
+      const alive = [...open];
+      if (alive.length > 0 && isHopeless())
+        violated("V8", `at rest, ${alive.length} tasks that always fail are not dead: ${alive.slice(0, 5).join(", ")}`);
+    },
+  };
+}

@@ -1,0 +1,111 @@
+import type { CoreEffect } from "../../../src/core/effects.ts";
+import { isLater, topicIndexOf, type PartitionId } from "../../../src/core/identity.ts";
+import { parseMetadata } from "../../../src/core/member/metadata.ts";
+import { covers, NO_RANGES, type Ranges } from "../../../src/core/ranges.ts";
+import type { Observer, SimulatedNode, World } from "../observer.ts";
+import { partitionOf } from "../places.ts";
+import { keyOf, violated } from "./checker.ts";
+
+/** After these faults a new owner names everything that may have run (rule C2). */
+const CLEARING: readonly string[] = ["truncation", "replay", "foreign-commit", "offsets-lost", "stale-commit-accepted"];
+/** Each partition may name this many tasks, so that a task in an idle partition waits for only one commit. */
+const PER_PARTITION = 2;
+/** A node judges the pace of a topic by the handlers that ended in this time. */
+const PACE_MS = 1_000;
+
+interface Pace {
+  readonly ended: { readonly at: number; readonly ms: number }[];
+  running: number;
+}
+
+interface Reserving {
+  /** By the topic's index. */
+  readonly paces: Map<number, Pace>;
+  /** What the commits of former owners named. */
+  readonly carried: Map<PartitionId, Ranges>;
+}
+
+/**
+ * I31: any commit can be the last one before all nodes are lost, and then the tasks that it names are in doubt. So it
+ * names no more untouched tasks than the node has free slots, plus those that it can start in two commit intervals.
+ */
+export function fewAreReserved(world: World): Observer {
+  const nodes = new Map<string, Reserving>();
+  /** Records that a node has started, checked, set aside or dropped. */
+  const touched = new Set<string>();
+  let isBlind = false;
+  const of = ({ incarnation }: SimulatedNode): Reserving => {
+    let found = nodes.get(incarnation);
+    if (found === undefined) nodes.set(incarnation, (found = { paces: new Map(), carried: new Map() }));
+    return found;
+  };
+  const paceOf = (node: SimulatedNode, pid: PartitionId): Pace => {
+    const { paces } = of(node);
+    let pace = paces.get(topicIndexOf(pid));
+    if (pace === undefined) paces.set(topicIndexOf(pid), (pace = { ended: [], running: 0 }));
+    return pace;
+  };
+
+  /** How many tasks of the topic can start, if all handlers are as quick as the quickest recent one. */
+  const mostOf = (node: SimulatedNode, pid: PartitionId): number => {
+    const { concurrency, topicConcurrency, timing } = world.settings;
+    const { ended, running } = paceOf(node, pid);
+    const slots = Math.min(concurrency, topicConcurrency);
+    while (ended.length > 0 && ended[0]!.at < ended.at(-1)!.at - PACE_MS) ended.shift();
+    const quickestMs = Math.max(1, Math.min(...ended.map(({ ms }) => ms)));
+    return Math.max(0, slots - running) + Math.ceil((slots * 2 * timing.commitIntervalMs) / quickestMs);
+  };
+
+  const untouched = (pid: PartitionId, named: Ranges, carried: Ranges): number => {
+    const partition = partitionOf(pid);
+    let count = 0;
+    for (let i = 0; i < named.length; i += 2)
+      for (let offset = named[i]!; offset < named[i + 1]!; offset++)
+        if (world.log[partition]?.[offset]?.isGap === false && !touched.has(keyOf(partition, offset)))
+          count += covers(carried, offset) ? 0 : 1;
+    return count;
+  };
+
+  const judge = (node: SimulatedNode, { commits }: Extract<CoreEffect, { type: "commit" }>): void => {
+    const counts = new Map<number, number>();
+    for (const { pid, position, metadata } of commits) {
+      if (isLater(pid)) continue;
+      const named = parseMetadata(metadata, position)?.mayRun ?? NO_RANGES;
+      const here = untouched(pid, named, of(node).carried.get(pid) ?? NO_RANGES) - PER_PARTITION;
+      if (here <= 0) continue;
+      const count = here + (counts.get(topicIndexOf(pid)) ?? 0);
+      counts.set(topicIndexOf(pid), count);
+      const most = mostOf(node, pid);
+      if (count <= most) continue;
+      const where = `up to partition ${partitionOf(pid)} (${named.join()})`;
+      violated("I31", `${node.name} names ${count} untouched tasks at ${world.now}, ${where}; ${most} can start soon`);
+    }
+  };
+
+  return {
+    quietSteps: ["assigned", "results"],
+    onHistory(event) {
+      if (event.type === "fault") isBlind ||= CLEARING.includes(event.kind);
+    },
+    onStep(node, event, effects) {
+      if (isBlind) return;
+      if (event.type === "assigned") {
+        for (const { pid, committed, metadata } of event.partitions)
+          of(node).carried.set(pid, parseMetadata(metadata, committed ?? 0)?.mayRun ?? NO_RANGES);
+      } else if (event.type === "results") {
+        const pace = paceOf(node, event.pid);
+        pace.running -= event.offsets.length;
+        pace.ended.push({ at: world.now, ms: Math.min(...event.runMs) });
+      }
+      for (const effect of effects) {
+        if (effect.type === "commit") judge(node, effect);
+        else if (effect.type === "check" || effect.type === "set-aside")
+          touched.add(keyOf(partitionOf(effect.pid), effect.offset));
+        else if (effect.type === "execute" || effect.type === "dropped") {
+          for (const offset of effect.offsets) touched.add(keyOf(partitionOf(effect.pid), offset));
+          if (effect.type === "execute") paceOf(node, effect.pid).running += effect.offsets.length;
+        }
+      }
+    },
+  };
+}

@@ -1,0 +1,35 @@
+import type { HistoryEvent } from "../history.ts";
+import type { Observer, World } from "../observer.ts";
+import { violated } from "./checker.ts";
+
+/** A task whose time lies further ahead cannot have run, whatever the clocks of the nodes say. */
+const CLOCKS_DIFFER_MS = 60_000;
+const DRIFT = 0.01;
+
+/** I29: no task starts or is checked before its time, and a task whose time is far ahead is never given up. */
+export function nothingBeforeItsTime(world: World): Observer {
+  const times = new Map<string, { readonly runAt: number; readonly earliestAt: number }>();
+  /** A node trusts its own clock, and clocks were set forward by this much. */
+  let setForwardMs = 0;
+  const judge = (taskId: string, what: string, marginMs: number): void => {
+    const time = times.get(taskId);
+    if (time === undefined || world.now + setForwardMs + marginMs >= time.earliestAt) return;
+    violated("I29", `${taskId} ${what} at ${world.now}; its time is ${time.runAt}`);
+  };
+  return {
+    onHistory(event: HistoryEvent) {
+      if (event.type === "produced") {
+        const { taskId, runAt, at } = event;
+        const earliestAt = runAt - 1 - (world.settings.drifts ? DRIFT * (runAt - at) : 0);
+        if (runAt > at) times.set(taskId, { runAt, earliestAt });
+      } else if (event.type === "fault" && event.kind === "clock-jump")
+        setForwardMs += Math.max(0, Number.parseInt(event.detail));
+      else if (event.type === "handler-start") judge(event.taskId, `starts on ${event.node}`, 0);
+      else if (event.type === "check-start") judge(event.taskId, `is checked on ${event.node}`, 0);
+      else if (event.type === "set-aside" && event.kind !== "later")
+        judge(event.taskId, `is ${event.kind} (${event.reason})`, CLOCKS_DIFFER_MS);
+      else if (event.type === "dropped" && event.reason === "unknown")
+        judge(event.taskId, "is dropped", CLOCKS_DIFFER_MS);
+    },
+  };
+}

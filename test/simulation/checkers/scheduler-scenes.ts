@@ -1,0 +1,144 @@
+/** Scenes for the invariants about which task starts when. */
+import type { CoreEffect } from "../../../src/core/effects.ts";
+import { Outcome } from "../../../src/core/events.ts";
+import { metadataOf } from "../../core/one-member.ts";
+import type { Trouble } from "../observer.ts";
+import { executeOf, resultOf, type Bench, type BenchNode } from "./bench.ts";
+import type { Scene } from "./rule-scenes.ts";
+
+const TROUBLE: Trouble = { scope: "key", kind: "error", ms: 1_000, tasks: 1 };
+
+function fails(bench: Bench, node: BenchNode, trouble: Trouble["kind"], offset = 0): void {
+  const run = bench.run(node, offset);
+  run.trouble = trouble;
+  bench.pass(1_000);
+  bench.finish(run, "failure");
+}
+
+/** Returns the owner of partition 0, when the cell has had the time to start. */
+function owner(bench: Bench): BenchNode {
+  bench.configure({ concurrency: 100, topicConcurrency: 3 });
+  const a = bench.node("a");
+  bench.owner[0] = a.name;
+  bench.pass(10_000);
+  return a;
+}
+
+function names(count: number): CoreEffect {
+  const metadata = metadataOf({ position: 0, mayRun: [0, count] });
+  return { type: "commit", number: 1, generation: 1, commits: [{ pid: 0, position: 0, metadata }] };
+}
+
+export const schedulerScenes: Readonly<Record<string, Scene>> = {
+  "I27: a slot starts many attempts in one second while all tasks fail": (bench, isBad) => {
+    const a = bench.node("a");
+    bench.tick(a, { type: "topic-fails", pid: 0, offset: 0, isOver: false });
+    for (let offset = 0; offset < 10; offset++) {
+      bench.tick(a, executeOf(offset, 7));
+      bench.pass(isBad ? 200 : 334);
+    }
+  },
+  "I27: many tasks fail and none succeeds, and the node goes on as before": (bench, isBad) => {
+    const a = bench.node("a");
+    bench.window(a, 40);
+    const offsets = Float64Array.from({ length: 40 }, (_, offset) => offset);
+    for (const offset of offsets) bench.tick(a, executeOf(offset, 7));
+    const outcomes = new Uint8Array(40).fill(Outcome.failure);
+    if (!isBad) outcomes[20] = Outcome.success;
+    bench.step(a, { type: "results", pid: 0, offsets, outcomes, runMs: new Uint32Array(40), handlerMs: 0 });
+  },
+  "I29: a task starts before its time": (bench, isBad) => {
+    bench.produceOne({ runAt: 1_000 });
+    bench.pass(isBad ? 900 : 1_000);
+    bench.run(bench.node("a"), 0);
+  },
+  "I29: a task is checked before its time, and no clock was set forward": (bench, isBad) => {
+    bench.produceOne({ runAt: 1_000 });
+    bench.tell({ type: "fault", kind: "clock-jump", node: "a", detail: isBad ? "-5000 ms" : "5000 ms" });
+    bench.check(bench.node("a"), 0, "not-executed");
+  },
+  "I29: a task is parked although its time is so far ahead that it cannot have run": (bench, isBad) => {
+    bench.produceOne({ runAt: isBad ? 70_000 : 50_000 });
+    bench.setAside();
+  },
+  "I30: a task is dead because its service refused connections for less than `outageMaxMs`": (bench, isBad) => {
+    bench.configure({ attemptsMax: 1 });
+    const a = bench.node("a");
+    bench.produce("");
+    fails(bench, a, "refused");
+    bench.pass(isBad ? 50_000 : 60_000);
+    fails(bench, a, "refused");
+    bench.setAside(0, "dead", "attempts");
+  },
+  "I30: a task is dead because of `Retry-After`, while other tasks succeed": (bench, isBad) => {
+    bench.configure({ attemptsMax: 1 });
+    const a = bench.node("a");
+    bench.produce("", "");
+    fails(bench, a, "throttled");
+    bench.executed(a, 1);
+    fails(bench, a, isBad ? "throttled" : "refused");
+    bench.setAside(0, "dead", "attempts");
+  },
+  "I30: a task is dead because of an ordinary error that came while all tasks failed": (bench, isBad) => {
+    bench.configure({ attemptsMax: 1 });
+    const a = bench.node("a");
+    bench.produce("");
+    bench.tick(a, { type: "topic-fails", pid: 0, offset: 0, isOver: !isBad });
+    fails(bench, a, "error");
+    bench.setAside(0, "dead", "attempts");
+  },
+  "I31: a commit names more tasks than the node has free slots, and no handler has ended yet": (bench, isBad) => {
+    bench.produce(...Array.from({ length: 10 }, () => ""));
+    bench.tick(bench.node("a"), names(isBad ? 6 : 5));
+  },
+  "I31: a commit names many tasks although handlers are slow": (bench, isBad) => {
+    const a = bench.node("a");
+    bench.produce(...Array.from({ length: 30 }, () => ""));
+    bench.tick(a, executeOf(0, 7));
+    bench.step(a, resultOf(Outcome.success, isBad ? 500 : 5));
+    bench.tick(a, names(30));
+  },
+  "V3: a task fails again and again, and its partition stands still": (bench, isBad) => {
+    const [a] = bench.cell();
+    bench.produce("", "");
+    bench.pass(1_000_000);
+    if (isBad) fails(bench, a, "error", 1);
+    else bench.executed(a, 1);
+    bench.look();
+  },
+  "V6: a healthy task waits for the retries of another task": (bench, isBad) => {
+    const a = owner(bench);
+    for (let i = 0; i < 10; i++) bench.produceOne({ isTroubled: true });
+    bench.produce("");
+    for (let i = 0; i < 10; i++) fails(bench, a, "error", isBad ? 0 : i);
+    bench.look();
+  },
+  "V6: a healthy task waits on an idle node, and no fault explains it": (bench, isBad) => {
+    owner(bench);
+    bench.produce("");
+    if (!isBad) bench.tell({ type: "fault", kind: "move", node: "a", detail: "" });
+    bench.pass(5_000);
+    bench.look();
+  },
+  "V6: a delayed task does not start when its time has come": (bench, isBad) => {
+    owner(bench);
+    bench.produceOne({ runAt: 20_000 });
+    bench.pass(isBad ? 20_000 : 10_000);
+    bench.look();
+  },
+  "V7: a node says that a topic has stalled": (bench, isBad) => {
+    bench.tick(bench.node("a"), { type: "stalled", pid: 0, isOver: !isBad });
+  },
+  "V8: at rest a task that always fails is parked instead of dead": (bench, isBad) => {
+    bench.configure({ trouble: TROUBLE });
+    bench.produceOne({ isTroubled: true });
+    bench.setAside(0, isBad ? "parked" : "dead");
+    bench.rest();
+  },
+  "V8: a task that always fails is still excused after `outageMaxMs`": (bench, isBad) => {
+    bench.configure({ trouble: TROUBLE, outageMaxMs: isBad ? 1_000 : 60_000 });
+    const a = bench.node("a");
+    bench.produceOne({ isTroubled: true });
+    for (let i = 0; i < 10; i++) fails(bench, a, "error");
+  },
+};

@@ -1,0 +1,129 @@
+/** No task waits for the trouble of another. */
+import { quarantineMs } from "../../../src/core/settings.ts";
+import type { HistoryEvent, HistoryEventOf } from "../history.ts";
+import type { Observer, Run, SimulationSettings, World } from "../observer.ts";
+import { partitionOf, topicOf } from "../places.ts";
+import { FAILING_PACE_MS } from "../troubles.ts";
+import { keyOf, recordsOf, violated } from "./checker.ts";
+import { stoppedPartitions } from "./stopped.ts";
+
+/** For delivery, claim and commit, and for a topic that begins with few slots. */
+const START_MS = 2_500;
+/** For the way through `<topic>.later`. */
+const LATER_MS = 2_000;
+/** A request to Kafka that a fault has hit ends after this time. */
+const REQUEST_MS = 15_000;
+
+interface Waiting {
+  readonly record: HistoryEventOf<"produced">;
+  /** From this time on, nothing but other work explains the wait. */
+  since: number;
+}
+
+/** How long the cell may need until it works again after a fault. */
+function recoveryMs({ timing, effectSettleMs }: SimulationSettings): number {
+  const { sessionMs, uncleanStartAfterMs, kafkaSessionMs, kafkaRebalanceMs, handlerTimeoutMs } = timing;
+  const takeoverMs = Math.max(kafkaSessionMs + kafkaRebalanceMs, REQUEST_MS) + quarantineMs(timing) + effectSettleMs;
+  return sessionMs + uncleanStartAfterMs + takeoverMs + handlerTimeoutMs;
+}
+
+/** The slots that a topic's untried tasks get for certain: its share, without the tenths for retries and checks. */
+function slotsOf({ concurrency, topicConcurrency, newPartitions }: SimulationSettings): number {
+  const share = Math.min(topicConcurrency, Math.floor(concurrency / (newPartitions > 0 ? 2 : 1)));
+  return share - 2 * Math.ceil(share / 10);
+}
+
+/**
+ * V6: a healthy task starts as soon as the slots have done the healthy work before it, and one first attempt of each
+ * task before it in its own topic. Handlers are not preempted, so it may also wait for the longest one that runs.
+ */
+export function healthyTasksStart(world: World): Observer {
+  const stopped = stoppedPartitions(world);
+  const records = recordsOf(world);
+  const waiting = new Map<string, Waiting>();
+  let calmFrom = world.settings.timing.sessionMs;
+
+  /** Returns for how long the run explains the wait, as the time of one slot. */
+  const workOf = (run: Run, { record, since }: Waiting, overheadMs: number): number => {
+    const isOwnTopic = topicOf(run.partition, world.settings) === topicOf(record.partition, world.settings);
+    const ms = Math.min(run.endedAt, world.now) - Math.max(run.startedAt, since) + overheadMs;
+    const isTroubled = run.trouble !== null;
+    // With so few slots that retries and checks cannot have their own, all work takes turns.
+    const takesTurns = slotsOf(world.settings) < 1 && (isOwnTopic || world.settings.concurrency < 2);
+    if (!isOwnTopic) return isTroubled && !takesTurns ? 0 : ms;
+    const isFirst = world.runsByTask.get(run.taskId)![0] === run || records.of(run.taskId).length > 1;
+    if (isTroubled && !isFirst && !takesTurns) return 0;
+    return run.outcome === "success" && !isTroubled ? ms : Math.max(ms, FAILING_PACE_MS + overheadMs);
+  };
+
+  const boundOf = (task: Waiting): number => {
+    const { timing, latencyMs } = world.settings;
+    const { partition, runAt } = task.record;
+    const overheadMs = timing.commitIntervalMs + 8 * latencyMs[1];
+    let [workMs, longestMs] = [0, 0];
+    for (const run of world.runs) {
+      // Any node may get a delayed task.
+      if (runAt === 0 && run.node !== world.owner[partition]) continue;
+      if (run.endedAt + FAILING_PACE_MS < task.since || run.startedAt === Infinity) continue;
+      workMs += Math.max(0, workOf(run, task, overheadMs));
+      longestMs = Math.max(longestMs, Math.min(run.endedAt, world.now) - run.startedAt);
+    }
+    return START_MS + (runAt > 0 ? LATER_MS : 0) + longestMs + workMs / Math.max(1, slotsOf(world.settings));
+  };
+
+  /** Whether a limit of the rules makes the task wait: the span (R21), or the circuit breaker (R23). */
+  const isLimited = ({ record: { partition, offset, runAt } }: Waiting): boolean => {
+    const { spanMax, trouble, hasCheck, onUnknown } = world.settings;
+    if (stopped.has(partition) || offset >= (world.committed[partition] ?? 0) + spanMax) return true;
+    if (runAt === 0 && offset < Math.max(world.committed[partition] ?? 0, world.logStart[partition] ?? 0)) return true;
+    const hasBreaker = trouble?.kind === "timeout" && !hasCheck && onUnknown !== "execute";
+    return hasBreaker && (trouble.scope === "node" || topicOf(partition, world.settings) === 0);
+  };
+
+  const told = (event: HistoryEvent): void => {
+    if (event.type === "produced") {
+      // Records with the same task id wait for each other (J5).
+      if (event.isTroubled || records.of(event.taskId).length > 1) waiting.delete(event.taskId);
+      else waiting.set(event.taskId, { record: event, since: Math.max(event.at, event.runAt) });
+    } else if (event.type === "handler-start" || event.type === "check-start" || event.type === "dropped")
+      waiting.delete(event.taskId);
+    else if (event.type === "set-aside" && event.kind !== "later") waiting.delete(event.taskId);
+    else if (event.type === "fault" || event.type === "heal" || (event.type === "process" && event.at > 0)) {
+      calmFrom = event.at + recoveryMs(world.settings);
+      // The record may be gone, or a node's clock may say that its time has not come.
+      if (event.type === "fault" && (event.kind === "truncation" || event.kind === "clock-jump")) calmFrom = Infinity;
+    }
+  };
+
+  return {
+    onHistory(event) {
+      if (calmFrom < Infinity) told(event);
+    },
+    everyMs: 500,
+    afterEvent() {
+      // A node whose memory is full reads on only when tasks end (R21).
+      if (world.now < calmFrom || world.lastingFaults > 0 || world.settings.recordBytes > 0) return;
+      for (const [taskId, task] of waiting) {
+        task.since = Math.max(task.since, isLimited(task) ? world.now : calmFrom);
+        const waitedMs = world.now - task.since;
+        if (waitedMs <= START_MS) continue;
+        const boundMs = boundOf(task);
+        if (waitedMs <= boundMs) continue;
+        const name = `${keyOf(task.record.partition, task.record.offset)} (${taskId})`;
+        violated("V6", `${name} waits since ${task.since}, now ${world.now}; other work explains ${boundMs} ms`);
+      }
+    },
+  };
+}
+
+/** V7: the alarm `stalled` says that a node has work and free slots, and no reason to start nothing. */
+export function neverStalled(world: World): Observer {
+  return {
+    quietSteps: [],
+    onStep(node, _event, effects) {
+      for (const effect of effects)
+        if (effect.type === "stalled" && !effect.isOver)
+          violated("V7", `${node.name} says at ${world.now} that partition ${partitionOf(effect.pid)} has stalled`);
+    },
+  };
+}

@@ -1,0 +1,69 @@
+/** A task without an id of its own is known by the place of its first record. Its letter must not run beside it (J6). */
+import { beforeAll, expect, test } from "bun:test";
+import { loadKeyHash } from "../../native-ish/key-hash.ts";
+import { checkers } from "./checkers/index.ts";
+import type { SimulationSettings } from "./observer.ts";
+import { Random } from "./random.ts";
+import { Simulation } from "./simulation.ts";
+import { swarmSettings } from "./swarm.ts";
+import { Workload } from "./workload.ts";
+
+beforeAll(loadKeyHash);
+
+function oneNode(): Simulation {
+  const random = new Random(1);
+  const settings: SimulationSettings = {
+    ...swarmSettings(random),
+    nodes: 1,
+    minInSync: 1,
+    partitions: 1,
+    newPartitions: 0,
+    trouble: null,
+    faults: [],
+    hasCheck: true,
+    checkIsTruthful: true,
+    concurrency: 4,
+    topicConcurrency: 4,
+    recordBytes: 0,
+    retryInPlaceMs: 100,
+  };
+  const behaviour = new Workload(random, settings);
+  return new Simulation({ random, settings, behaviour, observers: checkers, withNotes: false });
+}
+
+test("a delayed task runs once if all nodes die before a commit says that its first record is final", () => {
+  const cell = oneNode();
+  cell.within(() => {
+    cell.start("a");
+    cell.produce(0, null, 1);
+    expect(cell.until(() => cell.committed[0] === 1, 20_000)).toBe(true);
+    cell.kafka.brokers.journalTrouble.failed = 1; // without its row, no commit calls the first record final (J2)
+    const taskId = cell.taskIdOf(0, cell.produce(0, null, 1, { delayMs: 500 }));
+    cell.advance(3_000);
+    expect(cell.history.events.some((event) => event.type === "set-aside" && event.taskId === taskId)).toBe(true);
+    cell.kill("a");
+    cell.kafka.brokers.journalTrouble.failed = 0;
+    cell.start("a");
+    expect(cell.until(() => cell.committed[0] === 2, 120_000)).toBe(true);
+    cell.advance(5_000);
+    expect(cell.effects(taskId)).toBe(1);
+  });
+});
+
+test("the letter of a delayed task does not wait for a slow task before its first record", () => {
+  const cell = oneNode();
+  const { behaviour } = cell.handlers;
+  cell.handlers.behaviour = {
+    checkPlan: (taskId) => behaviour.checkPlan(taskId),
+    runPlan: (run) => ({ ...behaviour.runPlan(run, false), beforeMs: run.offset === 0 ? 5_000 : 1 }),
+  };
+  cell.within(() => {
+    cell.start("a");
+    cell.produce(0, null, 1);
+    expect(cell.until(() => cell.runs.length === 1, 20_000)).toBe(true);
+    const taskId = cell.taskIdOf(0, cell.produce(0, null, 1, { delayMs: 500 }));
+    expect(cell.until(() => cell.effects(taskId) === 1, 20_000)).toBe(true);
+    expect(cell.runs[0]!.outcome).toBe("running");
+    expect(cell.runs[1]!.hasWaited).toBe(true);
+  });
+});

@@ -1,0 +1,53 @@
+/** Worlds in which some tasks fail or are slow for ever. Unlike a fault, such a trouble is never healed. */
+import { checksMax } from "../../src/core/member/scheduler/slots.ts";
+import type { SimulationSettings, Trouble } from "./observer.ts";
+import { BEFORE_NEW } from "./places.ts";
+import type { Random } from "./random.ts";
+
+/** The key of the records whose tasks have the trouble. */
+export const TROUBLED_KEY = "troubled";
+
+/** No other record has a key. */
+export function isTroubled(key: Uint8Array | string | null): boolean {
+  return key !== null;
+}
+
+/** The troubled tasks together need their topic's slots for about this long, so that the cell comes to rest in time. */
+const WORK_MS = 30_000;
+/** A slot of a failing topic starts one attempt in this time (R23). */
+export const FAILING_PACE_MS = 1_000;
+const CHECKS = 10;
+const FAULTS_SHARE = 0.4;
+
+/** Most of these worlds have no faults, because a fault explains any wait. */
+export function withTrouble(random: Random, settings: SimulationSettings): SimulationSettings {
+  const scope = random.pick(["tasks", "key", "key", "topic", "topic", "node"] as const);
+  const kind = random.pick(["error", "error", "refused", "throttled", "timeout", "slow"] as const);
+  const ms = kind === "slow" ? random.pick([300, 1_000, 3_000]) : random.pick([2, 2, 300, 1_500]);
+  const hasTwoTopics = scope === "topic" || random.chance(0.3);
+  const concurrency = random.pick([4, 10, 20, 40]);
+  // If each attempt needs a check first, the checks set the pace.
+  const isChecked = settings.hasCheck && kind !== "slow" && kind !== "throttled";
+  const checks = isChecked ? checksMax({ concurrency, checkConcurrency: CHECKS }) : Infinity;
+  const slots = Math.min(concurrency, settings.topicConcurrency, checks);
+  const taskMs = kind === "slow" ? ms : (settings.attemptsMax + 1) * Math.max(ms, FAILING_PACE_MS);
+  const tasks = Math.min(random.pick([5, 30, 60, 150]), Math.ceil((WORK_MS * slots) / taskMs));
+  const trouble: Trouble = { scope, kind, ms, tasks };
+  const nodes = scope === "node" ? 3 : random.pick([1, 1, 3]);
+  return {
+    ...settings,
+    trouble,
+    nodes,
+    minInSync: nodes === 1 ? 1 : 2,
+    partitions: hasTwoTopics ? BEFORE_NEW : random.pick([1, 1, 2, 3]),
+    newPartitions: hasTwoTopics ? random.pick([1, 2]) : 0,
+    startsWithNew: true,
+    concurrency,
+    checkConcurrency: CHECKS,
+    recordBytes: 0,
+    // Tasks that can never succeed are excused for this long, and the run must outlast that.
+    outageMaxMs: scope === "node" ? settings.outageMaxMs : random.pick([0, 3_000, 10_000, 25_000]),
+    faults: random.chance(FAULTS_SHARE) ? [...settings.faults, "power-loss"] : [],
+    faultMs: 30_000,
+  };
+}
