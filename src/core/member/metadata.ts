@@ -176,9 +176,9 @@ function decodeBase64(text: string): Uint8Array | null {
 
 /** The index after the last bit that is set; 0 if none is set. */
 export function bitsEnd(bits: Uint8Array): number {
-  let end = 8 * bits.length;
-  while (end > 0 && !bitAt(bits, end - 1)) end--;
-  return end;
+  let bytes = bits.length;
+  while (bytes > 0 && bits[bytes - 1] === 0) bytes--;
+  return bytes === 0 ? 0 : 8 * bytes + 24 - Math.clz32(bits[bytes - 1]!);
 }
 
 export function setBit(bits: Uint8Array, index: number): void {
