@@ -1,7 +1,7 @@
 /** Rules C1 to C5: each commit names the tasks that may run until the next commit. */
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { bitAt, type CommitMetadata, MAY_RUN_RANGES_MAX } from "../../src/core/member/metadata.ts";
+import { bitAt, type CommitMetadata, MAY_RUN_RANGES_MAX, parseMetadata } from "../../src/core/member/metadata.ts";
 import { State } from "../../src/core/member/task-life.ts";
 import { DIRTY_FLAG, FREE_FLAG, Phase, Verdict } from "../../src/core/messages.ts";
 import { covers } from "../../src/core/ranges.ts";
@@ -532,18 +532,19 @@ test("rule C5: when a node with hundreds of grants dies in a cell without checks
 
 test("rule C5: a node that missed a rebalance starts nothing that a later owner ran", () => {
   for (const commits of ["refused", "lost"] as const) {
-    const cell = runningCell({ settings: { concurrency: 2 } });
+    // Commits are rare, so the node does not take back its reserved tasks while it has no link.
+    const cell = runningCell({ settings: { concurrency: 2, commitIntervalMs: 20_000 } });
     cell.until("all in sync", () => cell.inSync.incarnations.length === 3);
     const [stale, owner] = ["a", "b", "c"].filter((name) => name !== cell.activeLeader()!.name) as [string, string];
     cell.move(0, stale);
     cell.advance(500);
-    cell.handler = ({ node, offset }) => ({
-      ms: offset === 0 ? 5 : node === stale ? 3_000 : 60_000,
-      outcome: "success",
-    });
+    cell.handler = ({ node }) => ({ ms: node === stale ? 5 : 60_000, outcome: "success" });
+    // The node's claims are lost. So its last commit names two tasks that it has not started.
+    cell.dropMessage = (from, _to, message) => from === stale && message.kind === "report" && message.claims.length > 0;
     cell.produceMany(0, 20);
     cell.advance(200);
-    expect(cell.runs.map(({ offset }) => offset)).toEqual([0, 1, 2]);
+    expect(cell.runs).toEqual([]);
+    expect(parseMetadata(cell.metadata[0]!, 0)!.mayRun).toEqual([0, 2]);
     cell.node(stale).deaf = true;
     cell.commitOutcome = (name) => (name === stale ? commits : "committed");
     cell.move(0, owner);
@@ -551,7 +552,8 @@ test("rule C5: a node that missed a rebalance starts nothing that a later owner 
     cell.dropLinks(stale);
     cell.advance(500);
     cell.crash(owner, { effect: true });
+    cell.dropMessage = () => false;
     cell.advance(8_000);
-    for (const offset of [3, 4]) expect(cell.effects(cell.taskIdOf(0, offset))).toBe(1);
+    for (const offset of [0, 1]) expect(cell.effects(cell.taskIdOf(0, offset))).toBe(1);
   }
 });

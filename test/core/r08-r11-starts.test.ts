@@ -82,12 +82,11 @@ test("R9: nothing starts without a recent answer of the watchdog", () => {
 });
 
 test("R9: nothing starts while a rebalance is under way", () => {
-  const member = granted(1);
+  const member = granted(1).deliver(1, 1);
   member.end(0, "success");
   member.tick(200);
-  member.deliver(1, 1, [], { claim: false });
-  member.tick(5);
   member.step({ type: "revoked" });
+  expect(member.window.mayRun.mayStart(1)).toBe(true);
   expect(member.all("revoke-done")).toEqual([]);
   member.answerClaim();
   expect(member.stateOf(1)).toBe(State.granted);

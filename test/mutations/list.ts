@@ -107,7 +107,7 @@ export const mutations: readonly Mutation[] = [
   ...of("scheduler/outage.test.ts", {
     "R23: when 20 tasks have failed one after the other, a slot starts one attempt per second, and none is used up": {
       "r23-outage-unseen": ["this.isFailing = true;", ""],
-      "r23-outage-probes": ["this.#attemptTokens.take(offsets.length, now);", ""],
+      "r23-outage-paced": ["this.#attemptTokens.take(offsets.length, now);", ""],
       "r23-gives-back": ["each.window.giveBack(each.offset, each.attemptsBefore);", ";"],
     },
     "R23: if a task's partition moves during an outage, the task's failure uses up no attempt": {
@@ -285,9 +285,10 @@ export const mutations: readonly Mutation[] = [
   }),
   ...of("may-run.test.ts", {
     "rule C1: a task is claimed and granted at once, and starts when a commit that names it is acknowledged": {
-      "c1-unnamed": ["return covers(this.#startable, offset);", "return offset >= 0;"],
+      "c1-unacknowledged": ["this.#sent = named;", "this.#sent = this.#acknowledged = named;"],
     },
     "rule C1: the next attempt of a task waits while a commit is under way that does not name the task": {
+      "c1-unnamed": ["return covers(this.#startable, offset);", "return offset >= 0;"],
       "c1-under-way": ["if (this.#sent !== null) startable = intersect(startable, this.#sent);", ""],
     },
     "rule C1: a commit that got no answer can hold a task back until two later commits are acknowledged": {

@@ -16,6 +16,7 @@ const OPTIONS: Partial<NodeConfig> = {
   checkBackoffMs: 50,
   checkAttemptsMax: 2,
   unknownMax: 3,
+  outageMaxMs: 0, // otherwise the time-outs of the last tasks look like an outage, and do not count towards poison
   // These times are long, so that a node does not end itself when a busy machine delays a handler.
   abortGraceMs: 1_500,
   quarantineMarginMs: 1_600,
