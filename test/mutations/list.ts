@@ -107,7 +107,7 @@ export const mutations: readonly Mutation[] = [
   ...of("scheduler/outage.test.ts", {
     "R23: when 20 tasks have failed one after the other, a slot starts one attempt per second, and none is used up": {
       "r23-outage-unseen": ["this.isFailing = true;", ""],
-      "r23-outage-paced": ["this.#attemptTokens.take(offsets.length, now);", ""],
+      "r23-outage-paced": ["this.#attemptTokens.take(count, now);", ""],
       "r23-gives-back": ["each.window.giveBack(each.offset, each.attemptsBefore);", ";"],
     },
     "R23: if a task's partition moves during an outage, the task's failure uses up no attempt": {
@@ -327,7 +327,7 @@ export const mutations: readonly Mutation[] = [
     },
     "rule C3: a commit reserves one task per free slot, and none that is not delivered or lies beyond the span": {
       "c3-free-slots": ["at < end && count < most; at++", "at < end; at++"],
-      "c3-span": ["Math.min(window.fetchPosition, this.#spanEnd(window));", "window.fetchPosition;"],
+      "c3-span": ["Math.min(window.fetchPosition, spanEnd(this.#state, window));", "window.fetchPosition;"],
     },
     "rule C3: for quick handlers a commit reserves records that are not fetched yet, but none beyond the log's end": {
       "c3-log-end": ["fetchPosition + most, log.end, ", "fetchPosition + most, "],
@@ -1243,8 +1243,8 @@ export const mutations: readonly Mutation[] = [
     "R21: checks that go on after their time limit count among the checks, and the others still come first": {
       "r21-overdue-checks": ["Math.min(this.#checksLeft, share, seat.checksLeft)", "seat.checksLeft"],
       "r21-overdue-first": [
-        "hasCheck ? seat.checking : seat.retrying",
-        "hasCheck ? seat.checking + seat.topic.overdue : seat.retrying",
+        "? seat.checking + seat.checked :",
+        "? seat.checking + seat.checked + seat.topic.overdue :",
       ],
     },
     "R23: if the server of `decode` stays down, the task moves to the later topic and has used no attempt": {

@@ -21,7 +21,7 @@ function start(state: MemberState, window: PartitionWindow, lane: Lane, most: nu
   offsetsOut.length = 0;
   if (lane === "untried") chooseUntried(state, window, most);
   else chooseRetries(state, window, most);
-  if (offsetsOut.length > 0) execute(state, window, lane === "retries", false);
+  if (offsetsOut.length > 0) execute(state, window, lane, false);
   return offsetsOut.length;
 }
 
@@ -57,7 +57,7 @@ function begin(state: MemberState, window: PartitionWindow, offset: number): boo
  * `afterSends`: the handler begins only after the messages of this turn were sent. So the leader knows that the task
  * runs, even if the handler ends the process (R23).
  */
-function execute(state: MemberState, window: PartitionWindow, isRetry: boolean, afterSends: boolean): void {
+function execute(state: MemberState, window: PartitionWindow, lane: Lane, afterSends: boolean): void {
   const count = offsetsOut.length;
   const stamps = new Float64Array(count);
   const attempts = new Uint8Array(count);
@@ -66,7 +66,7 @@ function execute(state: MemberState, window: PartitionWindow, isRetry: boolean, 
     stamps[i] = window.stamps[slot]!;
     attempts[i] = window.attempts[slot]! + 1;
   }
-  state.slots.handlersBegin(window.pid, offsetsOut, isRetry);
+  state.slots.handlersBegin(window.pid, offsetsOut, lane);
   state.ctx.counters.started += count;
   state.ctx.emit({
     type: "execute",
@@ -138,7 +138,7 @@ export function startAdopted(state: MemberState, window: PartitionWindow, doubt:
   window.start(offset, state.era, true);
   offsetsOut.length = 0;
   offsetsOut.push(offset);
-  execute(state, window, true, state.facts.beginsWork(window.pid, doubt));
+  execute(state, window, "checks", state.facts.beginsWork(window.pid, doubt));
   return true;
 }
 

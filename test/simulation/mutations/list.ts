@@ -418,7 +418,7 @@ const rows: readonly Row[] = [
   {
     id: "r23-outage-pace",
     bug: "a node starts attempts as fast as before although all fail",
-    find: "this.#attemptTokens.take(offsets.length, now);",
+    find: "this.#attemptTokens.take(count, now);",
     replace: "",
     overrides: { ...CALM, trouble: { scope: "key", kind: "error", ms: 2, tasks: 150 } },
   },

@@ -13,6 +13,8 @@ export interface Taker {
   readonly spreads: boolean;
   /** Takes up to `most` tasks from the front of the lane. Returns how many. */
   take(window: PartitionWindow, lane: Lane, most: number): number;
+  /** How many untried tasks could not be taken only because their claim or commit is still to come. */
+  awaited(window: PartitionWindow): number;
 }
 
 /** A topic's slots as they will be when the tasks that were dealt so far have started. */
@@ -26,6 +28,7 @@ interface Seat {
   againMax: number;
   retrying: number;
   checking: number;
+  checked: number;
   /** What the pace of a failing topic still allows. */
   attemptsLeft: number;
   checksLeft: number;
@@ -89,6 +92,7 @@ export class Deal {
       const retries = freed === 0 ? 0 : Math.floor((retrying * freed) / running);
       seat.used -= freed;
       seat.retrying -= retries;
+      if (retries > 0) seat.checked -= Math.floor((topic.checked * retries) / retrying);
       this.#againLeft += retries;
       this.#free += freed;
       return { seat, count: finishing - freed };
@@ -120,28 +124,30 @@ export class Deal {
     let left = count;
     for (const lane of lanes) left -= this.#giveLane(seat, lane, Math.min(left, shareOf(seat, lane, slots)));
     left -= this.#giveLane(seat, "untried", left);
-    for (const lane of lanes) left -= this.#giveLane(seat, lane, left);
+    // Tasks in doubt are always reserved. They must not take the slots of untried tasks that wait for a commit.
+    const kept = left === 0 ? 0 : seat.windows.reduce((sum, window) => sum + this.#taker.awaited(window), 0);
+    for (const lane of lanes) left -= this.#giveLane(seat, lane, left - kept);
     return count - left;
   }
 
   #giveLane(seat: Seat, lane: Lane, most: number): number {
     if (most <= 0 || !seat.windows.some(({ lanes }) => lanes.sizeOf(lane) > 0)) return 0;
-    const isCheck = lane === "checks" && seat.topic.hasCheck;
-    const allowed = isCheck ? this.#checkRoom(seat) : seat.attemptsLeft;
-    const againRoom = Math.min(this.#againLeft, seat.againMax - seat.retrying - seat.checking);
+    const isCheck = seat.topic.isCheck(lane);
+    const allowed = Math.min(seat.attemptsLeft, isCheck ? this.#checkRoom(seat) : Infinity);
+    const again = seat.retrying + seat.checking;
+    // The first is always allowed, or it would wait for the slow retries of other topics.
+    const againRoom = Math.min(Math.max(this.#againLeft, 1 - again), seat.againMax - again);
     const count = this.#giveWindows(seat, lane, Math.min(most, allowed, lane === "untried" ? most : againRoom));
     if (count === 0) return 0;
     seat.used += count;
+    seat.attemptsLeft -= count;
     countStarts(seat.untriedSince, lane, count);
     if (lane !== "untried") this.#againLeft -= count;
     if (isCheck) {
       seat.checking += count;
       seat.checksLeft -= count;
       this.#checksLeft -= count;
-    } else {
-      seat.attemptsLeft -= count;
-      if (lane !== "untried") seat.retrying += count;
-    }
+    } else if (lane !== "untried") seat.retrying += count;
     return count;
   }
 
@@ -150,7 +156,10 @@ export class Deal {
     const { topic } = seat;
     let topics = 0;
     for (const other of this.#seats.values()) if (other.windows.some(({ lanes }) => lanes.checks.size > 0)) topics++;
-    const share = Math.ceil(checksMax(this.#state.ctx.settings) / topics) - seat.checking - topic.overdue;
+    const { ctx, slots } = this.#state;
+    const all = checksMax(ctx.settings);
+    const kept = all > 1 && slots.present.some((other) => other !== topic && other.hasCheck) ? 1 : 0;
+    const share = Math.min(Math.ceil(all / topics), all - kept) - seat.checking - topic.overdue;
     return Math.min(this.#checksLeft, share, seat.checksLeft);
   }
 
@@ -171,7 +180,7 @@ export class Deal {
 }
 
 function seatOf(topic: TopicSlots, window: PartitionWindow): Seat {
-  const { used, retrying, checking } = topic;
+  const { used, retrying, checking, checked } = topic;
   return {
     topic,
     windows: [window],
@@ -181,6 +190,7 @@ function seatOf(topic: TopicSlots, window: PartitionWindow): Seat {
     againMax: withoutTenth(topic.most),
     retrying,
     checking,
+    checked,
     attemptsLeft: topic.attemptsAllowed(0),
     checksLeft: topic.checksAllowed(0),
   };
@@ -198,7 +208,8 @@ function levelOf(seats: readonly Seat[], free: number): number {
 
 /** How many tasks of this lane go before the untried ones, if the topic has `slots`. */
 function shareOf(seat: Seat, lane: "retries" | "checks", slots: number): number {
-  const share = tenthOf(slots) - (lane === "checks" && seat.topic.hasCheck ? seat.checking : seat.retrying);
+  const taken = seat.topic.isCheck(lane) ? seat.checking + seat.checked : seat.retrying - seat.checked;
+  const share = tenthOf(slots) - taken;
   // In a failing topic the starts are scarce, not the slots.
   if (slots >= SLOTS_FOR_ALL_LANES && !seat.topic.health.isFailing) return share;
   const untriedEach = Math.min(UNTRIED_PER_RETRY, Math.max(1, slots - 1));

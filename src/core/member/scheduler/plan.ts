@@ -53,6 +53,10 @@ export class Plan implements Taker {
     return count;
   }
 
+  awaited(): number {
+    return 0;
+  }
+
   /**
    * If quick handlers will finish more tasks than were delivered, the records that come next are reserved too. So
    * they do not wait for a commit. Not in a partition with delayed tasks: a crash must not put those in doubt.
@@ -69,7 +73,7 @@ export class Plan implements Taker {
 
   #takeUnfetched(window: PartitionWindow, most: number): void {
     const { fetchPosition, lanes, log } = window;
-    const end = Math.min(fetchPosition + most, log.end, this.#spanEnd(window));
+    const end = Math.min(fetchPosition + most, log.end, spanEnd(this.#state, window));
     if (end <= fetchPosition) return;
     const chosen = this.#chosenIn(window);
     if (chosen.count < lanes.size) return;
@@ -87,16 +91,10 @@ export class Plan implements Taker {
     return chosen;
   }
 
-  /** The commit moves the position to `committable`. */
-  #spanEnd({ committable }: PartitionWindow): number {
-    return committable + this.#state.ctx.settings.uncommittedSpanMax;
-  }
-
   #takeUntried(window: PartitionWindow, chosen: Chosen, most: number): number {
     const { lanes, states } = window;
-    const end = Math.min(window.fetchPosition, this.#spanEnd(window));
-    // The leader will not grant the others soon: they are duplicates, or its table is full.
-    const onlyGranted = window.repeats || this.#state.ctx.now < window.fullUntil;
+    const end = Math.min(window.fetchPosition, spanEnd(this.#state, window));
+    const onlyGranted = awaitsNoGrants(this.#state, window);
     if (chosen.at >= end || (onlyGranted && window.granted === 0)) return 0;
     const { breaker } = this.#state.slots.of(window.pid).health;
     if (breaker.isOpen && breaker.takesNewest && !onlyGranted) chosen.at = lanes.newestUntried(chosen.at, end);
@@ -116,6 +114,22 @@ export class Plan implements Taker {
     chosen.at = at;
     return count;
   }
+}
+
+/** How many untried tasks a plan could take. */
+export function untriedInReach(state: MemberState, window: PartitionWindow): number {
+  if (awaitsNoGrants(state, window)) return 0;
+  return Math.max(0, Math.min(window.lanes.untried, spanEnd(state, window) - window.firstUntried));
+}
+
+/** The leader will not grant the untried tasks soon: they are duplicates, or its table is full. */
+function awaitsNoGrants({ ctx }: MemberState, { repeats, fullUntil }: PartitionWindow): boolean {
+  return repeats || ctx.now < fullUntil;
+}
+
+/** The commit moves the position to `committable`. */
+function spanEnd({ ctx }: MemberState, { committable }: PartitionWindow): number {
+  return committable + ctx.settings.uncommittedSpanMax;
 }
 
 function takeFrom(chosen: Chosen, lane: "retries" | "checks", most: number): number {

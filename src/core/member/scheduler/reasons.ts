@@ -55,16 +55,17 @@ export function whyLaneWaits(state: MemberState, window: PartitionWindow, lane: 
 }
 
 function whyNoSlot({ slots, ctx }: MemberState, topic: TopicSlots, lane: Lane): Reason | null {
-  const isCheck = lane === "checks" && topic.hasCheck;
+  const isCheck = topic.isCheck(lane);
   if (topic.used >= topic.most && topic.most < slots.concurrency) return "topic-slots";
   const idle = slots.present.filter(({ used }) => used === 0).length;
   if (slots.free <= (topic.used === 0 ? 0 : slots.keptFor(idle))) return "node-slots";
-  if ((isCheck ? topic.checksAllowed(0) : topic.attemptsAllowed(0)) <= 0)
+  if (topic.attemptsAllowed(0) <= 0 || (isCheck && topic.checksAllowed(0) <= 0))
     return topic.health.breaker.isOpen ? "circuit-breaker" : "failing";
   if (topic.used >= topic.slowStart.limit) return "slow-start";
   if (lane === "untried") return null;
   if (isCheck && (topic.checking + topic.overdue > 0 || slots.checking + slots.overdue >= checksMax(ctx.settings)))
     return "check-slots";
-  const isFull = topic.retrying + topic.checking >= withoutTenth(topic.most) || slots.again >= slots.againMax;
+  const again = topic.retrying + topic.checking;
+  const isFull = again >= withoutTenth(topic.most) || (again > 0 && slots.again >= slots.againMax);
   return isFull ? "retry-slots" : null;
 }

@@ -7,7 +7,7 @@ import type { MemberState } from "../state.ts";
 import type { PartitionWindow } from "../window.ts";
 import { Claims } from "./claims.ts";
 import { Deal, type Taker } from "./deal.ts";
-import { Plan } from "./plan.ts";
+import { Plan, untriedInReach } from "./plan.ts";
 import { blameStall } from "./slow-start.ts";
 import { StallWatch } from "./stall-watch.ts";
 import { Turns } from "./turns.ts";
@@ -52,7 +52,8 @@ export class Scheduler {
       window.mayRun.started(count);
       return count;
     };
-    new Deal(this.#state, windows, { spreads: false, take }).dealFree();
+    const awaited: Taker["awaited"] = (window) => untriedInReach(this.#state, window);
+    new Deal(this.#state, windows, { spreads: false, take, awaited }).dealFree();
   }
 
   /** Whether a slot is free, and the task that comes next is not reserved. */

@@ -22,6 +22,8 @@ class TopicState {
   running = 0;
   checking = 0;
   overdue = 0;
+  /** How many of the running handlers have followed a check. They count as `retrying` too. */
+  checked = 0;
   /** How many untried tasks have started since the last start from each other lane. */
   readonly untriedSince = { retries: Infinity, checks: Infinity };
   /** Retries and checks take turns in going first. */
@@ -29,8 +31,8 @@ class TopicState {
   startedAt = -Infinity;
   lastTurn = 0;
   readonly #ctx: Context;
-  readonly #retrying = new PlaceMap<true>();
-  /** While the topic is failing, each slot starts one attempt or check per second. */
+  readonly #retrying = new PlaceMap<Lane>();
+  /** While the topic is failing, each slot starts one attempt per second. A check and its handler count as one. */
   readonly #attemptTokens: TokenBucket;
   readonly #checkTokens: TokenBucket;
 
@@ -55,6 +57,11 @@ class TopicState {
     return this.#retrying.size;
   }
 
+  /** Whether the tasks of this lane begin with the user's check. */
+  isCheck(lane: Lane): boolean {
+    return lane === "checks" && this.hasCheck;
+  }
+
   /** How many attempts the topic's health lets start from now until `aheadMs` later. */
   attemptsAllowed(aheadMs: number): number {
     const { now } = this.#ctx;
@@ -71,18 +78,17 @@ class TopicState {
     return this.pace.finishing(this.running, this.slowStart.limit, this.#ctx.now);
   }
 
-  handlersBegin(pid: PartitionId, offsets: readonly number[], isRetry: boolean): void {
-    const { now } = this.#ctx;
-    if (this.running === 0) this.pace.wakes(now);
+  handlersBegin(pid: PartitionId, offsets: readonly number[], lane: Lane): void {
+    if (this.running === 0) this.pace.wakes(this.#ctx.now);
     this.running += offsets.length;
-    if (isRetry) for (const offset of offsets) this.#retrying.set(pid, offset, true);
-    if (!this.health.isFailing) return;
-    this.#attemptTokens.take(offsets.length, now);
+    if (lane !== "untried") for (const offset of offsets) this.#retrying.set(pid, offset, lane);
+    if (this.isCheck(lane)) this.checked += offsets.length;
     this.health.breaker.begins(pid, offsets[0]!);
   }
 
   /** The handler has ended, or hangs. Then it keeps its slot, but other tasks no longer wait for its end. */
   attemptIsOver(pid: PartitionId, offset: number): void {
+    if (this.checked > 0 && this.#retrying.get(pid, offset) === "checks") this.checked--;
     if (this.#retrying.size > 0) this.#retrying.delete(pid, offset);
     if (this.health.breaker.isOpen) this.health.breaker.ended(pid, offset);
   }
@@ -95,17 +101,20 @@ class TopicState {
   }
 
   countChecks(checking: number, overdue: number): void {
-    if (checking > 0 && this.health.isFailing) this.#checkTokens.take(checking, this.#ctx.now);
     if (checking < 0) this.slowStart.ended(-checking, this.used, this.#ctx.now);
     this.checking += checking;
     this.overdue += overdue;
   }
 
   took(lane: Lane, count: number, turn: number): void {
-    this.startedAt = this.#ctx.now;
+    const { now } = this.#ctx;
+    this.startedAt = now;
     this.lastTurn = turn;
     countStarts(this.untriedSince, lane, count);
     if (lane !== "untried") this.wasCheckLast = lane === "checks";
+    if (!this.health.isFailing) return;
+    this.#attemptTokens.take(count, now);
+    if (this.isCheck(lane)) this.#checkTokens.take(count, now);
   }
 }
 
@@ -153,7 +162,7 @@ class SlotsState {
     return Math.min(idle, this.concurrency - withoutTenth(this.concurrency));
   }
 
-  /** How many retries and checks may run on this node together. */
+  /** How many retries and checks may run on this node together. A topic without any may still start one. */
   get againMax(): number {
     return withoutTenth(this.concurrency - this.keptFor(Math.max(0, this.present.length - 1)));
   }
@@ -162,9 +171,9 @@ class SlotsState {
     return this.topics.reduce((sum, { retrying }) => sum + retrying, this.checking);
   }
 
-  handlersBegin(pid: PartitionId, offsets: readonly number[], isRetry: boolean): void {
+  handlersBegin(pid: PartitionId, offsets: readonly number[], lane: Lane): void {
     this.running += offsets.length;
-    this.of(pid).handlersBegin(pid, offsets, isRetry);
+    this.of(pid).handlersBegin(pid, offsets, lane);
   }
 
   handlersEnded(pid: PartitionId, count: number, handlerMs: number): void {

@@ -1,0 +1,59 @@
+/** R21: retries and checks get their share, and no more. */
+import { expect, test } from "bun:test";
+import { BusyNode, endsOf } from "./busy-node.ts";
+
+const HOUR_MS = 3_600_000;
+
+test.each([2, 5])("a failing topic with a check and a concurrency of %d still tries its new tasks", (concurrency) => {
+  const node = new BusyNode([{ hasCheck: true, concurrency }]);
+  node.send(100, () => ({ ms: 5, outcome: "threw" }));
+  const good = node.send(1);
+  node.run(200_000 / concurrency);
+  expect(endsOf(good)).toEqual({ executed: 1 });
+});
+
+test("slow handlers that follow quick checks stay within the checks' tenth while untried tasks wait", () => {
+  const node = new BusyNode([{ hasCheck: true }]);
+  for (let i = 0; i < 500; i++) {
+    node.send(1, () => ({ ms: 2_000, outcome: "threw" }));
+    node.send(4, () => ({ ms: 50 }));
+  }
+  let most = 0;
+  node.run(8_000, () => (most = Math.max(most, node.state.slots.topics[0]!.retrying)));
+  expect(node.state.windows.get(0)!.lanes.untried).toBeGreaterThan(0);
+  expect(most).toBe(10);
+});
+
+test.each([
+  ["failure", 100],
+  ["threw", 100],
+  ["failure", 2],
+] as const)("a payment that ends in %s runs again beside another topic's long retries, in %d slots", (outcome, all) => {
+  const node = new BusyNode([{ outageMaxMs: 0 }, { hasCheck: true }], { concurrency: all });
+  node.send(200);
+  node.run(1_000);
+  const retryAt = node.now + 1_000;
+  node.send(all, () =>
+    node.now < retryAt ? { outcome: "failure", trouble: { retryAfterMs: 2_000 } } : { ms: HOUR_MS },
+  );
+  node.run(5_000);
+  expect(node.state.slots.again).toBe(node.state.slots.againMax);
+  let tries = 0;
+  const payment = node.send(1, () => (tries++ === 0 ? { outcome } : {}), { topic: 1 });
+  node.run(500);
+  expect(endsOf(payment)).toEqual({ executed: 1 });
+});
+
+test("checks that never end leave one for a topic whose first doubt comes later", () => {
+  const node = new BusyNode([{ hasCheck: true }, { hasCheck: true }]);
+  node.check = ({ topic, pid }) => {
+    if (topic === 1) return "not-executed";
+    node.member.step({ type: "overdue-checks", pid, change: 1 });
+    return "none";
+  };
+  node.send(30, undefined, { isSuspect: true });
+  node.run(5_000);
+  const payment = node.send(1, undefined, { topic: 1, isSuspect: true });
+  node.run(100);
+  expect(endsOf(payment)).toEqual({ executed: 1 });
+});
