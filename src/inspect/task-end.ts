@@ -1,5 +1,5 @@
 /** How a task ended, as its row in the journal says. `vouch history --json` prints one `TaskEnd` per line. */
-import { logPlace } from "../core/identity.ts";
+import { LATER_FROM, logPlace } from "../core/identity.ts";
 import { End } from "../core/journal/ends.ts";
 import { escapeText, idText } from "../support/escape.ts";
 import { ageText } from "./layout.ts";
@@ -105,7 +105,7 @@ export function endText(task: TaskEnd): string {
       return `dead, parked or dropped${ELSEWHERE}`;
     case "postponed":
     case "postponedUnclear":
-      return `later${attempts === 0 ? "" : `, after ${tries}, the last one on ${node}`}: it waits in ${letterTopic} until it is due`;
+      return `later${postponedText(task, tries)}: it was moved to ${letterTopic}, to wait until it is due`;
     case "hanging":
       return `later: its handler on ${node} did not end in its time; its record waits in ${letterTopic} until the handler ends`;
     case "hangEnded":
@@ -116,6 +116,13 @@ export function endText(task: TaskEnd): string {
 }
 
 const ELSEWHERE = " before this time, by a node that left no details";
+
+function postponedText({ attempts, partition, node }: TaskEnd, tries: string): string {
+  if (attempts > 0) return `, after ${tries}, the last one on ${node}`;
+  // A record that was due moves again only after a failure. A first move may also be that of a `run-at`.
+  if (partition < LATER_FROM) return "";
+  return `, after a failure on ${node} that used no attempt (its service is down or busy, or all tasks of the topic fail)`;
+}
 
 function tookText({ tookMs }: TaskEnd): string {
   if (tookMs === null) return "";

@@ -74,6 +74,8 @@ function placeOf({ topic, partition, offset }: Pick<NodeRecord, "topic" | "parti
 
 function byInterest(a: TaskRecordReport, b: TaskRecordReport): number {
   if (a.asked !== b.asked) return a.asked ? -1 : 1;
+  // Of a task's moves to `<topic>.later`, the last one says where it is now.
+  if (a.state === "later" && b.state === "later") return Date.parse(b.end!.at) - Date.parse(a.end!.at);
   return TASK_STATES.indexOf(a.state) - TASK_STATES.indexOf(b.state) || a.offset - b.offset;
 }
 

@@ -26,6 +26,7 @@ interface Place {
   readonly state: MemberState;
   readonly window: PartitionWindow;
   readonly topic: TopicSlots;
+  readonly lane: Lane;
   readonly now: number;
 }
 
@@ -41,7 +42,7 @@ const REASONS: Readonly<Record<Reason, (place: Place) => string>> = {
   "partition-unknown": () => "what the leader knows about the partition",
   span: ({ window }) => `the task at offset ${window.committable}: commits cannot pass it (--uncommitted-span-max)`,
   "circuit-breaker": () => "its turn: the topic is failing with unclear ends, so one task runs at a time",
-  failing: ({ topic }) => `its turn: the topic is failing, so this node starts ${topic.most} attempts per second`,
+  failing: (place) => `its turn: the topic is failing, so this node starts ${paceText(place)} per second`,
   "topic-slots": ({ topic }) => `a free handler of its topic: ${topic.used} of ${topic.most} run (concurrency)`,
   "slow-start": ({ topic: { slowStart, used }, now }) =>
     `a free handler: ${used} run, and ${slowStart.isWary(now) ? "more would block the event loop" : "the topic gains slots gradually"}`,
@@ -58,7 +59,8 @@ const REASONS: Readonly<Record<Reason, (place: Place) => string>> = {
 
 export function waitOf(state: MemberState, window: PartitionWindow, offset: number, now: number): Wait {
   const current = window.stateOf(offset);
-  const place = { state, window, topic: state.slots.of(window.pid), now };
+  const lane = current === State.adopted ? "checks" : window.wasTried(offset) ? "retries" : "untried";
+  const place: Place = { state, window, topic: state.slots.of(window.pid), lane, now };
   const doubt = window.doubts.get(offset);
   if (current === State.executing) return wait("its handler to end");
   if (current === State.writing) return waitOfWriting(window, offset, now);
@@ -69,7 +71,6 @@ export function waitOf(state: MemberState, window: PartitionWindow, offset: numb
   if (doubt?.checking === true) return wait("its check to answer");
   const dueAt = window.lanes.timed.get(offset);
   if (dueAt !== undefined) return wait(timeOf(place, offset), dueAt, now);
-  const lane = current === State.adopted ? "checks" : window.wasTried(offset) ? "retries" : "untried";
   const reason = offset >= state.questionsEnd(window) ? "span" : whyLaneWaits(state, window, lane, now);
   // The leader's view may know more about a late verdict.
   if (current === State.asked && (reason === null || reason === "leader-silent"))
@@ -86,21 +87,27 @@ export function topicWaits(state: MemberState, now: number): TopicWait[] {
     const lanes = LANES.flatMap((lane) => windows.map((window) => ({ window, lane })));
     const next = lanes.find(({ window, lane }) => window.lanes.sizeOf(lane) > 0);
     const timed = waiting > 0 ? "their time: a back-off or a run-at" : "";
-    const waitsFor = next === undefined ? timed : laneWait({ state, window: next.window, topic, now }, next.lane);
+    const waitsFor = next === undefined ? timed : laneWait({ state, ...next, topic, now });
     return { topic: number, running: topic.running, waiting, waitsFor };
   });
 }
 
-function laneWait(place: Place, lane: Lane): string {
-  const reason = whyLaneWaits(place.state, place.window, lane, place.now);
+function laneWait(place: Place): string {
+  const reason = whyLaneWaits(place.state, place.window, place.lane, place.now);
   return reason === null ? turnOf(place) : REASONS[reason](place);
 }
 
-/** No limit is reached at this very moment. */
+/** No limit is reached at this very moment, but one may set the pace of the tasks before it. */
 function turnOf(place: Place): string {
-  const { health } = place.topic;
-  if (!health.isFailing) return "its turn: tasks before it are being started";
-  return REASONS[health.breaker.isOpen ? "circuit-breaker" : "failing"](place);
+  const { state, window, topic } = place;
+  if (topic.health.isFailing) return REASONS[topic.health.breaker.isOpen ? "circuit-breaker" : "failing"](place);
+  const isLimited = topic.most < state.slots.concurrency && topic.used + window.lanes.size > topic.most;
+  return `its turn: tasks before it are being started${isLimited ? `, ${topic.most} at a time (concurrency)` : ""}`;
+}
+
+function paceText({ state, topic, lane }: Place): string {
+  const isCheck = lane === "checks" && topic.hasCheck;
+  return isCheck ? `${Math.min(topic.most, checksMax(state.ctx.settings))} checks` : `${topic.most} attempts`;
 }
 
 function timeOf({ state, window }: Place, offset: number): string {

@@ -1,8 +1,10 @@
 import { coreStatus } from "../../src/inspect/core-status.ts";
 import { expect, test } from "bun:test";
+import { LATER_FROM } from "../../src/core/identity.ts";
 import type { Doubt } from "../../src/core/member/doubt.ts";
 import { lookUpTask } from "../../src/inspect/find-task.ts";
 import {
+  type AskedEnd,
   type LiveReport,
   type NodeTaskAnswer,
   nodeTaskAnswer,
@@ -103,6 +105,53 @@ test("between two attempts the report says which attempt comes next and when", (
   expect(found.waitsFor).toBe("attempt 2 of 3, after a back-off");
   expect(found.withinMs).toBeGreaterThan(500);
   expect(found.withinMs).toBeLessThanOrEqual(3_000);
+});
+
+test("a task in a backlog names its topic's concurrency, also between the end of a handler and the next start", () => {
+  const cell = stage({ handlerMs: 1_000, topic: { concurrency: 2 } });
+  for (let number = 0; number < 20; number++) cell.produce(0, `order-${number}`);
+  untilState(cell, "owner", "executing");
+  const { core } = cell.node("owner");
+  cell.until("an end", () => core.ctx.counters.executed > 0);
+  expect(one(cell, "order-19").waitsFor).toBe("its turn: tasks before it are being started, 2 at a time (concurrency)");
+});
+
+test("a task whose check waits in a failing topic is reported with the pace of checks", () => {
+  const cell = stage({ settings: { concurrency: 50, checkConcurrency: 2 } });
+  cell.handler = () => ({ ms: 5, outcome: "unknown" });
+  cell.check = () => "not-executed";
+  for (let number = 0; number < 40; number++) cell.produce(0, `order-${number}`);
+  const waitsFor = (): string => one(cell, "order-39").waitsFor;
+  cell.until("all attempts", () => cell.node("owner").core.ctx.counters.unknownEnds >= 40);
+  cell.until("its check to be due", () => one(cell, "order-39").state === "adopted" && waitsFor().includes("failing"));
+  expect(waitsFor()).toBe("its turn: the topic is failing, so this node starts 2 checks per second");
+});
+
+test("of a task's moves to `.later`, the report begins with the last one, and says why it moved again", () => {
+  const move = (partition: number, offset: number, atMs: number): AskedEnd => ({
+    topic: "tasks",
+    partition,
+    offset,
+    taskId: "order-1",
+    asked: true,
+    outcome: "later",
+    end: "postponed",
+    node: "owner",
+    at: new Date(atMs).toISOString(),
+    attempts: 0,
+    tookMs: null,
+    first: null,
+    letterTopic: "tasks.later",
+  });
+  const journal = {
+    ends: [move(0, 0, 1_000), move(LATER_FROM + 1, 9, 2_000), move(LATER_FROM + 2, 4, 3_000)],
+    trouble: "",
+  };
+  const answer = { ...answerOf(stage(), "owner", "order-1", null), journal };
+  const report = mergeTask({ id: "order-1", topic: "" }, [{ nodeId: "owner", url: "", error: "", answer }], null);
+  expect(report.records.map(({ offset }) => offset)).toEqual([4, 9, 0]);
+  expect(report.text).toContain("after a failure on owner that used no attempt (its service is down or busy");
+  expect(report.records[2]!.text).toEndWith("later: it was moved to tasks.later, to wait until it is due");
 });
 
 test("a task that cannot start is reported with what its node waits for", () => {
