@@ -5,8 +5,6 @@ import type { HandlerStep, TaskEvent } from "./record.ts";
 const LANDING_MS = 3_300;
 /** The default of the node option `unknownMax`. */
 const UNKNOWN_MAX = 3;
-/** Nodes must take a task for not yet due if its time is further ahead than this. */
-const CLOCKS_DIFFER_MS = 5_000;
 /** Timers and the times in records are whole milliseconds. */
 const ROUNDING_MS = 10;
 /** A draining node hands its partitions on before a handler of this length ends. */
@@ -68,10 +66,6 @@ class History {
     return this.all("start").length - excused.length;
   }
 
-  isFarFromDue(at: number): boolean {
-    return at < (this.sent.runAt ?? 0) - CLOCKS_DIFFER_MS;
-  }
-
   /** The times from each event of `type` to the next one of `next`. */
   periods(type: HandlerStep, next: HandlerStep): (Period & { readonly node: string })[] {
     return this.all(type).flatMap((event) => {
@@ -120,8 +114,7 @@ const VIOLATIONS = {
   lost: (task) => task.has("acknowledged") && outcomeOf(task) === "none",
   twice: (task) => task.repeats("effect", (event, first) => checkSaysNo(event) && event.at > first.at + LANDING_MS),
   startedAgain: (task) => task.repeats("start", (event) => reportsFailure(event) || checkSaysNo(event)),
-  early: (task) => task.all("start").some(({ at }) => at < (task.sent.runAt ?? 0)),
-  doubtedEarly: (task) => [...task.all("check"), ...task.all("parked")].some(({ at }) => task.isFarFromDue(at)),
+  early: (task) => [...task.all("start"), ...task.all("check")].some(({ at }) => at < (task.sent.runAt ?? 0)),
   impatient: ignoresRetryAfter,
   abortedRan: (task) => task.has("aborted") && task.events.some(({ type }) => type !== "sent" && type !== "aborted"),
   deadWithEffect: (task) => task.has("dead") && task.has("effect") && !task.has("sent-back"),

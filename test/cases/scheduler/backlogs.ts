@@ -4,8 +4,17 @@ import type { CaseCell } from "../cell.ts";
 import { readRecords, writeRecords } from "../copy-records.ts";
 import { logEntries } from "../log-lines.ts";
 import type { World } from "../world.ts";
-import { ALWAYS, expectAllRunOnce, expectNoStall, expectReason } from "./observe.ts";
-import { secondsToRun, SLOTS, startCell, taskText } from "./observe.ts";
+import {
+  ALWAYS,
+  expectAllRunOnce,
+  expectNoStall,
+  expectReason,
+  secondsToRun,
+  SLOTS,
+  startCell,
+  TOPIC_FAILS,
+  WAITS_IN_LATER,
+} from "./observe.ts";
 
 const BACKLOG_AGE_MS = 5_000;
 
@@ -13,7 +22,7 @@ async function expectPromptPayment(world: World, cell: CaseCell, reason: RegExp)
   await Bun.sleep(BACKLOG_AGE_MS);
   const seconds = await secondsToRun(cell, { count: 1, topic: cell.topics[1]! });
   world.speed.expectAtMost("seconds until the payment has run", seconds, 1);
-  expectReason(world, await taskText(cell, `task-${cell.produced - 1}`), reason);
+  await expectReason(world, cell, { task: `task-${cell.produced - 1}`, reason });
   expectNoStall(world, cell);
 }
 
@@ -25,7 +34,7 @@ export const w3Failing = defineCase({
     const cell = await startCell(world, 1, { topics: ["webhooks", "payments"] });
     await cell.produce(tasks, () => ({ throws: ALWAYS }));
     world.did(`1 node; ${tasks} tasks of one topic always throw; one task comes in another topic`);
-    await expectPromptPayment(world, cell, /fail/);
+    await expectPromptPayment(world, cell, TOPIC_FAILS);
   },
 });
 
@@ -80,7 +89,7 @@ export const w4Delayed = defineCase({
       named: Math.floor(index / cell.partitions) % 2 === 0,
     }));
     await cell.committed(delayMs);
-    expectReason(world, await taskText(cell, "task-0"), /\.later/);
+    await expectReason(world, cell, { task: "task-0", reason: WAITS_IN_LATER });
     await Bun.sleep(runAt - 500 - Date.now());
     world.did(`1 node; ${tasks} tasks, half of them without ids, are due at the same moment`);
     world.expectEqual("started before their time", cell.record.allStarts, 0);
@@ -125,14 +134,14 @@ export const w15 = defineCase({
     const work = (index: number) => ({ ms: handlerMs, named: index % 2 === 0 });
     const expectReasons = async (topic: string, indexes: readonly number[], reason: RegExp): Promise<void> => {
       for (const index of indexes)
-        expectReason(world, await taskText(cell, cell.placeOf(`task-${index}`, topic), topic), reason);
+        await expectReason(world, cell, { task: cell.placeOf(`task-${index}`, topic), topic, reason });
     };
     await cell.produce(tasks, work, limited);
     await cell.started(2);
     await expectReasons(limited, [2, 3, tasks / 2, tasks - 1], /concurrency/);
     await cell.produce(tasks, work, wide);
     await cell.started(0.9 * SLOTS);
-    await expectReasons(wide, [SLOTS, SLOTS + 1, tasks / 2, tasks - 1], /handler|slot/);
+    await expectReasons(wide, [SLOTS, SLOTS + 1, tasks / 2, tasks - 1], /a free handler: \d+ of 100 run/);
     world.did(`1 node; ${tasks} long tasks in a topic with concurrency 2, and as many in a topic without a limit`);
     expectNoStall(world, cell);
   },

@@ -1,7 +1,7 @@
 /** Tasks that can never succeed, and good ones in the same topic. */
 import { defineCase } from "../case.ts";
 import type { World } from "../world.ts";
-import { ALWAYS, expectNoStall, expectReason, secondsToRun, startCell, taskText } from "./observe.ts";
+import { ALWAYS, expectNoStall, expectReason, secondsToRun, startCell, TOPIC_FAILS } from "./observe.ts";
 
 const GOOD_AFTER_MS = 15_000;
 const DEATH_MAX_MS = 90_000;
@@ -13,7 +13,7 @@ async function goodAfterBad(
   const cell = await startCell(world, nodes);
   await cell.produce(bad, () => ({ throws: ALWAYS }));
   await Bun.sleep(GOOD_AFTER_MS);
-  expectReason(world, await taskText(cell, "task-0"), /fail/);
+  await expectReason(world, cell, { task: "task-0", reason: TOPIC_FAILS });
   world.did(`a cell of ${nodes}; ${bad} tasks always throw; ${good} good ones follow after ${GOOD_AFTER_MS / 1_000} s`);
   world.speed.expectAtMost("seconds until the good ones have run", await secondsToRun(cell, { count: good }), 1);
   const areDead = async (): Promise<boolean> => (await cell.written("dead")) >= bad;
@@ -48,7 +48,7 @@ export const w2 = defineCase({
     await cell.produce(bad, () => ({ ms: failMs, throws: ALWAYS }));
     const seconds = secondsToRun(cell, { count: good });
     await cell.started(bad / 3);
-    expectReason(world, await taskText(cell, `task-${bad}`), /handler|slot/);
+    await expectReason(world, cell, { task: `task-${bad}`, reason: /a free handler|the topic is failing/ });
     world.did(`1 node; ${bad} tasks fail after ${failMs} ms each; ${good} good ones follow at once`);
     world.speed.expectAtMost("seconds until the good ones have run", await seconds, 20);
     await cell.secondsUntil(() => cell.record.starts.size === bad + good, 2 * failMs);

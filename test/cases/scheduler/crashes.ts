@@ -4,7 +4,7 @@ import { expectKept } from "../expectations.ts";
 import type { TaskSetting } from "../tasks.ts";
 import type { World } from "../world.ts";
 import { Endpoint } from "./endpoint.ts";
-import { expectNoStall, expectReason, SLOTS, startCell, taskText } from "./observe.ts";
+import { expectNoStall, expectReason, SLOTS, startCell, WAITS_IN_LATER } from "./observe.ts";
 
 const DAY_MS = 86_400_000;
 
@@ -75,7 +75,7 @@ async function killWhileMoving(
   const { dropped, parked, dead } = await cell.count();
   world.expectEqual("dropped, parked, dead", `${dropped}, ${parked}, ${dead}`, "0, 0, 0");
   world.expectEqual("tasks in .later", (await cell.letters("later")).size, tasks);
-  expectReason(world, await taskText(cell, `task-${tasks - 1}`), /\.later/);
+  await expectReason(world, cell, { task: `task-${tasks - 1}`, reason: WAITS_IN_LATER });
   expectNoStall(world, cell);
 }
 

@@ -1,5 +1,6 @@
 import type { Server } from "bun";
 import { freePort } from "../../support/servers/processes.ts";
+import {} from "./observe.ts";
 
 type Answer = (request: Request) => Response | Promise<Response>;
 

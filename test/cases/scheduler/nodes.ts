@@ -2,7 +2,7 @@
 import { defineCase } from "../case.ts";
 import type { CaseCell } from "../cell.ts";
 import type { World } from "../world.ts";
-import { expectAllRunOnce, expectReason, secondsToRun, settled, startCell, taskText } from "./observe.ts";
+import { expectAllRunOnce, expectReason, secondsToRun, settled, startCell } from "./observe.ts";
 
 const ALARM_MAX_MS = 60_000;
 
@@ -34,13 +34,14 @@ export const w9 = defineCase({
     await cell.started(1);
     const node = cell.nodes.find((each) => cell.running([each]) === 1)!;
     const exitCode = node.drain();
-    const told = Bun.sleep(exportMs / 2).then(() => taskText(cell, "task-0"));
+    const reason = new RegExp(`${node.name} runs it`);
+    const told = Bun.sleep(exportMs / 2).then(() => expectReason(world, cell, { task: "task-0", reason }));
     const waits: Promise<number>[] = [];
     for (const until = performance.now() + exportMs; performance.now() < until; await Bun.sleep(mailEveryMs))
       waits.push(secondsToRun(cell, { count: 1, topic: cell.topics[1]! }));
     world.did(`3 nodes; SIGTERM to the one that runs a task of ${exportMs} ms; ${waits.length} mails come meanwhile`);
     world.speed.expectAtMost("seconds that a mail waited", Math.max(...(await Promise.all(waits))), 5);
-    expectReason(world, await told, new RegExp(`${node.name} runs it`));
+    await told;
     world.expectEqual("exit code", await exitCode, 0);
     await cell.committed();
     world.expectEqual("starts of the export", cell.record.starts.get(cell.producedIn(cell.topics[0]!)[0]!)!, 1);
@@ -67,10 +68,10 @@ export const w12Nodes = defineCase({
     for (const node of cell.nodes.slice(1)) await node.drain();
     await cell.produce(tasks);
     world.did(`3 nodes are scaled down to 1; ${tasks} tasks come; then a second node starts`);
-    const reason = /min-?in-?sync/i;
+    const reason = /too few nodes: only 1 runs/;
     await expectTold(world, cell, "too-few-nodes", reason);
     world.expectEqual("/readyz", (await cell.nodes[0]!.readyz()).code, 503);
-    expectReason(world, await taskText(cell, cell.placeOf("task-0")), reason);
+    await expectReason(world, cell, { task: cell.placeOf("task-0"), reason });
     await cell.restart(cell.nodes[1]!);
     await expectAllRunOnce(world, cell);
   },
@@ -89,8 +90,8 @@ export const w12Handler = defineCase({
     await only!.drain();
     await cell.produce(tasks);
     world.did(`of 3 nodes, the only one with the handler of a topic stops; ${tasks} tasks come; then it starts again`);
-    await expectTold(world, cell, "no-handler", new RegExp(`handler[^;]*${invoices}|${invoices}[^;]*handler`));
-    expectReason(world, await taskText(cell, cell.placeOf("task-0")), /handler/);
+    await expectTold(world, cell, "no-handler", new RegExp(`no node has a handler for topic ${invoices}`));
+    await expectReason(world, cell, { task: cell.placeOf("task-0"), reason: /no node has a handler/ });
     await cell.restart(only!);
     await expectAllRunOnce(world, cell);
   },

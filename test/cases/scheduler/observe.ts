@@ -1,4 +1,5 @@
 /** What the cases of the scheduler measure and expect, as a user could. */
+import type { TaskReport } from "../../../src/inspect/task-answer.ts";
 import type { CaseCell, CellOptions } from "../cell.ts";
 import { logEntries } from "../log-lines.ts";
 import type { TaskWork } from "../topics.ts";
@@ -6,6 +7,12 @@ import type { World } from "../world.ts";
 
 const POLL_MS = 20;
 const WAIT_MAX_MS = 90_000;
+const QUESTIONS_MAX = 4;
+
+/** Reasons that several cases expect. */
+export const SERVICE_IS_DOWN = /its service is down or busy/;
+export const TOPIC_FAILS = /the topic is failing|all tasks of the topic fail|after a back-off/;
+export const WAITS_IN_LATER = /\.later, to wait until it is due/;
 
 /** No task has so many attempts. */
 export const ALWAYS = 255;
@@ -49,14 +56,23 @@ export async function secondsToRun(
   return (performance.now() - began) / 1_000;
 }
 
-/** Returns what `vouch task` prints, in one line. */
-export async function taskText(cell: CaseCell, name: string, topic = cell.topics[0]!): Promise<string> {
-  return (await cell.ask("task", name, "--topic", topic)).replaceAll(/\s+/g, " ");
+interface Reason {
+  readonly task: string;
+  readonly topic?: string;
+  readonly reason: RegExp;
 }
 
-export function expectReason(world: World, text: string, reason: RegExp): void {
-  world.expectMatch("vouch task says", text, reason);
-  if (/commit that names/.test(text)) world.expectEqual("vouch task blames a commit", text, "");
+/** Asks `vouch task`. Asks again if it meets the task on its way: while it is claimed, runs, or moves. */
+export async function expectReason(
+  world: World,
+  cell: CaseCell,
+  { task, topic = cell.topics[0]!, reason }: Reason,
+): Promise<void> {
+  const texts: string[] = [];
+  do texts.push((JSON.parse(await cell.ask("task", task, "--topic", topic, "--json")) as TaskReport).text);
+  while (!reason.test(texts.at(-1)!) && texts.length < QUESTIONS_MAX);
+  world.expectMatch("vouch task says", texts.at(-1)!, reason);
+  for (const text of texts) if (text.includes("commit that names")) world.expectEqual("vouch task blames", text, "");
 }
 
 export function expectNoStall(world: World, cell: CaseCell): void {

@@ -10,9 +10,9 @@ import {
   expectNoStall,
   expectReason,
   secondsToRun,
+  SERVICE_IS_DOWN,
   settled,
   startCell,
-  taskText,
 } from "./observe.ts";
 
 const THROWS_RESPONSE = 'throw new Error("the mail was not sent", { cause: response })';
@@ -70,7 +70,7 @@ async function sendMails(world: World, size: MailSize, throws: string): Promise<
   const waiting = Array.from({ length: mails }, (_, index) => `task-${index}`).findLast(
     (name) => !provider.sent.includes(name),
   );
-  expectReason(world, await taskText(cell, waiting!), /Retry-After|asked/);
+  await expectReason(world, cell, { task: waiting!, reason: SERVICE_IS_DOWN });
   world.did(`3 nodes, ${mails} mails; the provider takes ${perPeriod} per ${periodMs} ms, and else answers 429`);
   world.speed.expectAtMost("seconds until all have left", await seconds, (paceMs + 2 * periodMs) / 1_000);
   world.expectEqual(
@@ -108,7 +108,7 @@ export const w6 = defineCase({
     cell.feed(1_000 / everyMs, () => ({}));
     await Bun.sleep(downMs);
     await cell.stopFeeding();
-    expectReason(world, await taskText(cell, "task-0"), /service/);
+    await expectReason(world, cell, { task: "task-0", reason: SERVICE_IS_DOWN });
     service.serve();
     const backAt = performance.now();
     world.did(`3 nodes; a task comes every ${everyMs} ms; the service refuses connections for ${downMs / 1_000} s`);
@@ -152,7 +152,7 @@ export const w7Refusing = defineCase({
     await cell.produce(tasks);
     const began = performance.now();
     await Bun.sleep(downMs);
-    expectReason(world, await taskText(cell, "task-0"), /check|service/);
+    await expectReason(world, cell, { task: "task-0", reason: /checks per second|its service is down or busy/ });
     world.did(`${nodes} nodes, ${tasks} tasks; their service refuses handlers and checks for ${downMs / 1_000} s`);
     const seconds = Math.ceil((performance.now() - began) / 1_000);
     world.expectAtMost("checks", cell.checks, nodes * CHECK_SLOTS * (seconds + 1));
