@@ -15,8 +15,8 @@ const HOLDS_MS = [3_000, 9_000, 22_000];
 const PAIR_OFFSET_MAX_MS = 2_500;
 const WORK_BEFORE_FAULT_MS = 3_000;
 const RECOVERY_MS = 180_000;
-/** Slow tasks and retries hold commits back for some seconds even without faults. */
-const LAG_MAX = 12 * TASKS_PER_SECOND;
+/** Long handlers and retries hold commits back for up to 20 s even without faults. */
+const LAG_MAX = 20 * TASKS_PER_SECOND;
 const GROUP = "vouch";
 const TOPIC_NAMES = TOPICS.map(({ topic }) => topic);
 const PROMPT_TOPICS = TOPIC_NAMES.filter((topic) => topic !== SLOW_TOPIC);

@@ -9,6 +9,7 @@ import {
   expectAllRunOnce,
   expectNoStall,
   expectReason,
+  inTurn,
   secondsToRun,
   SLOTS,
   startCell,
@@ -20,7 +21,7 @@ const BACKLOG_AGE_MS = 5_000;
 
 async function expectPromptPayment(world: World, cell: CaseCell, reason: RegExp): Promise<void> {
   await Bun.sleep(BACKLOG_AGE_MS);
-  const seconds = await secondsToRun(cell, { count: 1, topic: cell.topics[1]! });
+  const seconds = await inTurn(() => secondsToRun(cell, { count: 1, topic: cell.topics[1]! }));
   world.speed.expectAtMost("seconds until the payment has run", seconds, 1);
   await expectReason(world, cell, { task: `task-${cell.produced - 1}`, reason });
   expectNoStall(world, cell);

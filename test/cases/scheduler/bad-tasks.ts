@@ -1,7 +1,7 @@
 /** Tasks that can never succeed, and good ones in the same topic. */
 import { defineCase } from "../case.ts";
 import type { World } from "../world.ts";
-import { ALWAYS, expectNoStall, expectReason, secondsToRun, startCell, TOPIC_FAILS } from "./observe.ts";
+import { ALWAYS, expectNoStall, expectReason, inTurn, secondsToRun, startCell, TOPIC_FAILS } from "./observe.ts";
 
 const GOOD_AFTER_MS = 15_000;
 const DEATH_MAX_MS = 90_000;
@@ -15,7 +15,8 @@ async function goodAfterBad(
   await Bun.sleep(GOOD_AFTER_MS);
   await expectReason(world, cell, { task: "task-0", reason: TOPIC_FAILS });
   world.did(`a cell of ${nodes}; ${bad} tasks always throw; ${good} good ones follow after ${GOOD_AFTER_MS / 1_000} s`);
-  world.speed.expectAtMost("seconds until the good ones have run", await secondsToRun(cell, { count: good }), 1);
+  const seconds = await inTurn(() => secondsToRun(cell, { count: good }));
+  world.speed.expectAtMost("seconds until the good ones have run", seconds, 1);
   const areDead = async (): Promise<boolean> => (await cell.written("dead")) >= bad;
   world.note("further seconds until the bad ones are dead", await cell.secondsUntil(areDead, DEATH_MAX_MS));
   const { executed, reasons } = await cell.count();

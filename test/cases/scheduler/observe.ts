@@ -20,11 +20,19 @@ export const ALWAYS = 255;
 /** The default of the node option `concurrency`. */
 export const SLOTS = 100;
 
+let lastTurn: Promise<unknown> = Promise.resolve();
+
+/** Nodes that start take the whole processor. So among cases side by side, starts and fine measures take turns. */
+export function inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
+  const result = lastTurn.then(work);
+  lastTurn = result.catch(() => undefined); // the caller gets the error
+  return result;
+}
+
 /** Resolves when the nodes have taken up their partitions, so that a later measure does not include their start. */
 export async function startCell(world: World, nodes: number, given: CellOptions = {}): Promise<CaseCell> {
   const cell = await world.cell({ ...given, options: { singleNode: nodes === 1, ...given.options } });
-  await cell.start(nodes);
-  await settled(cell);
+  await inTurn(() => cell.start(nodes).then(() => settled(cell)));
   return cell;
 }
 

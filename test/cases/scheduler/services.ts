@@ -9,6 +9,7 @@ import {
   expectAllRunOnce,
   expectNoStall,
   expectReason,
+  inTurn,
   secondsToRun,
   SERVICE_IS_DOWN,
   settled,
@@ -61,8 +62,7 @@ async function sendMails(world: World, size: MailSize, throws: string): Promise<
   const module = join(world.folder, "mails.ts");
   const cell = await world.cell({ modules: [module], environment: { MAILER_URL: endpoint.url } });
   writeFileSync(module, mailModule(cell.topics[0]!, throws));
-  await cell.start(3);
-  await settled(cell);
+  await inTurn(() => cell.start(3).then(() => settled(cell)));
   await cell.produce(mails, () => ({ to: "anna@example.org" }));
   const paceMs = (mails / perPeriod) * periodMs;
   const seconds = cell.secondsUntil(() => provider.sent.length >= mails, 3 * paceMs);
