@@ -1248,7 +1248,7 @@ export const mutations: readonly Mutation[] = [
       ],
     },
     "R23: if the server of `decode` stays down, the task moves to the later topic and has used no attempt": {
-      "r23-decode-moves": ["else if (isOften) setAside(", "else if (false) setAside("],
+      "r23-decode-moves": ["else if (moves) setAside(", "else if (false) setAside("],
     },
     "R22: a node that drains starts nothing, commits what it finishes, leaves the group, and says that it is done": {
       "r22-claims-nothing": [" && !this.draining && this.lease.valid(now) && now", " && this.lease.valid(now) && now"],

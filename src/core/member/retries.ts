@@ -14,6 +14,8 @@ export interface Failure {
 
 /** From this many excused failures on, a task waits in `<topic>.later`: commits pass it, and other nodes get a turn. */
 const EXCUSES_IN_PLACE = 3;
+/** A new owner of the partition does not know the pause that a service has named. A record in `<topic>.later` has it. */
+const TOLD_IN_PLACE_MS_MAX = 5_000;
 /** A move costs several writes, so a task that moves waits at least this long. */
 const MOVED_WAIT_MS_MIN = 1_000;
 /** For this long after its first excuse, a task whose check gives no answer is offered to other nodes. */
@@ -34,14 +36,16 @@ export function attemptFailed(state: MemberState, window: PartitionWindow, offse
     state.doubt(window, offset, { openRun: OpenRun.unknown });
     return;
   } else window.attemptFailed(offset);
-  const at = retryTime(state, window, offset, trouble?.retryAfterMs ?? 0);
+  const toldMs = trouble?.retryAfterMs ?? 0;
+  const at = retryTime(state, window, offset, toldMs);
   const isOften = isExcused && window.excuses.get(offset)!.count >= EXCUSES_IN_PLACE;
+  const moves = isOften || (isExcused && toldMs > TOLD_IN_PLACE_MS_MAX);
   if (isUnclear) {
     const hasNoCheckHere = isExcused && state.slots.of(window.pid).health.checksAreSilent;
-    waitForCheck(state, window, offset, { at, moves: isOften || hasNoCheckHere });
+    waitForCheck(state, window, offset, { at, moves: moves || hasNoCheckHere });
   } else if (!isExcused && hasNoAttemptLeft(state, window, offset))
     setAside(state, window, offset, { kind: "dead", reason: "attempts" });
-  else if (isOften) setAside(state, window, offset, { kind: "later", reason: "later", at: movedTime(state, at) });
+  else if (moves) setAside(state, window, offset, { kind: "later", reason: "later", at: movedTime(state, at) });
   else waitUntil(state, window, offset, at);
 }
 

@@ -90,6 +90,14 @@ test("60 mails leave at the pace of a provider that takes 10 in 5 s and says whe
   expect(startsIn(tasks, 0, node.now)).toBe(60 + 50 + 40 + 30 + 20 + 10);
 });
 
+test("a pause of more than 5 s that a service names is kept in .later, where a rebalance cannot lose it", () => {
+  const node = new BusyNode();
+  const told = (retryAfterMs: number) => node.send(1, () => ({ outcome: "failure", trouble: { retryAfterMs } }))[0]!;
+  const tasks = [told(5_000), told(20_000)];
+  node.run(1_000);
+  expect(tasks.map(({ moves }) => moves)).toEqual([0, 1]);
+});
+
 test("time-outs of a silent service are reported as no unknown runs, which would make the tasks poison", () => {
   const node = new BusyNode([{ hasCheck: true }]);
   const backAt = node.now + 30_000;

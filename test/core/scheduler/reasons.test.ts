@@ -28,7 +28,7 @@ test.each([
 test("a task waits for its time, for its service, or for the task that commits cannot pass", () => {
   const node = new BusyNode([{}], { uncommittedSpanMax: 10 });
   const [delayed] = node.send(1, undefined, { inMs: 20_000 });
-  const [told] = node.send(1, () => ({ outcome: "failure", trouble: { retryAfterMs: 20_000 } }));
+  const [told] = node.send(1, () => ({ outcome: "failure", trouble: { retryAfterMs: 4_000 } }));
   const far = node.send(20).at(-1)!;
   node.run(1_000);
   expect([delayed!, told!, far].map((task) => node.why(task))).toEqual([
@@ -50,4 +50,13 @@ test("a topic is stalled after 30 s in which its claims bring nothing, until a t
   node.send(1);
   node.run(500);
   expect(node.notes.at(-1)).toEqual({ type: "stalled", pid: 0, isOver: true });
+});
+
+test("a topic is stalled too if the task that gets no grant comes back from .later", () => {
+  const node = new BusyNode();
+  node.send(1, () => REFUSED);
+  node.run(100);
+  node.grants = false;
+  node.run(35_000);
+  expect(node.notes).toMatchObject([{ type: "stalled", isOver: false }]);
 });

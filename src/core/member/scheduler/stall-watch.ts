@@ -1,7 +1,8 @@
 /** Raises the alarm `stalled`: a topic has work, none of it starts, and no reason explains that. It means a bug. */
 import type { PartitionId } from "../../identity.ts";
 import type { MemberState } from "../state.ts";
-import { LANES } from "./lanes.ts";
+import type { PartitionWindow } from "../window.ts";
+import { type Lane, LANES } from "./lanes.ts";
 import { whyLaneWaits } from "./reasons.ts";
 import type { TopicSlots } from "./slots.ts";
 
@@ -48,8 +49,13 @@ export class StallWatch {
     const found = new Map<TopicSlots, PartitionId>();
     for (const window of state.windows.values())
       for (const lane of LANES)
-        if (window.lanes.sizeOf(lane) > 0 && whyLaneWaits(state, window, lane, state.ctx.now) === null)
+        if (hasWork(window, lane) && whyLaneWaits(state, window, lane, state.ctx.now) === null)
           found.set(state.slots.of(window.pid), window.pid);
     return found;
   }
+}
+
+/** A task that was tried enters its lane only with its grant. Until then it waits for its claim, as untried tasks do. */
+function hasWork({ lanes, held, asked }: PartitionWindow, lane: Lane): boolean {
+  return lanes.sizeOf(lane) > 0 || (lane === "untried" && lanes.size === 0 && held + asked > lanes.timed.size);
 }
