@@ -24,10 +24,10 @@ export function withTrouble(random: Random, settings: SimulationSettings): Simul
   const scope = random.pick(["tasks", "key", "key", "topic", "topic", "node"] as const);
   const kind = random.pick(["error", "error", "refused", "throttled", "timeout", "slow"] as const);
   const ms = kind === "slow" ? random.pick([300, 1_000, 3_000]) : random.pick([2, 2, 300, 1_500]);
-  const hasTwoTopics = scope === "topic" || random.chance(0.3);
+  const hasTwoTopics = scope === "topic" || (random.chance(0.3) && scope !== "node");
   const concurrency = random.pick([4, 10, 20, 40]);
   // If each attempt needs a check first, the checks set the pace.
-  const isChecked = settings.hasCheck && kind !== "slow" && kind !== "throttled";
+  const isChecked = settings.hasCheck && kind !== "slow";
   const checks = isChecked ? checksMax({ concurrency, checkConcurrency: CHECKS }) : Infinity;
   const slots = Math.min(concurrency, settings.topicConcurrency, checks);
   const taskMs = kind === "slow" ? ms : (settings.attemptsMax + 1) * Math.max(ms, FAILING_PACE_MS);
@@ -42,6 +42,7 @@ export function withTrouble(random: Random, settings: SimulationSettings): Simul
     partitions: hasTwoTopics ? BEFORE_NEW : random.pick([1, 1, 2, 3]),
     newPartitions: hasTwoTopics ? random.pick([1, 2]) : 0,
     startsWithNew: true,
+    tasks: scope === "node" ? 2 * tasks : settings.tasks, // the troubled node may get all of them
     concurrency,
     checkConcurrency: CHECKS,
     recordBytes: 0,

@@ -70,6 +70,8 @@ export function hopelessTasksDie(world: World): Observer {
   /** A dead letter that is sent back has all its attempts again. */
   const records = new Map<string, number>();
   let isDisturbed = false;
+  /** When a topic begins to fail, attempts are given back. So they are repeated without an excuse. */
+  let givenBackAt = -Infinity;
   const isHopeless = (): boolean => {
     const { trouble, hasCheck, checkIsTruthful, onUnknown } = world.settings;
     if (isDisturbed || trouble === null || trouble.kind === "slow" || (hasCheck && !checkIsTruthful)) return false;
@@ -78,14 +80,18 @@ export function hopelessTasksDie(world: World): Observer {
   const judge = (taskId: string): void => {
     const runs = world.runsByTask.get(taskId)!;
     const { attempt } = runs.at(-1)!;
-    // The first failure may be given back instead, when the topic begins to fail.
-    const excused = runs.slice(runs.findLastIndex((run) => run.attempt !== attempt) + 2, -1);
+    const repeated = runs.slice(runs.findLastIndex((run) => run.attempt !== attempt) + 1, -1);
+    const excused = repeated.filter(({ startedAt }) => startedAt > givenBackAt);
     if (excused.length === 0) return;
     const ms = excused.at(-1)!.endedAt - excused[0]!.endedAt;
     if (ms <= world.settings.outageMaxMs / DRIFT + CARRIED_MS) return;
     violated("V8", `${taskId} makes attempt ${attempt} again at ${world.now}, after ${ms} ms of excuses`);
   };
   return {
+    quietSteps: [],
+    onStep(_node, _event, effects) {
+      if (effects.some((effect) => effect.type === "topic-fails" && !effect.isOver)) givenBackAt = world.now;
+    },
     onHistory(event) {
       if (event.type === "fault") isDisturbed = true;
       else if (event.type === "produced" && event.isTroubled) {
