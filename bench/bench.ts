@@ -3,6 +3,7 @@
 const benchmarks = {
   bloom: "the Bloom filter alone",
   duplicates: "how fast a node drops tasks that are sent again, and how much they slow down new tasks",
+  history: "how many bytes `history` and `task` read of a long journal",
   ids: "how much memory and time the remembered task ids need at a start",
   idle: "what an idle cell costs",
   runtime: "what a no-op task costs the node itself, without any broker",

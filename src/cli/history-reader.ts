@@ -1,7 +1,7 @@
 import { VouchError } from "../errors.ts";
 import { End, wordOf } from "../core/journal/ends.ts";
 import { askUrlFor } from "../inspect/ask.ts";
-import { type HistoryPage, type HistoryPlace, historyPath, type HistoryQuestion } from "../inspect/history.ts";
+import { byTime, type HistoryPage, type HistoryPlace, historyPath, type HistoryQuestion } from "../inspect/history.ts";
 import { isSecondHand, type TaskEnd } from "../inspect/task-end.ts";
 
 const REMEMBERED_MAX = 100_000;
@@ -30,8 +30,25 @@ export class HistoryReader {
     }
   }
 
-  /** Looks at the last minute first. If too few tasks ended in it, looks further back. */
+  /** Returns the last tasks of the journal, the oldest first. */
   async newest(question: HistoryQuestion, limit: number): Promise<readonly TaskEnd[]> {
+    let rows: readonly TaskEnd[] = [];
+    let tasks: readonly TaskEnd[] = [];
+    for (let page: HistoryPlace | null = question.page; page !== null && tasks.length < limit;) {
+      const answer = await this.#ask({ ...question, page, newest: limit });
+      if (answer.backwards !== true) return this.#newestByTime(question, limit);
+      this.topics = answer.topics;
+      rows = [...answer.tasks, ...rows];
+      page = answer.next;
+      if (rows.length < limit && page !== null) continue;
+      const told = new ToldTasks();
+      tasks = rows.filter((task) => told.add(task));
+    }
+    return tasks.toSorted(byTime).slice(-limit);
+  }
+
+  /** For a node that reads only forwards: looks at the last minute first, and then further and further back. */
+  async #newestByTime(question: HistoryQuestion, limit: number): Promise<readonly TaskEnd[]> {
     for (let spanMs = NEWEST_MS; ; spanMs *= 8) {
       const sinceMs = Math.max(question.sinceMs, question.untilMs - spanMs);
       let tasks: readonly TaskEnd[] = [];

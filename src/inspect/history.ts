@@ -8,11 +8,13 @@ export interface HistoryQuestion {
   readonly sinceMs: number; // milliseconds since 1970
   readonly untilMs: number;
   readonly page: HistoryPlace;
+  /** Above 0: the pages go backwards from the end of the journal, and this many tasks are enough for a page. */
+  readonly newest?: number;
 }
 
 /** Where a page begins. */
 export interface HistoryPlace {
-  readonly from: number; // offset of a journal record
+  readonly from: number; // offset of a journal record; going backwards, the page has the records before it
   readonly skip: number; // how many of that record's tasks earlier pages already have
 }
 
@@ -22,9 +24,15 @@ export interface HistoryPage {
   readonly topics: readonly string[]; // the topics of the cell
   readonly tasks: readonly TaskEnd[];
   readonly next: HistoryPlace | null;
+  /** Set in the answer to `newest`. Nodes of release b037386 ignore that question, and answer forwards. */
+  readonly backwards?: true;
 }
 
-export function historyPath({ topic, outcomes, sinceMs, untilMs, page }: HistoryQuestion): string {
+export function byTime(a: TaskEnd, b: TaskEnd): number {
+  return a.at < b.at ? -1 : Number(a.at > b.at);
+}
+
+export function historyPath({ topic, outcomes, sinceMs, untilMs, page, newest = 0 }: HistoryQuestion): string {
   const query = new URLSearchParams({
     topic,
     outcome: outcomes.join(","),
@@ -32,6 +40,7 @@ export function historyPath({ topic, outcomes, sinceMs, untilMs, page }: History
     until: new Date(untilMs).toISOString(),
     from: String(page.from),
     skip: String(page.skip),
+    ...(newest === 0 ? {} : { newest: String(newest) }),
   });
   return `/history?${query.toString()}`;
 }
@@ -50,7 +59,11 @@ export function parseHistoryPath(asked: URLSearchParams, nowMs: number): History
   const [from, skip] = [Number(asked.get("from") ?? 0), Number(asked.get("skip") ?? 0)];
   if (![from, skip].every((number) => Number.isSafeInteger(number) && number >= 0))
     return "from, skip: expected the numbers in `next` of an earlier answer";
-  return { topic: asked.get("topic") ?? "", outcomes: outcomes as Outcome[], sinceMs, untilMs, page: { from, skip } };
+  const newest = asked.get("newest");
+  if (newest !== null && !/^[1-9]\d{0,8}$/.test(newest))
+    return `newest: expected a whole number above 0, got ${JSON.stringify(newest)}`;
+  const question = { topic: asked.get("topic") ?? "", outcomes: outcomes as Outcome[], sinceMs, untilMs };
+  return { ...question, page: { from, skip }, ...(newest === null ? {} : { newest: Number(newest) }) };
 }
 
 /** Reads ISO 8601, or a date as HTTP writes it. Returns NaN for other texts. */

@@ -6,6 +6,15 @@
 import { End } from "../core/journal/ends.ts";
 import type { JournalEnds } from "../task-log/task-log.ts";
 import type { Contents, DecodedRecord, NamedRows } from "../wire/journal-record.ts";
+import {
+  ANY_TIME,
+  earliestOf,
+  highestOf,
+  JournalTimes,
+  type Part,
+  type Period,
+  type TimedPart,
+} from "./journal-times.ts";
 
 /** At this number of blocks, neighbouring blocks are merged in pairs. */
 export const BLOCKS_MAX = 256;
@@ -19,20 +28,14 @@ interface Block {
   lastMs: number;
 }
 
-interface Part {
-  readonly from: number;
-  readonly to: number;
-}
-
 export interface Place {
   readonly topic: string;
   readonly partition: number;
   readonly offset: number;
 }
 
-export interface EndedWithin {
-  readonly sinceMs: number;
-  readonly untilMs: number;
+export interface EndedWithin extends Period {
+  readonly topic: string; // "" for all topics
   readonly ends: number; // which ends to search for, one bit per `End`
 }
 
@@ -42,14 +45,19 @@ export function bitOf(end: number): number {
 }
 
 export class JournalBlocks {
+  readonly times = new JournalTimes();
   /** The blocks cover the journal up to this offset. */
   #next = 0;
   #blocks: Block[] = [];
   #recordsPerBlock = BLOCK_RECORDS_MIN;
   /** By partition: the lowest and the highest task offset in the first block, then in the second block, and so on. */
   readonly #offsets = new Map<string, Float64Array>();
-  /** The part before the first block. This node has not read it, so every search reads it. */
-  #skipped: Part | null = null;
+  #skipped: Part = { from: 0, to: 0 };
+
+  /** The part before the first block. This node has not read it, so it can have any row. */
+  get skipped(): Part {
+    return this.#skipped;
+  }
 
   /** Says where this node begins to read the journal. Call this before the first `add`. */
   beginsAt(offset: number, { logStart, logEnd }: JournalEnds): void {
@@ -60,13 +68,16 @@ export class JournalBlocks {
   }
 
   /** Call this for every journal record, in order. */
-  add(offset: number, { atMs, rows }: DecodedRecord): void {
+  add(offset: number, record: DecodedRecord): void {
+    const { atMs, rows } = record;
+    const firstMs = earliestOf(record);
     this.#next = offset + 1;
+    this.times.followed(firstMs, atMs);
     const block = this.#openBlock(offset);
     for (const some of rows) {
-      const { ends, agoMs } = some;
+      const { ends } = some;
       block.ends |= ends.length === 0 ? bitOf(End.executed) : ends.reduce((bits, end) => bits | bitOf(end), 0);
-      block.firstMs = Math.min(block.firstMs, atMs - highestOf(agoMs));
+      block.firstMs = Math.min(block.firstMs, firstMs);
       block.lastMs = Math.max(block.lastMs, atMs);
       this.#addOffsets(some);
     }
@@ -97,9 +108,10 @@ export class JournalBlocks {
     this.#next = to;
   }
 
-  /** Call this before the journal is read again from this offset on. From then on, every search reads the part before it. */
+  /** Call this before the journal is read again from this offset on. The part before it then counts as skipped. */
   beginAgainAt(offset: number): void {
-    this.#skipped = offset > 0 ? { from: 0, to: offset } : null;
+    this.#skipped = { from: 0, to: offset };
+    this.times.forget();
     this.#next = offset;
     this.#blocks = [];
     this.#recordsPerBlock = BLOCK_RECORDS_MIN;
@@ -149,18 +161,20 @@ export class JournalBlocks {
   blocksWith({ topic, partition, offset }: Place): readonly Part[] {
     const offsets = this.#offsets.get(`${topic}:${partition}`) ?? noOffsets();
     const blocks = this.#blocks.map(({ from }, i) => ({ from, to: this.#endOf(i) }));
-    const found = blocks.filter((_, i) => offsets[2 * i]! <= offset && offset <= offsets[2 * i + 1]!).toReversed();
-    return this.#skipped === null ? found : [...found, this.#skipped];
+    return blocks.filter((_, i) => offsets[2 * i]! <= offset && offset <= offsets[2 * i + 1]!).toReversed();
   }
 
-  /** Returns where to read on: at `position`, or later if the next blocks have no matching rows. */
-  skip(position: number, { sinceMs, untilMs, ends }: EndedWithin): number {
-    if (this.#skipped !== null && position < this.#skipped.to) return position;
-    const found = this.#blocks.find(
-      (block, i) =>
-        this.#endOf(i) > position && (block.ends & ends) !== 0 && block.lastMs >= sinceMs && block.firstMs <= untilMs,
-    );
-    return Math.max(position, found?.from ?? this.#next);
+  /** Returns the parts that can have such rows, the oldest first. The last is what this node has still to read. */
+  partsWithin({ topic, sinceMs, untilMs, ends }: EndedWithin, logEnd: number): readonly TimedPart[] {
+    const ofTopic = [...this.#offsets].filter(([partition]) => partition.startsWith(`${topic}:`));
+    const blocks = this.#blocks.flatMap((block, i) => {
+      const { from, firstMs, lastMs } = block;
+      if ((block.ends & ends) === 0 || lastMs < sinceMs || firstMs > untilMs) return [];
+      const hasTopic = topic === "" || ofTopic.some(([, offsets]) => offsets[2 * i]! < Infinity);
+      return hasTopic ? [{ from, to: this.#endOf(i), firstMs, lastMs }] : [];
+    });
+    const parts = [{ ...this.#skipped, ...ANY_TIME }, ...blocks, { from: this.#next, to: logEnd, ...ANY_TIME }];
+    return parts.filter(({ from, to }) => from < to);
   }
 
   #endOf(block: number): number {
@@ -170,10 +184,4 @@ export class JournalBlocks {
 
 function noOffsets(): Float64Array {
   return Float64Array.from({ length: 2 * BLOCKS_MAX }, (_, i) => (i % 2 === 0 ? Infinity : -Infinity));
-}
-
-function highestOf(numbers: Uint32Array): number {
-  let found = 0;
-  for (let i = 0; i < numbers.length; i++) if (numbers[i]! > found) found = numbers[i]!;
-  return found;
 }

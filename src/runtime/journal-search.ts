@@ -1,13 +1,15 @@
-/** Searches the journal when a person asks. Searches share one slow reader, so that the node's own work goes first. */
+/** Searches the journal when a person asks. A search reads little more than the records of its answer. */
 import { End, letterOf, type LetterKind } from "../core/journal/ends.ts";
 import { firstOfRow } from "../core/journal/rows.ts";
 import { offsetAt } from "../core/offsets.ts";
 import { VouchError } from "../errors.ts";
-import type { HistoryPage, HistoryPlace, HistoryQuestion } from "../inspect/history.ts";
+import { byTime, type HistoryPage, type HistoryPlace, type HistoryQuestion } from "../inspect/history.ts";
 import { endName, isSecondHand, type Outcome, outcomeOf, type TaskEnd } from "../inspect/task-end.ts";
-import type { JournalPart, JournalTopic } from "../task-log/task-log.ts";
-import { readJournalRecord, type DecodedRecord, type NamedRows } from "../wire/journal-record.ts";
+import type { JournalTopic } from "../task-log/task-log.ts";
+import type { DecodedRecord, NamedRows } from "../wire/journal-record.ts";
 import { bitOf, type EndedWithin, JournalBlocks, type Place } from "./journal-blocks.ts";
+import { JournalReader } from "./journal-reader.ts";
+import { bisect, type Chunk, type Part } from "./journal-times.ts";
 
 export interface JournalSearchOptions {
   readonly topic: JournalTopic;
@@ -21,63 +23,82 @@ export interface IdInTopic {
   readonly id: string;
 }
 
-/** The pause after each read, in which the node does its own work. */
-const PAUSE_MS = 1;
-const READ_TRIES = 10;
 const SEARCH_MS = 2_000;
 const PAGE_MS = 500;
 const PAGE_TASKS_MAX = 1_000;
+/** So many reads in each direction find the rows that a rebalance adds to the first row of a record. */
+const NEAR_READS = 3;
 
-interface FoundRecord {
-  readonly offset: number;
-  readonly record: DecodedRecord;
-}
-
-interface Part {
-  readonly records: readonly FoundRecord[];
-  readonly next: number | null; // null at the end of the journal
-}
+type Page = Omit<HistoryPage, "topics">;
 
 export class JournalSearch {
   readonly blocks = new JournalBlocks();
   readonly #options: JournalSearchOptions;
-  #reading: Promise<unknown> = Promise.resolve();
+  readonly #reader: JournalReader;
 
   constructor(options: JournalSearchOptions) {
     this.#options = options;
+    this.#reader = new JournalReader(options.topic, options.group);
   }
 
   /**
    * Returns the rows about one record. Searches backwards, and stops at the first part that has a row with details.
    * Older rows can be about another record, because a topic that is created again begins at offset 0.
+   * `isCommitted`: false if the record may have no row yet.
    */
-  async at(place: Place): Promise<readonly TaskEnd[]> {
+  async at(place: Place, isCommitted = true): Promise<readonly TaskEnd[]> {
     const found: TaskEnd[] = [];
     const giveUpAt = performance.now() + SEARCH_MS;
-    for (const { from, to } of this.blocks.blocksWith(place)) {
-      for (let position: number | null = from; position !== null && position < to;) {
-        if (performance.now() > giveUpAt)
-          throw new VouchError("unavailable", "the journal is too long to search it now");
-        const { records, next }: Part = await this.#read(position);
-        for (const { offset, record } of records) {
-          if (offset >= to) break;
-          for (const rows of record.rows) {
-            const i = indexAt(rows, place);
-            if (i >= 0) found.push(this.#endOf(record, rows, i));
-          }
+    const hasDetails = (): boolean => found.some((end) => !isSecondHand(end));
+    const take = ({ records }: Chunk): void => {
+      for (const { record } of records)
+        for (const rows of record.rows) {
+          const i = indexAt(rows, place);
+          if (i >= 0) found.push(this.#endOf(record, rows, i));
         }
-        position = next;
-      }
-      if (found.some((end) => !isSecondHand(end))) break;
+      if (performance.now() > giveUpAt && !hasDetails())
+        throw new VouchError("unavailable", "the journal is too long to search it now");
+    };
+    for (const block of this.blocks.blocksWith(place)) {
+      for await (const chunk of this.#reader.forwards(block)) take(chunk);
+      if (hasDetails()) return found;
+    }
+    let roundsLeft = NEAR_READS;
+    for await (const chunks of this.#outwards(place, this.blocks.skipped)) {
+      for (const chunk of chunks) take(chunk);
+      if ((hasDetails() || !isCommitted) && --roundsLeft === 0) break;
     }
     return found;
+  }
+
+  /** Reads in both directions from where the row probably is: the offsets of a partition rise roughly in the journal. */
+  async *#outwards(place: Place, part: Part): AsyncGenerator<readonly Chunk[]> {
+    const sampleAt = async (from: number): Promise<Part & { readonly isBefore: boolean }> => {
+      let reads = 0;
+      for await (const { to, records } of this.#reader.forwards({ from, to: part.to })) {
+        const rows = records.flatMap(({ record }) => record.rows).findLast((some) => isIn(some, place));
+        if (rows !== undefined) return { from, to, isBefore: rows.offsets.base + rows.offsets.count <= place.offset };
+        if (++reads === NEAR_READS) break;
+      }
+      return { from, to: from, isBefore: false };
+    };
+    const { from } = await bisect(part, sampleAt, ({ isBefore }) => isBefore);
+    const readers = [
+      this.#reader.forwards({ from, to: part.to }),
+      this.#reader.backwards({ from: part.from, to: from }),
+    ];
+    for (;;) {
+      const chunks = (await Promise.all(readers.map((reader) => reader.next()))).flatMap(({ value }) => value ?? []);
+      if (chunks.length === 0) return;
+      yield chunks;
+    }
   }
 
   /** `offsets`: the journal records that can have rows of these tasks. */
   async withIds(offsets: readonly number[], ids: readonly IdInTopic[]): Promise<readonly TaskEnd[]> {
     const found: TaskEnd[] = [];
     for (const offset of offsets) {
-      const { records } = await this.#read(offset);
+      const { records } = await this.#reader.read(offset);
       const record = records[0]?.offset === offset ? records[0].record : null;
       for (const rows of record?.rows ?? [])
         for (const { topic, id } of ids) {
@@ -90,49 +111,62 @@ export class JournalSearch {
   }
 
   /** Returns one page of finished tasks, and where the next page begins. */
-  async page(question: HistoryQuestion): Promise<Omit<HistoryPage, "topics">> {
-    const { topic, sinceMs, untilMs, page } = question;
-    const within = { sinceMs, untilMs, ends: bitsOf(question.outcomes) };
+  async page(question: HistoryQuestion): Promise<Page> {
+    const { topic, sinceMs, untilMs, page, newest = 0 } = question;
+    const within = { topic, sinceMs, untilMs, ends: bitsOf(question.outcomes) };
+    const found = newest === 0 ? await this.#pageAfter(page, within) : await this.#pageBefore(page, within, newest);
+    return { ...found, tasks: found.tasks.toSorted(byTime) };
+  }
+
+  async #pageAfter(page: HistoryPlace, within: EndedWithin): Promise<Page> {
     const tasks: TaskEnd[] = [];
     const endsAt = performance.now() + PAGE_MS;
-    let next: HistoryPlace | null = page;
-    while (next !== null && tasks.length < PAGE_TASKS_MAX && performance.now() < endsAt) {
-      const part = await this.#read(this.blocks.skip(next.from, within));
-      next = part.next === null ? null : { from: part.next, skip: 0 };
-      for (const { offset, record } of part.records) {
-        const rows = rowsWithin(record, within, topic);
+    for await (const { to, records } of this.#chunks({ from: page.from, to: Infinity }, within, "forwards")) {
+      for (const { offset, record } of records) {
+        const rows = rowsWithin(record, within);
         const skip = offset === page.from ? page.skip : 0;
         const room = skip + PAGE_TASKS_MAX - tasks.length;
         for (const [some, i] of rows.slice(skip, room)) tasks.push(this.#endOf(record, some, i));
-        if (rows.length <= room) continue;
-        next = { from: offset, skip: room };
-        break;
+        if (rows.length > room) return { tasks, next: { from: offset, skip: room } };
       }
+      if (tasks.length >= PAGE_TASKS_MAX || performance.now() >= endsAt) return { tasks, next: { from: to, skip: 0 } };
     }
-    return { tasks: tasks.sort((a, b) => (a.at < b.at ? -1 : 1)), next };
+    return { tasks, next: null };
   }
 
-  async #read(position: number): Promise<Part> {
-    for (let tries = 0; tries < READ_TRIES; tries++) {
-      const { records, next, logStart, logEnd } = await this.#readInTurn(position);
-      const readTo = Math.max(next, logStart);
-      if (readTo <= position && position < logEnd) continue; // the broker left out the records: try again
-      const found = records.flatMap(({ offset, value }) => {
-        const record = readJournalRecord(value);
-        return record?.group === this.#options.group ? [{ offset, record }] : [];
-      });
-      return { records: found, next: readTo > position ? readTo : null };
+  /** Takes whole records, and one read more than it needs: nodes that write at the same time do so in any order. */
+  async #pageBefore(page: HistoryPlace, within: EndedWithin, wanted: number): Promise<Page> {
+    const found: TaskEnd[][] = [];
+    let count = 0;
+    const endsAt = performance.now() + PAGE_MS;
+    const pageFrom = (from: number): Page => ({
+      tasks: found.toReversed().flat(),
+      next: from === 0 ? null : { from, skip: 0 },
+      backwards: true,
+    });
+    for await (const { from, records } of this.#chunks({ from: 0, to: page.from || Infinity }, within, "backwards")) {
+      const hadEnough = count >= wanted;
+      for (const { offset, record } of records.toReversed()) {
+        const rows = rowsWithin(record, within);
+        found.push(rows.map(([some, i]) => this.#endOf(record, some, i)));
+        count += rows.length;
+        if (count >= PAGE_TASKS_MAX) return pageFrom(offset);
+      }
+      if (hadEnough || performance.now() >= endsAt) return pageFrom(from);
     }
-    throw new VouchError("unavailable", `the journal gave no records from offset ${position} on`);
+    return pageFrom(0);
   }
 
-  #readInTurn(position: number): Promise<JournalPart> {
-    const part = this.#reading.then(() => this.#options.topic.read(position, 0));
-    this.#reading = part.then(
-      () => Bun.sleep(PAUSE_MS),
-      () => undefined,
-    );
-    return part;
+  /** Reads the pieces of `range` that can have such rows. */
+  async *#chunks(range: Part, within: EndedWithin, direction: "forwards" | "backwards"): AsyncGenerator<Chunk> {
+    const { logStart, logEnd } = await this.#options.topic.ends();
+    const [begin, end] = [Math.max(logStart, range.from), range.to];
+    const parts = this.blocks.partsWithin(within, logEnd).filter(({ from, to }) => from < end && to > begin);
+    for (const part of direction === "forwards" ? parts : parts.toReversed()) {
+      const kept = { ...part, from: Math.max(part.from, logStart) };
+      const { from, to } = await this.blocks.times.narrow(kept, within, (offset) => this.#reader.read(offset));
+      yield* this.#reader[direction]({ from: Math.max(from, begin), to: Math.min(to, end) });
+    }
   }
 
   #endOf({ node, atMs }: DecodedRecord, rows: NamedRows, i: number): TaskEnd {
@@ -173,7 +207,7 @@ function bitsOf(outcomes: readonly Outcome[]): number {
 
 type Row = readonly [rows: NamedRows, i: number];
 
-function rowsWithin({ atMs, rows }: DecodedRecord, { ends, sinceMs, untilMs }: EndedWithin, topic: string): Row[] {
+function rowsWithin({ atMs, rows }: DecodedRecord, { topic, ends, sinceMs, untilMs }: EndedWithin): Row[] {
   const found: Row[] = [];
   for (const some of rows) {
     if (topic !== "" && some.topic !== topic) continue;
@@ -186,10 +220,14 @@ function rowsWithin({ atMs, rows }: DecodedRecord, { ends, sinceMs, untilMs }: E
   return found;
 }
 
+function isIn({ topic, partition }: NamedRows, place: Place): boolean {
+  return topic === place.topic && partition === place.partition;
+}
+
 /** Returns the index of the row about this place, or -1. */
-function indexAt({ topic, partition, offsets }: NamedRows, place: Place): number {
-  if (topic !== place.topic || partition !== place.partition) return -1;
-  const { base, count, deltas } = offsets;
+function indexAt(rows: NamedRows, place: Place): number {
+  if (!isIn(rows, place)) return -1;
+  const { base, count, deltas } = rows.offsets;
   const delta = place.offset - base;
   return deltas.length > 0 ? deltas.indexOf(delta) : delta >= 0 && delta < count ? delta : -1;
 }

@@ -83,7 +83,9 @@ async function readJournal(query: TaskQuery, view: TaskView, sources: Sources): 
   const { hasher, journal, look, names } = sources;
   const { search, unread } = journal;
   const { record } = query;
-  const here = record === null ? [] : await search.at(placeOf(record, names));
+  const place = view.records.find(({ pid }) => pid === record?.pid)?.place;
+  const isOpen = record !== null && place !== undefined && place.from >= 0 && record.offset >= place.watermark;
+  const here = record === null ? [] : await search.at(placeOf(record, names), !isOpen);
   // Also look for other records with the same task id, such as a duplicate or a letter that a person sent back.
   const named = new Set(here.map(({ taskId }) => taskId));
   if (record !== null) named.add(view.records.find(({ asked }) => asked)?.taskId ?? null);

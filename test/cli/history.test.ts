@@ -101,7 +101,7 @@ test("a task with several rows is listed once, with its details if there are any
   ]);
 });
 
-test("--limit keeps the newest tasks, and looks no further back than necessary", async () => {
+test("--limit keeps the newest tasks of a node that reads only forwards, and looks no further back than necessary", async () => {
   const asked: HistoryQuestion[] = [];
   const node = serve(
     Array.from({ length: 29 }, (_, offset) => ended(offset)),
@@ -114,7 +114,8 @@ test("--limit keeps the newest tasks, and looks no further back than necessary",
       .split("\n")
       .map((line) => (JSON.parse(line) as TaskEnd).offset),
   ).toEqual([26, 27, 28]);
-  const furthest = Math.min(...asked.map(({ sinceMs }) => sinceMs));
+  expect(asked.map(({ newest }) => newest).filter(Boolean)).toEqual([3]);
+  const furthest = Math.min(...asked.slice(1).map(({ sinceMs }) => sinceMs));
   expect(NOW - furthest).toBeLessThan(10 * MINUTE);
 });
 
@@ -168,4 +169,10 @@ test("if a node fails in the middle, the next one goes on; without another one t
   );
   expect([code, out.trimEnd().split("\n").length]).toEqual([3, 2]);
   expect(err).toMatch(/^no node tells the history: http\S+: answered 500: no broker answers\n$/);
+});
+
+test.each(["0", "-1", "1.5", "ten", ""])("/history refuses newest=%s", (text) => {
+  expect(parseHistoryPath(new URLSearchParams({ newest: text }), NOW)).toBe(
+    `newest: expected a whole number above 0, got "${text}"`,
+  );
 });

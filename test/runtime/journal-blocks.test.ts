@@ -40,13 +40,13 @@ test("no block with a wanted row is skipped, and few others are read", () => {
   }
   expect(blocks.blocksWith({ topic: "payments", partition: 2, offset: 0 })).toEqual([]);
 
-  const within = { sinceMs: 5_000_000, untilMs: 30_000_000, ends: bitOf(End.dead) };
+  const within = { topic: "payments", sinceMs: 5_000_000, untilMs: 30_000_000, ends: bitOf(End.dead) };
   const wanted = rows.filter(({ end, endedMs }) => end === End.dead && endedMs >= 5_000_000 && endedMs <= 30_000_000);
   expect(wanted.length).toBeGreaterThan(0);
-  let read = 0;
-  for (let at = blocks.skip(0, within); at < RECORDS; at = blocks.skip(at + 1, within), read++)
-    if (wanted[0]?.journal === at) wanted.shift();
-  expect(wanted).toEqual([]);
+  const parts = blocks.partsWithin(within, RECORDS);
+  expect(wanted.filter(({ journal }) => !parts.some(({ from, to }) => from <= journal && journal < to))).toEqual([]);
+  expect(blocks.partsWithin({ ...within, topic: "pay" }, RECORDS)).toEqual([]);
+  const read = parts.reduce((sum, { from, to }) => sum + to - from, 0);
   expect(read).toBeLessThan(RECORDS / 10);
 });
 
