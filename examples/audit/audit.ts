@@ -22,6 +22,7 @@ const ENDS: readonly (readonly [end: string, weight: number])[] = [
   ["postponedUnclear", 4],
   ["hanging", 4],
   ["hangEnded", 4],
+  ["passedBy", 2],
 ];
 
 type Columns = { [name in "plus" | "ends" | "attempts" | "runMs" | "agoMs" | "ids"]?: Uint8Array };

@@ -23,7 +23,7 @@ export class Context {
   readonly random: () => number;
   readonly counters: CoreCounters = newCounters();
   readonly settled: DoubtsSettled = newSettled();
-  readonly tasksDropped: TasksDropped = { redelivered: 0, duplicate: 0, checked: 0, unknown: 0 };
+  readonly tasksDropped: TasksDropped = { redelivered: 0, duplicate: 0, checked: 0, unknown: 0, passedBy: 0 };
   readonly verdictTimes = new VerdictTimes();
   effects: CoreEffect[] = [];
   /** The time of the current event, in milliseconds of the monotonic clock. */

@@ -36,6 +36,7 @@ export interface TasksDropped {
   duplicate: number; // another record with the same task id was executed
   checked: number;
   unknown: number;
+  passedBy: number; // the record is a letter of another consumer group
 }
 
 export type DropReason = keyof TasksDropped;

@@ -23,9 +23,9 @@ export type CheckResult = CheckAnswer | "none" | "invalid";
 /** Where a record is in its topic. */
 export type Place = readonly [partition: number, offset: number];
 
-/** What a letter from an earlier dedup epoch says about its task (J6). */
+/** What a letter says about its task, if the journal may not know it: the letter is old, or of an earlier epoch (J6). */
 export interface EarlierLetter {
-  readonly origin: Place | null; // the record of which it is the letter; null if unknown
+  readonly origin: Place | null; // the letter's record, which runs again in this epoch; null if unknown
   readonly isUnclear: boolean; // nobody knew whether the task had run
 }
 
@@ -59,8 +59,10 @@ export interface DeliveredBatch {
   readonly payloads: Uint32Array | null; // payload hashes, 2 words per record; null if `ids` is null
   /** J8: letters with a person's decision to run the task. Key: the letter's offset. Value: the parked record. */
   readonly decisions?: ReadonlyMap<number, Place>;
-  /** Letters from an earlier dedup epoch, by their offset. */
+  /** By the letter's offset. */
   readonly earlierLetters?: ReadonlyMap<number, EarlierLetter>;
+  /** J6: the offsets of letters that name another consumer group. */
+  readonly passedBy?: ReadonlyMap<number, true>;
   /** Records that must run later, or have waited in `<topic>.later`, by their offset. */
   readonly waits?: ReadonlyMap<number, Wait>;
   readonly logEpoch: number;

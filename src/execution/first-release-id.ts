@@ -6,9 +6,10 @@ import { createHash } from "node:crypto";
 import { utf8Of } from "../support/utf8.ts";
 import type { TaskRecord } from "../task-log/task-log.ts";
 import type { TaskIdRule } from "./define.ts";
+import { textIn } from "./headers.ts";
 import { LetterHeader } from "./letter.ts";
 import { ownRecord } from "./own-record.ts";
-import { boundedTaskId, textIn } from "./task-id.ts";
+import { boundedTaskId } from "./task-id.ts";
 
 const ID_BYTES_MAX = 256;
 const DIGEST_PREFIX = "sha256:";
@@ -26,12 +27,12 @@ export type KeptIdReader = (record: TaskRecord, partition: number) => KeptId | n
 /** `below`: for each partition, the offset below which the records keep their ids. */
 export function keptIdReader(topic: string, rule: TaskIdRule | undefined, below: readonly number[]): KeptIdReader {
   return (record, partition) => {
-    const { origin, offset } = record;
+    const { origin, offset, laterHeaders } = record;
     if ((origin?.offset ?? offset) >= (below[origin?.partition ?? partition] ?? 0)) return null;
     const shown =
-      origin === undefined
+      laterHeaders === undefined
         ? (ownId(rule, record) ?? `${topic}:${partition}:${offset}`)
-        : textIn(record.headers, LetterHeader.taskId);
+        : textIn(laterHeaders, LetterHeader.taskId);
     return { shown, stored: shown.startsWith(DIGEST_PREFIX) ? shown : boundedTaskId(shown) };
   };
 }

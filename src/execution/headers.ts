@@ -1,3 +1,4 @@
+import { readableTextOf } from "../support/utf8.ts";
 import { NO_HEADERS } from "../task-log/task-log.ts";
 
 /** Returns the header with exactly this name, or else the last one whose name differs only in case. */
@@ -8,4 +9,10 @@ export function headerOf(headers: Readonly<Record<string, Uint8Array>>, name: st
   const lower = name.toLowerCase();
   for (const key in headers) if (key.length === name.length && key.toLowerCase() === lower) found = headers[key];
   return found;
+}
+
+/** Returns "" if there is no such header. */
+export function textIn(headers: Readonly<Record<string, Uint8Array>>, name: string): string {
+  const bytes = headerOf(headers, name);
+  return bytes === undefined ? "" : readableTextOf(bytes);
 }

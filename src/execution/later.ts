@@ -13,12 +13,14 @@ import {
   type RecordHeader,
   type TaskRecord,
 } from "../task-log/task-log.ts";
-import { headerOf } from "./headers.ts";
-import { LetterHeader, type TaskError } from "./letter.ts";
-import { originIn, textIn } from "./task-id.ts";
+import { headerOf, textIn } from "./headers.ts";
+import { headersOf, isAboutFailure, LetterHeader, type TaskError } from "./letter.ts";
+import { placeIn } from "./sent-back.ts";
 
 export const WAITING = 0;
 const LATER_VERSION = 1;
+/** If a task's record has a header whose name Vouch needs in `<topic>.later`, this is put before the name there. */
+const KEPT = "vouch-kept-";
 
 /** Producers set this header to run a task later. */
 export const RUN_AT = "run-at";
@@ -40,8 +42,6 @@ export function runAtOf({ headers }: TaskRecord): number {
 
 export interface Waiting {
   readonly dueAtMs: number;
-  /** The consumer group of the cell. Several cells can work on the same topic, and then share its `<topic>.later`. */
-  readonly group: string;
   readonly excused?: { readonly count: number; readonly sinceMs: number; readonly turn: number };
 }
 
@@ -49,23 +49,25 @@ export interface Waiting {
 export function waitingOf(
   record: TaskRecord,
   { waitMs = 0, excuses }: { readonly waitMs?: number; readonly excuses?: Excuses },
-  group: string,
 ): Waiting {
   const now = Date.now();
-  const waiting = { dueAtMs: now + waitMs, group };
+  const waiting = { dueAtMs: now + waitMs };
   if (excuses === undefined) return waiting;
-  const last = record instanceof DueRecord ? countIn(record, LetterHeader.turn) : null;
+  const last = record instanceof DueRecord ? countIn(record.laterHeaders, LetterHeader.turn) : null;
   const turn = last === null ? record.offset : last + 1;
   return { ...waiting, excused: { count: excuses.count, sinceMs: now - excuses.agoMs, turn } };
 }
 
-export function toLater(letter: OutgoingRecord, { dueAtMs, group, excused }: Waiting): OutgoingRecord {
+/** `letter`: the letter of `record`. */
+export function toLater(record: TaskRecord, letter: OutgoingRecord, { dueAtMs, excused }: Waiting): OutgoingRecord {
   const { key = null, value } = letter;
-  const headers = headerListOf(letter.headers);
-  const origin = headers.find(([name]) => name === LetterHeader.origin)?.[1];
+  const facts = headerListOf(letter.headers).filter(([name]) => isAboutFailure(name));
+  const fact = (wanted: string): string => String(facts.find(([name]) => name === wanted)?.[1]);
+  const own = headersOf(record).map(([name, bytes]): OutgoingHeader => {
+    return [isAboutFailure(name) || name.startsWith(KEPT) ? KEPT + name : name, bytes];
+  });
   const more: OutgoingHeader[] = [
     [LetterHeader.format, String(LATER_VERSION)],
-    [LetterHeader.group, group],
     [LetterHeader.due, new Date(dueAtMs).toISOString()],
     ...(key === null ? [] : [[LetterHeader.key, key] as const]),
     ...(value === null ? [[LetterHeader.noValue, "true"] as const] : []),
@@ -81,9 +83,10 @@ export function toLater(letter: OutgoingRecord, { dueAtMs, group, excused }: Wai
     ...letter,
     partition: WAITING,
     // Each letter needs its own key. Otherwise a late deletion of an earlier letter would delete this one too.
-    key: `${group} ${String(origin)} ${dueAtMs}`,
+    // The key has the group, because the cells of a topic share its `<topic>.later`.
+    key: `${fact(LetterHeader.group)} ${fact(LetterHeader.origin)} ${dueAtMs}`,
     value: value ?? "",
-    headers: [...headers, ...more],
+    headers: [...own, ...facts, ...more],
   };
 }
 
@@ -101,7 +104,7 @@ export function dueAtOf({ headers, value }: TaskRecord, group: string): number |
 
 /** A task with excuses takes the due partitions in turn, because perhaps only some nodes cannot reach its service. */
 export function duePartitionOf(record: TaskRecord, duePartitions: number): number {
-  const turn = countIn(record, LetterHeader.turn);
+  const turn = countIn(record.headers, LetterHeader.turn);
   const index = turn === null ? record.offset : (turn % duePartitions) * strideOf(duePartitions);
   return WAITING + 1 + (index % duePartitions);
 }
@@ -114,7 +117,7 @@ function strideOf(partitions: number): number {
   return stride;
 }
 
-function countIn({ headers }: TaskRecord, name: string): number | null {
+function countIn(headers: TaskRecord["headers"], name: string): number | null {
   const text = textIn(headers, name);
   return /^\d{1,15}$/.test(text) ? Number(text) : null;
 }
@@ -139,14 +142,11 @@ export function endedBy({ headers, value }: TaskRecord): number {
   return value === null ? Number(textIn(headers, LetterHeader.ends) || -1) : -1;
 }
 
-function headersOf(record: TaskRecord): readonly RecordHeader[] {
-  return record.headerList?.() ?? Object.entries(record.headers);
-}
-
-/** A record that is due, with the key, the value and the place that it had in the user's topic. */
+/** A record that is due, with the key, the value, the headers and the place that it had in the user's topic. */
 export class DueRecord implements TaskRecord {
   readonly offset: number;
   readonly headers: TaskRecord["headers"];
+  readonly laterHeaders: TaskRecord["headers"];
   readonly timestampMs: number;
   readonly origin: { readonly partition: number; readonly offset: number };
   readonly #record: TaskRecord;
@@ -154,23 +154,25 @@ export class DueRecord implements TaskRecord {
   private constructor(record: TaskRecord, [partition, offset]: readonly [number, number]) {
     this.#record = record;
     this.offset = record.offset;
-    this.headers = record.headers;
+    this.headers = Object.fromEntries(restored(Object.entries(record.headers)));
+    this.laterHeaders = record.headers;
     this.timestampMs = Number(textIn(record.headers, LetterHeader.timestamp) || record.timestampMs);
     this.origin = { partition, offset };
   }
 
   /** Returns null if the record is not from this cell. */
   static of(record: TaskRecord, topic: string, group: string): DueRecord | null {
-    const origin = dueAtOf(record, group) === null ? null : originIn(record.headers, topic);
+    if (dueAtOf(record, group) === null) return null;
+    const origin = placeIn(textIn(record.headers, LetterHeader.origin), topic);
     return origin === null ? null : new DueRecord(record, origin);
   }
 
   get key(): Uint8Array | null {
-    return headerOf(this.headers, LetterHeader.key) ?? null;
+    return headerOf(this.laterHeaders, LetterHeader.key) ?? null;
   }
 
   get value(): Uint8Array | null {
-    return headerOf(this.headers, LetterHeader.noValue) === undefined ? this.#record.value : null;
+    return headerOf(this.laterHeaders, LetterHeader.noValue) === undefined ? this.#record.value : null;
   }
 
   /** The key of the record in `<topic>.later`. */
@@ -179,23 +181,29 @@ export class DueRecord implements TaskRecord {
   }
 
   get attempts(): number {
-    return Number(textIn(this.headers, LetterHeader.attempts)) || 0;
+    return Number(textIn(this.laterHeaders, LetterHeader.attempts)) || 0;
   }
 
   get excuses(): Excuses | null {
-    const count = countIn(this, LetterHeader.excuses);
+    const count = countIn(this.laterHeaders, LetterHeader.excuses);
     if (count === null) return null;
-    const sinceMs = parseTime(textIn(this.headers, LetterHeader.excusedSince));
+    const sinceMs = parseTime(textIn(this.laterHeaders, LetterHeader.excusedSince));
     return Number.isNaN(sinceMs) ? null : { count, agoMs: Math.max(0, Date.now() - sinceMs) };
   }
 
   /** The last error before the record moved. */
   get error(): TaskError | null {
-    const [, name, message] = /^(.*?): (.*)$/s.exec(textIn(this.headers, LetterHeader.error)) ?? [];
+    const [, name, message] = /^(.*?): (.*)$/s.exec(textIn(this.laterHeaders, LetterHeader.error)) ?? [];
     return name === undefined || message === undefined ? null : { name, message };
   }
 
   headerList(): readonly RecordHeader[] {
-    return headersOf(this.#record);
+    return restored(headersOf(this.#record));
   }
+}
+
+function restored<Value>(headers: readonly (readonly [string, Value])[]): (readonly [string, Value])[] {
+  return headers
+    .filter(([name]) => !isAboutFailure(name))
+    .map(([name, value]) => [name.startsWith(KEPT) ? name.slice(KEPT.length) : name, value]);
 }

@@ -1,6 +1,8 @@
 /** A letter is the copy of a dead or parked record. Its extra headers say what happened to the task. */
 import type { OutgoingHeader, OutgoingRecord, RecordHeader, TaskRecord } from "../task-log/task-log.ts";
 
+export const PREFIX = "vouch-";
+
 export const LetterHeader = {
   /** If a person sends the letter back to its topic, the task keeps this id (J6). */
   taskId: "vouch-task-id",
@@ -10,15 +12,16 @@ export const LetterHeader = {
   error: "vouch-error",
   timestamp: "vouch-timestamp", // the record's time, if the letter has the present time
   dedupEpoch: "vouch-dedup-epoch",
+  group: "vouch-group", // the consumer group of the cell; other groups pass the letter by (J6)
   payloadHash: "vouch-payload-hash",
   conflictPayloadHash: "vouch-conflict-payload-hash",
   conflictOrigin: "vouch-conflict-origin",
   /** To run a parked task, a person adds this header with the value "run" and sends the letter back (J8). */
   decision: "vouch-decision",
+  parkedAt: "vouch-parked-at", // the record that a decision is about, if that is not the origin
   // Only records in `<topic>.later` have the following headers.
   format: "vouch-format", // the version of the record's format; 1 if the header is missing
   due: "vouch-due", // when the task runs
-  group: "vouch-group", // the consumer group of the cell
   key: "vouch-key", // the key that the record had in the user's topic
   noValue: "vouch-no-value", // the record had no value in the user's topic
   excuses: "vouch-excuses", // how many failures used no attempt (R23)
@@ -28,7 +31,7 @@ export const LetterHeader = {
 } as const;
 
 /** Kafka Connect's names for the same facts. Tools that show dead letters look for these headers. */
-const CONNECT = "__connect.errors.";
+export const CONNECT = "__connect.errors.";
 
 const OWN_HEADERS: ReadonlySet<string> = new Set(Object.values(LetterHeader));
 
@@ -54,12 +57,16 @@ export interface LetterContent {
   readonly error: TaskError | null;
   readonly conflict: LetterConflict | null;
   readonly dedupEpoch: number;
+  readonly group: string;
+  /** J8: the parked record as topic:partition:offset, and whether a person has decided that its task runs. */
+  readonly parked: { readonly at: string; readonly isDecided: boolean } | null;
   /** True if the letter keeps the time of its record. Otherwise it gets the present time. */
   readonly keepsTime: boolean;
 }
 
 export function letterOf(content: LetterContent): OutgoingRecord {
   const { record, topic, partition, taskId, reason, attempts, error, conflict, dedupEpoch, keepsTime } = content;
+  const { group, parked } = content;
   const origin = record.origin ?? { partition, offset: record.offset };
   const facts: readonly (readonly [name: string, value: string | number | undefined])[] = [
     [LetterHeader.taskId, taskId ?? undefined],
@@ -69,6 +76,9 @@ export function letterOf(content: LetterContent): OutgoingRecord {
     [LetterHeader.error, error === null ? undefined : `${error.name}: ${error.message}`],
     [LetterHeader.timestamp, keepsTime ? undefined : record.timestampMs],
     [LetterHeader.dedupEpoch, dedupEpoch],
+    [LetterHeader.group, group],
+    [LetterHeader.decision, parked?.isDecided === true ? "run" : undefined],
+    [LetterHeader.parkedAt, parked?.at],
     [LetterHeader.payloadHash, conflict?.ownPayloadHash],
     [LetterHeader.conflictPayloadHash, conflict?.payloadHash],
     [LetterHeader.conflictOrigin, conflict?.origin],
@@ -90,11 +100,11 @@ export function letterOf(content: LetterContent): OutgoingRecord {
   };
 }
 
-function headersOf(record: TaskRecord): readonly RecordHeader[] {
+export function headersOf(record: TaskRecord): readonly RecordHeader[] {
   return record.headerList?.() ?? Object.entries(record.headers);
 }
 
 /** True for headers about an earlier failure. A record that a person sent back still has them. */
-function isAboutFailure(name: string): boolean {
+export function isAboutFailure(name: string): boolean {
   return OWN_HEADERS.has(name.toLowerCase()) || name.startsWith(CONNECT);
 }

@@ -12,7 +12,8 @@ export interface OwnRecord {
   readonly timestampMs: number;
 }
 
-export function ownRecord({ offset, key, value, headers, timestampMs }: TaskRecord): OwnRecord {
+export function ownRecord(record: TaskRecord, headers = record.headers): OwnRecord {
+  const { offset, key, value, timestampMs } = record;
   return { offset, key: ownBytes(key), value: ownBytes(value), headers: ownHeaders(headers), timestampMs };
 }
 

@@ -9,7 +9,8 @@
  */
 import assert from "node:assert/strict";
 import type { CoreEffect } from "../core/effects.ts";
-import { logPlace, partitionOf, type PartitionId } from "../core/identity.ts";
+import type { Place } from "../core/events.ts";
+import { isLater, LATER_FROM, logPlace, partitionOf, type PartitionId } from "../core/identity.ts";
 import type { TaskProducer, TaskRecord } from "../task-log/task-log.ts";
 import { Attempt, type RunnerLog } from "./attempt.ts";
 import { type AttemptCounters, Attempts, type Hanging } from "./attempts.ts";
@@ -18,8 +19,9 @@ import type { TaskType } from "./define.ts";
 import { FailureLog } from "./failure-log.ts";
 import { handlerContext } from "./handler-context.ts";
 import { DueRecord, waitingOf } from "./later.ts";
-import type { TaskError } from "./letter.ts";
+import type { LetterContent, TaskError } from "./letter.ts";
 import { Outbox, type OutboxHandlers } from "./outbox.ts";
+import { decisionOf, sentBackOf } from "./sent-back.ts";
 import { conflictHeaders, describeSetAside, type SetAsideRequest, SetAsideWriter } from "./set-aside.ts";
 import { TaskMakers } from "./task.ts";
 import type { WorkGuard } from "./watchdog.ts";
@@ -220,9 +222,25 @@ export class Runner implements AsyncDisposable {
       error: this.#failures.errorOf(pid, offset) ?? (record instanceof DueRecord ? record.error : null),
       conflict: conflict === null ? null : conflictHeaders(this.#attempts.typeOf(conflict.pid).topic, conflict),
       dedupEpoch: this.#options.dedupEpoch,
+      group: this.#options.group,
+      parked: this.#parkedOf(effect, record, maker.type),
       keepsTime: !this.#options.forgetfulTopics.has(target),
-      waiting: kind === "later" ? waitingOf(record, effect, this.#options.group) : null,
+      waiting: kind === "later" ? waitingOf(record, effect) : null,
     });
+  }
+
+  /**
+   * J8: a parked letter names its record. A dead letter keeps the decision that let its task run, because the row of the
+   * parked record would put the task in doubt again.
+   */
+  #parkedOf({ kind, pid, offset }: SetAsideEffect, record: TaskRecord, type: TaskType): LetterContent["parked"] {
+    const textOf = ([partition, at]: Place): string =>
+      partition < LATER_FROM
+        ? `${type.topic}:${partition}:${at}`
+        : `${type.laterTopic}:${partition - LATER_FROM}:${at}`;
+    if (kind === "parked") return isLater(pid) ? { at: textOf([partitionOf(pid), offset]), isDecided: false } : null;
+    const decided = kind === "dead" ? decisionOf(sentBackOf(record.headers, type.topic), this.#options) : null;
+    return decided === null ? null : { at: textOf(decided), isDecided: true };
   }
 
   abortAll(reason: string): void {

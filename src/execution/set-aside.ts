@@ -64,7 +64,7 @@ export interface SetAsideRequest extends LetterContent {
 
 function recordOf(request: SetAsideRequest): OutgoingRecord {
   const letter = letterOf(request);
-  return request.waiting === null ? letter : toLater(letter, request.waiting);
+  return request.waiting === null ? letter : toLater(request.record, letter, request.waiting);
 }
 
 export class SetAsideWriter {

@@ -3,11 +3,11 @@ import { describeError } from "../errors.ts";
 import { readableTextOf, utf8Of } from "../support/utf8.ts";
 import { damageOfGivenId, damageOfMadeId, mayLackValue } from "./damaged-id.ts";
 import { headerOf } from "./headers.ts";
-import { NO_HEADERS, type TaskRecord } from "../task-log/task-log.ts";
+import type { TaskRecord } from "../task-log/task-log.ts";
 import type { TaskIdRule, TaskType } from "./define.ts";
-import type { EarlierLetter, Place } from "../core/events.ts";
 import { LetterHeader } from "./letter.ts";
 import { type OwnRecord, ownRecord } from "./own-record.ts";
+import { sentBackOf } from "./sent-back.ts";
 
 /** A longer id is replaced by its SHA-256 digest. */
 const TASK_ID_BYTES_MAX = 256;
@@ -115,21 +115,20 @@ function fromBytes(bytes: Uint8Array, where: string, damageOf = damageOfGivenId)
 /** A letter that was sent back to its topic keeps its id, whatever `rule` says. */
 export function taskIdReader(rule: TaskIdRule | undefined, topic: string): (record: TaskRecord) => TaskIdFound {
   const read = ruleReader(rule);
-  return (record) => (record.headers === NO_HEADERS ? null : idOfLetter(record.headers, topic)) ?? read(record);
+  return (record) => idOfLetter(record.laterHeaders ?? record.headers, topic) ?? read(record);
 }
 
 /** Returns null if the record is not a letter of this topic. In another topic, the id names another task. */
 function idOfLetter(headers: TaskRecord["headers"], topic: string): string | TaskIdProblem | null {
-  const id = headerOf(headers, LetterHeader.taskId);
+  const id = sentBackOf(headers, topic)?.taskId;
   if (id === undefined) return null;
-  const origin = headerOf(headers, LetterHeader.origin);
-  if (origin !== undefined && !readableTextOf(origin).startsWith(`${topic}:`)) return null;
   const text = readableTextOf(id);
   // The cell knows the task by this id, so it is not examined for damage.
   return DIGEST.test(text) ? text : fromBytes(id, `the header ${LetterHeader.taskId}`, () => null);
 }
 
-function ruleReader(rule: TaskIdRule | undefined): (record: TaskRecord) => TaskIdFound {
+/** Returns the id that the definition finds, also for a letter. */
+export function ruleReader(rule: TaskIdRule | undefined): (record: TaskRecord) => TaskIdFound {
   if (rule === undefined) {
     return (record) => {
       const bytes = headerOf(record.headers, DEFAULT_HEADER);
@@ -164,54 +163,4 @@ function fromFunction(rule: Extract<TaskIdRule, (record: OwnRecord) => unknown>,
   } catch (thrown) {
     return new TaskIdProblem(`taskId threw: ${describeError(thrown)}`);
   }
-}
-
-/**
- * Returns what a letter from an earlier dedup epoch says, or null if the record is no such letter. Letters of versions
- * that did not write their dedup epoch count as earlier ones, unless the epoch is 0.
- */
-export function earlierLetterOf(
-  { headers, origin: waitedFrom }: TaskRecord,
-  topic: string,
-  dedupEpoch: number,
-): EarlierLetter | null {
-  // Perhaps the cell forgot the task's id while the task waited. Then only the letter says that the task may have run.
-  if (waitedFrom !== undefined && MAY_HAVE_RUN.has(textIn(headers, LetterHeader.reason)))
-    return { origin: null, isUnclear: true };
-  if (headerOf(headers, LetterHeader.taskId) === undefined) {
-    // Letters of release 5c06555 lack this header, and the journal has no row of their tasks.
-    const isUnclear = UNCLEAR.has(textIn(headers, LetterHeader.reason)) && !isDecided(headers);
-    const isOld = isUnclear && headerOf(headers, LetterHeader.dedupEpoch) === undefined;
-    return isOld && originIn(headers, topic) !== null ? { origin: null, isUnclear } : null;
-  }
-  if (dedupEpoch === 0) return null;
-  if (textIn(headers, LetterHeader.dedupEpoch) === String(dedupEpoch)) return null;
-  const origin = originIn(headers, topic);
-  if (origin === null && textIn(headers, LetterHeader.origin) !== "") return null; // the letter of another topic
-  return { origin, isUnclear: UNCLEAR.has(textIn(headers, LetterHeader.reason)) && !isDecided(headers) };
-}
-
-/** The reasons of parked letters whose tasks may have run. Only release 5c06555 wrote the last one. */
-const UNCLEAR: ReadonlySet<string> = new Set(["unknown", "poison", "maybe-duplicate"]);
-const MAY_HAVE_RUN: ReadonlySet<string> = new Set(["later-unclear", "hangs"]);
-
-/** If a person decided that a parked task must run (J8), returns the place of the parked record. */
-export function decisionIn({ headers }: TaskRecord, topic: string): Place | null {
-  return isDecided(headers) ? originIn(headers, topic) : null;
-}
-
-function isDecided(headers: TaskRecord["headers"]): boolean {
-  return textIn(headers, LetterHeader.decision) === "run";
-}
-
-/** Returns null if the letter names no record of `topic`. */
-export function originIn(headers: TaskRecord["headers"], topic: string): Place | null {
-  const place = /^(.+):(\d{1,5}):(\d{1,16})$/.exec(textIn(headers, LetterHeader.origin));
-  return place?.[1] === topic ? [Number(place[2]), Number(place[3])] : null;
-}
-
-/** Returns "" if there is no such header. */
-export function textIn(headers: TaskRecord["headers"], name: string): string {
-  const bytes = headerOf(headers, name);
-  return bytes === undefined ? "" : readableTextOf(bytes);
 }

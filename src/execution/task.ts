@@ -8,12 +8,13 @@ import { notUtf8, utf8Of, withoutByteOrderMark } from "../support/utf8.ts";
 import { NO_HEADERS, type TaskRecord } from "../task-log/task-log.ts";
 import { decodeJson } from "./decode-json.ts";
 import type { Task, TaskType } from "./define.ts";
-import { headerOf } from "./headers.ts";
+import { headerOf, textIn } from "./headers.ts";
 import { RUN_AT, runAtOf } from "./later.ts";
 import { canPass, OutcomeUnknown } from "./outcome-errors.ts";
 import { ownBytes, ownHeaders, ownRecord } from "./own-record.ts";
+import { shownHeaders } from "./sent-back.ts";
 import { mayBePromise } from "./settled.ts";
-import { defaultIdPrefix, TaskIdProblem, textIn } from "./task-id.ts";
+import { defaultIdPrefix, TaskIdProblem } from "./task-id.ts";
 
 export class InvalidRecord extends Error {
   override readonly name = "InvalidRecord";
@@ -65,14 +66,14 @@ export class TaskMaker {
 
   /** @throws InvalidRecord, or a temporary error of `decode`. The promise rejects with the same errors. */
   make(record: TaskRecord): Task<unknown> | Promise<Task<unknown>> {
-    const { decode } = this.type;
+    const { decode, topic } = this.type;
     const id = this.idOf(record);
     if (id instanceof TaskIdProblem) throw new InvalidRecord(id.message);
     if (record.headers !== NO_HEADERS && Number.isNaN(runAtOf(record))) throw new InvalidRecord(wrongTime(record));
     const isJson = decode === decodeJson;
     let payload: unknown;
     try {
-      payload = decode(isJson ? record : ownRecord(record));
+      payload = decode(isJson ? record : ownRecord(record, shownHeaders(record.headers, topic)));
     } catch (thrown) {
       throw refusalOf(thrown, !isJson);
     }
@@ -122,7 +123,7 @@ class RecordTask implements Task<unknown> {
     this.topic = topic;
     this.partition = partition;
     this.offset = offset;
-    this.headers = ownHeaders(record.headers);
+    this.headers = ownHeaders(shownHeaders(record.headers, topic));
     this.timestampMs = record.timestampMs;
     this.id = id;
     this.reference = topic + "/" + id;

@@ -267,7 +267,8 @@ function waitingNotes(answered: readonly NodeStatus[]): string[] {
 function dropNotes(answered: readonly NodeStatus[]): string[] {
   const reasons = Object.keys(DROP_REASONS) as DropReason[];
   return reasons.flatMap((reason) => {
-    const count = answered.reduce((sum, { core }) => sum + core.tasksDropped[reason], 0);
+    // Nodes of older releases lack some reasons.
+    const count = answered.reduce((sum, { core }) => sum + (core.tasksDropped[reason] || 0), 0);
     if (count === 0 || reason === "redelivered") return [];
     return [`since the nodes started: ${droppedTasks(count, reason)}`];
   });

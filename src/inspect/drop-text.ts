@@ -9,11 +9,13 @@ export const DROP_REASONS: Readonly<Record<DropReason, string>> = {
   duplicate: "another record with the same task id was executed",
   checked: 'the check answered "executed"',
   unknown: 'an earlier run cannot be ruled out, and onUnknown is "drop"',
+  passedBy: "each is a letter of another consumer group",
 };
 
 export function droppedTasks(count: number, reason: DropReason, where = ""): string {
   const tasks = `${count} ${count === 1 ? "task" : "tasks"}${where}`;
   if (reason === "unknown") return `dropped ${tasks}: ${DROP_REASONS[reason]}`;
+  if (reason === "passedBy") return `passed by ${tasks}: ${DROP_REASONS[reason]}`;
   return `${tasks} ${count === 1 ? "was" : "were"} done already: ${DROP_REASONS[reason]}`;
 }
 

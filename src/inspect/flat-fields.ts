@@ -41,6 +41,7 @@ const OUTCOMES: Readonly<Record<Outcome, FlatFields["outcome"]>> = {
   parked: "parked",
   unclear: "",
   later: "",
+  "passed-by": "dropped",
 };
 
 const NOT_LIVE: LiveReport = {

@@ -5,7 +5,17 @@ import { escapeText, idText } from "../support/escape.ts";
 import { ageText } from "./layout.ts";
 
 /** If a task has several outcomes, the one that comes first in this list counts. */
-export const OUTCOMES = ["executed", "checked", "parked", "unclear", "dropped", "dead", "duplicate", "later"] as const;
+export const OUTCOMES = [
+  "executed",
+  "checked",
+  "parked",
+  "unclear",
+  "dropped",
+  "dead",
+  "duplicate",
+  "later",
+  "passed-by",
+] as const;
 export type Outcome = (typeof OUTCOMES)[number];
 
 type EndName = keyof typeof End;
@@ -51,6 +61,7 @@ const OUTCOME_OF: Readonly<Record<EndName, Outcome>> = {
   postponedUnclear: "later",
   hanging: "later",
   hangEnded: "unclear",
+  passedBy: "passed-by",
 };
 
 const NAMES = new Map<number, EndName>(Object.entries(End).map(([name, end]) => [end, name as EndName]));
@@ -110,6 +121,8 @@ export function endText(task: TaskEnd): string {
       return `later: its handler on ${node} did not end in its time; its record waits in ${letterTopic} until the handler ends`;
     case "hangEnded":
       return `unclear: its handler on ${node} has ended late, and nobody knows whether it had an effect`;
+    case "passedBy":
+      return `passed-by: it is a letter of another consumer group (header vouch-group), so ${node} did not run it`;
     default:
       return end satisfies never;
   }

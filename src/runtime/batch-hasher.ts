@@ -1,9 +1,12 @@
 /** Hashes task ids. All nodes of a cell must hash alike, so the handshake compares `KEY_FORMAT` (R19). */
 import { KeyTag, type KeyHash } from "../../native-ish/key-hash.ts";
+import type { CellTopic } from "../coordinator/coordinator.ts";
 import type { DeliveredBatch, EarlierLetter, Place } from "../core/events.ts";
 import type { KeptIdReader } from "../execution/first-release-id.ts";
-import { decisionIn, earlierLetterOf, type TaskIdFound } from "../execution/task-id.ts";
+import type { TaskIdFound } from "../execution/task-id.ts";
 import { NO_HEADERS, type TaskRecord } from "../task-log/task-log.ts";
+import { LetterReader, type LetterReaderOptions, type ReadLetter } from "./letter-reader.ts";
+import type { OpenedTopic } from "./options.ts";
 
 /** Change this text, and the protocol version, whenever the same record would get another hash. */
 export const KEY_FORMAT = "xxh64-2";
@@ -14,14 +17,28 @@ export interface HashedTopic {
   /** If `taskId` returns no text, the record's position names the task. */
   readonly taskId: (record: TaskRecord) => TaskIdFound;
   readonly keptId?: KeptIdReader | undefined;
+  /** Absent if this node has no handler for the topic. */
+  readonly letters?: LetterReader;
+}
+
+/** Without a handler this node gets no records of the topic, only task ids of other nodes. */
+export function hashedTopic(
+  { topic: name, generation }: CellTopic,
+  here?: { readonly own: readonly OpenedTopic[]; readonly cell: LetterReaderOptions },
+): HashedTopic {
+  const task = here?.own.find((each) => each.task.topic === name)?.task;
+  if (here === undefined || task === undefined) return { name, generation, taskId: () => null };
+  return { name, generation, taskId: task.taskId, letters: new LetterReader(task, here.cell) };
 }
 
 export type HashedBatch = Pick<
   DeliveredBatch,
-  "offsets" | "hashes" | "ids" | "payloads" | "decisions" | "earlierLetters"
+  "offsets" | "hashes" | "ids" | "payloads" | "decisions" | "earlierLetters" | "passedBy"
 >;
 
 const NO_BYTES = new Uint8Array(0);
+/** A record that is passed by is known by its place, so that its row says nothing about any task id. */
+const NO_TASK: ReadLetter = { id: null, secondId: null, earlier: null, decided: null };
 
 export class BatchHasher {
   readonly #dedupEpoch: number;
@@ -59,11 +76,17 @@ export class BatchHasher {
     let ids: (string | null)[] | null = null;
     const decisions = new Map<number, Place>();
     const earlierLetters = new Map<number, EarlierLetter>();
+    const passedBy = new Map<number, true>();
+    const secondIds = new Map<number, string>();
     for (let index = 0; index < count; index++) {
       const record = records[index]!;
       offsets[index] = record.offset;
       const kept = topic.keptId?.(record, partition);
-      const id = kept?.stored ?? topic.taskId(record);
+      const found = kept?.stored ?? topic.taskId(record);
+      const read = record.headers === NO_HEADERS ? null : (topic.letters?.read(record, partition, found) ?? null);
+      if (read === "passed-by") passedBy.set(record.offset, true);
+      const letter = read === "passed-by" ? NO_TASK : read;
+      const id = letter === null ? found : letter.id;
       if (id !== null) record.knownId = kept?.shown ?? id;
       if (typeof id !== "string") {
         this.#writeOffset(record.offset);
@@ -73,17 +96,16 @@ export class BatchHasher {
       ids ??= Array.from({ length: count }, () => null);
       ids[index] = id;
       taskIdHash.hashInto(id, hashes, index);
-      if (record.headers === NO_HEADERS) continue;
-      const earlier = earlierLetterOf(record, topic.name, this.#dedupEpoch);
-      if (earlier !== null) {
-        earlierLetters.set(record.offset, earlier);
-        continue;
-      }
-      const decision = decisionIn(record, topic.name);
-      if (decision !== null) decisions.set(record.offset, decision);
+      if (letter === null) continue;
+      if (letter.earlier !== null) earlierLetters.set(record.offset, letter.earlier);
+      if (letter.decided !== null) decisions.set(record.offset, letter.decided);
+      if (letter.secondId !== null) secondIds.set(index, letter.secondId);
     }
     const payloads = ids === null ? null : this.#hashPayloads(records, ids);
-    return { offsets, hashes, ids, payloads, decisions, earlierLetters };
+    // J6: a second id counts as a part of the payload. So its record is never taken for a duplicate of the first id's.
+    for (const [index, id] of secondIds)
+      this.taskIdPair(topicIndex, id).forEach((word, half) => (payloads![2 * index + half]! ^= word));
+    return { offsets, hashes, ids, payloads, decisions, earlierLetters, passedBy };
   }
 
   /**

@@ -21,7 +21,7 @@ import type { NodeStatus } from "../inspect/node-status.ts";
 import type { NodeTaskAnswer, TaskQuestion } from "../inspect/task-answer.ts";
 import { CODEC_NAME } from "../wire/codec.ts";
 import { PROTOCOL_VERSION } from "../wire/limits.ts";
-import { BatchHasher, KEY_FORMAT, type HashedTopic } from "./batch-hasher.ts";
+import { BatchHasher, hashedTopic, KEY_FORMAT } from "./batch-hasher.ts";
 import { CellTopics } from "./cell-topics.ts";
 import { Consumption } from "./consumption.ts";
 import { Journal } from "./journal.ts";
@@ -140,7 +140,7 @@ export async function openParts(
         );
         throw new VouchError("closed", "this node stops");
       }
-      for (const [number, topic] of news) if (number >= hooks.names.topics.length) hasher.add(hashedTopic(topic, []));
+      for (const [number, topic] of news) if (number >= hooks.names.topics.length) hasher.add(hashedTopic(topic));
       know([...news.values()]);
       const ownOf = ({ topic }: CellTopic): OpenedTopic | undefined => own.find(({ task }) => task.topic === topic);
       hooks.post({
@@ -158,10 +158,13 @@ export async function openParts(
   );
   const settings = options.settings(coordinator.clusterUuid(), self.bootId, all, own);
   const hash = await loadKeyHash(settings.filter.seed);
+  const identity = new TopicIdentity(coordinator, own, log);
+  const identityOf = (topic: string): string => identity.idOf(topic);
+  const cell = { group: options.consumer.groupId, dedupEpoch: settings.dedupEpoch, identityOf, log };
   const hasher = new BatchHasher(
     hash,
     settings.dedupEpoch,
-    all.map((each) => ({ ...hashedTopic(each, own), keptId: keptIds.get(each.topic) })),
+    all.map((each) => ({ ...hashedTopic(each, { own, cell }), keptId: keptIds.get(each.topic) })),
   );
   const watchdog = stack.use(
     await startWatchdog({
@@ -175,6 +178,7 @@ export async function openParts(
     ...opened,
     settings,
     hasher,
+    identity,
     watchdog,
     topics: own,
   });
@@ -200,6 +204,7 @@ export async function openParts(
 interface Prepared {
   readonly settings: CoreSettings;
   readonly hasher: BatchHasher;
+  readonly identity: TopicIdentity;
   readonly watchdog: Watchdog;
   readonly topics: readonly OpenedTopic[];
   readonly journalTopic: JournalTopic;
@@ -210,11 +215,10 @@ function createWork(
   { taskLog, tasks, log, workLog, consumer, coordinator, recordBytesMax, ...options }: RuntimeOptions,
   { names, now, isCutOff, post, fail }: NodeHooks,
   stack: AsyncDisposableStack,
-  { settings, hasher, watchdog: guard, topics, journalTopic, lost }: Prepared,
+  { settings, hasher, identity, watchdog: guard, topics, journalTopic, lost }: Prepared,
 ): Pick<NodeParts, "consumption" | "journal" | "later" | "runner"> {
   const producer = taskLog.producer();
   stack.defer(() => producer.close());
-  const identity = new TopicIdentity(coordinator, topics, log);
   const later = new LaterTopics({ taskLog, topics, names, group: consumer.groupId, onFatal: fail, log });
   stack.defer(() => later.close());
   const consumption = new Consumption({
@@ -374,12 +378,6 @@ async function register(
 }
 
 const NEVER = new AbortController().signal;
-
-function hashedTopic({ topic, generation }: CellTopic, own: readonly OpenedTopic[]): HashedTopic {
-  const task = own.find((each) => each.task.topic === topic)?.task;
-  // Without a handler this node gets no records of the topic, only task ids of other nodes.
-  return { name: topic, generation, taskId: task?.taskId ?? (() => null) };
-}
 
 function identify(endpoint: PeerEndpoint, { cell, parameters }: RuntimeOptions, settings: CoreSettings): void {
   const { clusterUuid, nodeId, bootId } = settings;

@@ -25,6 +25,8 @@ export interface TaskRecord extends RecordBytes {
   knownId?: string | { readonly message: string } | undefined;
   /** If the record has waited in `<topic>.later`: the place that it had in the user's topic. */
   readonly origin?: { readonly partition: number; readonly offset: number };
+  /** If the record has waited in `<topic>.later`: all headers that it has there. */
+  readonly laterHeaders?: TaskRecord["headers"];
   /** All headers in order, with null values and repeated names. If absent, `headers` is complete. */
   readonly headerList?: () => readonly RecordHeader[];
 }

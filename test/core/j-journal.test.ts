@@ -467,6 +467,57 @@ test("J8: a decision does not count if the parked record was executed after all"
   expect(leader.doubt("m/1", doubtsOf(2, [9], { ...PAY_7, decided: Float64Array.of(0, 3) }))).toEqual(["duplicate"]);
 });
 
+/** Record 3 ended unknown, and then record 5 of the same task was parked. The table still has both. */
+function parkedAfterUnclear(): OneLeader {
+  const leader = voting();
+  leader.doubt("m/1", doubtsOf(1, [3], PAY_7));
+  leader.report("m/1", { finished: [factsOf(Phase.unclear, [3])] });
+  leader.recorded([3], ["pay-7"], { end: End.postponedUnclear });
+  expect(leader.doubt("m/1", doubtsOf(2, [5], PAY_7))).toEqual(["adopted"]);
+  leader.report("m/1", { finished: [factsOf(Phase.parked, [5])] });
+  return leader;
+}
+
+test("J8: a decision also overrules the entries of older rows, but not those of newer ones", () => {
+  const decided = { ...PAY_7, decided: Float64Array.of(0, 5) };
+  const leader = parkedAfterUnclear();
+  leader.recorded([5], ["pay-7"], { end: End.parked });
+  expect(leader.doubt("m/1", doubtsOf(3, [9], decided))).toEqual(["granted"]);
+  leader.report("m/1", { finished: [factsOf(Phase.unclear, [9])] });
+  expect(leader.doubt("m/1", doubtsOf(4, [10], decided))).toEqual(["adopted"]);
+});
+
+test("J8: a decision that comes before the row of its parked record waits for that row", () => {
+  const decided = { ...PAY_7, decided: Float64Array.of(0, 5) };
+  const leader = parkedAfterUnclear();
+  expect(leader.doubt("m/1", doubtsOf(3, [9], decided))).toEqual(["wait"]);
+  leader.recorded([5], ["pay-7"], { end: End.parked });
+  expect(leader.doubt("m/1", doubtsOf(4, [9], decided))).toEqual(["granted"]);
+});
+
+test("J8: an older record that is executed after its row counts, although its row is overruled", () => {
+  const leader = parkedAfterUnclear();
+  leader.recorded([5], ["pay-7"], { end: End.parked });
+  leader.report("m/1", { finished: [factsOf(Phase.executed, [3])] });
+  expect(leader.doubt("m/1", doubtsOf(3, [9], { ...PAY_7, decided: Float64Array.of(0, 5) }))).toEqual(["duplicate"]);
+});
+
+test("J6: a letter of another group gets a row and is committed, and neither runs nor is checked", () => {
+  for (const verdict of [Verdict.granted, Verdict.adopted, Verdict.executed]) {
+    const member = new OneMember().own();
+    member.fetched(0, [0], 1, { passedBy: [0] });
+    member.claim();
+    member.answerClaim(Verdict.doubtful);
+    member.tick(5);
+    member.answerDoubts(verdict);
+    member.tick(200);
+    member.commitAll();
+    expect(member.last("write-rows").rows).toMatchObject([{ ends: Uint8Array.of(End.passedBy), ids: [] }]);
+    expect(member.core.member.state.windows.get(0)!.committable).toBe(1);
+    expect([...member.all("execute"), ...member.all("check")]).toEqual([]);
+  }
+});
+
 test("J6: a task that failed on another node may have a letter, so its row has the letter's id", () => {
   const member = new OneMember().own().deliver(0, 1);
   member.answerClaim(Verdict.granted, 3);

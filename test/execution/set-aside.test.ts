@@ -63,6 +63,7 @@ test("a dead record is written as it was, and more headers say what happened", a
     ["vouch-origin", "payments:3:6"],
     ["vouch-error", "CardRefused: no money"],
     ["vouch-dedup-epoch", "0"],
+    ["vouch-group", "vouch"],
     ...connect(6),
     ["__connect.errors.exception.class.name", "CardRefused"],
     ["__connect.errors.exception.message", "no money"],
@@ -91,6 +92,7 @@ test("a letter that is sent back and fails again keeps its task id, and nothing 
     ["vouch-attempts", "5"],
     ["vouch-origin", "payments:3:1"],
     ["vouch-dedup-epoch", "0"],
+    ["vouch-group", "vouch"],
     ...connect(1),
   ]);
 });

@@ -19,30 +19,41 @@ import {
 } from "./journal-state.ts";
 import { has } from "./packed.ts";
 
-export function personMoves({ rules, bounds, from, moves, records }: Turn): void {
-  if (from.truth(0).letter === Letter.none) return;
-  const canDecide = records.some((k) => kindOf(bounds, k) === "decision");
-  if (canDecide && !from.world.decided && from.world.effects === 0) {
-    moves.step("a person decides that r0 runs after all", (to) => {
-      to.world.decided = 1;
-      if (!rules.j8RecordsNotPositions) to.world.decidedAt = from.journal.end;
-      for (const o of records) {
-        const { known, word } = from.record(o);
-        to.record(o).overruled = Math.max(known, word, o === 0 ? Word.unknown : Word.none);
-      }
-    });
-  }
+/** How letters come back: a person sends them, or they become due. */
+export function personMoves(turn: Turn): void {
+  const { bounds, from, moves, records } = turn;
+  const parked = kindOf(bounds, 1) === "delayed" ? 1 : 0;
+  if (from.truth(parked).letter !== Letter.none) decisionMoves(turn, parked);
   for (const k of records) {
-    if (from.record(k).delivered || (kindOf(bounds, k) === "decision" && !from.world.decided)) continue;
-    moves.step(`the letter of r0 is sent back as r${k}`, (to) => {
+    const kind = kindOf(bounds, k);
+    const of = kind === "delayed" ? k - 1 : parked;
+    if (from.record(k).delivered || from.truth(of).letter === Letter.none) continue;
+    if (kind === "decision" && !from.world.decided) continue;
+    moves.step(kind === "delayed" ? `r${of} is due as r${k}` : `the letter of r${of} is sent back as r${k}`, (to) => {
       to.record(k).delivered = 1;
-      to.truth(0).letter = Letter.sentBack;
+      to.truth(of).letter = Letter.sentBack;
     });
   }
 }
 
+function decisionMoves({ rules, bounds, from, moves, records }: Turn, parked: number): void {
+  if (!bounds.others.includes("decision") || from.world.decided || from.world.effects > 0) return;
+  if (bounds.calm && records.some((k) => from.record(k).delivered && !from.record(k).passed)) return;
+  const named = rules.j8NamesTheParkedRecord ? parked : 0;
+  moves.step("a person decides that r0 runs after all", (to) => {
+    to.world.decided = 1;
+    if (!rules.j8RecordsNotPositions) to.world.decidedAt = from.journal.end;
+    for (const o of records) {
+      const { known, word } = from.record(o);
+      if (o > named && o <= parked) continue;
+      to.record(o).overruled = Math.max(known, word, o <= named ? Word.unknown : Word.none);
+    }
+  });
+}
+
 export function faultMoves(turn: Turn): void {
-  const { rules, from, moves, records } = turn;
+  const { rules, bounds, from, moves, records } = turn;
+  if (bounds.calm && from.world.decided) return;
   const { end } = from.journal;
   for (const i of nodes) if (isUp(from, i) && isUp(from, 1 - i)) nodeFaults(turn, i);
   moves.fault("elections", "another node leads, its index is empty", (to) => forgetIndex(to, records));

@@ -26,7 +26,7 @@ import {
 import { workMoves } from "./journal-work.ts";
 import { defineModel } from "./model.ts";
 
-const DELIVERED_AT_ONCE: readonly (Kind | undefined)[] = [undefined, "duplicate", "conflict", "stranger"];
+const DELIVERED_AT_ONCE: readonly (Kind | undefined)[] = [undefined, "duplicate", "foreign", "conflict", "stranger"];
 
 export const journalModel = defineModel({
   name: "journal",

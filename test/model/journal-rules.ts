@@ -7,11 +7,13 @@ import { type Limits, needed, type Rules } from "./model.ts";
  * - duplicate: it has the same task id and payload.
  * - letter: it is the letter of r0, which a person has sent back.
  * - repaired: it is the letter of r0, sent back with another payload.
- * - decision: it is the letter of r0, sent back after a person decided that the task must run.
+ * - decision: it is the letter of r0, or of r0's delayed copy, sent back after a person decided that the task must run.
+ * - delayed: it is the letter of the record before it, which has waited in `<topic>.later`.
+ * - foreign: it is another group's letter of r0, sent back with a decision about that group's run.
  * - conflict: it has the same task id and another payload.
  * - stranger: it has another task id with the same hash.
  */
-export type Kind = "duplicate" | "letter" | "repaired" | "decision" | "conflict" | "stranger";
+export type Kind = "duplicate" | "letter" | "repaired" | "decision" | "delayed" | "foreign" | "conflict" | "stranger";
 
 export type Bounds = Limits<JournalState> & {
   readonly others: readonly Kind[];
@@ -20,12 +22,17 @@ export type Bounds = Limits<JournalState> & {
   readonly onConflict?: "drop";
   /** The topic has deleted the records whose rows the journal lost. So the owner cannot write these rows again. */
   readonly recordsGone?: boolean;
+  /** The person decides when all records are committed, and no node fails afterwards. Then one decision must be enough. */
+  readonly calm?: boolean;
 };
 
 const duplicate: Bounds = { others: ["duplicate"] };
 const letter: Bounds = { others: ["letter"], failures: 1 };
 const twoLetters: Bounds = { others: ["letter", "letter"], failures: 1 };
 const twoDecisions: Bounds = { others: ["decision", "decision"], restarts: 1 };
+const parkedLater: Bounds = { others: ["delayed", "decision"], restarts: 1 };
+const decidedFails: Bounds = { others: ["decision", "delayed"], restarts: 1, failures: 1 };
+const foreign: Bounds = { others: ["foreign"], restarts: 1 };
 const conflict: Bounds = { others: ["conflict"], crashes: 1, failures: 1 };
 const repaired: Bounds = { others: ["repaired"], crashes: 1, failures: 1 };
 const withStranger: Bounds = { others: ["duplicate", "stranger"] };
@@ -46,6 +53,11 @@ export const PROOFS: readonly (readonly [Bounds, number])[] = [
   [{ ...twoLetters, checked: true, crashes: 1 }, 31_399],
   [{ ...twoDecisions, failures: 1 }, 79_906],
   [{ ...twoDecisions, losses: 1 }, 21_309],
+  [parkedLater, 1_346],
+  [{ ...parkedLater, calm: true }, 318],
+  [decidedFails, 9_991],
+  [{ ...decidedFails, calm: true }, 360],
+  [{ ...foreign, crashes: 1 }, 25_487],
   [conflict, 6_485],
   [repaired, 2_808],
   [{ ...conflict, onConflict: "drop" }, 5_883],
@@ -131,6 +143,12 @@ export const RULES = {
     "double in 12 steps",
     "sent back as r1 ... sent back as r2 ... granted ... granted",
   ),
+  j6OtherGroupsPassBy: needed(
+    "passing by the letters of other groups",
+    foreign,
+    "double in 11 steps",
+    "n0 has executed r0 ... all nodes die ... r1 for n1: granted",
+  ),
   j7SuspectsAreNamedFirst: needed(
     "knowing the ids of all records in doubt",
     { ...duplicate, restarts: 1 },
@@ -148,6 +166,18 @@ export const RULES = {
     { ...twoDecisions, losses: 1 },
     "double in 21 steps",
     "decides that r0 runs after all ... the journal keeps 0 of 1 rows ... granted ... granted",
+  ),
+  j8NamesTheParkedRecord: needed(
+    "a letter that names the record that was parked, and not only its origin",
+    { ...parkedLater, calm: true },
+    "broken in 20 steps",
+    "r0 is due as r1 ... decides that r0 runs after all ... r2 for n0: nobody knows",
+  ),
+  j8DecisionIsKept: needed(
+    "keeping the decision while the task waits for its next attempt",
+    { ...decidedFails, calm: true },
+    "broken in 18 steps",
+    "decides that r0 runs after all ... r1 fails ... r1 is due as r2 ... r2 for n0: nobody knows",
   ),
   j9OtherPayloadIsParked: needed(
     "comparing payloads",

@@ -8,10 +8,15 @@ function haveOneId({ rules, bounds }: Turn, k: number, o: number): boolean {
   const isApart = (x: number): boolean => {
     const kind = kindOf(bounds, x);
     if (kind === "stranger") return rules.j5FullIdsAreCompared;
+    if (kind === "foreign") return rules.j6OtherGroupsPassBy;
     return (kind === "letter" || kind === "repaired") && !rules.j6LettersCarryTheId;
   };
   return k === o || !(isApart(k) || isApart(o));
 }
+
+/** Whether a person's decision has led to this record. */
+const followsDecision = (bounds: Bounds, k: number): boolean =>
+  kindOf(bounds, k) === "decision" || (kindOf(bounds, k) === "delayed" && kindOf(bounds, k - 1) === "decision");
 
 /** J5: how the leader answers when node `i` asks for record `k`. */
 export function settleMoves(turn: Turn, i: number, k: number): void {
@@ -26,6 +31,7 @@ export function settleMoves(turn: Turn, i: number, k: number): void {
     return;
   }
   if (entry.status === Status.held && entry.holder !== i + 1) return releaseMoves(turn, k, say);
+  if (kindOf(bounds, k) === "foreign" && rules.j6OtherGroupsPassBy) return drop(turn, i, k, say("passed by"));
   for (const o of records) {
     if (o === k || !haveOneId(turn, k, o)) continue;
     const { status } = from.record(o);
@@ -63,7 +69,8 @@ function drop({ moves }: Turn, i: number, k: number, label: string): void {
 }
 
 /**
- * Sets `misjudged` if the task is parked for a conflict but no task was executed, or for a doubt but no fault happened.
+ * Sets `misjudged` if the task is parked for a conflict but no task was executed, or for a doubt but no fault happened,
+ * at all or since the decision.
  */
 function park({ bounds, from, moves }: Turn, i: number, k: number, word: number, label: string): void {
   const { crashes, freezes, restarts, losses, stops, moves: moved } = bounds;
@@ -72,6 +79,7 @@ function park({ bounds, from, moves }: Turn, i: number, k: number, word: number,
     Object.assign(to.record(k), { status: Status.held, holder: i + 1, dirty: 1 });
     Object.assign(copyOf(to, i, k), { phase: Phase.lettering, word });
     if (word === Word.failed ? from.world.effects === 0 : hadNoFault) to.world.misjudged = 1;
+    if (bounds.calm && followsDecision(bounds, k)) to.world.misjudged = 1;
   });
 }
 
@@ -84,7 +92,8 @@ interface Evidence {
 
 /** J3, J8 and J9: returns what the index and the other table entries say about the task id of record `k`. */
 function evidenceFor(turn: Turn, k: number): Evidence {
-  const { bounds, from, records } = turn;
+  const { rules, bounds, from, records } = turn;
+  const isDecided = followsDecision(bounds, k) && (kindOf(bounds, k) === "decision" || rules.j8DecisionIsKept);
   let strongest: number = Word.none;
   let samePayload = false;
   let isUnread = false;
@@ -93,7 +102,8 @@ function evidenceFor(turn: Turn, k: number): Evidence {
     const { status, dirty, word, known } = from.record(o);
     const isSame = hasOtherPayload(bounds, o) === hasOtherPayload(bounds, k);
     const told = o !== k && status === Status.final ? word : Word.none;
-    let said = kindOf(bounds, k) === "decision" ? notOverruled(turn, o, told) : Math.max(known, told);
+    let said = isDecided ? notOverruled(turn, o, told) : Math.max(known, told);
+    if (kindOf(bounds, k) === "foreign" && o === 0 && said === Word.unknown) said = Word.none; // the other group's decision
     if (o !== k && status === Status.free && dirty) said = Math.max(said, Word.unknown);
     if (!isSame && said === Word.executed && known < said) isUnread = true;
     if (said >= strongest && said > Word.none) samePayload = isSame || (samePayload && said === strongest);

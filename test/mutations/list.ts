@@ -193,7 +193,7 @@ export const mutations: readonly Mutation[] = [
       "j5-room-stays": ["leader.past.kept.turn(this.#ctx.now);", ""],
     },
     "J6: a letter waits for the first record of its task, which has no id of its own, and is dropped if that ran": {
-      "j6-original": ["const before = pastOfOriginal(question);", 'const before = "nothing" as Past;'],
+      "j6-original": ["const before = pastOfOriginal(question, overruled);", 'const before = "nothing" as Past;'],
     },
     "J6: the letter of a dead record waits until a commit says that the record is final": {
       "j6-before-the-commit": [
@@ -249,7 +249,19 @@ export const mutations: readonly Mutation[] = [
       "j8-once": ["found.sinceDecided === null || isOverruled", "found.sinceDecided === null"],
     },
     "J8: a decision does not count if the parked record was executed after all": {
-      "j8-executed": ["if (isFinalPhase(phase) && !wasDone && isSame(", "if (isFinalPhase(phase) && isSame("],
+      "j8-executed": ["if (isSame(place, decided)) return !wasDone;", "if (isSame(place, decided)) return true;"],
+    },
+    "J8: a decision also overrules the entries of older rows, but not those of newer ones": {
+      "j8-entries": ["for (const row of older) overruled.push(row);", "overruled.push(older.at(-1)!);"],
+    },
+    "J8: a decision that comes before the row of its parked record waits for that row": {
+      "j8-before-the-row": ['isParkedInTable(question) ? "wait" : past;', "isParkedInTable(question) ? past : past;"],
+    },
+    "J8: an older record that is executed after its row counts, although its row is overruled": {
+      "j8-executed-since": [" && row.word === (wasDone ? Word.executed : Word.unknown)", ""],
+    },
+    "J6: a letter of another group gets a row and is committed, and neither runs nor is checked": {
+      "j6-other-group": ["takeLetters(window.passedBy, batch.passedBy, batch.nextPosition);", ""],
     },
     "J10: if a record no longer has the row that the index knows, the task is in doubt": {
       "j10-row-gone": ["if (found.length === 0) return LOST;", ""],

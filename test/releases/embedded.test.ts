@@ -31,6 +31,26 @@ test.concurrent(
   TEST_MS,
 );
 
+test.concurrent(
+  "the letters of b037386 name no group: sent back twice, with a decision if they are parked, each runs once",
+  async () => {
+    const fixture: Fixture = { release: "b037386", end: "drained" };
+    await using cell = await restore(fixture, null);
+    for (const kind of ["parked", "dead"]) {
+      const decision = kind === "parked" ? { "vouch-decision": "run" } : {};
+      const letters = await readTopicOf(cell.log, `${cell.name}.${kind}`);
+      const back = letters.map(({ value, headers }) => ({ value, headers: { ...headers, ...decision } }));
+      await cell.log.producer().send(cell.name, [...back, ...back]);
+    }
+    cell.startAlone();
+    const names = ["dead-1", "dead-2", "parked-1", "parked-2"];
+    await cell.settled(names);
+    const paid = cell.paid().map(({ name }) => name);
+    expect(paid.filter((name) => names.includes(name)).sort()).toEqual(names);
+  },
+  TEST_MS,
+);
+
 describe("a task that a commit of 5c06555 names keeps its old id", () => {
   const KILLED: Fixture = { release: "5c06555", end: "killed" };
   const OLD_ID = /^5c06555-killed:\d:\d+$/;

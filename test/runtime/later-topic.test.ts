@@ -40,10 +40,12 @@ function letter(record: TaskRecord, attempts: number, dueInMs: number): Outgoing
     taskId: "t",
     reason: "later",
     dedupEpoch: 0,
+    group: "vouch",
+    parked: null,
     keepsTime: true,
   } as const;
   const copy = letterOf({ ...about, record, attempts, error: null, conflict: null });
-  return toLater(copy, { dueAtMs: Date.now() + dueInMs, group: "vouch" });
+  return toLater(record, copy, { dueAtMs: Date.now() + dueInMs });
 }
 
 const first: TaskRecord = { offset: 7, key: null, value: bytesOf("{}"), headers: {}, timestampMs: 1 };

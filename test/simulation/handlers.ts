@@ -1,5 +1,6 @@
 import type { CheckAnswer } from "../../src/core/events.ts";
-import { LetterHeader } from "../../src/execution/letter.ts";
+import type { CoreEffect } from "../../src/core/effects.ts";
+import { isLater } from "../../src/core/identity.ts";
 import { defineTasks, type Task, type TaskContext, type TaskDefinition } from "../../src/execution/define.ts";
 import { FailedForGood, NothingHappened, OutcomeUnknown } from "../../src/execution/outcome-errors.ts";
 import type { History } from "./history.ts";
@@ -50,6 +51,7 @@ export class Handlers {
   readonly #settings: SimulationSettings;
   readonly #effects = new Map<string, number>();
   readonly #tokens = new Map<string, readonly [number, number]>();
+  readonly #dueTokens = new Set<string>();
   #checks = 0;
 
   constructor(time: VirtualTime, history: History, settings: SimulationSettings, behaviour: Behaviour) {
@@ -80,6 +82,11 @@ export class Handlers {
       execute: (task, context) => this.#execute(task, context),
       ...(hasCheck ? { check: (task: Task<unknown>, context: TaskContext) => this.#check(task, context) } : {}),
     });
+  }
+
+  /** A task does not show that it waited in the topic for later tasks. Only the effect that starts it does. */
+  willStart({ pid, epoch, stamps }: Extract<CoreEffect, { type: "execute" }>): void {
+    if (isLater(pid)) for (const stamp of stamps) this.#dueTokens.add(`${epoch}-${stamp}`);
   }
 
   died(process: SimulatedProcess): void {
@@ -142,7 +149,7 @@ export class Handlers {
       partition: numberOf(task),
       offset: task.offset,
       taskId: nameOf(task),
-      hasWaited: task.header(LetterHeader.due) !== null,
+      hasWaited: this.#dueTokens.has(`${token.epoch}-${token.sequence}`),
       epoch: token.epoch,
       stamp: token.sequence,
       attempt,

@@ -353,6 +353,7 @@ export class Simulation implements World {
 
   #onStep(node: SimulatedNode, event: CoreEvent, effects: readonly CoreEffect[], now: number): void {
     for (const effect of effects) this.#tell(node, effect);
+    for (const effect of effects) if (effect.type === "execute") this.handlers.willStart(effect);
     const { leader } = node.core!;
     if (leader?.state.active === true && this.#leading.get(node.incarnation) !== leader.state.epoch) {
       this.#leading.set(node.incarnation, leader.state.epoch);

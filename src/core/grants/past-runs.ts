@@ -30,6 +30,13 @@ export interface AskedId {
   readonly decided?: { readonly pid: PartitionId; readonly offset: number } | null;
 }
 
+/** A row that a decision overrules (J8). */
+export interface OverruledRow {
+  readonly pid: PartitionId;
+  readonly offset: number;
+  readonly word: Word;
+}
+
 export type Past = { readonly executed: FirstRun } | "unknown" | "nothing" | "wait";
 type Known = Exclude<Past, "wait">;
 
@@ -40,6 +47,8 @@ interface InRecord {
    * newer rows. null: the parked record's row is in another journal record, or nobody knows which rows are newer.
    */
   readonly sinceDecided: Known | null;
+  /** Only with a decision: the task's rows up to the parked record's, or all if that one is not here. */
+  readonly untilDecided: readonly OverruledRow[];
   /** The task's handlers that hang, and those that hung and have ended. */
   readonly hangs: readonly Hang[];
 }
@@ -51,7 +60,7 @@ interface Hang {
   readonly at: number; // the offset of the row's record in the journal
 }
 
-const LOST: InRecord = { all: "unknown", sinceDecided: null, hangs: [] };
+const LOST: InRecord = { all: "unknown", sinceDecided: null, untilDecided: [], hangs: [] };
 
 /** A record of the journal that is being read again, and the ids that will be looked up in it. */
 interface Reading {
@@ -88,8 +97,8 @@ export class PastRuns {
     this.#answers.clear();
   }
 
-  /** `asker` waits for the answer if a record of the journal must be read first. */
-  of(asked: AskedId, asker: string): Past {
+  /** `asker` waits for the answer if a record of the journal must be read first. Fills `overruled`. */
+  of(asked: AskedId, asker: string, overruled: OverruledRow[] = []): Past {
     if (!this.isReady || !this.#leader.toldRows.isComplete(asked.pid)) return "wait";
     let past: Known = "nothing";
     const hasDecision = asked.decided != null;
@@ -101,6 +110,7 @@ export class PastRuns {
     }
     let isOverruled = false;
     let last = -1;
+    const older: OverruledRow[] = [];
     const hangs: Hang[] = [];
     for (const { offset, word } of rows) {
       if (offset === last) continue;
@@ -113,12 +123,14 @@ export class PastRuns {
       }
       last = offset;
       for (const hang of found.hangs) hangs.push(hang);
+      for (const row of found.untilDecided) older.push(row);
       // A person's decision overrules the parked record's first row and all older rows. All newer rows count, also if the
       // parked record gets a second row later (J2).
       if (found.sinceDecided === null || isOverruled) past = stronger(past, found.all);
       else {
         past = found.sinceDecided;
         isOverruled = true;
+        for (const row of older) overruled.push(row);
       }
       if (!hasDecision && typeof past === "object") return past;
     }
@@ -177,16 +189,18 @@ function findIn(entry: KeptRecord, { pid, hash, id, decided }: AskedId): InRecor
   if (found.length === 0) return LOST;
   let all: Known = "nothing";
   let sinceDecided: Known | null = null;
+  const untilDecided: OverruledRow[] = [];
   const hangs: Hang[] = [];
   for (const { rows, i } of found) {
     if (topicIndexOf(rows.pid) !== topicIndexOf(pid) || rows.ids[i] !== id) continue;
-    if (typeof all === "object" && decided == null) return { all, sinceDecided, hangs };
+    if (typeof all === "object" && decided == null) return { all, sinceDecided, untilDecided, hangs };
     const word = wordAt(rows.ends, i);
     const end = rows.ends[i];
     const place = { pid: rows.pid, offset: offsetAt(rows.offsets, i) };
     if (end === End.hanging) hangs.push({ ...place, on: entry.writer ?? "", at: entry.isBack ? 0 : entry.offset });
     if (end === End.hangEnded) hangs.push({ ...place, on: null, at: entry.offset });
     const isDecided = place.pid === decided?.pid && place.offset === decided.offset;
+    if (decided != null && sinceDecided === null) untilDecided.push({ ...place, word });
     if (isDecided && word !== Word.executed && !entry.isBack) sinceDecided ??= "nothing";
     if (isDecided && word === Word.unknown) continue;
     if (word === Word.failed) continue;
@@ -194,7 +208,7 @@ function findIn(entry: KeptRecord, { pid, hash, id, decided }: AskedId): InRecor
     all = stronger(all, said);
     if (sinceDecided !== null) sinceDecided = stronger(sinceDecided, said);
   }
-  return { all, sinceDecided, hangs };
+  return { all, sinceDecided, untilDecided, hangs };
 }
 
 /** J3: executed counts before unknown, and unknown before nothing. */

@@ -1,4 +1,5 @@
 /** Settle (R6, J5): decides about one task that may have run before. After the answer "wait" the node asks again. */
+import { Word } from "../journal/ends.ts";
 import { addFirst, type FirstRun } from "../journal/rows.ts";
 import { partitionId, partitionOf, topicIndexOf, type PartitionId } from "../identity.ts";
 import type { LeaderState } from "../leader-state.ts";
@@ -20,7 +21,7 @@ import type { Peer } from "../replication/peer.ts";
 import { answer, isRefused, readUpTo } from "./claims.ts";
 import { isSuspect } from "./cold-start.ts";
 import type { KnownId } from "./holders.ts";
-import type { Past } from "./past-runs.ts";
+import type { OverruledRow, Past } from "./past-runs.ts";
 
 interface PlaceOf {
   readonly pid: PartitionId;
@@ -39,7 +40,7 @@ interface Question {
   readonly payload: { readonly hi: number; readonly lo: number } | null;
   readonly openRun: OpenRun;
   readonly original: PlaceOf | null;
-  /** If the record is a letter from an earlier dedup epoch, the task's first record runs again in this epoch (J6). */
+  /** J6: what a letter says that the journal may not know. In a new dedup epoch, the task's first record runs again. */
   readonly earlier: Earlier;
   /** J8: a person has decided about this parked record, so its row and older ones no longer count. */
   readonly decided: PlaceOf | null;
@@ -175,17 +176,38 @@ function waitsFor({ leader, asker, pid }: Question, entry: Entry, entryPid: Part
 
 /** J5: what other records with this task id say. The grant table has the newest ones, and the journal all others. */
 function pastOf(question: Question): Past {
+  const overruled: OverruledRow[] = [];
+  const past = pastOfRecords(question, overruled);
+  return past !== "nothing" && overruled.length === 0 && isParkedInTable(question) ? "wait" : past;
+}
+
+/** J8: a letter can come back before the leader has read its row. Only that row shows which rows are older. */
+function isParkedInTable({ leader, hash, decided }: Question): boolean {
+  const entry = decided === null ? null : leader.replica.table.partitions.get(decided.pid)?.read(decided.offset);
+  return entry?.phase === Phase.parked && entry.hashHi === hash.hi && entry.hashLo === hash.lo;
+}
+
+/** J8: the table keeps a final entry until the watermark passes it. If its row is overruled, so is the entry. */
+function isOverruled(place: PlaceOf, phase: Phase, { decided }: Question, rows: readonly OverruledRow[]): boolean {
+  const wasDone = phase === Phase.executed || phase === Phase.dropped;
+  if (!isFinalPhase(phase)) return false;
+  if (isSame(place, decided)) return !wasDone;
+  return rows.some((row) => isSame(place, row) && row.word === (wasDone ? Word.executed : Word.unknown));
+}
+
+function pastOfRecords(question: Question, overruled: OverruledRow[]): Past {
   const { leader, asker, pid, offset, hash, id, decided } = question;
   if (id === null) return "nothing";
-  let past = leader.past.of({ pid, hash, id, decided }, asker.incarnation);
+  let past = leader.past.of({ pid, hash, id, decided }, asker.incarnation, overruled);
   if (past === "wait" || typeof past === "object") return past;
   if (question.earlier === Earlier.unclear) past = "unknown";
-  const before = pastOfOriginal(question);
+  const before = pastOfOriginal(question, overruled);
   if (before === "wait" || typeof before === "object") return before;
   if (before === "unknown") past = before;
   for (const ref of leader.grants.index.others(hash.hi, hash.lo, pid, offset)) {
     const entry = leader.replica.table.partition(ref.pid).read(ref.offset);
-    const found = entry === null ? "nothing" : pastOfEntry(question, id, ref.pid, entry);
+    if (entry === null || isOverruled(ref, entry.phase, question, overruled)) continue;
+    const found = pastOfEntry(question, id, ref.pid, entry);
     if (found === "wait" || typeof found === "object") return found;
     if (found === "unknown") past = found;
   }
@@ -196,7 +218,8 @@ function pastOf(question: Question): Past {
  * A letter waits until the first record of its task is finished. If the task has no id of its own, the table knows it only
  * by the place of that record.
  */
-function pastOfOriginal({ leader, asker, pid, hash, original, earlier, decided }: Question): Past {
+function pastOfOriginal(question: Question, overruled: readonly OverruledRow[]): Past {
+  const { leader, asker, pid, hash, original, earlier } = question;
   if (original === null) return "nothing";
   const table = leader.replica.table.partitions.get(original.pid);
   if (table === undefined) return partitionOf(original.pid) < leader.ctx.topic(pid).partitions ? "wait" : "nothing";
@@ -213,7 +236,7 @@ function pastOfOriginal({ leader, asker, pid, hash, original, earlier, decided }
   const { phase, holder } = entry;
   if (phase === Phase.executed || phase === Phase.dropped)
     return { executed: firstOf({ ...original, payloadHi: 0, payloadLo: 0 }) };
-  const saysNothing = phase === Phase.recorded || isSame(original, decided);
+  const saysNothing = phase === Phase.recorded || isOverruled(original, phase, question, overruled);
   // Until a commit says that a dead record is final, it would count as new after the loss of all nodes, and run too.
   if (isFinalPhase(phase) && phase !== Phase.dead) return saysNothing ? "nothing" : "unknown";
   if (leader.connected(holder)) leader.waiting.waitFor(original.pid, original.offset, asker.incarnation, pid);
@@ -228,7 +251,6 @@ function pastOfEntry(question: Question, id: string, pid: PartitionId, entry: En
   const saysNothing = phase === Phase.dead || phase === Phase.recorded || (!isFinalPhase(phase) && !entry.dirty);
   if (saysNothing && !isHeld) return "nothing";
   const wasDone = phase === Phase.executed || phase === Phase.dropped;
-  if (isFinalPhase(phase) && !wasDone && isSame({ pid, offset }, question.decided)) return "nothing";
   const table = leader.replica.table.partition(pid);
   if (isSuspect(table, offset) && !leader.coldStart.mayBeAdopted) return "wait";
   const known = holders.idOf(pid, offset);

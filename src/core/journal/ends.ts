@@ -19,6 +19,7 @@ export const End = {
   postponedUnclear: 16, // as 15, and its last attempt may have had an effect
   hanging: 17, // as 15, and its handler still runs on the node that wrote this
   hangEnded: 18, // the handler of 17 has ended, and nobody knows whether it had an effect
+  passedBy: 19, // its record is a letter of another consumer group
 } as const;
 export type End = (typeof End)[keyof typeof End];
 
@@ -49,6 +50,7 @@ const WORDS: Readonly<Record<keyof typeof End, Word>> = {
   postponedUnclear: Word.unknown,
   hanging: Word.unknown,
   hangEnded: Word.unknown,
+  passedBy: Word.failed,
 };
 
 const WORD_OF = new Uint8Array(256);

@@ -165,6 +165,7 @@ function takeRecords(state: MemberState, window: PartitionWindow, batch: Deliver
   }
   letters.push(...takeLetters(window.earlierLetters, batch.earlierLetters, batch.nextPosition));
   letters.push(...takeLetters(window.decisions, batch.decisions, batch.nextPosition));
+  takeLetters(window.passedBy, batch.passedBy, batch.nextPosition);
   for (const [offset, wait] of batch.waits ?? [])
     if (offset < batch.nextPosition) window.takeWait(offset, wait, state.ctx.now);
   if (offsets.length > 0) window.log.record(offsets[0]!, batch.logEpoch, window.committed);
@@ -315,7 +316,9 @@ function rejoin(state: MemberState, window: PartitionWindow, offset: number, tas
   if (task.state === State.executing) state.hangs.rejoined(window, offset);
   // Perhaps the journal does not have the row of the earlier run. So this node writes another row (J2).
   const end = ENDS_BEFORE[task.state];
-  if (end !== undefined) state.rows.ended(window.pid, offset, end, 0, true);
+  if (end === undefined) return;
+  if (window.passedBy.has(offset)) state.rows.ended(window.pid, offset, End.passedBy, 0, false);
+  else state.rows.ended(window.pid, offset, end, 0, true);
 }
 
 const ENDS_BEFORE: Partial<Record<number, End>> = {

@@ -26,6 +26,7 @@ const DROP_REASONS = {
   checked: "checked",
   duplicate: "duplicate",
   dropped: "unknown",
+  passedBy: "passedBy",
   executedElsewhere: "redelivered",
   failedElsewhere: "redelivered",
   unclearElsewhere: "redelivered",

@@ -92,6 +92,7 @@ const STATE_OF: Readonly<Record<End, State>> = {
   [End.postponedUnclear]: State.unclear,
   [End.hanging]: State.hanging,
   [End.hangEnded]: State.unclear,
+  [End.passedBy]: State.dropped,
 };
 
 export function stateAfter(end: End): State {

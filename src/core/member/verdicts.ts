@@ -94,6 +94,12 @@ function applyVerdict(state: MemberState, window: PartitionWindow, answer: Verdi
     if (doubt === undefined) window.hold(offset);
     return;
   }
+  // J6: a letter of another group never runs here, so it ends as soon as this node may end it.
+  if ((gives(verdict) || verdict === Verdict.executed) && window.passedBy.size > 0 && window.passedBy.has(offset)) {
+    if (doubt !== undefined) state.settleDoubt(window, offset, "regranted");
+    state.drop(window, offset, "passedBy");
+    return;
+  }
   if (attempts > window.attemptsOf(offset)) window.recall(offset, { attempts });
   switch (verdict) {
     case Verdict.granted:

@@ -36,8 +36,10 @@ class OwnedWindow extends WaitingWindow {
   readonly idPrefix: string;
   /** J8: letters with a person's decision to run the task. Key: the letter's offset. Value: the parked record. */
   readonly decisions = new Map<number, Place>();
-  /** Letters from an earlier dedup epoch, by their offset. */
+  /** By the letter's offset. */
   readonly earlierLetters = new Map<number, EarlierLetter>();
+  /** J6: the offsets of letters that name another consumer group. */
+  readonly passedBy = new Map<number, true>();
   /** Dead tasks whose rows are written. Their letters wait until a commit says that they are final (J6). */
   readonly deadToCommit: number[] = [];
   read: ToldByCommit | null;
@@ -92,6 +94,7 @@ class OwnedWindow extends WaitingWindow {
     super.forgetDone();
     forgetBelow(this.decisions, this.base);
     forgetBelow(this.earlierLetters, this.base);
+    forgetBelow(this.passedBy, this.base);
   }
 
   pause(): void {
