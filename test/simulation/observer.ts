@@ -12,6 +12,7 @@ export interface SimulatedNode {
   readonly name: string;
   readonly process: SimulatedProcess;
   readonly incarnation: string;
+  readonly knowsNew: boolean; // its version of the tasks has a handler for the topic that a deploy adds
   core: NodeCore | null; // null until the node is registered at the coordinator
 }
 

@@ -131,12 +131,12 @@ export class Bench implements World {
     for (const observer of this.#observers) observer.atEnd?.();
   }
 
-  node(name: string): BenchNode {
+  node(name: string, knowsNew = true): BenchNode {
     const process = new SimulatedProcess(this.time, { name, pid: 100 + this.nodes.size, host: "host", random });
     const settings = settingsOf(name);
     const filter = { ...settings.filter, remember: this.settings.remember };
     const core = new NodeCore({ ...settings, filter }, () => 0.5);
-    const node = { name, process, incarnation: core.incarnation, core };
+    const node = { name, process, incarnation: core.incarnation, knowsNew, core };
     this.nodes.set(name, node);
     core.epoch = 1;
     core.role = "member";

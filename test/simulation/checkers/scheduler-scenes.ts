@@ -3,6 +3,7 @@ import type { CoreEffect } from "../../../src/core/effects.ts";
 import { Outcome } from "../../../src/core/events.ts";
 import { metadataOf } from "../../core/one-member.ts";
 import type { Trouble } from "../observer.ts";
+import { BEFORE_NEW } from "../places.ts";
 import { executeOf, resultOf, type Bench, type BenchNode } from "./bench.ts";
 import type { Scene } from "./rule-scenes.ts";
 
@@ -118,6 +119,22 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     bench.produce("");
     if (!isBad) bench.tell({ type: "fault", kind: "move", node: "a", detail: "" });
     bench.pass(5_000);
+    bench.look();
+  },
+  "V6: a healthy task waits, and no node has begun to drain": (bench, isBad) => {
+    const { name, process } = owner(bench);
+    bench.produce("");
+    bench.tell({ type: "role", role: isBad ? "member" : "draining", epoch: 1, node: name, pid: process.pid });
+    bench.pass(5_000);
+    bench.look();
+  },
+  "V6: a task of the new topic waits, although a node has a handler for it": (bench, isBad) => {
+    bench.configure({ newPartitions: 1 });
+    bench.node("a", false);
+    bench.node("b", isBad);
+    const task = { taskId: "new", payload: 1, runAt: 0, isTroubled: false };
+    bench.tell({ type: "produced", partition: BEFORE_NEW, offset: 0, ...task });
+    bench.pass(20_000);
     bench.look();
   },
   "V6: a delayed task does not start when its time has come": (bench, isBad) => {

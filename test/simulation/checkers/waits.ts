@@ -27,6 +27,12 @@ function recoveryMs({ timing, effectSettleMs }: SimulationSettings): number {
   return sessionMs + uncleanStartAfterMs + takeoverMs + handlerTimeoutMs;
 }
 
+/** A node whose handlers hang drains without any fault, and its partitions move before its process ends. */
+function disturbs(event: HistoryEvent): boolean {
+  if (event.type === "role") return event.role === "draining";
+  return event.type === "fault" || event.type === "heal" || (event.type === "process" && event.at > 0);
+}
+
 /** The slots that a topic's untried tasks get for certain: its share, without the tenths for retries and checks. */
 function slotsOf({ concurrency, topicConcurrency, newPartitions }: SimulationSettings): number {
   const share = Math.min(topicConcurrency, Math.floor(concurrency / (newPartitions > 0 ? 2 : 1)));
@@ -80,6 +86,9 @@ export function healthyTasksStart(world: World): Observer {
     return hasBreaker && (trouble.scope === "node" || topicOf(partition, world.settings) === 0);
   };
 
+  const lacksHandler = ({ record }: Waiting): boolean =>
+    topicOf(record.partition, world.settings) > 0 && !world.nodes.values().some(({ knowsNew }) => knowsNew);
+
   const told = (event: HistoryEvent): void => {
     if (event.type === "produced") {
       // Records with the same task id wait for each other (J5).
@@ -88,7 +97,7 @@ export function healthyTasksStart(world: World): Observer {
     } else if (event.type === "handler-start" || event.type === "check-start" || event.type === "dropped")
       waiting.delete(event.taskId);
     else if (event.type === "set-aside" && event.kind !== "later") waiting.delete(event.taskId);
-    else if (event.type === "fault" || event.type === "heal" || (event.type === "process" && event.at > 0)) {
+    else if (disturbs(event)) {
       calmFrom = event.at + recoveryMs(world.settings);
       // The record may be gone, or a node's clock may say that its time has not come.
       if (event.type === "fault" && (event.kind === "truncation" || event.kind === "clock-jump")) calmFrom = Infinity;
@@ -104,7 +113,7 @@ export function healthyTasksStart(world: World): Observer {
       // A node whose memory is full reads on only when tasks end (R21).
       if (world.now < calmFrom || world.lastingFaults > 0 || world.settings.recordBytes > 0) return;
       for (const [taskId, task] of waiting) {
-        task.since = Math.max(task.since, isLimited(task) ? world.now : calmFrom);
+        task.since = Math.max(task.since, isLimited(task) || lacksHandler(task) ? world.now : calmFrom);
         const waitedMs = world.now - task.since;
         if (waitedMs <= START_MS) continue;
         const boundMs = boundOf(task);
