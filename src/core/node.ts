@@ -115,6 +115,7 @@ export class NodeCore {
         this.leader?.coordinator(event);
         return;
       case "journal-read":
+        this.replica.ids.hangs.turn(this.ctx.now);
         if (event.listed === undefined) this.replica.ids.read(event.entries, event.next, event.skipped);
         else this.replica.ids.readList(event.listed, event.next);
         this.leader?.journal(event);

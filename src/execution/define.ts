@@ -99,6 +99,11 @@ export interface TaskDefinition<T = unknown> {
    * `"drop"` if your producer writes the same task with small differences, such as a new timestamp.
    */
   readonly onConflict?: "park" | "drop";
+  /**
+   * For how long a duplicate must be recognised. If `--remember` is too small for that, an alarm says so. It does not
+   * change what the cell remembers. Default: 0, no alarm.
+   */
+  readonly dedupWindowMs?: number;
   /** Where the records of dead tasks go. Default: `<topic>.dead`. Several topics can share one. */
   readonly deadTopic?: string;
   /** Where the records of parked tasks go. Default: `<topic>.parked`. Several topics can share one. */
@@ -157,6 +162,7 @@ export interface TaskType extends TaskDefaults {
   readonly onUnknown: OnUnknown;
   readonly onConflict: "park" | "drop";
   readonly startAt: "earliest" | "latest" | "committed" | null;
+  readonly dedupWindowMs: number;
   /** The definition's `taskId`, if it has one. */
   readonly idRule: TaskIdRule | undefined;
   /** Never throws. */

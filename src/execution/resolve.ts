@@ -23,12 +23,13 @@ const LETTER_TOPICS = ["deadTopic", "parkedTopic", "laterTopic"] as const;
 /** One day. A longer time-out is almost certainly a wrong unit. */
 const DURATION_MAX_MS = 86_400_000;
 const OUTAGE_MAX_MS = 2 ** 31 - 1; // as for the node's option: an outage can last a weekend
+const DEDUP_WINDOW_MAX_MS = 3_650 * DURATION_MAX_MS;
 const ATTEMPTS_MAX = 255; // messages have one byte for the number of attempts
 const CONCURRENCY_MAX = 100_000;
 const ON_UNKNOWN = ["execute", "drop", "park"];
 const START_AT = ["earliest", "latest", "committed"];
 const FUNCTIONS = { execute: true, check: false, decode: false };
-const NUMBERS: Readonly<Record<keyof TaskDefaults, readonly [min: number, max: number]>> = {
+const NUMBERS: Readonly<Record<keyof TaskDefaults | "dedupWindowMs", readonly [min: number, max: number]>> = {
   concurrency: [1, CONCURRENCY_MAX],
   attemptsMax: [1, ATTEMPTS_MAX],
   retryBackoffMs: [0, DURATION_MAX_MS],
@@ -38,6 +39,7 @@ const NUMBERS: Readonly<Record<keyof TaskDefaults, readonly [min: number, max: n
   abortGraceMs: [1, DURATION_MAX_MS],
   checkTimeoutMs: [1, DURATION_MAX_MS],
   effectSettleMs: [0, DURATION_MAX_MS],
+  dedupWindowMs: [0, DEDUP_WINDOW_MAX_MS],
 };
 const KEYS = new Set([
   "topic",
@@ -213,6 +215,7 @@ function typeOf(definition: TaskDefinition, defaults: TaskDefaults): TaskType {
     onUnknown: definition.onUnknown,
     onConflict: definition.onConflict ?? "park",
     startAt: definition.startAt ?? null,
+    dedupWindowMs: definition.dedupWindowMs ?? 0,
     idRule: definition.taskId,
     taskId: taskIdReader(definition.taskId, definition.topic),
     // Call the methods on the definition, so that `this` is the user's object.

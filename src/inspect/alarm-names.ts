@@ -1,9 +1,11 @@
 /** Every alarm that a node can raise. Each is a series of `vouch_alarm`, and has a row in docs/operating.md. */
 export const ALARM_NAMES = [
   "commit-fatal",
+  "dedup-window",
   "event-loop",
   "foreign-commit",
   "handler-hangs",
+  "ids-deleted",
   "journal",
   "later",
   "no-handler",

@@ -16,7 +16,7 @@ import { askMembersFor, askUrlFor, type NodeReply } from "./ask.ts";
 import type { DropReason } from "../core/counters.ts";
 import { DROP_REASONS, droppedTasks } from "./drop-text.ts";
 import { ageText, columns, countText, rangesText, table, wrap } from "./layout.ts";
-import { type NodeStatus, partitionName, topicWaitTexts } from "./node-status.ts";
+import { dedupWindowTexts, type NodeStatus, partitionName, topicWaitTexts } from "./node-status.ts";
 
 export interface MemberAnswer {
   readonly nodeId: string;
@@ -68,6 +68,7 @@ export function cellText(view: CellView, allPartitions = false): string {
     ...unhandledNotes(answered),
     ...waitingNotes(answered),
     ...dropNotes(answered),
+    ...(leader === null ? [] : dedupWindowTexts(leader)),
   ];
   if (notes.length > 0) parts.push(notes.map((note) => wrap(note, columns)).join("\n"));
   return `${parts.join("\n\n")}\n`;

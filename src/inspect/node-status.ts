@@ -1,7 +1,7 @@
 import { type PartitionId, logPlace, partitionOf, topicIndexOf } from "../core/identity.ts";
 import type { AlarmName, RaisedAlarm } from "./alarm-names.ts";
 import type { CoreStatus } from "./core-status.ts";
-import { countText } from "./layout.ts";
+import { ageText, countText } from "./layout.ts";
 
 export interface NodeStatus {
   readonly nodeId: string;
@@ -30,6 +30,17 @@ export interface NodeStatus {
   readonly raised?: readonly RaisedAlarm[];
   /** The topics of the cell for which no node has a handler. Nodes of older releases lack this field. */
   readonly unhandledTopics?: readonly string[];
+  /** One for each topic that has task ids. Nodes of older releases lack this field. */
+  readonly dedupWindows?: readonly DedupWindow[];
+}
+
+/** How far back a topic recognises duplicates. */
+export interface DedupWindow {
+  readonly topic: string;
+  readonly ids: number;
+  readonly ageMs: number;
+  /** True if the topic has used up its share of `--remember`, so that new task ids push old ones out. */
+  readonly isFull: boolean;
 }
 
 export interface Check {
@@ -82,6 +93,13 @@ export function topicWaitTexts({ topics, core: { topicWaits = [] } }: NodeStatus
       const tasks = `${countText(waiting)} delivered ${waiting === 1 ? "task waits" : "tasks wait"}`;
       return `${topics[topic] ?? "?"}: ${tasks} for ${waitsFor}`;
     });
+}
+
+export function dedupWindowTexts({ dedupWindows = [] }: NodeStatus): readonly string[] {
+  return dedupWindows.map(({ topic, ids, ageMs, isFull }) => {
+    const text = `${topic}: remembers ${countText(ids)} task ${ids === 1 ? "id" : "ids"} of the last ${ageText(ageMs)}`;
+    return isFull ? `${text}, and forgets older ones` : text;
+  });
 }
 
 function messagesOf({ raised = [] }: NodeStatus, name: AlarmName): readonly string[] {

@@ -147,6 +147,8 @@ export function metricRows(node: NodeStatus): MetricRow[] {
   ];
   for (const [topic, count] of Object.entries(node.waitingTasks))
     rows.push(gauge("vouch_tasks_waiting", "Tasks that wait in <topic>.later until they are due", count, { topic }));
+  for (const { topic, ageMs } of node.dedupWindows ?? [])
+    rows.push(gauge("vouch_dedup_window_seconds", "How far back a topic remembers task ids", ageMs / 1_000, { topic }));
   for (const role of keysOf(ROLES))
     rows.push(gauge("vouch_role", "1 for the present role", core.role === role ? 1 : 0, { role }));
   for (const key of keysOf(COUNTERS)) {

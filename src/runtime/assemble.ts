@@ -122,6 +122,8 @@ export function aboutCore(core: NodeCore): Omit<RunningCore, "step"> {
       oldestAskMs: core.member.state.questions.oldestMs(at),
     }),
     toldEnds: () => new Map([...core.member.state.windows.values()].map(({ pid, toldEnd }) => [pid, toldEnd])),
+    ids: core.replica.ids,
+    leads: () => core.leader !== null,
     isolationDeadline: () => core.member.isolationDeadline,
   };
 }

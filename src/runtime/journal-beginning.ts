@@ -1,4 +1,7 @@
-/** Finds where a starting node begins to read the journal. The core keeps only the newest task ids. */
+/**
+ * Finds the part of the journal that has the newest task ids. If the journal says that the duplicate window begins
+ * earlier, a starting node reads more (`journal-window.ts`).
+ */
 import { isElsewhere } from "../core/journal/ends.ts";
 import { hasFirst, namedIn } from "../core/journal/rows.ts";
 import type { JournalEnds, JournalTopic } from "../task-log/task-log.ts";

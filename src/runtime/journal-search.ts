@@ -14,6 +14,8 @@ import { bisect, type Chunk, type Part } from "./journal-times.ts";
 export interface JournalSearchOptions {
   readonly topic: JournalTopic;
   readonly group: string;
+  /** Returns the rows that a snapshot has of an old record, or null. */
+  readonly oldRecordAt?: (offset: number) => Promise<DecodedRecord | null>;
   /** Returns "" for a topic that the cell no longer reads. */
   readonly letterTopicOf: (topic: string, kind: LetterKind) => string;
 }
@@ -98,8 +100,8 @@ export class JournalSearch {
   async withIds(offsets: readonly number[], ids: readonly IdInTopic[]): Promise<readonly TaskEnd[]> {
     const found: TaskEnd[] = [];
     for (const offset of offsets) {
-      const { records } = await this.#reader.read(offset);
-      const record = records[0]?.offset === offset ? records[0].record : null;
+      const [first] = offset < 0 ? [] : (await this.#reader.read(offset)).records;
+      const record = first?.offset === offset ? first.record : await this.#options.oldRecordAt?.(offset);
       for (const rows of record?.rows ?? [])
         for (const { topic, id } of ids) {
           if (rows.topic !== topic) continue;

@@ -1,9 +1,7 @@
 /** Connects the core with the journal: writes rows, follows the journal, and reads single records again. */
 import type { CoreEffect } from "../core/effects.ts";
 import type { CoreEvent } from "../core/events.ts";
-import { incarnationOf, partitionOf, topicIndexOf } from "../core/identity.ts";
-import type { JournalEntry, JournalRows, RowsEnd } from "../core/journal/rows.ts";
-import { offsetAt } from "../core/offsets.ts";
+import type { JournalEntry, RowsEnd } from "../core/journal/rows.ts";
 import { describeError, NewerFormatError, VouchError } from "../errors.ts";
 import type { JournalPart, JournalTopic } from "../task-log/task-log.ts";
 import {
@@ -14,30 +12,25 @@ import {
   encodeJournal,
   type DecodedRecord,
   type JournalHead,
-  type NamedRows,
 } from "../wire/journal-record.ts";
-import { hashedTaskId } from "../execution/task-id.ts";
-import type { BatchHasher } from "./batch-hasher.ts";
+import type { Age } from "./journal-ages.ts";
 import { findBeginning, newIdsIn } from "./journal-beginning.ts";
 import { JournalRepair, type Moment } from "./journal-repair.ts";
 import { IdLists, type NewList } from "./id-lists.ts";
-import { HASHED } from "./journal-topic.ts";
+import { RowTranslator, type RowTranslatorOptions } from "./journal-rows.ts";
+import { OwnRecords, type PlacedRecord, type Remembered } from "./journal-snapshot.ts";
+import { JournalWindow, storedBytesOf } from "./journal-window.ts";
 import type { JournalBlocks } from "./journal-blocks.ts";
 import { JournalSearch, type JournalSearchOptions } from "./journal-search.ts";
 import type { RuntimeLog } from "./options.ts";
-import type { PartitionNames } from "./partition-names.ts";
 
-export interface JournalOptions {
+export interface JournalOptions extends RowTranslatorOptions {
   readonly topic: JournalTopic;
   readonly name: string;
-  readonly head: Omit<JournalHead, "atMs" | "named" | "newestList">;
+  readonly head: Omit<JournalHead, "atMs" | "named" | "newestList" | "window">;
   readonly remember: number; // how many task ids the core keeps
   /** What is wrong with the journal; "" if it is complete. If something is wrong, tasks with an id wait. */
   readonly lost: string;
-  readonly names: PartitionNames;
-  readonly hasher: BatchHasher;
-  /** Returns the task id for a dead or parked record that has none of its own. The letter has the same id. */
-  readonly idAt: (topic: string, partition: number, offset: number) => string;
   readonly letterTopicOf: JournalSearchOptions["letterTopicOf"];
   /** Writes to the coordinator which record the journal lacks. null: the journal has it again. */
   readonly recordLoss: (loss: RowsEnd | null) => Promise<void>;
@@ -55,10 +48,12 @@ const PAUSE_MS = 20;
 
 export class Journal {
   readonly search: JournalSearch;
+  readonly window: JournalWindow;
   /** How many journal records this node still has to read. */
   unread = 0;
   readonly #options: JournalOptions;
   readonly #following: Promise<void>;
+  readonly #rows: RowTranslator;
   readonly #lists: IdLists;
   readonly #repair: JournalRepair;
   #closed = false;
@@ -68,7 +63,6 @@ export class Journal {
   #countedTo = 0;
   #endAsked = 0;
   #isClosing = false;
-  readonly #skipped = new Set<string>();
   #lacksRows: boolean;
   #lossRecorded = Promise.resolve();
   /** Why rows cannot be written at the moment; "" if they can. */
@@ -78,8 +72,12 @@ export class Journal {
   constructor(options: JournalOptions) {
     this.#options = options;
     this.#lacksRows = options.lost !== "";
-    this.search = new JournalSearch({ ...options, group: options.head.group });
-    this.#lists = new IdLists({ ...options.head, recordAt: (offset) => this.#recordAt(offset) });
+    const oldRecordAt = (offset: number): Promise<DecodedRecord | null> => this.window.deletedAt(offset);
+    this.search = new JournalSearch({ ...options, group: options.head.group, oldRecordAt });
+    const rows = (this.#rows = new RowTranslator(options));
+    const records = new OwnRecords(options.topic, (record) => this.#isOurs(record));
+    this.#lists = new IdLists({ ...options.head, rows, recordAt: (offset) => records.at(offset) });
+    this.window = new JournalWindow({ ...options, rows, records, head: () => this.#head() });
     this.#repair = new JournalRepair(options.topic, options.head.node);
     if (options.lost !== "") options.log("error", options.lost, { alarm: "journal" });
     this.#following = this.#follow();
@@ -105,8 +103,14 @@ export class Journal {
     this.#lossRecorded = this.#lossRecorded.then(() => this.#options.recordLoss(rows)).catch(() => undefined);
   }
 
+  /** Call this regularly. `retention`: null if another node writes the snapshots. */
+  look(ids: Remembered, retention: Age | null): void {
+    this.window.look(ids, this.#options.lost !== "" || !this.#repair.isDone ? null : retention);
+  }
+
   async close(): Promise<void> {
     this.#closed = true;
+    void this.window.stop();
     await this.#options.topic.close();
     await this.#following;
   }
@@ -117,7 +121,7 @@ export class Journal {
       const head = this.#head();
       const values = encodeJournal(
         head,
-        rows.map((some) => this.#named(some)),
+        rows.map((some) => this.#rows.named(some)),
       );
       const end = await topic.append(values);
       if (values.length === 1) this.#repair.wrote(end - 1, values[0]!, head); // `append` tells only the offset of the last one
@@ -132,13 +136,13 @@ export class Journal {
   }
 
   #head(): JournalHead {
-    const { newest } = this.#lists;
+    const [{ newest }, { start }] = [this.#lists, this.window];
     const head = { ...this.#options.head, atMs: Math.floor(Date.now()), named: this.#idCount };
-    return newest === undefined ? head : { ...head, newestList: newest };
+    return { ...head, ...(newest === undefined ? {} : { newestList: newest }), ...(start && { window: start }) };
   }
 
   async #writeList(list: NewList): Promise<void> {
-    const contents = this.search.blocks.contentsOf(list.ids.from, list.to);
+    const contents = this.search.blocks.contentsOf(list.from, list.to);
     // An error does no harm: without the list, a starting node reads the records.
     await this.#options.topic.append([encodeIdList(this.#head(), { ...list, contents })]).catch(() => undefined);
   }
@@ -149,6 +153,7 @@ export class Journal {
     await this.#repair.writeLost();
     if (this.#lacksRows) throw new VouchError("refused", "the journal lacks rows");
     this.#isClosing = true;
+    await this.window.stop();
     const head = this.#head();
     await this.#options.topic.append([encodeClosing(head, closing)]);
     return head.atMs;
@@ -159,20 +164,6 @@ export class Journal {
     if (before === "" && trouble !== "") this.#options.log("error", trouble, { alarm: "journal" });
     if (before !== "" && trouble === "") this.#options.log("info", over, { alarm: "journal", over: true });
     return trouble;
-  }
-
-  #named({ pid, ids, ...rows }: JournalRows): NamedRows {
-    const { names, hasher, idAt } = this.#options;
-    const [topic, partition] = [names.topicOf(pid), partitionOf(pid)];
-    if (!ids.includes(null)) return { ...rows, topic, partition, ids: ids as readonly string[] };
-    const hashes = rows.hashes.slice();
-    const named = ids.map((id, i) => {
-      if (id !== null) return id;
-      const letter = idAt(topic, partition, offsetAt(rows.offsets, i));
-      hashes.set(hasher.taskIdPair(topicIndexOf(pid), letter), 2 * i);
-      return letter;
-    });
-    return { ...rows, topic, partition, hashes, ids: named };
   }
 
   /** J4: before a new leader decides about tasks with an id, it reads the journal up to this end. */
@@ -197,13 +188,16 @@ export class Journal {
 
   async #readAgain({ offset }: Effect<"read-rows">): Promise<void> {
     try {
-      const part = await this.#options.topic.read(offset, 0);
-      if (part.records.length === 0) {
-        // Soon after an election, `part.logEnd` can be too low. So ask for the end again.
-        const { logStart, logEnd } = await this.#options.topic.ends();
-        if (offset >= logStart && offset < logEnd) return; // the core asks again
-      }
-      this.#options.post({ type: "rows-found", offset, entries: this.#entriesOf(part) });
+      const { topic, post } = this.#options;
+      const part = await topic.read(Math.max(0, offset), 0);
+      // Soon after an election, the ends in `part` can be wrong. So ask for them again.
+      const { logStart, logEnd } = part.records.length === 0 ? await topic.ends() : part;
+      if (offset < logStart) {
+        const record = await this.window.deletedAt(offset);
+        post({ type: "rows-found", offset, entries: record === null ? [] : [this.#rows.entryOf(offset, record)] });
+      } else if (part.records.length > 0 || offset >= logEnd) {
+        post({ type: "rows-found", offset, entries: this.#entriesOf(part) });
+      } // else the core asks again
     } catch (error) {
       this.#cannotRead(error);
     }
@@ -212,7 +206,7 @@ export class Journal {
   async #follow(): Promise<void> {
     const { topic, post } = this.#options;
     let position = await this.#findBeginning();
-    if (position > 0) post({ type: "journal-read", entries: [], next: position });
+    if (position > 0) post({ type: "journal-read", entries: [], next: position, skipped: true });
     let last: Moment | null = null;
     let leaderEpoch = 0;
     let checkAt = 0;
@@ -227,15 +221,16 @@ export class Journal {
           }
         }
         const list = await this.#lists.next(position);
-        if (list?.ids.from === position) {
-          this.#lists.passed(list);
+        if (list?.from === position) {
+          const listed = await this.#lists.take(list);
           this.search.blocks.addPart(position, list.to, list.contents);
+          this.window.ages.add(position, list.details.bytes, list.details.fromMs);
           [position, last] = [list.to, null];
-          post({ type: "journal-read", entries: [], next: position, listed: list.ids });
+          post({ type: "journal-read", entries: [], next: position, listed });
           continue;
         }
         const waitMs = this.#repair.isDone ? WAIT_MS : 1;
-        const part = partBefore(list?.ids.from ?? Infinity, await topic.read(position, waitMs));
+        const part = partBefore(list?.from ?? Infinity, await topic.read(position, waitMs));
         if (part.logEnd < position) checkAt = 0;
         if (part.leaderEpoch !== undefined && part.leaderEpoch > leaderEpoch) {
           // The new leader may lack records that this node has read. So check that before reading on.
@@ -247,6 +242,7 @@ export class Journal {
         if (newest !== undefined) last = { offset: newest.offset, timestampMs: newest.timestampMs };
         this.#readTrouble = this.#tell(this.#readTrouble, "", `the journal ${this.#options.name} can be read again`);
         const next = Math.max(part.next, part.logStart);
+        this.window.logStart = part.logStart;
         this.unread = part.logEnd - next;
         if (this.#closed) break;
         if (next !== position) {
@@ -276,16 +272,23 @@ export class Journal {
     } else log("warn", `the journal ${name} lost its records from offset ${from} on: the nodes write them again`, {});
     this.search.blocks.beginAgainAt(from ?? 0);
     this.#lists.lostFrom(from ?? 0);
+    this.window.lostFrom(from ?? 0);
     return from ?? 0;
   }
 
   async #findBeginning(): Promise<number> {
-    const { topic, head, remember } = this.#options;
+    const { topic, head, remember, post } = this.#options;
+    const take = (records: readonly PlacedRecord[]): void => {
+      const entries = records.map(({ offset, record }) => this.#rows.entryOf(offset, record));
+      post({ type: "journal-read", entries, next: 0, skipped: true });
+    };
     while (!this.#closed) {
       try {
-        const { offset, ends, named } = await findBeginning(topic, head.group, remember);
+        const beginning = await findBeginning(topic, head.group, remember);
+        const { ends, named } = beginning;
         // Set the count now: this node can write records, which contain it, before it has read the journal.
         if (named > 0) [this.#idCount, this.#countedTo] = [named, ends.logEnd - 1];
+        const offset = await this.window.open(beginning, take);
         await this.#lists.find(offset, ends);
         this.search.blocks.beginsAt(offset, ends);
         return offset;
@@ -295,12 +298,6 @@ export class Journal {
       }
     }
     return 0;
-  }
-
-  async #recordAt(offset: number): Promise<DecodedRecord | null> {
-    const [found] = (await this.#options.topic.read(offset, 0)).records;
-    const record = found?.offset === offset ? readJournalRecord(found.value) : null;
-    return record !== null && this.#isOurs(record) ? record : null;
   }
 
   async #reaches(position: number): Promise<boolean> {
@@ -337,24 +334,22 @@ export class Journal {
         blocks.add(offset, record);
         this.#countIds(offset, record);
       }
-      if (record === null || !this.#isOurs(record)) continue;
-      const { formerOffset } = record;
-      if (blocks !== undefined && record.list === null) this.#repair.read(each, record);
-      const due = blocks === undefined ? null : this.#lists.add(offset, record);
+      const isOurs = record !== null && this.#isOurs(record);
+      if (blocks !== undefined) this.window.read(each, isOurs ? record : null);
+      if (!isOurs) continue;
+      if (blocks !== undefined && record.list === null && record.snapshot === undefined)
+        this.#repair.read(each, record);
+      const due = blocks === undefined ? null : this.#lists.add(offset, record, storedBytesOf(each));
       // A list must have the ids of all topics, because starting nodes read it instead of the rows.
-      if (due !== null && !this.#isClosing && this.#skipped.size === 0) void this.#writeList(due);
-      const { atMs, boot, node } = record;
-      const writer = boot === undefined ? {} : { writer: incarnationOf(node, boot) };
-      const former = formerOffset === undefined ? {} : { formerOffset };
-      const rows = record.rows.flatMap((some) => this.#rowsOf(some, record));
-      entries.push({ offset, atMs, rows, ...writer, ...former });
+      if (due !== null && !this.#isClosing && this.#rows.skipped.size === 0) void this.#writeList(due);
+      entries.push(this.#rows.entryOf(offset, record));
     }
     return entries;
   }
 
   /** True if this node did not know the topic when it read rows about it. */
   hasSkipped(topic: string): boolean {
-    return this.#skipped.has(topic);
+    return this.#rows.skipped.has(topic);
   }
 
   #countIds(offset: number, { named, rows }: DecodedRecord): void {
@@ -370,20 +365,6 @@ export class Journal {
   #isOurs({ group, dedupEpoch }: DecodedRecord): boolean {
     const { head } = this.#options;
     return group === head.group && dedupEpoch === head.dedupEpoch;
-  }
-
-  #rowsOf(rows: NamedRows, { hashing }: DecodedRecord): JournalRows[] {
-    const { names, hasher, head } = this.#options;
-    const pid = names.pid(rows.topic, rows.partition);
-    if (pid === null) this.#skipped.add(rows.topic);
-    if (pid === null || rows.hashes.length === 0) return [];
-    const { offsets, ends, attempts, runMs, agoMs, payloads, firsts } = rows;
-    const known = { pid, offsets, ends, attempts, runMs, agoMs, hashes: rows.hashes, payloads, firsts };
-    if (hashing === head.hashing)
-      return [Object.defineProperty(known, "ids", { get: () => rows.ids }) as unknown as JournalRows];
-    const ids = head.hashing.endsWith(HASHED) ? rows.ids.map(hashedTaskId) : rows.ids;
-    const hashes = Uint32Array.from(ids.flatMap((id) => [...hasher.taskIdPair(topicIndexOf(pid), id)]));
-    return [{ ...known, hashes, ids }];
   }
 }
 

@@ -2,10 +2,12 @@
 import type { CoreEffect } from "../core/effects.ts";
 import { type Incarnation, nodeIdOf } from "../core/identity.ts";
 import type { CoreStatus } from "../inspect/core-status.ts";
-import { partitionName } from "../inspect/node-status.ts";
+import { type DedupWindow, partitionName } from "../inspect/node-status.ts";
 import { Alarms } from "../ops/alarms.ts";
 import { Health, type HealthNews } from "../ops/health.ts";
+import type { TaskAdmin } from "../task-log/task-log.ts";
 import { CoreAlarms } from "./core-alarms.ts";
+import { DedupWindows } from "./dedup-windows.ts";
 import { FailingTopics } from "./failing-topics.ts";
 import { hangTexts } from "./hanging-handlers.ts";
 import type { RunningCore, RuntimeOptions } from "./options.ts";
@@ -24,6 +26,7 @@ export class NodeAlarms {
   readonly #failing: FailingTopics;
   #parts: NodeParts | null = null;
   #shortages: Shortages | null = null;
+  #windows: DedupWindows | null = null;
 
   constructor(options: RuntimeOptions, names: PartitionNames) {
     this.#options = options;
@@ -38,12 +41,19 @@ export class NodeAlarms {
     return this.#shortages?.unhandledTopics ?? [];
   }
 
+  dedupWindows({ ids }: RunningCore): readonly DedupWindow[] {
+    return this.#windows?.status(ids) ?? [];
+  }
+
   watch(parts: NodeParts): void {
     const { alarms } = this;
     const { taskLog, consumer, log } = this.#options;
     const { settings } = parts;
     this.#parts = parts;
-    this.#shortages = new Shortages({ alarms, settings, admin: () => taskLog.admin(), groupId: consumer.groupId, log });
+    const admin = (): TaskAdmin => taskLog.admin();
+    this.#shortages = new Shortages({ alarms, settings, admin, groupId: consumer.groupId, log });
+    const { topics } = this.#names;
+    this.#windows = new DedupWindows({ ...this.#options, alarms, admin, topics, journal: parts.journal });
     alarms.watch("start-at", () => parts.waitingTopics);
     alarms.watch("partition-unavailable", () => parts.consumption.troubles);
     alarms.watch("journal", () => parts.journal.troubles);
@@ -79,6 +89,7 @@ export class NodeAlarms {
   look(core: RunningCore, now: number): void {
     const status = (): CoreStatus => core.status(now);
     this.#ofCore.look(status, now);
+    this.#windows?.look(core.ids, core.leads(), now);
     this.#failing.look(() => new Set(status().partitions.map(({ pid }) => this.#names.topicOf(pid))));
     const verdicts = core.verdicts(now);
     const isLate = verdicts.oldestAskMs >= this.#options.health.verdictMs;

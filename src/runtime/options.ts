@@ -10,6 +10,7 @@ import type { ConsumerOptions, TaskLog } from "../task-log/task-log.ts";
 import type { HelloParameter } from "../wire/hello.ts";
 import type { DrivenCore } from "./driver.ts";
 import type { ProcessState } from "./process-identity.ts";
+import type { Remembered } from "./journal-snapshot.ts";
 
 export type RuntimeLog = (
   level: "info" | "warn" | "error",
@@ -41,6 +42,8 @@ export interface RunningCore extends DrivenCore {
   verdicts(now: number): HealthLook;
   /** The offset up to which each partition must be read, because other tasks may wait for its records (R15e). */
   toldEnds(): ReadonlyMap<PartitionId, number>;
+  readonly ids: Remembered;
+  leads(): boolean;
   /** When running handlers must be aborted: the end of the last lease plus `isolationGraceMs` (R12). */
   isolationDeadline(): number;
 }

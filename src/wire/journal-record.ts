@@ -1,8 +1,9 @@
 /** Encodes and decodes the records of the journal. docs/journal.md describes the format. */
 import { Decoder, Encoder } from "@msgpack/msgpack";
 import { End } from "../core/journal/ends.ts";
-import { FIRST_WORDS, type JournalRows, type ListedIds } from "../core/journal/rows.ts";
+import { FIRST_WORDS, type JournalRows } from "../core/journal/rows.ts";
 import { NewerFormatError } from "../errors.ts";
+import { type SnapshotEnd, snapshotIn, type SnapshotPart } from "./journal-snapshot.ts";
 
 export const JOURNAL_VERSION = 1;
 /** Brokers accept records of up to 1 MB by default. */
@@ -21,10 +22,21 @@ export interface JournalHead {
   readonly named: number;
   /** The offset of the newest `IdList` in the journal. */
   readonly newestList?: number;
+  readonly window?: WindowStart;
   /** The boot id of the node's process. Set only in records that name a handler that hangs. */
   readonly boot?: string;
   /** The journal lost this record, and a node wrote it again. This is the offset that the record had before. */
   readonly formerOffset?: number;
+}
+
+/** J12: what a starting node must read to get the duplicate window of the record's writer. */
+export interface WindowStart {
+  readonly from: number; // an offset
+  /** A record that the writer had read, and its `atMs`. If the two do not match, the journal has other offsets now. */
+  readonly readOffset: number;
+  readonly readMs: number;
+  /** The offset of the newest `SnapshotEnd`. */
+  readonly snapshot?: number;
 }
 
 /** `JournalRows` with the topic's name, because a topic's number can change. */
@@ -40,14 +52,26 @@ export interface ClosingRow {
   readonly others: readonly string[]; // the other incarnations that were still registered
 }
 
-/** The task ids of the records from offset `ids.from` up to, but not including, `to`. */
+/** The task ids of the records from offset `from` up to, but not including, `to`. */
 export interface IdList {
-  readonly ids: ListedIds;
+  readonly from: number;
+  /** The columns of `ListedTopic`, one topic after the other. */
+  readonly hashes: Uint32Array;
+  readonly rows: Uint32Array;
+  /** Lists of release b037386 lack it. */
+  readonly details?: ListDetails;
   readonly topicId: string; // the id of the journal's topic; "" if it has none
   readonly to: number;
   readonly toMs: number; // `atMs` of the record before `to`
   readonly contents: Contents;
   readonly earlier: readonly number[]; // the offsets of the lists before this one
+}
+
+export interface ListDetails {
+  readonly topics: readonly (readonly [name: string, ids: number])[];
+  readonly hangs: readonly number[]; // the offsets of the records with rows about handlers that hang
+  readonly fromMs: number; // `atMs` of the first record
+  readonly bytes: number; // of all records
 }
 
 /** Limits for all rows in a part of the journal. They can be too wide, but never too narrow. */
@@ -62,6 +86,7 @@ export interface DecodedRecord extends JournalHead {
   readonly rows: readonly NamedRows[];
   readonly closing: ClosingRow | null;
   readonly list: IdList | null;
+  readonly snapshot?: SnapshotPart | SnapshotEnd;
 }
 
 const encoder = new Encoder();
@@ -92,12 +117,34 @@ export function encodeJournal(head: JournalHead, rows: readonly NamedRows[]): Ui
 }
 
 function encodeRecord(
-  { group, dedupEpoch, node, atMs, hashing, named, newestList }: JournalHead,
+  { group, dedupEpoch, node, atMs, hashing, named, newestList, window }: JournalHead,
   tasks: readonly unknown[],
   more: Readonly<Record<string, unknown>> = {},
 ): Uint8Array {
   const head = { vouch: JOURNAL_VERSION, group, dedupEpoch, node, at: atMs, hashing, named };
-  return encoder.encode({ ...head, ...(newestList === undefined ? {} : { newestList }), tasks, ...more });
+  const start = window === undefined ? {} : { window: packStart(window) };
+  return encoder.encode({ ...head, ...(newestList === undefined ? {} : { newestList }), ...start, tasks, ...more });
+}
+
+function packStart({ from, readOffset, readMs, snapshot }: WindowStart): number[] {
+  return snapshot === undefined ? [from, readOffset, readMs] : [from, readOffset, readMs, snapshot];
+}
+
+function startIn(value: unknown): { readonly window?: WindowStart } {
+  if (!Array.isArray(value) || value.length < 3 || !value.every(Number.isSafeInteger)) return {};
+  const [from, readOffset, readMs, snapshot] = value as [number, number, number, number?];
+  return { window: { from, readOffset, readMs, ...(snapshot === undefined ? {} : { snapshot }) } };
+}
+
+export function encodeSnapshot(head: JournalHead, snapshot: SnapshotPart | SnapshotEnd): Uint8Array {
+  return encodeRecord(head, [], { snapshot });
+}
+
+/** Returns the record with only these rows, for a snapshot. */
+export function encodeOldRecord(record: JournalHead, rows: readonly NamedRows[]): Uint8Array {
+  const { group, dedupEpoch, node, atMs, hashing, boot, formerOffset } = record;
+  const more = { ...(boot === undefined ? {} : { boot }), ...(formerOffset === undefined ? {} : { formerOffset }) };
+  return encodeRecord({ group, dedupEpoch, node, atMs, hashing, named: 0 }, rows.map(pack), more);
 }
 
 export function withFormerOffset(record: Uint8Array, formerOffset: number): Uint8Array {
@@ -108,16 +155,24 @@ export function encodeClosing(head: JournalHead, closing: ClosingRow): Uint8Arra
   return encodeRecord(head, [], { closing });
 }
 
-export function encodeIdList(head: JournalHead, { ids, topicId, to, toMs, contents, earlier }: IdList): Uint8Array {
-  const columns = { ...column("hashes", ids.hashes), ...column("rows", ids.rows) };
-  return encodeRecord(head, [], { list: { topicId, from: ids.from, to, toMs, ...contents, earlier, ...columns } });
+export function encodeIdList(head: JournalHead, { hashes, rows, contents, ...list }: IdList): Uint8Array {
+  return encodeRecord(head, [], {
+    list: { ...list, ...contents, ...column("hashes", hashes), ...column("rows", rows) },
+  });
 }
 
-type PackedList = Omit<IdList, "ids" | "contents"> & Contents & { readonly from: number };
+type PackedList = Omit<IdList, "hashes" | "rows" | "contents"> & Contents;
+
+function areDetails(value: unknown, count: number): value is ListDetails {
+  const { topics, hangs, fromMs, bytes } = (value ?? {}) as Partial<ListDetails>;
+  if (!isCount(fromMs) || !isCount(bytes) || !Array.isArray(hangs) || !hangs.every(isCount)) return false;
+  const isTopic = (each: unknown): boolean => Array.isArray(each) && typeof each[0] === "string" && isCount(each[1]);
+  return Array.isArray(topics) && topics.every(isTopic) && topics.reduce((sum, [, ids]) => sum + ids, 0) === count;
+}
 
 function listIn(value: unknown): IdList | null {
   if (typeof value !== "object" || value === null) return null;
-  const { topicId, from, to, toMs, ends, firstMs, lastMs, offsets, earlier } = value as PackedList;
+  const { topicId, from, to, toMs, ends, firstMs, lastMs, offsets, earlier, details } = value as PackedList;
   if (typeof topicId !== "string" || ![from, to, toMs].every(isCount)) return null;
   if (![ends, firstMs, lastMs].every((each) => typeof each === "number")) return null;
   if (!Array.isArray(earlier) || !earlier.every(isCount) || !Array.isArray(offsets)) return null;
@@ -128,7 +183,8 @@ function listIn(value: unknown): IdList | null {
   const [hashes, rows] = [wordsIn(columns.hashes, 2 * count), wordsIn(columns.rows, count)];
   if (hashes?.length !== 2 * count || rows === null) return null;
   const contents = { ends, firstMs, lastMs, offsets };
-  return { ids: { from, hashes, rows }, topicId, to, toMs, contents, earlier };
+  const list = { from, hashes, rows, topicId, to, toMs, contents, earlier };
+  return areDetails(details, count) ? { ...list, details } : list;
 }
 
 interface PackedRows {
@@ -210,7 +266,10 @@ export function decodeJournal(value: Uint8Array | null): DecodedRecord | null {
   const list = record["list"] === undefined ? null : listIn(record["list"]);
   const head = { group, dedupEpoch, node, atMs, hashing, named };
   const { boot, newestList, formerOffset } = record;
+  const snapshot = snapshotIn(record["snapshot"]);
   const more = {
+    ...startIn(record["window"]),
+    ...(snapshot === null ? {} : { snapshot }),
     ...(isCount(newestList) ? { newestList } : {}),
     ...(typeof boot === "string" ? { boot } : {}),
     ...(isCount(formerOffset) ? { formerOffset } : {}),

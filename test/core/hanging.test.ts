@@ -1,12 +1,13 @@
 /** Handlers that do not end, although their time is over and their signal is aborted. */
 import { expect, test } from "bun:test";
 import { End } from "../../src/core/journal/ends.ts";
+import { HANG_KEPT_MS } from "../../src/core/journal/open-hangs.ts";
 import { OpenRun, Phase } from "../../src/core/messages.ts";
 import { State } from "../../src/core/member/task-life.ts";
 import { quarantineMs } from "../../src/core/settings.ts";
 import { OneLeader, SETTLE_MS } from "./one-leader.ts";
 import { granted, type OneMember } from "./one-member.ts";
-import { doubtsOf, ONE_ROW } from "./support.ts";
+import { claimOf, doubtsOf, ONE_ROW } from "./support.ts";
 
 function hangs(member: OneMember, offset = 0): void {
   member.step({ type: "handler-hangs", pid: 0, offset });
@@ -31,7 +32,7 @@ test("R23: a handler that hangs does not hold up commits, and its task still cou
   expect(member.finished.filter(({ phase }) => phase !== Phase.executed)).toEqual([]);
 });
 
-test("R23: the row of a hanging handler is written into the journal again before the cell forgets the task id", () => {
+test("R23: the cell knows a hanging handler longer than its task id, and its row is written again every five minutes", () => {
   const filter = { remember: 40, generations: 5, capacityPerGeneration: 10, falsePositiveRate: 1e-3, seed: 7 };
   const member = granted(0, { settings: { filter } }).deliver(0, 1, ["pay-7"]);
   member.answerAll();
@@ -45,10 +46,12 @@ test("R23: the row of a hanging handler is written into the journal again before
     member.journal.take({ type: "write-rows", number: 0, rows: [{ ...ONE_ROW, hashes }] }, member.now, "");
     member.step(member.journal.readFrom(ids.readTo));
     member.tick(200);
-    expect(ids.find(hashHi, hashLo)).not.toEqual([]);
   }
+  expect(ids.find(hashHi, hashLo)).toEqual([]);
+  expect(ids.hangs.of(0, hashHi, hashLo, "pay-7")).toHaveLength(1);
+  expect(ids.neededFrom).toBe(0);
   const told = endsIn(member).length;
-  expect(told).toBeLessThan(10);
+  expect(told).toBe(1);
   member.tick(300_000);
   member.tick(200);
   expect(endsIn(member).length).toBe(told + 1);
@@ -157,4 +160,42 @@ test("J5: a task whose handler hangs on another node waits until that handler ha
   expect(other.doubt("n/1", doubtsOf(1, [9], PAY_7))).toEqual(["wait"]);
   other.pass(quarantineMs(other.core.ctx.settings) + SETTLE_MS);
   expect(other.doubt("n/1", doubtsOf(2, [9], PAY_7))).toEqual(["adopted"]);
+});
+
+const HANGS = [End.hanging, End.hangEnded];
+const THROWS = [End.postponedUnclear];
+
+for (const [name, attempts] of [
+  ["hangs three times", [HANGS, HANGS, HANGS]],
+  ["throws, throws, hangs and throws", [THROWS, THROWS, HANGS, THROWS]],
+] as const) {
+  test(`J5: a task ${name}: it waits while a handler runs, and then goes on`, () => {
+    const leader = new OneLeader().activate("m/1", "n/1").own("n/1");
+    for (const [offset, ends] of [...attempts, THROWS].entries())
+      for (const end of ends) {
+        leader.recorded([offset], ["pay-7"], { end, writer: "m/1" });
+        const number = leader.journal.end;
+        if (end === End.hanging) expect(leader.doubt("n/1", doubtsOf(number, [9], PAY_7))).toEqual(["wait"]);
+      }
+    expect(leader.doubt("n/1", doubtsOf(99, [9], PAY_7))).toEqual(["adopted"]);
+  });
+}
+
+test("J5: the window has forgotten the id of a task that hangs: another record of it still waits", () => {
+  const filter = { remember: 8, generations: 5, capacityPerGeneration: 3, falsePositiveRate: 1e-6, seed: 7 };
+  const leader = new OneLeader({ settings: { filter } }).activate("m/1", "n/1").own("n/1");
+  leader.recorded([0], ["pay-7"], { end: End.hanging, writer: "m/1" });
+  for (let i = 0; i < 20; i++) leader.recorded([1], [`other-${i}`]);
+  expect(leader.claim("n/1", claimOf(1, [9], PAY_7))).toEqual(["doubtful"]);
+  expect(leader.doubt("n/1", doubtsOf(2, [9], PAY_7))).toEqual(["wait"]);
+});
+
+test("R23: a hang whose row has not come again for a day is forgotten", () => {
+  const leader = new OneLeader().activate("m/1", "n/1").own("n/1");
+  const { ids } = leader.core.replica;
+  leader.recorded([0], ["pay-7"], { end: End.hanging, writer: "gone/1" });
+  ids.hangs.turn(leader.now + HANG_KEPT_MS / 2);
+  expect(ids.hangs.from).toBe(0);
+  ids.hangs.turn(leader.now + HANG_KEPT_MS);
+  expect(ids.hangs.from).toBe(Infinity);
 });

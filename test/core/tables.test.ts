@@ -8,8 +8,6 @@ import { DIRTY_FLAG, FREE_FLAG, FRESH_FLAG, NAMED_FLAG, Phase, type EntryBatch }
 import { NumberList, offsetAt, packOffsets } from "../../src/core/offsets.ts";
 import { GrantTable } from "../../src/core/replication/grant-table.ts";
 import { isFinalPhase, type PartitionTable } from "../../src/core/replication/partition-table.ts";
-import { Word } from "../../src/core/journal/ends.ts";
-import { IdIndex } from "../../src/core/journal/id-index.ts";
 import { listOf } from "./support.ts";
 
 const KEPT = 0x07 | DIRTY_FLAG | FREE_FLAG | NAMED_FLAG;
@@ -338,23 +336,4 @@ test("packed offsets are read as they were written", () => {
       );
     }),
   );
-});
-
-test("the journal's index finds each of the newest ids while it grows, and forgets the oldest segment as a whole", () => {
-  const index = new IdIndex(80_000);
-  const hashOfId = (id: number): readonly [number, number] => [Math.imul(id, 0x9e3779b1) >>> 0, id];
-  const offsetsOf = (id: number): number[] => index.find(...hashOfId(id)).map(({ offset }) => offset);
-  for (let id = 0; id < 100_000; id++) index.add(...hashOfId(id), 7 + id, Word.executed);
-  for (let id = 0; id < 100_000; id++) if (offsetsOf(id)[0] !== 7 + id) throw new Error(`id ${id} is not found`);
-  index.add(...hashOfId(100_000), 7 + 100_000, Word.executed);
-  expect([offsetsOf(19_999), offsetsOf(20_000)]).toEqual([[], [20_007]]);
-  expect(index.count).toBe(80_001);
-});
-
-test("J10: after the journal lost records, the index takes rows with lower offsets and forgets nothing", () => {
-  const index = new IdIndex(40);
-  for (let id = 0; id < 40; id++) index.add(1, id, 1_000 + id, Word.executed);
-  for (let id = 40; id < 45; id++) index.add(1, id, 1_035 - id, Word.executed);
-  expect(index.count).toBe(45);
-  expect(index.find(1, 44)).toEqual([{ offset: 991, word: Word.executed }]);
 });

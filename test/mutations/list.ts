@@ -53,10 +53,21 @@ export const mutations: readonly Mutation[] = [
       "r23-later-attempts": ["this.recall(offset, { attempts });", ""],
     },
   }),
+  ...of("dedup-window.test.ts", {
+    "each topic keeps what it would keep if the largest topic always forgot its oldest id, also after a restart": {
+      "j12-share": ["each.keep(share, segmentIds);", "each.keep(each === window ? share : 1, segmentIds);"],
+    },
+    "4,000 ids with many rows each count as 4,000, and keep their strongest word": {
+      "j12-rows": ["if (known[i - begin] !== 0) this.#moveTo(open, hi, lo);", ""],
+    },
+  }),
   ...of("hanging.test.ts", {
-    "R23: the row of a hanging handler is written into the journal again before the cell forgets the task id": {
-      "r23-hang-told-once": ["ids.segments > task.toldIn + 1", "false"],
-      "r23-hang-deleted": [" || ctx.now >= task.toldAt + TOLD_EVERY_MS", ""],
+    "R23: the cell knows a hanging handler longer than its task id, and its row is written again every five minutes": {
+      "r23-hang-unread": ["Math.min(this.readTo, this.hangs.from)", "this.readTo"],
+      "r23-hang-deleted": ["ctx.now >= task.toldAt + TOLD_EVERY_MS", "false"],
+    },
+    "J5: the window has forgotten the id of a task that hangs: another record of it still waits": {
+      "j5-hang-unseen": ["this.hangs.markSeen(pairs, seenOut);", ""],
     },
     "R23: the handler ends while its record is being written, and the partition moves: the new owner can go on": {
       "r23-hang-moved": ["if (kept === State.executing) retained.change(", "if (false) retained.change("],
@@ -69,7 +80,7 @@ export const mutations: readonly Mutation[] = [
       "r23-hang-unnamed": ["this.#state.retained.get(pid, offset) ?? {", "{"],
     },
     "J5: the same record hangs again on another node: the end of the first handler says nothing about the second": {
-      "j5-hangs-twice": [" && end.at >= at);", ");"],
+      "j5-hangs-twice": ["formerOffset !== undefined && (row.atMs", "(row.atMs"],
     },
     "R23: a handler that hangs does not hold up commits, and its task still counts as running": {
       "r23-hangs-gives-up": [
@@ -81,7 +92,7 @@ export const mutations: readonly Mutation[] = [
       "r23-hang-unended": ["if (isTold) rows.endedAs(task, End.hangEnded);", ""],
     },
     "J5: a task whose handler hangs on another node waits until that handler has ended, or its process is gone": {
-      "j5-hangs": ['return hangs.some((hang) => this.#mayRun(hang, hangs)) ? "wait" : past;', "return past;"],
+      "j5-hangs": ['return hangs.some((hang) => this.#mayRun(hang)) ? "wait" : past;', "return past;"],
       "j5-hangs-forever": ["return this.#leader.connected(on) || !holders.isGone(on, pid);", "return true;"],
     },
   }),
@@ -154,8 +165,8 @@ export const mutations: readonly Mutation[] = [
     },
     "J3: of several rows of a task the strongest counts, in whatever order they came": {
       "j3-last-row": [
-        "const rows = this.#leader.replica.ids.find(asked.hash.hi, asked.hash.lo);",
-        "const rows = this.#leader.replica.ids.find(asked.hash.hi, asked.hash.lo).sort((a, b) => b.offset - a.offset).slice(0, 1);",
+        "const rows = this.#leader.replica.ids.find(asked.hash.hi, asked.hash.lo, topic);",
+        "const rows = this.#leader.replica.ids.find(asked.hash.hi, asked.hash.lo, topic).sort((a, b) => b.offset - a.offset).slice(0, 1);",
       ],
       "j3-first-row": [
         'if (!hasDecision && typeof past === "object") return past;',
@@ -237,7 +248,7 @@ export const mutations: readonly Mutation[] = [
       "j8-repaired": ["word !== Word.executed && !entry.isBack)", "word !== Word.executed)"],
     },
     "R23, J10: after a repair of the journal, the leader still knows that a handler no longer hangs": {
-      "r23-repaired": ["at: entry.isBack ? 0 : entry.offset", "at: entry.offset"],
+      "r23-repaired": ["formerOffset !== undefined && (row.atMs", "false && (row.atMs"],
     },
     "J8: a node tells about which parked record a person has decided": {
       "j8-told": ["takeLetters(window.decisions, batch.decisions,", "takeLetters(new Map(), batch.decisions,"],

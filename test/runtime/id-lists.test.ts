@@ -1,3 +1,4 @@
+import { decode, encode } from "@msgpack/msgpack";
 import { expect, test } from "bun:test";
 import type { CoreEvent } from "../../src/core/events.ts";
 import { IdMemory } from "../../src/core/journal/id-memory.ts";
@@ -23,24 +24,26 @@ const COLUMNS = {
   payloads: NO_WORDS,
   firsts: new Float64Array(0),
 };
-const hasher = new BatchHasher(await loadKeyHash(0), 0, [{ name: "orders", generation: 1, taskId: () => null }]);
+const TOPICS = ["orders", "mails"];
+const hashed = TOPICS.map((name) => ({ name, generation: 1, taskId: () => null }));
+const hasher = new BatchHasher(await loadKeyHash(0), 0, hashed);
 
 /** Returns a record with one task. Task 7 has the id `id-7`. Every tenth task was parked. */
-function recordOf(number: number, node: string): Uint8Array {
+function recordOf(number: number, node: string, topic = 0, end: End = End.parked): Uint8Array {
   const tasks = {
-    topic: "orders",
+    topic: TOPICS[topic]!,
     partition: number % 3,
     offsets: { base: number, count: 1, deltas: NO_WORDS },
-    ends: number % 10 === 0 ? Uint8Array.of(End.parked) : NO_BYTES,
-    hashes: hashOf(number),
+    ends: number % 10 === 0 ? Uint8Array.of(end) : NO_BYTES,
+    hashes: hashOf(number, topic),
     ids: [`id-${number}`],
     ...COLUMNS,
   };
-  return encodeJournal({ ...HEAD, node, atMs: number }, [tasks])[0]!;
+  return encodeJournal({ ...HEAD, node, boot: "b", atMs: number }, [tasks])[0]!;
 }
 
-function hashOf(number: number): Uint32Array {
-  return Uint32Array.from(hasher.taskIdPair(0, `id-${number}`));
+function hashOf(number: number, topic = 0): Uint32Array {
+  return Uint32Array.from(hasher.taskIdPair(topic, `id-${number}`));
 }
 
 class Node implements AsyncDisposable {
@@ -62,7 +65,7 @@ class Node implements AsyncDisposable {
       lost: "",
       remember: 400_000,
       head: { group: "vouch", dedupEpoch: 0, node, hashing: "seed 0" },
-      names: new PartitionNames(namedTopics("orders")),
+      names: new PartitionNames(namedTopics(...TOPICS)),
       hasher,
       idAt: () => "",
       letterTopicOf: () => "",
@@ -150,4 +153,54 @@ test("J4: a starting node reads lists and only the newest records, and knows eve
   await until(() => moved.ids.readTo === ends[2]! - 3);
   expect(moved.got.lists).toBe(0);
   expect(missing(moved, 3, 3)).toBe(0);
+}, 60_000);
+
+/** Returns a node that starts on a journal with one list. `isOld`: the list has only the fields of release b037386. */
+async function startsOnList(first: readonly Uint8Array[], isOld: boolean): Promise<Pick<Node, "ids" | "got">> {
+  await using folder = await temporaryFolder("vouch-id-lists");
+  const log = openEmbeddedTaskLog({ directory: folder.path });
+  await using _closesLast = { [Symbol.asyncDispose]: () => log.close() };
+  await log.admin().createTopic("journal", 1);
+  const topic = log.journal("journal");
+  const toOld = (value: Uint8Array): Uint8Array => {
+    const record = decode(value) as { list?: { details?: unknown } };
+    if (isOld) delete record.list?.details;
+    return encode(record);
+  };
+  {
+    const own = log.journal("journal");
+    const append = own.append.bind(own);
+    await using writer = new Node(Object.assign(own, { append: (all: Uint8Array[]) => append(all.map(toOld)) }), "n1");
+    await Bun.sleep(50); // a node writes lists only for records that came after its start
+    await topic.append([...first, ...Array.from({ length: PART - first.length }, (_, i) => recordOf(100 + i, "n1"))]);
+    await until(() => writer.ids.readTo === PART + 1);
+  }
+  const empty = { ...HEAD, vouch: 1, node: "n2", at: 0, newestList: PART, tasks: [] };
+  const end = await topic.append(Array.from({ length: PART }, () => encode(empty)));
+  await using node = new Node(log.journal("journal"), "n3");
+  await until(() => node.ids.readTo === end);
+  return node;
+}
+
+const MIXED = [recordOf(1, "n1"), recordOf(10, "n1", 1, End.hanging), recordOf(2, "n1"), recordOf(11, "n1", 1)];
+
+for (const isOld of [false, true]) {
+  const what = isOld ? "skips a list of b037386 with two topics" : "reads a list with two topics";
+  test(`J12: a starting node ${what}, and has each id in its own window, and the open hang`, async () => {
+    const { ids, got } = await startsOnList(MIXED, isOld);
+    expect(got.lists).toBe(isOld ? 0 : 1);
+    expect(ids.windows).toMatchObject([
+      { topic: 0, ids: PART - 2, offset: 0 },
+      { topic: 1, ids: 2, offset: 1 },
+    ]);
+    const [hi, lo] = hashOf(10, 1) as unknown as [number, number];
+    expect(ids.find(hi, lo, 1)).toEqual([{ offset: 1, word: Word.unknown }]);
+    expect(ids.hangs.of(1, hi, lo, "id-10")).toMatchObject([{ on: "n1/b" }]);
+  }, 60_000);
+}
+
+test("J12: a starting node reads a list of b037386 that has only one topic", async () => {
+  const { ids, got } = await startsOnList([], true);
+  expect(got.lists).toBe(1);
+  expect(ids.windows).toMatchObject([{ topic: 0, ids: PART }]);
 }, 60_000);

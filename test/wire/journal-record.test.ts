@@ -153,7 +153,10 @@ describe("records that another program wrote", () => {
 
   test("a list of task ids is decoded again, and a list with wrong fields is ignored", () => {
     const list = {
-      ids: { from: 5, hashes: Uint32Array.of(1, 2, 3, 4), rows: Uint32Array.of(3, 9) },
+      from: 5,
+      hashes: Uint32Array.of(1, 2, 3, 4),
+      rows: Uint32Array.of(3, 9),
+      details: { topics: [["orders", 2] as const], hangs: [6], fromMs: 7, bytes: 900 },
       topicId: "x",
       to: 8,
       toMs: 9,

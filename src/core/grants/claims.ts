@@ -2,6 +2,7 @@
  * Answers the claims of nodes. A task that is not certainly new gets the answer "doubtful". The node then asks again
  * with the full task id (`settle.ts`).
  */
+import { topicIndexOf } from "../identity.ts";
 import type { LeaderState } from "../leader-state.ts";
 import { FRESH_FLAG, NAMED_FLAG, Verdict, type ClaimBatch, type DoubtPage } from "../messages.ts";
 import { offsetAt } from "../offsets.ts";
@@ -150,7 +151,7 @@ function grantsAgain({ leader, peer, claim, table }: Asked, i: number, offset: n
 
 function testFresh({ leader, peer, claim, table, results }: Asked, fresh: number): void {
   if (fresh === 0) return;
-  leader.replica.ids.meetNew(freshPairs.subarray(0, 2 * fresh), freshSeen);
+  leader.replica.ids.meetNew(freshPairs.subarray(0, 2 * fresh), freshSeen, topicIndexOf(claim.pid));
   for (let j = 0; j < fresh; j++) {
     if (freshSeen[j] !== 0) continue;
     const i = freshIndex[j]!;

@@ -2,10 +2,11 @@
  * What the journal says about a task id (J5). The index finds rows by their hash. To compare the full ids, the leader
  * needs the journal record itself, and reads it again if it is not in memory.
  */
-import { End, Word, wordAt } from "../journal/ends.ts";
+import { Word, wordAt } from "../journal/ends.ts";
 import type { IndexedRow } from "../journal/id-index.ts";
+import type { Hang } from "../journal/open-hangs.ts";
 import { firstOfRow, type FirstRun, type JournalEntry, type JournalRows } from "../journal/rows.ts";
-import { type Incarnation, partitionOf, topicIndexOf, type PartitionId } from "../identity.ts";
+import { partitionOf, topicIndexOf, type PartitionId } from "../identity.ts";
 import type { LeaderState } from "../leader-state.ts";
 import { offsetAt } from "../offsets.ts";
 import { RecentMap } from "../recent-map.ts";
@@ -49,18 +50,9 @@ interface InRecord {
   readonly sinceDecided: Known | null;
   /** Only with a decision: the task's rows up to the parked record's, or all if that one is not here. */
   readonly untilDecided: readonly OverruledRow[];
-  /** The task's handlers that hang, and those that hung and have ended. */
-  readonly hangs: readonly Hang[];
 }
 
-interface Hang {
-  readonly pid: PartitionId;
-  readonly offset: number;
-  readonly on: Incarnation | null; // null if the handler has ended
-  readonly at: number; // the offset of the row's record in the journal
-}
-
-const LOST: InRecord = { all: "unknown", sinceDecided: null, untilDecided: [], hangs: [] };
+const LOST: InRecord = { all: "unknown", sinceDecided: null, untilDecided: [] };
 
 /** A record of the journal that is being read again, and the ids that will be looked up in it. */
 interface Reading {
@@ -100,18 +92,19 @@ export class PastRuns {
   /** `asker` waits for the answer if a record of the journal must be read first. Fills `overruled`. */
   of(asked: AskedId, asker: string, overruled: OverruledRow[] = []): Past {
     if (!this.isReady || !this.#leader.toldRows.isComplete(asked.pid)) return "wait";
-    let past: Known = "nothing";
+    const topic = topicIndexOf(asked.pid);
+    const hangs = this.#leader.replica.ids.hangs.of(topic, asked.hash.hi, asked.hash.lo, asked.id);
+    let past: Known = hangs.length === 0 ? "nothing" : "unknown";
     const hasDecision = asked.decided != null;
-    const rows = this.#leader.replica.ids.find(asked.hash.hi, asked.hash.lo);
+    const rows = this.#leader.replica.ids.find(asked.hash.hi, asked.hash.lo, topic);
     if (rows.length > 1) {
       // Without a person's decision (J8) the order does not matter, so records that are in memory come first.
       const mustRead = ({ offset }: IndexedRow): number => Number(!hasDecision && this.kept.at(offset) === undefined);
       rows.sort((a, b) => mustRead(a) - mustRead(b) || a.offset - b.offset);
     }
     let isOverruled = false;
-    let last = -1;
+    let last = NaN;
     const older: OverruledRow[] = [];
-    const hangs: Hang[] = [];
     for (const { offset, word } of rows) {
       if (offset === last) continue;
       if (!hasDecision && word === Word.failed) continue;
@@ -122,7 +115,6 @@ export class PastRuns {
         return "wait";
       }
       last = offset;
-      for (const hang of found.hangs) hangs.push(hang);
       for (const row of found.untilDecided) older.push(row);
       // A person's decision overrules the parked record's first row and all older rows. All newer rows count, also if the
       // parked record gets a second row later (J2).
@@ -134,14 +126,12 @@ export class PastRuns {
       }
       if (!hasDecision && typeof past === "object") return past;
     }
-    return hangs.some((hang) => this.#mayRun(hang, hangs)) ? "wait" : past;
+    return hangs.some((hang) => this.#mayRun(hang)) ? "wait" : past;
   }
 
   /** Whether the handler may still run (R23). */
-  #mayRun({ pid, offset, on, at }: Hang, all: readonly Hang[]): boolean {
+  #mayRun({ pid, on }: Hang): boolean {
     const { holders } = this.#leader;
-    const hasEnded = all.some((end) => end.on === null && end.pid === pid && end.offset === offset && end.at >= at);
-    if (on === null || hasEnded) return false;
     return this.#leader.connected(on) || !holders.isGone(on, pid);
   }
 
@@ -190,15 +180,11 @@ function findIn(entry: KeptRecord, { pid, hash, id, decided }: AskedId): InRecor
   let all: Known = "nothing";
   let sinceDecided: Known | null = null;
   const untilDecided: OverruledRow[] = [];
-  const hangs: Hang[] = [];
   for (const { rows, i } of found) {
     if (topicIndexOf(rows.pid) !== topicIndexOf(pid) || rows.ids[i] !== id) continue;
-    if (typeof all === "object" && decided == null) return { all, sinceDecided, untilDecided, hangs };
+    if (typeof all === "object" && decided == null) return { all, sinceDecided, untilDecided };
     const word = wordAt(rows.ends, i);
-    const end = rows.ends[i];
     const place = { pid: rows.pid, offset: offsetAt(rows.offsets, i) };
-    if (end === End.hanging) hangs.push({ ...place, on: entry.writer ?? "", at: entry.isBack ? 0 : entry.offset });
-    if (end === End.hangEnded) hangs.push({ ...place, on: null, at: entry.offset });
     const isDecided = place.pid === decided?.pid && place.offset === decided.offset;
     if (decided != null && sinceDecided === null) untilDecided.push({ ...place, word });
     if (isDecided && word !== Word.executed && !entry.isBack) sinceDecided ??= "nothing";
@@ -208,7 +194,7 @@ function findIn(entry: KeptRecord, { pid, hash, id, decided }: AskedId): InRecor
     all = stronger(all, said);
     if (sinceDecided !== null) sinceDecided = stronger(sinceDecided, said);
   }
-  return { all, sinceDecided, untilDecided, hangs };
+  return { all, sinceDecided, untilDecided };
 }
 
 /** J3: executed counts before unknown, and unknown before nothing. */

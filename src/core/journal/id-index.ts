@@ -2,157 +2,104 @@
  * Finds the rows of the journal for a task hash: where each row is, and what it says. An equal hash proves nothing, so
  * the full task id in the journal must be compared.
  *
- * The index has segments, and forgets the oldest one as a whole. Each is a hash table with open addressing.
+ * Each topic has its own window, and all share the budget `remember`. When it is used up, the topics with the most ids
+ * forget their oldest (J12).
  */
-import type { Word } from "./ends.ts";
+import type { EstimatedParameters } from "../../../native-ish/bloom.ts";
+import { type IndexedRow, ROW_BYTES } from "./id-segment.ts";
+import { type NewRows, TopicWindow } from "./topic-window.ts";
 
-/** How many full segments are kept. With the open one, the index has 100 to 125 % of the ids that it must remember. */
+export type { IndexedRow } from "./id-segment.ts";
+
+/** A topic's share fills this many segments. With the open one, it has 100 to 125 % of the ids that it must remember. */
 export const SEGMENTS_FULL = 4;
-const LOAD_MAX = 0.8;
-/**
- * Each segment keeps this many rows per hash and word: the first ones and the newest. So a task that comes again and
- * again does not fill the index. One row would not be enough, because other ids may have the same hash.
- */
-const SAME_MAX = 4;
-const ROOM_AT_FIRST = 8_192;
-const GROWTH = 4;
-const SLOT_WORDS = 3; // the two halves of the hash, and the place of the row with its word
-/** A place is the offset of a journal record minus `first` of the segment. */
-const PLACES_MAX = 2 ** 30;
-/**
- * `first` is this much lower than the offset of the segment's first row. After the journal lost records, rows with lower
- * offsets come (J10). They still fit into the segment.
- */
-const PLACES_BEFORE = 2 ** 20;
+/** A topic begins with a small segment, to save memory. */
+const IDS_AT_FIRST = 8_192;
+const GROWTH = 3;
 
-/** Memory of an index with all its segments, in bytes. */
+/** Memory of a full index, in bytes, if each task id has one row. */
 export function idIndexBytes(remember: number): number {
-  return ((SEGMENTS_FULL + 1) / SEGMENTS_FULL) * (remember / LOAD_MAX) * SLOT_WORDS * 4;
+  return ((SEGMENTS_FULL + 1) / SEGMENTS_FULL) * remember * ROW_BYTES;
 }
 
-export interface IndexedRow {
-  readonly offset: number; // of the journal record
-  readonly word: Word;
-}
-
-class Segment {
-  readonly first: number;
-  count = 0;
-  /** `touch` writes here, only so that the compiler does not remove its reads. */
-  touched = 0;
-  readonly #capacity: number;
-  #room: number;
-  #slots = 0;
-  #words = new Uint32Array(0);
-
-  /** `room`: for how many rows there is memory at first. */
-  constructor(first: number, capacity: number, room: number) {
-    this.first = first;
-    this.#capacity = capacity;
-    this.#room = Math.min(capacity, room);
-    this.#allocate();
-  }
-
-  #allocate(): void {
-    this.#slots = Math.ceil(this.#room / LOAD_MAX) + 1;
-    this.#words = new Uint32Array(SLOT_WORDS * this.#slots);
-  }
-
-  #grow(): void {
-    const old = this.#words;
-    this.#room = Math.min(this.#capacity, GROWTH * this.#room);
-    this.#allocate();
-    for (let from = 0; from < old.length; from += SLOT_WORDS) {
-      if (old[from + 2] === 0) continue;
-      let at = this.#slotOf(old[from + 1]!, old[from]!);
-      while (this.#words[at + 2] !== 0) at = this.#next(at);
-      for (let i = 0; i < SLOT_WORDS; i++) this.#words[at + i] = old[from + i]!;
-    }
-  }
-
-  /** Reads the slots of some hashes. The processor then fetches them from memory together, not one after another. */
-  touch(hashes: Uint32Array, from: number, to: number): void {
-    let sum = 0;
-    for (let i = from; i < to; i++) sum ^= this.#words[this.#slotOf(hashes[2 * i]!, hashes[2 * i + 1]!) + 2]!;
-    this.touched = sum;
-  }
-
-  add(hi: number, lo: number, place: number, word: Word): void {
-    if (this.count >= this.#room) this.#grow();
-    const words = this.#words;
-    const value = place * 4 + word;
-    let same = 0;
-    let at = this.#slotOf(hi, lo);
-    for (; words[at + 2] !== 0; at = this.#next(at)) {
-      if (words[at] !== lo || words[at + 1] !== hi || words[at + 2]! % 4 !== word) continue;
-      if (words[at + 2] !== value && ++same < SAME_MAX) continue;
-      words[at + 2] = value;
-      return;
-    }
-    words[at] = lo;
-    words[at + 1] = hi;
-    words[at + 2] = value;
-    this.count++;
-  }
-
-  find(hi: number, lo: number, into: IndexedRow[]): void {
-    const words = this.#words;
-    for (let at = this.#slotOf(hi, lo); words[at + 2] !== 0; at = this.#next(at)) {
-      if (words[at] !== lo || words[at + 1] !== hi) continue;
-      const value = words[at + 2]!;
-      into.push({ offset: this.first + Math.floor(value / 4), word: (value % 4) as Word });
-    }
-  }
-
-  #slotOf(hi: number, lo: number): number {
-    const mixed = (Math.imul(hi ^ (lo >>> 15), 0x9e3779b1) ^ lo) >>> 0;
-    return SLOT_WORDS * Math.floor((mixed / 2 ** 32) * this.#slots);
-  }
-
-  #next(at: number): number {
-    return at + SLOT_WORDS === this.#words.length ? 0 : at + SLOT_WORDS;
-  }
+export interface WindowSize {
+  readonly topic: number;
+  readonly ids: number;
+  /** How many task ids a topic may keep now. If it has so many, each new id pushes an old one out. */
+  readonly share: number;
+  /** The oldest journal record that the window covers, and when it was written. */
+  readonly offset: number;
+  readonly atMs: number;
 }
 
 export class IdIndex {
-  /** How many segments were opened. A row is forgotten when SEGMENTS_FULL + 1 further segments have been opened. */
-  opened = 0;
-  readonly #capacity: number;
-  #segments: Segment[] = [];
+  readonly #remember: number;
+  readonly #filter: EstimatedParameters;
+  readonly #windows = new Map<number, TopicWindow>();
 
-  constructor(remember: number) {
-    this.#capacity = Math.ceil(remember / SEGMENTS_FULL);
+  constructor(remember: number, filter: EstimatedParameters) {
+    this.#remember = remember;
+    this.#filter = filter;
   }
 
   get count(): number {
-    return this.#segments.reduce((sum, { count }) => sum + count, 0);
+    return this.#windows.values().reduce((sum, { count }) => sum + count, 0);
   }
 
-  /** Makes `add` faster for the hashes from index `from` up to, but not including, `to`. */
-  prepare(hashes: Uint32Array, from: number, to: number): void {
-    this.#segments.at(-1)?.touch(hashes, from, to);
+  get sizes(): readonly WindowSize[] {
+    const share = this.#share();
+    return [...this.#windows].map(([topic, { count, from }]) => ({ topic, ids: count, share, ...from }));
   }
 
-  /** `offset`: the journal record that has the row. Returns whether a new segment was opened. */
-  add(hi: number, lo: number, offset: number, word: Word): boolean {
-    let open = this.#segments.at(-1);
-    const place = open === undefined ? -1 : offset - open.first;
-    const isNew = open === undefined || open.count >= this.#capacity || place < 0 || place >= PLACES_MAX;
-    if (isNew) {
-      // The first segment starts small to save memory. Later ones start at full size, because growing takes time.
-      const first = Math.max(0, offset - PLACES_BEFORE);
-      open = new Segment(first, this.#capacity, this.opened === 0 ? ROOM_AT_FIRST : this.#capacity);
-      this.opened++;
-      this.#segments = [...this.#segments.slice(-SEGMENTS_FULL), open];
+  /** Of the topic whose filters are wrong most often. */
+  get falsePositiveRate(): number {
+    return this.#windows.values().reduce((most, { falsePositiveRate }) => Math.max(most, falsePositiveRate), 0);
+  }
+
+  add(topic: number, rows: NewRows): void {
+    let window = this.#windows.get(topic);
+    if (window === undefined) this.#windows.set(topic, (window = new TopicWindow(this.#filter)));
+    for (let i = window.add(rows, 0); 2 * i < rows.hashes.length; i = window.add(rows, i)) {
+      const share = this.#share();
+      const segmentIds = Math.ceil(share / SEGMENTS_FULL);
+      for (const each of this.#windows.values()) each.keep(share, segmentIds);
+      window.open(Math.min(segmentIds, this.#growthOf(window)), { offset: rows.offsetAt(i), atMs: rows.timeAt(i) });
     }
-    open!.add(hi, lo, offset - open!.first, word);
-    return isNew;
   }
 
-  /** Returns all rows with this hash, the newest segment first. */
-  find(hi: number, lo: number): IndexedRow[] {
+  /** Segments grow with their topic. But the open segments of all topics together must stay small, because they are empty. */
+  #growthOf({ count }: TopicWindow): number {
+    const even = this.#remember / SEGMENTS_FULL / this.#windows.size;
+    return Math.ceil(Math.max(IDS_AT_FIRST, count / SEGMENTS_FULL, Math.min(GROWTH * count, even)));
+  }
+
+  /** Topics with few ids keep them all. The others get equal shares of the rest. */
+  #share(): number {
+    const counts = [...this.#windows.values()].map(({ count }) => count).sort((a, b) => a - b);
+    let left = this.#remember;
+    for (const [i, count] of counts.entries()) {
+      const share = Math.ceil(left / (counts.length - i));
+      if (count >= share || i === counts.length - 1) return Math.max(1, share);
+      left -= count;
+    }
+    return left;
+  }
+
+  lostFrom(offset: number): void {
+    for (const window of this.#windows.values()) window.lostFrom(offset);
+  }
+
+  /** Sets `seenOut[i]` to 1 if the filters know hash `i`. Without `topic`, it asks those of all topics. */
+  markSeen(hashes: Uint32Array, seenOut: Uint8Array, topic?: number): void {
+    if (topic !== undefined) this.#windows.get(topic)?.markSeen(hashes, seenOut);
+    else for (const window of this.#windows.values()) window.markSeen(hashes, seenOut);
+  }
+
+  /** Returns all rows with this hash. Without `topic`, it searches all topics. */
+  find(hi: number, lo: number, topic?: number): IndexedRow[] {
     const found: IndexedRow[] = [];
-    for (let i = this.#segments.length - 1; i >= 0; i--) this.#segments[i]!.find(hi, lo, found);
+    if (topic !== undefined) this.#windows.get(topic)?.find(hi, lo, found);
+    else for (const window of this.#windows.values()) window.find(hi, lo, found);
     return found;
   }
 }

@@ -1,21 +1,25 @@
 /**
- * What this node remembers of task ids: a Bloom filter that says whether an id was seen, and an index of the journal's
- * rows. Every node builds both from the grants and the journal.
+ * What this node remembers of task ids: Bloom filters that say whether an id was seen, an index of the journal's rows, and
+ * the handlers that hang. Every node builds them from the grants and the journal.
  *
- * GUARANTEE: every id in the index is in the filter. So an id that the filter does not know has no row in the index.
+ * GUARANTEE: each segment of the index has a filter with all its ids. So an id that `meetNew` calls new has no row in the
+ * index, and no handler that hangs.
  */
 import { BloomFilter } from "../../../native-ish/bloom.ts";
+import { topicIndexOf } from "../identity.ts";
 import { filterParameters } from "../replication/filter-size.ts";
 import { RecentMap } from "../recent-map.ts";
 import type { FilterSettings } from "../settings.ts";
 import { wordAt, type Word } from "./ends.ts";
-import { IdIndex, type IndexedRow } from "./id-index.ts";
+import { IdIndex, type IndexedRow, type WindowSize } from "./id-index.ts";
+import { OpenHangs } from "./open-hangs.ts";
 import type { JournalEntry, JournalRows, ListedIds, RowsEnd } from "./rows.ts";
+import { timeBetween } from "./topic-window.ts";
 
 /** The node remembers when each of the newest journal records was written, up to this many records. */
 export const TIMES_MAX = 32_768;
-/** The index reads the slots of this many rows ahead. */
-const PREPARED_ROWS = 64;
+/** The filter of grants has two generations. Each has this part of `capacityPerGeneration`, and is filled to 80 %. */
+const GRANTS_PART = 1 / 4;
 
 export class IdMemory {
   /** The index has every row of the journal below this offset. */
@@ -25,17 +29,18 @@ export class IdMemory {
   /** Records that the journal lost and has again. Each key is the record's old offset and its time. */
   readonly #formerPlaces = new RecentMap<string, true>(TIMES_MAX);
   readonly #index: IdIndex;
-  readonly #filter: BloomFilter;
+  readonly hangs = new OpenHangs();
+  /** The task ids of the newest grants, of all topics. Until an id has a row, the grant table knows it too (J4). */
+  readonly #grants: BloomFilter;
 
   constructor(settings: FilterSettings) {
-    this.#index = new IdIndex(settings.remember);
-    const { blocks, k, seed } = filterParameters(settings);
-    this.#filter = new BloomFilter({
-      blocks,
-      k,
-      seed,
-      generationsMax: settings.generations,
-      capacity: settings.capacityPerGeneration,
+    const parameters = filterParameters(settings);
+    this.#index = new IdIndex(settings.remember, parameters);
+    this.#grants = new BloomFilter({
+      ...parameters,
+      blocks: Math.ceil(GRANTS_PART * parameters.blocks),
+      generationsMax: 2,
+      capacity: Math.ceil(0.8 * GRANTS_PART * settings.capacityPerGeneration),
       openGenerationId: 1,
     });
   }
@@ -44,49 +49,72 @@ export class IdMemory {
     return this.#index.count;
   }
 
-  /** How many segments of the index were opened; see `IdIndex`. */
-  get segments(): number {
-    return this.#index.opened;
+  /** One entry for each topic that has task ids. */
+  get windows(): readonly WindowSize[] {
+    return this.#index.sizes;
   }
 
-  /** The filter's fill, and its expected share of wrong hits. */
+  /** A node that reads the journal from this offset on gets the same windows, and knows the same hangs. */
+  get neededFrom(): number {
+    return this.windows.reduce((from, { offset }) => Math.min(from, offset), Math.min(this.readTo, this.hangs.from));
+  }
+
+  /** The fill of the filter of grants, and the expected share of wrong hits in all filters that a task meets. */
   get outlook(): { readonly fill: number; readonly falsePositiveRate: number } {
-    return this.#filter.outlook();
+    const { fill, falsePositiveRate } = this.#grants.outlook();
+    return { fill, falsePositiveRate: falsePositiveRate + this.#index.falsePositiveRate };
   }
 
   has(hi: number, lo: number): boolean {
-    return this.#filter.has(hi, lo);
+    const [pair, seen] = [Uint32Array.of(hi, lo), new Uint8Array(1)];
+    this.#grants.hasMany(pair, seen);
+    this.#markKnown(pair, seen);
+    return seen[0] !== 0;
   }
 
-  /** Adds an id to the filter. Returns whether the filter knew it. */
+  /** Adds an id to the filter of grants. Returns whether this filter knew it. */
   meet(hi: number, lo: number): boolean {
-    return this.#filter.testAndAdd(hi, lo);
+    return this.#grantsWithRoom().testAndAdd(hi, lo);
   }
 
   meetMany(pairs: Uint32Array): void {
-    this.#filter.addMany(pairs);
+    this.#grantsWithRoom().addMany(pairs);
   }
 
-  /** Like `meet`, for many ids. Writes a byte per id: 0 if the id is certainly new. */
-  meetNew(pairs: Uint32Array, seenOut: Uint8Array): void {
-    this.#filter.testAndAddMany(pairs, seenOut);
+  /** Like `meet` for many ids of one topic, but asks all filters. Writes a byte per id: 0 if the id is certainly new. */
+  meetNew(pairs: Uint32Array, seenOut: Uint8Array, topic: number): void {
+    this.#grantsWithRoom().testAndAddMany(pairs, seenOut);
+    this.#markKnown(pairs, seenOut, topic);
   }
 
-  /** Like `meetNew`, but compares with the newest ids only. Returns how many ids are new. */
+  /** Like `meetNew`, but compares with the newest grants only. Returns how many ids are new. */
   hear(pairs: Uint32Array, seenOut: Uint8Array): number {
-    return this.#filter.testAndAddOpenMany(pairs, seenOut);
+    return this.#grantsWithRoom().testAndAddOpenMany(pairs, seenOut);
   }
 
-  find(hi: number, lo: number): IndexedRow[] {
-    return this.#index.find(hi, lo);
+  #grantsWithRoom(): BloomFilter {
+    if (this.#grants.isFull) this.#grants.rotate(this.#grants.openGenerationId + 1);
+    return this.#grants;
+  }
+
+  #markKnown(pairs: Uint32Array, seenOut: Uint8Array, topic?: number): void {
+    this.#index.markSeen(pairs, seenOut, topic);
+    this.hangs.markSeen(pairs, seenOut);
+  }
+
+  /** Without `topic`, it searches all topics. */
+  find(hi: number, lo: number, topic?: number): IndexedRow[] {
+    return this.#index.find(hi, lo, topic);
   }
 
   /** Takes the next records of the journal. `next`: the node has read the journal up to this offset. */
   read(entries: readonly JournalEntry[], next: number, skipped = false): void {
     if (next < this.readTo) this.#loses(next);
     if (skipped) this.#times.clear();
-    for (const { offset, atMs, rows, formerOffset } of entries) {
-      for (const some of rows) if (some.hashes.length > 0) this.#add(offset, some);
+    for (const entry of entries) {
+      const { offset, atMs, rows, formerOffset } = entry;
+      for (const some of rows) if (some.hashes.length > 0) this.#add(entry, some);
+      this.hangs.read(entry);
       this.#times.set(offset, atMs);
       if (formerOffset !== undefined) this.#formerPlaces.set(`${formerOffset} ${atMs}`, true);
     }
@@ -94,17 +122,21 @@ export class IdMemory {
   }
 
   #loses(from: number): void {
+    this.#index.lostFrom(from);
     const known = this.#times.entries();
     this.#times.clear();
     for (const [offset, atMs] of known) if (offset < from) this.#times.set(offset, atMs);
   }
 
   /** Like `read`, but takes a list of the task ids instead of the records. */
-  readList({ from, hashes, rows }: ListedIds, next: number): void {
+  readList({ from, to, topics, hangs }: ListedIds, next: number): void {
     this.#times.clear();
-    this.#filter.addMany(hashes);
-    for (let i = 0; i < rows.length; i++)
-      this.#addRow(hashes, i, from + Math.floor(rows[i]! / 4), (rows[i]! % 4) as Word);
+    for (const { topic, hashes, rows } of topics) {
+      const offsetAt = (i: number): number => from.offset + Math.floor(rows[i]! / 4);
+      const timeAt = (i: number): number => timeBetween(from, to, offsetAt(i));
+      this.#index.add(topic, { hashes, offsetAt, wordAt: (i) => (rows[i]! % 4) as Word, timeAt });
+    }
+    for (const entry of hangs) this.hangs.read(entry);
     this.readTo = next;
   }
 
@@ -119,17 +151,8 @@ export class IdMemory {
     return this.#times.get(end - 1) === atMs || this.#formerPlaces.get(`${end - 1} ${atMs}`) === true;
   }
 
-  #add(offset: number, { hashes, ends }: JournalRows): void {
-    this.#filter.addMany(hashes);
-    for (let i = 0; 2 * i < hashes.length; i++) this.#addRow(hashes, i, offset, wordAt(ends, i));
-  }
-
-  #addRow(hashes: Uint32Array, i: number, offset: number, word: Word): void {
-    if (i % PREPARED_ROWS === 0) this.#index.prepare(hashes, i, Math.min(i + PREPARED_ROWS, hashes.length / 2));
-    if (hashes[2 * i] === 0 && hashes[2 * i + 1] === 0) return; // the node that wrote the row had forgotten the id
-    if (!this.#index.add(hashes[2 * i]!, hashes[2 * i + 1]!, offset, word)) return;
-    // The filter forgets its oldest generation when the index forgets its oldest segment.
-    this.#filter.rotate(this.#filter.openGenerationId + 1);
-    this.#filter.addMany(hashes);
+  #add({ offset, atMs }: JournalEntry, { pid, hashes, ends }: JournalRows): void {
+    const rows = { hashes, offsetAt: () => offset, wordAt: (i: number) => wordAt(ends, i), timeAt: () => atMs };
+    this.#index.add(topicIndexOf(pid), rows);
   }
 }

@@ -1,5 +1,6 @@
 import type { Incarnation, PartitionId } from "../identity.ts";
 import type { Offsets } from "../messages.ts";
+import { offsetAt, packAnyOrder } from "../offsets.ts";
 import { End } from "./ends.ts";
 
 /**
@@ -60,6 +61,32 @@ export function firstOfRow({ ends, firsts }: Pick<JournalRows, "ends" | "firsts"
   return firstAt(firsts, index);
 }
 
+/** Returns the rows with these indexes, which must rise. */
+export function someRows(rows: JournalRows, indexes: readonly number[]): JournalRows {
+  const pick = (column: ArrayLike<number>): number[] => (column.length === 0 ? [] : indexes.map((i) => column[i]!));
+  const pairs = (column: Uint32Array): Uint32Array =>
+    Uint32Array.from(column.length === 0 ? [] : indexes.flatMap((i) => [column[2 * i]!, column[2 * i + 1]!]));
+  const firsts: number[] = [];
+  const picked = new Set(indexes);
+  let before = 0;
+  for (const [i, end] of rows.ends.entries()) {
+    const first = hasFirst(end) ? firstAt(rows.firsts, before++) : null;
+    if (first !== null && picked.has(i)) addFirst(firsts, first);
+  }
+  return {
+    pid: rows.pid,
+    offsets: packAnyOrder(Float64Array.from(indexes, (i) => offsetAt(rows.offsets, i))),
+    ends: Uint8Array.from(pick(rows.ends)),
+    attempts: Uint8Array.from(pick(rows.attempts)),
+    runMs: Uint32Array.from(pick(rows.runMs)),
+    agoMs: Uint32Array.from(pick(rows.agoMs)),
+    hashes: pairs(rows.hashes),
+    payloads: pairs(rows.payloads),
+    ids: indexes.map((i) => rows.ids[i] ?? ""),
+    firsts: Float64Array.from(firsts),
+  };
+}
+
 /** J4: all committed tasks with an id have their rows in the journal before the offset `end`. */
 export interface RowsEnd {
   readonly end: number;
@@ -82,9 +109,18 @@ export interface JournalEntry {
 
 /** The task ids of many journal records. A starting node gets these instead of the records. */
 export interface ListedIds {
-  readonly from: number; // the offset of the first of these records
-  readonly hashes: Uint32Array; // 2 per task id
-  /** One number per task id: 4 × (the record's offset − `from`) + the `Word` of the row. */
+  /** The first and the last of these records. */
+  readonly from: Pick<JournalEntry, "offset" | "atMs">;
+  readonly to: Pick<JournalEntry, "offset" | "atMs">;
+  readonly topics: readonly ListedTopic[];
+  /** The records that say that a handler hangs, or that it has ended. */
+  readonly hangs: readonly JournalEntry[];
+}
+
+export interface ListedTopic {
+  readonly topic: number;
+  readonly hashes: Uint32Array; // 2 per task id; never empty
+  /** One number per task id: 4 × (the record's offset − the offset of `from`) + the `Word` of the row. */
   readonly rows: Uint32Array;
 }
 

@@ -10,15 +10,11 @@ import type { MemberState } from "./state.ts";
 import { State, type TaskName } from "./task-life.ts";
 import type { PartitionWindow } from "./window.ts";
 
-/**
- * The row `hanging` is written again at least this often, before Kafka deletes its journal record. It is not enough to
- * count the index's segments: rows without a task id open no segment, but they fill the journal too.
- */
+/** The row `hanging` is written again this often. A hang that nobody repeats ends after `HANG_KEPT_MS`. */
 const TOLD_EVERY_MS = 300_000;
 
 interface Hanging extends TaskName {
-  /** How many segments the index had opened when the row `hanging` was last written; -1 if it never was. */
-  toldIn: number;
+  /** When the row `hanging` was last written; Infinity if it never was. */
   toldAt: number;
   overAt: number;
   readonly since: number;
@@ -46,13 +42,7 @@ class HangingHandlers {
     const isHere = window?.stateOf(offset) === State.executing;
     const { hashHi, hashLo, id } = this.#state.retained.get(pid, offset) ?? { hashHi: 0, hashLo: 0, id: null };
     const name = isHere ? window.nameOf(offset) : { pid, offset, hashHi, hashLo, id };
-    this.#tasks.set(`${pid}:${offset}`, {
-      ...name,
-      toldIn: -1,
-      toldAt: 0,
-      overAt: Infinity,
-      since: this.#state.ctx.now,
-    });
+    this.#tasks.set(`${pid}:${offset}`, { ...name, toldAt: Infinity, overAt: Infinity, since: this.#state.ctx.now });
     if (isHere) this.#moves(window, offset);
   }
 
@@ -83,12 +73,7 @@ class HangingHandlers {
 
   told(pid: PartitionId, offset: number): void {
     const task = this.#tasks.get(`${pid}:${offset}`);
-    if (task !== undefined) this.#noteTold(task);
-  }
-
-  #noteTold(task: Hanging): void {
-    task.toldIn = this.#state.ids.segments;
-    task.toldAt = this.#state.ctx.now;
+    if (task !== undefined) task.toldAt = this.#state.ctx.now;
   }
 
   ended(pid: PartitionId, offset: number): void {
@@ -100,13 +85,11 @@ class HangingHandlers {
 
   /** When `effectSettleMs` has passed after the handler's end, the check can find out what the handler did. */
   turn(): void {
-    const { ctx, ids, rows } = this.#state;
+    const { ctx, rows } = this.#state;
     for (const [key, task] of this.#tasks) {
-      const isTold = task.toldIn >= 0;
-      // The cell remembers only the newest task ids, so the row is written again before it is forgotten.
-      const isOld = ids.segments > task.toldIn + 1 || ctx.now >= task.toldAt + TOLD_EVERY_MS;
-      if (task.overAt === Infinity && isTold && isOld) {
-        this.#noteTold(task);
+      const isTold = task.toldAt !== Infinity;
+      if (task.overAt === Infinity && ctx.now >= task.toldAt + TOLD_EVERY_MS) {
+        task.toldAt = ctx.now;
         rows.endedAs(task, End.hanging);
       }
       if (task.overAt > ctx.now || !this.#isSettled(task)) continue;

@@ -45,6 +45,9 @@ interface Connected {
   readonly cluster: Promise<Cluster>;
 }
 
+/** By task log: the topics about whose hidden settings it has warned. A node asks for the journal's every minute. */
+const HIDDEN_TOPICS = new WeakMap<object, Set<string>>();
+
 export class KafkaAdmin implements TaskAdmin {
   readonly #options: KafkaTaskLogOptions;
   readonly #name: string;
@@ -91,8 +94,12 @@ export class KafkaAdmin implements TaskAdmin {
 
   async describeDurability(topics: readonly string[]): Promise<ReadonlyMap<string, TopicDurability>> {
     const described = [...(await this.#ask("describing topics failed", (cluster) => describeTopics(cluster, topics)))];
-    for (const [reason, hidden] of Map.groupBy(described, ([, { hiddenBecause }]) => hiddenBecause)) {
+    const warned = HIDDEN_TOPICS.get(this.#options) ?? new Set<string>();
+    HIDDEN_TOPICS.set(this.#options, warned);
+    const news = described.filter(([name]) => !warned.has(name));
+    for (const [reason, hidden] of Map.groupBy(news, ([, { hiddenBecause }]) => hiddenBecause)) {
       if (reason === "") continue;
+      for (const [name] of hidden) warned.add(name);
       const names = hidden.map(([name]) => name).join(", ");
       this.#options.onWarning(
         `the settings of ${names} cannot be read, so no warning comes if they lose records: ${reason}`,

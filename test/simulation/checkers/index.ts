@@ -29,6 +29,7 @@ import { nothingBeforeItsTime } from "./run-at.ts";
 import { failingTopicsSlowDown, withinItsShare } from "./topics.ts";
 import { oldEpochsRefused, oneGrant, oneLeader, startsAreGranted, tableNamesHolders } from "./tokens.ts";
 import { healthyTasksStart, neverStalled } from "./waits.ts";
+import { keepsItsShare } from "./windows.ts";
 
 type Row = readonly [id: string, invariant: string, checker: ObserverFactory];
 
@@ -92,6 +93,7 @@ export const invariants: readonly Row[] = [
   ["J3", "a task is not given to a node when the journal says that it was executed", executedIsExecuted],
   ["J4", "the leader's index has every task with an id that the watermark has passed", indexTakesOver],
   ["J5", "one record of a task is given at a time", oneRecordPerId],
+  ["J12", "a topic keeps its share of the duplicate window", keepsItsShare],
   ["R9", "a lease is counted from its report, and no older grant starts under a new lease", leasesRunFromTheReport],
   ["R11", "a released entry keeps what its holder said", answersAreTrue],
   ["R12", "a node that counts as gone cannot run anything", goneIsGone],

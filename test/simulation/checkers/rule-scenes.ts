@@ -5,7 +5,7 @@ import { State } from "../../../src/core/member/task-life.ts";
 import { DIRTY_FLAG, FREE_FLAG, type AnswerItem, type ReportMessage } from "../../../src/core/messages.ts";
 import type { Ranges } from "../../../src/core/ranges.ts";
 import { metadataOf } from "../../core/one-member.ts";
-import { offsetsOf } from "../../core/support.ts";
+import { offsetsOf, ONE_ROW } from "../../core/support.ts";
 import { deltaTo, entryOf, executeOf, resultOf, type Bench, type BenchNode } from "./bench.ts";
 
 /** Plays a situation in which the invariant is broken if `isBad`, and kept otherwise. */
@@ -103,6 +103,12 @@ export const ruleScenes: Readonly<Record<string, Scene>> = {
     bench.pass(10);
     a.core.replica.table.partition(0).write(1, 1, 1, 8, 0, 0, 0, 1, 1);
     bench.tick(a, deltaTo(b, 1, [entryOf(1, b, 8)]));
+  },
+  "J12: a node forgets the only task id of a topic": (bench, isBad) => {
+    const a = bench.node("a");
+    const entries = [{ offset: 0, atMs: 0, rows: [{ ...ONE_ROW, hashes: Uint32Array.of(1, 1), ids: ["x"] }] }];
+    if (!isBad) a.core.replica.ids.read(entries, 1);
+    bench.step(a, { type: "journal-read", entries, next: 1 });
   },
   "J5: a record is given while a node holds another record of the same task": (bench, isBad) => {
     const [a, b] = [bench.node("a"), bench.node("b")];

@@ -63,6 +63,11 @@ const rows: readonly Row[] = [
     },
   },
   {
+    id: "j12-share",
+    bug: "a topic with new task ids pushes out those of another topic",
+    overrides: { newPartitions: 2, partitions: 4, headerIds: 1, remember: 50 },
+  },
+  {
     id: "j5-set-aside-unclear",
     bug: "a task runs unchecked although another record of it was parked",
     overrides: { headerIds: 1, duplicateIds: 0.6, hasCheck: false, onUnknown: "park" },

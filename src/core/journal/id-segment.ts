@@ -1,0 +1,200 @@
+/**
+ * A part of one topic's duplicate window: a hash table with open addressing, and a Bloom filter of the same task ids. It
+ * is forgotten as a whole.
+ */
+import { BLOCK_BITS, BloomFilter, type EstimatedParameters } from "../../../native-ish/bloom.ts";
+import type { Word } from "./ends.ts";
+
+const LOAD_MAX = 0.8;
+const SLOT_WORDS = 3; // the two halves of the hash, and the place of the row with its word
+export const ROW_BYTES = (4 * SLOT_WORDS) / LOAD_MAX;
+/**
+ * A segment keeps this many rows per hash and word: the first ones and the newest. So a task that comes again and again
+ * does not fill it. One row would not be enough, because other ids may have the same hash.
+ */
+const SAME_MAX = 4;
+const ROWS_PER_ID_MAX = 3 * SAME_MAX;
+/** A place is the offset of a journal record minus `first` of the segment. */
+export const PLACES_MAX = 2 ** 30;
+/** The slot of a row that has moved to a newer segment. It has no word, and searches go on behind it. */
+const MOVED = 4;
+const FILTER_SLACK = 1.125;
+
+export interface IndexedRow {
+  readonly offset: number; // of the journal record
+  readonly word: Word;
+}
+
+/** A record of the journal, and when it was written. */
+export interface JournalPoint {
+  readonly offset: number;
+  readonly atMs: number;
+}
+
+export interface SegmentSize {
+  readonly ids: number;
+  readonly rows: number;
+  readonly first: number; // the lowest offset that a row can have
+  readonly filter: EstimatedParameters;
+}
+
+export class IdSegment {
+  readonly capacity: number;
+  /** Whoever calls `add` must put the hash into this filter too. */
+  readonly filter: BloomFilter;
+  /** Where the segment begins and ends in the journal. Rows that moved here can be older than `from`. */
+  from: JournalPoint;
+  to: JournalPoint;
+  ids = 0;
+  rows = 0;
+  /** Limits for the offsets of all rows. */
+  lowest = Infinity;
+  highest = -Infinity;
+  /** `touch` writes here, only so that the compiler does not remove its reads. */
+  touched = 0;
+  readonly #first: number;
+  readonly #room: number;
+  readonly #slots: number;
+  readonly #words: Uint32Array;
+
+  constructor({ ids, rows, first, filter: { bitsPerKey, k, seed } }: SegmentSize, from: JournalPoint) {
+    this.capacity = ids;
+    this.from = this.to = from;
+    this.#first = first;
+    this.#room = rows;
+    this.#slots = Math.ceil((rows + ROWS_PER_ID_MAX) / LOAD_MAX) + 1;
+    this.#words = new Uint32Array(SLOT_WORDS * this.#slots);
+    const blocks = Math.ceil((FILTER_SLACK * ids * bitsPerKey) / BLOCK_BITS);
+    this.filter = new BloomFilter({ blocks, k, seed, generationsMax: 1, capacity: ids, openGenerationId: 0 });
+  }
+
+  /** If it is not full, it has room for one more task id with all its rows. */
+  get isFull(): boolean {
+    return this.ids >= this.capacity || this.rows >= this.#room;
+  }
+
+  beginsAt(point: JournalPoint): void {
+    this.from = point;
+  }
+
+  endsAt(point: JournalPoint): void {
+    this.to = point;
+  }
+
+  fits(offset: number): boolean {
+    return offset >= this.#first && offset < this.#first + PLACES_MAX;
+  }
+
+  /** Reads the slots of some hashes. The processor then fetches them from memory together, not one after another. */
+  touch(hashes: Uint32Array, from: number, to: number): void {
+    let sum = 0;
+    for (let i = from; i < to; i++) sum ^= this.#words[this.#slotOf(hashes[2 * i]!, hashes[2 * i + 1]!) + 2]!;
+    this.touched = sum;
+  }
+
+  add(hi: number, lo: number, offset: number, word: Word): void {
+    const words = this.#words;
+    const value = (offset - this.#first) * 4 + word;
+    if (offset < this.lowest) this.lowest = offset;
+    if (offset > this.highest) this.highest = offset;
+    let isKnown = false;
+    let same = 0;
+    let newest = -1;
+    let at = this.#slotOf(hi, lo);
+    for (; words[at + 2] !== 0; at = this.#next(at)) {
+      if (words[at] !== lo || words[at + 1] !== hi || words[at + 2] === MOVED) continue;
+      if (words[at + 2] === value) return;
+      isKnown = true;
+      if (words[at + 2]! % 4 !== word) continue;
+      if (same++ === 0 || words[at + 2]! > words[newest + 2]!) newest = at;
+    }
+    if (same >= SAME_MAX) {
+      words[newest + 2] = value;
+      return;
+    }
+    words[at] = lo;
+    words[at + 1] = hi;
+    words[at + 2] = value;
+    this.rows++;
+    if (!isKnown) this.ids++;
+  }
+
+  find(hi: number, lo: number, into: IndexedRow[]): void {
+    for (let at = this.#slotOf(hi, lo); this.#words[at + 2] !== 0; at = this.#next(at))
+      if (this.#has(at, hi, lo)) into.push({ offset: this.#offsetAt(at), word: this.#wordAt(at) });
+  }
+
+  /** Moves all rows with this hash into `newer`. */
+  move(hi: number, lo: number, newer: IdSegment): void {
+    const before = this.rows;
+    for (let at = this.#slotOf(hi, lo); this.#words[at + 2] !== 0; at = this.#next(at)) {
+      if (!this.#has(at, hi, lo)) continue;
+      newer.add(hi, lo, this.#offsetAt(at), this.#wordAt(at));
+      this.#words[at + 2] = MOVED;
+      this.rows--;
+    }
+    if (this.rows < before) this.ids--;
+  }
+
+  /** Returns from which offset on `count` task ids have a row, and how many ids and rows these are with ties. */
+  newest(count: number): { readonly from: number; readonly ids: number; readonly rows: number } {
+    const offsets: number[] = [];
+    const rows = new Float64Array(this.rows);
+    let i = 0;
+    for (let at = 0; at < this.#words.length; at += SLOT_WORDS) {
+      if (this.#words[at + 2]! % 4 === 0) continue;
+      const newest = this.#newestLike(at);
+      rows[i++] = this.#offsetAt(newest);
+      if (newest === at) offsets.push(this.#offsetAt(at));
+    }
+    const from = Float64Array.from(offsets).sort().at(-count)!;
+    const isKept = (offset: number): boolean => offset >= from;
+    return { from, ids: offsets.filter(isKept).length, rows: rows.filter(isKept).length };
+  }
+
+  /** Copies the task ids that have a row at offset `from` or later into `other` and its filter. */
+  copyTo(other: IdSegment, from = -Infinity): void {
+    const words = this.#words;
+    const hashes = new Uint32Array(2 * this.rows);
+    let end = 0;
+    for (let at = 0; at < words.length; at += SLOT_WORDS) {
+      if (words[at + 2]! % 4 === 0) continue;
+      if (this.#offsetAt(at) < from && this.#offsetAt(this.#newestLike(at)) < from) continue;
+      other.add(words[at + 1]!, words[at]!, this.#offsetAt(at), this.#wordAt(at));
+      hashes[end++] = words[at + 1]!;
+      hashes[end++] = words[at]!;
+    }
+    other.filter.addMany(hashes.subarray(0, end));
+  }
+
+  /** Returns the slot of the newest row that has the same hash as this slot. */
+  #newestLike(slot: number): number {
+    const words = this.#words;
+    const [hi, lo] = [words[slot + 1]!, words[slot]!];
+    let newest = slot;
+    for (let at = this.#slotOf(hi, lo); words[at + 2] !== 0; at = this.#next(at))
+      if (this.#has(at, hi, lo) && words[at + 2]! > words[newest + 2]!) newest = at;
+    return newest;
+  }
+
+  #has(at: number, hi: number, lo: number): boolean {
+    return this.#words[at] === lo && this.#words[at + 1] === hi && this.#words[at + 2] !== MOVED;
+  }
+
+  #offsetAt(at: number): number {
+    return this.#first + Math.floor(this.#words[at + 2]! / 4);
+  }
+
+  #wordAt(at: number): Word {
+    return (this.#words[at + 2]! % 4) as Word;
+  }
+
+  #slotOf(hi: number, lo: number): number {
+    const mixed = (Math.imul(hi ^ (lo >>> 15), 0x9e3779b1) ^ lo) >>> 0;
+    return SLOT_WORDS * Math.floor((mixed / 2 ** 32) * this.#slots);
+  }
+
+  #next(at: number): number {
+    return at + SLOT_WORDS === this.#words.length ? 0 : at + SLOT_WORDS;
+  }
+}

@@ -1,0 +1,100 @@
+/** The handlers of which the journal says that they hang, and not yet that they have ended (R23). */
+import { type Incarnation, type PartitionId, topicIndexOf } from "../identity.ts";
+import { offsetAt } from "../offsets.ts";
+import { End } from "./ends.ts";
+import type { JournalEntry, JournalRows } from "./rows.ts";
+
+/** A process repeats the row of its hang every few minutes. If no row came for this long, the process is gone. */
+export const HANG_KEPT_MS = 86_400_000;
+const SWEEP_MS = HANG_KEPT_MS / 24;
+
+/** The newest row about one handler. */
+interface Told {
+  readonly pid: PartitionId;
+  readonly offset: number;
+  readonly id: string | null;
+  readonly hi: number;
+  /** null if the handler has ended. The end is kept, because a repaired journal can have the hang after it (J10). */
+  readonly on: Incarnation | null;
+  readonly row: Pick<JournalEntry, "offset" | "atMs">;
+  /** By this node's clock, because the clock in a row can be wrong. */
+  readonly readAt: number;
+}
+
+export type Hang = Told & { readonly on: Incarnation };
+
+export class OpenHangs {
+  /** By the lower half of the task's hash. */
+  readonly #hangs = new Map<number, readonly Told[]>();
+  #now = 0;
+  #sweepsAt = 0;
+
+  /** The offset of the oldest journal record that says that a handler still hangs; Infinity if there is none. */
+  get from(): number {
+    const open = this.#hangs.values().flatMap((hangs) => hangs.filter(({ on }) => on !== null));
+    return open.reduce((lowest, { row }) => Math.min(lowest, row.offset), Infinity);
+  }
+
+  of(topic: number, hi: number, lo: number, id: string): readonly Hang[] {
+    const isOpen = (hang: Told): hang is Hang =>
+      hang.on !== null && hang.hi === hi && hang.id === id && topicIndexOf(hang.pid) === topic;
+    return this.#hangs.get(lo)?.filter(isOpen) ?? NONE;
+  }
+
+  /** Sets `seenOut[i]` to 1 if a handler of a task with hash `i` hangs. */
+  markSeen(hashes: Uint32Array, seenOut: Uint8Array): void {
+    if (this.#hangs.size === 0) return;
+    for (let i = 0; 2 * i < hashes.length; i++) {
+      const hangs = this.#hangs.get(hashes[2 * i + 1]!);
+      if (hangs !== undefined && hasOpen(hangs, hashes[2 * i]!)) seenOut[i] = 1;
+    }
+  }
+
+  read(entry: JournalEntry): void {
+    // In one record, the end of a hang can come before its beginning.
+    for (const end of HANG_ENDS)
+      for (const rows of entry.rows) {
+        if (rows.hashes.length === 0) continue;
+        for (let i = rows.ends.indexOf(end); i >= 0; i = rows.ends.indexOf(end, i + 1)) this.#take(entry, rows, i);
+      }
+  }
+
+  #take({ offset: at, atMs, writer = "", formerOffset }: JournalEntry, rows: JournalRows, i: number): void {
+    const [hi, lo] = [rows.hashes[2 * i]!, rows.hashes[2 * i + 1]!];
+    const on = rows.ends[i] === End.hanging ? writer : null;
+    const [pid, offset] = [rows.pid, offsetAt(rows.offsets, i)];
+    const all = this.#hangs.get(lo) ?? NONE;
+    const isSame = (other: Told): boolean => other.hi === hi && other.pid === pid && other.offset === offset;
+    // A record that the journal had lost comes after newer ones. Then only the times tell the order.
+    const isNewer = ({ on: other, row }: Told): boolean =>
+      formerOffset !== undefined && (row.atMs > atMs || (row.atMs === atMs && other === null));
+    const isAbout = (other: Told): boolean => isSame(other) && (on === null || other.on === null || other.on === on);
+    if (on !== null && all.some((other) => isAbout(other) && isNewer(other))) return;
+    const others = all.filter((other) => !isAbout(other) || isNewer(other));
+    const told = { pid, offset, id: rows.ids[i] ?? null, hi, on, row: { offset: at, atMs }, readAt: this.#now };
+    this.#hangs.set(lo, [...others, told]);
+  }
+
+  /** Call this before `read`. */
+  turn(now: number): void {
+    this.#now = now;
+    if (now < this.#sweepsAt) return;
+    this.#sweepsAt = now + SWEEP_MS;
+    for (const [lo, hangs] of this.#hangs) {
+      const kept = hangs.filter(({ on, readAt }) => now < readAt + (on === null ? SWEEP_MS : HANG_KEPT_MS));
+      if (kept.length === 0) this.#hangs.delete(lo);
+      else this.#hangs.set(lo, kept);
+    }
+  }
+}
+
+const NONE: readonly Hang[] = [];
+const HANG_ENDS = [End.hanging, End.hangEnded] as const;
+
+function hasOpen(hangs: readonly Told[], hi: number): boolean {
+  return hangs.some((hang) => hang.on !== null && hang.hi === hi);
+}
+
+export function isAboutHang(end: number | undefined): boolean {
+  return end === End.hanging || end === End.hangEnded;
+}
