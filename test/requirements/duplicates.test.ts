@@ -111,13 +111,15 @@ test.each(Object.keys(policies) as (keyof typeof policies)[])(
 
 /** These options make the filter so small that it soon takes many new ids for known ones. */
 const SMALL_MEMORY = { filterFalsePositiveRate: 0.49, remember: 300 } as const;
-const NEW_TASKS = 600;
+const NEW_TASKS = 1_200;
 
 test("S5: a false positive of the filter runs its task once, and neither check nor onUnknown is asked", async () => {
   await withCluster({ onUnknown: "drop", options: SMALL_MEMORY }, async (cluster) => {
-    // Produce the tasks in several parts, so that one batch does not fill the filter.
-    for (let part = 0; part < 10; part++) await cluster.produceMany(`part-${part}`, NEW_TASKS / 10);
-    await cluster.settled();
+    // The rows of the earlier parts fill the filters.
+    for (let part = 0; part < 10; part++) {
+      await cluster.produceMany(`part-${part}`, NEW_TASKS / 10);
+      await cluster.settled();
+    }
     expect(cluster.judgement()).toMatchObject({ executed: NEW_TASKS, executedTwice: 0, lost: 0, starts: NEW_TASKS });
     expect(cluster.doubtsSettled("falsePositive")).toBeGreaterThan(NEW_TASKS / 20);
     expect(cluster.checks()).toEqual([]);
