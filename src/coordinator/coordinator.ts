@@ -19,6 +19,7 @@ export interface MemberInfo {
   readonly peerAddress: string;
   readonly httpAddress: string;
   readonly protocolVersion: number;
+  readonly protocolRevision?: number; // 0 if missing
   readonly process: ProcessIdentity;
 }
 

@@ -81,6 +81,7 @@ export const decodeMember = decoderOf<MemberInfo>({
   peerAddress: isText,
   httpAddress: isText,
   protocolVersion: isCount,
+  protocolRevision: orAbsent(isCount),
   process: isShaped<ProcessIdentity>({ kernelBootId: isText, pidNamespace: isText, pid: isCount, startTime: isText }),
 });
 

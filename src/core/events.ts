@@ -39,6 +39,7 @@ export interface Excuses {
 export interface Wait {
   readonly attempts: number;
   readonly ms: number; // how long the task must still wait
+  readonly leadMs?: number; // by the latest clock of the cell, the wait is this much shorter
   readonly excuses?: Excuses;
 }
 

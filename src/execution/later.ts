@@ -49,13 +49,14 @@ export interface Waiting {
 export function waitingOf(
   record: TaskRecord,
   { waitMs = 0, excuses }: { readonly waitMs?: number; readonly excuses?: Excuses },
+  nowMs: number,
 ): Waiting {
-  const now = Date.now();
-  const waiting = { dueAtMs: now + waitMs };
+  // The cell's time may have gone back since the record was delivered.
+  const waiting = { dueAtMs: Math.max(nowMs + waitMs, runAtOf(record) || 0) };
   if (excuses === undefined) return waiting;
   const last = record instanceof DueRecord ? countIn(record.laterHeaders, LetterHeader.turn) : null;
   const turn = last === null ? record.offset : last + 1;
-  return { ...waiting, excused: { count: excuses.count, sinceMs: now - excuses.agoMs, turn } };
+  return { ...waiting, excused: { count: excuses.count, sinceMs: nowMs - excuses.agoMs, turn } };
 }
 
 /** `letter`: the letter of `record`. */
@@ -184,11 +185,11 @@ export class DueRecord implements TaskRecord {
     return Number(textIn(this.laterHeaders, LetterHeader.attempts)) || 0;
   }
 
-  get excuses(): Excuses | null {
+  excusesAt(nowMs: number): Excuses | null {
     const count = countIn(this.laterHeaders, LetterHeader.excuses);
     if (count === null) return null;
     const sinceMs = parseTime(textIn(this.laterHeaders, LetterHeader.excusedSince));
-    return Number.isNaN(sinceMs) ? null : { count, agoMs: Math.max(0, Date.now() - sinceMs) };
+    return Number.isNaN(sinceMs) ? null : { count, agoMs: Math.max(0, nowMs - sinceMs) };
   }
 
   /** The last error before the record moved. */

@@ -35,6 +35,8 @@ export interface RunnerOptions extends OutboxHandlers {
   readonly tasks: ReadonlyMap<number, TaskType>;
   /** The monotonic clock that the core and the watchdog use too, in milliseconds. */
   readonly now: () => number;
+  /** The time by which delayed tasks are due, in milliseconds since 1970. */
+  readonly cellMs: () => number;
   /**
    * Returns true when another node may already run the tasks that run here (R12). Must be fast: every read of a signal
    * calls this function.
@@ -225,7 +227,7 @@ export class Runner implements AsyncDisposable {
       group: this.#options.group,
       parked: this.#parkedOf(effect, record, maker.type),
       keepsTime: !this.#options.forgetfulTopics.has(target),
-      waiting: kind === "later" ? waitingOf(record, effect) : null,
+      waiting: kind === "later" ? waitingOf(record, effect, this.#options.cellMs()) : null,
     });
   }
 

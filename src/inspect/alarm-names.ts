@@ -1,5 +1,6 @@
 /** Every alarm that a node can raise. Each is a series of `vouch_alarm`, and has a row in docs/operating.md. */
 export const ALARM_NAMES = [
+  "clock",
   "commit-fatal",
   "dedup-window",
   "event-loop",
@@ -29,7 +30,7 @@ export type AlarmName = (typeof ALARM_NAMES)[number];
 
 export interface RaisedAlarm {
   readonly alarm: AlarmName;
-  /** The topic or partition, if the alarm is raised for each by itself; else "". */
+  /** The topic, partition or node, if the alarm is raised for each by itself; else "". */
   readonly subject: string;
   readonly message: string;
 }

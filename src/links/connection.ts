@@ -11,6 +11,7 @@
 import type { Socket } from "bun";
 import assert from "node:assert/strict";
 import { describeError, VouchError } from "../errors.ts";
+import { clockBytesMax } from "../wire/clock-frame.ts";
 import { messageBytesMax } from "../wire/codec.ts";
 import { FrameParser } from "../wire/frame.ts";
 import { helloBytesMax } from "../wire/hello.ts";
@@ -18,9 +19,10 @@ import type { LinkCounters, LinkSettings } from "./link-settings.ts";
 import { WriteQueue } from "./write-queue.ts";
 
 export interface ConnectionOwner {
-  /** `onHello` and `onMessage` throw VouchError to refuse a frame. Then the connection closes. */
+  /** The first three throw VouchError to refuse a frame. Then the connection closes. */
   onHello(connection: Connection, body: Uint8Array): void;
   onMessage(connection: Connection, body: Uint8Array): void;
+  onClock(connection: Connection, body: Uint8Array): void;
   onClosed(connection: Connection, reason: string): void;
   /** The last call for a connection: its socket is gone. */
   onEnded(connection: Connection): void;
@@ -139,9 +141,9 @@ export class Connection {
     const wasMidFrame = this.#parser.midFrame;
     let completed = false;
     try {
-      this.#parser.push(chunk, (_kind, body) => {
+      this.#parser.push(chunk, (kind, body) => {
         completed = true;
-        return this.#take(body);
+        return this.#take(kind, body);
       });
     } catch (error) {
       // Handle only errors that the other end caused. A failed assertion must end the process.
@@ -167,16 +169,17 @@ export class Connection {
     this.#owner.onEnded(this);
   }
 
-  #take(body: Uint8Array): boolean {
+  #take(kind: number, body: Uint8Array): boolean {
     this.#counters.framesIn++;
     if (this.#state === "hello") this.#owner.onHello(this, body);
+    else if (clockBytesMax(kind) > 0) this.#owner.onClock(this, body);
     else this.#owner.onMessage(this, body);
     return this.#state === "hello" || this.#state === "open";
   }
 
   #limitOf(kind: number): number {
     if (this.#state === "hello") return helloBytesMax(kind);
-    return Math.min(messageBytesMax(kind), this.#settings.frameBytesMax);
+    return Math.min(messageBytesMax(kind) || clockBytesMax(kind), this.#settings.frameBytesMax);
   }
 
   #write(bytes: Uint8Array): number {

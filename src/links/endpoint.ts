@@ -9,6 +9,7 @@ import assert from "node:assert/strict";
 import { describeError, listenError, VouchError } from "../errors.ts";
 import { incarnationOf } from "../core/identity.ts";
 import type { PeerMessage } from "../core/messages.ts";
+import { type ClockFrame, decodeClock } from "../wire/clock-frame.ts";
 import { decodeMessage } from "../wire/codec.ts";
 import { decodeHello, encodeHello, encodeRefusal } from "../wire/hello.ts";
 import { formatAddress, parseAddress, requireSafeBind } from "./address.ts";
@@ -24,6 +25,7 @@ export interface EndpointHandlers {
   onLink(link: Link): void;
   /** `receiverBootId`: the boot id of the node that the sender meant (R2). */
   onMessage(link: Link, receiverBootId: string, message: PeerMessage): void;
+  onClock?(link: Link, frame: ClockFrame): void;
   onClosed(link: Link, reason: string): void;
   /** An accepted socket closed before its handshake was complete. */
   onRefused(remoteAddress: string, reason: string): void;
@@ -73,6 +75,7 @@ export class PeerEndpoint {
     this.#owner = {
       onHello: (connection, body) => this.#onHello(connection, body),
       onMessage: (connection, body) => this.#onMessage(connection, body),
+      onClock: (connection, body) => this.#onClock(connection, body),
       onClosed: (connection, reason) => this.#onClosed(connection, reason),
       onEnded: (connection) => this.#onEnded(connection),
     };
@@ -210,6 +213,13 @@ export class PeerEndpoint {
     assert(link !== undefined);
     const { receiverBootId, message } = decodeMessage(body);
     this.#handlers.onMessage(link, receiverBootId, message);
+  }
+
+  #onClock(connection: Connection, body: Uint8Array): void {
+    const link = this.#links.get(connection);
+    assert(link !== undefined);
+    const frame = decodeClock(body);
+    this.#handlers.onClock?.(link, frame);
   }
 
   #onClosed(connection: Connection, reason: string): void {

@@ -1,5 +1,6 @@
 import type { Incarnation } from "../core/identity.ts";
 import type { PeerMessage } from "../core/messages.ts";
+import { type ClockFrame, encodeClock } from "../wire/clock-frame.ts";
 import { MessageEncoder } from "../wire/codec.ts";
 import type { Connection } from "./connection.ts";
 
@@ -24,6 +25,10 @@ export class Link {
   send(receiverBootId: string, message: PeerMessage): void {
     if (this.#connection.state !== "open") return;
     this.#connection.send(encoder.encode(receiverBootId, message));
+  }
+
+  sendClock(frame: ClockFrame): void {
+    if (this.#connection.state === "open") this.#connection.send(encodeClock(frame));
   }
 
   get unsentBytes(): number {

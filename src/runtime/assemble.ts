@@ -39,6 +39,7 @@ export function assemble(
       maxBytesPerPartition: config.fetchBytesMax,
       replacesPredecessor: true,
     },
+    minInSync: config.minInSync,
     recordBytesMax: config.recordBytesMax,
     journalTopic: journalTopicOf(config),
     journalIds: config.journalIds,

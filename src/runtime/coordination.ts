@@ -12,7 +12,8 @@ import type { CoreEffect } from "../core/effects.ts";
 import type { CoreEvent, InSyncState, WatermarksState } from "../core/events.ts";
 import { incarnationOf, type Incarnation, type PartitionId } from "../core/identity.ts";
 import { describeError, NewerFormatError, VouchError } from "../errors.ts";
-import type { RuntimeLog } from "./options.ts";
+import { PROTOCOL_REVISION, PROTOCOL_VERSION } from "../wire/limits.ts";
+import type { RuntimeLog, RuntimeOptions } from "./options.ts";
 import type { PartitionNames } from "./partition-names.ts";
 
 export interface CoordinationOptions {
@@ -57,6 +58,10 @@ export class Coordination {
 
   addressOf(incarnation: Incarnation): string | null {
     return this.#members.get(incarnation)?.peerAddress ?? null;
+  }
+
+  revisionOf(incarnation: Incarnation): number {
+    return this.#members.get(incarnation)?.protocolRevision ?? 0;
   }
 
   onEvent(event: CoordinatorEvent): void {
@@ -232,6 +237,18 @@ export class Coordination {
     if (error instanceof NewerFormatError) this.#options.onFailed?.(error);
     else this.#options.log("warn", `${what}: ${describeError(error)}`, {});
   }
+}
+
+export function memberInfo({ nodeId, self }: RuntimeOptions, peerAddress: string, httpAddress: string): MemberInfo {
+  return {
+    nodeId,
+    bootId: self.bootId,
+    peerAddress,
+    httpAddress,
+    protocolVersion: PROTOCOL_VERSION,
+    protocolRevision: PROTOCOL_REVISION,
+    process: self.process,
+  };
 }
 
 function topicOf(name: string): string {

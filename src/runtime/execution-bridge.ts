@@ -9,6 +9,7 @@ import type { RuntimeLog } from "./options.ts";
 export interface ExecutionOptions {
   readonly tasks: ReadonlyMap<number, TaskType>;
   readonly now: () => number;
+  readonly cellMs: () => number;
   readonly isCutOff: () => boolean;
   readonly record: (pid: PartitionId, offset: number) => TaskRecord | null;
   readonly producer: TaskProducer;

@@ -14,6 +14,8 @@ export interface LaterTopicOptions {
   readonly group: string;
   readonly topic: JournalTopic;
   readonly producer: TaskProducer;
+  /** The cell's time, in milliseconds since 1970. */
+  readonly nowMs: () => number;
   readonly onFatal?: (error: Error) => void;
   readonly log: RuntimeLog;
 }
@@ -56,7 +58,7 @@ export class LaterTopic {
     while (!this.#closed) {
       try {
         if (position < 0) position = (await topic.ends()).logStart;
-        const untilDueMs = this.#waiting.nextMs - Date.now();
+        const untilDueMs = this.#waiting.nextMs - this.#options.nowMs();
         const part = await topic.read(position, Math.min(LOOK_MS, Math.max(1, untilDueMs)));
         if (part.logEnd < position) {
           this.#waiting.clear(); // the log lost its end
@@ -95,7 +97,7 @@ export class LaterTopic {
 
   async #moveDue(): Promise<void> {
     const { name, producer } = this.#options;
-    const offsets = this.#waiting.due(Date.now(), RECORDS_MAX);
+    const offsets = this.#waiting.due(this.#options.nowMs(), RECORDS_MAX);
     if (offsets.length > 0) {
       const { records, missing } = await this.#read(offsets);
       if (records.length > 0) await this.#move(records);
@@ -117,7 +119,7 @@ export class LaterTopic {
       if (records.length > 1) for (const record of records) await this.#move([record]);
       else {
         this.#refused.set(records[0]!.offset, describeError(error));
-        this.#waiting.postpone(records[0]!.offset, Date.now() + REFUSED_AGAIN_MS);
+        this.#waiting.postpone(records[0]!.offset, this.#options.nowMs() + REFUSED_AGAIN_MS);
       }
       return;
     }

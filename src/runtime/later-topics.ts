@@ -3,6 +3,7 @@ import { LATER_FROM, partitionOf, type PartitionId } from "../core/identity.ts";
 import type { DeliveredBatch, Wait } from "../core/events.ts";
 import { deletionOf, DueRecord, runAtOf } from "../execution/later.ts";
 import { NO_HEADERS, type TaskLog, type TaskProducer, type TaskRecord } from "../task-log/task-log.ts";
+import type { CellClock } from "./cell-clock.ts";
 import { LaterTopic } from "./later-topic.ts";
 import type { OpenedTopic, RuntimeLog } from "./options.ts";
 import type { PartitionNames } from "./partition-names.ts";
@@ -11,6 +12,7 @@ export interface LaterTopicsOptions {
   readonly taskLog: Pick<TaskLog, "journal" | "producer">;
   readonly topics: readonly Pick<OpenedTopic, "task" | "laterPartitions">[];
   readonly names: PartitionNames;
+  readonly clock: Pick<CellClock, "nowMs" | "leadMs">;
   readonly group: string;
   readonly onFatal: (error: Error) => void;
   readonly log: RuntimeLog;
@@ -39,7 +41,8 @@ export class LaterTopics {
 
   /** From now on this node moves the due records of these `.later` topics, and of no others. */
   own(names: readonly string[]): void {
-    const { group, log, onFatal, taskLog, topics } = this.#options;
+    const { clock, group, log, onFatal, taskLog, topics } = this.#options;
+    const nowMs = (): number => clock.nowMs();
     for (const [name, topic] of this.#open) {
       if (names.includes(name)) continue;
       this.#open.delete(name);
@@ -51,7 +54,7 @@ export class LaterTopics {
       const topic = taskLog.journal(name);
       this.#open.set(
         name,
-        new LaterTopic({ name, duePartitions, group, topic, producer: this.#producer, onFatal, log }),
+        new LaterTopic({ name, duePartitions, group, topic, producer: this.#producer, nowMs, onFatal, log }),
       );
     }
   }
@@ -65,19 +68,20 @@ export class LaterTopics {
 
   /** Returns how long each task must still wait, and its attempts and excuses from before `<topic>.later`. */
   waitsOf(records: readonly TaskRecord[]): Waits | undefined {
+    const [nowMs, leadMs] = [this.#options.clock.nowMs(), this.#options.clock.leadMs()];
     let waits: Map<number, Wait> | undefined;
     for (const record of records) {
       if (record.headers === NO_HEADERS) continue;
       if (record instanceof DueRecord) {
         waits ??= new Map();
-        const { attempts, excuses } = record;
+        const [attempts, excuses] = [record.attempts, record.excusesAt(nowMs)];
         waits.set(record.offset, excuses === null ? { attempts, ms: 0 } : { attempts, ms: 0, excuses });
         continue;
       }
       const runAt = runAtOf(record);
       if (!(runAt > 0)) continue;
       waits ??= new Map();
-      waits.set(record.offset, { attempts: 0, ms: Math.max(0, runAt - Date.now()) });
+      waits.set(record.offset, { attempts: 0, ms: Math.max(0, runAt - nowMs), ...(leadMs > 0 && { leadMs }) });
     }
     return waits;
   }

@@ -6,6 +6,7 @@ import { type DedupWindow, partitionName } from "../inspect/node-status.ts";
 import { Alarms } from "../ops/alarms.ts";
 import { Health, type HealthNews } from "../ops/health.ts";
 import type { TaskAdmin } from "../task-log/task-log.ts";
+import type { CellClock } from "./cell-clock.ts";
 import { CoreAlarms } from "./core-alarms.ts";
 import { DedupWindows } from "./dedup-windows.ts";
 import { FailingTopics } from "./failing-topics.ts";
@@ -22,13 +23,15 @@ export class NodeAlarms {
   readonly health: Health;
   readonly #options: RuntimeOptions;
   readonly #names: PartitionNames;
+  readonly #clock: CellClock;
   readonly #ofCore: CoreAlarms;
   readonly #failing: FailingTopics;
   #parts: NodeParts | null = null;
   #shortages: Shortages | null = null;
   #windows: DedupWindows | null = null;
 
-  constructor(options: RuntimeOptions, names: PartitionNames) {
+  constructor(options: RuntimeOptions, names: PartitionNames, clock: CellClock) {
+    this.#clock = clock;
     this.#options = options;
     this.#names = names;
     this.alarms = new Alarms(options.log);
@@ -95,6 +98,7 @@ export class NodeAlarms {
     const isLate = verdicts.oldestAskMs >= this.#options.health.verdictMs;
     if (isLate && this.#shortages?.lacksNodes === true) this.health.excuseVerdicts(now);
     for (const news of this.health.look(verdicts, now, () => slowestMember(status()))) this.#tell(news);
+    this.alarms.set("clock", this.#clock.look(), (node) => `the clock of ${node} is right again, or its node has left`);
     const quotas = (this.#options.taskLog.troubles ?? []).join("; ");
     this.alarms.set(
       "quota",

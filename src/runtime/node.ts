@@ -42,7 +42,13 @@ export function runtimeOptions(
     warn(`topic ${topic} has concurrency ${concurrency}, but ${limit}; raise --concurrency`);
   }
   const options = assemble(config, tasks, log, {
-    self: { bootId: randomBytes(16).toString("hex"), process: ownIdentity(), readProcess, uptimeMs: readUptimeMs },
+    self: {
+      bootId: randomBytes(16).toString("hex"),
+      process: ownIdentity(),
+      readProcess,
+      uptimeMs: readUptimeMs,
+      wallMs: () => Date.now(),
+    },
     coordinator: openCoordinator(config, warn),
     taskLog: openTaskLog(config, config.nodeId, warn),
   });

@@ -59,6 +59,8 @@ export interface Self {
   readonly process: ProcessIdentity;
   readonly readProcess: (pid: number) => ProcessState;
   readonly uptimeMs: () => number;
+  /** In milliseconds since 1970. */
+  readonly wallMs: () => number;
 }
 
 export interface RuntimeOptions {
@@ -75,6 +77,7 @@ export interface RuntimeOptions {
   readonly coordinator: Coordinator;
   readonly taskLog: TaskLog;
   readonly consumer: Omit<ConsumerOptions, "topics">;
+  readonly minInSync: number;
   readonly recordBytesMax: number;
   readonly journalTopic: string;
   readonly journalIds: "readable" | "hashed";

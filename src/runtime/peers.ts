@@ -5,21 +5,36 @@ import type { PeerMessage } from "../core/messages.ts";
 import { describeError, VouchError } from "../errors.ts";
 import type { EndpointHandlers, PeerEndpoint } from "../links/endpoint.ts";
 import type { Link } from "../links/link.ts";
+import type { ClockFrame } from "../wire/clock-frame.ts";
+import type { CellClock } from "./cell-clock.ts";
 import type { RuntimeLog } from "./options.ts";
 
 export interface PeersOptions {
   readonly nodeId: string;
   readonly post: (event: CoreEvent) => void;
   readonly addressOf: (incarnation: Incarnation) => string | null;
+  /** The revision of the protocol in this node's registration; 0 if it has none. */
+  readonly revisionOf: (incarnation: Incarnation) => number;
+  readonly clock: CellClock;
+  readonly now: () => number;
   readonly log: RuntimeLog;
 }
 
 type Send = Extract<CoreEffect, { type: "send" }>;
 
+const ASK_CLOCKS_EVERY_MS = 2_000;
+
+interface ClockQuestion {
+  readonly askedAt: number;
+  readonly isAnswered: boolean;
+}
+
 export class Peers implements EndpointHandlers {
   readonly #options: PeersOptions;
   readonly #links = new Map<number, Link>();
   readonly #lastFailure = new Map<Incarnation, string>();
+  /** By link: the last question. Only links to nodes with revision 1 or more have one. */
+  readonly #clockQuestions = new Map<number, ClockQuestion>();
   #endpoint: PeerEndpoint | null = null;
 
   constructor(options: PeersOptions) {
@@ -49,16 +64,40 @@ export class Peers implements EndpointHandlers {
   onLink(link: Link): void {
     this.#links.set(link.number, link);
     this.#lastFailure.delete(link.peer);
+    // Ask before the core sends anything. So both nodes know the clocks before they get tasks.
+    if (this.#options.revisionOf(link.peer) > 0) this.#askClocks(link);
     this.#options.post({ type: "connected", connection: link.number, peer: link.peer, outgoing: link.outgoing });
   }
 
   onMessage(link: Link, receiverBootId: string, message: PeerMessage): void {
     const to = incarnationOf(this.#options.nodeId, receiverBootId);
     this.#options.post({ type: "message", connection: link.number, to, message });
+    // No timer asks, because its frames would keep a link open that the cores no longer use.
+    const last = this.#clockQuestions.get(link.number);
+    if (last?.isAnswered === true && this.#options.now() >= last.askedAt + ASK_CLOCKS_EVERY_MS) this.#askClocks(link);
+  }
+
+  onClock(link: Link, frame: ClockFrame): void {
+    const { clock } = this.#options;
+    const last = this.#clockQuestions.get(link.number);
+    if (frame.type === "ask") {
+      link.sendClock({ type: "answer", readings: clock.readings() });
+      // This node may not have seen the registration of the other one yet.
+      if (last === undefined) this.#askClocks(link);
+    } else if (last?.isAnswered === false) {
+      clock.answered(nodeIdOf(link.peer), frame.readings, last.askedAt);
+      this.#clockQuestions.set(link.number, { ...last, isAnswered: true });
+    }
+  }
+
+  #askClocks(link: Link): void {
+    this.#clockQuestions.set(link.number, { askedAt: this.#options.now(), isAnswered: false });
+    link.sendClock({ type: "ask" });
   }
 
   onClosed(link: Link, reason: string): void {
     this.#links.delete(link.number);
+    this.#clockQuestions.delete(link.number);
     this.#options.log("info", `the link to ${nodeIdOf(link.peer)} closed: ${reason}`, { peer: link.peer });
     this.#options.post({ type: "disconnected", connection: link.number });
   }

@@ -15,6 +15,7 @@ import type { HistoryPage, HistoryQuestion } from "../inspect/history.ts";
 import { partitionName, type NodeStatus } from "../inspect/node-status.ts";
 import type { NodeTaskAnswer, TaskQuestion } from "../inspect/task-answer.ts";
 import type { TaskQuery, TaskView } from "../inspect/task-view.ts";
+import { CellClock } from "./cell-clock.ts";
 import { NodeClock } from "./clock.ts";
 import { Driver } from "./driver.ts";
 import { carryOut, type Shell } from "./effects.ts";
@@ -61,6 +62,7 @@ export class RunningNode implements AsyncDisposable {
   readonly #options: RuntimeOptions;
   readonly #write: RuntimeLog;
   readonly #clock: NodeClock;
+  readonly #cellClock: CellClock;
   readonly #startedAt: number;
   readonly #names = new PartitionNames();
   readonly #ended = Promise.withResolvers<NodeEnd>();
@@ -80,13 +82,11 @@ export class RunningNode implements AsyncDisposable {
   constructor(options: RuntimeOptions) {
     this.#options = { ...options, log: (level, message, fields) => this.#log(level, message, fields) };
     this.#write = options.log;
-    this.#clock = new NodeClock({
-      monotonicMs: () => performance.now(),
-      wallMs: () => Date.now(),
-      uptimeMs: options.self.uptimeMs,
-    });
+    const { nodeId, minInSync, self } = options;
+    this.#clock = new NodeClock({ monotonicMs: () => performance.now(), wallMs: self.wallMs, uptimeMs: self.uptimeMs });
+    this.#cellClock = new CellClock({ nodeId, minInSync, wallMs: self.wallMs, now: () => this.#clock.look() });
     this.#startedAt = this.#clock.now();
-    this.#alarms = new NodeAlarms(this.#options, this.#names);
+    this.#alarms = new NodeAlarms(this.#options, this.#names, this.#cellClock);
     this.incarnation = incarnationOf(options.nodeId, options.self.bootId);
   }
 
@@ -195,6 +195,7 @@ export class RunningNode implements AsyncDisposable {
       {
         names: this.#names,
         now: () => this.#clock.now(),
+        clock: this.#cellClock,
         isCutOff: () => this.#isCutOff(),
         post: (event) => this.#post(event),
         fail: (error) => this.#fail(error),

@@ -20,13 +20,13 @@ import type { HistoryPage, HistoryQuestion } from "../inspect/history.ts";
 import type { NodeStatus } from "../inspect/node-status.ts";
 import type { NodeTaskAnswer, TaskQuestion } from "../inspect/task-answer.ts";
 import { CODEC_NAME } from "../wire/codec.ts";
-import { PROTOCOL_VERSION } from "../wire/limits.ts";
 import { BatchHasher, hashedTopic, KEY_FORMAT } from "./batch-hasher.ts";
+import type { CellClock } from "./cell-clock.ts";
 import { CellTopics } from "./cell-topics.ts";
 import { Consumption } from "./consumption.ts";
 import { Journal } from "./journal.ts";
 import { LaterTopics } from "./later-topics.ts";
-import { Coordination } from "./coordination.ts";
+import { Coordination, memberInfo } from "./coordination.ts";
 import { DeathProof } from "./death-proof.ts";
 import { createRunner } from "./execution-bridge.ts";
 import type { OpenedTopic, RuntimeOptions } from "./options.ts";
@@ -42,6 +42,7 @@ import type { JournalTopic } from "../task-log/task-log.ts";
 export interface NodeHooks {
   readonly names: PartitionNames;
   readonly now: () => number;
+  readonly clock: CellClock;
   /** True when this node must abort its handlers, because another node can soon get their tasks (R12). */
   readonly isCutOff: () => boolean;
   readonly post: (event: CoreEvent) => void;
@@ -85,9 +86,10 @@ export async function openParts(
   stack.defer(() => coordinator.close());
   const httpAddress = serveHttp(options, hooks, stack);
   const peers = new Peers({
+    ...hooks,
     nodeId: options.nodeId,
-    post: hooks.post,
     addressOf: (incarnation) => coordination.addressOf(incarnation),
+    revisionOf: (incarnation) => coordination.revisionOf(incarnation),
     log,
   });
   const endpoint = openEndpoint(options, peers, stack);
@@ -213,13 +215,13 @@ interface Prepared {
 
 function createWork(
   { taskLog, tasks, log, workLog, consumer, coordinator, recordBytesMax, ...options }: RuntimeOptions,
-  { names, now, isCutOff, post, fail }: NodeHooks,
+  { names, now, clock, isCutOff, post, fail }: NodeHooks,
   stack: AsyncDisposableStack,
   { settings, hasher, identity, watchdog: guard, topics, journalTopic, lost }: Prepared,
 ): Pick<NodeParts, "consumption" | "journal" | "later" | "runner"> {
   const producer = taskLog.producer();
   stack.defer(() => producer.close());
-  const later = new LaterTopics({ taskLog, topics, names, group: consumer.groupId, onFatal: fail, log });
+  const later = new LaterTopics({ taskLog, topics, names, clock, group: consumer.groupId, onFatal: fail, log });
   stack.defer(() => later.close());
   const consumption = new Consumption({
     consumer: (read) => taskLog.consumer({ ...consumer, topics: read, clusterUuid: coordinator.clusterUuid() }),
@@ -264,6 +266,7 @@ function createWork(
   const runner = createRunner({
     tasks: new Map(tasks.map((task) => [names.topics.indexOf(task.topic), task])),
     now,
+    cellMs: () => clock.nowMs(),
     isCutOff,
     record,
     producer,
@@ -306,17 +309,6 @@ function openEndpoint(options: RuntimeOptions, peers: Peers, stack: AsyncDisposa
   const endpoint = stack.use(new PeerEndpoint({ listen, insecure, settings: links, handlers: peers }));
   peers.attach(endpoint);
   return endpoint;
-}
-
-function memberInfo({ nodeId, self }: RuntimeOptions, peerAddress: string, httpAddress: string): MemberInfo {
-  return {
-    nodeId,
-    bootId: self.bootId,
-    peerAddress,
-    httpAddress,
-    protocolVersion: PROTOCOL_VERSION,
-    process: self.process,
-  };
 }
 
 async function register(

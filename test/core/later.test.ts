@@ -103,3 +103,16 @@ test("R23: a task that comes back when it is due goes on with its attempts, at o
   member.commitAll();
   expect([...member.last("execute").attempts]).toEqual([3]);
 });
+
+test("R23: an adopted task that is due in an hour stays in doubt if by some clock it is due within a minute", () => {
+  const reasonWith = (leadMs: number): string => {
+    const member = new OneMember().own();
+    member.fetched(0, [0], 1, { waits: new Map([[0, { attempts: 0, ms: 3_600_000, leadMs }]]) });
+    member.claim();
+    member.answerClaim(Verdict.doubtful);
+    member.tick(5);
+    member.answerDoubts(Verdict.adopted);
+    return member.last("set-aside").reason;
+  };
+  expect([0, 3_500_000, 3_550_000].map(reasonWith)).toEqual(["later", "later", "later-unclear"]);
+});

@@ -89,6 +89,7 @@ export class Bench implements AsyncDisposable {
     this.runner = new Runner({
       tasks: new Map(resolveTasks([{ name: "test", exported }]).entries()),
       now: () => performance.now(),
+      cellMs: () => Date.now(),
       isCutOff: () => false,
       record: (_pid, offset) => record(offset),
       producer: this.producer,

@@ -42,6 +42,7 @@ const types = resolveTasks([
 const runner = new Runner({
   tasks: new Map(types.entries()),
   now: () => performance.now(),
+  cellMs: () => Date.now(),
   isCutOff: () => false,
   identityOf: () => "one",
   dedupEpoch: 0,

@@ -28,6 +28,9 @@ function of(file: string, guards: Guards): Mutation[] {
 
 export const mutations: readonly Mutation[] = [
   ...of("later.test.ts", {
+    "R23: an adopted task that is due in an hour stays in doubt if by some clock it is due within a minute": {
+      "r23-own-clock": ["?? 0) - this.#leadMs;", "?? 0);"],
+    },
     "J6: a node tells the leader when an acknowledged commit says that a dead task is final": {
       "j6-commit-untold": ["window.deadToCommit.push(offset);", "continue;"],
     },

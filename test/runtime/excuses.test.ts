@@ -13,6 +13,7 @@ const later = new LaterTopics({
   taskLog: { producer: () => new FakeProducer(), journal: () => expect.unreachable() },
   topics: [],
   names: new PartitionNames([{ topic: "payments", laterTopic: "payments.later" }]),
+  clock: { nowMs: () => Date.now(), leadMs: () => 0 },
   group: "vouch",
   onFatal: () => undefined,
   log: () => undefined,

@@ -55,6 +55,7 @@ function start(waiting: CompactedLog, send: (records: readonly OutgoingRecord[])
     name: "orders.later",
     duePartitions: 3,
     group: "vouch",
+    nowMs: () => Date.now(),
     topic: {
       ends: async () => ({ logStart: 0, logEnd: 0 }),
       read: (position, maxWaitMs) => waiting.read(position, maxWaitMs),

@@ -106,7 +106,15 @@ test("while the topic for later tasks cannot be read, an alarm says so", async (
   };
   const producer = { send: async () => undefined, close: async () => undefined };
   const log = (level: string, message: string): void => void lines.push(`${level} ${message}`);
-  const later = new LaterTopic({ name: "orders.later", duePartitions: 1, group: "vouch", topic, producer, log });
+  const later = new LaterTopic({
+    name: "orders.later",
+    duePartitions: 1,
+    group: "vouch",
+    topic,
+    producer,
+    nowMs: () => Date.now(),
+    log,
+  });
   await until(() => later.trouble !== "");
   await later.close();
   expect(lines).toEqual(["error tasks that are due in orders.later must wait: no leader"]);

@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import type { CoreEvent } from "../../src/core/events.ts";
 import { PeerEndpoint } from "../../src/links/endpoint.ts";
 import { defaultLinkSettings } from "../../src/links/link-settings.ts";
+import { CellClock } from "../../src/runtime/cell-clock.ts";
 import { Peers, bootIdOf } from "../../src/runtime/peers.ts";
 import { identity, until } from "../links/support.ts";
 
@@ -9,17 +10,24 @@ class PeerNode implements AsyncDisposable {
   readonly events: CoreEvent[] = [];
   readonly warnings: string[] = [];
   readonly addresses = new Map<string, string>();
+  readonly revisions = new Map<string, number>();
+  readonly clock: CellClock;
   readonly peers: Peers;
   readonly endpoint: PeerEndpoint;
   readonly incarnation: string;
 
-  constructor(nodeId: string) {
+  constructor(nodeId: string, errorMs = 0) {
+    const now = (): number => performance.now();
+    this.clock = new CellClock({ nodeId, minInSync: 2, wallMs: () => Date.now() + errorMs, now });
     const self = identity(nodeId);
     this.incarnation = `${nodeId}/${self.bootId}`;
     this.peers = new Peers({
       nodeId,
       post: (event) => this.events.push(event),
       addressOf: (incarnation) => this.addresses.get(incarnation) ?? null,
+      revisionOf: (incarnation) => this.revisions.get(incarnation) ?? 0,
+      clock: this.clock,
+      now,
       log: (level, message) => level === "warn" && this.warnings.push(message),
     });
     const settings = { ...defaultLinkSettings, handshakeTimeoutMs: 500 };
@@ -80,4 +88,26 @@ test("every failed dial is reported to the core, but only one is logged", async 
   expect(a.warnings.length).toBe(1);
   expect(a.warnings[0]).toContain("not registered");
   expect(bootIdOf(unknown)).toBe("0".repeat(32));
+});
+
+test("both nodes learn the other's clock, also if only the one that dials has seen the other's registration", async () => {
+  await using a = new PeerNode("a", 3_600_000);
+  await using b = new PeerNode("b");
+  a.addresses.set(b.incarnation, b.endpoint.address);
+  a.revisions.set(b.incarnation, 1);
+  a.peers.dial(b.incarnation);
+  await until(() => a.clock.look().size > 0 && b.clock.look().size > 0);
+  expect([...a.clock.look().keys(), ...b.clock.look().keys()]).toEqual(["a", "a"]);
+});
+
+test("a node whose registration has no revision gets no frame about clocks", async () => {
+  await using a = new PeerNode("a");
+  await using b = new PeerNode("b");
+  a.addresses.set(b.incarnation, b.endpoint.address);
+  a.peers.dial(b.incarnation);
+  await until(() => a.has("connected"));
+  const { connection } = a.events[0] as Extract<CoreEvent, { type: "connected" }>;
+  a.peers.send({ type: "send", connection, to: b.incarnation, message: { kind: "admitted", epoch: 4 } });
+  await until(() => b.has("message"));
+  expect(b.endpoint.counters.framesIn).toBe(2); // the hello and the message
 });

@@ -71,6 +71,7 @@ export class NodeInProcess implements SimulatedNode {
         process: { kernelBootId: host, pidNamespace: host, pid: process.pid, startTime: String(process.pid) },
         readProcess: (pid) => around.readProcess(pid, host),
         uptimeMs: () => performance.now(), // no simulated machine is ever suspended
+        wallMs: () => Date.now(),
       },
       coordinator: around.coordinator,
       taskLog: around.taskLog,

@@ -4,6 +4,7 @@
  */
 import { connect, createServer, type Server, type Socket } from "node:net";
 import type { PeerMessage } from "../../src/core/messages.ts";
+import { clockBytesMax } from "../../src/wire/clock-frame.ts";
 import { decodeMessage, messageBytesMax } from "../../src/wire/codec.ts";
 import { FrameParser, LENGTH_BYTES, writeLength } from "../../src/wire/frame.ts";
 import { decodeHello, helloBytesMax } from "../../src/wire/hello.ts";
@@ -33,7 +34,7 @@ interface Address {
 interface Flow {
   readonly direction: Direction;
   readonly to: Socket;
-  readonly waiting: { readonly frame: PassingFrame; readonly bytes: Uint8Array }[];
+  readonly waiting: { readonly frame: PassingFrame | null; readonly bytes: Uint8Array }[];
   hold: ActiveHold | null;
 }
 
@@ -61,7 +62,7 @@ class ActiveHold implements Hold {
   get held(): PassingFrame[] {
     return [...this.#flows()]
       .filter((flow) => flow.hold === this)
-      .flatMap((flow) => flow.waiting.map((each) => each.frame));
+      .flatMap((flow) => flow.waiting.flatMap((each) => each.frame ?? []));
   }
 
   takes(frame: PassingFrame): boolean {
@@ -155,7 +156,10 @@ export class PeerProxy implements AsyncDisposable {
   }
 
   #pump(link: ProxyLink, from: Socket, flow: Flow): void {
-    const parser = new FrameParser((kind) => helloBytesMax(kind) || messageBytesMax(kind), BULK_BYTES_MAX);
+    const parser = new FrameParser(
+      (kind) => helloBytesMax(kind) || clockBytesMax(kind) || messageBytesMax(kind),
+      BULK_BYTES_MAX,
+    );
     from.setNoDelay(true);
     from.on("data", (chunk: Buffer) => {
       parser.push(new Uint8Array(chunk), (kind, body) => {
@@ -176,6 +180,12 @@ export class PeerProxy implements AsyncDisposable {
     const bytes = new Uint8Array(LENGTH_BYTES + body.length);
     writeLength(bytes, 0, body.length);
     bytes.set(body, LENGTH_BYTES);
+    if (clockBytesMax(kind) > 0) {
+      // Tests do not look at these frames, but a hold keeps them in their place.
+      if (flow.hold === null) flow.to.write(bytes);
+      else flow.waiting.push({ frame: null, bytes });
+      return;
+    }
     const message = isHello ? null : decodeMessage(bytes.subarray(LENGTH_BYTES)).message;
     const frame: PassingFrame = { peer: link.peer, direction: flow.direction, message };
     this.onFrame?.(frame);

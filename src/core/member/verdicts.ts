@@ -13,7 +13,7 @@ import { State } from "./task-life.ts";
 import type { PartitionWindow } from "./window.ts";
 import type { Doubt } from "./doubt.ts";
 
-/** R23: if the time of a task lies further ahead than this, no node can have started it. */
+/** R23: if the time of a task lies further ahead than this by every known clock, no node can have started it. */
 const CLOCKS_DIFFER_MS_MAX = 60_000;
 
 class Verdicts {
@@ -179,7 +179,7 @@ function adopt(state: MemberState, window: PartitionWindow, { offset, stamp }: V
   window.adopt(offset, stamp);
   doubt.adopt();
   const at = window.startsAt.get(offset) ?? 0;
-  if (at - state.ctx.now > CLOCKS_DIFFER_MS_MAX && !window.wasTried(offset)) {
+  if (window.earliestStartOf(offset) - state.ctx.now > CLOCKS_DIFFER_MS_MAX && !window.wasTried(offset)) {
     state.settleDoubt(window, offset, "regranted");
     setAside(state, window, offset, { kind: "later", reason: "later", at });
   } else if (isFar(state, at)) setAside(state, window, offset, { kind: "later", reason: "later-unclear", at });

@@ -13,6 +13,7 @@ export class WaitingWindow extends TaskWindow {
   /** By offset: no start before this time, which a record, a back-off or a service has set. 0 once it has come. */
   readonly #startsAt = new Map<number, number>();
   readonly #excuses = new Map<number, Excused>();
+  #leadMs = 0;
 
   get startsAt(): ReadonlyMap<number, number> {
     return this.#startsAt;
@@ -25,6 +26,11 @@ export class WaitingWindow extends TaskWindow {
   /** Infinity if there is none. */
   get firstUntried(): number {
     return this.lanes.firstUntried(this.base);
+  }
+
+  /** When the task's time comes by the latest clock of the cell. */
+  earliestStartOf(offset: number): number {
+    return (this.#startsAt.get(offset) ?? 0) - this.#leadMs;
   }
 
   wasTried(offset: number): boolean {
@@ -53,7 +59,8 @@ export class WaitingWindow extends TaskWindow {
   }
 
   /** Takes what the record of a task that was just delivered says. */
-  takeWait(offset: number, { attempts, ms, excuses }: Wait, now: number): void {
+  takeWait(offset: number, { attempts, ms, leadMs = 0, excuses }: Wait, now: number): void {
+    this.#leadMs = Math.max(this.#leadMs, leadMs);
     this.recall(offset, { attempts });
     if (excuses !== undefined) this.#excuses.set(offset, { count: excuses.count, since: now - excuses.agoMs });
     this.startAt(offset, ms > 0 ? now + ms : 0);

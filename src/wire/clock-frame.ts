@@ -1,0 +1,46 @@
+/** The frames with which two nodes compare their wall clocks. Nodes of release b037386 refuse them: see `PROTOCOL_REVISION`. */
+import { Encoder } from "@msgpack/msgpack";
+import { decodeBody } from "./codec.ts";
+import { integer, list, record, text } from "./fields.ts";
+import { NODE_ID_LENGTH_MAX } from "./limits.ts";
+import { protocolError } from "./protocol-error.ts";
+
+const ASK = 4;
+const ANSWER = 5;
+const BYTES_MAX = 65_536;
+export const READINGS_MAX = 128;
+
+/** The wall clock of a node shows a time between these two, in milliseconds since 1970. */
+export interface ClockReading {
+  readonly node: string;
+  readonly lowMs: number;
+  readonly highMs: number;
+}
+
+export type ClockFrame =
+  { readonly type: "ask" } | { readonly type: "answer"; readonly readings: readonly ClockReading[] };
+
+const time = integer(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
+const readings = list(
+  record<ClockReading>(
+    { node: text(NODE_ID_LENGTH_MAX, /^[^/\s]+$/), lowMs: time, highMs: time },
+    ({ lowMs, highMs }) => (lowMs <= highMs ? null : `a time from ${lowMs} to ${highMs}`),
+  ),
+  READINGS_MAX,
+);
+const encoder = new Encoder();
+
+/** Returns 0 for the kinds of other frames. */
+export function clockBytesMax(kind: number): number {
+  return kind === ASK || kind === ANSWER ? BYTES_MAX : 0;
+}
+
+export function encodeClock(frame: ClockFrame): Uint8Array {
+  return encoder.encode(frame.type === "ask" ? [ASK, []] : [ANSWER, readings.pack(frame.readings)]);
+}
+
+export function decodeClock(body: Uint8Array): ClockFrame {
+  const raw = decodeBody(body);
+  if (raw.length !== 2) throw protocolError(`a frame about clocks: ${raw.length} elements, expected 2`);
+  return raw[0] === ASK ? { type: "ask" } : { type: "answer", readings: readings.unpack(raw[1], "clocks") };
+}
