@@ -8,7 +8,7 @@ export const Phase = {
   // All phases from here on are final.
   executed: 2,
   dropped: 3, // the task was done before
-  dead: 4, // the task never had an effect
+  dead: 4, // the task never had an effect: it is dead, or delayed
   parked: 5,
   unclear: 6, // dropped or dead, and nobody knows whether the task ran
   recorded: 7, // a commit says that the task is final, and the journal says how it ended
@@ -18,6 +18,7 @@ export type Phase = (typeof Phase)[keyof typeof Phase];
 /** These flags share one byte with the phase. DIRTY_FLAG means that the task may have run. */
 export const PHASE_MASK = 0x07;
 export const DIRTY_FLAG = 0x08;
+export const DELAYED_FLAG = DIRTY_FLAG; // with `Phase.dead`, which is never dirty: it waits in `<topic>.later`
 export const FRESH_FLAG = 0x10; // the leader's Bloom filter does not know the task, so every member asks its own filter
 export const FREE_FLAG = 0x20; // no node holds the task
 export const NAMED_FLAG = 0x40; // the task has an id of its own, which other records may have too
@@ -106,6 +107,7 @@ export interface DoubtPage {
 export interface FactBatch {
   readonly pid: PartitionId;
   readonly phase: Phase;
+  readonly delayed?: true; // only with `Phase.dead`
   readonly offsets: Offsets;
   readonly hashes: Uint32Array; // 2 words per task; empty if the leader knows the hashes
 }
@@ -281,6 +283,7 @@ export type Attestation =
   | "executed"
   | "dropped"
   | "dead"
+  | "delayed"
   | "parked"
   | "unclear"
   | "recorded"

@@ -52,7 +52,7 @@ function firstsText(topic: string, firsts: readonly (FirstRun | null)[]): string
     const at = atMs === 0 ? "" : `@${new Date(atMs).toISOString()}`;
     return rangesText(offsets)
       .split(" ")
-      .map((range) => `${topic}:${partition}:${range}${at}`);
+      .map((range) => `${logPlace(topic, partition)}:${range}${at}`);
   });
   return texts.slice(0, RANGES_MAX).join(" ");
 }

@@ -173,5 +173,6 @@ function entryView(table: PartitionTable | undefined, offset: number): EntryView
   const entry = table?.read(offset) ?? null;
   if (entry === null) return null;
   const { holder, epoch, stamp, dirty, unknownRuns, attempts } = entry;
-  return { phase: constantName(Phase, entry.phase)!, holder, epoch, stamp, dirty, unknownRuns, attempts };
+  const phase = table!.isDelayed(offset) ? "delayed" : constantName(Phase, entry.phase)!;
+  return { phase, holder, epoch, stamp, dirty, unknownRuns, attempts };
 }

@@ -113,7 +113,7 @@ export function endText(task: TaskEnd): string {
     case "failedElsewhere":
       return `dead${ELSEWHERE}${letter}`;
     case "unclearElsewhere":
-      return `dead, parked or dropped${ELSEWHERE}`;
+      return `dead, parked, dropped or delayed${ELSEWHERE}`;
     case "postponed":
     case "postponedUnclear":
       return `later${postponedText(task, tries)}: it was moved to ${letterTopic}, to wait until it is due`;
@@ -131,7 +131,7 @@ export function endText(task: TaskEnd): string {
 const ELSEWHERE = " before this time, by a node that left no details";
 
 function postponedText({ attempts, partition, node }: TaskEnd, tries: string): string {
-  if (attempts > 0) return `, after ${tries}, the last one on ${node}`;
+  if (attempts > 0) return `, after ${tries}`;
   // A record that was due moves again only after a failure. A first move may also be that of a `run-at`.
   if (partition < LATER_FROM) return "";
   return `, after a failure on ${node} that used no attempt (its service is down or busy, or all tasks of the topic fail)`;
@@ -146,7 +146,7 @@ function tookText({ tookMs }: TaskEnd): string {
 function firstText({ topic, first }: TaskEnd): string {
   if (first === null) return "another record was executed";
   const at = first.at === null ? "" : ` at ${timeText(first.at)}`;
-  return `${topic}:${first.partition}:${first.offset} was executed${at}`;
+  return `${logPlace(topic, first.partition)}:${first.offset} was executed${at}`;
 }
 
 /** `at` is a text in ISO 8601, or milliseconds since 1970. */

@@ -1,3 +1,4 @@
+import { logPlace } from "../core/identity.ts";
 import { idText } from "../support/escape.ts";
 import { ageText, columns, wrap } from "./layout.ts";
 import type {
@@ -52,7 +53,7 @@ export function lostText(
 ): string {
   if (state === "finished" && offset >= watermark) return "finished; the journal has no row of it yet";
   if (state === "finished") return "finished or skipped: its offset is committed, and the journal has no row of it";
-  const name = `${topic}/${partition}`;
+  const name = logPlace(topic, partition, "/");
   if (from >= 0 && offset < from) return `unknown: this cell began to read ${name} at ${from}`;
   if (logEnd >= 0 && offset >= logEnd) return `unknown: ${name} ends at ${logEnd}: there is no such record yet`;
   if (fetchPosition >= 0 && offset >= fetchPosition)

@@ -46,7 +46,8 @@ export interface OwnView {
 }
 
 export interface EntryView {
-  readonly phase: "granted" | "executing" | "executed" | "dropped" | "dead" | "parked" | "unclear" | "recorded";
+  readonly phase:
+    "granted" | "executing" | "executed" | "dropped" | "dead" | "delayed" | "parked" | "unclear" | "recorded";
   readonly holder: Incarnation;
   readonly epoch: number;
   readonly stamp: number;

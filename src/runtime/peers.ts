@@ -6,6 +6,7 @@ import { describeError, VouchError } from "../errors.ts";
 import type { EndpointHandlers, PeerEndpoint } from "../links/endpoint.ts";
 import type { Link } from "../links/link.ts";
 import type { ClockFrame } from "../wire/clock-frame.ts";
+import { forRevisionZero } from "../wire/revision.ts";
 import type { CellClock } from "./cell-clock.ts";
 import type { RuntimeLog } from "./options.ts";
 
@@ -53,8 +54,9 @@ export class Peers implements EndpointHandlers {
     void this.#dial(peer);
   }
 
-  send(effect: Send): void {
-    this.#links.get(effect.connection)?.send(bootIdOf(effect.to), effect.message);
+  send({ connection, to, message }: Send): void {
+    const isOlder = !this.#clockQuestions.has(connection);
+    this.#links.get(connection)?.send(bootIdOf(to), isOlder ? forRevisionZero(message) : message);
   }
 
   disconnect(connection: number, reason: string): void {

@@ -3,6 +3,7 @@
  */
 import { EPOCH_MAX } from "../core/identity.ts";
 import {
+  DELAYED_FLAG,
   Earlier,
   gives,
   OTHER_CELLS,
@@ -123,11 +124,23 @@ const doubts = field.record<DoubtPage>(
   },
 );
 
-const facts = field.record<FactBatch>({ pid, phase: field.code<Phase>(Phase), offsets, hashes }, (value) =>
-  emptyOr(value.hashes.length, 2 * value.offsets.count)
-    ? null
-    : `${value.hashes.length} hash words for ${value.offsets.count} facts`,
+const DELAYED = Phase.dead | DELAYED_FLAG;
+
+const packedFacts = field.record<Omit<FactBatch, "phase" | "delayed"> & { readonly phase: number }>(
+  { pid, phase: field.code<number>({ ...Phase, DELAYED }), offsets, hashes },
+  (value) =>
+    emptyOr(value.hashes.length, 2 * value.offsets.count)
+      ? null
+      : `${value.hashes.length} hash words for ${value.offsets.count} facts`,
 );
+
+const facts: field.Field<FactBatch> = {
+  pack: (value) => packedFacts.pack(value.delayed === true ? { ...value, phase: DELAYED } : value),
+  unpack(raw, name) {
+    const value = packedFacts.unpack(raw, name);
+    return value.phase === DELAYED ? { ...value, phase: Phase.dead, delayed: true } : (value as FactBatch);
+  },
+};
 
 const rowsEnd = field.record<RowsEnd>({ end: offset, atMs: counter });
 
@@ -250,6 +263,7 @@ const attestation = field.oneOf<Attestation>({
   threw: 9,
   unclear: 10,
   recorded: 11,
+  delayed: 12,
 });
 
 const answer = field.record<AnswerItem>({

@@ -4,7 +4,15 @@ import fc from "fast-check";
 import { DeltaBuilder } from "../../src/core/replication/delta-builder.ts";
 import { partitionId, topicIndexOf } from "../../src/core/identity.ts";
 import { HashIndex } from "../../src/core/grants/hash-index.ts";
-import { DIRTY_FLAG, FREE_FLAG, FRESH_FLAG, NAMED_FLAG, Phase, type EntryBatch } from "../../src/core/messages.ts";
+import {
+  DELAYED_FLAG,
+  DIRTY_FLAG,
+  FREE_FLAG,
+  FRESH_FLAG,
+  NAMED_FLAG,
+  Phase,
+  type EntryBatch,
+} from "../../src/core/messages.ts";
 import { NumberList, offsetAt, packOffsets } from "../../src/core/offsets.ts";
 import { GrantTable } from "../../src/core/replication/grant-table.ts";
 import { isFinalPhase, type PartitionTable } from "../../src/core/replication/partition-table.ts";
@@ -80,8 +88,9 @@ function expectSame(partition: PartitionTable, model: Model, around: number): vo
       hashHi: hi >>> 0,
       hashLo: lo >>> 0,
       phase: (byte & 7) as Phase,
-      dirty: (byte & DIRTY_FLAG) !== 0,
+      dirty: (byte & DIRTY_FLAG) !== 0 && (byte & 7) !== Phase.dead,
     });
+    expect(partition.isDelayed(offset)).toBe((byte & DELAYED_FLAG) !== 0 && (byte & 7) === Phase.dead);
     expect(partition.isFree(offset)).toBe((byte & FREE_FLAG) !== 0);
     expect(partition.isNamed(offset)).toBe((byte & NAMED_FLAG) !== 0);
   }

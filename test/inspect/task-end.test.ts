@@ -1,4 +1,7 @@
 import { expect, test } from "bun:test";
+import { LATER_FROM, partitionId } from "../../src/core/identity.ts";
+import { dropText } from "../../src/inspect/drop-text.ts";
+import { lostText } from "../../src/inspect/task-text.ts";
 import { End } from "../../src/core/journal/ends.ts";
 import { nodeTaskAnswer, type TaskReport } from "../../src/inspect/task-answer.ts";
 import { endText, historyLine, outcomeOf, type TaskEnd } from "../../src/inspect/task-end.ts";
@@ -40,7 +43,7 @@ test("the text of each end begins with its outcome", () => {
   const names = Object.keys(End) as (keyof typeof End)[];
   for (const end of names.filter((name) => name !== "unclearElsewhere"))
     expect(endText(ended(end))).toStartWith(outcomeOf(end));
-  expect(endText(ended("unclearElsewhere"))).toStartWith("dead, parked or dropped");
+  expect(endText(ended("unclearElsewhere"))).toStartWith("dead, parked, dropped or delayed");
 });
 
 test("E3: a finished task is reported with its time, node, duration and attempt", () => {
@@ -81,4 +84,20 @@ test("of several records with one task id, the executed one comes first", () => 
     [2, "dead"],
     [18, "duplicate"],
   ]);
+});
+
+test("texts name the real place of a record in the topic for later tasks", () => {
+  const first = { partition: LATER_FROM + 1, offset: 4 };
+  expect(endText(ended("duplicate", { first: { ...first, at: null } }))).toContain("payments.later:1:4 was executed");
+  const firsts = [{ ...first, atMs: 0, payloadHi: 0, payloadLo: 0 }];
+  const pid = partitionId(0, LATER_FROM + 2);
+  expect(dropText({ type: "dropped", pid, reason: "duplicate", offsets: [9], firsts }, ["payments"]).fields).toEqual({
+    tasks: "payments.later:2:9",
+    reason: "duplicate",
+    first: "payments.later:1:4",
+  });
+  const place = { from: 0, watermark: 0, owned: true, generation: 1, position: 0, fetchPosition: 0, stopped: "" };
+  expect(lostText({ topic: "payments", ...first, state: "unknown" }, { ...place, logEnd: 2 })).toBe(
+    "unknown: payments.later/1 ends at 2: there is no such record yet",
+  );
 });

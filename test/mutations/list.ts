@@ -27,6 +27,14 @@ function of(file: string, guards: Guards): Mutation[] {
 }
 
 export const mutations: readonly Mutation[] = [
+  ...of("delayed-state.test.ts", {
+    "R23: a node says that a task is delayed, in its report and when it is asked": {
+      "r23-delayed-untold": ["phase: Phase.dead, delayed: true },\n];", "phase: Phase.dead },\n];"],
+    },
+    "J2: a delayed task that is delivered to its node again gets no row that calls it dead": {
+      "j2-delayed-is-dead": ["[State.delayed]: End.postponed,", "[State.delayed]: End.failedElsewhere,"],
+    },
+  }),
   ...of("later.test.ts", {
     "R23: an adopted task that is due in an hour stays in doubt if by some clock it is due within a minute": {
       "r23-own-clock": ["?? 0) - this.#leadMs;", "?? 0);"],

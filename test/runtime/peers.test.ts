@@ -1,9 +1,11 @@
 import { expect, test } from "bun:test";
 import type { CoreEvent } from "../../src/core/events.ts";
+import { type PeerMessage, Phase } from "../../src/core/messages.ts";
 import { PeerEndpoint } from "../../src/links/endpoint.ts";
 import { defaultLinkSettings } from "../../src/links/link-settings.ts";
 import { CellClock } from "../../src/runtime/cell-clock.ts";
 import { Peers, bootIdOf } from "../../src/runtime/peers.ts";
+import { factsOf, reportOf } from "../core/support.ts";
 import { identity, until } from "../links/support.ts";
 
 class PeerNode implements AsyncDisposable {
@@ -110,4 +112,26 @@ test("a node whose registration has no revision gets no frame about clocks", asy
   a.peers.send({ type: "send", connection, to: b.incarnation, message: { kind: "admitted", epoch: 4 } });
   await until(() => b.has("message"));
   expect(b.endpoint.counters.framesIn).toBe(2); // the hello and the message
+});
+
+test.each([
+  [1, "delayed"],
+  [0, "dead"],
+] as const)("a node of revision %d hears that a delayed task is %s", async (revision, status) => {
+  await using a = new PeerNode("a");
+  await using b = new PeerNode("b");
+  a.addresses.set(b.incarnation, b.endpoint.address);
+  a.revisions.set(b.incarnation, revision);
+  a.peers.dial(b.incarnation);
+  await until(() => a.has("connected"));
+  const { connection } = a.events[0] as Extract<CoreEvent, { type: "connected" }>;
+  const dead = factsOf(Phase.dead, [7]);
+  const item = { pid: 0, offset: 7, stamp: 1, attempts: 1, taskId: "", idKnown: true, payloadHi: 0, payloadLo: 0 };
+  const messagesOf = (as: typeof status): PeerMessage[] => [
+    reportOf(1, 1, { finished: [as === "delayed" ? { ...dead, delayed: true } : dead] }),
+    { kind: "answer", epoch: 1, number: 1, items: [{ ...item, status: as }] },
+  ];
+  for (const message of messagesOf("delayed")) a.peers.send({ type: "send", connection, to: b.incarnation, message });
+  await until(() => b.events.length === 3);
+  expect(b.events.flatMap((event) => (event.type === "message" ? [event.message] : []))).toEqual(messagesOf(status));
 });

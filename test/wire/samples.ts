@@ -159,6 +159,7 @@ const ATTESTATIONS: readonly Attestation[] = [
   "executed",
   "dropped",
   "dead",
+  "delayed",
   "parked",
   "unclear",
   "recorded",

@@ -1,6 +1,7 @@
 import type { Peer } from "../replication/peer.ts";
 import type { Incarnation } from "../identity.ts";
 import {
+  DELAYED_FLAG,
   FREE_FLAG,
   DIRTY_FLAG,
   NAMED_FLAG,
@@ -43,6 +44,7 @@ export function factsReported(leader: LeaderState, peer: Peer, batch: FactBatch)
       // Ignore a late "dead" or "parked" from the old holder if the task was granted to another node since (R12).
       if (batch.phase !== Phase.executed && table.isHeldByAnother(offset, peer.incarnation)) continue;
       if (batch.phase === Phase.executed && owner !== peer.incarnation) leader.ctx.counters.ledgerEntries++;
+      if (batch.delayed === true) flags |= DELAYED_FLAG;
     }
     const runs = table.unknownRunsOf(offset);
     const attempts = table.attemptsOf(offset);

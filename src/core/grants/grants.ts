@@ -1,7 +1,7 @@
 /** Every decision of the leader is written to the grant table here. */
 import type { Context } from "../context.ts";
 import type { Incarnation, PartitionId } from "../identity.ts";
-import { DIRTY_FLAG, FREE_FLAG, FRESH_FLAG, NAMED_FLAG, Phase } from "../messages.ts";
+import { DELAYED_FLAG, DIRTY_FLAG, FREE_FLAG, FRESH_FLAG, NAMED_FLAG, Phase } from "../messages.ts";
 import { PlaceMap } from "../place-map.ts";
 import type { DeltaBuilder } from "../replication/delta-builder.ts";
 import type { GrantTable } from "../replication/grant-table.ts";
@@ -49,7 +49,8 @@ class GrantsState {
     const known = table.has(offset) && table.hashes[2 * slot] === hi && table.hashes[2 * slot + 1] === lo;
     const stamp = ++this.stamp;
     const named = known && table.isNamed(offset) ? NAMED_FLAG : 0;
-    const phaseByte = phase | flags | named;
+    const delayed = phase === Phase.dead && table.isDelayed(offset) ? DELAYED_FLAG : 0;
+    const phaseByte = phase | flags | named | delayed;
     const withHashes = !known || (flags & FRESH_FLAG) !== 0;
     const holderIndex = this.#table.holderIndex(holder);
     table.write(offset, holderIndex, this.#epoch, stamp, phaseByte, unknownRuns, attempts, hi, lo);

@@ -4,7 +4,7 @@
  */
 import { type Incarnation, type PartitionId } from "../identity.ts";
 import type { LeaderState } from "../leader-state.ts";
-import { Phase, type AnswerItem, type Attestation, type QuestionItem } from "../messages.ts";
+import { DELAYED_FLAG, Phase, type AnswerItem, type Attestation, type QuestionItem } from "../messages.ts";
 import { PlaceMap } from "../place-map.ts";
 import { covers } from "../ranges.ts";
 import { isFinalPhase, type PartitionTable } from "../replication/partition-table.ts";
@@ -139,6 +139,9 @@ export class Holders {
       case "unclear":
       case "recorded":
         grants.rewrite(pid, entry, { phase: Phase[status], flags: 0 });
+        return;
+      case "delayed":
+        grants.rewrite(pid, entry, { phase: Phase.dead, flags: DELAYED_FLAG });
         return;
       case "refused":
         // The refusal is about an older grant. The newer grant stays valid.

@@ -108,6 +108,8 @@ function settledStatus(current: number, openRun: OpenRun): Attestation | null {
       return "dropped";
     case State.dead:
       return "dead";
+    case State.delayed:
+      return "delayed";
     case State.parked:
       return "parked";
     case State.unclear:

@@ -10,7 +10,7 @@ import { stopPartition } from "./pauses.ts";
 import { formatMetadata } from "./metadata.ts";
 import { type Next, NOTHING_NEXT } from "./scheduler/plan.ts";
 import type { MemberState } from "./state.ts";
-import { State } from "./task-life.ts";
+import { isDeadOrDelayed, State } from "./task-life.ts";
 import type { PartitionWindow } from "./window.ts";
 
 /** The last commit before a rebalance waits at most this long for rows that the journal does not have yet. */
@@ -208,7 +208,7 @@ export class Commits {
     const state = this.#state;
     // The letters of these tasks may run now (J6). Below the position, the watermark tells the leader the same.
     for (const offset of window.deadToCommit.splice(0, dead)) {
-      if (offset < position || window.stateOf(offset) !== State.dead) continue;
+      if (offset < position || !isDeadOrDelayed(window.stateOf(offset))) continue;
       window.set(offset, State.recorded);
       state.facts.ended(window.pid, offset, State.recorded);
     }

@@ -13,14 +13,19 @@ import type { PartitionWindow } from "./window.ts";
 /** The states in which a task's handler runs here, and what the leader is told about them. */
 const RUNNING = [State.executing, State.hanging].map((state) => ({ state, phase: Phase.executing }));
 
+type Fact = Pick<FactBatch, "phase" | "delayed">;
+
+const RECORDED: Fact = { phase: Phase.recorded };
+
 /** Must have the order of the final states in `State`: `ended` computes the index from the state. */
-export const FINAL_PHASES: readonly { readonly state: State; readonly phase: Phase }[] = [
+export const FINAL_PHASES: readonly (Fact & { readonly state: State })[] = [
   { state: State.executed, phase: Phase.executed },
   { state: State.dropped, phase: Phase.dropped },
   { state: State.dead, phase: Phase.dead },
   { state: State.parked, phase: Phase.parked },
   { state: State.unclear, phase: Phase.unclear },
   { state: State.recorded, phase: Phase.recorded },
+  { state: State.delayed, phase: Phase.dead, delayed: true },
 ];
 
 const FACTS_PER_BATCH_MAX = 4_096;
@@ -109,12 +114,13 @@ export class Facts {
       for (let kind = 0; kind < lists.length; kind++) {
         const list = lists[kind]!;
         if (list.length === 0) continue;
+        const { state: _, ...fact } = FINAL_PHASES[kind]!;
         const sorted = list.values.subarray(0, list.length).sort();
         for (let begin = 0; begin < list.length; begin += most) {
           const end = Math.min(list.length, begin + most);
           batches.push({
             pid,
-            phase: FINAL_PHASES[kind]!.phase,
+            ...fact,
             offsets: packOffsets(sorted, begin, end),
             hashes: NO_HASHES,
           });
@@ -166,14 +172,14 @@ export class Facts {
     for (const lists of this.#finished.values()) for (const list of lists) list.clear();
     for (const window of this.#state.windows.values()) {
       this.nameGaps(window);
-      for (const { state, phase } of [...FINAL_PHASES, ...RUNNING]) {
-        this.#queueWindowFacts(window, state, phase);
+      for (const { state, ...fact } of [...FINAL_PHASES, ...RUNNING]) {
+        this.#queueWindowFacts(window, state, fact);
       }
     }
     for (const [pid, tasks] of this.#state.retained.partitions) {
-      for (const { state, phase } of [...FINAL_PHASES, ...RUNNING]) {
+      for (const { state, ...fact } of [...FINAL_PHASES, ...RUNNING]) {
         const offsets = [...tasks.keys()].filter((offset) => tasks.get(offset)!.state === state).sort((a, b) => a - b);
-        this.#queueFacts(pid, phase, offsets, (offset) => [tasks.get(offset)!.hashHi, tasks.get(offset)!.hashLo]);
+        this.#queueFacts(pid, fact, offsets, (offset) => [tasks.get(offset)!.hashHi, tasks.get(offset)!.hashLo]);
       }
     }
   }
@@ -183,7 +189,7 @@ export class Facts {
    * other node knows these hashes.
    */
   nameFinals(window: PartitionWindow, offsets: readonly number[]): void {
-    this.#queueNamed(window, Phase.recorded, offsets);
+    this.#queueNamed(window, RECORDED, offsets);
   }
 
   /**
@@ -191,27 +197,27 @@ export class Facts {
    * hash that no task has.
    */
   nameGaps({ pid, namedGaps }: Pick<PartitionWindow, "pid" | "namedGaps">): void {
-    this.#queueFacts(pid, Phase.recorded, namedGaps, (offset) => [0, offset % 2 ** 32 || 1]);
+    this.#queueFacts(pid, RECORDED, namedGaps, (offset) => [0, offset % 2 ** 32 || 1]);
   }
 
-  #queueNamed(window: PartitionWindow, phase: Phase, offsets: readonly number[]): void {
-    this.#queueFacts(window.pid, phase, offsets, (offset) => {
+  #queueNamed(window: PartitionWindow, fact: Fact, offsets: readonly number[]): void {
+    this.#queueFacts(window.pid, fact, offsets, (offset) => {
       const slot = window.slot(offset);
       return [window.hashes[2 * slot]!, window.hashes[2 * slot + 1]!];
     });
   }
 
-  #queueWindowFacts(window: PartitionWindow, state: State, phase: Phase): void {
+  #queueWindowFacts(window: PartitionWindow, state: State, fact: Fact): void {
     const offsets: number[] = [];
     for (let at = window.base; at < window.fetchPosition; at++) {
       if (window.states[window.slot(at)] === state) offsets.push(at);
     }
-    this.#queueNamed(window, phase, offsets);
+    this.#queueNamed(window, fact, offsets);
   }
 
   #queueFacts(
     pid: PartitionId,
-    phase: Phase,
+    fact: Fact,
     offsets: readonly number[],
     hashOf: (offset: number) => readonly [number, number],
   ): void {
@@ -220,7 +226,7 @@ export class Facts {
       const end = Math.min(offsets.length, begin + most);
       const hashes = new Uint32Array(2 * (end - begin));
       for (let i = begin; i < end; i++) hashes.set(hashOf(offsets[i]!), 2 * (i - begin));
-      this.#queue.push({ pid, phase, offsets: packOffsets(offsets, begin, end), hashes });
+      this.#queue.push({ pid, ...fact, offsets: packOffsets(offsets, begin, end), hashes });
     }
   }
 }

@@ -325,6 +325,7 @@ const ENDS_BEFORE: Partial<Record<number, End>> = {
   [State.executed]: End.executedElsewhere,
   [State.dropped]: End.executedElsewhere,
   [State.dead]: End.failedElsewhere,
+  [State.delayed]: End.postponed,
   [State.parked]: End.unclearElsewhere,
   [State.unclear]: End.unclearElsewhere,
 };

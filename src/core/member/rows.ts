@@ -6,7 +6,7 @@ import { addFirst, hasFirst, NO_ROWS, type FirstRun, type JournalRows, type Rows
 import { NumberList, offsetAt, packAnyOrder } from "../offsets.ts";
 import { PlaceMap } from "../place-map.ts";
 import type { MemberState } from "./state.ts";
-import { State, type TaskName } from "./task-life.ts";
+import { isDeadOrDelayed, type TaskName } from "./task-life.ts";
 import type { PartitionWindow } from "./window.ts";
 
 const WRITE_AGAIN_MS = 500;
@@ -69,7 +69,7 @@ function takeWritten(window: PartitionWindow, { offsets, ends }: JournalRows, at
   window.recorded(offsets, at);
   for (let i = 0; i < ends.length; i++) {
     const offset = offsetAt(offsets, i);
-    if (window.stateOf(offset) === State.dead) window.deadToCommit.push(offset);
+    if (isDeadOrDelayed(window.stateOf(offset))) window.deadToCommit.push(offset);
   }
 }
 

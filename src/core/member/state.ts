@@ -231,9 +231,22 @@ class MemberTruth {
   }
 
   drop(window: PartitionWindow, offset: number, end: keyof typeof DROP_REASONS, first: FirstRun | null = null): void {
+    if (end === "failedElsewhere" && this.table.partitions.get(window.pid)?.isDelayed(offset) === true) {
+      this.#dropDelayed(window, offset);
+      return;
+    }
     if (first !== null) this.rows.cameFirst(window.pid, offset, first);
     this.finish(window, offset, End[end]);
     this.ctx.dropped(window.pid, offset, DROP_REASONS[end], first);
+  }
+
+  /** Another node moved the task to `<topic>.later`. No end says "elsewhere": older nodes would read a new one as unknown. */
+  #dropDelayed(window: PartitionWindow, offset: number): void {
+    window.finish(offset, State.delayed);
+    this.rows.ended(window.pid, offset, End.postponed, 0, true);
+    this.facts.ended(window.pid, offset, State.delayed);
+    this.ctx.counters.dropped++;
+    this.ctx.dropped(window.pid, offset, "redelivered");
   }
 
   /** Drops a record that Kafka delivered again although a commit says that it is final. */

@@ -16,11 +16,12 @@ export const State = {
   // All states from here on are final.
   executed: 8,
   dropped: 9,
-  dead: 10, // it had no effect here; its record is in the dead-letter topic or waits in `<topic>.later`
+  dead: 10, // it had no effect here; its record is in the dead-letter topic
   parked: 11,
   unclear: 12, // dropped or dead, and nobody knows whether it ran
   recorded: 13, // a commit says that it is final
-  hanging: 14, // its record waits in `<topic>.later`, and its handler has not ended
+  delayed: 14, // it had no effect here; its record waits in `<topic>.later`
+  hanging: 15, // its record waits in `<topic>.later`, and its handler has not ended
 } as const;
 export type State = (typeof State)[keyof typeof State];
 
@@ -29,20 +30,33 @@ type Name = keyof typeof State;
 const NEXT: { readonly [from in Name]: readonly Name[] } = {
   absent: [],
   // If a held task ran here before the partition moved away and back, it takes its former state again.
-  held: ["asked", "doubtful", "executing", "writing", "executed", "dropped", "dead", "parked", "unclear", "recorded"],
+  held: [
+    "asked",
+    "doubtful",
+    "executing",
+    "writing",
+    "executed",
+    "dropped",
+    "dead",
+    "parked",
+    "unclear",
+    "recorded",
+    "delayed",
+  ],
   asked: ["granted", "held", "doubtful", "writing", "dropped"],
   granted: ["executing", "held", "writing"],
   // "held": the node lost the right to start the task before the handler was called (R9).
   executing: ["executed", "granted", "held", "doubtful", "writing"],
   adopted: ["executing", "doubtful", "dropped", "unclear", "writing"],
-  doubtful: ["granted", "adopted", "doubtful", "dropped", "dead", "unclear", "recorded", "writing"],
-  writing: ["dead", "parked", "unclear", "hanging"],
+  doubtful: ["granted", "adopted", "doubtful", "dropped", "dead", "unclear", "recorded", "delayed", "writing"],
+  writing: ["dead", "parked", "unclear", "delayed", "hanging"],
   executed: [],
   dropped: [],
   dead: ["recorded"],
   parked: [],
   unclear: [],
   recorded: [],
+  delayed: ["recorded"],
   hanging: ["unclear"],
 };
 
@@ -61,6 +75,11 @@ export function impossible(pid: PartitionId, offset: number, from: number, to: S
 
 export function isFinal(state: number): boolean {
   return state >= State.executed;
+}
+
+/** Whether the task had no effect and has a letter. The letter waits until a commit says that the task is final (J6). */
+export function isDeadOrDelayed(state: number): boolean {
+  return state === State.dead || state === State.delayed;
 }
 
 /** Whether this node may give the task back to the leader. */
@@ -88,7 +107,7 @@ const STATE_OF: Readonly<Record<End, State>> = {
   [End.invalid]: State.dead,
   [End.failedForGood]: State.dead,
   [End.poison]: State.parked,
-  [End.postponed]: State.dead,
+  [End.postponed]: State.delayed,
   [End.postponedUnclear]: State.unclear,
   [End.hanging]: State.hanging,
   [End.hangEnded]: State.unclear,

@@ -40,7 +40,7 @@ class OwnedWindow extends WaitingWindow {
   readonly earlierLetters = new Map<number, EarlierLetter>();
   /** J6: the offsets of letters that name another consumer group. */
   readonly passedBy = new Map<number, true>();
-  /** Dead tasks whose rows are written. Their letters wait until a commit says that they are final (J6). */
+  /** Dead and delayed tasks whose rows are written. Their letters wait until a commit says that they are final (J6). */
   readonly deadToCommit: number[] = [];
   read: ToldByCommit | null;
   namedGaps: readonly number[] = []; // offsets that the commit names although they have no record

@@ -1,6 +1,6 @@
 /** A ring with one slot per offset from `watermark` to `top`. Only the watermark removes entries (R6). */
 import type { Incarnation, PartitionId } from "../identity.ts";
-import { DIRTY_FLAG, FREE_FLAG, NAMED_FLAG, Phase, PHASE_MASK, type WatermarkRow } from "../messages.ts";
+import { DELAYED_FLAG, DIRTY_FLAG, FREE_FLAG, NAMED_FLAG, Phase, PHASE_MASK, type WatermarkRow } from "../messages.ts";
 import { moveRing } from "../ring.ts";
 
 const PRESENT = 0x80;
@@ -98,7 +98,11 @@ class PartitionTableState {
   }
 
   isDirty(offset: number): boolean {
-    return this.has(offset) && (this.meta[offset & this.#mask]! & DIRTY_FLAG) !== 0;
+    return this.has(offset) && (this.meta[offset & this.#mask]! & DIRTY_FLAG) !== 0 && !this.isDelayed(offset);
+  }
+
+  isDelayed(offset: number): boolean {
+    return this.phaseOf(offset) === Phase.dead && (this.meta[offset & this.#mask]! & DELAYED_FLAG) !== 0;
   }
 
   isNamed(offset: number): boolean {
@@ -135,7 +139,7 @@ class PartitionTableState {
       epoch: this.#epoch[slot]!,
       stamp: this.#stamp[slot]!,
       phase: (meta & PHASE_MASK) as Phase,
-      dirty: (meta & DIRTY_FLAG) !== 0,
+      dirty: this.isDirty(offset),
       unknownRuns: this.#unknownRuns[slot]!,
       attempts: this.#attempts[slot]!,
       hashHi: this.hashes[2 * slot]!,

@@ -3,7 +3,7 @@ import { Outcome, type CoreEvent } from "../../../src/core/events.ts";
 import { nodeIdOf, partitionId, type PartitionId } from "../../../src/core/identity.ts";
 import { partitionOf } from "../places.ts";
 import { parseMetadata } from "../../../src/core/member/metadata.ts";
-import { State } from "../../../src/core/member/task-life.ts";
+import { isDeadOrDelayed, State } from "../../../src/core/member/task-life.ts";
 import { FREE_FLAG, PHASE_MASK, Phase } from "../../../src/core/messages.ts";
 import { offsetAt } from "../../../src/core/offsets.ts";
 import { covers, NO_RANGES, type Ranges } from "../../../src/core/ranges.ts";
@@ -232,7 +232,7 @@ export function endsAreCertain(world: World): Observer {
     const { windows, retained } = node.core!.member.state;
     const here = windows.get(event.pid)?.stateOf(event.offset) ?? State.absent;
     const kept = retained.get(event.pid, event.offset)?.state ?? State.absent;
-    if (here === State.dead || here === State.parked || kept === State.dead || kept === State.parked)
+    if (isDeadOrDelayed(here) || here === State.parked || isDeadOrDelayed(kept) || kept === State.parked)
       violated(
         "R23",
         `${keyOf(partitionOf(event.pid), event.offset)} is set aside on ${node.name} at ${world.now}, unwritten`,
@@ -262,7 +262,7 @@ export function endsAreCertain(world: World): Observer {
       for (const effect of effects) {
         if (effect.type === "set-aside") {
           const here = node.core!.member.state.windows.get(effect.pid)?.stateOf(effect.offset) ?? State.absent;
-          if (here === State.dead || here === State.parked)
+          if (isDeadOrDelayed(here) || here === State.parked)
             violated(
               "R23",
               `${keyOf(partitionOf(effect.pid), effect.offset)} is ${effect.kind} on ${node.name} at ${world.now}, and its record is yet to be written`,
