@@ -144,6 +144,8 @@ function waitOfDoubt(place: Place, doubt: Doubt): Wait {
 function waitOfWriting(window: PartitionWindow, offset: number, now: number): Wait {
   const aside = window.writes.get(offset);
   if (aside === undefined || aside.retryAt === Infinity) return wait("the log to acknowledge the copy of its record");
+  if (!aside.hasFailed)
+    return wait("its last attempt to settle (effectSettleMs); then it moves to .later", aside.retryAt, now);
   return wait("the next try to copy its record: the last one was not acknowledged", aside.retryAt, now);
 }
 

@@ -1340,7 +1340,7 @@ export const mutations: readonly Mutation[] = [
       ],
     },
     "R23: a refused write to the dead topic is repeated; only then the task is dead, and the leader is told": {
-      "r23-refused-write": ["window.writeAgain(offset, state.ctx.now + WRITE_AGAIN_MS);", ""],
+      "r23-refused-write": ["window.writeAgain(offset, state.ctx.now + WRITE_AGAIN_MS, true);", ""],
       "r23-acknowledged": ["    if (!acknowledged)", "    if (false)"],
     },
     "R23: a failed task is given back with its number of attempts, also if it failed after a rebalance": {

@@ -59,7 +59,7 @@ export function takeSetAsideResult(state: MemberState, pid: PartitionId, offset:
     const write = window.writes.get(offset);
     if (write === undefined) return;
     if (!acknowledged) {
-      window.writeAgain(offset, state.ctx.now + WRITE_AGAIN_MS);
+      window.writeAgain(offset, state.ctx.now + WRITE_AGAIN_MS, true);
       return;
     }
     state.finish(window, offset, endOf(write, (window.flags[window.slot(offset)]! & RUN_BLINDLY) !== 0));

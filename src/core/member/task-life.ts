@@ -163,7 +163,8 @@ export interface Aside {
 }
 
 export interface AsideWrite extends Aside {
-  readonly retryAt: number; // when to repeat a failed write; Infinity while a write is under way
+  readonly retryAt: number; // when the next write begins; Infinity while a write is under way
+  readonly hasFailed: boolean; // the last write was not acknowledged
 }
 
 /** `id` is null if the record has no task id of its own. */

@@ -298,13 +298,13 @@ export abstract class TaskWindow {
 
   write(offset: number, aside: Aside): void {
     this.set(offset, State.writing);
-    this.#writes.set(offset, { ...aside, retryAt: Infinity });
+    this.#writes.set(offset, { ...aside, retryAt: Infinity, hasFailed: false });
   }
 
-  writeAgain(offset: number, retryAt: number): void {
+  writeAgain(offset: number, retryAt: number, hasFailed = false): void {
     const write = this.#writes.get(offset);
     if (write === undefined) return;
-    this.#writes.set(offset, { ...write, retryAt });
+    this.#writes.set(offset, { ...write, retryAt, hasFailed });
     if (retryAt < Infinity) this.writeAt.set(offset, retryAt);
   }
 

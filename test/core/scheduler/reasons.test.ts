@@ -38,6 +38,13 @@ test("a task waits for its time, for its service, or for the task that commits c
   ]);
 });
 
+test("a task that moves to .later after an unclear end waits for its effect to settle, and not for the log", () => {
+  const node = new BusyNode([{ hasCheck: true, effectSettleMs: 5_000 }]);
+  const [task] = node.send(1, () => ({ outcome: "threw", trouble: { retryAfterMs: 20_000 } }));
+  node.run(1_000);
+  expect(node.why(task!)).toBe("its last attempt to settle (effectSettleMs); then it moves to .later");
+});
+
 test("a topic is stalled after 30 s in which its claims bring nothing, until a task starts", () => {
   const node = new BusyNode();
   node.grants = false;
