@@ -794,7 +794,7 @@ export const mutations: readonly Mutation[] = [
       "r13-final-beats-executed": [" && task?.state !== State.executed", ""],
     },
     "R8: a rebalance makes unstarted grants void; their tasks are asked for again": {
-      "r8-discarded": [" || (isUnstarted(state) && attempts === 0 && openRun === OpenRun.none)", ""],
+      "r8-discarded": [" || (isUnstarted(state) && !hasFailed && openRun === OpenRun.none)", ""],
     },
     "R9: nothing starts when the lease is over, neither a first attempt nor a later one": {
       "r9-lease": ["this.lease.valid(now) && now < this.watchdogUntil;", "now < this.watchdogUntil;"],

@@ -305,6 +305,7 @@ function rejoin(state: MemberState, window: PartitionWindow, offset: number, tas
   const mayHaveRun = openRun !== OpenRun.none || task.state === State.executing;
   const isTried = task.attempts > 0 || task.aside !== null;
   window.recall(offset, { mayHaveRun, stamp: task.stamp, ...(isTried ? { attempts: task.attempts } : {}) });
+  window.waitOn(offset, task);
   if (openRun !== OpenRun.none) {
     state.doubt(window, offset, { openRun });
     return;

@@ -78,8 +78,10 @@ function endElsewhere(state: MemberState, { pid, offsets, outcomes, runMs, troub
   const hasFailed = isFailure(outcome) || outcome === Outcome.threw;
   const usesAttempt = hasFailed && !isExcusedElsewhere(state, pid, troubles?.get(offset));
   const openRun = outcome === Outcome.unknown ? OpenRun.unknown : OpenRun.threw;
+  const toldMs = troubles?.get(offset)?.retryAfterMs ?? 0;
   state.retained.change(pid, offset, {
     state: State.held,
+    startsAt: toldMs > 0 ? state.ctx.now + toldMs : 0,
     attempts: task.attempts + (usesAttempt ? 1 : 0),
     openRun: outcome === Outcome.unknown || outcome === Outcome.threw ? openRun : task.openRun,
   });

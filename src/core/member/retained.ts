@@ -30,7 +30,11 @@ class RetainedState {
     if (kept.size > 0) this.#partitions.set(window.pid, kept);
   }
 
-  change(pid: PartitionId, offset: number, change: Partial<Pick<Retained, "state" | "attempts" | "openRun">>): void {
+  change(
+    pid: PartitionId,
+    offset: number,
+    change: Partial<Pick<Retained, "state" | "attempts" | "openRun" | "startsAt">>,
+  ): void {
     const tasks = this.#partitions.get(pid);
     const task = tasks?.get(offset);
     if (task !== undefined) tasks?.set(offset, { ...task, ...change });
@@ -59,7 +63,9 @@ function retainedOf(window: PartitionWindow, offset: number, epoch: number): Ret
   const attempts = window.attempts[slot]!;
   const mayHaveRun = aside?.reason === "later-unclear";
   const openRun = window.doubts.get(offset)?.openRun ?? (mayHaveRun ? OpenRun.threw : OpenRun.none);
-  if (state === State.absent || (isUnstarted(state) && attempts === 0 && openRun === OpenRun.none)) return null;
+  const excuses = window.excuses.get(offset);
+  const hasFailed = attempts > 0 || excuses !== undefined;
+  if (state === State.absent || (isUnstarted(state) && !hasFailed && openRun === OpenRun.none)) return null;
   // Do not keep this task: only a higher watermark would remove it again, and the watermark may never rise.
   if (offset < window.watermark && (isFinal(state) || isUnstarted(state))) return null;
   const { hashHi, hashLo, id } = window.nameOf(offset);
@@ -76,6 +82,8 @@ function retainedOf(window: PartitionWindow, offset: number, epoch: number): Ret
     payloadLo,
     openRun,
     aside,
+    startsAt: hasFailed ? (window.startsAt.get(offset) ?? 0) : 0,
+    excuses,
   };
 }
 

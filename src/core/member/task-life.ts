@@ -132,6 +132,12 @@ export const MAY_HAVE_LETTER = 32;
 /** Flag: an attempt of the task has failed since it was delivered to this node. */
 export const FAILED_HERE = 64;
 
+/** The failures of a task that used no attempt (R23). */
+export interface Excused {
+  readonly count: number;
+  readonly since: number;
+}
+
 export interface Retained {
   readonly state: number;
   readonly stamp: number;
@@ -144,6 +150,8 @@ export interface Retained {
   readonly payloadLo: number;
   readonly openRun: OpenRun;
   readonly aside: Aside | null;
+  readonly startsAt: number; // when its next attempt is due; 0 if it need not wait
+  readonly excuses: Excused | undefined;
 }
 
 export interface Aside {

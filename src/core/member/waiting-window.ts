@@ -1,13 +1,7 @@
 /** When the tasks of a partition may start, and how often they have failed. That decides their lanes. */
 import type { Wait } from "../events.ts";
-import { FAILED_HERE, isUnstarted, State, waitsForStart } from "./task-life.ts";
+import { type Excused, FAILED_HERE, isUnstarted, type Retained, State, waitsForStart } from "./task-life.ts";
 import { TaskWindow } from "./task-window.ts";
-
-/** The failures of a task that used no attempt (R23). */
-interface Excused {
-  readonly count: number;
-  readonly since: number;
-}
 
 export class WaitingWindow extends TaskWindow {
   /** By offset: no start before this time, which a record, a back-off or a service has set. 0 once it has come. */
@@ -64,6 +58,13 @@ export class WaitingWindow extends TaskWindow {
     this.recall(offset, { attempts });
     if (excuses !== undefined) this.#excuses.set(offset, { count: excuses.count, since: now - excuses.agoMs });
     this.startAt(offset, ms > 0 ? now + ms : 0);
+  }
+
+  /** Takes what this node knew about the task before a rebalance. */
+  waitOn(offset: number, { startsAt, excuses }: Retained): void {
+    if (excuses !== undefined) this.#excuses.set(offset, excuses);
+    if (startsAt > (this.#startsAt.get(offset) ?? 0)) this.startAt(offset, startsAt);
+    else if (excuses !== undefined) this.lineUp(offset);
   }
 
   startAt(offset: number, at: number): void {

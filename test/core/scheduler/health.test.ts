@@ -1,5 +1,7 @@
 /** R23: what failures cost when the handlers' service is down. */
 import { expect, test } from "bun:test";
+import { Outcome } from "../../../src/core/events.ts";
+import { granted } from "../one-member.ts";
 import { BusyNode, type Ending, endsOf, REFUSED, startsIn } from "./busy-node.ts";
 
 const PLAIN: Ending = { outcome: "failure" };
@@ -97,6 +99,25 @@ test("a pause of more than 5 s that a service names is kept in .later, where a r
   node.run(1_000);
   expect(tasks.map(({ moves }) => moves)).toEqual([0, 1]);
 });
+
+test.each(["before", "during"])(
+  "a rebalance that leaves the partition here keeps a pause that is named %s it",
+  (when) => {
+    const member = granted(1);
+    const ends = { offsets: Float64Array.of(0), outcomes: Uint8Array.of(Outcome.failure), runMs: Uint32Array.of(0) };
+    const troubles = new Map([[0, { retryAfterMs: 2_000 }]]);
+    if (when === "during") member.barrier();
+    member.step({ type: "results", pid: 0, ...ends, handlerMs: 0, troubles });
+    if (when === "before") member.barrier();
+    member.own().deliver(0, 1).answerAll();
+    member.tick(1_900);
+    member.claim();
+    expect([member.started, member.window.excuses.size]).toEqual([[0], when === "before" ? 1 : 0]);
+    member.tick(100);
+    member.claim();
+    expect(member.started).toEqual([0, 0]);
+  },
+);
 
 test("time-outs of a silent service are reported as no unknown runs, which would make the tasks poison", () => {
   const node = new BusyNode([{ hasCheck: true }]);
