@@ -40,7 +40,23 @@ export const gateCases: readonly AnyCase[] = [
 ].flat();
 
 /** At full size these keep the processor busy, or measure speed or memory. The others mostly wait. */
-export const busyCases: readonly AnyCase[] = [a2, a4, a5, a14, b3b, b3d, c1, c2, h1, h3, h4, w4Letters, w4Delayed, w8];
+export const busyCases: readonly AnyCase[] = [
+  a2,
+  a4,
+  a5,
+  a14,
+  b2,
+  b3b,
+  b3d,
+  c1,
+  c2,
+  h1,
+  h3,
+  h4,
+  w4Letters,
+  w4Delayed,
+  w8,
+];
 
 /** Each case is in one group. */
 export const GROUPS: Readonly<Record<string, readonly AnyCase[]>> = {
@@ -50,4 +66,4 @@ export const GROUPS: Readonly<Record<string, readonly AnyCase[]>> = {
 };
 
 /** At full size these take longest in their groups. The longest is first. */
-export const longestCases: readonly AnyCase[] = [deploys, oneAfterAnother, b2, a13, d4, g2, b6, w7Refusing, w6, w9];
+export const longestCases: readonly AnyCase[] = [deploys, oneAfterAnother, a13, d4, g2, b6, w7Refusing, w6, w9];
