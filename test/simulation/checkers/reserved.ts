@@ -8,8 +8,6 @@ import { keyOf, violated } from "./checker.ts";
 
 /** After these faults a new owner names everything that may have run (rule C2). */
 const CLEARING: readonly string[] = ["truncation", "replay", "foreign-commit", "offsets-lost", "stale-commit-accepted"];
-/** Each partition may name this many tasks, so that a task in an idle partition waits for only one commit. */
-const PER_PARTITION = 2;
 /** A node judges the pace of a topic by the handlers that ended in this time. */
 const PACE_MS = 1_000;
 
@@ -71,8 +69,8 @@ export function fewAreReserved(world: World): Observer {
     for (const { pid, position, metadata } of commits) {
       if (isLater(pid)) continue;
       const named = parseMetadata(metadata, position)?.mayRun ?? NO_RANGES;
-      const here = untouched(pid, named, of(node).carried.get(pid) ?? NO_RANGES) - PER_PARTITION;
-      if (here <= 0) continue;
+      const here = untouched(pid, named, of(node).carried.get(pid) ?? NO_RANGES);
+      if (here === 0) continue;
       const count = here + (counts.get(topicIndexOf(pid)) ?? 0);
       counts.set(topicIndexOf(pid), count);
       const most = mostOf(node, pid);

@@ -90,7 +90,7 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
   },
   "I31: a commit names more tasks than the node has free slots, and no handler has ended yet": (bench, isBad) => {
     bench.produce(...Array.from({ length: 10 }, () => ""));
-    bench.tick(bench.node("a"), names(isBad ? 6 : 5));
+    bench.tick(bench.node("a"), names(isBad ? 4 : 3));
   },
   "I31: a commit names many tasks although handlers are slow": (bench, isBad) => {
     const a = bench.node("a");
