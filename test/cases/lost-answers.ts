@@ -5,6 +5,11 @@ const CLIENTS = ["fetch", "returned", "axios", "undici", "returns"];
 const TROUBLES: readonly Trouble[] = ["late", "breaks", "500", "503", "429", "refuses", ""];
 const TOPICS = CLIENTS.flatMap((client) => [`${client}-check`, `${client}-none`]);
 
+/** Each task of `returns-none` is parked. The 20th would open the circuit breaker, and the rest would take 10 s each. */
+function countOf(topic: string, tasks: number): number {
+  return topic.endsWith("returns-none") ? Math.min(19, tasks) : tasks;
+}
+
 export const g2 = defineCase({
   id: "G2",
   title: "a service that books and does not answer, and one that is down",
@@ -24,16 +29,16 @@ export const g2 = defineCase({
       modules: ["test/cases/lost-answers-module.ts"],
       environment: { SERVICE_URL: service.url },
     });
-    for (const topic of cell.topics) await cell.produce(tasks, undefined, topic);
+    for (const topic of cell.topics) await cell.produce(countOf(topic, tasks), undefined, topic);
     await cell.start(2);
     await cell.committed();
-    for (const topic of cell.topics) await cell.produce(tasks, undefined, topic);
+    for (const topic of cell.topics) await cell.produce(countOf(topic, tasks), undefined, topic);
     await service.down();
     await Bun.sleep(downMs);
     await service.up();
     await cell.committed(180_000);
     const down = `the bank is down for ${downMs / 1_000} s`;
-    world.did(`${tasks} payments by each of ${TOPICS.length} kinds of handlers; then as many while ${down}`);
+    world.did(`up to ${tasks} payments by each of ${TOPICS.length} kinds of handlers; then as many while ${down}`);
 
     const [dead, parked] = [await cell.letters("dead"), await cell.letters("parked")];
     for (const kind of ["check", "none"]) {
