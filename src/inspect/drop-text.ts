@@ -26,14 +26,18 @@ export function dropText(
   topics: readonly string[],
 ): { readonly level: "info" | "warn"; readonly message: string; readonly fields: Readonly<Record<string, unknown>> } {
   const topic = topics[topicIndexOf(pid)] ?? "?";
-  const ranges = rangesText(offsets.toSorted((a, b) => a - b)).split(" ");
+  const order = [...offsets.keys()].sort((a, b) => offsets[a]! - offsets[b]!);
+  const ranges = rangesText(order.map((i) => offsets[i]!)).split(" ");
   const more = ranges.length > RANGES_MAX ? " …" : "";
   const tasks = `${logPlace(topic, partitionOf(pid))}:${ranges.slice(0, RANGES_MAX).join(" ")}${more}`;
   const text = droppedTasks(offsets.length, reason, ` of ${topic}`);
   // Tasks that were dropped as "unknown" may never have run, so the log must show each of them. The message names them,
   // because the log leaves out repeated messages.
   const [level, message] = reason === "unknown" ? (["warn", `${text} (${tasks})`] as const) : (["info", text] as const);
-  const first = firstsText(topic, firsts);
+  const first = firstsText(
+    topic,
+    order.map((i) => firsts[i] ?? null),
+  );
   return { level, message, fields: { tasks, reason, ...(first === "" ? {} : { first }) } };
 }
 

@@ -87,3 +87,9 @@ test("the fields of the log line name the dropped tasks as ranges; its message n
   const { tasks } = dropText({ ...drop, reason: "checked", offsets: scattered, firsts: [] }, topics).fields;
   expect(tasks).toEndWith(" 98 …");
 });
+
+test("the log line names the first runs in the order of its tasks, also if those were dropped in another order", () => {
+  const firsts = [30, 10].map((offset) => ({ partition: 1, offset, atMs: 0, payloadHi: 0, payloadLo: 0 }));
+  const { fields } = dropText({ type: "dropped", pid: 0, reason: "duplicate", offsets: [9, 5], firsts }, ["mails"]);
+  expect(fields).toMatchObject({ tasks: "mails:0:5 9", first: "mails:1:10 mails:1:30" });
+});
