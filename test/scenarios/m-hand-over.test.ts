@@ -70,6 +70,16 @@ for (const who of ["owner", "leader"]) {
   });
 }
 
+test("M18: a node whose drainTimeoutMs leaves no time to come back keeps its partitions while its handler runs", () => {
+  const cell = ownerExecutes({ hasCheck: false, settings: { drainTimeoutMs: 1_000 } });
+  cell.drainNode("owner");
+  cell.advance(5_000);
+  expect(cell.assignment[0]).toBe("owner");
+  cell.end(onlyRun(cell), "success");
+  untilStopped(cell, "owner");
+  expect([cell.node("owner").stoppedReason, cell.committed[0]]).toEqual(["drained", 1]);
+});
+
 test("M18: the only node stays in the group while its handler runs", () => {
   const cell = syncedCell({ nodes: ["a"], settings: { minInSync: 1 } });
   hangs(cell);

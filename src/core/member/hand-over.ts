@@ -15,6 +15,8 @@ import { isFinal, State } from "./task-life.ts";
 const LEAVE_AFTER_MS = 1_500;
 /** How long the node waits for a sign of a new owner, and later for the records that its own commit needs. */
 const WAIT_MS = 5_000;
+/** To come back takes a rebalance. With a shorter `drainTimeoutMs`, the node stays in the group while handlers run. */
+const DRAIN_TIMEOUT_MS_MIN = 6_000;
 
 /** The tasks of one partition that were open when this node left the group. */
 interface LeftOpen {
@@ -48,7 +50,8 @@ export class HandOver {
   turn(): void {
     const { ctx, draining, group } = this.#state;
     if (!draining) return;
-    if (this.#leaveAt === Infinity) this.#leaveAt = ctx.now + LEAVE_AFTER_MS;
+    const hasTime = ctx.settings.drainTimeoutMs >= DRAIN_TIMEOUT_MS_MIN;
+    if (this.#leaveAt === Infinity && hasTime) this.#leaveAt = ctx.now + LEAVE_AFTER_MS;
     if (group.standing === "away") this.#watchOpenTasks();
     else if (group.isMember && this.#mayLeave()) this.#leave();
   }
