@@ -375,7 +375,8 @@ export class NodeCore {
       state.group.standing === "out" &&
       now - state.lease.lastUntil >= this.ctx.settings.isolateAfterMs &&
       this.epoch > 0 &&
-      !state.admitted
+      !state.admitted &&
+      !this.#link.welcomed
     )
       return "isolated";
     if (state.admitted) return state.lease.valid(now) ? "member" : "suspended";
