@@ -53,6 +53,8 @@ export class CaseTopics {
   readonly #produced: ReadonlyMap<string, string[]>;
   /** Task keys by "topic:partition:offset". */
   readonly #byPosition = new Map<string, string>();
+  /** The reverse, for the first record of each task. */
+  readonly #firstPositions = new Map<string, string>();
   readonly #nextOffsets = new Map<string, number>();
   #feeding: Promise<void> = Promise.resolve();
   #feeds = false;
@@ -121,7 +123,9 @@ export class CaseTopics {
     const place = `${topic}:${partition}`;
     const offset = this.#nextOffsets.get(place) ?? 0;
     this.#nextOffsets.set(place, offset + 1);
-    this.#byPosition.set(`${place}:${offset}`, taskKey(topic, name));
+    const [position, key] = [`${place}:${offset}`, taskKey(topic, name)];
+    this.#byPosition.set(position, key);
+    if (!this.#firstPositions.has(key)) this.#firstPositions.set(key, position);
     return { partition, value: JSON.stringify(payload), headers: { "task-id": name } };
   }
 
@@ -176,8 +180,7 @@ export class CaseTopics {
 
   /** Returns the place of the task's first record, as "topic:partition:offset". */
   placeOf(name: string, topic = this.topics[0]!): string {
-    const wanted = taskKey(topic, name);
-    return this.#byPosition.entries().find(([, key]) => key === wanted)![0];
+    return this.#firstPositions.get(taskKey(topic, name))!;
   }
 
   async leaveGap(partition: number, offsets: number): Promise<void> {
