@@ -51,15 +51,20 @@ const IN_TWO = [...TEST, "--parallel=2"];
 /** Each of the two processes starts its servers once for all its files. */
 const SHARING_SERVERS = [...IN_TWO, "--no-isolate"];
 
-/** `fast` computes, so it runs alone. The others mostly wait for sessions and leases to end. */
+/**
+ * `fast` computes, so it runs alone. The others often wait for sessions and leases to end. Two lanes of them fill two
+ * cores: with a third, nodes are starved for longer than the tests' short leases.
+ */
 export const GATE: readonly (readonly Lane[])[] = [
   [[{ name: "fast", argv: IN_TWO, files: fast, needsNoServers: true, limitMinutes: 10 }]],
   [
-    [{ name: "requirements", argv: SHARING_SERVERS, files: requirements, limitMinutes: 20 }],
-    [{ name: "servers", argv: SHARING_SERVERS, files: servers, limitMinutes: 20 }],
+    [
+      { name: "requirements", argv: SHARING_SERVERS, files: requirements, limitMinutes: 20 },
+      { name: "processes", argv: IN_TWO, files: processes, needsNoServers: true, limitMinutes: 10 },
+    ],
     [
       { name: "cases", argv: [...TEST, "--max-concurrency=2"], files: cases, limitMinutes: 20 },
-      { name: "processes", argv: IN_TWO, files: processes, needsNoServers: true, limitMinutes: 10 },
+      { name: "servers", argv: SHARING_SERVERS, files: servers, limitMinutes: 20 },
     ],
   ],
 ];
