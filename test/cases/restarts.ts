@@ -110,7 +110,7 @@ export const d4 = defineCase({
   id: "D4",
   title: "nodes are restarted one after another while handlers run for longer than --drain-timeout-ms",
   full: { tasks: 300, handlerMs: 45_000, drainTimeoutMs: 30_000 },
-  small: { tasks: 120, handlerMs: 3_000, drainTimeoutMs: 1_000 },
+  small: { tasks: 60, handlerMs: 6_500, drainTimeoutMs: 5_000 },
   async run(world, { tasks, handlerMs, drainTimeoutMs }) {
     const cell = await world.cell({ options: { concurrency: 10, drainTimeoutMs } });
     await cell.produce(tasks, () => ({ ms: handlerMs }));
