@@ -20,6 +20,11 @@ export interface ScriptOptions {
 }
 
 const RUNNING_AT_KILL_MIN = 3;
+/**
+ * The first wave may be over before the new node has joined. So this share of the tasks must end after the join: then
+ * the killed leader leaves finished tasks that are not committed, and other nodes attest to them.
+ */
+const AT_WORK_SHARE = 0.1;
 const SAMPLE_EVERY_MS = 100;
 /** Handlers are short, so the moment to kill the leader may pass quickly. */
 const WATCH_EVERY_MS = 2;
@@ -51,7 +56,8 @@ export class Script implements Disposable {
     if (faults) await this.#addNode();
     await feed(plan.tasks.slice(plan.firstWave));
     if (faults) {
-      await this.#until(() => this.#done.size >= plan.killLeaderAtEffects);
+      const atWork = this.#done.size + Math.floor(AT_WORK_SHARE * plan.tasks.length);
+      await this.#until(() => this.#done.size >= Math.max(plan.killLeaderAtEffects, atWork));
       await this.#killLeader();
     }
     await this.#until(() => this.#done.size >= plan.tasks.length);
