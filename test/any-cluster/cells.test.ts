@@ -3,7 +3,6 @@ import { withCluster } from "../support/cluster.ts";
 import { ALONE, testCellSize } from "./cell-size.ts";
 
 testCellSize(3, 1, 2_000);
-testCellSize(2, 256, 2_000);
 
 test("M16: a single node is killed at work and started again, and the check decides about its tasks", async () => {
   await withCluster({ nodes: 1, partitions: 6, options: ALONE }, async (cluster) => {

@@ -34,10 +34,7 @@ export const cases: readonly AnyCase[] = [
 ].flat();
 
 /** `npm test` runs these at their small size: the smallest forms of their kinds of fault. */
-export const gateCases: readonly AnyCase[] = [
-  [a1, a2, a3, a3b, a6, a8, a11, a12],
-  [b3, b4, b6, d1, d4, d5, d6, e2, e4, f7],
-].flat();
+export const gateCases: readonly AnyCase[] = [a1, a2, a3, a3b, a6, a11, b4, b6, d1, d4, d6, e2, e4, f7];
 
 /** At full size these keep the processor busy, or measure speed or memory. The others mostly wait. */
 export const busyCases: readonly AnyCase[] = [

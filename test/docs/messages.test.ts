@@ -72,7 +72,7 @@ const FROM_OTHER_TESTS: Readonly<Record<string, readonly string[]>> = {
   "test/runtime/reasons.test.ts": [" is stalled: tasks of "],
   "test/runtime/shortages.test.ts": ["too few nodes: only ", "no node has a handler for topic "],
   "test/runtime/slow-member.test.ts": ["): each waits for the leader and for the slowest"],
-  "test/requirements/bad-input.test.ts": [" cannot be opened yet: Kafka ", ": connect ECONNREFUSED "],
+  "test/requirements/bad-input.long.test.ts": [" cannot be opened yet: Kafka ", ": connect ECONNREFUSED "],
   "test/task-log/kafka/start.test.ts": [
     " lacks requests that Vouch needs, and that Kafka has since 2.3: ",
     " allows too little commit metadata: ",
@@ -84,8 +84,8 @@ const FROM_OTHER_TESTS: Readonly<Record<string, readonly string[]>> = {
     "give this cell a group of its own (--kafka-group-id), or stop the other",
   ],
   "test/requirements/meddling-zookeeper.test.ts": ["has no records of this cell any more"],
-  "test/requirements/meddling-topics.test.ts": ["the log lost its end (", "was deleted and created again ("],
-  "test/requirements/meddling-offsets.test.ts": ["were deleted from the log before they were read"],
+  "test/requirements/meddling-topics.long.test.ts": ["the log lost its end (", "was deleted and created again ("],
+  "test/requirements/meddling-offsets.long.test.ts": ["were deleted from the log before they were read"],
   "test/requirements/misbehaving-handlers.test.ts": [
     "nobody stopped the node: ",
     "a promise was rejected and nobody awaited it: ",
