@@ -104,7 +104,9 @@ export const oneAfterAnother = defineCase({
       for (const topic of TOPICS.slice(1)) await produce(topic);
       const [before, sinceMs] = [cell.effectsIn(STEADY), performance.now()];
       const end = await begin(parts);
-      await Bun.sleep(Math.max(0, sinceMs + roundMs - performance.now()));
+      // A broker's restart can take the whole round, and until its end `/readyz` rightly names its partitions.
+      const leastMs = topic === "" && roundMs > HEALED_MS ? HEALED_MS : 0;
+      await Bun.sleep(Math.max(leastMs, sinceMs + roundMs - performance.now()));
       shares.push((cell.effectsIn(STEADY) - before) / ((perSecond * (performance.now() - sinceMs)) / 1_000));
       world.say(`${what}: ${(100 * shares.at(-1)!).toFixed(0)} % of the steady topic's speed`);
       const told = (await cell.notReady()).join("; ");
