@@ -1,6 +1,7 @@
 /** Connects each cause of an alarm with the node's `Alarms`. */
 import type { CoreEffect } from "../core/effects.ts";
 import { type Incarnation, nodeIdOf } from "../core/identity.ts";
+import { STALLED_MS } from "../core/member/scheduler/stall-watch.ts";
 import type { CoreStatus } from "../inspect/core-status.ts";
 import { type DedupWindow, partitionName } from "../inspect/node-status.ts";
 import { Alarms } from "../ops/alarms.ts";
@@ -118,7 +119,8 @@ export class NodeAlarms {
 function stalledText(topic: string, partition: string): string {
   return (
     `topic ${topic} is stalled: tasks of ${partition} wait, handler slots are free, and none has started for ` +
-    `30 s. Nothing explains that, so it is a bug in Vouch: save /status, restart this node, and report it`
+    `${STALLED_MS / 1_000} s. Nothing explains that, so it is a bug in Vouch: save /status, restart this node, and ` +
+    "report it"
   );
 }
 

@@ -128,7 +128,7 @@ function awaitsNoGrants({ ctx }: MemberState, { repeats, fullUntil }: PartitionW
 }
 
 /** The commit moves the position to `committable`. */
-function spanEnd({ ctx }: MemberState, { committable }: PartitionWindow): number {
+export function spanEnd({ ctx }: MemberState, { committable }: PartitionWindow): number {
   return committable + ctx.settings.uncommittedSpanMax;
 }
 

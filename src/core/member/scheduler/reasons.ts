@@ -2,6 +2,7 @@
 import type { MemberState } from "../state.ts";
 import type { PartitionWindow } from "../window.ts";
 import type { Lane } from "./lanes.ts";
+import { spanEnd } from "./plan.ts";
 import { checksMax, type TopicSlots, withoutTenth } from "./slots.ts";
 
 export type Reason =
@@ -43,8 +44,7 @@ export function whyLaneWaits(state: MemberState, window: PartitionWindow, lane: 
   const node = whyNodeWaits(state, now);
   if (node !== null) return node;
   if (!window.infoKnown) return "partition-unknown";
-  const spanEnd = window.committable + state.ctx.settings.uncommittedSpanMax;
-  if (lane === "untried" && window.lanes.untried > 0 && window.firstUntried >= spanEnd) return "span";
+  if (lane === "untried" && window.lanes.untried > 0 && window.firstUntried >= spanEnd(state, window)) return "span";
   const limit = whyNoSlot(state, state.slots.of(window.pid), lane);
   if (limit !== null) return limit;
   if (now - state.commitAwaitedSince >= ANSWER_MS || window.mayRun.isUncertain) return "commits-unanswered";

@@ -6,7 +6,7 @@ import { type Lane, LANES } from "./lanes.ts";
 import { whyLaneWaits } from "./reasons.ts";
 import type { TopicSlots } from "./slots.ts";
 
-const STALLED_MS = 30_000;
+export const STALLED_MS = 30_000;
 const LOOK_MS = 250;
 
 interface Suspect {
