@@ -45,6 +45,29 @@ export interface Waiting {
   readonly excused?: { readonly count: number; readonly sinceMs: number; readonly turn: number };
 }
 
+const TICK_MS = 100;
+const TICKS_PER_BATCH_MAX = 8;
+
+/** Returns when a record moves that is due at this time. Records of one tick move together, and share their reads. */
+export function tickOf(dueAtMs: number): number {
+  return Math.ceil(dueAtMs / TICK_MS) * TICK_MS;
+}
+
+/**
+ * Splits letters into the batches in which they are written. Kafka hands out only whole batches, so a batch is read
+ * again at each tick at which one of its records is due. Letters that do not wait stay one batch.
+ */
+export function batchesByDueTime<Letter extends { readonly waiting: Waiting | null }>(
+  letters: readonly Letter[],
+): Letter[][] {
+  const byTick = Map.groupBy(letters, ({ waiting }) => tickOf(waiting?.dueAtMs ?? 0));
+  const ticks = [...byTick.keys()].sort((a, b) => a - b);
+  const batches: Letter[][] = [];
+  for (let i = 0; i < ticks.length; i += TICKS_PER_BATCH_MAX)
+    batches.push(ticks.slice(i, i + TICKS_PER_BATCH_MAX).flatMap((tick) => byTick.get(tick)!));
+  return batches;
+}
+
 /** `waitMs` and `excuses` are durations, because the core's clock means nothing to other nodes. */
 export function waitingOf(
   record: TaskRecord,

@@ -8,7 +8,7 @@ import { type PartitionId, logPlace, partitionOf } from "../core/identity.ts";
 import { describeError, mayBeOneRecord } from "../errors.ts";
 import type { OutgoingRecord, TaskProducer } from "../task-log/task-log.ts";
 import type { RunnerLog } from "./attempt.ts";
-import { toLater, type Waiting } from "./later.ts";
+import { batchesByDueTime, toLater, type Waiting } from "./later.ts";
 import { type LetterConflict, type LetterContent, letterOf } from "./letter.ts";
 
 const BATCH_RECORDS_MAX = 200;
@@ -151,28 +151,31 @@ export class SetAsideWriter {
     this.#log(goesOn ? "warn" : "error", `could not write to ${target}; it will be tried again`, fields);
   }
 
-  async #write(target: string, batch: readonly SetAsideRequest[]): Promise<void> {
-    this.#writing.set(target, this.#now());
-    try {
-      await this.#producer.send(target, batch.map(recordOf));
-    } catch (thrown) {
-      const isRefused = mayBeOneRecord(thrown);
-      // One bad record can make the log refuse a whole batch. Write the records one by one, so that all others get
-      // through.
-      if (isRefused && batch.length > 1) {
-        for (const request of batch) await this.#write(target, [request]);
-        return;
+  async #write(target: string, requests: readonly SetAsideRequest[]): Promise<void> {
+    const batches = batchesByDueTime(requests);
+    for (const [index, batch] of batches.entries()) {
+      this.#writing.set(target, this.#now());
+      try {
+        await this.#producer.send(target, batch.map(recordOf));
+      } catch (thrown) {
+        return this.#recover(target, batches.slice(index).flat(), thrown);
       }
-      // Kafka can refuse a record because of its timestamp. Try again with the present time.
-      if (isRefused && batch[0]!.keepsTime) {
-        await this.#write(target, [{ ...batch[0]!, keepsTime: false }]);
-        return;
-      }
-      this.#failed(target, batch.length, describeError(thrown));
-      for (const request of batch) this.#onDone(request, false);
+      if (this.#troubles.delete(target)) this.#log("info", `${target} takes records again`, {});
+      for (const request of batch) this.#onDone(request, true);
+    }
+  }
+
+  async #recover(target: string, unwritten: readonly SetAsideRequest[], thrown: unknown): Promise<void> {
+    const isRefused = mayBeOneRecord(thrown);
+    // One bad record can make the log refuse a whole batch. Write the records one by one, so that all others get
+    // through.
+    if (isRefused && unwritten.length > 1) {
+      for (const request of unwritten) await this.#write(target, [request]);
       return;
     }
-    if (this.#troubles.delete(target)) this.#log("info", `${target} takes records again`, {});
-    for (const request of batch) this.#onDone(request, true);
+    // Kafka can refuse a record because of its timestamp. Try again with the present time.
+    if (isRefused && unwritten[0]!.keepsTime) return this.#write(target, [{ ...unwritten[0]!, keepsTime: false }]);
+    this.#failed(target, unwritten.length, describeError(thrown));
+    for (const request of unwritten) this.#onDone(request, false);
   }
 }

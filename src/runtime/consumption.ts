@@ -10,6 +10,7 @@ import type { CoreEvent } from "../core/events.ts";
 import { topicIndexOf, type PartitionId } from "../core/identity.ts";
 import { describeError, toError } from "../errors.ts";
 import type {
+  AssignedPartition,
   Assignment,
   CommitOutcome,
   ConsumerHandlers,
@@ -33,7 +34,7 @@ export interface ConsumptionOptions {
   readonly consumer: (topics: readonly string[]) => TaskConsumer;
   readonly names: PartitionNames;
   readonly hasher: BatchHasher;
-  readonly later: Pick<LaterTopics, "own" | "recordsOf" | "waitsOf" | "done">;
+  readonly later: Pick<LaterTopics, "own" | "pause" | "recordsOf" | "waitsOf" | "done">;
   readonly post: (event: CoreEvent) => void;
   readonly onFatal: (error: Error) => void;
   readonly identity?: TopicIdentity;
@@ -66,7 +67,7 @@ export class Consumption {
   /** Group generation of the present assignment; -1 during a rebalance and outside of the group. */
   #generation = -1;
   /** The partitions of this node whose tasks wait until they are due. The consumer does not read them. */
-  #waiting: readonly PartitionPosition[] = [];
+  #waiting: readonly AssignedPartition[] = [];
   #revoked: PromiseWithResolvers<void> | null = null;
   #assigned: PromiseWithResolvers<readonly PartitionPosition[]> | null = null;
   #over = false;
@@ -152,9 +153,11 @@ export class Consumption {
       this.#partitions.set(pid, new DeliveredRecords(ownership, position));
       return { ...this.#where(pid), position, paused, known };
     });
-    this.#assigned?.resolve([...positions, ...this.#waiting]);
+    for (const { topic, partition, logStart } of this.#waiting)
+      positions.push({ topic, partition, position: logStart, paused: true });
+    this.#assigned?.resolve(positions);
     this.#assigned = null;
-    this.#options.later.own(this.#waiting.map(({ topic }) => topic));
+    if (this.#consumer !== null) this.#options.later.own(this.#waiting, this.#generation, this.#consumer);
   }
 
   pause({ pid }: Effect<"pause">): void {
@@ -196,7 +199,7 @@ export class Consumption {
   }
 
   #forget(): void {
-    this.#options.later.own([]);
+    this.#options.later.pause();
     this.#partitions.clear();
     this.#budget.begin([]);
   }
@@ -247,9 +250,7 @@ export class Consumption {
   #take(assignment: Assignment, replaced: ReadonlyMap<string, string>): Promise<readonly PartitionPosition[]> {
     this.#assigned = Promise.withResolvers();
     const { identity, names } = this.#options;
-    this.#waiting = assignment.partitions
-      .filter((each) => names.isWaiting(each))
-      .map(({ topic, partition, logStart }) => ({ topic, partition, position: logStart, paused: true }));
+    this.#waiting = assignment.partitions.filter((each) => names.isWaiting(each));
     const partitions = assignment.partitions.flatMap(({ topic, partition, ...rest }) => {
       if (names.isWaiting({ topic, partition })) return [];
       const pid = names.pid(topic, partition);
@@ -298,7 +299,7 @@ export class Consumption {
     const isLarge = batch.bytes > LARGE_RECORD_BYTES * batch.records.length;
     if (isLarge) batch.leaveAnswer?.();
     const leaveLater = isLarge ? undefined : batch.leaveAnswer;
-    const { later } = this.#options;
+    const { later, hasher } = this.#options;
     const all = later.recordsOf(pid, batch.records);
     let fetchedFrom = batch.fetchedFrom;
     for (let begin = 0; ; begin += RECORDS_PER_EVENT_MAX) {
@@ -314,7 +315,7 @@ export class Consumption {
         this.staleBatches++;
         return;
       }
-      const hashed = this.#options.hasher.hash(topicIndexOf(pid), batch.partition, part);
+      const hashed = hasher.hash(topicIndexOf(pid), batch.partition, part);
       const { ownership } = records;
       const waits = later.waitsOf(part);
       this.#options.post({
@@ -372,8 +373,7 @@ export class Consumption {
     this.#options.onFatal(error);
   }
 
-  async #commit(effect: Effect<"commit">): Promise<void> {
-    const { number, generation, commits } = effect;
+  async #commit({ number, generation, commits }: Effect<"commit">): Promise<void> {
     const { post } = this.#options;
     const entries = commits.map(({ pid, position, metadata }) => ({ ...this.#where(pid), position, metadata }));
     let result: CommitOutcome = { outcome: "refused", reason: "this node is not in the consumer group" };

@@ -2,7 +2,15 @@
 import { LATER_FROM, partitionOf, type PartitionId } from "../core/identity.ts";
 import type { DeliveredBatch, Wait } from "../core/events.ts";
 import { deletionOf, DueRecord, runAtOf } from "../execution/later.ts";
-import { NO_HEADERS, type TaskLog, type TaskProducer, type TaskRecord } from "../task-log/task-log.ts";
+import {
+  type AssignedPartition,
+  type CommitOutcome,
+  NO_HEADERS,
+  type TaskConsumer,
+  type TaskLog,
+  type TaskProducer,
+  type TaskRecord,
+} from "../task-log/task-log.ts";
 import type { CellClock } from "./cell-clock.ts";
 import { LaterTopic } from "./later-topic.ts";
 import type { OpenedTopic, RuntimeLog } from "./options.ts";
@@ -31,32 +39,29 @@ export class LaterTopics {
   }
 
   get troubles(): readonly string[] {
-    return [...this.#open.values()].map(({ trouble }) => trouble).filter((trouble) => trouble !== "");
+    return [...this.#open.values()].flatMap(({ isOwned, trouble }) => (isOwned && trouble !== "" ? [trouble] : []));
   }
 
   /** How many tasks wait in each `<topic>.later` whose records this node moves. */
   get counts(): Readonly<Record<string, number>> {
-    return Object.fromEntries([...this.#open].map(([name, { count }]) => [name, count]));
+    return Object.fromEntries(
+      [...this.#open].flatMap(([name, { isOwned, count }]) => (isOwned ? [[name, count]] : [])),
+    );
   }
 
-  /** From now on this node moves the due records of these `.later` topics, and of no others. */
-  own(names: readonly string[]): void {
-    const { clock, group, log, onFatal, taskLog, topics } = this.#options;
-    const nowMs = (): number => clock.nowMs();
-    for (const [name, topic] of this.#open) {
-      if (names.includes(name)) continue;
-      this.#open.delete(name);
-      void topic.close();
+  /** From now on this node moves the due records of these partitions, and of no others. */
+  own(partitions: readonly AssignedPartition[], generation: number, consumer: Pick<TaskConsumer, "commit">): void {
+    this.#closeExcept(partitions.map(({ topic }) => topic));
+    for (const { topic, partition, committed, topicId } of partitions) {
+      const commit = (position: number): Promise<CommitOutcome> =>
+        consumer.commit(generation, [{ topic, partition, position, metadata: "" }]);
+      (this.#open.get(topic) ?? this.#opened(topic)).own({ generation, topicId, committed, commit });
     }
-    for (const name of names) {
-      if (this.#open.has(name)) continue;
-      const duePartitions = topics.find(({ task }) => task.laterTopic === name)!.laterPartitions;
-      const topic = taskLog.journal(name);
-      this.#open.set(
-        name,
-        new LaterTopic({ name, duePartitions, group, topic, producer: this.#producer, nowMs, onFatal, log }),
-      );
-    }
+  }
+
+  /** Moves nothing until the next `own`. What was read stays in memory, because a rebalance moves few partitions. */
+  pause(): void {
+    for (const topic of this.#open.values()) topic.pause();
   }
 
   /** Leaves out the records of other cells. The others get back the key and value that they had in the user's topic. */
@@ -101,7 +106,25 @@ export class LaterTopics {
   }
 
   async close(): Promise<void> {
-    this.own([]);
+    this.#closeExcept([]);
     await this.#producer.close();
+  }
+
+  #closeExcept(names: readonly string[]): void {
+    for (const [name, topic] of this.#open) {
+      if (names.includes(name)) continue;
+      this.#open.delete(name);
+      void topic.close();
+    }
+  }
+
+  #opened(name: string): LaterTopic {
+    const { clock, group, log, onFatal, taskLog, topics } = this.#options;
+    const nowMs = (): number => clock.nowMs();
+    const duePartitions = topics.find(({ task }) => task.laterTopic === name)!.laterPartitions;
+    const [topic, producer] = [taskLog.journal(name), this.#producer];
+    const opened = new LaterTopic({ name, duePartitions, group, topic, producer, nowMs, onFatal, log });
+    this.#open.set(name, opened);
+    return opened;
   }
 }

@@ -1,5 +1,6 @@
-/** When each record of `<topic>.later` is due. Takes 16 bytes per record, because a million can wait. */
+/** When each record of `<topic>.later` is due. A million can wait, so a record takes 16 bytes and some spare room. */
 const SIZE_MIN = 1_024;
+const SPARE_ROOM = 1.25;
 
 export class WaitingTasks {
   /** Both arrays are in the order of the offsets. */
@@ -13,6 +14,10 @@ export class WaitingTasks {
     return this.#length - this.#gone;
   }
 
+  get bytes(): number {
+    return this.#offsets.byteLength + this.#dueAtMs.byteLength;
+  }
+
   /** When the next record is due, in milliseconds since 1970; Infinity if none waits. Can be too early. */
   get nextMs(): number {
     return this.#next;
@@ -20,7 +25,7 @@ export class WaitingTasks {
 
   /** Offsets must come in order. */
   add(offset: number, dueAtMs: number): void {
-    if (this.#length === this.#offsets.length) this.#makeRoom();
+    if (this.#length === this.#offsets.length) this.#resize();
     this.#offsets[this.#length] = offset;
     this.#dueAtMs[this.#length++] = dueAtMs;
     this.#next = Math.min(this.#next, dueAtMs);
@@ -30,7 +35,7 @@ export class WaitingTasks {
     const at = this.#placeOf(offset);
     if (this.#offsets[at] !== offset || at >= this.#length || this.#dueAtMs[at] === Infinity) return;
     this.#dueAtMs[at] = Infinity;
-    this.#gone++;
+    if (++this.#gone > Math.max(SIZE_MIN, this.count)) this.#resize();
   }
 
   /** The record must be due. */
@@ -53,6 +58,7 @@ export class WaitingTasks {
 
   clear(): void {
     [this.#length, this.#gone, this.#next] = [0, 0, Infinity];
+    this.#resize();
   }
 
   #placeOf(offset: number): number {
@@ -65,9 +71,9 @@ export class WaitingTasks {
     return low;
   }
 
-  #makeRoom(): void {
+  #resize(): void {
     const [offsets, dueAtMs, length] = [this.#offsets, this.#dueAtMs, this.#length];
-    const size = this.count > length / 2 ? 2 * offsets.length : offsets.length;
+    const size = Math.max(SIZE_MIN, Math.ceil(this.count * SPARE_ROOM));
     this.#offsets = new Float64Array(size);
     this.#dueAtMs = new Float64Array(size);
     this.#length = 0;

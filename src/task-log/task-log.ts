@@ -196,9 +196,10 @@ export interface JournalTopic {
   /**
    * Reads from `position` on. If there is no record yet, waits up to `maxWaitMs` for one. To look up one record, use
    * `maxWaitMs` 0. Such a call does not wait behind other reads, and returns only a few later records.
+   * @param bytesMax reads no more than this, except that the first batch of records always comes whole
    * @throws VouchError
    */
-  read(position: number, maxWaitMs: number): Promise<JournalPart>;
+  read(position: number, maxWaitMs: number, bytesMax?: number): Promise<JournalPart>;
   /**
    * Returns where the log begins and ends now. Every acknowledged record is below `logEnd`, unless the answer comes
    * from a former leader of the partition that is cut off from its cluster.

@@ -89,6 +89,14 @@ function describeJournals({ openLog }: Suite): void {
     expect(valuesOf((await own).records)).toEqual(["own"]);
   });
 
+  test("a read with a limit of one byte returns one batch", async () => {
+    await using opened = await created();
+    const journal = opened.open();
+    for (const value of ["a", "b", "c"]) await journal.append([bytes(value)]);
+    const part = await journal.read(1, 0, 1);
+    expect([valuesOf(part.records), part.next, part.logEnd]).toEqual([["b"], 2, 3]);
+  });
+
   test("a position behind the end of the log gives no records, and the read does not wait", async () => {
     await using opened = await created();
     const journal = opened.open();

@@ -76,6 +76,7 @@ function make(identity?: TopicIdentity) {
     hasher: new BatchHasher(hash, 0, [{ name: "orders", generation: 1, taskId: () => null }]),
     later: {
       own: () => undefined,
+      pause: () => undefined,
       recordsOf: (_, records) => records,
       waitsOf: () => undefined,
       done: () => undefined,

@@ -29,14 +29,14 @@ export class EmbeddedJournalTopic implements JournalTopic {
     );
   }
 
-  async read(position: number, maxWaitMs: number): Promise<JournalPart> {
+  async read(position: number, maxWaitMs: number, bytesMax?: number): Promise<JournalPart> {
     const endsAtMs = performance.now() + maxWaitMs;
-    const bytesMax = maxWaitMs === 0 ? limits.journalLookUpBytesMax : limits.journalReadBytesMax;
+    const bytes = bytesMax ?? (maxWaitMs === 0 ? limits.journalLookUpBytesMax : limits.journalReadBytesMax);
     let idleMs: number = limits.pollMinMs;
     for (;;) {
       this.#assertOpen();
       const store = await this.#open();
-      const found = await store.fetch(this.#topic, PARTITION, position, bytesMax);
+      const found = await store.fetch(this.#topic, PARTITION, position, bytes);
       if (found === null) throw this.#missing();
       const leftMs = endsAtMs - performance.now();
       if (found.records.length > 0 || found.logEnd !== position || leftMs <= 0) return partOf(found, position);

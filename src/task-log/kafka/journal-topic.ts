@@ -40,6 +40,12 @@ interface Connected {
   calls: number;
 }
 
+interface Read {
+  readonly position: number;
+  readonly maxWaitMs: number;
+  readonly bytesMax: number;
+}
+
 export class KafkaJournalTopic implements JournalTopic {
   readonly #topic: string;
   readonly #options: KafkaTaskLogOptions;
@@ -63,8 +69,9 @@ export class KafkaJournalTopic implements JournalTopic {
     return end;
   }
 
-  read(position: number, maxWaitMs: number): Promise<JournalPart> {
-    return this.#ask((leader) => this.#fetch(leader, position, maxWaitMs));
+  read(position: number, maxWaitMs: number, bytesMax?: number): Promise<JournalPart> {
+    const bytes = bytesMax ?? (maxWaitMs === 0 ? LOOK_UP_BYTES_MAX : FETCH_BYTES_MAX);
+    return this.#ask((leader) => this.#fetch(leader, { position, maxWaitMs, bytesMax: bytes }));
   }
 
   ends(): Promise<JournalEnds> {
@@ -104,8 +111,9 @@ export class KafkaJournalTopic implements JournalTopic {
     }
   }
 
-  async #fetch(leader: Broker, position: number, maxWaitMs: number): Promise<JournalPart> {
-    const { errorCode, highWatermark, logStart, records } = await this.#fetchWithinQuota(leader, position, maxWaitMs);
+  async #fetch(leader: Broker, read: Read): Promise<JournalPart> {
+    const { position } = read;
+    const { errorCode, highWatermark, logStart, records } = await this.#fetchWithinQuota(leader, read);
     const error = errorCode === 0 ? null : createErrorFromCode(errorCode);
     // Soon after an election, `highWatermark` can be too low. So ask for the end of the log separately.
     if (error?.type === "OFFSET_OUT_OF_RANGE" || (error === null && highWatermark < position))
@@ -123,9 +131,9 @@ export class KafkaJournalTopic implements JournalTopic {
   }
 
   /** A throttled answer has no partitions. kafkajs holds the next request back for as long as the broker asked. */
-  async #fetchWithinQuota(leader: Broker, position: number, maxWaitMs: number): Promise<FetchedPartition> {
+  async #fetchWithinQuota(leader: Broker, { position, maxWaitMs, bytesMax }: Read): Promise<FetchedPartition> {
     for (;;) {
-      const maxBytes = Math.min(this.#quota.bytesMax, maxWaitMs === 0 ? LOOK_UP_BYTES_MAX : FETCH_BYTES_MAX);
+      const maxBytes = Math.min(this.#quota.bytesMax, bytesMax);
       const topics = [
         { topic: this.#topic, partitions: [{ partition: PARTITION, fetchOffset: String(position), maxBytes }] },
       ];

@@ -38,15 +38,15 @@ export class SimulatedJournalTopic implements JournalTopic {
     return appended;
   }
 
-  read(position: number, maxWaitMs: number): Promise<JournalPart> {
+  read(position: number, maxWaitMs: number, bytesMax = READ_BYTES_MAX): Promise<JournalPart> {
     return this.#ask(maxWaitMs, (log, answer) => {
-      if (log.end !== position || maxWaitMs === 0) return answer({ value: this.#partAt(log, position) });
+      if (log.end !== position || maxWaitMs === 0) return answer({ value: this.#partAt(log, position, bytesMax) });
       const { time } = this.#brokers.link;
       const end = (): void => {
         time.cancel(timer);
         log.waiting.delete(end);
         const found = this.#find(0);
-        answer(found instanceof VouchError ? { error: found } : { value: this.#partAt(log, position) });
+        answer(found instanceof VouchError ? { error: found } : { value: this.#partAt(log, position, bytesMax) });
       };
       const timer = time.after(maxWaitMs, end);
       log.waiting.add(end);
@@ -105,9 +105,9 @@ export class SimulatedJournalTopic implements JournalTopic {
     return { value: log.end, lateMs: this.#random.chance(journalTrouble.lostAnswer) ? Infinity : 0 };
   }
 
-  #partAt(log: PartitionLog, position: number): JournalPart {
+  #partAt(log: PartitionLog, position: number, bytesMax: number): JournalPart {
     const [low, high] = this.#brokers.link.settings.batchRecords;
-    const runs = log.read(position, this.#random.between(low, high), READ_BYTES_MAX) ?? [];
+    const runs = log.read(position, this.#random.between(low, high), bytesMax) ?? [];
     const records = runs.flatMap((run) => run.records);
     const last = runs.at(-1);
     return { ...endsOf(log), records, next: last?.nextPosition ?? position, leaderEpoch: last?.leaderEpoch ?? 0 };
