@@ -9,6 +9,7 @@ import { EVENT_SHOWN_MS } from "./core-alarms.ts";
 import type { Age } from "./journal-ages.ts";
 import type { Remembered } from "./journal-snapshot.ts";
 import { journalBytesOf } from "./journal-topic.ts";
+import type { Cut } from "./journal-window.ts";
 import type { Journal } from "./journal.ts";
 import type { RuntimeLog } from "./options.ts";
 
@@ -35,7 +36,7 @@ export class DedupWindows {
   #retention: Age;
   #settingsAt: number | null = null;
   #weakness = "";
-  #cutAt = -Infinity;
+  #cut = { message: "", at: -Infinity };
 
   constructor(options: DedupWindowsOptions) {
     this.#options = options;
@@ -57,10 +58,11 @@ export class DedupWindows {
     this.#settingsAt ??= now + SETTINGS_FIRST_MS;
     if (now >= this.#settingsAt) void this.#readSettings(now);
     journal.look(ids, leads ? this.#retention : null);
-    if (journal.window.takeCut(ids)) this.#cutAt = now;
+    const cut = journal.window.takeCut(ids);
+    if (cut !== null) this.#cut = { message: cutText(journalTopic, remember, cut), at: now };
     alarms.set(
       "ids-deleted",
-      new Map(now < this.#cutAt + EVENT_SHOWN_MS ? [["", cutText(journalTopic, remember)]] : []),
+      new Map(now < this.#cut.at + EVENT_SHOWN_MS ? [["", this.#cut.message]] : []),
       () => `the journal ${journalTopic} has deleted no remembered task ids for ${ageText(EVENT_SHOWN_MS)}`,
     );
     // While a node reads the journal, its windows end in the past.
@@ -129,9 +131,10 @@ function limitOf(setting: number | null): number {
   return setting === null || setting < 0 ? Infinity : setting;
 }
 
-function cutText(journal: string, remember: number): string {
+function cutText(journal: string, remember: number, { count, of }: Cut): string {
+  const gone = `${count.toLocaleString("en-US")} ${of}${count === 1 ? "" : "s"}`;
   return (
     `the journal ${journal} has deleted rows whose task ids the cell should remember, so their duplicates can run ` +
-    `again. Give the topic retention.ms=-1 and retention.bytes=${journalBytesOf(remember)} or more`
+    `again. Gone: ${gone}. Give the topic retention.ms=-1 and retention.bytes=${journalBytesOf(remember)} or more`
   );
 }

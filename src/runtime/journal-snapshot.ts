@@ -27,7 +27,7 @@ export interface PlacedRecord {
   readonly record: DecodedRecord;
 }
 
-export type Remembered = Pick<IdMemory, "find" | "neededFrom" | "readTo" | "windows">;
+export type Remembered = Pick<IdMemory, "countBetween" | "find" | "neededFrom" | "readTo" | "windows">;
 
 /** Reads the records of one cell and dedup epoch. */
 export class OwnRecords {
@@ -82,6 +82,11 @@ export class Snapshot {
     this.shift = shift;
     this.#end = end;
     this.#records = records;
+  }
+
+  /** The offset of its first part. */
+  get begin(): number {
+    return this.#end.parts[0]![1] - this.shift;
   }
 
   /** Returns null unless a snapshot ends at this offset, and its first part is where it says. */

@@ -28,6 +28,12 @@ export function storedBytesOf({ value }: Pick<TaskRecord, "value">): number {
   return FRAME_BYTES + (value?.length ?? 0);
 }
 
+/** What the journal has deleted too early. Only a node that had read the records can count their task ids. */
+export interface Cut {
+  readonly count: number;
+  readonly of: "task id" | "record";
+}
+
 export interface JournalWindowOptions {
   readonly name: string;
   readonly topic: JournalTopic;
@@ -46,7 +52,9 @@ export class JournalWindow {
   #snapshot: Snapshot | null = null;
   /** Counts again if the journal loses the newer one (J10). */
   #former: Snapshot | null = null;
-  #wasCutAtStart = false;
+  #cutAtStart: Cut | null = null;
+  /** `takeCut` has looked at the records before this offset. */
+  #lookedTo = 0;
   #logEndAtStart = Infinity;
   /** Snapshots before this offset can come from the original of a copied journal. */
   #takesFrom = Infinity;
@@ -69,9 +77,12 @@ export class JournalWindow {
     const from = start === undefined ? offset : await this.#find(start, ends);
     const snapshot = this.#snapshot;
     if (snapshot !== null && from < snapshot.to) for await (const records of snapshot.parts()) take(records);
-    const needed = Math.max(start?.from ?? Infinity, snapshot?.to ?? 0);
-    this.#wasCutAtStart = ends.logStart > needed || snapshot?.isWhole === false;
-    this.logStart = ends.logStart;
+    // If the retention has deleted every record, none says where the window began.
+    const began = start?.from ?? (ends.logStart === ends.logEnd ? 0 : Infinity);
+    const count =
+      snapshot?.isWhole === false ? Math.max(1, snapshot.to) : ends.logStart - Math.max(began, snapshot?.to ?? 0);
+    this.#cutAtStart = count > 0 ? { count, of: "record" } : null;
+    this.logStart = this.#lookedTo = ends.logStart;
     this.#logEndAtStart = ends.logEnd;
     this.#takesFrom = Math.min(this.#takesFrom, ends.logEnd);
     return Math.max(ends.logStart, snapshot?.to ?? 0, Math.min(offset, from));
@@ -136,12 +147,16 @@ export class JournalWindow {
     return readTo >= this.#logEndAtStart;
   }
 
-  /** Whether the journal has deleted remembered rows that no snapshot has. What the start found is returned only once. */
-  takeCut(ids: Remembered): boolean {
-    const wasCut = this.#wasCutAtStart;
-    this.#wasCutAtStart = false;
-    if (wasCut || !this.isRead(ids) || ids.windows.length === 0) return wasCut;
-    return this.logStart > Math.max(ids.neededFrom, this.#snapshot?.to ?? 0);
+  /** Returns null unless the journal has deleted remembered rows since the last call, and no snapshot has them. */
+  takeCut(ids: Remembered): Cut | null {
+    const cut = this.#cutAtStart;
+    this.#cutAtStart = null;
+    if (cut !== null || !this.isRead(ids) || this.logStart === this.#lookedTo) return cut;
+    this.#lookedTo = this.logStart;
+    const snapshot = this.#snapshot;
+    const from = snapshot !== null && snapshot.begin >= this.logStart ? snapshot.to : -Infinity;
+    const count = from < this.logStart ? ids.countBetween(from, this.logStart) : 0;
+    return count > 0 ? { count, of: "task id" } : null;
   }
 
   /** Call this regularly. `retention`: how much the journal keeps; null if this node is not the one to write snapshots. */

@@ -205,7 +205,7 @@ test("rows without ids fill the journal again and again: all nodes keep the rows
     expect(await node.recordsOf(PAYMENTS, "pay-7")).toMatchObject(before.map(({ offset, atMs }) => ({ offset, atMs })));
     const found = await node.journal.search.withIds([0, 1], [{ topic: "payments", id: "pay-7" }]);
     expect(found.map(({ end }) => end)).toEqual(["parked", "executed"]);
-    expect(node.journal.window.takeCut(node.ids)).toBe(false);
+    expect(node.journal.window.takeCut(node.ids)).toBeNull();
   }
 });
 
@@ -257,7 +257,7 @@ test("J11: a copy of the journal has lower offsets, and its snapshot still count
   await moved.snapshot({ bytes: Infinity, ms: Infinity });
   for (const node of [moved, await second.readAll(), await copy.start()]) {
     for (const id of ["pay-7", "pay-8", "pay-9"]) expect(await node.endsOf(PAYMENTS, id)).toEqual([End.executed]);
-    expect(node.journal.window.takeCut(node.ids)).toBe(false);
+    expect(node.journal.window.takeCut(node.ids)).toBeNull();
   }
 });
 
@@ -285,18 +285,45 @@ function watching({ journal, ids }: Node, settings: Partial<TopicDurability> = {
   return { look, warnings };
 }
 
+const alarmOf = (gone: string): string[] => [
+  expect.stringContaining(`the cell should remember, so their duplicates can run again. Gone: ${gone}. `),
+];
+
 test("the retention deletes remembered rows all the same: a running node and a starting one raise an alarm", async () => {
   await using log = await Log.open();
   const first = await log.start();
-  await first.ended(PAYMENTS, ["pay-7"]);
+  await first.ended(PAYMENTS, ["pay-7", "pay-8", "pay-9"]);
+  await first.ended(PAYMENTS, ["pay-9"]);
   const running = watching(first);
   expect(running.look(0)).toEqual([]);
   log.logStart = 1;
   await first.clicks(0, 200);
-  const alarm = [expect.stringContaining("journal has deleted rows whose task ids the cell should remember, ")];
-  expect(running.look(1)).toEqual(alarm);
+  expect(running.look(1)).toEqual(alarmOf("2 task ids"));
+  const alarm = alarmOf("1 record");
   const starting = watching(await log.start());
   expect([starting.look(0), starting.look(599_999), starting.look(600_000)]).toEqual([alarm, alarm, []]);
+});
+
+test("the retention deletes the whole journal while the cell is stopped: the starting node raises the alarm", async () => {
+  await using log = await Log.open();
+  await (await log.start()).clicks(0, 300);
+  log.logStart = 3;
+  expect(watching(await log.start()).look(0)).toEqual(alarmOf("3 records"));
+});
+
+test("the retention deletes the only snapshot: the alarm counts the task ids in it", async () => {
+  await using log = await Log.open();
+  const leader = await log.start();
+  await leader.ended(PAYMENTS, ["pay-7", "pay-8"]);
+  for (let i = 0; i < 4; i++) await leader.ended(CLICKS, []);
+  await leader.snapshot();
+  const { look } = watching(leader);
+  log.logStart = leader.ids.readTo - 2; // all before the snapshot, whose newer records have no task ids
+  await leader.ended(CLICKS, []);
+  expect(look(0)).toEqual([]);
+  log.logStart++;
+  await leader.ended(CLICKS, []);
+  expect(look(1)).toEqual(alarmOf("2 task ids"));
 });
 
 test("a person lowers the retention while the cell runs: the leader warns once, and writes a snapshot in time", async () => {

@@ -46,6 +46,10 @@ export class IdIndex {
     return this.#windows.values().reduce((sum, { count }) => sum + count, 0);
   }
 
+  countBetween(from: number, to: number): number {
+    return this.#windows.values().reduce((sum, window) => sum + window.countBetween(from, to), 0);
+  }
+
   get sizes(): readonly WindowSize[] {
     const share = this.#share();
     return [...this.#windows].map(([topic, { count, from }]) => ({ topic, ids: count, share, ...from }));

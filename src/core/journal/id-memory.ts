@@ -49,6 +49,11 @@ export class IdMemory {
     return this.#index.count;
   }
 
+  /** Counts the task ids whose newest row is at offset `from` or later, and before `to`. It can search a whole segment. */
+  countBetween(from: number, to: number): number {
+    return this.#index.countBetween(from, to);
+  }
+
   /** One entry for each topic that has task ids. */
   get windows(): readonly WindowSize[] {
     return this.#index.sizes;

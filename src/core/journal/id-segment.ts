@@ -152,6 +152,19 @@ export class IdSegment {
     return { from, ids: offsets.filter(isKept).length, rows: rows.filter(isKept).length };
   }
 
+  /** Counts the task ids whose newest row is at `from` or later, and before `to`. */
+  countBetween(from: number, to: number): number {
+    if (this.highest < from || this.lowest >= to) return 0;
+    if (this.lowest >= from && this.highest < to) return this.ids;
+    let count = 0;
+    for (let at = 0; at < this.#words.length; at += SLOT_WORDS) {
+      if (this.#words[at + 2]! % 4 === 0) continue;
+      const offset = this.#offsetAt(at);
+      if (offset >= from && offset < to && this.#newestLike(at) === at) count++;
+    }
+    return count;
+  }
+
   /** Copies the task ids that have a row at offset `from` or later into `other` and its filter. */
   copyTo(other: IdSegment, from = -Infinity): void {
     const words = this.#words;

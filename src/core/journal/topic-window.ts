@@ -38,6 +38,10 @@ export class TopicWindow {
     return this.#segments.reduce((sum, { ids }) => sum + ids, 0);
   }
 
+  countBetween(from: number, to: number): number {
+    return this.#segments.reduce((sum, segment) => sum + segment.countBetween(from, to), 0);
+  }
+
   /** The window has every task id that has a row in this record or a later one. */
   get from(): JournalPoint {
     return this.#segments[0]!.from;
