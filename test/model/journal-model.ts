@@ -5,7 +5,7 @@
  * Covers: J2 to J11.
  *
  * Does not cover: how the table is replicated (grant-model, merge-model), which tasks a commit names (may-run-model),
- * attempts (attempt-model), failed writes to the journal.
+ * attempts (attempt-model), tasks without an id and dedup epochs (letter-model), failed writes to the journal.
  */
 import type { ViolationKind } from "./explore.ts";
 import { faultMoves, personMoves } from "./journal-faults.ts";

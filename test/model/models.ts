@@ -4,6 +4,7 @@ import { entryModel } from "./entry-model.ts";
 import { grantModel } from "./grant-model.ts";
 import { journalModel } from "./journal-model.ts";
 import { leaseModel } from "./lease-model.ts";
+import { letterModel } from "./letter-model.ts";
 import { mayRunModel } from "./may-run-model.ts";
 import { membershipModel } from "./membership-model.ts";
 import { memoryModel } from "./memory-model.ts";
@@ -29,6 +30,7 @@ export const models: readonly Model[] = [
   mayRunModel,
   startModel,
   journalModel,
+  letterModel,
 ];
 
 export const notModelled: Readonly<Record<string, string>> = {
