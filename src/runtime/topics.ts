@@ -1,5 +1,6 @@
 import type { Coordinator, TopicRecord } from "../coordinator/coordinator.ts";
 import { PARTITIONS_PER_TOPIC_MAX } from "../core/identity.ts";
+import { parseMetadata } from "../core/member/metadata.ts";
 import { ConfigurationError, VouchError } from "../errors.ts";
 import type { TaskType } from "../execution/define.ts";
 import type { TaskAdmin } from "../task-log/task-log.ts";
@@ -117,7 +118,12 @@ async function begin(
   }
   const offsets = asked === "wait" && partitions > 0 ? await admin.groupOffsets(groupId, topic) : [];
   const records = offsets.reduce((sum, { logStart, logEnd }) => sum + logEnd - logStart, 0);
-  if (records > 0) {
+  // If the coordinator's data was lost, only the commits still say that this cell has begun with the topic.
+  const hasBegun = offsets.some(
+    ({ committed, metadata }) =>
+      committed !== null && parseMetadata(metadata, committed)?.clusterUuid === coordinator.clusterUuid(),
+  );
+  if (records > 0 && !hasBegun) {
     const waiting =
       `topic ${topic} waits: it has ${records.toLocaleString("en-US")} records from before this cell, and perhaps ` +
       `another program has done these tasks; set startAt in its definition: "earliest" runs them all, "latest" none ` +

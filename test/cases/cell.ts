@@ -41,6 +41,7 @@ interface OpenOptions extends CellOptions, TopicOptions {
 
 export interface StartOptions {
   readonly program?: string;
+  readonly options?: Partial<NodeConfig>;
   readonly tasks?: Partial<TaskSetting>;
 }
 
@@ -108,7 +109,7 @@ export class CaseCell extends CaseTopics implements AsyncDisposable {
         : { kafkaBrokers: this.servers.kafka.brokers, zookeeper: servers.zookeeper.address, cell: this.name };
     const reached = linkDelayMs === undefined ? {} : { advertiseHost: SLOW_HOST };
     if (linkDelayMs !== undefined) this.#proxies.push(slowLink(peerPort, linkDelayMs));
-    const config = { ...this.nodeOptions, nodeId: name, ...outside, ...reached };
+    const config = { ...this.nodeOptions, ...options.options, nodeId: name, ...outside, ...reached };
     const flags = nodeFlags(folder, name, config, [peerPort, httpPort]);
     const node = new TestNode({
       name,

@@ -1,4 +1,6 @@
 import type { AnyCase } from "./case.ts";
+import { cureJournal, cureLog, cureReplay, cureZooKeeper } from "./cures.ts";
+import { retentionBytes, retentionCut, retentionTime } from "./journal-retention.ts";
 import { a6, a7, b3, b4, b7, e4 } from "./kafka-trouble.ts";
 import { a12, d5, deploys } from "./deploys.ts";
 import { e2, e5 } from "./letters.ts";
@@ -30,6 +32,7 @@ export const cases: readonly AnyCase[] = [
   [b1, b2, b3, b3b, b3d, b4, b5, b6, b6b, b7],
   [c1, c2, d1, d4, d5, d5b, d6, e2, e4, e5, e7, f7, g2, newcomers],
   [h1, h2, h3, h4, oneAfterAnother, deploys, upgrade],
+  [cureJournal, cureZooKeeper, cureLog, cureReplay, retentionBytes, retentionTime, retentionCut],
   schedulerCases,
 ].flat();
 

@@ -55,7 +55,7 @@ async function main(): Promise<number> {
     return 0;
   }
   if (values.list) {
-    process.stdout.write(cases.map(({ id, title }) => `${id.padEnd(13)}${title}\n`).join(""));
+    process.stdout.write(cases.map(({ id, title }) => `${id.padEnd(15)}${title}\n`).join(""));
     return 0;
   }
   const wanted = positionals.map((id) => id.toLowerCase());
@@ -116,7 +116,7 @@ function progressOf({ id }: AnyCase): (message: string) => void {
   const began = performance.now();
   return (message) => {
     const seconds = ((performance.now() - began) / 1_000).toFixed(1);
-    process.stderr.write(`${id.padEnd(12)}${seconds.padStart(6)} s  ${message}\n`);
+    process.stderr.write(`${id.padEnd(15)}${seconds.padStart(6)} s  ${message}\n`);
   };
 }
 

@@ -3,12 +3,15 @@ import type { KafkaServer } from "../support/servers/kafka.ts";
 import { defineCase } from "./case.ts";
 import type { CaseCell } from "./cell.ts";
 import { readRecords, writeRecords } from "./copy-records.ts";
+import { atRest, LOAD_OPTIONS, mixedLoad, sendDeadBack } from "./cure-load.ts";
 import { logEntries } from "./log-lines.ts";
 
 const BEHIND = 10;
 /** The copied topic lacks this many records at the start of each partition. So all its records get new offsets. */
 const DELETED = 3;
 const NAMELESS_EACH = 5;
+const PER_SECOND = 200;
+const LOAD_MS = 4_000;
 
 export const d5b = defineCase({
   id: "D5b",
@@ -16,13 +19,18 @@ export const d5b = defineCase({
   full: { tasks: 60_000, more: 1_000 },
   small: { tasks: 600, more: 60 },
   async run(world, { tasks, more }) {
-    const cell = await world.cell({ partitions: 4 });
+    const cell = await world.cell({ partitions: 4, options: LOAD_OPTIONS });
     const journal = `${cell.name}.journal`;
     const isNameless = (index: number): boolean => index % NAMELESS_EACH === 0;
     await cell.produce(tasks, (index) => ({ named: !isNameless(index) }));
     await cell.start(2);
     const next = await world.ownKafka();
     await cell.committed();
+    cell.feed(PER_SECOND, mixedLoad(LOAD_MS, tasks));
+    await Bun.sleep(LOAD_MS);
+    await cell.stopFeeding();
+    await atRest(cell);
+    const [former, starts] = [cell.servers.kafka, cell.record.allStarts];
     world.expectEqual("exit codes", (await cell.drainAll()).join(" "), "0 0");
 
     await copyTasks(cell, next);
@@ -43,18 +51,22 @@ export const d5b = defineCase({
     await cell.secondsUntil(() => warnings("not a complete copy") >= 4, 60_000);
     await Bun.sleep(2_000); // a task that starts now fails the case
     world.expectEqual("errors about half of a journal", warnings("not a complete copy"), 4);
-    world.expectEqual("tasks that start with it", cell.record.allStarts - tasks, 0);
+    world.expectEqual("tasks that start with it", cell.record.allStarts - starts, 0);
     await cell.drainAll();
 
     await writeRecords(next, journal, rows.slice(half), true);
     await restart();
-    await cell.committed();
-    world.did(`${tasks} tasks done; topic and journal copied to another cluster, offsets set ${BEHIND} back`);
+    await sendDeadBack(cell, former);
+    await cell.ready();
+    await atRest(cell);
+    world.did(
+      `${cell.produced - more} tasks ended; topic and journal copied to another cluster, offsets set ${BEHIND} back`,
+    );
     world.expectAtLeast("warnings about tasks without an id", warnings("an id of their own"), 1);
     const twice = [...cell.record.effects].filter(([, times]) => times > 1).map(([key]) => Number(/\d+$/.exec(key)));
     world.expectEqual("tasks with an id that ran twice", twice.filter((index) => !isNameless(index)).length, 0);
     world.expectAtMost("tasks without an id that ran twice", twice.filter(isNameless).length, 4 * BEHIND);
-    world.expectEqual("executed", cell.record.effects.size, tasks + more);
+    world.expectEqual("executed", cell.record.effects.size, cell.produced);
     world.expectEqual("parked", (await cell.letters("parked")).size, 0);
   },
 });

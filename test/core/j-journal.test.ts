@@ -575,6 +575,15 @@ test("J6: a letter that was parked in an earlier dedup epoch is still in doubt",
   expect(leader.doubt("m/1", doubtsOf(4, [10], copy))).toEqual(["duplicate"]);
 });
 
+test("J6: after a new dedup epoch, another task can have the place of a letter's first record, so the letter is not dropped", () => {
+  const leader = voting();
+  expect(leader.claim("m/1", claimOf(1, [3]))).toEqual(["granted"]);
+  leader.report("m/1", { finished: [factsOf(Phase.executed, [3])] });
+  const letter = { originals: Float64Array.of(0, 3), earlier: Uint8Array.of(Earlier.failed) };
+  expect(leader.doubt("m/1", doubtsOf(2, [9], { ...letter, ids: ["pay-7"] }))).toEqual(["adopted"]);
+  expect(leader.doubt("m/1", doubtsOf(3, [10], { ...letter, ids: ["tasks@topic:0:3"] }))).toEqual(["adopted"]);
+});
+
 test("J6: a letter that names a record which does not exist runs", () => {
   const leader = voting();
   for (const [i, [partition, offset]] of [[999, 0] as const, [0, 1e9] as const].entries()) {

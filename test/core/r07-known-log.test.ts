@@ -51,6 +51,21 @@ test("R7: a partition stops when the leader's answer shows that its records were
   expect(member.claims).toEqual([]);
 });
 
+test("R7: the cure for a log that lost its end never moves the group's offset ahead of what is committed", () => {
+  for (const [committed, watermark, cure] of [
+    [30, 30, "leave the group's offsets as they are, and"],
+    [40, 40, "set the group's offset in this partition to 40, and"],
+    [10, 30, "set the group's offset in this partition to 30, and"], // Kafka has lost commits too
+    [10, 50, "set the group's offset in this partition to 40, and"],
+  ] as const) {
+    const member = memberOf({ watermark, readTo: 60 });
+    member.own({ committed, metadata: metadataOf({ position: committed }), info: { watermark } });
+    if (committed < 40) member.deliver(committed, 40 - committed, [], { logEpoch: 3, claim: false });
+    member.deliver(40, 40, [], { logEpoch: 4, claim: false });
+    expect(member.last("alarm").message).toContain(cure);
+  }
+});
+
 test("R7: all members and the coordinator know how far the log was read, and the log epoch there", () => {
   const leader = new OneLeader().activate("m/1", "n/1");
   const known = () => leader.core.replica.table.partition(0).known;

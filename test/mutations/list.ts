@@ -64,6 +64,21 @@ export const mutations: readonly Mutation[] = [
       "r23-later-attempts": ["this.recall(offset, { attempts });", ""],
     },
   }),
+  ...of("r15-new-dedup-epoch.test.ts", {
+    "rule C4: what the last commit of an earlier dedup epoch names or calls final is in doubt": {
+      "c4-earlier-epoch": ["commit.dedupEpoch <= settings.dedupEpoch", "commit.dedupEpoch === settings.dedupEpoch"],
+      "c4-earlier-finals": ["intersect(union(mayRun, ended.ranges), [", "intersect(mayRun, ["],
+    },
+    "rule C4: so is what a commit of another topic generation names": {
+      "c4-generation": [" && commit.topicGeneration === ctx.topic(pid).topicGeneration", ""],
+    },
+    "R15: a new dedup epoch waits for no records that the log has lost": {
+      "r15-lost-suspects": ["ended.ranges), [position, logEnd])", "ended.ranges), [position, Infinity])"],
+    },
+    "R15: a commit of a later dedup epoch, or of another cell, is not taken as this cell's": {
+      "r15-later-epoch": [" && commit.dedupEpoch <= settings.dedupEpoch", ""],
+    },
+  }),
   ...of("dedup-window.test.ts", {
     "each topic keeps what it would keep if the largest topic always forgot its oldest id, also after a restart": {
       "j12-share": ["each.keep(share, segmentIds);", "each.keep(each === window ? share : 1, segmentIds);"],
@@ -240,6 +255,10 @@ export const mutations: readonly Mutation[] = [
         'return "nothing";',
       ],
     },
+    "J6: after a new dedup epoch, another task can have the place of a letter's first record, so the letter is not dropped":
+      {
+        "j6-other-task": ["if (isItsTask && (phase", "if (true && (phase"],
+      },
     "J6: a letter that was parked in an earlier dedup epoch is still in doubt": {
       "j6-earlier-parked": ['if (question.earlier === Earlier.unclear) past = "unknown";', ""],
     },
@@ -716,6 +735,9 @@ export const mutations: readonly Mutation[] = [
     },
     "R7: a partition stops when the leader's answer shows that its records were written after a loss": {
       "r7-judged-late": ["if (stopsAtOtherRecords(state, window)) return;\n  const isOutside", "const isOutside"],
+    },
+    "R7: the cure for a log that lost its end never moves the group's offset ahead of what is committed": {
+      "r7-cure-skips": ["isCommitted && first > window.committed", "false"],
     },
     "R7: all members and the coordinator know how far the log was read, and the log epoch there": {
       "r7-read-by-claims": ["    readUpTo(leader, claim);\n", ""],

@@ -4,6 +4,7 @@ import { ConfigurationError, VouchError } from "../../src/errors.ts";
 import { resolveTasks } from "../../src/execution/resolve.ts";
 import { openTopics } from "../../src/runtime/topics.ts";
 import type { LastingTopic, TaskAdmin, TopicDurability } from "../../src/task-log/task-log.ts";
+import { metadataOf } from "../core/one-member.ts";
 
 const tasks = resolveTasks([
   { name: "orders", exported: { topic: "orders", onUnknown: "park", execute() {} } },
@@ -45,10 +46,14 @@ function make(
       `${topic} ${partitions} like ${lasting?.like.join()}${lasting?.isCompacted === true ? ", compacted" : ""}`,
     );
   const recordsIn: Record<string, number> = {}; // in each partition
+  const commitsIn: Record<string, string> = {}; // the metadata in each partition
+  const clusterUuid = () => "cell";
   const leaderless = new Set<string>();
   const groupOffsets = async (_group: string, topic: string) => {
     if (leaderless.has(topic)) throw new VouchError("unavailable", "a partition has no leader");
-    return Array.from({ length: existing[topic] ?? 0 }, () => ({ logStart: 5, logEnd: 5 + (recordsIn[topic] ?? 0) }));
+    const commit = { committed: commitsIn[topic] === undefined ? null : 5, metadata: commitsIn[topic] ?? "" };
+    const offsets = { ...commit, logStart: 5, logEnd: 5 + (recordsIn[topic] ?? 0) };
+    return Array.from({ length: existing[topic] ?? 0 }, () => offsets);
   };
   const changeTopicList = async () => ({
     topics: Object.entries(records).map(([topic, { startAt }]) => ({ topic, startAt })),
@@ -60,7 +65,7 @@ function make(
   const observe = async () => ({ members: [], leader: leading.names.map((nodeId) => ({ nodeId }))[0] ?? null });
   const open = (dedupEpoch = 0, signal = new AbortController().signal, startAt: TopicRecord["startAt"] = "earliest") =>
     openTopics({
-      coordinator: { ensureTopic, replaceTopic, changeTopicList, observe } as unknown as Coordinator,
+      coordinator: { ensureTopic, replaceTopic, changeTopicList, observe, clusterUuid } as unknown as Coordinator,
       admin: { describeTopic, describeDurability, createTopic, groupOffsets } as unknown as TaskAdmin,
       tasks: more.tasks ?? tasks,
       dedupEpoch,
@@ -71,7 +76,7 @@ function make(
       log: (_level, message) => log.push(message),
       signal,
     });
-  return { open, records, created, log, leading, durabilities, recordsIn, leaderless };
+  return { open, records, created, log, leading, durabilities, recordsIn, commitsIn, leaderless };
 }
 
 test("at its first use each topic is recorded, and the topics for letters are created", async () => {
@@ -219,6 +224,14 @@ test("a topic that has records at its first use waits until somebody says where 
     ["earliest", ""],
   ]);
   expect((await cell.open(0, undefined, "wait")).map(({ startAt }) => startAt)).toEqual(["latest", "earliest"]);
+});
+
+test("the coordinator's records were lost: a topic does not wait if the group has commits of this cell", async () => {
+  const cell = make({}, { orders: 2, payments: 1 });
+  Object.assign(cell.recordsIn, { orders: 1_000, payments: 1_000 });
+  cell.commitsIn["orders"] = metadataOf({ position: 5 });
+  cell.commitsIn["payments"] = metadataOf({ position: 5, clusterUuid: "other" });
+  expect((await cell.open(0, undefined, "wait")).map(({ startAt }) => startAt)).toEqual(["earliest", "wait"]);
 });
 
 test('"latest" is recorded as offsets at the first start, or when a waiting topic gets it, and then stays', async () => {

@@ -234,7 +234,9 @@ function pastOfOriginal(question: Question, overruled: readonly OverruledRow[]):
   const entry = table.read(original.offset);
   if (entry === null) return "wait";
   const { phase, holder } = entry;
-  if (phase === Phase.executed || phase === Phase.dropped)
+  // A new dedup epoch can follow the loss of the log. Then another task has the place of an earlier letter's first record.
+  const isItsTask = earlier === Earlier.none || (entry.hashHi === hash.hi && entry.hashLo === hash.lo);
+  if (isItsTask && (phase === Phase.executed || phase === Phase.dropped))
     return { executed: firstOf({ ...original, payloadHi: 0, payloadLo: 0 }) };
   const saysNothing = phase === Phase.recorded || isOverruled(original, phase, question, overruled);
   // Until a commit says that a dead record is final, it would count as new after the loss of all nodes, and run too.

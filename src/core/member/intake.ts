@@ -5,7 +5,7 @@ import { End } from "../journal/ends.ts";
 import { OpenRun, Phase, type PartitionInfo } from "../messages.ts";
 import { covers, intersect, RangeBuilder } from "../ranges.ts";
 import { isFinalPhase } from "../replication/partition-table.ts";
-import { bitAt, bitsEnd, MAY_RUN_RANGES_MAX, parseMetadata, type ToldByCommit } from "./metadata.ts";
+import { bitAt, bitsEnd, doubtsOf, MAY_RUN_RANGES_MAX, parseMetadata, type ToldByCommit } from "./metadata.ts";
 import { pausePartition, stopPartition, stopReplaced, stopsAtOtherRecords } from "./pauses.ts";
 import type { MemberState } from "./state.ts";
 import { isFinal, isUnstarted, State, type Retained } from "./task-life.ts";
@@ -42,10 +42,9 @@ function openWindow(state: MemberState, partition: AssignedEvent): PartitionWind
   const { settings } = ctx;
   const commit = committed === null ? null : parseMetadata(partition.metadata, committed);
   const isOtherCluster = commit !== null && commit.clusterUuid !== settings.clusterUuid;
-  const ours =
-    !isOtherCluster &&
-    commit?.dedupEpoch === settings.dedupEpoch &&
-    commit.topicGeneration === ctx.topic(pid).topicGeneration;
+  const ours = commit !== null && !isOtherCluster && commit.dedupEpoch <= settings.dedupEpoch;
+  const isCurrent =
+    commit?.dedupEpoch === settings.dedupEpoch && commit.topicGeneration === ctx.topic(pid).topicGeneration;
   const atEnd = ctx.topic(pid).startAt === "latest" && partition.added !== true;
   const latest = Math.max(logStart, Math.min(partition.startOffset ?? logEnd, logEnd));
   return newWindow(pid, group.ownership, group.generation, {
@@ -54,7 +53,7 @@ function openWindow(state: MemberState, partition: AssignedEvent): PartitionWind
     logEnd,
     paused: state.paused || (state.draining && !group.isBack),
     hadCommit: committed !== null,
-    commit: ours ? commit : null,
+    commit: !ours ? null : isCurrent ? commit : doubtsOf(commit, logEnd),
     otherCluster: isOtherCluster ? commit.clusterUuid : "",
     idPrefix: partition.idPrefix ?? "",
   });

@@ -10,7 +10,7 @@
  */
 import { EPOCH_MAX } from "../identity.ts";
 import { NO_ROWS, type RowsEnd } from "../journal/rows.ts";
-import { NO_RANGES, type Ranges } from "../ranges.ts";
+import { intersect, NO_RANGES, RangeBuilder, type Ranges, union } from "../ranges.ts";
 
 export interface CommitMetadata {
   readonly position: number;
@@ -152,6 +152,18 @@ function unpack(
   }
   const isWhole = [readTo, ranges, told, ...mayRun, ...attempts].every((each) => Number.isSafeInteger(each));
   return isWhole ? { readTo, mayRun, attempts, finals: bytes.slice(at) } : null;
+}
+
+/**
+ * Rule C4: what counts of a commit from another dedup epoch or topic generation. Its rows are forgotten, and other
+ * records can have its offsets now. So its final tasks are in doubt too.
+ */
+export function doubtsOf({ position, mayRun, finals }: ToldByCommit, logEnd: number): ToldByCommit {
+  const ended = new RangeBuilder(Infinity);
+  for (let i = 0; i < 8 * finals.length; i++) if (bitAt(finals, i)) ended.add(position + i, position + i + 1, false);
+  const doubts = intersect(union(mayRun, ended.ranges), [position, logEnd]);
+  const nothing = { logEpoch: -1, journal: NO_ROWS, attempts: [], finals: new Uint8Array(0) };
+  return { ...nothing, position, from: position, readTo: position, mayRun: doubts };
 }
 
 export function highestEpoch(

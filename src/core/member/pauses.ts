@@ -77,13 +77,19 @@ export function stopsAtOtherRecords(state: MemberState, window: PartitionWindow)
   const first = window.log.firstAfter(known.logEpoch);
   if (first >= known.readTo) return false;
   window.log.knowsOf(known.logEpoch); // later commits carry this epoch, so that the next owner stops as well
+  // An offset above the commit would skip tasks. And whoever sets the offset wipes out what the commit says may have run.
+  const isCommitted = (window.ours || window.anchored) && window.committed >= known.watermark;
+  const offsets =
+    isCommitted && first > window.committed
+      ? "leave the group's offsets as they are"
+      : `set the group's offset in this partition to ${isCommitted ? first : Math.min(first, known.watermark)}`;
   stopPartition(
     state,
     window,
     "truncated",
     `the log lost its end (this cell has read offsets up to ${known.readTo}, and the record at ${first} was written after ` +
       `that): offsets that are done stand for other records now. Restore the log; or, to work on what it holds now, stop ` +
-      `all nodes, set the group's offset in this partition to ${first}, and start them with a higher --dedup-epoch`,
+      `all nodes, ${offsets}, and start them with a higher --dedup-epoch`,
   );
   return true;
 }

@@ -315,10 +315,10 @@ export class PartitionFetcher {
   #reportTruncated(read: ReadPosition, what: string): void {
     read.paused = true;
     const { topic, partition } = read;
+    const where = "back to the first lost offset if it lies above that";
     const detail =
       `the log lost its end (${what}): offsets that are done stand for other records now. Restore the log; or, to work ` +
-      `on what it holds now, ${this.#setOffsetText(topic, partition, "to where to begin")}, and start them with a ` +
-      "higher --dedup-epoch";
+      `on what it holds now, ${this.#setOffsetText(topic, partition, where)}, and start them with a higher --dedup-epoch`;
     this.#sink.onProblem(topic, partition, "truncated", detail);
   }
 
