@@ -32,7 +32,7 @@ export class MemoryTopic {
     this.membersMax = members;
     this.partitions = Array.from({ length: partitions }, (_, partition) =>
       Array.from({ length: Math.ceil((records - partition) / partitions) }, (__, offset) => {
-        return { offset, key: null, value, headers: {}, timestampMs: 0 };
+        return { offset, key: null, value, headers: NO_HEADERS, timestampMs: 0 };
       }),
     );
     this.committed = this.partitions.map(() => 0);

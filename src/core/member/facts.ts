@@ -114,16 +114,12 @@ export class Facts {
       for (let kind = 0; kind < lists.length; kind++) {
         const list = lists[kind]!;
         if (list.length === 0) continue;
-        const { state: _, ...fact } = FINAL_PHASES[kind]!;
+        const { phase, delayed } = FINAL_PHASES[kind]!;
         const sorted = list.values.subarray(0, list.length).sort();
         for (let begin = 0; begin < list.length; begin += most) {
           const end = Math.min(list.length, begin + most);
-          batches.push({
-            pid,
-            ...fact,
-            offsets: packOffsets(sorted, begin, end),
-            hashes: NO_HASHES,
-          });
+          const batch = { pid, phase, offsets: packOffsets(sorted, begin, end), hashes: NO_HASHES };
+          batches.push(delayed === undefined ? batch : { ...batch, delayed });
         }
         list.clear();
       }

@@ -68,6 +68,7 @@ interface Written {
 function takeWritten(window: PartitionWindow, { offsets, ends }: JournalRows, at: RowsEnd): void {
   window.recorded(offsets, at);
   for (let i = 0; i < ends.length; i++) {
+    if (ends[i] === End.executed) continue;
     const offset = offsetAt(offsets, i);
     if (isDeadOrDelayed(window.stateOf(offset))) window.deadToCommit.push(offset);
   }

@@ -29,6 +29,7 @@ import {
 } from "./task-life.ts";
 
 const SLOTS_MIN = 1_024;
+const STATES = Object.keys(State).length;
 const NO_DELTAS = new Uint32Array(0);
 
 export abstract class TaskWindow {
@@ -51,12 +52,7 @@ export abstract class TaskWindow {
   openSince = Infinity; // since when the lowest unfinished task holds up commits; Infinity if there is none
   #openAt = -1;
 
-  held = 0;
-  asked = 0;
-  granted = 0;
-  running = 0;
-  writing = 0;
-  adopted = 0;
+  readonly #counts = new Int32Array(STATES); // of tasks, by state; only those of unfinished tasks are read
   readonly lanes = new Lanes(SLOTS_MIN);
   readonly #doubts = new Map<number, Doubt>();
   readonly writeAt = new DueTimes(); // when to begin or repeat a write, by offset
@@ -79,6 +75,26 @@ export abstract class TaskWindow {
     this.committable = position;
     this.committed = position;
     this.claimCursor = position;
+  }
+
+  get held(): number {
+    return this.#counts[State.held]!;
+  }
+
+  get granted(): number {
+    return this.#counts[State.granted]!;
+  }
+
+  get running(): number {
+    return this.#counts[State.executing]!;
+  }
+
+  get writing(): number {
+    return this.#counts[State.writing]!;
+  }
+
+  get adopted(): number {
+    return this.#counts[State.adopted]!;
   }
 
   slot(offset: number): number {
@@ -169,7 +185,7 @@ export abstract class TaskWindow {
   add(offset: number, hi: number, lo: number, id: string | null, payloadHi: number, payloadLo: number): void {
     const slot = offset & this.#mask;
     this.states[slot] = State.held;
-    this.held++;
+    this.#counts[State.held]!++;
     this.lanes.add(offset, "untried");
     this.attempts[slot] = 0;
     this.hashes[2 * slot] = hi;
@@ -208,25 +224,22 @@ export abstract class TaskWindow {
   protected abstract lineUp(offset: number): void;
 
   set(offset: number, state: State): void {
+    const from = this.states[offset & this.#mask]!;
+    this.#become(offset, state);
+    if (waitsForStart(state)) {
+      if (!this.lanes.isUntried(offset)) this.lineUp(offset);
+    } else if (waitsForStart(from)) this.lanes.remove(offset);
+  }
+
+  /** Leaves the lanes to the caller. Each task passes here four times, so this must stay small enough to be inlined. */
+  #become(offset: number, state: State): void {
     const slot = offset & this.#mask;
     const from = this.states[slot]!;
     if (!mayFollow(from, state)) throw impossible(this.pid, offset, from, state);
-    this.#count(from, -1);
-    this.#count(state, 1);
+    this.#counts[from]!--;
+    this.#counts[state]!++;
     this.states[slot] = state;
     if (offset >= this.freshFrom) this.freshFrom = offset + 1;
-    if (!waitsForStart(state)) {
-      if (waitsForStart(from)) this.lanes.remove(offset);
-    } else if (!this.lanes.isUntried(offset)) this.lineUp(offset);
-  }
-
-  #count(state: number, by: number): void {
-    if (state === State.held) this.held += by;
-    else if (state === State.asked) this.asked += by;
-    else if (state === State.granted) this.granted += by;
-    else if (state === State.executing) this.running += by;
-    else if (state === State.writing) this.writing += by;
-    else if (state === State.adopted) this.adopted += by;
   }
 
   hold(offset: number): void {
@@ -252,7 +265,8 @@ export abstract class TaskWindow {
 
   grant(offset: number, stamp: number, era: number): void {
     const slot = offset & this.#mask;
-    this.set(offset, State.granted);
+    this.#become(offset, State.granted);
+    if (!this.lanes.isUntried(offset)) this.lineUp(offset);
     this.flags[slot]! &= ~(MAY_HAVE_RUN | CHECKED | RUN_BLINDLY);
     this.stamps[slot] = stamp;
     this.eras[slot] = era;
@@ -266,7 +280,8 @@ export abstract class TaskWindow {
 
   start(offset: number, era: number, checked: boolean): void {
     const slot = offset & this.#mask;
-    this.set(offset, State.executing);
+    this.#become(offset, State.executing);
+    this.lanes.remove(offset);
     this.flags[slot]! |= checked ? MAY_HAVE_RUN | CHECKED : MAY_HAVE_RUN;
     this.eras[slot] = era;
   }
@@ -310,8 +325,7 @@ export abstract class TaskWindow {
 
   finish(offset: number, state: State): void {
     this.set(offset, state);
-    this.#writes.delete(offset);
-    this.writeAt.delete(offset);
+    if (this.#writes.size > 0 && this.#writes.delete(offset)) this.writeAt.delete(offset);
     if (state === State.executed) this.executedCount++;
     if (state === State.recorded) this.recorded({ base: offset, count: 1, deltas: NO_DELTAS }, NO_ROWS);
   }
