@@ -8,7 +8,7 @@ const benchmarks = {
   idle: "what an idle cell costs",
   runtime: "what a no-op task costs the node itself, without any broker",
   throughput: "no-op tasks on real Kafka, next to a plain consumer of the same topic",
-  waiting: "how much memory tasks need that wait until they are due",
+  waiting: "what tasks cost that wait until they are due: memory, and reads at a rebalance and when they are due",
 } as const;
 
 const [name = "", ...rest] = process.argv.slice(2);

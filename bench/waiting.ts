@@ -1,54 +1,43 @@
 /**
- * `bun run bench waiting [--tasks 1000000] [--json FILE]`: measures how much memory a node needs for tasks that wait in
- * `<topic>.later`. It compares a node with waiting tasks with one that has none, both freshly started.
+ * `bun run bench waiting [--tasks 1000000] [--due 20000] [--rest-ms 20000] [--only memory|reads] [--json FILE]`: measures
+ * what tasks cost that wait in `<topic>.later`. Memory: a node with waiting tasks is compared with one that has none.
+ * Reads: on real Kafka, a node joins while the tasks wait, and then `--due` more tasks become due in scattered order.
  */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { freeListeners } from "../src/cli/demo/cell.ts";
 import { writeReport } from "./report.ts";
-import { BENCH_TOPIC } from "./throughput/topic.ts";
-import { megabytesOf, statusOf, VouchProcesses } from "./vouch-process.ts";
+import { megabytesWith } from "./waiting/memory.ts";
+import { measureReads } from "./waiting/reads.ts";
 
-const TASKS = join(import.meta.dir, "throughput", "noop-tasks.ts");
-const READY_MS = 900_000;
-const REST_MS = 20_000;
-
-const { values } = parseArgs({ options: { tasks: { type: "string", default: "1000000" }, json: { type: "string" } } });
+const { values } = parseArgs({
+  options: {
+    tasks: { type: "string", default: "1000000" },
+    due: { type: "string", default: "20000" },
+    "rest-ms": { type: "string", default: "20000" },
+    only: { type: "string" },
+    json: { type: "string" },
+  },
+});
 const say = (text: string): void => void process.stderr.write(`${text}\n`);
 
-async function measure(tasks: number): Promise<number> {
-  const folder = mkdtempSync(join(tmpdir(), "vouch-waiting-"));
-  const vouch = new VouchProcesses(folder);
-  const data = ["--data-dir", join(folder, "data")];
-  const run = async (): Promise<number> => {
-    const { flags, url } = freeListeners();
-    await using node = vouch.start(["run", TASKS, "--single-node", ...flags, ...data]);
-    const waits = async (): Promise<boolean> => {
-      const status = await statusOf(url);
-      const count = Object.values(status?.waitingTasks ?? {}).reduce((sum, each) => sum + each, 0);
-      return status?.groupJoined === true && count >= tasks && status.core.inFlight === 0;
-    };
-    for (const end = performance.now() + READY_MS; !(await waits()); await sleep(500))
-      if (performance.now() > end) throw new Error(`${tasks} tasks do not wait after ${READY_MS} ms`);
-    await sleep(REST_MS);
-    return megabytesOf(node.process.pid);
-  };
-  try {
-    await vouch.run(["produce", BENCH_TOPIC, "--count", String(tasks), "--at", "7d", ...data]);
-    await run(); // this node moves the tasks to `<topic>.later`
-    return await run();
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
+if (values.only !== undefined && values.only !== "memory" && values.only !== "reads") {
+  say(`--only: expected memory or reads, got ${JSON.stringify(values.only)}`);
+  process.exit(2);
 }
-
-const tasks = Number(values.tasks);
-const without = await measure(0);
-const waiting = await measure(tasks);
-const result = { tasks, megabytes: waiting, megabytesWithout: without, more: waiting - without };
-say(`${tasks} waiting tasks: ${waiting.toFixed(0)} MB; none: ${without.toFixed(0)} MB`);
+const [tasks, due, restMs] = [Number(values.tasks), Number(values.due), Number(values["rest-ms"])];
+const result = { tasks };
+if (values.only !== "reads") {
+  const without = await megabytesWith(0, restMs);
+  const waiting = await megabytesWith(tasks, restMs);
+  Object.assign(result, { megabytes: waiting, megabytesWithout: without, more: waiting - without });
+  say(`${tasks} waiting tasks: ${(waiting - without).toFixed(0)} MB more than the ${without.toFixed(0)} MB with none`);
+}
+if (values.only !== "memory") {
+  const reads = await measureReads(tasks, due);
+  const { recordsReadAgain, bytesPerDueTask, taskBytes } = reads;
+  Object.assign(result, { due, ...reads });
+  say(`a rebalance that leaves their partition in place: ${recordsReadAgain} records read again`);
+  const times = `${(bytesPerDueTask / taskBytes).toFixed(1)} times its ${taskBytes.toFixed(0)} bytes`;
+  say(`${due} tasks due in scattered order: ${bytesPerDueTask.toFixed(0)} bytes read for each, ${times}`);
+}
 await writeReport(values.json, [result]);
 process.stdout.write(`${JSON.stringify({ waiting: result })}\n`);

@@ -7,14 +7,10 @@ import { SetAsideWriter } from "../../src/execution/set-aside.ts";
 import { LaterTopic, type Ownership } from "../../src/runtime/later-topic.ts";
 import { WaitingTasks } from "../../src/runtime/waiting-tasks.ts";
 import { headerListOf, type OutgoingRecord, type TaskRecord } from "../../src/task-log/task-log.ts";
+import { sizeOf } from "../support/later-reads.ts";
 
 const bytesOf = (value: OutgoingRecord["value"] | undefined): Uint8Array | null =>
   typeof value === "string" ? new TextEncoder().encode(value) : (value ?? null);
-
-const sizeOf = ({ key, value, headers }: TaskRecord): number =>
-  Object.entries(headers).reduce((sum, [name, bytes]) => sum + name.length + bytes.length, 0) +
-  (key?.length ?? 0) +
-  (value?.length ?? 0);
 
 const BATCH_HEADER_BYTES = 61;
 
@@ -99,7 +95,14 @@ function letter(record: TaskRecord, attempts: number, dueInMs: number): Outgoing
   return toLater(record, copy, { dueAtMs: Date.now() + dueInMs });
 }
 
-const first: TaskRecord = { offset: 7, key: null, value: bytesOf("{}"), headers: {}, timestampMs: 1 };
+const firstAt = (offset: number): TaskRecord => ({
+  offset,
+  key: null,
+  value: bytesOf("{}"),
+  headers: {},
+  timestampMs: 1,
+});
+const first = firstAt(7);
 
 function ownership(generation: number, more: Partial<Ownership> = {}): Ownership {
   return { generation, topicId: "one", committed: null, commit: async () => ({ outcome: "committed" }), ...more };
@@ -170,7 +173,7 @@ test("Kafka refuses one due record: its neighbours move once, and the trouble na
 
 test("Kafka refuses the whole topic: the due records are not tried one by one, and move when it works", async () => {
   const [waiting, due] = [new CompactedLog(), new CompactedLog()];
-  for (const offset of [1, 2, 3]) waiting.append(letter({ ...first, offset }, 1, 0));
+  for (const offset of [1, 2, 3]) waiting.append(letter(firstAt(offset), 1, 0));
   const sizes: number[] = [];
   const topic = start(waiting, (records) => {
     if (sizes.push(records.length) === 1) throw new TopicRefusedError("no right to write");
@@ -216,7 +219,7 @@ class Owner implements AsyncDisposable {
   }
 
   add(offsets: readonly number[], dueInMs = HOUR_MS): void {
-    for (const offset of offsets) this.log.append(letter({ ...first, offset }, 1, dueInMs));
+    for (const offset of offsets) this.log.append(letter(firstAt(offset), 1, dueInMs));
   }
 
   async passes(ms: number): Promise<void> {
@@ -345,7 +348,7 @@ test.each([
       const waiting = { dueAtMs: owner.nowMs + 1_000 * (((offset * 149) % times) + 0.5) };
       writer.add({
         ...ABOUT,
-        record: { ...first, offset },
+        record: firstAt(offset),
         attempts: 0,
         kind: "later",
         waiting,

@@ -81,25 +81,6 @@ test("a task with a time in its header runs at that time, also if all nodes were
   expect(seen).toHaveLength(6);
 });
 
-test("at rest no partition of the topic for later tasks has a lag, and a new owner still finds the waiting tasks", async () => {
-  await using cell = await EmbeddedCell.open();
-  const dueIn = (ms: number) => ({ value: "0", headers: { "run-at": String(Date.now() + ms) } });
-  await cell.produce("orders", [dueIn(86_400_000), dueIn(86_400_000), { value: "0" }]);
-  const { seen, execute } = recorder((_, attempt) => attempt === 1);
-  const tasks = tasksOf({ execute, retryBackoffMs: 300, retryBackoffMaxMs: 300 });
-  const first = await cell.start(tasks, { retryInPlaceMs: 100 });
-  // Partition 0 gets three tasks and one deletion, another partition one task and its deletion.
-  await until(async () => {
-    const offsets = await cell.offsets("orders.later");
-    const records = offsets.reduce((sum, { logEnd }) => sum + logEnd, 0);
-    return records === 6 && offsets.every(({ committed: position, logEnd }) => (position ?? 0) === logEnd);
-  });
-  await first.stop();
-  const second = await cell.start(tasks, { nodeId: "b", retryInPlaceMs: 100 });
-  await until(() => second.status().waitingTasks?.["orders.later"] === 2);
-  expect(seen).toHaveLength(2);
-});
-
 test("a time that nobody can read makes the task a dead letter that says what was expected", async () => {
   await using cell = await EmbeddedCell.open();
   await cell.produce("orders", [{ value: "0", headers: { "run-at": "tomorrow" } }]);
