@@ -1,6 +1,7 @@
 import type { CoreEffect } from "../../../src/core/effects.ts";
 import { isLater, topicIndexOf, type PartitionId } from "../../../src/core/identity.ts";
 import { parseMetadata } from "../../../src/core/member/metadata.ts";
+import { State } from "../../../src/core/member/task-life.ts";
 import { covers, NO_RANGES, type Ranges } from "../../../src/core/ranges.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
 import { partitionOf } from "../places.ts";
@@ -54,13 +55,17 @@ export function fewAreReserved(world: World): Observer {
     return Math.max(0, slots - running) + Math.ceil((slots * 2 * timing.commitIntervalMs) / quickestMs);
   };
 
-  const untouched = (pid: PartitionId, named: Ranges, carried: Ranges): number => {
+  const untouched = (node: SimulatedNode, pid: PartitionId, named: Ranges): number => {
     const partition = partitionOf(pid);
+    const carried = of(node).carried.get(pid) ?? NO_RANGES;
+    const window = node.core?.member.state.windows.get(pid);
     let count = 0;
     for (let i = 0; i < named.length; i += 2)
-      for (let offset = named[i]!; offset < named[i + 1]!; offset++)
-        if (world.log[partition]?.[offset]?.isGap === false && !touched.has(keyOf(partition, offset)))
-          count += covers(carried, offset) ? 0 : 1;
+      for (let offset = named[i]!; offset < named[i + 1]!; offset++) {
+        if (world.log[partition]?.[offset]?.isGap !== false || touched.has(keyOf(partition, offset))) continue;
+        // A record that the leader calls finished is dropped without an effect, and named until it has its row.
+        if (!covers(carried, offset) && window?.stateOf(offset) !== State.dropped) count++;
+      }
     return count;
   };
 
@@ -69,7 +74,7 @@ export function fewAreReserved(world: World): Observer {
     for (const { pid, position, metadata } of commits) {
       if (isLater(pid)) continue;
       const named = parseMetadata(metadata, position)?.mayRun ?? NO_RANGES;
-      const here = untouched(pid, named, of(node).carried.get(pid) ?? NO_RANGES);
+      const here = untouched(node, pid, named);
       if (here === 0) continue;
       const count = here + (counts.get(topicIndexOf(pid)) ?? 0);
       counts.set(topicIndexOf(pid), count);
