@@ -12,8 +12,6 @@ export interface Part {
   /** The test files that follow `argv`. Without them, the part is one test: its exit code decides. */
   readonly files?: readonly string[];
   readonly environment?: Readonly<Record<string, string>>;
-  /** The part needs the processor and no clock, so it gives way to the others. */
-  readonly yields?: boolean;
   readonly needsNoServers?: boolean;
   /** Ends a part that hangs. */
   readonly limitMinutes: number;
@@ -78,15 +76,13 @@ function onKafka(name: string, version: string): Part {
   return { name, argv: SHARING_SERVERS, files: dependOnBroker, environment, limitMinutes: 20 };
 }
 
-const COMPUTES = { yields: true, needsNoServers: true };
-
-/** Some waiting cases judge speed, so only parts that yield run beside them. The last stage needs the whole machine. */
+/** Only the lanes of one stage can share two cores: the other parts judge speed, or compute on both. */
 export const LONG: readonly (readonly Lane[])[] = [
   [
-    [script("waiting-cases", 60, "cases", "--only", "waiting", "--at-once", "5")],
     [
-      { ...script("mutations", 60, "mutations", "--json"), ...COMPUTES },
-      { ...script("seeds", 60, "simulate", "--seeds", "2000", "--json"), ...COMPUTES },
+      { ...script("mutations", 60, "mutations", "--json"), needsNoServers: true },
+      { ...script("seeds", 60, "simulate", "--seeds", "2000", "--json"), needsNoServers: true },
+      script("waiting-cases", 60, "cases", "--only", "waiting", "--at-once", "5"),
     ],
   ],
   [

@@ -118,7 +118,7 @@ async function runTests(part: Part, files: readonly string[]): Promise<Count> {
 
 /** Prints each line of the process behind the name of its part. */
 async function runProcess(part: Part, argv: readonly string[]): Promise<{ code: number; lastLines: string[] }> {
-  const child = Bun.spawn([...(part.yields === true ? ["nice", "-n", "10"] : []), process.execPath, ...argv], {
+  const child = Bun.spawn([process.execPath, ...argv], {
     env: { ...process.env, ...part.environment },
     stdio: ["ignore", "pipe", "pipe"],
   });
