@@ -11,9 +11,10 @@ export async function statusOf(url: string): Promise<NodeStatus | null> {
   return answer?.ok === true ? ((await answer.json()) as NodeStatus) : null;
 }
 
-/** The resident memory of a process. */
-export function megabytesOf(pid: number): number {
-  const [, kilobytes = "0"] = /VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "latin1")) ?? [];
+/** The resident memory of a process: now, or at its peak ("VmHWM"). */
+export function megabytesOf(pid: number, field: "VmRSS" | "VmHWM" = "VmRSS"): number {
+  const [, kilobytes = "0"] =
+    new RegExp(`${field}:\\s+(\\d+)`).exec(readFileSync(`/proc/${pid}/status`, "latin1")) ?? [];
   return Number(kilobytes) / 1_024;
 }
 

@@ -1,5 +1,5 @@
 /**
- * `bun run bench waiting [--tasks 1000000] [--due 20000] [--rest-ms 20000] [--only memory|reads] [--json FILE]`: measures
+ * `bun run bench waiting [--tasks 1000000] [--due 20000] [--rest-ms 40000] [--only memory|reads] [--json FILE]`: measures
  * what tasks cost that wait in `<topic>.later`. Memory: a node with waiting tasks is compared with one that has none.
  * Reads: on real Kafka, a node joins while the tasks wait, and then `--due` more tasks become due in scattered order.
  */
@@ -12,7 +12,7 @@ const { values } = parseArgs({
   options: {
     tasks: { type: "string", default: "1000000" },
     due: { type: "string", default: "20000" },
-    "rest-ms": { type: "string", default: "20000" },
+    "rest-ms": { type: "string", default: "40000" },
     only: { type: "string" },
     json: { type: "string" },
   },
@@ -28,8 +28,10 @@ const result = { tasks };
 if (values.only !== "reads") {
   const without = await megabytesWith(0, restMs);
   const waiting = await megabytesWith(tasks, restMs);
-  Object.assign(result, { megabytes: waiting, megabytesWithout: without, more: waiting - without });
-  say(`${tasks} waiting tasks: ${(waiting - without).toFixed(0)} MB more than the ${without.toFixed(0)} MB with none`);
+  const [more, moreAtPeak] = [waiting.atRest - without.atRest, waiting.peak - without.peak];
+  Object.assign(result, { megabytes: waiting.atRest, megabytesWithout: without.atRest, more, moreAtPeak });
+  say(`${tasks} waiting tasks: ${more.toFixed(0)} MB more than the ${without.atRest.toFixed(0)} MB with none`);
+  say(`at the peak, while a new owner reads them: ${moreAtPeak.toFixed(0)} MB more`);
 }
 if (values.only !== "memory") {
   const reads = await measureReads(tasks, due);

@@ -9,12 +9,18 @@ import { megabytesOf, statusOf, VouchProcesses } from "../vouch-process.ts";
 const TASKS = join(import.meta.dir, "..", "throughput", "noop-tasks.ts");
 const READY_MS = 900_000;
 
+export interface Megabytes {
+  readonly atRest: number;
+  /** Includes the garbage of reading, which Bun gives back after some idle seconds. */
+  readonly peak: number;
+}
+
 /** Returns the resident memory of a freshly started node on the embedded log, `restMs` after it has read all tasks. */
-export async function megabytesWith(tasks: number, restMs: number): Promise<number> {
+export async function megabytesWith(tasks: number, restMs: number): Promise<Megabytes> {
   const folder = mkdtempSync(join(tmpdir(), "vouch-waiting-"));
   const vouch = new VouchProcesses(folder);
   const data = ["--data-dir", join(folder, "data")];
-  const run = async (thenMs: number): Promise<number> => {
+  const run = async (thenMs: number): Promise<Megabytes> => {
     const { flags, url } = freeListeners();
     await using node = vouch.start(["run", TASKS, "--single-node", ...flags, ...data]);
     const waits = async (): Promise<boolean> => {
@@ -25,7 +31,7 @@ export async function megabytesWith(tasks: number, restMs: number): Promise<numb
     for (const end = performance.now() + READY_MS; !(await waits()); await sleep(500))
       if (performance.now() > end) throw new Error(`${tasks} tasks do not wait after ${READY_MS} ms`);
     await sleep(thenMs);
-    return megabytesOf(node.process.pid);
+    return { atRest: megabytesOf(node.process.pid), peak: megabytesOf(node.process.pid, "VmHWM") };
   };
   try {
     await vouch.run(["produce", BENCH_TOPIC, "--count", String(tasks), "--at", "7d", ...data]);
