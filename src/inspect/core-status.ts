@@ -1,3 +1,4 @@
+import { State } from "../core/member/task-life.ts";
 import { SELF } from "../core/replication/peer.ts";
 import type { CoreCounters, DoubtsSettled, TasksDropped } from "../core/counters.ts";
 import type { Role } from "../core/effects.ts";
@@ -80,13 +81,13 @@ export function coreStatus(node: NodeCore, now: number): CoreStatus {
   let oldestDoubt = now;
   let oldestOpen = now;
   for (const window of state.windows.values()) {
-    inFlight += window.held + window.granted + window.running + window.writing + window.doubts.size;
+    inFlight += window.held + window.granted + window.running + window.countOf(State.writing) + window.doubts.size;
     for (const doubt of window.doubts.values()) {
       if (doubt.since < oldestDoubt) oldestDoubt = doubt.since;
       if (doubt.checking) checksWaiting--;
     }
     oldestOpen = Math.min(oldestOpen, window.openSince);
-    checksWaiting += window.adopted;
+    checksWaiting += window.countOf(State.adopted);
     partitions.push({
       pid: window.pid,
       ownership: window.ownership,

@@ -316,7 +316,7 @@ class MemberTruth {
   }
 
   writesAnything(): boolean {
-    for (const window of this.windows.values()) if (window.writing > 0) return true;
+    for (const window of this.windows.values()) if (window.countOf(State.writing) > 0) return true;
     return this.retained.writesAny;
   }
 }

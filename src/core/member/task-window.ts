@@ -52,7 +52,7 @@ export abstract class TaskWindow {
   openSince = Infinity; // since when the lowest unfinished task holds up commits; Infinity if there is none
   #openAt = -1;
 
-  readonly #counts = new Int32Array(STATES); // of tasks, by state; only those of unfinished tasks are read
+  readonly #counts = new Int32Array(STATES); // of tasks, by state
   readonly lanes = new Lanes(SLOTS_MIN);
   readonly #doubts = new Map<number, Doubt>();
   readonly writeAt = new DueTimes(); // when to begin or repeat a write, by offset
@@ -89,12 +89,9 @@ export abstract class TaskWindow {
     return this.#counts[State.executing]!;
   }
 
-  get writing(): number {
-    return this.#counts[State.writing]!;
-  }
-
-  get adopted(): number {
-    return this.#counts[State.adopted]!;
+  /** The state must not be final. */
+  countOf(state: State): number {
+    return this.#counts[state]!;
   }
 
   slot(offset: number): number {

@@ -1,3 +1,4 @@
+import { State } from "../../../src/core/member/task-life.ts";
 import { partitionOf } from "../places.ts";
 import type { CoreEffect } from "../../../src/core/effects.ts";
 import { isFinal, isUnstarted } from "../../../src/core/member/task-life.ts";
@@ -98,7 +99,11 @@ export function nothingLeaks(world: World): Observer {
         }
         for (const window of state.windows.values())
           left[`partition ${partitionOf(window.pid)}`] =
-            window.lanes.size + window.lanes.timed.size + window.writes.size + window.writing + window.held;
+            window.lanes.size +
+            window.lanes.timed.size +
+            window.writes.size +
+            window.countOf(State.writing) +
+            window.held;
         for (const [what, count] of Object.entries(left))
           if (count !== 0) violated("X2", `at rest (${world.now}): ${node.name} has ${count} ${what}`);
       }

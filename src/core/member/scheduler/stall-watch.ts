@@ -1,6 +1,7 @@
 /** Raises the alarm `stalled`: a topic has work, none of it starts, and no reason explains that. It means a bug. */
 import type { PartitionId } from "../../identity.ts";
 import type { MemberState } from "../state.ts";
+import { State } from "../task-life.ts";
 import type { PartitionWindow } from "../window.ts";
 import { type Lane, LANES } from "./lanes.ts";
 import { whyLaneWaits } from "./reasons.ts";
@@ -56,6 +57,8 @@ export class StallWatch {
 }
 
 /** A task that was tried enters its lane only with its grant. Until then it waits for its claim, as untried tasks do. */
-function hasWork({ lanes, held, asked }: PartitionWindow, lane: Lane): boolean {
-  return lanes.sizeOf(lane) > 0 || (lane === "untried" && lanes.size === 0 && held + asked > lanes.timed.size);
+function hasWork(window: PartitionWindow, lane: Lane): boolean {
+  const { lanes } = window;
+  const ungranted = window.held + window.countOf(State.asked);
+  return lanes.sizeOf(lane) > 0 || (lane === "untried" && lanes.size === 0 && ungranted > lanes.timed.size);
 }
