@@ -16,6 +16,8 @@ export function isTroubled(key: Uint8Array | string | null): boolean {
 const WORK_MS = 30_000;
 /** A slot of a failing topic starts one attempt in this time (R23). */
 export const FAILING_PACE_MS = 1_000;
+/** The circuit breaker opens after 20 tasks, and then ends one task in 10 s (R23). */
+const BREAKER_TASKS_MAX = 45;
 const CHECKS = 10;
 const FAULTS_SHARE = 0.4;
 
@@ -31,7 +33,10 @@ export function withTrouble(random: Random, settings: SimulationSettings): Simul
   const checks = isChecked ? checksMax({ concurrency, checkConcurrency: CHECKS }) : Infinity;
   const slots = Math.min(concurrency, settings.topicConcurrency, checks);
   const taskMs = kind === "slow" ? ms : (settings.attemptsMax + 1) * Math.max(ms, FAILING_PACE_MS);
-  const tasks = Math.min(random.pick([5, 30, 60, 150]), Math.ceil((WORK_MS * slots) / taskMs));
+  const opensBreaker =
+    scope === "topic" && kind === "timeout" && !settings.hasCheck && settings.onUnknown !== "execute";
+  const fitting = Math.min(Math.ceil((WORK_MS * slots) / taskMs), opensBreaker ? BREAKER_TASKS_MAX : Infinity);
+  const tasks = Math.min(random.pick([5, 30, 60, 150]), fitting);
   const trouble: Trouble = { scope, kind, ms, tasks };
   const nodes = scope === "node" ? 3 : random.pick([1, 1, 3]);
   return {
