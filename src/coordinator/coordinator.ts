@@ -71,6 +71,26 @@ export interface TopicRecord {
   readonly closedAtMs?: number;
   /** Only in the journal's record: the journal lost the record before this offset, and no node has it (J10). */
   readonly lacks?: { readonly end: number; readonly atMs: number };
+  /** Only in the record `<topic>@copies`. */
+  readonly copies?: CopiesRecord;
+}
+
+/** What the owner of a topic's open copies knew last (J13). The copies are in partition 0 of `<topic>.later`. */
+export interface CopiesRecord {
+  readonly topicId?: string;
+  /** Below offset `end`, `waiting` tasks waited. No copy was below `first`. */
+  readonly end: number;
+  readonly first: number;
+  readonly waiting: number;
+  /** The copies below `checkedBelow` were compared with the journal's rows below `checkedTo`. */
+  readonly checkedBelow: number;
+  readonly checkedTo: number;
+  /** Except the copies in [from, to): the journal had deleted its rows below `logStart` before. */
+  readonly unchecked?: readonly [from: number, to: number, logStart: number];
+  /** The dead and parked tasks of the journal's rows below this offset have their entries. */
+  readonly listedTo: number;
+  /** How many waiting tasks were lost so far, and when the last loss was noticed. */
+  readonly gone?: { readonly count: number; readonly atMs: number };
 }
 
 /** What every node knows about each topic of the cell, even if the node has no handler for the topic. */

@@ -5,6 +5,7 @@
 import { NewerFormatError, VouchError } from "../errors.ts";
 import type {
   CellTopic,
+  CopiesRecord,
   InSyncRecord,
   LeaderInfo,
   MemberInfo,
@@ -115,6 +116,18 @@ function isWatermark(row: unknown): boolean {
 
 export const decodePages = decoderOf<WatermarkPages>({ set: isOneOf("a", "b"), count: isCount });
 
+const isCopies = isShaped<CopiesRecord>({
+  topicId: orAbsent(isText),
+  end: isCount,
+  first: isCount,
+  waiting: isCount,
+  checkedBelow: isCount,
+  checkedTo: isCount,
+  unchecked: orAbsent((value) => Array.isArray(value) && value.length === 3 && value.every(isCount)),
+  listedTo: isCount,
+  gone: orAbsent(isShaped<NonNullable<CopiesRecord["gone"]>>({ count: isCount, atMs: isCount })),
+});
+
 export const decodeTopic = decoderOf<TopicRecord>({
   generation: isCount,
   dedupEpoch: isCount,
@@ -124,6 +137,7 @@ export const decodeTopic = decoderOf<TopicRecord>({
   partitions: orAbsent(isCount),
   closedAtMs: orAbsent(isCount),
   lacks: orAbsent(isShaped<NonNullable<TopicRecord["lacks"]>>({ end: isCount, atMs: isCount })),
+  copies: orAbsent(isCopies),
 });
 
 const isCellTopic = isShaped<CellTopic>({

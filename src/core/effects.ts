@@ -106,6 +106,14 @@ export type CoreEffect =
   /** The journal lost this record, and no node has it. null: the journal has it again. */
   | { readonly type: "journal-lacks"; readonly rows: RowsEnd | null }
   | { readonly type: "read-rows"; readonly offset: number } // one record of the journal
+  /** Asks for the rows in the records [from, to) whose hashes have one of these lower halves. */
+  | {
+      readonly type: "search-rows";
+      readonly number: number;
+      readonly lows: Uint32Array;
+      readonly from: number;
+      readonly to: number;
+    }
   | {
       readonly type: "execute";
       readonly pid: PartitionId;

@@ -1,6 +1,6 @@
 /** The inputs of the core. All times are milliseconds of the monotonic clock. */
 import type { Incarnation, PartitionId } from "./identity.ts";
-import type { JournalEntry, ListedIds, RowsEnd } from "./journal/rows.ts";
+import type { JournalEntry, ListedIds, RowsEnd, SearchedRows } from "./journal/rows.ts";
 import type { PeerMessage } from "./messages.ts";
 import type { TopicSettings } from "./settings.ts";
 
@@ -27,6 +27,12 @@ export type Place = readonly [partition: number, offset: number];
 export interface EarlierLetter {
   readonly origin: Place | null; // the letter's record, which runs again in this epoch; null if unknown
   readonly isUnclear: boolean; // nobody knew whether the task had run
+}
+
+/** What a record in a due partition of `<topic>.later` says about the other records of its task (J13). */
+export interface DueCopy {
+  readonly origin: Place; // the record in the user's topic
+  readonly checkedTo: number | null; // no row before this offset of the journal speaks against its run
 }
 
 /** The failures of a task that used no attempt, because its service was down (R23). */
@@ -62,6 +68,8 @@ export interface DeliveredBatch {
   readonly decisions?: ReadonlyMap<number, Place>;
   /** By the letter's offset. */
   readonly earlierLetters?: ReadonlyMap<number, EarlierLetter>;
+  /** By the copy's offset. */
+  readonly copies?: ReadonlyMap<number, DueCopy>;
   /** J6: the offsets of letters that name another consumer group. */
   readonly passedBy?: ReadonlyMap<number, true>;
   /** Records that must run later, or have waited in `<topic>.later`, by their offset. */
@@ -206,6 +214,8 @@ export type JournalEvent =
       readonly listed?: ListedIds;
     }
   | { readonly type: "journal-end"; readonly epoch: number; readonly end: number }
+  /** The answer to "search-rows". `found` is null if the journal could not be read. */
+  | { readonly type: "rows-searched"; readonly number: number; readonly found: SearchedRows | null }
   /** The answer to "read-rows". If `entries` lacks the record at `offset`, the journal has lost that record. */
   | { readonly type: "rows-found"; readonly offset: number; readonly entries: readonly JournalEntry[] };
 

@@ -209,6 +209,7 @@ export class Leader {
     const { past, toldRows } = leader;
     let isNews = false;
     if (event.type === "rows-found") past.found(event.offset, event.entries);
+    else if (event.type === "rows-searched") past.lookBack.searched(event);
     else if (event.type === "journal-end") {
       if (event.epoch !== leader.epoch) return;
       past.journalEnds(event.end);
@@ -216,6 +217,8 @@ export class Leader {
     } else {
       if (event.again === true) this.#readJournalAgain();
       else if (past.isReady) past.kept.addNewest(event.entries);
+      if (event.skipped === true || event.listed !== undefined) past.lookBack.forget();
+      else past.lookBack.read(event.entries);
       isNews = toldRows.read();
     }
     if (isNews || (!this.#wasReady && past.isReady)) this.#wakeAll("");
@@ -324,6 +327,7 @@ export class Leader {
       leader.toldRows.turn();
     }
     leader.past.kept.turn(this.#ctx.now);
+    leader.past.lookBack.turn();
     leader.flush();
     feedPeers(leader);
     leader.holders.flush();

@@ -102,6 +102,7 @@ export interface DoubtPage {
   readonly earlier: Uint8Array; // an `Earlier` per task; empty if there is none
   /** J8: like `originals`, but for letters with a person's decision to run the task. They name the parked record. */
   readonly decided: Float64Array;
+  readonly checkedTo?: Float64Array; // J13: `DueCopy.checkedTo` per task; an offset beyond the journal if it has none
 }
 
 export interface FactBatch {

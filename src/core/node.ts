@@ -122,6 +122,7 @@ export class NodeCore {
         return;
       case "journal-end":
       case "rows-found":
+      case "rows-searched":
         this.leader?.journal(event);
         return;
       case "in-sync-written":

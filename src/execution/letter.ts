@@ -27,6 +27,7 @@ export const LetterHeader = {
   excuses: "vouch-excuses", // how many failures used no attempt (R23)
   excusedSince: "vouch-excused-since", // the time of the first of them
   turn: "vouch-turn", // chooses the due partition of a task with excuses; each move adds 1
+  checked: "vouch-checked", // dedupEpoch:offset; no row before this offset of the journal speaks against a run (J13)
   ends: "vouch-ends", // the offset of the record that this one deletes
 } as const;
 
@@ -62,6 +63,8 @@ export interface LetterContent {
   readonly parked: { readonly at: string; readonly isDecided: boolean } | null;
   /** True if the letter keeps the time of its record. Otherwise it gets the present time. */
   readonly keepsTime: boolean;
+  /** Only for a record in `<topic>.later`: its header `vouch-checked`. */
+  readonly checked?: OutgoingHeader;
 }
 
 export function letterOf(content: LetterContent): OutgoingRecord {
@@ -94,6 +97,7 @@ export function letterOf(content: LetterContent): OutgoingRecord {
     headers: [
       ...headersOf(record).filter(([name]) => !isAboutFailure(name)),
       ...facts.flatMap(([name, value]): OutgoingHeader[] => (value === undefined ? [] : [[name, String(value)]])),
+      ...(content.checked === undefined ? [] : [content.checked]),
     ],
     preferredPartition: origin.partition,
     ...(keepsTime ? { timestampMs: record.timestampMs } : {}),

@@ -14,6 +14,7 @@ import { isLater, LATER_FROM, logPlace, partitionOf, type PartitionId } from "..
 import type { TaskProducer, TaskRecord } from "../task-log/task-log.ts";
 import { Attempt, type RunnerLog } from "./attempt.ts";
 import { type AttemptCounters, Attempts, type Hanging } from "./attempts.ts";
+import { checkedHeader } from "./checked.ts";
 import { type CheckCounters, type CheckEffect, type CheckOptions, Checks } from "./checks.ts";
 import type { TaskType } from "./define.ts";
 import { FailureLog } from "./failure-log.ts";
@@ -43,6 +44,8 @@ export interface RunnerOptions extends OutboxHandlers {
    */
   readonly isCutOff: () => boolean;
   readonly record: (pid: PartitionId, offset: number) => TaskRecord | null;
+  /** J13: where the journal ended when this record came; -1 if that is not known. */
+  readonly journalEndOf?: (pid: PartitionId, offset: number) => number;
   readonly producer: TaskProducer;
   /** null only in tests and simulations. Without a guard, nothing kills a process whose handlers hang. */
   readonly guard: WorkGuard | null;
@@ -211,7 +214,9 @@ export class Runner implements AsyncDisposable {
     const { topic } = maker.type;
     const target = maker.type[`${kind}Topic`];
     const taskId = maker.idOf(record);
+    const journalEnd = kind === "later" ? (this.#options.journalEndOf?.(pid, offset) ?? -1) : -1;
     this.#writer.add({
+      ...(journalEnd >= 0 && { checked: checkedHeader(this.#options.dedupEpoch, journalEnd) }),
       kind,
       target,
       pid,

@@ -101,13 +101,17 @@ export function decisionOf(letter: SentBack | null, cell: Addressee): Place | nu
 /** The reasons of letters whose tasks may have run. Only release 5c06555 wrote "maybe-duplicate". */
 const UNCLEAR: ReadonlySet<string> = new Set(["unknown", "poison", "maybe-duplicate", "later-unclear", "hangs"]);
 
+export function isUnclearReason(reason: string): boolean {
+  return UNCLEAR.has(reason);
+}
+
 /**
  * Returns what a letter says and the journal may not, or null. The journal's rows can be of another dedup epoch, or
  * older than the ids that the cell remembers.
  */
 export function earlierLetterOf(letter: SentBack | null, cell: Addressee): EarlierLetter | null {
   if (letter === null || hadNoId(letter)) return null;
-  const isUnclear = UNCLEAR.has(letter.reason) && !isDecided(letter, cell);
+  const isUnclear = isUnclearReason(letter.reason) && !isDecided(letter, cell);
   if (isOfEarlierEpoch(letter, cell)) return { origin: letter.origin, isUnclear };
   return isUnclear ? { origin: null, isUnclear } : null;
 }

@@ -2,6 +2,7 @@
 export const ALARM_NAMES = [
   "clock",
   "commit-fatal",
+  "copies-gone",
   "dedup-window",
   "event-loop",
   "foreign-commit",

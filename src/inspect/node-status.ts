@@ -17,6 +17,8 @@ export interface NodeStatus {
   readonly hanging: readonly string[]; // handlers that do not end
   /** How many tasks wait in each `<topic>.later` until they are due. Only the node that moves the records knows it. */
   readonly waitingTasks: Readonly<Record<string, number>>;
+  /** By topic: how many dead and parked tasks have not run since. The same node knows it. Older nodes do not say it. */
+  readonly openLetters?: Readonly<Record<string, { readonly dead: number; readonly parked: number }>>;
   readonly topics: readonly string[];
   readonly partitionCounts: readonly number[];
   readonly core: CoreStatus;

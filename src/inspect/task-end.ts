@@ -33,6 +33,8 @@ export interface TaskEnd {
   readonly tookMs: number | null; // how long the last attempt took; null if the task was not executed
   readonly first: FirstRecord | null; // null unless the task is a duplicate or a conflict
   readonly letterTopic: string; // the topic with the record of a dead or parked task; "" for other tasks
+  /** Only in the answer about one task: it moved to `<topic>.later`, and that topic has lost its record. */
+  readonly isGone?: true;
 }
 
 /** The executed record that has the same task id. */
@@ -85,6 +87,8 @@ export function endText(task: TaskEnd): string {
   const { end, node, attempts, letterTopic } = task;
   const tries = `${attempts} failed ${attempts === 1 ? "attempt" : "attempts"}`;
   const letter = letterTopic === "" ? "" : `; its record is in ${letterTopic}`;
+  if (task.isGone === true)
+    return `gone: it was moved to ${letterTopic}, which has lost records since (alarm copies-gone); it will not run unless it was due before`;
   switch (end) {
     case "executed":
       return `executed by ${node}${tookText(task)}${attempts > 1 ? `, at attempt ${attempts}` : ""}`;

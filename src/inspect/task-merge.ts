@@ -75,8 +75,12 @@ function placeOf({ topic, partition, offset }: Pick<NodeRecord, "topic" | "parti
 function byInterest(a: TaskRecordReport, b: TaskRecordReport): number {
   if (a.asked !== b.asked) return a.asked ? -1 : 1;
   // Of a task's moves to `<topic>.later`, the last one says where it is now.
-  if (a.state === "later" && b.state === "later") return Date.parse(b.end!.at) - Date.parse(a.end!.at);
+  if (hasMoved(a) && hasMoved(b)) return Date.parse(b.end!.at) - Date.parse(a.end!.at);
   return TASK_STATES.indexOf(a.state) - TASK_STATES.indexOf(b.state) || a.offset - b.offset;
+}
+
+function hasMoved({ end, live }: TaskRecordReport): boolean {
+  return live === null && end?.outcome === "later";
 }
 
 function recordReport(
@@ -98,7 +102,7 @@ function recordReport(
     offset,
     taskId: views.find((view) => view.record.taskId !== null)?.record.taskId ?? end?.taskId ?? null,
     asked: views.some((view) => view.record.asked) || ends.some(({ asked }) => asked),
-    state: isLive || end === null ? state : end.outcome,
+    state: isLive || end === null ? state : end.isGone === true ? "unknown" : end.outcome,
     end,
     live,
     ...flatFields({ live, end }, views, nowMs),
@@ -109,10 +113,10 @@ function recordReport(
   return { ...record, text: state === "unknown" && shortage !== "" ? `${text}; ${shortage}` : text };
 }
 
-/** Several nodes can have written a row about one record. Rows with details count first. */
+/** Several nodes can have written a row about one record. Rows with details count first. Only one node may know of a loss. */
 function strongest(ends: readonly AskedEnd[]): AskedEnd | null {
   const rank = (end: AskedEnd): number => (isSecondHand(end) ? OUTCOMES.length : 0) + OUTCOMES.indexOf(end.outcome);
-  return ends.toSorted((a, b) => rank(a) - rank(b))[0] ?? null;
+  return ends.toSorted((a, b) => rank(a) - rank(b) || Number(b.isGone ?? 0) - Number(a.isGone ?? 0))[0] ?? null;
 }
 
 interface Word {

@@ -147,6 +147,9 @@ export function metricRows(node: NodeStatus): MetricRow[] {
   ];
   for (const [topic, count] of Object.entries(node.waitingTasks))
     rows.push(gauge("vouch_tasks_waiting", "Tasks that wait in <topic>.later until they are due", count, { topic }));
+  for (const [topic, counts] of Object.entries(node.openLetters ?? {}))
+    for (const [kind, count] of Object.entries(counts))
+      rows.push(gauge("vouch_letters_open", "Dead and parked tasks that have not run since", count, { topic, kind }));
   for (const { topic, ageMs } of node.dedupWindows ?? [])
     rows.push(gauge("vouch_dedup_window_seconds", "How far back a topic remembers task ids", ageMs / 1_000, { topic }));
   for (const role of keysOf(ROLES))

@@ -1,7 +1,7 @@
 /** Hashes task ids. All nodes of a cell must hash alike, so the handshake compares `KEY_FORMAT` (R19). */
 import { KeyTag, type KeyHash } from "../../native-ish/key-hash.ts";
 import type { CellTopic } from "../coordinator/coordinator.ts";
-import type { DeliveredBatch, EarlierLetter, Place } from "../core/events.ts";
+import type { DeliveredBatch, DueCopy, EarlierLetter, Place } from "../core/events.ts";
 import type { KeptIdReader } from "../execution/first-release-id.ts";
 import type { TaskIdFound } from "../execution/task-id.ts";
 import { NO_HEADERS, type TaskRecord } from "../task-log/task-log.ts";
@@ -33,7 +33,7 @@ export function hashedTopic(
 
 export type HashedBatch = Pick<
   DeliveredBatch,
-  "offsets" | "hashes" | "ids" | "payloads" | "decisions" | "earlierLetters" | "passedBy"
+  "offsets" | "hashes" | "ids" | "payloads" | "decisions" | "earlierLetters" | "copies" | "passedBy"
 >;
 
 const NO_BYTES = new Uint8Array(0);
@@ -76,6 +76,7 @@ export class BatchHasher {
     let ids: (string | null)[] | null = null;
     const decisions = new Map<number, Place>();
     const earlierLetters = new Map<number, EarlierLetter>();
+    const copies = new Map<number, DueCopy>();
     const passedBy = new Map<number, true>();
     const secondIds = new Map<number, string>();
     for (let index = 0; index < count; index++) {
@@ -98,6 +99,7 @@ export class BatchHasher {
       taskIdHash.hashInto(id, hashes, index);
       if (letter === null) continue;
       if (letter.earlier !== null) earlierLetters.set(record.offset, letter.earlier);
+      if (letter.copy !== undefined) copies.set(record.offset, letter.copy);
       if (letter.decided !== null) decisions.set(record.offset, letter.decided);
       if (letter.secondId !== null) secondIds.set(index, letter.secondId);
     }
@@ -105,7 +107,7 @@ export class BatchHasher {
     // J6: a second id counts as a part of the payload. So its record is never taken for a duplicate of the first id's.
     for (const [index, id] of secondIds)
       this.taskIdPair(topicIndex, id).forEach((word, half) => (payloads![2 * index + half]! ^= word));
-    return { offsets, hashes, ids, payloads, decisions, earlierLetters, passedBy };
+    return { offsets, hashes, ids, payloads, decisions, earlierLetters, copies, passedBy };
   }
 
   /**

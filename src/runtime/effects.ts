@@ -2,6 +2,7 @@ import type { CoreEffect } from "../core/effects.ts";
 import type { Runner } from "../execution/runner.ts";
 import type { Consumption } from "./consumption.ts";
 import type { Coordination } from "./coordination.ts";
+import type { DeliveryMarks } from "./copies/delivery-marks.ts";
 import type { Journal } from "./journal.ts";
 import type { Peers } from "./peers.ts";
 
@@ -10,6 +11,7 @@ export interface Shell {
   readonly coordination: Coordination;
   readonly consumption: Consumption;
   readonly journal: Journal;
+  readonly marks: DeliveryMarks;
   readonly runner: Runner;
   readonly onNote: (
     effect: Extract<
@@ -56,6 +58,7 @@ export function carryOut(effect: CoreEffect, shell: Shell): void {
     case "commit":
       return consumption.commit(effect);
     case "release-records":
+      shell.marks.release(effect.pid, effect.below);
       return consumption.release(effect);
     case "write-rows":
       return journal.write(effect);
@@ -65,6 +68,8 @@ export function carryOut(effect: CoreEffect, shell: Shell): void {
       return journal.findEnd(effect);
     case "read-rows":
       return journal.readAgain(effect);
+    case "search-rows":
+      return journal.findRows(effect);
     case "execute":
       // The links write their messages at the end of this turn. The handlers must start after these writes.
       if (effect.afterSends) setImmediate(() => runner.execute(effect));

@@ -12,6 +12,7 @@ export interface ExecutionOptions {
   readonly cellMs: () => number;
   readonly isCutOff: () => boolean;
   readonly record: (pid: PartitionId, offset: number) => TaskRecord | null;
+  readonly journalEndOf: (pid: PartitionId, offset: number) => number;
   readonly producer: TaskProducer;
   readonly guard: WorkGuard;
   readonly identityOf: (topic: string) => string;

@@ -18,6 +18,7 @@ import { findBeginning, newIdsIn } from "./journal-beginning.ts";
 import { JournalRepair, type Moment } from "./journal-repair.ts";
 import { IdLists, type NewList } from "./id-lists.ts";
 import { RowTranslator, type RowTranslatorOptions } from "./journal-rows.ts";
+import { JournalScan } from "./copies/journal-scan.ts";
 import { OwnRecords, type PlacedRecord, type Remembered } from "./journal-snapshot.ts";
 import { JournalWindow, storedBytesOf } from "./journal-window.ts";
 import type { JournalBlocks } from "./journal-blocks.ts";
@@ -51,6 +52,9 @@ export class Journal {
   readonly window: JournalWindow;
   /** How many journal records this node still has to read. */
   unread = 0;
+  /** The journal has reached this offset; -1 before it has answered. */
+  end = -1;
+  readonly scan: JournalScan;
   readonly #options: JournalOptions;
   readonly #following: Promise<void>;
   readonly #rows: RowTranslator;
@@ -78,6 +82,7 @@ export class Journal {
     const records = new OwnRecords(options.topic, (record) => this.#isOurs(record));
     this.#lists = new IdLists({ ...options.head, rows, recordAt: (offset) => records.at(offset) });
     this.window = new JournalWindow({ ...options, rows, records, head: () => this.#head() });
+    this.scan = new JournalScan(options.topic, records, rows);
     this.#repair = new JournalRepair(options.topic, options.head.node);
     if (options.lost !== "") options.log("error", options.lost, { alarm: "journal" });
     this.#following = this.#follow();
@@ -97,6 +102,11 @@ export class Journal {
 
   readAgain(effect: Effect<"read-rows">): void {
     void this.#readAgain(effect);
+  }
+
+  findRows({ number, ...wanted }: Effect<"search-rows">): void {
+    const found = this.scan.find(wanted).catch((error: unknown) => (this.#cannotRead(error), null));
+    void found.then((rows) => this.#options.post({ type: "rows-searched", number, found: rows }));
   }
 
   lacks({ rows }: Effect<"journal-lacks">): void {
@@ -244,6 +254,7 @@ export class Journal {
         const next = Math.max(part.next, part.logStart);
         this.window.logStart = part.logStart;
         this.unread = part.logEnd - next;
+        this.end = part.logEnd;
         if (this.#closed) break;
         if (next !== position) {
           const skipped = part.logStart > position;
@@ -286,6 +297,7 @@ export class Journal {
       try {
         const beginning = await findBeginning(topic, head.group, remember);
         const { ends, named } = beginning;
+        this.end = ends.logEnd;
         // Set the count now: this node can write records, which contain it, before it has read the journal.
         if (named > 0) [this.#idCount, this.#countedTo] = [named, ends.logEnd - 1];
         const offset = await this.window.open(beginning, take);

@@ -16,6 +16,7 @@ import type {
   TaskRecord,
 } from "../task-log/task-log.ts";
 import { WakeUp } from "../waiting.ts";
+import type { OpenCopies } from "./copies/open-copies.ts";
 import type { RuntimeLog } from "./options.ts";
 import { WaitingTasks } from "./waiting-tasks.ts";
 
@@ -27,6 +28,8 @@ export interface LaterTopicOptions {
   readonly producer: TaskProducer;
   /** The cell's time, in milliseconds since 1970. */
   readonly nowMs: () => number;
+  /** The set of open copies, which follows what this reads. */
+  readonly copies?: OpenCopies | undefined;
   readonly onFatal?: (error: Error) => void;
   readonly log: RuntimeLog;
 }
@@ -41,6 +44,7 @@ export interface Ownership {
 
 const LOOK_MS = 1_000;
 const COMMIT_EVERY_MS = 1_000;
+const ROUND_AWAITED_MS = 50;
 const AGAIN_MS = 1_000;
 const REFUSED_AGAIN_MS = 10_000;
 const RECORDS_MAX = 500;
@@ -120,7 +124,8 @@ export class LaterTopic {
         // An owner in between may have moved records. Only a read that began in this ownership has all its deletions.
         if (isAtEnd && this.#owns(ownership)) {
           void this.#commit(ownership);
-          await this.#moveDue(ownership);
+          if (this.#options.copies?.mayMove === false) await this.#wakeUp.wait(ROUND_AWAITED_MS);
+          else await this.#moveDue(ownership);
         }
         const [why] = this.#refused.values();
         this.#tell(why === undefined ? "" : `${this.#refused.size} tasks that are due in ${name} must wait: ${why}`);
@@ -140,8 +145,12 @@ export class LaterTopic {
 
   /** Returns whether the end of the log is reached. */
   async #readOn(): Promise<boolean> {
-    const { topic, nowMs } = this.#options;
-    if (this.#position < 0) this.#position = (await topic.ends()).logStart;
+    const { topic, nowMs, copies } = this.#options;
+    if (this.#position < 0) {
+      const ends = await topic.ends();
+      await copies?.begin(ends);
+      this.#position = ends.logStart;
+    }
     const part = await topic.read(this.#position, Math.min(LOOK_MS, Math.max(1, this.#waiting.nextMs - nowMs())));
     // A new leader may lack records, and may have given their offsets to others.
     const hasNewLeader = part.records.length > 0 && part.leaderEpoch !== this.#last?.leaderEpoch;
@@ -153,6 +162,7 @@ export class LaterTopic {
     }
     this.#take(part);
     this.#position = Math.max(part.next, part.logStart);
+    for (const offset of copies?.reached(this.#position, part) ?? []) this.#forget(offset);
     return this.#position >= part.logEnd;
   }
 
@@ -191,6 +201,8 @@ export class LaterTopic {
 
   #take({ records, leaderEpoch }: JournalPart): void {
     for (const record of records) {
+      const replaced = this.#options.copies?.take(record) ?? -1;
+      if (replaced >= 0) this.#forget(replaced);
       const dueAtMs = dueAtOf(record, this.#options.group);
       if (dueAtMs !== null) this.#waiting.add(record.offset, tickOf(dueAtMs));
       else this.#forget(endedBy(record));
@@ -216,8 +228,11 @@ export class LaterTopic {
 
   /** One bad record can make Kafka refuse a whole write. Then each record moves alone, and only that one waits. */
   async #move(records: readonly TaskRecord[]): Promise<void> {
-    const { name, duePartitions, producer } = this.#options;
-    const due = records.map((record) => toDue(record, duePartitionOf(record, duePartitions)));
+    const { name, duePartitions, producer, copies } = this.#options;
+    const due = records.map((record) => {
+      const moved = toDue(record, duePartitionOf(record, duePartitions));
+      return copies?.vouchFor(record, moved) ?? moved;
+    });
     try {
       await producer.send(name, due);
     } catch (error) {
@@ -238,6 +253,7 @@ export class LaterTopic {
   #forget(offset: number): void {
     this.#waiting.delete(offset);
     this.#refused.delete(offset);
+    this.#options.copies?.forget(offset);
   }
 
   /** Stops after `BYTES_MAX` bytes; the next call reads the rest. `missing`: offsets whose records were deleted. */

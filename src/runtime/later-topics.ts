@@ -12,6 +12,7 @@ import {
   type TaskRecord,
 } from "../task-log/task-log.ts";
 import type { CellClock } from "./cell-clock.ts";
+import type { CopyKeeper } from "./copies/copy-keeper.ts";
 import { LaterTopic } from "./later-topic.ts";
 import type { OpenedTopic, RuntimeLog } from "./options.ts";
 import type { PartitionNames } from "./partition-names.ts";
@@ -21,6 +22,7 @@ export interface LaterTopicsOptions {
   readonly topics: readonly Pick<OpenedTopic, "task" | "laterPartitions">[];
   readonly names: PartitionNames;
   readonly clock: Pick<CellClock, "nowMs" | "leadMs">;
+  readonly copies?: Pick<CopyKeeper, "open" | "close">;
   readonly group: string;
   readonly onFatal: (error: Error) => void;
   readonly log: RuntimeLog;
@@ -114,16 +116,32 @@ export class LaterTopics {
     for (const [name, topic] of this.#open) {
       if (names.includes(name)) continue;
       this.#open.delete(name);
+      this.#options.copies?.close(this.#openedAs(name).task.topic);
       void topic.close();
     }
   }
 
+  #openedAs(name: string): LaterTopicsOptions["topics"][number] {
+    return this.#options.topics.find(({ task }) => task.laterTopic === name)!;
+  }
+
   #opened(name: string): LaterTopic {
-    const { clock, group, log, onFatal, taskLog, topics } = this.#options;
+    const { clock, group, log, onFatal, taskLog } = this.#options;
     const nowMs = (): number => clock.nowMs();
-    const duePartitions = topics.find(({ task }) => task.laterTopic === name)!.laterPartitions;
+    const { task, laterPartitions: duePartitions } = this.#openedAs(name);
     const [topic, producer] = [taskLog.journal(name), this.#producer];
-    const opened = new LaterTopic({ name, duePartitions, group, topic, producer, nowMs, onFatal, log });
+    const copies = this.#options.copies?.open(task.topic, { name, topic, producer }, () => opened.isOwned);
+    const opened: LaterTopic = new LaterTopic({
+      name,
+      duePartitions,
+      group,
+      topic,
+      producer,
+      nowMs,
+      copies,
+      onFatal,
+      log,
+    });
     this.#open.set(name, opened);
     return opened;
   }

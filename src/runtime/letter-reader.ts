@@ -1,6 +1,7 @@
 /** Finds out what the letters among a topic's records mean to this cell, and reports those with wrong headers. */
-import type { EarlierLetter, Place } from "../core/events.ts";
+import type { DueCopy, EarlierLetter, Place } from "../core/events.ts";
 import { logPlace } from "../core/identity.ts";
+import { checkedToOf } from "../execution/checked.ts";
 import type { TaskType } from "../execution/define.ts";
 import { LetterHeader } from "../execution/letter.ts";
 import {
@@ -28,6 +29,7 @@ export interface ReadLetter {
   readonly secondId: string | null;
   readonly earlier: EarlierLetter | null;
   readonly decided: Place | null;
+  readonly copy?: DueCopy;
 }
 
 const TWO_IDS =
@@ -50,11 +52,14 @@ export class LetterReader {
   read(record: TaskRecord, partition: number, id: TaskIdFound): ReadLetter | "passed-by" | null {
     const cell = this.#cell;
     const letter = sentBackOf(record.headers, this.#topic);
-    const { laterHeaders } = record;
+    const { laterHeaders, origin } = record;
     if (laterHeaders !== undefined) {
       // The record in `<topic>.later` is a letter too, and newer than the letter from which it may have been made.
       const earlier = earlierLetterOf(sentBackOf(laterHeaders, this.#topic), cell);
-      return { id, secondId: this.#secondId(record, letter, id), earlier, decided: decisionOf(letter, cell) };
+      const read = { id, secondId: this.#secondId(record, letter, id), earlier, decided: decisionOf(letter, cell) };
+      if (origin === undefined) return read;
+      const checkedTo = checkedToOf(laterHeaders, cell.dedupEpoch);
+      return { ...read, copy: { origin: [origin.partition, origin.offset], checkedTo } };
     }
     if (letter === null) return null;
     if (isPassedBy(letter, cell)) return "passed-by";

@@ -70,11 +70,19 @@ export async function inspectLetterTopics(
   admin: TaskAdmin,
   log: RuntimeLog,
 ): Promise<ReadonlySet<string>> {
-  const topics: readonly (JournalNeeds | LetterTopic)[] = [...letterTopics, journal];
+  const found = await weaknessesOf([...letterTopics, journal], admin);
+  for (const { warning } of found) if (warning !== "") log("warn", warning, {});
+  return new Set(found.flatMap(({ name, isForgetful }) => (isForgetful ? [name] : [])));
+}
+
+/** `warning` is "" for a topic whose settings are good. */
+export async function weaknessesOf(
+  topics: readonly (JournalNeeds | LetterTopic)[],
+  admin: Pick<TaskAdmin, "describeDurability">,
+): Promise<readonly { readonly name: string; readonly warning: string; readonly isForgetful: boolean }[]> {
   const names = new Set(topics.flatMap(({ name, sources }) => [name, ...sources]));
   const known = await admin.describeDurability([...names]);
-  const forgetful = new Set<string>();
-  for (const topic of topics) {
+  return topics.map((topic) => {
     const { name, sources } = topic;
     const own = known.get(name)!;
     const weakness = weaknessOf(
@@ -82,15 +90,14 @@ export async function inspectLetterTopics(
       own,
       sources.map((source) => known.get(source)!),
       {
-        replicasMin: topic === journal ? REPLICAS_MIN : 1,
-        bytes: topic === journal ? journal.bytesMin : NO_LIMIT,
+        replicasMin: "bytesMin" in topic ? REPLICAS_MIN : 1,
+        bytes: "bytesMin" in topic ? topic.bytesMin : NO_LIMIT,
         cleanup: "isCompacted" in topic && topic.isCompacted === true ? "compact" : "delete",
       },
     );
-    if (weakness !== "") log("warn", `topic ${name} can lose or refuse records: ${weakness}`, {});
-    if (own.retentionMs !== NO_LIMIT) forgetful.add(name);
-  }
-  return forgetful;
+    const warning = weakness === "" ? "" : `topic ${name} can lose or refuse records: ${weakness}`;
+    return { name, warning, isForgetful: own.retentionMs !== NO_LIMIT };
+  });
 }
 
 interface WeakSetting {

@@ -94,6 +94,7 @@ export class NodeAlarms {
     const status = (): CoreStatus => core.status(now);
     this.#ofCore.look(status, now);
     this.#windows?.look(core.ids, core.leads(), now);
+    this.#parts?.letters.look(this.alarms, now);
     this.#failing.look(() => new Set(status().partitions.map(({ pid }) => this.#names.topicOf(pid))));
     const verdicts = core.verdicts(now);
     const isLate = verdicts.oldestAskMs >= this.#options.health.verdictMs;

@@ -136,6 +136,7 @@ export class RunningNode implements AsyncDisposable {
       setAsideTrouble: this.#parts.runner.setAsideTrouble(),
       hanging: hangTexts(this.#parts.runner),
       waitingTasks: this.#parts.later.counts,
+      openLetters: this.#parts.copies.openLetters,
       dedupWindows: this.#alarms.dedupWindows(this.#core),
       topics: this.#names.topics,
       partitionCounts: this.#core.partitionCounts.map((count, number) =>

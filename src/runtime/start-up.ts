@@ -4,13 +4,10 @@
  */
 import { loadKeyHash } from "../../native-ish/key-hash.ts";
 import type { CellTopic, MemberInfo, OldIds } from "../coordinator/coordinator.ts";
-import type { CoreEvent } from "../core/events.ts";
 import { incarnationOf } from "../core/identity.ts";
 import { METADATA_BYTES_MAX } from "../core/member/metadata.ts";
 import type { CoreSettings } from "../core/settings.ts";
 import { VouchError } from "../errors.ts";
-import type { Runner } from "../execution/runner.ts";
-import { boundedTaskId, defaultIdPrefix } from "../execution/task-id.ts";
 import { startWatchdog, type Watchdog } from "../execution/watchdog.ts";
 import { formatAddress, parseAddress } from "../links/address.ts";
 import { PeerEndpoint } from "../links/endpoint.ts";
@@ -21,32 +18,19 @@ import type { NodeStatus } from "../inspect/node-status.ts";
 import type { NodeTaskAnswer, TaskQuestion } from "../inspect/task-answer.ts";
 import { CODEC_NAME } from "../wire/codec.ts";
 import { BatchHasher, hashedTopic, KEY_FORMAT } from "./batch-hasher.ts";
-import type { CellClock } from "./cell-clock.ts";
 import { CellTopics } from "./cell-topics.ts";
-import { Consumption } from "./consumption.ts";
-import { Journal } from "./journal.ts";
-import { LaterTopics } from "./later-topics.ts";
 import { Coordination, memberInfo } from "./coordination.ts";
 import { DeathProof } from "./death-proof.ts";
-import { createRunner } from "./execution-bridge.ts";
 import type { OpenedTopic, RuntimeOptions } from "./options.ts";
-import type { PartitionNames } from "./partition-names.ts";
 import { Peers } from "./peers.ts";
 import { TopicIdentity } from "./topic-identity.ts";
 import { openTopics } from "./topics.ts";
-import { HASHED, journalBytesOf, openJournalTopic, recordLoss, recordMove } from "./journal-topic.ts";
+import { journalBytesOf, openJournalTopic, recordMove } from "./journal-topic.ts";
 import { persistently } from "./persistently.ts";
 import { inspectStoredData, keepOldIds } from "./upgrade.ts";
-import type { JournalTopic } from "../task-log/task-log.ts";
+import { createWork, type Prepared, type Work, type WorkHooks } from "./work.ts";
 
-export interface NodeHooks {
-  readonly names: PartitionNames;
-  readonly now: () => number;
-  readonly clock: CellClock;
-  /** True when this node must abort its handlers, because another node can soon get their tasks (R12). */
-  readonly isCutOff: () => boolean;
-  readonly post: (event: CoreEvent) => void;
-  readonly fail: (error: Error) => void;
+export interface NodeHooks extends WorkHooks {
   readonly status: () => NodeStatus | null;
   readonly task: (question: TaskQuestion) => Promise<NodeTaskAnswer | null>;
   readonly history: (question: HistoryQuestion) => Promise<HistoryPage | null>;
@@ -56,7 +40,7 @@ export interface NodeHooks {
   readonly unhealthy: () => string;
 }
 
-export interface NodeParts {
+export interface NodeParts extends Work {
   readonly topics: CellTopics;
   /** For each topic that waits for its `startAt`: what a person must do. */
   readonly waitingTopics: readonly string[];
@@ -65,10 +49,6 @@ export interface NodeParts {
   readonly watchdog: Watchdog;
   readonly peers: Peers;
   readonly coordination: Coordination;
-  readonly consumption: Consumption;
-  readonly journal: Journal;
-  readonly later: LaterTopics;
-  readonly runner: Runner;
   readonly hasher: BatchHasher;
   readonly deaths: DeathProof;
   readonly edges: () => Readonly<Record<string, number>>;
@@ -176,7 +156,7 @@ export async function openParts(
       onFailure: hooks.fail,
     }),
   );
-  const { consumption, journal, later, runner } = createWork(options, hooks, stack, {
+  const work = createWork(options, hooks, stack, {
     ...opened,
     settings,
     hasher,
@@ -184,6 +164,7 @@ export async function openParts(
     watchdog,
     topics: own,
   });
+  const { consumption, journal, runner } = work;
   return {
     topics,
     waitingTopics: own.flatMap(({ waiting }) => (waiting === "" ? [] : [waiting])),
@@ -192,97 +173,12 @@ export async function openParts(
     watchdog,
     peers,
     coordination,
-    consumption,
-    journal,
-    later,
-    runner,
+    ...work,
     hasher,
     deaths,
     edges: () => ({ ...endpoint.counters, staleBatches: consumption.staleBatches, timedOut: runner.counters.timedOut }),
     acceptPeers: () => identify(endpoint, options, settings),
   };
-}
-
-interface Prepared {
-  readonly settings: CoreSettings;
-  readonly hasher: BatchHasher;
-  readonly identity: TopicIdentity;
-  readonly watchdog: Watchdog;
-  readonly topics: readonly OpenedTopic[];
-  readonly journalTopic: JournalTopic;
-  readonly lost: string;
-}
-
-function createWork(
-  { taskLog, tasks, log, workLog, consumer, coordinator, recordBytesMax, ...options }: RuntimeOptions,
-  { names, now, clock, isCutOff, post, fail }: NodeHooks,
-  stack: AsyncDisposableStack,
-  { settings, hasher, identity, watchdog: guard, topics, journalTopic, lost }: Prepared,
-): Pick<NodeParts, "consumption" | "journal" | "later" | "runner"> {
-  const producer = taskLog.producer();
-  stack.defer(() => producer.close());
-  const later = new LaterTopics({ taskLog, topics, names, clock, group: consumer.groupId, onFatal: fail, log });
-  stack.defer(() => later.close());
-  const consumption = new Consumption({
-    consumer: (read) => taskLog.consumer({ ...consumer, topics: read, clusterUuid: coordinator.clusterUuid() }),
-    later,
-    identity,
-    groupId: consumer.groupId,
-    names,
-    hasher,
-    post,
-    onFatal: fail,
-    log,
-    recordBytesMax,
-  });
-  stack.defer(() => consumption.close());
-  const journal = new Journal({
-    topic: journalTopic,
-    name: options.journalTopic,
-    lost,
-    remember: options.remember,
-    head: {
-      group: consumer.groupId,
-      dedupEpoch: options.dedupEpoch,
-      node: options.nodeId,
-      boot: settings.bootId,
-      hashing: `${KEY_FORMAT}:${settings.filter.seed}${options.journalIds === "hashed" ? HASHED : ""}`,
-    },
-    names,
-    hasher,
-    idAt: (topic, partition, offset) =>
-      boundedTaskId(`${defaultIdPrefix(topic, identity.idOf(topic))}${partition}:${offset}`),
-    letterTopicOf: (topic, kind) => tasks.find((task) => task.topic === topic)?.[`${kind}Topic`] ?? "",
-    recordLoss: (loss) =>
-      persistently({ log, signal: options.signal ?? NEVER }, "the coordinator's record of the journal", () =>
-        recordLoss(coordinator, loss),
-      ),
-    post,
-    onFatal: fail,
-    log,
-  });
-  stack.defer(() => journal.close());
-  const record = consumption.record.bind(consumption);
-  const runner = createRunner({
-    tasks: new Map(tasks.map((task) => [names.topics.indexOf(task.topic), task])),
-    now,
-    cellMs: () => clock.nowMs(),
-    isCutOff,
-    record,
-    producer,
-    guard,
-    post,
-    identityOf: (topic) => identity.idOf(topic),
-    dedupEpoch: options.dedupEpoch,
-    group: consumer.groupId,
-    forgetfulTopics: new Set(topics.flatMap(({ forgetfulTopics }) => forgetfulTopics)),
-    log: workLog,
-  });
-  stack.defer(async () => {
-    runner.abortAll("the node stops");
-    await runner.close();
-  });
-  return { consumption, journal, later, runner };
 }
 
 function serveHttp(options: RuntimeOptions, hooks: NodeHooks, stack: AsyncDisposableStack): string {

@@ -9,6 +9,7 @@ import type { TaskEnd } from "../inspect/task-end.ts";
 import type { IdInTopic, TaskQuery, TaskView } from "../inspect/task-view.ts";
 import { endsWithin } from "../waiting.ts";
 import type { BatchHasher } from "./batch-hasher.ts";
+import type { LetterWatch } from "./copies/letter-watch.ts";
 import type { Journal } from "./journal.ts";
 import type { Place } from "./journal-blocks.ts";
 import type { PartitionNames } from "./partition-names.ts";
@@ -22,6 +23,7 @@ interface Sources {
   readonly names: PartitionNames;
   readonly hasher: BatchHasher;
   readonly journal: Journal;
+  readonly letters?: Pick<LetterWatch, "isGone">;
   readonly look: (query: TaskQuery) => TaskView;
   readonly status: () => NodeStatus;
 }
@@ -102,7 +104,15 @@ async function readJournal(query: TaskQuery, view: TaskView, sources: Sources): 
     ...found.map((end) => ({ ...end, asked: isAsked(end) })),
   ];
   const trouble = unread === 0 ? "" : `has still to read ${unread} records of the journal, and may know more then`;
-  return { view: all, journal: { ends, trouble } };
+  return { view: all, journal: { ends: await Promise.all(ends.map((end) => withLoss(end, ends, sources))), trouble } };
+}
+
+/** Only the newest row of a task can stand for a copy that should still wait. */
+async function withLoss<End extends TaskEnd>(end: End, all: readonly End[], { letters }: Sources): Promise<End> {
+  const { topic, taskId, outcome, at } = end;
+  if (outcome !== "later" || taskId === null) return end;
+  if (all.some((other) => other.topic === topic && other.taskId === taskId && other.at > at)) return end;
+  return (await letters?.isGone(topic, taskId, Date.parse(at))) === true ? { ...end, isGone: true } : end;
 }
 
 function placeOf({ pid, offset }: NonNullable<TaskQuery["record"]>, names: PartitionNames): Place {

@@ -11,6 +11,7 @@ import { protocolError } from "./protocol-error.ts";
 export interface Field<T> {
   pack(value: T): unknown;
   unpack(raw: unknown, name: string): T;
+  readonly isAddition?: true;
 }
 
 export type Fields<T> = { readonly [K in keyof T]-?: Field<T[K]> };
@@ -128,14 +129,17 @@ export function list<T>(item: Field<T>, lengthMax = ARRAY_LENGTH_MAX): Field<rea
 
 /** Both ends run `check`. If it fails, the sender stops with an assertion, and the receiver refuses the message. */
 export function record<T extends object>(fields: Fields<T>, check?: Check<T>): Field<T> {
-  const names = Object.keys(fields) as (keyof T & string)[];
+  const all = Object.keys(fields) as (keyof T & string)[];
+  const needed = all.filter((name) => fields[name].isAddition !== true);
   return {
     pack(value) {
       const wrong = check?.(value) ?? null;
       assert(wrong === null, `an inconsistent message: ${wrong}`);
+      const names = value[all.at(-1)!] === undefined ? needed : all;
       return names.map((name) => fields[name].pack(value[name]));
     },
     unpack(raw, at) {
+      const names = Array.isArray(raw) && raw.length === all.length ? all : needed;
       if (!Array.isArray(raw) || raw.length !== names.length) {
         throw refused(at, `a record of ${names.length} fields`, raw);
       }
@@ -145,6 +149,11 @@ export function record<T extends object>(fields: Fields<T>, check?: Check<T>): F
       return value;
     },
   };
+}
+
+/** For the last field of a record. Without a value it is left out, so that nodes of revision 0 can read the record. */
+export function addition<T>(field: Field<T>): Field<T | undefined> {
+  return { ...field, isAddition: true };
 }
 
 export function unpackFields<T extends object>(

@@ -7,7 +7,8 @@ import { LIMITS } from "../core/settings.ts";
 export const PROTOCOL_VERSION = 5;
 /**
  * Rises with additions that nodes of the same version would refuse. A node uses them only towards nodes that have them.
- * Release b037386 has revision 0. Revision 1 adds the frames about clocks, and tells delayed tasks from dead ones.
+ * Release b037386 has revision 0. Revision 1 adds the frames about clocks and `checkedTo` in doubts, and tells delayed
+ * tasks from dead ones.
  */
 export const PROTOCOL_REVISION = 1;
 

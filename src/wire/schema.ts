@@ -110,6 +110,7 @@ const doubts = field.record<DoubtPage>(
     originals: field.integers64(2 * tasks),
     earlier: earlierLetters,
     decided: field.integers64(2 * tasks),
+    checkedTo: field.addition(field.integers64(tasks)),
   },
   (value) => {
     const { count } = value.offsets;
@@ -119,6 +120,7 @@ const doubts = field.record<DoubtPage>(
       return `${value.originals.length / 2} originals for ${count} doubts`;
     if (!emptyOr(value.earlier.length, count)) return `${value.earlier.length} earlier letters for ${count} doubts`;
     if (!emptyOr(value.decided.length, 2 * count)) return `${value.decided.length / 2} decisions for ${count} doubts`;
+    if ((value.checkedTo?.length ?? count) !== count) return `${value.checkedTo?.length} copies for ${count} doubts`;
     if (!emptyOr(value.openRuns.length, count)) return `${value.openRuns.length} open runs for ${count} doubts`;
     return checkQuestion(value);
   },

@@ -155,6 +155,7 @@ export class OneMember extends OneCore {
       logEpoch = 0,
       ownership = this.core.member.state.group.ownership,
       decisions = new Map<number, Place>() as ReadonlyMap<number, Place>,
+      copies = new Map() as NonNullable<DeliveredBatch["copies"]>,
       passedBy = [] as readonly number[],
       waits = new Map<number, { readonly attempts: number; readonly ms: number }>() as NonNullable<
         DeliveredBatch["waits"]
@@ -173,6 +174,7 @@ export class OneMember extends OneCore {
         ids: ids.length === 0 ? null : offsets.map((_, i) => ids[i] ?? null),
         payloads: null,
         decisions,
+        copies,
         passedBy: new Map(passedBy.map((offset) => [offset, true])),
         waits,
         logEpoch,

@@ -119,6 +119,7 @@ export function nodeStatus(changes: Partial<NodeStatus> = {}, core: Partial<Core
     setAsideTrouble: "",
     hanging: [],
     waitingTasks: { "payments.later": 1_234 },
+    openLetters: { payments: { dead: 2, parked: 1 } },
     topics: ["payments"],
     partitionCounts: [],
     records: { bytes: 0, heldBack: 0 },

@@ -152,6 +152,17 @@ test("of a task's moves to `.later`, the report begins with the last one, and sa
   expect(report.records.map(({ offset }) => offset)).toEqual([4, 9, 0]);
   expect(report.text).toContain("after a failure on owner that used no attempt (its service is down or busy");
   expect(report.records[2]!.text).toEndWith("later: it was moved to tasks.later, to wait until it is due");
+
+  const ends = journal.ends.map((end, i) => (i < 2 ? end : { ...end, isGone: true as const }));
+  const members = [answer, { ...answer, journal: { ends, trouble: "" } }].map((each, i) => ({
+    nodeId: `node${i}`,
+    url: "",
+    error: "",
+    answer: each,
+  }));
+  const gone = mergeTask({ id: "order-1", topic: "" }, members, null);
+  expect(gone.state).toBe("unknown");
+  expect(gone.text).toContain("gone: it was moved to tasks.later, which has lost records since");
 });
 
 test("a task that cannot start is reported with what its node waits for", () => {

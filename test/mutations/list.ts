@@ -79,6 +79,21 @@ export const mutations: readonly Mutation[] = [
       "r15-later-epoch": [" && commit.dedupEpoch <= settings.dedupEpoch", ""],
     },
   }),
+  ...of("look-back.test.ts", {
+    "J13: a row that the window has forgotten counts for a copy, from its offset on": {
+      "j13-window-only": ["for (const row of forgotten.rows) rows.push(row);", ""],
+    },
+    "J13: a row that comes and is forgotten while the search runs counts too": {
+      "j13-meanwhile": ["    if (this.#watched.size === 0) return;\n", "    return;\n"],
+    },
+    "J13: if the journal has deleted rows that nobody has compared with a copy, its task is in doubt": {
+      "j13-cut": ["isCut: since < task.logStart", "isCut: false"],
+    },
+    "J13: a node asks about each due copy, and names its first record and its offset in the journal": {
+      "j13-unasked": ["letters.push(...takeLetters(window.copies,", "void (takeLetters(window.copies,"],
+      "j13-first-record": [" ?? copies.get(offset)?.origin", ""],
+    },
+  }),
   ...of("dedup-window.test.ts", {
     "each topic keeps what it would keep if the largest topic always forgot its oldest id, also after a restart": {
       "j12-share": ["each.keep(share, segmentIds);", "each.keep(each === window ? share : 1, segmentIds);"],

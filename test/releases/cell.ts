@@ -42,6 +42,11 @@ export interface NodeSetting {
   readonly options?: Readonly<Record<string, unknown>>;
 }
 
+async function get(node: ChildProcess, route: string): Promise<Response | undefined> {
+  const address = /"httpAddress":"([^"]+)"/.exec(node.output())?.[1];
+  return address === undefined ? undefined : fetch(`http://${address}${route}`);
+}
+
 export class PaymentCell implements AsyncDisposable {
   /** The name of the cell, of its consumer group and of its topic. */
   readonly name: string;
@@ -136,8 +141,13 @@ export class PaymentCell implements AsyncDisposable {
   }
 
   async isReady(node: ChildProcess): Promise<boolean> {
-    const address = /"httpAddress":"([^"]+)"/.exec(node.output())?.[1];
-    return address !== undefined && (await fetch(`http://${address}/readyz`)).ok;
+    return (await get(node, "/readyz"))?.ok === true;
+  }
+
+  /** The lines of `/metrics` of all nodes that begin with `name`. */
+  async metrics(name: string): Promise<string[]> {
+    const pages = await Promise.all(this.nodes.map(async (node) => (await get(node, "/metrics"))?.text() ?? ""));
+    return pages.flatMap((page) => page.split("\n").filter((line) => line.startsWith(name)));
   }
 
   async send(payments: readonly NewPayment[]): Promise<void> {

@@ -39,6 +39,11 @@ export async function expectOpensWhole(fixture: Fixture, servers: ClusterServers
   else cell.startAlone();
   const names = [...namesToPay(fixture), "new"];
   await cell.settled(names);
+  // The set of open copies is built from the journal.
+  if (fixture.release !== "5c06555")
+    await cell.waitFor("two dead and two parked tasks are open", async () => {
+      return (await cell.metrics("vouch_letters_open")).map((line) => line.split(" ")[1]).join() === "2,2";
+    });
   // A busy machine raises these two alarms.
   expect(cell.output().match(/.*"alarm":"(?!event-loop|verdicts).*/g)).toBeNull();
   expect(new Set(await cell.stop("SIGTERM"))).toEqual(new Set([0]));

@@ -209,6 +209,10 @@ const OF_OTHERS: Readonly<Record<string, readonly AimedPhase[]>> = {
   ],
 };
 
+/** Only runs with a window of a few ids have this fault (J13). */
+export const LEAVES_A_COPY = "a node dies between a copy and its row";
+const OF_COPIES = { [LEAVES_A_COPY]: at("set-aside-acknowledged", kill("actor")) };
+
 export const AIMED: ReadonlyMap<string, readonly AimedPhase[]> = new Map(
-  [OF_ASKERS, OF_LEADERS, OF_PAUSES, OF_OTHERS].flatMap((part) => Object.entries(part)),
+  [OF_ASKERS, OF_LEADERS, OF_PAUSES, OF_OTHERS, OF_COPIES].flatMap((part) => Object.entries(part)),
 );

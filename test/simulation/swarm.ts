@@ -1,6 +1,6 @@
 import { LIMITS } from "../../src/core/settings.ts";
 import { defaultLinkSettings } from "../../src/links/link-settings.ts";
-import { AIMED } from "./aimed-faults.ts";
+import { AIMED, LEAVES_A_COPY } from "./aimed-faults.ts";
 import type { SimulationSettings, WorldLimits } from "./observer.ts";
 import { LOSES_ITS_END, OUTAGES } from "./outages.ts";
 import { BEFORE_NEW } from "./places.ts";
@@ -39,7 +39,7 @@ const DEFAULTS = {
 
 export type TimingSettings = Readonly<typeof DEFAULTS>;
 
-const SHORT: TimingSettings = {
+export const SHORT: TimingSettings = {
   sessionMs: 3_000,
   coordinatorTickMs: 200,
   heartbeatMs: 400,
@@ -157,6 +157,8 @@ export const FULL_SIZE: Partial<SimulationSettings> = {
   trouble: null,
 };
 
+/** Share of the runs with a small filter in which the window has only a few ids, and most retries move (J13). */
+const FEW_IDS_SHARE = 0.25;
 const TROUBLES_SHARE = 0.25;
 /** Share of the runs without a trouble. */
 const OUTAGES_SHARE = 0.35;
@@ -172,7 +174,7 @@ export function swarmSettings(random: Random): SimulationSettings {
   const share = random.pick([0.2, 0.4, 0.7]);
   const faults: string[] = FAULT_KINDS.filter(() => random.chance(share));
   faults.push(...RARE_KINDS.filter(() => random.chance(0.08)));
-  faults.push(...[...AIMED.keys()].filter(() => random.chance(0.25)));
+  faults.push(...[...AIMED.keys()].filter((name) => name !== LEAVES_A_COPY && random.chance(0.25)));
   faults.push(...LATER_KINDS.filter((name) => random.split(name).chance(LATER_SHARE)));
   const { spanMax, ...limits } = limitsOf(random.split("limits"));
   const settings: SimulationSettings = {
@@ -216,12 +218,24 @@ export function swarmSettings(random: Random): SimulationSettings {
     topicConcurrency: random.split("share").pick([100_000, 100_000, 100_000, 1, 2, 3]),
     ...limits,
   };
+  if (smallFilter && random.split("few ids").chance(FEW_IDS_SHARE))
+    Object.assign(settings, withFewIds(random.split("few"), settings));
   const troubles = random.split("troubles");
   if (troubles.chance(TROUBLES_SHARE)) return withTrouble(troubles, settings);
   const outages = random.split("outages");
   if (outages.chance(OUTAGES_SHARE)) return withOutages(outages, settings);
   const deploys = random.split("deploys");
   return deploys.chance(DEPLOYS_SHARE) ? withNewTopic(deploys, settings) : settings;
+}
+
+/** Retries wait in the topic for later tasks for longer than a takeover lasts, so that copies outlive their ids. */
+function withFewIds(random: Random, { timing, faults }: SimulationSettings): Partial<SimulationSettings> {
+  return {
+    remember: random.pick([2, 5, 12]),
+    retryInPlaceMs: 100,
+    timing: { ...timing, retryBackoffMs: timing.retryBackoffMaxMs },
+    faults: [...faults, LEAVES_A_COPY],
+  };
 }
 
 function withNewTopic(random: Random, settings: SimulationSettings): SimulationSettings {

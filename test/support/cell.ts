@@ -628,6 +628,7 @@ export class Cell {
       case "write-rows":
       case "find-journal-end":
       case "read-rows":
+      case "search-rows":
         this.after(2, () => this.#askJournal(node, effect));
         return;
       case "execute":

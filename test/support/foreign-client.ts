@@ -85,7 +85,7 @@ export async function deleteRecordsBelow(
   await admin.deleteTopicRecords({ topic, partitions: [{ partition, offset: String(offset) }] });
 }
 
-export async function deleteTopic({ servers, topic }: Cluster): Promise<void> {
+export async function deleteTopic({ servers, topic }: Pick<Cluster, "servers" | "topic">): Promise<void> {
   await using admin = await adminOf(servers);
   await admin.deleteTopics({ topics: [topic] });
 }

@@ -1,11 +1,12 @@
 import type { CoreEffect } from "../../src/core/effects.ts";
 import type { CoreEvent } from "../../src/core/events.ts";
 import type { JournalEntry, JournalRows } from "../../src/core/journal/rows.ts";
+import { rowsWith } from "../../src/runtime/copies/journal-scan.ts";
 
-type JournalEffect = Extract<CoreEffect, { type: "write-rows" | "find-journal-end" | "read-rows" }>;
+type JournalEffect = Extract<CoreEffect, { type: "write-rows" | "find-journal-end" | "read-rows" | "search-rows" }>;
 
 export function isForJournal(effect: CoreEffect): effect is JournalEffect {
-  return effect.type === "write-rows" || effect.type === "find-journal-end" || effect.type === "read-rows";
+  return ["write-rows", "find-journal-end", "read-rows", "search-rows"].includes(effect.type);
 }
 
 /** A journal in memory, for tests that run only the cores of nodes. */
@@ -30,6 +31,11 @@ export class MemoryJournal {
         return { type: "journal-end", epoch: effect.epoch, end: this.end };
       case "read-rows":
         return { type: "rows-found", offset: effect.offset, entries: this.entries.slice(effect.offset) };
+      case "search-rows": {
+        const { number, from, to, lows } = effect;
+        const rows = this.entries.slice(from, to).flatMap((entry) => rowsWith(new Set(lows), entry));
+        return { type: "rows-searched", number, found: { rows, logStart: 0 } };
+      }
       default:
         return effect satisfies never;
     }

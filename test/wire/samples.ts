@@ -77,7 +77,7 @@ function questionFields(count: number) {
 }
 
 const claim = size.chain((count) => fc.record(questionFields(count)));
-const doubt = size.chain((count) =>
+const plainDoubt = (count: number) =>
   fc.record({
     ...questionFields(count),
     ids: fc.array(taskId, { minLength: count, maxLength: count }),
@@ -86,7 +86,11 @@ const doubt = size.chain((count) =>
     originals: placesOf(count),
     earlier: optional(bytesOf(count, openRun), none8),
     decided: placesOf(count),
-  }),
+  });
+const doubt = size.chain((count) =>
+  fc
+    .tuple(plainDoubt(count), fc.option(fc.array(counter, { minLength: count, maxLength: count })))
+    .map(([page, offsets]) => (offsets === null ? page : { ...page, checkedTo: Float64Array.from(offsets) })),
 );
 function placesOf(count: number): fc.Arbitrary<Float64Array> {
   const places = fc.array(counter, { minLength: 2 * count, maxLength: 2 * count });

@@ -11,6 +11,7 @@ import type { LeaderState } from "../leader-state.ts";
 import { offsetAt } from "../offsets.ts";
 import { RecentMap } from "../recent-map.ts";
 import { KeptRecord, KeptRecords } from "./kept-records.ts";
+import { LookBack } from "./look-back.ts";
 
 const ASK_AGAIN_MS = 2_000;
 /** A journal record can have 700 kB, so at most this many are read at the same time. */
@@ -29,6 +30,8 @@ export interface AskedId {
   readonly id: string;
   /** J8: a person has decided about this parked record, so its row and older ones no longer count. */
   readonly decided?: { readonly pid: PartitionId; readonly offset: number } | null;
+  /** J13: the rows from this offset of the journal on count, even if the window has forgotten them. */
+  readonly checkedTo?: number;
 }
 
 /** A row that a decision overrules (J8). */
@@ -62,6 +65,7 @@ interface Reading {
 
 export class PastRuns {
   readonly kept = new KeptRecords();
+  readonly lookBack: LookBack;
   readonly #leader: LeaderState;
   /** Where the journal ended after the new in-sync set was written. Rows that an earlier leader knew are below it. */
   #endAtStart = Infinity;
@@ -71,6 +75,7 @@ export class PastRuns {
 
   constructor(leader: LeaderState) {
     this.#leader = leader;
+    this.lookBack = new LookBack(leader);
   }
 
   /** Whether the index has every row that this leader must know. Before that, tasks with an id wait (J4). */
@@ -86,6 +91,7 @@ export class PastRuns {
   forget(): void {
     this.#endAtStart = Infinity;
     this.kept.clear();
+    this.lookBack.forget();
     this.#answers.clear();
   }
 
@@ -94,9 +100,12 @@ export class PastRuns {
     if (!this.isReady || !this.#leader.toldRows.isComplete(asked.pid)) return "wait";
     const topic = topicIndexOf(asked.pid);
     const hangs = this.#leader.replica.ids.hangs.of(topic, asked.hash.hi, asked.hash.lo, asked.id);
-    let past: Known = hangs.length === 0 ? "nothing" : "unknown";
+    const forgotten = this.lookBack.of(asked.pid, asked.hash, asked.checkedTo ?? Infinity, asker);
+    if (forgotten === null) return "wait";
+    let past: Known = hangs.length === 0 && !forgotten.isCut ? "nothing" : "unknown";
     const hasDecision = asked.decided != null;
     const rows = this.#leader.replica.ids.find(asked.hash.hi, asked.hash.lo, topic);
+    for (const row of forgotten.rows) rows.push(row);
     if (rows.length > 1) {
       // Without a person's decision (J8) the order does not matter, so records that are in memory come first.
       const mustRead = ({ offset }: IndexedRow): number => Number(!hasDecision && this.kept.at(offset) === undefined);

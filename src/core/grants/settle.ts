@@ -44,6 +44,8 @@ interface Question {
   readonly earlier: Earlier;
   /** J8: a person has decided about this parked record, so its row and older ones no longer count. */
   readonly decided: PlaceOf | null;
+  /** J13: for a due copy, the rows from this offset of the journal on count, even if the window has forgotten them. */
+  readonly checkedTo: number;
 }
 
 /** `first`: the other record of this task, which was executed. */
@@ -93,6 +95,7 @@ function questionOf(leader: LeaderState, asker: Peer, page: DoubtPage, i: number
     original: placeIn(page.originals, i, pid, offset),
     earlier: (page.earlier[i] ?? Earlier.none) as Earlier,
     decided: placeIn(page.decided, i, pid, offset),
+    checkedTo: page.checkedTo?.[i] ?? Infinity,
   };
 }
 
@@ -196,9 +199,9 @@ function isOverruled(place: PlaceOf, phase: Phase, { decided }: Question, rows: 
 }
 
 function pastOfRecords(question: Question, overruled: OverruledRow[]): Past {
-  const { leader, asker, pid, offset, hash, id, decided } = question;
+  const { leader, asker, pid, offset, hash, id, decided, checkedTo } = question;
   if (id === null) return "nothing";
-  let past = leader.past.of({ pid, hash, id, decided }, asker.incarnation, overruled);
+  let past = leader.past.of({ pid, hash, id, decided, checkedTo }, asker.incarnation, overruled);
   if (past === "wait" || typeof past === "object") return past;
   if (question.earlier === Earlier.unclear) past = "unknown";
   const before = pastOfOriginal(question, overruled);
@@ -215,8 +218,8 @@ function pastOfRecords(question: Question, overruled: OverruledRow[]): Past {
 }
 
 /**
- * A letter waits until the first record of its task is finished. If the task has no id of its own, the table knows it only
- * by the place of that record.
+ * A letter or a due copy waits until the first record of its task is finished. If the task has no id of its own, the
+ * table knows it only by the place of that record.
  */
 function pastOfOriginal(question: Question, overruled: readonly OverruledRow[]): Past {
   const { leader, asker, pid, hash, original, earlier } = question;

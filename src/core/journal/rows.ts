@@ -1,7 +1,7 @@
 import type { Incarnation, PartitionId } from "../identity.ts";
 import type { Offsets } from "../messages.ts";
 import { offsetAt, packAnyOrder } from "../offsets.ts";
-import { End } from "./ends.ts";
+import { End, type Word } from "./ends.ts";
 
 /**
  * Rows of the journal about finished tasks of one partition, with one array per column. Either all of these rows have a
@@ -122,6 +122,11 @@ export interface ListedTopic {
   readonly hashes: Uint32Array; // 2 per task id; never empty
   /** One number per task id: 4 × (the record's offset − the offset of `from`) + the `Word` of the row. */
   readonly rows: Uint32Array;
+}
+
+export interface SearchedRows {
+  readonly rows: readonly { readonly hi: number; readonly lo: number; readonly offset: number; readonly word: Word }[];
+  readonly logStart: number; // after the search
 }
 
 /** How many of these rows have a task id. */

@@ -164,6 +164,7 @@ function takeRecords(state: MemberState, window: PartitionWindow, batch: Deliver
   }
   letters.push(...takeLetters(window.earlierLetters, batch.earlierLetters, batch.nextPosition));
   letters.push(...takeLetters(window.decisions, batch.decisions, batch.nextPosition));
+  letters.push(...takeLetters(window.copies, batch.copies, batch.nextPosition));
   takeLetters(window.passedBy, batch.passedBy, batch.nextPosition);
   for (const [offset, wait] of batch.waits ?? [])
     if (offset < batch.nextPosition) window.takeWait(offset, wait, state.ctx.now);

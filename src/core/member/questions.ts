@@ -21,6 +21,8 @@ export interface Question {
 }
 
 const scratch = new NumberList();
+/** No journal reaches this offset. */
+const BEYOND = 2 ** 47;
 const NO_BYTES = new Uint8Array(0);
 const NO_WORDS = new Uint32Array(0);
 const NO_NUMBERS = new Float64Array(0);
@@ -145,16 +147,19 @@ export class Questions {
       doubts.forEach(({ offset }, i) => ([payloads[2 * i], payloads[2 * i + 1]] = window.payloadOf(offset)));
     const ids = doubts.map(({ offset }) => window.idOf(offset) ?? "");
     const openRuns = Uint8Array.from(doubts, ({ openRun }) => openRun);
-    const { earlierLetters } = window;
+    const { copies, earlierLetters } = window;
     const originals = placesOf(
       window,
       doubts,
-      (offset, i) => window.originalOf(ids[i]!) ?? earlierLetters.get(offset)?.origin ?? null,
+      (offset, i) =>
+        window.originalOf(ids[i]!) ?? earlierLetters.get(offset)?.origin ?? copies.get(offset)?.origin ?? null,
     );
     const decided = placesOf(window, doubts, (offset) => window.decisions.get(offset) ?? null);
     const earlier =
       earlierLetters.size === 0 ? NO_BYTES : Uint8Array.from(doubts, ({ offset }) => sayOf(earlierLetters.get(offset)));
-    return { ...question, ids, payloads, openRuns, originals, earlier, decided };
+    const page = { ...question, ids, payloads, openRuns, originals, earlier, decided };
+    if (copies.size === 0) return page;
+    return { ...page, checkedTo: Float64Array.from(doubts, ({ offset }) => copies.get(offset)?.checkedTo ?? BEYOND) };
   }
 
   /** Something has changed for the tasks in doubt of these partitions. This node asks the leader about them at once. */

@@ -1,7 +1,7 @@
 /** What a node knows about a partition that it owns. Each assignment by the consumer group begins with a new window. */
 import type { PartitionId } from "../identity.ts";
 import { OTHER_CELLS } from "../messages.ts";
-import type { EarlierLetter, Place } from "../events.ts";
+import type { DueCopy, EarlierLetter, Place } from "../events.ts";
 import { NO_ROWS } from "../journal/rows.ts";
 import { NO_RANGES, union, type Ranges } from "../ranges.ts";
 import { type LogSeen, newLogSeen } from "./log-seen.ts";
@@ -38,6 +38,8 @@ class OwnedWindow extends WaitingWindow {
   readonly decisions = new Map<number, Place>();
   /** By the letter's offset. */
   readonly earlierLetters = new Map<number, EarlierLetter>();
+  /** By the copy's offset. */
+  readonly copies = new Map<number, DueCopy>();
   /** J6: the offsets of letters that name another consumer group. */
   readonly passedBy = new Map<number, true>();
   /** Dead and delayed tasks whose rows are written. Their letters wait until a commit says that they are final (J6). */
@@ -94,6 +96,7 @@ class OwnedWindow extends WaitingWindow {
     super.forgetDone();
     forgetBelow(this.decisions, this.base);
     forgetBelow(this.earlierLetters, this.base);
+    forgetBelow(this.copies, this.base);
     forgetBelow(this.passedBy, this.base);
   }
 

@@ -96,6 +96,14 @@ const scenes: Readonly<Record<string, Scene>> = {
     for (let id = 1; id <= last; id++) readsRow(a, id);
     bench.executed(a, 1);
   },
+  "J13: a task that was produced once runs again from a copy, after the index has forgotten its id": (bench, isBad) => {
+    bench.produce(...(isBad ? ["x"] : ["x", "x"]));
+    const a = bench.node("a");
+    bench.step(a, delivered([0], 1, ["x"]));
+    bench.executed(a, 0);
+    for (let id = 1; id <= 12; id++) readsRow(a, id);
+    bench.land(Object.assign(bench.run(a, 0), { hasWaited: true }));
+  },
   "I2: a process was stopped past its quarantine, and its run adds a second effect": (bench, isBad) => {
     const [a, b] = [bench.node("a"), bench.node("b")];
     bench.produce("");

@@ -83,12 +83,13 @@ class Doubles implements Observer {
     return this.#replayedAt.some((at) => at >= first.startedAt && at <= second.startedAt) ? "replay" : null;
   }
 
-  excuse(first: Run, second: Run): string | null {
+  /** `mayForget`: false if a small window is no excuse. */
+  excuse(first: Run, second: Run, mayForget = true): string | null {
     if (first.outcome === "failure" && first.endedAt <= second.startedAt) return "the first reported failure";
     return (
       this.#excuseReplay(first, second) ??
       this.#excuseLostLog(first, second) ??
-      this.#excuseWindow(first, second) ??
+      (mayForget ? this.#excuseWindow(first, second) : null) ??
       this.#excuseSkipped(first, second) ??
       this.#excuseDecision(first, second)
     );

@@ -94,6 +94,7 @@ export const invariants: readonly Row[] = [
   ["J4", "the leader's index has every task with an id that the watermark has passed", indexTakesOver],
   ["J5", "one record of a task is given at a time", oneRecordPerId],
   ["J12", "a topic keeps its share of the duplicate window", keepsItsShare],
+  ["J13", "a task that was produced once runs once, with a `remember` of a few ids", noDouble],
   ["R9", "a lease is counted from its report, and no older grant starts under a new lease", leasesRunFromTheReport],
   ["R11", "a released entry keeps what its holder said", answersAreTrue],
   ["R12", "a node that counts as gone cannot run anything", goneIsGone],

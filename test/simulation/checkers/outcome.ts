@@ -106,6 +106,7 @@ export function noLoss(world: World): Observer {
 
 export function noDouble(world: World): Observer {
   const doubles = doublesOf(world);
+  const records = new Map<string, number>();
   const effects = new Map<string, Run[]>();
   const effect = (run: Run): void => {
     const runs = effects.get(run.taskId) ?? [];
@@ -117,13 +118,17 @@ export function noDouble(world: World): Observer {
       [runs[at - 1], run],
       [run, runs[at + 1]],
     ] as const) {
-      if (first === undefined || second === undefined || doubles.excuse(first, second) !== null) continue;
-      violated("I2", `${run.taskId} has two effects: ${tellRun(first)}; ${tellRun(second)}; now ${world.now}`);
+      if (first === undefined || second === undefined) continue;
+      const told = (): string => `two effects: ${tellRun(first)}; ${tellRun(second)}; now ${world.now}`;
+      if (doubles.excuse(first, second) === null) violated("I2", `${run.taskId} has ${told()}`);
+      else if (records.get(run.taskId) === 1 && doubles.excuse(first, second, false) === null)
+        violated("J13", `${run.taskId} was produced once, and has ${told()}`);
     }
   };
   return {
     onHistory(event) {
       if (event.type === "effect") effect(world.runs[event.run - 1]!);
+      else if (event.type === "produced") records.set(event.taskId, (records.get(event.taskId) ?? 0) + 1);
     },
   };
 }

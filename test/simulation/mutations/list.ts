@@ -3,7 +3,9 @@
  * same id in `test/mutations/list.ts`.
  */
 import { mutations as unitMutations } from "../../mutations/list.ts";
+import { LEAVES_A_COPY } from "../aimed-faults.ts";
 import type { SeedOptions } from "../seed-result.ts";
+import { SHORT } from "../swarm.ts";
 
 interface Row {
   readonly id: string;
@@ -66,6 +68,25 @@ const rows: readonly Row[] = [
     id: "j12-share",
     bug: "a topic with new task ids pushes out those of another topic",
     overrides: { newPartitions: 2, partitions: 4, headerIds: 1, remember: 50 },
+  },
+  {
+    id: "j13-window-only",
+    bug: "a due copy runs if the window has forgotten that its task was executed",
+    overrides: {
+      faults: [LEAVES_A_COPY],
+      timing: { ...SHORT, retryBackoffMs: 10_000, retryBackoffMaxMs: 10_000 },
+      effectSettleMs: 400,
+      trouble: null,
+      tasks: 400,
+      remember: 2,
+      retryInPlaceMs: 100,
+      attemptsMax: 5,
+      hasCheck: true,
+      checkIsTruthful: true,
+      delayed: 0,
+      duplicateIds: 0,
+      headerIds: 1,
+    },
   },
   {
     id: "j5-set-aside-unclear",

@@ -4,6 +4,7 @@
  */
 import { ConfigurationError, VouchError } from "../../../src/errors.ts";
 import type { LetterKind } from "../../../src/core/journal/ends.ts";
+import { textIn } from "../../../src/execution/headers.ts";
 import { WAITING } from "../../../src/execution/later.ts";
 import { LetterHeader } from "../../../src/execution/letter.ts";
 import type { ConsumerOptions, TaskLog } from "../../../src/task-log/task-log.ts";
@@ -49,6 +50,14 @@ interface SetAsideTruth {
 }
 
 const decoder = new TextDecoder();
+/** The set of open copies writes entries for dead and parked tasks, and revises waiting copies. No task moves by that. */
+function isOfTheSet(records: readonly StoredRecord[], stored: StoredRecord): boolean {
+  const text = ({ headers }: StoredRecord, name: string): string => textIn(headers, name);
+  if (text(stored, LetterHeader.due) === "") return true;
+  const first = records.find(({ key }) => key !== null && Buffer.compare(key, stored.key!) === 0)!;
+  return [LetterHeader.due, LetterHeader.reason].some((name) => text(first, name) !== text(stored, name));
+}
+
 const LETTER_KINDS = ["dead", "parked", "later"] as const;
 
 export class SimulatedKafka {
@@ -244,6 +253,7 @@ export class SimulatedKafka {
     const stored = log.records[this.#appendTo(log, record)]!;
     const kind = LETTER_KINDS.find((each) => topic.endsWith(`.${each}`));
     if (kind === undefined || (kind === "later" && (partition !== WAITING || stored.value === null))) return;
+    if (kind === "later" && isOfTheSet(log.records, stored)) return;
     this.#setAside(kind, stored, process);
   }
 

@@ -1,0 +1,248 @@
+/** The set of open copies on the embedded log, with a journal and a coordinator in memory. */
+import { expect, test } from "bun:test";
+import type { TopicRecord } from "../../../src/coordinator/coordinator.ts";
+import { decodeTopic, encodeRecord } from "../../../src/coordinator/records.ts";
+import { End } from "../../../src/core/journal/ends.ts";
+import type { JournalEntry } from "../../../src/core/journal/rows.ts";
+import { openEmbeddedTaskLog } from "../../../src/embedded/task-log/embedded-task-log.ts";
+import { Alarms } from "../../../src/ops/alarms.ts";
+import { CopyKeeper } from "../../../src/runtime/copies/copy-keeper.ts";
+import { LetterWatch } from "../../../src/runtime/copies/letter-watch.ts";
+import type { OpenCopies } from "../../../src/runtime/copies/open-copies.ts";
+import { LaterTopic } from "../../../src/runtime/later-topic.ts";
+import type { JournalTopic, OutgoingRecord, TaskLog, TopicDurability } from "../../../src/task-log/task-log.ts";
+import { offsetsOf, ONE_ROW } from "../../core/support.ts";
+import { readTopicOf } from "../../support/read-topic.ts";
+import { temporaryFolder, type TemporaryFolder } from "../../support/servers/processes.ts";
+import { tasksOf } from "../embedded-cell.ts";
+import { copyFor, until } from "./support.ts";
+
+const NAME = "orders.later";
+const DUE = Date.now() + 86_400_000;
+
+/** Ids of one length have one hash. */
+const hashOf = (id: string): [number, number] => [1, id.length];
+
+class Owner implements AsyncDisposable {
+  readonly journal: JournalEntry[] = [];
+  readonly logged: string[] = [];
+  readonly alarms = new Alarms(() => undefined);
+  journalStart = 0;
+  /** Partition 0 of `<topic>.later` has deleted its records below this offset. */
+  logStart = 0;
+  nowMs = Date.now();
+  settings: Partial<TopicDurability> = {};
+  isDeleted = false;
+  copies!: OpenCopies;
+  readonly keeper: CopyKeeper;
+  readonly watch: LetterWatch;
+  readonly #folder: TemporaryFolder;
+  readonly #log: TaskLog;
+  #mover: LaterTopic | null = null;
+  #stored = "";
+
+  constructor(folder: TemporaryFolder) {
+    this.#folder = folder;
+    this.#log = openEmbeddedTaskLog({ directory: folder.path });
+    const log = (_: string, message: string): void => void this.logged.push(message);
+    const { journal } = this;
+    const scan = {
+      ends: async () => ({ logStart: this.journalStart, logEnd: journal.length }),
+      between: (from: number, to: number) => inTurn(journal.slice(Math.max(from, this.journalStart), to)),
+    };
+    this.keeper = new CopyKeeper({
+      coordinator: {
+        ensureTopic: async (_, initial: TopicRecord) => decodeTopic((this.#stored ||= encodeRecord(initial)))!,
+        replaceTopic: async (_, record) => void (this.#stored = encodeRecord(record)),
+      },
+      journal: { scan, end: -1 },
+      names: { topics: ["orders"] },
+      hasher: { taskIdPair: (_, id) => hashOf(id) },
+      hashesIds: false,
+      group: "vouch",
+      dedupEpoch: 0,
+      everyMs: 5,
+      log,
+    });
+    const admin = () => {
+      const real = this.#log.admin();
+      return {
+        describeTopic: async (topic: string) => (this.isDeleted ? null : real.describeTopic(topic)),
+        describeDurability: async (topics: readonly string[]) => {
+          const known = new Map(await real.describeDurability(topics));
+          return known.set(NAME, { ...known.get(NAME)!, ...this.settings });
+        },
+        close: () => real.close(),
+      };
+    };
+    const topics = [{ task: tasksOf()[0]!, partitions: 1 }];
+    this.watch = new LetterWatch({ topics, keeper: this.keeper, admin, forgetful: new Set(), log });
+  }
+
+  static async with(...copies: readonly OutgoingRecord[]): Promise<Owner> {
+    const owner = new Owner(await temporaryFolder("vouch-copies"));
+    await owner.#log.admin().createTopic(NAME, 2);
+    if (copies.length > 0) await owner.#log.producer().send(NAME, copies);
+    return owner;
+  }
+
+  /** Another node gets the partition. */
+  async start(): Promise<void> {
+    await this.#stop();
+    const real = this.#log.journal(NAME);
+    const topic: JournalTopic = {
+      append: (values) => real.append(values),
+      ends: async () => ({ ...(await real.ends()), logStart: this.logStart }),
+      read: async (position, waitMs) => ({
+        ...(await real.read(Math.max(position, this.logStart), Math.min(5, waitMs))),
+        logStart: this.logStart,
+      }),
+      close: () => real.close(),
+    };
+    const where = { name: NAME, topic, producer: this.#log.producer() };
+    this.copies = this.keeper.open("orders", where, () => true);
+    const options = { duePartitions: 1, group: "vouch", nowMs: () => this.nowMs, log: () => undefined };
+    this.#mover = new LaterTopic({ ...where, ...options, copies: this.copies });
+    const commit = async () => ({ outcome: "committed" as const });
+    this.#mover.own({ generation: 1, topicId: undefined, committed: null, commit });
+    await this.settled();
+  }
+
+  ended(taskId: string, end: End, offset = 0): void {
+    const hashes = Uint32Array.from(hashOf(taskId));
+    const rows = { ...ONE_ROW, offsets: offsetsOf(offset), ends: Uint8Array.of(end), hashes, ids: [taskId] };
+    this.journal.push({ offset: this.journal.length, atMs: Date.now(), rows: [rows] });
+  }
+
+  /** Waits until the set has compared all copies with the whole journal, and the coordinator has their count. */
+  async settled(): Promise<void> {
+    const topic = this.#log.journal(NAME);
+    await until(async () => {
+      if (!this.copies.isRead || this.copies.record.checkedTo !== this.journal.length) return false;
+      const { logEnd } = await topic.ends();
+      const { checkedBelow, waiting } = this.copies.record;
+      const stored = await this.keeper.stored("orders");
+      return checkedBelow === logEnd && stored.end === logEnd && stored.waiting === waiting;
+    });
+    await topic.close();
+  }
+
+  /** The id, the reason and `vouch-checked` of the records in the due partition, when it has `count`. */
+  async moved(count: number): Promise<string[]> {
+    await until(async () => (await this.#log.admin().groupOffsets("vouch", NAME))[1]!.logEnd >= count);
+    const due = (await readTopicOf(this.#log, NAME)).slice(-count);
+    const names = ["vouch-task-id", "vouch-reason", "vouch-checked"];
+    return due.map(({ headers }) => names.map((name) => headers[name]).join(" "));
+  }
+
+  async #stop(): Promise<void> {
+    this.keeper.close("orders");
+    await this.#mover?.close();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#stop();
+    await this.#log.close();
+    await this.#folder.remove();
+  }
+}
+
+async function* inTurn<T>(items: readonly T[]): AsyncIterable<T> {
+  yield* items;
+}
+
+test("a copy whose task was executed is due at once, and one of another id with the same hash goes on waiting", async () => {
+  await using owner = await Owner.with(copyFor("pay-1", 0, DUE, 0), copyFor("pay-2", 1, DUE, 0));
+  owner.ended("click-1", End.executed);
+  owner.ended("pay-1", End.executed);
+  owner.ended("click-2", End.executed);
+  await owner.start();
+  expect(await owner.moved(1)).toEqual(["pay-1 later 0:1"]);
+  await owner.settled();
+  expect(await owner.copies.list("later")).toMatchObject([{ taskId: "pay-2", origin: "orders:0:1", dueAtMs: DUE }]);
+});
+
+test("copies of release b037386 are compared with the whole journal before any of them moves", async () => {
+  await using owner = await Owner.with(copyFor("pay-1", 0, DUE), copyFor("pay-2", 1, Date.now() - 1_000));
+  for (const id of ["click-1", "pay-1", "click-2"]) owner.ended(id, End.executed);
+  owner.journalStart = 1;
+  await owner.start();
+  expect((await owner.moved(2)).toSorted()).toEqual(["pay-1 later 0:1", "pay-2 later 0:3"]);
+});
+
+test("a copy carries an unclear end of its task beyond the journal's retention and to the next owner", async () => {
+  await using owner = await Owner.with(copyFor("pay-1", 0, DUE, 0), copyFor("pay-22", 1, DUE, 1));
+  owner.ended("pay-22", End.parked); // before its copy was written
+  owner.ended("pay-1", End.postponedUnclear);
+  owner.ended("pay-22", End.postponed);
+  await owner.start();
+  owner.journalStart = 3;
+  await owner.start();
+  owner.nowMs = DUE + 1_000;
+  expect(await owner.moved(2)).toEqual(["pay-22 later 0:3", "pay-1 later-unclear 0:3"]);
+});
+
+test("a copy keeps its old offset if the journal has deleted rows that the set has not seen", async () => {
+  await using owner = await Owner.with(copyFor("pay-1", 0, DUE, 0), copyFor("pay-2", 1, DUE, 1));
+  for (const id of ["pay-1", "click-1"]) owner.ended(id, End.executed);
+  owner.journalStart = 1;
+  await owner.start();
+  owner.nowMs = DUE + 1_000;
+  expect(await owner.moved(2)).toEqual(["pay-1 later 0:0", "pay-2 later 0:2"]);
+});
+
+test("dead and parked tasks are open until they run or are removed, and a repeated row counts once", async () => {
+  await using owner = await Owner.with();
+  owner.ended("a", End.dead, 1);
+  owner.ended("a", End.dead, 1);
+  owner.ended("bb", End.parked, 2);
+  owner.ended("ccc", End.conflict, 3);
+  owner.ended("dddd", End.failedForGood, 4);
+  owner.ended("dddd", End.executed, 5);
+  await owner.start();
+  expect(owner.keeper.openLetters).toEqual({ orders: { dead: 1, parked: 2 } });
+  expect(await owner.copies.find("a")).toMatchObject([{ kind: "dead", reason: "dead", origin: "orders:0:1" }]);
+  expect(await owner.copies.find("z")).toEqual([]);
+  const [first] = await owner.copies.list("parked", { limit: 1 });
+  expect(await owner.copies.list("parked", { from: first!.record.offset + 1 })).toMatchObject([{ taskId: "ccc" }]);
+
+  owner.ended("bb", End.executed, 6);
+  owner.ended("ccc", End.duplicate, 7);
+  await owner.copies.remove(await owner.copies.find("a"));
+  await owner.settled();
+  await owner.start();
+  expect(owner.keeper.openLetters).toEqual({ orders: { dead: 0, parked: 1 } });
+});
+
+test("waiting tasks that the retention deletes are counted, with and without an owner, and are known as gone", async () => {
+  await using owner = await Owner.with(...["a", "b", "c", "d"].map((id, offset) => copyFor(id, offset, DUE, 0)));
+  await owner.start();
+  await owner.start();
+  expect(owner.copies.gone).toBeUndefined();
+  owner.logStart = 1;
+  await until(() => owner.copies.gone?.count === 1);
+  await owner.settled();
+  owner.keeper.close("orders");
+  owner.logStart = 3;
+  await owner.start();
+  owner.watch.look(owner.alarms, 0);
+  expect(owner.alarms.raised).toMatchObject([{ alarm: "copies-gone", subject: "orders" }]);
+  expect(owner.alarms.raised[0]!.message).toStartWith("topic orders.later has lost about 3 waiting tasks");
+  expect(await Promise.all(["c", "d"].map((id) => owner.watch.isGone("orders", id, 0)))).toEqual([true, false]);
+});
+
+test("a running node notices a new time limit, and a deleted topic with the number of its tasks", async () => {
+  await using owner = await Owner.with(copyFor("a", 0, DUE, 0), copyFor("b", 1, DUE, 0));
+  await owner.start();
+  let now = 0;
+  const lookUntil = (condition: () => boolean): Promise<void> =>
+    until(() => (owner.watch.look(owner.alarms, (now += 60_000)), condition()));
+  await lookUntil(() => now > 180_000);
+  owner.settings = { retentionMs: 5_000, cleanupPolicy: "delete" };
+  await lookUntil(() => owner.logged.length > 0);
+  owner.isDeleted = true;
+  await lookUntil(() => owner.alarms.raised.length > 0);
+  expect(owner.logged).toEqual([expect.stringContaining("retention.ms is 5000, should be -1")]);
+  expect(owner.alarms.raised[0]!.message).toStartWith("topic orders.later was deleted, with about 2 waiting tasks");
+  expect(await owner.watch.isGone("orders", "a", 0)).toBe(true);
+});

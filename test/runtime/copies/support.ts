@@ -1,0 +1,30 @@
+import { checkedHeader } from "../../../src/execution/checked.ts";
+import { toLater } from "../../../src/execution/later.ts";
+import { letterOf } from "../../../src/execution/letter.ts";
+import type { OutgoingRecord } from "../../../src/task-log/task-log.ts";
+
+/** The copy that a node writes of the record at `orders:0:offset`. Without `checkedTo`, as release b037386 wrote it. */
+export function copyFor(taskId: string, offset: number, dueAtMs: number, checkedTo?: number): OutgoingRecord {
+  const headers = { "task-id": Buffer.from(taskId) };
+  const record = { offset, key: null, value: Buffer.from(JSON.stringify(taskId)), headers, timestampMs: Date.now() };
+  const letter = letterOf({
+    record,
+    topic: "orders",
+    partition: 0,
+    taskId,
+    reason: "later",
+    attempts: 1,
+    error: null,
+    conflict: null,
+    dedupEpoch: 0,
+    group: "vouch",
+    parked: null,
+    keepsTime: true,
+    ...(checkedTo === undefined ? {} : { checked: checkedHeader(0, checkedTo) }),
+  });
+  return toLater(record, letter, { dueAtMs });
+}
+
+export async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
+  while (!(await condition())) await Bun.sleep(10);
+}
