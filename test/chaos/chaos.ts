@@ -21,6 +21,7 @@ const { values } = parseArgs({
     minutes: { type: "string", default: "3" },
     seed: { type: "string", default: "1" },
     faults: { type: "string" }, // steps instead of the seed's plan: "node-kill,broker-restart+node-pause"
+    remember: { type: "string" }, // a small duplicate window, such as 100
     json: { type: "boolean", default: false },
     keep: { type: "boolean", default: false },
   },
@@ -30,12 +31,15 @@ const seed = Number(values.seed);
 const given = values.faults?.split(",").map((step) => step.split("+"));
 if (!(minutes > 0 && Number.isFinite(minutes))) refuse(`--minutes: expected a number above 0, got ${values.minutes}`);
 if (!Number.isSafeInteger(seed)) refuse(`--seed: expected a whole number, got ${values.seed}`);
+const remember = values.remember === undefined ? undefined : Number(values.remember);
+if (remember !== undefined && !(Number.isSafeInteger(remember) && remember > 0))
+  refuse(`--remember: expected a whole number above 0, got ${values.remember}`);
 for (const name of given?.flat() ?? [])
   if (!KINDS.includes(name)) refuse(`--faults: expected some of ${KINDS.join(", ")}, got ${name}`);
 
 const plan = given ?? drawPlan(minutes, new Random(seed).split("plan"));
 const folder = mkdtempSync(join(tmpdir(), "vouch-chaos-"));
-const run = new ChaosRun(folder, seed);
+const run = new ChaosRun(folder, seed, remember);
 run.say(`files are in ${folder}; the plan is ${plan.map((step) => step.join("+")).join()}`);
 const verdict = await run.carryOut(plan, minutes * 60_000);
 const clean = verdict.clean && run.troubles.length === 0;
@@ -47,6 +51,7 @@ const standstills = Object.fromEntries(
 const report = {
   clean,
   seed,
+  remember,
   seconds: Math.round(performance.now() / 1_000),
   acknowledged: verdict.acknowledged,
   ...Object.fromEntries(violations.map(([name, tasks]) => [name, tasks.length])),

@@ -23,6 +23,7 @@ export class ChaosCluster implements AsyncDisposable {
   kafka!: KafkaCluster;
   zookeeper!: ZooKeeperEnsemble;
   readonly #folder: string;
+  readonly #remember: number | undefined;
   readonly #stack = new AsyncDisposableStack();
   /** The addresses of the proxies, by service and node. */
   readonly #addresses = new Map<string, string[]>();
@@ -30,7 +31,8 @@ export class ChaosCluster implements AsyncDisposable {
   /** The server of the broken tenant: nothing listens there. */
   #refusingUrl = "";
 
-  constructor(folder: string) {
+  constructor(folder: string, remember?: number) {
+    this.#remember = remember;
     this.#folder = folder;
     this.#stack.use(this.network);
   }
@@ -57,6 +59,7 @@ export class ChaosCluster implements AsyncDisposable {
     await this.network.proxy({ service: "peers", host: PEER_HOST, port: peerPort, target: peerPort, ends });
     const options = {
       ...RETRIES,
+      ...(this.#remember === undefined ? {} : { remember: this.#remember }),
       nodeId: name,
       advertiseHost: PEER_HOST,
       kafkaBrokers: this.#addresses.get(`kafka ${name}`),

@@ -102,6 +102,21 @@ test("in a record with faults of each sort, the judge names each bad task and no
   expect<object>(violations).toEqual({ ...expected });
 });
 
+test("with a small window, each record of a task that was sent twice may run once, and nothing else may run again", async () => {
+  const [otherStart, otherEffect] = [start, effect].map((event) => ({ ...event, place: "0:9" }) as Happening);
+  const twice = [sent({ sendAgainAfterMs: 9_000 }), { type: "acknowledged" }] as const;
+  const stories: readonly Story[] = [
+    [...twice, start, effect, otherStart, otherEffect],
+    [...task, start, effect, otherStart, otherEffect],
+    [...twice, start, effect, start, effect],
+    [...twice, start, effect, otherStart, otherEffect, start, effect],
+    [...twice, start, otherStart, effect, otherEffect],
+  ];
+  const { violations } = await verdictOn(stories, { ...RUN, forgets: true });
+  expect(violations).toMatchObject({ twice: [1, 2, 3, 4], startedAgain: [1, 2, 3, 4] });
+  expect((await verdictOn(stories)).violations.twice).toEqual([0, 1, 2, 3, 4]);
+});
+
 test("one bad task is enough to make a record unclean", async () => {
   for (const [, story] of BAD) expect((await verdictOn([...GOOD, story])).clean).toBe(false);
 });

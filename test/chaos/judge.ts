@@ -32,6 +32,8 @@ export interface Circumstances {
   readonly faults: readonly FaultPeriod[];
   /** Each time that a node raised the alarm `stalled`. */
   readonly stalls: readonly string[];
+  /** The cell remembers fewer task ids than the run has. */
+  readonly forgets?: boolean;
 }
 
 class History {
@@ -74,10 +76,34 @@ class History {
     });
   }
 
+  /**
+   * If the task was sent several times, and the cell forgets ids, another of its records may run after one has ended.
+   * Returns the starts of such runs. No record gets a second turn.
+   */
+  #startsAfterWindow(): ReadonlySet<TaskEvent> {
+    const starts = new Set<TaskEvent>();
+    if (this.run.forgets !== true || (this.sent.sendAgainAfterMs === undefined && this.sent.sendBack !== 2))
+      return starts;
+    const ended = new Set<string>();
+    let [place, hasEnded] = ["", false];
+    for (const event of this.events) {
+      if (event.type === "effect") hasEnded = true;
+      if (event.type !== "start" || event.place === place) continue;
+      if (place !== "" && (hasEnded || this.has("parked")) && !ended.has(event.place)) {
+        starts.add(event);
+        ended.add(place);
+      }
+      [place, hasEnded] = [event.place, false];
+    }
+    return starts;
+  }
+
   /** True if an event of `type` follows another one, and nothing between the two permits that. */
   repeats(type: TaskEvent["type"], permits: (between: TaskEvent, first: TaskEvent) => boolean): boolean {
     let first: TaskEvent | null = null;
+    const anew = this.#startsAfterWindow();
     for (const event of this.events) {
+      if (anew.has(event)) first = null;
       if (event.type === type && first !== null) return true;
       if (event.type === type) first = event;
       else if (first !== null && permits(event, first)) first = null;

@@ -19,6 +19,8 @@ export type Happening =
       readonly hasCheck: boolean;
       readonly runAt?: number;
       readonly retryAfterMs?: number;
+      readonly sendAgainAfterMs?: number;
+      readonly sendBack?: number;
     }
   | { readonly type: "acknowledged" | "aborted" | "sent-back" }
   // The handler and the check.

@@ -28,6 +28,7 @@ export class ChaosRun {
   /** What went wrong, apart from what the judge finds. */
   readonly troubles: string[] = [];
   readonly #folder: string;
+  readonly #forgets: boolean;
   readonly #random: Random;
   readonly #cluster: ChaosCluster;
   readonly #load = { from: 0, to: 0 };
@@ -35,10 +36,12 @@ export class ChaosRun {
   readonly #faults: FaultPeriod[] = [];
   #client!: KafkaClient;
 
-  constructor(folder: string, seed: number) {
+  /** `remember`: a small duplicate window instead of the default. */
+  constructor(folder: string, seed: number, remember?: number) {
+    this.#forgets = remember !== undefined;
     this.#folder = folder;
     this.#random = new Random(seed);
-    this.#cluster = new ChaosCluster(folder);
+    this.#cluster = new ChaosCluster(folder, remember);
     this.record = new TaskRecord(join(folder, "record"));
   }
 
@@ -172,6 +175,7 @@ export class ChaosRun {
       doubts: this.#doubts,
       faults: this.#faults,
       stalls: this.#cluster.stalls(),
+      forgets: this.#forgets,
     });
   }
 }
