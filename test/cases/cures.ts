@@ -19,7 +19,7 @@ async function underLoad(cell: CaseCell, perSecond: number): Promise<void> {
   await cell.start(2);
   await cell.ready();
   cell.feed(perSecond, LOAD);
-  await Bun.sleep(WORK_MS);
+  await cell.started(3 * perSecond);
   await cell.waitFor("the dead letters", async () => (await cell.written("dead")) >= DEAD, 60_000);
 }
 
@@ -58,13 +58,14 @@ export const cureJournal = defineCase({
     await using admin = await adminOf(cell.servers);
     await admin.deleteTopics({ topics: [`${cell.name}.journal`] });
     await cell.waitFor("the alarm", async () => (await cell.raisedAlarms()).includes("journal"), 60_000);
-    await Bun.sleep(WORK_MS);
+    const before = cell.record.effects.size;
+    await cell.secondsUntil(() => cell.record.effects.size >= before + 2 * perSecond, 20_000);
     await cell.drainAll();
-    const uncommitted = cell.record.effects.size - (await cell.progress()).committed;
+    const withoutRow = cell.record.effects.size - before;
     await cell.start(2, NEW_EPOCH);
     await finish(cell);
     world.did(`${perSecond} tasks per second; the journal is deleted; all nodes start with --dedup-epoch 1`);
-    world.expectAtLeast("tasks that were done and not committed", uncommitted, 1);
+    world.expectAtLeast("tasks that ran without the journal", withoutRow, perSecond);
     await expectEachOnce(world, cell);
   },
 });
