@@ -15,7 +15,7 @@ export const h1 = defineCase({
   small: { partitions: 1_000 },
   async run(world, { partitions }) {
     // So many partitions keep the broker busy for seconds. Kafka must not take it for dead in that time.
-    const servers = await world.ownServers({ properties: { "broker.session.timeout.ms": "30000" } });
+    const servers = await world.ownServers({ heapMb: 1_536, properties: { "broker.session.timeout.ms": "30000" } });
     const topics = ["a", "b"].map((letter) => letter.repeat(NAME_LENGTH));
     const cell = await world.cell({ servers, topics, plainTopicNames: true, partitions, tasks: { check: "truth" } });
     for (const topic of topics) await cell.produce(partitions, undefined, topic);
