@@ -148,7 +148,10 @@ export class LaterTopic {
     const { topic, nowMs, copies } = this.#options;
     if (this.#position < 0) {
       const ends = await topic.ends();
-      await copies?.begin(ends);
+      if ((await copies?.begin(ends)) === false) {
+        await this.#wakeUp.wait(AGAIN_MS);
+        return false;
+      }
       this.#position = ends.logStart;
     }
     const part = await topic.read(this.#position, Math.min(LOOK_MS, Math.max(1, this.#waiting.nextMs - nowMs())));

@@ -1,7 +1,7 @@
 /** Keeps the sets of open copies that this node owns: compares them with the journal, and stores how far that has come. */
 import type { Coordinator, CopiesRecord, TopicRecord } from "../../coordinator/coordinator.ts";
 import { logPlace, partitionOf, topicIndexOf } from "../../core/identity.ts";
-import { describeError } from "../../errors.ts";
+import { describeError, VouchError } from "../../errors.ts";
 import type { Addressee } from "../../execution/sent-back.ts";
 import { hashedTaskId } from "../../execution/task-id.ts";
 import { WakeUp } from "../../waiting.ts";
@@ -72,7 +72,7 @@ export class CopyKeeper {
       storedId: hashesIds ? hashedTaskId : (id) => id,
       hashOf: (id) => hasher.taskIdPair(index, id),
       placeOf: (pid, offset) => `${logPlace(topic, partitionOf(pid))}:${offset}`,
-      load: () => this.stored(topic),
+      load: () => this.stored(topic).catch((error: unknown) => this.#notLoaded(error)),
       onRead: () => this.#wakeUp.wake(),
     });
     this.#kept.set(topic, { copies, isOwned, saved: null, savedAt: 0 });
@@ -93,6 +93,13 @@ export class CopyKeeper {
     );
     if (dedupEpoch === this.#options.dedupEpoch) return copies;
     return { ...copies, checkedBelow: 0, checkedTo: 0, listedTo: 0, unchecked: [0, 0, 0] };
+  }
+
+  /** A coordinator that is away is no trouble of `<topic>.later`. */
+  #notLoaded(error: unknown): null {
+    if (!(error instanceof VouchError && error.retriable)) throw error;
+    this.#warn("read from the coordinator", error);
+    return null;
   }
 
   #recordOf(copies: CopiesRecord): TopicRecord {

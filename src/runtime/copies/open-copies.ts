@@ -34,7 +34,8 @@ export interface OpenCopiesOptions extends Addressee {
   readonly storedId: (taskId: string) => string;
   readonly hashOf: (storedId: string) => readonly [number, number];
   readonly placeOf: (pid: PartitionId, offset: number) => string;
-  readonly load: () => Promise<CopiesRecord>;
+  /** Returns null while the coordinator is away. */
+  readonly load: () => Promise<CopiesRecord | null>;
   /** Called when the set is complete, and can be compared with the journal. */
   readonly onRead: () => void;
 }
@@ -117,9 +118,10 @@ export class OpenCopies {
     if (deletions.length > 0) await this.#options.producer.send(this.#options.name, deletions);
   }
 
-  /** Call this before the partition is read from its start. */
-  async begin({ logStart, logEnd, topicId = "" }: JournalEnds): Promise<void> {
+  /** Call this before the partition is read from its start. Returns false if it must be called again later. */
+  async begin({ logStart, logEnd, topicId = "" }: JournalEnds): Promise<boolean> {
     const before = this.#isRead ? this.record : (this.#stored ?? (await this.#options.load()));
+    if (before === null) return false;
     const isReplaced = topicId !== "" && (before.topicId ?? topicId) !== topicId;
     // The commonest way to lose copies leaves a shorter log. Compaction also deletes records, but moves neither end.
     const end = isReplaced ? 0 : Math.min(before.end, logEnd);
@@ -129,6 +131,7 @@ export class OpenCopies {
     this.#stored = { ...before, ...(topicId !== "" && { topicId }), end, checkedBelow, listedTo };
     this.#table = new CopyTable();
     [this.#position, this.#isRead, this.#newFrom, this.#awaitsRound] = [logStart, false, Infinity, false];
+    return true;
   }
 
   /** Takes the next record of the partition. Returns the offset of the copy that it replaces, or -1. */

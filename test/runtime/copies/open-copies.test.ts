@@ -5,6 +5,7 @@ import { decodeTopic, encodeRecord } from "../../../src/coordinator/records.ts";
 import { End } from "../../../src/core/journal/ends.ts";
 import type { JournalEntry } from "../../../src/core/journal/rows.ts";
 import { openEmbeddedTaskLog } from "../../../src/embedded/task-log/embedded-task-log.ts";
+import { VouchError } from "../../../src/errors.ts";
 import { Alarms } from "../../../src/ops/alarms.ts";
 import { CopyKeeper } from "../../../src/runtime/copies/copy-keeper.ts";
 import { LetterWatch } from "../../../src/runtime/copies/letter-watch.ts";
@@ -33,6 +34,8 @@ class Owner implements AsyncDisposable {
   nowMs = Date.now();
   settings: Partial<TopicDurability> = {};
   isDeleted = false;
+  /** So many requests find the coordinator away. */
+  outages = 0;
   copies!: OpenCopies;
   readonly keeper: CopyKeeper;
   readonly watch: LetterWatch;
@@ -40,11 +43,12 @@ class Owner implements AsyncDisposable {
   readonly #log: TaskLog;
   #mover: LaterTopic | null = null;
   #stored = "";
+  readonly #note = (_: string, message: string): void => void this.logged.push(message);
 
   constructor(folder: TemporaryFolder) {
     this.#folder = folder;
     this.#log = openEmbeddedTaskLog({ directory: folder.path });
-    const log = (_: string, message: string): void => void this.logged.push(message);
+    const log = this.#note;
     const { journal } = this;
     const scan = {
       ends: async () => ({ logStart: this.journalStart, logEnd: journal.length }),
@@ -52,7 +56,10 @@ class Owner implements AsyncDisposable {
     };
     this.keeper = new CopyKeeper({
       coordinator: {
-        ensureTopic: async (_, initial: TopicRecord) => decodeTopic((this.#stored ||= encodeRecord(initial)))!,
+        ensureTopic: async (_, initial: TopicRecord) => {
+          if (this.outages-- > 0) throw new VouchError("unavailable", "no live session");
+          return decodeTopic((this.#stored ||= encodeRecord(initial)))!;
+        },
         replaceTopic: async (_, record) => void (this.#stored = encodeRecord(record)),
       },
       journal: { scan, end: -1 },
@@ -101,7 +108,7 @@ class Owner implements AsyncDisposable {
     };
     const where = { name: NAME, topic, producer: this.#log.producer() };
     this.copies = this.keeper.open("orders", where, () => true);
-    const options = { duePartitions: 1, group: "vouch", nowMs: () => this.nowMs, log: () => undefined };
+    const options = { duePartitions: 1, group: "vouch", nowMs: () => this.nowMs, log: this.#note };
     this.#mover = new LaterTopic({ ...where, ...options, copies: this.copies });
     const commit = async () => ({ outcome: "committed" as const });
     this.#mover.own({ generation: 1, topicId: undefined, committed: null, commit });
@@ -229,6 +236,13 @@ test("waiting tasks that the retention deletes are counted, with and without an 
   expect(owner.alarms.raised).toMatchObject([{ alarm: "copies-gone", subject: "orders" }]);
   expect(owner.alarms.raised[0]!.message).toStartWith("topic orders.later has lost about 3 waiting tasks");
   expect(await Promise.all(["c", "d"].map((id) => owner.watch.isGone("orders", id, 0)))).toEqual([true, false]);
+});
+
+test("a new owner waits for a coordinator that is away, and raises no alarm about the topic", async () => {
+  await using owner = await Owner.with(copyFor("a", 0, DUE, 0));
+  owner.outages = 1;
+  await owner.start();
+  expect(owner.logged).toEqual(["the open copies cannot be read from the coordinator at the moment: no live session"]);
 });
 
 test("a running node notices a new time limit, and a deleted topic with the number of its tasks", async () => {
