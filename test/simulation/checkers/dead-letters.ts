@@ -70,7 +70,7 @@ export function hopelessTasksDie(world: World): Observer {
   /** A dead letter that is sent back has all its attempts again. */
   const records = new Map<string, number>();
   let isDisturbed = false;
-  /** When a topic begins to fail, attempts are given back. So they are repeated without an excuse. */
+  /** A topic that begins to fail gives attempts back, and a node that gives up forgets the excuses of its tasks. */
   let givenBackAt = -Infinity;
   const isHopeless = (): boolean => {
     const { trouble, hasCheck, checkIsTruthful, onUnknown } = world.settings;
@@ -94,6 +94,7 @@ export function hopelessTasksDie(world: World): Observer {
     },
     onHistory(event) {
       if (event.type === "fault") isDisturbed = true;
+      else if (event.type === "process" && event.what === "exited") givenBackAt = world.now;
       else if (event.type === "produced" && event.isTroubled) {
         open.add(event.taskId);
         records.set(event.taskId, (records.get(event.taskId) ?? 0) + 1);
