@@ -108,7 +108,8 @@ export function toLater(record: TaskRecord, letter: OutgoingRecord, { dueAtMs, e
     partition: WAITING,
     // Each letter needs its own key. Otherwise a late deletion of an earlier letter would delete this one too.
     // The key has the group, because the cells of a topic share its `<topic>.later`.
-    key: `${fact(LetterHeader.group)} ${fact(LetterHeader.origin)} ${dueAtMs}`,
+    // It has the dedup epoch, because after the loss of a log another task can have the same origin and the same time.
+    key: `${fact(LetterHeader.group)} ${fact(LetterHeader.origin)} ${dueAtMs} ${fact(LetterHeader.dedupEpoch)}`,
     value: value ?? "",
     headers: [...own, ...facts, ...more],
   };
@@ -202,6 +203,11 @@ export class DueRecord implements TaskRecord {
   /** The key of the record in `<topic>.later`. */
   get laterKey(): Uint8Array {
     return this.#record.key!;
+  }
+
+  /** The dedup epoch in which `origin` was the place of this task. In a later one, another task can have it (J6). */
+  get dedupEpoch(): number {
+    return countIn(this.laterHeaders, LetterHeader.dedupEpoch) ?? 0;
   }
 
   get attempts(): number {

@@ -228,7 +228,7 @@ export class Runner implements AsyncDisposable {
       attempts,
       error: this.#failures.errorOf(pid, offset) ?? (record instanceof DueRecord ? record.error : null),
       conflict: conflict === null ? null : conflictHeaders(this.#attempts.typeOf(conflict.pid).topic, conflict),
-      dedupEpoch: this.#options.dedupEpoch,
+      dedupEpoch: kind === "later" && record instanceof DueRecord ? record.dedupEpoch : this.#options.dedupEpoch,
       group: this.#options.group,
       parked: this.#parkedOf(effect, record, maker.type),
       keepsTime: !this.#options.forgetfulTopics.has(target),

@@ -37,3 +37,30 @@ test("copies of executed tasks do not run and do not stay, although the window h
   const open = metricRows(node.status()!).filter(({ name }) => name === "vouch_letters_open");
   expect(open.map(({ value }) => value)).toEqual([1, 0]);
 });
+
+test("a copy of an earlier dedup epoch that is retried is no duplicate of the task that has its first record's place now", async () => {
+  await using cell = await EmbeddedCell.open();
+  await cell.produce("orders", []);
+  await cell.produce("orders.later", [{ ...copyFor("old", 1, Date.now(), 0), partition: 1 }], 2);
+  const ran: string[] = [];
+  const slow = Promise.withResolvers<void>();
+  const execute = async ({ id }: { readonly id: string }): Promise<void> => {
+    ran.push(id);
+    if (id === "slow") await slow.promise; // keeps the watermark below "new"
+    if (ran.length > 1) return;
+    await cell.produce("orders", tasksWith("slow", "new"));
+    await until(() => ran.includes("new"));
+    throw new Error("not yet");
+  };
+  const retries = { retryBackoffMs: 20, retryBackoffMaxMs: 20, effectSettleMs: 0, outageMaxMs: 0 };
+  const tasks = tasksOf({ execute, onUnknown: "execute", ...retries });
+  const node = await cell.start(tasks, { dedupEpoch: 1, retryInPlaceMs: 1, doubtIntervalMs: 50 });
+  await until(() => ran.length + node.status()!.core.counters.dropped === 4);
+  slow.resolve();
+  expect(ran.toSorted()).toEqual(["new", "old", "old", "slow"]);
+});
+
+test("tasks of two dedup epochs with one place and one time have two keys, so that compaction keeps both", () => {
+  const [old, fresh] = [0, 1].map((dedupEpoch) => copyFor(`pay-${dedupEpoch}`, 1, NEXT_WEEK, 0, dedupEpoch).key);
+  expect(fresh).not.toBe(old);
+});

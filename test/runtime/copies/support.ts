@@ -4,7 +4,13 @@ import { letterOf } from "../../../src/execution/letter.ts";
 import type { OutgoingRecord } from "../../../src/task-log/task-log.ts";
 
 /** The copy that a node writes of the record at `orders:0:offset`. Without `checkedTo`, as release b037386 wrote it. */
-export function copyFor(taskId: string, offset: number, dueAtMs: number, checkedTo?: number): OutgoingRecord {
+export function copyFor(
+  taskId: string,
+  offset: number,
+  dueAtMs: number,
+  checkedTo?: number,
+  dedupEpoch = 0,
+): OutgoingRecord {
   const headers = { "task-id": Buffer.from(taskId) };
   const record = { offset, key: null, value: Buffer.from(JSON.stringify(taskId)), headers, timestampMs: Date.now() };
   const letter = letterOf({
@@ -16,11 +22,11 @@ export function copyFor(taskId: string, offset: number, dueAtMs: number, checked
     attempts: 1,
     error: null,
     conflict: null,
-    dedupEpoch: 0,
+    dedupEpoch,
     group: "vouch",
     parked: null,
     keepsTime: true,
-    ...(checkedTo === undefined ? {} : { checked: checkedHeader(0, checkedTo) }),
+    ...(checkedTo === undefined ? {} : { checked: checkedHeader(dedupEpoch, checkedTo) }),
   });
   return toLater(record, letter, { dueAtMs });
 }
