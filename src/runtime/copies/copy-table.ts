@@ -1,4 +1,4 @@
-/** The open copies of one topic, by their offset and by the hash of their task id. A copy takes 27 bytes and spare room. */
+/** The open copies of one topic, by their offset and by the hash of their task id. A copy takes 33 bytes and spare room. */
 const SIZE_MIN = 64;
 const SPARE_ROOM = 1.18;
 
@@ -11,8 +11,9 @@ export const UNCLEAR = 4;
 export const SETTLED = 8;
 const KIND_MASK = 3;
 const REMOVED = KIND_MASK;
-/** Per copy: the two halves of the task's hash, the hash of the record's key, and the next copy in its chain plus 1. */
-const WORDS = 4;
+/** The words of a copy: the halves of its task's hash, its key's hash, and the next copy in each of its chains plus 1. */
+const [HI, LO, KEY, NEXT_BY_ID, NEXT_BY_KEY] = [0, 1, 2, 3, 4];
+const WORDS = 5;
 
 export interface NewCopy {
   readonly offset: number;
@@ -23,15 +24,15 @@ export interface NewCopy {
   readonly keyHash: number;
 }
 
-const NONE: readonly number[] = [];
-
 export class CopyTable {
   /** In the order of the offsets. */
   #offsets = new Float64Array(SIZE_MIN);
   #flags = new Uint8Array(SIZE_MIN);
   #words = new Uint32Array(WORDS * SIZE_MIN);
   /** Hashes with the same remainder form a chain. This has the first copy of each chain plus 1. */
-  #chains = new Uint32Array(SIZE_MIN / 2);
+  #byId = new Uint32Array(SIZE_MIN / 2);
+  /** Keys have their own chains, because any number of copies can have one task id. */
+  #byKey = new Uint32Array(SIZE_MIN / 2);
   #length = 0;
   #removed = 0;
   /** All copies before this index are removed. */
@@ -39,7 +40,8 @@ export class CopyTable {
   readonly #counts = [0, 0, 0];
 
   get bytes(): number {
-    return this.#offsets.byteLength + this.#flags.byteLength + this.#words.byteLength + this.#chains.byteLength;
+    const arrays = [this.#offsets, this.#flags, this.#words, this.#byId, this.#byKey];
+    return arrays.reduce((sum, { byteLength }) => sum + byteLength, 0);
   }
 
   get size(): number {
@@ -58,16 +60,18 @@ export class CopyTable {
 
   /** Offsets must come in order. As in the compacted topic, a copy replaces one with its key. Returns that one's offset, or -1. */
   add({ offset, kind, flags, hi, lo, keyHash }: NewCopy): number {
-    const same = this.#indexesOf(hi, lo).find((at) => this.#words[WORDS * at + 2] === keyHash);
-    const replaced = same === undefined ? -1 : this.#offsets[same]!;
+    let same = this.#byKey[this.#keyChainOf(lo, keyHash)]! - 1;
+    while (same >= 0 && !(this.#words[WORDS * same + KEY] === keyHash && this.#isOpen(same, hi, lo)))
+      same = this.#words[WORDS * same + NEXT_BY_KEY]! - 1;
+    const replaced = same < 0 ? -1 : this.#offsets[same]!;
     if (replaced >= 0) this.remove(replaced);
     if (this.#length === this.#offsets.length) this.#resize();
     const at = this.#length++;
     this.#offsets[at] = offset;
     this.#flags[at] = KINDS.indexOf(kind) | flags;
-    this.#words[WORDS * at] = hi;
-    this.#words[WORDS * at + 1] = lo;
-    this.#words[WORDS * at + 2] = keyHash;
+    this.#words[WORDS * at + HI] = hi;
+    this.#words[WORDS * at + LO] = lo;
+    this.#words[WORDS * at + KEY] = keyHash;
     this.#link(at);
     this.#counts[KINDS.indexOf(kind)]!++;
     return replaced;
@@ -92,10 +96,16 @@ export class CopyTable {
     if (at >= 0) this.#flags[at]! |= flags;
   }
 
-  /** Returns the offsets of the copies with this hash. Allocates nothing if there is none. */
-  find(hi: number, lo: number): readonly number[] {
-    const indexes = this.#indexesOf(hi, lo);
-    return indexes === NONE ? NONE : indexes.map((at) => this.#offsets[at]!).reverse();
+  has(hi: number, lo: number): boolean {
+    return this.#nextWith(hi, lo, this.#byId[lo % this.#byId.length]!) >= 0;
+  }
+
+  /** Returns the offsets of the copies with this hash. */
+  find(hi: number, lo: number): number[] {
+    const found: number[] = [];
+    let at = this.#nextWith(hi, lo, this.#byId[lo % this.#byId.length]!);
+    for (; at >= 0; at = this.#nextWith(hi, lo, this.#words[WORDS * at + NEXT_BY_ID]!)) found.push(this.#offsets[at]!);
+    return found.reverse();
   }
 
   /** Returns the offsets of up to `limit` copies, from offset `from` on. */
@@ -106,19 +116,28 @@ export class CopyTable {
     return found;
   }
 
-  #indexesOf(hi: number, lo: number): readonly number[] {
-    const words = this.#words;
-    let found = NONE;
-    for (let at = this.#chains[lo % this.#chains.length]! - 1; at >= 0; at = words[WORDS * at + 3]! - 1)
-      if (words[WORDS * at + 1] === lo && words[WORDS * at] === hi && this.#flags[at] !== REMOVED)
-        found = [...found, at];
-    return found;
+  /** Follows a chain from `link` on. Returns the index of its first copy with this hash, or -1. */
+  #nextWith(hi: number, lo: number, link: number): number {
+    let at = link - 1;
+    while (at >= 0 && !this.#isOpen(at, hi, lo)) at = this.#words[WORDS * at + NEXT_BY_ID]! - 1;
+    return at;
+  }
+
+  #isOpen(at: number, hi: number, lo: number): boolean {
+    return this.#words[WORDS * at + LO] === lo && this.#words[WORDS * at + HI] === hi && this.#flags[at] !== REMOVED;
+  }
+
+  #keyChainOf(lo: number, keyHash: number): number {
+    return ((lo ^ keyHash) >>> 0) % this.#byKey.length;
   }
 
   #link(at: number): void {
-    const chain = this.#words[WORDS * at + 1]! % this.#chains.length;
-    this.#words[WORDS * at + 3] = this.#chains[chain]!;
-    this.#chains[chain] = at + 1;
+    const lo = this.#words[WORDS * at + LO]!;
+    const idChain = lo % this.#byId.length;
+    const keyChain = this.#keyChainOf(lo, this.#words[WORDS * at + KEY]!);
+    this.#words[WORDS * at + NEXT_BY_ID] = this.#byId[idChain]!;
+    this.#words[WORDS * at + NEXT_BY_KEY] = this.#byKey[keyChain]!;
+    this.#byId[idChain] = this.#byKey[keyChain] = at + 1;
   }
 
   #indexOf(offset: number): number {
@@ -142,7 +161,8 @@ export class CopyTable {
     this.#offsets = new Float64Array(size);
     this.#flags = new Uint8Array(size);
     this.#words = new Uint32Array(WORDS * size);
-    this.#chains = new Uint32Array(Math.ceil(size / 2));
+    this.#byId = new Uint32Array(Math.ceil(size / 2));
+    this.#byKey = new Uint32Array(Math.ceil(size / 2));
     this.#length = this.#removed = this.#first = 0;
     for (let from = 0; from < length; from++) {
       if (flags[from] === REMOVED) continue;

@@ -29,16 +29,26 @@ test("the table finds, lists and counts what a plain list does, and a copy repla
   );
 });
 
-test("a copy takes at most 32 bytes, and the memory is given back", () => {
+test("a copy takes at most 40 bytes, and the memory is given back", () => {
   const table = new CopyTable();
   let most = 0;
   for (let offset = 0; offset < 100_000; offset++) {
     table.add({ offset, kind: "later", flags: 0, hi: 1, lo: Math.imul(offset, 0x9e3779b1) >>> 0, keyHash: 0 });
     if (offset > 20_000) most = Math.max(most, table.bytes / table.size);
   }
-  expect(most).toBeLessThanOrEqual(32);
+  expect(most).toBeLessThanOrEqual(40);
   for (let offset = 0; offset < 100_000; offset++) table.remove(offset);
   expect(table.bytes).toBeLessThan(10_000);
+});
+
+test("the table takes 50,000 copies of one task id, and still finds the one that a key replaces", () => {
+  const table = new CopyTable();
+  const copy = { kind: "parked", flags: 0, hi: 1, lo: 2 } as const;
+  const add = (offset: number, key: number) => table.add({ ...copy, offset, keyHash: Bun.hash.xxHash32(String(key)) });
+  for (let offset = 0; offset < 50_000; offset++) add(offset, offset);
+  expect(add(50_000, 7)).toBe(7);
+  expect(table.find(1, 2).length).toBe(table.size);
+  expect(table.size).toBe(50_000);
 });
 
 test("a record keeps the journal's end of its first delivery, also if it is delivered again", () => {
