@@ -87,6 +87,8 @@ export interface CopiesRecord {
   readonly checkedTo: number;
   /** Except the copies in [from, to): the journal had deleted its rows below `logStart` before. */
   readonly unchecked?: readonly [from: number, to: number, logStart: number];
+  /** And except the copies at these offsets: a row concerns them, and Kafka refused to take them again. */
+  readonly refused?: readonly number[];
   /** The dead and parked tasks of the journal's rows below this offset have their entries. */
   readonly listedTo: number;
   /** How many waiting tasks were lost so far, and when the last loss was noticed. */

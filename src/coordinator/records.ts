@@ -124,6 +124,7 @@ const isCopies = isShaped<CopiesRecord>({
   checkedBelow: isCount,
   checkedTo: isCount,
   unchecked: orAbsent((value) => Array.isArray(value) && value.length === 3 && value.every(isCount)),
+  refused: orAbsent((value) => Array.isArray(value) && value.every(isCount)),
   listedTo: isCount,
   gone: orAbsent(isShaped<NonNullable<CopiesRecord["gone"]>>({ count: isCount, atMs: isCount })),
 });

@@ -37,6 +37,7 @@ const PAUSE_FACTOR = 10;
 const PAUSE_MS_MAX = 30_000;
 /** If only the journal has grown, the record in the coordinator is written this often. */
 const SAVE_EVERY_MS = 30_000;
+const SAVED_AT_ONCE = ["end", "waiting", "gone", "checkedBelow"] as const;
 const NOTES_MAX = 200;
 
 export class CopyKeeper {
@@ -163,7 +164,7 @@ export class CopyKeeper {
     for (const [topic, kept] of this.#kept) {
       if (!kept.copies.isRead || !kept.isOwned()) continue;
       const [{ record }, { saved }, now] = [kept.copies, kept, performance.now()];
-      const isSame = record.end === saved?.end && record.waiting === saved.waiting && record.gone === saved.gone;
+      const isSame = saved !== null && SAVED_AT_ONCE.every((name) => record[name] === saved[name]);
       if (isSame && (record.checkedTo === saved.checkedTo || now < kept.savedAt + SAVE_EVERY_MS)) continue;
       await this.#options.coordinator.replaceTopic(recordName(topic), this.#recordOf(record));
       [kept.saved, kept.savedAt] = [record, now];

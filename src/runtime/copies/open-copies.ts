@@ -10,7 +10,7 @@ import type { PartitionId } from "../../core/identity.ts";
 import { End, letterOf, Word, wordAt } from "../../core/journal/ends.ts";
 import type { JournalEntry, JournalRows } from "../../core/journal/rows.ts";
 import { offsetAt } from "../../core/offsets.ts";
-import { VouchError } from "../../errors.ts";
+import { mayBeOneRecord, VouchError } from "../../errors.ts";
 import { checkedHeader, checkedToOf } from "../../execution/checked.ts";
 import { deletionOf, WAITING } from "../../execution/later.ts";
 import type { Addressee } from "../../execution/sent-back.ts";
@@ -58,6 +58,8 @@ export const NO_COPIES: CopiesRecord = { end: 0, first: 0, waiting: 0, checkedBe
 
 /** A copy without `vouch-checked` counts rows from this long before its own time on, because clocks differ. */
 const CLOCKS_DIFFER_MS = 600_000;
+/** Limits the record in the coordinator. */
+const REFUSED_MAX = 1_000;
 
 export class OpenCopies {
   readonly #options: OpenCopiesOptions;
@@ -187,9 +189,9 @@ export class OpenCopies {
   /** Returns `due`, which is made of `copy`, with the latest `vouch-checked` that is true for it. */
   vouchFor(copy: TaskRecord, due: OutgoingRecord): OutgoingRecord {
     const { dedupEpoch } = this.#options;
-    const { checkedBelow, checkedTo, unchecked: [from, to, logStart] = [0, 0, 0] } = this.#stored!;
+    const { checkedBelow, checkedTo, unchecked: [from, to, logStart] = [0, 0, 0], refused } = this.#stored!;
     const { offset, headers } = copy;
-    const isSettled = ((this.#table.at(offset)?.flags ?? SETTLED) & SETTLED) !== 0;
+    const isSettled = ((this.#table.at(offset)?.flags ?? SETTLED) & SETTLED) !== 0 || refused?.includes(offset);
     const own = checkedToOf(headers, dedupEpoch);
     const lacksRows = offset >= from && offset < to && own !== null && own < logStart;
     if (isSettled || offset >= checkedBelow || lacksRows || checkedTo <= (own ?? -1)) return due;
@@ -223,9 +225,14 @@ export class OpenCopies {
         const place = this.#options.placeOf(pid, offsetAt(offsets, i));
         this.#letters.push({ taskId: rows.ids[i]!, end, place, offset: row.offset });
       }
+    const seen = new Set<string>();
     for (let i = 0; table.size > 0 && 2 * i < hashes.length; i++) {
       const word = wordAt(ends, i);
-      if (word === Word.failed) continue;
+      if (word === Word.failed || !table.has(hashes[2 * i]!, hashes[2 * i + 1]!)) continue;
+      // One task id can have very many rows and very many copies.
+      const said = `${word} ${rows.ids[i]}`;
+      if (seen.has(said)) continue;
+      seen.add(said);
       const wasExecuted = word === Word.executed;
       for (const copy of table.find(hashes[2 * i]!, hashes[2 * i + 1]!)) {
         if ((table.at(copy)!.flags & (wasExecuted ? SETTLED : SETTLED | UNCLEAR)) !== 0) continue;
@@ -247,6 +254,7 @@ export class OpenCopies {
     const matches = Map.groupBy(this.#matches.splice(0), ({ copy }) => copy);
     const records = this.#letters.splice(0).map((letter) => entryOf(letter, this.#options));
     const revisedOffsets: number[] = [];
+    const revisions = new Map<number, OutgoingRecord>();
     for (const copy of await this.#read([...matches.keys()].sort((a, b) => a - b))) {
       const { key, offset } = copy.record;
       const own = matches.get(offset)!.filter((match) => this.#concerns(match, copy));
@@ -255,11 +263,28 @@ export class OpenCopies {
       revisedOffsets.push(offset);
       if (copy.kind !== "later") records.push(deletionOf(key!, WAITING, offset));
       // The leader decides about a stale copy, as about every record. It may be a conflict (J9), or overrule the row (J8).
-      else records.push(revised(copy, match.wasExecuted, checkedHeader(dedupEpoch, own[0]!.row.offset)));
+      else revisions.set(offset, revised(copy, match.wasExecuted, checkedHeader(dedupEpoch, own[0]!.row.offset)));
     }
     if (round.table !== this.#table) throw new VouchError("unavailable", `${name} is read again`);
     if (records.length > 0) await producer.send(name, records);
+    if (revisions.size > 0) await this.#revise([...revisions]);
     for (const offset of revisedOffsets) round.table.flag(offset, SETTLED);
+  }
+
+  /** Kafka can refuse one copy as too large. That one keeps its `vouch-checked`, so the leader finds the row itself. */
+  async #revise(revisions: readonly (readonly [offset: number, record: OutgoingRecord])[]): Promise<void> {
+    const { name, producer } = this.#options;
+    try {
+      await producer.send(
+        name,
+        revisions.map(([, record]) => record),
+      );
+    } catch (error) {
+      const refused = (this.#stored!.refused ?? []).filter((offset) => this.#table.at(offset) !== null);
+      if (!mayBeOneRecord(error) || refused.length >= REFUSED_MAX) throw error;
+      if (revisions.length > 1) for (const revision of revisions) await this.#revise([revision]);
+      else this.#stored = { ...this.#stored!, refused: [...new Set(refused).add(revisions[0]![0])] };
+    }
   }
 
   #concerns({ taskId, row }: Match, { checkedTo, record, ...copy }: OpenCopy): boolean {

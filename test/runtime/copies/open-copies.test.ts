@@ -6,6 +6,7 @@ import { End } from "../../../src/core/journal/ends.ts";
 import type { JournalEntry } from "../../../src/core/journal/rows.ts";
 import { openEmbeddedTaskLog } from "../../../src/embedded/task-log/embedded-task-log.ts";
 import { VouchError } from "../../../src/errors.ts";
+import { limits } from "../../../src/embedded/task-log/limits.ts";
 import { Alarms } from "../../../src/ops/alarms.ts";
 import { CopyKeeper } from "../../../src/runtime/copies/copy-keeper.ts";
 import { LetterWatch } from "../../../src/runtime/copies/letter-watch.ts";
@@ -34,6 +35,8 @@ class Owner implements AsyncDisposable {
   nowMs = Date.now();
   settings: Partial<TopicDurability> = {};
   isDeleted = false;
+  /** Stands for `max.message.bytes`. */
+  valueLengthMax = Infinity;
   /** So many requests find the coordinator away. */
   outages = 0;
   copies!: OpenCopies;
@@ -106,7 +109,12 @@ class Owner implements AsyncDisposable {
       }),
       close: () => real.close(),
     };
-    const where = { name: NAME, topic, producer: this.#log.producer() };
+    const producer = this.#log.producer();
+    const send = async (name: string, records: readonly OutgoingRecord[]): Promise<void> => {
+      const isTooLarge = records.some(({ value }) => (value?.length ?? 0) > this.valueLengthMax);
+      await producer.send(name, isTooLarge ? [{ value: "x".repeat(limits.recordBytesMax + 1) }] : records);
+    };
+    const where = { name: NAME, topic, producer: { send, close: () => producer.close() } };
     this.copies = this.keeper.open("orders", where, () => true);
     const options = { duePartitions: 1, group: "vouch", nowMs: () => this.nowMs, log: this.#note };
     this.#mover = new LaterTopic({ ...where, ...options, copies: this.copies });
@@ -127,9 +135,9 @@ class Owner implements AsyncDisposable {
     await until(async () => {
       if (!this.copies.isRead || this.copies.record.checkedTo !== this.journal.length) return false;
       const { logEnd } = await topic.ends();
-      const { checkedBelow, waiting } = this.copies.record;
+      const { waiting } = this.copies.record;
       const stored = await this.keeper.stored("orders");
-      return checkedBelow === logEnd && stored.end === logEnd && stored.waiting === waiting;
+      return stored.checkedBelow === logEnd && stored.end === logEnd && stored.waiting === waiting;
     });
     await topic.close();
   }
@@ -259,4 +267,18 @@ test("a running node notices a new time limit, and a deleted topic with the numb
   expect(owner.logged).toEqual([expect.stringContaining("retention.ms is 5000, should be -1")]);
   expect(owner.alarms.raised[0]!.message).toStartWith("topic orders.later was deleted, with about 2 waiting tasks");
   expect(await owner.watch.isGone("orders", "a", 0)).toBe(true);
+});
+
+test("a copy that is too large to be written again holds up no other, and no owner gives it a later offset", async () => {
+  const large = { ...copyFor("pay-1", 0, DUE, 0), value: "x".repeat(2_000) };
+  await using owner = await Owner.with(large, copyFor("pay-22", 1, DUE), copyFor("pay-333", 2, 1_000));
+  owner.ended("pay-1", End.executed);
+  owner.ended("pay-22", End.executed);
+  owner.valueLengthMax = 1_000;
+  await owner.start();
+  expect((await owner.moved(2)).toSorted()).toEqual(["pay-22 later 0:1", "pay-333 later 0:2"]);
+  await owner.settled();
+  await owner.start();
+  [owner.valueLengthMax, owner.nowMs] = [Infinity, DUE + 1_000];
+  expect(await owner.moved(3)).toContain("pay-1 later 0:0");
 });
