@@ -1,4 +1,4 @@
-/** Encodes and decodes the records of the journal. docs/journal.md describes the format. */
+/** Encodes and decodes the records of the journal. docs/journal-format.md describes the format. */
 import { Decoder, Encoder } from "@msgpack/msgpack";
 import { End } from "../core/journal/ends.ts";
 import { FIRST_WORDS, type JournalRows } from "../core/journal/rows.ts";

@@ -2,7 +2,7 @@
 import type { World } from "./world.ts";
 
 interface Case<Size> {
-  /** These ids are unrelated to the row ids in docs/failure-matrix.md. */
+  /** These ids are unrelated to the row ids in docs/internals/failure-matrix.md. */
   readonly id: string;
   readonly title: string;
   readonly full: Size;

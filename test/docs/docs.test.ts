@@ -12,7 +12,7 @@ import { ALARM_NAMES } from "../../src/inspect/alarm-names.ts";
 import { anchors, blocks, links, ownCommands } from "./markdown.ts";
 
 const ROOT = resolve(import.meta.dir, "../..");
-const FILES = ["README.md", "CONTRIBUTING.md", "docs/*.md", "examples/**/README.md"];
+const FILES = ["README.md", "CONTRIBUTING.md", "docs/**/*.md", "examples/**/README.md"];
 
 const documents = new Map<string, string>();
 for (const pattern of FILES) {
@@ -85,12 +85,15 @@ describe.each([...documents.keys()].sort())("%s", (file) => {
   });
 });
 
-test("the figures in docs/operating.md and docs/rules.md are the defaults", () => {
+test("the figures in docs/operating.md and docs/internals/rules.md are the defaults", () => {
   const defaults = nodeConfig({ dataDir: "unused" });
   const settled = quarantineMs(defaults) + defaults.effectSettleMs;
   const rate = Math.floor(defaults.uncommittedSpanMax / (settled / 1_000) / 10) * 10;
   const seconds = (ms: number): string => `${ms / 1_000} s`;
-  const text = `${documents.get("docs/operating.md")!}\n${documents.get("docs/rules.md")!}`.replace(/\s+/g, " ");
+  const text = `${documents.get("docs/operating.md")!}\n${documents.get("docs/internals/rules.md")!}`.replace(
+    /\s+/g,
+    " ",
+  );
   for (const words of [
     `_quarantine_ of ${seconds(quarantineMs(defaults))} = lease ${seconds(defaults.leaseMs)} + grace ` +
       `${seconds(defaults.isolationGraceMs)} + margin ${seconds(defaults.quarantineMarginMs)}`,

@@ -8,9 +8,9 @@ const CITING = ["*.{ts,md}", "{src,native-ish,scripts,bench,test,docs,examples}/
 /** This file is not searched, because it cites missing rules on purpose. */
 const THIS_FILE = relative(ROOT, import.meta.path);
 
-const defined = definedRules(await Bun.file(join(ROOT, "docs/rules.md")).text());
+const defined = definedRules(await Bun.file(join(ROOT, "docs/internals/rules.md")).text());
 
-test("every rule that a file cites is defined in docs/rules.md", async () => {
+test("every rule that a file cites is defined in docs/internals/rules.md", async () => {
   const files = CITING.flatMap((pattern) => [...new Glob(pattern).scanSync(ROOT)]).filter((file) => file !== THIS_FILE);
   expect(files.length).toBeGreaterThan(500);
   const rules = new Set(defined);
@@ -54,10 +54,10 @@ test.each([
   expect(undefinedCitations(text, new Set(["R1", "C1", "J1"]))).toEqual(found);
 });
 
-test("the table of messages in docs/rules.md has every kind of message", async () => {
+test("the table of messages in docs/internals/rules.md has every kind of message", async () => {
   const sources = await Bun.file(join(ROOT, "src/core/messages.ts")).text();
   const kinds = [...sources.matchAll(/readonly kind: "([a-z-]+)";/g)].map((match) => match[1]!);
-  const page = await Bun.file(join(ROOT, "docs/rules.md")).text();
+  const page = await Bun.file(join(ROOT, "docs/internals/rules.md")).text();
   const rows = [...page.slice(page.indexOf("## The messages")).matchAll(/^\| `([a-z-]+)`/gm)].map((match) => match[1]!);
   expect(kinds.length).toBeGreaterThan(10);
   expect(rows.sort()).toEqual(kinds.sort());

@@ -1,4 +1,4 @@
-/** Section A of docs/failure-matrix.md: the node that asks for a task, or was granted the task, dies. */
+/** Section A of docs/internals/failure-matrix.md: the node that asks for a task, or was granted the task, dies. */
 import { expect, test } from "bun:test";
 import type { Cell } from "../support/cell.ts";
 import {

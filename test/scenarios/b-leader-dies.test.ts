@@ -1,4 +1,4 @@
-/** Section B of docs/failure-matrix.md: the leader dies. */
+/** Section B of docs/internals/failure-matrix.md: the leader dies. */
 import { expect, test } from "bun:test";
 import type { Cell } from "../support/cell.ts";
 import {

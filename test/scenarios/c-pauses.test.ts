@@ -1,4 +1,4 @@
-/** Section C of docs/failure-matrix.md: paused nodes, replaced leaders, and trouble with the coordinator. */
+/** Section C of docs/internals/failure-matrix.md: paused nodes, replaced leaders, and trouble with the coordinator. */
 import { expect, test } from "bun:test";
 import type { Cell, Run } from "../support/cell.ts";
 import {

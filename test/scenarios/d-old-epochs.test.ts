@@ -1,4 +1,4 @@
-/** Section D of docs/failure-matrix.md: messages of an old epoch arrive in a new epoch. */
+/** Section D of docs/internals/failure-matrix.md: messages of an old epoch arrive in a new epoch. */
 import { expect, test } from "bun:test";
 import type { Cell } from "../support/cell.ts";
 import {

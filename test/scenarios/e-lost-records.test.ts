@@ -1,4 +1,4 @@
-/** Section E of docs/failure-matrix.md: the group loses its offsets, or the log loses records. */
+/** Section E of docs/internals/failure-matrix.md: the group loses its offsets, or the log loses records. */
 import { expect, test } from "bun:test";
 import type { Cell } from "../support/cell.ts";
 import { ended, hangs, hangsNoMore, onlyRun, rewritesCommit, stage, untilState, watermarkAt } from "./stage.ts";

@@ -1,4 +1,4 @@
-/** Section F of docs/failure-matrix.md: a task may have run, and the cell must find out. */
+/** Section F of docs/internals/failure-matrix.md: a task may have run, and the cell must find out. */
 import { expect, test } from "bun:test";
 import { coreStatus } from "../../src/inspect/core-status.ts";
 import type { Cell } from "../support/cell.ts";

@@ -1,4 +1,4 @@
-/** Section F of docs/failure-matrix.md: two records are the same task (F15), or a handler fails (F16). */
+/** Section F of docs/internals/failure-matrix.md: two records are the same task (F15), or a handler fails (F16). */
 import { expect, test } from "bun:test";
 import type { Cell } from "../support/cell.ts";
 import {

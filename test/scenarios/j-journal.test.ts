@@ -1,4 +1,4 @@
-/** Section J of docs/failure-matrix.md: the cell remembers how tasks ended, even long after their commit. */
+/** Section J of docs/internals/failure-matrix.md: the cell remembers how tasks ended, even long after their commit. */
 import { expect, test } from "bun:test";
 import { End } from "../../src/core/journal/ends.ts";
 import type { JournalRows } from "../../src/core/journal/rows.ts";

@@ -1,4 +1,4 @@
-/** Section M of docs/failure-matrix.md: nodes join, leave, restart and fall behind. */
+/** Section M of docs/internals/failure-matrix.md: nodes join, leave, restart and fall behind. */
 import { expect, test } from "bun:test";
 import { coreStatus } from "../../src/inspect/core-status.ts";
 import { Cell, hashOf } from "../support/cell.ts";

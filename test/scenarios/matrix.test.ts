@@ -1,4 +1,4 @@
-/** docs/failure-matrix.md names the tests that show each row. */
+/** docs/internals/failure-matrix.md names the tests that show each row. */
 import { expect, test } from "bun:test";
 import { join, resolve } from "node:path";
 
@@ -6,7 +6,7 @@ const ROOT = resolve(import.meta.dir, "../..");
 const NOT_SHOWN = "not shown: ";
 
 async function readRows(): Promise<ReadonlyMap<string, string>> {
-  const text = await Bun.file(join(ROOT, "docs/failure-matrix.md")).text();
+  const text = await Bun.file(join(ROOT, "docs/internals/failure-matrix.md")).text();
   const cells = text.split("\n").map((line) => line.split("|").map((cell) => cell.trim()));
   return new Map(
     cells.filter(([, id = ""]) => /^[A-M]\d+$/.test(id)).map(([, id = "", , , shown = ""]) => [id, shown]),

@@ -1,4 +1,4 @@
-/** Rules that only several nodes together can show, and that have no row in docs/failure-matrix.md. */
+/** Rules that only several nodes together can show, and that have no row in docs/internals/failure-matrix.md. */
 import { expect, test } from "bun:test";
 import { parseMetadata } from "../../src/core/member/metadata.ts";
 import { Cell, type CellNode } from "../support/cell.ts";

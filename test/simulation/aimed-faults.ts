@@ -1,5 +1,5 @@
 /**
- * Each fault here causes the situation of one row of docs/failure-matrix.md. Most of these situations last only a round
+ * Each fault here causes the situation of one row of docs/internals/failure-matrix.md. Most of these situations last only a round
  * trip, so random faults would seldom cause them.
  */
 import type { Act, Target } from "./fault-plan.ts";

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { fileWith } from "../../mutations/sources.ts";
 import { seededBugs } from "./list.ts";
 
-const TABLE = join(import.meta.dir, "..", "..", "..", "docs/simulation/mutations.md");
+const TABLE = join(import.meta.dir, "found-by.md");
 
 test("the sources have each bug's `find` text exactly once, and `replace` differs from it", () => {
   for (const { find, replace } of seededBugs) {
@@ -13,7 +13,7 @@ test("the sources have each bug's `find` text exactly once, and `replace` differ
   expect(new Set(seededBugs.map(({ id }) => id)).size).toBe(seededBugs.length);
 });
 
-test("docs/simulation/mutations.md has every bug, with the seed that found it", async () => {
+test("test/simulation/mutations/found-by.md has every bug, with the seed that found it", async () => {
   const rows = (await Bun.file(TABLE).text()).matchAll(/^\| ([a-z0-9]+-\S+) .*\| \d+ +\|$/gm);
   expect([...rows].map(([, id]) => id)).toEqual(seededBugs.map(({ id }) => id));
 });

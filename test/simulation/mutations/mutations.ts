@@ -2,7 +2,7 @@
  * `bun run mutations [--json] [id or rule...]` puts each bug of `list.ts` into the product, and runs the simulation
  * until an invariant is violated. Exit code 1: a bug was not found.
  *
- * `--table` writes `docs/simulation/mutations.md`.
+ * `--table` writes `test/simulation/mutations/found-by.md`.
  */
 import { join } from "node:path";
 import { parseArgs } from "node:util";
@@ -10,7 +10,7 @@ import { runSeeds } from "../pool.ts";
 import { addOutcome, commitOf, newSummary } from "../summary.ts";
 import { seededBugs, type SeededBug } from "./list.ts";
 
-const TABLE = join(import.meta.dir, "..", "..", "..", "docs/simulation/mutations.md");
+const TABLE = join(import.meta.dir, "found-by.md");
 const AT_ONCE = 2;
 const SEEDS_MAX = 500;
 const SEED_MS_MAX = 60_000;
