@@ -1,4 +1,4 @@
-# Kafka, ZooKeeper and three nodes that run payments.ts from this folder: docs/operating.md has a module to try,
+# Kafka, ZooKeeper and three nodes that run payments.ts from this folder: docs/deploying.md has a module to try,
 # then `docker compose up --build`. Kafka and ZooKeeper are one server each here, for trying it out; in earnest use yours.
 
 x-node: &node
@@ -7,12 +7,12 @@ x-node: &node
   # Read-only: a node writes to its data volume and nowhere else.
   read_only: true
   command: ["run", "/tasks/payments.ts"]
-  # The module of docs/operating.md keeps its payments here: one volume for all nodes.
+  # The module of docs/deploying.md keeps its payments here: one volume for all nodes.
   working_dir: /data
   volumes:
     - .:/tasks:ro # the modules, and the node_modules folder beside them
     - bank:/data
-  # The watchdog ends a node whose handler hangs; somebody must start it again.
+  # A node stops by itself if handlers hang for too long; somebody must start it again.
   restart: unless-stopped
   # A node that is told to stop first lets its handlers end. The log says how long this can take.
   stop_grace_period: 100s

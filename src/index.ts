@@ -27,8 +27,8 @@ export interface StartNodeOptions extends NodeOptions {
  * Starts a node in this process. Resolves when the node is registered at its coordinator. While a server does not
  * answer, the node waits. Stop the node with `stop()`, `await using` or the signal.
  *
- * - **A handler that hangs ends the process.** After its signal is aborted, a handler has `abortGraceMs` to end. Then
- *   the process gets SIGKILL, because another node takes over the task.
+ * - **The node can end your process.** It gets SIGKILL if a handler blocks the event loop beyond its time limit, or
+ *   runs on while the node is cut off. Any other handler that hangs only keeps its slot, until the node stops.
  * - **You handle the signals.** On SIGTERM, call `stop()` and wait for it before you end the process.
  * - **You handle the uncaught errors.** Call `node.blame(error)` in `process.on("uncaughtException")`. It returns true
  *   if a handler threw the error. Then the node has dealt with the error.

@@ -42,8 +42,9 @@ export interface TaskContext {
    * Aborted when `handlerTimeoutMs` has passed, or when another node may run the task. Call `throwIfAborted()` right
    * before the effect. With the default options, the effect must happen within 3.3 s of that call.
    *
-   * A handler must end within `abortGraceMs` of the abort, or the process is killed. However the handler ends after the
-   * abort, its run counts as "unknown", and the check decides.
+   * A handler that has not ended `abortGraceMs` after its time limit hangs: it keeps its slot, and no node runs its
+   * task. If the node is cut off or its event loop is blocked, the process is killed instead. However the handler ends
+   * after the abort, its run counts as "unknown", and the check decides.
    */
   readonly signal: AbortSignal;
   /** Send the token with each write. A sink that refuses older tokens cannot be changed by an older run of the task. */

@@ -1,6 +1,6 @@
 /**
  * `bun run chaos --minutes 20 --seed 1 --json` uses all features on a real cluster while faults happen, and accounts
- * for every task. The exit code is 0 only if the run is clean. docs/correctness.md describes the run.
+ * for every task. The exit code is 0 only if the run is clean. docs/internals/testing.md describes it.
  */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -85,15 +85,13 @@ describe.each([...documents.keys()].sort())("%s", (file) => {
   });
 });
 
-test("the figures in docs/operating.md and docs/internals/rules.md are the defaults", () => {
+test("the figures in the pages on deploying and recovery, and in the rules, are the defaults", () => {
   const defaults = nodeConfig({ dataDir: "unused" });
   const settled = quarantineMs(defaults) + defaults.effectSettleMs;
   const rate = Math.floor(defaults.uncommittedSpanMax / (settled / 1_000) / 10) * 10;
   const seconds = (ms: number): string => `${ms / 1_000} s`;
-  const text = `${documents.get("docs/operating.md")!}\n${documents.get("docs/internals/rules.md")!}`.replace(
-    /\s+/g,
-    " ",
-  );
+  const pages = ["docs/deploying.md", "docs/recovery.md", "docs/internals/rules.md"];
+  const text = pages.map((page) => documents.get(page)!.replace(/\s+/g, " ")).join(" ");
   for (const words of [
     `_quarantine_ of ${seconds(quarantineMs(defaults))} = lease ${seconds(defaults.leaseMs)} + grace ` +
       `${seconds(defaults.isolationGraceMs)} + margin ${seconds(defaults.quarantineMarginMs)}`,
@@ -161,10 +159,11 @@ test("every alarm that the source logs is in the list", async () => {
   expect(logged.filter((name) => !listed.includes(name))).toEqual([]);
 });
 
-test("the table of alarms in docs/operating.md has a cause and a cure for just the alarms of the list", () => {
-  const section = documents.get("docs/operating.md")!.split("\n## Alarms\n")[1]!.split("\n## ")[0]!;
-  const rows = [...section.matchAll(/^\| `([\w-]+)` +\| \S[^|]+\| \S[^|]+\|$/gm)];
-  expect(rows.map((match) => match[1])).toEqual([...ALARM_NAMES]);
+test("docs/troubleshooting.md has a heading, a cause and a cure for just the alarms of the list", () => {
+  const section = documents.get("docs/troubleshooting.md")!.split("\n## Alarms\n")[1]!.split("\n## ")[0]!;
+  const alarms = section.split("\n### ").slice(1);
+  const explained = alarms.map((text) => /^`([\w-]+)`\n\n[^*-][\s\S]+\n\*\*To do:\*\* \S/.exec(text)?.[1]);
+  expect(explained).toEqual([...ALARM_NAMES]);
 });
 
 test("docs/operating.md explains every reason for parked and dead tasks", async () => {

@@ -1,6 +1,6 @@
 /**
- * Each message that docs/operating.md quotes must be logged by a simulated cell in this file, or be expected by another
- * test file.
+ * Each message that docs/troubleshooting.md quotes must be logged by a simulated cell in this file, or be expected by
+ * another test file.
  */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
@@ -8,7 +8,6 @@ import { rewritesCommit, stage, untilState } from "../scenarios/stage.ts";
 import { Cell } from "../support/cell.ts";
 
 const ROOT = join(import.meta.dir, "..", "..");
-const HEADINGS = ["## A node does not start, or waits", "## When a node asks for a person"];
 
 const FROM_A_CELL = {
   takeover: "… stopped: takeover refused: the group has committed offset …, which is not Vouch's; …",
@@ -94,14 +93,11 @@ const FROM_OTHER_TESTS: Readonly<Record<string, readonly string[]>> = {
 };
 
 async function quotedMessages(): Promise<readonly string[]> {
-  const text = await Bun.file(join(ROOT, "docs/operating.md")).text();
-  return HEADINGS.flatMap((heading) => {
-    const [, section = ""] = text.split(`\n${heading}\n`);
-    return [...section.split("\n## ")[0]!.matchAll(/^- `([^`]+)`/gm)].map((match) => match[1]!);
-  });
+  const text = await Bun.file(join(ROOT, "docs/troubleshooting.md")).text();
+  return [...text.matchAll(/^- `([^`]+)`/gm)].map((match) => match[1]!);
 }
 
-test("every message that docs/operating.md quotes is shown by a test", async () => {
+test("every message that docs/troubleshooting.md quotes is shown by a test", async () => {
   const quoted = await quotedMessages();
   const fromACell: readonly string[] = Object.values(FROM_A_CELL);
   expect(fromACell.filter((message) => !quoted.includes(message))).toEqual([]);

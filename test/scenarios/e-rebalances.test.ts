@@ -1,4 +1,4 @@
-/** Section E of docs/internals/failure-matrix.md: partitions move, commits fail, and nodes lose the task log or each other. */
+/** Section E of docs/internals/failure-matrix.md: partitions move, commits fail, nodes lose the log or each other. */
 import { expect, test } from "bun:test";
 import type { DeliveredBatch } from "../../src/core/events.ts";
 import {

@@ -1,6 +1,6 @@
 /**
- * Each fault here causes the situation of one row of docs/internals/failure-matrix.md. Most of these situations last only a round
- * trip, so random faults would seldom cause them.
+ * Each fault here causes the situation of one row of docs/internals/failure-matrix.md. Most of these situations last
+ * only a round trip, so random faults would seldom cause them.
  */
 import type { Act, Target } from "./fault-plan.ts";
 import type { Moment, Spread } from "./triggers.ts";
