@@ -14,13 +14,7 @@ const ROOT = resolve(import.meta.dir, "..");
 const readme = await Bun.file(join(ROOT, "README.md")).text();
 
 const NODE_FILES = ["package.json", "bunfig.toml", "tsconfig.json", "node.ts", "native-ish", "src"];
-const SECTIONS = [
-  "# Vouch",
-  "## A task",
-  "## Three nodes on your Kafka",
-  "## When not to use it",
-  "## Where to go next",
-];
+const SECTIONS = ["# Vouch", "## A task", "## Limits", "## Manual"];
 
 test("README's sections are in order, and its first link into the docs comes within 80 lines", () => {
   const text = readme.replace(/^```[\s\S]*?^```$/gm, "");

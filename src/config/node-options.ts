@@ -15,7 +15,7 @@ export interface NodeOptions {
   readonly peerListen?: NodeConfig["peerListen"] | string;
   /** Allow a peerListen that is not loopback, though peers are not authenticated. Default: false. */
   readonly insecure?: NodeConfig["insecure"];
-  /** /livez, /readyz, /metrics, /status and /task; port 0 takes a free one. Default: 127.0.0.1:7480. */
+  /** /livez, /readyz, /metrics, /status, /task and /history; port 0 takes a free one. Default: 127.0.0.1:7480. */
   readonly httpListen?: NodeConfig["httpListen"] | string;
   /** Host that other nodes are told to connect to. Default: the listening host, or the host's name when that is every address. */
   readonly advertiseHost?: NodeConfig["advertiseHost"];
@@ -137,7 +137,7 @@ export interface NodeOptions {
   readonly uncommittedSpanMax?: NodeConfig["uncommittedSpanMax"];
   /** Memory of the records that wait on this node (bytes). Default: 268435456. */
   readonly recordBytesMax?: NodeConfig["recordBytesMax"];
-  /** Entries of the grant table over all partitions (16 bytes each) (slots). Default: 2097152. */
+  /** Entries of the grant table over all partitions (27 bytes each) (slots). Default: 2097152. */
   readonly tableSlotsMax?: NodeConfig["tableSlotsMax"];
   /** Doubts held by this node; at the limit the partition pauses (tasks). Default: 20000. */
   readonly doubtfulMax?: NodeConfig["doubtfulMax"];

@@ -58,7 +58,7 @@ export const nodeOptions = {
     type: listenAddressOrOff,
     default: { host: "127.0.0.1", port: 7480 },
     group: IDENTITY,
-    description: "/livez, /readyz, /metrics, /status and /task; port 0 takes a free one",
+    description: "/livez, /readyz, /metrics, /status, /task and /history; port 0 takes a free one",
   }),
   advertiseHost: option({
     type: text("HOST"),
@@ -225,7 +225,7 @@ export const nodeOptions = {
   reportsInFlightMax: bound(LIMITS, "frames", 4, "reports sent and not acknowledged", 64),
   uncommittedSpanMax: bound(LIMITS, "offsets", SPAN_LIMIT, "how far a partition is read beyond its commit", SPAN_LIMIT),
   recordBytesMax: bound(LIMITS, "bytes", 268_435_456, "memory of the records that wait on this node"),
-  tableSlotsMax: bound(LIMITS, "slots", 2_097_152, "entries of the grant table over all partitions (16 bytes each)"),
+  tableSlotsMax: bound(LIMITS, "slots", 2_097_152, "entries of the grant table over all partitions (27 bytes each)"),
   doubtfulMax: bound(LIMITS, "tasks", 20_000, "doubts held by this node; at the limit the partition pauses"),
   doubtPageMax: bound(LIMITS, "doubts", 1_024, "doubts in one report", 1_024),
   deltaLogMax: bound(LIMITS, "deltas", 10_000, "changes kept for a member that reconnects; else it gets all state"),

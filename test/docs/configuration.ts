@@ -1,64 +1,61 @@
 /**
- * `bun test/docs/configuration.ts [--check]` writes docs/configuration.md and the type of the library's options. With
- * `--check` it changes nothing, and fails if these files are out of date.
+ * `bun test/docs/configuration.ts [--check]` writes what comes from the code: docs/configuration.md, docs/cli.md,
+ * docs/metrics.md and the type of the library's options. With `--check` it changes nothing, and fails if these files are
+ * out of date.
  */
 import { join } from "node:path";
-import { COMMANDS } from "../../src/cli/cli.ts";
 import { nodeConfig, coreSettings, namesInCode, parameterSet } from "../../src/config/node-config.ts";
 import { nodeOptions } from "../../src/config/option-table.ts";
-import { environmentName, flagName, type Option, type OptionTable } from "../../src/config/option.ts";
+import type { Option, OptionTable } from "../../src/config/option.ts";
 import { relationsInWords } from "../../src/config/relations.ts";
-import { codeCell, markdownTable } from "./markdown-table.ts";
+import { cliText } from "./cli-page.ts";
+import { metricsText } from "./metrics-page.ts";
+import { optionTable } from "./option-rows.ts";
 
-export const CONFIGURATION = join(import.meta.dir, "..", "..", "docs", "configuration.md");
+const ROOT = join(import.meta.dir, "..", "..");
 
-export const NODE_OPTIONS = join(import.meta.dir, "..", "..", "src", "config", "node-options.ts");
+/** The protocol's timers, and the sizes of its batches and queues. */
+const APPENDIX: ReadonlySet<string> = new Set<keyof typeof nodeOptions>([
+  "kafkaRebalanceMs",
+  "kafkaHeartbeatMs",
+  "fetchWaitMs",
+  "fetchBytesMax",
+  "coordinatorTickMs",
+  "heartbeatMs",
+  "isolationGraceMs",
+  "quarantineMarginMs",
+  "inSyncEvictionMs",
+  "checkQuorumMs",
+  "isolateAfterMs",
+  "uncleanStartAfterMs",
+  "syncMaxMs",
+  "electionBackoffMs",
+  "watermarkPersistMs",
+  "doubtIntervalMs",
+  "commitIntervalMs",
+  "rowDelayMs",
+  "batchDelayMs",
+  "claimBatchMax",
+  "reportsInFlightMax",
+  "tableSlotsMax",
+  "doubtfulMax",
+  "doubtPageMax",
+  "deltaLogMax",
+  "filterFalsePositiveRate",
+  "filterSeed",
+  "filterGenerations",
+  "filterCapacity",
+]);
 
-const HEADINGS = ["flag", "environment", "key in the file", "default", "unit", "meaning"];
-
-export function optionRow(key: string, entry: Option<unknown>): readonly string[] {
-  const { type, secret, unit = "", description, defaultText } = entry;
-  const flag = `--${flagName(key, entry)}`;
-  const value = secret === true ? " FILE" : type.placeholder === "" ? "" : ` ${type.placeholder}`;
-  const both = (name: string, file: string): string =>
-    secret === true ? `${codeCell(name)}, ${codeCell(file)}` : codeCell(name);
-  const environment = environmentName(key, entry);
-  const preset = type.format(entry.default);
-  const fallback = defaultText ?? (preset === "" ? "none" : codeCell(preset));
-  return [
-    codeCell(`${flag}${value}`),
-    both(environment, `${environment}_FILE`),
-    both(key, `${key}File`),
-    fallback,
-    unit,
-    description.replaceAll("|", "\\|"),
-  ];
+function optionsWhere(holds: (key: string, entry: Option<unknown>) => boolean): OptionTable {
+  return Object.fromEntries(Object.entries<Option<unknown>>(nodeOptions).filter(([key, entry]) => holds(key, entry)));
 }
 
-function groups(table: OptionTable): ReadonlyMap<string, OptionTable> {
-  const found = new Map<string, Record<string, Option<unknown>>>();
-  for (const [key, entry] of Object.entries(table)) {
-    const group = found.get(entry.group) ?? {};
-    group[key] = entry;
-    found.set(entry.group, group);
-  }
-  return found;
-}
-
-function optionTable(table: OptionTable): string {
-  return markdownTable(
-    HEADINGS,
-    Object.entries(table).map(([key, entry]) => optionRow(key, entry)),
+function groupSections(): string[] {
+  const main = optionsWhere((key) => !APPENDIX.has(key));
+  return [...new Set(Object.values(main).map(({ group }) => group))].map(
+    (name) => `## ${name}\n\n${optionTable(optionsWhere((key, { group }) => key in main && group === name))}`,
   );
-}
-
-function commandSection(name: string, summary: string, options: OptionTable): string {
-  const shared = (key: string): boolean => (nodeOptions as OptionTable)[key] === options[key];
-  const own = Object.fromEntries(Object.entries(options).filter(([key]) => !shared(key)));
-  const flags = Object.entries(options).filter(([key]) => shared(key));
-  const named = flags.map(([key, entry]) => codeCell(`--${flagName(key, entry)}`)).join(", ");
-  const also = flags.length === 0 ? "" : `\n\nOf a node's options it takes ${named}.`;
-  return `### \`${name}\`\n\n${summary}.\n\n${optionTable(own)}${also}`;
 }
 
 function sharedParameters(): string {
@@ -68,14 +65,12 @@ function sharedParameters(): string {
     .join(", ");
 }
 
-export function configurationText(): string {
-  const sections = [...groups(nodeOptions)].map(([group, table]) => `### ${group}\n\n${optionTable(table)}`);
-  const others = COMMANDS.filter(({ name }) => name !== "run");
+function configurationText(): string {
   return `# Configuration
 
 _Written by \`bun test/docs/configuration.ts\` from the option table (\`src/config/option-table.ts\`); do not edit it here._
 
-The value of an option comes from the first of these places that has one: its flag, the environment, the file that \`--config FILE\`
+These are the options of \`vouch run\`. A value comes from the first place that has one: the flag, the environment, the file that \`--config FILE\`
 or \`VOUCH_CONFIG\` names (a JSON object with the keys below), the default. A name that is not in these tables is refused, and the error
 suggests the nearest one. Secrets have no flag of their own: give a file (\`--…-file\`, \`…_FILE\`) or the environment. To turn a switch
 off, write \`no-\` before its name; in the environment and the file it is \`true\` or \`false\`. All violations are reported at once,
@@ -91,28 +86,27 @@ before the node joins anything (exit code 2).
 }
 \`\`\`
 
-The library takes the same keys: \`startNode({ nodeId: "n1", … }, tasks)\`. A task definition may set, for its topic alone:
-\`attemptsMax\`, \`retryBackoffMs\`, \`retryBackoffMaxMs\`, \`handlerTimeoutMs\`, \`abortGraceMs\`, \`checkTimeoutMs\`, \`effectSettleMs\`,
-\`outageMaxMs\`, \`concurrency\`, \`startAt\`.
+[\`startNode\`](api.md#a-node-in-your-own-program) takes the same keys. A [task definition](api.md#taskdefinition) can set some of them for its
+topic alone.
 
-## Options of a node (\`run\`)
-
-${sections.join("\n\n")}
+${groupSections().join("\n\n")}
 
 ## What must be equal on all nodes of a cell
 
 If one of these differs, the other nodes refuse the node, and say which one it is, with both values: cell, cluster UUID, ${sharedParameters()}, codec, key format.
 So a cell changes them only as a whole: stop all nodes, start all nodes.
 
-## Relations that are checked at the start
+## Appendix: timers and sizes of the protocol
+
+These rarely need a change.
+
+${optionTable(optionsWhere((key) => APPENDIX.has(key)))}
+
+### Relations that are checked at the start
 
 ${relationsInWords()
   .map((words) => `- ${words[0]!.toUpperCase()}${words.slice(1)}.`)
   .join("\n")}
-
-## Options of the other commands
-
-${others.map(({ name, summary, options }) => commandSection(name, summary, options)).join("\n\n")}
 `;
 }
 
@@ -139,15 +133,17 @@ ${members.join("\n")}
 `;
 }
 
-export const WRITTEN: readonly (readonly [path: string, text: () => string])[] = [
-  [CONFIGURATION, configurationText],
-  [NODE_OPTIONS, nodeOptionsText],
+export const WRITTEN: readonly (readonly [path: string, text: () => string | Promise<string>])[] = [
+  [join(ROOT, "docs/configuration.md"), configurationText],
+  [join(ROOT, "docs/cli.md"), cliText],
+  [join(ROOT, "docs/metrics.md"), metricsText],
+  [join(ROOT, "src/config/node-options.ts"), nodeOptionsText],
 ];
 
 if (import.meta.main) {
   for (const [path, text] of WRITTEN) {
-    if (!process.argv.includes("--check")) await Bun.write(path, text());
-    else if ((await Bun.file(path).text()) !== text()) {
+    if (!process.argv.includes("--check")) await Bun.write(path, await text());
+    else if ((await Bun.file(path).text()) !== (await text())) {
       console.error(`${path} is out of date: bun test/docs/configuration.ts`);
       process.exitCode = 1;
     }

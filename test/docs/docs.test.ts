@@ -108,9 +108,9 @@ test("the figures in the pages on deploying and recovery, and in the rules, are 
   }
 });
 
-test("the figures in docs/how-to-write-a-check.md are the defaults", () => {
+test("the figures in docs/checks.md are the defaults", () => {
   const defaults = nodeConfig({ dataDir: "unused" });
-  const guide = documents.get("docs/how-to-write-a-check.md")!;
+  const guide = documents.get("docs/checks.md")!;
   const guardedMs = defaults.leaseMs + defaults.isolationGraceMs;
   const afterSignalMs = defaults.quarantineMarginMs + defaults.effectSettleMs - 0.01 * guardedMs;
   const asked = ["one", "two", "three", "four"][defaults.checkAttemptsMax - 1];
@@ -166,12 +166,12 @@ test("docs/troubleshooting.md has a heading, a cause and a cure for just the ala
   expect(explained).toEqual([...ALARM_NAMES]);
 });
 
-test("docs/operating.md explains every reason for parked and dead tasks", async () => {
+test("docs/dead-letters.md explains every reason for parked and dead tasks", async () => {
   const sources = await sourceText();
   const given = [...sources.matchAll(/setAside\([^;]*?"(?:dead|parked)", ([^;]+?)\);/g)].flatMap((match) =>
     [...match[1]!.matchAll(/"([\w-]+)"/g)].map((word) => word[1]!),
   );
   expect(given.length).toBeGreaterThanOrEqual(5);
-  const explained = [...documents.get("docs/operating.md")!.matchAll(/^\| `\.(?:dead|parked)` +\| `([\w-]+)`/gm)];
+  const explained = [...documents.get("docs/dead-letters.md")!.matchAll(/^\| `\.(?:dead|parked)` +\| `([\w-]+)`/gm)];
   expect([...new Set(explained.map((match) => match[1]!))].sort()).toEqual([...new Set(given)].sort());
 });

@@ -11,7 +11,7 @@ export function commandLines(text: string): string[] {
 /** Returns the arguments of each command line that calls this program. */
 export function ownCommands(text: string): string[][] {
   return commandLines(text).flatMap((line) =>
-    [...line.matchAll(/(?:bun run node\.ts|dist\/vouch|exec n1 vouch)(?= )([^|&>;]*)/g)].map((match) =>
+    [...line.matchAll(/(?:bun run node\.ts|dist\/vouch|exec n1 vouch|(?:^ *|\| )vouch)(?= )([^|&>;]*)/g)].map((match) =>
       match[1]!
         .trim()
         .split(/\s+/)

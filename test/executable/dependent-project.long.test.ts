@@ -108,11 +108,13 @@ test("in Node a task module loads by `import` and by `require`, and starting a n
   );
 }, 60_000);
 
-test("docs/your-first-task.md: its test passes, all of its code type-checks, and its task is done", async () => {
+test("docs/getting-started.md: its test passes, the code of the guides type-checks, and its task is done", async () => {
   const folder = join(project, "shop");
   mkdirSync(folder);
-  const page = readFileSync(join(PROJECT, "docs/your-first-task.md"), "utf8");
-  const [module = "", itsTest = "", ...others] = blocks(page, "ts");
+  const read = (path: string): string => readFileSync(join(PROJECT, path), "utf8");
+  const page = read("docs/getting-started.md");
+  const pages = [read("README.md"), page, read("docs/recipes.md"), read("docs/producing.md"), read("docs/api.md")];
+  const [module = "", itsTest = "", ...others] = pages.flatMap((text) => blocks(text, "ts"));
   writeFileSync(join(folder, "payments.ts"), module);
   writeFileSync(join(folder, "payments.test.ts"), itsTest);
   for (const [index, text] of others.entries()) writeFileSync(join(folder, `other-${index}.ts`), text);
@@ -144,7 +146,7 @@ test("docs/your-first-task.md: its test passes, all of its code type-checks, and
   const path = `${join(project, "node_modules/.bin")}:${process.env["PATH"]}`;
   const run = Bun.spawn(["bash", "-c", script.replace("(vouch", "(exec vouch")], {
     cwd: folder,
-    env: { ...process.env, PATH: path, BANK_URL: bank.url.origin },
+    env: { ...process.env, PATH: path, PROVIDER_URL: bank.url.origin },
     stderr: "pipe",
   });
   expect([await run.exited, await run.stderr.text()]).toEqual([0, expect.stringContaining('"drained"')]);

@@ -27,7 +27,7 @@ function matches(text: string, pattern: RegExp): string[] {
   return [...text.matchAll(pattern)].map((match) => match[1] ?? match[0]);
 }
 
-async function librarySurface(root: string): Promise<string[]> {
+export async function librarySurface(root: string): Promise<string[]> {
   const load = (path: string) => import(join(root, "src", path));
   const source = (path: string): string =>
     existsSync(join(root, "src", path)) ? readFileSync(join(root, "src", path), "utf8") : "";
@@ -57,7 +57,7 @@ async function librarySurface(root: string): Promise<string[]> {
   ];
 }
 
-async function commandSurface(root: string): Promise<string[]> {
+export async function commandSurface(root: string): Promise<string[]> {
   const { COMMANDS, runCli } = await import(join(root, "src/cli/cli.ts"));
   const found: string[] = [];
   for (const { name } of COMMANDS) {

@@ -1,0 +1,48 @@
+/** The text of docs/metrics.md. It comes from a scrape of a leader that has every kind of series. */
+import { NodeMetrics } from "../../src/ops/metrics.ts";
+import { nodeStatus, vitals } from "../inspect/node-fixture.ts";
+import { codeCell, markdownTable } from "./markdown-table.ts";
+
+/** The page lists the values of these labels. The values of the others depend on the cell. */
+const LISTED = ["alarm", "end", "how", "kind", "limit", "outcome", "reason", "role"];
+
+export async function metricsText(): Promise<string> {
+  const status = nodeStatus({
+    edges: { accepted: 0 },
+    dedupWindows: [{ topic: "payments", ids: 0, ageMs: 0, isFull: false }],
+  });
+  const scrape = await new NodeMetrics(vitals()).scrape(status);
+  const metrics = [...scrape.matchAll(/^# HELP (\w+) (.+)\n# TYPE \w+ (\w+)\n((?:\w.*\n)*)/gm)];
+  const rows: string[][] = [];
+  const lists: string[] = [];
+  for (const [, name = "", help = "", type = "", samples = ""] of metrics.toSorted((a, b) =>
+    a[1]! < b[1]! ? -1 : 1,
+  )) {
+    const labels = Map.groupBy(samples.matchAll(/(\w+)="([^"]*)"/g), (match) => match[1]!);
+    const meaning = help.replaceAll("<topic>.later", "`<topic>.later`");
+    rows.push([codeCell(name), type, [...labels.keys()].map(codeCell).join(", "), meaning]);
+    for (const [label, matches] of labels) {
+      const values = [...new Set(matches.map((match) => codeCell(match[2]!)))];
+      if (LISTED.includes(label)) lists.push(`- \`${name}{${label}}\`: ${values.join(", ")}`);
+    }
+  }
+  return `# Metrics
+
+_Written by \`bun test/docs/configuration.ts\` from a scrape of the code in \`src/ops\`; do not edit it here._
+
+Each node serves its own series at \`/metrics\`. [Monitoring](monitoring.md) says which to watch, [troubleshooting](troubleshooting.md#alarms) explains
+each alarm, and the [glossary](glossary.md) has the words.
+
+${markdownTable(["metric", "type", "labels", "meaning"], rows)}
+
+Only the leader has \`vouch_in_sync_size\`, \`vouch_ledger_size\` and \`vouch_table_entries\`. Only the owner of a partition has its series, and
+only the owner of partition 0 of \`<topic>.later\` has \`vouch_tasks_waiting\` and \`vouch_letters_open\`.
+
+## Values of labels
+
+${lists.join("\n")}
+
+"Dropped" means committed without a run here. Only \`vouch_tasks_dropped_total{reason="unknown"}\` counts tasks that may never have run:
+\`checked\` and \`duplicate\` were done before, \`redelivered\` had ended before, and \`passedBy\` belongs to another consumer group.
+`;
+}

@@ -1,0 +1,111 @@
+/** The reference names everything that the code offers, and the guides quote the code's defaults. */
+import { expect, test } from "bun:test";
+import { readFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { Glob } from "bun";
+import { nodeConfig } from "../../src/config/node-config.ts";
+import { LetterHeader } from "../../src/execution/letter.ts";
+import { ALARM_NAMES } from "../../src/inspect/alarm-names.ts";
+import { commandSurface, librarySurface } from "../releases/surface.ts";
+
+const ROOT = resolve(import.meta.dir, "../..");
+const read = (path: string): string => readFileSync(join(ROOT, path), "utf8");
+const surface = [...(await librarySurface(ROOT)), ...(await commandSurface(ROOT))];
+
+function offered(kind: string): string[] {
+  return surface.filter((entry) => entry.startsWith(`${kind} `)).map((entry) => entry.slice(kind.length + 1));
+}
+
+function matches(text: string, pattern: RegExp): string[] {
+  return [...text.matchAll(pattern)].map((match) => match[1]!);
+}
+
+/** The text below this heading, up to the next one. */
+function section(page: string, heading: string): string {
+  return read(page).split(`# ${heading}\n`)[1]?.split("\n#")[0] ?? "";
+}
+
+/** Each name must begin a span of code. */
+function expectNamed(text: string, names: readonly string[]): void {
+  expect(names).not.toBeEmpty();
+  expect(names.filter((name) => !new RegExp(`\`${name}(?![\\w-])`).test(text))).toEqual([]);
+}
+
+test("docs/api.md has every export and every error code", () => {
+  expectNamed(read("docs/api.md"), offered("export"));
+  const codes = matches(read("src/errors.ts").split("\n\n")[0]!, /^ {2}\| "([\w-]+)"/gm);
+  expectNamed(section("docs/api.md", "`VouchError`"), codes);
+});
+
+test.each([
+  ["TaskDefinition", offered("definition")],
+  ["TaskContext", offered("context")],
+  ["RunningNode", offered("node")],
+  ["Task", matches(/interface Task<[^]*?\n}/.exec(read("src/execution/define.ts"))![0], /readonly (\w+)/g)],
+  ["StartNodeOptions", matches(read("src/index.ts"), /^ {2}readonly (\w+)/gm)],
+])("docs/api.md has every member of %s", (type, members) => {
+  expectNamed(section("docs/api.md", `\`${type}\``), members);
+});
+
+test("docs/cli.md and docs/configuration.md have every command, flag, key and variable", () => {
+  const configuration = read("docs/configuration.md");
+  for (const command of offered("command")) {
+    const own = section("docs/cli.md", `\`${command}\``);
+    expect(own).toContain(`vouch ${command}`);
+    const flags = offered(`flag ${command}`).filter((flag) => flag !== "--config");
+    expectNamed(
+      command === "run" ? configuration : own,
+      flags.map((flag) => flag.replace("--no-", "--")),
+    );
+  }
+  expectNamed(configuration, offered("option"));
+  expectNamed(configuration + read("docs/cli.md"), offered("variable"));
+});
+
+test("docs/cli.md has just the exit codes and the routes of the code", () => {
+  const codes = offered("exit-code").map((entry) => entry.split("=")[1]!);
+  expect(matches(section("docs/cli.md", "Exit codes"), /^\| (\d+) /gm)).toEqual(codes);
+  const routes = matches(read("src/ops/http.ts"), /^ +"(\/\w+)": \{/gm);
+  expect(routes).toContain("/livez");
+  expect(matches(section("docs/cli.md", "HTTP routes"), /^\| `(\/\w+)/gm).toSorted()).toEqual(routes.toSorted());
+});
+
+test("docs/metrics.md has every metric and every alarm", () => {
+  const sources = [...new Glob("src/ops/*.ts").scanSync(ROOT)].map(read).join("\n");
+  expectNamed(read("docs/metrics.md"), [...matches(sources, /"((?:vouch|process)_\w+)"/g), ...ALARM_NAMES]);
+});
+
+test("docs/dead-letters.md has every header of a letter", () => {
+  const written = matches(read("src/execution/letter.ts"), /^ +\[LetterHeader\.(\w+),/gm);
+  expectNamed(
+    read("docs/dead-letters.md"),
+    written.map((key) => LetterHeader[key as keyof typeof LetterHeader]),
+  );
+});
+
+test("the figures in the guarantees and in docs/retries.md are the defaults", () => {
+  const defaults = nodeConfig({ dataDir: "unused" });
+  const seconds = (ms: number): string => `${ms / 1_000} s`;
+  const figures = {
+    "docs/guarantees.md": [
+      `${defaults.remember.toLocaleString("en")} ids (\`--remember\`)`,
+      `| 100 | ${Math.floor(defaults.remember / 100 / 3_600)} hours |`,
+      `\`effectSettleMs\` (${seconds(defaults.effectSettleMs)})`,
+      `starts nothing after ${seconds(defaults.leaseMs)}, and aborts its handlers ${seconds(defaults.isolationGraceMs)} later`,
+    ],
+    "docs/retries.md": [
+      `${defaults.attemptsMax} attempts (\`attemptsMax\`)`,
+      `${defaults.retryBackoffMs} ms (\`retryBackoffMs\`)`,
+      `${seconds(defaults.retryBackoffMaxMs)} (\`retryBackoffMaxMs\`)`,
+      `${seconds(defaults.retryInPlaceMs)} (\`--retry-in-place-ms\`)`,
+      `${seconds(defaults.handlerTimeoutMs)} (\`handlerTimeoutMs\`)`,
+      `${seconds(defaults.abortGraceMs)} later (\`abortGraceMs\`)`,
+      `${defaults.hangMaxMs / 60_000} minutes (\`--hang-max-ms\`)`,
+      `${defaults.unknownMax} runs (\`--unknown-max\`)`,
+    ],
+  };
+  for (const [page, phrases] of Object.entries(figures)) {
+    const text = read(page).replace(/\s+/g, " ");
+    expect(phrases.filter((phrase) => !text.includes(phrase))).toEqual([]);
+  }
+});
