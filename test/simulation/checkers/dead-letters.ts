@@ -70,7 +70,7 @@ export function hopelessTasksDie(world: World): Observer {
   /** A dead letter that is sent back has all its attempts again. */
   const records = new Map<string, number>();
   let isDisturbed = false;
-  /** A topic that begins to fail gives attempts back, and a node that gives up forgets the excuses of its tasks. */
+  /** When a topic begins to fail, attempts are given back. So they are repeated without an excuse. */
   let givenBackAt = -Infinity;
   const isHopeless = (): boolean => {
     const { trouble, hasCheck, checkIsTruthful, onUnknown } = world.settings;
@@ -80,7 +80,8 @@ export function hopelessTasksDie(world: World): Observer {
   const judge = (taskId: string): void => {
     const runs = world.runsByTask.get(taskId)!;
     const { attempt } = runs.at(-1)!;
-    const repeated = runs.slice(runs.findLastIndex((run) => run.attempt !== attempt) + 1, -1);
+    const last = runs.findLastIndex((run, i) => run.attempt !== attempt || changesProcess(run, runs[i + 1]));
+    const repeated = runs.slice(last + 1, -1);
     const excused = repeated.filter(({ startedAt }) => startedAt > givenBackAt);
     if (excused.length === 0) return;
     const ms = excused.at(-1)!.endedAt - excused[0]!.endedAt;
@@ -94,7 +95,6 @@ export function hopelessTasksDie(world: World): Observer {
     },
     onHistory(event) {
       if (event.type === "fault") isDisturbed = true;
-      else if (event.type === "process" && event.what === "exited") givenBackAt = world.now;
       else if (event.type === "produced" && event.isTroubled) {
         open.add(event.taskId);
         records.set(event.taskId, (records.get(event.taskId) ?? 0) + 1);
@@ -107,4 +107,9 @@ export function hopelessTasksDie(world: World): Observer {
         violated("V8", `at rest, ${alive.length} tasks that always fail are not dead: ${alive.slice(0, 5).join(", ")}`);
     },
   };
+}
+
+/** Until a task moves to `<topic>.later`, only its process knows its excuses (R23). */
+function changesProcess(run: Run, next: Run | undefined): boolean {
+  return next !== undefined && next.pid !== run.pid && next.partition === run.partition && next.offset === run.offset;
 }
