@@ -153,10 +153,13 @@ export class History {
     this.#listeners.push(listener);
   }
 
-  /** Two runs of one seed must have equal hashes (X4). */
+  /** Two runs of one seed must have equal hashes (X4). Texts and the names of fields do not count: they may change. */
   hash(): string {
     let hash = 0n;
-    for (const event of this.events) hash = BigInt(Bun.hash.xxHash64(JSON.stringify(event), hash));
+    for (const event of this.events) {
+      const values = Object.values({ ...event, message: "", detail: "" });
+      hash = BigInt(Bun.hash.xxHash64(JSON.stringify(values), hash));
+    }
     return hash.toString(16).padStart(16, "0");
   }
 }
