@@ -111,5 +111,5 @@ export function hopelessTasksDie(world: World): Observer {
 
 /** Until a task moves to `<topic>.later`, only its process knows its excuses (R23). */
 function changesProcess(run: Run, next: Run | undefined): boolean {
-  return next !== undefined && next.pid !== run.pid && next.partition === run.partition && next.offset === run.offset;
+  return next !== undefined && next.pid !== run.pid && !next.hasWaited;
 }
