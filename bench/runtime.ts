@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { nodeConfig } from "../src/config/node-config.ts";
-import { resolveTasks } from "../src/execution/resolve.ts";
+import { resolveTasks } from "../src/tasks/resolve.ts";
 import { createLogger } from "../src/ops/log.ts";
 import { runtimeOptions } from "../src/runtime/node.ts";
 import type { RuntimeOptions } from "../src/runtime/options.ts";

@@ -4,7 +4,7 @@
  */
 import { join } from "node:path";
 
-const FOLDER = join(import.meta.dir, "..", "src", "execution");
+const FOLDER = join(import.meta.dir, "..", "src", "execution", "watchdog");
 export const THREAD = join(FOLDER, "watchdog-thread.txt");
 
 export async function threadText(): Promise<string> {

@@ -1,8 +1,8 @@
 /** The exports for task modules. They load no code of a node, so task modules can be tested in any test runner. */
-export { ConfigurationError, VouchError, type ErrorCode } from "./errors.ts";
-export type { CheckAnswer } from "./core/events.ts";
-export type { OnUnknown } from "./core/settings.ts";
-export type { OwnRecord as TaskRecord } from "./execution/own-record.ts";
+export { ConfigurationError, VouchError, type ErrorCode } from "./support/errors.ts";
+export type { CheckAnswer } from "./core/protocol/events.ts";
+export type { OnUnknown } from "./core/protocol/settings.ts";
+export type { OwnRecord as TaskRecord } from "./api/own-record.ts";
 export {
   defineTasks,
   type Task,
@@ -11,6 +11,6 @@ export {
   type TaskIdRule,
   type TaskLogger,
   type Tasks,
-} from "./execution/define.ts";
-export { FailedForGood, NothingHappened, OutcomeUnknown } from "./execution/outcome-errors.ts";
-export { FencingToken } from "./execution/fencing-token.ts";
+} from "./api/define.ts";
+export { FailedForGood, NothingHappened, OutcomeUnknown } from "./api/outcome-errors.ts";
+export { FencingToken } from "./api/fencing-token.ts";

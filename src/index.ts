@@ -1,7 +1,7 @@
 import { nodeConfig } from "./config/node-config.ts";
 import type { NodeOptions } from "./config/node-options.ts";
-import type { TaskLogger, Tasks } from "./execution/define.ts";
-import { resolveTasks } from "./execution/resolve.ts";
+import type { TaskLogger, Tasks } from "./api/define.ts";
+import { resolveTasks } from "./tasks/resolve.ts";
 import { loggerTo, standardLogger } from "./ops/log.ts";
 import { startNode as startRuntimeNode } from "./runtime/node.ts";
 import type { RunningNode } from "./runtime/running-node.ts";

@@ -1,75 +1,71 @@
 /** Rules for the source tree. To allow a new import between folders, add it to `ROOMS`. */
 import { describe, expect, test } from "bun:test";
 import { Glob } from "bun";
+import { readdirSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { newCounters } from "../src/core/counters.ts";
 
 const ROOT = join(import.meta.dir, "..");
 const LINES_MAX = 400;
+const ENTRIES_MAX = 16;
 const COUNTERS = new Set(Object.keys(newCounters()));
 
 /**
  * What each folder or file may import. If several entries match a file, the longest path counts. All but the core
- * may import `src/support`.
+ * and `native-ish` may import `src/support`.
  */
 const ROOMS: Readonly<Record<string, readonly string[]>> = {
   "node.ts": ["src/cli", "src/index.ts"],
   "native-ish/bloom": [],
   "native-ish/crc32c.ts": [],
   "native-ish": ["native-ish/bloom"],
-  "src/errors.ts": [],
   "src/support": [],
-  "src/boot-clock.ts": [],
-  "src/repeats.ts": [],
-  "src/waiting.ts": [],
-  "src/definitions.ts": ["src/core", "src/errors.ts", "src/execution"],
-  "src/outside-bun.ts": ["src/definitions.ts", "src/errors.ts"],
+  "src/definitions.ts": ["src/api", "src/core"],
+  "src/outside-bun.ts": ["src/definitions.ts"],
   "src/core": ["native-ish/bloom"],
-  "src/config": ["src/core", "src/errors.ts"],
-  "src/wire": ["src/core", "src/errors.ts"],
-  "src/links": ["src/core", "src/errors.ts", "src/wire"],
+  "src/config": ["src/core"],
+  "src/wire": ["src/core"],
+  "src/links": ["src/core", "src/wire"],
   "src/task-log": [],
-  "src/task-log/kafka": ["native-ish/crc32c.ts", "src/errors.ts", "src/task-log", "src/waiting.ts"],
-  "src/coordinator": ["src/errors.ts"],
-  "src/coordinator/zookeeper": ["src/boot-clock.ts", "src/errors.ts", "src/coordinator", "src/waiting.ts"],
-  "src/embedded": ["src/boot-clock.ts", "src/coordinator", "src/errors.ts", "src/task-log", "src/waiting.ts"],
-  "src/execution": ["src/core", "src/errors.ts", "src/repeats.ts", "src/task-log"],
-  "src/inspect": ["src/coordinator", "src/core", "src/errors.ts"],
-  "src/ops": ["src/config", "src/core", "src/errors.ts", "src/inspect"],
+  "src/task-log/kafka": ["native-ish/crc32c.ts", "src/task-log"],
+  "src/coordinator": [],
+  "src/coordinator/zookeeper": ["src/coordinator"],
+  "src/embedded": ["src/coordinator", "src/task-log"],
+  "src/api": ["src/core", "src/task-log"],
+  "src/tasks": ["src/api", "src/core", "src/task-log"],
+  "src/execution": ["src/api", "src/core", "src/task-log", "src/tasks"],
+  "src/inspect": ["src/coordinator", "src/core"],
+  "src/ops": ["src/config", "src/core", "src/inspect"],
   "src/runtime": [
     "native-ish",
     "package.json",
+    "src/api",
     "src/config",
-    "src/boot-clock.ts",
     "src/coordinator",
-    "src/coordinator/zookeeper",
     "src/core",
-    "src/errors.ts",
     "src/execution",
     "src/inspect",
     "src/links",
     "src/ops",
-    "src/repeats.ts",
     "src/task-log",
+    "src/tasks",
+    "src/wire",
+    "src/coordinator/zookeeper",
     "src/embedded",
     "src/task-log/kafka",
-    "src/waiting.ts",
-    "src/wire",
   ],
   "src/cli": [
     "package.json",
+    "src/api",
     "src/config",
     "src/core",
-    "src/errors.ts",
-    "src/execution",
     "src/inspect",
     "src/ops",
-    "src/repeats.ts",
     "src/runtime",
     "src/task-log",
-    "src/waiting.ts",
+    "src/tasks",
   ],
-  "src/index.ts": ["src/config", "src/definitions.ts", "src/execution", "src/ops", "src/runtime"],
+  "src/index.ts": ["src/api", "src/config", "src/definitions.ts", "src/ops", "src/runtime", "src/tasks"],
 };
 
 const NOT_IN_THE_CORE = ["async", "await", "process.", "Bun.", "Date.now", "Math.random"];
@@ -100,7 +96,7 @@ function roomOf(path: string): string {
 function mayImport(from: string, to: string): boolean {
   const target = roomOf(to);
   if (roomOf(from) === target) return true;
-  if (target === "src/support") return roomOf(from) !== "src/core";
+  if (target === "src/support") return !/^(src\/core|native-ish)/.test(from);
   const allowed = ROOMS[roomOf(from)] ?? [];
   return allowed.includes(target) || (target === "native-ish/bloom" && allowed.includes("native-ish"));
 }
@@ -190,6 +186,16 @@ test(`no file of src or native-ish has more than ${LINES_MAX} lines`, async () =
   expect(long.map(([path]) => path)).toEqual([]);
 });
 
+test(`no folder of src has more than ${ENTRIES_MAX} entries, besides the package's entry points`, () => {
+  const entryPoints = ["index.ts", "definitions.ts", "outside-bun.ts"].map((name) => `src/${name}`);
+  const paths = readdirSync(join(ROOT, "src"), { recursive: true, encoding: "utf8" }).map((path) => `src/${path}`);
+  const folders = Map.groupBy(
+    paths.filter((path) => !entryPoints.includes(path)),
+    (path) => dirname(path),
+  );
+  expect([...folders].filter(([, entries]) => entries.length > ENTRIES_MAX).map(([folder]) => folder)).toEqual([]);
+});
+
 function writtenFields(code: string): string[] {
   const after = code.matchAll(/([\w)\]]+)!?\.(\w+)(?:\[[^\]]*\])?!?(?:\+\+|--| (?:[-+*|&]|\?\?|\|\|)?= )/g);
   const before = code.matchAll(/(?:\+\+|--)(?:\w+\.)*(\w+)\.(\w+)/g);
@@ -242,7 +248,7 @@ describe("these tests can fail", () => {
     expect(mayImport("src/core/node.ts", "native-ish/key-hash.ts")).toBe(false);
     expect(mayImport("src/core/node.ts", "src/wire/codec.ts")).toBe(false);
     expect(mayImport("src/task-log/task-log.ts", "src/task-log/kafka/index.ts")).toBe(false);
-    expect(mayImport("native-ish/bloom.ts", "src/errors.ts")).toBe(false);
+    expect(mayImport("native-ish/bloom.ts", "src/support/errors.ts")).toBe(false);
     expect(
       cyclesIn(
         new Map([

@@ -1,7 +1,7 @@
 import { afterEach, expect, setSystemTime, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { BootClock, READ_MAX_MS } from "../src/boot-clock.ts";
+import { BootClock, READ_MAX_MS } from "../src/support/boot-clock.ts";
 
 /** /proc/uptime counts hundredths of a second. */
 const RESOLUTION_MS = 10;
@@ -50,7 +50,7 @@ test("a jump of the wall clock does not change the clock's time", () => {
 });
 
 test("two processes read the same time", () => {
-  const module = fileURLToPath(new URL("../src/boot-clock.ts", import.meta.url));
+  const module = fileURLToPath(new URL("../src/support/boot-clock.ts", import.meta.url));
   const program = `const { BootClock } = await import(${JSON.stringify(module)}); console.log(new BootClock().nowMs());`;
   const clock = new BootClock();
   const before = clock.nowMs();

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { classOf, describeError, toError } from "../src/errors.ts";
+import { classOf, describeError, toError } from "../src/support/errors.ts";
 
 const no = (): never => {
   throw new Error("no");

@@ -96,7 +96,7 @@ test("the task module loads in a folder with only a node's files, and its check 
       return new Response(null, { status: booked.has(reference) ? 200 : 404 });
     } });
     process.env.PROVIDER_URL = provider.url.origin;
-    const { loadTaskModules } = await import("./src/execution/load.ts");
+    const { loadTaskModules } = await import("./src/tasks/load.ts");
     const [type] = await loadTaskModules(["payments.ts"]);
     const task = { id: "p-1", reference: "payments/p-1", payload: { account: "a", cents: 1 } };
     const context = { signal: new AbortController().signal, token: "1-1" };

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { Repeats } from "../src/repeats.ts";
+import { Repeats } from "../src/support/repeats.ts";
 
 function make(): { pass: (text: string) => number | null; wait: (ms: number) => void } {
   let now = 0;

@@ -1,9 +1,9 @@
 import { ms, offByDefault, option } from "../config/option.ts";
 import { nodeOptions } from "../config/option-table.ts";
 import { text } from "../config/option-types.ts";
-import { VouchError } from "../errors.ts";
-import { Repeats } from "../repeats.ts";
-import { openCoordinator, warnOfUnusedDataDir } from "../runtime/servers.ts";
+import { VouchError } from "../support/errors.ts";
+import { Repeats } from "../support/repeats.ts";
+import { openCoordinator, warnOfUnusedDataDir } from "../runtime/start/backends.ts";
 import { escapeText } from "../support/escape.ts";
 
 const GROUP = "Whom to ask";

@@ -1,7 +1,7 @@
 /** The command line: finds the command, shows help, and turns errors into exit codes. */
 import packageJson from "../../package.json" with { type: "json" };
 import { closest } from "../config/flags.ts";
-import { ConfigurationError, describeError, listed, TaskModuleError, VouchError } from "../errors.ts";
+import { ConfigurationError, describeError, listed, TaskModuleError, VouchError } from "../support/errors.ts";
 import { columns, wrap } from "../inspect/layout.ts";
 import { escapeText } from "../support/escape.ts";
 import type { CliContext, Command } from "./command.ts";

@@ -1,8 +1,8 @@
-import { VouchError } from "../errors.ts";
+import { VouchError } from "../support/errors.ts";
 import { End, wordOf } from "../core/journal/ends.ts";
 import { askUrlFor } from "../inspect/ask.ts";
 import { byTime, type HistoryPage, type HistoryPlace, historyPath, type HistoryQuestion } from "../inspect/history.ts";
-import { isSecondHand, type TaskEnd } from "../inspect/task-end.ts";
+import { isSecondHand, type TaskEnd } from "../inspect/task/task-end.ts";
 
 const REMEMBERED_MAX = 100_000;
 const NEWEST_MS = 60_000;

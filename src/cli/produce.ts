@@ -5,13 +5,13 @@ import { bound, offByDefault, option } from "../config/option.ts";
 import { nodeOptions } from "../config/option-table.ts";
 import { integer, moment, momentAhead, text } from "../config/option-types.ts";
 import { saslViolations } from "../config/relations.ts";
-import { ConfigurationError, VouchError } from "../errors.ts";
-import { RUN_AT } from "../execution/later.ts";
+import { ConfigurationError, VouchError } from "../support/errors.ts";
+import { RUN_AT } from "../tasks/later.ts";
 import { escapeText } from "../support/escape.ts";
 import { headerListOf, TOPIC_NAME, type OutgoingRecord, type TaskLog } from "../task-log/task-log.ts";
 import type { CliContext, Command } from "./command.ts";
 import { ExitCode } from "./exit-code.ts";
-import { IMAGE_DATA_DIR, openTaskLog } from "../runtime/servers.ts";
+import { IMAGE_DATA_DIR, openTaskLog } from "../runtime/start/backends.ts";
 import { generatedTasks, inputName, openInput, parseTaskLine } from "./task-lines.ts";
 
 const GROUP = "Tasks";

@@ -1,10 +1,10 @@
 import { writeSync } from "node:fs";
 import { loadNodeConfig } from "../config/node-config.ts";
 import { nodeOptions, type NodeConfig } from "../config/option-table.ts";
-import { describeError, stackOf } from "../errors.ts";
-import type { TaskType } from "../execution/define.ts";
-import { loadTaskModules } from "../execution/load.ts";
-import { resolveTasks } from "../execution/resolve.ts";
+import { describeError, stackOf } from "../support/errors.ts";
+import type { TaskType } from "../api/define.ts";
+import { loadTaskModules } from "../tasks/load.ts";
+import { resolveTasks } from "../tasks/resolve.ts";
 import { type Logger, standardLogger } from "../ops/log.ts";
 import { type RunningNode, startNode } from "../runtime/node.ts";
 import type { CliContext, Command } from "./command.ts";

@@ -1,6 +1,6 @@
 import { loadOptions } from "../config/load.ts";
 import { offByDefault } from "../config/option.ts";
-import { ConfigurationError, VouchError } from "../errors.ts";
+import { ConfigurationError, VouchError } from "../support/errors.ts";
 import { askMembers, askUrl, type CellView, cellText } from "../inspect/cell-status.ts";
 import { escapedJson } from "../support/escape.ts";
 import { askOptions, emptyCellText, nowhereToAsk, observeCell } from "./ask-cell.ts";

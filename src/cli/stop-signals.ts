@@ -2,9 +2,9 @@
  * Stops a node when a signal comes. A task module may have signal handlers of its own, which close connections or end the
  * process. Those that it installs while it is loaded run only when the node has finished its tasks.
  */
-import { describeError, stackOf } from "../errors.ts";
+import { describeError, stackOf } from "../support/errors.ts";
 import type { Logger } from "../ops/log.ts";
-import { endsWithin } from "../waiting.ts";
+import { endsWithin } from "../support/waiting.ts";
 import { ExitCode } from "./exit-code.ts";
 
 /** A supervisor and npm may both forward the same signal. So a second signal within this time is ignored. */

@@ -1,5 +1,5 @@
 import { createReadStream } from "node:fs";
-import { describeError, VouchError } from "../errors.ts";
+import { describeError, VouchError } from "../support/errors.ts";
 import { notUtf8, utf8Of, withoutByteOrderMark } from "../support/utf8.ts";
 import type { OutgoingRecord } from "../task-log/task-log.ts";
 

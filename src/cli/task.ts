@@ -1,11 +1,11 @@
 import { loadOptions } from "../config/load.ts";
 import { option } from "../config/option.ts";
 import { text } from "../config/option-types.ts";
-import { ConfigurationError } from "../errors.ts";
+import { ConfigurationError } from "../support/errors.ts";
 import { askMembersFor, askUrlFor, type NodeReply } from "../inspect/ask.ts";
-import type { NodeTaskAnswer, TaskMemberAnswer, TaskQuestion, TaskReport } from "../inspect/task-answer.ts";
-import { mergeTask } from "../inspect/task-merge.ts";
-import { reportText } from "../inspect/task-text.ts";
+import type { NodeTaskAnswer, TaskMemberAnswer, TaskQuestion, TaskReport } from "../inspect/task/task-answer.ts";
+import { mergeTask } from "../inspect/task/task-merge.ts";
+import { reportText } from "../inspect/task/task-text.ts";
 import { escapedJson, escapeText } from "../support/escape.ts";
 import { askOptions, emptyCellText, nowhereToAsk, observeCell } from "./ask-cell.ts";
 import type { CliContext, Command } from "./command.ts";

@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { describeError } from "../errors.ts";
+import { describeError } from "../support/errors.ts";
 import { utf8Of } from "../support/utf8.ts";
 import { isExactArgument, NOT_UTF8 } from "./exact-text.ts";
 import { environmentName, flagName, type OptionTable } from "./option.ts";

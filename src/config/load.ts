@@ -4,7 +4,7 @@
  */
 import { isUtf8 } from "node:buffer";
 import { readFileSync } from "node:fs";
-import { describeError } from "../errors.ts";
+import { describeError } from "../support/errors.ts";
 import { isUtf16, notUtf8, utf8Of } from "../support/utf8.ts";
 import { isExactVariable, NOT_UTF8 } from "./exact-text.ts";
 import { closest, type Raw, type RawByKey, readFlags, readSecretFile } from "./flags.ts";

@@ -1,6 +1,6 @@
 import { hostname } from "node:os";
-import { LIMITS, type CoreSettings, type TopicSettings } from "../core/settings.ts";
-import { ConfigurationError } from "../errors.ts";
+import { LIMITS, type CoreSettings, type TopicSettings } from "../core/protocol/settings.ts";
+import { ConfigurationError } from "../support/errors.ts";
 import { loadOptions, type Sources } from "./load.ts";
 import { flagName } from "./option.ts";
 import type { Address } from "./option-types.ts";

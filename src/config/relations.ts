@@ -1,7 +1,7 @@
 /** Relations between options: the times that keep a cell safe (R12, R17), and options that need each other. */
 import { idIndexBytes, SEGMENTS_FULL } from "../core/journal/id-index.ts";
-import { filterBounds } from "../core/replication/filter-size.ts";
-import { type FilterSettings, quarantineMs } from "../core/settings.ts";
+import { filterBounds } from "../core/replica/filter-size.ts";
+import { type FilterSettings, quarantineMs } from "../core/protocol/settings.ts";
 import { type NodeConfig, nodeOptions } from "./option-table.ts";
 import { formatAddress } from "./option-types.ts";
 

@@ -2,7 +2,7 @@
  * The records of a cell, as JSON. Another process or a person may have written a record. So every decoder checks the
  * whole shape, and returns null if the shape is wrong.
  */
-import { NewerFormatError, VouchError } from "../errors.ts";
+import { NewerFormatError, VouchError } from "../support/errors.ts";
 import type {
   CellTopic,
   CopiesRecord,

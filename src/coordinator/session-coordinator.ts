@@ -2,7 +2,7 @@
  * The part that the ZooKeeper and the embedded coordinator share. When the session in which a node won an election is
  * lost, the node stops leading.
  */
-import { VouchError } from "../errors.ts";
+import { VouchError } from "../support/errors.ts";
 import type {
   CellView,
   Coordinator,

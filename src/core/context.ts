@@ -1,10 +1,10 @@
-import type { AlarmCode, CoreEffect } from "./effects.ts";
-import type { Incarnation, PartitionId } from "./identity.ts";
+import type { AlarmCode, CoreEffect } from "./protocol/effects.ts";
+import type { Incarnation, PartitionId } from "./protocol/identity.ts";
 import type { FirstRun } from "./journal/rows.ts";
-import { inFrames } from "./message-size.ts";
-import type { PeerMessage } from "./messages.ts";
-import { logPlace, partitionOf, topicIndexOf } from "./identity.ts";
-import type { CoreSettings, TopicSettings } from "./settings.ts";
+import { inFrames } from "./protocol/message-size.ts";
+import type { PeerMessage } from "./protocol/messages.ts";
+import { logPlace, partitionOf, topicIndexOf } from "./protocol/identity.ts";
+import type { CoreSettings, TopicSettings } from "./protocol/settings.ts";
 import {
   newCounters,
   newSettled,

@@ -1,5 +1,5 @@
 /** R22: decides when a draining node may stop. */
-import type { CoreSettings } from "./settings.ts";
+import type { CoreSettings } from "./protocol/settings.ts";
 
 export interface DrainProgress {
   readonly waitedMs: number;

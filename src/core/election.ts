@@ -1,6 +1,6 @@
 import type { Context } from "./context.ts";
-import type { InSyncState } from "./events.ts";
-import type { Incarnation } from "./identity.ts";
+import type { InSyncState } from "./protocol/events.ts";
+import type { Incarnation } from "./protocol/identity.ts";
 
 const COMPETE_AGAIN_MS = 500;
 const RESIGN_AGAIN_MS = 1_000;

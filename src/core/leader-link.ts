@@ -1,9 +1,9 @@
 import type { Context } from "./context.ts";
-import type { Incarnation } from "./identity.ts";
+import type { Incarnation } from "./protocol/identity.ts";
 import type { Member } from "./member/member.ts";
-import type { DeltaMessage, PeerMessage, StateChunkMessage, StateRequestMessage } from "./messages.ts";
-import type { Replica } from "./replication/replica.ts";
-import { StateGiver } from "./replication/state-giver.ts";
+import type { DeltaMessage, PeerMessage, StateChunkMessage, StateRequestMessage } from "./protocol/messages.ts";
+import type { Replica } from "./replica/replica.ts";
+import { StateGiver } from "./replica/state-giver.ts";
 
 const REDIAL_MS = 100;
 const REDIAL_MAX_MS = 2_000;

@@ -1,20 +1,20 @@
 /** The core of one node. It does no I/O and reads no clock: the same events and times always give the same effects. */
-import { SELF } from "./replication/peer.ts";
+import { SELF } from "./leader/replication/peer.ts";
 import { Context } from "./context.ts";
-import type { CoreEffect, Role } from "./effects.ts";
-import type { CoreEvent } from "./events.ts";
-import { nodeIdOf, type Incarnation } from "./identity.ts";
+import type { CoreEffect, Role } from "./protocol/effects.ts";
+import type { CoreEvent } from "./protocol/events.ts";
+import { nodeIdOf, type Incarnation } from "./protocol/identity.ts";
 import { mayStop } from "./drain.ts";
 import { Election, type NamedLeader } from "./election.ts";
 import { LeaderLink } from "./leader-link.ts";
-import { hasSuccessor, isNeeded } from "./leader-drain.ts";
-import { Leader } from "./leader.ts";
+import { hasSuccessor, isNeeded } from "./leader/leader-drain.ts";
+import { Leader } from "./leader/leader.ts";
 import { Member } from "./member/member.ts";
-import { highestEpoch } from "./member/metadata.ts";
-import type { PeerMessage, RefusedMessage } from "./messages.ts";
-import { ProvenDeaths } from "./replication/quarantine.ts";
-import { Replica } from "./replication/replica.ts";
-import type { CoreSettings } from "./settings.ts";
+import { highestEpoch } from "./member/commits/metadata.ts";
+import type { PeerMessage, RefusedMessage } from "./protocol/messages.ts";
+import { ProvenDeaths } from "./leader/replication/quarantine.ts";
+import { Replica } from "./replica/replica.ts";
+import type { CoreSettings } from "./protocol/settings.ts";
 /** A leader also sends messages to itself. More rounds than this in one step would mean an endless loop. */
 const LOOP_MAX = 1_000;
 /**

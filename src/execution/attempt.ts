@@ -1,9 +1,9 @@
-import { logPlace, partitionOf } from "../core/identity.ts";
-import { CUT_OFF } from "../core/effects.ts";
-import { describeError, stackOf } from "../errors.ts";
+import { logPlace, partitionOf } from "../core/protocol/identity.ts";
+import { CUT_OFF } from "../core/protocol/effects.ts";
+import { describeError, stackOf } from "../support/errors.ts";
 import { clockedController, type Clocked } from "./clocked-signal.ts";
-import type { TaskContext, TaskLogger, TaskType } from "./define.ts";
-import { FencingToken } from "./fencing-token.ts";
+import type { TaskContext, TaskLogger, TaskType } from "../api/define.ts";
+import { FencingToken } from "../api/fencing-token.ts";
 
 export type LogFields = Readonly<Record<string, unknown>>;
 export type RunnerLog = (level: "info" | "warn" | "error", message: string, fields: LogFields) => void;

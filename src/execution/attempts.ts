@@ -1,18 +1,18 @@
 /** Calls handlers and turns the end of each call into an outcome (R23). */
-import { Outcome, type ServiceTrouble } from "../core/events.ts";
-import { type PartitionId, logPlace, partitionOf, topicIndexOf } from "../core/identity.ts";
-import { describeError, stackOf } from "../errors.ts";
+import { Outcome, type ServiceTrouble } from "../core/protocol/events.ts";
+import { type PartitionId, logPlace, partitionOf, topicIndexOf } from "../core/protocol/identity.ts";
+import { describeError, stackOf } from "../support/errors.ts";
 import type { TaskRecord } from "../task-log/task-log.ts";
 import type { Attempt, AttemptHost, RunnerLog } from "./attempt.ts";
-import { decodeJson } from "./decode-json.ts";
-import type { Task, TaskType } from "./define.ts";
+import { decodeJson } from "../tasks/decode-json.ts";
+import type { Task, TaskType } from "../api/define.ts";
 import type { FailureLog } from "./failure-log.ts";
 import { currentAttempt, type handlerContext } from "./handler-context.ts";
-import { endOf, isFailedForGood, OUTAGE, troubleOf } from "./outcome-errors.ts";
+import { endOf, isFailedForGood, OUTAGE, troubleOf } from "../api/outcome-errors.ts";
 import type { Outbox } from "./outbox.ts";
 import { failureOf } from "./returned.ts";
-import { PENDING, valueNow, whenSettled } from "./settled.ts";
-import { InvalidRecord, type TaskMaker } from "./task.ts";
+import { PENDING, valueNow, whenSettled } from "../support/settled.ts";
+import { InvalidRecord, type TaskMaker } from "../tasks/task.ts";
 
 export interface AttemptCounters {
   started: number;

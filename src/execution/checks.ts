@@ -2,18 +2,18 @@
  * Runs the user's checks. Each check gives exactly one answer: an error, a time-out or an invalid value counts as
  * "none". A check that goes on after its time limit is overdue: it keeps a slot until it ends (R21).
  */
-import type { CoreEffect } from "../core/effects.ts";
-import type { CheckResult } from "../core/events.ts";
-import { logPlace, partitionOf, type PartitionId } from "../core/identity.ts";
+import type { CoreEffect } from "../core/protocol/effects.ts";
+import type { CheckResult } from "../core/protocol/events.ts";
+import { logPlace, partitionOf, type PartitionId } from "../core/protocol/identity.ts";
 import type { TaskRecord } from "../task-log/task-log.ts";
 import { Attempt, type AttemptHost } from "./attempt.ts";
 import type { Hanging } from "./attempts.ts";
-import type { Task, TaskType } from "./define.ts";
+import type { Task, TaskType } from "../api/define.ts";
 import type { FailureLog } from "./failure-log.ts";
 import type { handlerContext } from "./handler-context.ts";
 import type { Outbox } from "./outbox.ts";
-import { mayBePromise, whenSettled } from "./settled.ts";
-import { InvalidRecord, type TaskMaker } from "./task.ts";
+import { mayBePromise, whenSettled } from "../support/settled.ts";
+import { InvalidRecord, type TaskMaker } from "../tasks/task.ts";
 
 export type CheckEffect = Extract<CoreEffect, { type: "check" }>;
 

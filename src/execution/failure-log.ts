@@ -2,11 +2,11 @@
  * Logs the errors of tasks, and keeps them for the headers of dead letters. Repeats are logged only every ten seconds,
  * because a service that is down fails every task.
  */
-import type { PartitionId } from "../core/identity.ts";
-import { classOf, describeError, stackOf } from "../errors.ts";
-import { Repeats } from "../repeats.ts";
+import type { PartitionId } from "../core/protocol/identity.ts";
+import { classOf, describeError, stackOf } from "../support/errors.ts";
+import { Repeats } from "../support/repeats.ts";
 import type { LogFields, RunnerLog } from "./attempt.ts";
-import type { TaskError } from "./letter.ts";
+import type { TaskError } from "../tasks/letter.ts";
 
 const REMEMBERED_MAX = 2_000;
 const ERROR_LENGTH_MAX = 500;

@@ -4,7 +4,7 @@
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { Attempt } from "./attempt.ts";
-import type { Task, TaskContext } from "./define.ts";
+import type { Task, TaskContext } from "../api/define.ts";
 
 const current = new AsyncLocalStorage<Attempt>();
 

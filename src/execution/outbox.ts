@@ -1,5 +1,5 @@
-import type { CheckResult, Outcome, ServiceTrouble } from "../core/events.ts";
-import type { PartitionId } from "../core/identity.ts";
+import type { CheckResult, Outcome, ServiceTrouble } from "../core/protocol/events.ts";
+import type { PartitionId } from "../core/protocol/identity.ts";
 
 const CAPACITY_FIRST = 64;
 

@@ -8,24 +8,24 @@
  * - A signal reads as aborted as soon as another node may run the task, even if timers are late (R12).
  */
 import assert from "node:assert/strict";
-import type { CoreEffect } from "../core/effects.ts";
-import type { Place } from "../core/events.ts";
-import { isLater, LATER_FROM, logPlace, partitionOf, type PartitionId } from "../core/identity.ts";
+import type { CoreEffect } from "../core/protocol/effects.ts";
+import type { Place } from "../core/protocol/events.ts";
+import { isLater, LATER_FROM, logPlace, partitionOf, type PartitionId } from "../core/protocol/identity.ts";
 import type { TaskProducer, TaskRecord } from "../task-log/task-log.ts";
 import { Attempt, type RunnerLog } from "./attempt.ts";
 import { type AttemptCounters, Attempts, type Hanging } from "./attempts.ts";
-import { checkedHeader } from "./checked.ts";
+import { checkedHeader } from "../tasks/checked.ts";
 import { type CheckCounters, type CheckEffect, type CheckOptions, Checks } from "./checks.ts";
-import type { TaskType } from "./define.ts";
+import type { TaskType } from "../api/define.ts";
 import { FailureLog } from "./failure-log.ts";
 import { handlerContext } from "./handler-context.ts";
-import { DueRecord, waitingOf } from "./later.ts";
-import type { LetterContent, TaskError } from "./letter.ts";
+import { DueRecord, waitingOf } from "../tasks/later.ts";
+import type { LetterContent, TaskError } from "../tasks/letter.ts";
 import { Outbox, type OutboxHandlers } from "./outbox.ts";
-import { decisionOf, sentBackOf } from "./sent-back.ts";
+import { decisionOf, sentBackOf } from "../tasks/sent-back.ts";
 import { conflictHeaders, describeSetAside, type SetAsideRequest, SetAsideWriter } from "./set-aside.ts";
-import { TaskMakers } from "./task.ts";
-import type { WorkGuard } from "./watchdog.ts";
+import { TaskMakers } from "../tasks/task.ts";
+import type { WorkGuard } from "./watchdog/watchdog.ts";
 
 export type { CheckEffect };
 export type ExecuteEffect = Extract<CoreEffect, { type: "execute" }>;

@@ -2,14 +2,14 @@
  * Writes letters to the topics for dead and parked records. If a write is not acknowledged, it is repeated. So a topic
  * can have a letter twice, with the same `vouch-origin`.
  */
-import type { PayloadConflict } from "../core/effects.ts";
+import type { PayloadConflict } from "../core/protocol/effects.ts";
 import type { LetterKind } from "../core/journal/ends.ts";
-import { type PartitionId, logPlace, partitionOf } from "../core/identity.ts";
-import { describeError, mayBeOneRecord } from "../errors.ts";
+import { type PartitionId, logPlace, partitionOf } from "../core/protocol/identity.ts";
+import { describeError, mayBeOneRecord } from "../support/errors.ts";
 import type { OutgoingRecord, TaskProducer } from "../task-log/task-log.ts";
 import type { RunnerLog } from "./attempt.ts";
-import { batchesByDueTime, toLater, type Waiting } from "./later.ts";
-import { type LetterConflict, type LetterContent, letterOf } from "./letter.ts";
+import { batchesByDueTime, toLater, type Waiting } from "../tasks/later.ts";
+import { type LetterConflict, type LetterContent, letterOf } from "../tasks/letter.ts";
 
 const BATCH_RECORDS_MAX = 200;
 const BATCH_BYTES_MAX = 512 * 1_024;

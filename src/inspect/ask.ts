@@ -1,6 +1,6 @@
 /** Asks nodes over HTTP. A failure becomes an answer with an `error`, never an exception. */
 import type { MemberInfo } from "../coordinator/coordinator.ts";
-import { describeError } from "../errors.ts";
+import { describeError } from "../support/errors.ts";
 
 export interface NodeReply {
   readonly nodeId: string;

@@ -11,7 +11,7 @@ import {
   type PartitionId,
   partitionOf,
   topicIndexOf,
-} from "../core/identity.ts";
+} from "../core/protocol/identity.ts";
 import { askMembersFor, askUrlFor, type NodeReply } from "./ask.ts";
 import type { DropReason } from "../core/counters.ts";
 import { DROP_REASONS, droppedTasks } from "./drop-text.ts";

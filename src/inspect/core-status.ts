@@ -1,12 +1,12 @@
-import { State } from "../core/member/task-life.ts";
-import { SELF } from "../core/replication/peer.ts";
+import { State } from "../core/member/partition/task-life.ts";
+import { SELF } from "../core/leader/replication/peer.ts";
 import type { CoreCounters, DoubtsSettled, TasksDropped } from "../core/counters.ts";
-import type { Role } from "../core/effects.ts";
-import type { Incarnation, PartitionId } from "../core/identity.ts";
-import type { Leader } from "../core/leader.ts";
-import type { ProgressRow } from "../core/messages.ts";
+import type { Role } from "../core/protocol/effects.ts";
+import type { Incarnation, PartitionId } from "../core/protocol/identity.ts";
+import type { Leader } from "../core/leader/leader.ts";
+import type { ProgressRow } from "../core/protocol/messages.ts";
 import type { NodeCore } from "../core/node.ts";
-import { type TopicWait, topicWaits } from "./task-waits.ts";
+import { type TopicWait, topicWaits } from "./task/task-waits.ts";
 
 export interface PartitionStatus {
   readonly pid: PartitionId;

@@ -1,5 +1,5 @@
-import type { CoreEffect } from "../core/effects.ts";
-import { logPlace, partitionOf, topicIndexOf } from "../core/identity.ts";
+import type { CoreEffect } from "../core/protocol/effects.ts";
+import { logPlace, partitionOf, topicIndexOf } from "../core/protocol/identity.ts";
 import type { DropReason } from "../core/counters.ts";
 import type { FirstRun } from "../core/journal/rows.ts";
 import { rangesText } from "./layout.ts";

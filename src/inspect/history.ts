@@ -1,6 +1,6 @@
 /** The question and the answer of `GET /history`. A long answer has several pages. */
 import { parseIsoTime } from "../support/iso-time.ts";
-import { type Outcome, OUTCOMES, type TaskEnd } from "./task-end.ts";
+import { type Outcome, OUTCOMES, type TaskEnd } from "./task/task-end.ts";
 
 export interface HistoryQuestion {
   readonly topic: string; // "" for all topics

@@ -1,4 +1,4 @@
-import { type PartitionId, logPlace, partitionOf, topicIndexOf } from "../core/identity.ts";
+import { type PartitionId, logPlace, partitionOf, topicIndexOf } from "../core/protocol/identity.ts";
 import type { AlarmName, RaisedAlarm } from "./alarm-names.ts";
 import type { CoreStatus } from "./core-status.ts";
 import { ageText, countText } from "./layout.ts";

@@ -1,5 +1,5 @@
 import { isIP } from "node:net";
-import { ConfigurationError, VouchError } from "../errors.ts";
+import { ConfigurationError, VouchError } from "../support/errors.ts";
 
 export interface PeerAddress {
   readonly host: string;

@@ -6,9 +6,9 @@
  */
 import type { Socket, TCPSocketListener } from "bun";
 import assert from "node:assert/strict";
-import { describeError, listenError, VouchError } from "../errors.ts";
-import { incarnationOf } from "../core/identity.ts";
-import type { PeerMessage } from "../core/messages.ts";
+import { describeError, listenError, VouchError } from "../support/errors.ts";
+import { incarnationOf } from "../core/protocol/identity.ts";
+import type { PeerMessage } from "../core/protocol/messages.ts";
 import { type ClockFrame, decodeClock } from "../wire/clock-frame.ts";
 import { decodeMessage } from "../wire/codec.ts";
 import { decodeHello, encodeHello, encodeRefusal } from "../wire/hello.ts";

@@ -1,4 +1,4 @@
-import { LIMITS } from "../core/settings.ts";
+import { LIMITS } from "../core/protocol/settings.ts";
 
 export interface LinkSettings {
   /** Limits the TCP connection and the handshake together. */

@@ -1,5 +1,5 @@
-import type { Incarnation } from "../core/identity.ts";
-import type { PeerMessage } from "../core/messages.ts";
+import type { Incarnation } from "../core/protocol/identity.ts";
+import type { PeerMessage } from "../core/protocol/messages.ts";
 import { type ClockFrame, encodeClock } from "../wire/clock-frame.ts";
 import { MessageEncoder } from "../wire/codec.ts";
 import type { Connection } from "./connection.ts";

@@ -1,11 +1,11 @@
 /** The node's HTTP port. It answers before the node has started, so that a waiting node can say what it waits for. */
 import { isUtf8 } from "node:buffer";
 import { type Address, formatAddress } from "../config/option-types.ts";
-import { describeError, listenError } from "../errors.ts";
+import { describeError, listenError } from "../support/errors.ts";
 import type { NodeMetrics } from "./metrics.ts";
 import { type HistoryPage, type HistoryQuestion, parseHistoryPath } from "../inspect/history.ts";
 import { type NodeStatus, readiness, readinessNotes, startingText } from "../inspect/node-status.ts";
-import type { NodeTaskAnswer, TaskQuestion } from "../inspect/task-answer.ts";
+import type { NodeTaskAnswer, TaskQuestion } from "../inspect/task/task-answer.ts";
 import { escapedJson } from "../support/escape.ts";
 
 export interface HttpOptions {

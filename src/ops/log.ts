@@ -2,7 +2,7 @@
  * Log lines are JSON, or plain text on a terminal. They go to standard error, because standard output has the results
  * of a command.
  */
-import { describeError } from "../errors.ts";
+import { describeError } from "../support/errors.ts";
 import { escapeText } from "../support/escape.ts";
 
 const LEVELS = { debug: 10, info: 20, warn: 30, error: 40 } as const;

@@ -1,4 +1,4 @@
-import type { Role } from "../core/effects.ts";
+import type { Role } from "../core/protocol/effects.ts";
 import type { CoreCounters, DoubtsSettled } from "../core/counters.ts";
 import type { NodeStatus } from "../inspect/node-status.ts";
 

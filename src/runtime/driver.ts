@@ -5,9 +5,9 @@
  * outdated times.
  */
 import assert from "node:assert/strict";
-import type { CoreEffect } from "../core/effects.ts";
-import type { CoreEvent } from "../core/events.ts";
-import { toError } from "../errors.ts";
+import type { CoreEffect } from "../core/protocol/effects.ts";
+import type { CoreEvent } from "../core/protocol/events.ts";
+import { toError } from "../support/errors.ts";
 
 export interface DrivenCore {
   /**

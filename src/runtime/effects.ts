@@ -1,10 +1,10 @@
-import type { CoreEffect } from "../core/effects.ts";
+import type { CoreEffect } from "../core/protocol/effects.ts";
 import type { Runner } from "../execution/runner.ts";
-import type { Consumption } from "./consumption.ts";
-import type { Coordination } from "./coordination.ts";
-import type { DeliveryMarks } from "./copies/delivery-marks.ts";
-import type { Journal } from "./journal.ts";
-import type { Peers } from "./peers.ts";
+import type { Consumption } from "./consumer/consumption.ts";
+import type { Coordination } from "./membership/coordination.ts";
+import type { DeliveryMarks } from "./delay/copies/delivery-marks.ts";
+import type { Journal } from "./journal/journal.ts";
+import type { Peers } from "./membership/peers.ts";
 
 export interface Shell {
   readonly peers: Peers;

@@ -1,8 +1,8 @@
-import type { CoreEvent } from "../core/events.ts";
-import type { PartitionId } from "../core/identity.ts";
-import type { TaskType } from "../execution/define.ts";
+import type { CoreEvent } from "../core/protocol/events.ts";
+import type { PartitionId } from "../core/protocol/identity.ts";
+import type { TaskType } from "../api/define.ts";
 import { Runner } from "../execution/runner.ts";
-import type { WorkGuard } from "../execution/watchdog.ts";
+import type { WorkGuard } from "../execution/watchdog/watchdog.ts";
 import type { TaskProducer, TaskRecord } from "../task-log/task-log.ts";
 import type { RuntimeLog } from "./options.ts";
 

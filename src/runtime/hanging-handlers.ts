@@ -1,6 +1,6 @@
 /** Decides when a node must be restarted because its handlers or checks do not end. */
 import { checksMax } from "../core/member/scheduler/slots.ts";
-import type { CoreSettings } from "../core/settings.ts";
+import type { CoreSettings } from "../core/protocol/settings.ts";
 import type { Hanging } from "../execution/attempts.ts";
 import type { Runner } from "../execution/runner.ts";
 import { ageText } from "../inspect/layout.ts";

@@ -1,4 +1,4 @@
-import type { CoreEvent } from "../core/events.ts";
+import type { CoreEvent } from "../core/protocol/events.ts";
 import { STALL_MS } from "../core/member/scheduler/slow-start.ts";
 
 /**

@@ -1,14 +1,14 @@
 import { randomBytes } from "node:crypto";
 import { retiredOptionWarnings } from "../config/node-config.ts";
 import type { NodeConfig } from "../config/option-table.ts";
-import { readUptimeMs } from "../boot-clock.ts";
-import type { TaskType } from "../execution/define.ts";
+import { readUptimeMs } from "../support/boot-clock.ts";
+import type { TaskType } from "../api/define.ts";
 import { standardLogger, type Logger } from "../ops/log.ts";
-import { assemble, withoutRepeats } from "./assemble.ts";
+import { assemble, withoutRepeats } from "./start/assemble.ts";
 import type { RuntimeLog, RuntimeOptions } from "./options.ts";
-import { ownIdentity, readProcess } from "./process-identity.ts";
+import { ownIdentity, readProcess } from "./membership/process-identity.ts";
 import { startRuntime, type RunningNode } from "./running-node.ts";
-import { openCoordinator, openTaskLog } from "./servers.ts";
+import { openCoordinator, openTaskLog } from "./start/backends.ts";
 
 export { RunningNode, type NodeEnd } from "./running-node.ts";
 

@@ -1,16 +1,16 @@
 import type { CellTopic, Coordinator, ProcessIdentity, TopicRecord } from "../coordinator/coordinator.ts";
-import type { PartitionId } from "../core/identity.ts";
-import type { CoreSettings, TopicSettings } from "../core/settings.ts";
+import type { PartitionId } from "../core/protocol/identity.ts";
+import type { CoreSettings, TopicSettings } from "../core/protocol/settings.ts";
 import type { CoreStatus } from "../inspect/core-status.ts";
-import type { TaskQuery, TaskView } from "../inspect/task-view.ts";
-import type { TaskType } from "../execution/define.ts";
+import type { TaskQuery, TaskView } from "../inspect/task/task-view.ts";
+import type { TaskType } from "../api/define.ts";
 import type { LinkSettings } from "../links/link-settings.ts";
 import type { HealthLimits, HealthLook } from "../ops/health.ts";
 import type { ConsumerOptions, TaskLog } from "../task-log/task-log.ts";
 import type { HelloParameter } from "../wire/hello.ts";
 import type { DrivenCore } from "./driver.ts";
-import type { ProcessState } from "./process-identity.ts";
-import type { Remembered } from "./journal-snapshot.ts";
+import type { ProcessState } from "./membership/process-identity.ts";
+import type { Remembered } from "./journal/journal-snapshot.ts";
 
 export type RuntimeLog = (
   level: "info" | "warn" | "error",

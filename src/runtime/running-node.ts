@@ -4,33 +4,33 @@
  * Guarantees: everything that was opened is closed again, also if the start fails. The watchdog guards as long as any
  * handler may run (R12). Nothing of the node runs when `ended` resolves, so the next node may start in this process.
  */
-import type { CoreEvent } from "../core/events.ts";
-import { incarnationOf, type Incarnation } from "../core/identity.ts";
+import type { CoreEvent } from "../core/protocol/events.ts";
+import { incarnationOf, type Incarnation } from "../core/protocol/identity.ts";
 import type { CoreStatus } from "../inspect/core-status.ts";
-import { describeError, stackOf, toError, VouchError } from "../errors.ts";
+import { describeError, stackOf, toError, VouchError } from "../support/errors.ts";
 import { currentAttempt } from "../execution/handler-context.ts";
 import { dropText } from "../inspect/drop-text.ts";
 import { LoopLag } from "../ops/loop-lag.ts";
 import type { HistoryPage, HistoryQuestion } from "../inspect/history.ts";
 import { partitionName, type NodeStatus } from "../inspect/node-status.ts";
-import type { NodeTaskAnswer, TaskQuestion } from "../inspect/task-answer.ts";
-import type { TaskQuery, TaskView } from "../inspect/task-view.ts";
-import { CellClock } from "./cell-clock.ts";
+import type { NodeTaskAnswer, TaskQuestion } from "../inspect/task/task-answer.ts";
+import type { TaskQuery, TaskView } from "../inspect/task/task-view.ts";
+import { CellClock } from "./delay/cell-clock.ts";
 import { NodeClock } from "./clock.ts";
 import { Driver } from "./driver.ts";
 import { carryOut, type Shell } from "./effects.ts";
 import { hangTexts, whyRestart } from "./hanging-handlers.ts";
 import { killDelayMs } from "./execution-bridge.ts";
 import { senseLoopStalls } from "./loop-stalls.ts";
-import { NodeAlarms } from "./node-alarms.ts";
+import { NodeAlarms } from "./operator/node-alarms.ts";
 import type { RunningCore, RuntimeLog, RuntimeOptions } from "./options.ts";
-import { PartitionNames } from "./partition-names.ts";
-import type { Peers } from "./peers.ts";
-import { openParts, type NodeParts } from "./start-up.ts";
-import { answerAtOnce, answerTask, type InstantAnswer, withRunning } from "./task-query.ts";
-import { WaitNotice } from "./wait-notice.ts";
-import { endsWithin } from "../waiting.ts";
-import { recordClosing } from "./journal-topic.ts";
+import { PartitionNames } from "./topics/partition-names.ts";
+import type { Peers } from "./membership/peers.ts";
+import { openParts, type NodeParts } from "./start/start-up.ts";
+import { answerAtOnce, answerTask, type InstantAnswer, withRunning } from "./operator/task-query.ts";
+import { WaitNotice } from "./start/wait-notice.ts";
+import { endsWithin } from "../support/waiting.ts";
+import { recordClosing } from "./journal/journal-topic.ts";
 
 export interface NodeEnd {
   /** True if the node's handlers ended, the node committed, and it left the group. */

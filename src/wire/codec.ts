@@ -7,7 +7,7 @@
  */
 import { Decoder, Encoder } from "@msgpack/msgpack";
 import assert from "node:assert/strict";
-import type { PeerMessage } from "../core/messages.ts";
+import type { PeerMessage } from "../core/protocol/messages.ts";
 import { text, type Field } from "./fields.ts";
 import { ARRAY_LENGTH_MAX, BULK_BYTES_MAX, DEPTH_MAX, PROTOCOL_VERSION, STRING_BYTES_MAX } from "./limits.ts";
 import { protocolError } from "./protocol-error.ts";

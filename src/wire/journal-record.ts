@@ -2,7 +2,7 @@
 import { Decoder, Encoder } from "@msgpack/msgpack";
 import { End } from "../core/journal/ends.ts";
 import { FIRST_WORDS, type JournalRows } from "../core/journal/rows.ts";
-import { NewerFormatError } from "../errors.ts";
+import { NewerFormatError } from "../support/errors.ts";
 import { type SnapshotEnd, snapshotIn, type SnapshotPart } from "./journal-snapshot.ts";
 
 export const JOURNAL_VERSION = 1;

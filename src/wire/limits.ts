@@ -1,4 +1,4 @@
-import { LIMITS } from "../core/settings.ts";
+import { LIMITS } from "../core/protocol/settings.ts";
 
 /**
  * Raise this number whenever two versions could misread each other's messages or hashes. The handshake compares it

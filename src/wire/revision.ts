@@ -1,4 +1,4 @@
-import type { DoubtPage, PeerMessage } from "../core/messages.ts";
+import type { DoubtPage, PeerMessage } from "../core/protocol/messages.ts";
 
 /** Returns the message as a node of revision 0 can read it. To such a node, a delayed task is dead. */
 export function forRevisionZero(message: PeerMessage): PeerMessage {

@@ -1,7 +1,7 @@
 /**
  * The shape of every peer message on the wire. A message type with a missing or an additional field does not compile.
  */
-import { EPOCH_MAX } from "../core/identity.ts";
+import { EPOCH_MAX } from "../core/protocol/identity.ts";
 import {
   DELAYED_FLAG,
   Earlier,
@@ -30,9 +30,9 @@ import {
   type VerdictBatch,
   type WatermarkRow,
   OpenRun,
-} from "../core/messages.ts";
+} from "../core/protocol/messages.ts";
 import { FIRST_WORDS, type RowsEnd } from "../core/journal/rows.ts";
-import { MAY_RUN_RANGES_MAX } from "../core/member/metadata.ts";
+import { MAY_RUN_RANGES_MAX } from "../core/member/commits/metadata.ts";
 import * as field from "./fields.ts";
 import type { Fields } from "./fields.ts";
 import {

@@ -1,5 +1,5 @@
 import { EffectWriter } from "../../src/cli/demo/effect-record.ts";
-import { defineTasks } from "../../src/execution/define.ts";
+import { defineTasks } from "../../src/api/define.ts";
 import { readSetting } from "../support/cluster-tasks.ts";
 
 const setting = readSetting();

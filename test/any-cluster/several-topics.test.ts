@@ -1,8 +1,8 @@
-import { isLater } from "../../src/core/identity.ts";
+import { isLater } from "../../src/core/protocol/identity.ts";
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { judge } from "../../src/cli/demo/proof.ts";
-import type { TaskReport } from "../../src/inspect/task-answer.ts";
+import type { TaskReport } from "../../src/inspect/task/task-answer.ts";
 import { openKafkaTaskLog } from "../../src/task-log/kafka/index.ts";
 import { type Cluster, withCluster } from "../support/cluster.ts";
 import { vouch } from "../support/vouch-command.ts";

@@ -1,4 +1,4 @@
-import { isLater, partitionOf, topicIndexOf } from "../../src/core/identity.ts";
+import { isLater, partitionOf, topicIndexOf } from "../../src/core/protocol/identity.ts";
 import { defineCase } from "./case.ts";
 import type { CaseCell } from "./cell.ts";
 import { expectAllDone } from "./expectations.ts";

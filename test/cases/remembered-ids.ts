@@ -1,5 +1,5 @@
-import type { TaskReport } from "../../src/inspect/task-answer.ts";
-import type { TaskEnd } from "../../src/inspect/task-end.ts";
+import type { TaskReport } from "../../src/inspect/task/task-answer.ts";
+import type { TaskEnd } from "../../src/inspect/task/task-end.ts";
 import { defineCase } from "./case.ts";
 import type { CaseCell } from "./cell.ts";
 import { expectAllDone } from "./expectations.ts";

@@ -1,6 +1,6 @@
 import { join } from "node:path";
-import { LetterHeader } from "../../src/execution/letter.ts";
-import { VouchError } from "../../src/errors.ts";
+import { LetterHeader } from "../../src/tasks/letter.ts";
+import { VouchError } from "../../src/support/errors.ts";
 import { openEmbeddedTaskLog } from "../../src/embedded/task-log/embedded-task-log.ts";
 import { openKafkaTaskLog } from "../../src/task-log/kafka/index.ts";
 import type { GroupOffset, OutgoingRecord, TaskAdmin, TaskLog, TaskProducer } from "../../src/task-log/task-log.ts";

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { isLater, EPOCH_MAX } from "../../src/core/identity.ts";
+import { isLater, EPOCH_MAX } from "../../src/core/protocol/identity.ts";
 import type { CellView } from "../../src/inspect/cell-status.ts";
 import { TestNode } from "../support/cluster-node.ts";
 import { frame, helloOf, knock, promise, strangerOf } from "../support/raw-peer.ts";

@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from "bun:test";
 import { FIRST_PAGE, type HistoryPage, type HistoryQuestion, parseHistoryPath } from "../../src/inspect/history.ts";
-import { outcomeOf, type TaskEnd } from "../../src/inspect/task-end.ts";
+import { outcomeOf, type TaskEnd } from "../../src/inspect/task/task-end.ts";
 import { HistoryReader } from "../../src/cli/history-reader.ts";
 import { runHere } from "./run-here.ts";
 

@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from "bun:test";
 import { openEmbeddedCoordinator } from "../../src/embedded/coordinator/embedded-coordinator.ts";
-import { nodeTaskAnswer, type TaskReport } from "../../src/inspect/task-answer.ts";
+import { nodeTaskAnswer, type TaskReport } from "../../src/inspect/task/task-answer.ts";
 import { memberInfo } from "../conformance/coordinator-spec.ts";
 import { nodeStatus } from "../inspect/node-fixture.ts";
 import { runHere } from "./run-here.ts";

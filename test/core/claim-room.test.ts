@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { Verdict } from "../../src/core/messages.ts";
+import { Verdict } from "../../src/core/protocol/messages.ts";
 import { OneMember } from "./one-member.ts";
 
 test("C3: the first tasks of a partition run, though the node holds many grants for later tasks", () => {

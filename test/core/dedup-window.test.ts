@@ -1,7 +1,7 @@
 /** J12: the duplicate window counts task ids, and each topic has its own. */
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { partitionId } from "../../src/core/identity.ts";
+import { partitionId } from "../../src/core/protocol/identity.ts";
 import { End, Word } from "../../src/core/journal/ends.ts";
 import { IdMemory } from "../../src/core/journal/id-memory.ts";
 import type { JournalEntry } from "../../src/core/journal/rows.ts";

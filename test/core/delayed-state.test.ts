@@ -1,8 +1,8 @@
 /** A task that waits in `<topic>.later` is not dead, whichever node tells of it. */
 import { expect, test } from "bun:test";
 import { End } from "../../src/core/journal/ends.ts";
-import { State } from "../../src/core/member/task-life.ts";
-import { DELAYED_FLAG, Phase, Verdict } from "../../src/core/messages.ts";
+import { State } from "../../src/core/member/partition/task-life.ts";
+import { DELAYED_FLAG, Phase, Verdict } from "../../src/core/protocol/messages.ts";
 import { granted, OneMember } from "./one-member.ts";
 import { IN_TWO, OneLeader } from "./one-leader.ts";
 import { claimOf, doubtsOf, factsOf } from "./support.ts";

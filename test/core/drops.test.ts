@@ -1,7 +1,7 @@
 import { coreStatus } from "../../src/inspect/core-status.ts";
 import { expect, test } from "bun:test";
-import { Phase, Verdict } from "../../src/core/messages.ts";
-import type { TopicSettings } from "../../src/core/settings.ts";
+import { Phase, Verdict } from "../../src/core/protocol/messages.ts";
+import type { TopicSettings } from "../../src/core/protocol/settings.ts";
 import { dropText } from "../../src/inspect/drop-text.ts";
 import { OneLeader } from "./one-leader.ts";
 import { metadataOf, OneMember } from "./one-member.ts";

@@ -2,9 +2,9 @@
 import { expect, test } from "bun:test";
 import { End } from "../../src/core/journal/ends.ts";
 import { HANG_KEPT_MS } from "../../src/core/journal/open-hangs.ts";
-import { OpenRun, Phase } from "../../src/core/messages.ts";
-import { State } from "../../src/core/member/task-life.ts";
-import { quarantineMs } from "../../src/core/settings.ts";
+import { OpenRun, Phase } from "../../src/core/protocol/messages.ts";
+import { State } from "../../src/core/member/partition/task-life.ts";
+import { quarantineMs } from "../../src/core/protocol/settings.ts";
 import { OneLeader, SETTLE_MS } from "./one-leader.ts";
 import { granted, type OneMember } from "./one-member.ts";
 import { claimOf, doubtsOf, ONE_ROW } from "./support.ts";

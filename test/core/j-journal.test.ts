@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
-import type { CoreEvent } from "../../src/core/events.ts";
-import { ROOM_MS } from "../../src/core/grants/kept-records.ts";
+import type { CoreEvent } from "../../src/core/protocol/events.ts";
+import { ROOM_MS } from "../../src/core/leader/dedup/kept-records.ts";
 import { End } from "../../src/core/journal/ends.ts";
 import type { JournalEntry } from "../../src/core/journal/rows.ts";
-import { bitAt } from "../../src/core/member/metadata.ts";
-import { Earlier, OpenRun, Phase, Verdict } from "../../src/core/messages.ts";
+import { bitAt } from "../../src/core/member/commits/metadata.ts";
+import { Earlier, OpenRun, Phase, Verdict } from "../../src/core/protocol/messages.ts";
 import { IN_TWO, OneLeader, SETTLE_MS } from "./one-leader.ts";
 import { granted, OneMember } from "./one-member.ts";
 import { claimOf, doubtsOf, factsOf, hashesOf, listOf, partitionReportOf } from "./support.ts";

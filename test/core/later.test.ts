@@ -1,9 +1,9 @@
 /** Tasks that wait long move to the topic for later tasks, and hold up no other. */
 import { expect, test } from "bun:test";
 import { End } from "../../src/core/journal/ends.ts";
-import { OpenRun, Phase, Verdict } from "../../src/core/messages.ts";
-import { contentAbove } from "../../src/core/member/commit-content.ts";
-import { State } from "../../src/core/member/task-life.ts";
+import { OpenRun, Phase, Verdict } from "../../src/core/protocol/messages.ts";
+import { contentAbove } from "../../src/core/member/commits/commit-content.ts";
+import { State } from "../../src/core/member/partition/task-life.ts";
 import { granted, OneMember } from "./one-member.ts";
 
 const PATIENT = { topic: { retryBackoffMs: 60_000, retryBackoffMaxMs: 60_000 } };

@@ -1,10 +1,15 @@
 /** Rules C1 to C5: each commit names the tasks that may run until the next commit. */
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { bitAt, type CommitMetadata, MAY_RUN_RANGES_MAX, parseMetadata } from "../../src/core/member/metadata.ts";
-import { State } from "../../src/core/member/task-life.ts";
-import { DIRTY_FLAG, FREE_FLAG, Phase, Verdict } from "../../src/core/messages.ts";
-import { covers } from "../../src/core/ranges.ts";
+import {
+  bitAt,
+  type CommitMetadata,
+  MAY_RUN_RANGES_MAX,
+  parseMetadata,
+} from "../../src/core/member/commits/metadata.ts";
+import { State } from "../../src/core/member/partition/task-life.ts";
+import { DIRTY_FLAG, FREE_FLAG, Phase, Verdict } from "../../src/core/protocol/messages.ts";
+import { covers } from "../../src/core/collections/ranges.ts";
 import { IN_TWO, OneLeader } from "./one-leader.ts";
 import { granted, metadataOf, OneMember, syncChunk } from "./one-member.ts";
 import { claimOf, deltaOf, doubtsOf, factsOf, hashesOf, runningCell, watermarkOf } from "./support.ts";

@@ -1,8 +1,8 @@
 /** Runs one node as the leader. The test sends the messages of all other nodes. */
-import type { InSyncState, WatermarksState } from "../../src/core/events.ts";
+import type { InSyncState, WatermarksState } from "../../src/core/protocol/events.ts";
 import { End } from "../../src/core/journal/ends.ts";
 import { NO_ROWS, type JournalRows } from "../../src/core/journal/rows.ts";
-import type { Leader } from "../../src/core/leader.ts";
+import type { Leader } from "../../src/core/leader/leader.ts";
 import type {
   AnswerItem,
   Attestation,
@@ -12,8 +12,8 @@ import type {
   ReportMessage,
   VerdictBatch,
   WatermarkRow,
-} from "../../src/core/messages.ts";
-import { Verdict } from "../../src/core/messages.ts";
+} from "../../src/core/protocol/messages.ts";
+import { Verdict } from "../../src/core/protocol/messages.ts";
 import { syncChunk } from "./one-member.ts";
 import {
   hashesOf,

@@ -1,12 +1,12 @@
 /** Runs one node as a member. The test sends the messages of the leader. */
-import type { CoreEffect } from "../../src/core/effects.ts";
+import type { CoreEffect } from "../../src/core/protocol/effects.ts";
 import {
   type AssignedEvent,
   type CheckResult,
   type DeliveredBatch,
   Outcome,
   type Place,
-} from "../../src/core/events.ts";
+} from "../../src/core/protocol/events.ts";
 import type {
   ClaimBatch,
   FactBatch,
@@ -16,11 +16,11 @@ import type {
   ReportMessage,
   StateChunkMessage,
   VerdictBatch,
-} from "../../src/core/messages.ts";
+} from "../../src/core/protocol/messages.ts";
 import { NO_ROWS } from "../../src/core/journal/rows.ts";
-import { gives, Verdict } from "../../src/core/messages.ts";
-import { type CommitMetadata, formatMetadata, parseMetadata } from "../../src/core/member/metadata.ts";
-import type { PartitionWindow } from "../../src/core/member/window.ts";
+import { gives, Verdict } from "../../src/core/protocol/messages.ts";
+import { type CommitMetadata, formatMetadata, parseMetadata } from "../../src/core/member/commits/metadata.ts";
+import type { PartitionWindow } from "../../src/core/member/partition/window.ts";
 import { hashesOf, listOf, OneCore, type Overrides, watermarkOf } from "./support.ts";
 
 export const LEADER = "leader/1";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { EPOCH_MAX } from "../../src/core/identity.ts";
-import { Phase } from "../../src/core/messages.ts";
+import { EPOCH_MAX } from "../../src/core/protocol/identity.ts";
+import { Phase } from "../../src/core/protocol/messages.ts";
 import { OneLeader } from "./one-leader.ts";
 import { granted, metadataOf, OneMember } from "./one-member.ts";
 import { claimOf, listOf, reportOf } from "./support.ts";

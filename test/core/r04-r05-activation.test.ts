@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { FREE_FLAG, Phase } from "../../src/core/messages.ts";
+import { FREE_FLAG, Phase } from "../../src/core/protocol/messages.ts";
 import { OneLeader } from "./one-leader.ts";
 import { LEADER, OneMember, syncChunk } from "./one-member.ts";
 import { claimOf, deltaOf, doubtsOf, factsOf, hashesOf } from "./support.ts";

@@ -3,8 +3,8 @@
  * compare the topics.
  */
 import { expect, test } from "bun:test";
-import { partitionId } from "../../src/core/identity.ts";
-import { Phase } from "../../src/core/messages.ts";
+import { partitionId } from "../../src/core/protocol/identity.ts";
+import { Phase } from "../../src/core/protocol/messages.ts";
 import { type LeaderOptions, OneLeader } from "./one-leader.ts";
 import { claimOf, commitOf, doubtsOf, factsOf, settingsOf } from "./support.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { firstAt } from "../../src/core/journal/rows.ts";
-import { OpenRun, Phase } from "../../src/core/messages.ts";
+import { OpenRun, Phase } from "../../src/core/protocol/messages.ts";
 import { hashOf } from "../support/cell.ts";
 import { IN_TWO, OneLeader, SETTLE_MS } from "./one-leader.ts";
 import { OneMember } from "./one-member.ts";

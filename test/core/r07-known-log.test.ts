@@ -1,6 +1,6 @@
 /** A log can lose its last records. Then the leader's watermark and table describe records that no longer exist. */
 import { expect, test } from "bun:test";
-import type { WatermarkRow } from "../../src/core/messages.ts";
+import type { WatermarkRow } from "../../src/core/protocol/messages.ts";
 import { OneLeader } from "./one-leader.ts";
 import { metadataOf, OneMember, syncChunk } from "./one-member.ts";
 import { claimOf, commitOf, partitionReportOf, watermarkOf } from "./support.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { State } from "../../src/core/member/task-life.ts";
-import { OTHER_CELLS, Phase } from "../../src/core/messages.ts";
+import { State } from "../../src/core/member/partition/task-life.ts";
+import { OTHER_CELLS, Phase } from "../../src/core/protocol/messages.ts";
 import { IN_TWO, OneLeader } from "./one-leader.ts";
 import { granted, OneMember } from "./one-member.ts";
 import { claimOf, commitOf, factsOf, partitionReportOf, runningCell, watermarkOf } from "./support.ts";

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
-import { Lease } from "../../src/core/member/lease.ts";
-import type { Question } from "../../src/core/member/questions.ts";
-import { State } from "../../src/core/member/task-life.ts";
-import { Phase, Verdict } from "../../src/core/messages.ts";
+import { Lease } from "../../src/core/member/state/lease.ts";
+import type { Question } from "../../src/core/member/state/questions.ts";
+import { State } from "../../src/core/member/partition/task-life.ts";
+import { Phase, Verdict } from "../../src/core/protocol/messages.ts";
 import { granted, metadataOf, OneMember, syncChunk } from "./one-member.ts";
 import { hashesOf, offsetsOf, type Overrides, runningCell } from "./support.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { State } from "../../src/core/member/task-life.ts";
-import { Phase } from "../../src/core/messages.ts";
+import { State } from "../../src/core/member/partition/task-life.ts";
+import { Phase } from "../../src/core/protocol/messages.ts";
 import { IN_TWO, OneLeader, QUARANTINE_MS, SETTLE_MS } from "./one-leader.ts";
 import { granted, metadataOf, OneMember } from "./one-member.ts";
 import { claimOf, doubtsOf, factsOf, listOf, runningCell } from "./support.ts";

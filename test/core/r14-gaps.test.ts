@@ -1,7 +1,7 @@
 /** A compacted topic or an aborted transaction leaves offsets without records. Such a gap can have any length. */
 import { expect, test } from "bun:test";
-import { State } from "../../src/core/member/task-life.ts";
-import { LIMITS } from "../../src/core/settings.ts";
+import { State } from "../../src/core/member/partition/task-life.ts";
+import { LIMITS } from "../../src/core/protocol/settings.ts";
 import { metadataOf, OneMember } from "./one-member.ts";
 import { offsetsOf, runningCell } from "./support.ts";
 

@@ -10,10 +10,10 @@ import {
   METADATA_BYTES_MAX,
   OFFSETS_TOLD_MAX,
   parseMetadata,
-} from "../../src/core/member/metadata.ts";
+} from "../../src/core/member/commits/metadata.ts";
 import { NO_ROWS } from "../../src/core/journal/rows.ts";
-import { State } from "../../src/core/member/task-life.ts";
-import { DIRTY_FLAG, FREE_FLAG, Phase } from "../../src/core/messages.ts";
+import { State } from "../../src/core/member/partition/task-life.ts";
+import { DIRTY_FLAG, FREE_FLAG, Phase } from "../../src/core/protocol/messages.ts";
 import { Cell } from "../support/cell.ts";
 import { OneLeader, QUARANTINE_MS, SETTLE_MS } from "./one-leader.ts";
 import { granted, metadataOf, OneMember } from "./one-member.ts";

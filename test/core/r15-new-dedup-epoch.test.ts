@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { NO_ROWS } from "../../src/core/journal/rows.ts";
-import type { CommitMetadata } from "../../src/core/member/metadata.ts";
-import { State } from "../../src/core/member/task-life.ts";
+import type { CommitMetadata } from "../../src/core/member/commits/metadata.ts";
+import { State } from "../../src/core/member/partition/task-life.ts";
 import { metadataOf, OneMember } from "./one-member.ts";
 
 /** The cell is at dedup epoch 1. Offsets 10 to 12 and 20 to 29 may have run, and 14 is final. */

@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
-import type { CoreEffect } from "../../src/core/effects.ts";
-import type { Outcome } from "../../src/core/events.ts";
-import { State } from "../../src/core/member/task-life.ts";
-import { OpenRun, Phase, Verdict } from "../../src/core/messages.ts";
-import type { OnUnknown } from "../../src/core/settings.ts";
+import type { CoreEffect } from "../../src/core/protocol/effects.ts";
+import type { Outcome } from "../../src/core/protocol/events.ts";
+import { State } from "../../src/core/member/partition/task-life.ts";
+import { OpenRun, Phase, Verdict } from "../../src/core/protocol/messages.ts";
+import type { OnUnknown } from "../../src/core/protocol/settings.ts";
 import { coreStatus } from "../../src/inspect/core-status.ts";
 import type { Cell } from "../support/cell.ts";
 import { IN_TWO, OneLeader } from "./one-leader.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { covers, intersect, RangeBuilder, type Ranges, rangesFrom } from "../../src/core/ranges.ts";
+import { covers, intersect, RangeBuilder, type Ranges, rangesFrom } from "../../src/core/collections/ranges.ts";
 
 const END = 60;
 

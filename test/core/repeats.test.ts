@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { Verdict } from "../../src/core/messages.ts";
+import { Verdict } from "../../src/core/protocol/messages.ts";
 import { OneMember } from "./one-member.ts";
 
 const IDS = Array.from({ length: 900 }, (_, i) => `pay-${i}`);

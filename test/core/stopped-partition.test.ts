@@ -1,7 +1,7 @@
 /** A partition that stops until a person acts must not delay the other partitions. */
 import { expect, test } from "bun:test";
-import { State } from "../../src/core/member/task-life.ts";
-import { Verdict } from "../../src/core/messages.ts";
+import { State } from "../../src/core/member/partition/task-life.ts";
+import { Verdict } from "../../src/core/protocol/messages.ts";
 import { coreStatus } from "../../src/inspect/core-status.ts";
 import { granted, OneMember } from "./one-member.ts";
 import { listOf, type Overrides, runningCell } from "./support.ts";

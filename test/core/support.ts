@@ -1,5 +1,5 @@
-import type { CoreEffect } from "../../src/core/effects.ts";
-import type { CoreEvent, InSyncState, WatermarksState } from "../../src/core/events.ts";
+import type { CoreEffect } from "../../src/core/protocol/effects.ts";
+import type { CoreEvent, InSyncState, WatermarksState } from "../../src/core/protocol/events.ts";
 import type {
   ClaimBatch,
   Delta,
@@ -10,11 +10,11 @@ import type {
   PeerMessage,
   ReportMessage,
   WatermarkRow,
-} from "../../src/core/messages.ts";
+} from "../../src/core/protocol/messages.ts";
 import { NO_ROWS, type JournalRows } from "../../src/core/journal/rows.ts";
 import { NodeCore } from "../../src/core/node.ts";
-import { packOffsets } from "../../src/core/offsets.ts";
-import type { CoreSettings, TopicSettings } from "../../src/core/settings.ts";
+import { packOffsets } from "../../src/core/protocol/offsets.ts";
+import type { CoreSettings, TopicSettings } from "../../src/core/protocol/settings.ts";
 import { Cell, hashOf, type CellOptions } from "../support/cell.ts";
 import { isForJournal, MemoryJournal } from "../support/journal.ts";
 

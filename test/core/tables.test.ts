@@ -1,9 +1,9 @@
 /** The grant table, its index and its deltas, each compared with a simple model. */
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import { DeltaBuilder } from "../../src/core/replication/delta-builder.ts";
-import { partitionId, topicIndexOf } from "../../src/core/identity.ts";
-import { HashIndex } from "../../src/core/grants/hash-index.ts";
+import { DeltaBuilder } from "../../src/core/leader/replication/delta-builder.ts";
+import { partitionId, topicIndexOf } from "../../src/core/protocol/identity.ts";
+import { HashIndex } from "../../src/core/leader/dedup/hash-index.ts";
 import {
   DELAYED_FLAG,
   DIRTY_FLAG,
@@ -12,10 +12,10 @@ import {
   NAMED_FLAG,
   Phase,
   type EntryBatch,
-} from "../../src/core/messages.ts";
-import { NumberList, offsetAt, packOffsets } from "../../src/core/offsets.ts";
-import { GrantTable } from "../../src/core/replication/grant-table.ts";
-import { isFinalPhase, type PartitionTable } from "../../src/core/replication/partition-table.ts";
+} from "../../src/core/protocol/messages.ts";
+import { NumberList, offsetAt, packOffsets } from "../../src/core/protocol/offsets.ts";
+import { GrantTable } from "../../src/core/replica/grant-table.ts";
+import { isFinalPhase, type PartitionTable } from "../../src/core/replica/partition-table.ts";
 import { listOf } from "./support.ts";
 
 const KEPT = 0x07 | DIRTY_FLAG | FREE_FLAG | NAMED_FLAG;

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { State } from "../../src/core/member/task-life.ts";
-import { newWindow, type PartitionWindow } from "../../src/core/member/window.ts";
+import { State } from "../../src/core/member/partition/task-life.ts";
+import { newWindow, type PartitionWindow } from "../../src/core/member/partition/window.ts";
 
 function windowWithOneTask(): PartitionWindow {
   const window = newWindow(3, 1, 1, { position: 10 });

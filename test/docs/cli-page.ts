@@ -4,7 +4,7 @@ import type { Command } from "../../src/cli/command.ts";
 import { ExitCode } from "../../src/cli/exit-code.ts";
 import { flagName, type OptionTable } from "../../src/config/option.ts";
 import { nodeOptions } from "../../src/config/option-table.ts";
-import type { Outcome } from "../../src/inspect/task-end.ts";
+import type { Outcome } from "../../src/inspect/task/task-end.ts";
 import { codeCell, markdownTable } from "./markdown-table.ts";
 import { optionTable } from "./option-rows.ts";
 

@@ -5,7 +5,7 @@ import { Glob } from "bun";
 import { COMMANDS } from "../../src/cli/cli.ts";
 import { loadOptions } from "../../src/config/load.ts";
 import { nodeConfig } from "../../src/config/node-config.ts";
-import { quarantineMs } from "../../src/core/settings.ts";
+import { quarantineMs } from "../../src/core/protocol/settings.ts";
 import { environmentName, flagName } from "../../src/config/option.ts";
 import { nodeOptions } from "../../src/config/option-table.ts";
 import { ALARM_NAMES } from "../../src/inspect/alarm-names.ts";

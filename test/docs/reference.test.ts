@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { Glob } from "bun";
 import { nodeConfig } from "../../src/config/node-config.ts";
-import { LetterHeader } from "../../src/execution/letter.ts";
+import { LetterHeader } from "../../src/tasks/letter.ts";
 import { ALARM_NAMES } from "../../src/inspect/alarm-names.ts";
 import { commandSurface, librarySurface } from "../releases/surface.ts";
 
@@ -33,7 +33,7 @@ function expectNamed(text: string, names: readonly string[]): void {
 
 test("docs/api.md has every export and every error code", () => {
   expectNamed(read("docs/api.md"), offered("export"));
-  const codes = matches(read("src/errors.ts").split("\n\n")[0]!, /^ {2}\| "([\w-]+)"/gm);
+  const codes = matches(read("src/support/errors.ts").split("\n\n")[0]!, /^ {2}\| "([\w-]+)"/gm);
   expectNamed(section("docs/api.md", "`VouchError`"), codes);
 });
 
@@ -41,7 +41,7 @@ test.each([
   ["TaskDefinition", offered("definition")],
   ["TaskContext", offered("context")],
   ["RunningNode", offered("node")],
-  ["Task", matches(/interface Task<[^]*?\n}/.exec(read("src/execution/define.ts"))![0], /readonly (\w+)/g)],
+  ["Task", matches(/interface Task<[^]*?\n}/.exec(read("src/api/define.ts"))![0], /readonly (\w+)/g)],
   ["StartNodeOptions", matches(read("src/index.ts"), /^ {2}readonly (\w+)/gm)],
 ])("docs/api.md has every member of %s", (type, members) => {
   expectNamed(section("docs/api.md", `\`${type}\``), members);
@@ -76,7 +76,7 @@ test("docs/metrics.md has every metric and every alarm", () => {
 });
 
 test("docs/dead-letters.md has every header of a letter", () => {
-  const written = matches(read("src/execution/letter.ts"), /^ +\[LetterHeader\.(\w+),/gm);
+  const written = matches(read("src/tasks/letter.ts"), /^ +\[LetterHeader\.(\w+),/gm);
   expectNamed(
     read("docs/dead-letters.md"),
     written.map((key) => LetterHeader[key as keyof typeof LetterHeader]),

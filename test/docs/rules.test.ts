@@ -55,7 +55,7 @@ test.each([
 });
 
 test("the table of messages in docs/internals/rules.md has every kind of message", async () => {
-  const sources = await Bun.file(join(ROOT, "src/core/messages.ts")).text();
+  const sources = await Bun.file(join(ROOT, "src/core/protocol/messages.ts")).text();
   const kinds = [...sources.matchAll(/readonly kind: "([a-z-]+)";/g)].map((match) => match[1]!);
   const page = await Bun.file(join(ROOT, "docs/internals/rules.md")).text();
   const rows = [...page.slice(page.indexOf("## The messages")).matchAll(/^\| `([a-z-]+)`/gm)].map((match) => match[1]!);

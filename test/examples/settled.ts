@@ -3,7 +3,7 @@
  * all records of the partitions that the nodes report. Use "all" only while one node owns all partitions: if one of
  * several nodes dies, nobody reports its partitions for a while.
  */
-import { isLater } from "../../src/core/identity.ts";
+import { isLater } from "../../src/core/protocol/identity.ts";
 import { type MemberAnswer, askMembers } from "../../src/inspect/cell-status.ts";
 import { openEmbeddedCoordinator } from "../../src/embedded/coordinator/embedded-coordinator.ts";
 

@@ -2,8 +2,8 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { gunzipSync } from "node:zlib";
 import { expect, test } from "bun:test";
-import { Outcome } from "../../src/core/events.ts";
-import type { Task, TaskContext, TaskDefinition } from "../../src/execution/define.ts";
+import { Outcome } from "../../src/core/protocol/events.ts";
+import type { Task, TaskContext, TaskDefinition } from "../../src/api/define.ts";
 import type { RunnerOptions } from "../../src/execution/runner.ts";
 import { Bench, executeEffect, headerTexts, record } from "./support.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { TaskDefinition } from "../../src/execution/define.ts";
+import type { TaskDefinition } from "../../src/api/define.ts";
 import type { CheckEffect } from "../../src/execution/runner.ts";
 import { Bench, PID } from "./support.ts";
 

@@ -1,7 +1,8 @@
 import { describe, expect, test } from "bun:test";
-import type { OwnRecord } from "../../src/execution/own-record.ts";
-import { resolveTasks } from "../../src/execution/resolve.ts";
-import { TaskIdProblem, withIdWarnings } from "../../src/execution/task-id.ts";
+import type { OwnRecord } from "../../src/api/own-record.ts";
+import { resolveTasks } from "../../src/tasks/resolve.ts";
+import { withIdWarnings } from "../../src/tasks/task-id.ts";
+import { TaskIdProblem } from "../../src/api/define.ts";
 import { EmbeddedCell, tasksOf } from "../runtime/embedded-cell.ts";
 import { record } from "./support.ts";
 

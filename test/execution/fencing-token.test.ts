@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { FencingToken } from "../../src/execution/fencing-token.ts";
+import { FencingToken } from "../../src/api/fencing-token.ts";
 
 const rising = [
   new FencingToken(1, 9),

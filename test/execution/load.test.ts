@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
-import { describeError, VouchError } from "../../src/errors.ts";
-import { loadTaskModules } from "../../src/execution/load.ts";
+import { describeError, VouchError } from "../../src/support/errors.ts";
+import { loadTaskModules } from "../../src/tasks/load.ts";
 import { temporaryFolder } from "../support/servers/processes.ts";
 
 async function modules(...texts: string[]): Promise<string[]> {

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import { decodeJson } from "../../src/execution/decode-json.ts";
-import { endOf } from "../../src/execution/outcome-errors.ts";
-import { TaskMaker } from "../../src/execution/task.ts";
+import { decodeJson } from "../../src/tasks/decode-json.ts";
+import { endOf } from "../../src/api/outcome-errors.ts";
+import { TaskMaker } from "../../src/tasks/task.ts";
 import { readableTextOf } from "../../src/support/utf8.ts";
 import { tasksOf } from "../runtime/embedded-cell.ts";
 import { record } from "./support.ts";

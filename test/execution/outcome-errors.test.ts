@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { canPass, endOf, FailedForGood, NothingHappened, OutcomeUnknown } from "../../src/execution/outcome-errors.ts";
+import { canPass, endOf, FailedForGood, NothingHappened, OutcomeUnknown } from "../../src/api/outcome-errors.ts";
 
 function coded(code: unknown, more: object = {}): Error {
   return Object.assign(new Error(String(code)), { code, ...more });

@@ -6,7 +6,7 @@ import { describe, expect, test } from "bun:test";
 import { Kafka, logLevel } from "kafkajs";
 // Bun replaces the bare name "undici" with its own fetch.
 import undici from "undici/index.js";
-import { canPass, endOf } from "../../src/execution/outcome-errors.ts";
+import { canPass, endOf } from "../../src/api/outcome-errors.ts";
 
 const HOST = "127.0.0.1";
 /** Only for servers that stay silent. */

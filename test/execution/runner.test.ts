@@ -1,10 +1,10 @@
 // Handlers may return anything that has a `then`.
 /* oxlint-disable unicorn/no-thenable */
 import { describe, expect, test } from "bun:test";
-import { Outcome } from "../../src/core/events.ts";
-import { partitionId } from "../../src/core/identity.ts";
-import type { Task, TaskContext, TaskDefinition } from "../../src/execution/define.ts";
-import { FailedForGood, OutcomeUnknown } from "../../src/execution/outcome-errors.ts";
+import { Outcome } from "../../src/core/protocol/events.ts";
+import { partitionId } from "../../src/core/protocol/identity.ts";
+import type { Task, TaskContext, TaskDefinition } from "../../src/api/define.ts";
+import { FailedForGood, OutcomeUnknown } from "../../src/api/outcome-errors.ts";
 import { Bench, executeEffect, PID, record } from "./support.ts";
 
 const { success, failure, unknown, notStarted, failedForGood, threw } = Outcome;

@@ -3,10 +3,10 @@ import axios from "axios";
 import { afterAll, describe, expect, test } from "bun:test";
 // Bun replaces the bare name "undici" with its own fetch.
 import undici from "undici/index.js";
-import { Outcome } from "../../src/core/events.ts";
-import type { TaskDefinition } from "../../src/execution/define.ts";
+import { Outcome } from "../../src/core/protocol/events.ts";
+import type { TaskDefinition } from "../../src/api/define.ts";
 import type { HandlerResults } from "../../src/execution/outbox.ts";
-import { FailedForGood, NothingHappened, OutcomeUnknown } from "../../src/execution/outcome-errors.ts";
+import { FailedForGood, NothingHappened, OutcomeUnknown } from "../../src/api/outcome-errors.ts";
 import { Bench, executeEffect } from "./support.ts";
 
 const DAY_MS = 86_400_000;
@@ -170,7 +170,7 @@ test.each<[unknown, End[1]]>([
 });
 
 test("NothingHappened of another copy of the package keeps its pause", async () => {
-  const path = "../../src/execution/outcome-errors.ts?copy";
+  const path = "../../src/api/outcome-errors.ts?copy";
   const copy = (await import(path)) as { readonly NothingHappened: typeof NothingHappened };
   expect(copy.NothingHappened).not.toBe(NothingHappened);
   expect(await throwing(new copy.NothingHappened("busy", { retryAfterMs: 40 }))).toEqual([Outcome.failure, 40]);

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { createErrorFromCode } from "kafkajs/src/protocol/error";
-import { VouchError } from "../../src/errors.ts";
+import { VouchError } from "../../src/support/errors.ts";
 import type { SetAsideEffect } from "../../src/execution/runner.ts";
-import { toWriteError } from "../../src/task-log/kafka/kafka-errors.ts";
+import { toWriteError } from "../../src/task-log/kafka/client/kafka-errors.ts";
 import { Bench, headerTexts, PID, record } from "./support.ts";
 
 function effect(offset: number, more: Partial<SetAsideEffect> = {}): SetAsideEffect {

@@ -2,8 +2,8 @@
 import { describe, expect, test } from "bun:test";
 import { once } from "node:events";
 import { setTimeout as wait } from "node:timers/promises";
-import { Outcome } from "../../src/core/events.ts";
-import type { TaskContext } from "../../src/execution/define.ts";
+import { Outcome } from "../../src/core/protocol/events.ts";
+import type { TaskContext } from "../../src/api/define.ts";
 import { Bench, executeEffect, PID } from "./support.ts";
 
 /** Blocks the event loop. No timer fires, as in a process that was stopped. */

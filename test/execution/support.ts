@@ -1,8 +1,8 @@
 /** A runner with fake records, a fake producer and a fake log. */
-import type { CheckResult } from "../../src/core/events.ts";
-import { partitionId } from "../../src/core/identity.ts";
-import type { TaskDefinition } from "../../src/execution/define.ts";
-import { resolveTasks } from "../../src/execution/resolve.ts";
+import type { CheckResult } from "../../src/core/protocol/events.ts";
+import { partitionId } from "../../src/core/protocol/identity.ts";
+import type { TaskDefinition } from "../../src/api/define.ts";
+import { resolveTasks } from "../../src/tasks/resolve.ts";
 import { type ExecuteEffect, Runner, type RunnerOptions } from "../../src/execution/runner.ts";
 import { headerListOf, type OutgoingRecord, type TaskProducer, type TaskRecord } from "../../src/task-log/task-log.ts";
 

@@ -1,7 +1,7 @@
 /** A process with a watchdog and a runner. The first argument names how its handler behaves. */
-import { resolveTasks } from "../../src/execution/resolve.ts";
+import { resolveTasks } from "../../src/tasks/resolve.ts";
 import { Runner } from "../../src/execution/runner.ts";
-import { startWatchdog } from "../../src/execution/watchdog.ts";
+import { startWatchdog } from "../../src/execution/watchdog/watchdog.ts";
 import { executeEffect, FakeProducer, record } from "./support.ts";
 
 function block(ms: number): void {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import { type Moment, WatchdogEye } from "../../src/execution/watchdog-eye.ts";
-import { durationWord, NO_LIMIT, Word, WORDS } from "../../src/execution/watchdog-words.ts";
+import { type Moment, WatchdogEye } from "../../src/execution/watchdog/watchdog-eye.ts";
+import { durationWord, NO_LIMIT, Word, WORDS } from "../../src/execution/watchdog/watchdog-words.ts";
 
 const LOOK_MS = 50;
 const at = (monotonicMs: number, uptimeMs = monotonicMs): Moment => ({ monotonicMs, uptimeMs });

@@ -1,6 +1,6 @@
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
 import { THREAD, threadText } from "../../scripts/watchdog-thread.ts";
-import { startWatchdog, type Watchdog } from "../../src/execution/watchdog.ts";
+import { startWatchdog, type Watchdog } from "../../src/execution/watchdog/watchdog.ts";
 
 const LIMIT_MS = 30_000;
 setDefaultTimeout(LIMIT_MS);

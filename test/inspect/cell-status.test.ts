@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from "bun:test";
-import { partitionId } from "../../src/core/identity.ts";
-import type { ProgressRow } from "../../src/core/messages.ts";
+import { partitionId } from "../../src/core/protocol/identity.ts";
+import type { ProgressRow } from "../../src/core/protocol/messages.ts";
 import type { PartitionStatus } from "../../src/inspect/core-status.ts";
 import { askMembers, askUrl, cellText, type CellView } from "../../src/inspect/cell-status.ts";
 import { table } from "../../src/inspect/layout.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { Phase } from "../../src/core/messages.ts";
-import { lookUpTask } from "../../src/inspect/find-task.ts";
+import { Phase } from "../../src/core/protocol/messages.ts";
+import { lookUpTask } from "../../src/inspect/task/find-task.ts";
 import { OneCore } from "../core/support.ts";
 
 test("of thousands of records with one task id, 100 are reported", () => {

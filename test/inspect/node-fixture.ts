@@ -1,5 +1,5 @@
 /** The status of a fake node. Each counter has its own value, so that a test can find it in the output. */
-import { partitionId } from "../../src/core/identity.ts";
+import { partitionId } from "../../src/core/protocol/identity.ts";
 import type { CoreStatus } from "../../src/inspect/core-status.ts";
 import { Alarms } from "../../src/ops/alarms.ts";
 import { Health } from "../../src/ops/health.ts";

@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
-import { LATER_FROM, partitionId } from "../../src/core/identity.ts";
+import { LATER_FROM, partitionId } from "../../src/core/protocol/identity.ts";
 import { dropText } from "../../src/inspect/drop-text.ts";
-import { lostText } from "../../src/inspect/task-text.ts";
+import { lostText } from "../../src/inspect/task/task-text.ts";
 import { End } from "../../src/core/journal/ends.ts";
-import { nodeTaskAnswer, type TaskReport } from "../../src/inspect/task-answer.ts";
-import { endText, historyLine, outcomeOf, type TaskEnd } from "../../src/inspect/task-end.ts";
-import { mergeTask } from "../../src/inspect/task-merge.ts";
-import { reportText } from "../../src/inspect/task-text.ts";
+import { nodeTaskAnswer, type TaskReport } from "../../src/inspect/task/task-answer.ts";
+import { endText, historyLine, outcomeOf, type TaskEnd } from "../../src/inspect/task/task-end.ts";
+import { mergeTask } from "../../src/inspect/task/task-merge.ts";
+import { reportText } from "../../src/inspect/task/task-text.ts";
 import { nodeStatus } from "./node-fixture.ts";
 
 function ended(end: keyof typeof End, more: Partial<TaskEnd> = {}): TaskEnd {

@@ -1,8 +1,8 @@
 import { coreStatus } from "../../src/inspect/core-status.ts";
 import { expect, test } from "bun:test";
-import { LATER_FROM } from "../../src/core/identity.ts";
-import type { Doubt } from "../../src/core/member/doubt.ts";
-import { lookUpTask } from "../../src/inspect/find-task.ts";
+import { LATER_FROM } from "../../src/core/protocol/identity.ts";
+import type { Doubt } from "../../src/core/member/partition/doubt.ts";
+import { lookUpTask } from "../../src/inspect/task/find-task.ts";
 import {
   type AskedEnd,
   type LiveReport,
@@ -10,9 +10,9 @@ import {
   nodeTaskAnswer,
   type TaskRecordReport,
   type TaskReport,
-} from "../../src/inspect/task-answer.ts";
-import { mergeTask } from "../../src/inspect/task-merge.ts";
-import { reportText } from "../../src/inspect/task-text.ts";
+} from "../../src/inspect/task/task-answer.ts";
+import { mergeTask } from "../../src/inspect/task/task-merge.ts";
+import { reportText } from "../../src/inspect/task/task-text.ts";
 import { type Cell, hashOf } from "../support/cell.ts";
 import { stage, stateAt, untilState } from "../scenarios/stage.ts";
 import { nodeStatus } from "./node-fixture.ts";

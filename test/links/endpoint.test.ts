@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
-import type { PeerMessage } from "../../src/core/messages.ts";
-import { VouchError } from "../../src/errors.ts";
+import type { PeerMessage } from "../../src/core/protocol/messages.ts";
+import { VouchError } from "../../src/support/errors.ts";
 import { isLoopback, parseAddress } from "../../src/links/address.ts";
 import { PeerEndpoint } from "../../src/links/endpoint.ts";
 import type { Link } from "../../src/links/link.ts";

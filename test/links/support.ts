@@ -1,5 +1,5 @@
 import type { Socket } from "bun";
-import type { PeerMessage } from "../../src/core/messages.ts";
+import type { PeerMessage } from "../../src/core/protocol/messages.ts";
 import { PeerEndpoint } from "../../src/links/endpoint.ts";
 import type { PeerIdentity } from "../../src/links/handshake.ts";
 import type { Link } from "../../src/links/link.ts";

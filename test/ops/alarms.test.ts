@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
-import type { AlarmCode } from "../../src/core/effects.ts";
-import { partitionId } from "../../src/core/identity.ts";
+import type { AlarmCode } from "../../src/core/protocol/effects.ts";
+import { partitionId } from "../../src/core/protocol/identity.ts";
 import { ALARM_NAMES } from "../../src/inspect/alarm-names.ts";
 import { cellText } from "../../src/inspect/cell-status.ts";
 import type { CoreStatus } from "../../src/inspect/core-status.ts";
 import { Alarms } from "../../src/ops/alarms.ts";
 import { NodeMetrics } from "../../src/ops/metrics.ts";
-import { CoreAlarms, EVENT_SHOWN_MS } from "../../src/runtime/core-alarms.ts";
+import { CoreAlarms, EVENT_SHOWN_MS } from "../../src/runtime/operator/core-alarms.ts";
 import { coreStatus, nodeStatus, vitals } from "../inspect/node-fixture.ts";
 
 function logged(): { alarms: Alarms; lines: unknown[] } {

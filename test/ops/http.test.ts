@@ -1,9 +1,9 @@
 import { afterEach, describe, expect, test } from "bun:test";
-import { VouchError } from "../../src/errors.ts";
+import { VouchError } from "../../src/support/errors.ts";
 import { type HttpServer, openHttp } from "../../src/ops/http.ts";
 import { NodeMetrics } from "../../src/ops/metrics.ts";
 import { type NodeStatus, readiness } from "../../src/inspect/node-status.ts";
-import { partitionId } from "../../src/core/identity.ts";
+import { partitionId } from "../../src/core/protocol/identity.ts";
 import type { AlarmName } from "../../src/inspect/alarm-names.ts";
 import { coreStatus, nodeStatus, vitals } from "../inspect/node-fixture.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { VouchError } from "../../src/errors.ts";
+import { VouchError } from "../../src/support/errors.ts";
 import { createLogger, type Logger, type LogLevel } from "../../src/ops/log.ts";
 
 function logger(level: LogLevel, plain: boolean): { log: Logger; lines: string[] } {

@@ -36,14 +36,15 @@ export async function librarySurface(root: string): Promise<string[]> {
     return matches(body, /^ {2}(?:readonly )?(\w+)[?(:]/gm);
   };
   const exported = matches(source("index.ts") + source("definitions.ts"), /^export (?:type )?{([^}]+)}/gm);
+  const define = source("api/define.ts") === "" ? "execution/define.ts" : "api/define.ts"; // older releases have no `api`
   const { ExitCode } = await load("cli/exit-code.ts");
   const node = Object.getOwnPropertyNames((await load("runtime/running-node.ts")).RunningNode.prototype);
   return [
     ...named("export", Object.keys(await load("index.ts"))),
     ...named("export", matches(exported.join(), /(\w+)\s*(?:,|$)/g)),
     ...named("export", matches(source("index.ts"), /^export interface (\w+)/gm)),
-    ...named("definition", membersOf("execution/define.ts", "TaskDefinition")),
-    ...named("context", membersOf("execution/define.ts", "TaskContext")),
+    ...named("definition", membersOf(define, "TaskDefinition")),
+    ...named("context", membersOf(define, "TaskContext")),
     ...named(
       "node",
       node.filter((name) => name !== "constructor" && name !== "start"),

@@ -2,7 +2,7 @@
  * Two cells share one consumer group, or nodes of one cell have different parameters. The wrong node says what to do,
  * the cell goes on, and nothing runs twice.
  */
-import { isLater } from "../../src/core/identity.ts";
+import { isLater } from "../../src/core/protocol/identity.ts";
 import { expect, test } from "bun:test";
 import { type Cluster, type TestNode, withCluster } from "../support/cluster.ts";
 import { removeLeaderNode } from "../support/foreign-client.ts";

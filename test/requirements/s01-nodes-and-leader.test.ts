@@ -3,7 +3,7 @@
  * The followers have a copy of the leader's decisions.
  */
 import { expect, test } from "bun:test";
-import { nodeIdOf } from "../../src/core/identity.ts";
+import { nodeIdOf } from "../../src/core/protocol/identity.ts";
 import { decodeInSync, decodeLeader } from "../../src/coordinator/records.ts";
 import { CellPaths } from "../../src/coordinator/zookeeper/connect-string.ts";
 import { connectedSessions, readNode } from "../conformance/zookeeper-client.ts";

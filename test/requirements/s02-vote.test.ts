@@ -4,7 +4,7 @@
  */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { nodeIdOf } from "../../src/core/identity.ts";
+import { nodeIdOf } from "../../src/core/protocol/identity.ts";
 import { type Cluster, type TestNode, withCluster } from "../support/cluster.ts";
 import { ROOT } from "../support/cluster-node.ts";
 import { BIT_IS_PUT, SEEN_ID_ENVIRONMENT } from "../support/seen-bit-node.ts";

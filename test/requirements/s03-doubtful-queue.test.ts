@@ -2,7 +2,7 @@
  * S3: the filter can know a task that was never executed. So such a task waits in the doubtful queue, and the tasks
  * behind it go on.
  */
-import { isLater } from "../../src/core/identity.ts";
+import { isLater } from "../../src/core/protocol/identity.ts";
 import { expect, test } from "bun:test";
 import { type Cluster, type TestNode, withCluster } from "../support/cluster.ts";
 

@@ -4,9 +4,9 @@
  *
  * The check always throws in these tests, so only the nodes' answers can settle a task.
  */
-import { isLater } from "../../src/core/identity.ts";
+import { isLater } from "../../src/core/protocol/identity.ts";
 import { expect, test } from "bun:test";
-import type { Attestation } from "../../src/core/messages.ts";
+import type { Attestation } from "../../src/core/protocol/messages.ts";
 import { type Cluster, withCluster } from "../support/cluster.ts";
 
 const PARTITIONS = 6;

@@ -3,7 +3,7 @@
  * the leader remembers these tasks until they are committed.
  */
 import { expect, test } from "bun:test";
-import { Phase } from "../../src/core/messages.ts";
+import { Phase } from "../../src/core/protocol/messages.ts";
 import { type TestNode, withCluster } from "../support/cluster.ts";
 import { evictFromGroup, memberIdOf } from "../support/foreign-client.ts";
 

@@ -3,7 +3,7 @@
  * other nodes take over its tasks. When the link is back, the node joins the group again.
  */
 import { expect, test } from "bun:test";
-import { nodeIdOf } from "../../src/core/identity.ts";
+import { nodeIdOf } from "../../src/core/protocol/identity.ts";
 import { type Cluster, type TestNode, withCluster } from "../support/cluster.ts";
 import { groupMembers } from "../support/foreign-client.ts";
 

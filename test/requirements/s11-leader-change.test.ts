@@ -4,7 +4,7 @@
  */
 import { expect, test } from "bun:test";
 import type { NodeConfig } from "../../src/config/option-table.ts";
-import { nodeIdOf } from "../../src/core/identity.ts";
+import { nodeIdOf } from "../../src/core/protocol/identity.ts";
 import { type Cluster, type PassingFrame, type TestNode, withCluster } from "../support/cluster.ts";
 
 const clean = { lost: 0, executedTwice: 0, tokensFell: 0, foreign: 0 };

@@ -3,8 +3,8 @@
  * the recorded effects.
  */
 import { expect, test } from "bun:test";
-import { nodeIdOf, partitionOf } from "../../src/core/identity.ts";
-import type { ProgressRow } from "../../src/core/messages.ts";
+import { nodeIdOf, partitionOf } from "../../src/core/protocol/identity.ts";
+import type { ProgressRow } from "../../src/core/protocol/messages.ts";
 import { type Cluster, withCluster } from "../support/cluster.ts";
 
 const PARTITIONS = 6;

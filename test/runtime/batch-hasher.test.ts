@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
 import { loadKeyHash } from "../../native-ish/key-hash.ts";
-import type { Place } from "../../src/core/events.ts";
-import { LATER_FROM } from "../../src/core/identity.ts";
-import { hashedTaskId, withHashedIds } from "../../src/execution/task-id.ts";
-import { BatchHasher, type HashedBatch, type HashedTopic } from "../../src/runtime/batch-hasher.ts";
-import { LetterReader } from "../../src/runtime/letter-reader.ts";
+import type { Place } from "../../src/core/protocol/events.ts";
+import { LATER_FROM } from "../../src/core/protocol/identity.ts";
+import { hashedTaskId, withHashedIds } from "../../src/tasks/task-id.ts";
+import { BatchHasher, type HashedBatch, type HashedTopic } from "../../src/runtime/consumer/batch-hasher.ts";
+import { LetterReader } from "../../src/runtime/consumer/letter-reader.ts";
 import type { TaskRecord } from "../../src/task-log/task-log.ts";
 import { tasksOf } from "./embedded-cell.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { CellClock } from "../../src/runtime/cell-clock.ts";
+import { CellClock } from "../../src/runtime/delay/cell-clock.ts";
 
 const START_MS = Date.parse("2026-12-23T21:00:00Z");
 const MINUTE = 60_000;

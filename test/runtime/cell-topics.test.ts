@@ -1,9 +1,9 @@
 /** R19: the topics of a cell, while nodes with different versions run. */
 import { expect, test } from "bun:test";
 import type { CellTopic, TopicList } from "../../src/coordinator/coordinator.ts";
-import type { TaskDefinition } from "../../src/execution/define.ts";
-import { ConfigurationError } from "../../src/errors.ts";
-import { CellTopics } from "../../src/runtime/cell-topics.ts";
+import type { TaskDefinition } from "../../src/api/define.ts";
+import { ConfigurationError } from "../../src/support/errors.ts";
+import { CellTopics } from "../../src/runtime/topics/cell-topics.ts";
 import type { OpenedTopic } from "../../src/runtime/options.ts";
 import { EmbeddedCell, tasksOf } from "./embedded-cell.ts";
 

@@ -1,11 +1,11 @@
 import { expect, test } from "bun:test";
 import { loadKeyHash } from "../../native-ish/key-hash.ts";
-import type { CoreEvent, DeliveredBatch } from "../../src/core/events.ts";
-import { BatchHasher } from "../../src/runtime/batch-hasher.ts";
-import { Consumption } from "../../src/runtime/consumption.ts";
-import { PartitionNames } from "../../src/runtime/partition-names.ts";
+import type { CoreEvent, DeliveredBatch } from "../../src/core/protocol/events.ts";
+import { BatchHasher } from "../../src/runtime/consumer/batch-hasher.ts";
+import { Consumption } from "../../src/runtime/consumer/consumption.ts";
+import { PartitionNames } from "../../src/runtime/topics/partition-names.ts";
 import { namedTopics } from "../support/named-topics.ts";
-import type { TopicIdentity } from "../../src/runtime/topic-identity.ts";
+import type { TopicIdentity } from "../../src/runtime/topics/topic-identity.ts";
 import type {
   Assignment,
   CommitOutcome,

@@ -8,10 +8,10 @@ import type {
   WatermarksRecord,
   WriteOutcome,
 } from "../../src/coordinator/coordinator.ts";
-import type { CoreEvent } from "../../src/core/events.ts";
-import { VouchError } from "../../src/errors.ts";
-import { Coordination } from "../../src/runtime/coordination.ts";
-import { PartitionNames } from "../../src/runtime/partition-names.ts";
+import type { CoreEvent } from "../../src/core/protocol/events.ts";
+import { VouchError } from "../../src/support/errors.ts";
+import { Coordination } from "../../src/runtime/membership/coordination.ts";
+import { PartitionNames } from "../../src/runtime/topics/partition-names.ts";
 import { namedTopics } from "../support/named-topics.ts";
 import { memberInfo } from "../conformance/coordinator-spec.ts";
 

@@ -1,8 +1,13 @@
 import { describe, expect, test } from "bun:test";
 import type { MemberInfo, ProcessIdentity } from "../../src/coordinator/coordinator.ts";
-import { DeathProof, LOOK_INTERVAL_MS } from "../../src/runtime/death-proof.ts";
+import { DeathProof, LOOK_INTERVAL_MS } from "../../src/runtime/membership/death-proof.ts";
 import { memberInfo } from "../conformance/coordinator-spec.ts";
-import { ownIdentity, parseStat, readProcess, type ProcessState } from "../../src/runtime/process-identity.ts";
+import {
+  ownIdentity,
+  parseStat,
+  readProcess,
+  type ProcessState,
+} from "../../src/runtime/membership/process-identity.ts";
 
 const alive: ProcessState = { startTime: "700", zombie: false };
 const self: ProcessIdentity = { kernelBootId: "k1", pidNamespace: "pid:[1]", pid: 10, startTime: "500" };

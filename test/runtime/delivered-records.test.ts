@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { DeliveredRecords } from "../../src/runtime/delivered-records.ts";
+import { DeliveredRecords } from "../../src/runtime/consumer/delivered-records.ts";
 import type { TaskRecord } from "../../src/task-log/task-log.ts";
 
 function record(offset: number): TaskRecord {

@@ -1,6 +1,6 @@
 import { afterEach, expect, jest, test } from "bun:test";
-import type { CoreEffect } from "../../src/core/effects.ts";
-import type { CoreEvent } from "../../src/core/events.ts";
+import type { CoreEffect } from "../../src/core/protocol/effects.ts";
+import type { CoreEvent } from "../../src/core/protocol/events.ts";
 import { BUSY_TICK_MS, Driver, IDLE_TICK_MS } from "../../src/runtime/driver.ts";
 
 const drivers: Driver[] = [];

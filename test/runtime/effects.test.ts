@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { CoreEffect } from "../../src/core/effects.ts";
+import type { CoreEffect } from "../../src/core/protocol/effects.ts";
 import { carryOut, type Shell } from "../../src/runtime/effects.ts";
 
 const none = { offsets: new Float64Array(0), stamps: new Float64Array(0), attempts: new Uint8Array(0) };

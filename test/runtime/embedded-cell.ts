@@ -2,8 +2,8 @@
 import { nodeConfig } from "../../src/config/node-config.ts";
 import type { NodeConfig } from "../../src/config/option-table.ts";
 import { openEmbeddedTaskLog } from "../../src/embedded/task-log/embedded-task-log.ts";
-import type { TaskDefinition } from "../../src/execution/define.ts";
-import { resolveTasks } from "../../src/execution/resolve.ts";
+import type { TaskDefinition } from "../../src/api/define.ts";
+import { resolveTasks } from "../../src/tasks/resolve.ts";
 import { createLogger } from "../../src/ops/log.ts";
 import { type RunningNode, startNode } from "../../src/runtime/node.ts";
 import type { GroupOffset, OutgoingRecord } from "../../src/task-log/task-log.ts";

@@ -1,10 +1,10 @@
 /** R23: a task whose failures used no attempt travels through `<topic>.later`. */
 import { expect, test } from "bun:test";
-import { LATER_FROM, partitionId } from "../../src/core/identity.ts";
-import { duePartitionOf, toDue } from "../../src/execution/later.ts";
+import { LATER_FROM, partitionId } from "../../src/core/protocol/identity.ts";
+import { duePartitionOf, toDue } from "../../src/tasks/later.ts";
 import type { SetAsideEffect } from "../../src/execution/runner.ts";
-import { LaterTopics } from "../../src/runtime/later-topics.ts";
-import { PartitionNames } from "../../src/runtime/partition-names.ts";
+import { LaterTopics } from "../../src/runtime/delay/later-topics.ts";
+import { PartitionNames } from "../../src/runtime/topics/partition-names.ts";
 import { assignSticky, type GroupMember } from "../../src/task-log/sticky-assignment.ts";
 import type { OutgoingRecord, TaskRecord } from "../../src/task-log/task-log.ts";
 import { Bench, FakeProducer, headerTexts, PID, record } from "../execution/support.ts";

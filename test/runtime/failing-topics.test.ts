@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { Alarms } from "../../src/ops/alarms.ts";
-import { FailingTopics } from "../../src/runtime/failing-topics.ts";
+import { FailingTopics } from "../../src/runtime/operator/failing-topics.ts";
 
 test("a topic whose tasks all fail is an alarm with the last error, until a task succeeds", () => {
   const lines: [level: string, message: string, fields: object][] = [];

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import type { PartitionId } from "../../src/core/identity.ts";
-import { FetchBudget } from "../../src/runtime/fetch-budget.ts";
+import type { PartitionId } from "../../src/core/protocol/identity.ts";
+import { FetchBudget } from "../../src/runtime/consumer/fetch-budget.ts";
 
 const BYTES_MAX = 1_000;
 const FETCH_BYTES = 100;

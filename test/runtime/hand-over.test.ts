@@ -1,6 +1,6 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
-import { isLater } from "../../src/core/identity.ts";
-import type { TaskDefinition } from "../../src/execution/define.ts";
+import { isLater } from "../../src/core/protocol/identity.ts";
+import type { TaskDefinition } from "../../src/api/define.ts";
 import type { RunningNode } from "../../src/runtime/node.ts";
 import { EmbeddedCell, tasksOf } from "./embedded-cell.ts";
 

@@ -1,13 +1,13 @@
 import { decode, encode } from "@msgpack/msgpack";
 import { expect, test } from "bun:test";
-import type { CoreEvent } from "../../src/core/events.ts";
+import type { CoreEvent } from "../../src/core/protocol/events.ts";
 import { IdMemory } from "../../src/core/journal/id-memory.ts";
 import { openEmbeddedTaskLog } from "../../src/embedded/task-log/embedded-task-log.ts";
 import { End, Word } from "../../src/core/journal/ends.ts";
 import { loadKeyHash } from "../../native-ish/key-hash.ts";
-import { BatchHasher } from "../../src/runtime/batch-hasher.ts";
-import { Journal } from "../../src/runtime/journal.ts";
-import { PartitionNames } from "../../src/runtime/partition-names.ts";
+import { BatchHasher } from "../../src/runtime/consumer/batch-hasher.ts";
+import { Journal } from "../../src/runtime/journal/journal.ts";
+import { PartitionNames } from "../../src/runtime/topics/partition-names.ts";
 import { namedTopics } from "../support/named-topics.ts";
 import type { JournalTopic } from "../../src/task-log/task-log.ts";
 import { encodeJournal } from "../../src/wire/journal-record.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { End } from "../../src/core/journal/ends.ts";
-import { packAnyOrder } from "../../src/core/offsets.ts";
-import { bitOf, BLOCKS_MAX, JournalBlocks } from "../../src/runtime/journal-blocks.ts";
+import { packAnyOrder } from "../../src/core/protocol/offsets.ts";
+import { bitOf, BLOCKS_MAX, JournalBlocks } from "../../src/runtime/journal/journal-blocks.ts";
 import type { DecodedRecord } from "../../src/wire/journal-record.ts";
 import { randomWords } from "../native-ish/support.ts";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type { Coordinator, TopicRecord } from "../../src/coordinator/coordinator.ts";
 import { openEmbeddedTaskLog } from "../../src/embedded/task-log/embedded-task-log.ts";
-import { openJournalTopic, recordClosing, recordLoss, recordMove } from "../../src/runtime/journal-topic.ts";
+import { openJournalTopic, recordClosing, recordLoss, recordMove } from "../../src/runtime/journal/journal-topic.ts";
 import type { JournalTopic } from "../../src/task-log/task-log.ts";
 import { encodeClosing, encodeJournal, type NamedRows, withFormerOffset } from "../../src/wire/journal-record.ts";
 import { temporaryFolder, type TemporaryFolder } from "../support/servers/processes.ts";

@@ -1,19 +1,19 @@
 /** J12: the duplicate window survives restarts and the journal's retention. */
 import { expect, test } from "bun:test";
 import { loadKeyHash } from "../../native-ish/key-hash.ts";
-import type { CoreEvent } from "../../src/core/events.ts";
-import { partitionId } from "../../src/core/identity.ts";
+import type { CoreEvent } from "../../src/core/protocol/events.ts";
+import { partitionId } from "../../src/core/protocol/identity.ts";
 import { End } from "../../src/core/journal/ends.ts";
 import { IdMemory } from "../../src/core/journal/id-memory.ts";
 import { firstOfRow, type JournalEntry } from "../../src/core/journal/rows.ts";
-import { offsetAt } from "../../src/core/offsets.ts";
+import { offsetAt } from "../../src/core/protocol/offsets.ts";
 import { openEmbeddedTaskLog } from "../../src/embedded/task-log/embedded-task-log.ts";
 import { Alarms } from "../../src/ops/alarms.ts";
-import { BatchHasher } from "../../src/runtime/batch-hasher.ts";
-import { DedupWindows } from "../../src/runtime/dedup-windows.ts";
-import type { Age } from "../../src/runtime/journal-ages.ts";
-import { Journal } from "../../src/runtime/journal.ts";
-import { PartitionNames } from "../../src/runtime/partition-names.ts";
+import { BatchHasher } from "../../src/runtime/consumer/batch-hasher.ts";
+import { DedupWindows } from "../../src/runtime/operator/dedup-windows.ts";
+import type { Age } from "../../src/runtime/journal/journal-ages.ts";
+import { Journal } from "../../src/runtime/journal/journal.ts";
+import { PartitionNames } from "../../src/runtime/topics/partition-names.ts";
 import type { JournalTopic, TopicDurability } from "../../src/task-log/task-log.ts";
 import { decodeJournal } from "../../src/wire/journal-record.ts";
 import { ONE_ROW } from "../core/support.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { HistoryReader } from "../../src/cli/history-reader.ts";
 import { FIRST_PAGE } from "../../src/inspect/history.ts";
-import type { Outcome } from "../../src/inspect/task-end.ts";
+import type { Outcome } from "../../src/inspect/task/task-end.ts";
 import { ProcessCell } from "../support/process-cell.ts";
 
 const TASKS = 3_000;

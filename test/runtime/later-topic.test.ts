@@ -1,11 +1,11 @@
 /** How one `<topic>.later` moves its records, on a log that is compacted as Kafka does it. */
 import { expect, test } from "bun:test";
-import { TopicRefusedError, VouchError } from "../../src/errors.ts";
-import { deletionOf, DueRecord, toLater, WAITING } from "../../src/execution/later.ts";
-import { letterOf } from "../../src/execution/letter.ts";
+import { TopicRefusedError, VouchError } from "../../src/support/errors.ts";
+import { deletionOf, DueRecord, toLater, WAITING } from "../../src/tasks/later.ts";
+import { letterOf } from "../../src/tasks/letter.ts";
 import { SetAsideWriter } from "../../src/execution/set-aside.ts";
-import { LaterTopic, type Ownership } from "../../src/runtime/later-topic.ts";
-import { WaitingTasks } from "../../src/runtime/waiting-tasks.ts";
+import { LaterTopic, type Ownership } from "../../src/runtime/delay/later-topic.ts";
+import { WaitingTasks } from "../../src/runtime/delay/waiting-tasks.ts";
 import { headerListOf, type OutgoingRecord, type TaskRecord } from "../../src/task-log/task-log.ts";
 import { sizeOf } from "../support/later-reads.ts";
 

@@ -1,8 +1,8 @@
 /** Tasks that wait long: for their next attempt, or until the time in their header. */
 import { expect, setDefaultTimeout, test } from "bun:test";
-import type { TaskDefinition } from "../../src/execution/define.ts";
+import type { TaskDefinition } from "../../src/api/define.ts";
 import { openEmbeddedTaskLog } from "../../src/embedded/task-log/embedded-task-log.ts";
-import { LaterTopic } from "../../src/runtime/later-topic.ts";
+import { LaterTopic } from "../../src/runtime/delay/later-topic.ts";
 import type { JournalTopic } from "../../src/task-log/task-log.ts";
 import { EmbeddedCell, tasksOf } from "./embedded-cell.ts";
 import { expectFasterThan } from "../support/speed.ts";

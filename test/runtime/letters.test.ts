@@ -1,9 +1,9 @@
 /** Letters that people send back, and the headers that handlers see (J6, J8). Whole nodes on the embedded log. */
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { openEmbeddedTaskLog } from "../../src/embedded/task-log/embedded-task-log.ts";
-import type { TaskDefinition } from "../../src/execution/define.ts";
-import { FailedForGood, OutcomeUnknown } from "../../src/execution/outcome-errors.ts";
-import { mergeTask } from "../../src/inspect/task-merge.ts";
+import type { TaskDefinition } from "../../src/api/define.ts";
+import { FailedForGood, OutcomeUnknown } from "../../src/api/outcome-errors.ts";
+import { mergeTask } from "../../src/inspect/task/task-merge.ts";
 import type { RunningNode } from "../../src/runtime/node.ts";
 import type { OutgoingRecord } from "../../src/task-log/task-log.ts";
 import { type FoundRecord, readTopicOf } from "../support/read-topic.ts";

@@ -1,8 +1,8 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import type { Coordinator } from "../../src/coordinator/coordinator.ts";
-import { isLater } from "../../src/core/identity.ts";
-import { VouchError } from "../../src/errors.ts";
-import type { TaskDefinition } from "../../src/execution/define.ts";
+import { isLater } from "../../src/core/protocol/identity.ts";
+import { VouchError } from "../../src/support/errors.ts";
+import type { TaskDefinition } from "../../src/api/define.ts";
 import { type RunningNode, runtimeOptions } from "../../src/runtime/node.ts";
 import { startRuntime } from "../../src/runtime/running-node.ts";
 import { EmbeddedCell, tasksOf } from "./embedded-cell.ts";

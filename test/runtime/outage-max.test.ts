@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { loadNodeConfig } from "../../src/config/node-config.ts";
 import type { CellTopic } from "../../src/coordinator/coordinator.ts";
-import { resolveTasks } from "../../src/execution/resolve.ts";
-import { assemble, type Surroundings } from "../../src/runtime/assemble.ts";
+import { resolveTasks } from "../../src/tasks/resolve.ts";
+import { assemble, type Surroundings } from "../../src/runtime/start/assemble.ts";
 import type { OpenedTopic } from "../../src/runtime/options.ts";
 
 test.each<[flags: string[], definition: object, expected: number]>([

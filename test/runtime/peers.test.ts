@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
-import type { CoreEvent } from "../../src/core/events.ts";
-import { type PeerMessage, Phase } from "../../src/core/messages.ts";
+import type { CoreEvent } from "../../src/core/protocol/events.ts";
+import { type PeerMessage, Phase } from "../../src/core/protocol/messages.ts";
 import { PeerEndpoint } from "../../src/links/endpoint.ts";
 import { defaultLinkSettings } from "../../src/links/link-settings.ts";
-import { CellClock } from "../../src/runtime/cell-clock.ts";
-import { Peers, bootIdOf } from "../../src/runtime/peers.ts";
+import { CellClock } from "../../src/runtime/delay/cell-clock.ts";
+import { Peers, bootIdOf } from "../../src/runtime/membership/peers.ts";
 import { factsOf, reportOf } from "../core/support.ts";
 import { identity, until } from "../links/support.ts";
 

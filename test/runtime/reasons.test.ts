@@ -1,6 +1,6 @@
 /** What a real node says about tasks that wait on it. */
 import { expect, setDefaultTimeout, test } from "bun:test";
-import type { CoreEffect } from "../../src/core/effects.ts";
+import type { CoreEffect } from "../../src/core/protocol/effects.ts";
 import { cellText } from "../../src/inspect/cell-status.ts";
 import type { Check, NodeStatus } from "../../src/inspect/node-status.ts";
 import { runtimeOptions } from "../../src/runtime/node.ts";

@@ -2,8 +2,8 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { cellText } from "../../src/inspect/cell-status.ts";
 import type { Check } from "../../src/inspect/node-status.ts";
-import type { TaskReport } from "../../src/inspect/task-answer.ts";
-import { mergeTask } from "../../src/inspect/task-merge.ts";
+import type { TaskReport } from "../../src/inspect/task/task-answer.ts";
+import { mergeTask } from "../../src/inspect/task/task-merge.ts";
 import type { RunningNode } from "../../src/runtime/node.ts";
 import { ProcessCell } from "../support/process-cell.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "./embedded-cell.ts";

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { openEmbeddedTaskLog } from "../../src/embedded/task-log/embedded-task-log.ts";
 import { Alarms } from "../../src/ops/alarms.ts";
-import type { TopicHandlers } from "../../src/runtime/cell-topics.ts";
-import { Shortages } from "../../src/runtime/shortages.ts";
+import type { TopicHandlers } from "../../src/runtime/topics/cell-topics.ts";
+import { Shortages } from "../../src/runtime/operator/shortages.ts";
 import type { TaskLog } from "../../src/task-log/task-log.ts";
 import { EmbeddedCell } from "./embedded-cell.ts";
 

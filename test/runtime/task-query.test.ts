@@ -1,6 +1,6 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { FIRST_PAGE } from "../../src/inspect/history.ts";
-import { mergeTask } from "../../src/inspect/task-merge.ts";
+import { mergeTask } from "../../src/inspect/task/task-merge.ts";
 import type { RunningNode } from "../../src/runtime/running-node.ts";
 import { EmbeddedCell, tasksOf } from "./embedded-cell.ts";
 

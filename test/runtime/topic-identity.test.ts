@@ -1,9 +1,9 @@
 /** A cell recognises a topic by the topic id that its first reader recorded. */
 import { expect, test } from "bun:test";
 import type { Coordinator, TopicRecord } from "../../src/coordinator/coordinator.ts";
-import { VouchError } from "../../src/errors.ts";
+import { VouchError } from "../../src/support/errors.ts";
 import type { OpenedTopic } from "../../src/runtime/options.ts";
-import { replacedText, TopicIdentity } from "../../src/runtime/topic-identity.ts";
+import { replacedText, TopicIdentity } from "../../src/runtime/topics/topic-identity.ts";
 import type { Assignment } from "../../src/task-log/task-log.ts";
 
 const FIRST: TopicRecord = { generation: 1, dedupEpoch: 0, startAt: "latest" };

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import type { Coordinator, TopicRecord } from "../../src/coordinator/coordinator.ts";
-import { ConfigurationError, VouchError } from "../../src/errors.ts";
-import { resolveTasks } from "../../src/execution/resolve.ts";
-import { openTopics } from "../../src/runtime/topics.ts";
+import { ConfigurationError, VouchError } from "../../src/support/errors.ts";
+import { resolveTasks } from "../../src/tasks/resolve.ts";
+import { openTopics } from "../../src/runtime/topics/topics.ts";
 import type { LastingTopic, TaskAdmin, TopicDurability } from "../../src/task-log/task-log.ts";
 import { metadataOf } from "../core/one-member.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { mergeTask } from "../../src/inspect/task-merge.ts";
-import { reportText } from "../../src/inspect/task-text.ts";
+import { mergeTask } from "../../src/inspect/task/task-merge.ts";
+import { reportText } from "../../src/inspect/task/task-text.ts";
 import { EmbeddedCell, tasksOf } from "./embedded-cell.ts";
 
 const TOPICS = ["emails", "payments"];

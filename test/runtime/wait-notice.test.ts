@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { WaitNotice } from "../../src/runtime/wait-notice.ts";
+import { WaitNotice } from "../../src/runtime/start/wait-notice.ts";
 
 test("a wait is reported once, after one second", () => {
   const notice = new WaitNotice();

@@ -1,6 +1,6 @@
 /** Section E of docs/internals/failure-matrix.md: partitions move, commits fail, nodes lose the log or each other. */
 import { expect, test } from "bun:test";
-import type { DeliveredBatch } from "../../src/core/events.ts";
+import type { DeliveredBatch } from "../../src/core/protocol/events.ts";
 import {
   anotherLeads,
   EFFECT_SETTLE_MS,

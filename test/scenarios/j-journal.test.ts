@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { End } from "../../src/core/journal/ends.ts";
 import type { JournalRows } from "../../src/core/journal/rows.ts";
-import { offsetAt } from "../../src/core/offsets.ts";
+import { offsetAt } from "../../src/core/protocol/offsets.ts";
 import type { Cell } from "../support/cell.ts";
 import {
   anotherLeads,

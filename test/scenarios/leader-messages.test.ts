@@ -1,8 +1,8 @@
 /** Messages reach a leader in an unusual order. The test sends the members' messages. */
 import { expect, test } from "bun:test";
 import { NO_ROWS } from "../../src/core/journal/rows.ts";
-import { Phase } from "../../src/core/messages.ts";
-import { LIMITS } from "../../src/core/settings.ts";
+import { Phase } from "../../src/core/protocol/messages.ts";
+import { LIMITS } from "../../src/core/protocol/settings.ts";
 import { OneLeader } from "../core/one-leader.ts";
 import { claimOf, doubtsOf, factsOf } from "../core/support.ts";
 

@@ -1,6 +1,6 @@
 /** Messages reach a member in an unusual order. The test sends the leader's messages. */
 import { expect, test } from "bun:test";
-import { Verdict } from "../../src/core/messages.ts";
+import { Verdict } from "../../src/core/protocol/messages.ts";
 import { metadataOf, OneMember, syncChunk } from "../core/one-member.ts";
 
 function answersLastReport(member: OneMember): void {

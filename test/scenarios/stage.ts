@@ -3,11 +3,11 @@
  * this partition next. Spare nodes are only members of the in-sync set.
  */
 import { expect } from "bun:test";
-import { nodeIdOf } from "../../src/core/identity.ts";
-import { Phase, Verdict, type PeerMessage } from "../../src/core/messages.ts";
-import { parseMetadata } from "../../src/core/member/metadata.ts";
-import { State } from "../../src/core/member/task-life.ts";
-import { covers } from "../../src/core/ranges.ts";
+import { nodeIdOf } from "../../src/core/protocol/identity.ts";
+import { Phase, Verdict, type PeerMessage } from "../../src/core/protocol/messages.ts";
+import { parseMetadata } from "../../src/core/member/commits/metadata.ts";
+import { State } from "../../src/core/member/partition/task-life.ts";
+import { covers } from "../../src/core/collections/ranges.ts";
 import { Cell, hashOf, type CellOptions, type Run } from "../support/cell.ts";
 
 export const LEASE_MS = 3_000;

@@ -1,5 +1,5 @@
-import type { CoreEffect } from "../../src/core/effects.ts";
-import type { CoreEvent } from "../../src/core/events.ts";
+import type { CoreEffect } from "../../src/core/protocol/effects.ts";
+import type { CoreEvent } from "../../src/core/protocol/events.ts";
 import type { HistoryEvent } from "./history.ts";
 import type { Observer, SimulatedNode } from "./observer.ts";
 import type { SimulatedProcess } from "./virtual-time.ts";

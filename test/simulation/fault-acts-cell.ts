@@ -1,5 +1,5 @@
 import type { Acts } from "./fault-acts.ts";
-import { quarantineMs } from "../../src/core/settings.ts";
+import { quarantineMs } from "../../src/core/protocol/settings.ts";
 import type { FaultField } from "./faults.ts";
 
 const LOOK_MS = 100;

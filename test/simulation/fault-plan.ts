@@ -1,5 +1,5 @@
 /** The seed decides all faults before the run begins. The nodes that a fault hits are chosen when the fault comes. */
-import { quarantineMs } from "../../src/core/settings.ts";
+import { quarantineMs } from "../../src/core/protocol/settings.ts";
 import { AIMED, type AimedPhase, type AimedStep, type Duration } from "./aimed-faults.ts";
 import type { FaultKind } from "./history.ts";
 import type { SimulationSettings } from "./observer.ts";

@@ -1,6 +1,6 @@
-import type { CoreEffect } from "../../src/core/effects.ts";
-import type { CoreEvent } from "../../src/core/events.ts";
-import { nodeIdOf } from "../../src/core/identity.ts";
+import type { CoreEffect } from "../../src/core/protocol/effects.ts";
+import type { CoreEvent } from "../../src/core/protocol/events.ts";
+import { nodeIdOf } from "../../src/core/protocol/identity.ts";
 import { ACTS } from "./fault-acts.ts";
 import type { FaultPhase, FaultStep, PlannedFault, Target } from "./fault-plan.ts";
 import type { FaultKind } from "./history.ts";

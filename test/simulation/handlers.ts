@@ -1,8 +1,8 @@
-import type { CheckAnswer } from "../../src/core/events.ts";
-import type { CoreEffect } from "../../src/core/effects.ts";
-import { isLater } from "../../src/core/identity.ts";
-import { defineTasks, type Task, type TaskContext, type TaskDefinition } from "../../src/execution/define.ts";
-import { FailedForGood, NothingHappened, OutcomeUnknown } from "../../src/execution/outcome-errors.ts";
+import type { CheckAnswer } from "../../src/core/protocol/events.ts";
+import type { CoreEffect } from "../../src/core/protocol/effects.ts";
+import { isLater } from "../../src/core/protocol/identity.ts";
+import { defineTasks, type Task, type TaskContext, type TaskDefinition } from "../../src/api/define.ts";
+import { FailedForGood, NothingHappened, OutcomeUnknown } from "../../src/api/outcome-errors.ts";
 import type { History } from "./history.ts";
 import type { Run, SimulationSettings, Trouble } from "./observer.ts";
 import { BEFORE_NEW, FIRST_TOPIC } from "./places.ts";

@@ -15,7 +15,7 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   "src/config/load.ts": "reads arguments, environment and files",
   "src/config/flags.ts": "reads arguments",
   "src/coordinator/zookeeper/connection.ts": "the client library on a socket; the simulated ensemble is in its place",
-  "src/boot-clock.ts": "reads /proc/uptime",
+  "src/support/boot-clock.ts": "reads /proc/uptime",
   "src/task-log/kafka":
     "kafkajs on sockets; the simulated task log is in its place and passes the same conformance suite",
   "src/task-log/split.ts": "splits what is sent to a real log",
@@ -23,13 +23,13 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   "src/ops/log.ts": "writes to standard error; the notes of a simulated node go into its history",
   "src/inspect/cell-status.ts": "text for a person",
   "src/inspect/ask.ts": "asks nodes over HTTP, for the command line",
-  "src/inspect/task-merge.ts": "joins what nodes answered about a task, for the command line",
-  "src/inspect/task-text.ts": "text for a person",
-  "src/runtime/process-identity.ts": "reads /proc; the simulated kernel answers in its place",
-  "src/execution/load.ts": "imports task modules from files",
-  "src/execution/watchdog-worker.ts": "the watchdog's thread; the simulated one runs the same WatchdogEye",
+  "src/inspect/task/task-merge.ts": "joins what nodes answered about a task, for the command line",
+  "src/inspect/task/task-text.ts": "text for a person",
+  "src/runtime/membership/process-identity.ts": "reads /proc; the simulated kernel answers in its place",
+  "src/tasks/load.ts": "imports task modules from files",
+  "src/execution/watchdog/watchdog-worker.ts": "the watchdog's thread; the simulated one runs the same WatchdogEye",
   "src/runtime/node.ts": "opens the real servers; a simulation runs the parts that it assembles",
-  "src/runtime/servers.ts": "opens the real servers",
+  "src/runtime/start/backends.ts": "opens the real servers",
 };
 
 async function loadedFrom(entry: string): Promise<Set<string>> {

@@ -1,4 +1,4 @@
-import { describeError } from "../../src/errors.ts";
+import { describeError } from "../../src/support/errors.ts";
 import type { Link } from "../../src/links/link.ts";
 import type { LinkSettings } from "../../src/links/link-settings.ts";
 import { identity, Recorder } from "../links/support.ts";

@@ -1,9 +1,9 @@
 /** What checkers see of a simulation. A checker reports a violation by throwing `Violation`. */
-import type { CoreEffect } from "../../src/core/effects.ts";
-import type { CoreEvent } from "../../src/core/events.ts";
-import type { PartitionId } from "../../src/core/identity.ts";
+import type { CoreEffect } from "../../src/core/protocol/effects.ts";
+import type { CoreEvent } from "../../src/core/protocol/events.ts";
+import type { PartitionId } from "../../src/core/protocol/identity.ts";
 import type { NodeCore } from "../../src/core/node.ts";
-import type { Limits } from "../../src/core/settings.ts";
+import type { Limits } from "../../src/core/protocol/settings.ts";
 import type { HistoryEvent } from "./history.ts";
 import type { TimingSettings } from "./swarm.ts";
 import type { SimulatedProcess } from "./virtual-time.ts";

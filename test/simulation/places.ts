@@ -7,7 +7,7 @@ import {
   partitionOf as partitionInTopic,
   topicIndexOf,
   type PartitionId,
-} from "../../src/core/identity.ts";
+} from "../../src/core/protocol/identity.ts";
 
 export const NODE_NAMES: readonly string[] = ["a", "b", "c", "d", "e", "f", "g"];
 

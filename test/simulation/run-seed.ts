@@ -1,9 +1,9 @@
 import { coreStatus } from "../../src/inspect/core-status.ts";
-import { quarantineMs } from "../../src/core/settings.ts";
+import { quarantineMs } from "../../src/core/protocol/settings.ts";
 import { Simulation } from "./simulation.ts";
 import { describeFault, planFaults } from "./fault-plan.ts";
 import { Faults } from "./faults.ts";
-import { isLater } from "../../src/core/identity.ts";
+import { isLater } from "../../src/core/protocol/identity.ts";
 import { partitionOf } from "./places.ts";
 import { Violation, type HistoryEvent } from "./history.ts";
 import { endsOf } from "./checkers/outcome.ts";

@@ -1,14 +1,14 @@
 /** One start of a node: the real `RunningNode` in a simulated process. */
 import type { NodeConfig } from "../../src/config/option-table.ts";
 import type { Coordinator } from "../../src/coordinator/coordinator.ts";
-import type { CoreEffect } from "../../src/core/effects.ts";
-import type { CoreEvent } from "../../src/core/events.ts";
-import { incarnationOf } from "../../src/core/identity.ts";
+import type { CoreEffect } from "../../src/core/protocol/effects.ts";
+import type { CoreEvent } from "../../src/core/protocol/events.ts";
+import { incarnationOf } from "../../src/core/protocol/identity.ts";
 import { NodeCore } from "../../src/core/node.ts";
-import { describeError } from "../../src/errors.ts";
-import type { TaskType } from "../../src/execution/define.ts";
-import { aboutCore, assemble } from "../../src/runtime/assemble.ts";
-import type { ProcessState } from "../../src/runtime/process-identity.ts";
+import { describeError } from "../../src/support/errors.ts";
+import type { TaskType } from "../../src/api/define.ts";
+import { aboutCore, assemble } from "../../src/runtime/start/assemble.ts";
+import type { ProcessState } from "../../src/runtime/membership/process-identity.ts";
 import { FAULT, startRuntime, type RunningNode } from "../../src/runtime/running-node.ts";
 import type { TaskLog } from "../../src/task-log/task-log.ts";
 import type { SimulatedNode, WorldLimits } from "./observer.ts";

@@ -1,4 +1,4 @@
-import { LIMITS } from "../../src/core/settings.ts";
+import { LIMITS } from "../../src/core/protocol/settings.ts";
 import { defaultLinkSettings } from "../../src/links/link-settings.ts";
 import { AIMED, LEAVES_A_COPY } from "./aimed-faults.ts";
 import type { SimulationSettings, WorldLimits } from "./observer.ts";

@@ -2,11 +2,18 @@
  * Moments of the protocol at which a fault can come. Faults at random times would seldom hit a moment that lasts one
  * round trip.
  */
-import type { CoreEffect } from "../../src/core/effects.ts";
-import { Outcome, type CoreEvent } from "../../src/core/events.ts";
-import { nodeIdOf, type Incarnation } from "../../src/core/identity.ts";
+import type { CoreEffect } from "../../src/core/protocol/effects.ts";
+import { Outcome, type CoreEvent } from "../../src/core/protocol/events.ts";
+import { nodeIdOf, type Incarnation } from "../../src/core/protocol/identity.ts";
 import { partitionOf } from "./places.ts";
-import { DIRTY_FLAG, Phase, PHASE_MASK, Verdict, type Delta, type PeerMessage } from "../../src/core/messages.ts";
+import {
+  DIRTY_FLAG,
+  Phase,
+  PHASE_MASK,
+  Verdict,
+  type Delta,
+  type PeerMessage,
+} from "../../src/core/protocol/messages.ts";
 import type { SimulatedNode, World } from "./observer.ts";
 
 export const MOMENTS = [

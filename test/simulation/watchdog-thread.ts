@@ -2,8 +2,8 @@
  * Replaces `new Worker(...)` for the watchdog's thread. The thread goes on while the main thread is blocked, and stands
  * still while the process is stopped.
  */
-import { WatchdogEye, type Moment } from "../../src/execution/watchdog-eye.ts";
-import { Word, type WatchdogStart } from "../../src/execution/watchdog-words.ts";
+import { WatchdogEye, type Moment } from "../../src/execution/watchdog/watchdog-eye.ts";
+import { Word, type WatchdogStart } from "../../src/execution/watchdog/watchdog-words.ts";
 import type { SimulatedProcess, VirtualTime } from "./virtual-time.ts";
 
 const IDLE_LOOKS = 4;

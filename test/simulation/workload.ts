@@ -1,5 +1,5 @@
 /** The records, and the behaviour of handlers and checks, depend only on the seed, not on the state of the cell. */
-import { quarantineMs } from "../../src/core/settings.ts";
+import { quarantineMs } from "../../src/core/protocol/settings.ts";
 import { OUTAGES } from "./outages.ts";
 import type { Behaviour, CheckPlan, RunPlan } from "./handlers.ts";
 import type { Run, SimulationSettings, Trouble } from "./observer.ts";

@@ -2,11 +2,11 @@
 import { coreStatus } from "../../src/inspect/core-status.ts";
 import { Heap } from "./heap.ts";
 import { NodeCore } from "../../src/core/node.ts";
-import type { CoreEffect } from "../../src/core/effects.ts";
-import { Outcome, type CheckAnswer, type CoreEvent } from "../../src/core/events.ts";
-import { nodeIdOf, type Incarnation } from "../../src/core/identity.ts";
-import type { PeerMessage } from "../../src/core/messages.ts";
-import { LIMITS, type CoreSettings, type OnUnknown, type TopicSettings } from "../../src/core/settings.ts";
+import type { CoreEffect } from "../../src/core/protocol/effects.ts";
+import { Outcome, type CheckAnswer, type CoreEvent } from "../../src/core/protocol/events.ts";
+import { nodeIdOf, type Incarnation } from "../../src/core/protocol/identity.ts";
+import type { PeerMessage } from "../../src/core/protocol/messages.ts";
+import { LIMITS, type CoreSettings, type OnUnknown, type TopicSettings } from "../../src/core/protocol/settings.ts";
 import { MemoryJournal } from "./journal.ts";
 import { dropText } from "../../src/inspect/drop-text.ts";
 

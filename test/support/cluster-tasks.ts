@@ -2,8 +2,8 @@
 import { appendFileSync, existsSync } from "node:fs";
 import { join } from "node:path";
 import { EffectReader, EffectWriter } from "../../src/cli/demo/effect-record.ts";
-import { defineTasks, type TaskDefinition } from "../../src/execution/define.ts";
-import { NothingHappened } from "../../src/execution/outcome-errors.ts";
+import { defineTasks, type TaskDefinition } from "../../src/api/define.ts";
+import { NothingHappened } from "../../src/api/outcome-errors.ts";
 import { taskName } from "./task-name.ts";
 
 export interface TaskWork {

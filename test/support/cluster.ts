@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { DEMO_TIMING } from "../../src/cli/demo/plan.ts";
 import type { NodeConfig } from "../../src/config/option-table.ts";
 import type { CoreCounters, DoubtsSettled } from "../../src/core/counters.ts";
-import { isLater, partitionOf } from "../../src/core/identity.ts";
+import { isLater, partitionOf } from "../../src/core/protocol/identity.ts";
 import type { CoreStatus } from "../../src/inspect/core-status.ts";
 import { openKafkaTaskLog } from "../../src/task-log/kafka/index.ts";
 import { nodeFlags, ROOT, TestNode } from "./cluster-node.ts";

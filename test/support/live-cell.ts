@@ -1,4 +1,4 @@
-import { isLater, partitionOf } from "../../src/core/identity.ts";
+import { isLater, partitionOf } from "../../src/core/protocol/identity.ts";
 import type { CoreStatus } from "../../src/inspect/core-status.ts";
 import {
   type GroupOffset,

@@ -2,8 +2,8 @@
 import { HistoryReader } from "../../src/cli/history-reader.ts";
 import { openEmbeddedTaskLog } from "../../src/embedded/task-log/embedded-task-log.ts";
 import { FIRST_PAGE, type HistoryQuestion, parseHistoryPath } from "../../src/inspect/history.ts";
-import type { TaskEnd } from "../../src/inspect/task-end.ts";
-import { JournalSearch } from "../../src/runtime/journal-search.ts";
+import type { TaskEnd } from "../../src/inspect/task/task-end.ts";
+import { JournalSearch } from "../../src/runtime/journal/journal-search.ts";
 import type { JournalTopic } from "../../src/task-log/task-log.ts";
 import { decodeJournal, encodeJournal } from "../../src/wire/journal-record.ts";
 import { temporaryFolder, type TemporaryFolder } from "./servers/processes.ts";

@@ -2,10 +2,10 @@ import { EventEmitter } from "node:events";
 import { appendFileSync, existsSync } from "node:fs";
 import { join } from "node:path";
 import { type EffectLine, EffectReader, EffectWriter, formatLine } from "../../src/cli/demo/effect-record.ts";
-import type { CheckAnswer } from "../../src/core/events.ts";
-import type { TaskDefinition } from "../../src/execution/define.ts";
-import { decodeJson } from "../../src/execution/decode-json.ts";
-import { NothingHappened, OutcomeUnknown } from "../../src/execution/outcome-errors.ts";
+import type { CheckAnswer } from "../../src/core/protocol/events.ts";
+import type { TaskDefinition } from "../../src/api/define.ts";
+import { decodeJson } from "../../src/tasks/decode-json.ts";
+import { NothingHappened, OutcomeUnknown } from "../../src/api/outcome-errors.ts";
 import type { CheckLine, TaskSetting } from "./cluster-tasks.ts";
 import { taskName } from "./task-name.ts";
 

@@ -1,4 +1,4 @@
-import type { NamedTopic } from "../../src/runtime/partition-names.ts";
+import type { NamedTopic } from "../../src/runtime/topics/partition-names.ts";
 
 export function namedTopics(...topics: readonly string[]): readonly NamedTopic[] {
   return topics.map((topic) => ({ topic, laterTopic: `${topic}.later` }));

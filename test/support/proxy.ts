@@ -3,7 +3,7 @@
  * later frames of the same link and direction.
  */
 import { connect, createServer, type Server, type Socket } from "node:net";
-import type { PeerMessage } from "../../src/core/messages.ts";
+import type { PeerMessage } from "../../src/core/protocol/messages.ts";
 import { clockBytesMax } from "../../src/wire/clock-frame.ts";
 import { decodeMessage, messageBytesMax } from "../../src/wire/codec.ts";
 import { FrameParser, LENGTH_BYTES, writeLength } from "../../src/wire/frame.ts";

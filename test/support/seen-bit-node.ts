@@ -5,9 +5,9 @@
 import { loadKeyHash } from "../../native-ish/key-hash.ts";
 import { loadNodeConfig } from "../../src/config/node-config.ts";
 import { NodeCore } from "../../src/core/node.ts";
-import { resolveTasks } from "../../src/execution/resolve.ts";
-import { aboutCore } from "../../src/runtime/assemble.ts";
-import { BatchHasher } from "../../src/runtime/batch-hasher.ts";
+import { resolveTasks } from "../../src/tasks/resolve.ts";
+import { aboutCore } from "../../src/runtime/start/assemble.ts";
+import { BatchHasher } from "../../src/runtime/consumer/batch-hasher.ts";
 import { runtimeOptions } from "../../src/runtime/node.ts";
 import { startRuntime } from "../../src/runtime/running-node.ts";
 import { clusterTasks, readSetting } from "./cluster-tasks.ts";

@@ -1,4 +1,4 @@
-import type { Task } from "../../src/execution/define.ts";
+import type { Task } from "../../src/api/define.ts";
 
 /** Tests do not know the topic id in a default task id, so they name such a task by its position. */
 export function taskName({ topic, partition, offset, id }: Task<unknown>): string {

@@ -1,8 +1,8 @@
 import { encode } from "@msgpack/msgpack";
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import { Verdict, type PeerMessage } from "../../src/core/messages.ts";
-import { VouchError } from "../../src/errors.ts";
+import { Verdict, type PeerMessage } from "../../src/core/protocol/messages.ts";
+import { VouchError } from "../../src/support/errors.ts";
 import { decodeMessage, MessageEncoder, messageBytesMax } from "../../src/wire/codec.ts";
 import { scanBody } from "../../src/wire/scan.ts";
 import { schemas, type Kind } from "../../src/wire/schema.ts";

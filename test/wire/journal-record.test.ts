@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { End } from "../../src/core/journal/ends.ts";
 import { FIRST_WORDS } from "../../src/core/journal/rows.ts";
-import { boundedTaskId } from "../../src/execution/task-id.ts";
+import { boundedTaskId } from "../../src/tasks/task-id.ts";
 import {
   decodeJournal,
   encodeIdList,

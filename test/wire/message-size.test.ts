@@ -1,8 +1,8 @@
 /** The core estimates the length of each message. The codec must never write a longer message. */
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { bytesMaxOf, inFrames } from "../../src/core/message-size.ts";
-import type { PeerMessage } from "../../src/core/messages.ts";
+import { bytesMaxOf, inFrames } from "../../src/core/protocol/message-size.ts";
+import type { PeerMessage } from "../../src/core/protocol/messages.ts";
 import { MessageEncoder } from "../../src/wire/codec.ts";
 import { anyMessage, samples } from "./samples.ts";
 

@@ -1,6 +1,6 @@
 /** Random peer messages of every kind. */
 import fc from "fast-check";
-import { EPOCH_MAX } from "../../src/core/identity.ts";
+import { EPOCH_MAX } from "../../src/core/protocol/identity.ts";
 import { FIRST_WORDS } from "../../src/core/journal/rows.ts";
 import {
   gives,
@@ -11,7 +11,7 @@ import {
   type Attestation,
   type Offsets,
   type PeerMessage,
-} from "../../src/core/messages.ts";
+} from "../../src/core/protocol/messages.ts";
 import { OFFSET_MAX } from "../../src/wire/limits.ts";
 import type { Kind, MessageOf } from "../../src/wire/schema.ts";
 

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { environmentName } from "../../config/option.ts";
 import { nodeOptions } from "../../config/option-table.ts";
-import type { Incarnation } from "../../core/identity.ts";
+import type { Incarnation } from "../../core/protocol/identity.ts";
 import { type DoubtsSettled, newSettled } from "../../core/counters.ts";
 import type { NodeStatus } from "../../inspect/node-status.ts";
 import { askUrl } from "../../inspect/cell-status.ts";

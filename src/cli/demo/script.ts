@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { VouchError } from "../../errors.ts";
+import { VouchError } from "../../support/errors.ts";
 import type { NodeStatus } from "../../inspect/node-status.ts";
 import type { CellFiles, DemoCell, DemoNode } from "./cell.ts";
 import { EffectReader, type EffectLine } from "./effect-record.ts";

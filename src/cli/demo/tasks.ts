@@ -1,8 +1,8 @@
 /**
  * The demo's tasks. The environment names the file for the record of effects, because a task module has no parameters.
  */
-import { defineTasks, type TaskDefinition } from "../../execution/define.ts";
-import { VouchError } from "../../errors.ts";
+import { defineTasks, type TaskDefinition } from "../../api/define.ts";
+import { VouchError } from "../../support/errors.ts";
 import { EffectReader, EffectWriter } from "./effect-record.ts";
 import { DEMO_TOPIC } from "./plan.ts";
 

@@ -1,5 +1,5 @@
 /** Parses a connect string, `host:port,host:port/chroot`, and builds the paths of a cell in ZooKeeper. */
-import { VouchError } from "../../errors.ts";
+import { VouchError } from "../../support/errors.ts";
 
 const PORT_DEFAULT = 2181;
 

@@ -9,8 +9,8 @@
  * - Z8: a frame that is unreadable or longer than FRAME_BYTES_MAX ends the connection.
  */
 import zookeeper, { type Client, type ErrorOnly, type Stat } from "node-zookeeper-client";
-import { describeError } from "../../errors.ts";
-import { endsWithin } from "../../waiting.ts";
+import { describeError } from "../../support/errors.ts";
+import { endsWithin } from "../../support/waiting.ts";
 import type { Connection, ConnectionListener, ConnectionOptions } from "./connection-port.ts";
 import {
   type NodeData,

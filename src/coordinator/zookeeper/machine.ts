@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { BootClock } from "../../boot-clock.ts";
+import { BootClock } from "../../support/boot-clock.ts";
 import type { ZooKeeperMachine } from "./connection-port.ts";
 import { ZooKeeperConnection } from "./connection.ts";
 

@@ -4,7 +4,7 @@
  * After each new connection the node *arrives*: it registers, and reads members and leader again. Z10: each watch is
  * set before the record is read, so no change is missed.
  */
-import { VouchError, describeError } from "../../errors.ts";
+import { VouchError, describeError } from "../../support/errors.ts";
 import type { CoordinatorEvent, LeaderInfo, MemberInfo } from "../coordinator.ts";
 import type { CellSession } from "../session-coordinator.ts";
 import { TakenNodeId } from "../session-notes.ts";

@@ -2,7 +2,7 @@
  * Reads and writes the cell's records in ZooKeeper, within one session. Methods throw VouchError "unavailable" if a
  * request gets no answer, and "refused" if ZooKeeper refuses the request.
  */
-import { VouchError } from "../../errors.ts";
+import { VouchError } from "../../support/errors.ts";
 import type {
   CellView,
   InSyncRecord,

@@ -1,5 +1,5 @@
 /** The coordinator on a ZooKeeper ensemble. It gives the guarantees that `coordinator.ts` lists. */
-import { VouchError } from "../../errors.ts";
+import { VouchError } from "../../support/errors.ts";
 import type { CellView, Coordinator } from "../coordinator.ts";
 import { SessionCoordinator } from "../session-coordinator.ts";
 import { CellPaths, parseConnectString } from "./connect-string.ts";

@@ -6,10 +6,10 @@
  * index, and no handler that hangs.
  */
 import { BloomFilter } from "../../../native-ish/bloom.ts";
-import { topicIndexOf } from "../identity.ts";
-import { filterParameters } from "../replication/filter-size.ts";
-import { RecentMap } from "../recent-map.ts";
-import type { FilterSettings } from "../settings.ts";
+import { topicIndexOf } from "../protocol/identity.ts";
+import { filterParameters } from "../replica/filter-size.ts";
+import { RecentMap } from "../collections/recent-map.ts";
+import type { FilterSettings } from "../protocol/settings.ts";
 import { wordAt, type Word } from "./ends.ts";
 import { IdIndex, type IndexedRow, type WindowSize } from "./id-index.ts";
 import { OpenHangs } from "./open-hangs.ts";

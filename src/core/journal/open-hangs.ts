@@ -1,6 +1,6 @@
 /** The handlers of which the journal says that they hang, and not yet that they have ended (R23). */
-import { type Incarnation, type PartitionId, topicIndexOf } from "../identity.ts";
-import { offsetAt } from "../offsets.ts";
+import { type Incarnation, type PartitionId, topicIndexOf } from "../protocol/identity.ts";
+import { offsetAt } from "../protocol/offsets.ts";
 import { End } from "./ends.ts";
 import type { JournalEntry, JournalRows } from "./rows.ts";
 

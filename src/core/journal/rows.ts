@@ -1,6 +1,6 @@
-import type { Incarnation, PartitionId } from "../identity.ts";
-import type { Offsets } from "../messages.ts";
-import { offsetAt, packAnyOrder } from "../offsets.ts";
+import type { Incarnation, PartitionId } from "../protocol/identity.ts";
+import type { Offsets } from "../protocol/messages.ts";
+import { offsetAt, packAnyOrder } from "../protocol/offsets.ts";
 import { End, type Word } from "./ends.ts";
 
 /**

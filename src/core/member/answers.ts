@@ -2,10 +2,10 @@
  * Answers the leader's questions about tasks of this node. If the leader revokes a task that does not run here, the
  * node gives the task back, even if it does not know the task (R11).
  */
-import { OpenRun, type Attestation, type AnswerItem, type QuestionItem } from "../messages.ts";
-import type { MemberState } from "./state.ts";
-import { State, type Retained } from "./task-life.ts";
-import type { PartitionWindow } from "./window.ts";
+import { OpenRun, type Attestation, type AnswerItem, type QuestionItem } from "../protocol/messages.ts";
+import type { MemberState } from "./state/state.ts";
+import { State, type Retained } from "./partition/task-life.ts";
+import type { PartitionWindow } from "./partition/window.ts";
 
 export function answer(state: MemberState, item: QuestionItem): AnswerItem {
   const window = state.windows.get(item.pid);

@@ -1,10 +1,10 @@
 /** Takes the answers of the user's check (R20). */
-import type { MemberEvent } from "../events.ts";
+import type { MemberEvent } from "../protocol/events.ts";
 import { hasNoAttemptLeft, movesUnchecked } from "./retries.ts";
 import { setAside } from "./set-aside.ts";
 import { decideByPolicy, startAdopted } from "./starts.ts";
-import type { MemberState } from "./state.ts";
-import { State } from "./task-life.ts";
+import type { MemberState } from "./state/state.ts";
+import { State } from "./partition/task-life.ts";
 
 export function takeCheckResult(state: MemberState, result: Extract<MemberEvent, { type: "check-result" }>): void {
   const { pid, offset, epoch, stamp, answer } = result;

@@ -1,15 +1,15 @@
 /** Takes the partitions that the consumer group assigns, and the records that the task log delivers (R14). */
-import type { AssignedEvent, DeliveredBatch } from "../events.ts";
+import type { AssignedEvent, DeliveredBatch } from "../protocol/events.ts";
 import { End } from "../journal/ends.ts";
 
-import { OpenRun, Phase, type PartitionInfo } from "../messages.ts";
-import { covers, intersect, RangeBuilder } from "../ranges.ts";
-import { isFinalPhase } from "../replication/partition-table.ts";
-import { bitAt, bitsEnd, doubtsOf, MAY_RUN_RANGES_MAX, parseMetadata, type ToldByCommit } from "./metadata.ts";
+import { OpenRun, Phase, type PartitionInfo } from "../protocol/messages.ts";
+import { covers, intersect, RangeBuilder } from "../collections/ranges.ts";
+import { isFinalPhase } from "../replica/partition-table.ts";
+import { bitAt, bitsEnd, doubtsOf, MAY_RUN_RANGES_MAX, parseMetadata, type ToldByCommit } from "./commits/metadata.ts";
 import { pausePartition, stopPartition, stopReplaced, stopsAtOtherRecords } from "./pauses.ts";
-import type { MemberState } from "./state.ts";
-import { isFinal, isUnstarted, State, type Retained } from "./task-life.ts";
-import { newWindow, type PartitionWindow } from "./window.ts";
+import type { MemberState } from "./state/state.ts";
+import { isFinal, isUnstarted, State, type Retained } from "./partition/task-life.ts";
+import { newWindow, type PartitionWindow } from "./partition/window.ts";
 
 export function assign(state: MemberState, generation: number, partitions: readonly AssignedEvent[]): void {
   // The old windows are still here if the last commit before the join timed out. Keep their running tasks (R8).

@@ -3,22 +3,22 @@
  * final.
  */
 import type { Context } from "../context.ts";
-import { CUT_OFF } from "../effects.ts";
-import type { MemberEvent } from "../events.ts";
-import type { PeerMessage } from "../messages.ts";
+import { CUT_OFF } from "../protocol/effects.ts";
+import type { MemberEvent } from "../protocol/events.ts";
+import type { PeerMessage } from "../protocol/messages.ts";
 import { answer } from "./answers.ts";
 import { applyVerdicts } from "./verdicts.ts";
-import { Commits } from "./commits.ts";
-import { HandOver } from "./hand-over.ts";
+import { Commits } from "./commits/commits.ts";
+import { HandOver } from "./commits/hand-over.ts";
 import { assign, deliver, partitionInfo } from "./intake.ts";
 import { partitionProblem, resumePartitions, setSuspended } from "./pauses.ts";
 import { takeCheckResult } from "./check-results.ts";
 import { takeResults } from "./results.ts";
 import { takeSetAsideResult, writeAgain } from "./set-aside.ts";
 import { startWork } from "./starts.ts";
-import type { Replica } from "../replication/replica.ts";
+import type { Replica } from "../replica/replica.ts";
 import { Reports } from "./reports.ts";
-import { type MemberState, newMemberState } from "./state.ts";
+import { type MemberState, newMemberState } from "./state/state.ts";
 
 export class Member {
   readonly state: MemberState;

@@ -1,6 +1,6 @@
-import type { CoreEvent } from "../events.ts";
-import type { MemberState } from "./state.ts";
-import type { PartitionWindow } from "./window.ts";
+import type { CoreEvent } from "../protocol/events.ts";
+import type { MemberState } from "./state/state.ts";
+import type { PartitionWindow } from "./partition/window.ts";
 
 const READ_AGAIN_MS = 10_000;
 

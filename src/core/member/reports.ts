@@ -1,10 +1,10 @@
 /** Sends reports to the leader. A report contains all that is new on this node, and is also the heartbeat. */
-import type { PartitionReport, PeerMessage, ProgressRow, ReportMessage, SeenException } from "../messages.ts";
-import { bytesMaxOf, Room } from "../message-size.ts";
-import { reportBytesMax } from "../settings.ts";
-import { contentAbove } from "./commit-content.ts";
-import type { MemberState } from "./state.ts";
-import type { PartitionWindow } from "./window.ts";
+import type { PartitionReport, PeerMessage, ProgressRow, ReportMessage, SeenException } from "../protocol/messages.ts";
+import { bytesMaxOf, Room } from "../protocol/message-size.ts";
+import { reportBytesMax } from "../protocol/settings.ts";
+import { contentAbove } from "./commits/commit-content.ts";
+import type { MemberState } from "./state/state.ts";
+import type { PartitionWindow } from "./partition/window.ts";
 
 const PROGRESS_INTERVAL_MS = 500;
 

@@ -1,12 +1,12 @@
 /** Takes the results of handlers (R23). */
-import { type MemberEvent, Outcome } from "../events.ts";
+import { type MemberEvent, Outcome } from "../protocol/events.ts";
 import { End } from "../journal/ends.ts";
-import { OpenRun } from "../messages.ts";
+import { OpenRun } from "../protocol/messages.ts";
 import { attemptFailed, type Failure, isExcusedElsewhere } from "./retries.ts";
 import { setAside } from "./set-aside.ts";
-import type { MemberState } from "./state.ts";
-import { State } from "./task-life.ts";
-import type { PartitionWindow } from "./window.ts";
+import type { MemberState } from "./state/state.ts";
+import { State } from "./partition/task-life.ts";
+import type { PartitionWindow } from "./partition/window.ts";
 
 type Results = Extract<MemberEvent, { type: "results" }>;
 

@@ -1,10 +1,10 @@
 /** Decides what a failure costs its task, when the task runs again, and where it waits until then (R23). */
-import { Outcome, type ServiceTrouble } from "../events.ts";
-import type { PartitionId } from "../identity.ts";
-import { OpenRun } from "../messages.ts";
+import { Outcome, type ServiceTrouble } from "../protocol/events.ts";
+import type { PartitionId } from "../protocol/identity.ts";
+import { OpenRun } from "../protocol/messages.ts";
 import { setAside, setAsideFrom } from "./set-aside.ts";
-import type { MemberState } from "./state.ts";
-import type { PartitionWindow } from "./window.ts";
+import type { MemberState } from "./state/state.ts";
+import type { PartitionWindow } from "./partition/window.ts";
 
 export interface Failure {
   readonly outcome: (typeof Outcome)["failure" | "threw" | "unknown" | "notYet"];

@@ -1,9 +1,9 @@
 /** Writes records to the dead-letter or parked topic. A task is final only when its write is acknowledged (R23). */
-import type { PartitionId } from "../identity.ts";
+import type { PartitionId } from "../protocol/identity.ts";
 import { End } from "../journal/ends.ts";
-import type { MemberState } from "./state.ts";
-import { RUN_BLINDLY, State, stateAfter, type Aside } from "./task-life.ts";
-import type { PartitionWindow } from "./window.ts";
+import type { MemberState } from "./state/state.ts";
+import { RUN_BLINDLY, State, stateAfter, type Aside } from "./partition/task-life.ts";
+import type { PartitionWindow } from "./partition/window.ts";
 
 const WRITE_AGAIN_MS = 1_000;
 

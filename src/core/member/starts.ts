@@ -1,12 +1,12 @@
 /** Starts the handlers and checks that the scheduler chooses, if they are granted and reserved (R9, rule C1). */
-import { isFinalPhase } from "../replication/partition-table.ts";
-import type { Doubt } from "./doubt.ts";
+import { isFinalPhase } from "../replica/partition-table.ts";
+import type { Doubt } from "./partition/doubt.ts";
 import { hasNoAttemptLeft } from "./retries.ts";
 import type { Lane } from "./scheduler/lanes.ts";
 import { setAside } from "./set-aside.ts";
-import type { MemberState } from "./state.ts";
-import { State } from "./task-life.ts";
-import type { PartitionWindow } from "./window.ts";
+import type { MemberState } from "./state/state.ts";
+import { State } from "./partition/task-life.ts";
+import type { PartitionWindow } from "./partition/window.ts";
 
 const offsetsOut: number[] = [];
 

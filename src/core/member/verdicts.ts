@@ -1,17 +1,17 @@
 /** Applies the leader's answers to claims and doubts (R6). */
-import type { PayloadConflict } from "../effects.ts";
-import { partitionId, topicIndexOf } from "../identity.ts";
+import type { PayloadConflict } from "../protocol/effects.ts";
+import { partitionId, topicIndexOf } from "../protocol/identity.ts";
 import { firstAt, type FirstRun } from "../journal/rows.ts";
-import { gives, Verdict, type VerdictBatch } from "../messages.ts";
-import { offsetAt } from "../offsets.ts";
+import { gives, Verdict, type VerdictBatch } from "../protocol/messages.ts";
+import { offsetAt } from "../protocol/offsets.ts";
 import { isFar, waitIfEarly } from "./retries.ts";
 import { setAside } from "./set-aside.ts";
 import { settleBelowWatermark } from "./intake.ts";
-import type { Question } from "./questions.ts";
-import type { MemberState } from "./state.ts";
-import { State } from "./task-life.ts";
-import type { PartitionWindow } from "./window.ts";
-import type { Doubt } from "./doubt.ts";
+import type { Question } from "./state/questions.ts";
+import type { MemberState } from "./state/state.ts";
+import { State } from "./partition/task-life.ts";
+import type { PartitionWindow } from "./partition/window.ts";
+import type { Doubt } from "./partition/doubt.ts";
 
 /** R23: if the time of a task lies further ahead than this by every known clock, no node can have started it. */
 const CLOCKS_DIFFER_MS_MAX = 60_000;

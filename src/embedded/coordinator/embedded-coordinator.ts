@@ -7,7 +7,7 @@
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { BootClock } from "../../boot-clock.ts";
+import { BootClock } from "../../support/boot-clock.ts";
 import type { CellView, Coordinator } from "../../coordinator/coordinator.ts";
 import { SessionCoordinator } from "../../coordinator/session-coordinator.ts";
 import { SharedDatabase } from "../database.ts";

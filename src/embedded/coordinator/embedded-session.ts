@@ -5,12 +5,12 @@
 import { randomBytes } from "node:crypto";
 import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
-import { VouchError, describeError } from "../../errors.ts";
-import { BootClock } from "../../boot-clock.ts";
+import { VouchError, describeError } from "../../support/errors.ts";
+import { BootClock } from "../../support/boot-clock.ts";
 import type { CoordinatorEvent, MemberInfo } from "../../coordinator/coordinator.ts";
 import type { Cell, CellSession } from "../../coordinator/session-coordinator.ts";
 import { TakenNodeId } from "../../coordinator/session-notes.ts";
-import { WakeUp } from "../../waiting.ts";
+import { WakeUp } from "../../support/waiting.ts";
 import { SharedDatabase } from "../database.ts";
 import { CellTables, LAYOUT } from "./tables.ts";
 

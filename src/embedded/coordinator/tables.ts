@@ -4,7 +4,7 @@
  */
 import type { Database } from "bun:sqlite";
 import { randomBytes } from "node:crypto";
-import type { BootClock } from "../../boot-clock.ts";
+import type { BootClock } from "../../support/boot-clock.ts";
 import type {
   CellView,
   InSyncRecord,
@@ -30,7 +30,7 @@ import {
   encodeInSync,
   encodeRecord,
 } from "../../coordinator/records.ts";
-import { VouchError } from "../../errors.ts";
+import { VouchError } from "../../support/errors.ts";
 import { all, get, type Layout, run } from "../database.ts";
 
 export const LAYOUT: Layout = {

@@ -1,4 +1,4 @@
-import { VouchError } from "../../errors.ts";
+import { VouchError } from "../../support/errors.ts";
 import {
   TOPIC_NAME,
   type GroupOffset,

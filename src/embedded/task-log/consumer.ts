@@ -3,7 +3,7 @@
  * then reads. Commits made during `onRevoke` still count for the old generation.
  */
 
-import { describeError, toError, VouchError } from "../../errors.ts";
+import { describeError, toError, VouchError } from "../../support/errors.ts";
 import type {
   CommitOutcome,
   ConsumerHandlers,
@@ -16,7 +16,7 @@ import type { GroupStore, Membership, MemberView } from "./group-store.ts";
 import { limits } from "./limits.ts";
 import { PartitionReader } from "./partition-reader.ts";
 import type { RecordStore } from "./record-store.ts";
-import { WakeUp } from "../../waiting.ts";
+import { WakeUp } from "../../support/waiting.ts";
 
 export interface Stores {
   readonly records: RecordStore;

@@ -12,7 +12,7 @@
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 
-import { toError, VouchError } from "../../errors.ts";
+import { toError, VouchError } from "../../support/errors.ts";
 import type {
   ConsumerOptions,
   JournalTopic,
@@ -21,7 +21,7 @@ import type {
   TaskLog,
   TaskProducer,
 } from "../../task-log/task-log.ts";
-import { BootClock } from "../../boot-clock.ts";
+import { BootClock } from "../../support/boot-clock.ts";
 import { EmbeddedAdmin } from "./admin.ts";
 import { EmbeddedConsumer, type Stores } from "./consumer.ts";
 import { GroupStore } from "./group-store.ts";

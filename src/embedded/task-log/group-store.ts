@@ -9,7 +9,7 @@
 
 import type { Database } from "bun:sqlite";
 
-import type { BootClock } from "../../boot-clock.ts";
+import type { BootClock } from "../../support/boot-clock.ts";
 import { all, get, run, SharedDatabase } from "../database.ts";
 import { assignSticky, type PartitionsByTopic } from "../../task-log/sticky-assignment.ts";
 

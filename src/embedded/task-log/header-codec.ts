@@ -3,7 +3,7 @@
  * bytes. A null value has the length `NULL_LENGTH` and no bytes.
  */
 
-import { VouchError } from "../../errors.ts";
+import { VouchError } from "../../support/errors.ts";
 import { NO_HEADERS, type OutgoingHeader, type RecordHeader } from "../../task-log/task-log.ts";
 
 const lengthBytes = 4;

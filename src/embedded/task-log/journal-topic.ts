@@ -1,6 +1,6 @@
-import { VouchError } from "../../errors.ts";
+import { VouchError } from "../../support/errors.ts";
 import type { JournalEnds, JournalPart, JournalTopic } from "../../task-log/task-log.ts";
-import { WakeUp } from "../../waiting.ts";
+import { WakeUp } from "../../support/waiting.ts";
 import { limits } from "./limits.ts";
 import type { EmbeddedProducer } from "./producer.ts";
 import type { FetchedRecords, RecordStore } from "./record-store.ts";

@@ -13,7 +13,7 @@ import type {
   PartitionProblem,
 } from "../../task-log/task-log.ts";
 import type { FetchedRecords, RecordStore } from "./record-store.ts";
-import { nextTurn } from "../../waiting.ts";
+import { nextTurn } from "../../support/waiting.ts";
 
 export class PartitionReader {
   readonly positions = new PartitionPositions();

@@ -1,6 +1,6 @@
 /** Appends records. A large `send` takes several transactions, so a failed `send` may have stored some records. */
 
-import { TopicRefusedError, VouchError } from "../../errors.ts";
+import { TopicRefusedError, VouchError } from "../../support/errors.ts";
 import { split } from "../../task-log/split.ts";
 import { headerListOf, type OutgoingRecord, type TaskProducer } from "../../task-log/task-log.ts";
 import { encodeHeaders, toBytes } from "./header-codec.ts";

@@ -8,7 +8,7 @@
 
 import type { Database } from "bun:sqlite";
 
-import { VouchError } from "../../errors.ts";
+import { VouchError } from "../../support/errors.ts";
 import type {
   AssignedPartition,
   GroupOffset,

@@ -9,8 +9,8 @@ import { createErrorFromCode } from "kafkajs/src/protocol/error";
 import createTopicsRequests, { type NewTopic } from "kafkajs/src/protocol/requests/createTopics";
 import describeConfigsRequests, { type ConfigsAnswer } from "kafkajs/src/protocol/requests/describeConfigs";
 import metadataRequests from "kafkajs/src/protocol/requests/metadata";
-import { isUnreachable } from "./kafka-errors.ts";
-import { sendTo } from "./kafkajs-hooks.ts";
+import { isUnreachable } from "./client/kafka-errors.ts";
+import { sendTo } from "./client/kafkajs-hooks.ts";
 
 export type Partitions = MetadataAnswer["topicMetadata"][number]["partitionMetadata"];
 export type Configs = ConfigsAnswer["resources"][number]["configEntries"];

@@ -1,7 +1,7 @@
 import type Cluster from "kafkajs/src/cluster";
 import { createErrorFromCode } from "kafkajs/src/protocol/error";
-import { ConfigurationError, describeError, VouchError } from "../../errors.ts";
-import { endsWithin } from "../../waiting.ts";
+import { ConfigurationError, describeError, VouchError } from "../../support/errors.ts";
+import { endsWithin } from "../../support/waiting.ts";
 import { keyOf } from "../partition-positions.ts";
 import {
   type GroupOffset,
@@ -22,10 +22,10 @@ import {
   partitionsOf,
 } from "./admin-requests.ts";
 import { commitMetadataLack, lacksTopicIds, missingRequests } from "./broker-support.ts";
-import { createClient, type KafkaClient } from "./client.ts";
+import { createClient, type KafkaClient } from "./client/client.ts";
 import type { KafkaTaskLogOptions } from "./index.ts";
-import { isBusy, isUnknownTopic, toVouchError, withCode } from "./kafka-errors.ts";
-import { committedOffsets, EARLIEST, LATEST, listOffsets, newCluster } from "./kafkajs-hooks.ts";
+import { isBusy, isUnknownTopic, toVouchError, withCode } from "./client/kafka-errors.ts";
+import { committedOffsets, EARLIEST, LATEST, listOffsets, newCluster } from "./client/kafkajs-hooks.ts";
 import { createLastingTopic } from "./lasting-topics.ts";
 import { describeTopics } from "./topic-durability.ts";
 

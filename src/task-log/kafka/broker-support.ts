@@ -2,8 +2,8 @@
 import type Broker from "kafkajs/src/broker";
 import type Cluster from "kafkajs/src/cluster";
 import { anyBroker, API_KEY, configsOf, coordinatorOf, RESOURCE } from "./admin-requests.ts";
-import { withCode } from "./kafka-errors.ts";
-import { lookAtTopics } from "./log-look.ts";
+import { withCode } from "./client/kafka-errors.ts";
+import { lookAtTopics } from "./client/log-look.ts";
 
 /** The broker must offer a version from `lowest` to `highest`. kafkajs knows no higher ones. */
 const NEEDED: readonly (readonly [name: string, apiKey: number, lowest: number, highest: number])[] = [

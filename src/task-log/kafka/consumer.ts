@@ -1,5 +1,5 @@
-import { describeError, toError, VouchError } from "../../errors.ts";
-import { endsWithin } from "../../waiting.ts";
+import { describeError, toError, VouchError } from "../../support/errors.ts";
+import { endsWithin } from "../../support/waiting.ts";
 import type {
   Assignment,
   CommitOutcome,
@@ -10,7 +10,7 @@ import type {
   PartitionPosition,
   TaskConsumer,
 } from "../task-log.ts";
-import type { KafkaConnection } from "./client.ts";
+import type { KafkaConnection } from "./client/client.ts";
 import {
   GroupSession,
   HandlerFailure,
@@ -18,9 +18,9 @@ import {
   type Past,
   type SessionHandlers,
   OtherTopics,
-} from "./group-session.ts";
-import { isBusy, isHopeless, isOthersGroup, isRefused, withCode } from "./kafka-errors.ts";
-import { NO_OWNERSHIP } from "./sticky-assigner.ts";
+} from "./group/group-session.ts";
+import { isBusy, isHopeless, isOthersGroup, isRefused, withCode } from "./client/kafka-errors.ts";
+import { NO_OWNERSHIP } from "./group/sticky-assigner.ts";
 
 const BACKOFF_MIN_MS = 100;
 const BACKOFF_MAX_MS = 2_000;

@@ -1,10 +1,10 @@
 /** The task log on a Kafka cluster (Kafka 2.3 and later), through kafkajs. */
 
-import { ConfigurationError, VouchError } from "../../errors.ts";
+import { ConfigurationError, VouchError } from "../../support/errors.ts";
 import type { ConsumerOptions, JournalTopic, TaskAdmin, TaskConsumer, TaskLog, TaskProducer } from "../task-log.ts";
 import { KafkaAdmin } from "./admin.ts";
-import { BrokerHealth } from "./broker-health.ts";
-import type { KafkaConnection } from "./client.ts";
+import { BrokerHealth } from "./client/broker-health.ts";
+import type { KafkaConnection } from "./client/client.ts";
 import { KafkaConsumer } from "./consumer.ts";
 import { KafkaJournalTopic } from "./journal-topic.ts";
 import { KafkaProducer } from "./producer.ts";

@@ -5,14 +5,14 @@
 import type Broker from "kafkajs/src/broker";
 import type Cluster from "kafkajs/src/cluster";
 import { createErrorFromCode } from "kafkajs/src/protocol/error";
-import { VouchError } from "../../errors.ts";
+import { VouchError } from "../../support/errors.ts";
 import { keyOf } from "../partition-positions.ts";
 import type { JournalEnds, JournalPart, JournalTopic } from "../task-log.ts";
-import { createClient, type KafkaClient } from "./client.ts";
-import { FetchQuota } from "./fetch-quota.ts";
-import type { FetchedPartition } from "./fetch-response.ts";
+import { createClient, type KafkaClient } from "./client/client.ts";
+import { FetchQuota } from "./fetch/fetch-quota.ts";
+import type { FetchedPartition } from "./fetch/fetch-response.ts";
 import type { KafkaTaskLogOptions } from "./index.ts";
-import { isRefused, isStaleMetadata, isUnknownTopic, isUnreachable, toVouchError } from "./kafka-errors.ts";
+import { isRefused, isStaleMetadata, isUnknownTopic, isUnreachable, toVouchError } from "./client/kafka-errors.ts";
 import {
   EARLIEST,
   fetchFromBroker,
@@ -22,9 +22,9 @@ import {
   newCluster,
   NO_LEADER,
   READ_UNCOMMITTED,
-} from "./kafkajs-hooks.ts";
-import { lookAtTopics } from "./log-look.ts";
-import { decodeRecordBatches, type RecordRun, UnreadableBatch } from "./record-batches.ts";
+} from "./client/kafkajs-hooks.ts";
+import { lookAtTopics } from "./client/log-look.ts";
+import { decodeRecordBatches, type RecordRun, UnreadableBatch } from "./fetch/record-batches.ts";
 import { TopicWriter } from "./topic-writer.ts";
 
 const PARTITION = 0;

@@ -1,10 +1,10 @@
 /** Creates topics that lose no records, as far as the cluster allows it. */
 import type Cluster from "kafkajs/src/cluster";
 import type { NewTopic } from "kafkajs/src/protocol/requests/createTopics";
-import { describeError } from "../../errors.ts";
+import { describeError } from "../../support/errors.ts";
 import type { LastingTopic, TopicDurability } from "../task-log.ts";
 import { createTopic } from "./admin-requests.ts";
-import { withCode } from "./kafka-errors.ts";
+import { withCode } from "./client/kafka-errors.ts";
 import { describeTopics, SETTING } from "./topic-durability.ts";
 
 /** Kafka does not compact the newest segment, so a node must read all of it. Small segments make this quick. */

@@ -2,7 +2,7 @@
 
 import { type Message, type PartitionMetadata, Partitioners } from "kafkajs";
 import { headerListOf, type OutgoingRecord } from "../task-log.ts";
-import { NO_LEADER, orderedHeaders } from "./kafkajs-hooks.ts";
+import { NO_LEADER, orderedHeaders } from "./client/kafkajs-hooks.ts";
 
 /** Hashes a key as the Java client does, and deals records without a key in turn. */
 const choose = Partitioners.DefaultPartitioner();

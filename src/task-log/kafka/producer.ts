@@ -1,6 +1,6 @@
 /** Writes records. Each topic has its own client, so that one failing topic does not delay the others. */
 
-import { VouchError } from "../../errors.ts";
+import { VouchError } from "../../support/errors.ts";
 import type { OutgoingRecord, TaskProducer } from "../task-log.ts";
 import type { KafkaTaskLogOptions } from "./index.ts";
 import { TopicWriter } from "./topic-writer.ts";

@@ -11,7 +11,7 @@ import {
   partitionsOf,
   topicConfigsOf,
 } from "./admin-requests.ts";
-import { isHopeless, isRefused } from "./kafka-errors.ts";
+import { isHopeless, isRefused } from "./client/kafka-errors.ts";
 
 export const SETTING = {
   minInSync: "min.insync.replicas",

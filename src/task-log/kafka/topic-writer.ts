@@ -14,10 +14,10 @@ import { createErrorFromCode } from "kafkajs/src/protocol/error";
 import produceRequests, { type ProduceAnswer, type ProduceBatch } from "kafkajs/src/protocol/requests/produce";
 import { split } from "../split.ts";
 import type { OutgoingRecord } from "../task-log.ts";
-import { createClient, type KafkaClient } from "./client.ts";
+import { createClient, type KafkaClient } from "./client/client.ts";
 import type { KafkaTaskLogOptions } from "./index.ts";
-import { isTooLarge, isTransient, isUnknownTopic, toWriteError } from "./kafka-errors.ts";
-import { leadersOf, newCluster, NO_LEADER, sendTo } from "./kafkajs-hooks.ts";
+import { isTooLarge, isTransient, isUnknownTopic, toWriteError } from "./client/kafka-errors.ts";
+import { leadersOf, newCluster, NO_LEADER, sendTo } from "./client/kafkajs-hooks.ts";
 import { bytesOf, messagesByPartition } from "./outgoing-records.ts";
 
 const REQUEST_LIMITS = { countMax: 1_000, bytesMax: 512 * 1024 }; // a broker takes 1 MB per batch by default

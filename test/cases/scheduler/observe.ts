@@ -1,5 +1,5 @@
 /** What the cases of the scheduler measure and expect, as a user could. */
-import type { TaskReport } from "../../../src/inspect/task-answer.ts";
+import type { TaskReport } from "../../../src/inspect/task/task-answer.ts";
 import type { CaseCell, CellOptions } from "../cell.ts";
 import { logEntries } from "../log-lines.ts";
 import type { TaskWork } from "../topics.ts";

@@ -2,15 +2,21 @@
  * One real node core in virtual time, with the default options. Its leader grants everything, its log commits
  * everything, and tasks come back from `<topic>.later` when they are due. Each topic has one partition.
  */
-import type { CoreEffect } from "../../../src/core/effects.ts";
-import { type CheckResult, type CoreEvent, Outcome, type ServiceTrouble, type Wait } from "../../../src/core/events.ts";
-import { LATER_FROM, partitionId, topicIndexOf } from "../../../src/core/identity.ts";
-import { bitAt, parseMetadata } from "../../../src/core/member/metadata.ts";
+import type { CoreEffect } from "../../../src/core/protocol/effects.ts";
+import {
+  type CheckResult,
+  type CoreEvent,
+  Outcome,
+  type ServiceTrouble,
+  type Wait,
+} from "../../../src/core/protocol/events.ts";
+import { LATER_FROM, partitionId, topicIndexOf } from "../../../src/core/protocol/identity.ts";
+import { bitAt, parseMetadata } from "../../../src/core/member/commits/metadata.ts";
 import { STALL_MS } from "../../../src/core/member/scheduler/slow-start.ts";
-import { gives, type ReportMessage, Verdict } from "../../../src/core/messages.ts";
-import { covers } from "../../../src/core/ranges.ts";
-import { type CoreSettings, LIMITS, type TopicSettings } from "../../../src/core/settings.ts";
-import { topicWaits, waitOf } from "../../../src/inspect/task-waits.ts";
+import { gives, type ReportMessage, Verdict } from "../../../src/core/protocol/messages.ts";
+import { covers } from "../../../src/core/collections/ranges.ts";
+import { type CoreSettings, LIMITS, type TopicSettings } from "../../../src/core/protocol/settings.ts";
+import { topicWaits, waitOf } from "../../../src/inspect/task/task-waits.ts";
 import { Heap } from "../../support/heap.ts";
 import { OneMember } from "../one-member.ts";
 import { hashesOf, listOf, settingsOf, watermarkOf } from "../support.ts";

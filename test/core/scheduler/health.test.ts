@@ -1,6 +1,6 @@
 /** R23: what failures cost when the handlers' service is down. */
 import { expect, test } from "bun:test";
-import { Outcome } from "../../../src/core/events.ts";
+import { Outcome } from "../../../src/core/protocol/events.ts";
 import { granted } from "../one-member.ts";
 import { BusyNode, type Ending, endsOf, REFUSED, startsIn } from "./busy-node.ts";
 

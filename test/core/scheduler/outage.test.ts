@@ -1,6 +1,6 @@
 /** What a node does while all tasks of a topic fail. */
 import { expect, test } from "bun:test";
-import { State } from "../../../src/core/member/task-life.ts";
+import { State } from "../../../src/core/member/partition/task-life.ts";
 import { granted, type OneMember } from "../one-member.ts";
 
 const TASKS = 60;

@@ -1,6 +1,6 @@
 /** How topics and partitions share the slots of a node. */
 import { expect, test } from "bun:test";
-import { partitionId, topicIndexOf } from "../../../src/core/identity.ts";
+import { partitionId, topicIndexOf } from "../../../src/core/protocol/identity.ts";
 import { OneMember } from "../one-member.ts";
 import { settingsOf } from "../support.ts";
 

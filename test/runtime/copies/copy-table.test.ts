@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { CopyTable, KINDS, type NewCopy } from "../../../src/runtime/copies/copy-table.ts";
-import { DeliveryMarks } from "../../../src/runtime/copies/delivery-marks.ts";
+import { CopyTable, KINDS, type NewCopy } from "../../../src/runtime/delay/copies/copy-table.ts";
+import { DeliveryMarks } from "../../../src/runtime/delay/copies/delivery-marks.ts";
 
 test("the table finds, lists and counts what a plain list does, and a copy replaces one with its key", () => {
   const step = fc.record({ adds: fc.nat(3), task: fc.nat(150), keyHash: fc.nat(1), kind: fc.constantFrom(...KINDS) });

@@ -1,6 +1,6 @@
-import { checkedHeader } from "../../../src/execution/checked.ts";
-import { toLater } from "../../../src/execution/later.ts";
-import { letterOf } from "../../../src/execution/letter.ts";
+import { checkedHeader } from "../../../src/tasks/checked.ts";
+import { toLater } from "../../../src/tasks/later.ts";
+import { letterOf } from "../../../src/tasks/letter.ts";
 import type { OutgoingRecord } from "../../../src/task-log/task-log.ts";
 
 /** The copy that a node writes of the record at `orders:0:offset`. Without `checkedTo`, as release b037386 wrote it. */

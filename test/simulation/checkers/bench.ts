@@ -1,14 +1,14 @@
 /** A small world for testing one checker. The cores are real, but the tests set their state and write the events. */
-import type { CoreEffect } from "../../../src/core/effects.ts";
-import type { CoreEvent } from "../../../src/core/events.ts";
+import type { CoreEffect } from "../../../src/core/protocol/effects.ts";
+import type { CoreEvent } from "../../../src/core/protocol/events.ts";
 import { NO_ROWS } from "../../../src/core/journal/rows.ts";
-import { State } from "../../../src/core/member/task-life.ts";
-import { newWindow, type PartitionWindow } from "../../../src/core/member/window.ts";
-import type { EntryBatch, PeerMessage } from "../../../src/core/messages.ts";
+import { State } from "../../../src/core/member/partition/task-life.ts";
+import { newWindow, type PartitionWindow } from "../../../src/core/member/partition/window.ts";
+import type { EntryBatch, PeerMessage } from "../../../src/core/protocol/messages.ts";
 import { NodeCore } from "../../../src/core/node.ts";
 import { offsetsOf, settingsOf } from "../../core/support.ts";
 import type { HistoryEvent } from "../history.ts";
-import type { PartitionId } from "../../../src/core/identity.ts";
+import type { PartitionId } from "../../../src/core/protocol/identity.ts";
 import { partitionIdOf } from "../places.ts";
 import type { LogRecordTruth, Observer, Run, SimulatedNode, SimulationSettings, World } from "../observer.ts";
 import { Random } from "../random.ts";

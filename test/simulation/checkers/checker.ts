@@ -1,5 +1,5 @@
-import type { CoreEffect } from "../../../src/core/effects.ts";
-import { nodeIdOf, type Incarnation } from "../../../src/core/identity.ts";
+import type { CoreEffect } from "../../../src/core/protocol/effects.ts";
+import { nodeIdOf, type Incarnation } from "../../../src/core/protocol/identity.ts";
 import { Violation, type HistoryEvent } from "../history.ts";
 import type { Observer, Run, SimulatedNode, World } from "../observer.ts";
 

@@ -1,10 +1,10 @@
 /** Plays each scene twice: with the invariant broken, which the checker must report, and with the invariant kept. */
 import { expect, test } from "bun:test";
-import { Outcome, type CoreEvent } from "../../../src/core/events.ts";
-import { partitionId } from "../../../src/core/identity.ts";
-import { CHECKED, State } from "../../../src/core/member/task-life.ts";
-import { newWindow } from "../../../src/core/member/window.ts";
-import { DIRTY_FLAG, FREE_FLAG, type AnswerItem } from "../../../src/core/messages.ts";
+import { Outcome, type CoreEvent } from "../../../src/core/protocol/events.ts";
+import { partitionId } from "../../../src/core/protocol/identity.ts";
+import { CHECKED, State } from "../../../src/core/member/partition/task-life.ts";
+import { newWindow } from "../../../src/core/member/partition/window.ts";
+import { DIRTY_FLAG, FREE_FLAG, type AnswerItem } from "../../../src/core/protocol/messages.ts";
 import { metadataOf } from "../../core/one-member.ts";
 import { ONE_ROW } from "../../core/support.ts";
 import { Bench, type BenchNode, deltaTo, entryOf, executeOf, resultOf } from "./bench.ts";

@@ -1,9 +1,9 @@
-import type { CoreEffect } from "../../../src/core/effects.ts";
-import { LATER_FROM, type PartitionId } from "../../../src/core/identity.ts";
+import type { CoreEffect } from "../../../src/core/protocol/effects.ts";
+import { LATER_FROM, type PartitionId } from "../../../src/core/protocol/identity.ts";
 import { partitionOf } from "../places.ts";
-import { bitAt, parseMetadata } from "../../../src/core/member/metadata.ts";
-import { covers } from "../../../src/core/ranges.ts";
-import { CHECKED } from "../../../src/core/member/task-life.ts";
+import { bitAt, parseMetadata } from "../../../src/core/member/commits/metadata.ts";
+import { covers } from "../../../src/core/collections/ranges.ts";
+import { CHECKED } from "../../../src/core/member/partition/task-life.ts";
 import type { Observer, Run, SimulatedNode, World } from "../observer.ts";
 import { copiesOf, keyOf, tellRun, violated } from "./checker.ts";
 

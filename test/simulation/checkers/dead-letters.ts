@@ -1,5 +1,5 @@
 /** Which failures make dead letters: an outage of the handlers' service makes none, a hopeless task makes one (R23). */
-import { topicIndexOf } from "../../../src/core/identity.ts";
+import { topicIndexOf } from "../../../src/core/protocol/identity.ts";
 import type { HistoryEventOf } from "../history.ts";
 import type { Observer, Run, World } from "../observer.ts";
 import { topicOf } from "../places.ts";

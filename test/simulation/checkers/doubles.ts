@@ -1,5 +1,5 @@
 /** Decides whether a second run of a task is allowed (G2, R6, R15, R20, J5). */
-import type { CoreEvent } from "../../../src/core/events.ts";
+import type { CoreEvent } from "../../../src/core/protocol/events.ts";
 import { partitionOf } from "../places.ts";
 import type { HistoryEvent, HistoryEventOf } from "../history.ts";
 import type { Observer, Run, SimulatedNode, World } from "../observer.ts";

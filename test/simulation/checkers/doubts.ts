@@ -1,10 +1,10 @@
-import { type PartitionId } from "../../../src/core/identity.ts";
+import { type PartitionId } from "../../../src/core/protocol/identity.ts";
 import { partitionOf } from "../places.ts";
-import type { AnswerItem, AnswerMessage, QuestionMessage } from "../../../src/core/messages.ts";
-import type { MemberState } from "../../../src/core/member/state.ts";
-import { State } from "../../../src/core/member/task-life.ts";
-import { isFinalPhase } from "../../../src/core/replication/partition-table.ts";
-import { isSuspect } from "../../../src/core/grants/cold-start.ts";
+import type { AnswerItem, AnswerMessage, QuestionMessage } from "../../../src/core/protocol/messages.ts";
+import type { MemberState } from "../../../src/core/member/state/state.ts";
+import { State } from "../../../src/core/member/partition/task-life.ts";
+import { isFinalPhase } from "../../../src/core/replica/partition-table.ts";
+import { isSuspect } from "../../../src/core/leader/grants/cold-start.ts";
 import type { HistoryEvent } from "../history.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
 import { copiesOf, keyOf, stampsBefore, violated } from "./checker.ts";

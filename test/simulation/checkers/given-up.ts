@@ -4,11 +4,11 @@
  * - (b) another record with its task id has another payload, or
  * - (c) a node was lost, and the last commit of an owner names the task as one that may run.
  */
-import { Outcome, type CoreEvent } from "../../../src/core/events.ts";
-import { LATER_FROM } from "../../../src/core/identity.ts";
+import { Outcome, type CoreEvent } from "../../../src/core/protocol/events.ts";
+import { LATER_FROM } from "../../../src/core/protocol/identity.ts";
 import { partitionOf } from "../places.ts";
-import { parseMetadata } from "../../../src/core/member/metadata.ts";
-import { covers, NO_RANGES, type Ranges } from "../../../src/core/ranges.ts";
+import { parseMetadata } from "../../../src/core/member/commits/metadata.ts";
+import { covers, NO_RANGES, type Ranges } from "../../../src/core/collections/ranges.ts";
 import type { HistoryEvent, HistoryEventOf } from "../history.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
 import { keyOf, recordsOf, violated } from "./checker.ts";

@@ -1,6 +1,6 @@
-import type { CoreEffect } from "../../../src/core/effects.ts";
+import type { CoreEffect } from "../../../src/core/protocol/effects.ts";
 import { partitionOf } from "../places.ts";
-import { compareStamps } from "../../../src/core/identity.ts";
+import { compareStamps } from "../../../src/core/protocol/identity.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
 import { keyOf, nodeOf, violated } from "./checker.ts";
 import { releasedOf, type Activated } from "./released.ts";

@@ -1,5 +1,5 @@
-import type { CoreEvent } from "../../../src/core/events.ts";
-import { State } from "../../../src/core/member/task-life.ts";
+import type { CoreEvent } from "../../../src/core/protocol/events.ts";
+import { State } from "../../../src/core/member/partition/task-life.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
 import { violated } from "./checker.ts";
 

@@ -1,8 +1,8 @@
-import { quarantineMs } from "../../../src/core/settings.ts";
-import type { CoreEffect } from "../../../src/core/effects.ts";
-import type { CoreEvent } from "../../../src/core/events.ts";
+import { quarantineMs } from "../../../src/core/protocol/settings.ts";
+import type { CoreEffect } from "../../../src/core/protocol/effects.ts";
+import type { CoreEvent } from "../../../src/core/protocol/events.ts";
 import { partitionOf } from "../places.ts";
-import { waitOf } from "../../../src/inspect/task-waits.ts";
+import { waitOf } from "../../../src/inspect/task/task-waits.ts";
 import type { HistoryEvent } from "../history.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
 import { isLive, keyOf, violated } from "./checker.ts";

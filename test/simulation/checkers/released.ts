@@ -2,12 +2,12 @@
  * A plain copy of every table entry and watermark that the whole in-sync set has acknowledged. A new leader must
  * know all of them (I12).
  */
-import type { CoreEffect } from "../../../src/core/effects.ts";
-import type { CoreEvent } from "../../../src/core/events.ts";
-import type { PartitionId } from "../../../src/core/identity.ts";
-import { PHASE_MASK, type Delta, type WatermarkRow } from "../../../src/core/messages.ts";
-import { offsetAt } from "../../../src/core/offsets.ts";
-import { isFinalPhase } from "../../../src/core/replication/partition-table.ts";
+import type { CoreEffect } from "../../../src/core/protocol/effects.ts";
+import type { CoreEvent } from "../../../src/core/protocol/events.ts";
+import type { PartitionId } from "../../../src/core/protocol/identity.ts";
+import { PHASE_MASK, type Delta, type WatermarkRow } from "../../../src/core/protocol/messages.ts";
+import { offsetAt } from "../../../src/core/protocol/offsets.ts";
+import { isFinalPhase } from "../../../src/core/replica/partition-table.ts";
 import type { Observer, SimulatedNode } from "../observer.ts";
 import { losesState, shared } from "./checker.ts";
 

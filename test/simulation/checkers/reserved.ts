@@ -1,8 +1,8 @@
-import type { CoreEffect } from "../../../src/core/effects.ts";
-import { isLater, topicIndexOf, type PartitionId } from "../../../src/core/identity.ts";
-import { parseMetadata } from "../../../src/core/member/metadata.ts";
-import { State } from "../../../src/core/member/task-life.ts";
-import { covers, NO_RANGES, type Ranges } from "../../../src/core/ranges.ts";
+import type { CoreEffect } from "../../../src/core/protocol/effects.ts";
+import { isLater, topicIndexOf, type PartitionId } from "../../../src/core/protocol/identity.ts";
+import { parseMetadata } from "../../../src/core/member/commits/metadata.ts";
+import { State } from "../../../src/core/member/partition/task-life.ts";
+import { covers, NO_RANGES, type Ranges } from "../../../src/core/collections/ranges.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
 import { partitionOf } from "../places.ts";
 import { keyOf, violated } from "./checker.ts";

@@ -1,10 +1,10 @@
-import { State } from "../../../src/core/member/task-life.ts";
+import { State } from "../../../src/core/member/partition/task-life.ts";
 import { partitionOf } from "../places.ts";
-import type { CoreEffect } from "../../../src/core/effects.ts";
-import { isFinal, isUnstarted } from "../../../src/core/member/task-life.ts";
-import { bytesMaxOf } from "../../../src/core/message-size.ts";
+import type { CoreEffect } from "../../../src/core/protocol/effects.ts";
+import { isFinal, isUnstarted } from "../../../src/core/member/partition/task-life.ts";
+import { bytesMaxOf } from "../../../src/core/protocol/message-size.ts";
 import type { NodeCore } from "../../../src/core/node.ts";
-import { LIMITS } from "../../../src/core/settings.ts";
+import { LIMITS } from "../../../src/core/protocol/settings.ts";
 import type { Observer, World } from "../observer.ts";
 import { isLive, violated } from "./checker.ts";
 import { stoppedPartitions } from "./stopped.ts";

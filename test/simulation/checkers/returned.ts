@@ -1,6 +1,6 @@
-import type { PartitionId } from "../../../src/core/identity.ts";
+import type { PartitionId } from "../../../src/core/protocol/identity.ts";
 import { partitionOf } from "../places.ts";
-import { Phase } from "../../../src/core/messages.ts";
+import { Phase } from "../../../src/core/protocol/messages.ts";
 import type { Run, SimulatedNode, World } from "../observer.ts";
 
 /**

@@ -1,8 +1,8 @@
 import { partitionOf } from "../places.ts";
 import { End, Word, wordOf } from "../../../src/core/journal/ends.ts";
 import type { JournalRows } from "../../../src/core/journal/rows.ts";
-import { bitAt, parseMetadata, type CommitMetadata } from "../../../src/core/member/metadata.ts";
-import { offsetAt } from "../../../src/core/offsets.ts";
+import { bitAt, parseMetadata, type CommitMetadata } from "../../../src/core/member/commits/metadata.ts";
+import { offsetAt } from "../../../src/core/protocol/offsets.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
 import { keyOf, violated } from "./checker.ts";
 import { ofGrants } from "./evidence.ts";

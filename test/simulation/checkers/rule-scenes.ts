@@ -1,9 +1,9 @@
-import { Outcome, type CoreEvent } from "../../../src/core/events.ts";
+import { Outcome, type CoreEvent } from "../../../src/core/protocol/events.ts";
 import { End } from "../../../src/core/journal/ends.ts";
 import type { JournalRows } from "../../../src/core/journal/rows.ts";
-import { State } from "../../../src/core/member/task-life.ts";
-import { DIRTY_FLAG, FREE_FLAG, type AnswerItem, type ReportMessage } from "../../../src/core/messages.ts";
-import type { Ranges } from "../../../src/core/ranges.ts";
+import { State } from "../../../src/core/member/partition/task-life.ts";
+import { DIRTY_FLAG, FREE_FLAG, type AnswerItem, type ReportMessage } from "../../../src/core/protocol/messages.ts";
+import type { Ranges } from "../../../src/core/collections/ranges.ts";
 import { metadataOf } from "../../core/one-member.ts";
 import { offsetsOf, ONE_ROW } from "../../core/support.ts";
 import { deltaTo, entryOf, executeOf, resultOf, type Bench, type BenchNode } from "./bench.ts";

@@ -1,6 +1,6 @@
 /** Scenes for the invariants about which task starts when. */
-import type { CoreEffect } from "../../../src/core/effects.ts";
-import { Outcome } from "../../../src/core/events.ts";
+import type { CoreEffect } from "../../../src/core/protocol/effects.ts";
+import { Outcome } from "../../../src/core/protocol/events.ts";
 import { metadataOf } from "../../core/one-member.ts";
 import type { Trouble } from "../observer.ts";
 import { BEFORE_NEW } from "../places.ts";

@@ -1,7 +1,7 @@
 /** Partitions that have stopped with an alarm and wait for an operator. The checkers expect no progress there. */
 import type { HistoryEvent } from "../history.ts";
-import type { CoreEffect } from "../../../src/core/effects.ts";
-import type { CoreEvent } from "../../../src/core/events.ts";
+import type { CoreEffect } from "../../../src/core/protocol/effects.ts";
+import type { CoreEvent } from "../../../src/core/protocol/events.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
 import { shared } from "./checker.ts";
 

@@ -1,6 +1,6 @@
 import { partitionOf } from "../places.ts";
-import { State } from "../../../src/core/member/task-life.ts";
-import { isFinalPhase } from "../../../src/core/replication/partition-table.ts";
+import { State } from "../../../src/core/member/partition/task-life.ts";
+import { isFinalPhase } from "../../../src/core/replica/partition-table.ts";
 import type { Observer, Run, SimulatedNode, World } from "../observer.ts";
 import { actingLeader, copiesOf, keyOf, violated } from "./checker.ts";
 import { releasedOf } from "./released.ts";

@@ -1,9 +1,9 @@
-import type { CoreEffect } from "../../../src/core/effects.ts";
-import { compareStamps, type PartitionId } from "../../../src/core/identity.ts";
+import type { CoreEffect } from "../../../src/core/protocol/effects.ts";
+import { compareStamps, type PartitionId } from "../../../src/core/protocol/identity.ts";
 import { partitionOf } from "../places.ts";
-import { State } from "../../../src/core/member/task-life.ts";
-import type { PartitionWindow } from "../../../src/core/member/window.ts";
-import { isFinalPhase } from "../../../src/core/replication/partition-table.ts";
+import { State } from "../../../src/core/member/partition/task-life.ts";
+import type { PartitionWindow } from "../../../src/core/member/partition/window.ts";
+import { isFinalPhase } from "../../../src/core/replica/partition-table.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
 import { copiesOf, isLive, keyOf, recordsOf, violated } from "./checker.ts";
 import { returnedMeanwhile } from "./returned.ts";

@@ -2,9 +2,9 @@
  * Checks rules for a whole topic: its concurrency limit, the slots that it leaves to other topics, and what a node does
  * while all its tasks fail.
  */
-import { Outcome, type CoreEvent } from "../../../src/core/events.ts";
-import type { CoreEffect } from "../../../src/core/effects.ts";
-import { isLater, topicIndexOf, type PartitionId } from "../../../src/core/identity.ts";
+import { Outcome, type CoreEvent } from "../../../src/core/protocol/events.ts";
+import type { CoreEffect } from "../../../src/core/protocol/effects.ts";
+import { isLater, topicIndexOf, type PartitionId } from "../../../src/core/protocol/identity.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
 import { FAILING_PACE_MS } from "../troubles.ts";
 import { keyOf, violated } from "./checker.ts";

@@ -1,5 +1,5 @@
 /** No task waits for the trouble of another. */
-import { quarantineMs } from "../../../src/core/settings.ts";
+import { quarantineMs } from "../../../src/core/protocol/settings.ts";
 import type { HistoryEvent, HistoryEventOf } from "../history.ts";
 import type { Observer, Run, SimulationSettings, World } from "../observer.ts";
 import { partitionOf, topicOf } from "../places.ts";

@@ -1,4 +1,4 @@
-import { topicIndexOf } from "../../../src/core/identity.ts";
+import { topicIndexOf } from "../../../src/core/protocol/identity.ts";
 import type { Observer, World } from "../observer.ts";
 import { violated } from "./checker.ts";
 

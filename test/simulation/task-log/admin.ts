@@ -1,4 +1,4 @@
-import { VouchError } from "../../../src/errors.ts";
+import { VouchError } from "../../../src/support/errors.ts";
 import type {
   GroupOffset,
   PartitionCommit,

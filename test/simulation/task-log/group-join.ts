@@ -2,7 +2,7 @@
  * The messages by which a client joins its group. If a message is lost, `hasLost` is set, and nothing more happens
  * until `send` is called again.
  */
-import { NO_OWNERSHIP, type Ownership } from "../../../src/task-log/kafka/sticky-assigner.ts";
+import { NO_OWNERSHIP, type Ownership } from "../../../src/task-log/kafka/group/sticky-assigner.ts";
 import { assignSticky } from "../../../src/task-log/sticky-assignment.ts";
 import type { AssignedPartition, Assignment, ConsumerOptions } from "../../../src/task-log/task-log.ts";
 import type { Brokers } from "./brokers.ts";

@@ -6,7 +6,7 @@
  *
  * A commit must come from a member of the present generation, but the member need not own the partition.
  */
-import type { Ownership } from "../../../src/task-log/kafka/sticky-assigner.ts";
+import type { Ownership } from "../../../src/task-log/kafka/group/sticky-assigner.ts";
 import type { PartitionCommit } from "../../../src/task-log/task-log.ts";
 import type { Random } from "../random.ts";
 import type { Scheduled, SimulatedProcess, VirtualTime } from "../virtual-time.ts";

@@ -2,11 +2,11 @@
  * A simulated Kafka with everything that causes trouble in a real one: eager rebalances, lost answers, expired
  * sessions, gaps, retention, and logs that lose their newest records.
  */
-import { ConfigurationError, VouchError } from "../../../src/errors.ts";
+import { ConfigurationError, VouchError } from "../../../src/support/errors.ts";
 import type { LetterKind } from "../../../src/core/journal/ends.ts";
-import { textIn } from "../../../src/execution/headers.ts";
-import { WAITING } from "../../../src/execution/later.ts";
-import { LetterHeader } from "../../../src/execution/letter.ts";
+import { textIn } from "../../../src/tasks/headers.ts";
+import { WAITING } from "../../../src/tasks/later.ts";
+import { LetterHeader } from "../../../src/tasks/letter.ts";
 import type { ConsumerOptions, TaskLog } from "../../../src/task-log/task-log.ts";
 import type { TopicPartition } from "../places.ts";
 import type { Random } from "../random.ts";

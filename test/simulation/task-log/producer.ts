@@ -1,4 +1,4 @@
-import { VouchError } from "../../../src/errors.ts";
+import { VouchError } from "../../../src/support/errors.ts";
 import type { OutgoingRecord, TaskProducer } from "../../../src/task-log/task-log.ts";
 import type { Random } from "../random.ts";
 import type { SimulatedProcess } from "../virtual-time.ts";

@@ -1,4 +1,4 @@
-import { VouchError } from "../../../src/errors.ts";
+import { VouchError } from "../../../src/support/errors.ts";
 import type { SimulatedProcess } from "../virtual-time.ts";
 import type { BrokerLink, Channel } from "./link.ts";
 

@@ -1,4 +1,4 @@
-import { LetterHeader } from "../../../src/execution/letter.ts";
+import { LetterHeader } from "../../../src/tasks/letter.ts";
 import { headerListOf, type OutgoingRecord, type TaskRecord } from "../../../src/task-log/task-log.ts";
 import type { LogRecordTruth } from "../observer.ts";
 

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import type ConsumerGroup from "kafkajs/src/consumer/consumerGroup";
-import { describeAssignment } from "../../../src/task-log/kafka/assignment.ts";
-import type { TopicLook } from "../../../src/task-log/kafka/log-look.ts";
-import { WakeUp } from "../../../src/waiting.ts";
+import { describeAssignment } from "../../../src/task-log/kafka/group/assignment.ts";
+import type { TopicLook } from "../../../src/task-log/kafka/client/log-look.ts";
+import { WakeUp } from "../../../src/support/waiting.ts";
 
 const leaderEpochs = new Map([[0, 0]]);
 

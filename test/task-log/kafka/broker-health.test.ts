@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { BrokerHealth } from "../../../src/task-log/kafka/broker-health.ts";
+import { BrokerHealth } from "../../../src/task-log/kafka/client/broker-health.ts";
 
 test("brokers with IPv6 addresses, which kafkajs cannot take as first brokers, never push a configured one back", () => {
   const health = new BrokerHealth(["kafka:9092"]);

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { decompress } from "../../../src/task-log/kafka/codecs.ts";
+import { decompress } from "../../../src/task-log/kafka/fetch/codecs.ts";
 import { crc32c } from "../../../native-ish/crc32c.ts";
 import { temporaryFolder } from "../../support/servers/processes.ts";
 import { type Compression, compressed } from "./fetch-bytes.ts";
@@ -125,7 +125,7 @@ test("the codecs work in a compiled executable", async () => {
   );
   await Bun.write(
     source,
-    `import { decompress } from ${JSON.stringify(join(import.meta.dir, "../../../src/task-log/kafka/codecs.ts"))};
+    `import { decompress } from ${JSON.stringify(join(import.meta.dir, "../../../src/task-log/kafka/fetch/codecs.ts"))};
      const inputs = ${JSON.stringify(inputs)}, numbers = ${JSON.stringify(NUMBERS)};
      for (const name of Object.keys(inputs)) {
        console.log(name, decompress(Buffer.from(inputs[name], "hex"), numbers[name]).toString());

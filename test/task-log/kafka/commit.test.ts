@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type OffsetManager from "kafkajs/src/consumer/offsetManager";
-import { commitInGeneration } from "../../../src/task-log/kafka/commit.ts";
+import { commitInGeneration } from "../../../src/task-log/kafka/group/commit.ts";
 
 /** A group coordinator that answers successive requests with these errors; "" means success. */
 function group(...answers: string[]): { membership: OffsetManager; sizes: number[] } {

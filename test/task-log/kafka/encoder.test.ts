@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import Encoder from "kafkajs/src/protocol/encoder";
-import { LARGE_BYTES, ROOM_BYTES } from "../../../src/task-log/kafka/kafkajs-encoder.ts";
+import { LARGE_BYTES, ROOM_BYTES } from "../../../src/task-log/kafka/client/kafkajs-encoder.ts";
 
 const ENCODERS = 4;
 const bytesOf = ({ buf, offset }: Encoder): Buffer => buf.subarray(0, offset);

@@ -1,8 +1,8 @@
 import { afterEach, expect, test } from "bun:test";
 import type ConsumerGroup from "kafkajs/src/consumer/consumerGroup";
-import { decodeFetchResponse } from "../../../src/task-log/kafka/fetch-response.ts";
-import { GroupSession } from "../../../src/task-log/kafka/group-session.ts";
-import { NO_OWNERSHIP } from "../../../src/task-log/kafka/sticky-assigner.ts";
+import { decodeFetchResponse } from "../../../src/task-log/kafka/fetch/fetch-response.ts";
+import { GroupSession } from "../../../src/task-log/kafka/group/group-session.ts";
+import { NO_OWNERSHIP } from "../../../src/task-log/kafka/group/sticky-assigner.ts";
 import type { RecordBatch } from "../../../src/task-log/task-log.ts";
 import { fetchAnswer, recordBatch } from "./fetch-bytes.ts";
 import { fromCommitted, quickOptions } from "./recorder.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { commitOutcomeOf, toVouchError } from "../../../src/task-log/kafka/kafka-errors.ts";
+import { commitOutcomeOf, toVouchError } from "../../../src/task-log/kafka/client/kafka-errors.ts";
 
 const brokerError = (type: string): Error => Object.assign(new Error(`the broker says ${type}`), { type });
 

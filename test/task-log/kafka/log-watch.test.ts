@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type ConsumerGroup from "kafkajs/src/consumer/consumerGroup";
-import { LogWatch } from "../../../src/task-log/kafka/log-watch.ts";
+import { LogWatch } from "../../../src/task-log/kafka/fetch/log-watch.ts";
 import { PartitionPositions } from "../../../src/task-log/partition-positions.ts";
 
 test("E18: a replaced topic is noticed even if its partition is paused", async () => {

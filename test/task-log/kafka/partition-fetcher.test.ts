@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import type ConsumerGroup from "kafkajs/src/consumer/consumerGroup";
 import { createErrorFromCode } from "kafkajs/src/protocol/error";
-import { decodeFetchResponse } from "../../../src/task-log/kafka/fetch-response.ts";
-import { PartitionFetcher } from "../../../src/task-log/kafka/partition-fetcher.ts";
+import { decodeFetchResponse } from "../../../src/task-log/kafka/fetch/fetch-response.ts";
+import { PartitionFetcher } from "../../../src/task-log/kafka/fetch/partition-fetcher.ts";
 import { PartitionPositions } from "../../../src/task-log/partition-positions.ts";
 import type { Assignment, RecordBatch } from "../../../src/task-log/task-log.ts";
 import { type BatchSpec, fetchAnswer, type PartitionSpec, recordBatch } from "./fetch-bytes.ts";

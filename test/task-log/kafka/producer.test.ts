@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { Kafka, logLevel } from "kafkajs";
-import { ConfigurationError, VouchError } from "../../../src/errors.ts";
+import { ConfigurationError, VouchError } from "../../../src/support/errors.ts";
 import { openKafkaTaskLog } from "../../../src/task-log/kafka/index.ts";
 import type { TaskAdmin, TaskLog, TaskProducer } from "../../../src/task-log/task-log.ts";
 import { runHere } from "../../cli/run-here.ts";

@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import { gzipSync } from "node:zlib";
-import { DECOMPRESSED_BYTES_MAX } from "../../../src/task-log/kafka/codecs.ts";
-import { decodeFetchResponse } from "../../../src/task-log/kafka/fetch-response.ts";
-import { decodeRecordBatches, UnreadableBatch } from "../../../src/task-log/kafka/record-batches.ts";
+import { DECOMPRESSED_BYTES_MAX } from "../../../src/task-log/kafka/fetch/codecs.ts";
+import { decodeFetchResponse } from "../../../src/task-log/kafka/fetch/fetch-response.ts";
+import { decodeRecordBatches, UnreadableBatch } from "../../../src/task-log/kafka/fetch/record-batches.ts";
 import { type BatchSpec, fetchAnswer, recordBatch, signed } from "./fetch-bytes.ts";
 
 const COMPRESSIONS = ["gzip", "snappy", "xerial", "lz4", "zstd"] as const;

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { NO_OWNERSHIP, parseOwnership } from "../../../src/task-log/kafka/sticky-assigner.ts";
+import { NO_OWNERSHIP, parseOwnership } from "../../../src/task-log/kafka/group/sticky-assigner.ts";
 
 test("ownership data of another member is ignored if it is malformed", () => {
   expect(parseOwnership(Buffer.from('{"generation":3,"partitions":{"t":[0,2]}}'))).toEqual({

@@ -2,8 +2,8 @@
  * Says which tasks to claim: those that start next, and some beyond them, so that handlers never wait for the leader.
  * The limit is a place in each partition, not a count. So no grant can take the room of a task that comes before it.
  */
-import type { MemberState } from "../state.ts";
-import type { PartitionWindow } from "../window.ts";
+import type { MemberState } from "../state/state.ts";
+import type { PartitionWindow } from "../partition/window.ts";
 import { Turns } from "./turns.ts";
 
 /** The held tasks of this partition below `end` are to be claimed. */

@@ -3,8 +3,8 @@
  * a topic's slots to its lanes, and a lane's slots to partitions. Starts and commits use the same deal, each with a
  * `Taker` of its own.
  */
-import type { MemberState } from "../state.ts";
-import type { PartitionWindow } from "../window.ts";
+import type { MemberState } from "../state/state.ts";
+import type { PartitionWindow } from "../partition/window.ts";
 import type { Lane } from "./lanes.ts";
 import { AGAIN, checksMax, countStarts, tenthOf, type TopicSlots, withoutTenth } from "./slots.ts";
 

@@ -1,7 +1,7 @@
 /** Notices when all tasks of a topic fail, for example because a bank is down (R23). One success ends that. */
 import type { Context } from "../../context.ts";
-import type { PartitionId } from "../../identity.ts";
-import type { PartitionWindow } from "../window.ts";
+import type { PartitionId } from "../../protocol/identity.ts";
+import type { PartitionWindow } from "../partition/window.ts";
 import { CircuitBreaker } from "./circuit-breaker.ts";
 
 /** A topic is failing when this many tasks in a row have failed at their first attempt. */

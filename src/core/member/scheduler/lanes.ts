@@ -2,7 +2,7 @@
  * The tasks of one partition that wait for their start. Each is in one lane, or waits for its time. A task that waits
  * for the leader's decision about a doubt is in none.
  */
-import type { Move } from "../../ring.ts";
+import type { Move } from "../../collections/ring.ts";
 import { DueTimes } from "./due-times.ts";
 
 export const LANES = ["untried", "retries", "checks"] as const;

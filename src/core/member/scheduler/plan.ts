@@ -1,8 +1,8 @@
 /** The tasks that a commit reserves: those that the scheduler will start before the commit after it (rule C3). */
-import { NO_RANGES, RangeBuilder, type Ranges, union } from "../../ranges.ts";
-import type { MemberState } from "../state.ts";
-import { State } from "../task-life.ts";
-import type { PartitionWindow } from "../window.ts";
+import { NO_RANGES, RangeBuilder, type Ranges, union } from "../../collections/ranges.ts";
+import type { MemberState } from "../state/state.ts";
+import { State } from "../partition/task-life.ts";
+import type { PartitionWindow } from "../partition/window.ts";
 import type { Taker } from "./deal.ts";
 import type { Lane } from "./lanes.ts";
 

@@ -1,6 +1,6 @@
 /** Says why the tasks of a lane do not start. People see this reason, and without one the topic is stalled. */
-import type { MemberState } from "../state.ts";
-import type { PartitionWindow } from "../window.ts";
+import type { MemberState } from "../state/state.ts";
+import type { PartitionWindow } from "../partition/window.ts";
 import type { Lane } from "./lanes.ts";
 import { spanEnd } from "./plan.ts";
 import { checksMax, type TopicSlots, withoutTenth } from "./slots.ts";

@@ -3,8 +3,8 @@
  * claims all follow that one answer, which `deal.ts` gives. It only chooses among tasks: R9 and rule C1 still guard
  * each start.
  */
-import type { MemberState } from "../state.ts";
-import type { PartitionWindow } from "../window.ts";
+import type { MemberState } from "../state/state.ts";
+import type { PartitionWindow } from "../partition/window.ts";
 import { Claims } from "./claims.ts";
 import { Deal, type Taker } from "./deal.ts";
 import { Plan, untriedInReach } from "./plan.ts";

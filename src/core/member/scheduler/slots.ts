@@ -3,9 +3,9 @@
  * if nobody waits for its answer any more.
  */
 import type { Context } from "../../context.ts";
-import { type PartitionId, topicIndexOf } from "../../identity.ts";
-import { PlaceMap } from "../../place-map.ts";
-import type { CoreSettings, TopicSettings } from "../../settings.ts";
+import { type PartitionId, topicIndexOf } from "../../protocol/identity.ts";
+import { PlaceMap } from "../../collections/place-map.ts";
+import type { CoreSettings, TopicSettings } from "../../protocol/settings.ts";
 import { Health } from "./health.ts";
 import type { Lane } from "./lanes.ts";
 import { Pace } from "./pace.ts";

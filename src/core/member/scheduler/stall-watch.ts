@@ -1,8 +1,8 @@
 /** Raises the alarm `stalled`: a topic has work, none of it starts, and no reason explains that. It means a bug. */
-import type { PartitionId } from "../../identity.ts";
-import type { MemberState } from "../state.ts";
-import { State } from "../task-life.ts";
-import type { PartitionWindow } from "../window.ts";
+import type { PartitionId } from "../../protocol/identity.ts";
+import type { MemberState } from "../state/state.ts";
+import { State } from "../partition/task-life.ts";
+import type { PartitionWindow } from "../partition/window.ts";
 import { type Lane, LANES } from "./lanes.ts";
 import { whyLaneWaits } from "./reasons.ts";
 import type { TopicSlots } from "./slots.ts";

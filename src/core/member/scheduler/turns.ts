@@ -1,4 +1,4 @@
-import type { PartitionId } from "../../identity.ts";
+import type { PartitionId } from "../../protocol/identity.ts";
 
 /** Lets partitions take turns, so that a partition with a backlog does not starve the others. */
 export class Turns {

@@ -1,0 +1,184 @@
+import type { CheckAnswer } from "../core/protocol/events.ts";
+import type { OnUnknown } from "../core/protocol/settings.ts";
+import type { TaskRecord } from "../task-log/task-log.ts";
+import type { FencingToken } from "./fencing-token.ts";
+import type { OwnRecord } from "./own-record.ts";
+
+/** The record's key and value are getters, so `{ ...task }` has neither field. */
+declare abstract class RecordBytes {
+  get key(): Buffer | null;
+  get value(): Buffer | null;
+}
+
+/** One task, as a handler or a check sees it. */
+export interface Task<T> extends RecordBytes {
+  readonly topic: string;
+  readonly partition: number;
+  readonly offset: number;
+  readonly headers: Readonly<Record<string, Buffer>>;
+  readonly timestampMs: number;
+  /** The task id, or the record's position if the record has no id. Unique in the topic and equal in every attempt. */
+  readonly id: string;
+  /** `<topic>/<id>`: unique in the cell. Store it with the effect, so that the check can find the effect later. */
+  readonly reference: string;
+  /** What `decode` returned for this record. */
+  readonly payload: T;
+  /** Returns a header as UTF-8 text, or null. Upper and lower case of the name do not matter. */
+  readonly header: (name: string) => string | null;
+}
+
+/** Writes to the node's log and adds the task's name to each line. `details`: more fields, or an error. */
+export interface TaskLogger {
+  info(message: string, details?: LogDetails): void;
+  warn(message: string, details?: LogDetails): void;
+  error(message: string, details?: LogDetails): void;
+}
+
+type LogDetails = unknown;
+
+export interface TaskContext {
+  /**
+   * Aborted when `handlerTimeoutMs` has passed, or when another node may run the task. Call `throwIfAborted()` right
+   * before the effect. With the default options, the effect must happen within 3.3 s of that call.
+   *
+   * A handler that has not ended `abortGraceMs` after its time limit hangs: it keeps its slot, and no node runs its
+   * task. If the node is cut off or its event loop is blocked, the process is killed instead. However the handler ends
+   * after the abort, its run counts as "unknown", and the check decides.
+   */
+  readonly signal: AbortSignal;
+  /** Send the token with each write. A sink that refuses older tokens cannot be changed by an older run of the task. */
+  readonly token: FencingToken;
+  /** 1 for the first attempt, 0 in a check. A failure in an outage uses no attempt, so a number can come again. */
+  readonly attempt: number;
+  /** True if a failure now makes the task a dead letter, unless it is a failure in an outage. False in a check. */
+  readonly isLastAttempt: boolean;
+  readonly log: TaskLogger;
+}
+
+/**
+ * Where the task id comes from: a header, the record's key, or a function. A record without an id goes to
+ * `<topic>.dead`, because nothing would keep the task from running twice. So does a record whose id was made from a
+ * missing or a rounded value. A function returns null, not undefined, for a record that needs no id.
+ */
+export type TaskIdRule =
+  | "key"
+  | { readonly header: string }
+  | ((record: OwnRecord) => string | number | bigint | Uint8Array | null | undefined);
+
+/** The definition of one topic's tasks. A number that is left out comes from the node's options. */
+export interface TaskDefinition<T = unknown> {
+  readonly topic: string;
+  /** Default: the header `task-id` if the record has one, otherwise the record's position. */
+  readonly taskId?: TaskIdRule;
+  /**
+   * Turns the record into `task.payload`. Default: the value as JSON.
+   *
+   * If `decode` throws, the record goes to `<topic>.dead`. If the error's `code`, `name` or `status` says that a server
+   * is down or too slow, `decode` is called again instead.
+   */
+  decode?(record: OwnRecord): T | Promise<T>;
+  /**
+   * Does the task. When `execute` returns, the task is done. After an error, the check is asked before the next
+   * attempt.
+   *
+   * Without a check, a lost answer (such as a time-out) ends the run "unknown". Any other error means that nothing
+   * happened. If you know more, throw `NothingHappened`, `OutcomeUnknown` or `FailedForGood`.
+   */
+  execute(task: Task<T>, context: TaskContext): unknown;
+  /**
+   * Was this task done? Vouch asks before it runs a task that may have run before.
+   *
+   * A check that throws or is too slow is asked again, for up to `checkRetryMs`. After `checkAttemptsMax` answers
+   * "unknown", `onUnknown` decides.
+   */
+  check?(task: Task<T>, context: TaskContext): CheckAnswer | PromiseLike<CheckAnswer>;
+  /** What happens to a task if nobody can tell whether it ran. */
+  readonly onUnknown: OnUnknown;
+  /**
+   * What happens to a record that has the task id of an executed task, but another payload. Default: `"park"`. Choose
+   * `"drop"` if your producer writes the same task with small differences, such as a new timestamp.
+   */
+  readonly onConflict?: "park" | "drop";
+  /**
+   * For how long a duplicate must be recognised. If `--remember` is too small for that, an alarm says so. It does not
+   * change what the cell remembers. Default: 0, no alarm.
+   */
+  readonly dedupWindowMs?: number;
+  /** Where the records of dead tasks go. Default: `<topic>.dead`. Several topics can share one. */
+  readonly deadTopic?: string;
+  /** Where the records of parked tasks go. Default: `<topic>.parked`. Several topics can share one. */
+  readonly parkedTopic?: string;
+  /**
+   * Where records wait for their next attempt, or for the time in their header `run-at`, if they must wait longer than
+   * `--retry-in-place-ms`. Default: `<topic>.later`. Each topic needs its own.
+   */
+  readonly laterTopic?: string;
+  /**
+   * Where to begin if the topic already has records when this cell first sees it: at the first record, after the last
+   * record, or at the committed offsets of the consumer group. The cell records this when it begins with the topic.
+   * Default: `--start-at`. If that is not set either, no node reads the topic, and an alarm says so, because another
+   * program may have done these tasks.
+   */
+  readonly startAt?: "earliest" | "latest" | "committed";
+  /** How many handlers and checks of this topic may run at the same time on one node. Default: `--concurrency`. */
+  readonly concurrency?: number;
+  readonly attemptsMax?: number;
+  readonly retryBackoffMs?: number;
+  readonly retryBackoffMaxMs?: number;
+  /** For how long the failures of a task use no attempts while its service is down or busy. 0: every failure counts. */
+  readonly outageMaxMs?: number;
+  readonly handlerTimeoutMs?: number;
+  readonly abortGraceMs?: number;
+  readonly checkTimeoutMs?: number;
+  /** How long the effect may still happen after a run has ended or its process has died. */
+  readonly effectSettleMs?: number;
+}
+
+/** The default export of a task module. */
+export type Tasks = TaskDefinition | readonly TaskDefinition[];
+
+/** Gives a task definition its types and returns it unchanged. */
+export function defineTasks<T = unknown>(definition: TaskDefinition<T>): TaskDefinition<T> {
+  return definition;
+}
+
+export interface TaskDefaults {
+  readonly concurrency: number;
+  readonly attemptsMax: number;
+  readonly retryBackoffMs: number;
+  readonly retryBackoffMaxMs: number;
+  readonly outageMaxMs: number;
+  readonly handlerTimeoutMs: number;
+  readonly abortGraceMs: number;
+  readonly checkTimeoutMs: number;
+  readonly effectSettleMs: number;
+}
+
+export interface TaskType extends TaskDefaults {
+  readonly topic: string;
+  readonly deadTopic: string;
+  readonly parkedTopic: string;
+  readonly laterTopic: string;
+  readonly onUnknown: OnUnknown;
+  readonly onConflict: "park" | "drop";
+  readonly startAt: "earliest" | "latest" | "committed" | null;
+  readonly dedupWindowMs: number;
+  /** The definition's `taskId`, if it has one. */
+  readonly idRule: TaskIdRule | undefined;
+  /** Never throws. */
+  readonly taskId: (record: TaskRecord) => TaskIdFound;
+  readonly decode: (record: TaskRecord) => unknown;
+  readonly execute: (task: Task<unknown>, context: TaskContext) => unknown;
+  readonly check: ((task: Task<unknown>, context: TaskContext) => unknown) | null;
+}
+
+export class TaskIdProblem {
+  readonly message: string;
+
+  constructor(message: string) {
+    this.message = message;
+  }
+}
+
+/** null: the record needs no id, because its position names the task. */
+export type TaskIdFound = string | null | TaskIdProblem;

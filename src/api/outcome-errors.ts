@@ -1,0 +1,137 @@
+/**
+ * The errors that handlers throw to say what happened. They are recognised by a mark, not by `instanceof`, because a
+ * task module may have loaded another copy of this package than the node.
+ */
+import type { ServiceTrouble } from "../core/protocol/events.ts";
+import { isOutage, isServerTrouble, losesAnswer, type Refusal, refusalOf } from "./lost-answers.ts";
+import { pauseOf } from "./retry-after.ts";
+
+const MARK = Symbol.for("vouch.outcome");
+
+/** Throw this error when you know that the effect did not happen. The next attempt then needs no check. */
+export class NothingHappened extends Error {
+  override readonly name = "NothingHappened";
+  readonly [MARK] = "failed";
+  readonly retryAfterMs: number | undefined;
+
+  /**
+   * `retryAfterMs`: the service is busy, and asks for this pause (at most a day). The task waits that long, and the
+   * failure uses no attempt, for up to `outageMaxMs`. A response as the `cause` does the same with its `Retry-After`.
+   */
+  constructor(message?: string, options?: { readonly cause?: unknown; readonly retryAfterMs?: number | undefined }) {
+    super(message, options);
+    this.retryAfterMs = options?.retryAfterMs;
+  }
+}
+
+/**
+ * Throw this error when you cannot tell whether the effect happened. The check decides, or `onUnknown` if there is no
+ * check.
+ */
+export class OutcomeUnknown extends Error {
+  override readonly name = "OutcomeUnknown";
+  readonly [MARK] = "unknown";
+}
+
+/**
+ * Throw this error when nothing happened and no further attempt can succeed. The record goes to `<topic>.dead` at once.
+ */
+export class FailedForGood extends Error {
+  override readonly name = "FailedForGood";
+  readonly [MARK] = "failed-for-good";
+}
+
+/**
+ * - failed: nothing happened. The next attempt needs no check.
+ * - failed-for-good: nothing happened. There is no next attempt.
+ * - threw: something may have happened. The check is asked before the next attempt.
+ */
+export type ThrownEnd = "failed" | "failed-for-good" | "threw";
+
+/** A getter can make up causes without end, so the search needs a limit. */
+const ERRORS_MAX = 64;
+/** Where a wrapper keeps the error that it wraps. `SuppressedError` has `error` and `suppressed`. */
+const CAUSES = ["cause", "error", "suppressed", "originalError", "original", "driverError"] as const;
+
+/**
+ * What a thrown value says about its run (R23). `NothingHappened` and `FailedForGood` count only if the handler throws
+ * them directly. As the cause of another error, they describe only a part of the run.
+ */
+export function endOf(thrown: unknown, hasCheck: boolean): ThrownEnd {
+  const found = errorsIn(thrown);
+  const own = markOf(thrown);
+  if (own === "failed" || own === "failed-for-good") return own;
+  return hasCheck || holdsForAny(found, isLost) ? "threw" : "failed";
+}
+
+/** Trouble for which the service named no pause. */
+export const OUTAGE: ServiceTrouble = { retryAfterMs: null };
+
+/** What a thrown value says about the handler's service (R23). Returns null unless it is unreachable or overloaded. */
+export function troubleOf(thrown: unknown): ServiceTrouble | null {
+  const own = markOf(thrown);
+  if (own === "failed-for-good") return null;
+  const found = errorsIn(thrown);
+  const refusal = refusalIn(found);
+  const asked = own === "failed" ? orNull(() => (thrown as NothingHappened).retryAfterMs) : null;
+  if (asked !== null) return { retryAfterMs: pauseOf(asked) ?? refusal?.retryAfterMs ?? 0 };
+  if (refusal !== null && (own === "failed" || !holdsForAny(found, isLost)))
+    return { retryAfterMs: refusal.retryAfterMs };
+  return holdsForAny(found, isOutage) ? OUTAGE : null;
+}
+
+export function isFailedForGood(thrown: unknown): boolean {
+  return markOf(thrown) === "failed-for-good";
+}
+
+function isLost(error: object, chain: readonly object[]): boolean {
+  return markOf(error) === "unknown" || losesAnswer(error, chain, refusalIn(errorsIn(error)));
+}
+
+/** Returns the refusal with the longest pause. */
+function refusalIn(errors: readonly object[]): Refusal | null {
+  const refusals = errors.flatMap((error) => orNull(() => refusalOf(error)) ?? []);
+  return refusals.sort((a, b) => b.retryAfterMs - a.retryAfterMs)[0] ?? null;
+}
+
+/** True if the same call of `decode` may succeed later, because a server is down or too slow now. */
+export function canPass(thrown: unknown): boolean {
+  return holdsForAny(errorsIn(thrown), isServerTrouble);
+}
+
+function holdsForAny(errors: readonly object[], holds: (error: object, chain: readonly object[]) => boolean): boolean {
+  return errors.some((error) => orNull(() => holds(error, errors)) === true);
+}
+
+function orNull<T>(read: () => T | undefined): T | null {
+  try {
+    return read() ?? null;
+  } catch {
+    return null; // the error is a proxy, or has a getter that throws
+  }
+}
+
+function errorsIn(thrown: unknown): readonly object[] {
+  const found: object[] = [];
+  const left: unknown[] = [thrown];
+  try {
+    for (let at = 0; at < left.length && found.length < ERRORS_MAX; at++) {
+      const next = left[at];
+      const error = typeof next === "string" || typeof next === "number" ? { message: String(next) } : next;
+      if (typeof error !== "object" || error === null || found.includes(error)) continue;
+      found.push(error);
+      const fields = error as Readonly<Record<string, unknown>>;
+      const { errors } = fields;
+      left.push(...CAUSES.map((name) => fields[name]));
+      if (Array.isArray(errors)) left.push(...errors.slice(0, ERRORS_MAX));
+    }
+  } catch {
+    // The error is a proxy, or has a getter that throws.
+  }
+  return found;
+}
+
+function markOf(error: unknown): "failed" | "unknown" | "failed-for-good" | null {
+  const mark = orNull(() => (error as { readonly [MARK]?: unknown } | null | undefined)?.[MARK]);
+  return mark === "failed" || mark === "unknown" || mark === "failed-for-good" ? mark : null;
+}

@@ -1,0 +1,147 @@
+/**
+ * Finds the rows of a task that the window has forgotten (J13). A due copy says from which offset of the journal on
+ * nobody has looked for rows of its task. If the window begins later, the leader searches the journal from there.
+ */
+import type { JournalEvent } from "../../protocol/events.ts";
+import { type PartitionId, topicIndexOf } from "../../protocol/identity.ts";
+import { wordAt } from "../../journal/ends.ts";
+import type { IndexedRow } from "../../journal/id-index.ts";
+import type { JournalEntry } from "../../journal/rows.ts";
+import type { LeaderState } from "../leader-state.ts";
+
+/** Nodes ask again much sooner. So after this time, nobody waits for the answer. */
+const KEPT_MS = 60_000;
+const AGAIN_MS = 1_000;
+/** Stands for the search in `leader.waiting`, whose other ids are partitions of tasks. */
+const SEARCH: PartitionId = -2;
+
+export interface Found {
+  readonly rows: readonly IndexedRow[];
+  /** The journal has deleted records that could have more rows. */
+  readonly isCut: boolean;
+}
+
+interface Watched {
+  readonly hi: number;
+  readonly rows: IndexedRow[];
+  wantedFrom: number;
+  /** `rows` has all rows from this offset on, as far as the journal had them. */
+  searchedFrom: number;
+  /** The journal had no records below this offset any more. */
+  logStart: number;
+  askedAt: number;
+}
+
+interface Search {
+  readonly number: number;
+  readonly from: number;
+  readonly tasks: readonly Watched[];
+}
+
+const NOTHING: Found = { rows: [], isCut: false };
+
+export class LookBack {
+  readonly #leader: LeaderState;
+  /** By the lower half of the task's hash. New rows are collected too, because the window can forget them meanwhile. */
+  readonly #watched = new Map<number, Watched[]>();
+  readonly #unsearched = new Map<Watched, number>();
+  #windows: ReadonlyMap<number, number> | null = null;
+  #search: Search | null = null;
+  #searchesAt = 0;
+  #sweepsAt = 0;
+
+  constructor(leader: LeaderState) {
+    this.#leader = leader;
+  }
+
+  /** Returns at least those rows from offset `since` on that the index lacks, or null if `asker` must wait. */
+  of(pid: PartitionId, hash: { readonly hi: number; readonly lo: number }, since: number, asker: string): Found | null {
+    const { ctx, waiting } = this.#leader;
+    if (since === Infinity || this.#windowFrom(topicIndexOf(pid)) <= since) return NOTHING;
+    const task = this.#watch(hash.hi, hash.lo);
+    task.askedAt = ctx.now;
+    if (task.searchedFrom <= since)
+      return { rows: task.rows.filter(({ offset }) => offset >= since), isCut: since < task.logStart };
+    if (since < task.wantedFrom) this.#unsearched.set(task, hash.lo);
+    task.wantedFrom = Math.min(task.wantedFrom, since);
+    waiting.waitFor(SEARCH, 0, asker, pid);
+    return null;
+  }
+
+  /** The index has every row of the topic from this offset on. It changes only when the leader reads the journal. */
+  #windowFrom(topic: number): number {
+    this.#windows ??= new Map(this.#leader.replica.ids.windows.map((window) => [window.topic, window.offset]));
+    return this.#windows.get(topic) ?? 0;
+  }
+
+  #watch(hi: number, lo: number): Watched {
+    const all = this.#watched.get(lo) ?? [];
+    const known = all.find((task) => task.hi === hi);
+    if (known !== undefined) return known;
+    const task = { hi, rows: [], wantedFrom: Infinity, searchedFrom: Infinity, logStart: 0, askedAt: 0 };
+    this.#watched.set(lo, [...all, task]);
+    return task;
+  }
+
+  /** One search runs at a time, for all tasks that wait. */
+  turn(): void {
+    const { ctx, replica } = this.#leader;
+    if (ctx.now >= this.#sweepsAt) this.#sweep(ctx.now);
+    if (this.#search !== null || this.#unsearched.size === 0 || ctx.now < this.#searchesAt) return;
+    const tasks = [...this.#unsearched.keys()];
+    const from = tasks.reduce((lowest, { wantedFrom }) => Math.min(lowest, wantedFrom), Infinity);
+    // The answer to a search of an earlier leader, or from before a loss, must not fit.
+    this.#search = { number: ctx.random(), from, tasks };
+    const lows = Uint32Array.from(this.#unsearched.values());
+    ctx.emit({ type: "search-rows", number: this.#search.number, lows, from, to: replica.ids.readTo });
+  }
+
+  #sweep(now: number): void {
+    this.#sweepsAt = now + KEPT_MS;
+    for (const [lo, all] of this.#watched) {
+      const kept = all.filter((task) => now < task.askedAt + KEPT_MS || this.#unsearched.has(task));
+      if (kept.length === 0) this.#watched.delete(lo);
+      else this.#watched.set(lo, kept);
+    }
+  }
+
+  searched({ number, found }: Extract<JournalEvent, { type: "rows-searched" }>): void {
+    const search = this.#search;
+    if (search?.number !== number) return;
+    this.#search = null;
+    if (found === null) {
+      this.#searchesAt = this.#leader.ctx.now + AGAIN_MS;
+      return;
+    }
+    for (const { hi, lo, offset, word } of found.rows) this.#add(hi, lo, { offset, word });
+    for (const task of search.tasks) {
+      [task.searchedFrom, task.logStart] = [search.from, found.logStart];
+      if (task.wantedFrom >= search.from) this.#unsearched.delete(task);
+    }
+    this.#leader.waiting.wake(SEARCH, 0);
+  }
+
+  /** Takes the newest records of the journal. */
+  read(entries: readonly JournalEntry[]): void {
+    this.#windows = null;
+    if (this.#watched.size === 0) return;
+    for (const { offset, rows } of entries)
+      for (const { hashes, ends } of rows)
+        for (let i = 0; 2 * i < hashes.length; i++)
+          if (this.#watched.has(hashes[2 * i + 1]!))
+            this.#add(hashes[2 * i]!, hashes[2 * i + 1]!, { offset, word: wordAt(ends, i) });
+  }
+
+  #add(hi: number, lo: number, row: IndexedRow): void {
+    const rows = this.#watched.get(lo)?.find((task) => task.hi === hi)?.rows;
+    if (rows?.some(({ offset, word }) => offset === row.offset && word === row.word) === false) rows.push(row);
+  }
+
+  /** The journal lost records, or this node has not read some. */
+  forget(): void {
+    this.#windows = null;
+    this.#watched.clear();
+    this.#unsearched.clear();
+    this.#search = null;
+  }
+}

@@ -1,0 +1,163 @@
+/**
+ * Answers the claims of nodes. A task that is not certainly new gets the answer "doubtful". The node then asks again
+ * with the full task id (`settle.ts`).
+ */
+import { topicIndexOf } from "../../protocol/identity.ts";
+import type { LeaderState } from "../leader-state.ts";
+import { FRESH_FLAG, NAMED_FLAG, Verdict, type ClaimBatch, type DoubtPage } from "../../protocol/messages.ts";
+import { offsetAt } from "../../protocol/offsets.ts";
+import { isFinalPhase, type PartitionTable } from "../../replica/partition-table.ts";
+import type { Peer } from "../replication/peer.ts";
+
+/** These arrays are reused for every claim. */
+let freshPairs = new Uint32Array(2 * 4_096);
+let freshIndex = new Uint32Array(4_096);
+let freshSeen = new Uint8Array(4_096);
+
+function reserveScratch(count: number): void {
+  if (freshIndex.length >= count) return;
+  freshPairs = new Uint32Array(2 * count);
+  freshIndex = new Uint32Array(count);
+  freshSeen = new Uint8Array(count);
+}
+
+const NO_BYTES = new Uint8Array(0);
+const NO_WORDS = new Float64Array(0);
+
+interface Asked {
+  readonly leader: LeaderState;
+  readonly peer: Peer;
+  readonly claim: ClaimBatch;
+  readonly table: PartitionTable;
+  readonly results: Uint8Array;
+}
+
+export function settleClaims(leader: LeaderState, peer: Peer, claim: ClaimBatch): void {
+  const { count } = claim.offsets;
+  const table = leader.replica.table.partition(claim.pid);
+  const results = new Uint8Array(count).fill(Verdict.doubtful);
+  if (isRefused(leader, peer, claim)) results.fill(Verdict.refused);
+  else {
+    readUpTo(leader, claim);
+    const asked = { leader, peer, claim, table, results };
+    testFresh(asked, classify(asked));
+  }
+  const stamps = new Float64Array(count);
+  const attempts = new Uint8Array(count);
+  let anyAttempts = false;
+  let given = 0;
+  for (let i = 0; i < count; i++) {
+    if (results[i] !== Verdict.granted) continue;
+    const offset = offsetAt(claim.offsets, i);
+    stamps[given] = table.stampOf(offset);
+    attempts[given] = table.attemptsOf(offset);
+    if (attempts[given]! > 0) anyAttempts = true;
+    given++;
+  }
+  answer(leader, peer, claim, {
+    results,
+    stamps: stamps.subarray(0, given),
+    attempts: anyAttempts ? attempts.subarray(0, given) : NO_BYTES,
+    firsts: NO_WORDS,
+  });
+}
+
+export function isRefused({ owners, replica }: LeaderState, peer: Peer, claim: ClaimBatch | DoubtPage): boolean {
+  const owner = owners.of(claim.pid);
+  return (
+    claim.generation < owner.generation ||
+    (owner.incarnation !== peer.incarnation && claim.generation === owner.generation) ||
+    replica.table.partition(claim.pid).from < 0
+  );
+}
+
+export function readUpTo(leader: LeaderState, { pid, offsets, logEpoch }: ClaimBatch | DoubtPage): void {
+  if (offsets.count > 0) leader.relyOn(pid, offsetAt(offsets, offsets.count - 1) + 1, logEpoch);
+}
+
+interface Answers {
+  readonly results: Uint8Array;
+  readonly stamps: Float64Array;
+  readonly attempts: Uint8Array;
+  readonly firsts: Float64Array;
+}
+
+export function answer(leader: LeaderState, peer: Peer, claim: ClaimBatch | DoubtPage, answers: Answers): void {
+  const { number, pid, ownership, offsets } = claim;
+  const { incarnation, connection } = peer;
+  leader.queue({ kind: "verdicts", peer: incarnation, connection, number, pid, ownership, offsets, ...answers });
+}
+
+/**
+ * Decides about all tasks that do not need the Bloom filter. Returns how many tasks need it. A task without an id of
+ * its own does not, because no other record can be the same task.
+ */
+function classify(asked: Asked): number {
+  const { leader, peer, claim, table, results } = asked;
+  const { coldStart, grants, past, toldRows } = leader;
+  const { hashes, idIsKey, pid } = claim;
+  const { count } = claim.offsets;
+  reserveScratch(count);
+  let room = grants.roomFor(table);
+  let fresh = 0;
+  const isJournalRead = past.isReady && toldRows.isComplete(pid);
+  for (let i = 0; i < count; i++) {
+    const offset = offsetAt(claim.offsets, i);
+    if (offset < table.watermark) {
+      results[i] = offset >= table.from ? Verdict.committed : Verdict.refused;
+      continue;
+    }
+    if (table.has(offset)) {
+      if (grantsAgain(asked, i, offset)) results[i] = Verdict.granted;
+      continue;
+    }
+    if (!table.fits(offset) || room <= 0) {
+      leader.ctx.limit("tableSlotsMax");
+      results[i] = Verdict.full;
+      continue;
+    }
+    const hi = hashes[2 * i]!;
+    const lo = hashes[2 * i + 1]!;
+    if (offset < table.lostEnd) continue;
+    if (idIsKey.length === 0 || idIsKey[i] === 1) {
+      grants.give(peer.incarnation, pid, table, offset, hi, lo, 0);
+      results[i] = Verdict.granted;
+      room--;
+      continue;
+    }
+    if (!isJournalRead || grants.index.hasOther(hi, lo, pid, offset) || coldStart.mayKnow(pid)) continue;
+    freshPairs[2 * fresh] = hi;
+    freshPairs[2 * fresh + 1] = lo;
+    freshIndex[fresh++] = i;
+    room--;
+  }
+  return fresh;
+}
+
+/** Grants a task again if its earlier grant was certainly never started. */
+function grantsAgain({ leader, peer, claim, table }: Asked, i: number, offset: number): boolean {
+  const { grants, holders } = leader;
+  const { pid, hashes } = claim;
+  const hi = hashes[2 * i]!;
+  const lo = hashes[2 * i + 1]!;
+  if (isFinalPhase(table.phaseOf(offset)) || table.isDirty(offset)) return false;
+  const holder = table.holderOf(offset);
+  const free = table.isFree(offset) || (!leader.connected(holder) && holders.neverStarted(pid, offset, holder));
+  if (!free && holder !== peer.incarnation) return false;
+  if (free && table.isNamed(offset)) return false; // another record of the task may have been executed since
+  grants.give(peer.incarnation, pid, table, offset, hi, lo, 0);
+  return true;
+}
+
+function testFresh({ leader, peer, claim, table, results }: Asked, fresh: number): void {
+  if (fresh === 0) return;
+  leader.replica.ids.meetNew(freshPairs.subarray(0, 2 * fresh), freshSeen, topicIndexOf(claim.pid));
+  for (let j = 0; j < fresh; j++) {
+    if (freshSeen[j] !== 0) continue;
+    const i = freshIndex[j]!;
+    const offset = offsetAt(claim.offsets, i);
+    const [hi, lo] = [freshPairs[2 * j]!, freshPairs[2 * j + 1]!];
+    leader.grants.give(peer.incarnation, claim.pid, table, offset, hi, lo, FRESH_FLAG | NAMED_FLAG);
+    results[i] = Verdict.granted;
+  }
+}

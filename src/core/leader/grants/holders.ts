@@ -1,0 +1,212 @@
+/**
+ * R11: only the holder can give a task back. So the leader asks the holder, or waits until a silent holder has
+ * certainly stopped (R12).
+ */
+import { type Incarnation, type PartitionId } from "../../protocol/identity.ts";
+import type { LeaderState } from "../leader-state.ts";
+import { DELAYED_FLAG, Phase, type AnswerItem, type Attestation, type QuestionItem } from "../../protocol/messages.ts";
+import { PlaceMap } from "../../collections/place-map.ts";
+import { covers } from "../../collections/ranges.ts";
+import { isFinalPhase, type PartitionTable } from "../../replica/partition-table.ts";
+import type { Peer } from "../replication/peer.ts";
+import { isProvenDead, quarantineEnd } from "../replication/quarantine.ts";
+
+const ASK_AGAIN_MS = 1_000;
+/** After an answer that changed nothing, such as "running", the holder is not asked again for this long. */
+const PAUSE_MS = 100;
+const TIDY_MIN = 16_384;
+const IDS_MAX = 65_536;
+/** Each answer can carry a full task id. This many answers still fit into a frame. */
+const ITEMS_PER_QUESTION_MAX = 1_024;
+const UNCHANGED: ReadonlySet<Attestation> = new Set(["unknown", "threw", "running", "pending", "absent"]);
+
+export interface KnownId {
+  readonly pid: PartitionId;
+  readonly offset: number;
+  readonly taskId: string;
+  readonly payloadHi: number;
+  readonly payloadLo: number;
+}
+
+interface Asked {
+  until: number;
+  readonly holder: Incarnation;
+  readonly revoke: boolean;
+  said: Attestation | "";
+}
+
+export class Holders {
+  readonly #leader: LeaderState;
+  readonly #outgoing = new Map<Incarnation, QuestionItem[]>();
+  readonly #asked = new Map<string, Asked>();
+  #tidyAt = TIDY_MIN;
+  readonly #ids = new PlaceMap<KnownId>();
+  #next = 1;
+
+  constructor(leader: LeaderState) {
+    this.#leader = leader;
+  }
+
+  idOf(pid: PartitionId, offset: number): KnownId | undefined {
+    return this.#ids.get(pid, offset);
+  }
+
+  lastWord(pid: PartitionId, offset: number): Attestation | "" {
+    return this.#asked.get(keyOf(pid, offset))?.said ?? "";
+  }
+
+  /**
+   * With `revoke`, the holder must give the task back, unless the task runs. If the holder is not connected, the
+   * partition's new owner is asked instead. The new owner cannot give the task back, but it can tell the task id.
+   */
+  ask(pid: PartitionId, offset: number, revoke: boolean): void {
+    const leader = this.#leader;
+    const { now } = leader.ctx;
+    const table = leader.replica.table.partition(pid);
+    const holder = table.holderOf(offset);
+    const key = keyOf(pid, offset);
+    const known = this.#asked.get(key);
+    if (known !== undefined && known.holder === holder && (known.revoke || !revoke) && now < known.until) return;
+    if (this.#asked.size >= this.#tidyAt) this.#tidy();
+    const said = known !== undefined && known.holder === holder ? known.said : "";
+    this.#asked.set(key, { until: now + ASK_AGAIN_MS, holder, revoke, said });
+    const isHere = leader.connected(holder);
+    const asked = isHere ? holder : leader.owners.of(pid).incarnation;
+    if (!leader.connected(asked)) return;
+    const item = { pid, offset, stamp: this.#stampHere(table, offset), revoke: revoke && isHere };
+    const items = this.#outgoing.get(asked);
+    if (items === undefined) this.#outgoing.set(asked, [item]);
+    else items.push(item);
+  }
+
+  /** Stamps start again in each epoch. An old stamp would make the holder ignore new grants, so 0 is sent instead. */
+  #stampHere(table: PartitionTable, offset: number): number {
+    return table.epochOf(offset) === this.#leader.epoch ? table.stampOf(offset) : 0;
+  }
+
+  #tidy(): void {
+    for (const [key, { until }] of this.#asked) if (until <= this.#leader.ctx.now) this.#asked.delete(key);
+    this.#tidyAt = Math.max(TIDY_MIN, 2 * this.#asked.size);
+  }
+
+  flush(): void {
+    const { epoch } = this.#leader;
+    for (const [holder, items] of this.#outgoing) {
+      for (let at = 0; at < items.length; at += ITEMS_PER_QUESTION_MAX) {
+        const some = items.slice(at, at + ITEMS_PER_QUESTION_MAX);
+        this.#leader.sendTo(holder, { kind: "question", epoch, number: this.#next++, items: some });
+      }
+    }
+    this.#outgoing.clear();
+  }
+
+  disconnected(holder: Incarnation): void {
+    this.#outgoing.delete(holder);
+    for (const [key, question] of this.#asked) if (question.holder === holder) this.#asked.delete(key);
+  }
+
+  answered(peer: Peer, items: readonly AnswerItem[]): void {
+    for (const item of items) {
+      const key = keyOf(item.pid, item.offset);
+      const known = this.#asked.get(key);
+      if (known?.holder === peer.incarnation && UNCHANGED.has(item.status)) {
+        known.until = this.#leader.ctx.now + PAUSE_MS;
+        known.said = item.status;
+      } else this.#asked.delete(key);
+      if (item.idKnown) this.learn(item);
+      this.#apply(peer, item);
+    }
+  }
+
+  /** The full task id of a record is known now, so nodes that wait for it ask again. */
+  learn({ pid, offset, taskId, payloadHi, payloadLo }: KnownId): void {
+    if (this.#ids.get(pid, offset) !== undefined) return;
+    if (this.#ids.size >= IDS_MAX) this.#ids.clear(); // nodes tell the ids again when they are needed
+    this.#ids.set(pid, offset, { pid, offset, taskId, payloadHi, payloadLo });
+    this.#leader.waiting.wake(pid, offset);
+  }
+
+  #apply(peer: Peer, { pid, offset, status, stamp, attempts }: AnswerItem): void {
+    const { epoch, grants, replica } = this.#leader;
+    const table = replica.table.partition(pid);
+    const entry = table.read(offset);
+    if (entry === null || entry.holder !== peer.incarnation || isFinalPhase(entry.phase)) return;
+    switch (status) {
+      case "executed":
+      case "dropped":
+      case "dead":
+      case "parked":
+      case "unclear":
+      case "recorded":
+        grants.rewrite(pid, entry, { phase: Phase[status], flags: 0 });
+        return;
+      case "delayed":
+        grants.rewrite(pid, entry, { phase: Phase.dead, flags: DELAYED_FLAG });
+        return;
+      case "refused":
+        // The refusal is about an older grant. The newer grant stays valid.
+        if (entry.epoch === epoch && entry.stamp > stamp) return;
+        grants.free(pid, table, offset, { dirty: false, unknownRun: false, attempts });
+        return;
+      case "unknown":
+      case "threw":
+        if (!grants.hasSettled(pid, offset)) return;
+        grants.free(pid, table, offset, { dirty: true, unknownRun: status === "unknown", attempts });
+        return;
+      case "running":
+      case "pending":
+      case "absent":
+        return;
+      default:
+        status satisfies never;
+    }
+  }
+
+  /** Frees the entry if its holder can no longer run the task. Otherwise asks a connected holder, and returns false. */
+  end(pid: PartitionId, offset: number, revoke: boolean): boolean {
+    const leader = this.#leader;
+    const table = leader.replica.table.partition(pid);
+    const holder = table.holderOf(offset);
+    if (leader.connected(holder)) {
+      this.ask(pid, offset, revoke);
+      return false;
+    }
+    if (!this.#isCommitRead(pid, holder)) return false;
+    if (this.neverStarted(pid, offset, holder)) {
+      leader.grants.free(pid, table, offset, { dirty: false, unknownRun: false });
+      return true;
+    }
+    if (!this.isGone(holder, pid)) return false;
+    // The death of a holder counts as an unknown run only if the holder had reported that it worked on the task (R23).
+    leader.grants.free(pid, table, offset, { dirty: true, unknownRun: table.phaseOf(offset) === Phase.executing });
+    return true;
+  }
+
+  /**
+   * Rule C5: a handler starts only after a commit has named its task, and a former owner can no longer commit. So a
+   * task that the last commit does not name was never started.
+   */
+  neverStarted(pid: PartitionId, offset: number, holder: Incarnation): boolean {
+    return this.#isCommitRead(pid, holder) && !covers(this.#leader.owners.of(pid).mayRun, offset);
+  }
+
+  /** Before a new owner has read the last commit, the old holder may have started any task. */
+  #isCommitRead(pid: PartitionId, holder: Incarnation): boolean {
+    const { incarnation: owner } = this.#leader.owners.of(pid);
+    return owner !== "" && owner !== holder;
+  }
+
+  /** After the node has stopped, `effectSettleMs` must pass too, so that a check sees the effects of the last runs. */
+  isGone(incarnation: Incarnation, pid: PartitionId): boolean {
+    const leader = this.#leader;
+    const settleMs = leader.ctx.topic(pid).effectSettleMs;
+    const proven = isProvenDead(leader, incarnation, settleMs);
+    if (!proven && leader.ctx.now < quarantineEnd(leader, incarnation, settleMs)) return false;
+    leader.gone.add(incarnation);
+    return true;
+  }
+}
+
+function keyOf(pid: PartitionId, offset: number): string {
+  return `${pid}:${offset}`;
+}

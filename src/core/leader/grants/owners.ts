@@ -1,0 +1,217 @@
+/** Knows which node owns each partition (R24), and decides where the cell begins to read (R7). */
+import type { Peer } from "../replication/peer.ts";
+import type { Incarnation, PartitionId } from "../../protocol/identity.ts";
+import { OTHER_CELLS, type PartitionReport } from "../../protocol/messages.ts";
+import { NO_RANGES, type Ranges } from "../../collections/ranges.ts";
+import { isFinalPhase, type PartitionTable } from "../../replica/partition-table.ts";
+import type { LeaderState, LostPartition } from "../leader-state.ts";
+/** Without the last commit of this cell, any task may have run. */
+const ANYTHING: Ranges = [0, Infinity];
+
+/** Another program has moved the committed offset ahead (R7). */
+interface Jump {
+  readonly to: number;
+  readonly peer: Incarnation;
+  readonly ownership: number;
+  readonly suspects: { readonly report: PartitionReport; readonly lost: LostPartition } | null;
+}
+
+interface OwnerState {
+  incarnation: Incarnation;
+  generation: number;
+  /** A report with a lower group generation, kept until the owner is gone (R24). */
+  overruled: { readonly peer: Incarnation; readonly report: PartitionReport } | null;
+  /** Only these tasks may have been started by a former owner (rule C5). */
+  mayRun: Ranges;
+  logStart: number;
+  logEnd: number; // where the log ended when the owner sent its report
+  jump: Jump | null;
+}
+
+export type Owner = Readonly<OwnerState>;
+
+const NOBODY: Owner = {
+  incarnation: "",
+  generation: -1,
+  overruled: null,
+  mayRun: NO_RANGES,
+  logStart: 0,
+  logEnd: 0,
+  jump: null,
+};
+
+export class Owners {
+  readonly #leader: LeaderState;
+  readonly #owners = new Map<PartitionId, OwnerState>();
+
+  constructor(leader: LeaderState) {
+    this.#leader = leader;
+  }
+
+  of(pid: PartitionId): Owner {
+    return this.#owners.get(pid) ?? NOBODY;
+  }
+
+  reported(peer: Peer, report: PartitionReport): void {
+    const leader = this.#leader;
+    let owner = this.#owners.get(report.pid);
+    if (owner === undefined) this.#owners.set(report.pid, (owner = { ...NOBODY }));
+    // The owner repeats its report after a reconnection. A repeated report must not clear `overruled`.
+    const isRepeated = owner.incarnation === peer.incarnation && owner.generation === report.generation;
+    if (!isRepeated) owner.overruled = null;
+    if (report.generation < owner.generation && owner.incarnation !== peer.incarnation && this.#stillOwns(owner)) {
+      owner.overruled = { peer: peer.incarnation, report };
+      return;
+    }
+    // An older report describes an older commit. A later owner may have started more tasks since.
+    const isLatest = report.generation >= owner.generation;
+    owner.incarnation = peer.incarnation;
+    owner.generation = report.generation;
+    owner.jump = null;
+    owner.logStart = report.logStart;
+    owner.logEnd = report.logEnd;
+    leader.toldRows.reported(report.pid, report.journal);
+    const table = leader.replica.table.partition(report.pid);
+    const lost = leader.coldStart.restore(report, table);
+    owner.mayRun = isLatest && report.ours && report.position >= table.watermark ? [...report.mayRun] : ANYTHING;
+    const stop = table.from < 0 ? this.#begin(report, table) : this.#goOn(owner, report, table, lost);
+    if (lost !== null && (stop === null || stop === "")) leader.coldStart.mark(report, table, lost);
+    if (report.ours && table.from >= 0) leader.recorded.committed(report.pid);
+    if (stop === null) return; // `settleJumps` answers when no node holds a task of the partition
+    this.#inform(peer.incarnation, report.pid, report.ownership, stop);
+  }
+
+  /**
+   * The group generation of a node falls when the brokers lose the group and count from one again. Then the node no
+   * longer counts as the owner (R24).
+   */
+  #stillOwns(owner: Owner): boolean {
+    return (this.#leader.peers.get(owner.incarnation)?.generation ?? -1) >= owner.generation;
+  }
+
+  #inform(incarnation: Incarnation, pid: PartitionId, ownership: number, stop: string): void {
+    const leader = this.#leader;
+    const peer = leader.peers.get(incarnation);
+    if (peer === undefined) return;
+    const table = leader.replica.table.partition(pid);
+    const info = { pid, ownership, from: table.from, watermark: table.watermark, stop };
+    leader.queue({ kind: "partition", peer: incarnation, connection: peer.connection, info });
+  }
+
+  /** Returns "" to go on, or a reason to stop. */
+  #begin(report: PartitionReport, table: PartitionTable): string {
+    const leader = this.#leader;
+    if (report.hadCommit && report.from === OTHER_CELLS) {
+      // Another cell may have run some of these tasks. This cell would run them again without a check.
+      return (
+        `takeover refused: committed offset ${report.position} is another cell's: either two cells share this consumer ` +
+        `group, then give this one a group of its own (--kafka-group-id); or ZooKeeper's data of the cell was lost, then ` +
+        `stop all nodes, put its UUID and epoch back as docs/recovery.md tells, and start them`
+      );
+    }
+    if (report.hadCommit && !report.ours && leader.ctx.topic(report.pid).startAt !== "committed") {
+      return (
+        `takeover refused: the group has committed offset ${report.position}, which is not Vouch's; ` +
+        `expected no committed offset, or all nodes stopped and started with --start-at committed to take the group over`
+      );
+    }
+    const from = report.ours && report.from >= 0 ? report.from : report.position;
+    table.restartAt(from);
+    table.advance(report.position);
+    leader.replication.builder.watermark(report.pid, table);
+    if (report.ours) leader.relyOn(report.pid, report.position, report.logEpoch);
+    return "";
+  }
+
+  /** Returns "" to go on, a reason to stop, or null when the answer must wait. */
+  #goOn(owner: OwnerState, report: PartitionReport, table: PartitionTable, lost: LostPartition | null): string | null {
+    const leader = this.#leader;
+    const name = leader.ctx.partitionName(report.pid);
+    if (report.hadCommit && report.position < table.from) {
+      return `committed offset ${report.position} lies below ${table.from}, where this cell began to read; start a new dedup epoch to replay`;
+    }
+    const ours = report.ours && report.from === table.from;
+    if (ours) {
+      if (lost?.wholeLog === true) {
+        leader.ctx.alarm(
+          "offsets-lost",
+          report.pid,
+          `${name}: the group's committed offset is gone; an older one, ${report.position}, is back. [${table.from}, ` +
+            `${table.watermark}) stays valid; what lies above it may have run, and is checked`,
+        );
+      }
+      leader.relyOn(report.pid, report.position, report.logEpoch);
+      leader.raiseWatermark(report.pid, report.position, report.journal);
+      return "";
+    }
+    if (!report.hadCommit) {
+      if (table.watermark > table.from || leader.recorded.has(report.pid)) {
+        leader.ctx.alarm(
+          "offsets-lost",
+          report.pid,
+          `${name}: the group's committed offset is gone; [${table.from}, ${table.watermark}) stays valid`,
+        );
+      }
+      if (report.position <= table.watermark) return "";
+      // The position is the end of the log, because of `startAt: "latest"`. But that setting counts only for the first
+      // start, so the owner goes back to the watermark.
+      if (report.position > report.logStart) return "";
+    } else {
+      leader.ctx.alarm(
+        "foreign-commit",
+        report.pid,
+        `${name}: committed offset ${report.position} was not written by this cell (watermark ${table.watermark})`,
+      );
+      if (report.position <= table.watermark) return "";
+    }
+    const suspects = lost === null ? null : { report, lost };
+    owner.jump = { to: report.position, peer: owner.incarnation, ownership: report.ownership, suspects };
+    return null;
+  }
+
+  heedOverruled(): void {
+    for (const owner of this.#owners.values()) {
+      if (owner.overruled === null || this.#stillOwns(owner)) continue;
+      const { peer: incarnation, report } = owner.overruled;
+      owner.overruled = null;
+      const peer = this.#leader.peers.get(incarnation);
+      if (peer !== undefined) this.reported(peer, report);
+    }
+  }
+
+  /** R7: another program moved the committed offset ahead. Reading goes on there when no node holds a task any more. */
+  settleJumps(): void {
+    const leader = this.#leader;
+    for (const [pid, owner] of this.#owners) {
+      const { jump } = owner;
+      if (jump === null || !leader.mayAct()) continue;
+      const table = leader.replica.table.partition(pid);
+      if (waitsForHeld(leader, pid, table)) continue;
+      owner.jump = null;
+      const skipped = jump.to - table.watermark;
+      // A late report may have raised the watermark above `jump.to`. The watermark never falls.
+      if (skipped > 0) {
+        leader.ctx.counters.skipped += skipped;
+        table.restartAt(jump.to);
+        leader.replication.builder.watermark(pid, table);
+        leader.ctx.alarm(
+          "foreign-commit",
+          pid,
+          `${leader.ctx.partitionName(pid)}: ${skipped} offsets were skipped by a commit that is not this cell's; continues at ${jump.to}`,
+        );
+        if (jump.suspects !== null) leader.coldStart.mark(jump.suspects.report, table, jump.suspects.lost);
+      }
+      this.#inform(jump.peer, pid, jump.ownership, "");
+    }
+  }
+}
+
+/** Whether nodes still hold tasks of this partition. The leader tells these nodes to give the tasks back. */
+function waitsForHeld(leader: LeaderState, pid: PartitionId, table: PartitionTable): boolean {
+  let waits = false;
+  for (let offset = table.watermark; offset < table.top; offset++) {
+    if (!table.has(offset) || isFinalPhase(table.phaseOf(offset)) || table.isFree(offset)) continue;
+    if (!leader.holders.end(pid, offset, true)) waits = true;
+  }
+  return waits;
+}

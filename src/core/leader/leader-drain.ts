@@ -1,0 +1,48 @@
+/** R22: a draining node gives back the tasks that it has not started. Then it leaves the in-sync set and stops. */
+import type { Incarnation } from "../protocol/identity.ts";
+import type { LeaderState } from "./leader-state.ts";
+import { isFinalPhase } from "../replica/partition-table.ts";
+import { SELF, type Peer } from "./replication/peer.ts";
+
+const QUESTIONS_MAX = 1_024;
+
+export function drainedPeers(leader: LeaderState): Incarnation[] {
+  const drained: Incarnation[] = [];
+  for (const peer of leader.peers.values()) {
+    if (!peer.draining || !peer.runsNothing) continue;
+    peer.returns(askForHeld(leader, peer), leader.replication.lastChange, leader.replication.released);
+    if (peer.holdsNothing && !leader.inSync.members.includes(peer.incarnation) && leader.inSync.pending === null)
+      drained.push(peer.incarnation);
+  }
+  return drained;
+}
+
+function askForHeld(leader: LeaderState, peer: Peer): boolean {
+  let asked = 0;
+  for (const [pid, table] of leader.replica.table.partitions) {
+    for (let offset = table.watermark; offset < table.top && asked < QUESTIONS_MAX; offset++) {
+      if (!table.has(offset) || isFinalPhase(table.phaseOf(offset)) || table.holderOf(offset) !== peer.incarnation)
+        continue;
+      leader.holders.ask(pid, offset, true);
+      asked++;
+    }
+  }
+  return asked > 0;
+}
+
+export function hasDrained({ peers, inSync, replication }: LeaderState): boolean {
+  for (const peer of peers.values()) if (!peer.draining || !peer.runsNothing || !peer.holdsNothing) return false;
+  return inSync.members.every((incarnation) => peers.has(incarnation)) && !replication.isWaiting;
+}
+
+/** Whether another node still drains, and needs this leader to commit what it runs. */
+export function isNeeded({ peers }: LeaderState): boolean {
+  for (const peer of peers.values()) if (peer.connection !== SELF && peer.draining && !peer.runsNothing) return true;
+  return false;
+}
+
+export function hasSuccessor({ peers }: LeaderState): boolean {
+  for (const peer of peers.values())
+    if (peer.connection !== SELF && !peer.draining && peer.standing === "synced") return true;
+  return false;
+}

@@ -1,0 +1,210 @@
+import type { Context } from "../context.ts";
+import type { InSyncState, WatermarksState } from "../protocol/events.ts";
+import type { Incarnation, PartitionId } from "../protocol/identity.ts";
+import type { Offsets, PartitionInfo, PeerMessage, WatermarkRow } from "../protocol/messages.ts";
+import type { Ranges } from "../collections/ranges.ts";
+import type { Replica } from "../replica/replica.ts";
+import { PoisonGuard } from "./grants/poison-guard.ts";
+import { Recorded } from "./grants/named-partitions.ts";
+import { type Peer, SELF } from "./replication/peer.ts";
+import type { ProvenDeaths } from "./replication/quarantine.ts";
+import { type InSyncSet, newInSyncSet } from "./replication/in-sync-set.ts";
+import { type Replication, newReplication } from "./replication/replication.ts";
+import { type Grants, newGrants } from "./grants/grants.ts";
+import { Waiting } from "./grants/waiting.ts";
+import { ColdStart } from "./grants/cold-start.ts";
+import { PastRuns } from "./dedup/past-runs.ts";
+import { ToldRows } from "./dedup/told-rows.ts";
+import type { RowsEnd } from "../journal/rows.ts";
+import { Owners } from "./grants/owners.ts";
+import { Holders } from "./grants/holders.ts";
+
+export interface WonElection {
+  readonly epoch: number;
+  readonly inSync: InSyncState;
+  readonly watermarks: WatermarksState;
+  readonly noLeaderSince: number;
+  readonly deaths: ProvenDeaths;
+  readonly deadline: number;
+}
+
+/** These verdicts are sent after the whole in-sync set has acknowledged the grants. */
+export interface PendingVerdicts {
+  readonly kind: "verdicts";
+  readonly peer: Incarnation;
+  readonly connection: number;
+  readonly number: number;
+  readonly pid: PartitionId;
+  readonly ownership: number;
+  readonly offsets: Offsets;
+  readonly results: Uint8Array;
+  readonly stamps: Float64Array;
+  readonly attempts: Uint8Array;
+  readonly firsts: Float64Array;
+}
+
+export type Pending =
+  | PendingVerdicts
+  | {
+      readonly kind: "partition";
+      readonly peer: Incarnation;
+      readonly connection: number;
+      readonly info: PartitionInfo;
+    }
+  | { readonly kind: "watermark"; readonly row: WatermarkRow };
+
+export interface LostPartition {
+  readonly mayRun: Ranges;
+  /** No usable commit is left. So any task up to the end of the log may have run. */
+  readonly wholeLog: boolean;
+}
+
+export class LeaderState {
+  readonly ctx: Context;
+  readonly replica: Replica;
+  readonly epoch: number;
+  readonly deaths: ProvenDeaths;
+  readonly send: (connection: number, to: Incarnation, message: PeerMessage) => void;
+  activatedAt = Infinity;
+  deadline: number; // R17: this leader decides nothing after this time
+
+  readonly peers = new Map<Incarnation, Peer>();
+  registered = new Set<Incarnation>();
+  readonly inSync: InSyncSet = newInSyncSet();
+  readonly recorded = new Recorded();
+
+  /** When each disconnected node sent its last message. */
+  readonly lastFrame = new Map<Incarnation, number>();
+  readonly gone = new Set<Incarnation>();
+
+  readonly replication: Replication<Pending>;
+  readonly grants: Grants;
+  readonly waiting = new Waiting();
+  readonly coldStart = new ColdStart(this);
+  readonly owners = new Owners(this);
+  readonly holders = new Holders(this);
+  readonly poisonGuard = new PoisonGuard(this);
+  readonly past = new PastRuns(this);
+  readonly toldRows = new ToldRows(this);
+
+  constructor(
+    ctx: Context,
+    replica: Replica,
+    { epoch, deadline, deaths }: WonElection,
+    send: (connection: number, to: Incarnation, message: PeerMessage) => void,
+  ) {
+    this.ctx = ctx;
+    this.replica = replica;
+    this.epoch = epoch;
+    this.deadline = deadline;
+    this.deaths = deaths;
+    this.send = send;
+    this.replication = newReplication(ctx.settings);
+    this.grants = newGrants(this);
+  }
+
+  nodesAre(registered: readonly Incarnation[]): void {
+    this.registered = new Set(registered);
+  }
+
+  mayActUntil(deadline: number): void {
+    this.deadline = deadline;
+  }
+
+  /** Call this only after the coordinator has stored the new in-sync set. From now on the leader decides. */
+  activate(): void {
+    this.activatedAt = this.ctx.now;
+    this.replication.begins();
+    this.replica.hasAll(this.epoch, this.replication.seq);
+  }
+
+  get active(): boolean {
+    return this.activatedAt !== Infinity;
+  }
+
+  mayAct(): boolean {
+    return this.active && this.ctx.now < this.deadline;
+  }
+
+  connected(incarnation: Incarnation): boolean {
+    return this.peers.has(incarnation);
+  }
+
+  sendTo(incarnation: Incarnation, message: PeerMessage): void {
+    const peer = this.peers.get(incarnation);
+    if (peer !== undefined) this.send(peer.connection, incarnation, message);
+  }
+
+  watermarkRows(): WatermarkRow[] {
+    const rows = this.replica.watermarkRows().filter(({ pid }) => this.recorded.names(pid));
+    const known = new Set(rows.map((row) => row.pid));
+    for (const row of this.coldStart.storedRows) if (!known.has(row.pid)) rows.push(row);
+    return rows;
+  }
+
+  /** J4: the watermark passes a task only when this leader's index has the task's row. */
+  raiseWatermark(pid: PartitionId, watermark: number, rows: RowsEnd): void {
+    if (watermark <= this.replica.table.partition(pid).watermark) return;
+    if (this.toldRows.hasRowsOf(pid, watermark, rows)) this.passWatermark(pid, watermark);
+  }
+
+  passWatermark(pid: PartitionId, watermark: number): void {
+    const table = this.replica.table.partition(pid);
+    table.advance(watermark);
+    this.grants.committed(pid, watermark);
+    this.replication.builder.watermark(pid, table);
+    this.queue({ kind: "watermark", row: table.rowOf(pid) });
+  }
+
+  /** A node has read the log up to `end`. If the log loses any of these records, the partition must stop (R7). */
+  relyOn(pid: PartitionId, end: number, logEpoch: number): void {
+    const table = this.replica.table.partition(pid);
+    if (table.relyOn(end, logEpoch)) this.replication.builder.watermark(pid, table);
+  }
+
+  /** Sends all watermarks again, because a member that was disconnected may have missed some. */
+  tellWatermarks(): void {
+    for (const row of this.replica.watermarkRows()) this.queue({ kind: "watermark", row });
+  }
+
+  /**
+   * Sends the message after the in-sync set has acknowledged all changes so far (R3). Grants also wait until the
+   * coordinator has recorded their partition.
+   */
+  queue(what: Pending): void {
+    if (this.recorded.holds(what, ({ peer, connection }) => this.peers.get(peer)?.connection === connection)) return;
+    this.replication.wait(what);
+  }
+
+  flush(): void {
+    if (!this.replication.builder.empty) {
+      if (this.replication.makeDeltas(this.epoch)) this.ctx.limit("deltaLogMax");
+      this.replica.hasAll(this.epoch, this.replication.seq);
+      for (const peer of this.peers.values()) peer.deltasMade(this.replication.seq, this.ctx.now);
+    }
+    for (const [incarnation, pids] of this.waiting.takeNudges())
+      this.sendTo(incarnation, { kind: "nudge", epoch: this.epoch, pids: [...pids] });
+  }
+
+  forgetReleased(): void {
+    let needed = this.replication.released;
+    for (const peer of this.peers.values()) {
+      if (peer.connection !== SELF && peer.standing !== "attached") needed = Math.min(needed, peer.sent);
+    }
+    this.replication.log.forget(needed);
+  }
+
+  /** Returns the highest delta that every required node has acknowledged; -1 if the in-sync set is too small. */
+  acknowledgedByAll(): number {
+    const { minInSync } = this.ctx.settings;
+    if (this.inSync.members.length < minInSync) return -1;
+    if (this.inSync.pending !== null && this.inSync.pending.length < minInSync) return -1;
+    let lowest = this.replication.seq;
+    for (const incarnation of this.inSync.required()) {
+      const peer = this.peers.get(incarnation);
+      if (peer === undefined || peer.standing !== "synced") return this.replication.released;
+      if (peer.applied < lowest) lowest = peer.applied;
+    }
+    return lowest;
+  }
+}

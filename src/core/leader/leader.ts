@@ -1,0 +1,358 @@
+/** The leader of one epoch. A decision is announced only after the whole in-sync set has acknowledged it (R3). */
+import { newPeer, SELF, type Peer } from "./replication/peer.ts";
+import type { Context } from "../context.ts";
+import type { InSyncState, JournalEvent, LeaderEvent } from "../protocol/events.ts";
+import type { Incarnation } from "../protocol/identity.ts";
+import type {
+  AttachMessage,
+  PeerMessage,
+  RefusedMessage,
+  ReportMessage,
+  StateChunkMessage,
+  WelcomeMessage,
+} from "../protocol/messages.ts";
+import type { Replica } from "../replica/replica.ts";
+import { Activation } from "./replication/activation.ts";
+import { beginSync, feedPeers } from "./replication/feed.ts";
+import { changeInSync } from "./replication/set-changes.ts";
+import { commitReported, factsReported, seenReported } from "./grants/facts.ts";
+import { release } from "./replication/release.ts";
+import { settleClaims } from "./grants/claims.ts";
+import { settleDoubts } from "./dedup/settle.ts";
+import { drainedPeers, hasDrained } from "./leader-drain.ts";
+import { LeaderState, type WonElection } from "./leader-state.ts";
+import { WatermarkRecord } from "./watermark-record.ts";
+
+export class Leader {
+  readonly state: LeaderState;
+  readonly activation: Activation;
+  readonly record: WatermarkRecord;
+  readonly #ctx: Context;
+  readonly #disconnectedAt = new Map<Incarnation, number>();
+  #quorumSince: number;
+  /** "fenced": a newer epoch exists. "resign": another node should lead. "": this leader goes on. */
+  over: "" | "fenced" | "resign" = "";
+  overReason = "";
+
+  constructor(
+    ctx: Context,
+    replica: Replica,
+    won: WonElection,
+    send: (connection: number, to: Incarnation, message: PeerMessage) => void,
+  ) {
+    this.#ctx = ctx;
+    const complete = replica.appliedEpoch;
+    this.state = new LeaderState(ctx, replica, won, send);
+    const { incarnation } = ctx;
+    this.state.peers.set(incarnation, newPeer({ incarnation, connection: SELF, stateEpoch: complete }, ctx));
+    this.activation = new Activation(this.state, won);
+    this.#quorumSince = ctx.now;
+    this.record = new WatermarkRecord(this.state);
+  }
+
+  attached(connection: number, incarnation: Incarnation, message: AttachMessage): void {
+    const leader = this.state;
+    leader.flush();
+    const peer = newPeer({ incarnation, connection, stateEpoch: message.appliedEpoch }, this.#ctx);
+    peer.drains(message.draining);
+    leader.peers.set(incarnation, peer);
+    this.#disconnectedAt.delete(incarnation);
+    leader.gone.delete(incarnation);
+    const first = Math.min(leader.replication.log.first, leader.replication.seq + 1);
+    const listed = leader.inSync.members.includes(incarnation);
+    const resumes =
+      leader.active &&
+      message.appliedEpoch === leader.epoch &&
+      message.appliedSeq >= first - 1 &&
+      message.appliedSeq <= leader.replication.seq;
+    this.#welcome(peer, { resumeSeq: resumes ? message.appliedSeq : -1, member: resumes && listed });
+    if (!leader.active) return;
+    if (!resumes) {
+      // Do not replace the copy of a member: the next leader needs that copy if this leader dies now (R4).
+      beginSync(leader, peer, !(listed && message.appliedEpoch === leader.epoch));
+      return;
+    }
+    leader.tellWatermarks();
+    peer.resumes(message.appliedSeq, leader.replication.seq, this.#ctx.now);
+  }
+
+  detached(incarnation: Incarnation, connection: number): void {
+    const peer = this.state.peers.get(incarnation);
+    if (peer === undefined || peer.connection !== connection) return;
+    this.state.peers.delete(incarnation);
+    this.state.lastFrame.set(incarnation, peer.lastFrameAt);
+    this.#disconnectedAt.set(incarnation, this.#ctx.now);
+    this.state.holders.disconnected(incarnation);
+  }
+
+  #dismiss(incarnation: Incarnation, reason: RefusedMessage["reason"]): void {
+    const peer = this.state.peers.get(incarnation);
+    if (peer === undefined || peer.connection === SELF) return;
+    this.state.send(peer.connection, incarnation, { kind: "refused", epoch: this.state.epoch, reason });
+    this.#ctx.emit({ type: "disconnect", connection: peer.connection, reason });
+    this.detached(incarnation, peer.connection);
+  }
+
+  receive(connection: number, from: Incarnation, message: PeerMessage): void {
+    const { now } = this.#ctx;
+    const peer = this.state.peers.get(from);
+    if (peer === undefined || peer.connection !== connection) return;
+    switch (message.kind) {
+      case "report":
+        this.#report(peer, message);
+        break;
+      case "answer":
+        if (this.state.mayAct()) this.state.holders.answered(peer, message.items);
+        break;
+      case "state-chunk":
+        this.#stateChunk(peer, message);
+        break;
+      default:
+        this.#ctx.counters.refusedMessages++;
+    }
+    peer.heard(now);
+  }
+
+  #stateChunk(peer: Peer, chunk: StateChunkMessage): void {
+    if (chunk.purpose !== "merge" || this.activation.phase === "active") return;
+    // R5: only members of the last in-sync set contribute their state.
+    if (!this.state.inSync.last.includes(peer.incarnation) || peer.stateEpoch === 0) return;
+    if (this.activation.phase !== "merging") return;
+    const refusal = this.state.replica.addChunk(chunk);
+    if (refusal !== "") {
+      this.#ctx.log("warn", `a state chunk of ${peer.incarnation} was refused: ${refusal}`);
+      this.#dismiss(peer.incarnation, "evicted");
+      return;
+    }
+    if (chunk.last) this.activation.merged(peer);
+    else
+      this.state.send(peer.connection, peer.incarnation, {
+        kind: "state-request",
+        epoch: this.state.epoch,
+        taken: peer.tookChunk(),
+      });
+  }
+
+  /** R17: a report renews the lease of its node. No lease may last longer than this leader's own right to lead. */
+  #report(peer: Peer, report: ReportMessage): void {
+    const { now } = this.#ctx;
+    const leader = this.state;
+    const remaining = leader.deadline - now;
+    if (remaining <= 0) return;
+    const leaseMs = Math.min(this.#ctx.settings.leaseMs, remaining);
+    leader.send(peer.connection, peer.incarnation, {
+      kind: "ack",
+      epoch: leader.epoch,
+      number: report.number,
+      leaseMs,
+    });
+    peer.underWay.taken(report.taken);
+    if (report.seen.length > 0) seenReported(leader, report.seen);
+    this.#acknowledged(peer, report);
+    peer.drains(report.draining);
+    if (!leader.mayAct()) return;
+    peer.reported(report);
+    for (const batch of report.finished) factsReported(leader, peer, batch);
+    for (const note of report.commits) commitReported(leader, note);
+    for (const partition of report.partitions) leader.owners.reported(peer, partition);
+    if (leader.inSync.members.includes(peer.incarnation)) {
+      for (const claim of report.claims) settleClaims(leader, peer, claim);
+      for (const page of report.doubts) settleDoubts(leader, peer, page);
+    }
+  }
+
+  #acknowledged(peer: Peer, report: ReportMessage): void {
+    const leader = this.state;
+    if (report.appliedEpoch !== leader.epoch || report.appliedSeq > leader.replication.seq) return;
+    if (peer.standing === "syncing" && report.appliedSeq >= peer.syncSeq) {
+      peer.synced();
+      // No other message tells this node that it may claim tasks, because the node is in the set already.
+      if (leader.inSync.members.includes(peer.incarnation))
+        leader.sendTo(peer.incarnation, { kind: "admitted", epoch: leader.epoch });
+    }
+    if (peer.standing !== "synced") return;
+    peer.acknowledged(report.appliedSeq, leader.replication.seq, this.#ctx.now);
+  }
+
+  coordinator(event: LeaderEvent): void {
+    switch (event.type) {
+      case "members":
+        this.state.nodesAre(event.members);
+        return;
+      case "coordinator-deadline":
+        this.state.mayActUntil(event.at);
+        return;
+      case "death-proven":
+        this.#wakeAll(event.incarnation);
+        return;
+      case "in-sync-written":
+        if (event.epoch === this.state.epoch) this.#inSyncWritten(event.outcome, event.version);
+        return;
+      case "in-sync-read":
+        if (event.epoch === this.state.epoch) this.#inSyncRead(event.inSync);
+        return;
+      case "watermarks-written":
+        if (event.epoch !== this.state.epoch) return;
+        if (event.outcome === "fenced") this.#giveUp("fenced", "a newer epoch exists");
+        else this.record.written(event.outcome);
+        return;
+      default:
+        event satisfies never;
+    }
+  }
+
+  #wasReady = false;
+
+  /** J4: when the leader has read what was missing, the nodes ask again about the tasks that waited for it. */
+  journal(event: JournalEvent): void {
+    const leader = this.state;
+    const { past, toldRows } = leader;
+    let isNews = false;
+    if (event.type === "rows-found") past.found(event.offset, event.entries);
+    else if (event.type === "rows-searched") past.lookBack.searched(event);
+    else if (event.type === "journal-end") {
+      if (event.epoch !== leader.epoch) return;
+      past.journalEnds(event.end);
+      toldRows.journalEnds(event.end);
+    } else {
+      if (event.again === true) this.#readJournalAgain();
+      else if (past.isReady) past.kept.addNewest(event.entries);
+      if (event.skipped === true || event.listed !== undefined) past.lookBack.forget();
+      else past.lookBack.read(event.entries);
+      isNews = toldRows.read();
+    }
+    if (isNews || (!this.#wasReady && past.isReady)) this.#wakeAll("");
+    this.#wasReady = past.isReady;
+  }
+
+  /** J10: the journal lost records, and other records may have their offsets now. */
+  #readJournalAgain(): void {
+    const { past, toldRows, epoch } = this.state;
+    past.forget();
+    toldRows.lostSome();
+    if (this.state.active) this.#ctx.emit({ type: "find-journal-end", epoch });
+  }
+
+  /** Makes all nodes but `except` ask again about their tasks in doubt. */
+  #wakeAll(except: Incarnation): void {
+    const { peers, replica, waiting } = this.state;
+    for (const { incarnation } of peers.values())
+      if (incarnation !== except) waiting.nudge(incarnation, replica.table.partitions.keys());
+  }
+
+  #inSyncWritten(outcome: "written" | "conflict" | "fenced" | "unknown", version: number): void {
+    if (outcome === "fenced") {
+      this.#giveUp("fenced", "a newer epoch exists");
+    } else if (outcome === "written") {
+      this.#setKnown(version);
+    } else if (this.activation.phase === "writing") {
+      this.activation.reread();
+    } else {
+      this.#ctx.emit({ type: "read-in-sync", epoch: this.state.epoch });
+    }
+  }
+
+  #inSyncRead(inSync: InSyncState | null): void {
+    if (inSync === null) {
+      if (this.activation.phase === "reading" || this.state.inSync.pending !== null)
+        this.#ctx.emit({ type: "read-in-sync", epoch: this.state.epoch });
+      return;
+    }
+    if (this.activation.phase === "reading") {
+      if (this.activation.read(inSync) === "written") this.#setKnown(inSync.version);
+      return;
+    }
+    if (this.state.inSync.pending === null) return;
+    const found = this.state.inSync.resolve(inSync);
+    if (found === "new") this.#setKnown(inSync.version);
+    if (found === "foreign") this.#giveUp("fenced", "another leader wrote the in-sync record");
+  }
+
+  #setKnown(version: number): void {
+    const leader = this.state;
+    const first = this.activation.phase === "writing" || this.activation.phase === "reading";
+    const { joined, left } = leader.inSync.written(version);
+    if (first) this.#activate();
+    for (const incarnation of joined) leader.sendTo(incarnation, { kind: "admitted", epoch: leader.epoch });
+    if (joined.length > 0) leader.tellWatermarks();
+    for (const incarnation of left)
+      this.#dismiss(incarnation, leader.peers.get(incarnation)?.runsNothing === true ? "drained" : "evicted");
+    this.#ctx.log("info", `in-sync set: ${leader.inSync.members.join(", ")} (epoch ${leader.epoch})`);
+  }
+
+  #activate(): void {
+    const { now } = this.#ctx;
+    const leader = this.state;
+    this.activation.end();
+    leader.activate();
+    leader.peers.get(this.#ctx.incarnation)?.deltasMade(leader.replication.seq, now);
+    leader.grants.index.rebuild();
+    leader.coldStart.inherit();
+    this.#ctx.emit({ type: "find-journal-end", epoch: leader.epoch });
+    this.#quorumSince = now;
+    for (const peer of leader.peers.values()) {
+      const isAttached = peer.standing === "attached";
+      if (!isAttached && leader.inSync.members.includes(peer.incarnation)) continue;
+      this.#welcome(peer, { resumeSeq: -1, member: false });
+      if (isAttached) beginSync(leader, peer, true);
+    }
+  }
+
+  #welcome({ connection, incarnation }: Peer, how: Pick<WelcomeMessage, "resumeSeq" | "member">): void {
+    const { epoch, active } = this.state;
+    this.state.send(connection, incarnation, { kind: "welcome", epoch, active, ...how });
+  }
+
+  #giveUp(how: "fenced" | "resign", why: string): void {
+    if (this.over !== "") return;
+    this.over = how;
+    this.overReason = why;
+  }
+
+  turn(): void {
+    const leader = this.state;
+    if (this.activation.phase !== "active") {
+      this.activation.tick();
+      if (this.activation.phase === "failed") this.#giveUp("resign", this.activation.failure);
+      else feedPeers(leader);
+      return;
+    }
+    if (leader.mayAct()) {
+      leader.owners.heedOverruled();
+      leader.owners.settleJumps();
+      this.#drainPeers();
+      if (this.record.last === "no") changeInSync(leader, this.#disconnectedAt);
+      this.#checkQuorum();
+      this.record.turn();
+      leader.toldRows.turn();
+    }
+    leader.past.kept.turn(this.#ctx.now);
+    leader.past.lookBack.turn();
+    leader.flush();
+    feedPeers(leader);
+    leader.holders.flush();
+    release(leader);
+  }
+
+  #checkQuorum(): void {
+    const { now } = this.#ctx;
+    const leader = this.state;
+    const { minInSync, checkQuorumMs, leaseMs } = this.#ctx.settings;
+    let live = 0;
+    for (const peer of leader.peers.values()) if (peer.connection === SELF || now - peer.lastFrameAt < leaseMs) live++;
+    if (live >= minInSync) {
+      this.#quorumSince = now;
+      return;
+    }
+    const another = [...leader.registered].some((incarnation) => incarnation !== this.#ctx.incarnation);
+    if (now - this.#quorumSince >= checkQuorumMs && another)
+      this.#giveUp("resign", `fewer than ${minInSync} live members for ${checkQuorumMs} ms`);
+  }
+
+  #drainPeers(): void {
+    const { record, state } = this;
+    for (const incarnation of drainedPeers(state)) this.#dismiss(incarnation, "drained");
+    if (record.last === "done") for (const incarnation of state.peers.keys()) this.#dismiss(incarnation, "drained");
+    else if (record.last === "no" && !record.isWriting && hasDrained(state)) record.writeLast();
+  }
+}

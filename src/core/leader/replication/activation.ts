@@ -1,0 +1,252 @@
+/**
+ * R4: a new leader merges the state of the last in-sync set, sends the merged state to a new set, and writes that set
+ * to the coordinator. Only then may the leader decide anything.
+ */
+import { SELF, type Peer } from "./peer.ts";
+import type { InSyncState, WatermarksState } from "../../protocol/events.ts";
+import { nodeIdOf, type Incarnation } from "../../protocol/identity.ts";
+import { beginSync } from "./feed.ts";
+import { writeSet } from "./set-changes.ts";
+import { type LeaderState, type WonElection } from "../leader-state.ts";
+
+export type ActivationPhase = "merging" | "pushing" | "writing" | "reading" | "active" | "failed";
+
+export class Activation {
+  phase: ActivationPhase = "merging";
+  failure = "";
+  readonly #leader: LeaderState;
+  readonly #watermarks: WatermarksState;
+  readonly #noLeaderSince: number;
+  readonly #began: number;
+  #chosenAt = 0;
+  #chosen: Incarnation[] = [];
+  #restored = false;
+  waitingFor = "";
+
+  constructor(leader: LeaderState, { inSync, watermarks, noLeaderSince }: WonElection) {
+    this.#leader = leader;
+    this.#watermarks = watermarks;
+    this.#noLeaderSince = noLeaderSince;
+    this.#began = leader.ctx.now;
+    this.#leader.inSync.tookRecord(inSync);
+    this.#mergeSelf();
+  }
+
+  #mergeSelf(): void {
+    const leader = this.#leader;
+    const self = leader.peers.get(leader.ctx.incarnation);
+    if (self === undefined) return;
+    const complete = leader.replica.appliedEpoch > 0;
+    if (complete && leader.inSync.last.includes(self.incarnation)) self.tookAll();
+    else leader.replica.clear(); // R5: a node outside the last set contributes no state
+  }
+
+  #whatToDo(): string {
+    const { registered, peers } = this.#leader;
+    const apart = [...registered].filter((incarnation) => !peers.has(incarnation)).map(nodeIdOf);
+    if (apart.length === 0) return "start another, or --single-node on all";
+    return `no link from ${apart.join(", ")}: can it reach this node's --peer-listen, or its --advertise-host?`;
+  }
+
+  get selfMerged(): boolean {
+    return this.#leader.peers.get(this.#leader.ctx.incarnation)?.merged === true;
+  }
+
+  merged(peer: Peer): void {
+    peer.tookAll();
+    this.#requested.delete(peer.incarnation);
+  }
+
+  readonly #requested = new Set<Incarnation>();
+
+  end(): void {
+    this.phase = "active";
+  }
+
+  tick(): void {
+    if (this.phase === "merging") this.#merge();
+    if (this.phase === "pushing") this.#push();
+  }
+
+  #merge(): void {
+    const leader = this.#leader;
+    for (const peer of leader.peers.values()) {
+      if (peer.connection === SELF || peer.merged || peer.stateEpoch === 0 || this.#requested.has(peer.incarnation))
+        continue;
+      if (!leader.inSync.last.includes(peer.incarnation)) continue;
+      this.#requested.add(peer.incarnation);
+      leader.send(peer.connection, peer.incarnation, { kind: "state-request", epoch: leader.epoch, taken: 0 });
+    }
+    if (leader.inSync.last.length === 0 || this.#everyoneMerged()) {
+      this.#choose();
+      return;
+    }
+    const { syncMaxMs, uncleanStartAfterMs } = leader.ctx.settings;
+    const waitedMs = this.#leader.ctx.now - this.#began;
+    if (waitedMs < syncMaxMs) return;
+    // A large state takes time, so the leader waits while chunks arrive. After `uncleanStartAfterMs` the leader waits
+    // only if it has no other state.
+    if (this.#isTaking() && (waitedMs < uncleanStartAfterMs || !this.#anyMerged())) return;
+    if (this.#anyMerged()) this.#choose();
+    else this.#withoutLastSet();
+  }
+
+  #isTaking(): boolean {
+    for (const peer of this.#leader.peers.values())
+      if (peer.taken > 0 && !peer.merged && !this.#isSilent(peer)) return true;
+    return false;
+  }
+
+  #isSilent(peer: Peer): boolean {
+    return (
+      peer.connection !== SELF && this.#leader.ctx.now - peer.lastFrameAt >= this.#leader.ctx.settings.inSyncEvictionMs
+    );
+  }
+
+  #anyMerged(): boolean {
+    for (const peer of this.#leader.peers.values()) if (peer.merged) return true;
+    return false;
+  }
+
+  /** Whether a member of the last set has a complete state, which this leader's empty state must not replace. */
+  #lastSetIsBack(): boolean {
+    const { peers, inSync } = this.#leader;
+    if (this.#anyMerged()) return false;
+    return inSync.last.some((incarnation) => (peers.get(incarnation)?.stateEpoch ?? 0) > 0);
+  }
+
+  #everyoneMerged(): boolean {
+    const leader = this.#leader;
+    if (!this.#anyMerged()) return false;
+    return leader.inSync.last.every(
+      (incarnation) => leader.peers.get(incarnation)?.merged === true || !leader.registered.has(incarnation),
+    );
+  }
+
+  /**
+   * A registered member of the last set may still have the state, so this leader resigns. If there was no leader for
+   * `uncleanStartAfterMs`, this leader starts without any state.
+   */
+  #withoutLastSet(): void {
+    const leader = this.#leader;
+    const someoneRegistered = leader.inSync.last.some(
+      (incarnation) => leader.registered.has(incarnation) && incarnation !== leader.ctx.incarnation,
+    );
+    if (someoneRegistered && this.#leader.ctx.now - this.#noLeaderSince < leader.ctx.settings.uncleanStartAfterMs) {
+      this.phase = "failed";
+      this.failure =
+        "a member of the last in-sync set is registered but cannot be reached: leaving the leadership to it";
+      return;
+    }
+    leader.coldStart.begin();
+    leader.ctx.log(
+      "info",
+      "every member of the last in-sync set is gone: what may have run is read from the last commits",
+    );
+    this.#choose();
+  }
+
+  /** The watermarks in the coordinator can be too low, but never too high. */
+  #restoreWatermarks(): void {
+    if (this.#restored) return;
+    this.#restored = true;
+    const leader = this.#leader;
+    if (this.#watermarks.clean) leader.coldStart.allDrained();
+    leader.recorded.read(
+      this.#watermarks.partitions.map(({ pid }) => pid),
+      this.#watermarks.clean,
+    );
+    for (const { pid, from, watermark, logEpoch = -1 } of this.#watermarks.partitions) {
+      const table = leader.replica.table.partition(pid);
+      if (table.from < 0) leader.coldStart.store({ pid, from, watermark, readTo: watermark, logEpoch, lostEnd: 0 });
+      else if (from > table.from) table.restartAt(from);
+      if (table.from === from) table.advance(watermark);
+      if (table.from >= 0) table.relyOn(watermark, logEpoch);
+    }
+  }
+
+  #choose(): void {
+    this.#restoreWatermarks();
+    this.phase = "pushing";
+    this.#chosen = [];
+    for (const peer of this.#leader.peers.values()) peer.forgetChunks();
+    this.#push();
+  }
+
+  #push(): void {
+    const { now } = this.#leader.ctx;
+    const leader = this.#leader;
+    if (this.#lastSetIsBack()) {
+      this.phase = "failed";
+      this.failure = "a member of the last in-sync set is back: what it knows must not be overwritten";
+      return;
+    }
+    const { minInSync, inSyncEvictionMs } = leader.ctx.settings;
+    // Skip nodes that are connected but silent. Otherwise the leader would wait for them until the link times out.
+    const silent = (peer: Peer): boolean => this.#isSilent(peer);
+    const lost = this.#chosen.some((incarnation) => {
+      const peer = leader.peers.get(incarnation);
+      return peer === undefined || (peer.standing !== "synced" && silent(peer));
+    });
+    if (this.#chosen.length === 0 || lost) {
+      const staying = [...leader.peers.values()].filter((peer) => !peer.draining && !silent(peer));
+      const reachable = staying.length >= minInSync ? staying : [...leader.peers.values()];
+      const allHere = [...leader.registered].every((incarnation) => leader.peers.has(incarnation));
+      const patient = !allHere && now - this.#began < leader.ctx.settings.syncMaxMs;
+      if (reachable.length < minInSync || patient) {
+        const missing = minInSync - reachable.length;
+        this.waitingFor =
+          missing > 0
+            ? `waiting for ${missing} more ${missing === 1 ? "node" : "nodes"} (min-in-sync ${minInSync}); ${this.#whatToDo()}`
+            : "waiting for registered nodes to connect";
+        return;
+      }
+      this.waitingFor = "";
+      this.#chosen = reachable.map((peer) => peer.incarnation);
+      this.#chosenAt = now;
+    }
+    for (const incarnation of this.#chosen) this.#pushTo(leader.peers.get(incarnation)!);
+    // A node that takes long to receive a large state joins later, if enough others have the state.
+    const synced = this.#chosen.filter((incarnation) => leader.peers.get(incarnation)?.standing === "synced");
+    if (now - this.#chosenAt >= inSyncEvictionMs && synced.length >= minInSync) this.#chosen = synced;
+    if (this.#chosen.length === synced.length) {
+      this.phase = "writing";
+      writeSet(leader, this.#chosen);
+    }
+  }
+
+  #pushTo(peer: Peer): void {
+    const leader = this.#leader;
+    if (peer.standing !== "attached") return;
+    if (peer.connection === SELF) {
+      peer.synced();
+      return;
+    }
+    // A member of the last set keeps its own state and adds the leader's. So no state is lost if this leader dies now.
+    const replace = !(peer.merged && leader.inSync.last.includes(peer.incarnation));
+    beginSync(leader, peer, replace);
+  }
+
+  reread(): void {
+    this.phase = "reading";
+    this.#leader.ctx.emit({ type: "read-in-sync", epoch: this.#leader.epoch });
+  }
+
+  read(inSync: InSyncState): "written" | "again" {
+    const leader = this.#leader;
+    const chosen = this.#chosen;
+    if (
+      inSync.incarnations.length === chosen.length &&
+      chosen.every((incarnation) => inSync.incarnations.includes(incarnation)) &&
+      inSync.version > leader.inSync.version
+    ) {
+      return "written";
+    }
+    leader.inSync.tookRecord(inSync);
+    this.phase = "merging";
+    // The merged state may still change, so acknowledgements of the earlier push must not count.
+    leader.replication.pushesAgain();
+    for (const peer of leader.peers.values()) if (peer.connection !== SELF) peer.unsynced();
+    return "again";
+  }
+}

@@ -1,0 +1,44 @@
+/**
+ * R15d: nodes that left the in-sync set and may still run tasks. The coordinator stores their names: if the whole set
+ * is lost, the next leader must wait for these nodes too.
+ */
+import type { Context } from "../../context.ts";
+import type { Incarnation } from "../../protocol/identity.ts";
+import { quarantineMs } from "../../protocol/settings.ts";
+import { isProvenDead, quarantineEnd } from "./quarantine.ts";
+import type { LeaderState } from "../leader-state.ts";
+
+export const EVICTED_MAX = 64;
+/** Stands for any node. Replaces all names if there are more than EVICTED_MAX. */
+export const ANYBODY = "*";
+
+/** If a node is silent for this long, none of its tasks can still run or have an effect. */
+export function longestQuarantineMs(ctx: Context): number {
+  return quarantineMs(ctx.settings) + settleMs(ctx);
+}
+
+function settleMs(ctx: Context): number {
+  return Math.max(...ctx.topics.map((topic) => topic.effectSettleMs), 0);
+}
+
+export function isDead(leader: LeaderState, incarnation: Incarnation): boolean {
+  return isProvenDead(leader, incarnation, settleMs(leader.ctx));
+}
+
+export function evictedBeside(leader: LeaderState, next: readonly Incarnation[]): Incarnation[] {
+  const names = new Set([...leader.inSync.evicted, ...(leader.active ? leader.inSync.members : leader.inSync.last)]);
+  const stays = (incarnation: Incarnation): boolean => !next.includes(incarnation) && mayRun(leader, incarnation);
+  const known = [...leader.peers.keys(), ...leader.lastFrame.keys()];
+  const anybody =
+    names.delete(ANYBODY) &&
+    (leader.ctx.now < leader.activatedAt + longestQuarantineMs(leader.ctx) || known.some(stays));
+  const left = [...names].filter(stays);
+  return anybody || left.length > EVICTED_MAX ? [ANYBODY] : left;
+}
+
+function mayRun(leader: LeaderState, incarnation: Incarnation): boolean {
+  const peer = leader.peers.get(incarnation);
+  if (peer !== undefined) return !peer.runsNothing;
+  if (isDead(leader, incarnation)) return false;
+  return leader.ctx.now < quarantineEnd(leader, incarnation, settleMs(leader.ctx));
+}

@@ -1,0 +1,54 @@
+/**
+ * A chunk of the state is read only after all earlier deltas were sent. So the chunk contains the changes of these
+ * deltas, and later changes follow as deltas.
+ */
+import { SELF, type Peer } from "./peer.ts";
+import { bytesMaxOf } from "../../protocol/message-size.ts";
+import type { StateChunkMessage } from "../../protocol/messages.ts";
+import { bodyOf, headOf, type StatePart } from "../../replica/state-parts.ts";
+import { type LeaderState } from "../leader-state.ts";
+
+/** Call this only when all changes so far are in deltas. With `replace`, the node first drops its own state. */
+export function beginSync(leader: LeaderState, peer: Peer, replace: boolean): void {
+  const { limits } = leader.ctx.settings;
+  peer.beginSync(leader.replication.seq, replace, bodyOf(leader.replica, limits));
+  for (const part of headOf(leader.replica, limits)) sendChunk(leader, peer, part, part.first && replace);
+}
+
+export function feedPeers(leader: LeaderState): void {
+  for (const peer of leader.peers.values()) {
+    if (peer.connection !== SELF && peer.standing !== "attached") feed(leader, peer);
+  }
+}
+
+function feed(leader: LeaderState, peer: Peer): void {
+  while (peer.underWay.hasRoom) {
+    if (peer.sent < leader.replication.seq) {
+      sendDelta(leader, peer);
+      continue;
+    }
+    const part = peer.parts?.next().value;
+    if (part === undefined) return;
+    sendChunk(leader, peer, part, false);
+    if (part.last) peer.sentLastPart(leader.replication.seq);
+  }
+}
+
+function sendDelta(leader: LeaderState, peer: Peer): void {
+  const next = leader.replication.log.at(peer.sent + 1);
+  if (next === undefined) {
+    // A node with a complete state must keep that state, because the next leader may need it (R4).
+    beginSync(leader, peer, peer.standing === "syncing" && peer.replaces);
+    return;
+  }
+  peer.sentDelta(next.bytes);
+  leader.send(peer.connection, peer.incarnation, { kind: "delta", epoch: leader.epoch, delta: next.delta });
+}
+
+function sendChunk(leader: LeaderState, peer: Peer, part: StatePart, replace: boolean): void {
+  const { epoch } = leader;
+  const { seq } = leader.replication;
+  const chunk: StateChunkMessage = { kind: "state-chunk", epoch, purpose: "sync", seq, replace, ...part };
+  peer.underWay.sent(bytesMaxOf(chunk));
+  leader.send(peer.connection, peer.incarnation, chunk);
+}

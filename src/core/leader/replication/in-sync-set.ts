@@ -1,0 +1,70 @@
+/** R3: only one change of the in-sync set can be under way at a time. */
+import type { InSyncState } from "../../protocol/events.ts";
+import { nodeIdOf, type Incarnation } from "../../protocol/identity.ts";
+
+class InSyncSetState {
+  members: readonly Incarnation[] = [];
+  version = 0;
+  /** The set that was sent to the coordinator and is not confirmed yet. */
+  pending: readonly Incarnation[] | null = null;
+  evicted: readonly Incarnation[] = [];
+  #pendingEvicted: readonly Incarnation[] = [];
+  /** The set as the previous leader left it. */
+  last: readonly Incarnation[] = [];
+  lastEvicted: readonly Incarnation[] = [];
+
+  tookRecord({ incarnations, evicted = [], version }: InSyncState): void {
+    this.pending = null;
+    this.last = incarnations;
+    this.lastEvicted = evicted;
+    this.evicted = evicted;
+    this.version = version;
+  }
+
+  writes(next: readonly Incarnation[], evicted: readonly Incarnation[]): void {
+    this.pending = next;
+    this.#pendingEvicted = evicted;
+  }
+
+  written(version: number): { readonly joined: readonly Incarnation[]; readonly left: readonly Incarnation[] } {
+    const before = this.members;
+    const next = this.pending ?? before;
+    this.members = next;
+    if (this.pending !== null) this.evicted = this.#pendingEvicted;
+    this.version = version;
+    this.pending = null;
+    return {
+      joined: next.filter((incarnation) => !before.includes(incarnation)),
+      left: before.filter((incarnation) => !next.includes(incarnation)),
+    };
+  }
+
+  /** After a write with an unknown outcome: a set that is neither old nor new means that another node leads. */
+  resolve(read: InSyncState): "new" | "old" | "foreign" {
+    if (this.pending !== null && sameSet(read.incarnations, this.pending)) return "new";
+    if (!sameSet(read.incarnations, this.members)) return "foreign";
+    this.pending = null;
+    this.version = read.version;
+    return "old";
+  }
+
+  /** While a change of the set is under way, the old and the new set must both acknowledge. */
+  *required(): Generator<Incarnation, void, undefined> {
+    yield* this.members;
+    for (const incarnation of this.pending ?? []) if (!this.members.includes(incarnation)) yield incarnation;
+  }
+}
+
+export type InSyncSet = Readonly<InSyncSetState>;
+
+export function newInSyncSet(): InSyncSet {
+  return new InSyncSetState();
+}
+
+export function sameSet(a: readonly Incarnation[], b: readonly Incarnation[]): boolean {
+  return a.length === b.length && a.every((incarnation) => b.includes(incarnation));
+}
+
+export function withMember(set: readonly Incarnation[], joiner: Incarnation): Incarnation[] {
+  return [...set.filter((incarnation) => nodeIdOf(incarnation) !== nodeIdOf(joiner)), joiner];
+}

@@ -1,0 +1,134 @@
+import type { Context } from "../../context.ts";
+import type { Incarnation, PartitionId } from "../../protocol/identity.ts";
+import type { ProgressRow, ReportMessage } from "../../protocol/messages.ts";
+import type { StatePart } from "../../replica/state-parts.ts";
+import { UnderWay } from "../../replica/under-way.ts";
+
+/** The connection of the leader to itself. */
+export const SELF = -1;
+
+class PeerState {
+  readonly incarnation: Incarnation;
+  readonly connection: number;
+  /** The epoch of the state that the node had when it attached; 0 if that state was not complete. */
+  readonly stateEpoch: number;
+  readonly underWay: UnderWay;
+  readonly progress = new Map<PartitionId, ProgressRow>();
+  /**
+   * "attached": no complete state yet. "syncing": the leader sends the state. "synced": the node acknowledges deltas.
+   */
+  standing: "attached" | "syncing" | "synced" = "attached";
+  applied = 0;
+  sent = 0; // the last delta that was sent, or that the state transfer contains
+  behindSince = Infinity; // since when an acknowledgement is missing; Infinity if none is missing
+  lastFrameAt: number;
+
+  parts: Iterator<StatePart, void> | null = null;
+  replaces = false;
+  syncSeq = Infinity; // the last delta that the state transfer contains; Infinity until the transfer ends
+
+  taken = 0;
+  merged = false;
+
+  generation = -1;
+  rewritten: readonly PartitionId[] = [];
+  factsComplete = false;
+  draining = false;
+  runsNothing = false;
+  holdsNothing = false;
+  goesAfter = Infinity;
+
+  constructor(who: Pick<PeerState, "incarnation" | "connection" | "stateEpoch">, { settings, now }: Context) {
+    this.incarnation = who.incarnation;
+    this.connection = who.connection;
+    this.stateEpoch = who.stateEpoch;
+    this.underWay = new UnderWay(settings.limits.underWayBytesMax);
+    this.lastFrameAt = now;
+  }
+
+  heard(now: number): void {
+    this.lastFrameAt = now;
+  }
+
+  drains(isDraining: boolean): void {
+    this.draining = isDraining;
+  }
+
+  reported(report: ReportMessage): void {
+    this.factsComplete = report.factsComplete;
+    this.runsNothing = report.runsNothing || this.runsNothing;
+    this.generation = report.generation;
+    this.rewritten = report.rewritten;
+    for (const row of report.progress) this.progress.set(row.pid, row);
+  }
+
+  resumes(seq: number, latest: number, now: number): void {
+    this.standing = "synced";
+    this.applied = seq;
+    this.sent = seq;
+    if (seq < latest) this.behindSince = now;
+  }
+
+  sentDelta(bytes: number): void {
+    this.sent++;
+    this.underWay.sent(bytes);
+  }
+
+  deltasMade(latest: number, now: number): void {
+    if (this.connection === SELF) this.applied = latest;
+    else if (this.standing !== "attached" && this.behindSince === Infinity) this.behindSince = now;
+  }
+
+  acknowledged(seq: number, latest: number, now: number): void {
+    if (seq > this.applied) {
+      this.applied = seq;
+      this.behindSince = now;
+    }
+    if (this.applied >= latest) this.behindSince = Infinity;
+  }
+
+  beginSync(seq: number, replaces: boolean, parts: Iterator<StatePart, void>): void {
+    this.standing = "syncing";
+    this.replaces = replaces;
+    this.syncSeq = Infinity;
+    this.sent = seq;
+    this.parts = parts;
+  }
+
+  sentLastPart(seq: number): void {
+    this.syncSeq = seq;
+  }
+
+  synced(): void {
+    this.standing = "synced";
+  }
+
+  unsynced(): void {
+    this.standing = "attached";
+  }
+
+  tookChunk(): number {
+    return ++this.taken;
+  }
+
+  forgetChunks(): void {
+    this.taken = 0;
+  }
+
+  tookAll(): void {
+    this.merged = true;
+  }
+
+  /** A draining node may leave only when the whole in-sync set knows that the node holds no task. */
+  returns(holdsTasks: boolean, lastChange: number, released: number): void {
+    if (holdsTasks) this.goesAfter = Infinity;
+    else if (this.goesAfter === Infinity) this.goesAfter = lastChange;
+    this.holdsNothing = released >= this.goesAfter;
+  }
+}
+
+export type Peer = Readonly<PeerState>;
+
+export function newPeer(who: Pick<Peer, "incarnation" | "connection" | "stateEpoch">, ctx: Context): Peer {
+  return new PeerState(who, ctx);
+}

@@ -1,0 +1,74 @@
+/**
+ * R3: a verdict is sent only after the whole in-sync set has acknowledged its grants. The same is true for watermarks
+ * and for answers to partition reports.
+ */
+import type { Incarnation } from "../../protocol/identity.ts";
+import { gives, Verdict, type PartitionInfo, type VerdictBatch, type WatermarkRow } from "../../protocol/messages.ts";
+import { offsetAt } from "../../protocol/offsets.ts";
+import type { LeaderState, PendingVerdicts } from "../leader-state.ts";
+
+interface Outbox {
+  readonly connection: number;
+  readonly verdicts: VerdictBatch[];
+  readonly partitions: PartitionInfo[];
+}
+
+export function release(leader: LeaderState): void {
+  if (!leader.mayAct()) return;
+  const through = leader.acknowledgedByAll();
+  if (through < 0) return;
+  const released = leader.replication.release(through);
+  leader.forgetReleased();
+  const outboxes = new Map<Incarnation, Outbox>();
+  const watermarks = new Map<number, WatermarkRow>();
+  for (const what of released) {
+    if (what.kind === "watermark") watermarks.set(what.row.pid, what.row);
+    else if (leader.peers.get(what.peer)?.connection === what.connection) {
+      const outbox = outboxFor(outboxes, what.peer, what.connection);
+      if (what.kind === "partition") outbox.partitions.push(what.info);
+      else outbox.verdicts.push(validated(leader, what));
+    }
+  }
+  sendAll(leader, outboxes, [...watermarks.values()]);
+}
+
+function outboxFor(outboxes: Map<Incarnation, Outbox>, peer: Incarnation, connection: number): Outbox {
+  let outbox = outboxes.get(peer);
+  if (outbox === undefined) {
+    outbox = { connection, verdicts: [], partitions: [] };
+    outboxes.set(peer, outbox);
+  }
+  return outbox;
+}
+
+function sendAll(leader: LeaderState, outboxes: ReadonlyMap<Incarnation, Outbox>, rows: readonly WatermarkRow[]): void {
+  const { epoch } = leader;
+  for (const [peer, { connection, verdicts, partitions }] of outboxes) {
+    if (partitions.length > 0) leader.send(connection, peer, { kind: "partitions", epoch, partitions });
+    if (verdicts.length > 0) leader.send(connection, peer, { kind: "verdicts", epoch, batches: verdicts });
+  }
+  if (rows.length === 0) return;
+  for (const peer of leader.peers.values())
+    leader.send(peer.connection, peer.incarnation, { kind: "watermarks", epoch, rows });
+}
+
+/** R6: the table may have changed since the decision. A grant that is no longer in the table becomes "doubtful". */
+function validated(leader: LeaderState, what: PendingVerdicts): VerdictBatch {
+  const { number, pid, ownership, results, stamps, attempts, firsts, offsets } = what;
+  const plain: VerdictBatch = { number, pid, ownership, results, stamps, attempts, firsts };
+  if (stamps.length === 0) return plain;
+  const table = leader.replica.table.partition(pid);
+  const withdrawn = new Set<number>();
+  let given = 0;
+  for (let i = 0; i < results.length; i++) {
+    if (!gives(results[i]!)) continue;
+    const stamp = stamps[given++]!;
+    const offset = offsetAt(offsets, i);
+    if (table.stampOf(offset) === stamp && table.holderOf(offset) === what.peer) continue;
+    results[i] = Verdict.doubtful;
+    withdrawn.add(given - 1);
+  }
+  if (withdrawn.size === 0) return plain;
+  const isValid = (_: number, at: number): boolean => !withdrawn.has(at);
+  return { ...plain, stamps: stamps.filter(isValid), attempts: attempts.filter(isValid) };
+}

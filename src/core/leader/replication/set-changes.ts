@@ -1,0 +1,72 @@
+/** R3: decides which nodes join and leave the in-sync set. */
+import { SELF, type Peer } from "./peer.ts";
+import type { Incarnation } from "../../protocol/identity.ts";
+import { evictedBeside } from "./evicted.ts";
+import { type LeaderState } from "../leader-state.ts";
+import { withMember, sameSet } from "./in-sync-set.ts";
+
+/** How long decisions wait for a disconnected member. A short interruption must not cost a full sync. */
+const RECONNECT_MS = 300;
+
+export function changeInSync(leader: LeaderState, disconnectedAt: ReadonlyMap<Incarnation, number>): void {
+  if (!leader.mayAct() || leader.inSync.pending !== null) return;
+  const { minInSync } = leader.ctx.settings;
+  const stay = leader.inSync.members.filter((incarnation) => !mustLeave(leader, disconnectedAt, incarnation));
+  let next: Incarnation[] = stay;
+  for (const peer of leader.peers.values()) {
+    if (joins(leader, peer) && !next.includes(peer.incarnation)) next = withMember(next, peer.incarnation);
+  }
+  if (next.length < minInSync) {
+    // Too few members would be left, so no member is removed. Only a restarted node replaces its former incarnation.
+    next = [...leader.inSync.members];
+    for (const peer of leader.peers.values())
+      if (joins(leader, peer) && !next.includes(peer.incarnation)) next = withMember(next, peer.incarnation);
+  }
+  if (sameSet(next, leader.inSync.members)) return;
+  writeSet(leader, next);
+}
+
+export function writeSet(leader: LeaderState, next: readonly Incarnation[]): void {
+  const evicted = evictedBeside(leader, next);
+  leader.inSync.writes(next, evicted);
+  const { epoch, inSync } = leader;
+  leader.ctx.emit({ type: "write-in-sync", epoch, incarnations: next, evicted, version: inSync.version });
+}
+
+/**
+ * A late node may not join. Otherwise a member that hangs would be added again by the write that removes it. A draining
+ * node joins while it still has work, because its last commit needs an up-to-date table (R22).
+ */
+function joins(leader: LeaderState, peer: Peer): boolean {
+  return (
+    peer.standing === "synced" &&
+    !peer.runsNothing &&
+    peer.applied >= leader.replication.released &&
+    !isLate(leader, peer)
+  );
+}
+
+function isLate(leader: LeaderState, peer: Peer): boolean {
+  const { now } = leader.ctx;
+  if (peer.connection === SELF) return false;
+  const { inSyncEvictionMs, heartbeatMs } = leader.ctx.settings;
+  if (peer.applied < leader.replication.seq && now - peer.behindSince >= inSyncEvictionMs) return true;
+  return now - peer.lastFrameAt >= inSyncEvictionMs + heartbeatMs;
+}
+
+function mustLeave(
+  leader: LeaderState,
+  disconnectedAt: ReadonlyMap<Incarnation, number>,
+  incarnation: Incarnation,
+): boolean {
+  const { inSyncEvictionMs, minInSync } = leader.ctx.settings;
+  const peer = leader.peers.get(incarnation);
+  if (peer === undefined) {
+    const since = disconnectedAt.get(incarnation) ?? leader.activatedAt;
+    const blocks = leader.replication.isWaiting;
+    return leader.ctx.now - since >= (blocks ? RECONNECT_MS : inSyncEvictionMs);
+  }
+  if (peer.connection === SELF) return false;
+  if (peer.draining) return peer.holdsNothing && leader.inSync.members.length > minInSync;
+  return isLate(leader, peer);
+}

@@ -1,0 +1,117 @@
+/**
+ * Builds what a commit says about the offsets above its position: which tasks are final, which may run until the next
+ * commit, and how often tasks were tried (R15a). After a crash all other offsets count as new.
+ */
+import type { PartitionId } from "../../protocol/identity.ts";
+import { OpenRun, Phase } from "../../protocol/messages.ts";
+import { covers, NO_RANGES, RangeBuilder, rangesFrom, type Ranges } from "../../collections/ranges.ts";
+import { isFinalPhase } from "../../replica/partition-table.ts";
+import { bitAt, BITMAP_BYTES_MAX, bitsEnd, MAY_RUN_RANGES_MAX, OFFSETS_TOLD_MAX, setBit } from "./metadata.ts";
+import type { MemberState } from "../state/state.ts";
+import { isFinal, MAY_HAVE_RUN, RECORDED, State } from "../partition/task-life.ts";
+import type { PartitionWindow } from "../partition/window.ts";
+
+export interface CommitContent {
+  readonly finals: Uint8Array;
+  readonly mayRun: Ranges;
+  readonly attempts: readonly number[];
+}
+
+interface Draft {
+  readonly position: number;
+  readonly finals: Uint8Array;
+  readonly mayRun: RangeBuilder;
+  readonly attempts: number[];
+}
+
+/** `next`: the unstarted tasks that the scheduler reserves. */
+export function contentAbove(
+  state: MemberState,
+  window: PartitionWindow,
+  position: number,
+  next: Ranges = NO_RANGES,
+): CommitContent {
+  const end = Math.min(window.fetchPosition, position + OFFSETS_TOLD_MAX);
+  const finals = new Uint8Array(BITMAP_BYTES_MAX);
+  const mayRun = new RangeBuilder(MAY_RUN_RANGES_MAX);
+  const attempts: number[] = [];
+  let joins = false; // whether the next named offset extends the last range
+  let at = Math.max(position, window.base);
+  for (const freshFrom = Math.min(end, window.freshFrom); at < freshFrom; at++) {
+    const slot = window.slot(at);
+    const standing = window.states[slot]!;
+    if (standing === State.absent) continue;
+    if ((window.flags[slot]! & RECORDED) !== 0) {
+      setBit(finals, at - position);
+      continue;
+    }
+    const tried = window.attempts[slot]!;
+    // A record that is being written may have its letter already, even if the task was never tried.
+    if (tried > 0 || standing === State.writing) attempts.push(at, tried);
+    // Until the journal has the row of a finished task, the commit says that the task may have run (J2).
+    const mayHaveRun = isFinal(standing) || (window.flags[slot]! & MAY_HAVE_RUN) !== 0;
+    const isNamed = mayHaveRun || covers(next, at);
+    if (isNamed) mayRun.add(at, at + 1, joins);
+    joins = isNamed;
+  }
+  // All tasks from here on are new.
+  const fresh = rangesFrom(next, at);
+  for (let i = 0; i < fresh.length; i += 2) mayRun.add(fresh[i]!, fresh[i + 1]!, joins && fresh[i] === at);
+  keepRead(state, window, { position, finals, mayRun, attempts });
+  const used = Math.ceil(bitsEnd(finals) / 8);
+  return { finals: finals.subarray(0, used), mayRun: mayRun.ranges, attempts };
+}
+
+/** Repeats what the former owner's commit says about records that this node has not fetched yet (rule C2). */
+function keepRead(state: MemberState, window: PartitionWindow, { position, finals, mayRun, attempts }: Draft): void {
+  const { read, fetchPosition, pid } = window;
+  if (read === null) return;
+  const end = Math.min(read.position + bitsEnd(read.finals), position + OFFSETS_TOLD_MAX);
+  for (let at = Math.max(fetchPosition, position); at < end; at++) {
+    if (bitAt(read.finals, at - read.position)) setBit(finals, at - position);
+  }
+  const tried = new Map<number, number>();
+  for (let i = 0; i < read.attempts.length; i += 2) {
+    if (read.attempts[i]! >= fetchPosition) tried.set(read.attempts[i]!, read.attempts[i + 1]!);
+  }
+  const unread = rangesFrom(read.mayRun, fetchPosition);
+  const limit = position + OFFSETS_TOLD_MAX;
+  for (let i = 0; i < unread.length; i += 2) {
+    const [begin, rangeEnd] = [unread[i]!, unread[i + 1]!];
+    for (let at = begin; at < Math.min(rangeEnd, limit); at++) {
+      const ended = endOf(state, pid, at);
+      if (ended === null) mayRun.add(at, at + 1, false);
+      else if (ended.isFinal) setBit(finals, at - position);
+      else if (ended.attempts > 0) tried.set(at, ended.attempts);
+    }
+    if (rangeEnd > limit) mayRun.add(Math.max(begin, limit), rangeEnd, false);
+  }
+  for (const [offset, count] of [...tried].sort(([a], [b]) => a - b)) attempts.push(offset, count);
+}
+
+/** Returns null if the task may still run, or may have run. */
+function endOf(
+  state: MemberState,
+  pid: PartitionId,
+  offset: number,
+): { readonly isFinal: boolean; readonly attempts: number } | null {
+  const task = state.retained.get(pid, offset);
+  // A commit may call a task with an id final only when the journal has its row (J2). Here that is not certain.
+  if (task !== undefined && isFinal(task.state)) return task.id === null ? { isFinal: true, attempts: 0 } : null;
+  // Only an admitted member with a lease has an up-to-date copy of the table: no grant counts before it has it (R3).
+  const isCurrent = state.admitted && state.lease.valid(state.ctx.now);
+  const table = isCurrent ? state.table.partitions.get(pid) : undefined;
+  if (table !== undefined && offset < table.watermark) return { isFinal: true, attempts: 0 };
+  const entry = table?.read(offset) ?? null;
+  if (entry === null) return null;
+  if (isFinalPhase(entry.phase)) {
+    // Dead and parked tasks always need their rows, because a person can send their letters back (J6).
+    const wasDone = entry.phase === Phase.executed || entry.phase === Phase.dropped;
+    const needsNoRow = entry.phase === Phase.recorded || (wasDone && !table!.isNamed(offset));
+    return needsNoRow ? { isFinal: true, attempts: 0 } : null;
+  }
+  if (entry.dirty) return null;
+  if (entry.holder === "") return { isFinal: false, attempts: entry.attempts };
+  const isHere = entry.holder === state.ctx.incarnation && task?.state === State.held && task.openRun === OpenRun.none;
+  return isHere ? { isFinal: false, attempts: task.attempts } : null;
+}

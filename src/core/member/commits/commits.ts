@@ -1,0 +1,235 @@
+/**
+ * Commits positions to the consumer group (R14). At most one commit is in flight. A lost commit is not repeated, except
+ * the last commit of a node that drains (R22).
+ */
+import type { CommitEntry } from "../../protocol/effects.ts";
+import type { CoreEvent } from "../../protocol/events.ts";
+import type { PartitionId } from "../../protocol/identity.ts";
+import { contentAbove } from "./commit-content.ts";
+import { stopPartition } from "../pauses.ts";
+import { formatMetadata } from "./metadata.ts";
+import { type Next, NOTHING_NEXT } from "../scheduler/plan.ts";
+import type { MemberState } from "../state/state.ts";
+import { isDeadOrDelayed, State } from "../partition/task-life.ts";
+import type { PartitionWindow } from "../partition/window.ts";
+
+/** The last commit before a rebalance waits at most this long for rows that the journal does not have yet. */
+const ROWS_WAIT_MS = 3_000;
+
+const SILENCE_TOLD_S = 10;
+const SILENCE_LOGGED_EVERY_MS = 60_000;
+
+interface InFlight {
+  readonly number: number;
+  readonly generation: number;
+  readonly epoch: number;
+  readonly last: boolean; // the last commit before a join
+  readonly windows: readonly {
+    readonly pid: PartitionId;
+    readonly ownership: number;
+    readonly position: number;
+    readonly anchors: boolean;
+    readonly dead: number; // how many of the window's `deadToCommit` this commit has
+  }[];
+}
+
+type Sent = InFlight["windows"][number];
+
+type CommitResult = Extract<CoreEvent, { type: "commit-result" }>;
+
+export class Commits {
+  readonly #state: MemberState;
+  #inFlight: InFlight | null = null;
+  #next = 1;
+  #lastAt = -Infinity;
+  #notBefore = -Infinity;
+  #generationOver = false; // a commit was refused: no more commits in this group generation
+  #barrier = false;
+  #barrierSince = 0;
+  #lastLeft = false; // the last commit before the join is not sent yet
+  #unansweredSince = Infinity;
+  #silenceLoggedAt = -Infinity;
+
+  constructor(state: MemberState) {
+    this.#state = state;
+  }
+
+  get busy(): boolean {
+    return this.#inFlight !== null;
+  }
+
+  assigned(): void {
+    this.#generationOver = false;
+    this.#barrier = false;
+  }
+
+  beginBarrier(): void {
+    this.#barrier = true;
+    this.#barrierSince = this.#state.ctx.now;
+    this.#lastLeft = true;
+    this.#commitLast();
+  }
+
+  get barrierThrough(): boolean {
+    return this.#barrier && this.#inFlight === null && !this.#lastLeft;
+  }
+
+  #commitLast(): void {
+    const { ctx, rows } = this.#state;
+    if (!this.#barrier || !this.#lastLeft || this.#inFlight !== null || ctx.now < this.#notBefore) return;
+    if (rows.waiting > 0 && ctx.now < this.#barrierSince + ROWS_WAIT_MS) return;
+    this.#lastLeft = false;
+    this.#commit(true);
+  }
+
+  endBarrier(): void {
+    this.#barrier = false;
+  }
+
+  tick(): void {
+    const { now } = this.#state.ctx;
+    this.#commitLast();
+    if (this.#inFlight !== null || this.#generationOver || this.#barrier || this.#state.group.standing !== "in") return;
+    const { commitIntervalMs } = this.#state.ctx.settings;
+    if (now < this.#notBefore || (now - this.#lastAt < commitIntervalMs && !this.#urgent())) return;
+    this.#commit(false);
+  }
+
+  #urgent(): boolean {
+    const span = this.#state.ctx.settings.uncommittedSpanMax;
+    for (const window of this.#state.windows.values()) {
+      if (window.needsProof) return true;
+      if (!window.infoKnown || window.stopped !== "") continue;
+      if (!window.anchored || window.committable - window.committed >= span / 4) return true;
+    }
+    return this.#state.scheduler.needsCommit;
+  }
+
+  #commit(last: boolean): void {
+    const state = this.#state;
+    const plan = last ? null : state.scheduler.plan();
+    const commits: CommitEntry[] = [];
+    const sent: Sent[] = [];
+    for (const window of state.windows.values()) {
+      const next = plan?.of(window) ?? NOTHING_NEXT;
+      // A node that came back during its drain must say what its handlers have done (R22).
+      const isOwed = last && state.group.isBack && window.ours && window.stopped === "";
+      if (!isOwed && !worthCommitting(window, next, last)) continue;
+      const position = Math.max(window.committable, window.committed);
+      commits.push({ pid: window.pid, position, metadata: this.#describe(window, position, next) });
+      window.commitSent();
+      const anchors = window.infoKnown || window.anchored;
+      sent.push({ pid: window.pid, ownership: window.ownership, position, anchors, dead: window.deadToCommit.length });
+    }
+    if (commits.length === 0) return;
+    this.#lastAt = this.#state.ctx.now;
+    state.awaitCommit(true);
+    const { epoch } = state;
+    const { generation } = state.group;
+    this.#inFlight = { number: this.#next++, generation, epoch, last, windows: sent };
+    state.ctx.counters.commits++;
+    state.ctx.emit({ type: "commit", number: this.#inFlight.number, generation, commits });
+  }
+
+  #describe(window: PartitionWindow, position: number, next: Next): string {
+    const { ctx, epoch } = this.#state;
+    const { settings } = ctx;
+    const { finals, mayRun, attempts } = contentAbove(this.#state, window, position, next.ranges);
+    window.mayRun.sent(mayRun, next);
+    return formatMetadata({
+      position,
+      dedupEpoch: settings.dedupEpoch,
+      topicGeneration: ctx.topic(window.pid).topicGeneration,
+      clusterUuid: settings.clusterUuid,
+      epoch,
+      from: window.from >= 0 ? window.from : (window.read?.from ?? -1),
+      readTo: Math.max(window.fetchPosition, window.read?.readTo ?? 0),
+      logEpoch: window.log.epoch,
+      journal: window.journalEnd,
+      mayRun,
+      attempts,
+      finals,
+    });
+  }
+
+  result({ number, outcome, reason, except = [] }: CommitResult): void {
+    const inFlight = this.#inFlight;
+    if (inFlight === null || inFlight.number !== number) return;
+    this.#inFlight = null;
+    const { ctx } = this.#state;
+    if (outcome === "refused") {
+      ctx.counters.commitsRefused++;
+      // If the node has joined again since, the answer is about an old group generation, and commits go on.
+      if (inFlight.generation === this.#state.group.generation) {
+        this.#generationOver = true;
+        this.#state.group.commitRefused();
+      }
+      ctx.log("info", `commit refused (${reason}): the group rebalances; executed tasks go to the ledger`);
+    }
+    if (outcome !== "unknown") this.#state.awaitCommit(false);
+    if (outcome === "committed") this.#unansweredSince = Infinity;
+    if (outcome === "unknown") {
+      ctx.counters.commitsUnknown++;
+      this.#tellOfSilence(reason);
+      this.#notBefore = this.#state.ctx.now + ctx.settings.commitIntervalMs;
+    }
+    for (const sent of inFlight.windows) {
+      const window = this.#state.windows.get(sent.pid);
+      if (window === undefined || window.ownership !== sent.ownership) continue;
+      const ownOutcome = except.includes(sent.pid) ? "unknown" : outcome;
+      window.mayRun.answered(ownOutcome);
+      if (ownOutcome === "committed") this.#committed(window, sent);
+      else window.commitMisses();
+      if (ownOutcome === "committed" && inFlight.epoch === this.#state.epoch) window.confirm();
+      if (outcome !== "fatal") continue;
+      window.commitsFail();
+      stopPartition(this.#state, window, "commit-fatal", `the task log refuses commits: ${reason}`);
+    }
+    if (!this.#barrier) return;
+    // Repeat the last commit of a draining node if its outcome is unknown. When all nodes are gone, only this commit
+    // says what has run.
+    if (inFlight.last || outcome !== "committed") this.#lastLeft = outcome === "unknown" && this.#state.draining;
+    this.#commitLast();
+  }
+
+  #tellOfSilence(reason: string): void {
+    const { now } = this.#state.ctx;
+    this.#unansweredSince = Math.min(this.#unansweredSince, now);
+    const seconds = Math.round((now - this.#unansweredSince) / 1_000);
+    if (seconds < SILENCE_TOLD_S || now < this.#silenceLoggedAt + SILENCE_LOGGED_EVERY_MS) return;
+    this.#silenceLoggedAt = now;
+    this.#state.ctx.log(
+      "warn",
+      `no commit was acknowledged for ${seconds} s; only tasks that earlier commits name can start: ${reason}`,
+    );
+  }
+
+  #committed(window: PartitionWindow, { position, anchors, dead }: Sent): void {
+    const state = this.#state;
+    // The letters of these tasks may run now (J6). Below the position, the watermark tells the leader the same.
+    for (const offset of window.deadToCommit.splice(0, dead)) {
+      if (offset < position || !isDeadOrDelayed(window.stateOf(offset))) continue;
+      window.set(offset, State.recorded);
+      state.facts.ended(window.pid, offset, State.recorded);
+    }
+    if (anchors) window.anchor();
+    if (position > window.committed) state.ctx.emit({ type: "release-records", pid: window.pid, below: position });
+    window.committedTo(position);
+    state.tellCommitted(window);
+  }
+}
+
+function worthCommitting(window: PartitionWindow, next: Next, last: boolean): boolean {
+  if (window.commitFatal) return false;
+  if (window.needsProof) return true;
+  if (window.stopped !== "" && window.committable === window.committed) return false;
+  if (last && window.namesUnread) return true;
+  if (!window.infoKnown && !window.anchored) return false; // a commit needs `from`, which the leader has not sent yet
+  return (
+    !window.anchored ||
+    window.committable > window.committed ||
+    window.endsSinceCommit > 0 ||
+    window.mayRun.reserved > next.count ||
+    !window.mayRun.allows(next.ranges)
+  );
+}

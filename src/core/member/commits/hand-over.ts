@@ -1,0 +1,173 @@
+/**
+ * Decides when a draining node leaves the consumer group, and when it joins again to commit the tasks that ended while
+ * it was away (R22). The node cannot ask whether another node works on a partition. It sees that from the leader's
+ * questions about its tasks, and from the watermark.
+ */
+import type { PartitionId } from "../../protocol/identity.ts";
+import { OpenRun, type PeerMessage } from "../../protocol/messages.ts";
+import { answer } from "../answers.ts";
+import type { Commits } from "./commits.ts";
+import type { MemberState } from "../state/state.ts";
+import { takeEndsFromTable } from "./table-ends.ts";
+import { isFinal, State } from "../partition/task-life.ts";
+
+/** Most handlers end within this time. Then one last commit covers them, and no other node has to wait for them. */
+const LEAVE_AFTER_MS = 1_500;
+/** How long the node waits for a sign of a new owner, and later for the records that its own commit needs. */
+const WAIT_MS = 5_000;
+/** To come back takes a rebalance. With a shorter `drainTimeoutMs`, the node stays in the group while handlers run. */
+const DRAIN_TIMEOUT_MS_MIN = 6_000;
+
+/** The tasks of one partition that were open when this node left the group. */
+interface LeftOpen {
+  readonly running: Set<number>;
+  /** These have ended, and no commit is known to say so. */
+  readonly ended: Set<number>;
+  /** When this node left, or when the partition's new owner last waited for it. */
+  quietSince: number;
+}
+
+export class HandOver {
+  readonly #state: MemberState;
+  readonly #commits: Commits;
+  readonly #send: (message: PeerMessage) => void;
+  readonly #open = new Map<PartitionId, LeftOpen>();
+  #leaveAt = Infinity;
+  #readUntil = Infinity;
+
+  constructor(state: MemberState, commits: Commits, send: (message: PeerMessage) => void) {
+    this.#state = state;
+    this.#commits = commits;
+    this.#send = send;
+  }
+
+  /** The leader wants a task back. So the partition has an owner that does not drain, and that will commit. */
+  isAskedFor(pid: PartitionId): void {
+    const open = this.#open.get(pid);
+    if (open !== undefined) open.quietSince = this.#state.ctx.now;
+  }
+
+  turn(): void {
+    const { ctx, draining, group } = this.#state;
+    if (!draining) return;
+    const hasTime = ctx.settings.drainTimeoutMs >= DRAIN_TIMEOUT_MS_MIN;
+    if (this.#leaveAt === Infinity && hasTime) this.#leaveAt = ctx.now + LEAVE_AFTER_MS;
+    if (group.standing === "away") this.#watchOpenTasks();
+    else if (group.isMember && this.#mayLeave()) this.#leave();
+  }
+
+  /** Both waits must fit into `drainTimeoutMs`. */
+  get #waitMs(): number {
+    return Math.min(WAIT_MS, this.#state.ctx.settings.drainTimeoutMs / 3);
+  }
+
+  #mayLeave(): boolean {
+    const { ctx, group, handlersToEnd } = this.#state;
+    if (group.isBack && !this.#hasRead()) return false;
+    if (this.#commits.busy) return false;
+    return handlersToEnd === 0 || (group.othersMayWork && ctx.now >= this.#leaveAt);
+  }
+
+  /** A commit can pass only records that this node has read. Without them, it still says which tasks are final. */
+  #hasRead(): boolean {
+    const { ctx, group, windows } = this.#state;
+    if (group.standing !== "in" || group.barrier) return false;
+    if (this.#readUntil === Infinity) this.#readUntil = ctx.now + this.#waitMs;
+    if (ctx.now >= this.#readUntil) return true;
+    for (const { stopped, fetchPosition, toldEnd, log } of windows.values())
+      if (stopped === "" && fetchPosition < Math.min(toldEnd, log.end)) return false;
+    return true;
+  }
+
+  #leave(): void {
+    const state = this.#state;
+    const { ctx, group, handlersToEnd } = state;
+    takeEndsFromTable(state);
+    this.#open.clear();
+    if (handlersToEnd > 0) this.#noteOpenTasks();
+    if (handlersToEnd > 0 && !group.isBack)
+      ctx.log(
+        "info",
+        `leaving the consumer group, so that other nodes go on; handlers that still run: ${handlersToEnd}`,
+      );
+    group.mayComeBack(handlersToEnd > 0);
+    group.leave();
+    ctx.emit({ type: "leave-group" });
+  }
+
+  #noteOpenTasks(): void {
+    const { windows, retained } = this.#state;
+    for (const window of windows.values())
+      for (let at = window.committable; at < window.fetchPosition; at++)
+        if (isOpen(window.stateOf(at))) this.#openOf(window.pid).running.add(at);
+    for (const [pid, tasks] of retained.partitions)
+      for (const [offset, task] of tasks) if (isOpen(task.state)) this.#openOf(pid).running.add(offset);
+  }
+
+  #openOf(pid: PartitionId): LeftOpen {
+    const open = this.#open.get(pid) ?? { running: new Set(), ended: new Set(), quietSince: this.#state.ctx.now };
+    this.#open.set(pid, open);
+    return open;
+  }
+
+  #watchOpenTasks(): void {
+    const state = this.#state;
+    const { ctx, group, lease } = state;
+    let quietSince = Infinity;
+    for (const [pid, open] of this.#open) {
+      this.#lookAt(pid, open);
+      if (open.ended.size > 0) quietSince = Math.min(quietSince, open.quietSince);
+    }
+    // An isolated node must stay out of the group (R16).
+    if (quietSince === Infinity || ctx.now - lease.lastUntil >= ctx.settings.isolateAfterMs) {
+      if (state.handlersToEnd === 0 && !state.writesAnything()) group.mayComeBack(false);
+    } else if (!group.othersMayWork || ctx.now >= quietSince + this.#waitMs) this.#comeBack();
+  }
+
+  #lookAt(pid: PartitionId, open: LeftOpen): void {
+    const { retained } = this.#state;
+    for (const offset of open.running) {
+      if (isOpen(retained.get(pid, offset)?.state ?? State.absent)) continue;
+      open.running.delete(offset);
+      open.ended.add(offset);
+    }
+    for (const offset of open.ended) if (!this.#needsCommit(pid, offset)) open.ended.delete(offset);
+  }
+
+  /** A task with an unclear end needs no commit: the last one says that it may have run. */
+  #needsCommit(pid: PartitionId, offset: number): boolean {
+    const { ctx, retained, table } = this.#state;
+    const task = retained.get(pid, offset);
+    const known = table.partitions.get(pid);
+    if (task === undefined || offset < (known?.watermark ?? 0)) return false;
+    if (isFinal(task.state)) return true;
+    return task.openRun === OpenRun.none && known?.isHeldByAnother(offset, ctx.incarnation) !== true;
+  }
+
+  #comeBack(): void {
+    const { ctx, epoch, group } = this.#state;
+    this.#giveFailedBack();
+    this.#readUntil = Infinity;
+    group.comeBack(epoch);
+    ctx.log("info", "no other node has committed the tasks that ended here: joining the consumer group to commit them");
+    ctx.emit({ type: "join-group" });
+  }
+
+  /** Another draining node may get the partition. Only the table can tell it that these attempts had no effect. */
+  #giveFailedBack(): void {
+    const state = this.#state;
+    for (const [pid, { ended }] of this.#open) {
+      for (const offset of ended) {
+        const task = state.retained.get(pid, offset);
+        if (task?.state !== State.held) continue;
+        const items = [answer(state, { pid, offset, stamp: task.stamp, revoke: true })];
+        this.#send({ kind: "answer", epoch: state.epoch, number: 0, items });
+      }
+    }
+  }
+}
+
+/** Whether the task's handler runs, or its letter is being written. */
+function isOpen(state: number): boolean {
+  return state === State.executing || state === State.writing;
+}

@@ -1,0 +1,202 @@
+/**
+ * The metadata of a commit (R15a) is a text of at most 4,096 bytes:
+ * `v3|<dedup epoch>|<topic generation>|<cluster uuid>|<epoch>|<from>|<log epoch>|<journal end>|<its time>|<base64>`.
+ *
+ * The last part holds variable-length numbers, relative to the position, and a bitmap:
+ * - how far the log was read
+ * - the ranges that may run until the next commit
+ * - how many attempts were made of each task that will be tried again
+ * - the bitmap of final offsets
+ */
+import { EPOCH_MAX } from "../../protocol/identity.ts";
+import { NO_ROWS, type RowsEnd } from "../../journal/rows.ts";
+import { intersect, NO_RANGES, RangeBuilder, type Ranges, union } from "../../collections/ranges.ts";
+
+export interface CommitMetadata {
+  readonly position: number;
+  readonly dedupEpoch: number;
+  readonly topicGeneration: number;
+  readonly clusterUuid: string;
+  readonly epoch: number;
+  readonly from: number;
+  /** The cell has read the log up to this offset. The newest record below this offset has the log epoch `logEpoch`. */
+  readonly readTo: number;
+  readonly logEpoch: number;
+  readonly journal: RowsEnd;
+  readonly mayRun: Ranges;
+  /**
+   * `[offset, attempts, …]`, ascending. A task that does not fit is left out, and its attempts are counted from 0
+   * again.
+   */
+  readonly attempts: readonly number[];
+  readonly finals: Uint8Array; // bit i: offset position + i is final
+}
+
+export type ToldByCommit = Omit<CommitMetadata, "dedupEpoch" | "topicGeneration" | "clusterUuid" | "epoch">;
+
+export const METADATA_VERSION = 3;
+export const METADATA_BYTES_MAX = 4_096;
+/** In base64 this is 3,936 characters. The other fields need at most 157 characters. */
+const PACKED_BYTES_MAX = 2_952;
+export const MAY_RUN_RANGES_MAX = 64;
+/** Each range needs two numbers of at most three bytes. The number of ranges needs one byte. */
+const MAY_RUN_BYTES_MAX = 6 * MAY_RUN_RANGES_MAX + 1;
+/** One byte is for the number of attempts, and three bytes are for `readTo`. */
+export const BITMAP_BYTES_MAX = PACKED_BYTES_MAX - MAY_RUN_BYTES_MAX - 1 - 3;
+/** How far above its position a commit can mark tasks as final. No task further up may start. */
+export const OFFSETS_TOLD_MAX = 8 * BITMAP_BYTES_MAX;
+
+export function formatMetadata(metadata: CommitMetadata): string {
+  const { dedupEpoch, topicGeneration, clusterUuid, epoch, from, logEpoch, journal } = metadata;
+  const packed = pack(metadata).toBase64();
+  return `v3|${dedupEpoch}|${topicGeneration}|${clusterUuid}|${epoch}|${from}|${logEpoch}|${journal.end}|${journal.atMs}|${packed}`;
+}
+
+function pack({ position, readTo, mayRun, attempts, finals }: CommitMetadata): Uint8Array {
+  const bytes: number[] = [];
+  pushNumber(bytes, readTo - position);
+  pushNumber(bytes, mayRun.length / 2);
+  let at = position;
+  for (const offset of mayRun) {
+    pushNumber(bytes, offset - at);
+    at = offset;
+  }
+  const bitmap = finals.subarray(0, BITMAP_BYTES_MAX);
+  const hints: number[] = [];
+  const room = PACKED_BYTES_MAX - bytes.length - bitmap.length - 2;
+  let told = 0;
+  at = position;
+  for (let i = 0; i < attempts.length && hints.length + 5 <= room; i += 2) {
+    pushNumber(hints, attempts[i]! - at);
+    pushNumber(hints, attempts[i + 1]!);
+    at = attempts[i]!;
+    told++;
+  }
+  pushNumber(bytes, told);
+  return Uint8Array.from([...bytes, ...hints, ...bitmap]);
+}
+
+function pushNumber(bytes: number[], value: number): void {
+  let rest = value;
+  for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) bytes.push((rest % 0x80) | 0x80);
+  bytes.push(rest);
+}
+
+/** Returns the format's version, also of a later release. Returns 0 if another program wrote this text. */
+export function metadataVersion(text: string): number {
+  return Number(/^v(\d{1,4})\|/.exec(text)?.[1] ?? 0);
+}
+
+/** Returns null if another program, or a later release, wrote this text. */
+export function parseMetadata(text: string, position: number): CommitMetadata | null {
+  const parts = text.split("|");
+  if (parts[0] === "v1") return parseVersion1(parts, position);
+  const isVersion2 = parts[0] === "v2" && parts.length === 8; // version 2 has no journal fields
+  if (!isVersion2 && (parts[0] !== "v3" || parts.length !== 10)) return null;
+  const journalEnd = isVersion2 ? (["0", "0"] as const) : ([parts[7], parts[8]] as const);
+  const numbers = integers([parts[1], parts[2], parts[4], parts[5], parts[6], ...journalEnd]);
+  const packed = decodeBase64(parts.at(-1)!);
+  const told = packed === null ? null : unpack(packed, position);
+  if (numbers === null || told === null) return null;
+  const [dedupEpoch, topicGeneration, epoch, from, logEpoch, end, atMs] = numbers;
+  const ids = { position, dedupEpoch, topicGeneration, clusterUuid: parts[3]! };
+  return { ...ids, epoch, from, logEpoch, journal: { end, atMs }, ...told };
+}
+
+/** Release 5c06555 wrote a ceiling: every task below the ceiling may have run. */
+function parseVersion1(parts: readonly string[], position: number): CommitMetadata | null {
+  if (parts.length !== 9) return null;
+  const numbers = integers([parts[1], parts[2], parts[4], parts[5], parts[6], parts[7]]);
+  const finals = decodeBase64(parts[8]!);
+  if (numbers === null || finals === null) return null;
+  const [dedupEpoch, topicGeneration, epoch, from, ceiling, logEpoch] = numbers;
+  const mayRun = ceiling > position ? [position, ceiling] : NO_RANGES;
+  const ids = { position, dedupEpoch, topicGeneration, clusterUuid: parts[3]! };
+  const readTo = position + bitsEnd(finals);
+  return { ...ids, epoch, from, readTo, logEpoch, journal: NO_ROWS, mayRun, attempts: [], finals };
+}
+
+function integers<const Texts extends readonly (string | undefined)[]>(
+  texts: Texts,
+): { readonly [I in keyof Texts]: number } | null {
+  const numbers = texts.map((text) => (text === undefined || text === "" ? Number.NaN : Number(text)));
+  const areIntegers = numbers.every((number) => Number.isSafeInteger(number));
+  return areIntegers ? (numbers as { readonly [I in keyof Texts]: number }) : null;
+}
+
+function unpack(
+  bytes: Uint8Array,
+  position: number,
+): Pick<CommitMetadata, "readTo" | "mayRun" | "attempts" | "finals"> | null {
+  let at = 0;
+  const next = (): number => {
+    let value = 0;
+    for (let scale = 1; at < bytes.length; scale *= 0x80) {
+      const byte = bytes[at++]!;
+      value += (byte & 0x7f) * scale;
+      if (byte < 0x80) return value;
+    }
+    return Number.NaN;
+  };
+  const mayRun: number[] = [];
+  const attempts: number[] = [];
+  const readTo = position + next();
+  const ranges = next();
+  let offset = position;
+  for (let i = 0; i < 2 * ranges && i < bytes.length; i++) mayRun.push((offset += next()));
+  const told = next();
+  offset = position;
+  for (let i = 0; i < told && i < bytes.length; i++) {
+    offset += next();
+    attempts.push(offset, next());
+  }
+  const isWhole = [readTo, ranges, told, ...mayRun, ...attempts].every((each) => Number.isSafeInteger(each));
+  return isWhole ? { readTo, mayRun, attempts, finals: bytes.slice(at) } : null;
+}
+
+/**
+ * Rule C4: what counts of a commit from another dedup epoch or topic generation. Its rows are forgotten, and other
+ * records can have its offsets now. So its final tasks are in doubt too.
+ */
+export function doubtsOf({ position, mayRun, finals }: ToldByCommit, logEnd: number): ToldByCommit {
+  const ended = new RangeBuilder(Infinity);
+  for (let i = 0; i < 8 * finals.length; i++) if (bitAt(finals, i)) ended.add(position + i, position + i + 1, false);
+  const doubts = intersect(union(mayRun, ended.ranges), [position, logEnd]);
+  const nothing = { logEpoch: -1, journal: NO_ROWS, attempts: [], finals: new Uint8Array(0) };
+  return { ...nothing, position, from: position, readTo: position, mayRun: doubts };
+}
+
+export function highestEpoch(
+  partitions: readonly { readonly committed: number | null; readonly metadata: string }[],
+  clusterUuid: string,
+): number {
+  let highest = 0;
+  for (const { committed, metadata } of partitions) {
+    const read = committed === null ? null : parseMetadata(metadata, committed);
+    if (read?.clusterUuid === clusterUuid && read.epoch <= EPOCH_MAX) highest = Math.max(highest, read.epoch);
+  }
+  return highest;
+}
+
+function decodeBase64(text: string): Uint8Array | null {
+  try {
+    return Uint8Array.fromBase64(text);
+  } catch {
+    return null;
+  }
+}
+
+/** The index after the last bit that is set; 0 if none is set. */
+export function bitsEnd(bits: Uint8Array): number {
+  let bytes = bits.length;
+  while (bytes > 0 && bits[bytes - 1] === 0) bytes--;
+  return bytes === 0 ? 0 : 8 * bytes + 24 - Math.clz32(bits[bytes - 1]!);
+}
+
+export function setBit(bits: Uint8Array, index: number): void {
+  bits[index >> 3]! |= 1 << (index & 7);
+}
+
+export function bitAt(bits: Uint8Array, index: number): boolean {
+  return index >= 0 && index >> 3 < bits.length && (bits[index >> 3]! & (1 << (index & 7))) !== 0;
+}

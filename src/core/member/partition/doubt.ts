@@ -1,0 +1,113 @@
+/** What a node knows about a task that may have run before. */
+import type { CheckResult } from "../../protocol/events.ts";
+import { OpenRun, Verdict } from "../../protocol/messages.ts";
+import type { CoreSettings } from "../../protocol/settings.ts";
+
+/** The longest pause between two checks, in units of `checkBackoffMs`. */
+const CHECK_PAUSES_MAX = 32;
+
+export interface WhyDoubtful {
+  readonly verdictLost?: boolean;
+  readonly openRun?: OpenRun;
+}
+
+class DoubtState {
+  readonly offset: number;
+  readonly since: number;
+  askAt: number;
+  asking = 0; // number of the question that the leader has not answered yet; 0 if there is none
+  waited = false;
+  verdictLost: boolean;
+  openRun: OpenRun;
+  checkAttempts = 0;
+  checksUnanswered = 0;
+  #unansweredSince = 0;
+  checking = false;
+  atWork = false; // the leader was told that the check or the handler runs here
+  // The fields from here on are only shown to people. No decision depends on them.
+  asks = 0;
+  said = 0;
+  saidAt = 0;
+  checks = 0;
+  checkSaid: CheckResult | "" = "";
+
+  constructor(offset: number, now: number, why: WhyDoubtful) {
+    this.offset = offset;
+    this.since = now;
+    this.askAt = now;
+    this.verdictLost = why.verdictLost ?? false;
+    this.openRun = why.openRun ?? OpenRun.none;
+  }
+
+  beginAgain(now: number, why: WhyDoubtful): void {
+    this.leaderLost(now);
+    this.atWork = false;
+    this.verdictLost ||= why.verdictLost ?? false;
+    this.openRun = why.openRun ?? this.openRun;
+  }
+
+  ask(question: number): void {
+    this.asking = question;
+    this.asks++;
+  }
+
+  askAgain(at: number): void {
+    this.askAt = at;
+  }
+
+  answerLost(): void {
+    this.asking = 0;
+  }
+
+  /** If a check still runs, its answer will be ignored. */
+  leaderLost(now: number): void {
+    this.asking = 0;
+    this.askAt = now;
+    this.checking = false;
+  }
+
+  answered(verdict: Verdict, now: number): void {
+    this.asking = 0;
+    this.said = verdict;
+    this.saidAt = now;
+    if (verdict === Verdict.wait) this.waited = true;
+  }
+
+  adopt(): void {
+    this.openRun = OpenRun.none; // the leader has counted that run: do not report it again
+  }
+
+  checkBegins(): void {
+    this.checking = true;
+    this.checks++;
+  }
+
+  checkEnded(answer: CheckResult): void {
+    this.checking = false;
+    this.checkSaid = answer;
+  }
+
+  works(isAtWork: boolean): void {
+    this.atWork = isAtWork;
+  }
+
+  /**
+   * Returns the pause before the next check, in units of `checkBackoffMs`, or 0 if `onUnknown` must decide. A check
+   * that throws does not count as an attempt: it often needs the same service that made the handler fail.
+   */
+  pausesAfter(answer: "unknown" | "none", now: number, settings: CoreSettings): number {
+    if (answer === "unknown") {
+      this.checksUnanswered = 0;
+      return ++this.checkAttempts >= settings.checkAttemptsMax ? 0 : 2 ** (this.checkAttempts - 1);
+    }
+    if (this.checksUnanswered++ === 0) this.#unansweredSince = now;
+    if (now - this.#unansweredSince >= settings.checkRetryMs) return 0;
+    return Math.min(CHECK_PAUSES_MAX, 2 ** (this.checksUnanswered - 1));
+  }
+}
+
+export type Doubt = Readonly<DoubtState>;
+
+export function newDoubt(offset: number, now: number, why: WhyDoubtful): Doubt {
+  return new DoubtState(offset, now, why);
+}

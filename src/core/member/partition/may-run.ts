@@ -1,0 +1,80 @@
+/**
+ * Says which tasks of a partition may start (rule C1). A new owner may read any commit that was possibly applied, so
+ * all of these commits must name a task before the task starts.
+ */
+import { covers, intersect, NO_RANGES, type Ranges } from "../../collections/ranges.ts";
+import type { Next } from "../scheduler/plan.ts";
+
+export class MayRun {
+  /** How many of the tasks that the last commit reserved have not started. */
+  reserved = 0;
+  /** The offset after the last task that the last commit reserved. */
+  nextEnd = 0;
+  #acknowledged: Ranges = NO_RANGES;
+  #sent: Ranges | null = null;
+  /** The offsets that all commits with an unknown outcome name. Null if there is no such commit. */
+  #lost: Ranges | null = null;
+  #heardSince = false;
+  #startable: Ranges = NO_RANGES;
+
+  /** The offset after the last task that may start; 0 if none may. */
+  get end(): number {
+    return this.#startable.at(-1) ?? 0;
+  }
+
+  /** Whether a commit whose outcome is unknown still limits what may start. */
+  get isUncertain(): boolean {
+    return this.#lost !== null;
+  }
+
+  allows(ranges: Ranges): boolean {
+    const both = intersect(ranges, this.#startable);
+    return both.length === ranges.length && both.every((offset, i) => offset === ranges[i]);
+  }
+
+  started(count: number): void {
+    this.reserved = Math.max(0, this.reserved - count);
+  }
+
+  mayStart(offset: number): boolean {
+    return covers(this.#startable, offset);
+  }
+
+  read(named: Ranges): void {
+    this.#acknowledged = named;
+    this.#update();
+  }
+
+  sent(named: Ranges, next: Next): void {
+    this.reserved = next.count;
+    this.nextEnd = next.ranges.at(-1) ?? 0;
+    this.#sent = named;
+    this.#update();
+  }
+
+  /**
+   * A commit whose connection broke may still be applied later, but not after two later commits in a row were
+   * acknowledged.
+   */
+  answered(outcome: "committed" | "refused" | "unknown" | "fatal"): void {
+    const named = this.#sent;
+    this.#sent = null;
+    if (named === null) return;
+    if (outcome === "committed") {
+      this.#acknowledged = named;
+      if (this.#heardSince) this.#lost = null;
+      this.#heardSince = this.#lost !== null;
+    } else if (outcome === "unknown") {
+      this.#lost = this.#lost === null ? named : intersect(this.#lost, named);
+      this.#heardSince = false;
+    }
+    this.#update();
+  }
+
+  #update(): void {
+    let startable = this.#acknowledged;
+    if (this.#sent !== null) startable = intersect(startable, this.#sent);
+    if (this.#lost !== null) startable = intersect(startable, this.#lost);
+    this.#startable = startable;
+  }
+}

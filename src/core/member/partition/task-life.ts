@@ -1,0 +1,182 @@
+import { AssertionError } from "../../assert.ts";
+import type { PayloadConflict } from "../../protocol/effects.ts";
+import type { PartitionId } from "../../protocol/identity.ts";
+import { End, type LetterKind } from "../../journal/ends.ts";
+import type { OpenRun } from "../../protocol/messages.ts";
+
+export const State = {
+  absent: 0, // a gap, not fetched yet, or done and forgotten
+  held: 1, // delivered; this node must ask the leader for it
+  asked: 2,
+  granted: 3,
+  executing: 4,
+  adopted: 5, // may have run before: the check decides, or `onUnknown`
+  doubtful: 6, // may have run before: the leader must decide
+  writing: 7, // the record is on its way to the dead-letter or parked topic
+  // All states from here on are final.
+  executed: 8,
+  dropped: 9,
+  dead: 10, // it had no effect here; its record is in the dead-letter topic
+  parked: 11,
+  unclear: 12, // dropped or dead, and nobody knows whether it ran
+  recorded: 13, // a commit says that it is final
+  delayed: 14, // it had no effect here; its record waits in `<topic>.later`
+  hanging: 15, // its record waits in `<topic>.later`, and its handler has not ended
+} as const;
+export type State = (typeof State)[keyof typeof State];
+
+type Name = keyof typeof State;
+
+const NEXT: { readonly [from in Name]: readonly Name[] } = {
+  absent: [],
+  // If a held task ran here before the partition moved away and back, it takes its former state again.
+  held: [
+    "asked",
+    "doubtful",
+    "executing",
+    "writing",
+    "executed",
+    "dropped",
+    "dead",
+    "parked",
+    "unclear",
+    "recorded",
+    "delayed",
+  ],
+  asked: ["granted", "held", "doubtful", "writing", "dropped"],
+  granted: ["executing", "held", "writing"],
+  // "held": the node lost the right to start the task before the handler was called (R9).
+  executing: ["executed", "granted", "held", "doubtful", "writing"],
+  adopted: ["executing", "doubtful", "dropped", "unclear", "writing"],
+  doubtful: ["granted", "adopted", "doubtful", "dropped", "dead", "unclear", "recorded", "delayed", "writing"],
+  writing: ["dead", "parked", "unclear", "delayed", "hanging"],
+  executed: [],
+  dropped: [],
+  dead: ["recorded"],
+  parked: [],
+  unclear: [],
+  recorded: [],
+  delayed: ["recorded"],
+  hanging: ["unclear"],
+};
+
+const FOLLOWERS = Uint16Array.from(Object.values(NEXT), (names) =>
+  names.reduce((bits, name) => bits | (1 << State[name]), 0),
+);
+
+export function mayFollow(from: number, to: State): boolean {
+  return ((FOLLOWERS[from]! >> to) & 1) === 1;
+}
+
+export function impossible(pid: PartitionId, offset: number, from: number, to: State): AssertionError {
+  const names = Object.keys(State);
+  return new AssertionError(`task ${offset} of partition ${pid} cannot become "${names[to]}" after "${names[from]}"`);
+}
+
+export function isFinal(state: number): boolean {
+  return state >= State.executed;
+}
+
+/** Whether the task had no effect and has a letter. The letter waits until a commit says that the task is final (J6). */
+export function isDeadOrDelayed(state: number): boolean {
+  return state === State.dead || state === State.delayed;
+}
+
+/** Whether this node may give the task back to the leader. */
+export function isUnstarted(state: number): boolean {
+  return state < State.executing || state === State.adopted || state === State.doubtful;
+}
+
+/** Whether the task waits for its start, and not for a decision about a doubt. */
+export function waitsForStart(state: number): boolean {
+  return state < State.executing || state === State.adopted;
+}
+
+const STATE_OF: Readonly<Record<End, State>> = {
+  [End.executed]: State.executed,
+  [End.checked]: State.dropped,
+  [End.duplicate]: State.dropped,
+  [End.dropped]: State.unclear,
+  [End.dead]: State.dead,
+  [End.deadUnclear]: State.unclear,
+  [End.parked]: State.parked,
+  [End.conflict]: State.parked,
+  [End.executedElsewhere]: State.dropped,
+  [End.failedElsewhere]: State.dead,
+  [End.unclearElsewhere]: State.unclear,
+  [End.invalid]: State.dead,
+  [End.failedForGood]: State.dead,
+  [End.poison]: State.parked,
+  [End.postponed]: State.delayed,
+  [End.postponedUnclear]: State.unclear,
+  [End.hanging]: State.hanging,
+  [End.hangEnded]: State.unclear,
+  [End.passedBy]: State.dropped,
+};
+
+export function stateAfter(end: End): State {
+  return STATE_OF[end];
+}
+
+export const HAS_ID = 1;
+/** Flag: a handler or check of the task has started, on this node or on a former owner. */
+export const MAY_HAVE_RUN = 2;
+/** Flag: the task started after a check, or because of `onUnknown`. Only the simulation reads this flag. */
+export const CHECKED = 4;
+/** Flag: the journal has the row of this final task, so its offset may be committed (J2). */
+export const RECORDED = 8;
+/** Flag: nobody knows whether an earlier run had an effect, and `onUnknown` let the task run again. */
+export const RUN_BLINDLY = 16;
+/** Flag: an earlier node may have written a letter of the task. So the task's row gets the letter's task id. */
+export const MAY_HAVE_LETTER = 32;
+/** Flag: an attempt of the task has failed since it was delivered to this node. */
+export const FAILED_HERE = 64;
+
+/** The failures of a task that used no attempt (R23). */
+export interface Excused {
+  readonly count: number;
+  readonly since: number;
+}
+
+export interface Retained {
+  readonly state: number;
+  readonly stamp: number;
+  readonly epoch: number;
+  readonly attempts: number;
+  readonly hashHi: number;
+  readonly hashLo: number;
+  readonly id: string | null;
+  readonly payloadHi: number;
+  readonly payloadLo: number;
+  readonly openRun: OpenRun;
+  readonly aside: Aside | null;
+  readonly startsAt: number; // when its next attempt is due; 0 if it need not wait
+  readonly excuses: Excused | undefined;
+}
+
+export interface Aside {
+  readonly kind: LetterKind;
+  readonly reason:
+    | "attempts"
+    | "invalid"
+    | "failed-for-good"
+    | "unknown"
+    | "poison"
+    | "conflict"
+    | "later"
+    | "later-unclear"
+    | "hangs";
+  readonly at?: number; // only for `<topic>.later`: when the task is due
+  readonly conflict?: PayloadConflict | null;
+}
+
+export interface AsideWrite extends Aside {
+  readonly retryAt: number; // when the next write begins; Infinity while a write is under way
+  readonly hasFailed: boolean; // the last write was not acknowledged
+}
+
+/** `id` is null if the record has no task id of its own. */
+export type TaskName = Pick<Retained, "hashHi" | "hashLo" | "id"> & {
+  readonly pid: PartitionId;
+  readonly offset: number;
+};

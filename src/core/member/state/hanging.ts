@@ -1,0 +1,122 @@
+/**
+ * Handlers that still run, although their time is over and their signal is aborted (R23). Their records move to
+ * `<topic>.later`, so that commits can pass them. The journal says that the handlers run, and then that they ended.
+ */
+import type { PartitionId } from "../../protocol/identity.ts";
+import { End } from "../../journal/ends.ts";
+import { OpenRun } from "../../protocol/messages.ts";
+import { setAside } from "../set-aside.ts";
+import type { MemberState } from "./state.ts";
+import { State, type TaskName } from "../partition/task-life.ts";
+import type { PartitionWindow } from "../partition/window.ts";
+
+/** The row `hanging` is written again this often. A hang that nobody repeats ends after `HANG_KEPT_MS`. */
+const TOLD_EVERY_MS = 300_000;
+
+interface Hanging extends TaskName {
+  /** When the row `hanging` was last written; Infinity if it never was. */
+  toldAt: number;
+  overAt: number;
+  readonly since: number;
+}
+
+class HangingHandlers {
+  readonly #state: MemberState;
+  readonly #tasks = new Map<string, Hanging>();
+  #total = 0;
+  #isWanted = false;
+
+  constructor(state: MemberState) {
+    this.#state = state;
+  }
+
+  /** How many handlers hang now. */
+  get running(): number {
+    return this.#total;
+  }
+
+  begins(pid: PartitionId, offset: number): void {
+    const window = this.#state.windows.get(pid);
+    this.#total++;
+    this.#state.slots.of(pid).attemptIsOver(pid, offset);
+    const isHere = window?.stateOf(offset) === State.executing;
+    const { hashHi, hashLo, id } = this.#state.retained.get(pid, offset) ?? { hashHi: 0, hashLo: 0, id: null };
+    const name = isHere ? window.nameOf(offset) : { pid, offset, hashHi, hashLo, id };
+    this.#tasks.set(`${pid}:${offset}`, { ...name, toldAt: Infinity, overAt: Infinity, since: this.#state.ctx.now });
+    if (isHere) this.#moves(window, offset);
+  }
+
+  /** The partition has moved away and back, so this node has the record of the running task again. */
+  rejoined(window: PartitionWindow, offset: number): void {
+    if (this.#tasks.has(`${window.pid}:${offset}`)) this.#moves(window, offset);
+  }
+
+  #moves(window: PartitionWindow, offset: number): void {
+    const { ctx } = this.#state;
+    window.attemptFailed(offset);
+    setAside(this.#state, window, offset, {
+      kind: "later",
+      reason: "hangs",
+      at: ctx.now + ctx.settings.retryInPlaceMs,
+    });
+  }
+
+  /** The partition has moved, and its new owner waits for this handler. A restart of this process ends the wait. */
+  isAskedFor(pid: PartitionId, offset: number): void {
+    const task = this.#tasks.get(`${pid}:${offset}`);
+    const { ctx } = this.#state;
+    if (task?.overAt !== Infinity || this.#isWanted) return;
+    if (ctx.now < task.since + ctx.settings.retryInPlaceMs) return; // it may still end by itself
+    this.#isWanted = true;
+    ctx.emit({ type: "hang-blocks", pid, offset });
+  }
+
+  told(pid: PartitionId, offset: number): void {
+    const task = this.#tasks.get(`${pid}:${offset}`);
+    if (task !== undefined) task.toldAt = this.#state.ctx.now;
+  }
+
+  ended(pid: PartitionId, offset: number): void {
+    const task = this.#tasks.get(`${pid}:${offset}`);
+    if (task === undefined) return;
+    this.#total--;
+    task.overAt = this.#state.ctx.now + this.#state.ctx.topic(pid).effectSettleMs;
+  }
+
+  /** When `effectSettleMs` has passed after the handler's end, the check can find out what the handler did. */
+  turn(): void {
+    const { ctx, rows } = this.#state;
+    for (const [key, task] of this.#tasks) {
+      const isTold = task.toldAt !== Infinity;
+      if (task.overAt === Infinity && ctx.now >= task.toldAt + TOLD_EVERY_MS) {
+        task.toldAt = ctx.now;
+        rows.endedAs(task, End.hanging);
+      }
+      if (task.overAt > ctx.now || !this.#isSettled(task)) continue;
+      this.#tasks.delete(key);
+      if (isTold) rows.endedAs(task, End.hangEnded);
+    }
+  }
+
+  /** Returns false while the record is being written to `<topic>.later`. */
+  #isSettled({ pid, offset }: Hanging): boolean {
+    const { facts, retained, windows } = this.#state;
+    const window = windows.get(pid);
+    const here = window?.stateOf(offset) ?? State.absent;
+    const kept = retained.get(pid, offset)?.state;
+    if (here === State.writing || kept === State.writing) return false;
+    if (kept === State.executing) retained.change(pid, offset, { state: State.held, openRun: OpenRun.unknown });
+    if (here === State.executing) this.#state.doubt(window!, offset, { openRun: OpenRun.unknown });
+    if (here === State.hanging) {
+      window!.set(offset, State.unclear);
+      facts.ended(pid, offset, State.unclear);
+    }
+    return true;
+  }
+}
+
+export type Hangs = Readonly<HangingHandlers>;
+
+export function newHangs(state: MemberState): Hangs {
+  return new HangingHandlers(state);
+}

@@ -1,0 +1,263 @@
+/** Writes the rows of finished tasks. A task is committed only when the journal has its row (J2). */
+import type { MemberEvent } from "../../protocol/events.ts";
+import type { PartitionId } from "../../protocol/identity.ts";
+import { End } from "../../journal/ends.ts";
+import { addFirst, hasFirst, NO_ROWS, type FirstRun, type JournalRows, type RowsEnd } from "../../journal/rows.ts";
+import { NumberList, offsetAt, packAnyOrder } from "../../protocol/offsets.ts";
+import { PlaceMap } from "../../collections/place-map.ts";
+import type { MemberState } from "./state.ts";
+import { isDeadOrDelayed, type TaskName } from "../partition/task-life.ts";
+import type { PartitionWindow } from "../partition/window.ts";
+
+const WRITE_AGAIN_MS = 500;
+const ROWS_MAX = 2_048;
+/** Rows without a task id can wait this many times `rowDelayMs`, because only the next commit needs them. */
+const PLAIN_LONGER = 3;
+/** If all tasks ended this shortly before their journal record was written, the record's time is exact enough. */
+const SHORTLY_MS = 100;
+
+const NO_BYTES = new Uint8Array(0);
+const NO_WORDS = new Uint32Array(0);
+const NO_FIRSTS = new Float64Array(0);
+const NOT_KNOWN: FirstRun = { partition: 0, offset: 0, atMs: 0, payloadHi: 0, payloadLo: 0 };
+
+/** Tasks that ended and have no row yet, in the order in which they ended. */
+class EndedTasks {
+  readonly offsets = new NumberList();
+  readonly ends = new NumberList();
+  readonly runMs = new NumberList();
+  readonly at = new NumberList();
+
+  push(offset: number, end: End, runMs: number, at: number): void {
+    this.offsets.push(offset);
+    this.ends.push(end);
+    this.runMs.push(runMs);
+    this.at.push(at);
+  }
+
+  clear(): void {
+    for (const list of [this.offsets, this.ends, this.runMs, this.at]) list.clear();
+  }
+}
+
+function areAll(values: Uint8Array | Uint32Array, value: number): boolean {
+  let i = 0;
+  while (i < values.length && values[i] === value) i++;
+  return i === values.length;
+}
+
+interface EndedHere {
+  readonly plain: EndedTasks;
+  /** Tasks whose rows have a task id. */
+  readonly named: EndedTasks;
+}
+
+interface Writing {
+  readonly number: number;
+  readonly rows: readonly JournalRows[];
+  readonly ownership: number;
+  againAt: number;
+}
+
+interface Written {
+  readonly rows: JournalRows;
+  readonly at: RowsEnd;
+  readonly ownership: number;
+}
+
+function takeWritten(window: PartitionWindow, { offsets, ends }: JournalRows, at: RowsEnd): void {
+  window.recorded(offsets, at);
+  for (let i = 0; i < ends.length; i++) {
+    if (ends[i] === End.executed) continue;
+    const offset = offsetAt(offsets, i);
+    if (isDeadOrDelayed(window.stateOf(offset))) window.deadToCommit.push(offset);
+  }
+}
+
+export class Rows {
+  readonly #state: MemberState;
+  readonly #ended = new Map<PartitionId, EndedHere>();
+  readonly #firsts = new PlaceMap<FirstRun>();
+  readonly #others: JournalRows[] = [];
+  /** The journal has these rows, but their tasks cannot be committed yet: see `#countWritten`. */
+  readonly #written: Written[] = [];
+  #count = 0;
+  #writing: Writing | null = null;
+  #next = 1;
+  #hasNamed = false;
+  #writtenAt = -Infinity;
+
+  constructor(state: MemberState) {
+    this.#state = state;
+  }
+
+  /** Above 0 while finished tasks cannot be committed because of their rows. */
+  get waiting(): number {
+    return this.#count + this.#written.length + (this.#writing === null ? 0 : 1);
+  }
+
+  /** `isNamed`: the row has a task id. Takes numbers, not an object, because it runs for each task. */
+  ended(pid: PartitionId, offset: number, end: End, runMs: number, isNamed: boolean): void {
+    let here = this.#ended.get(pid);
+    if (here === undefined) this.#ended.set(pid, (here = { plain: new EndedTasks(), named: new EndedTasks() }));
+    (isNamed ? here.named : here.plain).push(offset, end, runMs, this.#state.ctx.now);
+    if (isNamed) this.#hasNamed = true;
+    this.#count++;
+  }
+
+  /** Like `ended`, for a task that this node may have forgotten. */
+  endedAs({ pid, offset, hashHi, hashLo, id }: TaskName, end: End): void {
+    this.#others.push({
+      pid,
+      offsets: packAnyOrder(Float64Array.of(offset)),
+      ends: Uint8Array.of(end),
+      attempts: NO_BYTES,
+      runMs: NO_WORDS,
+      agoMs: NO_WORDS,
+      hashes: Uint32Array.of(hashHi, hashLo),
+      payloads: new Uint32Array(2),
+      ids: [id],
+      firsts: NO_FIRSTS,
+    });
+    this.#count++;
+    this.#hasNamed = true;
+  }
+
+  /** The row of a duplicate or a conflict names the record that came first. */
+  cameFirst(pid: PartitionId, offset: number, first: FirstRun): void {
+    this.#firsts.set(pid, offset, first);
+  }
+
+  turn(): void {
+    const { ctx } = this.#state;
+    if (this.#written.length > 0) this.#countWritten();
+    if (this.#writing !== null) {
+      if (this.#writing.againAt <= ctx.now) this.#write(this.#writing.rows, this.#writing.ownership);
+      return;
+    }
+    if (this.#count > 0 && this.#isDue()) this.#write(this.#take(), this.#state.group.ownership);
+  }
+
+  #isDue(): boolean {
+    const { ctx, group, draining } = this.#state;
+    if (group.barrier || draining) return true;
+    const { rowDelayMs, uncommittedSpanMax } = ctx.settings;
+    if (this.#count >= uncommittedSpanMax / 2) return true; // a partition pauses at this span if it cannot commit
+    return ctx.now >= this.#writtenAt + (this.#hasNamed ? rowDelayMs : PLAIN_LONGER * rowDelayMs);
+  }
+
+  #write(rows: readonly JournalRows[], ownership: number): void {
+    const { ctx } = this.#state;
+    this.#writtenAt = ctx.now;
+    this.#writing = { number: this.#next++, rows, ownership, againAt: Infinity };
+    ctx.emit({ type: "write-rows", number: this.#writing.number, rows });
+  }
+
+  written({ number, rows: at }: Extract<MemberEvent, { type: "rows-written" }>): void {
+    const writing = this.#writing;
+    if (writing?.number !== number) return;
+    if (at === null) {
+      writing.againAt = this.#state.ctx.now + WRITE_AGAIN_MS;
+      return;
+    }
+    this.#writing = null;
+    for (const rows of writing.rows) this.#written.push({ rows, at, ownership: writing.ownership });
+    this.#countWritten();
+  }
+
+  /**
+   * Each commit names the newest journal record with rows of its partition. A new commit replaces the last one. If the
+   * journal had lost the old record, nobody would notice it any more (J10). So this node must first find the old record
+   * in the journal.
+   */
+  #countWritten(): void {
+    const { ids } = this.#state;
+    for (const written of this.#written.splice(0)) {
+      const { rows, at, ownership } = written;
+      const window = this.#state.windows.get(rows.pid);
+      if (window?.ownership !== ownership) continue;
+      const isNamed = rows.ids.length > 0;
+      if (isNamed && !ids.hasRead(window.journalEnd)) this.#written.push(written);
+      else takeWritten(window, rows, isNamed ? at : NO_ROWS);
+    }
+  }
+
+  #take(): JournalRows[] {
+    const taken: JournalRows[] = this.#others.splice(0);
+    for (const [pid, { plain, named }] of this.#ended) {
+      for (const tasks of [plain, named]) {
+        const { length } = tasks.offsets;
+        for (let begin = 0; begin < length; begin += ROWS_MAX)
+          taken.push(this.#rowsOf(pid, tasks, [begin, Math.min(length, begin + ROWS_MAX)], tasks === named));
+        tasks.clear();
+      }
+    }
+    this.#count = 0;
+    this.#hasNamed = false;
+    return taken;
+  }
+
+  #rowsOf(pid: PartitionId, tasks: EndedTasks, part: readonly [number, number], isNamed: boolean): JournalRows {
+    const [begin, end] = part;
+    const { now } = this.#state.ctx;
+    const window = this.#state.windows.get(pid);
+    const offsets = tasks.offsets.values.subarray(begin, end);
+    const ends = new Uint8Array(tasks.ends.values.subarray(begin, end));
+    const runMs = new Uint32Array(tasks.runMs.values.subarray(begin, end));
+    const attempts = new Uint8Array(offsets.length);
+    for (let i = 0; i < offsets.length; i++) attempts[i] = this.#attemptsOf(window, pid, offsets[i]!, ends[i]!);
+    const isLate = now - tasks.at.values[begin]! > SHORTLY_MS;
+    return {
+      pid,
+      offsets: packAnyOrder(offsets),
+      ends: areAll(ends, End.executed) ? NO_BYTES : ends,
+      attempts: areAll(attempts, 1) ? NO_BYTES : attempts,
+      runMs: areAll(runMs, 0) ? NO_WORDS : runMs,
+      agoMs: isLate ? Uint32Array.from(tasks.at.values.subarray(begin, end), (at) => now - at) : NO_WORDS,
+      ...(isNamed ? this.#names(window, pid, offsets) : { hashes: NO_WORDS, payloads: NO_WORDS, ids: [] }),
+      firsts: this.#firsts.size === 0 ? NO_FIRSTS : this.#takeFirsts(pid, offsets, ends),
+    };
+  }
+
+  #attemptsOf(window: PartitionWindow | undefined, pid: PartitionId, offset: number, end: number): number {
+    const isHere = window !== undefined && window.stateOf(offset) !== 0;
+    const failed = isHere ? window.attemptsOf(offset) : (this.#state.retained.get(pid, offset)?.attempts ?? 0);
+    return Math.min(255, failed + (end === End.executed ? 1 : 0));
+  }
+
+  #names(
+    window: PartitionWindow | undefined,
+    pid: PartitionId,
+    offsets: Float64Array,
+  ): Pick<JournalRows, "hashes" | "payloads" | "ids"> {
+    const hashes = new Uint32Array(2 * offsets.length);
+    const payloads = new Uint32Array(2 * offsets.length);
+    const ids: (string | null)[] = [];
+    for (let i = 0; i < offsets.length; i++) {
+      const offset = offsets[i]!;
+      if (window !== undefined && window.stateOf(offset) !== 0) {
+        const slot = window.slot(offset);
+        hashes[2 * i] = window.hashes[2 * slot]!;
+        hashes[2 * i + 1] = window.hashes[2 * slot + 1]!;
+        [payloads[2 * i], payloads[2 * i + 1]] = window.payloadOf(offset);
+        ids.push(window.idOf(offset));
+        continue;
+      }
+      const task = this.#state.retained.get(pid, offset);
+      if (task !== undefined) hashes.set([task.hashHi, task.hashLo], 2 * i);
+      if (task !== undefined) payloads.set([task.payloadHi, task.payloadLo], 2 * i);
+      ids.push(task === undefined ? "" : task.id);
+    }
+    return { hashes, payloads, ids };
+  }
+
+  #takeFirsts(pid: PartitionId, offsets: Float64Array, ends: Uint8Array): Float64Array {
+    const words: number[] = [];
+    offsets.forEach((offset, i) => {
+      if (!hasFirst(ends[i]!)) return;
+      addFirst(words, this.#firsts.get(pid, offset) ?? NOT_KNOWN);
+      this.#firsts.delete(pid, offset);
+    });
+    return Float64Array.from(words);
+  }
+}

@@ -1,0 +1,164 @@
+/** The core does no I/O. It returns effects, which the caller carries out in order. Results come back as events. */
+import type { Excuses } from "./events.ts";
+import type { Incarnation, PartitionId } from "./identity.ts";
+import type { LetterKind } from "../journal/ends.ts";
+import type { FirstRun, JournalRows, RowsEnd } from "../journal/rows.ts";
+import type { PeerMessage } from "./messages.ts";
+import type { DropReason } from "../counters.ts";
+
+export type Role =
+  | "observer"
+  | "candidate"
+  | "activating" // the node won the election and collects the state, but decides nothing yet
+  | "leader"
+  | "learner" // the node receives the leader's state
+  | "member" // the node is in the in-sync set and may ask for tasks
+  | "suspended" // the node has no lease, so it starts and fetches nothing
+  | "isolated" // the node has left the consumer group, because no leader answered
+  | "draining"
+  | "stopped";
+
+export const CUT_OFF = "cut off from the leader for longer than lease and grace";
+
+export interface CommitEntry {
+  readonly pid: PartitionId;
+  readonly position: number;
+  readonly metadata: string;
+}
+
+export type AlarmCode =
+  | "foreign-commit"
+  | "position-below-from"
+  | "out-of-range"
+  | "truncated"
+  | "unreadable"
+  | "offsets-lost"
+  | "journal"
+  | "commit-fatal"
+  | "takeover-refused";
+
+/** How far a partition was read. If the log's end was cut off below `readTo`, the node stops the partition. */
+export interface KnownLog {
+  readonly readTo: number;
+  readonly logEpoch: number; // highest Kafka leader epoch of the records below `readTo`; -1 if unknown
+}
+
+/** Two records have the same task id but different payloads. `pid` and `offset` name the record that was executed. */
+export interface PayloadConflict {
+  readonly pid: PartitionId;
+  readonly offset: number;
+  readonly payloadHi: number;
+  readonly payloadLo: number;
+  /** The payload hash of the other record. */
+  readonly ownHi: number;
+  readonly ownLo: number;
+}
+
+export type CoreEffect =
+  | { readonly type: "dial"; readonly peer: Incarnation }
+  | { readonly type: "send"; readonly connection: number; readonly to: Incarnation; readonly message: PeerMessage }
+  | { readonly type: "disconnect"; readonly connection: number; readonly reason: string }
+  | { readonly type: "compete"; readonly highestKnownEpoch: number }
+  | { readonly type: "resign"; readonly epoch: number }
+  | {
+      readonly type: "write-in-sync";
+      readonly epoch: number;
+      readonly incarnations: readonly Incarnation[];
+      readonly evicted: readonly Incarnation[];
+      readonly version: number;
+    }
+  | { readonly type: "read-in-sync"; readonly epoch: number }
+  | {
+      readonly type: "write-watermarks";
+      readonly epoch: number;
+      readonly partitions: readonly {
+        readonly pid: PartitionId;
+        readonly from: number;
+        readonly watermark: number;
+        readonly logEpoch: number;
+      }[];
+    }
+  | { readonly type: "join-group" }
+  | { readonly type: "leave-group" }
+  | { readonly type: "revoke-done" }
+  | {
+      readonly type: "positions";
+      readonly partitions: readonly {
+        readonly pid: PartitionId;
+        readonly ownership: number;
+        readonly position: number;
+        readonly paused: boolean;
+        readonly known: KnownLog;
+      }[];
+    }
+  | { readonly type: "pause"; readonly pid: PartitionId }
+  | { readonly type: "resume"; readonly pid: PartitionId }
+  | { readonly type: "seek"; readonly pid: PartitionId; readonly position: number; readonly known?: KnownLog }
+  | {
+      readonly type: "commit";
+      readonly number: number;
+      readonly generation: number;
+      readonly commits: readonly CommitEntry[];
+    }
+  | { readonly type: "release-records"; readonly pid: PartitionId; readonly below: number }
+  | { readonly type: "write-rows"; readonly number: number; readonly rows: readonly JournalRows[] }
+  | { readonly type: "find-journal-end"; readonly epoch: number }
+  /** The journal lost this record, and no node has it. null: the journal has it again. */
+  | { readonly type: "journal-lacks"; readonly rows: RowsEnd | null }
+  | { readonly type: "read-rows"; readonly offset: number } // one record of the journal
+  /** Asks for the rows in the records [from, to) whose hashes have one of these lower halves. */
+  | {
+      readonly type: "search-rows";
+      readonly number: number;
+      readonly lows: Uint32Array;
+      readonly from: number;
+      readonly to: number;
+    }
+  | {
+      readonly type: "execute";
+      readonly pid: PartitionId;
+      readonly ownership: number;
+      readonly epoch: number;
+      readonly validUntil: number; // no handler may start at this time or later
+      readonly offsets: Float64Array;
+      readonly stamps: Float64Array; // epoch and stamp together are the fencing token
+      readonly attempts: Uint8Array; // the attempt number of each task, from 1
+      /** Start only after all messages are sent: the leader must hear of a run that may end this node. */
+      readonly afterSends: boolean;
+    }
+  | {
+      readonly type: "check";
+      readonly pid: PartitionId;
+      readonly offset: number;
+      readonly epoch: number;
+      readonly stamp: number;
+    }
+  | {
+      readonly type: "set-aside";
+      readonly kind: LetterKind;
+      readonly pid: PartitionId;
+      readonly offset: number;
+      readonly reason: string;
+      readonly attempts: number;
+      readonly conflict: PayloadConflict | null;
+      readonly waitMs?: number; // how long a record waits in `<topic>.later`
+      readonly excuses?: Excuses; // the record in `<topic>.later` keeps them
+    }
+  | { readonly type: "abort-all"; readonly reason: string }
+  | {
+      readonly type: "dropped";
+      readonly pid: PartitionId;
+      readonly reason: DropReason;
+      readonly offsets: number[];
+      readonly firsts: (FirstRun | null)[]; // the executed record for a duplicate; else null
+    }
+  | { readonly type: "role"; readonly role: Role; readonly epoch: number }
+  | { readonly type: "alarm"; readonly code: AlarmCode; readonly message: string; readonly pid: PartitionId }
+  /** Another node has waited a while for a handler that hangs here. */
+  | { readonly type: "hang-blocks"; readonly pid: PartitionId; readonly offset: number }
+  /** All tasks of the topic fail, or (`isOver`) one has succeeded again. `offset`: the task that failed last, or -1. */
+  | { readonly type: "topic-fails"; readonly pid: PartitionId; readonly offset: number; readonly isOver: boolean }
+  /** Tasks of this partition wait, their topic starts nothing, and no reason explains that; or that is over. */
+  | { readonly type: "stalled"; readonly pid: PartitionId; readonly isOver: boolean }
+  | { readonly type: "log"; readonly level: "info" | "warn"; readonly message: string }
+  | { readonly type: "stopped"; readonly clean: boolean; readonly reason: string };

@@ -1,0 +1,222 @@
+/** The inputs of the core. All times are milliseconds of the monotonic clock. */
+import type { Incarnation, PartitionId } from "./identity.ts";
+import type { JournalEntry, ListedIds, RowsEnd, SearchedRows } from "../journal/rows.ts";
+import type { PeerMessage } from "./messages.ts";
+import type { TopicSettings } from "./settings.ts";
+
+export const Outcome = {
+  success: 1,
+  failure: 2, // the attempt had no effect
+  unknown: 3,
+  notStarted: 4, // the node lost the right to start before the handler was called
+  failedForGood: 5,
+  threw: 6, // the attempt may have had an effect, so the check is asked before the next attempt
+  invalid: 7, // the record has no usable task id or payload, so the handler was not started
+  notYet: 8, // the record cannot be decoded now, but perhaps later
+} as const;
+export type Outcome = (typeof Outcome)[keyof typeof Outcome];
+
+export type CheckAnswer = "executed" | "not-executed" | "unknown";
+/** "none": the check threw, was too slow, or returned no valid answer. "invalid": the record has no usable payload. */
+export type CheckResult = CheckAnswer | "none" | "invalid";
+
+/** Where a record is in its topic. */
+export type Place = readonly [partition: number, offset: number];
+
+/** What a letter says about its task, if the journal may not know it: the letter is old, or of an earlier epoch (J6). */
+export interface EarlierLetter {
+  readonly origin: Place | null; // the letter's record, which runs again in this epoch; null if unknown
+  readonly isUnclear: boolean; // nobody knew whether the task had run
+}
+
+/** What a record in a due partition of `<topic>.later` says about the other records of its task (J13). */
+export interface DueCopy {
+  readonly origin: Place; // the record in the user's topic
+  readonly checkedTo: number | null; // no row before this offset of the journal speaks against its run
+}
+
+/** The failures of a task that used no attempt, because its service was down (R23). */
+export interface Excuses {
+  readonly count: number;
+  readonly agoMs: number; // since the first of them
+}
+
+/** What a record says about the start of its task. */
+export interface Wait {
+  readonly attempts: number;
+  readonly ms: number; // how long the task must still wait
+  readonly leadMs?: number; // by the latest clock of the cell, the wait is this much shorter
+  readonly excuses?: Excuses;
+}
+
+/** The error of an attempt says that the handler's service is unreachable or overloaded (R23). */
+export interface ServiceTrouble {
+  /** The service refused the request and asks for this pause; 0 if it named none. Null for all other trouble. */
+  readonly retryAfterMs: number | null;
+}
+
+export interface DeliveredBatch {
+  readonly pid: PartitionId;
+  readonly ownership: number; // changes with every assignment of the partition to this node
+  readonly fetchedFrom: number;
+  readonly nextPosition: number;
+  readonly offsets: Float64Array;
+  readonly hashes: Uint32Array;
+  readonly ids: readonly (string | null)[] | null; // null if no record has a task id of its own
+  readonly payloads: Uint32Array | null; // payload hashes, 2 words per record; null if `ids` is null
+  /** J8: letters with a person's decision to run the task. Key: the letter's offset. Value: the parked record. */
+  readonly decisions?: ReadonlyMap<number, Place>;
+  /** By the letter's offset. */
+  readonly earlierLetters?: ReadonlyMap<number, EarlierLetter>;
+  /** By the copy's offset. */
+  readonly copies?: ReadonlyMap<number, DueCopy>;
+  /** J6: the offsets of letters that name another consumer group. */
+  readonly passedBy?: ReadonlyMap<number, true>;
+  /** Records that must run later, or have waited in `<topic>.later`, by their offset. */
+  readonly waits?: ReadonlyMap<number, Wait>;
+  readonly logEpoch: number;
+  readonly logEnd: number;
+}
+
+export interface AssignedEvent {
+  readonly pid: PartitionId;
+  readonly committed: number | null;
+  readonly metadata: string;
+  readonly logStart: number;
+  readonly logEnd: number;
+  /** The partition was added to the topic later. It is read from its first record, even if `startAt` is "latest". */
+  readonly added?: boolean;
+  /** The offset that `startAt` "latest" stands for. If the cell has not recorded one, it is `logEnd`. */
+  readonly startOffset?: number;
+  /** Task ids of records without an id of their own begin with this. The partition and the offset follow: `3:17`. */
+  readonly idPrefix?: string;
+  /** An error text, set if another topic has this name now. The partition then stops. */
+  readonly replaced?: string;
+}
+
+export interface InSyncState {
+  readonly incarnations: readonly Incarnation[];
+  /** Nodes that left the set and may still run tasks. Absent in old records. */
+  readonly evicted?: readonly Incarnation[];
+  readonly version: number;
+}
+
+export interface WatermarksState {
+  /** Only release 5c06555 writes true, after all nodes have drained. */
+  readonly clean: boolean;
+  readonly partitions: readonly {
+    readonly pid: PartitionId;
+    readonly from: number;
+    readonly watermark: number;
+    readonly logEpoch?: number;
+  }[];
+}
+
+type NodeEvent =
+  | { readonly type: "tick" }
+  /** Other nodes have added or changed topics. No node reads these topics before every node has had this event (R19). */
+  | { readonly type: "topics"; readonly topics: ReadonlyMap<number, TopicSettings> }
+  | { readonly type: "connected"; readonly connection: number; readonly peer: Incarnation; readonly outgoing: boolean }
+  | { readonly type: "disconnected"; readonly connection: number }
+  | { readonly type: "dial-failed"; readonly peer: Incarnation }
+  | { readonly type: "message"; readonly connection: number; readonly to: Incarnation; readonly message: PeerMessage }
+  | { readonly type: "session"; readonly state: "connected" | "suspended" | "lost" }
+  | { readonly type: "leader"; readonly leader: { readonly incarnation: Incarnation; readonly epoch: number } | null }
+  | {
+      readonly type: "election";
+      readonly outcome: "won";
+      readonly epoch: number;
+      readonly inSync: InSyncState;
+      readonly watermarks: WatermarksState;
+    }
+  | { readonly type: "election"; readonly outcome: "lost" | "unknown" };
+
+export type LeaderEvent =
+  | { readonly type: "coordinator-deadline"; readonly at: number }
+  | { readonly type: "members"; readonly members: readonly Incarnation[] }
+  | {
+      readonly type: "in-sync-written";
+      readonly epoch: number;
+      readonly outcome: "written" | "conflict" | "fenced" | "unknown";
+      readonly version: number;
+    }
+  | { readonly type: "in-sync-read"; readonly epoch: number; readonly inSync: InSyncState | null }
+  | { readonly type: "watermarks-written"; readonly epoch: number; readonly outcome: "written" | "fenced" | "unknown" }
+  | { readonly type: "death-proven"; readonly incarnation: Incarnation };
+
+/** The core answers "revoked" with the effect "revoke-done", and "assigned" with the effect "positions". */
+export type MemberEvent =
+  /** `rows`: where the journal has the rows. null: the write failed, or nobody knows whether it succeeded. */
+  | { readonly type: "rows-written"; readonly number: number; readonly rows: RowsEnd | null }
+  | { readonly type: "revoked" }
+  | { readonly type: "assigned"; readonly generation: number; readonly partitions: readonly AssignedEvent[] }
+  | { readonly type: "delivered"; readonly batch: DeliveredBatch }
+  | {
+      readonly type: "commit-result";
+      readonly number: number;
+      readonly outcome: "committed" | "refused" | "unknown" | "fatal";
+      readonly reason: string;
+      readonly except?: readonly PartitionId[]; // partitions for which "committed" is not certain
+    }
+  | {
+      readonly type: "partition-problem";
+      readonly pid: PartitionId;
+      readonly problem: string;
+      readonly detail?: string;
+    }
+  | { readonly type: "group-left" }
+  /** The handler still runs, although its time is over and its signal is aborted. Its result may still come. */
+  | { readonly type: "handler-hangs"; readonly pid: PartitionId; readonly offset: number }
+  /** 1: a check goes on after its time limit. -1: such a check has ended. */
+  | { readonly type: "overdue-checks"; readonly pid: PartitionId; readonly change: 1 | -1 }
+  | {
+      readonly type: "results";
+      readonly pid: PartitionId;
+      readonly offsets: Float64Array;
+      readonly outcomes: Uint8Array;
+      readonly runMs: Uint32Array; // how long each handler ran, in whole milliseconds
+      readonly handlerMs: number; // the sum of these times before rounding
+      readonly troubles?: ReadonlyMap<number, ServiceTrouble>; // by offset
+    }
+  | {
+      readonly type: "check-result";
+      readonly pid: PartitionId;
+      readonly offset: number;
+      readonly epoch: number;
+      readonly stamp: number;
+      readonly answer: CheckResult;
+    }
+  | {
+      readonly type: "set-aside-result";
+      readonly pid: PartitionId;
+      readonly offset: number;
+      readonly acknowledged: boolean;
+    }
+  | { readonly type: "watchdog"; readonly healthyUntil: number }
+  /** The event loop let the core handle no event for this long. */
+  | { readonly type: "loop-stalled"; readonly ms: number }
+  | { readonly type: "clock-jump" }
+  | { readonly type: "drain" };
+
+export type JournalEvent =
+  /**
+   * The node has read the journal up to `next`. These events come in order and without gaps.
+   * `again`: the journal lost records that were read, so the node reads it from its beginning again.
+   * `skipped`: records before `next` were deleted before this node read them.
+   * `listed`: the task ids of the records. `entries` is then empty.
+   */
+  | {
+      readonly type: "journal-read";
+      readonly entries: readonly JournalEntry[];
+      readonly next: number;
+      readonly again?: boolean;
+      readonly skipped?: boolean;
+      readonly listed?: ListedIds;
+    }
+  | { readonly type: "journal-end"; readonly epoch: number; readonly end: number }
+  /** The answer to "search-rows". `found` is null if the journal could not be read. */
+  | { readonly type: "rows-searched"; readonly number: number; readonly found: SearchedRows | null }
+  /** The answer to "read-rows". If `entries` lacks the record at `offset`, the journal has lost that record. */
+  | { readonly type: "rows-found"; readonly offset: number; readonly entries: readonly JournalEntry[] };
+
+export type CoreEvent = NodeEvent | LeaderEvent | MemberEvent | JournalEvent;

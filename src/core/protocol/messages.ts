@@ -1,0 +1,400 @@
+/** Every message carries the epoch of its sender (R1). The receiver's incarnation is in the frame header (R2). */
+import type { Incarnation, PartitionId } from "./identity.ts";
+import type { RowsEnd } from "../journal/rows.ts";
+
+export const Phase = {
+  granted: 0,
+  executing: 1,
+  // All phases from here on are final.
+  executed: 2,
+  dropped: 3, // the task was done before
+  dead: 4, // the task never had an effect: it is dead, or delayed
+  parked: 5,
+  unclear: 6, // dropped or dead, and nobody knows whether the task ran
+  recorded: 7, // a commit says that the task is final, and the journal says how it ended
+} as const;
+export type Phase = (typeof Phase)[keyof typeof Phase];
+
+/** These flags share one byte with the phase. DIRTY_FLAG means that the task may have run. */
+export const PHASE_MASK = 0x07;
+export const DIRTY_FLAG = 0x08;
+export const DELAYED_FLAG = DIRTY_FLAG; // with `Phase.dead`, which is never dirty: it waits in `<topic>.later`
+export const FRESH_FLAG = 0x10; // the leader's Bloom filter does not know the task, so every member asks its own filter
+export const FREE_FLAG = 0x20; // no node holds the task
+export const NAMED_FLAG = 0x40; // the task has an id of its own, which other records may have too
+export const PHASE_FLAGS = DIRTY_FLAG | FRESH_FLAG | FREE_FLAG | NAMED_FLAG;
+
+export const Verdict = {
+  granted: 1,
+  doubtful: 2,
+  adopted: 3, // the task may have run, so the node must check before it starts the task
+  committed: 5,
+  executed: 6, // this record is finished, and its task was done
+  wait: 7, // not decided yet: the node asks again later
+  poison: 8, // too many runs ended without a known outcome
+  refused: 9,
+  conflict: 10, // another record with this task id, but with another payload, was executed
+  duplicate: 11, // another record with this task id was executed
+  full: 12,
+  failed: 13, // this record is finished, and its task never had an effect
+  unclear: 14, // this record is finished, and nobody knows whether its task ran
+} as const;
+export type Verdict = (typeof Verdict)[keyof typeof Verdict];
+
+/** Whether the verdict gives the task to the asking node. Only such verdicts carry a stamp. */
+export function gives(verdict: number): boolean {
+  return verdict === Verdict.granted || verdict === Verdict.adopted;
+}
+
+/** The offset at index i is `base + deltas[i]`, or `base + i` if `deltas` is empty. */
+export interface Offsets {
+  readonly base: number;
+  readonly count: number;
+  readonly deltas: Uint32Array;
+}
+
+export interface ClaimBatch {
+  readonly number: number;
+  readonly pid: PartitionId;
+  readonly ownership: number;
+  readonly generation: number;
+  readonly offsets: Offsets;
+  readonly logEpoch: number; // highest Kafka leader epoch up to the last of these records; -1 if unknown
+  readonly hashes: Uint32Array; // 2 words per task
+  readonly idIsKey: Uint8Array; // 1 for a task without an id of its own; empty if all are 1
+}
+
+/** How the last run on the asking node ended, if that run may have had an effect. */
+export const OpenRun = {
+  none: 0,
+  unknown: 1,
+  threw: 2,
+} as const;
+export type OpenRun = (typeof OpenRun)[keyof typeof OpenRun];
+
+/** Whether a record is a letter from an earlier dedup epoch, and what that letter says about its task (J6). */
+export const Earlier = {
+  none: 0, // the record is no such letter
+  failed: 1,
+  unclear: 2, // nobody knew whether the task had run
+} as const;
+export type Earlier = (typeof Earlier)[keyof typeof Earlier];
+
+/** The node asks what to do with tasks that may have run before. */
+export interface DoubtPage {
+  readonly number: number;
+  readonly pid: PartitionId;
+  readonly ownership: number;
+  readonly generation: number;
+  readonly offsets: Offsets;
+  readonly logEpoch: number;
+  readonly hashes: Uint32Array;
+  readonly idIsKey: Uint8Array;
+  readonly ids: readonly string[]; // "" for a task without an id of its own
+  readonly payloads: Uint32Array; // payload hashes, 2 words per task; empty if unknown
+  readonly openRuns: Uint8Array;
+  /**
+   * 2 numbers per task: the partition and the offset of its first record. That is an earlier record for two kinds of
+   * letters: those whose task has no id of its own, and those from an earlier dedup epoch. For all others it is the
+   * record itself. Empty if there is no such letter.
+   */
+  readonly originals: Float64Array;
+  readonly earlier: Uint8Array; // an `Earlier` per task; empty if there is none
+  /** J8: like `originals`, but for letters with a person's decision to run the task. They name the parked record. */
+  readonly decided: Float64Array;
+  readonly checkedTo?: Float64Array; // J13: `DueCopy.checkedTo` per task; an offset beyond the journal if it has none
+}
+
+export interface FactBatch {
+  readonly pid: PartitionId;
+  readonly phase: Phase;
+  readonly delayed?: true; // only with `Phase.dead`
+  readonly offsets: Offsets;
+  readonly hashes: Uint32Array; // 2 words per task; empty if the leader knows the hashes
+}
+
+/** A commit that the task log has acknowledged. Only such commits raise the watermark (R7). */
+export interface CommitNote {
+  readonly pid: PartitionId;
+  readonly ownership: number;
+  readonly generation: number;
+  readonly position: number;
+  readonly logEpoch: number;
+  readonly journal: RowsEnd;
+}
+
+export const OTHER_CELLS = -2;
+
+/** A new owner sends this after it has read the last commit of the partition. */
+export interface PartitionReport {
+  readonly pid: PartitionId;
+  readonly ownership: number;
+  readonly generation: number;
+  readonly position: number;
+  readonly ours: boolean;
+  readonly hadCommit: boolean;
+  readonly from: number; // where the cell began to read; negative if the last commit is not from this cell
+  readonly mayRun: Float64Array; // [begin, end, begin, end, …] of tasks that may have run
+  readonly finals: Uint8Array; // bitmap of finished offsets, beginning at `position`
+  readonly logStart: number;
+  readonly logEnd: number;
+  readonly logEpoch: number;
+  readonly journal: RowsEnd;
+}
+
+export interface ProgressRow {
+  readonly pid: PartitionId;
+  readonly generation: number;
+  readonly delivered: number;
+  readonly claimed: number;
+  readonly executed: number;
+  readonly committed: number;
+}
+
+/** The Bloom filter of a member knows this task, but the leader's filter did not. */
+export interface SeenException {
+  readonly seq: number;
+  readonly batch: number;
+  readonly index: number;
+}
+
+/** Every report is also a heartbeat. Several reports can be under way at once. */
+export interface ReportMessage {
+  readonly kind: "report";
+  readonly epoch: number;
+  readonly number: number;
+  readonly appliedEpoch: number;
+  readonly appliedSeq: number;
+  readonly generation: number;
+  readonly taken: number; // how many deltas and state chunks the node has processed on this connection
+  readonly seen: readonly SeenException[];
+  readonly claims: readonly ClaimBatch[];
+  readonly doubts: readonly DoubtPage[];
+  readonly finished: readonly FactBatch[];
+  readonly commits: readonly CommitNote[];
+  readonly partitions: readonly PartitionReport[];
+  readonly progress: readonly ProgressRow[];
+  readonly rewritten: readonly PartitionId[];
+  readonly factsComplete: boolean; // the leader knows every task that the node runs or has executed
+  readonly draining: boolean;
+  readonly runsNothing: boolean; // no handler runs, and none will start
+}
+
+/** Renews the lease of the node (R17). */
+export interface AckMessage {
+  readonly kind: "ack";
+  readonly epoch: number;
+  readonly number: number;
+  readonly leaseMs: number;
+}
+
+export interface VerdictBatch {
+  readonly number: number;
+  readonly pid: PartitionId;
+  readonly ownership: number;
+  readonly results: Uint8Array; // a `Verdict` per task, in the order of the question
+  readonly stamps: Float64Array; // one per verdict that gives a task
+  readonly attempts: Uint8Array; // earlier attempts, one value per stamp; empty if all are 0
+  /** For each duplicate and each conflict, in order: the executed record (`FirstRun`). */
+  readonly firsts: Float64Array;
+}
+
+export interface VerdictsMessage {
+  readonly kind: "verdicts";
+  readonly epoch: number;
+  readonly batches: readonly VerdictBatch[];
+}
+
+/** Entry i has the stamp `firstStamp + i`. `unknownRuns` and `attempts` are empty if all their values are 0. */
+export interface EntryBatch {
+  readonly pid: PartitionId;
+  readonly offsets: Offsets;
+  readonly holder: Incarnation;
+  readonly firstStamp: number;
+  readonly phases: Uint8Array;
+  readonly unknownRuns: Uint8Array;
+  readonly attempts: Uint8Array;
+  readonly hashes: Uint32Array; // 2 words per entry; empty if the entries keep their hashes
+}
+
+export interface WatermarkRow {
+  readonly pid: PartitionId;
+  readonly from: number;
+  readonly watermark: number;
+  readonly readTo: number; // the cell has read the records below this offset, so the log must still have them
+  readonly logEpoch: number;
+  /** Below this offset, a task may have run although the table has no entry for it. */
+  readonly lostEnd: number;
+}
+
+/** Every node applies the deltas in the order of `seq`, each exactly once. */
+export interface Delta {
+  readonly epoch: number;
+  readonly seq: number;
+  readonly entries: readonly EntryBatch[];
+  readonly watermarks: readonly WatermarkRow[];
+}
+
+export interface DeltaMessage {
+  readonly kind: "delta";
+  readonly epoch: number;
+  readonly delta: Delta;
+}
+
+/** The whole in-sync set knows these watermarks. So nodes may forget finished tasks below them (R13). */
+export interface WatermarksMessage {
+  readonly kind: "watermarks";
+  readonly epoch: number;
+  readonly rows: readonly WatermarkRow[];
+}
+
+/** The answer to a `PartitionReport`. The owner asks for no task of the partition before it has this answer. */
+export interface PartitionInfo {
+  readonly pid: PartitionId;
+  readonly ownership: number;
+  readonly from: number;
+  readonly watermark: number;
+  readonly stop: string;
+}
+
+export interface PartitionsMessage {
+  readonly kind: "partitions";
+  readonly epoch: number;
+  readonly partitions: readonly PartitionInfo[];
+}
+
+export interface QuestionItem {
+  readonly pid: PartitionId;
+  readonly offset: number;
+  readonly stamp: number;
+  /** True: the holder gives the task back, unless the task runs. False: the holder only tells the status. */
+  readonly revoke: boolean;
+}
+
+export interface QuestionMessage {
+  readonly kind: "question";
+  readonly epoch: number;
+  readonly number: number;
+  readonly items: readonly QuestionItem[];
+}
+
+export type Attestation =
+  | "pending"
+  | "running"
+  | "executed"
+  | "dropped"
+  | "dead"
+  | "delayed"
+  | "parked"
+  | "unclear"
+  | "recorded"
+  | "unknown"
+  | "threw"
+  | "refused"
+  | "absent";
+
+export interface AnswerItem {
+  readonly pid: PartitionId;
+  readonly offset: number;
+  readonly stamp: number;
+  readonly status: Attestation;
+  readonly attempts: number;
+  readonly taskId: string;
+  readonly idKnown: boolean;
+  readonly payloadHi: number;
+  readonly payloadLo: number;
+}
+
+export interface AnswerMessage {
+  readonly kind: "answer";
+  readonly epoch: number;
+  readonly number: number;
+  readonly items: readonly AnswerItem[];
+}
+
+/** The leader tells a node to ask again about the tasks that had to wait in these partitions. */
+export interface NudgeMessage {
+  readonly kind: "nudge";
+  readonly epoch: number;
+  readonly pids: readonly PartitionId[];
+}
+
+export interface AttachMessage {
+  readonly kind: "attach";
+  readonly epoch: number;
+  readonly appliedEpoch: number; // 0 if the node has no complete copy of the state
+  readonly appliedSeq: number;
+  readonly draining: boolean;
+}
+
+export interface WelcomeMessage {
+  readonly kind: "welcome";
+  readonly epoch: number;
+  readonly active: boolean;
+  readonly resumeSeq: number; // the node gets the deltas after this one; -1: the node gets the whole state
+  readonly member: boolean;
+}
+
+/** A new leader asks a member of the last in-sync set for its copy of the state (R4). */
+export interface StateRequestMessage {
+  readonly kind: "state-request";
+  readonly epoch: number;
+  readonly taken: number;
+}
+
+export interface TableRows {
+  readonly pid: PartitionId;
+  readonly offsets: Float64Array;
+  readonly holders: readonly Incarnation[];
+  readonly holderIndex: Uint16Array;
+  readonly epochs: Float64Array;
+  readonly stamps: Float64Array;
+  readonly phases: Uint8Array;
+  readonly unknownRuns: Uint8Array;
+  readonly attempts: Uint8Array;
+  readonly hashes: Uint32Array;
+}
+
+/**
+ * "merge": a member sends its state to a new leader. "sync": the leader sends its state to a node. Deltas can arrive
+ * between the chunks of a sync.
+ */
+export interface StateChunkMessage {
+  readonly kind: "state-chunk";
+  readonly epoch: number;
+  readonly purpose: "merge" | "sync";
+  readonly first: boolean;
+  readonly last: boolean;
+  readonly replace: boolean; // first chunk of a sync: the node drops its own state (R5)
+  readonly seq: number; // sync: the chunk contains all changes up to this delta
+  readonly watermarks: readonly WatermarkRow[];
+  readonly rows: readonly TableRows[];
+}
+
+export interface AdmittedMessage {
+  readonly kind: "admitted";
+  readonly epoch: number;
+}
+
+export interface RefusedMessage {
+  readonly kind: "refused";
+  readonly epoch: number;
+  readonly reason: "stale-epoch" | "wrong-incarnation" | "not-leader" | "evicted" | "drained";
+}
+
+export type PeerMessage =
+  | ReportMessage
+  | AckMessage
+  | VerdictsMessage
+  | DeltaMessage
+  | WatermarksMessage
+  | PartitionsMessage
+  | QuestionMessage
+  | AnswerMessage
+  | NudgeMessage
+  | AttachMessage
+  | WelcomeMessage
+  | StateRequestMessage
+  | StateChunkMessage
+  | AdmittedMessage
+  | RefusedMessage;

@@ -1,0 +1,264 @@
+/** A ring with one slot per offset from `watermark` to `top`. Only the watermark removes entries (R6). */
+import type { Incarnation, PartitionId } from "../protocol/identity.ts";
+import {
+  DELAYED_FLAG,
+  DIRTY_FLAG,
+  FREE_FLAG,
+  NAMED_FLAG,
+  Phase,
+  PHASE_MASK,
+  type WatermarkRow,
+} from "../protocol/messages.ts";
+import { moveRing } from "../collections/ring.ts";
+
+const PRESENT = 0x80;
+export const KEPT = PHASE_MASK | DIRTY_FLAG | FREE_FLAG | NAMED_FLAG;
+const SLOTS_MIN = 1_024;
+
+/** A copy of one entry. Code that runs for every task reads single columns instead, to save the allocation. */
+export interface Entry {
+  readonly offset: number;
+  readonly holder: Incarnation;
+  readonly epoch: number;
+  readonly stamp: number;
+  readonly phase: Phase;
+  readonly dirty: boolean;
+  readonly unknownRuns: number;
+  readonly attempts: number;
+  readonly hashHi: number;
+  readonly hashLo: number;
+}
+
+export function isFinalPhase(phase: number): boolean {
+  return phase >= Phase.executed;
+}
+
+/** Entries store an index instead of a name. Index 0 means that no node holds the task. */
+export class HolderNames {
+  readonly names: Incarnation[] = [""];
+  readonly #index = new Map<Incarnation, number>([["", 0]]);
+
+  indexOf(name: Incarnation): number {
+    const known = this.#index.get(name);
+    if (known !== undefined) return known;
+    const index = this.names.length;
+    this.names.push(name);
+    this.#index.set(name, index);
+    return index;
+  }
+}
+
+class PartitionTableState {
+  from = -1; // -1: this cell has not begun to read the partition
+  watermark = 0;
+  top = 0;
+  /** The cell has read the records below this offset. If the log loses one of them, the partition stops (R7). */
+  readTo = 0;
+  logEpoch = -1;
+  /** Below this offset, a task may have run although the table has no entry for it. */
+  lostEnd = 0;
+  entries = 0;
+  ledger = 0;
+  meta = new Uint8Array(SLOTS_MIN);
+  hashes = new Uint32Array(2 * SLOTS_MIN);
+  readonly #holders: HolderNames;
+  readonly #slotsMax: number;
+  #mask = SLOTS_MIN - 1;
+  #holder = new Uint32Array(SLOTS_MIN);
+  #epoch = new Uint32Array(SLOTS_MIN);
+  #stamp = new Float64Array(SLOTS_MIN);
+  #unknownRuns = new Uint8Array(SLOTS_MIN);
+  #attempts = new Uint8Array(SLOTS_MIN);
+
+  constructor(holders: HolderNames, slotsMax: number) {
+    this.#holders = holders;
+    this.#slotsMax = slotsMax;
+  }
+
+  get capacity(): number {
+    return this.#mask + 1;
+  }
+
+  slot(offset: number): number {
+    return offset & this.#mask; // `&` takes the low 32 bits, so this works for larger offsets too
+  }
+
+  fits(offset: number): boolean {
+    return offset >= this.watermark && offset - this.watermark < this.#slotsMax;
+  }
+
+  has(offset: number): boolean {
+    if (offset < this.watermark || offset >= this.top) return false;
+    return (this.meta[offset & this.#mask]! & PRESENT) !== 0;
+  }
+
+  phaseOf(offset: number): number {
+    return this.has(offset) ? this.meta[offset & this.#mask]! & PHASE_MASK : -1;
+  }
+
+  isFree(offset: number): boolean {
+    return this.has(offset) && (this.meta[offset & this.#mask]! & FREE_FLAG) !== 0;
+  }
+
+  isHeldByAnother(offset: number, incarnation: Incarnation): boolean {
+    if (!this.has(offset) || this.isFree(offset) || isFinalPhase(this.phaseOf(offset))) return false;
+    return this.holderOf(offset) !== incarnation;
+  }
+
+  isDirty(offset: number): boolean {
+    return this.has(offset) && (this.meta[offset & this.#mask]! & DIRTY_FLAG) !== 0 && !this.isDelayed(offset);
+  }
+
+  isDelayed(offset: number): boolean {
+    return this.phaseOf(offset) === Phase.dead && (this.meta[offset & this.#mask]! & DELAYED_FLAG) !== 0;
+  }
+
+  isNamed(offset: number): boolean {
+    return this.has(offset) && (this.meta[offset & this.#mask]! & NAMED_FLAG) !== 0;
+  }
+
+  holderOf(offset: number): Incarnation {
+    return this.has(offset) ? this.#holders.names[this.#holder[offset & this.#mask]!]! : "";
+  }
+
+  stampOf(offset: number): number {
+    return this.has(offset) ? this.#stamp[offset & this.#mask]! : -1;
+  }
+
+  epochOf(offset: number): number {
+    return this.has(offset) ? this.#epoch[offset & this.#mask]! : -1;
+  }
+
+  attemptsOf(offset: number): number {
+    return this.has(offset) ? this.#attempts[offset & this.#mask]! : 0;
+  }
+
+  unknownRunsOf(offset: number): number {
+    return this.has(offset) ? this.#unknownRuns[offset & this.#mask]! : 0;
+  }
+
+  read(offset: number): Entry | null {
+    if (!this.has(offset)) return null;
+    const slot = offset & this.#mask;
+    const meta = this.meta[slot]!;
+    return {
+      offset,
+      holder: this.#holders.names[this.#holder[slot]!]!,
+      epoch: this.#epoch[slot]!,
+      stamp: this.#stamp[slot]!,
+      phase: (meta & PHASE_MASK) as Phase,
+      dirty: this.isDirty(offset),
+      unknownRuns: this.#unknownRuns[slot]!,
+      attempts: this.#attempts[slot]!,
+      hashHi: this.hashes[2 * slot]!,
+      hashLo: this.hashes[2 * slot + 1]!,
+    };
+  }
+
+  /** Call this only if `fits(offset)`. Takes numbers, because an object for each granted task would be slow. */
+  write(
+    offset: number,
+    holderIndex: number,
+    epoch: number,
+    stamp: number,
+    phaseByte: number,
+    unknownRuns: number,
+    attempts: number,
+    hi: number,
+    lo: number,
+  ): void {
+    this.#grow(offset);
+    const slot = offset & this.#mask;
+    const before = this.meta[slot]!;
+    if ((before & PRESENT) === 0) this.entries++;
+    else if ((before & PHASE_MASK) === Phase.executed) this.ledger--;
+    if ((phaseByte & PHASE_MASK) === Phase.executed) this.ledger++;
+    this.meta[slot] = PRESENT | (phaseByte & KEPT);
+    this.#holder[slot] = holderIndex;
+    this.#epoch[slot] = epoch;
+    this.#stamp[slot] = stamp;
+    this.#unknownRuns[slot] = unknownRuns;
+    this.#attempts[slot] = attempts;
+    this.hashes[2 * slot] = hi;
+    this.hashes[2 * slot + 1] = lo;
+    if (offset >= this.top) this.top = offset + 1;
+  }
+
+  rowOf(pid: PartitionId): WatermarkRow {
+    const { from, watermark, readTo, logEpoch, lostEnd } = this;
+    return { pid, from, watermark, readTo, logEpoch, lostEnd };
+  }
+
+  isLost(offset: number): boolean {
+    return offset < this.lostEnd && offset >= this.watermark && !this.has(offset);
+  }
+
+  get known(): { readTo: number; logEpoch: number } {
+    const { watermark, readTo, logEpoch } = this;
+    return watermark > readTo ? { readTo: watermark, logEpoch: -1 } : { readTo, logEpoch };
+  }
+
+  loses(end: number): void {
+    if (end > this.lostEnd) this.lostEnd = end;
+  }
+
+  /** The log must keep all records below `end` from now on (R7). Returns false if that was known already. */
+  relyOn(end: number, logEpoch: number): boolean {
+    if (logEpoch < 0 || (end <= this.readTo && logEpoch <= this.logEpoch)) return false;
+    this.readTo = Math.max(this.readTo, end);
+    this.logEpoch = Math.max(this.logEpoch, logEpoch);
+    return true;
+  }
+
+  /** The watermark never falls, so a lower value is ignored. */
+  advance(watermark: number): void {
+    if (watermark <= this.watermark) return;
+    const end = Math.min(watermark, this.top);
+    for (let offset = this.watermark; offset < end; offset++) {
+      const slot = offset & this.#mask;
+      const meta = this.meta[slot]!;
+      if (meta === 0) continue;
+      this.entries--;
+      if ((meta & PHASE_MASK) === Phase.executed) this.ledger--;
+      this.meta[slot] = 0;
+    }
+    this.watermark = watermark;
+    if (this.top < watermark) this.top = watermark;
+  }
+
+  /** Begins the partition at `from`. This happens again when another program has moved the committed offset (R7). */
+  restartAt(from: number): void {
+    this.advance(Math.max(from, this.watermark));
+    if (from < this.watermark) {
+      this.meta.fill(0);
+      this.entries = 0;
+      this.ledger = 0;
+      this.watermark = from;
+      this.top = from;
+    }
+    if (from !== this.from) this.lostEnd = 0;
+    this.from = from;
+  }
+
+  #grow(offset: number): void {
+    const need = offset - this.watermark + 1;
+    if (need <= this.capacity) return;
+    let mask = this.#mask;
+    while (mask + 1 < need) mask = 2 * mask + 1;
+    const move = moveRing(this.watermark, this.top, this.#mask, mask);
+    this.meta = move(this.meta);
+    this.hashes = move(this.hashes, 2);
+    this.#holder = move(this.#holder);
+    this.#epoch = move(this.#epoch);
+    this.#stamp = move(this.#stamp);
+    this.#unknownRuns = move(this.#unknownRuns);
+    this.#attempts = move(this.#attempts);
+    this.#mask = mask;
+  }
+}
+
+export type PartitionTable = Readonly<PartitionTableState>;
+
+export function newPartitionTable(holders: HolderNames, slotsMax: number): PartitionTable {
+  return new PartitionTableState(holders, slotsMax);
+}

@@ -1,0 +1,132 @@
+/**
+ * The replicated state: the grant table and the watermarks. The leader changes its copy directly; all other nodes apply
+ * the leader's deltas in order. This class also has the node's memory of task ids.
+ */
+import { IdMemory } from "../journal/id-memory.ts";
+import {
+  FRESH_FLAG,
+  NAMED_FLAG,
+  type Delta,
+  type EntryBatch,
+  type SeenException,
+  type StateChunkMessage,
+  type WatermarkRow,
+} from "../protocol/messages.ts";
+import { LIMITS, type FilterSettings, type Limits } from "../protocol/settings.ts";
+import { GrantTable } from "./grant-table.ts";
+
+/** A state transfer that is under way. Until its last chunk has arrived, this node acknowledges no delta. */
+interface Sync {
+  readonly epoch: number;
+  seq: number;
+}
+
+export class Replica {
+  readonly table: GrantTable;
+  readonly ids: IdMemory;
+  /** 0 while the state is not complete. */
+  appliedEpoch = 0;
+  appliedSeq = 0;
+  #sync: Sync | null = null;
+  #seen = new Uint8Array(64);
+
+  constructor(settings: FilterSettings, limits: Limits = LIMITS) {
+    this.table = new GrantTable(limits.slotsMax);
+    this.ids = new IdMemory(settings);
+  }
+
+  clear(): void {
+    this.table.clear();
+    this.appliedEpoch = 0;
+    this.appliedSeq = 0;
+    this.#sync = null;
+  }
+
+  get position(): { readonly epoch: number; readonly seq: number } {
+    return this.#sync ?? { epoch: this.appliedEpoch, seq: this.appliedSeq };
+  }
+
+  /** Marks the state as complete up to this delta. */
+  hasAll(epoch: number, seq: number): void {
+    this.appliedEpoch = epoch;
+    this.appliedSeq = seq;
+  }
+
+  /** Marks the state as incomplete: the state must not be used before the next complete sync. */
+  isPartial(): void {
+    this.appliedEpoch = 0;
+  }
+
+  watermarkRows(): WatermarkRow[] {
+    const rows: WatermarkRow[] = [];
+    for (const [pid, partition] of this.table.partitions) {
+      if (partition.from >= 0) rows.push(partition.rowOf(pid));
+    }
+    return rows;
+  }
+
+  /** Returns the tasks that this node's Bloom filter knew although the leader's filter did not. */
+  apply(delta: Delta): SeenException[] {
+    const exceptions: SeenException[] = [];
+    for (const row of delta.watermarks) this.setWatermark(row);
+    for (let i = 0; i < delta.entries.length; i++) {
+      const batch = delta.entries[i]!;
+      this.table.apply(batch, delta.epoch);
+      this.#meet(batch, delta.seq, i, exceptions);
+    }
+    if (this.#sync !== null) {
+      this.#sync.seq = delta.seq;
+      return exceptions;
+    }
+    this.hasAll(delta.epoch, delta.seq);
+    return exceptions;
+  }
+
+  setWatermark(row: WatermarkRow): void {
+    const partition = this.table.partition(row.pid);
+    if (partition.from !== row.from) partition.restartAt(row.from);
+    partition.advance(row.watermark);
+    partition.relyOn(row.readTo, row.logEpoch);
+    partition.loses(row.lostEnd);
+  }
+
+  #meet({ hashes, phases, offsets }: EntryBatch, seq: number, batch: number, exceptions: SeenException[]): void {
+    if (hashes.length === 0 || !phases.some((phase) => (phase & NAMED_FLAG) !== 0)) return;
+    if (this.#seen.length < offsets.count) this.#seen = new Uint8Array(2 * offsets.count);
+    if (this.ids.hear(hashes, this.#seen) === offsets.count) return;
+    for (let index = 0; index < offsets.count; index++) {
+      if (this.#seen[index] !== 0 && (phases[index]! & FRESH_FLAG) !== 0) exceptions.push({ seq, batch, index });
+    }
+  }
+
+  /** Returns "", or the reason why the chunk was refused. */
+  addChunk(chunk: StateChunkMessage): string {
+    const { epoch, seq } = chunk;
+    if (chunk.purpose === "sync") {
+      if (chunk.first) this.#sync = { epoch, seq };
+      else if (this.#sync?.epoch !== epoch || this.#sync.seq !== seq) return "it does not continue what came before it";
+    }
+    for (const row of chunk.watermarks) this.#mergeWatermark(row);
+    for (const rows of chunk.rows) {
+      this.table.merge(rows);
+      if (rows.phases.some((phase) => (phase & NAMED_FLAG) !== 0)) this.ids.meetMany(rows.hashes);
+    }
+    if (chunk.purpose === "merge" || !chunk.last) return "";
+    this.hasAll(epoch, seq);
+    this.#sync = null;
+    return "";
+  }
+
+  breakSync(): void {
+    this.#sync = null;
+  }
+
+  /** The row with the higher `from` is newer: `from` rises when the cell begins the partition again (R7). */
+  #mergeWatermark(row: WatermarkRow): void {
+    const partition = this.table.partition(row.pid);
+    if (row.from > partition.from) partition.restartAt(row.from);
+    if (row.from === partition.from) partition.advance(row.watermark);
+    partition.relyOn(row.readTo, row.logEpoch);
+    partition.loses(row.lostEnd);
+  }
+}

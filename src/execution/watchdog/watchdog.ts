@@ -1,0 +1,167 @@
+/**
+ * The main thread's side of the watchdog (R12). The watchdog is a thread that kills this process if a handler runs
+ * longer than it may. The other nodes rely on the kill: after some time, they assume that a silent node runs nothing.
+ */
+import type { PartitionId } from "../../core/protocol/identity.ts";
+import { VouchError } from "../../support/errors.ts";
+import threadText from "./watchdog-thread.txt";
+import { durationWord, nameFrom, Word, WORDS, type WatchdogStart } from "./watchdog-words.ts";
+
+export interface WorkGuard {
+  /** The process is killed if a task still runs after `remainingMs`. `running`: in how many tasks user code runs. */
+  work(running: number, remainingMs: number): void;
+  /** Stores which task runs, so that log lines can name it. */
+  names?(pid: PartitionId, offset: number, isCheck: boolean): void;
+  /** No handler may start after this moment of the monotonic clock. */
+  healthyUntil(): number;
+}
+
+export interface WatchdogOptions {
+  readonly now?: () => number;
+  readonly topics?: readonly string[];
+  readonly lookMs?: number;
+  readonly askMs?: number;
+  readonly healthyMs?: number; // after each question that the watchdog answers, handlers can start for this long
+  readonly startMs?: number;
+  readonly onHealthy?: (healthyUntil: number) => void;
+  /** The watchdog's thread died. This node starts no handler until its process is restarted. */
+  readonly onFailure?: (error: VouchError) => void;
+}
+
+/** A bundled program has no file for the thread, so the thread's code is a text. */
+const THREAD_URL = URL.createObjectURL(new Blob([threadText], { type: "application/javascript" }));
+
+const LOOK_MS = 50;
+const ASK_MS = 250;
+const HEALTHY_MS = 1_500;
+const START_MS = 10_000;
+
+export class Watchdog implements WorkGuard, AsyncDisposable {
+  readonly #words = new Int32Array(new SharedArrayBuffer(WORDS * Int32Array.BYTES_PER_ELEMENT));
+  readonly #worker: Worker;
+  readonly #now: () => number;
+  readonly #healthyMs: number;
+  readonly #options: WatchdogOptions;
+  readonly #timer: ReturnType<typeof setInterval>;
+  #askedAtMs: number;
+  #healthyUntil = Number.NEGATIVE_INFINITY;
+  #error: VouchError | null = null;
+  #closed = false;
+
+  /** Call `startWatchdog` instead: it waits for the first answer. */
+  constructor(options: WatchdogOptions) {
+    this.#options = options;
+    this.#now = options.now ?? (() => performance.now());
+    this.#healthyMs = options.healthyMs ?? HEALTHY_MS;
+    this.lease(Number.POSITIVE_INFINITY);
+    this.work(0, Number.POSITIVE_INFINITY);
+    this.#askedAtMs = this.#now();
+    Atomics.add(this.#words, Word.question, 1);
+    this.#worker = new Worker(THREAD_URL);
+    this.#worker.addEventListener("error", (event) => this.#fail(event.message));
+    this.#worker.addEventListener("close", () => this.#fail("the thread ended"));
+    this.#worker.unref();
+    const { topics = [], lookMs = LOOK_MS } = options;
+    this.#worker.postMessage({ words: this.#words, lookMs, topics } satisfies WatchdogStart);
+    this.#timer = setInterval(() => this.#ask(), options.askMs ?? ASK_MS);
+    this.#timer.unref();
+  }
+
+  /**
+   * Handlers must end within `remainingMs`. The watchdog counts down from the last call, so call `lease` at every tick.
+   */
+  lease(remainingMs: number): void {
+    Atomics.store(this.#words, Word.leaseMs, durationWord(remainingMs));
+    Atomics.add(this.#words, Word.leaseCounter, 1);
+  }
+
+  work(running: number, remainingMs: number): void {
+    // The order matters: the time limit must be there before the task counts as running.
+    Atomics.store(this.#words, Word.workMs, durationWord(remainingMs));
+    Atomics.add(this.#words, Word.workCounter, 1);
+    Atomics.store(this.#words, Word.running, running);
+  }
+
+  /** Called for each task, so only what changed is written. */
+  names(pid: PartitionId, offset: number, isCheck: boolean): void {
+    const words = this.#words;
+    const [high, check] = [Math.floor(offset / 2 ** 32), isCheck ? 1 : 0];
+    if (words[Word.pid] !== pid) Atomics.store(words, Word.pid, pid);
+    if (words[Word.offsetHigh] !== high) Atomics.store(words, Word.offsetHigh, high);
+    if (words[Word.isCheck] !== check) Atomics.store(words, Word.isCheck, check);
+    Atomics.store(words, Word.offsetLow, offset);
+  }
+
+  busyWith(): string {
+    const running = Atomics.load(this.#words, Word.running);
+    if (running === 0) return "";
+    const name = nameFrom(this.#words, this.#options.topics ?? []);
+    return running === 1 ? name : `${name} and ${running - 1} more`;
+  }
+
+  healthyUntil(): number {
+    this.#collect();
+    return this.#healthyUntil;
+  }
+
+  failure(): VouchError | null {
+    return this.#error;
+  }
+
+  /**
+   * Does nothing while a handler hangs: the watchdog must still kill the process before other nodes may run the task
+   * (R12).
+   */
+  async [Symbol.asyncDispose](): Promise<void> {
+    if (this.#closed || Atomics.load(this.#words, Word.running) > 0) return;
+    this.#closed = true;
+    clearInterval(this.#timer);
+    Atomics.store(this.#words, Word.stop, 1);
+    this.#healthyUntil = Number.NEGATIVE_INFINITY;
+    this.#worker.terminate();
+  }
+
+  /** The time in which handlers may start counts from the question, not from the answer. */
+  #collect(): void {
+    if (this.#closed || Atomics.load(this.#words, Word.answer) !== Atomics.load(this.#words, Word.question)) return;
+    const until = this.#askedAtMs + this.#healthyMs;
+    if (until <= this.#healthyUntil) return;
+    this.#healthyUntil = until;
+    this.#options.onHealthy?.(until);
+  }
+
+  #ask(): void {
+    this.#collect();
+    // Do not ask again before the answer. Otherwise a watchdog that answers late would look as if it answered quickly.
+    if (Atomics.load(this.#words, Word.answer) !== Atomics.load(this.#words, Word.question)) return;
+    this.#askedAtMs = this.#now();
+    Atomics.add(this.#words, Word.question, 1);
+  }
+
+  #fail(message: string): void {
+    if (this.#closed || this.#error !== null) return;
+    this.#error = new VouchError("closed", `the watchdog thread failed: ${message}`, { retriable: false });
+    this.#options.onFailure?.(this.#error);
+  }
+}
+
+const START_POLL_MS = 5;
+
+/**
+ * Starts the watchdog's thread and waits for its first answer.
+ * @throws VouchError "closed" if the thread fails or does not answer within `startMs`
+ */
+export async function startWatchdog(options: WatchdogOptions = {}): Promise<Watchdog> {
+  const watchdog = new Watchdog(options);
+  const startMs = options.startMs ?? START_MS;
+  const from = performance.now();
+  while (watchdog.healthyUntil() === Number.NEGATIVE_INFINITY) {
+    const failure = watchdog.failure();
+    if (failure !== null || performance.now() - from > startMs) {
+      await watchdog[Symbol.asyncDispose]();
+      throw failure ?? new VouchError("closed", `the watchdog thread did not answer within ${startMs} ms`);
+    }
+    await Bun.sleep(START_POLL_MS);
+  }
+  return watchdog;
+}

@@ -1,0 +1,178 @@
+/**
+ * Looks up one task in everything that this node knows. The search reads whole tables, because an index would cost time
+ * for every task.
+ */
+import { topicIndexOf, type PartitionId } from "../../core/protocol/identity.ts";
+import { OpenRun, Phase, Verdict } from "../../core/protocol/messages.ts";
+import { State } from "../../core/member/partition/task-life.ts";
+import type { Doubt } from "../../core/member/partition/doubt.ts";
+import type { NodeCore } from "../../core/node.ts";
+import type { PartitionTable } from "../../core/replica/partition-table.ts";
+import type {
+  DoubtView,
+  EntryView,
+  IdInTopic,
+  OwnState,
+  OwnView,
+  PlaceView,
+  RecordView,
+  TaskQuery,
+  TaskView,
+} from "./task-view.ts";
+import { leaderView } from "./leader-view.ts";
+import { type Wait, waitOf, waitOfRetained } from "./task-waits.ts";
+
+const RECORDS_MAX = 100;
+
+interface Found {
+  readonly pid: PartitionId;
+  readonly offset: number;
+  readonly asked: boolean;
+}
+
+type Search = Map<string, Found>;
+
+function add(search: Search, pid: PartitionId, offset: number, asked: boolean): void {
+  const key = `${pid}:${offset}`;
+  if (search.size < RECORDS_MAX && !search.has(key)) search.set(key, { pid, offset, asked });
+}
+
+export function lookUpTask(node: NodeCore, query: TaskQuery, now: number): TaskView {
+  const search: Search = new Map();
+  const { record } = query;
+  if (record !== null && isKnown(node, record.pid)) add(search, record.pid, record.offset, true);
+  for (const id of query.ids) findById(node, search, id);
+  const { ids } = node.replica;
+  const rows = query.ids.flatMap(({ hashHi, hashLo }) => ids.find(hashHi, hashLo));
+  return {
+    records: [...search.values()].map((found) => recordView(node, found, now)),
+    journal: [...new Set(rows.map(({ offset }) => offset))],
+    idsRemembered: ids.count,
+  };
+}
+
+function isKnown(node: NodeCore, pid: PartitionId): boolean {
+  const { windows, retained } = node.member.state;
+  return windows.has(pid) || retained.partitions.has(pid) || node.replica.table.partitions.has(pid);
+}
+
+/** Returns "" for a record without an id of its own, and null if this node does not know the record. */
+function idOf(node: NodeCore, pid: PartitionId, offset: number): string | null {
+  const { windows, retained } = node.member.state;
+  const window = windows.get(pid);
+  if (window !== undefined && window.stateOf(offset) !== State.absent) return window.idOf(offset) ?? "";
+  const task = retained.get(pid, offset);
+  return task === undefined ? null : (task.id ?? "");
+}
+
+function findById(node: NodeCore, search: Search, { topic, id, hashHi, hashLo, asked }: IdInTopic): void {
+  const { windows, retained } = node.member.state;
+  for (const window of windows.values()) {
+    if (topicIndexOf(window.pid) !== topic) continue;
+    for (let at = window.base; at < window.fetchPosition; at++) {
+      const slot = window.slot(at);
+      if (window.hashes[2 * slot] !== hashHi || window.hashes[2 * slot + 1] !== hashLo) continue;
+      if (window.states[slot] !== State.absent && window.idOf(at) === id) add(search, window.pid, at, asked);
+    }
+  }
+  for (const [pid, tasks] of retained.partitions) {
+    if (topicIndexOf(pid) !== topic) continue;
+    for (const [offset, task] of tasks) if (task.id === id) add(search, pid, offset, asked);
+  }
+  for (const [pid, table] of node.replica.table.partitions) {
+    if (topicIndexOf(pid) !== topic) continue;
+    for (let at = table.watermark; at < table.top; at++) {
+      const slot = table.slot(at);
+      if (table.hashes[2 * slot] !== hashHi || table.hashes[2 * slot + 1] !== hashLo || !table.has(at)) continue;
+      // Different ids can have the same hash, and the table has no ids.
+      if ((idOf(node, pid, at) ?? id) === id) add(search, pid, at, asked);
+    }
+  }
+}
+
+function recordView(node: NodeCore, { pid, offset, asked }: Found, now: number): RecordView {
+  return {
+    pid,
+    offset,
+    taskId: idOf(node, pid, offset),
+    asked,
+    place: placeView(node, pid),
+    own: ownView(node, pid, offset, now),
+    entry: entryView(node.replica.table.partitions.get(pid), offset),
+    leader: node.leader === null ? null : leaderView(node.leader, pid, offset, now),
+  };
+}
+
+function placeView(node: NodeCore, pid: PartitionId): PlaceView {
+  const table = node.replica.table.partitions.get(pid);
+  const window = node.member.state.windows.get(pid);
+  return {
+    from: table?.from ?? window?.from ?? -1,
+    watermark: Math.max(table?.watermark ?? 0, window?.watermark ?? 0),
+    owned: window !== undefined,
+    generation: window?.generation ?? -1,
+    position: window?.committed ?? -1,
+    fetchPosition: window?.fetchPosition ?? -1,
+    logEnd: window?.log.end ?? -1,
+    stopped: window?.stopped ?? "",
+  };
+}
+
+function constantName<Name extends string>(table: Readonly<Record<Name, number>>, value: number): Name | undefined {
+  return (Object.keys(table) as Name[]).find((name) => table[name] === value);
+}
+
+function ownView(node: NodeCore, pid: PartitionId, offset: number, now: number): OwnView | null {
+  const { state } = node.member;
+  const window = state.windows.get(pid);
+  if (window !== undefined && window.stateOf(offset) !== State.absent) {
+    const slot = window.slot(offset);
+    const doubt = window.doubts.get(offset);
+    return own(window.states[slot]!, true, window.attempts[slot]!, window.stamps[slot]!, {
+      ...waitOf(state, window, offset, now),
+      doubt: doubt === undefined ? null : doubtView(doubt, now),
+      reason: window.writes.get(offset)?.reason ?? "",
+    });
+  }
+  const task = state.retained.get(pid, offset);
+  if (task === undefined) return null;
+  return own(task.state, false, task.attempts, task.stamp, {
+    ...waitOfRetained(task.state, task.aside?.kind ?? null),
+    doubt: null,
+    reason: task.aside?.reason ?? "",
+  });
+}
+
+function own(
+  state: number,
+  owned: boolean,
+  attempts: number,
+  stamp: number,
+  more: Wait & Pick<OwnView, "doubt" | "reason">,
+): OwnView {
+  const ageMs = more.doubt?.ageMs ?? null;
+  return { state: constantName(State, state) as OwnState, owned, attempts, stamp, ageMs, ...more };
+}
+
+function doubtView(doubt: Doubt, now: number): DoubtView {
+  return {
+    ageMs: now - doubt.since,
+    asks: doubt.asks,
+    verdict: constantName(Verdict, doubt.said) ?? "",
+    verdictAgeMs: doubt.said === 0 ? null : now - doubt.saidAt,
+    verdictLost: doubt.verdictLost,
+    ranUnknown: doubt.openRun === OpenRun.unknown,
+    checks: doubt.checks,
+    uselessChecks: doubt.checkAttempts + doubt.checksUnanswered,
+    checkAnswer: doubt.checkSaid,
+    checkRuns: doubt.checking,
+  };
+}
+
+function entryView(table: PartitionTable | undefined, offset: number): EntryView | null {
+  const entry = table?.read(offset) ?? null;
+  if (entry === null) return null;
+  const { holder, epoch, stamp, dirty, unknownRuns, attempts } = entry;
+  const phase = table!.isDelayed(offset) ? "delayed" : constantName(Phase, entry.phase)!;
+  return { phase, holder, epoch, stamp, dirty, unknownRuns, attempts };
+}

@@ -1,0 +1,155 @@
+/**
+ * The JSON of `task <id>`: the answer of one node, and the report that is made of all answers. Durations are
+ * milliseconds, null if unknown.
+ */
+import { nodeIdOf, partitionOf, topicIndexOf } from "../../core/protocol/identity.ts";
+import type { RaisedAlarm } from "../alarm-names.ts";
+import { type EndFields, endFields, type FlatFields } from "./flat-fields.ts";
+import type { NodeStatus } from "../node-status.ts";
+import { OUTCOMES, type TaskEnd } from "./task-end.ts";
+import type { OwnView, RecordView, TaskView } from "./task-view.ts";
+
+export interface TaskQuestion {
+  readonly id: string; // a task id, or the position of a record as topic:partition:offset
+  readonly topic: string; // "" for all topics
+}
+
+export interface NodeRecord extends Omit<RecordView, "pid">, EndFields {
+  readonly topic: string;
+  readonly partition: number;
+}
+
+/** What the journal says about the task. */
+export interface JournalAnswer {
+  readonly ends: readonly AskedEnd[];
+  readonly trouble: string; // why rows can be missing in `ends`; "" if none is missing
+}
+
+export interface AskedEnd extends TaskEnd {
+  readonly asked: boolean; // false if the question named another record with the same task id
+}
+
+export interface NodeTaskAnswer extends TaskQuestion {
+  readonly nodeId: string;
+  readonly incarnation: string;
+  readonly cell: string;
+  readonly at: string; // by this node's clock, ISO 8601
+  readonly role: string;
+  readonly epoch: number;
+  readonly leader: string;
+  readonly leads: boolean;
+  readonly member: boolean;
+  readonly topics: readonly string[];
+  readonly seen: boolean; // true if this node has met the task, or probably has its id in the journal
+  readonly records: readonly NodeRecord[];
+  readonly journal: JournalAnswer;
+  readonly idsRemembered: number;
+  /** The alarms that say what the cell lacks to start tasks. Nodes of older releases lack this field. */
+  readonly shortages?: readonly RaisedAlarm[];
+}
+
+/** If several records have the task id, the report shows the state that comes first in this list. */
+export const TASK_STATES = [
+  "in-flight", // the task waits, runs, or is being set aside
+  "adopted", // one node asks the check, or `onUnknown` decides
+  "doubtful", // the task may have run before, so no node starts it yet
+  "finished", // the task ended, but no row in the journal says how
+  ...OUTCOMES,
+  "unknown",
+] as const;
+export type TaskState = (typeof TASK_STATES)[number];
+
+export interface TaskRecordReport extends FlatFields {
+  readonly topic: string;
+  readonly partition: number;
+  readonly offset: number;
+  readonly taskId: string | null; // "" if the record has no task id; null if no node knows the id
+  readonly asked: boolean;
+  readonly state: TaskState;
+  readonly text: string;
+  readonly end: TaskEnd | null;
+  readonly live: LiveReport | null; // null if the task is finished
+}
+
+/** What the nodes say about a task that is not finished. */
+export interface LiveReport {
+  readonly owner: string; // the node that has the partition
+  readonly holder: string; // the node that may run the task
+  readonly runsOn: string;
+  readonly phase: OwnView["state"] | "";
+  readonly epoch: number | null; // with `sequence`: the fencing token of the last grant
+  readonly sequence: number | null;
+  readonly attempts: number; // failed attempts
+  readonly unknownRuns: number;
+  readonly ageMs: number | null;
+  readonly waitsFor: string;
+  readonly withinMs: number | null; // the task waits no longer than this
+  readonly verdict: string;
+  readonly attestation: string; // what the holder answered when the leader asked about the task
+  readonly checks: { readonly asked: number; readonly answer: string; readonly runs: boolean } | null;
+}
+
+export interface TaskMemberAnswer {
+  readonly nodeId: string;
+  readonly url: string;
+  readonly error: string;
+  readonly answer: NodeTaskAnswer | null;
+}
+
+/** What `task <id> --json` prints. */
+export interface TaskReport extends TaskQuestion {
+  readonly state: TaskState;
+  readonly text: string;
+  readonly seen: boolean | null; // by any node; null if none answered
+  readonly complete: boolean; // true if every node answered, one of them leads, and one has read the whole journal
+  readonly leader: { readonly nodeId: string; readonly epoch: number } | null;
+  readonly records: readonly TaskRecordReport[];
+  readonly nodes: readonly TaskMemberAnswer[];
+}
+
+export interface NodeKnowledge {
+  readonly view: TaskView;
+  readonly journal: JournalAnswer;
+}
+
+export function nodeTaskAnswer(
+  question: TaskQuestion,
+  node: NodeStatus,
+  { view, journal }: NodeKnowledge,
+  at: Date,
+): NodeTaskAnswer {
+  const { core } = node;
+  return {
+    ...question,
+    nodeId: node.nodeId,
+    incarnation: core.incarnation,
+    cell: node.cell,
+    at: at.toISOString(),
+    role: core.role,
+    epoch: core.epoch,
+    leader: core.leader === "" ? "" : nodeIdOf(core.leader),
+    leads: core.leaderStatus?.active === true,
+    member: core.member,
+    topics: node.topics,
+    seen:
+      view.journal.length + journal.ends.length > 0 ||
+      view.records.some(({ own, entry }) => own !== null || entry !== null),
+    records: view.records.map(({ pid, ...record }) => {
+      const [topic, partition] = [node.topics[topicIndexOf(pid)] ?? "?", partitionOf(pid)];
+      const end = journal.ends.find(
+        (each) => each.topic === topic && each.partition === partition && each.offset === record.offset,
+      );
+      return { topic, partition, ...withoutFractions(record), ...endFields(end ?? null, at.getTime()) };
+    }),
+    journal,
+    idsRemembered: view.idsRemembered,
+    shortages: (node.raised ?? []).filter(({ alarm }) => alarm === "too-few-nodes" || alarm === "no-handler"),
+  };
+}
+
+function withoutFractions<Value>(value: Value): Value {
+  if (typeof value === "number") return Math.round(value) as Value;
+  if (Array.isArray(value)) return value.map(withoutFractions) as Value;
+  if (typeof value !== "object" || value === null) return value;
+  return Object.fromEntries(Object.entries(value).map(([name, each]) => [name, withoutFractions(each)])) as Value;
+}

@@ -1,0 +1,176 @@
+/** How a task ended, as its row in the journal says. `vouch history --json` prints one `TaskEnd` per line. */
+import { LATER_FROM, logPlace } from "../../core/protocol/identity.ts";
+import { End } from "../../core/journal/ends.ts";
+import { escapeText, idText } from "../../support/escape.ts";
+import { ageText } from "../layout.ts";
+
+/** If a task has several outcomes, the one that comes first in this list counts. */
+export const OUTCOMES = [
+  "executed",
+  "checked",
+  "parked",
+  "unclear",
+  "dropped",
+  "dead",
+  "duplicate",
+  "later",
+  "passed-by",
+] as const;
+export type Outcome = (typeof OUTCOMES)[number];
+
+type EndName = keyof typeof End;
+
+export interface TaskEnd {
+  readonly topic: string;
+  readonly partition: number;
+  readonly offset: number;
+  readonly taskId: string | null; // null if the journal has no id for the task
+  readonly outcome: Outcome;
+  readonly end: EndName; // more exact than the outcome
+  readonly node: string;
+  readonly at: string; // ISO 8601, by the clock of the node
+  readonly attempts: number;
+  readonly tookMs: number | null; // how long the last attempt took; null if the task was not executed
+  readonly first: FirstRecord | null; // null unless the task is a duplicate or a conflict
+  readonly letterTopic: string; // the topic with the record of a dead or parked task; "" for other tasks
+  /** Only in the answer about one task: it moved to `<topic>.later`, and that topic has lost its record. */
+  readonly isGone?: true;
+}
+
+/** The executed record that has the same task id. */
+export interface FirstRecord {
+  readonly partition: number;
+  readonly offset: number;
+  readonly at: string | null; // null if unknown
+}
+
+const OUTCOME_OF: Readonly<Record<EndName, Outcome>> = {
+  executed: "executed",
+  checked: "checked",
+  duplicate: "duplicate",
+  dropped: "dropped",
+  dead: "dead",
+  deadUnclear: "dead",
+  invalid: "dead",
+  failedForGood: "dead",
+  parked: "parked",
+  poison: "parked",
+  conflict: "parked",
+  executedElsewhere: "executed",
+  failedElsewhere: "dead",
+  unclearElsewhere: "unclear",
+  postponed: "later",
+  postponedUnclear: "later",
+  hanging: "later",
+  hangEnded: "unclear",
+  passedBy: "passed-by",
+};
+
+const NAMES = new Map<number, EndName>(Object.entries(End).map(([name, end]) => [end, name as EndName]));
+
+/** A later version of Vouch can write numbers that this version does not know. They count as unclear. */
+export function endName(end: number): EndName {
+  return NAMES.get(end) ?? "unclearElsewhere";
+}
+
+export function outcomeOf(end: EndName): Outcome {
+  return OUTCOME_OF[end];
+}
+
+/** True if the row is not from the node that finished the task. Such a row has no details. */
+export function isSecondHand({ end }: Pick<TaskEnd, "end">): boolean {
+  return end.endsWith("Elsewhere");
+}
+
+/** Says how the task ended, without the time. */
+export function endText(task: TaskEnd): string {
+  const { end, node, attempts, letterTopic } = task;
+  const tries = `${attempts} failed ${attempts === 1 ? "attempt" : "attempts"}`;
+  const letter = letterTopic === "" ? "" : `; its record is in ${letterTopic}`;
+  if (task.isGone === true)
+    return `gone: it was moved to ${letterTopic}, which has lost records since (alarm copies-gone); it will not run unless it was due before`;
+  switch (end) {
+    case "executed":
+      return `executed by ${node}${tookText(task)}${attempts > 1 ? `, at attempt ${attempts}` : ""}`;
+    case "checked":
+      return `checked by ${node}: its check answered "executed", so it did not run again`;
+    case "duplicate":
+      return `duplicate: ${firstText(task)} with the same task id, so ${node} did not run it`;
+    case "dropped":
+      return `dropped by ${node}: nobody knows whether it ran, and onUnknown is "drop"`;
+    case "dead":
+      return `dead after ${tries}, the last one on ${node}${letter}, with the error`;
+    case "deadUnclear":
+      return `dead after ${tries}, the last one on ${node}; nobody knows whether an earlier one had an effect${letter}`;
+    case "invalid":
+      return `dead: ${node} found no usable task id or payload, and did not run it${letter}, with the error`;
+    case "failedForGood":
+      return `dead: its handler on ${node} said that no attempt can succeed${letter}, with the error`;
+    case "parked":
+      return `parked by ${node}: nobody knows whether it ran${letter}`;
+    case "poison":
+      return `parked by ${node}: its runs took their process down, or did not end when they were told to${letter}`;
+    case "conflict":
+      return `parked by ${node}: ${firstText(task)} with the same task id and another payload${letter}`;
+    case "executedElsewhere":
+      return `executed${ELSEWHERE}`;
+    case "failedElsewhere":
+      return `dead${ELSEWHERE}${letter}`;
+    case "unclearElsewhere":
+      return `dead, parked, dropped or delayed${ELSEWHERE}`;
+    case "postponed":
+    case "postponedUnclear":
+      return `later${postponedText(task, tries)}: it was moved to ${letterTopic}, to wait until it is due`;
+    case "hanging":
+      return `later: its handler on ${node} did not end in its time; its record waits in ${letterTopic} until the handler ends`;
+    case "hangEnded":
+      return `unclear: its handler on ${node} has ended late, and nobody knows whether it had an effect`;
+    case "passedBy":
+      return `passed-by: it is a letter of another consumer group (header vouch-group), so ${node} did not run it`;
+    default:
+      return end satisfies never;
+  }
+}
+
+const ELSEWHERE = " before this time, by a node that left no details";
+
+function postponedText({ attempts, partition, node }: TaskEnd, tries: string): string {
+  if (attempts > 0) return `, after ${tries}`;
+  // A record that was due moves again only after a failure. A first move may also be that of a `run-at`.
+  if (partition < LATER_FROM) return "";
+  return `, after a failure on ${node} that used no attempt (its service is down or busy, or all tasks of the topic fail)`;
+}
+
+function tookText({ tookMs }: TaskEnd): string {
+  if (tookMs === null) return "";
+  if (tookMs === 0) return " in less than 1 ms";
+  return ` in ${tookMs < 1_000 ? `${tookMs} ms` : ageText(tookMs)}`;
+}
+
+function firstText({ topic, first }: TaskEnd): string {
+  if (first === null) return "another record was executed";
+  const at = first.at === null ? "" : ` at ${timeText(first.at)}`;
+  return `${logPlace(topic, first.partition)}:${first.offset} was executed${at}`;
+}
+
+/** `at` is a text in ISO 8601, or milliseconds since 1970. */
+export function timeText(at: string | number): string {
+  return `${new Date(at).toISOString().slice(0, 19).replace("T", " ")} UTC`;
+}
+
+/** One line for `vouch history`. */
+export function historyLine(end: TaskEnd): string {
+  return escapeText(`${timeText(end.at)}  ${nameText(end)}  ${endText(end)}`);
+}
+
+/** Returns the record's place, and its task id if the record has an id of its own. */
+export function nameText({
+  topic,
+  partition,
+  offset,
+  taskId,
+}: Pick<TaskEnd, "topic" | "partition" | "offset" | "taskId">): string {
+  const place = `${logPlace(topic, partition)}:${offset}`;
+  const isDefault = taskId?.startsWith(`${topic}@`) === true && taskId.endsWith(`:${partition}:${offset}`);
+  return taskId === null || taskId === "" || isDefault ? place : `${place} (task ${idText(taskId)})`;
+}

@@ -1,0 +1,231 @@
+/**
+ * Merges what the nodes say about a task. It trusts each node about its own handlers, the leader about grants, and the
+ * journal about finished tasks.
+ */
+import type { LeaderInfo } from "../../coordinator/coordinator.ts";
+import { logPlace, nodeIdOf } from "../../core/protocol/identity.ts";
+import type { RaisedAlarm } from "../alarm-names.ts";
+import { flatFields } from "./flat-fields.ts";
+import {
+  type AskedEnd,
+  type LiveReport,
+  type NodeRecord,
+  type NodeTaskAnswer,
+  TASK_STATES,
+  type TaskMemberAnswer,
+  type TaskQuestion,
+  type TaskRecordReport,
+  type TaskReport,
+  type TaskState,
+} from "./task-answer.ts";
+import { isSecondHand, OUTCOMES } from "./task-end.ts";
+import { endedText, liveText, lostText, unknownText } from "./task-text.ts";
+import type { EntryView, LeaderView, OwnState } from "./task-view.ts";
+import type { Wait } from "./task-waits.ts";
+
+interface View extends Pick<NodeTaskAnswer, "nodeId" | "incarnation" | "epoch" | "leads"> {
+  readonly record: NodeRecord;
+}
+
+export function mergeTask(
+  question: TaskQuestion,
+  members: readonly TaskMemberAnswer[],
+  leader: LeaderInfo | null,
+): TaskReport {
+  const answers = members.flatMap(({ nodeId, answer }) => (answer === null ? [] : [{ ...answer, nodeId }]));
+  const views = answers.flatMap((answer): View[] => answer.records.map((record) => ({ ...answer, record })));
+  const viewsOf = Map.groupBy(views, ({ record }) => placeOf(record));
+  const endsOf = Map.groupBy(
+    answers.flatMap(({ journal }) => journal.ends),
+    placeOf,
+  );
+  const places = new Set([...viewsOf.keys(), ...endsOf.keys()]);
+  const nowMs = Math.max(...answers.map(({ at }) => Date.parse(at)));
+  const shortages = answers.flatMap((answer) => answer.shortages ?? []);
+  const records = [...places].map((place) =>
+    recordReport(viewsOf.get(place) ?? [], endsOf.get(place) ?? [], shortages, nowMs),
+  );
+  records.sort(byInterest);
+  const leading = answers.filter((answer) => answer.leads).sort((a, b) => b.epoch - a.epoch)[0];
+  const [first] = records;
+  const named = leading ?? leader;
+  const haveRead = answers.some(({ journal }) => journal.trouble === "");
+  return {
+    ...question,
+    state: first?.state ?? "unknown",
+    text: first?.text ?? unknownText(question, answers, shortageText(shortages, question.topic)),
+    seen: answers.length === 0 ? null : answers.some(({ seen, journal }) => seen || journal.ends.length > 0),
+    complete: members.length > 0 && answers.length === members.length && leading !== undefined && haveRead,
+    leader: named === null ? null : { nodeId: named.nodeId, epoch: named.epoch },
+    records,
+    nodes: members,
+  };
+}
+
+/** What keeps the tasks of this topic from starting, or those of any topic if `topic` is "". */
+function shortageText(shortages: readonly RaisedAlarm[], topic: string): string {
+  const concerning = shortages.filter(({ subject }) => subject === "" || topic === "" || subject === topic);
+  return [...new Map(concerning.map(({ subject, message }) => [subject, message])).values()].join("; ");
+}
+
+function placeOf({ topic, partition, offset }: Pick<NodeRecord, "topic" | "partition" | "offset">): string {
+  return `${logPlace(topic, partition)}:${offset}`;
+}
+
+function byInterest(a: TaskRecordReport, b: TaskRecordReport): number {
+  if (a.asked !== b.asked) return a.asked ? -1 : 1;
+  // Of a task's moves to `<topic>.later`, the last one says where it is now.
+  if (hasMoved(a) && hasMoved(b)) return Date.parse(b.end!.at) - Date.parse(a.end!.at);
+  return TASK_STATES.indexOf(a.state) - TASK_STATES.indexOf(b.state) || a.offset - b.offset;
+}
+
+function hasMoved({ end, live }: TaskRecordReport): boolean {
+  return live === null && end?.outcome === "later";
+}
+
+function recordReport(
+  views: readonly View[],
+  ends: readonly AskedEnd[],
+  shortages: readonly RaisedAlarm[],
+  nowMs: number,
+): TaskRecordReport {
+  const end = strongest(ends);
+  const word = views.length === 0 ? null : wordOf(views);
+  const { topic, partition, offset } = word?.record ?? end!;
+  const state = word === null ? "finished" : stateOf(word);
+  const isLive = state === "in-flight" || state === "adopted" || state === "doubtful";
+  const shortage = shortageText(shortages, topic);
+  const live = word !== null && isLive ? liveReport(word, state, shortage) : null;
+  const record = {
+    topic,
+    partition,
+    offset,
+    taskId: views.find((view) => view.record.taskId !== null)?.record.taskId ?? end?.taskId ?? null,
+    asked: views.some((view) => view.record.asked) || ends.some(({ asked }) => asked),
+    state: isLive || end === null ? state : end.isGone === true ? "unknown" : end.outcome,
+    end,
+    live,
+    ...flatFields({ live, end }, views, nowMs),
+  };
+  if (live !== null) return { ...record, text: liveText(state, live, word?.leader ?? null) };
+  if (end !== null) return { ...record, text: endedText(end, nowMs) };
+  const text = lostText(record, word!.record.place);
+  return { ...record, text: state === "unknown" && shortage !== "" ? `${text}; ${shortage}` : text };
+}
+
+/** Several nodes can have written a row about one record. Rows with details count first. Only one node may know of a loss. */
+function strongest(ends: readonly AskedEnd[]): AskedEnd | null {
+  const rank = (end: AskedEnd): number => (isSecondHand(end) ? OUTCOMES.length : 0) + OUTCOMES.indexOf(end.outcome);
+  return ends.toSorted((a, b) => rank(a) - rank(b) || Number(b.isGone ?? 0) - Number(a.isGone ?? 0))[0] ?? null;
+}
+
+interface Word {
+  readonly record: NodeRecord;
+  readonly running: View | undefined; // from the node that runs the handler, or sets the task aside
+  readonly owner: View | undefined;
+  readonly keeper: View | undefined; // from the node that ran the task before the partition moved
+  readonly entry: EntryView | null;
+  readonly leader: LeaderView | null;
+}
+
+function liveReport(word: Word, state: TaskState, shortage: string): LiveReport {
+  const { running, owner, keeper, entry, leader } = word;
+  const own = (running ?? owner ?? keeper)?.record.own ?? null;
+  const doubt = owner?.record.own?.doubt ?? null;
+  return {
+    owner: owner?.nodeId ?? (leader === null || leader.owner === "" ? "" : nodeIdOf(leader.owner)),
+    holder: entry !== null && entry.holder !== "" && !isFinal(entry.phase) ? nodeIdOf(entry.holder) : "",
+    runsOn: running !== undefined && running.record.own?.state === "executing" ? running.nodeId : "",
+    phase: own?.state ?? "",
+    epoch: entry?.epoch ?? null,
+    sequence: entry?.stamp ?? (own !== null && own.stamp > 0 ? own.stamp : null),
+    attempts: Math.max(entry?.attempts ?? 0, own?.attempts ?? 0),
+    unknownRuns: entry?.unknownRuns ?? 0,
+    ageMs: own?.ageMs ?? null,
+    ...(shortage === "" || running !== undefined
+      ? waitOf(word, state)
+      : { waitsFor: `a person: ${shortage}`, withinMs: null }),
+    verdict: doubt?.verdict ?? "",
+    attestation: leader?.attestation ?? "",
+    checks: doubt === null ? null : { asked: doubt.checks, answer: doubt.checkAnswer, runs: doubt.checkRuns },
+  };
+}
+
+function wordOf(views: readonly View[]): Word {
+  const newest = [...views].sort((a, b) => b.epoch - a.epoch);
+  const leading = newest.find((view) => view.leads);
+  const owners = views
+    .filter((view) => view.record.place.owned)
+    .sort((a, b) => b.record.place.generation - a.record.place.generation);
+  return {
+    record: (owners[0] ?? leading ?? newest[0]!).record,
+    running: views.find(({ record: { own } }) => own?.state === "executing" || own?.state === "writing"),
+    owner: owners[0],
+    keeper: views.find(({ record: { own } }) => own !== null && !own.owned),
+    entry: (leading ?? newest.find((view) => view.record.entry !== null))?.record.entry ?? null,
+    leader: leading?.record.leader ?? null,
+  };
+}
+
+function isFinal(phase: EntryView["phase"]): boolean {
+  return phase !== "granted" && phase !== "executing";
+}
+
+const LIVE_STATES: Partial<Record<OwnState, TaskState>> = {
+  held: "in-flight",
+  asked: "in-flight",
+  granted: "in-flight",
+  executing: "in-flight",
+  writing: "in-flight",
+  doubtful: "doubtful",
+  adopted: "adopted",
+};
+
+function stateOf({ record, running, owner, keeper, entry, leader }: Word): TaskState {
+  if (running !== undefined) return "in-flight";
+  const own = owner?.record.own?.state;
+  if (own !== undefined) return LIVE_STATES[own] ?? "finished";
+  if (entry !== null) {
+    if (isFinal(entry.phase)) return "finished";
+    return entry.holder === "" && (entry.dirty || leader?.suspect === true) ? "doubtful" : "in-flight";
+  }
+  const { place, offset } = record;
+  if (place.from >= 0 && offset >= place.from && offset < place.watermark) return "finished";
+  const kept = keeper?.record.own?.state;
+  return kept === undefined ? "unknown" : (LIVE_STATES[kept] ?? "finished");
+}
+/** If the task waits for another node, only the leader knows which node. */
+function waitOf({ running, owner, keeper, entry, leader }: Word, state: TaskState): Wait {
+  const waits = leader !== null && (state === "doubtful" || (state === "in-flight" && running === undefined));
+  const forOther = waits ? waitForOther(leader, entry, owner, state) : null;
+  if (forOther !== null) return forOther;
+  const own = (running ?? owner ?? keeper)?.record.own;
+  if (own === null || own === undefined) return { waitsFor: "", withinMs: null };
+  const { waitsFor, withinMs, awaitsLeader } = own;
+  if (awaitsLeader !== true || leader === null || leader.behind.length === 0) return { waitsFor, withinMs };
+  return { waitsFor: `${waitsFor}, which ${leader.behind.map(nodeIdOf).join(", ")} must acknowledge`, withinMs };
+}
+
+function waitForOther(
+  leader: LeaderView,
+  entry: EntryView | null,
+  owner: View | undefined,
+  state: TaskState,
+): Wait | null {
+  const { suspect, settlesInMs, goneInMs, holderStanding, attestation } = leader;
+  if (suspect) {
+    return { waitsFor: "all nodes to say what they ran before the cell lost its memory", withinMs: goneInMs };
+  }
+  if (settlesInMs !== null && settlesInMs > 0)
+    return { waitsFor: "the effects of a run that ended unknown to settle", withinMs: settlesInMs };
+  const other = entry === null || entry.holder === owner?.incarnation ? "" : entry.holder;
+  if (other === "") return null;
+  const name = nodeIdOf(other) === owner?.nodeId ? `${nodeIdOf(other)} in its former life` : nodeIdOf(other);
+  if (holderStanding === "dead")
+    return { waitsFor: `${name}, whose process is dead, for its effects to settle`, withinMs: goneInMs };
+  if (holderStanding === "silent")
+    return { waitsFor: `${name}, to count as stopped: it does not answer`, withinMs: goneInMs };
+  if (state !== "doubtful") return null;
+  const says = attestation === "" ? "" : ` (it says: ${attestation})`;
+  return { waitsFor: `${name}, which may still run it${says}`, withinMs: null };
+}

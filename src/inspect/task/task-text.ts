@@ -1,0 +1,138 @@
+import { logPlace } from "../../core/protocol/identity.ts";
+import { idText } from "../../support/escape.ts";
+import { ageText, columns, wrap } from "../layout.ts";
+import type {
+  LiveReport,
+  NodeTaskAnswer,
+  TaskMemberAnswer,
+  TaskQuestion,
+  TaskRecordReport,
+  TaskReport,
+  TaskState,
+} from "./task-answer.ts";
+import { endText, nameText, type TaskEnd, timeText } from "./task-end.ts";
+import type { LeaderView, OwnState, PlaceView } from "./task-view.ts";
+
+const PHASES: Partial<Record<OwnState, string>> = {
+  held: "delivered, not granted",
+  asked: "asked for, no verdict yet",
+  granted: "granted, not started",
+  writing: "being set aside",
+};
+
+export function liveText(state: TaskState, live: LiveReport, leader: LeaderView | null): string {
+  const waits = waitText(live);
+  const { owner, ageMs } = live;
+  if (state === "doubtful") return `in doubt${at(owner)}${forText(ageMs)}: an earlier run may exist${waits}`;
+  if (state === "adopted") return `adopted by ${owner}, in doubt${forText(ageMs)}${checksText(live)}${waits}`;
+  return `${inFlightText(live, leader)}${waits}`;
+}
+
+function inFlightText(
+  { runsOn, attempts, ageMs, phase, owner, holder }: LiveReport,
+  leader: LeaderView | null,
+): string {
+  if (runsOn !== "") return `${runsOn} runs it (attempt ${attempts + 1})${forText(ageMs)}`;
+  if (phase !== "" && owner !== "") return `${owner} has it: ${PHASES[phase] ?? phase}`;
+  if (holder !== "") {
+    const silent = leader !== null && leader.holderStanding !== "connected" ? ", which does not answer" : "";
+    return `granted to ${holder}${silent}; no other node has asked for it`;
+  }
+  return "given back, and not asked for again yet";
+}
+
+export function endedText(end: TaskEnd, nowMs: number): string {
+  const agoMs = Math.max(0, nowMs - Date.parse(end.at));
+  return `${timeText(end.at)} (${ageText(agoMs)} ago): ${endText(end)}`;
+}
+
+/** Describes a record that no node works on and that has no row in the journal. */
+export function lostText(
+  { topic, partition, offset, state }: Pick<TaskRecordReport, "topic" | "partition" | "offset" | "state">,
+  { from, watermark, logEnd, fetchPosition, owned }: PlaceView,
+): string {
+  if (state === "finished" && offset >= watermark) return "finished; the journal has no row of it yet";
+  if (state === "finished") return "finished or skipped: its offset is committed, and the journal has no row of it";
+  const name = logPlace(topic, partition, "/");
+  if (from >= 0 && offset < from) return `unknown: this cell began to read ${name} at ${from}`;
+  if (logEnd >= 0 && offset >= logEnd) return `unknown: ${name} ends at ${logEnd}: there is no such record yet`;
+  if (fetchPosition >= 0 && offset >= fetchPosition)
+    return `not delivered yet: ${name} was read up to ${fetchPosition} of ${logEnd}`;
+  if (owned) return "no record at this offset: it was compacted away, or is a transaction's marker";
+  return `unknown: no node that answered has ${name}`;
+}
+
+export function unknownText({ id, topic }: TaskQuestion, answers: readonly NodeTaskAnswer[], shortage: string): string {
+  const topics = answers[0]?.topics;
+  if (topics === undefined) return "unknown: no node answered";
+  const noTopic = (name: string): string => `unknown: no topic "${name}" in this cell (it has ${topics.join(", ")})`;
+  if (topic !== "" && !topics.includes(topic)) return noTopic(topic);
+  const position = /^(.+):\d+:\d+$/.exec(id)?.[1];
+  if (position !== undefined && !topics.includes(position)) return `${noTopic(position)}, and no task with that id`;
+  const remembered = Math.max(...answers.map(({ idsRemembered }) => idsRemembered));
+  const lag =
+    shortage === ""
+      ? "if its record is not read yet, `vouch status` shows a lag"
+      : `its record may be unread: ${shortage}`;
+  return `unknown: no node has such a task, and it is not among the last ${remembered} remembered task ids; ${lag}`;
+}
+
+function at(owner: string): string {
+  return owner === "" ? ", held by no node" : ` at ${owner}`;
+}
+
+function forText(ageMs: number | null): string {
+  return ageMs === null ? "" : ` for ${ageText(ageMs)}`;
+}
+
+function waitText({ waitsFor, withinMs }: LiveReport): string {
+  if (waitsFor === "") return "";
+  return `; waits for ${waitsFor}${withinMs === null ? "" : ` (within ${ageText(withinMs)})`}`;
+}
+
+function checksText({ checks }: LiveReport): string {
+  if (checks === null || checks.asked === 0) return "";
+  const answer = checks.answer === "" ? "" : `, last answer "${checks.answer}"`;
+  return `; its check was asked ${checks.asked} ${checks.asked === 1 ? "time" : "times"}${answer}`;
+}
+
+/** One task id can name a task in each of several topics. Then the text has the state in each topic. */
+function stateText({ records, state, text }: TaskReport): string {
+  if (records.length === 0) return text;
+  const states = new Map<string, TaskState>();
+  for (const record of records) if (record.asked && !states.has(record.topic)) states.set(record.topic, record.state);
+  if (states.size < 2) return state;
+  return [...states].map(([topic, each]) => `${each} in ${topic}`).join(", ");
+}
+
+export function reportText(report: TaskReport): string {
+  const { id, topic, records } = report;
+  const paragraphs = [wrap(`${idText(id)}${topic === "" ? "" : ` in ${topic}`}: ${stateText(report)}`, columns)];
+  paragraphs.push(...records.map(recordText));
+  const notes = report.nodes.flatMap((node) => troubleText(node));
+  const leader = report.leader === null ? "none" : `${report.leader.nodeId} (epoch ${report.leader.epoch})`;
+  notes.unshift(wrap(`leader ${leader}; ${answeredText(report)}`, columns));
+  return `${[...paragraphs, notes.join("\n")].join("\n\n")}\n`;
+}
+
+function recordText(record: TaskRecordReport): string {
+  const { asked, text, live, end } = record;
+  const same = asked ? "" : ", another record of the same task";
+  const lines = [wrap(`${nameText(record)}${same}`, columns), wrap(`  ${text}`, columns, "  ")];
+  if (live !== null && end !== null)
+    lines.push(wrap(`  the journal says: ${timeText(end.at)}: ${endText(end)}`, columns, "  "));
+  return lines.join("\n");
+}
+
+function answeredText({ nodes, leader, complete }: TaskReport): string {
+  const answered = nodes.filter((node) => node.answer !== null).length;
+  const all = `${answered} of ${nodes.length} ${nodes.length === 1 ? "node" : "nodes"} answered`;
+  if (complete) return all;
+  if (answered < nodes.length) return `${all}: the silent nodes may know more`;
+  return leader === null || !nodes.some(({ answer }) => answer?.leads) ? `${all}, none of them leads: ask again` : all;
+}
+
+function troubleText({ nodeId, url, error, answer }: TaskMemberAnswer): readonly string[] {
+  const trouble = answer === null ? `no answer: ${error}` : answer.journal.trouble;
+  return trouble === "" ? [] : [wrap(`${nodeId || url}: ${trouble}`, columns, "  ")];
+}

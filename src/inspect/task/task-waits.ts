@@ -1,0 +1,158 @@
+/** Puts into words what a task, or a topic, waits for on this node. */
+import { topicIndexOf } from "../../core/protocol/identity.ts";
+import type { LetterKind } from "../../core/journal/ends.ts";
+import { type Lane, LANES } from "../../core/member/scheduler/lanes.ts";
+import { type Reason, whyLaneWaits, whyNodeWaits } from "../../core/member/scheduler/reasons.ts";
+import { checksMax, type TopicSlots } from "../../core/member/scheduler/slots.ts";
+import type { MemberState } from "../../core/member/state/state.ts";
+import { State } from "../../core/member/partition/task-life.ts";
+import type { PartitionWindow } from "../../core/member/partition/window.ts";
+import type { Doubt } from "../../core/member/partition/doubt.ts";
+import { Verdict } from "../../core/protocol/messages.ts";
+import type { OwnView } from "./task-view.ts";
+
+export type Wait = Pick<OwnView, "waitsFor" | "withinMs" | "awaitsLeader">;
+
+export interface TopicWait {
+  readonly topic: number;
+  readonly running: number;
+  /** Delivered tasks that wait for a slot or for their time. */
+  readonly waiting: number;
+  /** Why the next of them does not start; "" if none waits. */
+  readonly waitsFor: string;
+}
+
+interface Place {
+  readonly state: MemberState;
+  readonly window: PartitionWindow;
+  readonly topic: TopicSlots;
+  readonly lane: Lane;
+  readonly now: number;
+}
+
+const NOTHING: Wait = { waitsFor: "", withinMs: null };
+
+const REASONS: Readonly<Record<Reason, (place: Place) => string>> = {
+  draining: () => "another node: this one drains",
+  rebalance: () => "the end of a rebalance of the consumer group",
+  "not-admitted": () => "this node's place in the in-sync set",
+  "no-lease": () => "an answer of the leader: this node's lease is over",
+  watchdog: () => "this node's watchdog: it has not answered lately",
+  stopped: ({ window }) => `a person: the partition stands still (${window.stopped})`,
+  "partition-unknown": () => "what the leader knows about the partition",
+  span: ({ window }) => `the task at offset ${window.committable}: commits cannot pass it (--uncommitted-span-max)`,
+  "circuit-breaker": () => "its turn: the topic is failing with unclear ends, so one task runs at a time",
+  failing: (place) => `its turn: the topic is failing, so this node starts ${paceText(place)} per second`,
+  "topic-slots": ({ topic }) => `a free handler of its topic: ${topic.used} of ${topic.most} run (concurrency)`,
+  "slow-start": ({ topic: { slowStart, used }, now }) =>
+    `a free handler: ${used} run, and ${slowStart.isWary(now) ? "more would block the event loop" : "the topic gains slots gradually"}`,
+  "node-slots": ({ state: { slots } }) =>
+    `a free handler: ${slots.concurrency - slots.free} of ${slots.concurrency} run${slots.free > 0 ? ", and the rest is kept for other topics" : ""}`,
+  "retry-slots": () => "a free handler: retries leave a tenth of them to new tasks",
+  "check-slots": ({ state: { slots, ctx } }) =>
+    `a free check: ${slots.checking + slots.overdue} of ${checksMax(ctx.settings)} run`,
+  "commits-unanswered": () => "the task log: it does not acknowledge this node's commits",
+  "leader-silent": () => "the leader's verdict, which is late",
+  "table-full": () => "room in the leader's table (--table-slots-max)",
+  repeats: () => "its turn: the tasks before it are duplicates, which are dropped first",
+};
+
+export function waitOf(state: MemberState, window: PartitionWindow, offset: number, now: number): Wait {
+  const current = window.stateOf(offset);
+  const lane = current === State.adopted ? "checks" : window.wasTried(offset) ? "retries" : "untried";
+  const place: Place = { state, window, topic: state.slots.of(window.pid), lane, now };
+  const doubt = window.doubts.get(offset);
+  if (current === State.executing) return wait("its handler to end");
+  if (current === State.writing) return waitOfWriting(window, offset, now);
+  if (current >= State.executed) return offset >= window.committed ? wait("its commit") : NOTHING;
+  if (current === State.absent) return NOTHING;
+  if (window.stopped !== "") return wait(REASONS.stopped(place));
+  if (current === State.doubtful) return waitOfDoubt(place, doubt!);
+  if (doubt?.checking === true) return wait("its check to answer");
+  const dueAt = window.lanes.timed.get(offset);
+  if (dueAt !== undefined) return wait(timeOf(place, offset), dueAt, now);
+  const reason = offset >= state.questionsEnd(window) ? "span" : whyLaneWaits(state, window, lane, now);
+  // The leader's view may know more about a late verdict.
+  if (current === State.asked && (reason === null || reason === "leader-silent"))
+    return { ...wait("the leader's verdict"), awaitsLeader: true };
+  return wait(reason === null ? turnOf(place) : REASONS[reason](place));
+}
+
+/** One entry for each topic of which this node owns partitions. */
+export function topicWaits(state: MemberState, now: number): TopicWait[] {
+  const byTopic = Map.groupBy(state.windows.values(), ({ pid }) => topicIndexOf(pid));
+  return [...byTopic].map(([number, windows]) => {
+    const topic = state.slots.of(windows[0]!.pid);
+    const waiting = windows.reduce((sum, { lanes }) => sum + lanes.size + lanes.timed.size, 0);
+    const lanes = LANES.flatMap((lane) => windows.map((window) => ({ window, lane })));
+    const next = lanes.find(({ window, lane }) => window.lanes.sizeOf(lane) > 0);
+    const timed = waiting > 0 ? "their time: a back-off or a run-at" : "";
+    const waitsFor = next === undefined ? timed : laneWait({ state, ...next, topic, now });
+    return { topic: number, running: topic.running, waiting, waitsFor };
+  });
+}
+
+function laneWait(place: Place): string {
+  const reason = whyLaneWaits(place.state, place.window, place.lane, place.now);
+  return reason === null ? turnOf(place) : REASONS[reason](place);
+}
+
+/** No limit is reached at this very moment, but one may set the pace of the tasks before it. */
+function turnOf(place: Place): string {
+  const { state, window, topic } = place;
+  if (topic.health.isFailing) return REASONS[topic.health.breaker.isOpen ? "circuit-breaker" : "failing"](place);
+  const isLimited = topic.most < state.slots.concurrency && topic.used + window.lanes.size > topic.most;
+  return `its turn: tasks before it are being started${isLimited ? `, ${topic.most} at a time (concurrency)` : ""}`;
+}
+
+function paceText({ state, topic, lane }: Place): string {
+  const isCheck = lane === "checks" && topic.hasCheck;
+  return isCheck ? `${Math.min(topic.most, checksMax(state.ctx.settings))} checks` : `${topic.most} attempts`;
+}
+
+function timeOf({ state, window }: Place, offset: number): string {
+  const { checkAttemptsMax } = state.ctx.settings;
+  const doubt = window.doubts.get(offset);
+  if (doubt !== undefined && doubt.checks > 0)
+    return `check ${doubt.checkAttempts + 1} of ${checkAttemptsMax}: the last one gave no usable answer`;
+  if (!window.wasTried(offset)) return "its time (run-at)";
+  const attempt = `attempt ${window.attemptsOf(offset) + 1} of ${state.ctx.topic(window.pid).attemptsMax}`;
+  return `${attempt}, after a back-off${window.excuses.has(offset) ? ": its service is down or busy" : ""}`;
+}
+
+function wait(waitsFor: string, until: number = Infinity, now = 0): Wait {
+  return { waitsFor, withinMs: until === Infinity ? null : Math.max(0, until - now) };
+}
+
+const SAID: Readonly<Record<number, string>> = {
+  [Verdict.wait]: "another node may still run it",
+  [Verdict.doubtful]: "the leader could not decide yet",
+  [Verdict.refused]: "the leader takes another node for the partition's owner",
+};
+
+function waitOfDoubt(place: Place, doubt: Doubt): Wait {
+  const { state, window, now } = place;
+  const reason = whyNodeWaits(state, now) ?? (window.infoKnown ? null : "partition-unknown");
+  if (reason !== null) return wait(REASONS[reason](place));
+  if (!window.anchored) return wait("the first commit of this node in the partition");
+  if (doubt.offset >= state.questionsEnd(window)) return wait(REASONS.span(place));
+  if (doubt.asking !== 0) return { ...wait("the leader's answer"), awaitsLeader: true };
+  const said = SAID[doubt.said];
+  return wait(said === undefined ? "the leader to be asked" : `the next question: ${said}`, doubt.askAt, now);
+}
+
+function waitOfWriting(window: PartitionWindow, offset: number, now: number): Wait {
+  const aside = window.writes.get(offset);
+  if (aside === undefined || aside.retryAt === Infinity) return wait("the log to acknowledge the copy of its record");
+  if (!aside.hasFailed)
+    return wait("its last attempt to settle (effectSettleMs); then it moves to .later", aside.retryAt, now);
+  return wait("the next try to copy its record: the last one was not acknowledged", aside.retryAt, now);
+}
+
+export function waitOfRetained(current: number, kind: LetterKind | null): Wait {
+  if (current === State.executing) return wait("its handler to end; the partition has moved");
+  if (current === State.writing)
+    return wait(`the log to acknowledge it as ${kind ?? "parked"}; the partition has moved`);
+  if (current >= State.executed) return wait("the commit of the partition's new owner");
+  return wait("the partition's new owner to ask for it");
+}

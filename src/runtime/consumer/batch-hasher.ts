@@ -1,0 +1,145 @@
+/** Hashes task ids. All nodes of a cell must hash alike, so the handshake compares `KEY_FORMAT` (R19). */
+import { KeyTag, type KeyHash } from "../../../native-ish/key-hash.ts";
+import type { CellTopic } from "../../coordinator/coordinator.ts";
+import type { DeliveredBatch, DueCopy, EarlierLetter, Place } from "../../core/protocol/events.ts";
+import type { KeptIdReader } from "../../tasks/first-release-id.ts";
+import type { TaskIdFound } from "../../api/define.ts";
+import { NO_HEADERS, type TaskRecord } from "../../task-log/task-log.ts";
+import { LetterReader, type LetterReaderOptions, type ReadLetter } from "./letter-reader.ts";
+import type { OpenedTopic } from "../options.ts";
+
+/** Change this text, and the protocol version, whenever the same record would get another hash. */
+export const KEY_FORMAT = "xxh64-2";
+
+export interface HashedTopic {
+  readonly name: string;
+  readonly generation: number;
+  /** If `taskId` returns no text, the record's position names the task. */
+  readonly taskId: (record: TaskRecord) => TaskIdFound;
+  readonly keptId?: KeptIdReader | undefined;
+  /** Absent if this node has no handler for the topic. */
+  readonly letters?: LetterReader;
+}
+
+/** Without a handler this node gets no records of the topic, only task ids of other nodes. */
+export function hashedTopic(
+  { topic: name, generation }: CellTopic,
+  here?: { readonly own: readonly OpenedTopic[]; readonly cell: LetterReaderOptions },
+): HashedTopic {
+  const task = here?.own.find((each) => each.task.topic === name)?.task;
+  if (here === undefined || task === undefined) return { name, generation, taskId: () => null };
+  return { name, generation, taskId: task.taskId, letters: new LetterReader(task, here.cell) };
+}
+
+export type HashedBatch = Pick<
+  DeliveredBatch,
+  "offsets" | "hashes" | "ids" | "payloads" | "decisions" | "earlierLetters" | "copies" | "passedBy"
+>;
+
+const NO_BYTES = new Uint8Array(0);
+/** A record that is passed by is known by its place, so that its row says nothing about any task id. */
+const NO_TASK: ReadLetter = { id: null, secondId: null, earlier: null, decided: null };
+
+export class BatchHasher {
+  readonly #dedupEpoch: number;
+  readonly #hash: KeyHash;
+  readonly #topics: HashedTopic[] = [];
+  readonly #deliveryKeys: Map<number, KeyHash>[] = [];
+  readonly #deliveryKey: KeyHash;
+  readonly #taskIds: KeyHash[] = [];
+  readonly #payload: KeyHash;
+  readonly #offset = new Uint8Array(8);
+  readonly #offsetView = new DataView(this.#offset.buffer);
+
+  constructor(hash: KeyHash, dedupEpoch: number, topics: readonly HashedTopic[]) {
+    this.#hash = hash;
+    this.#dedupEpoch = dedupEpoch;
+    this.#deliveryKey = hash.withPrefix(KeyTag.deliveryKey, String(dedupEpoch));
+    this.#payload = hash.withPrefix(KeyTag.plain, "payload");
+    for (const topic of topics) this.add(topic);
+  }
+
+  /** Add the topics in the order of their numbers. */
+  add(topic: HashedTopic): void {
+    this.#topics.push(topic);
+    this.#deliveryKeys.push(new Map());
+    this.#taskIds.push(this.#hash.withPrefix(KeyTag.taskId, `${this.#dedupEpoch}:${topic.name}`));
+  }
+
+  hash(topicIndex: number, partition: number, records: readonly TaskRecord[]): HashedBatch {
+    const topic = this.#topics[topicIndex]!;
+    const taskIdHash = this.#taskIds[topicIndex]!;
+    const keyHash = this.#keyHash(topicIndex, partition);
+    const count = records.length;
+    const offsets = new Float64Array(count);
+    const hashes = new Uint32Array(2 * count);
+    let ids: (string | null)[] | null = null;
+    const decisions = new Map<number, Place>();
+    const earlierLetters = new Map<number, EarlierLetter>();
+    const copies = new Map<number, DueCopy>();
+    const passedBy = new Map<number, true>();
+    const secondIds = new Map<number, string>();
+    for (let index = 0; index < count; index++) {
+      const record = records[index]!;
+      offsets[index] = record.offset;
+      const kept = topic.keptId?.(record, partition);
+      const found = kept?.stored ?? topic.taskId(record);
+      const read = record.headers === NO_HEADERS ? null : (topic.letters?.read(record, partition, found) ?? null);
+      if (read === "passed-by") passedBy.set(record.offset, true);
+      const letter = read === "passed-by" ? NO_TASK : read;
+      const id = letter === null ? found : letter.id;
+      if (id !== null) record.knownId = kept?.shown ?? id;
+      if (typeof id !== "string") {
+        this.#writeOffset(record.offset);
+        keyHash.hashBytesInto(this.#offset, hashes, index);
+        continue;
+      }
+      ids ??= Array.from({ length: count }, () => null);
+      ids[index] = id;
+      taskIdHash.hashInto(id, hashes, index);
+      if (letter === null) continue;
+      if (letter.earlier !== null) earlierLetters.set(record.offset, letter.earlier);
+      if (letter.copy !== undefined) copies.set(record.offset, letter.copy);
+      if (letter.decided !== null) decisions.set(record.offset, letter.decided);
+      if (letter.secondId !== null) secondIds.set(index, letter.secondId);
+    }
+    const payloads = ids === null ? null : this.#hashPayloads(records, ids);
+    // J6: a second id counts as a part of the payload. So its record is never taken for a duplicate of the first id's.
+    for (const [index, id] of secondIds)
+      this.taskIdPair(topicIndex, id).forEach((word, half) => (payloads![2 * index + half]! ^= word));
+    return { offsets, hashes, ids, payloads, decisions, earlierLetters, copies, passedBy };
+  }
+
+  /**
+   * Payloads have a loop of their own: in one loop with the ids, each hash would have to set its prefix again, which is
+   * slow.
+   */
+  #hashPayloads(records: readonly TaskRecord[], ids: readonly (string | null)[]): Uint32Array {
+    const payloads = new Uint32Array(2 * records.length);
+    for (let index = 0; index < records.length; index++) {
+      if (ids[index] !== null) this.#payload.hashBytesInto(records[index]!.value ?? NO_BYTES, payloads, index);
+    }
+    return payloads;
+  }
+
+  taskIdPair(topicIndex: number, id: string): readonly [number, number] {
+    const pair = new Uint32Array(2);
+    this.#taskIds[topicIndex]!.hashInto(id, pair, 0);
+    return [pair[0]!, pair[1]!];
+  }
+
+  /** Writes all 53 bits, so that no two offsets have the same bytes. */
+  #writeOffset(offset: number): void {
+    this.#offsetView.setUint32(0, Math.floor(offset / 2 ** 32));
+    this.#offsetView.setUint32(4, offset >>> 0);
+  }
+
+  #keyHash(topicIndex: number, partition: number): KeyHash {
+    const known = this.#deliveryKeys[topicIndex]!.get(partition);
+    if (known !== undefined) return known;
+    const { name, generation } = this.#topics[topicIndex]!;
+    const made = this.#deliveryKey.withPrefix(KeyTag.deliveryKey, `${name}@${generation}:${partition}`);
+    this.#deliveryKeys[topicIndex]!.set(partition, made);
+    return made;
+  }
+}

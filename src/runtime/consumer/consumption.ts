@@ -1,0 +1,400 @@
+/**
+ * Connects the core with the task log. At a rebalance, the consumer waits until the core has answered.
+ *
+ * Guarantees: the core gets a batch only if there was no rebalance since the fetch (R14). A commit is tried once and
+ * has exactly one result.
+ */
+import assert from "node:assert/strict";
+import type { CoreEffect } from "../../core/protocol/effects.ts";
+import type { CoreEvent } from "../../core/protocol/events.ts";
+import { topicIndexOf, type PartitionId } from "../../core/protocol/identity.ts";
+import { describeError, toError } from "../../support/errors.ts";
+import type {
+  AssignedPartition,
+  Assignment,
+  CommitOutcome,
+  ConsumerHandlers,
+  PartitionPosition,
+  PartitionProblem,
+  RecordBatch,
+  TaskConsumer,
+  TaskRecord,
+} from "../../task-log/task-log.ts";
+import type { BatchHasher } from "./batch-hasher.ts";
+import { DeliveredRecords } from "./delivered-records.ts";
+import { FetchBudget } from "./fetch-budget.ts";
+import type { LaterTopics } from "../delay/later-topics.ts";
+import type { RuntimeLog } from "../options.ts";
+import { defaultIdPrefix } from "../../tasks/task-id.ts";
+import { replacedText, type TopicIdentity } from "../topics/topic-identity.ts";
+import { refuseNewerCommits } from "../start/upgrade.ts";
+import type { PartitionNames } from "../topics/partition-names.ts";
+
+export interface ConsumptionOptions {
+  readonly consumer: (topics: readonly string[]) => TaskConsumer;
+  readonly names: PartitionNames;
+  readonly hasher: BatchHasher;
+  readonly later: Pick<LaterTopics, "own" | "pause" | "recordsOf" | "waitsOf" | "done">;
+  readonly post: (event: CoreEvent) => void;
+  readonly onFatal: (error: Error) => void;
+  readonly identity?: TopicIdentity;
+  readonly groupId?: string;
+  readonly log: RuntimeLog;
+  readonly recordBytesMax: number;
+}
+
+type Effect<T extends CoreEffect["type"]> = Extract<CoreEffect, { type: T }>;
+
+const RECORDS_PER_EVENT_MAX = 4_096;
+/**
+ * A record keeps the broker's whole answer in memory. After this many fetched bytes, records that still wait are copied
+ * out of their answers.
+ */
+const LEAVE_ANSWERS_EVERY_BYTES = 32 * 1024 * 1024;
+/** Larger records are copied at once, because even a few of them would keep much memory. */
+const LARGE_RECORD_BYTES = 4 * 1024;
+
+export class Consumption {
+  readonly #options: ConsumptionOptions;
+  readonly #partitions = new Map<PartitionId, DeliveredRecords>();
+  readonly #budget: FetchBudget;
+  #mustReadTo: ReadonlyMap<PartitionId, number> = new Map();
+  #topics: readonly string[] = [];
+  /** True while this node must join the group, but has no topic to read yet. */
+  #joinsLater = false;
+  #consumer: TaskConsumer | null = null;
+  #leaving: Promise<void> | null = null;
+  /** Group generation of the present assignment; -1 during a rebalance and outside of the group. */
+  #generation = -1;
+  /** The partitions of this node whose tasks wait until they are due. The consumer does not read them. */
+  #waiting: readonly AssignedPartition[] = [];
+  #revoked: PromiseWithResolvers<void> | null = null;
+  #assigned: PromiseWithResolvers<readonly PartitionPosition[]> | null = null;
+  #over = false;
+  staleBatches = 0;
+  #fetchedBytes = 0;
+  #fetchedLarge = false;
+  readonly #troubles = new Map<string, string>();
+  trouble = "";
+
+  constructor(options: ConsumptionOptions) {
+    this.#options = options;
+    this.#budget = new FetchBudget(options.recordBytesMax, {
+      pause: (pid) => {
+        const { topic, partition } = this.#where(pid);
+        this.#consumer?.pause(topic, partition);
+      },
+      resume: (pid) => {
+        const { topic, partition } = this.#where(pid);
+        this.#consumer?.resume(topic, partition);
+      },
+      mustFetch: (pid) => (this.#partitions.get(pid)?.position ?? Infinity) < (this.#mustReadTo.get(pid) ?? 0),
+    });
+  }
+
+  get memory(): { readonly bytes: number; readonly heldBack: number } {
+    return { bytes: this.#budget.bytes, heldBack: this.#budget.heldBack };
+  }
+
+  get troubles(): readonly string[] {
+    return [...this.#troubles].map(([partition, what]) => `${partition} cannot be read at the moment: ${what}`);
+  }
+
+  /**
+   * Fetches these partitions up to these offsets even above the memory limit, because other tasks may wait for the
+   * records (R15e).
+   */
+  mustRead(ends: ReadonlyMap<PartitionId, number>): void {
+    this.#mustReadTo = ends;
+    this.#budget.lookAgain();
+  }
+
+  get joined(): boolean {
+    return this.#generation >= 0;
+  }
+
+  record(pid: PartitionId, offset: number): TaskRecord | null {
+    return this.#partitions.get(pid)?.get(offset) ?? null;
+  }
+
+  /** From now on this node reads these topics, and no others. */
+  reads(topics: readonly string[]): void {
+    this.#topics = topics;
+    if (this.#joinsLater) this.join();
+    else this.#consumer?.subscribe(topics);
+  }
+
+  join(): void {
+    assert(this.#consumer === null, "joined twice");
+    this.#joinsLater = this.#topics.length === 0;
+    if (this.#joinsLater) return;
+    const consumer = this.#options.consumer(this.#topics);
+    this.#consumer = consumer;
+    consumer.start(this.#handlers(consumer)).catch((error: unknown) => this.#died(consumer, toError(error)));
+  }
+
+  leave(): void {
+    if (this.#joinsLater) this.#options.post({ type: "group-left" });
+    this.#joinsLater = false;
+    void this.#leave();
+  }
+
+  revokeDone(): void {
+    this.#forget();
+    this.#generation = -1;
+    this.#revoked?.resolve();
+    this.#revoked = null;
+  }
+
+  positions(effect: Effect<"positions">): void {
+    this.#partitions.clear();
+    this.#budget.begin(effect.partitions);
+    const positions: PartitionPosition[] = effect.partitions.map(({ pid, ownership, position, paused, known }) => {
+      this.#partitions.set(pid, new DeliveredRecords(ownership, position));
+      return { ...this.#where(pid), position, paused, known };
+    });
+    for (const { topic, partition, logStart } of this.#waiting)
+      positions.push({ topic, partition, position: logStart, paused: true });
+    this.#assigned?.resolve(positions);
+    this.#assigned = null;
+    if (this.#consumer !== null) this.#options.later.own(this.#waiting, this.#generation, this.#consumer);
+  }
+
+  pause({ pid }: Effect<"pause">): void {
+    this.#budget.pause(pid);
+  }
+
+  resume({ pid }: Effect<"resume">): void {
+    this.#budget.resume(pid);
+  }
+
+  seek({ pid, position, known }: Effect<"seek">): void {
+    const { topic, partition } = this.#where(pid);
+    const records = this.#partitions.get(pid);
+    records?.seek(position);
+    this.#consumer?.seek(topic, partition, position, known);
+    this.#budget.keeps(pid, records?.bytes ?? 0);
+  }
+
+  commit(effect: Effect<"commit">): void {
+    void this.#commit(effect);
+  }
+
+  release({ pid, below }: Effect<"release-records">): void {
+    const records = this.#partitions.get(pid);
+    if (records === undefined) return;
+    const released = records.release(below);
+    if (released.length === 0) return;
+    this.#budget.keeps(pid, records.bytes);
+    this.#options.later.done(pid, released);
+  }
+
+  /** Leaves the group without asking the core. Call `close` only after the core has stopped. */
+  async close(): Promise<void> {
+    this.#over = true;
+    this.#revoked?.resolve();
+    this.#assigned?.resolve([]);
+    await this.#leave();
+    this.#forget();
+  }
+
+  #forget(): void {
+    this.#options.later.pause();
+    this.#partitions.clear();
+    this.#budget.begin([]);
+  }
+
+  #handlers(consumer: TaskConsumer): ConsumerHandlers {
+    const { log } = this.#options;
+    return {
+      onRevoke: () => this.#onRevoke(),
+      onAssign: (assignment) => this.#onAssign(assignment),
+      onBatch: (batch) => this.#onBatch(batch),
+      onProblem: (topic, partition, problem, detail = "") => {
+        if (problem === "replaced") return this.#stop(topic, partition, problem, this.#replacedText(topic, detail));
+        // The core logs the problem of a partition if there is a detail. Log every other problem here.
+        if (detail === "" || partition < 0) log("warn", problemText(topic, partition, problem), {});
+        this.#stop(topic, partition, problem, detail);
+      },
+      onTrouble: (topic, partition, what) => this.#onTrouble(`${topic}/${partition}`, what),
+      onWarning: (message) => {
+        this.trouble = message;
+        log("warn", message, {});
+      },
+      onFatal: (error) => this.#died(consumer, error),
+    };
+  }
+
+  #onRevoke(): Promise<void> {
+    if (this.#over) return Promise.resolve();
+    this.#revoked ??= Promise.withResolvers();
+    this.#options.post({ type: "revoked" });
+    return this.#revoked.promise;
+  }
+
+  #onAssign(assignment: Assignment): Promise<readonly PartitionPosition[]> {
+    if (this.#over) return Promise.resolve([]);
+    refuseNewerCommits(assignment.partitions);
+    this.#generation = assignment.generation;
+    this.trouble = "";
+    this.#troubles.clear();
+    const checking = this.#options.identity?.check(assignment) ?? null;
+    if (checking === null) return this.#take(assignment, new Map());
+    return checking.then((replaced) => {
+      // If the assignment was revoked while its topics were checked, the core must not get it any more.
+      const isOver = this.#over || this.#revoked !== null || this.#generation !== assignment.generation;
+      return isOver ? [] : this.#take(assignment, replaced);
+    });
+  }
+
+  #take(assignment: Assignment, replaced: ReadonlyMap<string, string>): Promise<readonly PartitionPosition[]> {
+    this.#assigned = Promise.withResolvers();
+    const { identity, names } = this.#options;
+    this.#waiting = assignment.partitions.filter((each) => names.isWaiting(each));
+    const partitions = assignment.partitions.flatMap(({ topic, partition, ...rest }) => {
+      if (names.isWaiting({ topic, partition })) return [];
+      const pid = names.pid(topic, partition);
+      assert(pid !== null, `assigned a partition of ${topic}, which was not asked for`);
+      const { committed, metadata, logStart, logEnd } = rest;
+      const main = names.topicOf(pid);
+      const named = identity === undefined ? {} : { idPrefix: defaultIdPrefix(main, identity.idOf(main)) };
+      const added = main !== topic || identity?.addedSince(topic, partition) === true ? { added: true } : {};
+      const startOffset = identity?.startOffsetOf(topic, partition);
+      const start = startOffset === undefined ? {} : { startOffset };
+      const what = replaced.get(topic);
+      const stopped = what === undefined ? {} : { replaced: this.#replacedText(topic, what) };
+      return [{ pid, committed, metadata, logStart, logEnd, ...named, ...added, ...start, ...stopped }];
+    });
+    this.#options.post({ type: "assigned", generation: assignment.generation, partitions });
+    return this.#assigned.promise;
+  }
+
+  #onTrouble(partition: string, what: string): void {
+    if (what === (this.#troubles.get(partition) ?? "")) return;
+    const fields = { alarm: "partition-unavailable" };
+    if (what === "") this.#troubles.delete(partition);
+    else this.#troubles.set(partition, what);
+    if (what === "") this.#options.log("info", `${partition} can be read again`, { ...fields, over: true });
+    else this.#options.log("warn", `${partition} cannot be read at the moment: ${what}; it is tried again`, fields);
+  }
+
+  #replacedText(topic: string, what: string): string {
+    return replacedText(topic, this.#options.groupId ?? "", what);
+  }
+
+  #stop(topic: string, partition: number, problem: PartitionProblem, detail: string): void {
+    const pid = this.#options.names.pid(topic, partition);
+    if (pid === null) return;
+    this.#options.post({ type: "partition-problem", pid, problem, ...(detail === "" ? {} : { detail }) });
+  }
+
+  #onBatch(batch: RecordBatch): void {
+    const pid = this.#options.names.pid(batch.topic, batch.partition);
+    const records = pid === null ? undefined : this.#partitions.get(pid);
+    if (pid === null || records === undefined || batch.generation !== this.#generation || this.#over) {
+      this.staleBatches++;
+      return;
+    }
+    const { nextPosition, leaderEpoch: logEpoch, logEnd } = batch;
+    const isLarge = batch.bytes > LARGE_RECORD_BYTES * batch.records.length;
+    if (isLarge) batch.leaveAnswer?.();
+    const leaveLater = isLarge ? undefined : batch.leaveAnswer;
+    const { later, hasher } = this.#options;
+    const all = later.recordsOf(pid, batch.records);
+    let fetchedFrom = batch.fetchedFrom;
+    for (let begin = 0; ; begin += RECORDS_PER_EVENT_MAX) {
+      const end = begin + RECORDS_PER_EVENT_MAX;
+      const last = end >= all.length;
+      const part = begin === 0 && last ? all : all.slice(begin, end);
+      const next = last ? nextPosition : all[end]!.offset;
+      // The memory of the batch is free only when its last part is released, so the last part has all bytes.
+      const isNext = records.add(fetchedFrom, next, part, last ? batch.bytes : 0, last ? leaveLater : undefined);
+      // This batch was fetched before the last seek. The core would answer it with another seek, and lose newer
+      // records.
+      if (!isNext && next > fetchedFrom) {
+        this.staleBatches++;
+        return;
+      }
+      const hashed = hasher.hash(topicIndexOf(pid), batch.partition, part);
+      const { ownership } = records;
+      const waits = later.waitsOf(part);
+      this.#options.post({
+        type: "delivered",
+        batch: {
+          pid,
+          ownership,
+          fetchedFrom,
+          nextPosition: next,
+          ...hashed,
+          logEpoch,
+          logEnd,
+          ...(waits === undefined ? {} : { waits }),
+        },
+      });
+      if (last) break;
+      fetchedFrom = next;
+    }
+    this.#budget.keeps(pid, records.bytes);
+    this.#fetchedBytes += batch.bytes;
+    this.#fetchedLarge ||= isLarge;
+    if (this.#fetchedBytes < LEAVE_ANSWERS_EVERY_BYTES) return;
+    this.#fetchedBytes = 0;
+    for (const each of this.#partitions.values()) each.leaveOldAnswers();
+    if (this.#fetchedLarge) Bun.gc(false); // a few large objects alone do not start the garbage collector
+    this.#fetchedLarge = false;
+  }
+
+  async #leave(): Promise<void> {
+    const consumer = this.#consumer;
+    if (consumer === null || this.#leaving !== null) return this.#leaving ?? undefined;
+    this.#leaving = (async () => {
+      try {
+        await consumer.stop();
+      } catch (error) {
+        this.#options.log("warn", `the consumer group could not be left in order: ${describeError(error)}`, {});
+      }
+      this.#left(consumer);
+    })();
+    return this.#leaving;
+  }
+
+  #left(consumer: TaskConsumer): void {
+    if (this.#consumer !== consumer) return;
+    this.#consumer = null;
+    this.#leaving = null;
+    this.#generation = -1;
+    this.#forget();
+    this.#options.post({ type: "group-left" });
+  }
+
+  #died(consumer: TaskConsumer, error: Error): void {
+    if (this.#consumer !== consumer) return;
+    this.#left(consumer);
+    this.#options.onFatal(error);
+  }
+
+  async #commit({ number, generation, commits }: Effect<"commit">): Promise<void> {
+    const { post } = this.#options;
+    const entries = commits.map(({ pid, position, metadata }) => ({ ...this.#where(pid), position, metadata }));
+    let result: CommitOutcome = { outcome: "refused", reason: "this node is not in the consumer group" };
+    try {
+      if (this.#consumer !== null) result = await this.#consumer.commit(generation, entries);
+    } catch (error) {
+      result = { outcome: "unknown", reason: describeError(error) };
+    }
+    const { outcome } = result;
+    if (result.outcome !== "committed") return post({ type: "commit-result", number, outcome, reason: result.reason });
+    const { without = [] } = result;
+    const except = commits.flatMap(({ pid }) => (without.includes(this.#where(pid).topic) ? [pid] : []));
+    post({ type: "commit-result", number, outcome, reason: "", ...(except.length === 0 ? {} : { except }) });
+  }
+
+  #where(pid: PartitionId): { topic: string; partition: number } {
+    return this.#options.names.placeOf(pid);
+  }
+}
+
+function problemText(topic: string, partition: number, problem: PartitionProblem): string {
+  if (problem === "missing-topic") return `topic ${topic} does not exist; work on it begins when somebody creates it`;
+  return `the task log has a problem with ${topic}/${partition}: ${problem}`;
+}

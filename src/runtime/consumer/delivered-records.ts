@@ -1,0 +1,128 @@
+/**
+ * The records of one partition that the core may still need. The fetch position follows the core's, so the core and
+ * this class have the same records (R14).
+ */
+import type { TaskRecord } from "../../task-log/task-log.ts";
+
+interface Batch {
+  readonly fetchedFrom: number;
+  readonly nextPosition: number;
+  readonly records: readonly TaskRecord[]; // ignore records from `nextPosition` on: a seek dropped them
+  readonly bytes: number;
+  leaveAnswer: (() => void) | null;
+  isOld: boolean;
+}
+
+export class DeliveredRecords {
+  readonly ownership: number;
+  /** Ascending, without gaps. */
+  #batches: Batch[] = [];
+  #position: number;
+  #current: Batch | null = null;
+
+  constructor(ownership: number, position: number) {
+    this.ownership = ownership;
+    this.#position = position;
+  }
+
+  get position(): number {
+    return this.#position;
+  }
+
+  get bytes(): number {
+    let sum = 0;
+    for (const { bytes } of this.#batches) sum += bytes;
+    return sum;
+  }
+
+  get batchCount(): number {
+    return this.#batches.length;
+  }
+
+  /** Returns false if the batch does not begin at the fetch position, because it was fetched before the last seek. */
+  add(
+    fetchedFrom: number,
+    nextPosition: number,
+    records: readonly TaskRecord[],
+    bytes: number,
+    leaveAnswer: (() => void) | null = null,
+  ): boolean {
+    if (fetchedFrom !== this.#position) return false;
+    this.#position = nextPosition;
+    if (records.length > 0)
+      this.#batches.push({ fetchedFrom, nextPosition, records, bytes, leaveAnswer, isOld: false });
+    return true;
+  }
+
+  /**
+   * The first call only marks a batch. Most records are finished before the second call, so copying them would be
+   * wasted.
+   */
+  leaveOldAnswers(): void {
+    for (const batch of this.#batches) {
+      if (batch.isOld) {
+        batch.leaveAnswer?.();
+        batch.leaveAnswer = null;
+      }
+      batch.isOld = true;
+    }
+  }
+
+  /** Records from `position` on will be delivered again. */
+  seek(position: number): void {
+    this.#position = position;
+    this.#current = null;
+    while (this.#batches.length > 0 && this.#batches.at(-1)!.fetchedFrom >= position) this.#batches.pop();
+    const last = this.#batches.at(-1);
+    if (last === undefined || last.nextPosition <= position) return;
+    this.#batches[this.#batches.length - 1] = { ...last, nextPosition: position };
+  }
+
+  /** Returns the batches that were given up, because all their records lie below this offset. */
+  release(below: number): readonly Pick<Batch, "records">[] {
+    this.#current = null;
+    let gone = 0;
+    while (gone < this.#batches.length && this.#batches[gone]!.nextPosition <= below) gone++;
+    return gone > 0 ? this.#batches.splice(0, gone) : [];
+  }
+
+  get(offset: number): TaskRecord | null {
+    let batch = this.#current;
+    if (batch === null || offset < batch.fetchedFrom || offset >= batch.nextPosition) {
+      batch = this.#batchOf(offset);
+      if (batch === null) return null;
+      this.#current = batch;
+    }
+    return findRecord(batch.records, offset);
+  }
+
+  #batchOf(offset: number): Batch | null {
+    const batches = this.#batches;
+    let low = 0;
+    let high = batches.length - 1;
+    while (low <= high) {
+      const middle = (low + high) >> 1;
+      const batch = batches[middle]!;
+      if (offset < batch.fetchedFrom) high = middle - 1;
+      else if (offset >= batch.nextPosition) low = middle + 1;
+      else return batch;
+    }
+    return null;
+  }
+}
+
+function findRecord(records: readonly TaskRecord[], offset: number): TaskRecord | null {
+  // Most batches have no gaps between offsets. Then the index can be computed.
+  const guess = records[offset - (records[0]?.offset ?? offset)];
+  if (guess?.offset === offset) return guess;
+  let low = 0;
+  let high = records.length - 1;
+  while (low <= high) {
+    const middle = (low + high) >> 1;
+    const found = records[middle]!;
+    if (found.offset === offset) return found;
+    if (found.offset < offset) low = middle + 1;
+    else high = middle - 1;
+  }
+  return null;
+}

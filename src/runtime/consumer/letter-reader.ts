@@ -1,0 +1,86 @@
+/** Finds out what the letters among a topic's records mean to this cell, and reports those with wrong headers. */
+import type { DueCopy, EarlierLetter, Place } from "../../core/protocol/events.ts";
+import { logPlace } from "../../core/protocol/identity.ts";
+import { checkedToOf } from "../../tasks/checked.ts";
+import type { TaskType, TaskIdFound } from "../../api/define.ts";
+import { LetterHeader } from "../../tasks/letter.ts";
+import {
+  type Addressee,
+  decisionOf,
+  earlierLetterOf,
+  flawsOf,
+  isOfFirstRelease,
+  isPassedBy,
+  type SentBack,
+  sentBackOf,
+} from "../../tasks/sent-back.ts";
+import { boundedTaskId, defaultIdPrefix, hashedTaskId, ruleReader } from "../../tasks/task-id.ts";
+import type { TaskRecord } from "../../task-log/task-log.ts";
+import type { RuntimeLog } from "../options.ts";
+
+export interface LetterReaderOptions extends Addressee {
+  readonly identityOf: (topic: string) => string;
+  readonly log: RuntimeLog;
+}
+
+export interface ReadLetter {
+  readonly id: TaskIdFound;
+  /** The record's own task id, if it differs from the letter's. */
+  readonly secondId: string | null;
+  readonly earlier: EarlierLetter | null;
+  readonly decided: Place | null;
+  readonly copy?: DueCopy;
+}
+
+const TWO_IDS =
+  `a record has two task ids: ${LetterHeader.taskId} differs from the id that the definition finds. ` +
+  `${LetterHeader.taskId} counts, and if that task was executed, the record is a conflict. ` +
+  `For a new task, leave out all headers that begin with vouch-`;
+
+export class LetterReader {
+  readonly #topic: string;
+  readonly #ownId: (record: TaskRecord) => TaskIdFound;
+  readonly #cell: LetterReaderOptions;
+
+  constructor({ topic, idRule }: Pick<TaskType, "topic" | "idRule">, cell: LetterReaderOptions) {
+    this.#topic = topic;
+    this.#ownId = ruleReader(idRule);
+    this.#cell = cell;
+  }
+
+  /** `id`: what the task type found. Returns null for an ordinary record. */
+  read(record: TaskRecord, partition: number, id: TaskIdFound): ReadLetter | "passed-by" | null {
+    const cell = this.#cell;
+    const letter = sentBackOf(record.headers, this.#topic);
+    const { laterHeaders, origin } = record;
+    if (laterHeaders !== undefined) {
+      // The record in `<topic>.later` is a letter too, and newer than the letter from which it may have been made.
+      const earlier = earlierLetterOf(sentBackOf(laterHeaders, this.#topic), cell);
+      const read = { id, secondId: this.#secondId(record, letter, id), earlier, decided: decisionOf(letter, cell) };
+      if (origin === undefined) return read;
+      const checkedTo = checkedToOf(laterHeaders, cell.dedupEpoch);
+      return { ...read, copy: { origin: [origin.partition, origin.offset], checkedTo } };
+    }
+    if (letter === null) return null;
+    if (isPassedBy(letter, cell)) return "passed-by";
+    const secondId = this.#secondId(record, letter, id);
+    const task = `${logPlace(this.#topic, partition)}:${record.offset}`;
+    for (const flaw of [...flawsOf(letter, record.headers, cell), ...(secondId === null ? [] : [TWO_IDS])])
+      cell.log("warn", `topic ${this.#topic}: ${flaw}`, { task });
+    const earlier = earlierLetterOf(letter, cell);
+    return { id: id ?? this.#idOfOrigin(letter), secondId, earlier, decided: decisionOf(letter, cell) };
+  }
+
+  #secondId(record: TaskRecord, letter: SentBack | null, id: TaskIdFound): string | null {
+    if (letter?.taskId === undefined || typeof id !== "string") return null;
+    const own = this.#ownId(record);
+    return typeof own !== "string" || own === id || hashedTaskId(own) === id ? null : own;
+  }
+
+  /** The id that a record without an id of its own had in its first place. */
+  #idOfOrigin(letter: SentBack): string | null {
+    const { origin, decision } = letter;
+    if (origin === null || (isOfFirstRelease(letter) && decision === "")) return null;
+    return boundedTaskId(defaultIdPrefix(this.#topic, this.#cell.identityOf(this.#topic)) + origin.join(":"));
+  }
+}

@@ -1,0 +1,128 @@
+/**
+ * The time by which delayed tasks are due (R23): that of the middle one of the nodes' wall clocks, or of the earlier of
+ * two middle ones. So one wrong clock makes no task start early, and in a cell of three it makes none start late.
+ *
+ * The other clocks are kept relative to this node's monotonic clock. So a jump of its own wall clock is outvoted at once.
+ */
+import { ageText } from "../../inspect/layout.ts";
+import { type ClockReading, READINGS_MAX } from "../../wire/clock-frame.ts";
+
+/** Clocks that differ by no more than this count as equal. */
+const TOLERANCE_MS = 3_000;
+/** A node counts as gone if other clocks were read this much later than its clock. */
+const GONE_MS = 10_000;
+/** A node that is gone may only be restarting, and may have started tasks by its clock. */
+const REMEMBERED_MS = 600_000;
+
+export interface CellClockOptions {
+  readonly nodeId: string;
+  /** Below this number of nodes no task starts. */
+  readonly minInSync: number;
+  readonly wallMs: () => number;
+  /** Never goes back. */
+  readonly now: () => number;
+}
+
+/** `lowMs` and `highMs` are the wall clock minus `now`. */
+interface Heard extends ClockReading {
+  readonly at: number;
+  readonly isFirstHand: boolean;
+}
+
+export class CellClock {
+  readonly #options: CellClockOptions;
+  readonly #heard = new Map<string, Heard>();
+
+  constructor(options: CellClockOptions) {
+    this.#options = options;
+  }
+
+  /** The cell's time, in milliseconds since 1970. */
+  nowMs(): number {
+    return this.#vote().middle.lowMs;
+  }
+
+  /** How far the latest clock that this node knows is ahead of the cell's time. */
+  leadMs(): number {
+    const { own, middle } = this.#vote();
+    const differing = this.#readingsOf([...this.#heard.values()]).filter((other) => differ(own, other));
+    return Math.max(own.highMs, ...differing.map(({ highMs }) => highMs)) - middle.lowMs;
+  }
+
+  /** What this node answers: its own clock, and those of the nodes to which it has a link. */
+  readings(): readonly ClockReading[] {
+    const linked = [...this.#heard.values()].filter((heard) => heard.isFirstHand && this.#isFresh(heard));
+    return [this.#own(), ...this.#readingsOf(linked)].slice(0, READINGS_MAX);
+  }
+
+  /** Takes the answer of `peer`. It read the clocks at some time between `askedAt` and now. */
+  answered(peer: string, readings: readonly ClockReading[], askedAt: number): void {
+    const at = this.#options.now();
+    for (const { node, ...reading } of readings) {
+      if (node === this.#options.nodeId) continue;
+      let [lowMs, highMs] = [reading.lowMs - at, reading.highMs - askedAt];
+      const before = this.#heard.get(node);
+      // A slow answer says little. Unless it contradicts the answers before it, these still hold.
+      if (before !== undefined && before.lowMs <= highMs && lowMs <= before.highMs)
+        [lowMs, highMs] = [Math.max(lowMs, before.lowMs), Math.min(highMs, before.highMs)];
+      this.#heard.set(node, { node, lowMs, highMs, at, isFirstHand: node === peer });
+    }
+  }
+
+  /** Call this regularly. Returns a message for each node whose clock differs from the cell's time. */
+  look(): ReadonlyMap<string, string> {
+    const { minInSync, now } = this.#options;
+    // A node that cannot work alone never follows its own clock alone.
+    const kept = minInSync > 1 ? this.#voters() : [];
+    for (const heard of this.#heard.values())
+      if (now() - heard.at > REMEMBERED_MS && !kept.includes(heard)) this.#heard.delete(heard.node);
+    const { own, all, middle } = this.#vote();
+    const present = all.filter(({ node }) => node === own.node || this.#isFresh(this.#heard.get(node)!));
+    const wrong = present.filter((clock) => differ(clock, middle));
+    return new Map(wrong.map((clock) => [clock.node, differenceText(clock, middle)]));
+  }
+
+  #vote(): { readonly own: ClockReading; readonly all: readonly ClockReading[]; readonly middle: ClockReading } {
+    const own = this.#own();
+    const others = this.#readingsOf(this.#voters());
+    const all = [own, ...others.map((other) => (differ(own, other) ? other : { ...own, node: other.node }))];
+    return { own, all, middle: all.toSorted((a, b) => a.lowMs - b.lowMs)[(all.length - 1) >> 1]! };
+  }
+
+  /** While this node hears nobody, the nodes that it heard last go on voting. */
+  #voters(): readonly Heard[] {
+    const all = [...this.#heard.values()];
+    const newest = Math.max(...all.map(({ at }) => at));
+    return all.filter(({ at }) => newest - at <= GONE_MS);
+  }
+
+  #isFresh({ at }: Heard): boolean {
+    return this.#options.now() - at <= GONE_MS;
+  }
+
+  #own(): ClockReading {
+    const wallMs = Math.floor(this.#options.wallMs());
+    return { node: this.#options.nodeId, lowMs: wallMs, highMs: wallMs };
+  }
+
+  #readingsOf(heard: readonly Heard[]): readonly ClockReading[] {
+    const now = this.#options.now();
+    return heard.map(({ node, lowMs, highMs }) => ({
+      node,
+      lowMs: Math.floor(now + lowMs),
+      highMs: Math.ceil(now + highMs),
+    }));
+  }
+}
+
+function differ(a: ClockReading, b: ClockReading): boolean {
+  return a.lowMs - b.highMs > TOLERANCE_MS || b.lowMs - a.highMs > TOLERANCE_MS;
+}
+
+function differenceText(clock: ClockReading, middle: ClockReading): string {
+  const aheadMs = clock.lowMs - middle.lowMs;
+  return (
+    `the clock of ${clock.node} is ${ageText(Math.abs(aheadMs))} ${aheadMs > 0 ? "ahead of" : "behind"} the clock of ` +
+    `${middle.node}. Delayed tasks follow the clock of ${middle.node}. Set the clock that is wrong`
+  );
+}

@@ -1,0 +1,87 @@
+/**
+ * The records of the set of open copies, in partition 0 of `<topic>.later`. A waiting task's record is its own entry.
+ * A dead or parked task has a small entry that names its record.
+ */
+import { End, letterOf } from "../../../core/journal/ends.ts";
+import { checkedHeader, checkedToOf } from "../../../tasks/checked.ts";
+import { textIn } from "../../../tasks/headers.ts";
+import { dueAtOf, WAITING } from "../../../tasks/later.ts";
+import { headersOf, LetterHeader } from "../../../tasks/letter.ts";
+import { type Addressee, isUnclearReason } from "../../../tasks/sent-back.ts";
+import { endName } from "../../../inspect/task/task-end.ts";
+import type { OutgoingHeader, OutgoingRecord, TaskRecord } from "../../../task-log/task-log.ts";
+import { type CopyKind, SETTLED, UNCLEAR } from "./copy-table.ts";
+
+/** Only in the entry of a dead or parked task: "dead" or "parked". */
+const KIND = "vouch-letter";
+/** A waiting copy whose task was executed is due at this time: at once. */
+const STALE_DUE_MS = 0;
+
+export interface OpenCopy {
+  readonly kind: CopyKind;
+  readonly taskId: string;
+  /** Of a waiting task: as in its letter. Of the others: the name of their end in the journal. */
+  readonly reason: string;
+  /** topic:partition:offset. Of a waiting task: its first record. Of the others: the record that died or was parked. */
+  readonly origin: string;
+  /** null unless the task waits. */
+  readonly dueAtMs: number | null;
+  readonly checkedTo: number | null;
+  /** The entry in partition 0 of `<topic>.later`. */
+  readonly record: TaskRecord;
+}
+
+/** Returns null for a deletion, and for a record of another cell. @throws NewerFormatError */
+export function copyOf(record: TaskRecord, { group, dedupEpoch }: Addressee): OpenCopy | null {
+  const { headers } = record;
+  const dueAtMs = dueAtOf(record, group);
+  const named = dueAtMs === null && textIn(headers, LetterHeader.group) === group ? textIn(headers, KIND) : "";
+  const kind = dueAtMs !== null ? "later" : named === "dead" || named === "parked" ? named : null;
+  if (kind === null) return null;
+  const [taskId, reason] = [textIn(headers, LetterHeader.taskId), textIn(headers, LetterHeader.reason)];
+  const origin = textIn(headers, LetterHeader.origin);
+  return { kind, taskId, reason, origin, dueAtMs, checkedTo: checkedToOf(headers, dedupEpoch), record };
+}
+
+export function flagsOf({ kind, reason, dueAtMs }: OpenCopy): number {
+  // The id of a conflict was executed before it was parked.
+  if (dueAtMs === STALE_DUE_MS || reason === endName(End.conflict)) return SETTLED;
+  return kind !== "later" || isUnclearReason(reason) ? UNCLEAR : 0;
+}
+
+/** The row of a dead or parked task, at `offset` of the journal. */
+export interface LetterRow {
+  readonly taskId: string;
+  readonly end: number;
+  readonly place: string;
+  readonly offset: number;
+}
+
+export function entryOf({ taskId, end, place, offset }: LetterRow, { group, dedupEpoch }: Addressee): OutgoingRecord {
+  const kind = letterOf(end)!;
+  const headers: OutgoingHeader[] = [
+    [KIND, kind],
+    [LetterHeader.group, group],
+    [LetterHeader.taskId, taskId],
+    [LetterHeader.reason, endName(end)],
+    [LetterHeader.origin, place],
+    checkedHeader(dedupEpoch, offset),
+  ];
+  // After a task's topic was created again, another task can have its place.
+  return { partition: WAITING, key: `${group} ${place} ${kind} ${taskId}`, value: kind, headers };
+}
+
+/** Returns the record that replaces a waiting copy, after a row of its task has come. */
+export function revised({ record }: OpenCopy, wasExecuted: boolean, checked: OutgoingHeader): OutgoingRecord {
+  const news: OutgoingHeader = wasExecuted
+    ? [LetterHeader.due, new Date(STALE_DUE_MS).toISOString()]
+    : [LetterHeader.reason, "later-unclear"];
+  const hasTime = textIn(record.headers, LetterHeader.timestamp) !== "";
+  const time: OutgoingHeader[] = hasTime ? [] : [[LetterHeader.timestamp, String(record.timestampMs)]];
+  const headers = replaced(headersOf(record), [news, checked, ...time]);
+  return { partition: WAITING, key: record.key, value: record.value, headers };
+}
+
+export function replaced(headers: readonly OutgoingHeader[], news: readonly OutgoingHeader[]): OutgoingHeader[] {
+  return [...headers.filter(([name]) => !news.some(([other]) => other === name)), ...news];
+}

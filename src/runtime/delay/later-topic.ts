@@ -1,0 +1,297 @@
+/**
+ * Moves records of one `<topic>.later` from partition 0 to the other partitions when they are due. The node that owns
+ * partition 0 does this. If it dies meanwhile, a record can move twice. Then the second is a duplicate of the first.
+ *
+ * What waits follows from the partition's records alone, whoever wrote them. So an owner that gets the partition back
+ * reads on where it stopped. A new owner reads from the log's start: the commit is only there for tools that show lag.
+ */
+import { describeError, mayBeOneRecord, NewerFormatError } from "../../support/errors.ts";
+import { deletionOf, dueAtOf, duePartitionOf, endedBy, tickOf, toDue, WAITING } from "../../tasks/later.ts";
+import type {
+  CommitOutcome,
+  JournalPart,
+  JournalTopic,
+  OutgoingRecord,
+  TaskProducer,
+  TaskRecord,
+} from "../../task-log/task-log.ts";
+import { WakeUp } from "../../support/waiting.ts";
+import type { OpenCopies } from "./copies/open-copies.ts";
+import type { RuntimeLog } from "../options.ts";
+import { WaitingTasks } from "./waiting-tasks.ts";
+
+export interface LaterTopicOptions {
+  readonly name: string;
+  readonly duePartitions: number;
+  readonly group: string;
+  readonly topic: JournalTopic;
+  readonly producer: TaskProducer;
+  /** The cell's time, in milliseconds since 1970. */
+  readonly nowMs: () => number;
+  /** The set of open copies, which follows what this reads. */
+  readonly copies?: OpenCopies | undefined;
+  readonly onFatal?: (error: Error) => void;
+  readonly log: RuntimeLog;
+}
+
+/** Partition 0 belongs to this node for one group generation. */
+export interface Ownership {
+  readonly generation: number;
+  readonly topicId: string | undefined;
+  readonly committed: number | null;
+  readonly commit: (position: number) => Promise<CommitOutcome>;
+}
+
+const LOOK_MS = 1_000;
+const COMMIT_EVERY_MS = 1_000;
+const ROUND_AWAITED_MS = 50;
+const AGAIN_MS = 1_000;
+const REFUSED_AGAIN_MS = 10_000;
+const RECORDS_MAX = 500;
+const BYTES_MAX = 2 * 1024 * 1024;
+/** With Vouch's headers, hardly any waiting record is smaller. */
+const RECORD_BYTES_MIN = 256;
+/** One read covers several due records if at least one in so many of its offsets is due. */
+const OFFSETS_PER_DUE_MAX = 3;
+
+export class LaterTopic {
+  readonly #options: LaterTopicOptions;
+  readonly #waiting = new WaitingTasks();
+  readonly #running: Promise<void>;
+  /** Deletions of records that have moved. They are not written yet. */
+  #deletions: OutgoingRecord[] = [];
+  /** Why Kafka refused the copy of a due record, by the record's offset. */
+  readonly #refused = new Map<number, string>();
+  readonly #wakeUp = new WakeUp();
+  #ownership: Ownership | null = null;
+  #isPaused = true;
+  /** The next offset to read; -1 for the log's start. */
+  #position = -1;
+  /** The last record that was read. While the log has it, the offsets below it mean what they meant. */
+  #last: { readonly offset: number; readonly mark: string; readonly leaderEpoch: number | undefined } | null = null;
+  #mayBeAnotherLog = false;
+  #committed: number | null = null;
+  /** By `performance.now`. Infinity while a commit is in flight. */
+  #commitAtMs = 0;
+  #closed = false;
+  trouble = "";
+
+  constructor(options: LaterTopicOptions) {
+    this.#options = options;
+    this.#running = this.#run();
+  }
+
+  get count(): number {
+    return this.#waiting.count;
+  }
+
+  get isOwned(): boolean {
+    return !this.#isPaused;
+  }
+
+  own(ownership: Ownership): void {
+    const before = this.#ownership;
+    // A node that missed a generation may have been away for long.
+    this.#mayBeAnotherLog ||= before?.generation !== ownership.generation - 1 || before.topicId !== ownership.topicId;
+    this.#ownership = ownership;
+    this.#committed = ownership.committed;
+    this.#isPaused = false;
+    this.#wakeUp.wake();
+  }
+
+  pause(): void {
+    this.#isPaused = true;
+  }
+
+  async close(): Promise<void> {
+    this.#closed = true;
+    this.pause();
+    this.#wakeUp.wake();
+    await this.#options.topic.close();
+    await this.#running;
+  }
+
+  async #run(): Promise<void> {
+    const { name } = this.#options;
+    while (!this.#closed) {
+      const ownership = this.#ownership;
+      if (ownership === null || this.#isPaused) {
+        await this.#wakeUp.wait(LOOK_MS);
+        continue;
+      }
+      try {
+        const isAtEnd = await this.#readOn();
+        // An owner in between may have moved records. Only a read that began in this ownership has all its deletions.
+        if (isAtEnd && this.#owns(ownership)) {
+          void this.#commit(ownership);
+          if (this.#options.copies?.mayMove === false) await this.#wakeUp.wait(ROUND_AWAITED_MS);
+          else await this.#moveDue(ownership);
+        }
+        const [why] = this.#refused.values();
+        this.#tell(why === undefined ? "" : `${this.#refused.size} tasks that are due in ${name} must wait: ${why}`);
+      } catch (error) {
+        if (this.#closed) return;
+        if (error instanceof NewerFormatError) return this.#options.onFatal?.(error);
+        this.#mayBeAnotherLog = true;
+        this.#tell(`tasks that are due in ${name} must wait: ${describeError(error)}`);
+        await Bun.sleep(AGAIN_MS);
+      }
+    }
+  }
+
+  #owns(ownership: Ownership): boolean {
+    return this.#ownership === ownership && !this.#isPaused;
+  }
+
+  /** Returns whether the end of the log is reached. */
+  async #readOn(): Promise<boolean> {
+    const { topic, nowMs, copies } = this.#options;
+    if (this.#position < 0) {
+      const ends = await topic.ends();
+      if ((await copies?.begin(ends)) === false) {
+        await this.#wakeUp.wait(AGAIN_MS);
+        return false;
+      }
+      this.#position = ends.logStart;
+    }
+    const part = await topic.read(this.#position, Math.min(LOOK_MS, Math.max(1, this.#waiting.nextMs - nowMs())));
+    // A new leader may lack records, and may have given their offsets to others.
+    const hasNewLeader = part.records.length > 0 && part.leaderEpoch !== this.#last?.leaderEpoch;
+    const mustCompare = hasNewLeader || this.#mayBeAnotherLog;
+    this.#mayBeAnotherLog = false;
+    if (part.logEnd < this.#position || (mustCompare && !(await this.#isSameLog()))) {
+      this.#startOver();
+      return false;
+    }
+    this.#take(part);
+    this.#position = Math.max(part.next, part.logStart);
+    for (const offset of copies?.reached(this.#position, part) ?? []) this.#forget(offset);
+    return this.#position >= part.logEnd;
+  }
+
+  async #isSameLog(): Promise<boolean> {
+    if (this.#last === null) return true;
+    const { offset, mark } = this.#last;
+    const [record] = (await this.#options.topic.read(offset, 0, 1)).records;
+    return record?.offset === offset && markOf(record) === mark;
+  }
+
+  /** The log lost its end, or the topic was replaced. */
+  #startOver(): void {
+    this.#waiting.clear();
+    this.#refused.clear();
+    this.#deletions = []; // they name offsets, which other records may have now
+    this.#position = -1;
+    this.#last = null;
+  }
+
+  /** A commit that fails harms no task, and is tried again. */
+  async #commit(ownership: Ownership): Promise<void> {
+    const position = this.#position;
+    if (position === this.#committed || performance.now() < this.#commitAtMs) return;
+    this.#commitAtMs = Infinity;
+    const result = await ownership.commit(position).catch(() => null);
+    if (this.#ownership === ownership) this.#committed = result?.outcome === "committed" ? position : null;
+    this.#commitAtMs = performance.now() + COMMIT_EVERY_MS;
+  }
+
+  #tell(trouble: string): void {
+    if (trouble !== "" && this.trouble === "") this.#options.log("error", trouble, { alarm: "later" });
+    if (trouble === "" && this.trouble !== "")
+      this.#options.log("info", `${this.#options.name} works again`, { alarm: "later", over: true });
+    this.trouble = trouble;
+  }
+
+  #take({ records, leaderEpoch }: JournalPart): void {
+    for (const record of records) {
+      const replaced = this.#options.copies?.take(record) ?? -1;
+      if (replaced >= 0) this.#forget(replaced);
+      const dueAtMs = dueAtOf(record, this.#options.group);
+      if (dueAtMs !== null) this.#waiting.add(record.offset, tickOf(dueAtMs));
+      else this.#forget(endedBy(record));
+    }
+    const last = records.at(-1);
+    if (last !== undefined) this.#last = { offset: last.offset, mark: markOf(last), leaderEpoch };
+  }
+
+  async #moveDue(ownership: Ownership): Promise<void> {
+    const { name, group, producer } = this.#options;
+    const nowMs = this.#options.nowMs();
+    const offsets = this.#waiting.due(nowMs, RECORDS_MAX);
+    if (offsets.length > 0) {
+      const { records, missing } = await this.#read(offsets);
+      if (records.some((record) => (dueAtOf(record, group) ?? Infinity) > nowMs)) return this.#startOver();
+      if (records.length > 0 && this.#owns(ownership)) await this.#move(records);
+      for (const offset of missing) this.#forget(offset);
+    }
+    if (this.#deletions.length === 0) return;
+    await producer.send(name, this.#deletions);
+    this.#deletions = [];
+  }
+
+  /** One bad record can make Kafka refuse a whole write. Then each record moves alone, and only that one waits. */
+  async #move(records: readonly TaskRecord[]): Promise<void> {
+    const { name, duePartitions, producer, copies } = this.#options;
+    const due = records.map((record) => {
+      const moved = toDue(record, duePartitionOf(record, duePartitions));
+      return copies?.vouchFor(record, moved) ?? moved;
+    });
+    try {
+      await producer.send(name, due);
+    } catch (error) {
+      if (!mayBeOneRecord(error) || this.#closed) throw error;
+      if (records.length > 1) for (const record of records) await this.#move([record]);
+      else {
+        this.#refused.set(records[0]!.offset, describeError(error));
+        this.#waiting.postpone(records[0]!.offset, this.#options.nowMs() + REFUSED_AGAIN_MS);
+      }
+      return;
+    }
+    for (const { key, offset } of records) {
+      this.#deletions.push(deletionOf(key!, WAITING, offset));
+      this.#forget(offset);
+    }
+  }
+
+  #forget(offset: number): void {
+    this.#waiting.delete(offset);
+    this.#refused.delete(offset);
+    this.#options.copies?.forget(offset);
+  }
+
+  /** Stops after `BYTES_MAX` bytes; the next call reads the rest. `missing`: offsets whose records were deleted. */
+  async #read(offsets: readonly number[]): Promise<{ readonly records: TaskRecord[]; readonly missing: number[] }> {
+    const records: TaskRecord[] = [];
+    const missing: number[] = [];
+    let bytes = 0;
+    for (let i = 0; i < offsets.length && bytes < BYTES_MAX;) {
+      const part = await this.#options.topic.read(offsets[i]!, 0, spanFrom(offsets, i) * RECORD_BYTES_MIN);
+      // A broker can leave out a record that exists, for example soon after an election.
+      if (part.next <= offsets[i]! && offsets[i]! >= part.logStart) {
+        i++;
+        continue;
+      }
+      const next = Math.max(part.next, offsets[i]! + 1);
+      const found = new Map(part.records.map((record) => [record.offset, record]));
+      for (; i < offsets.length && offsets[i]! < next; i++) {
+        const record = found.get(offsets[i]!);
+        if (record === undefined) missing.push(offsets[i]!);
+        else records.push(record);
+        bytes += record?.value?.length ?? 0;
+      }
+    }
+    return { records, missing };
+  }
+}
+
+/** Returns how many offsets a read from `offsets[first]` should cover. */
+function spanFrom(offsets: readonly number[], first: number): number {
+  const spanTo = (last: number): number => offsets[last]! - offsets[first]! + 1;
+  let last = first;
+  while (last + 1 < offsets.length && spanTo(last + 1) <= OFFSETS_PER_DUE_MAX * (last + 2 - first)) last++;
+  return spanTo(last);
+}
+
+function markOf({ timestampMs, key, value }: TaskRecord): string {
+  return `${timestampMs} ${key === null ? "" : Buffer.from(key).toString("latin1")} ${value?.length}`;
+}

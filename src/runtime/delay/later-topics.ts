@@ -1,0 +1,148 @@
+/** This node's work on `<topic>.later`: it moves due records, restores them, and deletes them when they are done. */
+import { LATER_FROM, partitionOf, type PartitionId } from "../../core/protocol/identity.ts";
+import type { DeliveredBatch, Wait } from "../../core/protocol/events.ts";
+import { deletionOf, DueRecord, runAtOf } from "../../tasks/later.ts";
+import {
+  type AssignedPartition,
+  type CommitOutcome,
+  NO_HEADERS,
+  type TaskConsumer,
+  type TaskLog,
+  type TaskProducer,
+  type TaskRecord,
+} from "../../task-log/task-log.ts";
+import type { CellClock } from "./cell-clock.ts";
+import type { CopyKeeper } from "./copies/copy-keeper.ts";
+import { LaterTopic } from "./later-topic.ts";
+import type { OpenedTopic, RuntimeLog } from "../options.ts";
+import type { PartitionNames } from "../topics/partition-names.ts";
+
+export interface LaterTopicsOptions {
+  readonly taskLog: Pick<TaskLog, "journal" | "producer">;
+  readonly topics: readonly Pick<OpenedTopic, "task" | "laterPartitions">[];
+  readonly names: PartitionNames;
+  readonly clock: Pick<CellClock, "nowMs" | "leadMs">;
+  readonly copies?: Pick<CopyKeeper, "open" | "close">;
+  readonly group: string;
+  readonly onFatal: (error: Error) => void;
+  readonly log: RuntimeLog;
+}
+
+type Waits = NonNullable<DeliveredBatch["waits"]>;
+
+export class LaterTopics {
+  readonly #options: LaterTopicsOptions;
+  readonly #producer: TaskProducer;
+  readonly #open = new Map<string, LaterTopic>();
+
+  constructor(options: LaterTopicsOptions) {
+    this.#options = options;
+    this.#producer = options.taskLog.producer();
+  }
+
+  get troubles(): readonly string[] {
+    return [...this.#open.values()].flatMap(({ isOwned, trouble }) => (isOwned && trouble !== "" ? [trouble] : []));
+  }
+
+  /** How many tasks wait in each `<topic>.later` whose records this node moves. */
+  get counts(): Readonly<Record<string, number>> {
+    return Object.fromEntries(
+      [...this.#open].flatMap(([name, { isOwned, count }]) => (isOwned ? [[name, count]] : [])),
+    );
+  }
+
+  /** From now on this node moves the due records of these partitions, and of no others. */
+  own(partitions: readonly AssignedPartition[], generation: number, consumer: Pick<TaskConsumer, "commit">): void {
+    this.#closeExcept(partitions.map(({ topic }) => topic));
+    for (const { topic, partition, committed, topicId } of partitions) {
+      const commit = (position: number): Promise<CommitOutcome> =>
+        consumer.commit(generation, [{ topic, partition, position, metadata: "" }]);
+      (this.#open.get(topic) ?? this.#opened(topic)).own({ generation, topicId, committed, commit });
+    }
+  }
+
+  /** Moves nothing until the next `own`. What was read stays in memory, because a rebalance moves few partitions. */
+  pause(): void {
+    for (const topic of this.#open.values()) topic.pause();
+  }
+
+  /** Leaves out the records of other cells. The others get back the key and value that they had in the user's topic. */
+  recordsOf(pid: PartitionId, records: readonly TaskRecord[]): readonly TaskRecord[] {
+    if (partitionOf(pid) < LATER_FROM) return records;
+    const topic = this.#options.names.topicOf(pid);
+    return records.flatMap((record) => DueRecord.of(record, topic, this.#options.group) ?? []);
+  }
+
+  /** Returns how long each task must still wait, and its attempts and excuses from before `<topic>.later`. */
+  waitsOf(records: readonly TaskRecord[]): Waits | undefined {
+    const [nowMs, leadMs] = [this.#options.clock.nowMs(), this.#options.clock.leadMs()];
+    let waits: Map<number, Wait> | undefined;
+    for (const record of records) {
+      if (record.headers === NO_HEADERS) continue;
+      if (record instanceof DueRecord) {
+        waits ??= new Map();
+        const [attempts, excuses] = [record.attempts, record.excusesAt(nowMs)];
+        waits.set(record.offset, excuses === null ? { attempts, ms: 0 } : { attempts, ms: 0, excuses });
+        continue;
+      }
+      const runAt = runAtOf(record);
+      if (!(runAt > 0)) continue;
+      waits ??= new Map();
+      waits.set(record.offset, { attempts: 0, ms: Math.max(0, runAt - nowMs), ...(leadMs > 0 && { leadMs }) });
+    }
+    return waits;
+  }
+
+  /** These records are done, so the compacted topic no longer needs them. */
+  done(pid: PartitionId, batches: readonly { readonly records: readonly TaskRecord[] }[]): void {
+    if (partitionOf(pid) < LATER_FROM) return;
+    const { topic, partition } = this.#options.names.placeOf(pid);
+    const deletions = batches.flatMap(({ records }) =>
+      records.flatMap((record) =>
+        record instanceof DueRecord ? deletionOf(record.laterKey, partition, record.offset) : [],
+      ),
+    );
+    if (deletions.length === 0) return;
+    // If this fails, the records only use disk space.
+    void this.#producer.send(topic, deletions).catch(() => undefined);
+  }
+
+  async close(): Promise<void> {
+    this.#closeExcept([]);
+    await this.#producer.close();
+  }
+
+  #closeExcept(names: readonly string[]): void {
+    for (const [name, topic] of this.#open) {
+      if (names.includes(name)) continue;
+      this.#open.delete(name);
+      this.#options.copies?.close(this.#openedAs(name).task.topic);
+      void topic.close();
+    }
+  }
+
+  #openedAs(name: string): LaterTopicsOptions["topics"][number] {
+    return this.#options.topics.find(({ task }) => task.laterTopic === name)!;
+  }
+
+  #opened(name: string): LaterTopic {
+    const { clock, group, log, onFatal, taskLog } = this.#options;
+    const nowMs = (): number => clock.nowMs();
+    const { task, laterPartitions: duePartitions } = this.#openedAs(name);
+    const [topic, producer] = [taskLog.journal(name), this.#producer];
+    const copies = this.#options.copies?.open(task.topic, { name, topic, producer }, () => opened.isOwned);
+    const opened: LaterTopic = new LaterTopic({
+      name,
+      duePartitions,
+      group,
+      topic,
+      producer,
+      nowMs,
+      copies,
+      onFatal,
+      log,
+    });
+    this.#open.set(name, opened);
+    return opened;
+  }
+}

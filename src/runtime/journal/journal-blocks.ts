@@ -1,0 +1,187 @@
+/**
+ * Remembers roughly which part of the journal has which rows, so that a search by a person reads only a small part. The
+ * rows are in no useful order: clocks differ, tasks end in any order, and a topic that is created again begins at
+ * offset 0.
+ */
+import { End } from "../../core/journal/ends.ts";
+import type { JournalEnds } from "../../task-log/task-log.ts";
+import type { Contents, DecodedRecord, NamedRows } from "../../wire/journal-record.ts";
+import {
+  ANY_TIME,
+  earliestOf,
+  highestOf,
+  JournalTimes,
+  type Part,
+  type Period,
+  type TimedPart,
+} from "./journal-times.ts";
+
+/** At this number of blocks, neighbouring blocks are merged in pairs. */
+export const BLOCKS_MAX = 256;
+const BLOCK_RECORDS_MIN = 64;
+
+/** A block ends where the next one begins. */
+interface Block {
+  readonly from: number;
+  ends: number; // which ends the block's rows have, one bit per `End`
+  firstMs: number;
+  lastMs: number;
+}
+
+export interface Place {
+  readonly topic: string;
+  readonly partition: number;
+  readonly offset: number;
+}
+
+export interface EndedWithin extends Period {
+  readonly topic: string; // "" for all topics
+  readonly ends: number; // which ends to search for, one bit per `End`
+}
+
+/** All ends that this version does not know share the last bit. */
+export function bitOf(end: number): number {
+  return 1 << Math.min(end, 31);
+}
+
+export class JournalBlocks {
+  readonly times = new JournalTimes();
+  /** The blocks cover the journal up to this offset. */
+  #next = 0;
+  #blocks: Block[] = [];
+  #recordsPerBlock = BLOCK_RECORDS_MIN;
+  /** By partition: the lowest and the highest task offset in the first block, then in the second block, and so on. */
+  readonly #offsets = new Map<string, Float64Array>();
+  #skipped: Part = { from: 0, to: 0 };
+
+  /** The part before the first block. This node has not read it, so it can have any row. */
+  get skipped(): Part {
+    return this.#skipped;
+  }
+
+  /** Says where this node begins to read the journal. Call this before the first `add`. */
+  beginsAt(offset: number, { logStart, logEnd }: JournalEnds): void {
+    this.#next = offset;
+    // Otherwise large blocks of lists would soon be merged with each other.
+    while (this.#recordsPerBlock * (BLOCKS_MAX / 2) < logEnd - offset) this.#recordsPerBlock *= 2;
+    if (offset > logStart) this.#skipped = { from: logStart, to: offset };
+  }
+
+  /** Call this for every journal record, in order. */
+  add(offset: number, record: DecodedRecord): void {
+    const { atMs, rows } = record;
+    const firstMs = earliestOf(record);
+    this.#next = offset + 1;
+    this.times.followed(firstMs, atMs);
+    const block = this.#openBlock(offset);
+    for (const some of rows) {
+      const { ends } = some;
+      block.ends |= ends.length === 0 ? bitOf(End.executed) : ends.reduce((bits, end) => bits | bitOf(end), 0);
+      block.firstMs = Math.min(block.firstMs, firstMs);
+      block.lastMs = Math.max(block.lastMs, atMs);
+      this.#addOffsets(some);
+    }
+  }
+
+  contentsOf(from: number, to: number): Contents {
+    const found = [...this.#blocks.keys()].filter((i) => this.#blocks[i]!.from < to && this.#endOf(i) > from);
+    const blocks = found.map((i) => this.#blocks[i]!);
+    return {
+      ends: blocks.reduce((bits, { ends }) => bits | ends, 0),
+      firstMs: Math.min(...blocks.map(({ firstMs }) => firstMs)),
+      lastMs: Math.max(...blocks.map(({ lastMs }) => lastMs)),
+      offsets: [...this.#offsets].flatMap(([partition, all]) => {
+        const lowest = Math.min(...found.map((i) => all[2 * i]!));
+        const highest = Math.max(...found.map((i) => all[2 * i + 1]!));
+        return lowest <= highest ? [[partition, lowest, highest] as const] : [];
+      }),
+    };
+  }
+
+  /** Call this instead of `add` for records that this node skips because it read a list of their task ids. */
+  addPart(from: number, to: number, { ends, firstMs, lastMs, offsets }: Contents): void {
+    const block = this.#openBlock(from);
+    block.ends |= ends;
+    block.firstMs = Math.min(block.firstMs, firstMs);
+    block.lastMs = Math.max(block.lastMs, lastMs);
+    for (const [partition, lowest, highest] of offsets) this.#widen(partition, lowest, highest);
+    this.#next = to;
+  }
+
+  /** Call this before the journal is read again from this offset on. The part before it then counts as skipped. */
+  beginAgainAt(offset: number): void {
+    this.#skipped = { from: 0, to: offset };
+    this.times.forget();
+    this.#next = offset;
+    this.#blocks = [];
+    this.#recordsPerBlock = BLOCK_RECORDS_MIN;
+    this.#offsets.clear();
+  }
+
+  #openBlock(offset: number): Block {
+    const last = this.#blocks.at(-1);
+    if (last !== undefined && offset < last.from + this.#recordsPerBlock) return last;
+    if (this.#blocks.length === BLOCKS_MAX) this.#merge();
+    const opened = { from: offset, ends: 0, firstMs: Infinity, lastMs: -Infinity };
+    this.#blocks.push(opened);
+    return opened;
+  }
+
+  #merge(): void {
+    const half = BLOCKS_MAX / 2;
+    this.#recordsPerBlock *= 2;
+    this.#blocks = Array.from({ length: half }, (_, i) => {
+      const [a, b] = [this.#blocks[2 * i]!, this.#blocks[2 * i + 1]!];
+      const [firstMs, lastMs] = [Math.min(a.firstMs, b.firstMs), Math.max(a.lastMs, b.lastMs)];
+      return { from: a.from, ends: a.ends | b.ends, firstMs, lastMs };
+    });
+    for (const [key, old] of this.#offsets) {
+      const merged = noOffsets();
+      for (let i = 0; i < half; i++) {
+        merged[2 * i] = Math.min(old[4 * i]!, old[4 * i + 2]!);
+        merged[2 * i + 1] = Math.max(old[4 * i + 1]!, old[4 * i + 3]!);
+      }
+      this.#offsets.set(key, merged);
+    }
+  }
+
+  #addOffsets({ topic, partition, offsets: { base, count, deltas } }: NamedRows): void {
+    this.#widen(`${topic}:${partition}`, base, base + (deltas.length === 0 ? count - 1 : highestOf(deltas)));
+  }
+
+  #widen(partition: string, lowest: number, highest: number): void {
+    let offsets = this.#offsets.get(partition);
+    if (offsets === undefined) this.#offsets.set(partition, (offsets = noOffsets()));
+    const at = 2 * (this.#blocks.length - 1);
+    offsets[at] = Math.min(offsets[at]!, lowest);
+    offsets[at + 1] = Math.max(offsets[at + 1]!, highest);
+  }
+
+  /** Returns the blocks that can have a row of this record, the newest first. */
+  blocksWith({ topic, partition, offset }: Place): readonly Part[] {
+    const offsets = this.#offsets.get(`${topic}:${partition}`) ?? noOffsets();
+    const blocks = this.#blocks.map(({ from }, i) => ({ from, to: this.#endOf(i) }));
+    return blocks.filter((_, i) => offsets[2 * i]! <= offset && offset <= offsets[2 * i + 1]!).toReversed();
+  }
+
+  /** Returns the parts that can have such rows, the oldest first. The last is what this node has still to read. */
+  partsWithin({ topic, sinceMs, untilMs, ends }: EndedWithin, logEnd: number): readonly TimedPart[] {
+    const ofTopic = [...this.#offsets].filter(([partition]) => partition.startsWith(`${topic}:`));
+    const blocks = this.#blocks.flatMap((block, i) => {
+      const { from, firstMs, lastMs } = block;
+      if ((block.ends & ends) === 0 || lastMs < sinceMs || firstMs > untilMs) return [];
+      const hasTopic = topic === "" || ofTopic.some(([, offsets]) => offsets[2 * i]! < Infinity);
+      return hasTopic ? [{ from, to: this.#endOf(i), firstMs, lastMs }] : [];
+    });
+    const parts = [{ ...this.#skipped, ...ANY_TIME }, ...blocks, { from: this.#next, to: logEnd, ...ANY_TIME }];
+    return parts.filter(({ from, to }) => from < to);
+  }
+
+  #endOf(block: number): number {
+    return this.#blocks[block + 1]?.from ?? this.#next;
+  }
+}
+
+function noOffsets(): Float64Array {
+  return Float64Array.from({ length: 2 * BLOCKS_MAX }, (_, i) => (i % 2 === 0 ? Infinity : -Infinity));
+}

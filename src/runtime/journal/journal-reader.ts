@@ -1,0 +1,76 @@
+/** Reads the journal for searches, in either direction. One read follows another, so that the node's own work goes first. */
+import { VouchError } from "../../support/errors.ts";
+import type { JournalPart, JournalTopic } from "../../task-log/task-log.ts";
+import { readJournalRecord } from "../../wire/journal-record.ts";
+import type { Chunk, Part } from "./journal-times.ts";
+
+/** The pause after each read, in which the node does its own work. */
+const PAUSE_MS = 1;
+const READ_TRIES = 10;
+const FIRST_STEP_RECORDS = 64;
+
+export class JournalReader {
+  readonly #topic: JournalTopic;
+  readonly #group: string;
+  #reading: Promise<unknown> = Promise.resolve();
+
+  constructor(topic: JournalTopic, group: string) {
+    this.#topic = topic;
+    this.#group = group;
+  }
+
+  /** At the end of the journal, `to` is `from`. */
+  async read(from: number): Promise<Chunk> {
+    for (let tries = 0; tries < READ_TRIES; tries++) {
+      const { records, next, logStart, logEnd } = await this.#readInTurn(from);
+      const to = Math.max(next, logStart, from);
+      if (to === from && from < logEnd) continue; // the broker left out the records: try again
+      const found = records.flatMap(({ offset, value }) => {
+        const record = readJournalRecord(value);
+        return record?.group === this.#group ? [{ offset, record }] : [];
+      });
+      return { from, to, records: found };
+    }
+    throw new VouchError("unavailable", `the journal gave no records from offset ${from} on`);
+  }
+
+  async *forwards(part: Part): AsyncGenerator<Chunk, void> {
+    for (let { from } = part; from < part.to;) {
+      const chunk = await this.read(from);
+      if (chunk.to === from) return;
+      yield before(part.to, chunk);
+      from = chunk.to;
+    }
+  }
+
+  /** Kafka reads only forwards. So each step goes back by somewhat fewer records than the last read gave. */
+  async *backwards(part: Part): AsyncGenerator<Chunk, void> {
+    let step = FIRST_STEP_RECORDS;
+    for (let { to } = part; to > part.from;) {
+      const from = Math.max(part.from, to - step);
+      const chunk = await this.read(from);
+      const count = chunk.to - from;
+      if (count > 0 && chunk.to < to) {
+        step = Math.ceil(0.75 * count);
+        continue;
+      }
+      // A read that ends with the journal does not show how much a read can give.
+      step = Math.max(step, Math.ceil(0.75 * count));
+      yield before(to, chunk);
+      to = from;
+    }
+  }
+
+  #readInTurn(position: number): Promise<JournalPart> {
+    const part = this.#reading.then(() => this.#topic.read(position, 0));
+    this.#reading = part.then(
+      () => Bun.sleep(PAUSE_MS),
+      () => undefined,
+    );
+    return part;
+  }
+}
+
+function before(to: number, chunk: Chunk): Chunk {
+  return chunk.to <= to ? chunk : { ...chunk, to, records: chunk.records.filter(({ offset }) => offset < to) };
+}

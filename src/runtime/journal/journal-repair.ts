@@ -1,0 +1,118 @@
+/**
+ * Repairs a journal that lost its newest records, for example because Kafka elected a replica that was behind (J10). Each
+ * node keeps the newest records in memory. The node that wrote the last lost record writes all of them again. If that
+ * node is gone, the others do it.
+ */
+import { RecentMap } from "../../core/collections/recent-map.ts";
+import type { JournalTopic, TaskRecord } from "../../task-log/task-log.ts";
+import { type DecodedRecord, withFormerOffset } from "../../wire/journal-record.ts";
+
+const KEPT_BYTES = 2 * 1024 * 1024;
+const UNREAD_MAX = 100;
+const OTHERS_WAIT_MS = 3_000;
+const AGAIN_MS = 5_000;
+
+type Origin = Pick<DecodedRecord, "node" | "atMs" | "formerOffset">;
+
+/** Where a record is in the journal, and when Kafka got it. */
+export type Moment = Pick<TaskRecord, "offset" | "timestampMs">;
+
+interface Written extends Pick<DecodedRecord, "node" | "atMs"> {
+  readonly value: Uint8Array;
+  readonly firstOffset: number; // where the record was when it was written for the first time
+}
+
+type Read = Written & Moment;
+
+export class JournalRepair {
+  readonly #topic: JournalTopic;
+  readonly #node: string;
+  /** The newest records that this node has read. */
+  readonly #read = new RecentMap<number, Read>(KEPT_BYTES);
+  /** Records that this node has written, and not read yet. */
+  readonly #unread = new Map<number, Written>();
+  /** The records that the journal does not have again yet. */
+  readonly #lost = new Map<string, Written>();
+  #writeAt = 0;
+
+  constructor(topic: JournalTopic, node: string) {
+    this.#topic = topic;
+    this.#node = node;
+  }
+
+  get isDone(): boolean {
+    return this.#lost.size === 0;
+  }
+
+  wrote(offset: number, value: Uint8Array, { node, atMs }: Origin): void {
+    if (this.#read.get(offset)?.atMs === atMs) return;
+    const before = this.#unread.get(offset);
+    if (before !== undefined) this.#loses([before]);
+    this.#unread.set(offset, { value, node, atMs, firstOffset: offset });
+    if (this.#unread.size > UNREAD_MAX) this.#unread.delete(this.#unread.keys().next().value!);
+  }
+
+  /** Call this for each record that this node reads, in order. */
+  read({ offset, timestampMs, value }: TaskRecord, { node, atMs, formerOffset = offset }: Origin): void {
+    const written = this.#unread.get(offset);
+    this.#unread.delete(offset);
+    if (written !== undefined && written.atMs !== atMs) this.#loses([written]);
+    const record = { offset, timestampMs, value: value!.slice(), node, atMs, firstOffset: formerOffset };
+    this.#read.set(offset, record, record.value.length);
+    this.#lost.delete(keyOf(record)); // the journal has it again
+  }
+
+  /** Finds out whether the journal still has the records that this node has written, and not read yet. */
+  async findUnread(): Promise<void> {
+    const unread = [...this.#unread];
+    if (unread.length === 0) return;
+    const { logEnd } = await this.#topic.ends();
+    for (const [offset, record] of unread) if (offset >= logEnd && this.#unread.delete(offset)) this.#loses([record]);
+  }
+
+  /**
+   * Returns the offset after the newest kept record that the journal still has. Returns null if the journal has none of
+   * the kept records. Then the node must read the journal from its beginning.
+   */
+  async findLoss(isThere: (record: Moment) => Promise<boolean>): Promise<number | null> {
+    const kept = this.#read.entries().map(([, record]) => record);
+    let [there, gone] = [-1, kept.length];
+    while (gone - there > 1) {
+      const middle = Math.floor((there + gone) / 2);
+      if (await isThere(kept[middle]!)) there = middle;
+      else gone = middle;
+    }
+    this.#read.clear();
+    if (there < 0) {
+      this.#unread.clear();
+      return null;
+    }
+    for (const record of kept.slice(0, gone)) this.#read.set(record.offset, record, record.value.length);
+    this.#loses(kept.slice(gone));
+    return kept[there]!.offset + 1;
+  }
+
+  #loses(records: readonly Written[]): void {
+    for (const record of records) this.#lost.set(keyOf(record), record);
+    const isOurs = records.at(-1)?.node === this.#node;
+    this.#writeAt = performance.now() + (isOurs ? 0 : OTHERS_WAIT_MS);
+  }
+
+  /** Call this when the node has read the whole journal. */
+  turn(): void {
+    if (this.isDone || performance.now() < this.#writeAt) return;
+    this.#writeAt = Infinity;
+    const again = (): void => void (this.#writeAt = performance.now() + AGAIN_MS);
+    this.writeLost().then(again, again);
+  }
+
+  async writeLost(): Promise<void> {
+    const lost = [...this.#lost.values()].sort((a, b) => a.firstOffset - b.firstOffset);
+    if (lost.length === 0) return;
+    await this.#topic.append(lost.map(({ value, firstOffset }) => withFormerOffset(value, firstOffset)));
+  }
+}
+
+function keyOf({ firstOffset, node, atMs }: Written): string {
+  return `${firstOffset} ${node} ${atMs}`;
+}

@@ -1,0 +1,71 @@
+/** Translates between the rows in the journal, which name their topic, and the rows of the core, which number it. */
+import { incarnationOf, partitionOf, topicIndexOf } from "../../core/protocol/identity.ts";
+import type { JournalEntry, JournalRows } from "../../core/journal/rows.ts";
+import { offsetAt } from "../../core/protocol/offsets.ts";
+import { hashedTaskId } from "../../tasks/task-id.ts";
+import type { DecodedRecord, NamedRows } from "../../wire/journal-record.ts";
+import type { BatchHasher } from "../consumer/batch-hasher.ts";
+import { HASHED } from "./journal-topic.ts";
+import type { PartitionNames } from "../topics/partition-names.ts";
+
+export interface RowTranslatorOptions {
+  readonly head: { readonly hashing: string };
+  readonly names: PartitionNames;
+  readonly hasher: BatchHasher;
+  /** Returns the task id for a dead or parked record that has none of its own. The letter has the same id. */
+  readonly idAt: (topic: string, partition: number, offset: number) => string;
+}
+
+export class RowTranslator {
+  /** The topics that this node did not know when it read rows about them. */
+  readonly skipped = new Set<string>();
+  readonly #options: RowTranslatorOptions;
+
+  constructor(options: RowTranslatorOptions) {
+    this.#options = options;
+  }
+
+  /** Returns null for a topic that this node does not know. */
+  topicOf(name: string): number | null {
+    const pid = this.#options.names.pid(name, 0);
+    if (pid === null) this.skipped.add(name);
+    return pid === null ? null : topicIndexOf(pid);
+  }
+
+  named({ pid, ids, ...rows }: JournalRows): NamedRows {
+    const { names, hasher, idAt } = this.#options;
+    const [topic, partition] = [names.topicOf(pid), partitionOf(pid)];
+    if (!ids.includes(null)) return { ...rows, topic, partition, ids: ids as readonly string[] };
+    const hashes = rows.hashes.slice();
+    const named = ids.map((id, i) => {
+      if (id !== null) return id;
+      const letter = idAt(topic, partition, offsetAt(rows.offsets, i));
+      hashes.set(hasher.taskIdPair(topicIndexOf(pid), letter), 2 * i);
+      return letter;
+    });
+    return { ...rows, topic, partition, hashes, ids: named };
+  }
+
+  /** The entry has only the rows with a task id. */
+  entryOf(offset: number, record: DecodedRecord): JournalEntry {
+    const { atMs, boot, node, formerOffset } = record;
+    const writer = boot === undefined ? {} : { writer: incarnationOf(node, boot) };
+    const former = formerOffset === undefined ? {} : { formerOffset };
+    const rows = record.rows.flatMap((some) => this.#rowsOf(some, record));
+    return { offset, atMs, rows, ...writer, ...former };
+  }
+
+  #rowsOf(rows: NamedRows, { hashing }: DecodedRecord): JournalRows[] {
+    const { names, hasher, head } = this.#options;
+    const pid = names.pid(rows.topic, rows.partition);
+    if (pid === null) this.skipped.add(rows.topic);
+    if (pid === null || rows.hashes.length === 0) return [];
+    const { offsets, ends, attempts, runMs, agoMs, payloads, firsts } = rows;
+    const known = { pid, offsets, ends, attempts, runMs, agoMs, hashes: rows.hashes, payloads, firsts };
+    if (hashing === head.hashing)
+      return [Object.defineProperty(known, "ids", { get: () => rows.ids }) as unknown as JournalRows];
+    const ids = head.hashing.endsWith(HASHED) ? rows.ids.map(hashedTaskId) : rows.ids;
+    const hashes = Uint32Array.from(ids.flatMap((id) => [...hasher.taskIdPair(topicIndexOf(pid), id)]));
+    return [{ ...known, hashes, ids }];
+  }
+}

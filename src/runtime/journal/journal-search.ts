@@ -1,0 +1,235 @@
+/** Searches the journal when a person asks. A search reads little more than the records of its answer. */
+import { End, letterOf, type LetterKind } from "../../core/journal/ends.ts";
+import { firstOfRow } from "../../core/journal/rows.ts";
+import { offsetAt } from "../../core/protocol/offsets.ts";
+import { VouchError } from "../../support/errors.ts";
+import { byTime, type HistoryPage, type HistoryPlace, type HistoryQuestion } from "../../inspect/history.ts";
+import { endName, isSecondHand, type Outcome, outcomeOf, type TaskEnd } from "../../inspect/task/task-end.ts";
+import type { JournalTopic } from "../../task-log/task-log.ts";
+import type { DecodedRecord, NamedRows } from "../../wire/journal-record.ts";
+import { bitOf, type EndedWithin, JournalBlocks, type Place } from "./journal-blocks.ts";
+import { JournalReader } from "./journal-reader.ts";
+import { bisect, type Chunk, type Part } from "./journal-times.ts";
+
+export interface JournalSearchOptions {
+  readonly topic: JournalTopic;
+  readonly group: string;
+  /** Returns the rows that a snapshot has of an old record, or null. */
+  readonly oldRecordAt?: (offset: number) => Promise<DecodedRecord | null>;
+  /** Returns "" for a topic that the cell no longer reads. */
+  readonly letterTopicOf: (topic: string, kind: LetterKind) => string;
+}
+
+export interface IdInTopic {
+  readonly topic: string;
+  readonly id: string;
+}
+
+const SEARCH_MS = 2_000;
+const PAGE_MS = 500;
+const PAGE_TASKS_MAX = 1_000;
+/** So many reads in each direction find the rows that a rebalance adds to the first row of a record. */
+const NEAR_READS = 3;
+
+type Page = Omit<HistoryPage, "topics">;
+
+export class JournalSearch {
+  readonly blocks = new JournalBlocks();
+  readonly #options: JournalSearchOptions;
+  readonly #reader: JournalReader;
+
+  constructor(options: JournalSearchOptions) {
+    this.#options = options;
+    this.#reader = new JournalReader(options.topic, options.group);
+  }
+
+  /**
+   * Returns the rows about one record. Searches backwards, and stops at the first part that has a row with details.
+   * Older rows can be about another record, because a topic that is created again begins at offset 0.
+   * `isCommitted`: false if the record may have no row yet.
+   */
+  async at(place: Place, isCommitted = true): Promise<readonly TaskEnd[]> {
+    const found: TaskEnd[] = [];
+    const giveUpAt = performance.now() + SEARCH_MS;
+    const hasDetails = (): boolean => found.some((end) => !isSecondHand(end));
+    const take = ({ records }: Chunk): void => {
+      for (const { record } of records)
+        for (const rows of record.rows) {
+          const i = indexAt(rows, place);
+          if (i >= 0) found.push(this.#endOf(record, rows, i));
+        }
+      if (performance.now() > giveUpAt && !hasDetails())
+        throw new VouchError("unavailable", "the journal is too long to search it now");
+    };
+    for (const block of this.blocks.blocksWith(place)) {
+      for await (const chunk of this.#reader.forwards(block)) take(chunk);
+      if (hasDetails()) return found;
+    }
+    let roundsLeft = NEAR_READS;
+    for await (const chunks of this.#outwards(place, this.blocks.skipped)) {
+      for (const chunk of chunks) take(chunk);
+      if ((hasDetails() || !isCommitted) && --roundsLeft === 0) break;
+    }
+    return found;
+  }
+
+  /** Reads in both directions from where the row probably is: the offsets of a partition rise roughly in the journal. */
+  async *#outwards(place: Place, part: Part): AsyncGenerator<readonly Chunk[]> {
+    const sampleAt = async (from: number): Promise<Part & { readonly isBefore: boolean }> => {
+      let reads = 0;
+      for await (const { to, records } of this.#reader.forwards({ from, to: part.to })) {
+        const rows = records.flatMap(({ record }) => record.rows).findLast((some) => isIn(some, place));
+        if (rows !== undefined) return { from, to, isBefore: rows.offsets.base + rows.offsets.count <= place.offset };
+        if (++reads === NEAR_READS) break;
+      }
+      return { from, to: from, isBefore: false };
+    };
+    const { from } = await bisect(part, sampleAt, ({ isBefore }) => isBefore);
+    const readers = [
+      this.#reader.forwards({ from, to: part.to }),
+      this.#reader.backwards({ from: part.from, to: from }),
+    ];
+    for (;;) {
+      const chunks = (await Promise.all(readers.map((reader) => reader.next()))).flatMap(({ value }) => value ?? []);
+      if (chunks.length === 0) return;
+      yield chunks;
+    }
+  }
+
+  /** `offsets`: the journal records that can have rows of these tasks. */
+  async withIds(offsets: readonly number[], ids: readonly IdInTopic[]): Promise<readonly TaskEnd[]> {
+    const found: TaskEnd[] = [];
+    for (const offset of offsets) {
+      const [first] = offset < 0 ? [] : (await this.#reader.read(offset)).records;
+      const record = first?.offset === offset ? first.record : await this.#options.oldRecordAt?.(offset);
+      for (const rows of record?.rows ?? [])
+        for (const { topic, id } of ids) {
+          if (rows.topic !== topic) continue;
+          for (let i = rows.ids.indexOf(id); i >= 0; i = rows.ids.indexOf(id, i + 1))
+            found.push(this.#endOf(record!, rows, i));
+        }
+    }
+    return found;
+  }
+
+  /** Returns one page of finished tasks, and where the next page begins. */
+  async page(question: HistoryQuestion): Promise<Page> {
+    const { topic, sinceMs, untilMs, page, newest = 0 } = question;
+    const within = { topic, sinceMs, untilMs, ends: bitsOf(question.outcomes) };
+    const found = newest === 0 ? await this.#pageAfter(page, within) : await this.#pageBefore(page, within, newest);
+    return { ...found, tasks: found.tasks.toSorted(byTime) };
+  }
+
+  async #pageAfter(page: HistoryPlace, within: EndedWithin): Promise<Page> {
+    const tasks: TaskEnd[] = [];
+    const endsAt = performance.now() + PAGE_MS;
+    for await (const { to, records } of this.#chunks({ from: page.from, to: Infinity }, within, "forwards")) {
+      for (const { offset, record } of records) {
+        const rows = rowsWithin(record, within);
+        const skip = offset === page.from ? page.skip : 0;
+        const room = skip + PAGE_TASKS_MAX - tasks.length;
+        for (const [some, i] of rows.slice(skip, room)) tasks.push(this.#endOf(record, some, i));
+        if (rows.length > room) return { tasks, next: { from: offset, skip: room } };
+      }
+      if (tasks.length >= PAGE_TASKS_MAX || performance.now() >= endsAt) return { tasks, next: { from: to, skip: 0 } };
+    }
+    return { tasks, next: null };
+  }
+
+  /** Takes whole records, and one read more than it needs: nodes that write at the same time do so in any order. */
+  async #pageBefore(page: HistoryPlace, within: EndedWithin, wanted: number): Promise<Page> {
+    const found: TaskEnd[][] = [];
+    let count = 0;
+    const endsAt = performance.now() + PAGE_MS;
+    const pageFrom = (from: number): Page => ({
+      tasks: found.toReversed().flat(),
+      next: from === 0 ? null : { from, skip: 0 },
+      backwards: true,
+    });
+    for await (const { from, records } of this.#chunks({ from: 0, to: page.from || Infinity }, within, "backwards")) {
+      const hadEnough = count >= wanted;
+      for (const { offset, record } of records.toReversed()) {
+        const rows = rowsWithin(record, within);
+        found.push(rows.map(([some, i]) => this.#endOf(record, some, i)));
+        count += rows.length;
+        if (count >= PAGE_TASKS_MAX) return pageFrom(offset);
+      }
+      if (hadEnough || performance.now() >= endsAt) return pageFrom(from);
+    }
+    return pageFrom(0);
+  }
+
+  /** Reads the pieces of `range` that can have such rows. */
+  async *#chunks(range: Part, within: EndedWithin, direction: "forwards" | "backwards"): AsyncGenerator<Chunk> {
+    const { logStart, logEnd } = await this.#options.topic.ends();
+    const [begin, end] = [Math.max(logStart, range.from), range.to];
+    const parts = this.blocks.partsWithin(within, logEnd).filter(({ from, to }) => from < end && to > begin);
+    for (const part of direction === "forwards" ? parts : parts.toReversed()) {
+      const kept = { ...part, from: Math.max(part.from, logStart) };
+      const { from, to } = await this.blocks.times.narrow(kept, within, (offset) => this.#reader.read(offset));
+      yield* this.#reader[direction]({ from: Math.max(from, begin), to: Math.min(to, end) });
+    }
+  }
+
+  #endOf({ node, atMs }: DecodedRecord, rows: NamedRows, i: number): TaskEnd {
+    const { topic, partition, offsets, agoMs, attempts, runMs, ids } = rows;
+    const end = rows.ends[i] ?? End.executed;
+    const name = endName(end);
+    const first = firstOfRow(rows, i);
+    const letter = letterOf(end);
+    return {
+      topic,
+      partition,
+      offset: offsetAt(offsets, i),
+      taskId: ids[i] || null,
+      outcome: outcomeOf(name),
+      end: name,
+      node,
+      at: timeOf(atMs - (agoMs[i] ?? 0)),
+      attempts: attempts[i] ?? 1,
+      tookMs: end === End.executed ? (runMs[i] ?? 0) : null,
+      first:
+        first === null
+          ? null
+          : { partition: first.partition, offset: first.offset, at: first.atMs === 0 ? null : timeOf(first.atMs) },
+      letterTopic: letter === undefined ? "" : this.#options.letterTopicOf(topic, letter),
+    };
+  }
+}
+
+function timeOf(ms: number): string {
+  return new Date(ms).toISOString();
+}
+
+function bitsOf(outcomes: readonly Outcome[]): number {
+  if (outcomes.length === 0) return -1;
+  const ends = Object.values(End).filter((end) => outcomes.includes(outcomeOf(endName(end))));
+  return ends.reduce<number>((bits, end) => bits | bitOf(end), 0);
+}
+
+type Row = readonly [rows: NamedRows, i: number];
+
+function rowsWithin({ atMs, rows }: DecodedRecord, { topic, ends, sinceMs, untilMs }: EndedWithin): Row[] {
+  const found: Row[] = [];
+  for (const some of rows) {
+    if (topic !== "" && some.topic !== topic) continue;
+    for (let i = 0; i < some.offsets.count; i++) {
+      if ((bitOf(some.ends[i] ?? End.executed) & ends) === 0) continue;
+      const endedMs = atMs - (some.agoMs[i] ?? 0);
+      if (endedMs >= sinceMs && endedMs <= untilMs) found.push([some, i]);
+    }
+  }
+  return found;
+}
+
+function isIn({ topic, partition }: NamedRows, place: Place): boolean {
+  return topic === place.topic && partition === place.partition;
+}
+
+/** Returns the index of the row about this place, or -1. */
+function indexAt(rows: NamedRows, place: Place): number {
+  if (!isIn(rows, place)) return -1;
+  const { base, count, deltas } = rows.offsets;
+  const delta = place.offset - base;
+  return deltas.length > 0 ? deltas.indexOf(delta) : delta >= 0 && delta < count ? delta : -1;
+}

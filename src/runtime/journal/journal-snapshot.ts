@@ -1,0 +1,199 @@
+/**
+ * A snapshot has the rows that the cell remembers of the journal's old records, so that the retention can delete these
+ * (J12). Each record keeps its offset and its time. So the core cannot tell whether it comes from a snapshot.
+ */
+import { topicIndexOf } from "../../core/protocol/identity.ts";
+import { End } from "../../core/journal/ends.ts";
+import type { IdMemory } from "../../core/journal/id-memory.ts";
+import { HANG_KEPT_MS, isAboutHang } from "../../core/journal/open-hangs.ts";
+import { type JournalEntry, type JournalRows, someRows } from "../../core/journal/rows.ts";
+import { VouchError } from "../../support/errors.ts";
+import type { JournalTopic } from "../../task-log/task-log.ts";
+import { type DecodedRecord, encodeOldRecord, readJournalRecord } from "../../wire/journal-record.ts";
+import {
+  type OldRecord,
+  packRecords,
+  type SnapshotEnd,
+  type SnapshotPart,
+  unpackRecords,
+} from "../../wire/journal-snapshot.ts";
+import type { RowTranslator } from "./journal-rows.ts";
+
+/** Before compression. */
+const PART_BYTES = 500_000;
+
+export interface PlacedRecord {
+  readonly offset: number;
+  readonly record: DecodedRecord;
+}
+
+export type Remembered = Pick<IdMemory, "countBetween" | "find" | "neededFrom" | "readTo" | "windows">;
+
+/** Reads the records of one cell and dedup epoch. */
+export class OwnRecords {
+  readonly #topic: JournalTopic;
+  readonly #isOurs: (record: DecodedRecord) => boolean;
+
+  constructor(topic: JournalTopic, isOurs: (record: DecodedRecord) => boolean) {
+    this.#topic = topic;
+    this.#isOurs = isOurs;
+  }
+
+  /** Returns null if this cell has no record at this offset. */
+  async at(offset: number): Promise<DecodedRecord | null> {
+    for await (const { record } of this.between(offset, offset + 1)) return record;
+    return null;
+  }
+
+  /** Leaves out what the retention has deleted. @throws VouchError if the broker leaves out records that exist */
+  async *between(from: number, to: number): AsyncIterable<PlacedRecord> {
+    for (let position = Math.max(0, from); position < to;) {
+      const { records, next, logStart } = await this.#topic.read(position, 0);
+      for (const { offset, value } of records) {
+        if (offset >= to) return;
+        const record = readJournalRecord(value);
+        if (record !== null && this.#isOurs(record)) yield { offset, record };
+      }
+      if (Math.max(next, logStart) <= position) {
+        if (position >= (await this.#topic.ends()).logEnd) return;
+        throw new VouchError("unavailable", `the journal gave no records from offset ${position} on`);
+      }
+      position = Math.max(next, logStart);
+    }
+  }
+}
+
+export class Snapshot {
+  /** The offset of its last record. */
+  readonly at: number;
+  /** The snapshot stands for all records before this offset. */
+  readonly to: number;
+  /** In a copy of the journal, all offsets are lower by this number than the snapshot says. */
+  readonly shift: number;
+  /** False if a part turned out to be deleted or damaged. */
+  isWhole = true;
+  readonly #end: SnapshotEnd;
+  readonly #records: OwnRecords;
+  #last: { readonly number: number; readonly records: readonly OldRecord[] } | null = null;
+
+  constructor(records: OwnRecords, at: number, end: SnapshotEnd, shift = 0) {
+    this.at = at;
+    this.to = end.to - shift;
+    this.shift = shift;
+    this.#end = end;
+    this.#records = records;
+  }
+
+  /** The offset of its first part. */
+  get begin(): number {
+    return this.#end.parts[0]![1] - this.shift;
+  }
+
+  /** Returns null unless a snapshot ends at this offset, and its first part is where it says. */
+  static async at(records: OwnRecords, offset: number): Promise<Snapshot | null> {
+    const end = (await records.at(offset))?.snapshot;
+    if (end === undefined || !("parts" in end)) return null;
+    const snapshot = new Snapshot(records, offset, end);
+    await snapshot.#part(0);
+    return snapshot.isWhole ? snapshot : null;
+  }
+
+  /** Reads the whole journal before `logEnd`, and returns its newest snapshot. */
+  static async search(records: OwnRecords, logEnd: number): Promise<Snapshot | null> {
+    const firstParts = new Map<string, { readonly number: number; readonly offset: number }>();
+    let newest: Snapshot | null = null;
+    for await (const { offset, record } of records.between(0, logEnd)) {
+      const { snapshot } = record;
+      if (snapshot === undefined) continue;
+      const first = firstParts.get(snapshot.id);
+      if (!("parts" in snapshot)) firstParts.set(snapshot.id, first ?? { number: snapshot.number, offset });
+      else if (first !== undefined) {
+        const shift = (snapshot.parts[first.number]?.[1] ?? first.offset) - first.offset;
+        const found: Snapshot = new Snapshot(records, offset, snapshot, shift);
+        if (newest === null || found.to >= newest.to) newest = found;
+      }
+    }
+    return newest;
+  }
+
+  /** All its records in the order of the journal, one part at a time. */
+  async *parts(): AsyncIterable<readonly PlacedRecord[]> {
+    for (const number of this.#end.parts.keys()) yield (await this.#part(number)).flatMap((old) => this.#placed(old));
+  }
+
+  /** Returns null if the snapshot has no rows of this record. */
+  async recordAt(offset: number): Promise<DecodedRecord | null> {
+    const written = offset + this.shift;
+    const number = this.#end.parts.findLastIndex(([first]) => first <= written);
+    const old = number < 0 ? undefined : (await this.#part(number)).find(([at]) => at === written);
+    return old === undefined ? null : readJournalRecord(old[1]);
+  }
+
+  #placed([offset, value]: OldRecord): PlacedRecord[] {
+    const record = readJournalRecord(value);
+    return record === null ? [] : [{ offset: offset - this.shift, record }];
+  }
+
+  async #part(number: number): Promise<readonly OldRecord[]> {
+    if (this.#last?.number === number) return this.#last.records;
+    const { id, parts } = this.#end;
+    const part = (await this.#records.at(parts[number]![1] - this.shift))?.snapshot;
+    const isRight = part?.id === id && "records" in part && part.number === number;
+    const records = isRight ? unpackRecords(part.records) : null;
+    if (records === null) this.isWhole = false;
+    else this.#last = { number, records };
+    return records ?? [];
+  }
+}
+
+export interface SnapshotJob {
+  readonly id: string;
+  readonly to: number;
+  readonly hashing: string;
+  /** All records before `to` that can have remembered rows, in order. */
+  readonly source: AsyncIterable<PlacedRecord>;
+  readonly ids: Remembered;
+  readonly rows: RowTranslator;
+  /** Returns the offset of the new record. */
+  readonly append: (snapshot: SnapshotPart | SnapshotEnd) => Promise<number>;
+}
+
+/** Returns the offset of the snapshot's last record. */
+export async function writeSnapshot({ id, to, hashing, source, ids, rows, append }: SnapshotJob): Promise<number> {
+  const windowsFrom = new Map(ids.windows.map(({ topic, offset }) => [topic, offset]));
+  const parts: [first: number, at: number][] = [];
+  let records: OldRecord[] = [];
+  let bytes = 0;
+  const flush = async (): Promise<void> => {
+    parts.push([records[0]?.[0] ?? to, await append({ id, number: parts.length, records: packRecords(records) })]);
+    [records, bytes] = [[], 0];
+  };
+  for await (const { offset, record } of source) {
+    const entry = rows.entryOf(offset, record);
+    const kept = entry.rows.flatMap((some) => {
+      const isInWindow = offset >= (windowsFrom.get(topicIndexOf(some.pid)) ?? Infinity);
+      const indexes = rememberedOf(entry, some, isInWindow ? ids : null);
+      return indexes.length === 0 ? [] : [rows.named(someRows(some, indexes))];
+    });
+    if (kept.length === 0) continue;
+    const value = encodeOldRecord({ ...record, hashing }, kept);
+    if (bytes > 0 && bytes + value.length > PART_BYTES) await flush();
+    records.push([offset, value]);
+    bytes += value.length;
+  }
+  await flush();
+  return append({ id, to, parts });
+}
+
+/** Rows about hangs stay even if the index lacks them: an open hang must stay known, and no hang may lose its end. */
+function rememberedOf({ offset, atMs }: JournalEntry, rows: JournalRows, ids: Remembered | null): number[] {
+  const { pid, hashes, ends } = rows;
+  const isRecent = Date.now() < atMs + HANG_KEPT_MS;
+  const indexes: number[] = [];
+  for (let i = 0; 2 * i < hashes.length; i++) {
+    const found = ids?.find(hashes[2 * i]!, hashes[2 * i + 1]!, topicIndexOf(pid)) ?? [];
+    const isHangRow = isAboutHang(ends[i]) && (isRecent || (ends[i] === End.hangEnded && found.length > 0));
+    if (isHangRow || found.some((row) => row.offset === offset)) indexes.push(i);
+  }
+  return indexes;
+}

@@ -1,0 +1,191 @@
+/** Opens the journal's topic when a node starts, and finds out whether it is the journal that this cell wrote. */
+import type { Coordinator, TopicRecord } from "../../coordinator/coordinator.ts";
+import type { RowsEnd } from "../../core/journal/rows.ts";
+import { ConfigurationError, VouchError } from "../../support/errors.ts";
+import type { JournalEnds, JournalTopic, TaskAdmin } from "../../task-log/task-log.ts";
+import { type ClosingRow, readJournalRecord, type DecodedRecord } from "../../wire/journal-record.ts";
+
+export interface JournalTopicOptions {
+  readonly coordinator: Pick<Coordinator, "ensureTopic" | "replaceTopic" | "observe">;
+  readonly admin: Pick<TaskAdmin, "describeTopic" | "createTopic">;
+  readonly topic: JournalTopic;
+  readonly name: string;
+  readonly group: string;
+  readonly journalIds: "readable" | "hashed";
+  readonly dedupEpoch: number;
+  readonly remember: number;
+  readonly taskTopics: readonly string[];
+}
+
+export interface JournalFound {
+  /** What is wrong with the journal; "" if it is complete. */
+  readonly lost: string;
+  /** For `recordMove`. Set only if the cell has moved to another Kafka cluster with its whole journal (J11). */
+  readonly moved: TopicRecord | null;
+}
+
+/** The coordinator keeps the journal's `TopicRecord` under this name. No topic can have this name. */
+const RECORD_NAME = "#journal";
+const FIRST_RECORD: TopicRecord = { generation: 1, dedupEpoch: 0, startAt: "earliest" };
+const GIVE_UP =
+  "If there is no copy, stop all nodes and start them with a higher --dedup-epoch: the cell then forgets all task ids";
+const ROW_BYTES = 200;
+/** While the journal has no living replica, no task of any topic can be committed. */
+export const REPLICAS_MIN = 3;
+/** How many of the last records are searched for the closing rows of all nodes. */
+const TAIL = 256;
+/** After a loss, the nodes write the lost records again within this many records. */
+const WRITTEN_AGAIN_WITHIN = 2_000;
+/** If the cell hashes its task ids, the field `hashing` of each journal record ends with this. */
+export const HASHED = ":hashed";
+
+/** Returns enough bytes for the rows of twice `remember` tasks. */
+export function journalBytesOf(remember: number): number {
+  return Math.max(2 ** 30, 2 * remember * ROW_BYTES);
+}
+
+/**
+ * @throws ConfigurationError if the topic is not the journal of this cell
+ * @throws VouchError (retriable) if a server does not answer
+ */
+export async function openJournalTopic(options: JournalTopicOptions): Promise<JournalFound> {
+  const { admin, coordinator, dedupEpoch, name, remember, taskTopics: like, topic } = options;
+  if ((await admin.describeTopic(name)) === null) {
+    await admin.createTopic(name, 1, {
+      like,
+      namedBy: "--journal-topic",
+      replicasMin: REPLICAS_MIN,
+      partitionBytesMax: journalBytesOf(remember),
+    });
+  }
+  const ends = await topic.ends();
+  const { topicId } = ends;
+  const last = recordsBetween(topic, Math.max(ends.logStart, ends.logEnd - TAIL), ends.logEnd);
+  const tail = await Array.fromAsync(last, ({ record }) => record);
+  refuseForeign(tail, options);
+  const record = {
+    generation: 1,
+    dedupEpoch,
+    startAt: "earliest" as const,
+    ...(topicId === undefined ? {} : { topicId }),
+  };
+  const { lacks, ...known } = await coordinator.ensureTopic(RECORD_NAME, record);
+  if (known.dedupEpoch < dedupEpoch) {
+    // A new dedup epoch begins only when all nodes are stopped, as in `openTopics`.
+    if ((await coordinator.observe()).leader !== null) {
+      throw new VouchError(
+        "unavailable",
+        `dedup epoch ${dedupEpoch} begins when every node under dedup epoch ${known.dedupEpoch} is stopped`,
+      );
+    }
+    await coordinator.replaceTopic(RECORD_NAME, record);
+    return { lost: "", moved: null }; // the new dedup epoch ignores old rows, so none is missing
+  }
+  if (lacks !== undefined && (await isMissing(topic, lacks, ends))) {
+    const when = new Date(lacks.atMs).toISOString();
+    const lost =
+      `the journal ${name} lost its record at offset ${lacks.end - 1}, written at ${when}. Tasks with an id wait, because ` +
+      `nobody can tell whether they ran. Restore the topic, and restart the nodes. ${GIVE_UP}`;
+    return { lost, moved: null };
+  }
+  if (lacks !== undefined) await recordLoss(coordinator, null);
+  if (topicId === undefined || known.topicId === topicId) return { lost: "", moved: null };
+  if (known.topicId === undefined) {
+    await coordinator.replaceTopic(RECORD_NAME, { ...known, topicId }); // older brokers had no topic ids
+    return { lost: "", moved: null };
+  }
+  if (endsWithLastStop(tail, known.closedAtMs ?? 0)) return { lost: "", moved: record };
+  const lost =
+    `the journal ${name} is another topic than before, and not a complete copy (its topic id was ${known.topicId}, ` +
+    `is ${topicId}). Tasks with an id wait. Restore the old topic. If the cell moves to another Kafka cluster, stop all ` +
+    `nodes first and then copy the whole journal. ${GIVE_UP}`;
+  return { lost, moved: null };
+}
+
+/** False if the record is there, if a node wrote it again soon after its loss, or if the topic's retention deleted it. */
+async function isMissing(topic: JournalTopic, lacks: RowsEnd, { logStart, logEnd }: JournalEnds): Promise<boolean> {
+  const offset = lacks.end - 1;
+  if (offset < logStart) return false;
+  const to = Math.min(logEnd, offset + WRITTEN_AGAIN_WITHIN);
+  for await (const { at, record } of recordsBetween(topic, offset, to))
+    if (record?.atMs === lacks.atMs && (record.formerOffset ?? at) === offset) return false;
+  return true;
+}
+
+/**
+ * J10: tells the coordinator which record the journal lacks, so that nodes that start later know it. null: the journal has
+ * it again.
+ */
+export async function recordLoss(
+  coordinator: Pick<Coordinator, "ensureTopic" | "replaceTopic">,
+  lacks: RowsEnd | null,
+): Promise<void> {
+  const { lacks: _, ...record } = await coordinator.ensureTopic(RECORD_NAME, FIRST_RECORD);
+  await coordinator.replaceTopic(RECORD_NAME, lacks === null ? record : { ...record, lacks });
+}
+
+/** Records that the cell has moved, and that the copy is its journal now. */
+export async function recordMove(coordinator: Pick<Coordinator, "replaceTopic">, moved: TopicRecord): Promise<void> {
+  await coordinator.replaceTopic(RECORD_NAME, moved);
+}
+
+/** J11: records when this node wrote its closing row. A later copy of the journal must have this row. */
+export async function recordClosing(
+  coordinator: Pick<Coordinator, "ensureTopic" | "replaceTopic">,
+  closedAtMs: number,
+): Promise<void> {
+  const record = await coordinator.ensureTopic(RECORD_NAME, FIRST_RECORD);
+  await coordinator.replaceTopic(RECORD_NAME, { ...record, closedAtMs });
+}
+
+type TailRecord = DecodedRecord | null;
+
+interface FoundRecord {
+  readonly at: number; // its offset
+  readonly record: TailRecord;
+}
+
+async function* recordsBetween(topic: JournalTopic, from: number, to: number): AsyncIterable<FoundRecord> {
+  for (let position = from; position < to;) {
+    const { next, records } = await topic.read(position, 0);
+    if (next <= position) throw new VouchError("unavailable", `the journal cannot be read from offset ${position} on`);
+    for (const { offset, value } of records) yield { at: offset, record: readJournalRecord(value) };
+    position = next;
+  }
+}
+
+function refuseForeign(
+  tail: readonly TailRecord[],
+  { name, group, dedupEpoch, journalIds }: JournalTopicOptions,
+): void {
+  if (tail.length === 0) return;
+  const groups = new Set(tail.map((record) => record?.group));
+  const own = tail.findLast((record) => record?.group === group);
+  if (own == null) {
+    const [other] = [...groups].filter((found) => found !== undefined);
+    const what = other === undefined ? "other records" : `the journal of consumer group ${other}`;
+    throw new ConfigurationError([
+      `journal-topic: ${name} has ${what}, expected an empty topic or the journal of ${group}: each cell needs its own`,
+    ]);
+  }
+  if (own.hashing.endsWith(HASHED) && own.dedupEpoch >= dedupEpoch && journalIds === "readable") {
+    throw new ConfigurationError([
+      `journal-ids: expected "hashed", as in the journal of this cell, got "readable": hashed ids stay hashed. ` +
+        `To change it, stop all nodes and start them with a higher --dedup-epoch, which forgets all task ids`,
+    ]);
+  }
+}
+
+/** J11: true if only closing rows follow the closing row of `closedAtMs`, and no node's closing row is missing. */
+function endsWithLastStop(tail: readonly TailRecord[], closedAtMs: number): boolean {
+  const at = tail.findIndex((record) => record?.closing != null && record.atMs === closedAtMs);
+  if (at < 0) return false;
+  const closings = (records: readonly TailRecord[]): ClosingRow[] =>
+    records.flatMap((record) => (record?.closing == null ? [] : [record.closing]));
+  const closed = new Set(closings(tail).map(({ incarnation }) => incarnation));
+  const last = tail.slice(at);
+  return (
+    closings(last).length === last.length &&
+    closings(last).every(({ others }) => others.every((other) => closed.has(other)))
+  );
+}

@@ -1,0 +1,215 @@
+/**
+ * Keeps the duplicate window in the journal (J12). Each record says where the window begins, so that a starting node reads
+ * all of it. Before the retention comes near, the leader writes the window's old part into a snapshot.
+ */
+import { describeError, VouchError } from "../../support/errors.ts";
+import type { JournalEnds, JournalTopic, TaskRecord } from "../../task-log/task-log.ts";
+import { type DecodedRecord, encodeSnapshot, type JournalHead, type WindowStart } from "../../wire/journal-record.ts";
+import type { SnapshotEnd, SnapshotPart } from "../../wire/journal-snapshot.ts";
+import { type Age, JournalAges } from "./journal-ages.ts";
+import type { Beginning } from "./journal-beginning.ts";
+import type { RowTranslator } from "./journal-rows.ts";
+import { type OwnRecords, type PlacedRecord, type Remembered, Snapshot, writeSnapshot } from "./journal-snapshot.ts";
+import type { RuntimeLog } from "../options.ts";
+
+/** A snapshot is due when the records since the last one fill this part of the retention. */
+const DUE = 1 / 2;
+/** It leaves out the newest records, which fill this part. */
+const LEFT_OUT = 1 / 4;
+/** The least time between two snapshots, and after one that failed. */
+const PAUSE_MS = 1_000;
+const AGAIN_MS = 10_000;
+/** What Kafka adds to a record that is alone in its batch. */
+const FRAME_BYTES = 70;
+/** If the last record does not say where the window begins, a starting node looks at this many. */
+const TAIL = 256;
+
+export function storedBytesOf({ value }: Pick<TaskRecord, "value">): number {
+  return FRAME_BYTES + (value?.length ?? 0);
+}
+
+/** What the journal has deleted too early. Only a node that had read the records can count their task ids. */
+export interface Cut {
+  readonly count: number;
+  readonly of: "task id" | "record";
+}
+
+export interface JournalWindowOptions {
+  readonly name: string;
+  readonly topic: JournalTopic;
+  readonly records: OwnRecords;
+  readonly rows: RowTranslator;
+  readonly head: () => JournalHead;
+  readonly log: RuntimeLog;
+}
+
+export class JournalWindow {
+  readonly ages = new JournalAges();
+  /** For the head of this node's records. Until the node has read the journal, it repeats what it found there. */
+  start: WindowStart | undefined;
+  logStart = 0;
+  readonly #options: JournalWindowOptions;
+  #snapshot: Snapshot | null = null;
+  /** Counts again if the journal loses the newer one (J10). */
+  #former: Snapshot | null = null;
+  #cutAtStart: Cut | null = null;
+  /** `takeCut` has looked at the records before this offset. */
+  #lookedTo = 0;
+  #logEndAtStart = Infinity;
+  /** Snapshots before this offset can come from the original of a copied journal. */
+  #takesFrom = Infinity;
+  #lastRead: PlacedRecord | null = null;
+  #losses = 0;
+  #writesAtMs = 0;
+  /** The offset of the last record of this node's newest snapshot. */
+  #writtenAt = -1;
+  #appending: Promise<unknown> = Promise.resolve();
+  #isStopped = false;
+
+  constructor(options: JournalWindowOptions) {
+    this.#options = options;
+  }
+
+  /** Gives the snapshot's records to `take`, and returns the offset from which on the node must read the journal. */
+  async open({ offset, ends }: Beginning, take: (records: readonly PlacedRecord[]) => void): Promise<number> {
+    const start = await this.#lastStart(ends, offset > 0);
+    this.start = start;
+    const from = start === undefined ? offset : await this.#find(start, ends);
+    const snapshot = this.#snapshot;
+    if (snapshot !== null && from < snapshot.to) for await (const records of snapshot.parts()) take(records);
+    // If the retention has deleted every record, none says where the window began.
+    const began = start?.from ?? (ends.logStart === ends.logEnd ? 0 : Infinity);
+    const count =
+      snapshot?.isWhole === false ? Math.max(1, snapshot.to) : ends.logStart - Math.max(began, snapshot?.to ?? 0);
+    this.#cutAtStart = count > 0 ? { count, of: "record" } : null;
+    this.logStart = this.#lookedTo = ends.logStart;
+    this.#logEndAtStart = ends.logEnd;
+    this.#takesFrom = Math.min(this.#takesFrom, ends.logEnd);
+    return Math.max(ends.logStart, snapshot?.to ?? 0, Math.min(offset, from));
+  }
+
+  async #lastStart({ logEnd }: JournalEnds, skipsRecords: boolean): Promise<WindowStart | undefined> {
+    const { records } = this.#options;
+    let start = (await records.at(logEnd - 1))?.window;
+    if (start !== undefined || !skipsRecords) return start;
+    for await (const { record } of records.between(logEnd - TAIL, logEnd)) start = record.window ?? start;
+    return start;
+  }
+
+  /** Finds the snapshot, and returns where the window begins. */
+  async #find(start: WindowStart, { logStart, logEnd }: JournalEnds): Promise<number> {
+    const { records } = this.#options;
+    const { from, readOffset, readMs, snapshot } = start;
+    const needsSnapshot = snapshot !== undefined || from < logStart;
+    // In a copy of the journal, the records can have other offsets.
+    const fits = (await records.at(readOffset))?.atMs === readMs;
+    if (fits && snapshot !== undefined) this.#snapshot = await Snapshot.at(records, snapshot);
+    if (fits && (this.#snapshot !== null || !needsSnapshot)) {
+      this.#takesFrom = readOffset;
+      return from;
+    }
+    if (needsSnapshot) this.#snapshot = await Snapshot.search(records, logEnd);
+    return -Infinity;
+  }
+
+  /** Call this for each record that this node reads, in order. `record`: null if it is not of this cell. */
+  read(stored: TaskRecord, record: DecodedRecord | null): void {
+    const { offset, timestampMs } = stored;
+    // Snapshots do not count, or one that is too large for the retention would make the next one due at once.
+    this.ages.add(offset, record?.snapshot === undefined ? storedBytesOf(stored) : 0, timestampMs);
+    if (record === null) return;
+    this.#lastRead = { offset, record };
+    const end = record.snapshot;
+    if (end === undefined || !("parts" in end) || offset < this.#takesFrom) return;
+    if (end.to < (this.#snapshot?.to ?? 0) || offset === this.#snapshot?.at) return;
+    [this.#former, this.#snapshot] = [this.#snapshot, new Snapshot(this.#options.records, offset, end)];
+    this.ages.beginAt(end.to);
+  }
+
+  lostFrom(offset: number): void {
+    this.#losses++;
+    const isThere = (snapshot: Snapshot | null): boolean => snapshot !== null && snapshot.at < offset;
+    this.#snapshot = [this.#snapshot, this.#former].find(isThere) ?? null;
+    this.#former = this.#lastRead = null;
+    this.#writtenAt = -1;
+    this.#logEndAtStart = Math.min(this.#logEndAtStart, offset);
+    this.#takesFrom = Math.min(this.#takesFrom, offset);
+    this.ages.lostFrom(offset);
+  }
+
+  /** For a record that the retention has deleted. Returns null if no snapshot has rows of it. */
+  async deletedAt(offset: number): Promise<DecodedRecord | null> {
+    return this.#snapshot !== null && offset < this.#snapshot.to ? this.#snapshot.recordAt(offset) : null;
+  }
+
+  /** Whether the core has all rows that the journal had when this node started. */
+  isRead({ readTo }: Remembered): boolean {
+    return readTo >= this.#logEndAtStart;
+  }
+
+  /** Returns null unless the journal has deleted remembered rows since the last call, and no snapshot has them. */
+  takeCut(ids: Remembered): Cut | null {
+    const cut = this.#cutAtStart;
+    this.#cutAtStart = null;
+    if (cut !== null || !this.isRead(ids) || this.logStart === this.#lookedTo) return cut;
+    this.#lookedTo = this.logStart;
+    const snapshot = this.#snapshot;
+    const from = snapshot !== null && snapshot.begin >= this.logStart ? snapshot.to : -Infinity;
+    const count = from < this.logStart ? ids.countBetween(from, this.logStart) : 0;
+    return count > 0 ? { count, of: "task id" } : null;
+  }
+
+  /** Call this regularly. `retention`: how much the journal keeps; null if this node is not the one to write snapshots. */
+  look(ids: Remembered, retention: Age | null): void {
+    if (!this.isRead(ids) || this.#lastRead === null) return;
+    const snapshot = this.#snapshot;
+    const { offset: readOffset, record } = this.#lastRead;
+    // A shifted snapshot is found only by a search. What this node found at its start leads to that search.
+    const isShifted = snapshot !== null && snapshot.shift !== 0;
+    const start = { from: ids.neededFrom, readOffset, readMs: record.atMs };
+    if (!isShifted) this.start = snapshot === null ? start : { ...start, snapshot: snapshot.at };
+    const nowMs = Date.now();
+    if (retention === null || nowMs < this.#writesAtMs || this.#isStopped) return;
+    if (ids.windows.length === 0 || ids.readTo <= readOffset || readOffset < this.#writtenAt) return;
+    const { bytes, ms } = this.ages.of(snapshot?.to ?? 0, nowMs);
+    if (!isShifted && bytes <= DUE * retention.bytes && ms <= DUE * retention.ms) return;
+    const young = this.ages.youngerThan({ bytes: LEFT_OUT * retention.bytes, ms: LEFT_OUT * retention.ms }, nowMs);
+    if (young > ids.readTo) this.ages.endsAt(ids.readTo, nowMs);
+    void this.#write(ids, Math.max(snapshot?.to ?? 0, Math.min(young, ids.readTo)));
+  }
+
+  /** The snapshot counts when this node reads it, as on all other nodes. */
+  async #write(ids: Remembered, to: number): Promise<void> {
+    const { topic, rows, head, log, name } = this.#options;
+    const { node, atMs, hashing } = head();
+    const losses = this.#losses;
+    const append = async (snapshot: SnapshotPart | SnapshotEnd): Promise<number> => {
+      if (this.#isStopped || this.#losses !== losses) throw new VouchError("unavailable", "the journal lost records");
+      const appended = topic.append([encodeSnapshot(head(), snapshot)]);
+      this.#appending = appended.catch(() => undefined);
+      return (await appended) - 1;
+    };
+    this.#writesAtMs = Infinity;
+    try {
+      const source = this.#recordsBefore(to, ids.neededFrom);
+      this.#writtenAt = await writeSnapshot({ id: `${node} ${atMs}`, to, hashing, source, ids, rows, append });
+      this.#writesAtMs = atMs + PAUSE_MS;
+    } catch (error) {
+      this.#writesAtMs = Date.now() + AGAIN_MS;
+      if (this.#isStopped) return;
+      log("warn", `the old task ids in the journal ${name} cannot be written forward: ${describeError(error)}`, {});
+    }
+  }
+
+  async *#recordsBefore(to: number, from: number): AsyncIterable<PlacedRecord> {
+    const snapshot = this.#snapshot;
+    if (snapshot !== null && from < snapshot.to) for await (const records of snapshot.parts()) yield* records;
+    yield* this.#options.records.between(Math.max(from, snapshot?.to ?? 0), to);
+  }
+
+  /** When it resolves, this node writes no more records of a snapshot. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    await this.#appending;
+  }
+}

@@ -1,0 +1,386 @@
+/** Connects the core with the journal: writes rows, follows the journal, and reads single records again. */
+import type { CoreEffect } from "../../core/protocol/effects.ts";
+import type { CoreEvent } from "../../core/protocol/events.ts";
+import type { JournalEntry, RowsEnd } from "../../core/journal/rows.ts";
+import { describeError, NewerFormatError, VouchError } from "../../support/errors.ts";
+import type { JournalPart, JournalTopic } from "../../task-log/task-log.ts";
+import {
+  type ClosingRow,
+  readJournalRecord,
+  encodeClosing,
+  encodeIdList,
+  encodeJournal,
+  type DecodedRecord,
+  type JournalHead,
+} from "../../wire/journal-record.ts";
+import type { Age } from "./journal-ages.ts";
+import { findBeginning, newIdsIn } from "./journal-beginning.ts";
+import { JournalRepair, type Moment } from "./journal-repair.ts";
+import { IdLists, type NewList } from "./id-lists.ts";
+import { RowTranslator, type RowTranslatorOptions } from "./journal-rows.ts";
+import { JournalScan } from "../delay/copies/journal-scan.ts";
+import { OwnRecords, type PlacedRecord, type Remembered } from "./journal-snapshot.ts";
+import { JournalWindow, storedBytesOf } from "./journal-window.ts";
+import type { JournalBlocks } from "./journal-blocks.ts";
+import { JournalSearch, type JournalSearchOptions } from "./journal-search.ts";
+import type { RuntimeLog } from "../options.ts";
+
+export interface JournalOptions extends RowTranslatorOptions {
+  readonly topic: JournalTopic;
+  readonly name: string;
+  readonly head: Omit<JournalHead, "atMs" | "named" | "newestList" | "window">;
+  readonly remember: number; // how many task ids the core keeps
+  /** What is wrong with the journal; "" if it is complete. If something is wrong, tasks with an id wait. */
+  readonly lost: string;
+  readonly letterTopicOf: JournalSearchOptions["letterTopicOf"];
+  /** Writes to the coordinator which record the journal lacks. null: the journal has it again. */
+  readonly recordLoss: (loss: RowsEnd | null) => Promise<void>;
+  readonly post: (event: CoreEvent) => void;
+  readonly onFatal: (error: Error) => void;
+  readonly log: RuntimeLog;
+}
+
+type Effect<T extends CoreEffect["type"]> = Extract<CoreEffect, { type: T }>;
+
+const WAIT_MS = 500;
+const AGAIN_MS = 250;
+const CHECK_MS = 10_000;
+const PAUSE_MS = 20;
+
+export class Journal {
+  readonly search: JournalSearch;
+  readonly window: JournalWindow;
+  /** How many journal records this node still has to read. */
+  unread = 0;
+  /** The journal has reached this offset; -1 before it has answered. */
+  end = -1;
+  readonly scan: JournalScan;
+  readonly #options: JournalOptions;
+  readonly #following: Promise<void>;
+  readonly #rows: RowTranslator;
+  readonly #lists: IdLists;
+  readonly #repair: JournalRepair;
+  #closed = false;
+  /** About how many rows in the journal have a task id; 0 if unknown. */
+  #idCount = 0;
+  /** `#idCount` includes all records below this offset. */
+  #countedTo = 0;
+  #endAsked = 0;
+  #isClosing = false;
+  #lacksRows: boolean;
+  #lossRecorded = Promise.resolve();
+  /** Why rows cannot be written at the moment; "" if they can. */
+  #writeTrouble = "";
+  #readTrouble = "";
+
+  constructor(options: JournalOptions) {
+    this.#options = options;
+    this.#lacksRows = options.lost !== "";
+    const oldRecordAt = (offset: number): Promise<DecodedRecord | null> => this.window.deletedAt(offset);
+    this.search = new JournalSearch({ ...options, group: options.head.group, oldRecordAt });
+    const rows = (this.#rows = new RowTranslator(options));
+    const records = new OwnRecords(options.topic, (record) => this.#isOurs(record));
+    this.#lists = new IdLists({ ...options.head, rows, recordAt: (offset) => records.at(offset) });
+    this.window = new JournalWindow({ ...options, rows, records, head: () => this.#head() });
+    this.scan = new JournalScan(options.topic, records, rows);
+    this.#repair = new JournalRepair(options.topic, options.head.node);
+    if (options.lost !== "") options.log("error", options.lost, { alarm: "journal" });
+    this.#following = this.#follow();
+  }
+
+  get troubles(): readonly string[] {
+    return [this.#options.lost, this.#writeTrouble, this.#readTrouble].filter((trouble) => trouble !== "");
+  }
+
+  write(effect: Effect<"write-rows">): void {
+    void this.#write(effect);
+  }
+
+  findEnd(effect: Effect<"find-journal-end">): void {
+    void this.#findEnd(effect);
+  }
+
+  readAgain(effect: Effect<"read-rows">): void {
+    void this.#readAgain(effect);
+  }
+
+  findRows({ number, ...wanted }: Effect<"search-rows">): void {
+    const found = this.scan.find(wanted).catch((error: unknown) => (this.#cannotRead(error), null));
+    void found.then((rows) => this.#options.post({ type: "rows-searched", number, found: rows }));
+  }
+
+  lacks({ rows }: Effect<"journal-lacks">): void {
+    this.#lossRecorded = this.#lossRecorded.then(() => this.#options.recordLoss(rows)).catch(() => undefined);
+  }
+
+  /** Call this regularly. `retention`: null if another node writes the snapshots. */
+  look(ids: Remembered, retention: Age | null): void {
+    this.window.look(ids, this.#options.lost !== "" || !this.#repair.isDone ? null : retention);
+  }
+
+  async close(): Promise<void> {
+    this.#closed = true;
+    void this.window.stop();
+    await this.#options.topic.close();
+    await this.#following;
+  }
+
+  async #write({ number, rows }: Effect<"write-rows">): Promise<void> {
+    const { topic, post, name } = this.#options;
+    try {
+      const head = this.#head();
+      const values = encodeJournal(
+        head,
+        rows.map((some) => this.#rows.named(some)),
+      );
+      const end = await topic.append(values);
+      if (values.length === 1) this.#repair.wrote(end - 1, values[0]!, head); // `append` tells only the offset of the last one
+      this.#writeTrouble = this.#tell(this.#writeTrouble, "", `the journal ${name} takes rows again`);
+      post({ type: "rows-written", number, rows: { end, atMs: head.atMs } });
+    } catch (error) {
+      if (this.#closed) return;
+      const trouble = `the journal ${name} takes no rows, so nothing can be committed: ${describeError(error)}`;
+      this.#writeTrouble = this.#tell(this.#writeTrouble, trouble, "");
+      post({ type: "rows-written", number, rows: null });
+    }
+  }
+
+  #head(): JournalHead {
+    const [{ newest }, { start }] = [this.#lists, this.window];
+    const head = { ...this.#options.head, atMs: Math.floor(Date.now()), named: this.#idCount };
+    return { ...head, ...(newest === undefined ? {} : { newestList: newest }), ...(start && { window: start }) };
+  }
+
+  async #writeList(list: NewList): Promise<void> {
+    const contents = this.search.blocks.contentsOf(list.from, list.to);
+    // An error does no harm: without the list, a starting node reads the records.
+    await this.#options.topic.append([encodeIdList(this.#head(), { ...list, contents })]).catch(() => undefined);
+  }
+
+  /** J11: writes this node's closing row, and returns the time in it. */
+  async sayClosing(closing: ClosingRow): Promise<number> {
+    // A closing row says that the journal is complete.
+    await this.#repair.writeLost();
+    if (this.#lacksRows) throw new VouchError("refused", "the journal lacks rows");
+    this.#isClosing = true;
+    await this.window.stop();
+    const head = this.#head();
+    await this.#options.topic.append([encodeClosing(head, closing)]);
+    return head.atMs;
+  }
+
+  /** Logs a problem when it begins and when it is over. Returns `trouble`. */
+  #tell(before: string, trouble: string, over: string): string {
+    if (before === "" && trouble !== "") this.#options.log("error", trouble, { alarm: "journal" });
+    if (before !== "" && trouble === "") this.#options.log("info", over, { alarm: "journal", over: true });
+    return trouble;
+  }
+
+  /** J4: before a new leader decides about tasks with an id, it reads the journal up to this end. */
+  async #findEnd({ epoch }: Effect<"find-journal-end">): Promise<void> {
+    const number = ++this.#endAsked;
+    // While the core waits, it asks again. Only the newest call continues.
+    while (!this.#closed && this.#options.lost === "" && number === this.#endAsked) {
+      try {
+        if (!this.#repair.isDone) {
+          await Bun.sleep(AGAIN_MS);
+          continue;
+        }
+        const { logEnd: end } = await this.#options.topic.ends();
+        this.#options.post({ type: "journal-end", epoch, end });
+        return;
+      } catch (error) {
+        this.#cannotRead(error);
+        await Bun.sleep(AGAIN_MS);
+      }
+    }
+  }
+
+  async #readAgain({ offset }: Effect<"read-rows">): Promise<void> {
+    try {
+      const { topic, post } = this.#options;
+      const part = await topic.read(Math.max(0, offset), 0);
+      // Soon after an election, the ends in `part` can be wrong. So ask for them again.
+      const { logStart, logEnd } = part.records.length === 0 ? await topic.ends() : part;
+      if (offset < logStart) {
+        const record = await this.window.deletedAt(offset);
+        post({ type: "rows-found", offset, entries: record === null ? [] : [this.#rows.entryOf(offset, record)] });
+      } else if (part.records.length > 0 || offset >= logEnd) {
+        post({ type: "rows-found", offset, entries: this.#entriesOf(part) });
+      } // else the core asks again
+    } catch (error) {
+      this.#cannotRead(error);
+    }
+  }
+
+  async #follow(): Promise<void> {
+    const { topic, post } = this.#options;
+    let position = await this.#findBeginning();
+    if (position > 0) post({ type: "journal-read", entries: [], next: position, skipped: true });
+    let last: Moment | null = null;
+    let leaderEpoch = 0;
+    let checkAt = 0;
+    while (!this.#closed) {
+      try {
+        if (position > 0 && performance.now() >= checkAt) {
+          checkAt = performance.now() + CHECK_MS;
+          await this.#repair.findUnread();
+          if (!(await (last === null ? this.#reaches(position) : this.#stillHas(last)))) {
+            [position, last] = [await this.#beginAgain(), null];
+            post({ type: "journal-read", entries: [], next: position, again: true });
+          }
+        }
+        const list = await this.#lists.next(position);
+        if (list?.from === position) {
+          const listed = await this.#lists.take(list);
+          this.search.blocks.addPart(position, list.to, list.contents);
+          this.window.ages.add(position, list.details.bytes, list.details.fromMs);
+          [position, last] = [list.to, null];
+          post({ type: "journal-read", entries: [], next: position, listed });
+          continue;
+        }
+        const waitMs = this.#repair.isDone ? WAIT_MS : 1;
+        const part = partBefore(list?.from ?? Infinity, await topic.read(position, waitMs));
+        if (part.logEnd < position) checkAt = 0;
+        if (part.leaderEpoch !== undefined && part.leaderEpoch > leaderEpoch) {
+          // The new leader may lack records that this node has read. So check that before reading on.
+          leaderEpoch = part.leaderEpoch;
+          checkAt = 0;
+          continue;
+        }
+        const newest = part.records.at(-1);
+        if (newest !== undefined) last = { offset: newest.offset, timestampMs: newest.timestampMs };
+        this.#readTrouble = this.#tell(this.#readTrouble, "", `the journal ${this.#options.name} can be read again`);
+        const next = Math.max(part.next, part.logStart);
+        this.window.logStart = part.logStart;
+        this.unread = part.logEnd - next;
+        this.end = part.logEnd;
+        if (this.#closed) break;
+        if (next !== position) {
+          const skipped = part.logStart > position;
+          post({ type: "journal-read", entries: this.#entriesOf(part, this.search.blocks), next, skipped });
+          position = next;
+        }
+        if (this.unread > 0) continue;
+        this.#repair.turn();
+        // Wait until there are more rows, because an answer with few rows costs as much as one with many.
+        await Bun.sleep(PAUSE_MS);
+      } catch (error) {
+        this.#cannotRead(error);
+        checkAt = 0;
+        await Bun.sleep(AGAIN_MS);
+      }
+    }
+  }
+
+  /** The journal lost records that this node has read (J10). Returns where to read on. */
+  async #beginAgain(): Promise<number> {
+    const { name, log } = this.#options;
+    const from = await this.#repair.findLoss((record) => this.#stillHas(record));
+    if (from === null) {
+      this.#lacksRows = true;
+      log("error", `the journal ${name} lost records: it is read from its beginning`, {});
+    } else log("warn", `the journal ${name} lost its records from offset ${from} on: the nodes write them again`, {});
+    this.search.blocks.beginAgainAt(from ?? 0);
+    this.#lists.lostFrom(from ?? 0);
+    this.window.lostFrom(from ?? 0);
+    return from ?? 0;
+  }
+
+  async #findBeginning(): Promise<number> {
+    const { topic, head, remember, post } = this.#options;
+    const take = (records: readonly PlacedRecord[]): void => {
+      const entries = records.map(({ offset, record }) => this.#rows.entryOf(offset, record));
+      post({ type: "journal-read", entries, next: 0, skipped: true });
+    };
+    while (!this.#closed) {
+      try {
+        const beginning = await findBeginning(topic, head.group, remember);
+        const { ends, named } = beginning;
+        this.end = ends.logEnd;
+        // Set the count now: this node can write records, which contain it, before it has read the journal.
+        if (named > 0) [this.#idCount, this.#countedTo] = [named, ends.logEnd - 1];
+        const offset = await this.window.open(beginning, take);
+        await this.#lists.find(offset, ends);
+        this.search.blocks.beginsAt(offset, ends);
+        return offset;
+      } catch (error) {
+        this.#cannotRead(error);
+        await Bun.sleep(AGAIN_MS);
+      }
+    }
+    return 0;
+  }
+
+  async #reaches(position: number): Promise<boolean> {
+    return position <= (await this.#options.topic.ends()).logEnd;
+  }
+
+  /** J10: false if the journal lost this record. A new record can have its offset, so the time is compared too. */
+  async #stillHas({ offset, timestampMs }: Moment): Promise<boolean> {
+    const { topic } = this.#options;
+    for (;;) {
+      const { logStart, records } = await topic.read(offset, 0);
+      if (offset < logStart) return true; // the topic's retention deleted it
+      const [found] = records;
+      if (found !== undefined) return found.offset === offset && found.timestampMs === timestampMs;
+      // A broker can leave out a record that exists, for example soon after an election.
+      if (offset >= (await topic.ends()).logEnd) return false;
+      await Bun.sleep(AGAIN_MS);
+    }
+  }
+
+  #cannotRead(error: unknown): void {
+    if (this.#closed) return;
+    if (error instanceof NewerFormatError) return this.#options.onFatal(error);
+    const trouble = `the journal ${this.#options.name} cannot be read, so tasks with an id may wait: ${describeError(error)}`;
+    this.#readTrouble = this.#tell(this.#readTrouble, trouble, "");
+  }
+
+  #entriesOf({ records }: JournalPart, blocks?: JournalBlocks): JournalEntry[] {
+    const entries: JournalEntry[] = [];
+    for (const each of records) {
+      const { offset, value } = each;
+      const record = readJournalRecord(value);
+      if (record?.group === this.#options.head.group && blocks !== undefined) {
+        blocks.add(offset, record);
+        this.#countIds(offset, record);
+      }
+      const isOurs = record !== null && this.#isOurs(record);
+      if (blocks !== undefined) this.window.read(each, isOurs ? record : null);
+      if (!isOurs) continue;
+      if (blocks !== undefined && record.list === null && record.snapshot === undefined)
+        this.#repair.read(each, record);
+      const due = blocks === undefined ? null : this.#lists.add(offset, record, storedBytesOf(each));
+      // A list must have the ids of all topics, because starting nodes read it instead of the rows.
+      if (due !== null && !this.#isClosing && this.#rows.skipped.size === 0) void this.#writeList(due);
+      entries.push(this.#rows.entryOf(offset, record));
+    }
+    return entries;
+  }
+
+  /** True if this node did not know the topic when it read rows about it. */
+  hasSkipped(topic: string): boolean {
+    return this.#rows.skipped.has(topic);
+  }
+
+  #countIds(offset: number, { named, rows }: DecodedRecord): void {
+    const own = newIdsIn(rows);
+    if (offset < this.#countedTo) this.#idCount = Math.max(this.#idCount, named + own);
+    else {
+      this.#idCount = Math.max(this.#idCount, named) + own;
+      this.#countedTo = offset + 1;
+    }
+  }
+
+  /** J1: records of another cell or another dedup epoch say nothing about this cell's tasks. */
+  #isOurs({ group, dedupEpoch }: DecodedRecord): boolean {
+    const { head } = this.#options;
+    return group === head.group && dedupEpoch === head.dedupEpoch;
+  }
+}
+
+function partBefore(end: number, part: JournalPart): JournalPart {
+  if (part.next <= end) return part;
+  return { ...part, records: part.records.filter(({ offset }) => offset < end), next: end };
+}

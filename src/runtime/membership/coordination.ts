@@ -1,0 +1,261 @@
+/** Connects the core with the coordinator. Each call is made once, and its result goes back as an event. */
+import type {
+  Coordinator,
+  CoordinatorEvent,
+  InSyncRecord,
+  MemberInfo,
+  Versioned,
+  WatermarksRecord,
+  WriteOutcome,
+} from "../../coordinator/coordinator.ts";
+import type { CoreEffect } from "../../core/protocol/effects.ts";
+import type { CoreEvent, InSyncState, WatermarksState } from "../../core/protocol/events.ts";
+import { incarnationOf, type Incarnation, type PartitionId } from "../../core/protocol/identity.ts";
+import { describeError, NewerFormatError, VouchError } from "../../support/errors.ts";
+import { PROTOCOL_REVISION, PROTOCOL_VERSION } from "../../wire/limits.ts";
+import type { RuntimeLog, RuntimeOptions } from "../options.ts";
+import type { PartitionNames } from "../topics/partition-names.ts";
+
+export interface CoordinationOptions {
+  readonly coordinator: Coordinator;
+  readonly names: PartitionNames;
+  readonly post: (event: CoreEvent) => void;
+  readonly onMembers: (members: readonly MemberInfo[]) => void;
+  /** The cell's records are gone. A person must act. */
+  readonly onFailed?: (error: Error) => void;
+  readonly log: RuntimeLog;
+  readonly dedupEpoch: number;
+  readonly beforeElection?: () => Promise<void>;
+  readonly isDeleted: (topic: string) => Promise<boolean>;
+}
+
+type Effect<T extends CoreEffect["type"]> = Extract<CoreEffect, { type: T }>;
+type Rows = WatermarksRecord["partitions"];
+
+/** A smaller change of the deadline is only a rounding difference. */
+const DEADLINE_RESOLUTION_MS = 1;
+
+const READ_AGAIN_MS = 250;
+
+export class Coordination {
+  readonly #options: CoordinationOptions;
+  #members = new Map<Incarnation, MemberInfo>();
+  #isConnected = false;
+  #deadline = Number.NEGATIVE_INFINITY;
+  /** What the coordinator stores about each partition. Keep unknown topics too: other nodes may work on them. */
+  #rows: Rows = {};
+  /** The topic generation of each topic. Stored watermarks of another generation are ignored. */
+  readonly generations = new Map<string, number>();
+
+  constructor(options: CoordinationOptions) {
+    this.#options = options;
+  }
+
+  /** The nodes that the coordinator knows. null without a session: others may have come or gone. */
+  get registered(): readonly Incarnation[] | null {
+    return this.#isConnected ? [...this.#members.keys()] : null;
+  }
+
+  addressOf(incarnation: Incarnation): string | null {
+    return this.#members.get(incarnation)?.peerAddress ?? null;
+  }
+
+  revisionOf(incarnation: Incarnation): number {
+    return this.#members.get(incarnation)?.protocolRevision ?? 0;
+  }
+
+  onEvent(event: CoordinatorEvent): void {
+    const { post, onMembers, log } = this.#options;
+    switch (event.type) {
+      case "session":
+        this.#isConnected = event.state === "connected";
+        log(event.state === "connected" ? "info" : "warn", `coordinator session ${event.state}`, {});
+        post({ type: "session", state: event.state });
+        return;
+      case "members": {
+        const entries = event.members.map((member) => [incarnationOf(member.nodeId, member.bootId), member] as const);
+        this.#members = new Map(entries);
+        onMembers(event.members);
+        post({ type: "members", members: [...this.#members.keys()] });
+        return;
+      }
+      case "leader": {
+        const { leader } = event;
+        post({
+          type: "leader",
+          leader:
+            leader === null ? null : { incarnation: incarnationOf(leader.nodeId, leader.bootId), epoch: leader.epoch },
+        });
+        return;
+      }
+      case "warning":
+        log("warn", event.message, {});
+        return;
+      case "failed":
+        this.#options.onFailed?.(new VouchError("refused", event.message));
+        return;
+      default:
+        event satisfies never;
+    }
+  }
+
+  /** Called before every step. Tells the core until when it may rely on what the coordinator said (R17). */
+  sense(now: number): CoreEvent | null {
+    // Round down, so that the core never gets a later deadline than the coordinator gives.
+    const at = Math.floor(now + this.#options.coordinator.remainingMs());
+    if (Math.abs(at - this.#deadline) <= DEADLINE_RESOLUTION_MS) return null;
+    this.#deadline = at;
+    return { type: "coordinator-deadline", at };
+  }
+
+  compete(effect: Effect<"compete">): void {
+    void this.#compete(effect);
+  }
+
+  resign(effect: Effect<"resign">): void {
+    void this.#options.coordinator
+      .resign(effect.epoch)
+      .catch((error: unknown) => this.#warn("the leader node could not be given up", error));
+  }
+
+  readInSync(effect: Effect<"read-in-sync">): void {
+    void this.#readInSync(effect);
+  }
+
+  writeInSync(effect: Effect<"write-in-sync">): void {
+    void this.#writeInSync(effect);
+  }
+
+  writeWatermarks(effect: Effect<"write-watermarks">): void {
+    void this.#writeWatermarks(effect);
+  }
+
+  async #compete(effect: Effect<"compete">): Promise<void> {
+    const { beforeElection, coordinator, post } = this.#options;
+    try {
+      await beforeElection?.();
+      const election = await coordinator.compete(effect.highestKnownEpoch);
+      if (election.outcome !== "won") {
+        post({ type: "election", outcome: election.outcome });
+        return;
+      }
+      // R4: read the in-sync set after the election write. The next write of the set needs the version that is read
+      // here.
+      const inSync = inSyncState(await coordinator.readInSync());
+      const watermarks = this.#watermarksState((await coordinator.readWatermarks()).value);
+      post({ type: "election", outcome: "won", epoch: election.epoch, inSync, watermarks });
+    } catch (error) {
+      // The core asks again. If this node had won, the next answer is "won", with the same epoch.
+      this.#warn("an election could not be finished", error);
+      post({ type: "election", outcome: "unknown" });
+      return;
+    }
+    await this.#forgetDeleted();
+  }
+
+  /** Removes the rows of deleted topics. Otherwise the coordinator's record of watermarks would grow forever. */
+  async #forgetDeleted(): Promise<void> {
+    const { names, isDeleted } = this.#options;
+    const topics = new Set(Object.keys(this.#rows).map(topicOf));
+    for (const topic of topics) {
+      if (names.topics.includes(topic)) continue;
+      const isGone = await isDeleted(topic).catch(() => false);
+      if (isGone)
+        this.#rows = Object.fromEntries(Object.entries(this.#rows).filter(([name]) => topicOf(name) !== topic));
+    }
+  }
+
+  async #readInSync(effect: Effect<"read-in-sync">): Promise<void> {
+    const { coordinator, post } = this.#options;
+    let inSync: InSyncState | null = null;
+    try {
+      inSync = inSyncState(await coordinator.readInSync());
+    } catch (error) {
+      this.#warn("the in-sync set could not be read", error);
+      // Wait before answering, because the core asks again as soon as it has the answer.
+      await Bun.sleep(READ_AGAIN_MS);
+    }
+    post({ type: "in-sync-read", epoch: effect.epoch, inSync });
+  }
+
+  async #writeInSync(effect: Effect<"write-in-sync">): Promise<void> {
+    const { epoch, incarnations, evicted, version } = effect;
+    const outcome = await this.#written("the in-sync set", () =>
+      this.#options.coordinator.writeInSync(epoch, { epoch, incarnations, evicted }, version),
+    );
+    this.#options.post({
+      type: "in-sync-written",
+      epoch,
+      outcome: outcome.outcome === "refused" ? outcome.reason : outcome.outcome,
+      version: outcome.outcome === "written" ? outcome.version : version,
+    });
+  }
+
+  async #writeWatermarks(effect: Effect<"write-watermarks">): Promise<void> {
+    const { epoch } = effect;
+    const { dedupEpoch } = this.#options;
+    const rows: Record<string, Rows[string]> = { ...this.#rows };
+    for (const { pid, from, watermark, logEpoch } of effect.partitions) {
+      const row = [from, watermark, dedupEpoch, logEpoch] as const;
+      const generation = this.#generationOf(pid);
+      rows[this.#options.names.text(pid)] = generation === 1 ? row : [...row, generation];
+    }
+    this.#rows = rows;
+    const outcome = await this.#written("the watermarks", () =>
+      this.#options.coordinator.writeWatermarks(epoch, { clean: false, partitions: rows }),
+    );
+    // This write depends only on the epoch, so a refusal always means that there is a newer epoch.
+    const told = outcome.outcome === "refused" ? "fenced" : outcome.outcome;
+    this.#options.post({ type: "watermarks-written", epoch, outcome: told });
+  }
+
+  async #written(what: string, write: () => Promise<WriteOutcome>): Promise<WriteOutcome> {
+    try {
+      return await write();
+    } catch (error) {
+      this.#warn(`${what} could not be written`, error);
+      return { outcome: "unknown" };
+    }
+  }
+
+  #watermarksState(record: WatermarksRecord): WatermarksState {
+    this.#rows = record.partitions;
+    const partitions = Object.entries(record.partitions).flatMap(([name, row]) => {
+      const [from, watermark, dedupEpoch = 0, logEpoch = -1, generation = 1] = row;
+      const pid = this.#options.names.parse(name);
+      const isValid = pid !== null && dedupEpoch === this.#options.dedupEpoch && generation === this.#generationOf(pid);
+      return isValid ? [{ pid, from, watermark, logEpoch }] : [];
+    });
+    return { clean: record.clean, partitions };
+  }
+
+  #generationOf(pid: PartitionId): number {
+    return this.generations.get(this.#options.names.placeOf(pid).topic) ?? 1;
+  }
+
+  #warn(what: string, error: unknown): void {
+    if (error instanceof NewerFormatError) this.#options.onFailed?.(error);
+    else this.#options.log("warn", `${what}: ${describeError(error)}`, {});
+  }
+}
+
+export function memberInfo({ nodeId, self }: RuntimeOptions, peerAddress: string, httpAddress: string): MemberInfo {
+  return {
+    nodeId,
+    bootId: self.bootId,
+    peerAddress,
+    httpAddress,
+    protocolVersion: PROTOCOL_VERSION,
+    protocolRevision: PROTOCOL_REVISION,
+    process: self.process,
+  };
+}
+
+function topicOf(name: string): string {
+  return name.slice(0, name.lastIndexOf("#"));
+}
+
+function inSyncState(record: Versioned<InSyncRecord>): InSyncState {
+  const { incarnations, evicted = [] } = record.value;
+  return { incarnations, evicted, version: record.version };
+}

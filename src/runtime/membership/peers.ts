@@ -1,0 +1,138 @@
+import type { CoreEffect } from "../../core/protocol/effects.ts";
+import type { CoreEvent } from "../../core/protocol/events.ts";
+import { incarnationOf, nodeIdOf, type Incarnation } from "../../core/protocol/identity.ts";
+import type { PeerMessage } from "../../core/protocol/messages.ts";
+import { describeError, VouchError } from "../../support/errors.ts";
+import type { EndpointHandlers, PeerEndpoint } from "../../links/endpoint.ts";
+import type { Link } from "../../links/link.ts";
+import type { ClockFrame } from "../../wire/clock-frame.ts";
+import { forRevisionZero } from "../../wire/revision.ts";
+import type { CellClock } from "../delay/cell-clock.ts";
+import type { RuntimeLog } from "../options.ts";
+
+export interface PeersOptions {
+  readonly nodeId: string;
+  readonly post: (event: CoreEvent) => void;
+  readonly addressOf: (incarnation: Incarnation) => string | null;
+  /** The revision of the protocol in this node's registration; 0 if it has none. */
+  readonly revisionOf: (incarnation: Incarnation) => number;
+  readonly clock: CellClock;
+  readonly now: () => number;
+  readonly log: RuntimeLog;
+}
+
+type Send = Extract<CoreEffect, { type: "send" }>;
+
+const ASK_CLOCKS_EVERY_MS = 2_000;
+
+interface ClockQuestion {
+  readonly askedAt: number;
+  readonly isAnswered: boolean;
+}
+
+export class Peers implements EndpointHandlers {
+  readonly #options: PeersOptions;
+  readonly #links = new Map<number, Link>();
+  readonly #lastFailure = new Map<Incarnation, string>();
+  /** By link: the last question. Only links to nodes with revision 1 or more have one. */
+  readonly #clockQuestions = new Map<number, ClockQuestion>();
+  #endpoint: PeerEndpoint | null = null;
+
+  constructor(options: PeersOptions) {
+    this.#options = options;
+  }
+
+  attach(endpoint: PeerEndpoint): void {
+    this.#endpoint = endpoint;
+  }
+
+  failureOf(peer: Incarnation): string {
+    return this.#lastFailure.get(peer) ?? "";
+  }
+
+  dial(peer: Incarnation): void {
+    void this.#dial(peer);
+  }
+
+  send({ connection, to, message }: Send): void {
+    const isOlder = !this.#clockQuestions.has(connection);
+    this.#links.get(connection)?.send(bootIdOf(to), isOlder ? forRevisionZero(message) : message);
+  }
+
+  disconnect(connection: number, reason: string): void {
+    this.#links.get(connection)?.close(reason);
+  }
+
+  onLink(link: Link): void {
+    this.#links.set(link.number, link);
+    this.#lastFailure.delete(link.peer);
+    // Ask before the core sends anything. So both nodes know the clocks before they get tasks.
+    if (this.#options.revisionOf(link.peer) > 0) this.#askClocks(link);
+    this.#options.post({ type: "connected", connection: link.number, peer: link.peer, outgoing: link.outgoing });
+  }
+
+  onMessage(link: Link, receiverBootId: string, message: PeerMessage): void {
+    const to = incarnationOf(this.#options.nodeId, receiverBootId);
+    this.#options.post({ type: "message", connection: link.number, to, message });
+    // No timer asks, because its frames would keep a link open that the cores no longer use.
+    const last = this.#clockQuestions.get(link.number);
+    if (last?.isAnswered === true && this.#options.now() >= last.askedAt + ASK_CLOCKS_EVERY_MS) this.#askClocks(link);
+  }
+
+  onClock(link: Link, frame: ClockFrame): void {
+    const { clock } = this.#options;
+    const last = this.#clockQuestions.get(link.number);
+    if (frame.type === "ask") {
+      link.sendClock({ type: "answer", readings: clock.readings() });
+      // This node may not have seen the registration of the other one yet.
+      if (last === undefined) this.#askClocks(link);
+    } else if (last?.isAnswered === false) {
+      clock.answered(nodeIdOf(link.peer), frame.readings, last.askedAt);
+      this.#clockQuestions.set(link.number, { ...last, isAnswered: true });
+    }
+  }
+
+  #askClocks(link: Link): void {
+    this.#clockQuestions.set(link.number, { askedAt: this.#options.now(), isAnswered: false });
+    link.sendClock({ type: "ask" });
+  }
+
+  onClosed(link: Link, reason: string): void {
+    this.#links.delete(link.number);
+    this.#clockQuestions.delete(link.number);
+    this.#options.log("info", `the link to ${nodeIdOf(link.peer)} closed: ${reason}`, { peer: link.peer });
+    this.#options.post({ type: "disconnected", connection: link.number });
+  }
+
+  onRefused(remoteAddress: string, reason: string): void {
+    // A stranger may have chosen the text after the first colon. This text is not part of the message: if it changed
+    // each time, the log would not leave out repeated messages, and the stranger could fill the log.
+    const [what = "", ...details] = reason.split(": ");
+    const detail = details.length === 0 ? {} : { detail: details.join(": ") };
+    this.#options.log("warn", `a connection to the peer port was not accepted: ${what}`, { remoteAddress, ...detail });
+  }
+
+  async #dial(peer: Incarnation): Promise<void> {
+    const address = this.#options.addressOf(peer);
+    try {
+      if (address === null || this.#endpoint === null) throw new Error("it is not registered with the coordinator");
+      await this.#endpoint.dial(address, { nodeId: nodeIdOf(peer), bootId: bootIdOf(peer) });
+    } catch (error) {
+      const said = describeError(error);
+      // A refusal already names the peer. All other texts get the peer's name here.
+      const refused = error instanceof VouchError && error.code === "refused";
+      const saysWhere = address !== null && said.startsWith(`${address} `);
+      const told = saysWhere ? `at ${said}` : `cannot be reached: ${said}`;
+      const reason = refused ? said : `${nodeIdOf(peer)} ${told}`;
+      if (this.#lastFailure.get(peer) !== reason) {
+        this.#lastFailure.set(peer, reason);
+        this.#options.log("warn", reason, { peer });
+      }
+      this.#options.post({ type: "dial-failed", peer });
+    }
+  }
+}
+
+export function bootIdOf(incarnation: Incarnation): string {
+  return incarnation.slice(incarnation.lastIndexOf("/") + 1);
+}

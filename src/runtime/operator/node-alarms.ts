@@ -1,0 +1,137 @@
+/** Connects each cause of an alarm with the node's `Alarms`. */
+import type { CoreEffect } from "../../core/protocol/effects.ts";
+import { type Incarnation, nodeIdOf } from "../../core/protocol/identity.ts";
+import { STALLED_MS } from "../../core/member/scheduler/stall-watch.ts";
+import type { CoreStatus } from "../../inspect/core-status.ts";
+import { type DedupWindow, partitionName } from "../../inspect/node-status.ts";
+import { Alarms } from "../../ops/alarms.ts";
+import { Health, type HealthNews } from "../../ops/health.ts";
+import type { TaskAdmin } from "../../task-log/task-log.ts";
+import type { CellClock } from "../delay/cell-clock.ts";
+import { CoreAlarms } from "./core-alarms.ts";
+import { DedupWindows } from "./dedup-windows.ts";
+import { FailingTopics } from "./failing-topics.ts";
+import { hangTexts } from "../hanging-handlers.ts";
+import type { RunningCore, RuntimeOptions } from "../options.ts";
+import type { PartitionNames } from "../topics/partition-names.ts";
+import { Shortages } from "./shortages.ts";
+import type { NodeParts } from "../start/start-up.ts";
+
+export type AlarmEffect = Extract<CoreEffect, { type: "alarm" | "topic-fails" | "stalled" }>;
+
+export class NodeAlarms {
+  readonly alarms: Alarms;
+  readonly health: Health;
+  readonly #options: RuntimeOptions;
+  readonly #names: PartitionNames;
+  readonly #clock: CellClock;
+  readonly #ofCore: CoreAlarms;
+  readonly #failing: FailingTopics;
+  #parts: NodeParts | null = null;
+  #shortages: Shortages | null = null;
+  #windows: DedupWindows | null = null;
+
+  constructor(options: RuntimeOptions, names: PartitionNames, clock: CellClock) {
+    this.#clock = clock;
+    this.#options = options;
+    this.#names = names;
+    this.alarms = new Alarms(options.log);
+    this.health = new Health(options.health);
+    this.#ofCore = new CoreAlarms(this.alarms);
+    this.#failing = new FailingTopics(this.alarms);
+  }
+
+  get unhandledTopics(): readonly string[] {
+    return this.#shortages?.unhandledTopics ?? [];
+  }
+
+  dedupWindows({ ids }: RunningCore): readonly DedupWindow[] {
+    return this.#windows?.status(ids) ?? [];
+  }
+
+  watch(parts: NodeParts): void {
+    const { alarms } = this;
+    const { taskLog, consumer, log } = this.#options;
+    const { settings } = parts;
+    this.#parts = parts;
+    const admin = (): TaskAdmin => taskLog.admin();
+    this.#shortages = new Shortages({ alarms, settings, admin, groupId: consumer.groupId, log });
+    const { topics } = this.#names;
+    this.#windows = new DedupWindows({ ...this.#options, alarms, admin, topics, journal: parts.journal });
+    alarms.watch("start-at", () => parts.waitingTopics);
+    alarms.watch("partition-unavailable", () => parts.consumption.troubles);
+    alarms.watch("journal", () => parts.journal.troubles);
+    alarms.watch("later", () => parts.later.troubles);
+    alarms.watch("handler-hangs", () => hangTexts(parts.runner));
+    alarms.watch("set-aside-refused", () => [parts.runner.setAsideTrouble()]);
+  }
+
+  lagged(lagMs: number, now: number): void {
+    this.#tell(this.health.lagged(lagMs, now));
+  }
+
+  note(effect: AlarmEffect, now: number): void {
+    const partition = effect.pid < 0 ? "" : partitionName(this.#names.topics, effect.pid);
+    if (effect.type === "alarm") return this.#ofCore.raise(effect, partition, now);
+    const topic = this.#names.topicOf(effect.pid);
+    if (effect.type === "stalled") {
+      if (effect.isOver) this.alarms.end("stalled", topic, `topic ${topic} is no longer stalled`);
+      else this.alarms.raise({ alarm: "stalled", subject: topic, message: stalledText(topic, partition) });
+    } else if (effect.isOver) this.#failing.isOver(topic);
+    else {
+      const error = this.#parts?.runner.errorOf(effect.pid, effect.offset) ?? null;
+      this.#failing.begins(topic, error, this.#options.tasks.find((task) => task.topic === topic)?.outageMaxMs ?? 0);
+    }
+  }
+
+  /** Call this before `look`, unless the node stops: then the other nodes may be stopping too. */
+  lookAtCell({ coordination: { registered }, topics }: NodeParts, own: Incarnation, now: number): void {
+    if (registered?.includes(own) === true) this.#shortages?.look(registered, topics.handlers(registered), now);
+  }
+
+  /** Call this at least once a second. */
+  look(core: RunningCore, now: number): void {
+    const status = (): CoreStatus => core.status(now);
+    this.#ofCore.look(status, now);
+    this.#windows?.look(core.ids, core.leads(), now);
+    this.#parts?.letters.look(this.alarms, now);
+    this.#failing.look(() => new Set(status().partitions.map(({ pid }) => this.#names.topicOf(pid))));
+    const verdicts = core.verdicts(now);
+    const isLate = verdicts.oldestAskMs >= this.#options.health.verdictMs;
+    if (isLate && this.#shortages?.lacksNodes === true) this.health.excuseVerdicts(now);
+    for (const news of this.health.look(verdicts, now, () => slowestMember(status()))) this.#tell(news);
+    this.alarms.set("clock", this.#clock.look(), (node) => `the clock of ${node} is right again, or its node has left`);
+    const quotas = (this.#options.taskLog.troubles ?? []).join("; ");
+    this.alarms.set(
+      "quota",
+      new Map(quotas === "" ? [] : [["", quotas]]),
+      () => "Kafka no longer makes this node wait",
+    );
+  }
+
+  #tell(news: HealthNews | null): void {
+    if (news === null) return;
+    const { alarm, message } = news;
+    if (news.raised) this.alarms.raise({ alarm, subject: "", message });
+    else this.alarms.end(alarm, "", message);
+  }
+}
+
+function stalledText(topic: string, partition: string): string {
+  return (
+    `topic ${topic} is stalled: tasks of ${partition} wait, handler slots are free, and none has started for ` +
+    `${STALLED_MS / 1_000} s. Nothing explains that, so it is a bug in Vouch: save /status, restart this node, and ` +
+    "report it"
+  );
+}
+
+function slowestMember({ leaderStatus }: CoreStatus): string {
+  if (leaderStatus === null) return "";
+  const here = new Set(leaderStatus.peers.map(({ incarnation }) => incarnation));
+  const gone = leaderStatus.inSync.find((incarnation) => !here.has(incarnation));
+  if (gone !== undefined) return `${nodeIdOf(gone)}, which is not connected`;
+  const peers = leaderStatus.peers.filter(({ standing, lag }) => standing === "member" && lag > 0);
+  const [slowest] = peers.toSorted((a, b) => b.lag - a.lag);
+  if (slowest === undefined) return "";
+  return `${nodeIdOf(slowest.incarnation)}, which is ${slowest.lag} ${slowest.lag === 1 ? "change" : "changes"} behind`;
+}

@@ -1,0 +1,47 @@
+import type { NodeConfig } from "../../config/option-table.ts";
+import type { Coordinator } from "../../coordinator/coordinator.ts";
+import { openEmbeddedCoordinator } from "../../embedded/coordinator/embedded-coordinator.ts";
+import { openZooKeeperCoordinator } from "../../coordinator/zookeeper/zookeeper-coordinator.ts";
+import { openEmbeddedTaskLog } from "../../embedded/task-log/embedded-task-log.ts";
+import { openKafkaTaskLog } from "../../task-log/kafka/index.ts";
+import type { TaskLog } from "../../task-log/task-log.ts";
+
+type LogOption =
+  "dataDir" | "kafkaBrokers" | "kafkaTls" | "kafkaSaslMechanism" | "kafkaSaslUsername" | "kafkaSaslPassword";
+type CoordinatorOption = "dataDir" | "cell" | "sessionMs" | "zookeeper" | "zookeeperRoot" | "zookeeperAuth";
+type Warn = (message: string) => void;
+
+/** The image sets `VOUCH_DATA_DIR` to this folder, also for containers that use servers. */
+export const IMAGE_DATA_DIR = "/data";
+
+/** Servers win over a folder. Somebody who names both may believe that they work on the folder. */
+export function warnOfUnusedDataDir(dataDir: string, servers: string, onWarning: Warn): void {
+  if (dataDir !== "" && dataDir !== IMAGE_DATA_DIR)
+    onWarning(`--data-dir ${dataDir} is not used, because ${servers} is given`);
+}
+
+export function openTaskLog(config: Pick<NodeConfig, LogOption>, clientId: string, onWarning: Warn): TaskLog {
+  if (config.kafkaBrokers.length === 0) return openEmbeddedTaskLog({ directory: config.dataDir });
+  warnOfUnusedDataDir(config.dataDir, `--kafka-brokers (KAFKA_BROKERS) ${config.kafkaBrokers.join(",")}`, onWarning);
+  const { kafkaSaslMechanism: mechanism, kafkaSaslUsername: username, kafkaSaslPassword: password } = config;
+  return openKafkaTaskLog({
+    brokers: config.kafkaBrokers,
+    clientId: `vouch-${clientId}`,
+    onWarning,
+    ...(config.kafkaTls ? { tls: {} } : {}),
+    ...(mechanism === "none" ? {} : { sasl: { mechanism, username, password } as const }),
+  });
+}
+
+export function openCoordinator(config: Pick<NodeConfig, CoordinatorOption>, onWarning: Warn): Coordinator {
+  const { cell, sessionMs } = config;
+  if (config.zookeeper === "") return openEmbeddedCoordinator({ directory: config.dataDir, cell, sessionMs });
+  return openZooKeeperCoordinator({
+    connectString: config.zookeeper,
+    root: config.zookeeperRoot,
+    cell,
+    sessionMs,
+    onWarning,
+    ...(config.zookeeperAuth === "" ? {} : { auth: { scheme: "digest", credentials: config.zookeeperAuth } }),
+  });
+}

@@ -1,0 +1,283 @@
+/**
+ * Opens everything that a node needs. Each part goes onto the stack as soon as it is open, so that a failed start
+ * closes the part again.
+ */
+import { loadKeyHash } from "../../../native-ish/key-hash.ts";
+import type { CellTopic, MemberInfo, OldIds } from "../../coordinator/coordinator.ts";
+import { incarnationOf } from "../../core/protocol/identity.ts";
+import { METADATA_BYTES_MAX } from "../../core/member/commits/metadata.ts";
+import type { CoreSettings } from "../../core/protocol/settings.ts";
+import { VouchError } from "../../support/errors.ts";
+import { startWatchdog, type Watchdog } from "../../execution/watchdog/watchdog.ts";
+import { formatAddress, parseAddress } from "../../links/address.ts";
+import { PeerEndpoint } from "../../links/endpoint.ts";
+import { openHttp } from "../../ops/http.ts";
+import { NodeMetrics, type Vitals } from "../../ops/metrics.ts";
+import type { HistoryPage, HistoryQuestion } from "../../inspect/history.ts";
+import type { NodeStatus } from "../../inspect/node-status.ts";
+import type { NodeTaskAnswer, TaskQuestion } from "../../inspect/task/task-answer.ts";
+import { CODEC_NAME } from "../../wire/codec.ts";
+import { BatchHasher, hashedTopic, KEY_FORMAT } from "../consumer/batch-hasher.ts";
+import { CellTopics } from "../topics/cell-topics.ts";
+import { Coordination, memberInfo } from "../membership/coordination.ts";
+import { DeathProof } from "../membership/death-proof.ts";
+import type { OpenedTopic, RuntimeOptions } from "../options.ts";
+import { Peers } from "../membership/peers.ts";
+import { TopicIdentity } from "../topics/topic-identity.ts";
+import { openTopics } from "../topics/topics.ts";
+import { journalBytesOf, openJournalTopic, recordMove } from "../journal/journal-topic.ts";
+import { persistently } from "../../support/persistently.ts";
+import { inspectStoredData, keepOldIds } from "./upgrade.ts";
+import { createWork, type Prepared, type Work, type WorkHooks } from "./work.ts";
+
+export interface NodeHooks extends WorkHooks {
+  readonly status: () => NodeStatus | null;
+  readonly task: (question: TaskQuestion) => Promise<NodeTaskAnswer | null>;
+  readonly history: (question: HistoryQuestion) => Promise<HistoryPage | null>;
+  readonly vitals: Vitals;
+  readonly startingOn: () => string;
+  /** Why the process should be restarted; "" if it should not. */
+  readonly unhealthy: () => string;
+}
+
+export interface NodeParts extends Work {
+  readonly topics: CellTopics;
+  /** For each topic that waits for its `startAt`: what a person must do. */
+  readonly waitingTopics: readonly string[];
+  readonly settings: CoreSettings;
+  readonly self: MemberInfo;
+  readonly watchdog: Watchdog;
+  readonly peers: Peers;
+  readonly coordination: Coordination;
+  readonly hasher: BatchHasher;
+  readonly deaths: DeathProof;
+  readonly edges: () => Readonly<Record<string, number>>;
+  readonly acceptPeers: () => void;
+}
+
+/** Keeps trying while a server does not answer, until `options.signal` is aborted. */
+export async function openParts(
+  options: RuntimeOptions,
+  hooks: NodeHooks,
+  stack: AsyncDisposableStack,
+): Promise<NodeParts> {
+  const { coordinator, taskLog, log } = options;
+  stack.defer(() => taskLog.close());
+  stack.defer(() => coordinator.close());
+  const httpAddress = serveHttp(options, hooks, stack);
+  const peers = new Peers({
+    ...hooks,
+    nodeId: options.nodeId,
+    addressOf: (incarnation) => coordination.addressOf(incarnation),
+    revisionOf: (incarnation) => coordination.revisionOf(incarnation),
+    log,
+  });
+  const endpoint = openEndpoint(options, peers, stack);
+  const self = memberInfo(options, formatAddress(options.advertise(parseAddress(endpoint.address))), httpAddress);
+  log("info", "listening", { peerAddress: self.peerAddress, httpAddress: self.httpAddress });
+  const deaths = new DeathProof(
+    self.process,
+    (incarnation) => hooks.post({ type: "death-proven", incarnation }),
+    options.self.readProcess,
+  );
+  const coordination = new Coordination({
+    coordinator,
+    names: hooks.names,
+    post: hooks.post,
+    onMembers: (members) => deaths.members(members, hooks.now()),
+    onFailed: hooks.fail,
+    log,
+    dedupEpoch: options.dedupEpoch,
+    beforeElection: async () => void (await topics.learn()),
+    isDeleted: async (topic) => {
+      const admin = options.taskLog.admin();
+      try {
+        return (await admin.describeTopic(topic)) === null;
+      } finally {
+        await admin.close();
+      }
+    },
+  });
+  const { topics: own, oldIds, ...opened } = await register(options, self, coordination);
+  const know = (topics: readonly CellTopic[]): void => {
+    hooks.names.add(topics.filter(({ topic }) => !hooks.names.topics.includes(topic)));
+    for (const { topic, laterTopic, generation, laterGeneration } of topics) {
+      coordination.generations.set(topic, generation);
+      coordination.generations.set(laterTopic, laterGeneration);
+    }
+  };
+  const topics = new CellTopics({
+    coordinator,
+    incarnation: incarnationOf(self.nodeId, self.bootId),
+    own,
+    learn: (news) => {
+      const skipped = [...news.values()].filter(({ topic }) => journal.hasSkipped(topic));
+      if (skipped.length > 0) {
+        const names = skipped.map(({ topic }) => topic).join(", ");
+        hooks.fail(
+          new VouchError(
+            "closed",
+            `the journal has rows of ${names}, which this node did not know when it read them: this process must be restarted`,
+          ),
+        );
+        throw new VouchError("closed", "this node stops");
+      }
+      for (const [number, topic] of news) if (number >= hooks.names.topics.length) hasher.add(hashedTopic(topic));
+      know([...news.values()]);
+      const ownOf = ({ topic }: CellTopic): OpenedTopic | undefined => own.find(({ task }) => task.topic === topic);
+      hooks.post({
+        type: "topics",
+        topics: new Map([...news].map(([number, topic]) => [number, options.topicSettings(topic, ownOf(topic))])),
+      });
+    },
+    begin: (ready) => consumption.reads(ready.flatMap(({ task }) => [task.topic, task.laterTopic])),
+    log,
+  });
+  const all = await persistently({ log, signal: options.signal ?? NEVER }, "the cell's topics", () => topics.open());
+  know(all);
+  const keptIds = await persistently({ log, signal: options.signal ?? NEVER }, "the cell's topics", () =>
+    keepOldIds(coordinator, oldIds, own, options.journalIds),
+  );
+  const settings = options.settings(coordinator.clusterUuid(), self.bootId, all, own);
+  const hash = await loadKeyHash(settings.filter.seed);
+  const identity = new TopicIdentity(coordinator, own, log);
+  const identityOf = (topic: string): string => identity.idOf(topic);
+  const cell = { group: options.consumer.groupId, dedupEpoch: settings.dedupEpoch, identityOf, log };
+  const hasher = new BatchHasher(
+    hash,
+    settings.dedupEpoch,
+    all.map((each) => ({ ...hashedTopic(each, { own, cell }), keptId: keptIds.get(each.topic) })),
+  );
+  const watchdog = stack.use(
+    await startWatchdog({
+      now: hooks.now,
+      topics: hooks.names.topics,
+      onHealthy: (healthyUntil) => hooks.post({ type: "watchdog", healthyUntil }),
+      onFailure: hooks.fail,
+    }),
+  );
+  const work = createWork(options, hooks, stack, {
+    ...opened,
+    settings,
+    hasher,
+    identity,
+    watchdog,
+    topics: own,
+  });
+  const { consumption, journal, runner } = work;
+  return {
+    topics,
+    waitingTopics: own.flatMap(({ waiting }) => (waiting === "" ? [] : [waiting])),
+    settings,
+    self,
+    watchdog,
+    peers,
+    coordination,
+    ...work,
+    hasher,
+    deaths,
+    edges: () => ({ ...endpoint.counters, staleBatches: consumption.staleBatches, timedOut: runner.counters.timedOut }),
+    acceptPeers: () => identify(endpoint, options, settings),
+  };
+}
+
+function serveHttp(options: RuntimeOptions, hooks: NodeHooks, stack: AsyncDisposableStack): string {
+  const { httpListen } = options;
+  if (httpListen === null) return "";
+  const metrics = new NodeMetrics(hooks.vitals);
+  const http = stack.use(
+    openHttp({
+      listen: httpListen,
+      status: hooks.status,
+      task: hooks.task,
+      history: hooks.history,
+      startingOn: hooks.startingOn,
+      metrics,
+      dead: hooks.unhealthy,
+    }),
+  );
+  return formatAddress(options.advertise({ host: httpListen.host, port: http.port }));
+}
+
+function openEndpoint(options: RuntimeOptions, peers: Peers, stack: AsyncDisposableStack): PeerEndpoint {
+  const { peerListen, insecure, links } = options;
+  const listen = formatAddress(peerListen);
+  const endpoint = stack.use(new PeerEndpoint({ listen, insecure, settings: links, handlers: peers }));
+  peers.attach(endpoint);
+  return endpoint;
+}
+
+async function register(
+  options: RuntimeOptions,
+  self: MemberInfo,
+  coordination: Coordination,
+): Promise<Pick<Prepared, "topics" | "journalTopic" | "lost"> & { readonly oldIds: ReadonlyMap<string, OldIds> }> {
+  const { coordinator, taskLog, tasks, dedupEpoch, startAt, consumer, log } = options;
+  const signal = options.signal ?? NEVER;
+  if (signal.aborted) throw new VouchError("closed", "the node was stopped while it was starting");
+  const admin = taskLog.admin();
+  const giveUp = (): void => void coordinator.close();
+  signal.addEventListener("abort", giveUp, { once: true });
+  try {
+    await coordinator.start(self, (event) => coordination.onEvent(event));
+    log("info", "registered", { incarnation: incarnationOf(self.nodeId, self.bootId), peerAddress: self.peerAddress });
+    const { groupId } = consumer;
+    await persistently({ log, signal }, "the task log", async () => admin.checkVersions?.());
+    const oldIds = await persistently({ log, signal }, "the cell's stored data", () =>
+      inspectStoredData({ coordinator, admin, groupId, tasks }),
+    );
+    const journalTopic = taskLog.journal(options.journalTopic);
+    const taskTopics = tasks.map((task) => task.topic);
+    const { lost, moved } = await persistently({ log, signal }, `the journal ${options.journalTopic}`, () =>
+      openJournalTopic({
+        ...options,
+        admin,
+        topic: journalTopic,
+        name: options.journalTopic,
+        group: options.consumer.groupId,
+        taskTopics,
+      }),
+    );
+    await persistently({ log, signal }, "the task log", async () =>
+      admin.warnOfLimits?.(groupId, options.journalTopic, METADATA_BYTES_MAX),
+    );
+    const hasMoved = moved !== null;
+    const journal = { name: options.journalTopic, sources: taskTopics, bytesMin: journalBytesOf(options.remember) };
+    const topics = await openTopics({
+      coordinator,
+      admin,
+      tasks,
+      groupId,
+      dedupEpoch,
+      startAt,
+      journal,
+      hasMoved,
+      log,
+      signal,
+    });
+    if (hasMoved) await persistently({ log, signal }, "the move", () => recordMove(coordinator, moved));
+    // An abort closes the coordinator. A node that still went on starting would wait for the coordinator forever.
+    if (signal.aborted) throw new VouchError("closed", "the node was stopped while it was starting");
+    return { topics, journalTopic, lost, oldIds };
+  } finally {
+    signal.removeEventListener("abort", giveUp);
+    await admin.close();
+  }
+}
+
+const NEVER = new AbortController().signal;
+
+function identify(endpoint: PeerEndpoint, { cell, parameters }: RuntimeOptions, settings: CoreSettings): void {
+  const { clusterUuid, nodeId, bootId } = settings;
+  endpoint.identify({
+    cell,
+    clusterUuid,
+    nodeId,
+    bootId,
+    parameters: [
+      ...parameters(settings),
+      { name: "codec", value: CODEC_NAME },
+      { name: "key format", value: KEY_FORMAT },
+    ],
+  });
+}

@@ -1,0 +1,142 @@
+/** Opens the parts of a node that read, run and record tasks. */
+import type { CoreEvent } from "../../core/protocol/events.ts";
+import type { CoreSettings } from "../../core/protocol/settings.ts";
+import type { Runner } from "../../execution/runner.ts";
+import { boundedTaskId, defaultIdPrefix } from "../../tasks/task-id.ts";
+import type { Watchdog } from "../../execution/watchdog/watchdog.ts";
+import type { JournalTopic } from "../../task-log/task-log.ts";
+import { type BatchHasher, KEY_FORMAT } from "../consumer/batch-hasher.ts";
+import type { CellClock } from "../delay/cell-clock.ts";
+import { Consumption } from "../consumer/consumption.ts";
+import { CopyKeeper } from "../delay/copies/copy-keeper.ts";
+import { DeliveryMarks } from "../delay/copies/delivery-marks.ts";
+import { LetterWatch } from "../topics/letter-watch.ts";
+import { createRunner } from "../execution-bridge.ts";
+import { HASHED, recordLoss } from "../journal/journal-topic.ts";
+import { Journal } from "../journal/journal.ts";
+import { LaterTopics } from "../delay/later-topics.ts";
+import type { OpenedTopic, RuntimeOptions } from "../options.ts";
+import type { PartitionNames } from "../topics/partition-names.ts";
+import { persistently } from "../../support/persistently.ts";
+import type { TopicIdentity } from "../topics/topic-identity.ts";
+
+export interface WorkHooks {
+  readonly names: PartitionNames;
+  readonly now: () => number;
+  readonly clock: CellClock;
+  /** True when this node must abort its handlers, because another node can soon get their tasks (R12). */
+  readonly isCutOff: () => boolean;
+  readonly post: (event: CoreEvent) => void;
+  readonly fail: (error: Error) => void;
+}
+
+export interface Work {
+  readonly consumption: Consumption;
+  readonly journal: Journal;
+  readonly later: LaterTopics;
+  readonly copies: CopyKeeper;
+  readonly letters: LetterWatch;
+  readonly marks: DeliveryMarks;
+  readonly runner: Runner;
+}
+
+export interface Prepared {
+  readonly settings: CoreSettings;
+  readonly hasher: BatchHasher;
+  readonly identity: TopicIdentity;
+  readonly watchdog: Watchdog;
+  readonly topics: readonly OpenedTopic[];
+  readonly journalTopic: JournalTopic;
+  readonly lost: string;
+}
+
+export function createWork(
+  { taskLog, tasks, log, workLog, consumer, coordinator, recordBytesMax, ...options }: RuntimeOptions,
+  { names, now, clock, isCutOff, post, fail }: WorkHooks,
+  stack: AsyncDisposableStack,
+  { settings, hasher, identity, watchdog: guard, topics, journalTopic, lost }: Prepared,
+): Work {
+  const producer = taskLog.producer();
+  stack.defer(() => producer.close());
+  const journal = new Journal({
+    topic: journalTopic,
+    name: options.journalTopic,
+    lost,
+    remember: options.remember,
+    head: {
+      group: consumer.groupId,
+      dedupEpoch: options.dedupEpoch,
+      node: options.nodeId,
+      boot: settings.bootId,
+      hashing: `${KEY_FORMAT}:${settings.filter.seed}${options.journalIds === "hashed" ? HASHED : ""}`,
+    },
+    names,
+    hasher,
+    idAt: (topic, partition, offset) =>
+      boundedTaskId(`${defaultIdPrefix(topic, identity.idOf(topic))}${partition}:${offset}`),
+    letterTopicOf: (topic, kind) => tasks.find((task) => task.topic === topic)?.[`${kind}Topic`] ?? "",
+    recordLoss: (loss) =>
+      persistently(
+        { log, signal: options.signal ?? new AbortController().signal },
+        "the coordinator's record of the journal",
+        () => recordLoss(coordinator, loss),
+      ),
+    post,
+    onFatal: fail,
+    log,
+  });
+  stack.defer(() => journal.close());
+  const copies = new CopyKeeper({
+    coordinator,
+    journal,
+    names,
+    hasher,
+    group: consumer.groupId,
+    dedupEpoch: options.dedupEpoch,
+    hashesIds: options.journalIds === "hashed",
+    log,
+  });
+  const forgetful = new Set(topics.flatMap(({ forgetfulTopics }) => forgetfulTopics));
+  const letters = new LetterWatch({ topics, keeper: copies, admin: () => taskLog.admin(), forgetful, log });
+  const later = new LaterTopics({ taskLog, topics, names, clock, copies, group: consumer.groupId, onFatal: fail, log });
+  stack.defer(() => later.close());
+  const marks = new DeliveryMarks();
+  const consumption = new Consumption({
+    consumer: (read) => taskLog.consumer({ ...consumer, topics: read, clusterUuid: coordinator.clusterUuid() }),
+    later,
+    identity,
+    groupId: consumer.groupId,
+    names,
+    hasher,
+    post: (event) => {
+      if (event.type === "delivered") marks.delivered(event.batch.pid, event.batch.nextPosition, journal.end);
+      post(event);
+    },
+    onFatal: fail,
+    log,
+    recordBytesMax,
+  });
+  stack.defer(() => consumption.close());
+  const record = consumption.record.bind(consumption);
+  const runner = createRunner({
+    tasks: new Map(tasks.map((task) => [names.topics.indexOf(task.topic), task])),
+    now,
+    cellMs: () => clock.nowMs(),
+    isCutOff,
+    record,
+    journalEndOf: (pid, offset) => marks.journalEndOf(pid, offset),
+    producer,
+    guard,
+    post,
+    identityOf: (topic) => identity.idOf(topic),
+    dedupEpoch: options.dedupEpoch,
+    group: consumer.groupId,
+    forgetfulTopics: forgetful,
+    log: workLog,
+  });
+  stack.defer(async () => {
+    runner.abortAll("the node stops");
+    await runner.close();
+  });
+  return { consumption, journal, later, copies, letters, marks, runner };
+}

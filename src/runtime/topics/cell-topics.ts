@@ -1,0 +1,174 @@
+/**
+ * The topics of the cell. The coordinator keeps them in one list, so each topic has the same number on all nodes. No
+ * node reads a new topic before every node knows it. This includes nodes without a handler for it, because any node may
+ * lead the cell (R19).
+ */
+import { isDeepStrictEqual } from "node:util";
+import type { CellTopic, TopicList } from "../../coordinator/coordinator.ts";
+import { incarnationOf, nodeIdOf, type Incarnation } from "../../core/protocol/identity.ts";
+import { ConfigurationError, describeError } from "../../support/errors.ts";
+import type { OpenedTopic, RuntimeLog } from "../options.ts";
+import { type SettleCoordinator, SettleTimes } from "./settle-times.ts";
+
+export interface CellTopicsOptions {
+  readonly coordinator: SettleCoordinator;
+  readonly incarnation: Incarnation;
+  readonly own: readonly OpenedTopic[];
+  /** Called with the entries that are new or have changed, by topic number. An error keeps the node from going on. */
+  readonly learn: (topics: ReadonlyMap<number, CellTopic>) => void;
+  readonly begin: (topics: readonly OpenedTopic[]) => void;
+  readonly log: RuntimeLog;
+}
+
+export interface TopicHandlers extends CellTopic {
+  readonly isHandled: boolean;
+}
+
+const LOOK_EVERY_MS = 2_000;
+const KNOWN_MAX = 256;
+
+export class CellTopics {
+  readonly #options: CellTopicsOptions;
+  readonly #settleTimes: SettleTimes;
+  /** The version of the list that this node knows. */
+  #version = 0;
+  #list: TopicList = { topics: [], known: [] };
+  #looksAt = 0;
+  #isLooking = false;
+  #begun: readonly string[] = [];
+  #unknownTo = "";
+
+  constructor(options: CellTopicsOptions) {
+    this.#options = options;
+    this.#settleTimes = new SettleTimes(options.coordinator, options.own);
+  }
+
+  /** The topics that this node reads. */
+  get begun(): readonly string[] {
+    return this.#begun;
+  }
+
+  /** Whether one of these nodes has a handler, for each topic. A node of an older release may have all. */
+  handlers(nodes: readonly Incarnation[]): readonly TopicHandlers[] {
+    const { topics, known } = this.#list;
+    const rows = known.filter(([node]) => nodes.includes(node));
+    return topics.map((topic, at) => ({
+      ...topic,
+      isHandled: rows.some(([, , , handled]) => handled?.includes(at) ?? true),
+    }));
+  }
+
+  /**
+   * Adds this node's topics to the list, and returns the whole list.
+   * @throws ConfigurationError if a topic has another `laterTopic` than on the other nodes
+   */
+  async open(): Promise<readonly CellTopic[]> {
+    const { coordinator, own } = this.#options;
+    const { topics } = await coordinator.changeTopicList((list) =>
+      this.#withSelf(this.#settleTimes.raised(withTopics(list, own))),
+    );
+    this.#version = versionOf(topics);
+    return topics;
+  }
+
+  /** Call this regularly. */
+  look(now: number): void {
+    if (this.#isLooking || now < this.#looksAt) return;
+    this.#isLooking = true;
+    void this.#look()
+      .then((list) => this.#settleTimes.lower(list, now))
+      .catch((error: unknown) =>
+        this.#options.log("warn", `the list of the cell's topics: ${describeError(error)}; it will be tried again`, {}),
+      )
+      .finally(() => {
+        this.#isLooking = false;
+        this.#looksAt = now + LOOK_EVERY_MS;
+      });
+  }
+
+  /** A node that was away from the coordinator calls this before it may lead: topics may have begun without it. */
+  async learn(): Promise<TopicList> {
+    const list = await this.#options.coordinator.changeTopicList((now) => this.#settleTimes.raised(now));
+    const news = [...list.topics.entries()].filter(([, { version }]) => version > this.#version);
+    if (news.length > 0) this.#options.learn(new Map(news));
+    this.#version = versionOf(list.topics);
+    return list;
+  }
+
+  async #look(): Promise<TopicList> {
+    // Learn first: as soon as the list says that this node knows a new topic, other nodes may read it.
+    const learnt = await this.learn();
+    const tell = (now: TopicList): TopicList => this.#withSelf(now, this.#version);
+    const list = tell(learnt) === learnt ? learnt : await this.#options.coordinator.changeTopicList(tell);
+    this.#list = list;
+    await this.#beginKnown(list);
+    return list;
+  }
+
+  #withSelf(list: TopicList, version: number = versionOf(list.topics)): TopicList {
+    const { incarnation, own } = this.#options;
+    const handled = list.topics.flatMap(({ topic }, at) => (own.some(({ task }) => task.topic === topic) ? [at] : []));
+    const row = [incarnation, version, this.#settleTimes.needs(list), handled] as const;
+    if (list.known.some((other) => isDeepStrictEqual(other, row))) return list;
+    // The node's earlier process has ended, so its row is removed too.
+    const others = list.known.filter(([name]) => nodeIdOf(name) !== nodeIdOf(incarnation));
+    return { ...list, known: [...others, row].slice(-KNOWN_MAX) };
+  }
+
+  async #beginKnown(list: TopicList): Promise<void> {
+    const { begin, coordinator, own } = this.#options;
+    const wanted = own.filter(({ startAt }) => startAt !== "wait");
+    if (wanted.length === this.#begun.length) return;
+    const { members } = await coordinator.observe();
+    const present = new Set(members.map(({ nodeId, bootId }) => incarnationOf(nodeId, bootId)));
+    const lacking = (name: string): string[] => {
+      const { version = 0 } = list.topics.find(({ topic }) => topic === name) ?? {};
+      return list.known.filter(([node, known]) => present.has(node) && known < version).map(([node]) => nodeIdOf(node));
+    };
+    const ready = wanted.filter(({ task }) => lacking(task.topic).length === 0);
+    this.#tell(wanted.filter((topic) => !ready.includes(topic)).map(({ task: { topic } }) => [topic, lacking(topic)]));
+    if (ready.length === this.#begun.length) return;
+    this.#begun = ready.map(({ task }) => task.topic);
+    begin(ready);
+  }
+
+  #tell(waiting: readonly (readonly [topic: string, nodes: readonly string[]])[]): void {
+    const text = waiting.map(
+      ([topic, nodes]) =>
+        `topic ${topic} is new or has changed, and waits until these nodes know it: ${nodes.join(", ")}`,
+    );
+    if (text.join() !== this.#unknownTo) for (const line of text) this.#options.log("info", line, {});
+    this.#unknownTo = text.join();
+  }
+}
+
+function versionOf(topics: readonly CellTopic[]): number {
+  return Math.max(0, ...topics.map(({ version }) => version));
+}
+
+/** A topic that is already in the list keeps its place. Its entry is replaced if this node has other values. */
+function withTopics(list: TopicList, own: readonly OpenedTopic[]): TopicList {
+  const topics = [...list.topics];
+  const version = versionOf(topics) + 1;
+  const violations: string[] = [];
+  for (const each of own) {
+    const { topic, laterTopic, onConflict } = each.task;
+    const { generation, partitions, laterPartitions, startAt } = each;
+    const at = topics.findIndex((known) => known.topic === topic);
+    const before = topics[at];
+    if (before !== undefined && before.laterTopic !== laterTopic)
+      violations.push(
+        `topic ${topic}: laterTopic: expected "${before.laterTopic}", as this cell uses it, got "${laterTopic}"`,
+      );
+    // At the first start, several nodes can think that they have created the topic. Then nobody has worked on it yet.
+    const isAgain = each.laterIsNew && each.record.topicId !== undefined;
+    const laterGeneration = before === undefined ? 1 : before.laterGeneration + Number(isAgain);
+    const shared = { topic, laterTopic, generation, laterGeneration, startAt, partitions, laterPartitions };
+    const { effectSettleMs } = before ?? each.task; // only `SettleTimes` changes it
+    const entry: CellTopic = { ...shared, effectSettleMs, onConflict, version: before?.version ?? version };
+    if (before === undefined) topics.push(entry);
+    else if (!isDeepStrictEqual(before, entry)) topics[at] = { ...entry, version };
+  }
+  if (violations.length > 0) throw new ConfigurationError(violations);
+  return { ...list, topics };
+}

@@ -1,0 +1,165 @@
+/**
+ * Creates and checks the topics for letters (copies of dead and parked records). People can need a letter long after
+ * its task. So its topic must be as safe as the topics that the letters come from, and must not delete by age.
+ */
+import type { TaskType } from "../../api/define.ts";
+import type { TaskAdmin, TopicDurability } from "../../task-log/task-log.ts";
+import { REPLICAS_MIN } from "../journal/journal-topic.ts";
+import type { OpenedTopic, RuntimeLog } from "../options.ts";
+
+interface LetterTopic {
+  readonly name: string;
+  readonly namedBy: string;
+  readonly isCompacted?: boolean;
+  readonly sources: readonly string[];
+  readonly partitions: number;
+}
+
+/** The journal must be as safe as letters. But beyond `bytesMin`, its topic is allowed to delete the oldest rows. */
+export interface JournalNeeds {
+  readonly name: string;
+  readonly sources: readonly string[];
+  readonly bytesMin: number;
+}
+
+/** The journal writes records of up to 700 kB. The rest is room for what Kafka adds. */
+const JOURNAL_RECORD_BYTES = 800_000;
+
+export function letterTopicsOf(opened: readonly Pick<OpenedTopic, "task" | "partitions">[]): readonly LetterTopic[] {
+  const names = new Set(opened.flatMap(({ task }) => [task.deadTopic, task.parkedTopic]));
+  const later = opened.map(({ task: { topic, laterTopic } }) => {
+    const namedBy = `laterTopic in the definition of ${topic}`;
+    return { name: laterTopic, namedBy, sources: [topic], partitions: 1 + DUE_PARTITIONS, isCompacted: true };
+  });
+  const others = [...names].map((name) => {
+    const sources = opened.filter(({ task }) => letterNamesOf(task).includes(name));
+    const { task: first } = sources[0]!;
+    return {
+      name,
+      namedBy: `${first.deadTopic === name ? "deadTopic" : "parkedTopic"} in the definition of ${first.topic}`,
+      sources: sources.map(({ task }) => task.topic),
+      partitions: Math.max(1, ...sources.map(({ partitions }) => partitions)),
+    };
+  });
+  return [...later, ...others];
+}
+
+export function letterNamesOf({ deadTopic, parkedTopic, laterTopic }: TaskType): readonly string[] {
+  return [deadTopic, parkedTopic, laterTopic];
+}
+
+export async function createLetterTopic(
+  { name, namedBy, sources, partitions, isCompacted = false }: LetterTopic,
+  admin: TaskAdmin,
+): Promise<{ readonly partitions: number; readonly isNew: boolean }> {
+  const found = await admin.describeTopic(name);
+  if (found !== null) return { partitions: found.partitions, isNew: false };
+  await admin.createTopic(name, partitions, { like: sources, namedBy, isCompacted });
+  // Somebody else may have created the topic a moment earlier, with another number of partitions.
+  return { partitions: (await admin.describeTopic(name))?.partitions ?? partitions, isNew: true };
+}
+
+/** How many partitions of `<topic>.later` get the tasks that are due. With several, the nodes can share these tasks. */
+const DUE_PARTITIONS = 3;
+const NO_LIMIT = -1;
+
+/** Warns about topics that can lose letters or rows. Returns those whose retention is limited or unknown. */
+export async function inspectLetterTopics(
+  letterTopics: readonly LetterTopic[],
+  journal: JournalNeeds,
+  admin: TaskAdmin,
+  log: RuntimeLog,
+): Promise<ReadonlySet<string>> {
+  const found = await weaknessesOf([...letterTopics, journal], admin);
+  for (const { warning } of found) if (warning !== "") log("warn", warning, {});
+  return new Set(found.flatMap(({ name, isForgetful }) => (isForgetful ? [name] : [])));
+}
+
+/** `warning` is "" for a topic whose settings are good. */
+export async function weaknessesOf(
+  topics: readonly (JournalNeeds | LetterTopic)[],
+  admin: Pick<TaskAdmin, "describeDurability">,
+): Promise<readonly { readonly name: string; readonly warning: string; readonly isForgetful: boolean }[]> {
+  const names = new Set(topics.flatMap(({ name, sources }) => [name, ...sources]));
+  const known = await admin.describeDurability([...names]);
+  return topics.map((topic) => {
+    const { name, sources } = topic;
+    const own = known.get(name)!;
+    const weakness = weaknessOf(
+      name,
+      own,
+      sources.map((source) => known.get(source)!),
+      {
+        replicasMin: "bytesMin" in topic ? REPLICAS_MIN : 1,
+        bytes: "bytesMin" in topic ? topic.bytesMin : NO_LIMIT,
+        cleanup: "isCompacted" in topic && topic.isCompacted === true ? "compact" : "delete",
+      },
+    );
+    const warning = weakness === "" ? "" : `topic ${name} can lose or refuse records: ${weakness}`;
+    return { name, warning, isForgetful: own.retentionMs !== NO_LIMIT };
+  });
+}
+
+interface WeakSetting {
+  readonly setting: string;
+  readonly is: number | string;
+  readonly wanted: number | string;
+}
+
+interface Needs {
+  readonly replicasMin: number;
+  readonly bytes: number;
+  readonly cleanup: "compact" | "delete";
+}
+
+function weaknessOf(name: string, own: TopicDurability, sources: readonly TopicDurability[], needs: Needs): string {
+  const most = (of: (source: TopicDurability) => number | null): number =>
+    Math.max(0, ...sources.map((source) => of(source) ?? 0));
+  const replicas = most((source) => source.replicas);
+  // A topic with fewer replicas than wanted must still take writes while one broker is away.
+  const isShort = own.replicas !== null && own.replicas < Math.max(replicas, needs.replicasMin);
+  const minInSyncMax = Math.max(1, (own.replicas ?? replicas) - (isShort ? 1 : 0));
+  const weak = weakSettings(own, {
+    minInSync: Math.min(
+      most((source) => source.minInSyncReplicas),
+      minInSyncMax,
+    ),
+    recordBytes: needs.bytes === NO_LIMIT ? most((source) => source.recordBytesMax) : JOURNAL_RECORD_BYTES,
+    ...needs,
+  });
+  const texts = weak.map(({ setting, is, wanted }) => `${setting} is ${is}, should be ${wanted}`);
+  if (weak.length > 0) {
+    const changes = weak.map(({ setting, wanted }) => `${setting}=${wanted}`).join(",");
+    const command = "kafka-configs.sh --bootstrap-server BROKER --alter --entity-type topics";
+    texts.push(`to do: ${command} --entity-name ${name} --add-config ${changes}`);
+  }
+  if (own.replicas !== null && own.replicas < replicas) {
+    const reassign = "to do: a reassignment (kafka-reassign-partitions.sh)";
+    texts.push(`the replication factor is ${own.replicas}, should be ${replicas}; ${reassign}`);
+  }
+  if (own.replicas !== null && own.replicas < replicas && Number(own.minInSyncReplicas) > minInSyncMax)
+    texts.push(
+      `until then it refuses writes while one broker is away (min.insync.replicas is ${own.minInSyncReplicas})`,
+    );
+  return texts.join("; ");
+}
+
+function weakSettings(
+  own: TopicDurability,
+  least: Needs & { readonly minInSync: number; readonly recordBytes: number },
+): readonly WeakSetting[] {
+  const weak: WeakSetting[] = [];
+  const expect = (setting: string, is: number | string | null, wanted: number | string, isEnough: boolean): void => {
+    if (is !== null && !isEnough) weak.push({ setting, is, wanted });
+  };
+  const { retentionMs, retentionBytes, cleanupPolicy, minInSyncReplicas, recordBytesMax, allowsUncleanElection } = own;
+  expect("retention.ms", retentionMs, NO_LIMIT, retentionMs === NO_LIMIT);
+  const keepsEnough = least.bytes !== NO_LIMIT && Number(retentionBytes) >= least.bytes;
+  expect("retention.bytes", retentionBytes, least.bytes, retentionBytes === NO_LIMIT || keepsEnough);
+  expect("cleanup.policy", cleanupPolicy, least.cleanup, cleanupPolicy === least.cleanup);
+  expect("min.insync.replicas", minInSyncReplicas, least.minInSync, Number(minInSyncReplicas) >= least.minInSync);
+  expect("max.message.bytes", recordBytesMax, least.recordBytes, Number(recordBytesMax) >= least.recordBytes);
+  // A replica that is not in sync lacks acknowledged records. If it becomes the leader, they are gone.
+  expect("unclean.leader.election.enable", "true", "false", allowsUncleanElection !== true);
+  return weak;
+}

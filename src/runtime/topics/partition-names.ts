@@ -1,0 +1,71 @@
+import { LATER_FROM, partitionId, partitionOf, topicIndexOf, type PartitionId } from "../../core/protocol/identity.ts";
+import { WAITING } from "../../tasks/later.ts";
+
+export interface NamedTopic {
+  readonly topic: string;
+  readonly laterTopic: string;
+}
+
+interface LogPlace {
+  readonly topic: string;
+  readonly partition: number;
+}
+
+/** Translates between partition ids and the topics and partitions of the task log. */
+export class PartitionNames {
+  /** The order is the same on all nodes, because a topic's index is part of each partition id (R19). */
+  readonly topics: string[] = [];
+  readonly #laterTopics: string[] = [];
+  readonly #index = new Map<string, number>();
+  readonly #laterIndex = new Map<string, number>();
+
+  constructor(topics: readonly NamedTopic[] = []) {
+    this.add(topics);
+  }
+
+  add(topics: readonly NamedTopic[]): void {
+    for (const { topic, laterTopic } of topics) {
+      this.#index.set(topic, this.topics.length);
+      this.#laterIndex.set(laterTopic, this.topics.length);
+      this.topics.push(topic);
+      this.#laterTopics.push(laterTopic);
+    }
+  }
+
+  topicOf(pid: PartitionId): string {
+    const topic = this.topics[topicIndexOf(pid)];
+    if (topic === undefined) throw new Error(`no topic for partition id ${pid}`);
+    return topic;
+  }
+
+  /** Returns the partition's place in the task log: in the topic itself, or in its `<topic>.later`. */
+  placeOf(pid: PartitionId): LogPlace {
+    const topic = this.topicOf(pid);
+    const partition = partitionOf(pid);
+    if (partition < LATER_FROM) return { topic, partition };
+    return { topic: this.#laterTopics[topicIndexOf(pid)]!, partition: partition - LATER_FROM };
+  }
+
+  pid(topic: string, partition: number): PartitionId | null {
+    const index = this.#index.get(topic);
+    if (index !== undefined) return partitionId(index, partition);
+    const later = this.#laterIndex.get(topic);
+    return later === undefined || partition === WAITING ? null : partitionId(later, LATER_FROM + partition);
+  }
+
+  /** Whether tasks wait in this partition until they are due. The core does not know such partitions. */
+  isWaiting({ topic, partition }: LogPlace): boolean {
+    return partition === WAITING && this.#laterIndex.has(topic);
+  }
+
+  text(pid: PartitionId): string {
+    return `${this.topicOf(pid)}#${partitionOf(pid)}`;
+  }
+
+  parse(text: string): PartitionId | null {
+    const hash = text.lastIndexOf("#");
+    const partition = Number(text.slice(hash + 1));
+    if (hash < 1 || !/^\d{1,5}$/.test(text.slice(hash + 1)) || partition > 65_535) return null;
+    return this.pid(text.slice(0, hash), partition);
+  }
+}

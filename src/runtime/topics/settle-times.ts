@@ -1,0 +1,89 @@
+/**
+ * A topic's `effectSettleMs` in the cell's list is the largest value that one of its nodes needs (R19). It rises at once.
+ * It falls only after the nodes that needed more are gone and their effects have settled.
+ */
+import type { Coordinator, TopicList } from "../../coordinator/coordinator.ts";
+import { incarnationOf, type Incarnation } from "../../core/protocol/identity.ts";
+import type { OpenedTopic } from "../options.ts";
+
+export type SettleCoordinator = Pick<Coordinator, "changeTopicList" | "observe" | "readInSync">;
+
+export class SettleTimes {
+  readonly #coordinator: SettleCoordinator;
+  readonly #own: ReadonlyMap<string, number>;
+  /** The state in which a value can fall, and since when it has lasted. */
+  #waiting: { readonly state: string; readonly since: number | null } | null = null;
+
+  constructor(coordinator: SettleCoordinator, own: readonly OpenedTopic[]) {
+    this.#coordinator = coordinator;
+    this.#own = new Map(own.map(({ task }) => [task.topic, task.effectSettleMs]));
+  }
+
+  /** What this node needs, by topic number. */
+  needs({ topics }: TopicList): number[] {
+    return topics.map(({ topic }) => this.#own.get(topic) ?? 0);
+  }
+
+  /** Call this at every read of the list: a node of an older release writes its own value when it starts. */
+  raised(list: TopicList): TopicList {
+    const all = [this.needs(list), ...list.known.map(([, , needs = []]) => needs)];
+    return withValues(
+      list,
+      list.topics.map(({ effectSettleMs }, at) => Math.max(effectSettleMs, ...all.map((needs) => needs[at] ?? 0))),
+    );
+  }
+
+  /** Call this regularly, with a list that was read after `now`. */
+  async lower(list: TopicList, now: number): Promise<void> {
+    const before = this.#waiting;
+    this.#waiting = null;
+    if (list.topics.every(({ topic, effectSettleMs }) => effectSettleMs <= (this.#own.get(topic) ?? Infinity))) return;
+    const active = await this.#activeNodes();
+    const values = this.#neededBy(active, list);
+    const falling = list.topics.filter(({ effectSettleMs }, at) => values[at]! < effectSettleMs);
+    if (falling.length === 0) return;
+    const state = stateOf(list, values);
+    // The first look found this state at some time after its `now`. So the wait begins with the second look.
+    const since = before?.state === state ? (before.since ?? now) : null;
+    this.#waiting = { state, since };
+    if (since === null || falling.some(({ effectSettleMs }) => now < since + effectSettleMs)) return;
+    await this.#coordinator.changeTopicList((latest) => {
+      if (stateOf(latest, values) !== state) return latest;
+      const known = latest.known.map((row) => (active.has(row[0]) ? row : ([row[0], row[1]] as const)));
+      return withValues({ ...latest, known }, values);
+    });
+  }
+
+  /** The nodes that are registered, in the in-sync set, or in quarantine (R15d). */
+  async #activeNodes(): Promise<ReadonlySet<Incarnation>> {
+    const { members } = await this.#coordinator.observe();
+    const { incarnations, evicted = [] } = (await this.#coordinator.readInSync()).value;
+    return new Set([
+      ...members.map(({ nodeId, bootId }) => incarnationOf(nodeId, bootId)),
+      ...incarnations,
+      ...evicted,
+    ]);
+  }
+
+  /** A node whose needs are not in the list may need the present value. */
+  #neededBy(nodes: ReadonlySet<Incarnation>, { topics, known }: TopicList): number[] {
+    const all = [...nodes].map((node) => known.find(([name]) => name === node)?.[2]);
+    return topics.map(({ topic, effectSettleMs }, at) => {
+      const others = all.map((needs) => (needs === undefined ? effectSettleMs : (needs[at] ?? 0)));
+      return Math.max(this.#own.get(topic) ?? effectSettleMs, ...others);
+    });
+  }
+}
+
+/** Changes when a node starts, even if it is gone again before the next look. */
+function stateOf({ topics, known }: TopicList, values: readonly number[]): string {
+  return JSON.stringify([topics, known.map(([node]) => node).toSorted(), values]);
+}
+
+function withValues(list: TopicList, values: readonly number[]): TopicList {
+  const version = Math.max(0, ...list.topics.map((topic) => topic.version)) + 1;
+  const topics = list.topics.map((topic, at) =>
+    topic.effectSettleMs === values[at] ? topic : { ...topic, effectSettleMs: values[at]!, version },
+  );
+  return { ...list, topics };
+}

@@ -1,0 +1,219 @@
+import type { Coordinator, TopicRecord } from "../../coordinator/coordinator.ts";
+import { PARTITIONS_PER_TOPIC_MAX } from "../../core/protocol/identity.ts";
+import { parseMetadata } from "../../core/member/commits/metadata.ts";
+import { ConfigurationError, VouchError } from "../../support/errors.ts";
+import type { TaskType } from "../../api/define.ts";
+import type { TaskAdmin } from "../../task-log/task-log.ts";
+import {
+  createLetterTopic,
+  inspectLetterTopics,
+  letterNamesOf,
+  letterTopicsOf,
+  type JournalNeeds,
+} from "./letter-topics.ts";
+import type { OpenedTopic, RuntimeLog } from "../options.ts";
+import { persistently } from "../../support/persistently.ts";
+
+export interface TopicsOptions {
+  readonly coordinator: Coordinator;
+  readonly admin: TaskAdmin;
+  readonly tasks: readonly TaskType[];
+  readonly dedupEpoch: number;
+  readonly journal: JournalNeeds;
+  /** True if the cell has moved to another Kafka cluster (J11). */
+  readonly hasMoved: boolean;
+  readonly startAt: TopicRecord["startAt"];
+  readonly groupId: string;
+  readonly log: RuntimeLog;
+  readonly signal: AbortSignal;
+}
+
+const FIRST_GENERATION = 1;
+
+/**
+ * Keeps trying while a server does not answer.
+ * @throws ConfigurationError if the configuration contradicts what the cell recorded
+ */
+export async function openTopics(options: TopicsOptions): Promise<readonly OpenedTopic[]> {
+  const opened: Omit<OpenedTopic, "forgetfulTopics" | "laterPartitions" | "laterIsNew">[] = [];
+  const violations: string[] = [];
+  for (const task of options.tasks) {
+    // Look at the log before the record: if several nodes start at once, each saw its ends before any node was ready.
+    const start = await persistently(options, `the end of topic ${task.topic}`, () => askedStartOf(task, options));
+    const record = await persistently(options, `the record of topic ${task.topic}`, () =>
+      recordOf(task, start, options),
+    );
+    if (record.dedupEpoch > options.dedupEpoch) {
+      violations.push(
+        `dedup-epoch: topic ${task.topic} is at dedup epoch ${record.dedupEpoch} in this cell, expected at least that, ` +
+          `got ${options.dedupEpoch}`,
+      );
+    }
+    const { generation } = record;
+    const partitions = await persistently(options, `topic ${task.topic}`, () => partitionsOf(task.topic, options));
+    if (partitions > PARTITIONS_PER_TOPIC_MAX) {
+      violations.push(
+        `topic ${task.topic}: expected at most ${PARTITIONS_PER_TOPIC_MAX} partitions, got ${partitions}`,
+      );
+    }
+    const where = `where to begin in ${task.topic}`;
+    const begun = await persistently(options, where, () =>
+      begin({ topic: task.topic, partitions, start }, record, options),
+    );
+    opened.push({ task, generation, partitions, ...begun });
+  }
+  if (violations.length > 0) throw new ConfigurationError(violations);
+  const letterTopics = letterTopicsOf(opened);
+  const found = new Map<string, Awaited<ReturnType<typeof createLetterTopic>>>();
+  for (const each of letterTopics) {
+    const create = () => createLetterTopic(each, options.admin);
+    found.set(each.name, await persistently(options, `topic ${each.name}`, create));
+  }
+  const small = opened
+    .filter(({ task }) => found.get(task.laterTopic)!.partitions < 2)
+    .map(({ task }) => task.laterTopic);
+  if (small.length > 0)
+    throw new ConfigurationError(small.map((name) => `topic ${name}: expected 2 or more partitions, got 1`));
+  const forgetful = await persistently(options, "the topics for letters and the journal", () =>
+    inspectLetterTopics(letterTopics, options.journal, options.admin, options.log),
+  );
+  return opened.map((topic) => ({
+    ...topic,
+    laterPartitions: found.get(topic.task.laterTopic)!.partitions - 1,
+    laterIsNew: found.get(topic.task.laterTopic)!.isNew,
+    forgetfulTopics: letterNamesOf(topic.task).filter((name) => forgetful.has(name)),
+  }));
+}
+
+type Start = Pick<TopicRecord, "startAt" | "startOffsets">;
+
+/** "latest" means now. The partitions are assigned later, perhaps after this node is ready and tasks were sent. */
+async function askedStartOf(
+  task: TaskType,
+  { admin, coordinator, groupId, ...options }: TopicsOptions,
+): Promise<Start> {
+  const startAt = task.startAt ?? options.startAt;
+  if (startAt !== "latest") return { startAt };
+  // Only the first start needs the ends. A later one must not wait for the leader of every partition.
+  const { topics } = await coordinator.changeTopicList((list) => list);
+  if (topics.some((known) => known.topic === task.topic && known.startAt !== "wait")) return { startAt };
+  const offsets = (await admin.describeTopic(task.topic)) === null ? [] : await admin.groupOffsets(groupId, task.topic);
+  return { startAt, startOffsets: offsets.toSorted((a, b) => a.partition - b.partition).map(({ logEnd }) => logEnd) };
+}
+
+/**
+ * If a topic already has records when this cell first sees it, another program may have done these tasks. So the cell
+ * does not read the topic until a person has said where to begin.
+ */
+async function begin(
+  { topic, partitions, start }: { readonly topic: string; readonly partitions: number; readonly start: Start },
+  record: TopicRecord,
+  { admin, coordinator, groupId, log }: TopicsOptions,
+): Promise<Pick<OpenedTopic, "startAt" | "record" | "waiting">> {
+  const asked = start.startAt;
+  if (record.startAt !== "wait") {
+    if (asked !== "wait" && asked !== record.startAt)
+      log("warn", `topic ${topic} begins at "${record.startAt}", as this cell recorded it at its first use`, {});
+    return { startAt: record.startAt, record, waiting: "" };
+  }
+  const offsets = asked === "wait" && partitions > 0 ? await admin.groupOffsets(groupId, topic) : [];
+  const records = offsets.reduce((sum, { logStart, logEnd }) => sum + logEnd - logStart, 0);
+  // If the coordinator's data was lost, only the commits still say that this cell has begun with the topic.
+  const hasBegun = offsets.some(
+    ({ committed, metadata }) =>
+      committed !== null && parseMetadata(metadata, committed)?.clusterUuid === coordinator.clusterUuid(),
+  );
+  if (records > 0 && !hasBegun) {
+    const waiting =
+      `topic ${topic} waits: it has ${records.toLocaleString("en-US")} records from before this cell, and perhaps ` +
+      `another program has done these tasks; set startAt in its definition: "earliest" runs them all, "latest" none ` +
+      `of them, "committed" those after the committed offsets of group ${groupId}`;
+    log("error", waiting, { alarm: "start-at" });
+    return { startAt: "wait", record, waiting };
+  }
+  const begun = { ...record, ...start, startAt: asked === "wait" ? ("earliest" as const) : asked };
+  await coordinator.replaceTopic(topic, begun);
+  return { startAt: begun.startAt, record: begun, waiting: "" };
+}
+
+async function recordOf(task: TaskType, start: Start, options: TopicsOptions): Promise<TopicRecord> {
+  const { coordinator, dedupEpoch, hasMoved, log } = options;
+  const { topic } = task;
+  const { startAt } = start;
+  const record = await coordinator.ensureTopic(topic, { generation: FIRST_GENERATION, dedupEpoch, ...start });
+  if (hasMoved && record.topicId !== undefined && (await coordinator.observe()).leader === null)
+    return afterMove(topic, record, coordinator, log);
+  if (record.dedupEpoch > dedupEpoch) return record;
+  if (record.dedupEpoch === dedupEpoch) return takenOver(topic, record, coordinator, startAt, log);
+  // Do not raise the recorded dedup epoch while the cell runs with the lower one. Its nodes could not be restarted,
+  // because a node refuses to start below the recorded dedup epoch.
+  const { leader } = await coordinator.observe();
+  if (leader !== null) {
+    throw new VouchError(
+      "unavailable",
+      `dedup epoch ${dedupEpoch} begins when every node under dedup epoch ${record.dedupEpoch} is stopped, and ` +
+        `${leader.nodeId} leads the cell under it`,
+    );
+  }
+  log("warn", `dedup epoch ${dedupEpoch} begins: every record of ${topic} counts as new`, {
+    before: record.dedupEpoch,
+  });
+  // To replay records, a person first sets the group's offsets and then raises the dedup epoch. So the cell begins at
+  // these offsets. The topic may have been created again too, so its recorded id is dropped.
+  const { topicId: _, ...kept } = record;
+  const raised = { ...kept, dedupEpoch, startAt: "committed" as const };
+  await coordinator.replaceTopic(topic, raised);
+  return raised;
+}
+
+/** J11: the recorded offsets are from the old cluster. A new topic generation makes them invalid. */
+async function afterMove(
+  topic: string,
+  before: TopicRecord,
+  coordinator: Coordinator,
+  log: RuntimeLog,
+): Promise<TopicRecord> {
+  const { topicId: _, ...kept } = before;
+  const record = { ...kept, generation: kept.generation + 1, startAt: "committed" as const };
+  await coordinator.replaceTopic(topic, record);
+  log(
+    "warn",
+    `topic ${topic} is in another Kafka cluster now, where the cell begins at the group's committed offsets. It ` +
+      `recognises tasks that have an id of their own. Other tasks run again if their records are read again`,
+    {},
+  );
+  return record;
+}
+
+/**
+ * With `startAt` "committed", the cell begins at the offsets that another program committed. A recorded "earliest" is
+ * changed to "committed" only while no node leads.
+ */
+async function takenOver(
+  topic: string,
+  record: TopicRecord,
+  coordinator: Coordinator,
+  startAt: TopicsOptions["startAt"],
+  log: RuntimeLog,
+): Promise<TopicRecord> {
+  if (record.startAt !== "earliest" || startAt !== "committed") return record;
+  const { leader } = await coordinator.observe();
+  if (leader !== null) {
+    log(
+      "warn",
+      `--start-at committed counts for ${topic} once every node of the cell was stopped at the same time`,
+      {},
+    );
+    return record;
+  }
+  const taking = { ...record, startAt };
+  await coordinator.replaceTopic(topic, taking);
+  return taking;
+}
+
+/** Returns 0 if the topic does not exist yet. */
+async function partitionsOf(topic: string, { admin, log }: TopicsOptions): Promise<number> {
+  const described = await admin.describeTopic(topic);
+  if (described === null) log("warn", `topic ${topic} does not exist yet: create it, the cell waits for it`, {});
+  return described?.partitions ?? 0;
+}

@@ -1,0 +1,112 @@
+import { connect, isIP, type Socket } from "node:net";
+import { connect as connectTls, type ConnectionOptions } from "node:tls";
+import { type Admin, type ISocketFactory, Kafka, logLevel, type RetryOptions, type SASLOptions } from "kafkajs";
+import { endsWithin } from "../../../support/waiting.ts";
+import { BrokerHealth } from "./broker-health.ts";
+import { ownClients } from "./kafkajs-connections.ts";
+import "./kafkajs-hooks.ts"; // these two must be loaded before the first client is made
+import "./patient-metadata.ts";
+
+export interface KafkaConnection {
+  readonly brokers: readonly string[];
+  readonly clientId: string;
+  /** `{}` means TLS with the system's certificate authorities. Without this option there is no TLS. */
+  readonly tls?: ConnectionOptions | undefined;
+  readonly sasl?: SASLOptions | undefined;
+  /** Shared by the clients of one task log. */
+  readonly health?: BrokerHealth;
+}
+
+export interface KafkaClient {
+  readonly kafka: Kafka;
+  /** Closes all connections. Requests that wait for an answer fail at once. */
+  closeSockets(): void;
+}
+
+const CONNECTION_TIMEOUT_MS = 3_000;
+const AUTHENTICATION_TIMEOUT_MS = 5_000;
+const REQUEST_TIMEOUT_MS = 10_000;
+const KEEP_ALIVE_MS = 60_000;
+const CLOSED = "the client is closed";
+const ADMIN_CLOSE_MS = 2_000;
+const SAME_WARNING_EVERY_MS = 5_000;
+const WARNINGS_REMEMBERED_MAX = 100;
+
+/** Sets every option, because kafkajs's defaults depend on NODE_ENV. */
+export const CLIENT_RETRY: Readonly<Required<Omit<RetryOptions, "restartOnFailure">>> = {
+  initialRetryTime: 100,
+  maxRetryTime: 1_000,
+  factor: 0.2,
+  multiplier: 2,
+  retries: 4,
+};
+
+export function createClient(connection: KafkaConnection, onWarning: (message: string) => void): KafkaClient {
+  const sockets = new Set<Socket>();
+  let closed = false;
+  const socketFactory: ISocketFactory = ({ host, port, ssl, onConnect }) => {
+    if (closed) throw new Error(CLOSED);
+    const serverName = isIP(host) === 0 ? { servername: host } : {};
+    const socket = ssl
+      ? connectTls({ host, port, ...serverName, ...ssl }, onConnect)
+      : connect({ host, port }, onConnect);
+    socket.setKeepAlive(true, KEEP_ALIVE_MS);
+    sockets.add(socket);
+    socket.once("close", () => sockets.delete(socket));
+    return socket;
+  };
+  const { health = new BrokerHealth(connection.brokers) } = connection;
+  ownClients.set(socketFactory, health);
+  const kafka = new Kafka({
+    brokers: health.bootstrapList,
+    clientId: connection.clientId,
+    ssl: connection.tls,
+    sasl: connection.sasl,
+    connectionTimeout: CONNECTION_TIMEOUT_MS,
+    authenticationTimeout: AUTHENTICATION_TIMEOUT_MS,
+    requestTimeout: REQUEST_TIMEOUT_MS,
+    enforceRequestTimeout: true,
+    retry: CLIENT_RETRY,
+    logLevel: logLevel.ERROR,
+    logCreator: () => warningLog((message) => (closed ? undefined : onWarning(message))),
+    socketFactory,
+  });
+  return {
+    kafka,
+    closeSockets() {
+      closed = true;
+      for (const socket of sockets) socket.destroy(new Error(CLOSED));
+    },
+  };
+}
+
+export async function askOnce<T>(kafka: Kafka, question: (admin: Admin) => Promise<T>): Promise<T> {
+  const admin = kafka.admin({ retry: CLIENT_RETRY });
+  try {
+    await admin.connect();
+    return await question(admin);
+  } finally {
+    await endsWithin(admin.disconnect(), ADMIN_CLOSE_MS);
+  }
+}
+
+const EXPLAINED_ELSEWHERE = /^(BrokerPool|Consumer|ConsumerGroup|Runner|SaslAuthenticator.*)$/;
+
+interface LogEntry {
+  readonly namespace: string;
+  readonly log: { readonly message: string; readonly [extra: string]: unknown };
+}
+
+function warningLog(onWarning: (message: string) => void): (entry: LogEntry) => void {
+  const lastMs = new Map<string, number>();
+  return ({ namespace, log }) => {
+    if (EXPLAINED_ELSEWHERE.test(namespace) || log.message.startsWith("Response ")) return;
+    const broker = typeof log["broker"] === "string" ? ` ${log["broker"]}` : "";
+    const message = `Kafka${broker}: ${log.message}`;
+    const nowMs = performance.now();
+    if (nowMs - (lastMs.get(message) ?? Number.NEGATIVE_INFINITY) < SAME_WARNING_EVERY_MS) return;
+    if (lastMs.size >= WARNINGS_REMEMBERED_MAX) lastMs.clear();
+    lastMs.set(message, nowMs);
+    onWarning(message);
+  };
+}

@@ -1,0 +1,161 @@
+/**
+ * Says what the errors of kafkajs mean. kafkajs wraps the broker's error several times, so the whole chain of causes is
+ * read.
+ */
+
+import { describeError, TopicRefusedError, VouchError } from "../../../support/errors.ts";
+import type { CommitOutcome } from "../../task-log.ts";
+
+const CAUSES_MAX = 10;
+
+function errorCodes(thrown: unknown): readonly string[] {
+  const codes: string[] = [];
+  let current: unknown = thrown;
+  for (let depth = 0; depth < CAUSES_MAX && typeof current === "object" && current !== null; depth++) {
+    if ("type" in current && typeof current.type === "string") codes.push(current.type);
+    if ("name" in current && typeof current.name === "string") codes.push(current.name);
+    current = "cause" in current ? current.cause : null;
+  }
+  return codes;
+}
+
+export function withCode(...known: readonly string[]): (thrown: unknown) => boolean {
+  return (thrown) => errorCodes(thrown).some((code) => known.includes(code));
+}
+
+const REFUSED_RIGHTS = [
+  "CLUSTER_AUTHORIZATION_FAILED",
+  "GROUP_AUTHORIZATION_FAILED",
+  "TOPIC_AUTHORIZATION_FAILED",
+  "SASL_AUTHENTICATION_FAILED",
+  "KafkaJSSASLAuthenticationError",
+];
+
+export const isRefused = withCode(...REFUSED_RIGHTS);
+
+/** True if trying again cannot help until a person changes something. */
+export const isHopeless = withCode(
+  ...REFUSED_RIGHTS,
+  "UNSUPPORTED_SASL_MECHANISM",
+  "UNSUPPORTED_VERSION",
+  "INVALID_GROUP_ID",
+  "INVALID_SESSION_TIMEOUT",
+  "INVALID_TOPIC_EXCEPTION",
+  "INVALID_PARTITIONS",
+  "INVALID_REPLICATION_FACTOR",
+  "INVALID_CONFIG",
+  "POLICY_VIOLATION",
+  "MESSAGE_TOO_LARGE",
+  "RECORD_LIST_TOO_LARGE",
+  "INVALID_RECORD",
+  "KafkaJSServerDoesNotSupportApiKey",
+);
+
+export const isUnreachable = withCode(
+  "KafkaJSConnectionError",
+  "KafkaJSConnectionClosedError",
+  "KafkaJSRequestTimeoutError",
+  "KafkaJSBrokerNotFound",
+  "KafkaJSNoBrokerAvailableError",
+  "KafkaJSLockTimeout",
+  "KafkaJSMetadataNotLoaded",
+  "KafkaJSTopicMetadataNotLoaded",
+  "KafkaJSGroupCoordinatorNotFound",
+);
+
+export const isTimedOut = withCode("KafkaJSRequestTimeoutError");
+
+export const isBusy = withCode(
+  "GROUP_LOAD_IN_PROGRESS",
+  "GROUP_COORDINATOR_NOT_AVAILABLE",
+  "NOT_COORDINATOR_FOR_GROUP",
+  "LEADER_NOT_AVAILABLE",
+  "NOT_LEADER_FOR_PARTITION",
+  "NOT_CONTROLLER",
+  "NOT_ENOUGH_REPLICAS",
+  "NOT_ENOUGH_REPLICAS_AFTER_APPEND",
+  "REQUEST_TIMED_OUT",
+  "NETWORK_EXCEPTION",
+);
+
+/** True if this broker does not lead the partition any more, or not yet. */
+export const isStaleMetadata = withCode(
+  "UNKNOWN_TOPIC_OR_PARTITION",
+  "LEADER_NOT_AVAILABLE",
+  "NOT_LEADER_FOR_PARTITION",
+  "REPLICA_NOT_AVAILABLE",
+  "KAFKA_STORAGE_ERROR",
+  "FENCED_LEADER_EPOCH",
+  "UNKNOWN_LEADER_EPOCH",
+  "OFFSET_NOT_AVAILABLE",
+);
+
+/** True if the broker refused the producer id. Nobody knows whether the log has the records. */
+const isProducerRefused = withCode(
+  "OUT_OF_ORDER_SEQUENCE_NUMBER",
+  "DUPLICATE_SEQUENCE_NUMBER",
+  "UNKNOWN_PRODUCER_ID",
+  "INVALID_PRODUCER_EPOCH",
+);
+
+/** True if the group's members use another assigner, because they belong to another cell or program. */
+export const isOthersGroup = withCode("INCONSISTENT_GROUP_PROTOCOL");
+
+export const isTooLarge = withCode("MESSAGE_TOO_LARGE", "RECORD_LIST_TOO_LARGE");
+
+export const isUnknownTopic = withCode("UNKNOWN_TOPIC_OR_PARTITION");
+
+function writeAdvice(topic: string, thrown: unknown): string {
+  const has = (...codes: readonly string[]): boolean => withCode(...codes)(thrown);
+  if (isTooLarge(thrown)) return `raise max.message.bytes of ${topic}`;
+  if (has("NOT_ENOUGH_REPLICAS", "NOT_ENOUGH_REPLICAS_AFTER_APPEND"))
+    return `bring the replicas of ${topic} back, or lower its min.insync.replicas`;
+  if (has("UNKNOWN_TOPIC_OR_PARTITION", "KafkaJSTopicMetadataNotLoaded")) return `create topic ${topic}`;
+  if (has("TOPIC_AUTHORIZATION_FAILED")) return `allow this node's user to write to ${topic}`;
+  if (has("CLUSTER_AUTHORIZATION_FAILED")) return "allow this node's user IdempotentWrite on the cluster";
+  return "";
+}
+
+/** True if the same request can succeed later, perhaps at another broker. */
+export function isTransient(thrown: unknown): boolean {
+  const isMoving = isStaleMetadata(thrown) && !isUnknownTopic(thrown);
+  return !isHopeless(thrown) && (isUnreachable(thrown) || isBusy(thrown) || isMoving);
+}
+
+export function toVouchError(what: string, thrown: unknown, advice = ""): VouchError {
+  if (thrown instanceof VouchError) return thrown;
+  const mayPass = isTransient(thrown) || isProducerRefused(thrown);
+  const toDo = advice === "" ? "" : `; to do: ${advice}`;
+  const message = `${what}: ${describeError(thrown)}${toDo}`;
+  return new VouchError(mayPass ? "unavailable" : "task-log", message, { cause: thrown });
+}
+
+export function toWriteError(topic: string, thrown: unknown): VouchError {
+  const error = toVouchError(`writing to ${topic} failed`, thrown, writeAdvice(topic, thrown));
+  const isWholeTopic = !error.retriable && (isRefused(thrown) || isUnknownTopic(thrown));
+  return isWholeTopic ? new TopicRefusedError(error.message, { cause: thrown }) : error;
+}
+
+/** These errors mean that the group generation is over or about to end. */
+const COMMIT_REFUSED = ["ILLEGAL_GENERATION", "UNKNOWN_MEMBER_ID", "REBALANCE_IN_PROGRESS", "FENCED_INSTANCE_ID"];
+
+const COMMIT_FATAL = [
+  "OFFSET_METADATA_TOO_LARGE",
+  "INVALID_COMMIT_OFFSET_SIZE",
+  "INVALID_GROUP_ID",
+  "INVALID_REQUEST",
+  "UNSUPPORTED_SASL_MECHANISM",
+  "UNSUPPORTED_VERSION",
+  "KafkaJSServerDoesNotSupportApiKey",
+  "KafkaJSNotImplemented",
+];
+
+export function commitOutcomeOf(thrown: unknown): Exclude<CommitOutcome, { outcome: "committed" }> {
+  const codes = errorCodes(thrown);
+  const reason = describeError(thrown);
+  const refused = codes.find((code) => COMMIT_REFUSED.includes(code));
+  if (refused !== undefined) return { outcome: "refused", reason: `${refused}: ${reason}` };
+  const fatal = codes.find((code) => COMMIT_FATAL.includes(code));
+  if (fatal !== undefined) return { outcome: "fatal", reason: `${fatal}: ${reason}` };
+  return { outcome: "unknown", reason };
+}

@@ -1,0 +1,64 @@
+/**
+ * Notices when a topic was deleted and created again, when it has new partitions, and when a partition has a new
+ * leader.
+ */
+
+import type ConsumerGroup from "kafkajs/src/consumer/consumerGroup";
+import type { Assignment } from "../../task-log.ts";
+import { lookAtTopics } from "../client/log-look.ts";
+import type { FetchSink } from "./partition-fetcher.ts";
+import type { PartitionPositions } from "../../partition-positions.ts";
+
+const EVERY_MS = 4_000;
+
+export class LogWatch {
+  readonly #topics: readonly string[];
+  readonly #positions: PartitionPositions;
+  readonly #sink: Pick<FetchSink, "onProblem">;
+  #ids: ReadonlyMap<string, string> = new Map();
+  #lookedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(topics: readonly string[], positions: PartitionPositions, sink: Pick<FetchSink, "onProblem">) {
+    this.#topics = topics;
+    this.#positions = positions;
+    this.#sink = sink;
+  }
+
+  assigned({ partitions }: Assignment): void {
+    this.#ids = new Map(
+      partitions.flatMap(({ topic, topicId }) => (topicId === undefined ? [] : [[topic, topicId] as const])),
+    );
+  }
+
+  /** Makes the next `look` ask the broker at once. */
+  soon(): void {
+    this.#lookedAtMs = Number.NEGATIVE_INFINITY;
+  }
+
+  async look(group: ConsumerGroup, nodeId: string): Promise<void> {
+    const nowMs = performance.now();
+    if (nowMs - this.#lookedAtMs < EVERY_MS) return;
+    this.#lookedAtMs = nowMs;
+    const broker = await group.cluster.findBroker({ nodeId });
+    const looks = await lookAtTopics(broker, this.#topics);
+    if (looks === null) return;
+    let grown = false;
+    for (const [topic, { id, leaderEpochs }] of looks) {
+      const before = this.#ids.get(topic) ?? id;
+      if (id !== "" && before !== id) this.#reportReplaced(topic, before, id);
+      for (const [partition, epoch] of leaderEpochs) this.#positions.leaderHeardOf(topic, partition, epoch);
+      const known = group.cluster.findTopicPartitionMetadata(topic).length;
+      grown ||= known > 0 && leaderEpochs.size > known;
+    }
+    if (grown) await group.cluster.refreshMetadata(); // with the new metadata, kafkajs joins the group again
+  }
+
+  #reportReplaced(topic: string, before: string, now: string): void {
+    // Report paused partitions too: their tasks may still run, and must not be committed to the new topic.
+    for (const read of this.#positions.all()) {
+      if (read.topic !== topic) continue;
+      read.paused = true;
+      this.#sink.onProblem(topic, read.partition, "replaced", `its id was ${before}, is ${now}`);
+    }
+  }
+}

@@ -1,0 +1,361 @@
+/**
+ * Reads Kafka's record batches (Kafka's documentation, "Record Batch"). Control batches, aborted transactions and
+ * offsets that compaction removed give no records, but the position moves past them.
+ *
+ * kafkajs's own decoder is slow, and stops forever at a batch that compaction emptied.
+ */
+
+import { describeError } from "../../../support/errors.ts";
+import { readableTextOf } from "../../../support/utf8.ts";
+import { NO_HEADERS, type RecordHeader, type TaskRecord } from "../../task-log.ts";
+import { decompress } from "./codecs.ts";
+import { crc32c } from "../../../../native-ish/crc32c.ts";
+import { type AbortedTransaction, readInt64 } from "./fetch-response.ts";
+
+export interface RecordRun {
+  readonly leaderEpoch: number;
+  nextPosition: number;
+  readonly records: TaskRecord[];
+  bytes: number;
+  readonly bodies: BatchBody[];
+}
+
+/**
+ * The bytes of one batch's records. While they are shared with the fetched answer, the whole answer stays in memory.
+ */
+export class BatchBody {
+  bytes: Buffer;
+  #isShared: boolean;
+
+  constructor(bytes: Buffer, isShared: boolean) {
+    this.bytes = bytes;
+    this.#isShared = isShared;
+  }
+
+  leaveAnswer(): void {
+    if (this.#isShared) this.bytes = Buffer.from(this.bytes);
+    this.#isShared = false;
+  }
+}
+
+export class UnreadableBatch extends Error {
+  readonly readable: readonly RecordRun[];
+  /** Where reading stopped. The offset in the batch itself may be damaged. */
+  readonly offset: number;
+
+  constructor(readable: readonly RecordRun[], offset: number, cause: unknown) {
+    super(`the record batch at offset ${offset} cannot be read: ${describeError(cause)}`, { cause });
+    this.readable = readable;
+    this.offset = offset;
+  }
+}
+
+const HEADER_BYTES = 61;
+const CHECKSUM_AT = 17;
+const CHECKED_FROM = 21;
+const LENGTH_FIELD_ENDS_AT = 12;
+const MAGIC = 2;
+const COMPRESSION_MASK = 0x07;
+const LOG_APPEND_TIME_FLAG = 0x08;
+const TRANSACTIONAL_FLAG = 0x10;
+const CONTROL_FLAG = 0x20;
+const ABORT_MARKER = 0;
+
+const RECORD_BYTES = 160;
+const BYTE_ORDER_MARK = 0xfeff;
+
+/** Makes the views of key and value only when they are read: most are never read, and a view is slow to make. */
+class FetchedRecord implements TaskRecord {
+  readonly offset: number;
+  readonly headers: Readonly<Record<string, Uint8Array>>;
+  readonly timestampMs: number;
+  knownId: TaskRecord["knownId"];
+  readonly #body: BatchBody;
+  readonly #keyStart: number;
+  readonly #keyEnd: number;
+  readonly #valueStart: number;
+  readonly #valueEnd: number;
+
+  constructor(
+    offset: number,
+    headers: Readonly<Record<string, Uint8Array>>,
+    timestampMs: number,
+    body: BatchBody,
+    keyStart: number,
+    keyEnd: number,
+    valueStart: number,
+    valueEnd: number,
+  ) {
+    this.offset = offset;
+    this.headers = headers;
+    this.timestampMs = timestampMs;
+    this.#body = body;
+    this.#keyStart = keyStart;
+    this.#keyEnd = keyEnd;
+    this.#valueStart = valueStart;
+    this.#valueEnd = valueEnd;
+  }
+
+  get key(): Buffer | null {
+    return this.#keyStart < 0 ? null : this.#body.bytes.subarray(this.#keyStart, this.#keyEnd);
+  }
+
+  get value(): Buffer | null {
+    return this.#valueStart < 0 ? null : this.#body.bytes.subarray(this.#valueStart, this.#valueEnd);
+  }
+
+  valueText(): string {
+    if (this.#valueStart < 0) return "";
+    // The default is UTF-8. Passing "utf8" makes this call 50 % slower.
+    const text = this.#body.bytes.toString(undefined, this.#valueStart, this.#valueEnd);
+    return text.charCodeAt(0) === BYTE_ORDER_MARK ? text.slice(1) : text;
+  }
+
+  /** The whole list is not kept, because few records need it. So this parses the headers again. */
+  headerList(): readonly RecordHeader[] {
+    const { bytes } = this.#body;
+    return new RecordReader(bytes, this.#valueEnd, bytes.length).headerList();
+  }
+}
+
+export function decodeRecordBatches(
+  records: Buffer,
+  position: number,
+  aborted: readonly AbortedTransaction[],
+): readonly RecordRun[] {
+  const reading = new BatchReading(position, aborted);
+  let at = 0;
+  while (at + HEADER_BYTES <= records.length) {
+    const end = at + LENGTH_FIELD_ENDS_AT + records.readInt32BE(at + 8);
+    if (end > records.length) break;
+    try {
+      reading.take(records, at, end);
+    } catch (error) {
+      throw new UnreadableBatch(reading.runs, reading.nextPosition, error);
+    }
+    at = end;
+  }
+  return reading.runs;
+}
+
+class BatchReading {
+  readonly runs: RecordRun[] = [];
+  readonly #position: number;
+  readonly #aborted: readonly AbortedTransaction[];
+  readonly #abortedProducers = new Set<bigint>();
+  #nextAborted = 0;
+
+  constructor(position: number, aborted: readonly AbortedTransaction[]) {
+    this.#position = position;
+    this.#aborted = aborted.toSorted((a, b) => a.firstOffset - b.firstOffset);
+  }
+
+  get nextPosition(): number {
+    return this.runs.at(-1)?.nextPosition ?? this.#position;
+  }
+
+  take(records: Buffer, at: number, end: number): void {
+    if (end - at < HEADER_BYTES) throw new RangeError(`it declares ${end - at} bytes`);
+    const magic = records.readInt8(at + 16);
+    if (magic !== MAGIC) throw new Error(`record format ${magic} is not supported (only ${MAGIC})`);
+    if (records.readUInt32BE(at + CHECKSUM_AT) !== crc32c(records.subarray(at + CHECKED_FROM, end))) {
+      throw new Error("its checksum does not fit its bytes, which are damaged");
+    }
+    const baseOffset = readInt64(records, at);
+    const leaderEpoch = records.readInt32BE(at + 12);
+    const attributes = records.readInt16BE(at + 21);
+    const lastOffset = baseOffset + records.readInt32BE(at + 23);
+    assertInOrder(records, end, lastOffset);
+    const producerId = records.readBigInt64BE(at + 43);
+    const isEmpty = records.readInt32BE(at + 57) === 0; // compaction keeps the header of a producer's last batch
+
+    this.#abortUpTo(lastOffset);
+    const taken: TaskRecord[] = [];
+    let body: BatchBody | null = null;
+    if ((attributes & CONTROL_FLAG) !== 0) {
+      if (!isEmpty && isAbortMarker(records, at, end)) this.#abortedProducers.delete(producerId);
+    } else if (!isEmpty && ((attributes & TRANSACTIONAL_FLAG) === 0 || !this.#abortedProducers.has(producerId))) {
+      body = decodeBatch(records, at, end, baseOffset, attributes, this.#position, taken);
+    }
+    const run = this.#runOf(leaderEpoch);
+    for (const record of taken) run.records.push(record);
+    if (body !== null && taken.length > 0) {
+      run.bodies.push(body);
+      run.bytes += body.bytes.length + taken.length * RECORD_BYTES;
+    }
+    run.nextPosition = Math.max(run.nextPosition, lastOffset + 1);
+  }
+
+  #abortUpTo(lastOffset: number): void {
+    for (; this.#nextAborted < this.#aborted.length; this.#nextAborted++) {
+      const next = this.#aborted[this.#nextAborted];
+      if (next === undefined || next.firstOffset > lastOffset) return;
+      this.#abortedProducers.add(next.producerId);
+    }
+  }
+
+  #runOf(leaderEpoch: number): RecordRun {
+    const last = this.runs.at(-1);
+    if (last?.leaderEpoch === leaderEpoch) return last;
+    const run = { leaderEpoch, nextPosition: this.#position, records: [], bytes: 0, bodies: [] };
+    this.runs.push(run);
+    return run;
+  }
+}
+
+function decodeBatch(
+  buffer: Buffer,
+  at: number,
+  end: number,
+  baseOffset: number,
+  attributes: number,
+  position: number,
+  into: TaskRecord[],
+): BatchBody {
+  const count = buffer.readInt32BE(at + 57);
+  const firstTimestamp = readTimestamp(buffer, at + 27);
+  const lastTimestamp = readTimestamp(buffer, at + 35);
+  const appendTime = (attributes & LOG_APPEND_TIME_FLAG) !== 0;
+  const compression = attributes & COMPRESSION_MASK;
+  const packed = buffer.subarray(at + HEADER_BYTES, end);
+  const bytes = compression === 0 ? packed : decompress(packed, compression);
+  const body = new BatchBody(bytes, compression === 0);
+  const reader = new RecordReader(bytes, 0, bytes.length);
+
+  for (let i = 0; i < count; i++) {
+    const recordEnd = reader.varint() + reader.at;
+    reader.at += 1;
+    const timestampDelta = reader.varint();
+    const offset = baseOffset + reader.varint();
+    const keyStart = reader.skipBytes();
+    const keyEnd = reader.at;
+    const valueStart = reader.skipBytes();
+    const valueEnd = reader.at;
+    const headers = reader.headers();
+    if (reader.at !== recordEnd) throw new RangeError(`record ${offset} ends at another place than it declares`);
+    if (offset < position) continue;
+    const timestampMs = appendTime ? lastTimestamp : firstTimestamp + timestampDelta;
+    into.push(new FetchedRecord(offset, headers, timestampMs, body, keyStart, keyEnd, valueStart, valueEnd));
+  }
+  return body;
+}
+
+/** Must not throw, unlike `readInt64`: a producer may write any number as the timestamp. */
+function readTimestamp(buffer: Buffer, at: number): number {
+  return Number(buffer.readBigInt64BE(at));
+}
+
+/**
+ * The checksum does not cover a batch's offset, and a damaged offset could skip records. So compare the offset with the
+ * next batch's offset.
+ */
+function assertInOrder(records: Buffer, end: number, lastOffset: number): void {
+  if (!Number.isSafeInteger(lastOffset)) throw new Error("its offset is damaged");
+  if (end + 8 > records.length) return;
+  const next = readInt64(records, end);
+  if (next > lastOffset) return;
+  throw new Error(`it ends at offset ${lastOffset}, and the batch behind it begins at ${next}: one of them is damaged`);
+}
+
+/** The key of a control record holds a version and a type. Type 0 aborts the transaction. */
+function isAbortMarker(buffer: Buffer, at: number, end: number): boolean {
+  const reader = new RecordReader(buffer, at + HEADER_BYTES, end);
+  reader.varint();
+  reader.at += 1;
+  reader.varint();
+  reader.varint();
+  const key = reader.bytes();
+  return key !== null && key.length >= 4 && ((key[2] ?? 0) << 8) + (key[3] ?? 0) === ABORT_MARKER;
+}
+
+function isAsciiAt(buffer: Buffer, start: number, text: string): boolean {
+  for (let i = 0; i < text.length; i++)
+    if (buffer[start + i]! >= 0x80 || buffer[start + i] !== text.charCodeAt(i)) return false;
+  return true;
+}
+
+class RecordReader {
+  at: number;
+  readonly #buffer: Buffer;
+  readonly #end: number;
+  readonly #names: string[] = [];
+
+  constructor(buffer: Buffer, at: number, end: number) {
+    this.#buffer = buffer;
+    this.at = at;
+    this.#end = end;
+  }
+
+  /** Reads a zigzag number of up to 64 bits. Multiplies instead of shifting, because JavaScript shifts only 32 bits. */
+  varint(): number {
+    const buffer = this.#buffer;
+    let at = this.at;
+    let byte = buffer[at++]!;
+    let value = byte & 0x7f;
+    if (byte >= 0x80) {
+      let scale = 128;
+      do {
+        if (at >= this.#end || scale > 2 ** 63) throw new RangeError("a variable-length number does not end");
+        byte = buffer[at++]!;
+        value += (byte & 0x7f) * scale;
+        scale *= 128;
+      } while (byte >= 0x80);
+    }
+    if (at > this.#end) throw new RangeError("a record ends inside a number");
+    this.at = at;
+    return value % 2 === 0 ? value / 2 : -(value + 1) / 2;
+  }
+
+  bytes(): Buffer | null {
+    const start = this.skipBytes();
+    return start < 0 ? null : this.#buffer.subarray(start, this.at);
+  }
+
+  skipBytes(): number {
+    const length = this.varint();
+    if (length < 0) return -1;
+    const start = this.at;
+    const end = start + length;
+    if (end > this.#end) throw new RangeError("a record ends inside a field");
+    this.at = end;
+    return start;
+  }
+
+  headerList(): readonly RecordHeader[] {
+    const count = this.varint();
+    return Array.from(
+      { length: Math.max(0, count) },
+      () => [readableTextOf(this.bytes() ?? new Uint8Array(0)), this.bytes()] as const,
+    );
+  }
+
+  headers(): Readonly<Record<string, Uint8Array>> {
+    const count = this.varint();
+    if (count <= 0) return NO_HEADERS;
+    const headers: Record<string, Uint8Array> = {};
+    for (let i = 0; i < count; i++) {
+      const name = this.#name(i);
+      const value = this.#copyOfBytes(); // a copy, so the answer can be freed
+      // A plain assignment to `__proto__` would set the object's prototype.
+      if (name === "__proto__") Object.defineProperty(headers, name, { value, enumerable: true, configurable: true });
+      else headers[name] = value;
+    }
+    return headers;
+  }
+
+  /** Records in a batch usually have the same header names. Comparing a name is faster than decoding it. */
+  #name(index: number): string {
+    const start = this.skipBytes();
+    if (start < 0) return "";
+    const before = this.#names[index];
+    if (before?.length === this.at - start && isAsciiAt(this.#buffer, start, before)) return before;
+    return (this.#names[index] = readableTextOf(this.#buffer.subarray(start, this.at)));
+  }
+
+  #copyOfBytes(): Buffer {
+    const start = this.skipBytes();
+    const copy = Buffer.allocUnsafeSlow(start < 0 ? 0 : this.at - start);
+    if (start >= 0) this.#buffer.copy(copy, 0, start, this.at);
+    return copy;
+  }
+}

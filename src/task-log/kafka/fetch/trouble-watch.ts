@@ -1,0 +1,67 @@
+/** Reports partitions that have no leader, and partitions that were left out of the last join. */
+
+import type ConsumerGroup from "kafkajs/src/consumer/consumerGroup";
+import { describeError } from "../../../support/errors.ts";
+import { boundsOf, type LeftOut } from "../group/assignment.ts";
+import type { FetchSink } from "./partition-fetcher.ts";
+import { leadersOf, NO_LEADER } from "../client/kafkajs-hooks.ts";
+import { keyOf, type PartitionPositions } from "../../partition-positions.ts";
+
+const EVERY_MS = 1_000;
+
+export class TroubleWatch {
+  readonly #positions: PartitionPositions;
+  readonly #sink: Pick<FetchSink, "onTrouble">;
+  #leftOut: readonly LeftOut[] = [];
+  readonly #leaderless = new Set<string>();
+  #lookedAtMs = Number.NEGATIVE_INFINITY;
+  #isLooking = false;
+  #mustJoin = false;
+
+  constructor(positions: PartitionPositions, sink: Pick<FetchSink, "onTrouble">) {
+    this.#positions = positions;
+    this.#sink = sink;
+  }
+
+  joined(leftOut: readonly LeftOut[]): void {
+    this.#leftOut = leftOut;
+    this.#leaderless.clear();
+    this.#mustJoin = false;
+    for (const { topic, partition, why } of leftOut) this.#sink.onTrouble(topic, partition, why);
+  }
+
+  /** Returns true if a partition that was left out of the last join can be read now. */
+  look(group: ConsumerGroup): boolean {
+    const nowMs = performance.now();
+    if (this.#isLooking || nowMs - this.#lookedAtMs < EVERY_MS) return this.#mustJoin;
+    this.#lookedAtMs = nowMs;
+    this.#lookForLeaders(group);
+    if (this.#leftOut.length > 0 || this.#leaderless.size > 0) void this.#ask(group);
+    return this.#mustJoin;
+  }
+
+  #lookForLeaders({ cluster }: ConsumerGroup): void {
+    const leaderOf = leadersOf(cluster);
+    for (const { topic, partition } of this.#positions.all()) {
+      const key = keyOf(topic, partition);
+      const hasLeader = leaderOf(topic, partition) !== NO_LEADER;
+      if (hasLeader !== this.#leaderless.has(key)) continue;
+      if (hasLeader) this.#leaderless.delete(key);
+      else this.#leaderless.add(key);
+      this.#sink.onTrouble(topic, partition, hasLeader ? "" : "it has no leader");
+    }
+  }
+
+  async #ask({ cluster }: ConsumerGroup): Promise<void> {
+    this.#isLooking = true;
+    const asked = this.#leftOut;
+    try {
+      await cluster.refreshMetadata();
+      const { bounds } = await boundsOf(cluster, asked);
+      if (bounds.size > 0 && asked === this.#leftOut) this.#mustJoin = true;
+    } catch (error) {
+      for (const { topic, partition } of asked) this.#sink.onTrouble(topic, partition, describeError(error));
+    }
+    this.#isLooking = false;
+  }
+}

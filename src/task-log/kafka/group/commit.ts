@@ -1,0 +1,92 @@
+import type OffsetManager from "kafkajs/src/consumer/offsetManager";
+import { endsWithin } from "../../../support/waiting.ts";
+import { split } from "../../split.ts";
+import type { CommitOutcome, PartitionCommit } from "../../task-log.ts";
+import { commitOutcomeOf, isRefused } from "../client/kafka-errors.ts";
+import { byTopic } from "../client/kafkajs-hooks.ts";
+
+const COMMIT_TIMEOUT_MS = 10_000;
+
+/**
+ * Kafka stores the commits of one request as one batch, and refuses a batch above `max.message.bytes` (1 MiB by
+ * default). So a large commit takes several requests.
+ */
+const REQUEST_LIMITS = { countMax: Number.POSITIVE_INFINITY, bytesMax: 512 * 1024 };
+const OFFSET_BYTES = 100;
+
+export async function commitInGeneration(
+  membership: OffsetManager | null,
+  generation: number,
+  commits: readonly PartitionCommit[],
+): Promise<CommitOutcome> {
+  if (membership === null) return { outcome: "refused", reason: "this consumer is in no group generation" };
+  const { groupId, generationId } = membership;
+  if (generationId !== generation) {
+    return { outcome: "refused", reason: `group generation ${generation} is over, now is ${generationId}` };
+  }
+  const invalid = commits.find(({ position }) => !Number.isSafeInteger(position) || position < 0);
+  if (invalid !== undefined) return { outcome: "fatal", reason: `${invalid.position} is no position to commit` };
+
+  const until = performance.now() + COMMIT_TIMEOUT_MS;
+  const without: string[] = [];
+  const bytesOf = ({ topic, metadata }: PartitionCommit): number =>
+    OFFSET_BYTES + 3 * groupId.length + topic.length + metadata.length;
+  for (const [index, part] of split(commits, bytesOf, REQUEST_LIMITS).entries()) {
+    const answer = await commitPart(membership, part, until);
+    if (answer.outcome === "committed") {
+      without.push(...(answer.without ?? []));
+      continue;
+    }
+    // "refused" would mean that nothing was committed, but the earlier parts are committed.
+    return index > 0 && answer.outcome === "refused" ? { outcome: "unknown", reason: answer.reason } : answer;
+  }
+  return without.length === 0 ? { outcome: "committed" } : { outcome: "committed", without };
+}
+
+/**
+ * If this user may not read one topic, Kafka answers the whole request with an error, although the other topics are
+ * committed. Then each topic is committed alone, to learn its own outcome.
+ */
+async function commitPart(
+  membership: OffsetManager,
+  commits: readonly PartitionCommit[],
+  until: number,
+): Promise<CommitOutcome> {
+  const answer = await commitOnce(membership, commits, until);
+  const topics = Map.groupBy(commits, ({ topic }) => topic);
+  if (answer.outcome !== "unknown" || !answer.isForbidden || topics.size === 1) return answer;
+  const without: string[] = [];
+  for (const [topic, own] of topics) {
+    const { outcome, reason = "" } = await commitOnce(membership, own, until);
+    if (outcome === "refused") return { outcome: "unknown", reason };
+    if (outcome !== "committed") without.push(topic);
+  }
+  return without.length === topics.size ? answer : { outcome: "committed", without };
+}
+
+type Answer = CommitOutcome & { readonly reason?: string; readonly isForbidden?: boolean };
+
+async function commitOnce(
+  membership: OffsetManager,
+  commits: readonly PartitionCommit[],
+  until: number,
+): Promise<Answer> {
+  let givenUp = false;
+  let answer: Answer = { outcome: "unknown", reason: `no answer within ${COMMIT_TIMEOUT_MS} ms` };
+  const send = async (): Promise<void> => {
+    const coordinator = await membership.getCoordinator();
+    if (givenUp) return; // a late commit could overwrite a newer one
+    const { groupId, memberId, generationId: groupGenerationId } = membership;
+    const topics = byTopic(commits, ({ partition, position, metadata }) => {
+      return { partition, offset: String(position), metadata };
+    });
+    await coordinator.offsetCommit({ groupId, memberId, groupGenerationId, topics });
+    answer = { outcome: "committed" };
+  };
+  const sent = send().catch((error: unknown) => {
+    answer = { ...commitOutcomeOf(error), isForbidden: isRefused(error) };
+  });
+  await endsWithin(sent, Math.max(0, until - performance.now()));
+  givenUp = true;
+  return answer;
+}

@@ -1,0 +1,336 @@
+/**
+ * One kafkajs consumer in a group, from its connection to its end. The session calls `onRevoke` before each join and
+ * `onAssign` after each join. Between these calls, and after `suspend`, it delivers no records.
+ */
+
+import type { Consumer } from "kafkajs";
+import type ConsumerGroup from "kafkajs/src/consumer/consumerGroup";
+import type OffsetManager from "kafkajs/src/consumer/offsetManager";
+import { describeError, toError } from "../../../support/errors.ts";
+import { endsWithin, WakeUp } from "../../../support/waiting.ts";
+import { PartitionPositions } from "../../partition-positions.ts";
+import type { CommitOutcome, ConsumerHandlers, ConsumerOptions, KnownLog, PartitionCommit } from "../../task-log.ts";
+import { describeAssignment } from "./assignment.ts";
+import { askOnce, CLIENT_RETRY, createClient, type KafkaClient, type KafkaConnection } from "../client/client.ts";
+import { commitInGeneration } from "./commit.ts";
+import { isHopeless, isTimedOut, isUnknownTopic, isUnreachable } from "../client/kafka-errors.ts";
+import { attachGroupHooks, endRequest, type GroupHooks, leaveGroup, rejoinRequest } from "../client/kafkajs-hooks.ts";
+import { LogWatch } from "../fetch/log-watch.ts";
+import { type FetchSink, PartitionFetcher } from "../fetch/partition-fetcher.ts";
+import { removePredecessor } from "./predecessor.ts";
+import { type Ownership, ownershipOf, stickyAssigner } from "./sticky-assigner.ts";
+import { TroubleWatch } from "../fetch/trouble-watch.ts";
+
+const CLOSE_MS = 5_000;
+const LEAVE_MS = 2_000;
+const METADATA_MAX_AGE_MS = 60_000;
+const RETRIES = 6;
+const FETCH_FAILURES_MAX = 3;
+const FETCH_RETRY_MS = 50;
+const BROKER_AWAY_MS = 300;
+const MISSING_TOPICS_EVERY_MS = 2_000;
+
+export class HandlerFailure extends Error {}
+
+export class MissingTopics extends Error {
+  readonly topics: readonly string[];
+
+  constructor(topics: readonly string[], cause: unknown) {
+    super(`${topics.length === 0 ? "a topic" : `topic ${topics.join(", ")}`} does not exist`, { cause });
+    this.topics = topics;
+  }
+}
+
+/** Not a failure: the next session reads other topics. */
+export class OtherTopics extends Error {}
+
+export interface SessionHandlers extends Omit<ConsumerHandlers, "onFatal"> {
+  onMissing(topics: readonly string[]): void;
+}
+
+/** What one session hands to the next, so that this node comes back as the same member with the same partitions. */
+export interface Past {
+  readonly memberId: string | null;
+  readonly ownership: Ownership;
+}
+
+export class GroupSession implements GroupHooks {
+  readonly ended: Promise<Error>;
+  readonly #options: ConsumerOptions;
+  readonly #clientId: string;
+  readonly #handlers: SessionHandlers;
+  readonly #client: KafkaClient;
+  readonly #consumer: Consumer;
+  readonly #positions = new PartitionPositions();
+  readonly #fetcher: PartitionFetcher;
+  readonly #watch: LogWatch;
+  readonly #troubles: TroubleWatch;
+  readonly #end: (error: Error) => void;
+  readonly #stopWakeUp = new WakeUp();
+  readonly #pastMemberId: string | null;
+  #group: ConsumerGroup | null = null;
+  #ownership: Ownership;
+  #membership: OffsetManager | null = null;
+  #joining: Promise<void> | null = null;
+  #gateOpen = false;
+  /** True if this member has stopped reading. It stays in its group until `close`, so that its last commit counts. */
+  #suspended = false;
+  readonly #closing = Promise.withResolvers<void>();
+  #isClosing = false;
+  #assignments = 0;
+  #fetchFailures = 0;
+
+  constructor(connection: KafkaConnection, options: ConsumerOptions, handlers: SessionHandlers, past: Past) {
+    this.#options = options;
+    this.#clientId = connection.clientId;
+    this.#handlers = handlers;
+    this.#ownership = past.ownership;
+    this.#pastMemberId = past.memberId;
+    const sink: FetchSink = {
+      onBatch: (batch) => this.#callNow(() => handlers.onBatch(batch)),
+      onProblem: (topic, partition, problem, detail) =>
+        this.#callNow(() => handlers.onProblem(topic, partition, problem, detail)),
+      onTrouble: (topic, partition, what) => handlers.onTrouble(topic, partition, what),
+      onWarning: (message) => handlers.onWarning(message),
+    };
+    this.#fetcher = new PartitionFetcher(options, this.#positions, sink, () => this.#watch.soon());
+    this.#watch = new LogWatch(options.topics, this.#positions, sink);
+    this.#troubles = new TroubleWatch(this.#positions, sink);
+    const { promise, resolve } = Promise.withResolvers<Error>();
+    this.ended = promise;
+    this.#end = resolve;
+    this.#client = createClient(connection, (message) => handlers.onWarning(message));
+    this.#consumer = this.#client.kafka.consumer({
+      groupId: options.groupId,
+      partitionAssigners: [
+        stickyAssigner(
+          () => this.#ownership,
+          (cluster) => attachGroupHooks(cluster, this),
+          options.clusterUuid,
+        ),
+      ],
+      sessionTimeout: options.sessionTimeoutMs,
+      rebalanceTimeout: options.rebalanceTimeoutMs,
+      heartbeatInterval: options.heartbeatIntervalMs,
+      maxWaitTimeInMs: options.maxWaitMs,
+      maxBytesPerPartition: options.maxBytesPerPartition,
+      metadataMaxAge: METADATA_MAX_AGE_MS,
+      allowAutoTopicCreation: false,
+      retry: { ...CLIENT_RETRY, retries: RETRIES, restartOnFailure: async () => false },
+    });
+    this.#consumer.on(this.#consumer.events.CRASH, ({ payload }) => this.#end(payload.error));
+  }
+
+  get assignments(): number {
+    return this.#assignments;
+  }
+
+  get past(): Past {
+    return { memberId: this.#group?.memberId ?? null, ownership: this.#ownership };
+  }
+
+  endWith(error: Error): void {
+    this.#end(error);
+  }
+
+  async open(): Promise<void> {
+    await this.#consumer.connect();
+    const { groupId, replacesPredecessor = false } = this.#options;
+    if (replacesPredecessor && this.#pastMemberId === null)
+      await removePredecessor(this.#client.kafka, groupId, this.#clientId);
+    const missing: string[] = [];
+    let cause: unknown = null;
+    for (const topic of this.#options.topics) {
+      try {
+        await this.#consumer.subscribe({ topics: [topic], fromBeginning: true });
+      } catch (error) {
+        if (!isUnknownTopic(error)) throw error;
+        missing.push(topic);
+        cause = error;
+      }
+    }
+    if (missing.length === this.#options.topics.length) throw new MissingTopics(missing, cause);
+    this.#handlers.onMissing(missing);
+    if (missing.length > 0) void this.#watchFor(missing);
+    // This promise resolves after the first join. Later failures arrive as a CRASH event.
+    this.#consumer
+      .run({
+        autoCommit: false,
+        eachBatchAutoResolve: false,
+        eachBatch: async () => this.#end(new Error("kafkajs delivered a batch itself, past the fetch hook")),
+      })
+      .catch((error: unknown) => this.#end(toError(error)));
+  }
+
+  join(group: ConsumerGroup, original: () => Promise<void>): Promise<void> {
+    this.#joining ??= this.#joinWithBarriers(group, original).finally(() => {
+      this.#joining = null;
+    });
+    return this.#joining;
+  }
+
+  async fetch(group: ConsumerGroup, nodeId: string): Promise<void> {
+    if (this.#isClosing) throw endRequest();
+    if (this.#suspended) {
+      await endsWithin(this.#closing.promise, this.#options.maxWaitMs); // kafkajs sends a heartbeat after each fetch
+      return;
+    }
+    if (this.#joining !== null) {
+      await Promise.allSettled([this.#joining]);
+      return;
+    }
+    if (!this.#gateOpen || this.#membership === null) throw rejoinRequest();
+    if (this.#troubles.look(group)) throw rejoinRequest();
+    try {
+      await group.cluster.refreshMetadataIfNecessary();
+      await this.#watch.look(group, nodeId);
+      group.checkForStaleAssignment();
+      await this.#fetcher.fetch(group, nodeId);
+      this.#fetchFailures = 0;
+    } catch (error) {
+      await this.#recover(group, nodeId, error);
+    }
+  }
+
+  /** The group may have a new coordinator. Only the next session looks for it. */
+  heartbeatFailed(error: unknown): void {
+    if (isTimedOut(error)) this.#end(toError(error));
+  }
+
+  /**
+   * kafkajs counts all failures since its start, and leaves the group after too many. Here only failures in a row
+   * count.
+   */
+  async #recover(group: ConsumerGroup, nodeId: string, error: unknown): Promise<void> {
+    if (this.#suspended) return;
+    if (isUnknownTopic(error)) return this.#failWith(new MissingTopics([], error));
+    this.#watch.soon();
+    // While the group's coordinator is away, this member may lose its partitions unnoticed. So wait only for other
+    // brokers.
+    if (isUnreachable(error) && String(group.coordinator.nodeId) !== nodeId) return this.#waitForBroker(group);
+    try {
+      await group.recoverFromFetch(error);
+    } catch (unrecovered) {
+      if (isHopeless(unrecovered) || this.#fetchFailures >= FETCH_FAILURES_MAX) throw unrecovered;
+      await this.#stopWakeUp.wait(FETCH_RETRY_MS * 2 ** this.#fetchFailures++);
+    }
+  }
+
+  async #waitForBroker({ cluster }: ConsumerGroup): Promise<void> {
+    await this.#stopWakeUp.wait(BROKER_AWAY_MS);
+    if (this.#suspended) return;
+    await Promise.allSettled([cluster.refreshMetadata()]);
+  }
+
+  async #joinWithBarriers(group: ConsumerGroup, original: () => Promise<void>): Promise<void> {
+    if (this.#group === null) {
+      this.#group = group;
+      group.memberId = this.#pastMemberId; // with a new id, the group would wait until the old member expires
+    }
+    this.#gateOpen = false;
+    this.#positions.clear();
+    await this.#endIfSuspended();
+    await this.#call(() => this.#handlers.onRevoke());
+    await this.#endIfSuspended();
+    await original();
+    await this.#endIfSuspended();
+
+    const membership = group.offsetManager;
+    // No heartbeat is sent during this call. So the call must end before the group counts this member as dead.
+    const patienceMs = this.#options.sessionTimeoutMs / 3;
+    const { assignment, leftOut } = await describeAssignment(group, patienceMs, this.#stopWakeUp);
+    await this.#endIfSuspended();
+    this.#membership = membership;
+    this.#ownership = ownershipOf(assignment);
+    this.#watch.assigned(assignment);
+    this.#positions.expect();
+    const positions = await this.#call(() => this.#handlers.onAssign(assignment));
+    await this.#endIfSuspended();
+    this.#callNow(() => this.#positions.replace(assignment, positions));
+    this.#troubles.joined(leftOut);
+    this.#assignments++;
+    this.#gateOpen = true;
+  }
+
+  commit(generation: number, commits: readonly PartitionCommit[]): Promise<CommitOutcome> {
+    return commitInGeneration(this.#membership, generation, commits);
+  }
+
+  pause(topic: string, partition: number): void {
+    this.#positions.setPaused(topic, partition, true);
+  }
+
+  resume(topic: string, partition: number): void {
+    this.#positions.setPaused(topic, partition, false);
+    this.#fetcher.resumed();
+  }
+
+  seek(topic: string, partition: number, position: number, known?: KnownLog): void {
+    this.#positions.seek(topic, partition, position, known);
+  }
+
+  suspend(): void {
+    this.#suspended = true;
+    this.#gateOpen = false;
+    this.#positions.clear();
+    this.#fetcher.resumed();
+    this.#stopWakeUp.wake();
+  }
+
+  async close({ leave }: { leave: boolean }): Promise<void> {
+    this.suspend();
+    this.#isClosing = true;
+    this.#closing.resolve();
+    this.#membership = null;
+    await endsWithin(this.#consumer.disconnect(), CLOSE_MS);
+    const { memberId } = this.past;
+    if (leave && memberId !== null && memberId !== "") {
+      await endsWithin(leaveGroup(this.#client.kafka, this.#options.groupId, memberId), LEAVE_MS);
+    }
+    this.#client.closeSockets();
+  }
+
+  async #endIfSuspended(): Promise<void> {
+    if (!this.#suspended) return;
+    await this.#closing.promise;
+    throw endRequest();
+  }
+
+  #failWith(error: Error): never {
+    this.#end(error);
+    this.suspend();
+    throw endRequest();
+  }
+
+  async #call<T>(handler: () => Promise<T>): Promise<T> {
+    try {
+      return await handler();
+    } catch (error) {
+      return this.#failWith(new HandlerFailure(`a handler failed: ${describeError(error)}`, { cause: error }));
+    }
+  }
+
+  #callNow(handler: () => void): void {
+    try {
+      handler();
+    } catch (error) {
+      this.#failWith(new HandlerFailure(`a handler failed: ${describeError(error)}`, { cause: error }));
+    }
+  }
+
+  async #watchFor(topics: readonly string[]): Promise<void> {
+    for (;;) {
+      await this.#stopWakeUp.wait(MISSING_TOPICS_EVERY_MS);
+      if (this.#suspended) return;
+      try {
+        // Use another client: this request would change the metadata of the consumer's client.
+        const existing = await askOnce(this.#client.kafka, (admin) => admin.listTopics());
+        const appeared = topics.filter((topic) => existing.includes(topic));
+        if (appeared.length > 0) return this.#end(new OtherTopics(`topic ${appeared.join(", ")} exists now`));
+      } catch (error) {
+        if (this.#suspended) return;
+        this.#handlers.onWarning(`Kafka: looking for topic ${topics.join(", ")} failed: ${describeError(error)}`);
+      }
+    }
+  }
+}

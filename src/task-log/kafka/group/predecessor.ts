@@ -1,0 +1,18 @@
+/**
+ * A killed process stays a member of its group until its session expires, and each join waits for all members. So a
+ * restarted node first removes its predecessor from the group.
+ */
+
+import type { Kafka } from "kafkajs";
+import { askOnce } from "../client/client.ts";
+import { leaveGroup } from "../client/kafkajs-hooks.ts";
+
+export async function removePredecessor(kafka: Kafka, groupId: string, clientId: string): Promise<void> {
+  try {
+    const { groups } = await askOnce(kafka, (admin) => admin.describeGroups([groupId]));
+    const killed = groups.flatMap(({ members }) => members).filter((member) => member.clientId === clientId);
+    for (const { memberId } of killed) await leaveGroup(kafka, groupId, memberId);
+  } catch {
+    // Without the removal, the group waits until the predecessor's session expires.
+  }
+}

@@ -1,0 +1,103 @@
+/**
+ * An assigner for kafkajs that moves as few partitions as possible. kafkajs's own assigner moves almost every partition
+ * in each rebalance.
+ */
+
+import { AssignerProtocol, type PartitionAssigner } from "kafkajs";
+import type Cluster from "kafkajs/src/cluster";
+import { assignSticky, type GroupMember } from "../../sticky-assignment.ts";
+import type { Assignment } from "../../task-log.ts";
+
+export interface Ownership {
+  readonly generation: number;
+  readonly partitions: Readonly<Record<string, readonly number[]>>;
+}
+
+export const NO_OWNERSHIP: Ownership = { generation: -1, partitions: {} };
+
+export function ownershipOf({ generation, partitions }: Assignment): Ownership {
+  const byTopic = Map.groupBy(partitions, ({ topic }) => topic);
+  const numbers = [...byTopic].map(([topic, own]) => [topic, own.map(({ partition }) => partition)] as const);
+  return { generation, partitions: Object.fromEntries(numbers) };
+}
+
+const PROTOCOL_NAME = "vouch-sticky";
+/**
+ * Version 1 of Kafka's subscription ends with a list that kafkajs does not write. So a broker cannot read this one, and
+ * cannot mix Vouch with members that have `group.protocol=consumer`. For those it ignores the assigner's name.
+ */
+const VERSION = 1;
+
+/**
+ * `clusterUuid` becomes part of the assigner's name. All members of a group need the same assigner, so Kafka refuses
+ * members of other cells.
+ */
+export function stickyAssigner(
+  owned: () => Ownership,
+  onCluster: (cluster: Cluster) => void,
+  clusterUuid: string = "",
+): PartitionAssigner {
+  const name = clusterUuid === "" ? PROTOCOL_NAME : `${PROTOCOL_NAME}-${clusterUuid}`;
+  return ({ cluster: described }) => {
+    // kafkajs's published type lacks some methods of this object.
+    const cluster = described as unknown as Cluster;
+    onCluster(cluster);
+    return {
+      name,
+      version: VERSION,
+      protocol({ topics }) {
+        const userData = Buffer.from(JSON.stringify(owned()));
+        return {
+          name,
+          metadata: AssignerProtocol.MemberMetadata.encode({ version: VERSION, topics, userData }),
+        };
+      },
+      async assign({ members, topics }) {
+        const all = members.map(memberOf);
+        const read = [...new Set(all.flatMap((member) => member.topics))];
+        // During a deploy, other members may read topics that this one does not.
+        if (read.some((topic) => !topics.includes(topic))) await lookUp(cluster, read);
+        const counts = new Map(read.map((topic) => [topic, cluster.findTopicPartitionMetadata(topic).length]));
+        const assigned = assignSticky(all, counts);
+        return [...assigned].map(([memberId, assignment]) => ({
+          memberId,
+          memberAssignment: AssignerProtocol.MemberAssignment.encode({
+            version: VERSION,
+            assignment: Object.fromEntries([...assignment].map(([topic, partitions]) => [topic, [...partitions]])),
+            userData: Buffer.alloc(0),
+          }),
+        }));
+      },
+    };
+  };
+}
+
+/** If a topic was deleted meanwhile, its partitions are left out, and the next rebalance looks again. */
+async function lookUp(cluster: Cluster, topics: readonly string[]): Promise<void> {
+  for (const topic of topics) await cluster.addTargetTopic(topic).catch(() => undefined);
+}
+
+function memberOf({ memberId, memberMetadata }: { memberId: string; memberMetadata: Buffer }): GroupMember {
+  const metadata = AssignerProtocol.MemberMetadata.decode(memberMetadata);
+  const { generation, partitions } = parseOwnership(metadata?.userData ?? null);
+  return { memberId, topics: metadata?.topics ?? [], owned: new Map(Object.entries(partitions)), generation };
+}
+
+export function parseOwnership(bytes: Buffer | null): Ownership {
+  if (bytes === null || bytes.length === 0) return NO_OWNERSHIP;
+  let parsed: unknown;
+  try {
+    parsed = JSON.parse(bytes.toString("utf8"));
+  } catch {
+    return NO_OWNERSHIP;
+  }
+  if (typeof parsed !== "object" || parsed === null) return NO_OWNERSHIP;
+  const { generation, partitions } = parsed as { generation?: unknown; partitions?: unknown };
+  if (!Number.isSafeInteger(generation) || typeof partitions !== "object" || partitions === null) return NO_OWNERSHIP;
+  const valid: [string, number[]][] = Object.entries(partitions).flatMap(([topic, list]) =>
+    Array.isArray(list)
+      ? [[topic, list.filter((each): each is number => Number.isSafeInteger(each) && each >= 0)]]
+      : [],
+  );
+  return { generation: Number(generation), partitions: Object.fromEntries(valid) };
+}

@@ -1,0 +1,53 @@
+/**
+ * The task ids of release 5c06555. A check looks for the id that the handler had. So a task that this release may have
+ * started keeps that id, also where today's rules give it another one.
+ */
+import { createHash } from "node:crypto";
+import { utf8Of } from "../support/utf8.ts";
+import type { TaskRecord } from "../task-log/task-log.ts";
+import type { TaskIdRule } from "../api/define.ts";
+import { textIn } from "./headers.ts";
+import { LetterHeader } from "./letter.ts";
+import { ownRecord } from "../api/own-record.ts";
+import { boundedTaskId } from "./task-id.ts";
+
+const ID_BYTES_MAX = 256;
+const DIGEST_PREFIX = "sha256:";
+
+export interface KeptId {
+  /** What the handler, the check and the letters get. */
+  readonly shown: string;
+  /** The same id in a form that the journal can hold. A letter with `shown` is read as this id. */
+  readonly stored: string;
+}
+
+/** Returns null for a record that gets its id by today's rules. */
+export type KeptIdReader = (record: TaskRecord, partition: number) => KeptId | null;
+
+/** `below`: for each partition, the offset below which the records keep their ids. */
+export function keptIdReader(topic: string, rule: TaskIdRule | undefined, below: readonly number[]): KeptIdReader {
+  return (record, partition) => {
+    const { origin, offset, laterHeaders } = record;
+    if ((origin?.offset ?? offset) >= (below[origin?.partition ?? partition] ?? 0)) return null;
+    const shown =
+      laterHeaders === undefined
+        ? (ownId(rule, record) ?? `${topic}:${partition}:${offset}`)
+        : textIn(laterHeaders, LetterHeader.taskId);
+    return { shown, stored: shown.startsWith(DIGEST_PREFIX) ? shown : boundedTaskId(shown) };
+  };
+}
+
+/** Everything but a text or bytes meant "no id", and so did an error. */
+function ownId(rule: TaskIdRule | undefined, record: TaskRecord): string | null {
+  let id: unknown;
+  try {
+    if (typeof rule === "function") id = rule(ownRecord(record));
+    else id = rule === "key" ? record.key : record.headers[rule?.header ?? "task-id"];
+  } catch {
+    return null;
+  }
+  if ((typeof id !== "string" && !(id instanceof Uint8Array)) || id.length === 0) return null;
+  const text = typeof id === "string" ? id : utf8Of(id);
+  if (text !== null && Buffer.byteLength(text) <= ID_BYTES_MAX && !text.startsWith(DIGEST_PREFIX)) return text;
+  return DIGEST_PREFIX + createHash("sha256").update(id).digest("hex");
+}

@@ -1,0 +1,239 @@
+/**
+ * Records in `<topic>.later`. They wait in partition 0. A record that is due moves to another partition, and nodes run
+ * its task from there. The topic is compacted: a record without a value deletes the earlier record with the same key.
+ */
+import type { Excuses } from "../core/protocol/events.ts";
+import { parseIsoTime } from "../support/iso-time.ts";
+import { readableTextOf, withoutByteOrderMark } from "../support/utf8.ts";
+import { NewerFormatError } from "../support/errors.ts";
+import {
+  headerListOf,
+  type OutgoingHeader,
+  type OutgoingRecord,
+  type RecordHeader,
+  type TaskRecord,
+} from "../task-log/task-log.ts";
+import { headerOf, textIn } from "./headers.ts";
+import { headersOf, isAboutFailure, LetterHeader, type TaskError } from "./letter.ts";
+import { placeIn } from "./sent-back.ts";
+
+export const WAITING = 0;
+const LATER_VERSION = 1;
+/** If a task's record has a header whose name Vouch needs in `<topic>.later`, this is put before the name there. */
+const KEPT = "vouch-kept-";
+
+/** Producers set this header to run a task later. */
+export const RUN_AT = "run-at";
+
+const TIME_WITH_ZONE = /^[\d-]{10}T[\d:.]+(Z|[+-]\d\d:?\d\d)$/;
+const MILLISECONDS = /^\d{12,14}$/;
+
+/** Returns milliseconds since 1970, or NaN. */
+export function parseTime(text: string): number {
+  if (MILLISECONDS.test(text)) return Number(text);
+  return TIME_WITH_ZONE.test(text) ? parseIsoTime(text) : Number.NaN;
+}
+
+/** Returns when the record's producer wants the task to run: 0 if at once, NaN if the header is wrong. */
+export function runAtOf({ headers }: TaskRecord): number {
+  const bytes = headerOf(headers, RUN_AT);
+  return bytes === undefined ? 0 : parseTime(withoutByteOrderMark(readableTextOf(bytes)));
+}
+
+export interface Waiting {
+  readonly dueAtMs: number;
+  readonly excused?: { readonly count: number; readonly sinceMs: number; readonly turn: number };
+}
+
+const TICK_MS = 100;
+const TICKS_PER_BATCH_MAX = 8;
+
+/** Returns when a record moves that is due at this time. Records of one tick move together, and share their reads. */
+export function tickOf(dueAtMs: number): number {
+  return Math.ceil(dueAtMs / TICK_MS) * TICK_MS;
+}
+
+/**
+ * Splits letters into the batches in which they are written. Kafka hands out only whole batches, so a batch is read
+ * again at each tick at which one of its records is due. Letters that do not wait stay one batch.
+ */
+export function batchesByDueTime<Letter extends { readonly waiting: Waiting | null }>(
+  letters: readonly Letter[],
+): Letter[][] {
+  const byTick = Map.groupBy(letters, ({ waiting }) => tickOf(waiting?.dueAtMs ?? 0));
+  const ticks = [...byTick.keys()].sort((a, b) => a - b);
+  const batches: Letter[][] = [];
+  for (let i = 0; i < ticks.length; i += TICKS_PER_BATCH_MAX)
+    batches.push(ticks.slice(i, i + TICKS_PER_BATCH_MAX).flatMap((tick) => byTick.get(tick)!));
+  return batches;
+}
+
+/** `waitMs` and `excuses` are durations, because the core's clock means nothing to other nodes. */
+export function waitingOf(
+  record: TaskRecord,
+  { waitMs = 0, excuses }: { readonly waitMs?: number; readonly excuses?: Excuses },
+  nowMs: number,
+): Waiting {
+  // The cell's time may have gone back since the record was delivered.
+  const waiting = { dueAtMs: Math.max(nowMs + waitMs, runAtOf(record) || 0) };
+  if (excuses === undefined) return waiting;
+  const last = record instanceof DueRecord ? countIn(record.laterHeaders, LetterHeader.turn) : null;
+  const turn = last === null ? record.offset : last + 1;
+  return { ...waiting, excused: { count: excuses.count, sinceMs: nowMs - excuses.agoMs, turn } };
+}
+
+/** `letter`: the letter of `record`. */
+export function toLater(record: TaskRecord, letter: OutgoingRecord, { dueAtMs, excused }: Waiting): OutgoingRecord {
+  const { key = null, value } = letter;
+  const facts = headerListOf(letter.headers).filter(([name]) => isAboutFailure(name));
+  const fact = (wanted: string): string => String(facts.find(([name]) => name === wanted)?.[1]);
+  const own = headersOf(record).map(([name, bytes]): OutgoingHeader => {
+    return [isAboutFailure(name) || name.startsWith(KEPT) ? KEPT + name : name, bytes];
+  });
+  const more: OutgoingHeader[] = [
+    [LetterHeader.format, String(LATER_VERSION)],
+    [LetterHeader.due, new Date(dueAtMs).toISOString()],
+    ...(key === null ? [] : [[LetterHeader.key, key] as const]),
+    ...(value === null ? [[LetterHeader.noValue, "true"] as const] : []),
+  ];
+  if (excused !== undefined) {
+    more.push(
+      [LetterHeader.excuses, String(excused.count)],
+      [LetterHeader.excusedSince, new Date(excused.sinceMs).toISOString()],
+      [LetterHeader.turn, String(excused.turn)],
+    );
+  }
+  return {
+    ...letter,
+    partition: WAITING,
+    // Each letter needs its own key. Otherwise a late deletion of an earlier letter would delete this one too.
+    // The key has the group, because the cells of a topic share its `<topic>.later`.
+    // It has the dedup epoch, because after the loss of a log another task can have the same origin and the same time.
+    key: `${fact(LetterHeader.group)} ${fact(LetterHeader.origin)} ${dueAtMs} ${fact(LetterHeader.dedupEpoch)}`,
+    value: value ?? "",
+    headers: [...own, ...facts, ...more],
+  };
+}
+
+/**
+ * Returns when the record is due, or null if it is not a waiting record of this cell.
+ * @throws NewerFormatError
+ */
+export function dueAtOf({ headers, value }: TaskRecord, group: string): number | null {
+  if (value === null || textIn(headers, LetterHeader.group) !== group) return null;
+  const version = Number(textIn(headers, LetterHeader.format));
+  if (version > LATER_VERSION) throw new NewerFormatError("the record of a delayed task", version, LATER_VERSION);
+  const at = parseTime(textIn(headers, LetterHeader.due));
+  return Number.isNaN(at) ? null : at;
+}
+
+/** A task with excuses takes the due partitions in turn, because perhaps only some nodes cannot reach its service. */
+export function duePartitionOf(record: TaskRecord, duePartitions: number): number {
+  const turn = countIn(record.headers, LetterHeader.turn);
+  const index = turn === null ? record.offset : (turn % duePartitions) * strideOf(duePartitions);
+  return WAITING + 1 + (index % duePartitions);
+}
+
+/** Neighbouring partitions often have the same owner. So a step is long, and still reaches every partition. */
+function strideOf(partitions: number): number {
+  const divisorOf = (a: number, b: number): number => (b === 0 ? a : divisorOf(b, a % b));
+  let stride = Math.ceil(partitions / 3);
+  while (divisorOf(partitions, stride) > 1) stride++;
+  return stride;
+}
+
+function countIn(headers: TaskRecord["headers"], name: string): number | null {
+  const text = textIn(headers, name);
+  return /^\d{1,15}$/.test(text) ? Number(text) : null;
+}
+
+/**
+ * Returns the copy of a due record for `partition`, from which nodes run its task. The copy gets the present time,
+ * because a broker can refuse an old one.
+ */
+export function toDue(record: TaskRecord, partition: number): OutgoingRecord {
+  const hasTime = headerOf(record.headers, LetterHeader.timestamp) !== undefined;
+  const time: OutgoingHeader[] = hasTime ? [] : [[LetterHeader.timestamp, String(record.timestampMs)]];
+  return { partition, key: record.key, value: record.value, headers: [...headersOf(record), ...time] };
+}
+
+/** Returns the record that deletes `key` from the compacted topic. `ends`: the offset of the deleted record. */
+export function deletionOf(key: Uint8Array, partition: number, ends: number): OutgoingRecord {
+  return { partition, key, value: null, headers: [[LetterHeader.ends, String(ends)]] };
+}
+
+/** Returns the offset of the record that this record deletes, or -1. */
+export function endedBy({ headers, value }: TaskRecord): number {
+  return value === null ? Number(textIn(headers, LetterHeader.ends) || -1) : -1;
+}
+
+/** A record that is due, with the key, the value, the headers and the place that it had in the user's topic. */
+export class DueRecord implements TaskRecord {
+  readonly offset: number;
+  readonly headers: TaskRecord["headers"];
+  readonly laterHeaders: TaskRecord["headers"];
+  readonly timestampMs: number;
+  readonly origin: { readonly partition: number; readonly offset: number };
+  readonly #record: TaskRecord;
+
+  private constructor(record: TaskRecord, [partition, offset]: readonly [number, number]) {
+    this.#record = record;
+    this.offset = record.offset;
+    this.headers = Object.fromEntries(restored(Object.entries(record.headers)));
+    this.laterHeaders = record.headers;
+    this.timestampMs = Number(textIn(record.headers, LetterHeader.timestamp) || record.timestampMs);
+    this.origin = { partition, offset };
+  }
+
+  /** Returns null if the record is not from this cell. */
+  static of(record: TaskRecord, topic: string, group: string): DueRecord | null {
+    if (dueAtOf(record, group) === null) return null;
+    const origin = placeIn(textIn(record.headers, LetterHeader.origin), topic);
+    return origin === null ? null : new DueRecord(record, origin);
+  }
+
+  get key(): Uint8Array | null {
+    return headerOf(this.laterHeaders, LetterHeader.key) ?? null;
+  }
+
+  get value(): Uint8Array | null {
+    return headerOf(this.laterHeaders, LetterHeader.noValue) === undefined ? this.#record.value : null;
+  }
+
+  /** The key of the record in `<topic>.later`. */
+  get laterKey(): Uint8Array {
+    return this.#record.key!;
+  }
+
+  /** The dedup epoch in which `origin` was the place of this task. In a later one, another task can have it (J6). */
+  get dedupEpoch(): number {
+    return countIn(this.laterHeaders, LetterHeader.dedupEpoch) ?? 0;
+  }
+
+  get attempts(): number {
+    return Number(textIn(this.laterHeaders, LetterHeader.attempts)) || 0;
+  }
+
+  excusesAt(nowMs: number): Excuses | null {
+    const count = countIn(this.laterHeaders, LetterHeader.excuses);
+    if (count === null) return null;
+    const sinceMs = parseTime(textIn(this.laterHeaders, LetterHeader.excusedSince));
+    return Number.isNaN(sinceMs) ? null : { count, agoMs: Math.max(0, nowMs - sinceMs) };
+  }
+
+  /** The last error before the record moved. */
+  get error(): TaskError | null {
+    const [, name, message] = /^(.*?): (.*)$/s.exec(textIn(this.laterHeaders, LetterHeader.error)) ?? [];
+    return name === undefined || message === undefined ? null : { name, message };
+  }
+
+  headerList(): readonly RecordHeader[] {
+    return restored(headersOf(this.#record));
+  }
+}
+
+function restored<Value>(headers: readonly (readonly [string, Value])[]): (readonly [string, Value])[] {
+  return headers
+    .filter(([name]) => !isAboutFailure(name))
+    .map(([name, value]) => [name.startsWith(KEPT) ? name.slice(KEPT.length) : name, value]);
+}

@@ -1,0 +1,235 @@
+import { TaskModuleError } from "../support/errors.ts";
+import { decodeJson } from "./decode-json.ts";
+import type { TaskDefaults, TaskDefinition, TaskType } from "../api/define.ts";
+import type { OwnRecord } from "../api/own-record.ts";
+import { taskIdReader } from "./task-id.ts";
+
+export const TASK_DEFAULTS: TaskDefaults = {
+  concurrency: 100,
+  attemptsMax: 5,
+  retryBackoffMs: 200,
+  retryBackoffMaxMs: 10_000,
+  outageMaxMs: 3_600_000,
+  handlerTimeoutMs: 60_000,
+  abortGraceMs: 1_000,
+  checkTimeoutMs: 10_000,
+  effectSettleMs: 2_000,
+};
+
+/** Kafka allows 249 characters, and `.parked` must still fit. */
+const TOPIC_LENGTH_MAX = 242;
+const LETTER_TOPIC_LENGTH_MAX = 249;
+const LETTER_TOPICS = ["deadTopic", "parkedTopic", "laterTopic"] as const;
+/** One day. A longer time-out is almost certainly a wrong unit. */
+const DURATION_MAX_MS = 86_400_000;
+const OUTAGE_MAX_MS = 2 ** 31 - 1; // as for the node's option: an outage can last a weekend
+const DEDUP_WINDOW_MAX_MS = 3_650 * DURATION_MAX_MS;
+const ATTEMPTS_MAX = 255; // messages have one byte for the number of attempts
+const CONCURRENCY_MAX = 100_000;
+const ON_UNKNOWN = ["execute", "drop", "park"];
+const START_AT = ["earliest", "latest", "committed"];
+const FUNCTIONS = { execute: true, check: false, decode: false };
+const NUMBERS: Readonly<Record<keyof TaskDefaults | "dedupWindowMs", readonly [min: number, max: number]>> = {
+  concurrency: [1, CONCURRENCY_MAX],
+  attemptsMax: [1, ATTEMPTS_MAX],
+  retryBackoffMs: [0, DURATION_MAX_MS],
+  retryBackoffMaxMs: [0, DURATION_MAX_MS],
+  outageMaxMs: [0, OUTAGE_MAX_MS],
+  handlerTimeoutMs: [1, DURATION_MAX_MS],
+  abortGraceMs: [1, DURATION_MAX_MS],
+  checkTimeoutMs: [1, DURATION_MAX_MS],
+  effectSettleMs: [0, DURATION_MAX_MS],
+  dedupWindowMs: [0, DEDUP_WINDOW_MAX_MS],
+};
+const KEYS = new Set([
+  "topic",
+  "taskId",
+  "onUnknown",
+  "onConflict",
+  "startAt",
+  ...LETTER_TOPICS,
+  ...Object.keys(FUNCTIONS),
+  ...Object.keys(NUMBERS),
+]);
+
+export interface TaskSource {
+  readonly name: string;
+  readonly exported: unknown;
+}
+
+/**
+ * Returns all task types, sorted by topic.
+ * @throws TaskModuleError with every violation
+ */
+export function resolveTasks(
+  sources: readonly TaskSource[],
+  defaults: TaskDefaults = TASK_DEFAULTS,
+): readonly TaskType[] {
+  const violations: string[] = [];
+  const types: TaskType[] = [];
+  const sourceOfTopic = new Map<string, string>();
+  for (const source of sources) {
+    for (const [where, value] of definitionsOf(source)) {
+      const found = violationsOf(value, defaults);
+      if (found.length > 0) {
+        violations.push(...found.map((violation) => `${where}: ${violation}`));
+        continue;
+      }
+      const type = typeOf(value as TaskDefinition, defaults);
+      const other = sourceOfTopic.get(type.topic);
+      if (other !== undefined) violations.push(`${where}: topic "${type.topic}" is already defined by ${other}`);
+      sourceOfTopic.set(type.topic, where);
+      types.push(type);
+    }
+  }
+  violations.push(...types.flatMap((type) => letterTopicViolations(type, sourceOfTopic)));
+  violations.push(...laterTopicViolations(types, sourceOfTopic));
+  if (sources.length === 0) violations.push("no task module was given");
+  if (violations.length > 0) throw new TaskModuleError(violations);
+  return types.sort((a, b) => (a.topic < b.topic ? -1 : 1));
+}
+
+function letterTopicViolations(type: TaskType, sourceOfTopic: ReadonlyMap<string, string>): string[] {
+  return LETTER_TOPICS.filter((key) => sourceOfTopic.has(type[key])).map(
+    (key) =>
+      `${sourceOfTopic.get(type.topic)}: ${key} "${type[key]}" has tasks of its own, in ${sourceOfTopic.get(type[key])}; ` +
+      "choose another topic, or work on that one in a cell of its own",
+  );
+}
+
+function laterTopicViolations(types: readonly TaskType[], sourceOfTopic: ReadonlyMap<string, string>): string[] {
+  const isUsedBy = (name: string, own: TaskType): boolean =>
+    types.some(({ topic, deadTopic, parkedTopic, laterTopic }) => {
+      const names = topic === own.topic ? [deadTopic, parkedTopic] : [deadTopic, parkedTopic, laterTopic];
+      return names.includes(name);
+    });
+  return types
+    .filter((type) => isUsedBy(type.laterTopic, type))
+    .map(
+      ({ topic, laterTopic }) =>
+        `${sourceOfTopic.get(topic)}: laterTopic "${laterTopic}" is used twice: each topic needs one of its own`,
+    );
+}
+
+function definitionsOf(source: TaskSource): [where: string, value: unknown][] {
+  if (!Array.isArray(source.exported)) return [[source.name, source.exported]];
+  if (source.exported.length === 0) return [[source.name, undefined]];
+  return source.exported.map((value: unknown, index) => [`${source.name}[${index}]`, value]);
+}
+
+function show(value: unknown): string {
+  if (value === undefined) return "nothing";
+  if (typeof value === "string") return JSON.stringify(value.length > 60 ? `${value.slice(0, 57)}...` : value);
+  if (value === null || typeof value === "number" || typeof value === "boolean") return String(value);
+  if (Array.isArray(value)) return "an array";
+  return typeof value === "object" ? "an object" : `a ${typeof value}`;
+}
+
+function violationsOf(value: unknown, defaults: TaskDefaults): string[] {
+  if (typeof value !== "object" || value === null || Array.isArray(value)) {
+    return [`expected a task definition (an object with topic, execute and onUnknown), got ${show(value)}`];
+  }
+  const definition = value as Record<string, unknown>;
+  const found = Object.keys(definition)
+    .filter((key) => !KEYS.has(key))
+    .map((key) => `unknown key "${key}"; known are ${[...KEYS].join(", ")}`);
+  found.push(...topicViolations("topic", definition["topic"], TOPIC_LENGTH_MAX));
+  for (const key of LETTER_TOPICS) {
+    const given = definition[key];
+    if (given !== undefined) found.push(...topicViolations(key, given, LETTER_TOPIC_LENGTH_MAX));
+  }
+  for (const [key, required] of Object.entries(FUNCTIONS)) {
+    const given = definition[key];
+    if (given === undefined && !required) continue;
+    if (typeof given !== "function") found.push(`${key}: expected a function, got ${show(given)}`);
+    else found.push(...shapeViolations(key, given));
+  }
+  if (!ON_UNKNOWN.includes(definition["onUnknown"] as string)) {
+    found.push(
+      `onUnknown: expected "execute", "drop" or "park", got ${show(definition["onUnknown"])}; ` +
+        "it says what happens to a task of which nobody knows whether it ran, and has no default",
+    );
+  }
+  if (!["park", "drop", undefined].includes(definition["onConflict"] as string | undefined))
+    found.push(`onConflict: expected "park" or "drop", got ${show(definition["onConflict"])}`);
+  if (![...START_AT, undefined].includes(definition["startAt"] as string | undefined))
+    found.push(`startAt: expected "earliest", "latest" or "committed", got ${show(definition["startAt"])}`);
+  found.push(...taskIdViolations(definition["taskId"]), ...numberViolations(definition, defaults));
+  return found;
+}
+
+function shapeViolations(key: string, given: Function): string[] {
+  if (given.constructor.name.endsWith("GeneratorFunction"))
+    return [`${key}: expected a function, got a generator, which never runs`];
+  if (given.length > 2)
+    return [
+      `${key}: expected (task, context) => a promise, got a function with ${given.length} parameters; it gets no callback`,
+    ];
+  if (/\.forEach\(\s*async\b/.test(Function.prototype.toString.call(given)))
+    return [
+      `${key}: forEach does not wait for an async function, so its errors are lost; use "for (const … of …)" with await, or Promise.all`,
+    ];
+  return [];
+}
+
+function topicViolations(key: string, topic: unknown, lengthMax: number): string[] {
+  const fine = typeof topic === "string" && /^[A-Za-z0-9._-]+$/.test(topic) && topic !== "." && topic !== "..";
+  if (fine && topic.length <= lengthMax) return [];
+  return [`${key}: expected a name of 1 to ${lengthMax} letters, digits, ".", "_" or "-", got ${show(topic)}`];
+}
+
+function taskIdViolations(rule: unknown): string[] {
+  if (typeof rule === "function" && rule.constructor.name === "AsyncFunction")
+    return ["taskId: expected a function that returns the id, got an async one"];
+  if (rule === undefined || rule === "key" || typeof rule === "function") return [];
+  if (typeof rule === "object" && rule !== null) {
+    const keys = Object.keys(rule);
+    const header = (rule as { header?: unknown }).header;
+    if (keys.length === 1 && typeof header === "string" && header !== "") return [];
+  }
+  return [`taskId: expected "key", { header: "name" } or a function, got ${show(rule)}`];
+}
+
+function numberViolations(definition: Record<string, unknown>, defaults: TaskDefaults): string[] {
+  const found: string[] = [];
+  for (const [key, [min, max]] of Object.entries(NUMBERS)) {
+    const value = definition[key];
+    if (value === undefined) continue;
+    if (typeof value !== "number" || !Number.isInteger(value) || value < min || value > max) {
+      found.push(`${key}: expected a whole number from ${min} to ${max}, got ${show(value)}`);
+    }
+  }
+  if (found.length > 0) return found;
+  const back = (definition["retryBackoffMs"] as number | undefined) ?? defaults.retryBackoffMs;
+  const most = (definition["retryBackoffMaxMs"] as number | undefined) ?? Math.max(back, defaults.retryBackoffMaxMs);
+  return most < back ? [`retryBackoffMaxMs (${most}) must not be below retryBackoffMs (${back})`] : [];
+}
+
+function typeOf(definition: TaskDefinition, defaults: TaskDefaults): TaskType {
+  const retryBackoffMs = definition.retryBackoffMs ?? defaults.retryBackoffMs;
+  return {
+    topic: definition.topic,
+    deadTopic: definition.deadTopic ?? `${definition.topic}.dead`,
+    parkedTopic: definition.parkedTopic ?? `${definition.topic}.parked`,
+    laterTopic: definition.laterTopic ?? `${definition.topic}.later`,
+    onUnknown: definition.onUnknown,
+    onConflict: definition.onConflict ?? "park",
+    startAt: definition.startAt ?? null,
+    dedupWindowMs: definition.dedupWindowMs ?? 0,
+    idRule: definition.taskId,
+    taskId: taskIdReader(definition.taskId, definition.topic),
+    // Call the methods on the definition, so that `this` is the user's object.
+    decode: definition.decode === undefined ? decodeJson : (record) => definition.decode?.(record as OwnRecord),
+    execute: (task, context) => definition.execute(task, context),
+    check: definition.check === undefined ? null : (task, context) => definition.check?.(task, context),
+    concurrency: definition.concurrency ?? defaults.concurrency,
+    attemptsMax: definition.attemptsMax ?? defaults.attemptsMax,
+    retryBackoffMs,
+    retryBackoffMaxMs: definition.retryBackoffMaxMs ?? Math.max(retryBackoffMs, defaults.retryBackoffMaxMs),
+    outageMaxMs: definition.outageMaxMs ?? defaults.outageMaxMs,
+    handlerTimeoutMs: definition.handlerTimeoutMs ?? defaults.handlerTimeoutMs,
+    abortGraceMs: definition.abortGraceMs ?? defaults.abortGraceMs,
+    checkTimeoutMs: definition.checkTimeoutMs ?? defaults.checkTimeoutMs,
+    effectSettleMs: definition.effectSettleMs ?? defaults.effectSettleMs,
+  };
+}

@@ -1,0 +1,155 @@
+import { createHash } from "node:crypto";
+import { describeError } from "../support/errors.ts";
+import { readableTextOf, utf8Of } from "../support/utf8.ts";
+import { damageOfGivenId, damageOfMadeId, mayLackValue } from "./damaged-id.ts";
+import { headerOf } from "./headers.ts";
+import type { TaskRecord } from "../task-log/task-log.ts";
+import { type TaskIdRule, type TaskType, TaskIdProblem, type TaskIdFound } from "../api/define.ts";
+import { LetterHeader } from "./letter.ts";
+import { type OwnRecord, ownRecord } from "../api/own-record.ts";
+import { sentBackOf } from "./sent-back.ts";
+
+/** A longer id is replaced by its SHA-256 digest. */
+const TASK_ID_BYTES_MAX = 256;
+const DEFAULT_HEADER = "task-id";
+
+const BYTES_DIGEST = "sha256:";
+const UNITS_DIGEST = "sha256-utf16:";
+const DIGEST = /^sha256(-utf16)?:[0-9a-f]{64}$/;
+const encoder = new TextEncoder();
+
+/**
+ * Returns the id itself, or its digest if the id is too long. Two different ids must never become equal. So an id is
+ * also digested if it looks like a digest, is not valid Unicode, or has a zero character (the separator in the
+ * journal).
+ */
+export function boundedTaskId(id: string): string {
+  if (!id.isWellFormed()) return digestOf(UNITS_DIGEST, Buffer.from(id, "utf16le"));
+  const isOrdinary = !id.startsWith(BYTES_DIGEST) && !id.startsWith(UNITS_DIGEST) && !id.includes("\0");
+  if (isOrdinary && id.length * 3 <= TASK_ID_BYTES_MAX) return id;
+  const bytes = encoder.encode(id);
+  return isOrdinary && bytes.length <= TASK_ID_BYTES_MAX ? id : digestOf(BYTES_DIGEST, bytes);
+}
+
+/** Returns the task ids that `text` can mean. The digest is one of them, because a cell can keep only digests. */
+export function taskIdsOf(text: string): readonly string[] {
+  const id = boundedTaskId(text);
+  return DIGEST.test(text) ? [id, text] : [...new Set([id, hashedTaskId(id)])];
+}
+
+/** A record without an id gets one from this prefix, its partition and its offset: `payments@x7:3:17`. */
+export function defaultIdPrefix(topic: string, identity: string): string {
+  return `${topic}@${identity}:`;
+}
+
+/** Matches ids that begin with `defaultIdPrefix`. They contain no personal data, so they are not hashed. */
+const DEFAULT_ID = /^[^@]+@[^:]+:\d+:\d+$/;
+
+/** For task ids that are personal data (`--journal-ids hashed`). */
+export function hashedTaskId(id: string): string {
+  return DIGEST.test(id) || DEFAULT_ID.test(id) ? id : digestOf(BYTES_DIGEST, encoder.encode(id));
+}
+
+export function withHashedIds(task: TaskType): TaskType {
+  const taskId = (record: TaskRecord): TaskIdFound => {
+    const id = task.taskId(record);
+    return typeof id === "string" ? hashedTaskId(id) : id;
+  };
+  return { ...task, taskId };
+}
+
+/** Warns once if the user's function returns null, and once if a producer seems to lack a part of its ids. */
+export function withIdWarnings(task: TaskType, warn: (message: string) => void): TaskType {
+  const warned = new Set<string>();
+  const warnOnce = (what: string): void => {
+    if (!warned.has(what)) warn(`topic ${task.topic}: ${what}`);
+    warned.add(what);
+  };
+  const taskId = (record: TaskRecord): TaskIdFound => {
+    const id = task.taskId(record);
+    if (id === null && task.idRule !== undefined) warnOnce(NO_ID_WARNING);
+    else if (typeof id === "string" && mayLackValue(id)) warnOnce(LACKING_ID_WARNING);
+    return id;
+  };
+  return { ...task, taskId };
+}
+
+const NO_ID_WARNING =
+  "taskId returned null for a record. Such records are known by their position, so a task that is produced twice " +
+  "runs twice";
+const LACKING_ID_WARNING =
+  'a task id is one word followed by "undefined", "null" or "NaN". If its producer lacked a value, different tasks ' +
+  "share this id, and only the first of them runs";
+
+function digestOf(prefix: string, bytes: Uint8Array): string {
+  return prefix + createHash("sha256").update(bytes).digest("hex");
+}
+
+/** Texts that programs write when they have no id. All records with such a text would be one task. */
+const NO_IDS: ReadonlySet<string> = new Set(["", "undefined", "null", "NaN", "[object Object]"]);
+
+/** `damageOf` returns what is wrong with an id, or null. */
+function fromText(text: string, where: string, damageOf: (id: string) => string | null): string | TaskIdProblem {
+  const wrong = NO_IDS.has(text) ? "names no task" : damageOf(text);
+  if (wrong === null) return boundedTaskId(text);
+  return new TaskIdProblem(`${where} is ${JSON.stringify(text.slice(0, TASK_ID_BYTES_MAX))}, which ${wrong}`);
+}
+
+/** Bytes that are not UTF-8 are digested: decoding could turn different bytes into the same text. */
+function fromBytes(bytes: Uint8Array, where: string, damageOf = damageOfGivenId): string | TaskIdProblem {
+  const text = utf8Of(bytes);
+  return text === null ? digestOf(BYTES_DIGEST, bytes) : fromText(text, where, damageOf);
+}
+
+/** A letter that was sent back to its topic keeps its id, whatever `rule` says. */
+export function taskIdReader(rule: TaskIdRule | undefined, topic: string): (record: TaskRecord) => TaskIdFound {
+  const read = ruleReader(rule);
+  return (record) => idOfLetter(record.laterHeaders ?? record.headers, topic) ?? read(record);
+}
+
+/** Returns null if the record is not a letter of this topic. In another topic, the id names another task. */
+function idOfLetter(headers: TaskRecord["headers"], topic: string): string | TaskIdProblem | null {
+  const id = sentBackOf(headers, topic)?.taskId;
+  if (id === undefined) return null;
+  const text = readableTextOf(id);
+  // The cell knows the task by this id, so it is not examined for damage.
+  return DIGEST.test(text) ? text : fromBytes(id, `the header ${LetterHeader.taskId}`, () => null);
+}
+
+/** Returns the id that the definition finds, also for a letter. */
+export function ruleReader(rule: TaskIdRule | undefined): (record: TaskRecord) => TaskIdFound {
+  if (rule === undefined) {
+    return (record) => {
+      const bytes = headerOf(record.headers, DEFAULT_HEADER);
+      return bytes === undefined ? null : fromBytes(bytes, `the header ${DEFAULT_HEADER}`);
+    };
+  }
+  if (rule === "key") {
+    return ({ key }) => (key === null ? new TaskIdProblem("the record has no key") : fromBytes(key, "the key"));
+  }
+  if (typeof rule === "function") return (record) => fromFunction(rule, record);
+  const { header } = rule;
+  return ({ headers }) => {
+    const bytes = headerOf(headers, header);
+    return bytes === undefined
+      ? new TaskIdProblem(`the record has no header ${header}`)
+      : fromBytes(bytes, `the header ${header}`);
+  };
+}
+
+function fromFunction(rule: Extract<TaskIdRule, (record: OwnRecord) => unknown>, record: TaskRecord): TaskIdFound {
+  const where = "the id that taskId returned";
+  try {
+    const id: unknown = rule(ownRecord(record));
+    if (id === null) return null;
+    if (typeof id === "number" && Math.abs(id) > Number.MAX_SAFE_INTEGER)
+      return new TaskIdProblem(`${where} is ${id}, which is too large to be exact; read its digits as a text`);
+    if (typeof id === "string" || typeof id === "number" || typeof id === "bigint")
+      return fromText(String(id), where, (text) => damageOfMadeId(text, record));
+    if (id instanceof Uint8Array) return fromBytes(id, where);
+    const came = id === undefined ? "undefined" : id instanceof Promise ? "a promise" : `a value of type ${typeof id}`;
+    return new TaskIdProblem(`taskId returned ${came}, expected a text, a number or bytes`);
+  } catch (thrown) {
+    return new TaskIdProblem(`taskId threw: ${describeError(thrown)}`);
+  }
+}

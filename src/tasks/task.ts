@@ -1,0 +1,178 @@
+/**
+ * Makes the task that user code gets. The record is decoded before the handler starts, so that a bad record cannot stop
+ * a handler half-way.
+ */
+import { type PartitionId, partitionOf, topicIndexOf } from "../core/protocol/identity.ts";
+import { describeError } from "../support/errors.ts";
+import { notUtf8, utf8Of, withoutByteOrderMark } from "../support/utf8.ts";
+import { NO_HEADERS, type TaskRecord } from "../task-log/task-log.ts";
+import { decodeJson } from "./decode-json.ts";
+import { type Task, type TaskType, TaskIdProblem } from "../api/define.ts";
+import { headerOf, textIn } from "./headers.ts";
+import { RUN_AT, runAtOf } from "./later.ts";
+import { canPass, OutcomeUnknown } from "../api/outcome-errors.ts";
+import { ownBytes, ownHeaders, ownRecord } from "../api/own-record.ts";
+import { shownHeaders } from "./sent-back.ts";
+import { mayBePromise } from "../support/settled.ts";
+import { defaultIdPrefix } from "./task-id.ts";
+
+export class InvalidRecord extends Error {
+  override readonly name = "InvalidRecord";
+  /** The user's `decode` may ask a server. So it may have accepted the same record before. */
+  isByUserDecode = false;
+}
+
+const LAST_DIGITS = Array.from({ length: 1_000 }, (_, number) => String(number).padStart(3, "0"));
+
+export class TaskMakers {
+  readonly #tasks: ReadonlyMap<number, TaskType>;
+  readonly #identityOf: (topic: string) => string;
+  readonly #makers = new Map<PartitionId, TaskMaker>();
+
+  /**
+   * `identityOf` tells apart two topics with the same name, for example a deleted topic and its successor. Their tasks
+   * are different, even at the same offset.
+   */
+  constructor(tasks: ReadonlyMap<number, TaskType>, identityOf: (topic: string) => string) {
+    this.#tasks = tasks;
+    this.#identityOf = identityOf;
+  }
+
+  of(pid: PartitionId): TaskMaker {
+    const type = this.#tasks.get(topicIndexOf(pid));
+    if (type === undefined) throw new Error(`no task type for partition id ${pid}`);
+    const identity = this.#identityOf(type.topic);
+    let maker = this.#makers.get(pid);
+    if (maker?.identity !== identity) this.#makers.set(pid, (maker = new TaskMaker(type, partitionOf(pid), identity)));
+    return maker;
+  }
+}
+
+export class TaskMaker {
+  readonly type: TaskType;
+  readonly identity: string;
+  readonly #partition: number;
+  readonly #position: string;
+  #thousands = 0;
+  #idOfThousands: string;
+
+  constructor(type: TaskType, partition: number, identity: string) {
+    this.type = type;
+    this.identity = identity;
+    this.#partition = partition;
+    this.#position = `${defaultIdPrefix(type.topic, identity)}${partition}:`;
+    this.#idOfThousands = this.#position;
+  }
+
+  /** @throws InvalidRecord, or a temporary error of `decode`. The promise rejects with the same errors. */
+  make(record: TaskRecord): Task<unknown> | Promise<Task<unknown>> {
+    const { decode, topic } = this.type;
+    const id = this.idOf(record);
+    if (id instanceof TaskIdProblem) throw new InvalidRecord(id.message);
+    if (record.headers !== NO_HEADERS && Number.isNaN(runAtOf(record))) throw new InvalidRecord(wrongTime(record));
+    const isJson = decode === decodeJson;
+    let payload: unknown;
+    try {
+      payload = decode(isJson ? record : ownRecord(record, shownHeaders(record.headers, topic)));
+    } catch (thrown) {
+      throw refusalOf(thrown, !isJson);
+    }
+    if (isJson || !isThenable(payload)) return this.#task(record, id, payload);
+    return Promise.resolve(payload).then(
+      (value) => this.#task(record, id, value),
+      (thrown: unknown) => {
+        throw refusalOf(thrown, true);
+      },
+    );
+  }
+
+  idOf(record: TaskRecord): string | TaskIdProblem {
+    return record.knownId ?? this.type.taskId(record) ?? this.#idAt(record.offset);
+  }
+
+  /** Formatting a large number is slow, so all digits but the last three are cached. */
+  #idAt(offset: number): string {
+    const thousands = Math.floor(offset / 1_000);
+    if (thousands === 0) return this.#position + offset;
+    if (thousands !== this.#thousands) {
+      this.#thousands = thousands;
+      this.#idOfThousands = this.#position + thousands;
+    }
+    return this.#idOfThousands + LAST_DIGITS[offset - thousands * 1_000]!;
+  }
+
+  #task(record: TaskRecord, id: string, payload: unknown): Task<unknown> {
+    const { partition, offset } = record.origin ?? { partition: this.#partition, offset: record.offset };
+    return new RecordTask(this.type.topic, partition, offset, record, id, payload);
+  }
+}
+
+class RecordTask implements Task<unknown> {
+  readonly topic: string;
+  readonly partition: number;
+  readonly offset: number;
+  readonly headers: Readonly<Record<string, Buffer>>;
+  readonly timestampMs: number;
+  readonly id: string;
+  readonly reference: string;
+  readonly payload: unknown;
+  readonly header: (name: string) => string | null; // a field, because handlers destructure the task
+  readonly #record: TaskRecord;
+
+  constructor(topic: string, partition: number, offset: number, record: TaskRecord, id: string, payload: unknown) {
+    this.topic = topic;
+    this.partition = partition;
+    this.offset = offset;
+    this.headers = ownHeaders(shownHeaders(record.headers, topic));
+    this.timestampMs = record.timestampMs;
+    this.id = id;
+    this.reference = topic + "/" + id;
+    this.payload = payload;
+    this.header = this.headers === NO_HEADERS ? noHeader : headerReader(this.headers);
+    this.#record = record;
+  }
+
+  get key(): Buffer | null {
+    return this.#keep("key", ownBytes(this.#record.key));
+  }
+
+  get value(): Buffer | null {
+    return this.#keep("value", ownBytes(this.#record.value));
+  }
+
+  /** Stores the copy, so that the next read returns the same bytes. */
+  #keep(name: "key" | "value", value: Buffer | null): Buffer | null {
+    Object.defineProperty(this, name, { value });
+    return value;
+  }
+}
+
+function wrongTime({ headers }: TaskRecord): string {
+  const text = JSON.stringify(textIn(headers, RUN_AT).slice(0, 60));
+  return `the header ${RUN_AT} is ${text}, expected a time like 2027-01-31T08:00:00Z or milliseconds since 1970`;
+}
+
+function noHeader(): null {
+  return null;
+}
+
+function headerReader(headers: Readonly<Record<string, Buffer>>): Task<unknown>["header"] {
+  return (name) => {
+    const bytes = headerOf(headers, name);
+    if (bytes === undefined) return null;
+    const text = utf8Of(bytes);
+    if (text !== null) return withoutByteOrderMark(text);
+    // The handler may have had its effect already. A dead letter would say that it had none.
+    throw new OutcomeUnknown(`the header ${name}: ${notUtf8(bytes)}; read its bytes from task.headers`);
+  };
+}
+
+function refusalOf(thrown: unknown, isByUserDecode: boolean): unknown {
+  if (canPass(thrown)) return thrown;
+  const refusal = new InvalidRecord(`its payload cannot be decoded: ${describeError(thrown)}`, { cause: thrown });
+  return Object.assign(refusal, { isByUserDecode });
+}
+
+function isThenable(value: unknown): value is PromiseLike<unknown> {
+  return mayBePromise(value) && typeof (value as { readonly then?: unknown }).then === "function";
+}
