@@ -24,7 +24,7 @@ import { writeReport } from "./report.ts";
 import { statusOf, VouchProcesses } from "./vouch-process.ts";
 
 const LIMIT_MS = 300_000;
-const LOOK_MS = 100;
+const POLL_MS = 100;
 /** In its first seconds, a process is slower, because the engine still compiles the code. */
 const WARM_UP_MS = 6_000;
 /** After the last drop, the node still writes rows and commits. That must not slow down the new tasks' time alone. */
@@ -87,7 +87,7 @@ type Node = Awaited<ReturnType<typeof startNode>>;
 
 /** Returns what the node has done since its start. Waits until the node answers. */
 async function look({ process, url }: Node): Promise<Counts> {
-  for (; process.exitCode === null; await sleep(LOOK_MS)) {
+  for (; process.exitCode === null; await sleep(POLL_MS)) {
     const counters = (await statusOf(url))?.core?.counters;
     if (counters !== undefined) return { ...counters, seconds: performance.now() / 1_000 };
   }
@@ -97,7 +97,7 @@ async function look({ process, url }: Node): Promise<Counts> {
 /** Waits until `isOver`, and returns what the node did meanwhile. Returns null if the new tasks ran out. */
 async function during(node: Node, isOver: (total: Counts, seconds: number) => boolean): Promise<Counts | null> {
   const first = await look(node);
-  for (const end = performance.now() + LIMIT_MS; ; await sleep(LOOK_MS)) {
+  for (const end = performance.now() + LIMIT_MS; ; await sleep(POLL_MS)) {
     if (performance.now() > end) throw new Error(`not done after ${LIMIT_MS} ms`);
     const last = await look(node);
     if (last.executed >= fresh) return null;

@@ -3,7 +3,7 @@
  * task module may have loaded another copy of this package than the node.
  */
 import type { ServiceTrouble } from "../core/protocol/events.ts";
-import { isOutage, isServerTrouble, losesAnswer, type Refusal, refusalOf } from "./lost-answers.ts";
+import { isOutage, isServerTrouble, losesAnswer, type Refusal, refusalOf } from "./ambiguous-errors.ts";
 import { pauseOf } from "./retry-after.ts";
 
 const MARK = Symbol.for("vouch.outcome");

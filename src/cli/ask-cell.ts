@@ -2,7 +2,7 @@ import { ms, offByDefault, option } from "../config/option.ts";
 import { nodeOptions } from "../config/option-table.ts";
 import { text } from "../config/option-types.ts";
 import { VouchError } from "../support/errors.ts";
-import { Repeats } from "../support/repeats.ts";
+import { LogThrottle } from "../support/log-throttle.ts";
 import { openCoordinator, warnOfUnusedDataDir } from "../runtime/start/backends.ts";
 import { escapeText } from "../support/escape.ts";
 
@@ -48,9 +48,9 @@ export async function observeCell(
   values: CoordinatorValues & { readonly timeoutMs: number },
   err: (text: string) => void,
 ): Promise<CellObservation> {
-  const repeats = new Repeats(() => performance.now());
+  const throttle = new LogThrottle(() => performance.now());
   const warn = (message: string): void => {
-    if (repeats.pass(message) !== null) err(`${escapeText(message)}\n`);
+    if (throttle.pass(message) !== null) err(`${escapeText(message)}\n`);
   };
   if (values.zookeeper !== "")
     warnOfUnusedDataDir(values.dataDir, `--zookeeper (ZOOKEEPER_CONNECT) ${values.zookeeper}`, warn);

@@ -1,5 +1,5 @@
 import { VouchError } from "../support/errors.ts";
-import { End, wordOf } from "../core/journal/ends.ts";
+import { TaskOutcome, outcomeClassOf } from "../core/journal/outcomes.ts";
 import { askUrlFor } from "../inspect/ask.ts";
 import { byTime, type HistoryPage, type HistoryPlace, historyPath, type HistoryQuestion } from "../inspect/history.ts";
 import { isSecondHand, type TaskEnd } from "../inspect/task/task-end.ts";
@@ -77,7 +77,7 @@ class ToldTasks {
 
   /** Returns false if the row tells nothing new. */
   add(task: TaskEnd): boolean {
-    const key = `${task.topic}:${task.partition}:${task.offset}:${wordOf(End[task.end])}`;
+    const key = `${task.topic}:${task.partition}:${task.offset}:${outcomeClassOf(TaskOutcome[task.end])}`;
     const hasDetails = !isSecondHand(task);
     const known = this.#hasDetails.get(key);
     if (known === true || known === hasDetails) return false;

@@ -67,7 +67,7 @@ export interface TopicRecord {
   readonly startOffsets?: readonly number[];
   readonly topicId?: string;
   readonly partitions?: number;
-  /** Only in the journal's record: when the newest closing row was written (J11). */
+  /** Only in the journal's record: when the newest shutdown marker was written (J11). */
   readonly closedAtMs?: number;
   /** Only in the journal's record: the journal lost the record before this offset, and no node has it (J10). */
   readonly lacks?: { readonly end: number; readonly atMs: number };

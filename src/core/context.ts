@@ -60,8 +60,8 @@ export class Context {
       this.effects.push({ type: "send", connection, to, message: part });
   }
 
-  alarm(code: AlarmCode, pid: PartitionId, message: string): void {
-    this.effects.push({ type: "alarm", code, pid, message });
+  alarm(code: AlarmCode, partitionId: PartitionId, message: string): void {
+    this.effects.push({ type: "alarm", code, partitionId, message });
   }
 
   log(level: "info" | "warn", message: string): void {
@@ -72,28 +72,34 @@ export class Context {
     this.settled[how]++;
   }
 
-  dropped(pid: PartitionId, offset: number, reason: DropReason, first: FirstRun | null = null): void {
+  dropped(partitionId: PartitionId, offset: number, reason: DropReason, first: FirstRun | null = null): void {
     this.tasksDropped[reason]++;
     if (reason === "redelivered") return;
     const last = this.effects.at(-1);
-    if (last?.type === "dropped" && last.pid === pid && last.reason === reason) {
+    if (last?.type === "dropped" && last.partitionId === partitionId && last.reason === reason) {
       last.offsets.push(offset);
       last.firsts.push(first);
-    } else this.effects.push({ type: "dropped", pid, reason, offsets: [offset], firsts: [first] });
+    } else this.effects.push({ type: "dropped", partitionId, reason, offsets: [offset], firsts: [first] });
   }
 
   limit(name: string): void {
     this.counters.limitHits[name] = (this.counters.limitHits[name] ?? 0) + 1;
   }
 
-  topic(pid: PartitionId): TopicSettings {
-    const topic = this.topics[topicIndexOf(pid)];
+  topic(partitionId: PartitionId): TopicSettings {
+    const topic = this.topics[topicIndexOf(partitionId)];
     if (topic === undefined)
-      throw new RangeError(`partition id ${pid} names topic ${topicIndexOf(pid)}, of ${this.topics.length}`);
+      throw new RangeError(
+        `partition id ${partitionId} names topic ${topicIndexOf(partitionId)}, of ${this.topics.length}`,
+      );
     return topic;
   }
 
-  partitionName(pid: PartitionId): string {
-    return logPlace(this.topics[topicIndexOf(pid)]?.name ?? `topic ${topicIndexOf(pid)}`, partitionOf(pid), "/");
+  partitionName(partitionId: PartitionId): string {
+    return logPlace(
+      this.topics[topicIndexOf(partitionId)]?.name ?? `topic ${topicIndexOf(partitionId)}`,
+      partitionOf(partitionId),
+      "/",
+    );
   }
 }

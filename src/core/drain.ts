@@ -16,7 +16,7 @@ export interface DrainProgress {
   /** This node never had a lease. So no task was ever started here. */
   readonly stranger: boolean;
   /** The node has lost partitions, and the leader may not know yet how their tasks ended. */
-  readonly untold: boolean;
+  readonly unreported: boolean;
   readonly settings: CoreSettings;
 }
 
@@ -43,7 +43,7 @@ const WAYS: readonly Way[] = [
       at.link === "none" &&
       !at.leaderKnown &&
       at.waitedMs >= 2 * at.settings.leaseMs &&
-      !at.untold,
+      !at.unreported,
   },
 ];
 

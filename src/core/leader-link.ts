@@ -3,7 +3,7 @@ import type { Incarnation } from "./protocol/identity.ts";
 import type { Member } from "./member/member.ts";
 import type { DeltaMessage, PeerMessage, StateChunkMessage, StateRequestMessage } from "./protocol/messages.ts";
 import type { Replica } from "./replica/replica.ts";
-import { StateGiver } from "./replica/state-giver.ts";
+import { SnapshotSender } from "./replica/snapshot-sender.ts";
 
 const REDIAL_MS = 100;
 const REDIAL_MAX_MS = 2_000;
@@ -21,7 +21,7 @@ export class LeaderLink {
   readonly #replica: Replica;
   readonly #member: Member;
   #link: Link | null = null;
-  #giving: StateGiver | null = null;
+  #giving: SnapshotSender | null = null;
   #redialAt = 0;
   #failedDials = 0;
 
@@ -144,7 +144,7 @@ export class LeaderLink {
 
   #giveState({ epoch, taken }: StateRequestMessage): void {
     const replica = this.#replica;
-    if (taken === 0) this.#giving = new StateGiver(replica, this.#ctx.settings.limits);
+    if (taken === 0) this.#giving = new SnapshotSender(replica, this.#ctx.settings.limits);
     const common = { kind: "state-chunk", epoch, purpose: "merge", replace: false, seq: replica.appliedSeq } as const;
     for (const part of this.#giving?.due(taken) ?? []) this.send({ ...common, ...part });
   }

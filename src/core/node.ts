@@ -351,7 +351,7 @@ export class NodeCore {
       leaderKnown: this.election.leader !== null,
       link: this.#link.welcomed ? "welcomed" : this.#link.exists ? "dialled" : "none",
       stranger: member.state.lease.number === 0,
-      untold: member.state.retained.partitions.size > 0,
+      unreported: member.state.revoked.partitions.size > 0,
       settings: this.ctx.settings,
     });
     if (stop === null) return;

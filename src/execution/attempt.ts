@@ -20,7 +20,7 @@ export interface AttemptHost {
 
 /** One call of a handler or a check. User code gets this object as its second argument. */
 export class Attempt implements TaskContext, Clocked {
-  readonly pid: number;
+  readonly partitionId: number;
   readonly offset: number;
   readonly attempt: number;
   readonly deadlineMs: number;
@@ -39,7 +39,7 @@ export class Attempt implements TaskContext, Clocked {
   /** Nine positional parameters, because an options object would cost an allocation per task. */
   constructor(
     type: TaskType,
-    pid: number,
+    partitionId: number,
     offset: number,
     epoch: number,
     sequence: number,
@@ -49,7 +49,7 @@ export class Attempt implements TaskContext, Clocked {
     host: AttemptHost,
   ) {
     this.#type = type;
-    this.pid = pid;
+    this.partitionId = partitionId;
     this.offset = offset;
     this.attempt = attempt;
     this.#epoch = epoch;
@@ -60,7 +60,7 @@ export class Attempt implements TaskContext, Clocked {
   }
 
   get signal(): AbortSignal {
-    this.look(); // `fetch` never calls `look`, so the signal must be up to date when user code gets it
+    this.poll(); // `fetch` never calls `look`, so the signal must be up to date when user code gets it
     if (this.#controller === null) {
       this.#controller = clockedController(this);
       if (this.#reason !== null) this.#controller.abort(this.#reason);
@@ -88,7 +88,7 @@ export class Attempt implements TaskContext, Clocked {
 
   get log(): TaskLogger {
     const fields = {
-      task: `${logPlace(this.#type.topic, partitionOf(this.pid))}:${this.offset}`,
+      task: `${logPlace(this.#type.topic, partitionOf(this.partitionId))}:${this.offset}`,
       attempt: this.attempt,
     };
     const at =
@@ -99,7 +99,7 @@ export class Attempt implements TaskContext, Clocked {
   }
 
   /** Compares the clock, because timers may be late (R12). Returns true if the attempt is aborted. */
-  look(): boolean {
+  poll(): boolean {
     if (!this.aborted) this.#host.judge(this);
     return this.aborted;
   }

@@ -9,7 +9,7 @@ import type { Task, TaskType } from "../api/define.ts";
 import type { FailureLog } from "./failure-log.ts";
 import { currentAttempt, type handlerContext } from "./handler-context.ts";
 import { endOf, isFailedForGood, OUTAGE, troubleOf } from "../api/outcome-errors.ts";
-import type { Outbox } from "./outbox.ts";
+import type { ResultBatcher } from "./result-batcher.ts";
 import { failureOf } from "./returned.ts";
 import { PENDING, valueNow, whenSettled } from "../support/settled.ts";
 import { InvalidRecord, type TaskMaker } from "../tasks/task.ts";
@@ -29,9 +29,9 @@ export interface AttemptsOptions {
   readonly isCutOff: () => boolean;
   readonly call: ReturnType<typeof handlerContext>;
   readonly failures: FailureLog;
-  readonly outbox: Outbox;
+  readonly batcher: ResultBatcher;
   readonly count: AttemptCounters;
-  readonly onHang: (pid: PartitionId, offset: number) => void;
+  readonly onHang: (partitionId: PartitionId, offset: number) => void;
   readonly log: RunnerLog;
 }
 
@@ -106,8 +106,8 @@ export class Attempts implements AttemptHost {
     );
   }
 
-  typeOf(pid: PartitionId): TaskType {
-    return this.#lane(pid).type;
+  typeOf(partitionId: PartitionId): TaskType {
+    return this.#lane(partitionId).type;
   }
 
   mostUrgent(): Attempt | null {
@@ -120,10 +120,10 @@ export class Attempts implements AttemptHost {
     return urgent;
   }
 
-  runs(pid: PartitionId, offset: number): { readonly ageMs: number; readonly withinMs: number } | null {
-    const { type, running, hanging } = this.#lane(pid);
+  runs(partitionId: PartitionId, offset: number): { readonly ageMs: number; readonly withinMs: number } | null {
+    const { type, running, hanging } = this.#lane(partitionId);
     for (const attempt of [...running, ...hanging]) {
-      if (attempt.pid !== pid || attempt.offset !== offset) continue;
+      if (attempt.partitionId !== partitionId || attempt.offset !== offset) continue;
       const withinMs = attempt.deadlineMs - this.#options.now();
       return { ageMs: type.handlerTimeoutMs - withinMs, withinMs: Math.max(0, withinMs) };
     }
@@ -131,7 +131,7 @@ export class Attempts implements AttemptHost {
   }
 
   start(attempt: Attempt, maker: TaskMaker, record: TaskRecord, mayStart: () => boolean): void {
-    const lane = this.#lane(attempt.pid);
+    const lane = this.#lane(attempt.partitionId);
     let task: Task<unknown> | Promise<Task<unknown>>;
     try {
       // A user's `decode` runs in the attempt's async context, so that an uncaught error can be traced to its task.
@@ -159,16 +159,17 @@ export class Attempts implements AttemptHost {
       } catch (thrown) {
         return new NotCalled(() => this.#notDecoded(attempt, thrown));
       }
-      if (attempt.look() || !mayStart()) return new NotCalled(() => this.notStarted(attempt.pid, attempt.offset));
+      if (attempt.poll() || !mayStart())
+        return new NotCalled(() => this.notStarted(attempt.partitionId, attempt.offset));
       this.#options.count.started++;
       return this.#options.call(lane.type.execute, task, attempt);
     };
     this.#follow(lane, attempt, run());
   }
 
-  notStarted(pid: PartitionId, offset: number): void {
+  notStarted(partitionId: PartitionId, offset: number): void {
     this.#options.count.notStarted++;
-    this.#options.outbox.partition(pid).add(offset, Outcome.notStarted);
+    this.#options.batcher.partition(partitionId).add(offset, Outcome.notStarted);
   }
 
   abortAll(reason: DOMException, now: number): void {
@@ -191,7 +192,7 @@ export class Attempts implements AttemptHost {
   #hangs(lane: Lane, attempt: Attempt): void {
     lane.running.delete(attempt);
     lane.hanging.add(attempt);
-    this.#options.onHang(attempt.pid, attempt.offset);
+    this.#options.onHang(attempt.partitionId, attempt.offset);
     const task = this.#name(attempt);
     const message = "a handler neither ended in its time nor obeyed its abort signal; the node goes on without it";
     this.log("error", message, { task, attempt: attempt.attempt, alarm: "handler-hangs" });
@@ -220,16 +221,16 @@ export class Attempts implements AttemptHost {
     return true;
   }
 
-  #lane(pid: PartitionId): Lane {
-    const lane = this.#lanes.get(topicIndexOf(pid));
+  #lane(partitionId: PartitionId): Lane {
+    const lane = this.#lanes.get(topicIndexOf(partitionId));
     // `assert` would build its message for every task.
-    if (lane === undefined) throw new Error(`no task type for partition id ${pid}`);
+    if (lane === undefined) throw new Error(`no task type for partition id ${partitionId}`);
     return lane;
   }
 
   #notDecoded(attempt: Attempt, thrown: unknown): void {
     const { failures, count } = this.#options;
-    failures.remember(attempt.pid, attempt.offset, thrown);
+    failures.remember(attempt.partitionId, attempt.offset, thrown);
     count.failed++;
     if (thrown instanceof InvalidRecord) {
       this.#end(attempt, Outcome.invalid);
@@ -273,10 +274,10 @@ export class Attempts implements AttemptHost {
   #release(lane: Lane, attempt: Attempt): void {
     if (!lane.running.delete(attempt)) lane.hanging.delete(attempt);
     this.#size--;
-    const { outbox, now } = this.#options;
+    const { batcher, now } = this.#options;
     attempt.ranMs = now() - attempt.startedAtMs;
-    outbox.partition(attempt.pid).handlerMs += attempt.ranMs;
-    outbox.schedule();
+    batcher.partition(attempt.partitionId).handlerMs += attempt.ranMs;
+    batcher.schedule();
   }
 
   /** After an abort, a return is no success: the handler may have stopped half-way. */
@@ -308,8 +309,8 @@ export class Attempts implements AttemptHost {
   }
 
   #threw(type: TaskType, attempt: Attempt, thrown: unknown): void {
-    this.#options.failures.remember(attempt.pid, attempt.offset, thrown);
-    this.#failed(attempt, attempt.look() ? ABORTED : ENDS[endOf(thrown, type.check !== null)], thrown);
+    this.#options.failures.remember(attempt.partitionId, attempt.offset, thrown);
+    this.#failed(attempt, attempt.poll() ? ABORTED : ENDS[endOf(thrown, type.check !== null)], thrown);
   }
 
   #failed(attempt: Attempt, { outcome, message }: { outcome: Outcome; message: string }, thrown: unknown): void {
@@ -317,7 +318,7 @@ export class Attempts implements AttemptHost {
     else this.#options.count.failed++;
     this.#end(attempt, outcome);
     const trouble = this.#troubleOf(attempt, thrown);
-    if (trouble !== null) this.#options.outbox.partition(attempt.pid).addTrouble(attempt.offset, trouble);
+    if (trouble !== null) this.#options.batcher.partition(attempt.partitionId).addTrouble(attempt.offset, trouble);
     attempt.abort(LEFT_BEHIND, attempt.killAtMs); // cancels requests that the failed handler left open
     this.#tell(message, attempt, thrown);
   }
@@ -326,27 +327,29 @@ export class Attempts implements AttemptHost {
   #troubleOf(attempt: Attempt, thrown: unknown): ServiceTrouble | null {
     if (!attempt.aborted) return troubleOf(thrown);
     // Without a check, nobody can find out whether the silent service did the work.
-    return attempt.hasTimedOut && this.typeOf(attempt.pid).check !== null && !isFailedForGood(thrown) ? OUTAGE : null;
+    return attempt.hasTimedOut && this.typeOf(attempt.partitionId).check !== null && !isFailedForGood(thrown)
+      ? OUTAGE
+      : null;
   }
 
-  #end({ pid, offset, ranMs }: Attempt, outcome: Outcome): void {
-    this.#options.outbox.partition(pid).add(offset, outcome, ranMs);
+  #end({ partitionId, offset, ranMs }: Attempt, outcome: Outcome): void {
+    this.#options.batcher.partition(partitionId).add(offset, outcome, ranMs);
   }
 
   #timeOut(attempt: Attempt): void {
     const reason = attempt.timeOut();
     // A handler that has ended can leave code behind that still reads the signal. That is no time-out of the handler.
-    if (!this.#lane(attempt.pid).running.has(attempt)) return;
+    if (!this.#lane(attempt.partitionId).running.has(attempt)) return;
     this.#options.count.timedOut++;
     this.#tell(`${reason}; it is aborted`, attempt);
   }
 
   #tell(message: string, attempt: Attempt, thrown?: unknown): void {
     const fields = { task: this.#name(attempt), attempt: attempt.attempt };
-    this.#options.failures.note(message, this.typeOf(attempt.pid).topic, fields, thrown);
+    this.#options.failures.note(message, this.typeOf(attempt.partitionId).topic, fields, thrown);
   }
 
-  #name({ pid, offset }: Attempt): string {
-    return `${logPlace(this.typeOf(pid).topic, partitionOf(pid))}:${offset}`;
+  #name({ partitionId, offset }: Attempt): string {
+    return `${logPlace(this.typeOf(partitionId).topic, partitionOf(partitionId))}:${offset}`;
   }
 }

@@ -11,7 +11,7 @@ import type { Hanging } from "./attempts.ts";
 import type { Task, TaskType } from "../api/define.ts";
 import type { FailureLog } from "./failure-log.ts";
 import type { handlerContext } from "./handler-context.ts";
-import type { Outbox } from "./outbox.ts";
+import type { ResultBatcher } from "./result-batcher.ts";
 import { mayBePromise, whenSettled } from "../support/settled.ts";
 import { InvalidRecord, type TaskMaker } from "../tasks/task.ts";
 
@@ -34,17 +34,17 @@ export interface CheckOptions {
   readonly call: ReturnType<typeof handlerContext>;
   readonly host: AttemptHost;
   readonly failures: FailureLog;
-  readonly outbox: Outbox;
+  readonly batcher: ResultBatcher;
   readonly count: CheckCounters;
   /** `change` is 1 when a check becomes overdue, before its answer "none", and -1 when it ends. */
-  readonly onOverdueCheck: (pid: PartitionId, change: 1 | -1) => void;
+  readonly onOverdueCheck: (partitionId: PartitionId, change: 1 | -1) => void;
 }
 
 export class Checks {
   readonly #now: () => number;
   readonly #host: AttemptHost;
   readonly #failures: FailureLog;
-  readonly #outbox: Outbox;
+  readonly #batcher: ResultBatcher;
   readonly #count: CheckCounters;
   readonly #callUser: CheckOptions["call"];
   readonly #onOverdue: CheckOptions["onOverdueCheck"];
@@ -52,13 +52,13 @@ export class Checks {
   readonly #running = new Set<RunningCheck>();
   readonly #overdue = new Set<RunningCheck>();
 
-  constructor({ now, call, host, failures, outbox, count, onOverdueCheck }: CheckOptions) {
+  constructor({ now, call, host, failures, batcher, count, onOverdueCheck }: CheckOptions) {
     this.#onOverdue = onOverdueCheck;
     this.#now = now;
     this.#callUser = call;
     this.#host = host;
     this.#failures = failures;
-    this.#outbox = outbox;
+    this.#batcher = batcher;
     this.#count = count;
   }
 
@@ -83,10 +83,10 @@ export class Checks {
   ask(maker: TaskMaker, effect: CheckEffect, record: TaskRecord | null): void {
     const { type } = maker;
     const deadlineMs = this.#now() + type.checkTimeoutMs;
-    const { pid, offset, epoch, stamp } = effect;
+    const { partitionId, offset, epoch, grantNumber } = effect;
     // A check whose promise never settles cannot make a task run twice, so it is no reason to kill the process.
     const killAtMs = Number.POSITIVE_INFINITY;
-    const attempt = new Attempt(type, pid, offset, epoch, stamp, 0, deadlineMs, killAtMs, this.#host);
+    const attempt = new Attempt(type, partitionId, offset, epoch, grantNumber, 0, deadlineMs, killAtMs, this.#host);
     const running = { type, attempt, effect };
     this.#running.add(running);
     if (type.check === null) {
@@ -139,9 +139,9 @@ export class Checks {
     for (const running of this.#running) {
       if (running.attempt.deadlineMs > now) continue;
       this.#overdue.add(running);
-      this.#onOverdue(running.effect.pid, 1);
+      this.#onOverdue(running.effect.partitionId, 1);
       this.#late(running);
-      running.attempt.look();
+      running.attempt.poll();
     }
   }
 
@@ -151,8 +151,8 @@ export class Checks {
 
   /** Call this when user code has ended. Returns true, and ends the check, if the check's answer does not count. */
   #isTooLate(running: RunningCheck): boolean {
-    if (!running.attempt.look()) return false;
-    if (this.#overdue.delete(running)) this.#onOverdue(running.effect.pid, -1);
+    if (!running.attempt.poll()) return false;
+    if (this.#overdue.delete(running)) this.#onOverdue(running.effect.partitionId, -1);
     else this.#late(running);
     return true;
   }
@@ -179,7 +179,7 @@ export class Checks {
 
   #threw(running: RunningCheck, thrown: unknown): void {
     if (this.#isTooLate(running)) return;
-    this.#failures.remember(running.effect.pid, running.effect.offset, thrown);
+    this.#failures.remember(running.effect.partitionId, running.effect.offset, thrown);
     if (isInvalidRecord(thrown)) {
       this.#end(running, thrown.isByUserDecode ? "unknown" : "invalid", "");
       return;
@@ -190,13 +190,13 @@ export class Checks {
 
   #end(running: RunningCheck, answer: CheckResult, problem: string, thrown?: unknown): void {
     this.#running.delete(running);
-    const { pid, offset, epoch, stamp } = running.effect;
+    const { partitionId, offset, epoch, grantNumber } = running.effect;
     if (problem !== "") {
       const { topic } = running.type;
       const task = nameOf(running);
       this.#failures.note(`a check gave no answer and is asked again: ${problem}`, topic, { task }, thrown);
     }
-    this.#outbox.check({ pid, offset, epoch, stamp, answer });
+    this.#batcher.check({ partitionId, offset, epoch, grantNumber, answer });
   }
 }
 
@@ -209,5 +209,5 @@ function isInvalidRecord(thrown: unknown): thrown is InvalidRecord {
 }
 
 function nameOf({ type, effect }: RunningCheck): string {
-  return `${logPlace(type.topic, partitionOf(effect.pid))}:${effect.offset}`;
+  return `${logPlace(type.topic, partitionOf(effect.partitionId))}:${effect.offset}`;
 }

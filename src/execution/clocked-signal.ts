@@ -7,7 +7,7 @@
 
 /** `look` must abort the signal's controller if the time is over. */
 export interface Clocked {
-  look(): unknown;
+  poll(): unknown;
 }
 
 const CLOCKED = Symbol("clocked");
@@ -22,19 +22,19 @@ const native = Object.getOwnPropertyDescriptors(AbortSignal.prototype);
 const prototype: object = Object.create(AbortSignal.prototype, {
   aborted: {
     get(this: ClockedSignal): unknown {
-      this[CLOCKED].look();
+      this[CLOCKED].poll();
       return native.aborted.get?.call(this);
     },
   },
   reason: {
     get(this: ClockedSignal): unknown {
-      this[CLOCKED].look();
+      this[CLOCKED].poll();
       return native.reason.get?.call(this);
     },
   },
   throwIfAborted: {
     value(this: ClockedSignal): void {
-      this[CLOCKED].look();
+      this[CLOCKED].poll();
       native.throwIfAborted.value?.call(this);
     },
   },

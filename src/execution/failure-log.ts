@@ -4,7 +4,7 @@
  */
 import type { PartitionId } from "../core/protocol/identity.ts";
 import { classOf, describeError, stackOf } from "../support/errors.ts";
-import { Repeats } from "../support/repeats.ts";
+import { LogThrottle } from "../support/log-throttle.ts";
 import type { LogFields, RunnerLog } from "./attempt.ts";
 import type { TaskError } from "../tasks/letter.ts";
 
@@ -13,17 +13,17 @@ const ERROR_LENGTH_MAX = 500;
 
 export class FailureLog {
   readonly #log: RunnerLog;
-  readonly #repeats: Repeats;
+  readonly #throttle: LogThrottle;
   readonly #lastErrors = new Map<string, TaskError>();
 
   constructor(log: RunnerLog, now: () => number) {
     this.#log = log;
-    this.#repeats = new Repeats(now);
+    this.#throttle = new LogThrottle(now);
   }
 
   note(message: string, about: string, fields: LogFields, thrown?: unknown): void {
     const error = thrown === undefined ? "" : cut(describeError(thrown));
-    const held = this.#repeats.pass(`${about} ${message} ${error}`);
+    const held = this.#throttle.pass(`${about} ${message} ${error}`);
     if (held === null) return;
     const stack = thrown === undefined ? "" : stackOf(thrown);
     this.#log("warn", message, {
@@ -34,8 +34,8 @@ export class FailureLog {
     });
   }
 
-  remember(pid: PartitionId, offset: number, thrown: unknown): void {
-    const key = `${pid}:${offset}`;
+  remember(partitionId: PartitionId, offset: number, thrown: unknown): void {
+    const key = `${partitionId}:${offset}`;
     this.#lastErrors.delete(key); // `set` alone would keep the key's old place in the order
     this.#lastErrors.set(key, { name: cut(classOf(thrown)), message: cut(describeError(thrown)) });
     if (this.#lastErrors.size <= REMEMBERED_MAX) return;
@@ -45,12 +45,12 @@ export class FailureLog {
     }
   }
 
-  errorOf(pid: PartitionId, offset: number): TaskError | null {
-    return this.#lastErrors.get(`${pid}:${offset}`) ?? null;
+  errorOf(partitionId: PartitionId, offset: number): TaskError | null {
+    return this.#lastErrors.get(`${partitionId}:${offset}`) ?? null;
   }
 
-  forget(pid: PartitionId, offset: number): void {
-    this.#lastErrors.delete(`${pid}:${offset}`);
+  forget(partitionId: PartitionId, offset: number): void {
+    this.#lastErrors.delete(`${partitionId}:${offset}`);
   }
 }
 

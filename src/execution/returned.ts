@@ -1,5 +1,5 @@
 /** A handler that returns an HTTP response whose status is not 2xx ends as if it had thrown. All other return values are ignored. */
-import { statusOf } from "../api/lost-answers.ts";
+import { statusOf } from "../api/ambiguous-errors.ts";
 
 class ResponseNotOk extends Error {
   override readonly name = "ResponseNotOk";

@@ -21,7 +21,7 @@ import { FailureLog } from "./failure-log.ts";
 import { handlerContext } from "./handler-context.ts";
 import { DueRecord, waitingOf } from "../tasks/later.ts";
 import type { LetterContent, TaskError } from "../tasks/letter.ts";
-import { Outbox, type OutboxHandlers } from "./outbox.ts";
+import { ResultBatcher, type ResultHandlers } from "./result-batcher.ts";
 import { decisionOf, sentBackOf } from "../tasks/sent-back.ts";
 import { conflictHeaders, describeSetAside, type SetAsideRequest, SetAsideWriter } from "./set-aside.ts";
 import { TaskMakers } from "../tasks/task.ts";
@@ -31,7 +31,7 @@ export type { CheckEffect };
 export type ExecuteEffect = Extract<CoreEffect, { type: "execute" }>;
 export type SetAsideEffect = Extract<CoreEffect, { type: "set-aside" }>;
 
-export interface RunnerOptions extends OutboxHandlers {
+export interface RunnerOptions extends ResultHandlers {
   /** By topic number. */
   readonly tasks: ReadonlyMap<number, TaskType>;
   /** The monotonic clock that the core and the watchdog use too, in milliseconds. */
@@ -43,9 +43,9 @@ export interface RunnerOptions extends OutboxHandlers {
    * calls this function.
    */
   readonly isCutOff: () => boolean;
-  readonly record: (pid: PartitionId, offset: number) => TaskRecord | null;
+  readonly record: (partitionId: PartitionId, offset: number) => TaskRecord | null;
   /** J13: where the journal ended when this record came; -1 if that is not known. */
-  readonly journalEndOf?: (pid: PartitionId, offset: number) => number;
+  readonly journalEndOf?: (partitionId: PartitionId, offset: number) => number;
   readonly producer: TaskProducer;
   /** null only in tests and simulations. Without a guard, nothing kills a process whose handlers hang. */
   readonly guard: WorkGuard | null;
@@ -56,8 +56,8 @@ export interface RunnerOptions extends OutboxHandlers {
    * Letter topics that delete old records. A letter in such a topic gets the present time, because with the time of its
    * record it could be deleted at once.
    */
-  readonly forgetfulTopics: ReadonlySet<string>;
-  readonly onHang: (pid: PartitionId, offset: number) => void;
+  readonly topicsWithTimeRetention: ReadonlySet<string>;
+  readonly onHang: (partitionId: PartitionId, offset: number) => void;
   readonly onOverdueCheck: CheckOptions["onOverdueCheck"];
   readonly log: RunnerLog;
 }
@@ -89,7 +89,7 @@ export class Runner implements AsyncDisposable {
   readonly #attempts: Attempts;
   readonly #checks: Checks;
   readonly #failures: FailureLog;
-  readonly #outbox: Outbox;
+  readonly #batcher: ResultBatcher;
   readonly #writer: SetAsideWriter;
   readonly #sweepMs: number;
   #sweep: ReturnType<typeof setInterval> | null = null;
@@ -100,7 +100,7 @@ export class Runner implements AsyncDisposable {
   constructor(options: RunnerOptions) {
     this.#options = options;
     this.#failures = new FailureLog(options.log, options.now);
-    this.#outbox = new Outbox(options, () => this.#flushed());
+    this.#batcher = new ResultBatcher(options, () => this.#flushed());
     this.#count = {
       started: 0,
       succeeded: 0,
@@ -119,7 +119,7 @@ export class Runner implements AsyncDisposable {
       now: options.now,
       call: handlerContext(),
       failures: this.#failures,
-      outbox: this.#outbox,
+      batcher: this.#batcher,
       count: this.#count,
     };
     this.#attempts = new Attempts({
@@ -144,11 +144,11 @@ export class Runner implements AsyncDisposable {
   }
 
   execute(effect: ExecuteEffect): void {
-    const { pid, offsets, stamps, attempts, epoch } = effect;
-    assert(stamps.length === offsets.length && attempts.length === offsets.length);
-    const maker = this.#makers.of(pid);
+    const { partitionId, offsets, grantNumbers, attempts, epoch } = effect;
+    assert(grantNumbers.length === offsets.length && attempts.length === offsets.length);
+    const maker = this.#makers.of(partitionId);
     const { type } = maker;
-    const results = this.#outbox.partition(pid);
+    const results = this.#batcher.partition(partitionId);
     const [beganAtMs, endedBefore] = [this.#options.now(), results.count];
     const until = this.#startsUntil(effect.validUntil);
     const mayStart = (): boolean => this.#mayStartLate();
@@ -156,10 +156,11 @@ export class Runner implements AsyncDisposable {
     for (let i = 0; i < offsets.length; i++) {
       const offset = offsets[i]!;
       const now = this.#options.now();
-      const record = now < until ? this.#options.record(pid, offset) : null;
+      const record = now < until ? this.#options.record(partitionId, offset) : null;
       if (record === null) {
-        if (now < until) this.#options.log("warn", "a task to execute has no record any more", { pid, offset });
-        this.#attempts.notStarted(pid, offset);
+        if (now < until)
+          this.#options.log("warn", "a task to execute has no record any more", { pid: partitionId, offset });
+        this.#attempts.notStarted(partitionId, offset);
         continue;
       }
       // Tell the watchdog before the start, because the handler may block this thread.
@@ -167,15 +168,15 @@ export class Runner implements AsyncDisposable {
         this.#publish(now, type.handlerTimeoutMs + type.abortGraceMs);
         announced = true;
       }
-      this.#options.guard?.names?.(pid, offset, false);
+      this.#options.guard?.names?.(partitionId, offset, false);
       const deadlineMs = now + type.handlerTimeoutMs;
       const killAtMs = deadlineMs + type.abortGraceMs;
       const attempt = new Attempt(
         type,
-        pid,
+        partitionId,
         offset,
         epoch,
-        stamps[i]!,
+        grantNumbers[i]!,
         attempts[i]!,
         deadlineMs,
         killAtMs,
@@ -186,52 +187,55 @@ export class Runner implements AsyncDisposable {
     this.#publish(this.#options.now(), null);
     // Synchronous handlers delay each other, so the time of the whole batch counts for each of them.
     results.handlerMs += (results.count - endedBefore) * (this.#publishedAtMs - beganAtMs);
-    this.#outbox.schedule();
+    this.#batcher.schedule();
     if (this.#attempts.size > 0) this.#startSweep();
   }
 
   check(effect: CheckEffect): void {
-    const maker = this.#makers.of(effect.pid);
+    const maker = this.#makers.of(effect.partitionId);
     const { type } = maker;
-    const record = this.#closed ? null : this.#options.record(effect.pid, effect.offset);
+    const record = this.#closed ? null : this.#options.record(effect.partitionId, effect.offset);
     this.#publish(this.#options.now(), type.checkTimeoutMs + type.abortGraceMs);
-    this.#options.guard?.names?.(effect.pid, effect.offset, true);
+    this.#options.guard?.names?.(effect.partitionId, effect.offset, true);
     this.#checks.ask(maker, effect, record);
     this.#publish(this.#options.now(), null);
     if (this.#checks.size > 0) this.#startSweep();
   }
 
   setAside(effect: SetAsideEffect): void {
-    const { pid, offset, kind, reason, attempts, conflict } = effect;
-    const record = this.#closed ? null : this.#options.record(pid, offset);
+    const { partitionId, offset, kind, reason, attempts, conflict } = effect;
+    const record = this.#closed ? null : this.#options.record(partitionId, offset);
     if (record === null) {
-      this.#options.log("warn", `a ${kind} record is not kept any more and cannot be written`, { pid, offset });
+      this.#options.log("warn", `a ${kind} record is not kept any more and cannot be written`, {
+        pid: partitionId,
+        offset,
+      });
       this.#count.setAsideFailed++;
-      this.#outbox.setAside({ pid, offset, acknowledged: false });
+      this.#batcher.setAside({ partitionId, offset, acknowledged: false });
       return;
     }
-    const maker = this.#makers.of(pid);
+    const maker = this.#makers.of(partitionId);
     const { topic } = maker.type;
     const target = maker.type[`${kind}Topic`];
     const taskId = maker.idOf(record);
-    const journalEnd = kind === "later" ? (this.#options.journalEndOf?.(pid, offset) ?? -1) : -1;
+    const journalEnd = kind === "later" ? (this.#options.journalEndOf?.(partitionId, offset) ?? -1) : -1;
     this.#writer.add({
       ...(journalEnd >= 0 && { checked: checkedHeader(this.#options.dedupEpoch, journalEnd) }),
       kind,
       target,
-      pid,
+      partitionId,
       record,
       topic,
-      partition: partitionOf(pid),
+      partition: partitionOf(partitionId),
       taskId: typeof taskId === "string" ? taskId : null,
       reason,
       attempts,
-      error: this.#failures.errorOf(pid, offset) ?? (record instanceof DueRecord ? record.error : null),
-      conflict: conflict === null ? null : conflictHeaders(this.#attempts.typeOf(conflict.pid).topic, conflict),
+      error: this.#failures.errorOf(partitionId, offset) ?? (record instanceof DueRecord ? record.error : null),
+      conflict: conflict === null ? null : conflictHeaders(this.#attempts.typeOf(conflict.partitionId).topic, conflict),
       dedupEpoch: kind === "later" && record instanceof DueRecord ? record.dedupEpoch : this.#options.dedupEpoch,
       group: this.#options.group,
       parked: this.#parkedOf(effect, record, maker.type),
-      keepsTime: !this.#options.forgetfulTopics.has(target),
+      keepsTime: !this.#options.topicsWithTimeRetention.has(target),
       waiting: kind === "later" ? waitingOf(record, effect, this.#options.cellMs()) : null,
     });
   }
@@ -240,12 +244,17 @@ export class Runner implements AsyncDisposable {
    * J8: a parked letter names its record. A dead letter keeps the decision that let its task run, because the row of the
    * parked record would put the task in doubt again.
    */
-  #parkedOf({ kind, pid, offset }: SetAsideEffect, record: TaskRecord, type: TaskType): LetterContent["parked"] {
+  #parkedOf(
+    { kind, partitionId, offset }: SetAsideEffect,
+    record: TaskRecord,
+    type: TaskType,
+  ): LetterContent["parked"] {
     const textOf = ([partition, at]: Place): string =>
       partition < LATER_FROM
         ? `${type.topic}:${partition}:${at}`
         : `${type.laterTopic}:${partition - LATER_FROM}:${at}`;
-    if (kind === "parked") return isLater(pid) ? { at: textOf([partitionOf(pid), offset]), isDecided: false } : null;
+    if (kind === "parked")
+      return isLater(partitionId) ? { at: textOf([partitionOf(partitionId), offset]), isDecided: false } : null;
     const decided = kind === "dead" ? decisionOf(sentBackOf(record.headers, type.topic), this.#options) : null;
     return decided === null ? null : { at: textOf(decided), isDecided: true };
   }
@@ -274,12 +283,12 @@ export class Runner implements AsyncDisposable {
     return this.#checks.hanging();
   }
 
-  runs(pid: PartitionId, offset: number): ReturnType<Attempts["runs"]> {
-    return this.#attempts.runs(pid, offset);
+  runs(partitionId: PartitionId, offset: number): ReturnType<Attempts["runs"]> {
+    return this.#attempts.runs(partitionId, offset);
   }
 
-  errorOf(pid: PartitionId, offset: number): TaskError | null {
-    return this.#failures.errorOf(pid, offset);
+  errorOf(partitionId: PartitionId, offset: number): TaskError | null {
+    return this.#failures.errorOf(partitionId, offset);
   }
 
   blame(thrown: unknown): boolean {
@@ -316,13 +325,13 @@ export class Runner implements AsyncDisposable {
   }
 
   #wasSetAside(request: SetAsideRequest, acknowledged: boolean): void {
-    const { pid, record } = request;
+    const { partitionId, record } = request;
     if (acknowledged) {
       this.#count.setAside++;
       if (request.waiting === null) this.#tellSetAside(request);
-      this.#failures.forget(pid, record.offset);
+      this.#failures.forget(partitionId, record.offset);
     } else this.#count.setAsideFailed++;
-    this.#outbox.setAside({ pid, offset: record.offset, acknowledged });
+    this.#batcher.setAside({ partitionId, offset: record.offset, acknowledged });
   }
 
   #tellSetAside(request: SetAsideRequest): void {
@@ -340,7 +349,7 @@ export class Runner implements AsyncDisposable {
   #isIdle(): boolean {
     const { size } = this.#attempts;
     const isDone = size === 0 || size === this.#attempts.hanging().length;
-    return isDone && this.#checks.size === 0 && this.#writer.idle() && this.#outbox.empty();
+    return isDone && this.#checks.size === 0 && this.#writer.idle() && this.#batcher.empty();
   }
 
   #wakeIdle(): void {
@@ -358,7 +367,7 @@ export class Runner implements AsyncDisposable {
     const killAtMs = urgent === null ? Infinity : killTime(urgent);
     if (urgent !== null && killAtMs - now < remainingMs) {
       remainingMs = killAtMs - now;
-      if (inlineMs === null) guard.names?.(urgent.pid, urgent.offset, false);
+      if (inlineMs === null) guard.names?.(urgent.partitionId, urgent.offset, false);
     }
     guard.work(this.#attempts.size + (inlineMs === null ? 0 : 1), remainingMs);
   }

@@ -3,7 +3,7 @@
  * can have a letter twice, with the same `vouch-origin`.
  */
 import type { PayloadConflict } from "../core/protocol/effects.ts";
-import type { LetterKind } from "../core/journal/ends.ts";
+import type { LetterKind } from "../core/journal/outcomes.ts";
 import { type PartitionId, logPlace, partitionOf } from "../core/protocol/identity.ts";
 import { describeError, mayBeOneRecord } from "../support/errors.ts";
 import type { OutgoingRecord, TaskProducer } from "../task-log/task-log.ts";
@@ -15,10 +15,10 @@ const BATCH_RECORDS_MAX = 200;
 const BATCH_BYTES_MAX = 512 * 1_024;
 
 export function conflictHeaders(topic: string, conflict: PayloadConflict): LetterConflict {
-  const { pid, offset, payloadHi, payloadLo, ownHi, ownLo } = conflict;
+  const { partitionId, offset, payloadHi, payloadLo, ownHi, ownLo } = conflict;
   const hex = (...words: number[]): string => words.map((word) => word.toString(16).padStart(8, "0")).join("");
   return {
-    origin: `${logPlace(topic, partitionOf(pid))}:${offset}`,
+    origin: `${logPlace(topic, partitionOf(partitionId))}:${offset}`,
     payloadHash: hex(payloadHi, payloadLo),
     ownPayloadHash: hex(ownHi, ownLo),
   };
@@ -59,7 +59,7 @@ export interface SetAsideRequest extends LetterContent {
   /** Set if the record goes to `<topic>.later`. */
   readonly waiting: Waiting | null;
   readonly target: string; // the topic for the letter
-  readonly pid: PartitionId;
+  readonly partitionId: PartitionId;
 }
 
 function recordOf(request: SetAsideRequest): OutgoingRecord {

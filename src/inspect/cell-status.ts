@@ -7,7 +7,7 @@ import {
   isLater,
   LATER_FROM,
   nodeIdOf,
-  partitionId,
+  toPartitionId,
   type PartitionId,
   partitionOf,
   topicIndexOf,
@@ -143,7 +143,9 @@ function memberNotes({ nodeId, url, status, error }: MemberAnswer): string[] {
 /** A stopped partition has a note of its own, so its alarm is left out. */
 function alarmNotes({ alarms, raised, topics, core }: NodeStatus): readonly string[] {
   if (raised === undefined) return alarms;
-  const reasons = new Map(core.partitions.map(({ pid, stopped }) => [partitionName(topics, pid), stopped]));
+  const reasons = new Map(
+    core.partitions.map(({ pid: partitionId, stopped }) => [partitionName(topics, partitionId), stopped]),
+  );
   const shown = raised.filter(({ subject, message }) => {
     const reason = reasons.get(subject) ?? "";
     return reason === "" || !message.endsWith(reason);
@@ -155,7 +157,7 @@ function alarmNotes({ alarms, raised, topics, core }: NodeStatus): readonly stri
 }
 
 interface PartitionRow {
-  readonly pid: PartitionId;
+  readonly partitionId: PartitionId;
   readonly topics: readonly string[];
   readonly owner: string;
   readonly consumed: number;
@@ -172,8 +174,8 @@ function partitionRows(
   answered: readonly NodeStatus[],
 ): PartitionRow[] {
   const rows = answered.flatMap(({ nodeId, topics, core }) =>
-    core.partitions.map(({ pid, fetchPosition, position, logEnd, stopped, paused }): PartitionRow => ({
-      pid,
+    core.partitions.map(({ pid: partitionId, fetchPosition, position, logEnd, stopped, paused }): PartitionRow => ({
+      partitionId,
       topics,
       owner: nodeId,
       consumed: fetchPosition,
@@ -183,34 +185,39 @@ function partitionRows(
       why: stopped,
     })),
   );
-  const told = new Set(rows.map(({ pid }) => pid));
+  const told = new Set(rows.map(({ partitionId }) => partitionId));
   const silent = new Set(members.filter(({ status }) => status === null).map(({ nodeId }) => nodeId));
   for (const { incarnation, progress } of leader?.core.leaderStatus?.peers ?? []) {
     const owner = nodeIdOf(incarnation);
     if (leader === null || !silent.has(owner)) continue;
-    for (const { pid, delivered, committed } of progress) {
-      if (told.has(pid)) continue;
+    for (const { pid: partitionId, delivered, committed } of progress) {
+      if (told.has(partitionId)) continue;
       const { topics } = leader;
-      rows.push({ pid, topics, owner, consumed: delivered, committed, lag: null, state: "no answer", why: "" });
+      rows.push({ partitionId, topics, owner, consumed: delivered, committed, lag: null, state: "no answer", why: "" });
     }
   }
   // Few tasks wait, so the partitions of `<topic>.later` are shown only if they have something to do.
-  return rows.filter(({ pid, lag, state }) => !isLater(pid) || lag !== 0 || state !== "").sort((a, b) => a.pid - b.pid);
+  return rows
+    .filter(({ partitionId, lag, state }) => !isLater(partitionId) || lag !== 0 || state !== "")
+    .sort((a, b) => a.partitionId - b.partitionId);
 }
 
 const PARTITION_HEADINGS = ["partition", "owner", "consumed", "committed", "lag", "state"];
 
-function partitionCells({ pid, topics, owner, consumed, committed, lag, state }: PartitionRow): string[] {
-  const name = partitionName(topics, pid);
+function partitionCells({ partitionId, topics, owner, consumed, committed, lag, state }: PartitionRow): string[] {
+  const name = partitionName(topics, partitionId);
   return [name, owner, String(consumed), String(committed), lag === null ? "?" : String(lag), state];
 }
 
 const SHARE_HEADINGS = ["topic", "owner", "count", "partitions", "lag", "largest", "state"];
 
 function shareTable(rows: readonly PartitionRow[]): string {
-  const shares = Map.groupBy(rows, ({ pid, owner }) => `${topicIndexOf(pid)} ${isLater(pid)} ${owner}`);
+  const shares = Map.groupBy(
+    rows,
+    ({ partitionId, owner }) => `${topicIndexOf(partitionId)} ${isLater(partitionId)} ${owner}`,
+  );
   const lines = [...shares.values()].map((share) => {
-    const { pid: first, topics, owner } = share[0]!;
+    const { partitionId: first, topics, owner } = share[0]!;
     const known = share.flatMap(({ lag }) => (lag === null ? [] : [lag]));
     const unknown = known.length < share.length;
     const count = (state: PartitionRow["state"]): string => {
@@ -222,7 +229,7 @@ function shareTable(rows: readonly PartitionRow[]): string {
       topic,
       owner,
       String(share.length),
-      rangesText(share.map(({ pid }) => partitionOf(pid) % LATER_FROM)),
+      rangesText(share.map(({ partitionId }) => partitionOf(partitionId) % LATER_FROM)),
       unknown ? "?" : countText(known.reduce((sum, lag) => sum + lag, 0)),
       unknown ? "?" : countText(Math.max(...known)),
       [count("stopped"), count("paused"), count("no answer")].filter((text) => text !== "").join(", "),
@@ -233,10 +240,10 @@ function shareTable(rows: readonly PartitionRow[]): string {
 
 function unownedNotes(rows: readonly PartitionRow[], answered: readonly NodeStatus[]): string[] {
   const [one] = answered;
-  const told = new Set(rows.map(({ pid }) => pid));
+  const told = new Set(rows.map(({ partitionId }) => partitionId));
   return (one?.partitionCounts ?? []).flatMap((count, topic) => {
     const unowned = Array.from({ length: count }, (_, partition) => partition).filter(
-      (partition) => !told.has(partitionId(topic, partition)),
+      (partition) => !told.has(toPartitionId(topic, partition)),
     );
     if (unowned.length === 0) return [];
     const which = unowned.length === 1 ? "partition" : "partitions";
@@ -279,7 +286,7 @@ function partitionNotes(rows: readonly PartitionRow[]): string[] {
   const stopped = rows.filter(({ state }) => state === "stopped");
   const notes = stopped
     .slice(0, NOTES_MAX)
-    .map(({ topics, pid, why }) => `${partitionName(topics, pid)}: stopped: ${why}`);
+    .map(({ topics, partitionId, why }) => `${partitionName(topics, partitionId)}: stopped: ${why}`);
   if (stopped.length > NOTES_MAX)
     notes.push(`and ${stopped.length - NOTES_MAX} more partitions are stopped; --json has every reason`);
   return notes;

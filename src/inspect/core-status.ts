@@ -4,7 +4,6 @@ import type { CoreCounters, DoubtsSettled, TasksDropped } from "../core/counters
 import type { Role } from "../core/protocol/effects.ts";
 import type { Incarnation, PartitionId } from "../core/protocol/identity.ts";
 import type { Leader } from "../core/leader/leader.ts";
-import type { ProgressRow } from "../core/protocol/messages.ts";
 import type { NodeCore } from "../core/node.ts";
 import { type TopicWait, topicWaits } from "./task/task-waits.ts";
 
@@ -21,12 +20,21 @@ export interface PartitionStatus {
   readonly stopped: string; // why the partition is stopped; "" if it is not
 }
 
+export interface PeerProgress {
+  readonly pid: PartitionId;
+  readonly generation: number;
+  readonly delivered: number;
+  readonly claimed: number;
+  readonly executed: number;
+  readonly committed: number;
+}
+
 export interface PeerStatus {
   readonly incarnation: Incarnation;
   readonly connected: boolean;
   readonly standing: "learner" | "member" | "draining";
   readonly lag: number; // how many changes the node has not acknowledged
-  readonly progress: readonly ProgressRow[];
+  readonly progress: readonly PeerProgress[];
 }
 
 export interface LeaderStatus {
@@ -89,7 +97,7 @@ export function coreStatus(node: NodeCore, now: number): CoreStatus {
     oldestOpen = Math.min(oldestOpen, window.openSince);
     checksWaiting += window.countOf(State.adopted);
     partitions.push({
-      pid: window.pid,
+      pid: window.partitionId,
       ownership: window.ownership,
       generation: window.generation,
       position: window.committed,
@@ -120,7 +128,7 @@ export function coreStatus(node: NodeCore, now: number): CoreStatus {
     oldestUnfinishedMs: now - oldestOpen,
     waitingFor: node.waitingFor,
     verdicts: { counts: [...ctx.verdictTimes.counts], sumMs: ctx.verdictTimes.sumMs },
-    oldestAskMs: state.questions.oldestMs(now),
+    oldestAskMs: state.pendingClaims.oldestMs(now),
     filterFill: fill,
     filterFalsePositiveRate: falsePositiveRate,
     partitions,
@@ -148,11 +156,11 @@ function leaderStatus({ state: leader }: Leader): LeaderStatus {
           ? ("member" as const)
           : ("learner" as const),
       lag: peer.connection === SELF ? 0 : leader.replication.seq - peer.applied,
-      progress: [...peer.progress.values()],
+      progress: [...peer.progress.values()].map(({ partitionId, ...row }) => ({ pid: partitionId, ...row })),
     })),
     tableEntries: leader.replica.table.entries,
     ledger: leader.replica.table.ledger,
     deltaSeq: leader.replication.seq,
-    lacksRows: leader.toldRows.hasLost,
+    lacksRows: leader.journalBarrier.hasLost,
   };
 }

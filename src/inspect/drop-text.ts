@@ -22,14 +22,14 @@ export function droppedTasks(count: number, reason: DropReason, where = ""): str
 const RANGES_MAX = 50;
 
 export function dropText(
-  { pid, reason, offsets, firsts }: Extract<CoreEffect, { type: "dropped" }>,
+  { partitionId, reason, offsets, firsts }: Extract<CoreEffect, { type: "dropped" }>,
   topics: readonly string[],
 ): { readonly level: "info" | "warn"; readonly message: string; readonly fields: Readonly<Record<string, unknown>> } {
-  const topic = topics[topicIndexOf(pid)] ?? "?";
+  const topic = topics[topicIndexOf(partitionId)] ?? "?";
   const order = [...offsets.keys()].sort((a, b) => offsets[a]! - offsets[b]!);
   const ranges = rangesText(order.map((i) => offsets[i]!)).split(" ");
   const more = ranges.length > RANGES_MAX ? " …" : "";
-  const tasks = `${logPlace(topic, partitionOf(pid))}:${ranges.slice(0, RANGES_MAX).join(" ")}${more}`;
+  const tasks = `${logPlace(topic, partitionOf(partitionId))}:${ranges.slice(0, RANGES_MAX).join(" ")}${more}`;
   const text = droppedTasks(offsets.length, reason, ` of ${topic}`);
   // Tasks that were dropped as "unknown" may never have run, so the log must show each of them. The message names them,
   // because the log leaves out repeated messages.

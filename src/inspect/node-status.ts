@@ -51,8 +51,8 @@ export interface Check {
   readonly detail: string;
 }
 
-export function partitionName(topics: readonly string[], pid: PartitionId): string {
-  return logPlace(topics[topicIndexOf(pid)] ?? "?", partitionOf(pid), "/");
+export function partitionName(topics: readonly string[], partitionId: PartitionId): string {
+  return logPlace(topics[topicIndexOf(partitionId)] ?? "?", partitionOf(partitionId), "/");
 }
 
 export function readiness(node: NodeStatus | null, startingOn = ""): readonly Check[] {
@@ -63,7 +63,7 @@ export function readiness(node: NodeStatus | null, startingOn = ""): readonly Ch
   const waiting = core.waitingFor === "" ? `${core.role}, not a member` : core.waitingFor;
   const stopped = core.partitions.filter((partition) => partition.stopped !== "");
   const troubles = [
-    ...stopped.map(({ pid, stopped: why }) => `${partitionName(node.topics, pid)}: ${why}`),
+    ...stopped.map(({ pid: partitionId, stopped: why }) => `${partitionName(node.topics, partitionId)}: ${why}`),
     ...node.unreadable,
   ];
   const withoutAlarm = (name: string, alarm: AlarmName): Check => {

@@ -14,7 +14,7 @@ export interface HealthLimits {
 
 type HealthAlarm = "event-loop" | "verdicts";
 
-export interface HealthLook {
+export interface HealthSample {
   /** How many verdicts came since the start, by duration. `core/verdict-times.ts` has the buckets. */
   readonly verdicts: ArrayLike<number>;
   readonly oldestAskMs: number;
@@ -78,7 +78,7 @@ export class Health {
   }
 
   /** Call this at least once a second. `slowest` names the member of the cell that answers last, or returns "". */
-  look({ verdicts, oldestAskMs }: HealthLook, now: number, slowest: () => string): readonly HealthNews[] {
+  sample({ verdicts, oldestAskMs }: HealthSample, now: number, slowest: () => string): readonly HealthNews[] {
     const news: HealthNews[] = [];
     if (this.#raised.has("event-loop") && now - this.#stalledAt >= STALL_SHOWN_MS) {
       this.#raised.delete("event-loop");

@@ -94,13 +94,13 @@ function status(node: NodeStatus | null, startingOn: string): Response {
   return node === null ? json(503, { error: startingText(startingOn) }) : json(200, node);
 }
 
-async function task({ task: look, startingOn }: HttpOptions, asked: URLSearchParams): Promise<Response> {
+async function task({ task: query, startingOn }: HttpOptions, asked: URLSearchParams): Promise<Response> {
   const id = asked.get("id") ?? "";
   if (id === "") {
     const expected = "/task?id=<task id, or topic:partition:offset>, and &topic=<name> to look in one topic only";
     return json(400, { error: `which task? expected ${expected}` });
   }
-  const answer = (await look?.({ id, topic: asked.get("topic") ?? "" })) ?? null;
+  const answer = (await query?.({ id, topic: asked.get("topic") ?? "" })) ?? null;
   return answer === null ? json(503, { error: startingText(startingOn?.() ?? "") }) : json(200, answer);
 }
 

@@ -3,7 +3,7 @@
  * can be up to 200 ms longer than measured.
  */
 
-const LOOK_MS = 200;
+const POLL_MS = 200;
 
 export class LoopLag implements Disposable {
   readonly #onLag: (lagMs: number) => void;
@@ -28,11 +28,11 @@ export class LoopLag implements Disposable {
   }
 
   #arm(): void {
-    this.#dueAt = performance.now() + LOOK_MS;
-    this.#timer = setTimeout(() => this.#look(), LOOK_MS);
+    this.#dueAt = performance.now() + POLL_MS;
+    this.#timer = setTimeout(() => this.#sample(), POLL_MS);
   }
 
-  #look(): void {
+  #sample(): void {
     const lagMs = this.#lateMs();
     this.#maxMs = Math.max(this.#maxMs, lagMs);
     this.#arm();

@@ -34,7 +34,7 @@ export class NodeClock {
     return this.#clocks.monotonicMs() + this.#suspendedMs;
   }
 
-  look(): number {
+  sync(): number {
     const monotonicMs = this.#clocks.monotonicMs();
     const wallAheadMs = this.#clocks.wallMs() - monotonicMs;
     if (Math.abs(wallAheadMs - this.#wallAheadMs) > DISAGREEMENT_MAX_MS) {
@@ -52,7 +52,7 @@ export class NodeClock {
    * (R17).
    */
   takeJump(): boolean {
-    this.look();
+    this.sync();
     const jumped = this.#jumped;
     this.#jumped = false;
     return jumped;

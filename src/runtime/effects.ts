@@ -58,7 +58,7 @@ export function carryOut(effect: CoreEffect, shell: Shell): void {
     case "commit":
       return consumption.commit(effect);
     case "release-records":
-      shell.marks.release(effect.pid, effect.below);
+      shell.marks.release(effect.partitionId, effect.below);
       return consumption.release(effect);
     case "write-rows":
       return journal.write(effect);

@@ -11,14 +11,14 @@ export interface ExecutionOptions {
   readonly now: () => number;
   readonly cellMs: () => number;
   readonly isCutOff: () => boolean;
-  readonly record: (pid: PartitionId, offset: number) => TaskRecord | null;
-  readonly journalEndOf: (pid: PartitionId, offset: number) => number;
+  readonly record: (partitionId: PartitionId, offset: number) => TaskRecord | null;
+  readonly journalEndOf: (partitionId: PartitionId, offset: number) => number;
   readonly producer: TaskProducer;
   readonly guard: WorkGuard;
   readonly identityOf: (topic: string) => string;
   readonly dedupEpoch: number;
   readonly group: string;
-  readonly forgetfulTopics: ReadonlySet<string>;
+  readonly topicsWithTimeRetention: ReadonlySet<string>;
   readonly post: (event: CoreEvent) => void;
   readonly log: RuntimeLog;
 }
@@ -26,12 +26,13 @@ export interface ExecutionOptions {
 export function createRunner({ post, ...options }: ExecutionOptions): Runner {
   return new Runner({
     ...options,
-    onHang: (pid, offset) => post({ type: "handler-hangs", pid, offset }),
-    onOverdueCheck: (pid, change) => post({ type: "overdue-checks", pid, change }),
+    onHang: (partitionId, offset) => post({ type: "handler-hangs", partitionId, offset }),
+    onOverdueCheck: (partitionId, change) => post({ type: "overdue-checks", partitionId, change }),
     onResults: (results) => post({ type: "results", ...results }),
-    onCheckResult: (pid, offset, stamp, answer, epoch) =>
-      post({ type: "check-result", pid, offset, epoch, stamp, answer }),
-    onSetAside: (pid, offset, acknowledged) => post({ type: "set-aside-result", pid, offset, acknowledged }),
+    onCheckResult: (partitionId, offset, grantNumber, answer, epoch) =>
+      post({ type: "check-result", partitionId, offset, epoch, grantNumber, answer }),
+    onSetAside: (partitionId, offset, acknowledged) =>
+      post({ type: "set-aside-result", partitionId, offset, acknowledged }),
   });
 }
 

@@ -4,7 +4,7 @@ import type { NodeConfig } from "../config/option-table.ts";
 import { readUptimeMs } from "../support/boot-clock.ts";
 import type { TaskType } from "../api/define.ts";
 import { standardLogger, type Logger } from "../ops/log.ts";
-import { assemble, withoutRepeats } from "./start/assemble.ts";
+import { assemble, throttled } from "./start/assemble.ts";
 import type { RuntimeLog, RuntimeOptions } from "./options.ts";
 import { ownIdentity, readProcess } from "./membership/process-identity.ts";
 import { startRuntime, type RunningNode } from "./running-node.ts";
@@ -33,7 +33,7 @@ export function runtimeOptions(
   { logger = standardLogger(config.logLevel), signal }: StartOptions = {},
 ): RuntimeOptions {
   const own = logger.with({ node: config.nodeId });
-  const log = withoutRepeats(own);
+  const log = throttled(own);
   const warn = (message: string): void => log("warn", message, {});
   for (const warning of retiredOptionWarnings(config)) warn(warning);
   for (const { topic, concurrency } of tasks) {

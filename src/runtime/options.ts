@@ -5,7 +5,7 @@ import type { CoreStatus } from "../inspect/core-status.ts";
 import type { TaskQuery, TaskView } from "../inspect/task/task-view.ts";
 import type { TaskType } from "../api/define.ts";
 import type { LinkSettings } from "../links/link-settings.ts";
-import type { HealthLimits, HealthLook } from "../ops/health.ts";
+import type { HealthLimits, HealthSample } from "../ops/health.ts";
 import type { ConsumerOptions, TaskLog } from "../task-log/task-log.ts";
 import type { HelloParameter } from "../wire/hello.ts";
 import type { DrivenCore } from "./driver.ts";
@@ -29,7 +29,7 @@ export interface OpenedTopic {
   readonly laterPartitions: number; // of `<topic>.later`, without the partition where tasks wait
   readonly record: TopicRecord;
   /** The letter topics of this topic that delete old records. */
-  readonly forgetfulTopics: readonly string[];
+  readonly topicsWithTimeRetention: readonly string[];
 }
 
 export interface RunningCore extends DrivenCore {
@@ -37,11 +37,11 @@ export interface RunningCore extends DrivenCore {
   readonly partitionCounts: readonly number[];
   status(now: number): CoreStatus;
   /** Searches whole tables. Call `look` only when a person asks. */
-  look(query: TaskQuery, now: number): TaskView;
+  query(query: TaskQuery, now: number): TaskView;
   waits(): Pick<CoreStatus, "waitingFor" | "leader">;
-  verdicts(now: number): HealthLook;
+  verdicts(now: number): HealthSample;
   /** The offset up to which each partition must be read, because other tasks may wait for its records (R15e). */
-  toldEnds(): ReadonlyMap<PartitionId, number>;
+  reservedEnds(): ReadonlyMap<PartitionId, number>;
   readonly ids: Remembered;
   leads(): boolean;
   /** When running handlers must be aborted: the end of the last lease plus `isolationGraceMs` (R12). */

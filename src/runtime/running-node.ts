@@ -30,7 +30,7 @@ import { openParts, type NodeParts } from "./start/start-up.ts";
 import { answerAtOnce, answerTask, type InstantAnswer, withRunning } from "./operator/task-query.ts";
 import { WaitNotice } from "./start/wait-notice.ts";
 import { endsWithin } from "../support/waiting.ts";
-import { recordClosing } from "./journal/journal-topic.ts";
+import { recordShutdown } from "./journal/journal-topic.ts";
 
 export interface NodeEnd {
   /** True if the node's handlers ended, the node committed, and it left the group. */
@@ -54,7 +54,7 @@ export async function startRuntime(options: RuntimeOptions): Promise<RunningNode
   return node;
 }
 
-const LOOK_MS = 500;
+const POLL_MS = 500;
 const CLOSING_MS = 2_000;
 
 export class RunningNode implements AsyncDisposable {
@@ -76,7 +76,7 @@ export class RunningNode implements AsyncDisposable {
   #startingOn = "";
   readonly #waits = new WaitNotice();
   readonly #alarms: NodeAlarms;
-  #looksAt = 0;
+  #pollsAt = 0;
 
   /** Call `startNode` instead. */
   constructor(options: RuntimeOptions) {
@@ -84,7 +84,7 @@ export class RunningNode implements AsyncDisposable {
     this.#write = options.log;
     const { nodeId, minInSync, self } = options;
     this.#clock = new NodeClock({ monotonicMs: () => performance.now(), wallMs: self.wallMs, uptimeMs: self.uptimeMs });
-    this.#cellClock = new CellClock({ nodeId, minInSync, wallMs: self.wallMs, now: () => this.#clock.look() });
+    this.#cellClock = new CellClock({ nodeId, minInSync, wallMs: self.wallMs, now: () => this.#clock.sync() });
     this.#startedAt = this.#clock.now();
     this.#alarms = new NodeAlarms(this.#options, this.#names, this.#cellClock);
     this.incarnation = incarnationOf(options.nodeId, options.self.bootId);
@@ -121,7 +121,7 @@ export class RunningNode implements AsyncDisposable {
   /** null while the node is starting. */
   status(): NodeStatus | null {
     if (this.#core === null || this.#parts === null) return null;
-    const core = this.#core.status(this.#clock.look());
+    const core = this.#core.status(this.#clock.sync());
     const { raised } = this.#alarms.alarms;
     return {
       nodeId: this.#options.nodeId,
@@ -159,8 +159,8 @@ export class RunningNode implements AsyncDisposable {
   task(asked: TaskQuestion | string): Promise<NodeTaskAnswer | null> | InstantAnswer | null {
     const [core, parts] = [this.#core, this.#parts];
     if (core === null || parts === null) return typeof asked === "string" ? null : Promise.resolve(null);
-    const look = (query: TaskQuery): TaskView => withRunning(core.look(query, this.#clock.look()), parts.runner);
-    const sources = { ...parts, names: this.#names, look, status: () => this.status()! };
+    const query = (query: TaskQuery): TaskView => withRunning(core.query(query, this.#clock.sync()), parts.runner);
+    const sources = { ...parts, names: this.#names, query, status: () => this.status()! };
     return typeof asked === "string" ? answerAtOnce(asked, sources) : answerTask(asked, sources);
   }
 
@@ -222,7 +222,7 @@ export class RunningNode implements AsyncDisposable {
 
   #run(parts: NodeParts, stack: AsyncDisposableStack): void {
     const { settings, watchdog, coordination, deaths } = parts;
-    const core = this.#options.core(settings, Math.random, this.#clock.look());
+    const core = this.#options.core(settings, Math.random, this.#clock.sync());
     const delayMs = killDelayMs(this.#options.tasks, settings);
     const shell: Shell = {
       ...parts,
@@ -240,12 +240,12 @@ export class RunningNode implements AsyncDisposable {
         senseLoopStalls(),
       ],
       onTick: () => {
-        const now = this.#clock.look();
+        const now = this.#clock.sync();
         watchdog.lease(core.isolationDeadline() + delayMs - now);
         // This call takes the watchdog's answer and posts it as an event.
         watchdog.healthyUntil();
         deaths.tick(now);
-        this.#lookAround(now);
+        this.#poll(now);
       },
       onFault: (error) => this.#break(error),
     });
@@ -258,7 +258,7 @@ export class RunningNode implements AsyncDisposable {
 
   /** Reads the clock, because events and timers may be late (R12). */
   #isCutOff(): boolean {
-    return this.#core !== null && this.#clock.look() >= this.#core.isolationDeadline();
+    return this.#core !== null && this.#clock.sync() >= this.#core.isolationDeadline();
   }
 
   #post(event: CoreEvent): void {
@@ -271,18 +271,18 @@ export class RunningNode implements AsyncDisposable {
     this.#write(level, message, fields);
   }
 
-  #lookAround(now: number): void {
-    if (now < this.#looksAt) return;
-    this.#looksAt = now + LOOK_MS;
+  #poll(now: number): void {
+    if (now < this.#pollsAt) return;
+    this.#pollsAt = now + POLL_MS;
     const core = this.#core;
     if (core === null || this.#parts === null) return;
-    this.#parts.consumption.mustRead(core.toldEnds());
-    if (!this.#stopping) this.#parts.topics.look(now);
+    this.#parts.consumption.mustRead(core.reservedEnds());
+    if (!this.#stopping) this.#parts.topics.poll(now);
     const reason = whyRestart(this.#parts.runner, this.#parts.settings);
     if (reason !== "" && !this.#stopping) this.#fail(new VouchError("closed", reason));
-    if (!this.#stopping) this.#alarms.lookAtCell(this.#parts, this.incarnation, now);
-    this.#alarms.look(core, now);
-    const text = this.#waits.look(waitText(core.waits(), this.#parts.peers), now);
+    if (!this.#stopping) this.#alarms.pollCell(this.#parts, this.incarnation, now);
+    this.#alarms.poll(core, now);
+    const text = this.#waits.poll(waitText(core.waits(), this.#parts.peers), now);
     if (text !== "") this.#log("info", text, {});
   }
 
@@ -294,7 +294,7 @@ export class RunningNode implements AsyncDisposable {
       const { level, message, fields } = dropText(effect, this.#names.topics);
       log(level, message, fields);
     } else if (effect.type === "hang-blocks") {
-      const task = `${partitionName(this.#names.topics, effect.pid).replace("/", ":")}:${effect.offset}`;
+      const task = `${partitionName(this.#names.topics, effect.partitionId).replace("/", ":")}:${effect.offset}`;
       const message = `the handler of ${task} hangs, and another node waits for its task: this process must be restarted`;
       this.#fail(new VouchError("closed", message));
     } else this.#alarms.note(effect, this.#clock.now());
@@ -314,15 +314,15 @@ export class RunningNode implements AsyncDisposable {
     void this.#end(false, FAULT);
   }
 
-  /** J11: without closing rows, nobody knows whether a copy of the journal in another Kafka cluster is complete. */
-  async #sayClosing({ journal }: NodeParts): Promise<void> {
+  /** J11: without shutdown markers, nobody knows whether a copy of the journal in another Kafka cluster is complete. */
+  async #writeShutdownMarker({ journal }: NodeParts): Promise<void> {
     const { coordinator, log } = this.#options;
     const { incarnation } = this;
     try {
       const { members } = await coordinator.observe();
       const registered = members.map(({ nodeId, bootId }) => incarnationOf(nodeId, bootId));
       const others = registered.filter((other) => other !== incarnation);
-      await recordClosing(coordinator, await journal.sayClosing({ incarnation, others }));
+      await recordShutdown(coordinator, await journal.writeShutdownMarker({ incarnation, others }));
     } catch (error) {
       log("warn", `the journal has no closing row of this node: ${describeError(error)}`, {});
     }
@@ -331,7 +331,7 @@ export class RunningNode implements AsyncDisposable {
   async #end(clean: boolean, reason: string): Promise<void> {
     this.#driver?.stop();
     try {
-      if (clean && this.#parts !== null) await endsWithin(this.#sayClosing(this.#parts), CLOSING_MS);
+      if (clean && this.#parts !== null) await endsWithin(this.#writeShutdownMarker(this.#parts), CLOSING_MS);
       await this.#stack.disposeAsync();
     } catch (error) {
       this.#error ??= toError(error);

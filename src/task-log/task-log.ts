@@ -54,7 +54,7 @@ export interface RecordBatch {
    * Copies the records out of the broker's answer, so that the answer can be freed. Call this for records that wait
    * long.
    */
-  readonly leaveAnswer?: () => void;
+  readonly copyOutOfResponse?: () => void;
 }
 
 export interface AssignedPartition {
@@ -239,7 +239,7 @@ export interface TopicDurability {
 }
 
 /** The settings of a topic that never deletes a record because of its age. */
-export interface LastingTopic {
+export interface DurableTopic {
   /**
    * The new topic gets the highest number of replicas and the highest `min.insync.replicas` of these topics. It accepts
    * their largest records with some extra headers.
@@ -266,8 +266,8 @@ export interface TaskAdmin {
   describeTopic(topic: string): Promise<TopicDescription | null>;
   /** The answer has an entry for each topic, even if the topic does not exist. */
   describeDurability(topics: readonly string[]): Promise<ReadonlyMap<string, TopicDurability>>;
-  /** Does nothing if the topic exists. Without `lasting`, the topic gets the default settings of the log. */
-  createTopic(topic: string, partitions: number, lasting?: LastingTopic): Promise<void>;
+  /** Does nothing if the topic exists. Without `durable`, the topic gets the default settings of the log. */
+  createTopic(topic: string, partitions: number, durable?: DurableTopic): Promise<void>;
   groupOffsets(groupId: string, topic: string): Promise<readonly GroupOffset[]>;
   /** The group's commits in all topics. Unlike `groupOffsets`, this needs no leader of their partitions. */
   groupCommits(groupId: string): Promise<readonly PartitionCommit[]>;

@@ -158,7 +158,7 @@ export function toDue(record: TaskRecord, partition: number): OutgoingRecord {
 }
 
 /** Returns the record that deletes `key` from the compacted topic. `ends`: the offset of the deleted record. */
-export function deletionOf(key: Uint8Array, partition: number, ends: number): OutgoingRecord {
+export function tombstoneOf(key: Uint8Array, partition: number, ends: number): OutgoingRecord {
   return { partition, key, value: null, headers: [[LetterHeader.ends, String(ends)]] };
 }
 

@@ -99,10 +99,10 @@ export function decisionOf(letter: SentBack | null, cell: Addressee): Place | nu
 }
 
 /** The reasons of letters whose tasks may have run. Only release 5c06555 wrote "maybe-duplicate". */
-const UNCLEAR: ReadonlySet<string> = new Set(["unknown", "poison", "maybe-duplicate", "later-unclear", "hangs"]);
+const UNKNOWN: ReadonlySet<string> = new Set(["unknown", "poison", "maybe-duplicate", "later-unclear", "hangs"]);
 
-export function isUnclearReason(reason: string): boolean {
-  return UNCLEAR.has(reason);
+export function isUnknownReason(reason: string): boolean {
+  return UNKNOWN.has(reason);
 }
 
 /**
@@ -111,9 +111,9 @@ export function isUnclearReason(reason: string): boolean {
  */
 export function earlierLetterOf(letter: SentBack | null, cell: Addressee): EarlierLetter | null {
   if (letter === null || hadNoId(letter)) return null;
-  const isUnclear = isUnclearReason(letter.reason) && !isDecided(letter, cell);
-  if (isOfEarlierEpoch(letter, cell)) return { origin: letter.origin, isUnclear };
-  return isUnclear ? { origin: null, isUnclear } : null;
+  const isUnknown = isUnknownReason(letter.reason) && !isDecided(letter, cell);
+  if (isOfEarlierEpoch(letter, cell)) return { origin: letter.origin, isUnknown };
+  return isUnknown ? { origin: null, isUnknown } : null;
 }
 
 /** Says what is wrong with the headers of a letter, and what follows from it. */

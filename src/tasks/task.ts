@@ -38,12 +38,13 @@ export class TaskMakers {
     this.#identityOf = identityOf;
   }
 
-  of(pid: PartitionId): TaskMaker {
-    const type = this.#tasks.get(topicIndexOf(pid));
-    if (type === undefined) throw new Error(`no task type for partition id ${pid}`);
+  of(partitionId: PartitionId): TaskMaker {
+    const type = this.#tasks.get(topicIndexOf(partitionId));
+    if (type === undefined) throw new Error(`no task type for partition id ${partitionId}`);
     const identity = this.#identityOf(type.topic);
-    let maker = this.#makers.get(pid);
-    if (maker?.identity !== identity) this.#makers.set(pid, (maker = new TaskMaker(type, partitionOf(pid), identity)));
+    let maker = this.#makers.get(partitionId);
+    if (maker?.identity !== identity)
+      this.#makers.set(partitionId, (maker = new TaskMaker(type, partitionOf(partitionId), identity)));
     return maker;
   }
 }

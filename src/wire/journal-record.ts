@@ -1,6 +1,6 @@
 /** Encodes and decodes the records of the journal. docs/journal-format.md describes the format. */
 import { Decoder, Encoder } from "@msgpack/msgpack";
-import { End } from "../core/journal/ends.ts";
+import { TaskOutcome } from "../core/journal/outcomes.ts";
 import { FIRST_WORDS, type JournalRows } from "../core/journal/rows.ts";
 import { NewerFormatError } from "../support/errors.ts";
 import { type SnapshotEnd, snapshotIn, type SnapshotPart } from "./journal-snapshot.ts";
@@ -20,7 +20,7 @@ export interface JournalHead {
   readonly hashing: string; // the algorithm and the seed of the hashes
   /** About how many rows with a task id come before this record. It tells a starting node where to begin to read. */
   readonly named: number;
-  /** The offset of the newest `IdList` in the journal. */
+  /** The offset of the newest `Checkpoint` in the journal. */
   readonly newestList?: number;
   readonly window?: WindowStart;
   /** The boot id of the node's process. Set only in records that name a handler that hangs. */
@@ -40,26 +40,26 @@ export interface WindowStart {
 }
 
 /** `JournalRows` with the topic's name, because a topic's number can change. */
-export type NamedRows = Omit<JournalRows, "pid" | "ids"> & {
+export type NamedRows = Omit<JournalRows, "partitionId" | "ids"> & {
   readonly topic: string;
   readonly partition: number;
   readonly ids: readonly string[];
 };
 
 /** A node that stops cleanly writes this as its last record (J11). */
-export interface ClosingRow {
+export interface ShutdownMarker {
   readonly incarnation: string;
   readonly others: readonly string[]; // the other incarnations that were still registered
 }
 
 /** The task ids of the records from offset `from` up to, but not including, `to`. */
-export interface IdList {
+export interface Checkpoint {
   readonly from: number;
   /** The columns of `ListedTopic`, one topic after the other. */
   readonly hashes: Uint32Array;
   readonly rows: Uint32Array;
   /** Lists of release b037386 lack it. */
-  readonly details?: ListDetails;
+  readonly details?: CheckpointDetails;
   readonly topicId: string; // the id of the journal's topic; "" if it has none
   readonly to: number;
   readonly toMs: number; // `atMs` of the record before `to`
@@ -67,7 +67,7 @@ export interface IdList {
   readonly earlier: readonly number[]; // the offsets of the lists before this one
 }
 
-export interface ListDetails {
+export interface CheckpointDetails {
   readonly topics: readonly (readonly [name: string, ids: number])[];
   readonly hangs: readonly number[]; // the offsets of the records with rows about handlers that hang
   readonly fromMs: number; // `atMs` of the first record
@@ -84,8 +84,8 @@ export interface Contents {
 
 export interface DecodedRecord extends JournalHead {
   readonly rows: readonly NamedRows[];
-  readonly closing: ClosingRow | null;
-  readonly list: IdList | null;
+  readonly closing: ShutdownMarker | null;
+  readonly list: Checkpoint | null;
   readonly snapshot?: SnapshotPart | SnapshotEnd;
 }
 
@@ -98,7 +98,7 @@ const text = new TextDecoder("utf-8", { ignoreBOM: true });
 export function encodeJournal(head: JournalHead, rows: readonly NamedRows[]): Uint8Array[] {
   const records: Uint8Array[] = [];
   // A handler hangs in this process. With its boot id, other nodes can find out whether the process has ended.
-  const more = rows.some(({ ends }) => ends.includes(End.hanging)) ? { boot: head.boot } : {};
+  const more = rows.some(({ ends }) => ends.includes(TaskOutcome.hanging)) ? { boot: head.boot } : {};
   let part: unknown[] = [];
   let bytes = 0;
   for (const some of rows) {
@@ -151,28 +151,28 @@ export function withFormerOffset(record: Uint8Array, formerOffset: number): Uint
   return encoder.encode({ formerOffset, ...(decoder.decode(record) as object) });
 }
 
-export function encodeClosing(head: JournalHead, closing: ClosingRow): Uint8Array {
+export function encodeShutdownMarker(head: JournalHead, closing: ShutdownMarker): Uint8Array {
   return encodeRecord(head, [], { closing });
 }
 
-export function encodeIdList(head: JournalHead, { hashes, rows, contents, ...list }: IdList): Uint8Array {
+export function encodeCheckpoint(head: JournalHead, { hashes, rows, contents, ...list }: Checkpoint): Uint8Array {
   return encodeRecord(head, [], {
     list: { ...list, ...contents, ...column("hashes", hashes), ...column("rows", rows) },
   });
 }
 
-type PackedList = Omit<IdList, "hashes" | "rows" | "contents"> & Contents;
+type PackedCheckpoint = Omit<Checkpoint, "hashes" | "rows" | "contents"> & Contents;
 
-function areDetails(value: unknown, count: number): value is ListDetails {
-  const { topics, hangs, fromMs, bytes } = (value ?? {}) as Partial<ListDetails>;
+function areDetails(value: unknown, count: number): value is CheckpointDetails {
+  const { topics, hangs, fromMs, bytes } = (value ?? {}) as Partial<CheckpointDetails>;
   if (!isCount(fromMs) || !isCount(bytes) || !Array.isArray(hangs) || !hangs.every(isCount)) return false;
   const isTopic = (each: unknown): boolean => Array.isArray(each) && typeof each[0] === "string" && isCount(each[1]);
   return Array.isArray(topics) && topics.every(isTopic) && topics.reduce((sum, [, ids]) => sum + ids, 0) === count;
 }
 
-function listIn(value: unknown): IdList | null {
+function checkpointIn(value: unknown): Checkpoint | null {
   if (typeof value !== "object" || value === null) return null;
-  const { topicId, from, to, toMs, ends, firstMs, lastMs, offsets, earlier, details } = value as PackedList;
+  const { topicId, from, to, toMs, ends, firstMs, lastMs, offsets, earlier, details } = value as PackedCheckpoint;
   if (typeof topicId !== "string" || ![from, to, toMs].every(isCount)) return null;
   if (![ends, firstMs, lastMs].every((each) => typeof each === "number")) return null;
   if (!Array.isArray(earlier) || !earlier.every(isCount) || !Array.isArray(offsets)) return null;
@@ -262,8 +262,8 @@ export function decodeJournal(value: Uint8Array | null): DecodedRecord | null {
   if (!isCount(atMs) || !isCount(named) || typeof hashing !== "string" || !Array.isArray(tasks)) return null;
   const rows = tasks.map(unpack);
   if (rows.some((some) => some === null)) return null;
-  const closing = isClosing(record["closing"]) ? record["closing"] : null;
-  const list = record["list"] === undefined ? null : listIn(record["list"]);
+  const closing = isShutdownMarker(record["closing"]) ? record["closing"] : null;
+  const list = record["list"] === undefined ? null : checkpointIn(record["list"]);
   const head = { group, dedupEpoch, node, atMs, hashing, named };
   const { boot, newestList, formerOffset } = record;
   const snapshot = snapshotIn(record["snapshot"]);
@@ -277,9 +277,9 @@ export function decodeJournal(value: Uint8Array | null): DecodedRecord | null {
   return { ...head, ...more, rows: rows as NamedRows[], closing, list };
 }
 
-function isClosing(value: unknown): value is ClosingRow {
+function isShutdownMarker(value: unknown): value is ShutdownMarker {
   if (typeof value !== "object" || value === null) return false;
-  const { incarnation, others } = value as Partial<ClosingRow>;
+  const { incarnation, others } = value as Partial<ShutdownMarker>;
   return typeof incarnation === "string" && Array.isArray(others) && others.every((other) => typeof other === "string");
 }
 

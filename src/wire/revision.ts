@@ -6,7 +6,12 @@ export function forRevisionZero(message: PeerMessage): PeerMessage {
     return {
       ...message,
       doubts: message.doubts.map(withoutCopies),
-      finished: message.finished.map(({ pid, phase, offsets, hashes }) => ({ pid, phase, offsets, hashes })),
+      finished: message.finished.map(({ partitionId, phase, offsets, hashes }) => ({
+        partitionId,
+        phase,
+        offsets,
+        hashes,
+      })),
     };
   if (message.kind !== "answer") return message;
   const items = message.items.map((item) => (item.status === "delayed" ? { ...item, status: "dead" as const } : item));

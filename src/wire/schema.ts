@@ -18,7 +18,7 @@ import {
   type Delta,
   type DoubtPage,
   type EntryBatch,
-  type FactBatch,
+  type OutcomeBatch,
   type Offsets,
   type PartitionInfo,
   type PartitionReport,
@@ -49,7 +49,7 @@ const U32_MAX = 0xffff_ffff;
 const PHASE_MAX = Math.max(...Object.values(Phase));
 const VERDICT_MAX = Math.max(...Object.values(Verdict));
 
-const pid = field.integer(0, U32_MAX);
+const partitionId = field.integer(0, U32_MAX);
 const epoch = field.integer(0, EPOCH_MAX);
 const counter = field.integer(0, OFFSET_MAX);
 const offset = field.integer(0, OFFSET_MAX);
@@ -91,7 +91,7 @@ function checkQuestion(value: Pick<ClaimBatch, "offsets" | "hashes" | "idIsKey">
 
 const claimFields: Fields<ClaimBatch> = {
   number: counter,
-  pid,
+  partitionId,
   ownership: counter,
   generation,
   offsets,
@@ -128,26 +128,26 @@ const doubts = field.record<DoubtPage>(
 
 const DELAYED = Phase.dead | DELAYED_FLAG;
 
-const packedFacts = field.record<Omit<FactBatch, "phase" | "delayed"> & { readonly phase: number }>(
-  { pid, phase: field.code<number>({ ...Phase, DELAYED }), offsets, hashes },
+const packedOutcomes = field.record<Omit<OutcomeBatch, "phase" | "delayed"> & { readonly phase: number }>(
+  { partitionId, phase: field.code<number>({ ...Phase, DELAYED }), offsets, hashes },
   (value) =>
     emptyOr(value.hashes.length, 2 * value.offsets.count)
       ? null
       : `${value.hashes.length} hash words for ${value.offsets.count} facts`,
 );
 
-const facts: field.Field<FactBatch> = {
-  pack: (value) => packedFacts.pack(value.delayed === true ? { ...value, phase: DELAYED } : value),
+const outcomes: field.Field<OutcomeBatch> = {
+  pack: (value) => packedOutcomes.pack(value.delayed === true ? { ...value, phase: DELAYED } : value),
   unpack(raw, name) {
-    const value = packedFacts.unpack(raw, name);
-    return value.phase === DELAYED ? { ...value, phase: Phase.dead, delayed: true } : (value as FactBatch);
+    const value = packedOutcomes.unpack(raw, name);
+    return value.phase === DELAYED ? { ...value, phase: Phase.dead, delayed: true } : (value as OutcomeBatch);
   },
 };
 
 const rowsEnd = field.record<RowsEnd>({ end: offset, atMs: counter });
 
 const commit = field.record<CommitNote>({
-  pid,
+  partitionId,
   ownership: counter,
   generation,
   position: offset,
@@ -156,7 +156,7 @@ const commit = field.record<CommitNote>({
 });
 
 const partitionReport = field.record<PartitionReport>({
-  pid,
+  partitionId,
   ownership: counter,
   generation,
   position: offset,
@@ -172,7 +172,7 @@ const partitionReport = field.record<PartitionReport>({
 });
 
 const progress = field.record<ProgressRow>({
-  pid,
+  partitionId,
   generation,
   delivered: offsetOrNone,
   claimed: offsetOrNone,
@@ -185,10 +185,10 @@ const seen = field.record<SeenException>({ seq: counter, batch: u32, index: u32 
 const verdictBatch = field.record<VerdictBatch>(
   {
     number: counter,
-    pid,
+    partitionId,
     ownership: counter,
     results: field.bytes(tasks, (each) => each >= 1 && each <= VERDICT_MAX, "a verdict"),
-    stamps: field.integers64(tasks),
+    grantNumbers: field.integers64(tasks),
     attempts: counts,
     firsts: field.integers64(FIRST_WORDS * tasks),
   },
@@ -199,7 +199,8 @@ const verdictBatch = field.record<VerdictBatch>(
       if (gives(result)) given++;
       else if (result === Verdict.conflict || result === Verdict.duplicate) firsts++;
     }
-    if (value.stamps.length !== given) return `${value.stamps.length} stamps for ${given} given tasks`;
+    if (value.grantNumbers.length !== given)
+      return `${value.grantNumbers.length} grantNumbers for ${given} given tasks`;
     if (value.firsts.length !== FIRST_WORDS * firsts)
       return `${value.firsts.length} words for ${firsts} duplicates and conflicts`;
     return emptyOr(value.attempts.length, given) ? null : `${value.attempts.length} attempts for ${given} given tasks`;
@@ -208,10 +209,10 @@ const verdictBatch = field.record<VerdictBatch>(
 
 const entries = field.record<EntryBatch>(
   {
-    pid,
+    partitionId,
     offsets,
     holder: incarnation,
-    firstStamp: counter,
+    firstGrantNumber: counter,
     phases,
     unknownRuns: counts,
     attempts: counts,
@@ -227,7 +228,7 @@ const entries = field.record<EntryBatch>(
 );
 
 const watermark = field.record<WatermarkRow>({
-  pid,
+  partitionId,
   from: offsetOrNone,
   watermark: offset,
   readTo: offset,
@@ -243,14 +244,14 @@ const delta = field.record<Delta>({
 });
 
 const partitionInfo = field.record<PartitionInfo>({
-  pid,
+  partitionId,
   ownership: counter,
   from: offsetOrNone,
   watermark: offset,
   stop: words,
 });
 
-const question = field.record<QuestionItem>({ pid, offset, stamp: counter, revoke: field.flag });
+const question = field.record<QuestionItem>({ partitionId, offset, grantNumber: counter, revoke: field.flag });
 
 const attestation = field.oneOf<Attestation>({
   pending: 0,
@@ -269,9 +270,9 @@ const attestation = field.oneOf<Attestation>({
 });
 
 const answer = field.record<AnswerItem>({
-  pid,
+  partitionId,
   offset,
-  stamp: counter,
+  grantNumber: counter,
   status: attestation,
   attempts: byte,
   taskId,
@@ -282,12 +283,12 @@ const answer = field.record<AnswerItem>({
 
 const rows = field.record<TableRows>(
   {
-    pid,
+    partitionId,
     offsets: field.integers64(tasks),
     holders: field.list(incarnation),
     holderIndex: field.words16(tasks),
     epochs: field.integers64(tasks),
-    stamps: field.integers64(tasks),
+    grantNumbers: field.integers64(tasks),
     phases,
     unknownRuns: counts,
     attempts: counts,
@@ -295,7 +296,14 @@ const rows = field.record<TableRows>(
   },
   (value) => {
     const count = value.offsets.length;
-    const columns = [value.holderIndex, value.epochs, value.stamps, value.phases, value.unknownRuns, value.attempts];
+    const columns = [
+      value.holderIndex,
+      value.epochs,
+      value.grantNumbers,
+      value.phases,
+      value.unknownRuns,
+      value.attempts,
+    ];
     for (const column of columns) if (column.length !== count) return `a column of ${column.length} for ${count} rows`;
     if (value.hashes.length !== 2 * count) return `${value.hashes.length} hash words for ${count} rows`;
     for (const index of value.holderIndex) if (index >= value.holders.length) return `holder ${index} is not listed`;
@@ -328,12 +336,12 @@ export const schemas: { readonly [K in Kind]: MessageSchema<K> } = {
       seen: field.list(seen),
       claims: field.list(claim),
       doubts: field.list(doubts),
-      finished: field.list(facts),
+      finished: field.list(outcomes),
       commits: field.list(commit),
       partitions: field.list(partitionReport),
       progress: field.list(progress),
-      rewritten: field.list(pid),
-      factsComplete: field.flag,
+      rewritten: field.list(partitionId),
+      outcomesComplete: field.flag,
       draining: field.flag,
       runsNothing: field.flag,
     },
@@ -349,7 +357,7 @@ export const schemas: { readonly [K in Kind]: MessageSchema<K> } = {
   partitions: { number: 21, bytesMax: BULK_BYTES_MAX, fields: { epoch, partitions: field.list(partitionInfo) } },
   question: { number: 22, bytesMax: BULK_BYTES_MAX, fields: { epoch, number: counter, items: field.list(question) } },
   answer: { number: 23, bytesMax: BULK_BYTES_MAX, fields: { epoch, number: counter, items: field.list(answer) } },
-  nudge: { number: 24, bytesMax: BULK_BYTES_MAX, fields: { epoch, pids: field.list(pid) } },
+  nudge: { number: 24, bytesMax: BULK_BYTES_MAX, fields: { epoch, partitionIds: field.list(partitionId) } },
   attach: {
     number: 25,
     bytesMax: CONTROL_BYTES_MAX,

@@ -6,7 +6,7 @@ test("C3: the first tasks of a partition run, though the node holds many grants 
   const member = new OneMember({ settings: { concurrency: 2, claimBatchMax: 16 } }).own().deliver(0, 60);
   const { number, ownership } = member.claims[0]!;
   const results = new Uint8Array(16).fill(Verdict.granted).fill(Verdict.full, 0, 4);
-  member.decide({ number, ownership, results, stamps: Float64Array.from({ length: 12 }, (_, i) => 1_000 + i) });
+  member.decide({ number, ownership, results, grantNumbers: Float64Array.from({ length: 12 }, (_, i) => 1_000 + i) });
   for (let round = 0; round < 10; round++) {
     member.answerAll();
     member.tick(200);

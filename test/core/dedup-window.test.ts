@@ -1,8 +1,8 @@
 /** J12: the duplicate window counts task ids, and each topic has its own. */
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { partitionId } from "../../src/core/protocol/identity.ts";
-import { End, Word } from "../../src/core/journal/ends.ts";
+import { toPartitionId } from "../../src/core/protocol/identity.ts";
+import { TaskOutcome, OutcomeClass } from "../../src/core/journal/outcomes.ts";
 import { IdMemory } from "../../src/core/journal/id-memory.ts";
 import type { JournalEntry } from "../../src/core/journal/rows.ts";
 import { ONE_ROW } from "./support.ts";
@@ -25,11 +25,21 @@ class Cell {
   }
 
   /** Writes records of up to 100 rows. Each is written one second after the last. */
-  ended(topic: number, ids: readonly number[], end: End = End.executed, offset = this.ids.readTo): void {
+  ended(
+    topic: number,
+    ids: readonly number[],
+    end: TaskOutcome = TaskOutcome.executed,
+    offset = this.ids.readTo,
+  ): void {
     for (let i = 0; i < ids.length; i += 100, offset++) {
       const some = ids.slice(i, i + 100);
       const hashes = Uint32Array.from(some.flatMap((id) => hashOf(topic, id)));
-      const rows = { ...ONE_ROW, pid: partitionId(topic, 0), hashes, ends: new Uint8Array(some.length).fill(end) };
+      const rows = {
+        ...ONE_ROW,
+        partitionId: toPartitionId(topic, 0),
+        hashes,
+        ends: new Uint8Array(some.length).fill(end),
+      };
       this.entries.push({ offset, atMs: 1_000 * offset, rows: [rows] });
       this.ids.read(this.entries.slice(-1), offset + 1);
     }
@@ -60,12 +70,13 @@ test("4,000 ids with many rows each count as 4,000, and keep their strongest wor
   const cell = new Cell(10_000);
   cell.ended(0, range(0, 5_000));
   const retried = range(5_000, 9_000);
-  for (const end of [End.postponed, End.postponedUnclear, End.postponed, End.executed]) cell.ended(0, retried, end);
-  for (let i = 0; i < 8; i++) cell.ended(0, retried, End.conflict);
+  for (const end of [TaskOutcome.postponed, TaskOutcome.postponedUnclear, TaskOutcome.postponed, TaskOutcome.executed])
+    cell.ended(0, retried, end);
+  for (let i = 0; i < 8; i++) cell.ended(0, retried, TaskOutcome.conflict);
   expect(cell.ids.count).toBe(9_000);
   expect(cell.lacks(0, range(0, 9_000))).toEqual([]);
-  const words = cell.ids.find(...hashOf(0, 6_000)).map(({ word }) => word);
-  expect(words.toSorted((a, b) => a - b)).toEqual([1, 1, 1, 1, Word.unknown, Word.executed]);
+  const words = cell.ids.find(...hashOf(0, 6_000)).map(({ outcomeClass }) => outcomeClass);
+  expect(words.toSorted((a, b) => a - b)).toEqual([1, 1, 1, 1, OutcomeClass.unknown, OutcomeClass.executed]);
 });
 
 test("a window finds each of the newest ids while it grows, and stays within 125 % of the budget", () => {
@@ -87,15 +98,15 @@ test("topics that are busy one after the other give back what is more than their
 
 test("J10: after the journal lost records, the index takes rows with lower offsets and forgets nothing", () => {
   const cell = new Cell(40);
-  for (let id = 0; id < 40; id++) cell.ended(0, [id], End.executed, 1_000 + id);
-  for (let id = 40; id < 45; id++) cell.ended(0, [id], End.executed, 1_035 - id);
+  for (let id = 0; id < 40; id++) cell.ended(0, [id], TaskOutcome.executed, 1_000 + id);
+  for (let id = 40; id < 45; id++) cell.ended(0, [id], TaskOutcome.executed, 1_035 - id);
   expect(cell.ids.count).toBe(45);
-  expect(cell.ids.find(...hashOf(0, 44))).toEqual([{ offset: 991, word: Word.executed }]);
+  expect(cell.ids.find(...hashOf(0, 44))).toEqual([{ offset: 991, outcomeClass: OutcomeClass.executed }]);
 });
 
 test("ids that are billions of records apart stay in one window", () => {
   const cell = new Cell(40);
-  for (let id = 0; id < 30; id++) cell.ended(0, [id, 0], End.executed, id * 400_000_000);
+  for (let id = 0; id < 30; id++) cell.ended(0, [id, 0], TaskOutcome.executed, id * 400_000_000);
   expect(range(1, 30).map((id) => cell.ids.find(...hashOf(0, id))[0]?.offset)).toEqual(
     range(1, 30).map((id) => id * 400_000_000),
   );
@@ -106,7 +117,7 @@ const anyWrites = fc.array(
     topic: fc.nat(3),
     first: fc.nat(300),
     count: fc.integer({ min: 1, max: 60 }),
-    end: fc.constantFrom(End.executed, End.parked, End.postponed),
+    end: fc.constantFrom(TaskOutcome.executed, TaskOutcome.parked, TaskOutcome.postponed),
   }),
   { maxLength: 80, size: "max" },
 );

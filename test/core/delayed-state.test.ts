@@ -1,6 +1,6 @@
 /** A task that waits in `<topic>.later` is not dead, whichever node tells of it. */
 import { expect, test } from "bun:test";
-import { End } from "../../src/core/journal/ends.ts";
+import { TaskOutcome } from "../../src/core/journal/outcomes.ts";
 import { State } from "../../src/core/member/partition/task-life.ts";
 import { DELAYED_FLAG, Phase, Verdict } from "../../src/core/protocol/messages.ts";
 import { granted, OneMember } from "./one-member.ts";
@@ -13,7 +13,7 @@ const endsOf = (member: OneMember): number[] =>
 function delayed(): OneMember {
   const member = granted(1, { topic: { retryBackoffMs: 60_000, retryBackoffMaxMs: 60_000 } });
   member.end(0, "failure");
-  member.step({ type: "set-aside-result", pid: 0, offset: 0, acknowledged: true });
+  member.step({ type: "set-aside-result", partitionId: 0, offset: 0, acknowledged: true });
   return member;
 }
 
@@ -31,12 +31,12 @@ test("J2: a delayed task that is delivered to its node again gets no row that ca
   member.own().deliver(0, 1);
   member.tick(200);
   expect(member.stateOf(0)).toBe(State.delayed);
-  expect(endsOf(member)).toEqual([End.postponed, End.postponed]);
+  expect(endsOf(member)).toEqual([TaskOutcome.postponed, TaskOutcome.postponed]);
 });
 
 test.each([
-  ["delayed", DELAYED_FLAG, End.postponed],
-  ["dead", 0, End.failedElsewhere],
+  ["delayed", DELAYED_FLAG, TaskOutcome.postponed],
+  ["dead", 0, TaskOutcome.failedElsewhere],
 ] as const)("J2: the next owner of a task that another node left %s writes a row that says so", (state, flags, end) => {
   const member = new OneMember().own().deliver(0, 1, ["pay-7"]);
   const { table } = member.core.replica;

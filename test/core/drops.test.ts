@@ -17,7 +17,7 @@ function doubted(verdict: Verdict, topic: Partial<TopicSettings> = {}): OneMembe
 }
 
 const told = (member: OneMember): unknown[] =>
-  member.all("dropped").map(({ pid, reason, offsets }) => [pid, reason, offsets]);
+  member.all("dropped").map(({ partitionId, reason, offsets }) => [partitionId, reason, offsets]);
 
 test("tasks that onUnknown drops are counted, and logged together in one line", () => {
   const member = doubted(Verdict.adopted, { hasCheck: false, onUnknown: "drop" });
@@ -35,8 +35,8 @@ test("duplicates of executed tasks are dropped, logged and counted", () => {
 
 test("a task whose check says that it was executed is dropped, logged and counted", () => {
   const member = doubted(Verdict.adopted);
-  const { offset, stamp } = member.all("check")[1]!;
-  member.step({ type: "check-result", pid: 0, offset, epoch: member.epoch, stamp, answer: "executed" });
+  const { offset, grantNumber } = member.all("check")[1]!;
+  member.step({ type: "check-result", partitionId: 0, offset, epoch: member.epoch, grantNumber, answer: "executed" });
   expect(told(member)).toEqual([[0, "checked", [1]]]);
   expect(member.core.ctx.tasksDropped.checked).toBe(1);
 });
@@ -68,7 +68,7 @@ test("a node that asks again about a duplicate gets the same answer; the next ow
 test("the fields of the log line name the dropped tasks as ranges; its message names them only if they may never have run", () => {
   const topics = ["emails", "payments"];
   const first = { partition: 1, offset: 17, atMs: 1_000, payloadHi: 0, payloadLo: 0 };
-  const drop = { type: "dropped", pid: 65_536 + 3 } as const;
+  const drop = { type: "dropped", partitionId: 65_536 + 3 } as const;
   expect(dropText({ ...drop, reason: "unknown", offsets: [9, 7, 8, 12], firsts: [null] }, topics)).toEqual({
     level: "warn",
     message:
@@ -90,6 +90,8 @@ test("the fields of the log line name the dropped tasks as ranges; its message n
 
 test("the log line names the first runs in the order of its tasks, also if those were dropped in another order", () => {
   const firsts = [30, 10].map((offset) => ({ partition: 1, offset, atMs: 0, payloadHi: 0, payloadLo: 0 }));
-  const { fields } = dropText({ type: "dropped", pid: 0, reason: "duplicate", offsets: [9, 5], firsts }, ["mails"]);
+  const { fields } = dropText({ type: "dropped", partitionId: 0, reason: "duplicate", offsets: [9, 5], firsts }, [
+    "mails",
+  ]);
   expect(fields).toMatchObject({ tasks: "mails:0:5 9", first: "mails:1:10 mails:1:30" });
 });

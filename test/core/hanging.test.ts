@@ -1,6 +1,6 @@
 /** Handlers that do not end, although their time is over and their signal is aborted. */
 import { expect, test } from "bun:test";
-import { End } from "../../src/core/journal/ends.ts";
+import { TaskOutcome } from "../../src/core/journal/outcomes.ts";
 import { HANG_KEPT_MS } from "../../src/core/journal/open-hangs.ts";
 import { OpenRun, Phase } from "../../src/core/protocol/messages.ts";
 import { State } from "../../src/core/member/partition/task-life.ts";
@@ -10,7 +10,7 @@ import { granted, type OneMember } from "./one-member.ts";
 import { claimOf, doubtsOf, ONE_ROW } from "./support.ts";
 
 function hangs(member: OneMember, offset = 0): void {
-  member.step({ type: "handler-hangs", pid: 0, offset });
+  member.step({ type: "handler-hangs", partitionId: 0, offset });
 }
 
 function endsIn(member: OneMember): number[] {
@@ -22,11 +22,11 @@ test("R23: a handler that hangs does not hold up commits, and its task still cou
   member.end(1, "success");
   hangs(member);
   expect(member.last("set-aside")).toMatchObject({ kind: "later", reason: "hangs", attempts: 1 });
-  member.step({ type: "set-aside-result", pid: 0, offset: 0, acknowledged: true });
+  member.step({ type: "set-aside-result", partitionId: 0, offset: 0, acknowledged: true });
   member.tick(200);
   member.commitAll();
   expect(member.lastCommit.position).toBe(2);
-  expect(endsIn(member)).toEqual([End.hanging]);
+  expect(endsIn(member)).toEqual([TaskOutcome.hanging]);
   expect(member.stateOf(0)).toBe(State.hanging);
   expect(member.ask(0, 1, true)).toBe("running");
   expect(member.finished.filter(({ phase }) => phase !== Phase.executed)).toEqual([]);
@@ -39,7 +39,7 @@ test("R23: the cell knows a hanging handler longer than its task id, and its row
   const { hashHi, hashLo } = member.window.nameOf(0);
   const { ids } = member.core.replica;
   hangs(member);
-  member.step({ type: "set-aside-result", pid: 0, offset: 0, acknowledged: true });
+  member.step({ type: "set-aside-result", partitionId: 0, offset: 0, acknowledged: true });
   member.tick(200);
   for (let from = 1; from < 200; from += 20) {
     const hashes = Uint32Array.from({ length: 20 }, (_, word) => from + word);
@@ -63,23 +63,23 @@ test("R23: effectSettleMs after the handler has ended, the journal and the leade
   member.end(0, "unknown");
   member.tick(3_000);
   expect(endsIn(member)).toEqual([]);
-  member.step({ type: "set-aside-result", pid: 0, offset: 0, acknowledged: true });
+  member.step({ type: "set-aside-result", partitionId: 0, offset: 0, acknowledged: true });
   member.tick(5);
   member.tick(200);
-  expect(endsIn(member).toSorted((a, b) => a - b)).toEqual([End.hanging, End.hangEnded]);
+  expect(endsIn(member).toSorted((a, b) => a - b)).toEqual([TaskOutcome.hanging, TaskOutcome.hangEnded]);
   expect(member.stateOf(0)).toBe(State.unclear);
 });
 
 test("R23: if the partition moves while a handler hangs, the new owner waits until the handler has ended", () => {
   const member = granted(1);
   hangs(member);
-  member.step({ type: "set-aside-result", pid: 0, offset: 0, acknowledged: true });
+  member.step({ type: "set-aside-result", partitionId: 0, offset: 0, acknowledged: true });
   member.lose();
   expect(member.ask(0, 1, true)).toBe("running");
   member.end(0, "unknown");
   member.tick(SETTLE_MS);
   expect(member.ask(0, 1, true)).toBe("unknown");
-  expect(member.core.member.state.retained.get(0, 0)).toMatchObject({ openRun: OpenRun.unknown });
+  expect(member.core.member.state.revoked.get(0, 0)).toMatchObject({ openRun: OpenRun.unknown });
 });
 
 test("R23: a handler begins to hang while its partition is away: the row about its end has the task id", () => {
@@ -90,12 +90,14 @@ test("R23: a handler begins to hang while its partition is away: the row about i
   hangs(member);
   member.own({ committed: 0 }).deliver(0, 1, ["pay-7"]);
   member.tick(5);
-  member.step({ type: "set-aside-result", pid: 0, offset: 0, acknowledged: true });
+  member.step({ type: "set-aside-result", partitionId: 0, offset: 0, acknowledged: true });
   member.tick(200);
   member.end(0, "unknown");
   member.tick(SETTLE_MS + 5);
   member.tick(200);
-  const ended = member.all("write-rows").flatMap(({ rows }) => rows.filter(({ ends }) => ends.includes(End.hangEnded)));
+  const ended = member
+    .all("write-rows")
+    .flatMap(({ rows }) => rows.filter(({ ends }) => ends.includes(TaskOutcome.hangEnded)));
   expect(ended.map(({ ids }) => ids)).toEqual([["pay-7"]]);
 });
 
@@ -104,7 +106,7 @@ test("R23: the handler ends while its record is being written, and the partition
   hangs(member);
   member.end(0, "unknown");
   member.lose();
-  member.step({ type: "set-aside-result", pid: 0, offset: 0, acknowledged: true });
+  member.step({ type: "set-aside-result", partitionId: 0, offset: 0, acknowledged: true });
   for (let i = 0; i < 4; i++) {
     member.tick(1_000);
     member.acknowledge();
@@ -122,13 +124,13 @@ test("R23: if another node has waited for the task for a while, this process mus
   expect(member.all("hang-blocks")).toEqual([]);
   member.ask(0, 1, true);
   member.ask(0, 1, true);
-  expect(member.all("hang-blocks")).toEqual([{ type: "hang-blocks", pid: 0, offset: 0 }]);
+  expect(member.all("hang-blocks")).toEqual([{ type: "hang-blocks", partitionId: 0, offset: 0 }]);
 });
 
 test("R23: a node that drains does not wait for handlers that hang", () => {
   const member = granted(1);
   hangs(member);
-  member.step({ type: "set-aside-result", pid: 0, offset: 0, acknowledged: true });
+  member.step({ type: "set-aside-result", partitionId: 0, offset: 0, acknowledged: true });
   member.step({ type: "drain" });
   for (let i = 0; i < 5; i++) {
     member.tick(200);
@@ -141,29 +143,29 @@ const PAY_7 = { ids: ["pay-7"] };
 
 test("J5: the same record hangs again on another node: the end of the first handler says nothing about the second", () => {
   const leader = new OneLeader().activate("m/1", "n/1").own("n/1");
-  leader.recorded([0], ["pay-7"], { end: End.hanging, writer: "m/1" });
-  leader.recorded([0], ["pay-7"], { end: End.hangEnded, writer: "m/1" });
-  leader.recorded([0], ["pay-7"], { end: End.hanging, writer: "n/1" });
+  leader.recorded([0], ["pay-7"], { end: TaskOutcome.hanging, writer: "m/1" });
+  leader.recorded([0], ["pay-7"], { end: TaskOutcome.hangEnded, writer: "m/1" });
+  leader.recorded([0], ["pay-7"], { end: TaskOutcome.hanging, writer: "n/1" });
   expect(leader.doubt("n/1", doubtsOf(1, [9], PAY_7))).toEqual(["wait"]);
 });
 
 test("J5: a task whose handler hangs on another node waits until that handler has ended, or its process is gone", () => {
   const leader = new OneLeader().activate("m/1", "n/1").own("n/1");
   const ask = (number: number) => leader.doubt("n/1", doubtsOf(number, [9], PAY_7))[0];
-  leader.recorded([0], ["pay-7"], { end: End.hanging, writer: "m/1" });
+  leader.recorded([0], ["pay-7"], { end: TaskOutcome.hanging, writer: "m/1" });
   expect(ask(1)).toBe("wait");
-  leader.recorded([0], ["pay-7"], { end: End.hangEnded });
+  leader.recorded([0], ["pay-7"], { end: TaskOutcome.hangEnded });
   expect(ask(2)).toBe("adopted");
 
   const other = new OneLeader().activate("m/1", "n/1").own("n/1");
-  other.recorded([0], ["pay-7"], { end: End.hanging, writer: "gone/1" });
+  other.recorded([0], ["pay-7"], { end: TaskOutcome.hanging, writer: "gone/1" });
   expect(other.doubt("n/1", doubtsOf(1, [9], PAY_7))).toEqual(["wait"]);
   other.pass(quarantineMs(other.core.ctx.settings) + SETTLE_MS);
   expect(other.doubt("n/1", doubtsOf(2, [9], PAY_7))).toEqual(["adopted"]);
 });
 
-const HANGS = [End.hanging, End.hangEnded];
-const THROWS = [End.postponedUnclear];
+const HANGS = [TaskOutcome.hanging, TaskOutcome.hangEnded];
+const THROWS = [TaskOutcome.postponedUnclear];
 
 for (const [name, attempts] of [
   ["hangs three times", [HANGS, HANGS, HANGS]],
@@ -175,7 +177,7 @@ for (const [name, attempts] of [
       for (const end of ends) {
         leader.recorded([offset], ["pay-7"], { end, writer: "m/1" });
         const number = leader.journal.end;
-        if (end === End.hanging) expect(leader.doubt("n/1", doubtsOf(number, [9], PAY_7))).toEqual(["wait"]);
+        if (end === TaskOutcome.hanging) expect(leader.doubt("n/1", doubtsOf(number, [9], PAY_7))).toEqual(["wait"]);
       }
     expect(leader.doubt("n/1", doubtsOf(99, [9], PAY_7))).toEqual(["adopted"]);
   });
@@ -184,7 +186,7 @@ for (const [name, attempts] of [
 test("J5: the window has forgotten the id of a task that hangs: another record of it still waits", () => {
   const filter = { remember: 8, generations: 5, capacityPerGeneration: 3, falsePositiveRate: 1e-6, seed: 7 };
   const leader = new OneLeader({ settings: { filter } }).activate("m/1", "n/1").own("n/1");
-  leader.recorded([0], ["pay-7"], { end: End.hanging, writer: "m/1" });
+  leader.recorded([0], ["pay-7"], { end: TaskOutcome.hanging, writer: "m/1" });
   for (let i = 0; i < 20; i++) leader.recorded([1], [`other-${i}`]);
   expect(leader.claim("n/1", claimOf(1, [9], PAY_7))).toEqual(["doubtful"]);
   expect(leader.doubt("n/1", doubtsOf(2, [9], PAY_7))).toEqual(["wait"]);
@@ -193,7 +195,7 @@ test("J5: the window has forgotten the id of a task that hangs: another record o
 test("R23: a hang whose row has not come again for a day is forgotten", () => {
   const leader = new OneLeader().activate("m/1", "n/1").own("n/1");
   const { ids } = leader.core.replica;
-  leader.recorded([0], ["pay-7"], { end: End.hanging, writer: "gone/1" });
+  leader.recorded([0], ["pay-7"], { end: TaskOutcome.hanging, writer: "gone/1" });
   ids.hangs.turn(leader.now + HANG_KEPT_MS / 2);
   expect(ids.hangs.from).toBe(0);
   ids.hangs.turn(leader.now + HANG_KEPT_MS);

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type { CoreEvent } from "../../src/core/protocol/events.ts";
-import { ROOM_MS } from "../../src/core/leader/dedup/kept-records.ts";
-import { End } from "../../src/core/journal/ends.ts";
+import { ROOM_MS } from "../../src/core/leader/dedup/journal-record-cache.ts";
+import { TaskOutcome } from "../../src/core/journal/outcomes.ts";
 import type { JournalEntry } from "../../src/core/journal/rows.ts";
 import { bitAt } from "../../src/core/member/commits/metadata.ts";
 import { Earlier, OpenRun, Phase, Verdict } from "../../src/core/protocol/messages.ts";
@@ -31,7 +31,7 @@ function rowsWritten(member: OneMember, end: number | null): void {
 function endsOf(member: OneMember): Record<number, number> {
   const rows = member.all("write-rows").flatMap((effect) => effect.rows);
   return Object.fromEntries(
-    rows.flatMap(({ offsets, ends }) => listOf(offsets).map((offset, i) => [offset, ends[i] ?? End.executed])),
+    rows.flatMap(({ offsets, ends }) => listOf(offsets).map((offset, i) => [offset, ends[i] ?? TaskOutcome.executed])),
   );
 }
 
@@ -66,9 +66,9 @@ test("J2: rows that the journal has not acknowledged are written again", () => {
 
 test("J2: a task that another node finished gets a row with the same word before its commit", () => {
   for (const [verdict, end] of [
-    [Verdict.executed, End.executedElsewhere],
-    [Verdict.failed, End.failedElsewhere],
-    [Verdict.unclear, End.unclearElsewhere],
+    [Verdict.executed, TaskOutcome.executedElsewhere],
+    [Verdict.failed, TaskOutcome.failedElsewhere],
+    [Verdict.unclear, TaskOutcome.unclearElsewhere],
   ] as const) {
     const member = new OneMember().own().deliver(0, 1, ["pay-7"]);
     member.journalAnswers = false;
@@ -101,10 +101,10 @@ test("J2: the row of a dead task says that nothing happened", () => {
   const member = withoutJournal(2);
   member.end(0, "success");
   member.end(1, "failure");
-  member.step({ type: "set-aside-result", pid: 0, offset: 1, acknowledged: true });
+  member.step({ type: "set-aside-result", partitionId: 0, offset: 1, acknowledged: true });
   member.tick(200);
   rowsWritten(member, 1);
-  expect(endsOf(member)).toEqual({ 0: End.executed, 1: End.dead });
+  expect(endsOf(member)).toEqual({ 0: TaskOutcome.executed, 1: TaskOutcome.dead });
 });
 
 test("J3: a task that waits for its check is dropped if the row of its earlier run comes late", () => {
@@ -120,16 +120,16 @@ test("J3: a task that waits for its check is dropped if the row of its earlier r
 });
 
 test("J3: of several rows of a task the strongest counts, in whatever order they came", () => {
-  const verdictAfter = (...ends: End[]): string | undefined => {
+  const verdictAfter = (...ends: TaskOutcome[]): string | undefined => {
     const leader = voting();
     ends.forEach((end, i) => leader.recorded([i], ["pay-7"], { end }));
     return leader.doubt("m/1", doubtsOf(1, [9], PAY_7))[0];
   };
-  expect(verdictAfter(End.executed, End.parked, End.dead)).toBe("duplicate");
-  expect(verdictAfter(End.dead, End.parked, End.executed)).toBe("duplicate");
-  expect(verdictAfter(End.parked, End.dead)).toBe("adopted");
-  expect(verdictAfter(End.dead, End.parked)).toBe("adopted");
-  expect(verdictAfter(End.dead, End.dead)).toBe("granted");
+  expect(verdictAfter(TaskOutcome.executed, TaskOutcome.parked, TaskOutcome.dead)).toBe("duplicate");
+  expect(verdictAfter(TaskOutcome.dead, TaskOutcome.parked, TaskOutcome.executed)).toBe("duplicate");
+  expect(verdictAfter(TaskOutcome.parked, TaskOutcome.dead)).toBe("adopted");
+  expect(verdictAfter(TaskOutcome.dead, TaskOutcome.parked)).toBe("adopted");
+  expect(verdictAfter(TaskOutcome.dead, TaskOutcome.dead)).toBe("granted");
 });
 
 test("J4: the watermark passes a commit when the leader has read its rows", () => {
@@ -137,7 +137,7 @@ test("J4: the watermark passes a commit when the leader has read its rows", () =
   leader.claim("m/1", claimOf(1, [0, 1], { ids: ["pay-7", "pay-8"] }));
   leader.journalAnswers = false;
   const end = leader.recorded([0, 1], ["pay-7", "pay-8"]);
-  const commit = { pid: 0, ownership: 1, generation: 1, logEpoch: 0 };
+  const commit = { partitionId: 0, ownership: 1, generation: 1, logEpoch: 0 };
   leader.report("m/1", {
     commits: [{ ...commit, position: 2, journal: { end, atMs: leader.journal.entries.at(-1)!.atMs } }],
   });
@@ -324,7 +324,7 @@ test("J10: lost rows stay lost, however many records the journal gets afterwards
   const journal = { end: 1, atMs: 17 };
   leader.activate("m/1").own("m/1", { journal });
   leader.claim("m/1", claimOf(2, [1]));
-  const commit = { pid: 0, ownership: 1, generation: 1, position: 2, logEpoch: 0, journal };
+  const commit = { partitionId: 0, ownership: 1, generation: 1, position: 2, logEpoch: 0, journal };
   leader.report("m/1", { commits: [commit] });
   leader.pass(11_000);
   const entries = Array.from({ length: 40_000 }, (_, i) => ({ offset: i + 1, atMs: 0, rows: [] }));
@@ -379,8 +379,8 @@ test("J8: a parked task runs once after a person's decision, however often the d
   const decided = (number: number, offset: number, more = {}) =>
     doubtsOf(number, [offset], { ...PAY_7, decided: Float64Array.of(0, 7), ...more });
   const leader = voting();
-  leader.recorded([3], ["pay-7"], { end: End.parked }); // its letter came back as record 7, which was parked too
-  leader.recorded([7], ["pay-7"], { end: End.parked });
+  leader.recorded([3], ["pay-7"], { end: TaskOutcome.parked }); // its letter came back as record 7, which was parked too
+  leader.recorded([7], ["pay-7"], { end: TaskOutcome.parked });
   expect(leader.doubt("m/1", doubtsOf(1, [9], PAY_7))).toEqual(["adopted"]);
   expect(leader.doubt("m/1", decided(2, 10))).toEqual(["wait"]); // record 9 of the same task is not finished
   leader.report("m/1", { finished: [factsOf(Phase.dead, [9])] });
@@ -389,8 +389,8 @@ test("J8: a parked task runs once after a person's decision, however often the d
   leader.report("m/1", { finished: [factsOf(Phase.executed, [10])] });
   leader.recorded([10], ["pay-7"]);
   expect(leader.doubt("m/1", decided(5, 11))).toEqual(["duplicate"]);
-  leader.recorded([12], ["pay-8"], { end: End.parked });
-  leader.recorded([13], ["pay-8"], { end: End.parked });
+  leader.recorded([12], ["pay-8"], { end: TaskOutcome.parked });
+  leader.recorded([13], ["pay-8"], { end: TaskOutcome.parked });
   expect(leader.doubt("m/1", decided(6, 14, { ids: ["pay-8"], decided: Float64Array.of(0, 12) }))).toEqual(["adopted"]);
 });
 
@@ -407,7 +407,7 @@ function swapped(leader: OneLeader): OneLeader {
 test("J8, J10: after a repair of the journal, a decision that is sent twice still runs its task once", () => {
   const leader = voting();
   leader.recorded([1], ["pay-1"]);
-  leader.recorded([3], ["pay-7"], { end: End.parked });
+  leader.recorded([3], ["pay-7"], { end: TaskOutcome.parked });
   leader.recorded([7], ["pay-7"]);
   const decided = { ...PAY_7, decided: Float64Array.of(0, 3) };
   swapped(leader).doubt("m/1", doubtsOf(1, [9], decided));
@@ -417,8 +417,8 @@ test("J8, J10: after a repair of the journal, a decision that is sent twice stil
 test("R23, J10: after a repair of the journal, the leader still knows that a handler no longer hangs", () => {
   const leader = new OneLeader().activate("m/1", "n/1").own("n/1");
   leader.recorded([1], ["pay-1"]);
-  leader.recorded([0], ["pay-7"], { end: End.hanging, writer: "m/1" });
-  leader.recorded([0], ["pay-7"], { end: End.hangEnded });
+  leader.recorded([0], ["pay-7"], { end: TaskOutcome.hanging, writer: "m/1" });
+  leader.recorded([0], ["pay-7"], { end: TaskOutcome.hangEnded });
   swapped(leader).doubt("n/1", doubtsOf(1, [9], PAY_7));
   expect(leader.doubt("n/1", doubtsOf(2, [9], PAY_7))).toEqual(["adopted"]);
 });
@@ -431,17 +431,17 @@ test("J8: a node tells about which parked record a person has decided", () => {
 });
 
 test("J8: after a decision, an executed row counts, and an older row that is written again does not overrule it", () => {
-  const verdictAfter = (...rows: readonly (readonly [offset: number, end: End])[]): string | undefined => {
+  const verdictAfter = (...rows: readonly (readonly [offset: number, end: TaskOutcome])[]): string | undefined => {
     const leader = voting();
     for (const [offset, end] of rows) leader.recorded([offset], ["pay-7"], { end });
     return leader.doubt("m/1", doubtsOf(1, [9], { ...PAY_7, decided: Float64Array.of(0, 3) }))[0];
   };
-  const parked = [3, End.parked] as const;
+  const parked = [3, TaskOutcome.parked] as const;
   expect(verdictAfter(parked)).toBe("granted");
-  expect(verdictAfter(parked, [7, End.executed], [3, End.unclearElsewhere])).toBe("duplicate");
-  expect(verdictAfter(parked, [3, End.executed])).toBe("duplicate");
-  expect(verdictAfter([3, End.executed])).toBe("duplicate"); // record 3 was parked at first and executed later
-  expect(verdictAfter(...[4, 5, 6, 7].map((offset) => [offset, End.parked] as const), parked)).toBe("granted");
+  expect(verdictAfter(parked, [7, TaskOutcome.executed], [3, TaskOutcome.unclearElsewhere])).toBe("duplicate");
+  expect(verdictAfter(parked, [3, TaskOutcome.executed])).toBe("duplicate");
+  expect(verdictAfter([3, TaskOutcome.executed])).toBe("duplicate"); // record 3 was parked at first and executed later
+  expect(verdictAfter(...[4, 5, 6, 7].map((offset) => [offset, TaskOutcome.parked] as const), parked)).toBe("granted");
 });
 
 test("J8: the order of rows also counts within one record of the journal, and across its parts", () => {
@@ -450,7 +450,7 @@ test("J8: the order of rows also counts within one record of the journal, and ac
     leader.journalAnswers = false;
     for (const offsets of parts) {
       const ids = offsets.map((offset) => (offset < 100 ? "pay-7" : `other-${offset}`));
-      leader.recorded(offsets, ids, { end: End.parked });
+      leader.recorded(offsets, ids, { end: TaskOutcome.parked });
     }
     const rows = leader.journal.rows();
     leader.step({ type: "journal-read", entries: [{ offset: 0, atMs: 0, rows }], next: 1 });
@@ -472,7 +472,7 @@ function parkedAfterUnclear(): OneLeader {
   const leader = voting();
   leader.doubt("m/1", doubtsOf(1, [3], PAY_7));
   leader.report("m/1", { finished: [factsOf(Phase.unclear, [3])] });
-  leader.recorded([3], ["pay-7"], { end: End.postponedUnclear });
+  leader.recorded([3], ["pay-7"], { end: TaskOutcome.postponedUnclear });
   expect(leader.doubt("m/1", doubtsOf(2, [5], PAY_7))).toEqual(["adopted"]);
   leader.report("m/1", { finished: [factsOf(Phase.parked, [5])] });
   return leader;
@@ -481,7 +481,7 @@ function parkedAfterUnclear(): OneLeader {
 test("J8: a decision also overrules the entries of older rows, but not those of newer ones", () => {
   const decided = { ...PAY_7, decided: Float64Array.of(0, 5) };
   const leader = parkedAfterUnclear();
-  leader.recorded([5], ["pay-7"], { end: End.parked });
+  leader.recorded([5], ["pay-7"], { end: TaskOutcome.parked });
   expect(leader.doubt("m/1", doubtsOf(3, [9], decided))).toEqual(["granted"]);
   leader.report("m/1", { finished: [factsOf(Phase.unclear, [9])] });
   expect(leader.doubt("m/1", doubtsOf(4, [10], decided))).toEqual(["adopted"]);
@@ -491,13 +491,13 @@ test("J8: a decision that comes before the row of its parked record waits for th
   const decided = { ...PAY_7, decided: Float64Array.of(0, 5) };
   const leader = parkedAfterUnclear();
   expect(leader.doubt("m/1", doubtsOf(3, [9], decided))).toEqual(["wait"]);
-  leader.recorded([5], ["pay-7"], { end: End.parked });
+  leader.recorded([5], ["pay-7"], { end: TaskOutcome.parked });
   expect(leader.doubt("m/1", doubtsOf(4, [9], decided))).toEqual(["granted"]);
 });
 
 test("J8: an older record that is executed after its row counts, although its row is overruled", () => {
   const leader = parkedAfterUnclear();
-  leader.recorded([5], ["pay-7"], { end: End.parked });
+  leader.recorded([5], ["pay-7"], { end: TaskOutcome.parked });
   leader.report("m/1", { finished: [factsOf(Phase.executed, [3])] });
   expect(leader.doubt("m/1", doubtsOf(3, [9], { ...PAY_7, decided: Float64Array.of(0, 5) }))).toEqual(["duplicate"]);
 });
@@ -512,7 +512,7 @@ test("J6: a letter of another group gets a row and is committed, and neither run
     member.answerDoubts(verdict);
     member.tick(200);
     member.commitAll();
-    expect(member.last("write-rows").rows).toMatchObject([{ ends: Uint8Array.of(End.passedBy), ids: [] }]);
+    expect(member.last("write-rows").rows).toMatchObject([{ ends: Uint8Array.of(TaskOutcome.passedBy), ids: [] }]);
     expect(member.core.member.state.windows.get(0)!.committable).toBe(1);
     expect([...member.all("execute"), ...member.all("check")]).toEqual([]);
   }
@@ -528,7 +528,10 @@ test("J6: a task that failed on another node may have a letter, so its row has t
 });
 
 test("R15, J9: after the loss of all nodes, a conflict does not hold up other task ids", () => {
-  const leader = new OneLeader({ inSync: ["z/1"], watermarks: { partitions: [{ pid: 0, from: 0, watermark: 0 }] } });
+  const leader = new OneLeader({
+    inSync: ["z/1"],
+    watermarks: { partitions: [{ partitionId: 0, from: 0, watermark: 0 }] },
+  });
   leader.activate("m/1");
   leader.recorded([50], ["pay-7"], { payloads: Uint32Array.of(1, 2) });
   leader.own("m/1", { ours: true, hadCommit: true, from: 0, logEnd: 20, finals: Uint8Array.of(32) });
@@ -543,7 +546,7 @@ test("R15, J9: after the loss of all nodes, a conflict does not hold up other ta
 test("J8, J9: a person can decide that a record runs although another payload ran under its id", () => {
   const leader = voting();
   leader.recorded([3], ["pay-7"], { payloads: Uint32Array.of(1, 2) });
-  leader.recorded([7], ["pay-7"], { end: End.conflict });
+  leader.recorded([7], ["pay-7"], { end: TaskOutcome.conflict });
   const letter = { ...PAY_7, payloads: Uint32Array.of(1, 3) };
   expect(leader.doubt("m/1", doubtsOf(1, [9], letter))).toEqual(["conflict"]);
   expect(leader.doubt("m/1", doubtsOf(2, [10], { ...letter, decided: Float64Array.of(0, 7) }))).toEqual(["granted"]);
@@ -551,7 +554,7 @@ test("J8, J9: a person can decide that a record runs although another payload ra
 
 test("J6: after a new dedup epoch, an earlier letter is in doubt, unless its first record failed again", () => {
   const leader = voting();
-  leader.recorded([1], ["tasks@topic:0:1"], { end: End.dead });
+  leader.recorded([1], ["tasks@topic:0:1"], { end: TaskOutcome.dead });
   leader.anchor("m/1", partitionReportOf({ position: 4 }));
   const letter = (offset: number) => ({
     ids: [`tasks@topic:0:${offset}`],

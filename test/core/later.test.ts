@@ -1,6 +1,6 @@
 /** Tasks that wait long move to the topic for later tasks, and hold up no other. */
 import { expect, test } from "bun:test";
-import { End } from "../../src/core/journal/ends.ts";
+import { TaskOutcome } from "../../src/core/journal/outcomes.ts";
 import { OpenRun, Phase, Verdict } from "../../src/core/protocol/messages.ts";
 import { contentAbove } from "../../src/core/member/commits/commit-content.ts";
 import { State } from "../../src/core/member/partition/task-life.ts";
@@ -9,7 +9,7 @@ import { granted, OneMember } from "./one-member.ts";
 const PATIENT = { topic: { retryBackoffMs: 60_000, retryBackoffMaxMs: 60_000 } };
 
 function written(member: OneMember, offset = 0): void {
-  member.step({ type: "set-aside-result", pid: 0, offset, acknowledged: true });
+  member.step({ type: "set-aside-result", partitionId: 0, offset, acknowledged: true });
   member.tick(200);
 }
 
@@ -25,7 +25,7 @@ test("R23: a task whose next attempt is far away is written to the topic for lat
   member.commitAll();
   expect(member.lastCommit.position).toBe(2);
   const rows = member.all("write-rows").flatMap((effect) => effect.rows);
-  expect(rows.flatMap(({ ends }) => [...ends])).toContain(End.postponed);
+  expect(rows.flatMap(({ ends }) => [...ends])).toContain(TaskOutcome.postponed);
   expect(member.finished.at(-1)!.phase).toBe(Phase.dead);
 });
 
@@ -61,7 +61,7 @@ test("R23: if the partition moves before that, the next owner must check the tas
   member.end(0, "threw");
   member.lose();
   expect(member.ask(0, 1, true)).toBe("threw");
-  expect(member.core.member.state.retained.get(0, 0)).toMatchObject({ attempts: 1, openRun: OpenRun.threw });
+  expect(member.core.member.state.revoked.get(0, 0)).toMatchObject({ attempts: 1, openRun: OpenRun.threw });
 });
 
 test("R23: a task that is meant for later moves without a run; a nearer one waits in its partition, and no commit names it", () => {

@@ -1,6 +1,6 @@
 /** J13: the leader decides about a due copy by all rows since its `checkedTo`, however small the window is. */
 import { expect, test } from "bun:test";
-import { End } from "../../src/core/journal/ends.ts";
+import { TaskOutcome } from "../../src/core/journal/outcomes.ts";
 import { OneLeader } from "./one-leader.ts";
 import { OneMember } from "./one-member.ts";
 import { doubtsOf, settingsOf } from "./support.ts";
@@ -26,18 +26,18 @@ function verdictOn(leader: OneLeader, offset: number, copy: Parameters<typeof do
 }
 
 test("J13: a row that the window has forgotten counts for a copy, from its offset on", () => {
-  const verdicts = (end: End, checkedTo: number): string | undefined => {
+  const verdicts = (end: TaskOutcome, checkedTo: number): string | undefined => {
     const leader = smallWindow();
     leader.recorded([7], ["pay-7"], { end });
     fillWindow(leader);
     return verdictOn(leader, 1, { ...COPY, checkedTo: Float64Array.of(checkedTo) });
   };
-  expect([End.executed, End.parked, End.postponed].map((end) => verdicts(end, 0))).toEqual([
+  expect([TaskOutcome.executed, TaskOutcome.parked, TaskOutcome.postponed].map((end) => verdicts(end, 0))).toEqual([
     "duplicate",
     "adopted",
     "granted",
   ]);
-  expect(verdicts(End.parked, 1)).toBe("granted");
+  expect(verdicts(TaskOutcome.parked, 1)).toBe("granted");
 });
 
 test("J13: a row that comes and is forgotten while the search runs counts too", () => {

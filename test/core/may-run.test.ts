@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import fc from "fast-check";
 import {
   bitAt,
-  type CommitMetadata,
+  type FullCommitMetadata,
   MAY_RUN_RANGES_MAX,
   parseMetadata,
 } from "../../src/core/member/commits/metadata.ts";
@@ -91,8 +91,8 @@ test("rule C1: after a refused commit nothing starts until the next rebalance", 
 
 /** Collects the commits that the partition's next owner may read if this node crashes now. */
 class Left {
-  #acknowledged: CommitMetadata;
-  #lost: { readonly commit: CommitMetadata; acknowledgedSince: number }[] = [];
+  #acknowledged: FullCommitMetadata;
+  #lost: { readonly commit: FullCommitMetadata; acknowledgedSince: number }[] = [];
   #member: OneMember;
 
   constructor(member: OneMember) {
@@ -113,13 +113,13 @@ class Left {
     this.#lost = this.#lost.filter(({ acknowledgedSince }) => acknowledgedSince < 2);
   }
 
-  commits(): CommitMetadata[] {
+  commits(): FullCommitMetadata[] {
     const underWay = this.#member.core.member.commits.busy ? [this.#member.lastCommit] : [];
     return [this.#acknowledged, ...this.#lost.map(({ commit }) => commit), ...underWay];
   }
 }
 
-function tells({ position, mayRun, finals }: CommitMetadata, offset: number): boolean {
+function tells({ position, mayRun, finals }: FullCommitMetadata, offset: number): boolean {
   return offset < position || covers(mayRun, offset) || bitAt(finals, offset - position);
 }
 
@@ -369,7 +369,7 @@ test("rule C3: a commit names tasks that run or ended unknown; for failed tasks 
 test("rule C3: after onUnknown let a task run, commits go on naming it, even if the new run did not begin", () => {
   const member = granted(1, { topic: { hasCheck: false, onUnknown: "execute" } });
   member.end(0, "unknown");
-  for (let i = 0; i < 20 && member.core.member.state.questions.outstanding.size === 0; i++) member.tick(200);
+  for (let i = 0; i < 20 && member.core.member.state.pendingClaims.outstanding.size === 0; i++) member.tick(200);
   member.answerDoubts(Verdict.adopted);
   member.commitAll();
   expect(member.started).toEqual([0, 0]);
@@ -501,8 +501,9 @@ test("rule C5: a task of a silent node stays in doubt if another record with its
 
 test("rule C5: records with the task id of a silent node's task wait until a new owner has read the last commit", () => {
   const leader = new OneLeader().activate("m/1", "n/1", "o/1").own("m/1");
-  leader.own("n/1", { pid: 1 });
-  const again = (number: number): string[] => leader.doubt("n/1", doubtsOf(number, [0], { pid: 1, ids: ["pay-7"] }));
+  leader.own("n/1", { partitionId: 1 });
+  const again = (number: number): string[] =>
+    leader.doubt("n/1", doubtsOf(number, [0], { partitionId: 1, ids: ["pay-7"] }));
   expect(leader.claim("m/1", claimOf(1, [0], { ids: ["pay-7"] }))).toEqual(["granted"]);
   expect(again(2)).toEqual(["wait"]);
   leader.answer("m/1", "pending", { taskId: "pay-7" });

@@ -1,6 +1,6 @@
 /** Runs one node as the leader. The test sends the messages of all other nodes. */
 import type { InSyncState, WatermarksState } from "../../src/core/protocol/events.ts";
-import { End } from "../../src/core/journal/ends.ts";
+import { TaskOutcome } from "../../src/core/journal/outcomes.ts";
 import { NO_ROWS, type JournalRows } from "../../src/core/journal/rows.ts";
 import type { Leader } from "../../src/core/leader/leader.ts";
 import type {
@@ -121,12 +121,12 @@ export class OneLeader extends OneCore {
     const offsets = entries.map(([offset]) => offset);
     const holders = [...new Set(entries.map(([, , holder = ""]) => holder))];
     const rows = {
-      pid: 0,
+      partitionId: 0,
       offsets: Float64Array.from(offsets),
       holders,
       holderIndex: Uint16Array.from(entries, ([, , holder = ""]) => holders.indexOf(holder)),
       epochs: new Float64Array(count).fill(4),
-      stamps: new Float64Array(count).fill(1),
+      grantNumbers: new Float64Array(count).fill(1),
       phases: Uint8Array.from(entries, ([, phase]) => phase),
       unknownRuns: new Uint8Array(count),
       attempts: new Uint8Array(count),
@@ -212,8 +212,8 @@ export class OneLeader extends OneCore {
     return this;
   }
 
-  anchor(name: string, { pid, ownership, generation, position, logEpoch }: PartitionReport): void {
-    this.report(name, { commits: [{ pid, ownership, generation, position, logEpoch, journal: NO_ROWS }] });
+  anchor(name: string, { partitionId, ownership, generation, position, logEpoch }: PartitionReport): void {
+    this.report(name, { commits: [{ partitionId, ownership, generation, position, logEpoch, journal: NO_ROWS }] });
     this.acknowledgeAll();
   }
 
@@ -221,7 +221,11 @@ export class OneLeader extends OneCore {
   recorded(
     offsets: readonly number[],
     ids: readonly string[],
-    { end = End.executed, writer = "", ...more }: { end?: End; writer?: string } & Partial<JournalRows> = {},
+    {
+      end = TaskOutcome.executed,
+      writer = "",
+      ...more
+    }: { end?: TaskOutcome; writer?: string } & Partial<JournalRows> = {},
   ): number {
     const rows = {
       ...ONE_ROW,
@@ -271,10 +275,10 @@ export class OneLeader extends OneCore {
 
   answer(name: string, status: Attestation, more: Partial<AnswerItem> = {}): void {
     const last = this.messagesTo(name, "question").at(-1)!;
-    const items = last.items.map(({ pid, offset, stamp }) => ({
-      pid,
+    const items = last.items.map(({ partitionId, offset, grantNumber }) => ({
+      partitionId,
       offset,
-      stamp,
+      grantNumber,
       status,
       attempts: 0,
       taskId: "",
@@ -295,7 +299,7 @@ export class OneLeader extends OneCore {
     this.step({ type: "in-sync-read", epoch: this.epoch, inSync });
   }
 
-  entry(offset: number, pid = 0) {
-    return this.core.replica.table.partition(pid).read(offset);
+  entry(offset: number, partitionId = 0) {
+    return this.core.replica.table.partition(partitionId).read(offset);
   }
 }

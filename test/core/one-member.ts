@@ -9,7 +9,7 @@ import {
 } from "../../src/core/protocol/events.ts";
 import type {
   ClaimBatch,
-  FactBatch,
+  OutcomeBatch,
   PartitionInfo,
   PartitionReport,
   PeerMessage,
@@ -19,7 +19,7 @@ import type {
 } from "../../src/core/protocol/messages.ts";
 import { NO_ROWS } from "../../src/core/journal/rows.ts";
 import { gives, Verdict } from "../../src/core/protocol/messages.ts";
-import { type CommitMetadata, formatMetadata, parseMetadata } from "../../src/core/member/commits/metadata.ts";
+import { type FullCommitMetadata, formatMetadata, parseMetadata } from "../../src/core/member/commits/metadata.ts";
 import type { PartitionWindow } from "../../src/core/member/partition/window.ts";
 import { hashesOf, listOf, OneCore, type Overrides, watermarkOf } from "./support.ts";
 
@@ -30,7 +30,7 @@ export class OneMember extends OneCore {
   epoch = 1;
   group = 0;
   #acknowledged = 0;
-  #stamp = 0;
+  #grantNumber = 0;
 
   constructor(overrides?: Overrides) {
     super("node", overrides);
@@ -73,7 +73,7 @@ export class OneMember extends OneCore {
     return this.claims.flatMap(({ offsets }) => listOf(offsets));
   }
 
-  get finished(): FactBatch[] {
+  get finished(): OutcomeBatch[] {
     return this.reports.flatMap((report) => report.finished);
   }
 
@@ -88,16 +88,20 @@ export class OneMember extends OneCore {
     }
   }
 
-  assign(partition: Assigned = {}, pids: readonly number[] = [0]): void {
+  assign(partition: Assigned = {}, partitionIds: readonly number[] = [0]): void {
     const given = { committed: null, metadata: "", logStart: 0, logEnd: 1_000, ...partition };
-    this.step({ type: "assigned", generation: ++this.group, partitions: pids.map((pid) => ({ pid, ...given })) });
+    this.step({
+      type: "assigned",
+      generation: ++this.group,
+      partitions: partitionIds.map((partitionId) => ({ partitionId, ...given })),
+    });
   }
 
-  own({ info = {}, anchor = true, pids = [0], ...partition }: OwnOptions = {}): this {
-    this.assign(partition, pids);
+  own({ info = {}, anchor = true, partitionIds = [0], ...partition }: OwnOptions = {}): this {
+    this.assign(partition, partitionIds);
     this.tick();
     this.acknowledge();
-    this.inform(info, pids);
+    this.inform(info, partitionIds);
     if (anchor) this.commitDone();
     return this;
   }
@@ -117,14 +121,21 @@ export class OneMember extends OneCore {
     this.say({ kind: "admitted", epoch: ++this.epoch });
   }
 
-  inform(info: Partial<PartitionInfo> = {}, pids: readonly number[] = [0]): void {
+  inform(info: Partial<PartitionInfo> = {}, partitionIds: readonly number[] = [0]): void {
     const { ownership } = this.core.member.state.group;
-    const partitions = pids.map((pid) => ({ pid, ownership, from: 0, watermark: 0, stop: "", ...info }));
+    const partitions = partitionIds.map((partitionId) => ({
+      partitionId,
+      ownership,
+      from: 0,
+      watermark: 0,
+      stop: "",
+      ...info,
+    }));
     this.say({ kind: "partitions", epoch: this.epoch, partitions });
   }
 
-  get lastCommit(): CommitMetadata {
-    const { position, metadata } = this.last("commit").commits.find(({ pid }) => pid === 0)!;
+  get lastCommit(): FullCommitMetadata {
+    const { position, metadata } = this.last("commit").commits.find(({ partitionId }) => partitionId === 0)!;
     return parseMetadata(metadata, position)!;
   }
 
@@ -150,7 +161,7 @@ export class OneMember extends OneCore {
     offsets: readonly number[],
     nextPosition: number,
     {
-      pid = 0,
+      partitionId = 0,
       ids = [] as readonly (string | null)[],
       logEpoch = 0,
       ownership = this.core.member.state.group.ownership,
@@ -165,7 +176,7 @@ export class OneMember extends OneCore {
     this.step({
       type: "delivered",
       batch: {
-        pid,
+        partitionId,
         ownership,
         fetchedFrom,
         nextPosition,
@@ -210,40 +221,40 @@ export class OneMember extends OneCore {
   }
 
   answerAll(): void {
-    const asked = [...this.core.member.state.questions.outstanding]; // a copy, because an answer can change the map
+    const asked = [...this.core.member.state.pendingClaims.outstanding]; // a copy, because an answer can change the map
     for (const [number, { ownership, offsets, doubts }] of asked)
       this.#answer(number, ownership, offsets.count, doubts ? Verdict.adopted : Verdict.granted, 0);
   }
 
   answerCheck(answer: CheckResult): readonly CoreEffect[] {
-    const { offset, stamp } = this.last("check");
-    return this.step({ type: "check-result", pid: 0, offset, epoch: this.epoch, stamp, answer });
+    const { offset, grantNumber } = this.last("check");
+    return this.step({ type: "check-result", partitionId: 0, offset, epoch: this.epoch, grantNumber, answer });
   }
 
   #answer(number: number, ownership: number, count: number, verdict: Verdict, attempts: number): number {
     const given = gives(verdict) ? count : 0;
-    const first = this.#stamp + 1;
-    this.#stamp += given;
+    const first = this.#grantNumber + 1;
+    this.#grantNumber += given;
     this.decide({
       number,
-      pid: this.core.member.state.questions.outstanding.get(number)?.pid ?? 0,
+      partitionId: this.core.member.state.pendingClaims.outstanding.get(number)?.partitionId ?? 0,
       ownership,
       results: new Uint8Array(count).fill(verdict),
-      stamps: Float64Array.from({ length: given }, (_, i) => first + i),
+      grantNumbers: Float64Array.from({ length: given }, (_, i) => first + i),
       attempts: attempts === 0 ? new Uint8Array(0) : new Uint8Array(count).fill(attempts),
     });
     return first;
   }
 
-  decide(batch: Pick<VerdictBatch, "number" | "ownership" | "results" | "stamps"> & Partial<VerdictBatch>): void {
-    const none = { pid: 0, attempts: new Uint8Array(0), firsts: new Float64Array(0) };
+  decide(batch: Pick<VerdictBatch, "number" | "ownership" | "results" | "grantNumbers"> & Partial<VerdictBatch>): void {
+    const none = { partitionId: 0, attempts: new Uint8Array(0), firsts: new Float64Array(0) };
     this.say({ kind: "verdicts", epoch: this.epoch, batches: [{ ...none, ...batch }] });
   }
 
-  end(offset: number, outcome: keyof typeof Outcome, pid = 0): void {
+  end(offset: number, outcome: keyof typeof Outcome, partitionId = 0): void {
     this.step({
       type: "results",
-      pid,
+      partitionId,
       offsets: Float64Array.of(offset),
       outcomes: Uint8Array.of(Outcome[outcome]),
       runMs: Uint32Array.of(0),
@@ -256,8 +267,13 @@ export class OneMember extends OneCore {
     return this.all("execute").flatMap((effect) => [...effect.offsets]);
   }
 
-  ask(offset: number, stamp: number, revoke: boolean): string {
-    this.say({ kind: "question", epoch: this.epoch, number: 1, items: [{ pid: 0, offset, stamp, revoke }] });
+  ask(offset: number, grantNumber: number, revoke: boolean): string {
+    this.say({
+      kind: "question",
+      epoch: this.epoch,
+      number: 1,
+      items: [{ partitionId: 0, offset, grantNumber, revoke }],
+    });
     return this.sent("answer").at(-1)!.items[0]!.status;
   }
 
@@ -274,12 +290,12 @@ export class OneMember extends OneCore {
   }
 }
 
-type Assigned = Omit<Partial<AssignedEvent>, "pid">;
+type Assigned = Omit<Partial<AssignedEvent>, "partitionId">;
 
 interface OwnOptions extends Assigned {
   readonly info?: Partial<PartitionInfo>;
   readonly anchor?: boolean;
-  readonly pids?: readonly number[];
+  readonly partitionIds?: readonly number[];
 }
 
 export function granted(count: number, overrides?: Overrides, partition?: OwnOptions): OneMember {
@@ -302,7 +318,7 @@ export function syncChunk(epoch: number, replace: boolean): StateChunkMessage {
   };
 }
 
-export function metadataOf(more: { position: number } & Partial<CommitMetadata>): string {
+export function metadataOf(more: { position: number } & Partial<FullCommitMetadata>): string {
   return formatMetadata({
     dedupEpoch: 1,
     topicGeneration: 1,

@@ -14,7 +14,7 @@ function knownEpoch(member: OneMember): number {
 
 test("R1: a node refuses a message of a lower epoch, and answers with its own", () => {
   const member = new OneMember().own().deliver(0, 1);
-  member.say({ kind: "nudge", epoch: 3, pids: [] });
+  member.say({ kind: "nudge", epoch: 3, partitionIds: [] });
   expect(member.core.epoch).toBe(3);
   member.answerClaim();
   expect(member.sent("refused").at(-1)).toEqual({ kind: "refused", epoch: 3, reason: "stale-epoch" });
@@ -23,7 +23,7 @@ test("R1: a node refuses a message of a lower epoch, and answers with its own", 
 
 test("R1: a candidate competes for an epoch above all that it has heard of", () => {
   const member = new OneMember();
-  member.say({ kind: "nudge", epoch: 9, pids: [] });
+  member.say({ kind: "nudge", epoch: 9, partitionIds: [] });
   expect(knownEpoch(member)).toBe(9);
 });
 
@@ -71,17 +71,17 @@ test("R1: a node reports its executed and running tasks again to the next leader
   member.connection = 2;
   member.tick(1_000);
   member.connect();
-  const facts = member.reports.filter((report) => report.epoch === 4).flatMap((report) => report.finished);
-  expect(facts.map(({ phase, offsets }) => [phase, listOf(offsets)])).toEqual([
+  const outcomes = member.reports.filter((report) => report.epoch === 4).flatMap((report) => report.finished);
+  expect(outcomes.map(({ phase, offsets }) => [phase, listOf(offsets)])).toEqual([
     [Phase.executed, [0]],
     [Phase.executing, [1]],
   ]);
-  expect(facts.every(({ hashes }) => hashes.length === 2)).toBe(true);
+  expect(outcomes.every(({ hashes }) => hashes.length === 2)).toBe(true);
 });
 
 test("R2: a node refuses a message for another incarnation of itself", () => {
   const member = new OneMember();
-  member.say({ kind: "nudge", epoch: 8, pids: [] }, "node/0");
+  member.say({ kind: "nudge", epoch: 8, partitionIds: [] }, "node/0");
   expect(member.core.epoch).toBe(1);
   expect(member.sent("refused")).toEqual([{ kind: "refused", epoch: 1, reason: "wrong-incarnation" }]);
 });
@@ -107,7 +107,7 @@ test("R1: a leader refuses a report of a lower epoch, and does not acknowledge i
 
 test("R1: a node resigns when it wins the election for an epoch that is over already", () => {
   const member = new OneMember();
-  member.say({ kind: "nudge", epoch: 9, pids: [] });
+  member.say({ kind: "nudge", epoch: 9, partitionIds: [] });
   member.wins(8, { incarnations: [], version: 1 });
   expect(member.core.leader).toBeNull();
   expect(member.last("resign").epoch).toBe(8);

@@ -3,15 +3,15 @@
  * compare the topics.
  */
 import { expect, test } from "bun:test";
-import { partitionId } from "../../src/core/protocol/identity.ts";
+import { toPartitionId } from "../../src/core/protocol/identity.ts";
 import { Phase } from "../../src/core/protocol/messages.ts";
 import { type LeaderOptions, OneLeader } from "./one-leader.ts";
 import { claimOf, commitOf, doubtsOf, factsOf, settingsOf } from "./support.ts";
 
-const EMAILS = partitionId(0, 0);
-const PAYMENTS = partitionId(1, 0);
+const EMAILS = toPartitionId(0, 0);
+const PAYMENTS = toPartitionId(1, 0);
 const ORDER = { ids: ["order-17"] };
-const toPayments = { ...ORDER, pid: PAYMENTS };
+const toPayments = { ...ORDER, partitionId: PAYMENTS };
 
 function leaderOfTwo(options: LeaderOptions = {}): OneLeader {
   const [topic] = settingsOf("any").topics;
@@ -21,8 +21,8 @@ function leaderOfTwo(options: LeaderOptions = {}): OneLeader {
 
 function voting(): OneLeader {
   const leader = leaderOfTwo().activate("m/1");
-  leader.own("m/1", { pid: EMAILS });
-  leader.own("m/1", { pid: PAYMENTS });
+  leader.own("m/1", { partitionId: EMAILS });
+  leader.own("m/1", { partitionId: PAYMENTS });
   return leader;
 }
 
@@ -61,18 +61,18 @@ test("R6: a payment is not dropped when an e-mail waits for another e-mail with 
 });
 
 test("R15e: after an unclean start a new task id waits for the suspects of its own topic only", () => {
-  const watermarks = { partitions: [EMAILS, PAYMENTS].map((pid) => ({ pid, from: 0, watermark: 0 })) };
+  const watermarks = { partitions: [EMAILS, PAYMENTS].map((partitionId) => ({ partitionId, from: 0, watermark: 0 })) };
   const started = (): OneLeader => leaderOfTwo({ inSync: ["z/1"], watermarks }).activate("m/1");
   const ours = { ours: true, hadCommit: true, from: 0, logEnd: 20 };
-  const email = claimOf(1, [9], { ...ORDER, pid: EMAILS });
+  const email = claimOf(1, [9], { ...ORDER, partitionId: EMAILS });
   const payment = claimOf(2, [9], toPayments);
 
   const unreported = started();
-  unreported.own("m/1", { ...ours, pid: EMAILS });
+  unreported.own("m/1", { ...ours, partitionId: EMAILS });
   expect(unreported.claim("m/1", email)).toEqual(["granted"]);
 
   const suspected = started();
-  suspected.own("m/1", { ...ours, pid: PAYMENTS, mayRun: Float64Array.of(0, 1) });
-  suspected.own("m/1", { ...ours, pid: EMAILS });
+  suspected.own("m/1", { ...ours, partitionId: PAYMENTS, mayRun: Float64Array.of(0, 1) });
+  suspected.own("m/1", { ...ours, partitionId: EMAILS });
   expect(suspected.claim("m/1", payment, email)).toEqual(["doubtful", "granted"]);
 });

@@ -47,9 +47,9 @@ test("R6: step 3: a node that asks again for a task that it did not start gets a
   leader.claim("m/1", claimOf(1, [0]));
   expect(leader.doubt("m/1", doubtsOf(2, [0]))).toEqual(["granted"]);
   expect(leader.claim("m/1", claimOf(3, [0]))).toEqual(["granted"]);
-  const stamps = [1, 2, 3].map((number) => leader.verdicts("m/1", number)!.stamps[0]!);
-  expect(new Set(stamps).size).toBe(3);
-  expect(stamps).toEqual(stamps.toSorted((a, b) => a - b));
+  const grantNumbers = [1, 2, 3].map((number) => leader.verdicts("m/1", number)!.grantNumbers[0]!);
+  expect(new Set(grantNumbers).size).toBe(3);
+  expect(grantNumbers).toEqual(grantNumbers.toSorted((a, b) => a - b));
 });
 
 test("R6: step 3: a node whose own run ended unknown gets the task back to check it, after effectSettleMs", () => {
@@ -77,7 +77,7 @@ test("R6: step 3: a node that had to check a task first, and asks for it again, 
 test("R6: step 3: a task that another node holds is given away only when that node has given it back", () => {
   const leader = moved();
   expect(leader.doubt("n/1", doubtsOf(2, [0], IN_TWO))).toEqual(["wait"]);
-  expect(leader.question("m/1")).toMatchObject([{ pid: 0, offset: 0, revoke: true }]);
+  expect(leader.question("m/1")).toMatchObject([{ partitionId: 0, offset: 0, revoke: true }]);
   expect(leader.entry(0)!.holder).toBe("m/1");
   leader.answer("m/1", "refused");
   expect(leader.entry(0)!.holder).toBe("");
@@ -224,7 +224,7 @@ test("R6: a grant is not sent if its entry has changed since", () => {
   leader.report("n/1", { finished: [factsOf(Phase.executed, [0])] });
   leader.acknowledgeAll();
   expect(leader.words("m/1", 1)).toEqual(["doubtful", "granted"]);
-  expect([...leader.verdicts("m/1", 1)!.stamps]).toEqual([leader.entry(1)!.stamp]);
+  expect([...leader.verdicts("m/1", 1)!.grantNumbers]).toEqual([leader.entry(1)!.grantNumber]);
 });
 
 test("R6: a grant becomes a doubt when the filter of another member knew the task", () => {

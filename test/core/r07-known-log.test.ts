@@ -19,7 +19,12 @@ const INFO = { watermark: 60 };
 
 test("R7: a node that reads on from the watermark first asks whether the log still has the records below it", () => {
   const member = memberOf({}, "latest").own({ logEnd: 100, info: INFO });
-  expect(member.last("seek")).toEqual({ type: "seek", pid: 0, position: 60, known: { readTo: 60, logEpoch: 3 } });
+  expect(member.last("seek")).toEqual({
+    type: "seek",
+    partitionId: 0,
+    position: 60,
+    known: { readTo: 60, logEpoch: 3 },
+  });
 });
 
 test("R7: if the log seems to end before the last offset that was read, a node asks Kafka again before it reads on", () => {
@@ -76,14 +81,14 @@ test("R7: all members and the coordinator know how far the log was read, and the
   leader.report("m/1", commitOf(12, 2));
   leader.acknowledgeAll();
   expect(known()).toEqual({ readTo: 15, logEpoch: 2 });
-  const row = { pid: 0, from: 10, watermark: 12, readTo: 15, logEpoch: 2, lostEnd: 0 };
+  const row = { partitionId: 0, from: 10, watermark: 12, readTo: 15, logEpoch: 2, lostEnd: 0 };
   expect(leader.messagesTo("n/1", "delta").at(-1)!.delta.watermarks).toEqual([row]);
   leader.tick(10_000);
   expect(leader.last("write-watermarks").partitions).toEqual([row]);
 });
 
 test("R7: after a restart of all nodes the cell knows the log epoch at the watermark", () => {
-  const partitions = [{ pid: 0, from: 0, watermark: 60, logEpoch: 3 }];
+  const partitions = [{ partitionId: 0, from: 0, watermark: 60, logEpoch: 3 }];
   const leader = new OneLeader({ inSync: ["y/1"], watermarks: { partitions } }).activate("m/1");
   leader.report("m/1", { partitions: [partitionReportOf({ logEnd: 100 })] });
   expect(leader.core.replica.table.partition(0).known).toEqual({ readTo: 60, logEpoch: 3 });

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { Lease } from "../../src/core/member/state/lease.ts";
-import type { Question } from "../../src/core/member/state/questions.ts";
+import type { PendingClaim } from "../../src/core/member/state/pending-claims.ts";
 import { State } from "../../src/core/member/partition/task-life.ts";
 import { Phase, Verdict } from "../../src/core/protocol/messages.ts";
 import { granted, metadataOf, OneMember, syncChunk } from "./one-member.ts";
@@ -30,7 +30,7 @@ test("R8: a record that is delivered again joins its task if the node runs it or
 
 test("R21: a node does not ask about the doubts of a partition that is stopped", () => {
   const member = asking(2);
-  member.step({ type: "partition-problem", pid: 0, problem: "out-of-range" });
+  member.step({ type: "partition-problem", partitionId: 0, problem: "out-of-range" });
   member.answerClaim(Verdict.doubtful);
   const said = member.reports.length;
   for (let i = 0; i < 20; i++) {
@@ -51,7 +51,7 @@ test("R8: a rebalance makes unstarted grants void; their tasks are asked for aga
   const member = granted(2, ONE_SLOT);
   expect(member.started).toEqual([0]);
   member.barrier();
-  expect([...member.core.member.state.retained.partitions.get(0)!.keys()]).toEqual([0]);
+  expect([...member.core.member.state.revoked.partitions.get(0)!.keys()]).toEqual([0]);
   member.own({ committed: 0 }).deliver(0, 2);
   expect(member.stateOf(1)).toBe(State.asked);
   member.end(0, "success");
@@ -97,9 +97,9 @@ test("R9: a node ignores a verdict for an earlier assignment of the partition", 
   const member = asking(1);
   const { number, ownership } = member.claims.at(-1)!;
   rejoin(member);
-  const asked = member.core.member.state.questions.outstanding as Map<number, Question>;
+  const asked = member.core.member.state.pendingClaims.outstanding as Map<number, PendingClaim>;
   asked.set(number, { ...asked.values().next().value!, ownership });
-  member.decide({ number, ownership, results: Uint8Array.of(Verdict.granted), stamps: Float64Array.of(1) });
+  member.decide({ number, ownership, results: Uint8Array.of(Verdict.granted), grantNumbers: Float64Array.of(1) });
   expect(member.started).toEqual([]);
   expect(member.stateOf(0)).toBe(State.asked);
 });
@@ -131,7 +131,7 @@ test("R9: the lease number rises only when the former lease had ended", () => {
 
 test("R10: a higher epoch makes every unstarted grant void; running tasks go on", () => {
   const member = granted(2, ONE_SLOT);
-  member.say({ kind: "nudge", epoch: 2, pids: [] });
+  member.say({ kind: "nudge", epoch: 2, partitionIds: [] });
   expect([member.stateOf(0), member.stateOf(1)]).toEqual([State.executing, State.held]);
   member.end(0, "success");
   member.tick(1);
@@ -144,10 +144,17 @@ test("R10: a higher epoch makes the check of an unstarted task void", () => {
   member.answerClaim(Verdict.doubtful);
   member.tick(2);
   member.answerDoubts(Verdict.adopted);
-  const { stamp } = member.last("check");
-  member.say({ kind: "nudge", epoch: 2, pids: [] });
+  const { grantNumber } = member.last("check");
+  member.say({ kind: "nudge", epoch: 2, partitionIds: [] });
   expect(member.stateOf(0)).toBe(State.doubtful);
-  member.step({ type: "check-result", pid: 0, offset: 0, epoch: member.epoch, stamp, answer: "not-executed" });
+  member.step({
+    type: "check-result",
+    partitionId: 0,
+    offset: 0,
+    epoch: member.epoch,
+    grantNumber,
+    answer: "not-executed",
+  });
   expect(member.started).toEqual([]);
   expect(member.core.member.state.slots.checking).toBe(0);
 });
@@ -178,7 +185,7 @@ test("R10: a node that still waits for a verdict asks again after an election, a
     member.say({ kind: "ack", epoch: 1, number: 99, leaseMs: 3_000 });
   };
   for (const happens of [
-    (member: OneMember) => member.say({ kind: "nudge", epoch: 2, pids: [] }),
+    (member: OneMember) => member.say({ kind: "nudge", epoch: 2, partitionIds: [] }),
     newLease,
     (member: OneMember) => member.step({ type: "disconnected", connection: 1 }),
   ]) {
@@ -216,34 +223,34 @@ test("R11: after a refusal a node ignores grants up to the refused stamp", () =>
   expect(member.started).toEqual([]);
   member.tick(2);
   const { number, ownership } = member.claims.at(-1)!;
-  member.decide({ number, ownership, results: Uint8Array.of(Verdict.granted), stamps: Float64Array.of(6) });
+  member.decide({ number, ownership, results: Uint8Array.of(Verdict.granted), grantNumbers: Float64Array.of(6) });
   expect(member.started).toEqual([0]);
 });
 
 test("R11: refused stamps do not count in the next epoch", () => {
   const member = asking(1);
   member.ask(0, 5, true);
-  member.say({ kind: "nudge", epoch: 2, pids: [] });
+  member.say({ kind: "nudge", epoch: 2, partitionIds: [] });
   expect(member.core.member.state.refusedThrough.size).toBe(0);
 });
 
 test("R6: a node does not tell that a run ended unknown while it waits for the answer to its own question", () => {
   const member = asking(1);
-  const stamp = member.answerClaim();
+  const grantNumber = member.answerClaim();
   member.end(0, "unknown");
   expect(member.reports.flatMap((report) => report.doubts)).toHaveLength(1);
-  expect(member.ask(0, stamp + 1, false)).toBe("absent");
+  expect(member.ask(0, grantNumber + 1, false)).toBe("absent");
   member.answerDoubts(Verdict.wait);
-  expect(member.ask(0, stamp, false)).toBe("unknown");
+  expect(member.ask(0, grantNumber, false)).toBe("unknown");
 });
 
 test("R11: a node that is asked to give back a task whose run ended unknown says so, also after a rebalance", () => {
   const member = asking(1);
-  const stamp = member.answerClaim();
+  const grantNumber = member.answerClaim();
   member.end(0, "unknown");
-  expect(member.ask(0, stamp, true)).toBe("unknown");
+  expect(member.ask(0, grantNumber, true)).toBe("unknown");
   rejoin(member);
-  expect(member.ask(0, stamp, true)).toBe("unknown");
+  expect(member.ask(0, grantNumber, true)).toBe("unknown");
 });
 
 test("R7, R11: the log lost a record, and another has its offset: a node does not tell the new record's id", () => {
@@ -256,10 +263,10 @@ test("R7, R11: the log lost a record, and another has its offset: a node does no
     return item.idKnown ? item.taskId : null;
   };
   const entries = {
-    pid: 0,
+    partitionId: 0,
     offsets: offsetsOf(0, 1),
     holder: "z/1",
-    firstStamp: 1,
+    firstGrantNumber: 1,
     phases: Uint8Array.of(Phase.executed, Phase.executed),
     unknownRuns: new Uint8Array(0),
     attempts: new Uint8Array(0),

@@ -87,7 +87,7 @@ test("R8, R12: a node that had set a task aside asks for it again if another nod
   const back = (holder: string): number => {
     const member = granted(1, { topic: { attemptsMax: 1 } });
     member.end(0, "failure");
-    member.step({ type: "set-aside-result", pid: 0, offset: 0, acknowledged: true });
+    member.step({ type: "set-aside-result", partitionId: 0, offset: 0, acknowledged: true });
     member.step({ type: "revoked" });
     const { table } = member.core.replica;
     table.partition(0).write(0, table.holderIndex(holder), 1, 99, Phase.executing, 0, 0, 1, 1);
@@ -101,7 +101,7 @@ test("R8, R12: a node that had set a task aside asks for it again if another nod
 test("R12: a node that is cut off aborts its handlers when lease and grace are over, also after an election", () => {
   const member = granted(1);
   const until = member.core.member.state.lease.lastUntil;
-  member.say({ kind: "nudge", epoch: 2, pids: [] });
+  member.say({ kind: "nudge", epoch: 2, partitionIds: [] });
   member.now = until + 12_000 - 1;
   member.tick();
   expect(member.all("abort-all")).toEqual([]);
@@ -131,19 +131,19 @@ test("R12: a task whose node is cut off runs again only after that node has stop
 
 test("R13: a node remembers an executed task until the leader's watermark has passed it, also after a rebalance", () => {
   const member = new OneMember().own().deliver(0, 2);
-  const stamp = member.answerClaim();
+  const grantNumber = member.answerClaim();
   member.end(0, "success");
   member.end(1, "success");
   member.tick(200);
   member.commitDone();
-  expect(member.ask(0, stamp, true)).toBe("executed");
+  expect(member.ask(0, grantNumber, true)).toBe("executed");
   member.lose();
-  expect(member.ask(0, stamp, true)).toBe("executed");
+  expect(member.ask(0, grantNumber, true)).toBe("executed");
   member.raise(1);
-  expect(member.ask(0, stamp, true)).toBe("refused");
-  expect(member.ask(1, stamp + 1, true)).toBe("executed");
+  expect(member.ask(0, grantNumber, true)).toBe("refused");
+  expect(member.ask(1, grantNumber + 1, true)).toBe("executed");
   member.raise(2);
-  expect(member.core.member.state.retained.partitions.size).toBe(0);
+  expect(member.core.member.state.revoked.partitions.size).toBe(0);
 });
 
 test("R13: a node that loses a partition keeps no executed task below the watermark", () => {
@@ -156,7 +156,7 @@ test("R13: a node that loses a partition keeps no executed task below the waterm
   member.step({ type: "revoked" });
   member.commitDone("refused");
   member.lose();
-  expect([...member.core.member.state.retained.partitions.get(0)!.keys()]).toEqual([2]);
+  expect([...member.core.member.state.revoked.partitions.get(0)!.keys()]).toEqual([2]);
 });
 
 test("R13: a node reports each task that it has executed, also after it has lost the partition", () => {

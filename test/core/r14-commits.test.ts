@@ -13,7 +13,7 @@ test("R14: a batch that does not continue at the fetch position is discarded, an
   const member = new OneMember().own().deliver(0, 3);
   member.deliver(5, 2);
   expect(member.window.fetchPosition).toBe(3);
-  expect(member.last("seek")).toEqual({ type: "seek", pid: 0, position: 3 });
+  expect(member.last("seek")).toEqual({ type: "seek", partitionId: 0, position: 3 });
   member.deliver(2, 4);
   expect(member.window.fetchPosition).toBe(3);
   expect(member.core.ctx.counters.discardedBatches).toBe(2);
@@ -42,7 +42,7 @@ test("R14: the position to commit is the first delivered record that is not fina
   member.end(701, "success");
   expect(member.window.committable).toBe(900);
   member.tick(200);
-  expect(member.last("commit").commits).toMatchObject([{ pid: 0, position: 900 }]);
+  expect(member.last("commit").commits).toMatchObject([{ partitionId: 0, position: 900 }]);
 });
 
 test("R14: a node sends its next commit only when the last one was answered", () => {
@@ -123,7 +123,7 @@ test("R14: after a rebalance a node reads from the group's committed position, o
   ] as const) {
     member.assign(partition);
     expect(member.last("positions").partitions).toMatchObject([
-      { pid: 0, position, paused: false, known: { readTo: position, logEpoch: -1 } },
+      { partitionId: 0, position, paused: false, known: { readTo: position, logEpoch: -1 } },
     ]);
   }
 });

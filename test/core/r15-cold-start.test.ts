@@ -4,7 +4,7 @@ import {
   bitAt,
   bitsEnd,
   BITMAP_BYTES_MAX,
-  type CommitMetadata,
+  type FullCommitMetadata,
   formatMetadata,
   MAY_RUN_RANGES_MAX,
   METADATA_BYTES_MAX,
@@ -79,7 +79,7 @@ function rangesAbove(position: number, steps: readonly number[]): number[] {
   return steps.map((step) => (at += step));
 }
 
-const LONGEST: CommitMetadata = {
+const LONGEST: FullCommitMetadata = {
   position: 0,
   readTo: 20_000,
   dedupEpoch: Number.MAX_SAFE_INTEGER,
@@ -117,7 +117,7 @@ test("R15: a commit's metadata is read as it was written", () => {
       const gaps = retries.map(([gap]) => gap);
       const attempts = rangesAbove(at, gaps).flatMap((offset, i) => [offset, retries[i]![1]]);
       const readTo = at + 200 * retries.length;
-      const metadata: CommitMetadata = { ...said, position: at, readTo, mayRun: rangesAbove(at, named), attempts };
+      const metadata: FullCommitMetadata = { ...said, position: at, readTo, mayRun: rangesAbove(at, named), attempts };
       const text = formatMetadata(metadata);
       expect(Buffer.byteLength(text)).toBeLessThanOrEqual(METADATA_BYTES_MAX);
       expect(parseMetadata(text, at)).toEqual(metadata);
@@ -238,13 +238,13 @@ test("R15: the leader writes the watermarks every watermarkPersistMs", () => {
   expect(leader.all("write-watermarks")).toEqual([]);
   leader.own("m/1", { position: 3 });
   leader.acknowledge("m/1", commitOf(9));
-  expect(leader.last("write-watermarks").partitions).toMatchObject([{ pid: 0, from: 3, watermark: 3 }]);
+  expect(leader.last("write-watermarks").partitions).toMatchObject([{ partitionId: 0, from: 3, watermark: 3 }]);
   leader.pass(10_000);
-  expect(leader.last("write-watermarks").partitions).toMatchObject([{ pid: 0, from: 3, watermark: 9 }]);
+  expect(leader.last("write-watermarks").partitions).toMatchObject([{ partitionId: 0, from: 3, watermark: 9 }]);
 });
 
 test("R15: the coordinator keeps a partition's watermark until its owner has reported", () => {
-  const partitions = [{ pid: 7, from: 1, watermark: 9, logEpoch: 4 }];
+  const partitions = [{ partitionId: 7, from: 1, watermark: 9, logEpoch: 4 }];
   const leader = new OneLeader({ inSync: ["z/1"], watermarks: { partitions } }).activate("m/1");
   leader.pass(10_000);
   expect(leader.last("write-watermarks").partitions).toMatchObject(partitions);
@@ -262,7 +262,7 @@ test("R15: at a first start all tasks are new", () => {
 function unclean(more: Parameters<typeof partitionReportOf>[0] = {}, clean = false): OneLeader {
   const leader = new OneLeader({
     inSync: ["y/1", "z/1"],
-    watermarks: { clean, partitions: [{ pid: 0, from: 0, watermark: 3 }] },
+    watermarks: { clean, partitions: [{ partitionId: 0, from: 0, watermark: 3 }] },
     ...ONE_PARTITION,
   }).activate("m/1");
   const said = { mayRun: Float64Array.of(4, 8), finals: Uint8Array.of(0b100) };
@@ -340,7 +340,7 @@ test("R15: tasks that ran after the clean stop of a version before 0.2 are check
   cell.produceMany(0, 10);
   cell.committed[0] = 3;
   cell.metadata[0] = "v1|1|1|cell|1|0|10|0|";
-  cell.watermarks = { clean: true, partitions: [{ pid: 0, from: 0, watermark: 3 }] };
+  cell.watermarks = { clean: true, partitions: [{ partitionId: 0, from: 0, watermark: 3 }] };
   cell.inSync = { incarnations: ["z/1"], version: 1 };
   cell.epoch = 1;
   cell.handler = () => ({ ms: 0, outcome: "hang" });
@@ -381,12 +381,12 @@ test("R15e: a task with an id waits for suspects up to the log's end, and for no
 });
 
 test("R15: a task with an id waits until every partition has an owner that reported it", () => {
-  const watermarks = { partitions: [{ pid: 0, from: 0, watermark: 0 }] };
+  const watermarks = { partitions: [{ partitionId: 0, from: 0, watermark: 0 }] };
   const leader = new OneLeader({ inSync: ["z/1"], watermarks, topic: { partitions: 2 } }).activate("m/1");
   leader.own("m/1", { ours: true, hadCommit: true, from: 0, logEnd: 20 });
   expect(leader.claim("m/1", claimOf(1, [0, 1], { ids: [null, "pay-7"] }))).toEqual(["granted", "doubtful"]);
   expect(ask(leader, 1, "pay-7")).toBe("wait");
-  leader.own("m/1", { pid: 1 });
+  leader.own("m/1", { partitionId: 1 });
   expect(ask(leader, 1, "pay-7")).toBe("granted");
 });
 
@@ -414,7 +414,7 @@ test("R15: a final task without a hash gets one when its record is asked for; ta
 });
 
 test("R15: a partition that is in no member's table has suspects, even if the last set is not lost", () => {
-  const watermarks = { partitions: [{ pid: 0, from: 0, watermark: 3 }] };
+  const watermarks = { partitions: [{ partitionId: 0, from: 0, watermark: 3 }] };
   const leader = new OneLeader({ inSync: ["m/1"], watermarks, ...ONE_PARTITION }).takeOver("m/1", { watermarks: [] });
   leader.own("m/1", { position: 3, ours: true, hadCommit: true, from: 0, mayRun: Float64Array.of(7, 8) });
   expect(leader.claim("m/1", claimOf(1, [7, 8]))).toEqual(["doubtful", "granted"]);

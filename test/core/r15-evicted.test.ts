@@ -122,7 +122,7 @@ test("R15: above 64 evicted nodes the record of the set says that any node may b
 });
 
 function unclean(options: { evicted?: readonly string[] }): OneLeader {
-  const watermarks = { partitions: [{ pid: 0, from: 0, watermark: 3 }] };
+  const watermarks = { partitions: [{ partitionId: 0, from: 0, watermark: 3 }] };
   const leader = new OneLeader({ inSync: ["y/1", "z/1"], ...options, watermarks, topic: { partitions: 1 } });
   leader.activate("m/1");
   leader.own("m/1", { position: 3, hadCommit: true, ours: true, from: 0, mayRun: Float64Array.of(3, 8), logEnd: 20 });
@@ -150,7 +150,7 @@ test("R15: suspects wait until the evicted nodes are proven dead too", () => {
 test("R15: suspects do not wait for an evicted node that has told what it runs", () => {
   const leader = unclean({ evicted: ["x/1"] });
   leader.attach("x/1");
-  leader.report("x/1", { factsComplete: false });
+  leader.report("x/1", { outcomesComplete: false });
   expect(ask(leader, 4)).toBe("wait");
   leader.report("x/1");
   expect(ask(leader, 4)).toBe("adopted");

@@ -1,11 +1,11 @@
 import { expect, test } from "bun:test";
 import { NO_ROWS } from "../../src/core/journal/rows.ts";
-import type { CommitMetadata } from "../../src/core/member/commits/metadata.ts";
+import type { FullCommitMetadata } from "../../src/core/member/commits/metadata.ts";
 import { State } from "../../src/core/member/partition/task-life.ts";
 import { metadataOf, OneMember } from "./one-member.ts";
 
 /** The cell is at dedup epoch 1. Offsets 10 to 12 and 20 to 29 may have run, and 14 is final. */
-function ownerAfter(commit: Partial<CommitMetadata>, logEnd = 1_000): OneMember {
+function ownerAfter(commit: Partial<FullCommitMetadata>, logEnd = 1_000): OneMember {
   const told = { mayRun: [10, 13, 20, 30], finals: Uint8Array.of(0b1_0000), readTo: 40, logEpoch: 3 };
   const metadata = metadataOf({ position: 10, journal: { end: 7, atMs: 5 }, ...told, ...commit });
   return new OneMember().own({ committed: 10, metadata, logEnd, info: { from: 10, watermark: 10 } });

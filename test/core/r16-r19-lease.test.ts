@@ -13,16 +13,16 @@ test("R16: a node stops fetching when its lease ends, and goes on with the next 
   member.tick();
   expect(member.all("pause")).toEqual([]);
   member.tick(1);
-  expect(member.all("pause")).toMatchObject([{ pid: 0 }]);
+  expect(member.all("pause")).toMatchObject([{ partitionId: 0 }]);
   member.acknowledge();
   member.tick();
-  expect(member.all("resume")).toMatchObject([{ pid: 0 }]);
+  expect(member.all("resume")).toMatchObject([{ partitionId: 0 }]);
 });
 
 test("R16: a node leaves the group isolateAfterMs after its last lease, and joins it again when a leader admits it", () => {
   const member = new OneMember().own();
   const until = member.core.member.state.lease.lastUntil;
-  member.say({ kind: "nudge", epoch: 2, pids: [] });
+  member.say({ kind: "nudge", epoch: 2, partitionIds: [] });
   member.now = until + 15_000 - 1;
   member.tick();
   expect(member.all("leave-group")).toEqual([]);
@@ -103,13 +103,13 @@ test("R17: a leader whose right to lead is over acknowledges nothing, decides no
   leader.step({ type: "coordinator-deadline", at: leader.now + 100 });
   leader.now += 100;
   const acks = leader.messagesTo("m/1", "ack").length;
-  const { stamp } = leader.leader.state.grants;
+  const { grantNumber } = leader.leader.state.grants;
   leader.acknowledgeAll();
   leader.report("m/1", { claims: [claimOf(2, [1])] });
   leader.acknowledgeAll();
   expect(leader.messagesTo("m/1", "ack")).toHaveLength(acks);
   expect(leader.words("m/1", 1)).toEqual([]);
-  expect(leader.leader.state.grants.stamp).toBe(stamp);
+  expect(leader.leader.state.grants.grantNumber).toBe(grantNumber);
   leader.step({ type: "coordinator-deadline", at: Infinity });
   leader.acknowledgeAll();
   expect(leader.words("m/1", 1)).toEqual(["granted"]);

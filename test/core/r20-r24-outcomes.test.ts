@@ -154,10 +154,13 @@ test("R21: a task that already has an entry is granted again, even if the table 
 });
 
 test("R21: a partition that fills the table leaves the others their share", () => {
-  const leader = new OneLeader({ settings: { tableSlotsMax: 8 } }).activate("m/1").own("m/1").own("m/1", { pid: 1 });
+  const leader = new OneLeader({ settings: { tableSlotsMax: 8 } })
+    .activate("m/1")
+    .own("m/1")
+    .own("m/1", { partitionId: 1 });
   const granted = leader.claim("m/1", claimOf(1, [0, 1, 2, 3, 4, 5, 6, 7, 8])).filter((word) => word === "granted");
   expect(granted).toHaveLength(6);
-  expect(leader.claim("m/1", claimOf(2, [20, 21, 22], { pid: 1 }))).toEqual(["granted", "granted", "full"]);
+  expect(leader.claim("m/1", claimOf(2, [20, 21, 22], { partitionId: 1 }))).toEqual(["granted", "granted", "full"]);
 });
 
 test("R21: when the table was full, a node claims the tasks again a little later; they are not in doubt", () => {
@@ -227,10 +230,10 @@ test("R21: at most checkConcurrency checks run; a check whose task is given back
   const member = new OneMember({ settings: { checkConcurrency: 1 } }).own().deliver(0, 3);
   member.answerClaim(Verdict.doubtful);
   member.tick(5);
-  const stamp = member.answerDoubts(Verdict.adopted);
+  const grantNumber = member.answerDoubts(Verdict.adopted);
   member.commitAll();
   expect(member.all("check").map(({ offset }) => offset)).toEqual([0]);
-  expect(member.ask(0, stamp, true)).toBe("refused");
+  expect(member.ask(0, grantNumber, true)).toBe("refused");
   expect(member.all("check")).toHaveLength(1);
   member.answerCheck("not-executed");
   expect(member.all("check").map(({ offset }) => offset)).toEqual([0, 1]);
@@ -239,11 +242,11 @@ test("R21: at most checkConcurrency checks run; a check whose task is given back
 
 test("R21: a check that goes on after its time limit keeps its slot until it ends", () => {
   const member = doubtsAndNewTasks(1);
-  member.step({ type: "overdue-checks", pid: 0, change: 1 });
+  member.step({ type: "overdue-checks", partitionId: 0, change: 1 });
   member.answerCheck("none");
   expect([member.all("check").length, member.started]).toEqual([1, []]);
   expect(member.core.member.state.slots.free).toBe(0);
-  member.step({ type: "overdue-checks", pid: 0, change: -1 });
+  member.step({ type: "overdue-checks", partitionId: 0, change: -1 });
   expect(member.started).toEqual([20]);
 });
 
@@ -251,7 +254,7 @@ test("R21: checks that go on after their time limit count among the checks, and 
   const member = doubtsAndNewTasks(10);
   for (let overdue = 1; overdue <= 5; overdue++) {
     expect(member.all("check")).toHaveLength(overdue);
-    member.step({ type: "overdue-checks", pid: 0, change: 1 });
+    member.step({ type: "overdue-checks", partitionId: 0, change: 1 });
     member.answerCheck("none");
     member.end(19 + overdue, "success");
   }
@@ -263,7 +266,7 @@ const DRAINED = { draining: true, runsNothing: true };
 test("R22: a node that drains starts nothing, commits what it finishes, leaves the group, and says that it is done", () => {
   const member = granted(2, { settings: { concurrency: 1 } });
   member.step({ type: "drain" });
-  expect(member.all("pause")).toMatchObject([{ pid: 0 }]);
+  expect(member.all("pause")).toMatchObject([{ partitionId: 0 }]);
   member.tick(500);
   member.commitDone();
   expect(member.report.runsNothing).toBe(false);
@@ -460,12 +463,15 @@ test("R22: a node that drains before a leader has let it in stops at once", () =
 
 test("R23: a failed attempt is repeated under the same grant, after a back-off; after the last one the task is dead", () => {
   const member = new OneMember().own().deliver(0, 1);
-  const stamp = member.answerClaim();
+  const grantNumber = member.answerClaim();
   for (const [attempt, waitMs] of [
     [1, 100],
     [2, 200],
   ] as const) {
-    expect(member.last("execute")).toMatchObject({ attempts: Uint8Array.of(attempt), stamps: Float64Array.of(stamp) });
+    expect(member.last("execute")).toMatchObject({
+      attempts: Uint8Array.of(attempt),
+      grantNumbers: Float64Array.of(grantNumber),
+    });
     member.end(0, "failure");
     member.tick(waitMs - 1);
     member.commitDone();
@@ -484,12 +490,12 @@ test("R23: a task that failed for good, or is not valid, is dead when the write 
     ["invalid", { kind: "dead", reason: "invalid", attempts: 0 }],
   ] as const satisfies [keyof typeof Outcome, object][]) {
     const member = new OneMember().own().deliver(0, 1);
-    const stamp = member.answerClaim();
+    const grantNumber = member.answerClaim();
     member.end(0, outcome);
     expect(member.last("set-aside")).toMatchObject(expected);
     expect(member.stateOf(0)).toBe(State.writing);
-    expect(member.ask(0, stamp, true)).toBe("running");
-    member.step({ type: "set-aside-result", pid: 0, offset: 0, acknowledged: true });
+    expect(member.ask(0, grantNumber, true)).toBe("running");
+    member.step({ type: "set-aside-result", partitionId: 0, offset: 0, acknowledged: true });
     expect(member.stateOf(0)).toBe(State.dead);
     member.tick(60_000);
     expect(member.started).toEqual([0]);
@@ -499,12 +505,12 @@ test("R23: a task that failed for good, or is not valid, is dead when the write 
 test("R23: a refused write to the dead topic is repeated; only then the task is dead, and the leader is told", () => {
   const member = granted(1, { topic: { attemptsMax: 1 } });
   member.end(0, "failure");
-  member.step({ type: "set-aside-result", pid: 0, offset: 0, acknowledged: false });
+  member.step({ type: "set-aside-result", partitionId: 0, offset: 0, acknowledged: false });
   expect(member.stateOf(0)).toBe(State.writing);
   member.acknowledge();
   member.tick(1_000);
   expect(member.all("set-aside")).toHaveLength(2);
-  member.step({ type: "set-aside-result", pid: 0, offset: 0, acknowledged: true });
+  member.step({ type: "set-aside-result", partitionId: 0, offset: 0, acknowledged: true });
   member.tick(5);
   expect(member.finished.at(-1)!.phase).toBe(Phase.dead);
 });
@@ -512,10 +518,10 @@ test("R23: a refused write to the dead topic is repeated; only then the task is 
 test("R23: a failed task is given back with its number of attempts, also if it failed after a rebalance", () => {
   for (const outcome of ["failure", "failedForGood"] as const) {
     const member = new OneMember().own().deliver(0, 1);
-    const stamp = member.answerClaim();
+    const grantNumber = member.answerClaim();
     if (outcome === "failedForGood") member.lose();
     member.end(0, outcome);
-    expect(member.ask(0, stamp, true)).toBe("refused");
+    expect(member.ask(0, grantNumber, true)).toBe("refused");
     expect(member.sent("answer").at(-1)!.items[0]!.attempts).toBe(1);
     expect(member.all("set-aside")).toEqual([]);
   }
@@ -698,7 +704,7 @@ test("R23: of tasks that are one run away from poison a node gets one at a time,
   expect(ask([0, 1, 2], OpenRun.unknown)).toEqual(["adopted", "wait", "wait"]);
   expect(ask([0])).toEqual(["adopted"]);
   leader.report("m/1", { finished: [factsOf(Phase.executed, [0])] });
-  expect(leader.messagesTo("m/1", "nudge").at(-1)).toMatchObject({ pids: [0] });
+  expect(leader.messagesTo("m/1", "nudge").at(-1)).toMatchObject({ partitionIds: [0] });
   expect(ask([1, 2])).toEqual(["adopted", "wait"]);
   leader.now += 4_999;
   expect(ask([2])).toEqual(["wait"]);
@@ -720,7 +726,7 @@ test("R23: a task that is one run away from poison does not run beside a task th
   expect(ask(1)).toBe("adopted"); // from here on it counts as a task of a dead process
   expect(ask(0, OpenRun.unknown)).toBe("wait");
   finish(1);
-  expect(leader.messagesTo("m/1", "nudge").at(-1)).toMatchObject({ pids: [0] });
+  expect(leader.messagesTo("m/1", "nudge").at(-1)).toMatchObject({ partitionIds: [0] });
   expect(ask(0)).toBe("adopted");
   expect(ask(2)).toBe("wait");
   finish(0);
@@ -781,12 +787,12 @@ test("J5: another record with the same task id is dropped if the first was done,
 
 test("R23: a node that has lost the partition does not repeat a refused write to the dead topic", () => {
   const member = new OneMember({ topic: { attemptsMax: 1 } }).own().deliver(0, 1);
-  const stamp = member.answerClaim();
+  const grantNumber = member.answerClaim();
   member.end(0, "failure");
   member.lose();
-  expect(member.ask(0, stamp, true)).toBe("running");
-  member.step({ type: "set-aside-result", pid: 0, offset: 0, acknowledged: false });
-  expect(member.ask(0, stamp, true)).toBe("refused");
+  expect(member.ask(0, grantNumber, true)).toBe("running");
+  member.step({ type: "set-aside-result", partitionId: 0, offset: 0, acknowledged: false });
+  expect(member.ask(0, grantNumber, true)).toBe("refused");
   member.tick(5_000);
   expect(member.all("set-aside")).toHaveLength(1);
 });
@@ -833,16 +839,16 @@ test("R24: a report with a low group generation goes on waiting when the present
 
 test("R24: the leader's status shows how far each node has come", () => {
   const leader = new OneLeader().activate("m/1");
-  const row = { pid: 0, generation: 1, delivered: 9, claimed: 8, executed: 7, committed: 6 };
-  leader.say("m/1", reportOf(leader.epoch, 50, { progress: [row] }));
+  const row = { generation: 1, delivered: 9, claimed: 8, executed: 7, committed: 6 };
+  leader.say("m/1", reportOf(leader.epoch, 50, { progress: [{ partitionId: 0, ...row }] }));
   const { peers } = coreStatus(leader.core, leader.now).leaderStatus!;
-  expect(peers.find(({ incarnation }) => incarnation === "m/1")!.progress).toEqual([row]);
+  expect(peers.find(({ incarnation }) => incarnation === "m/1")!.progress).toEqual([{ pid: 0, ...row }]);
 });
 
 test("R24: a node reports how far it has come", () => {
   const member = granted(5);
   member.end(0, "success");
   member.tick(500);
-  const row = { pid: 0, generation: 1, delivered: 5, claimed: 5, executed: 1, committed: 0 };
+  const row = { partitionId: 0, generation: 1, delivered: 5, claimed: 5, executed: 1, committed: 0 };
   expect(member.reports.flatMap((report) => report.progress).at(-1)).toEqual(row);
 });

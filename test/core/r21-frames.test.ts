@@ -12,7 +12,7 @@ import { type OneCore, partitionReportOf, runningCell } from "./support.ts";
 
 const BOOT = "0123456789abcdef0123456789abcdef";
 const encoder = new MessageEncoder();
-const small = { limits: { frameBytesMax: 4_096, underWayBytesMax: 16_384, slotsMax: 512, slowStartSlots: Infinity } };
+const small = { limits: { frameBytesMax: 4_096, inflightBytesMax: 16_384, slotsMax: 512, slowStartSlots: Infinity } };
 
 function largest(core: OneCore): number {
   return Math.max(...core.all("send").map(({ message }) => encoder.encode(BOOT, message).length));
@@ -21,8 +21,8 @@ function largest(core: OneCore): number {
 test("R3: the results of a change that needs several deltas are sent when the last delta is acknowledged", () => {
   const leader = new OneLeader({ settings: small, inSync: ["z/1"] }).activate("m/1");
   const finals = new Uint8Array(60).fill(255);
-  const partitions = Array.from({ length: 16 }, (_, pid) =>
-    partitionReportOf({ pid, ours: true, hadCommit: true, from: 0, finals }),
+  const partitions = Array.from({ length: 16 }, (_, partitionId) =>
+    partitionReportOf({ partitionId, ours: true, hadCommit: true, from: 0, finals }),
   );
   const { seq } = leader.leader.state.replication;
   leader.report("m/1", { partitions });
@@ -35,19 +35,19 @@ test("R3: the results of a change that needs several deltas are sent when the la
   expect(answers().length).toBeLessThan(16);
   leader.acknowledge("m/1", { taken: 999 });
   expect(answers()).toHaveLength(16);
-  for (let pid = 0; pid < 16; pid++) expect(leader.entry(479, pid)).not.toBeNull();
+  for (let partitionId = 0; partitionId < 16; partitionId++) expect(leader.entry(479, partitionId)).not.toBeNull();
 });
 
 test("R15: a node that owns 500 partitions reports all of them, in as many messages as they need", () => {
   const member = new OneMember();
   const metadata = metadataOf({ position: 0, finals: new Uint8Array(BITMAP_BYTES_MAX).fill(255) });
-  const pids = Array.from({ length: 500 }, (_, pid) => pid);
-  member.assign({ committed: 0, metadata, logEnd: 50_000 }, pids);
+  const partitionIds = Array.from({ length: 500 }, (_, partitionId) => partitionId);
+  member.assign({ committed: 0, metadata, logEnd: 50_000 }, partitionIds);
   for (let i = 0; i < 4; i++) {
     member.tick(1);
     member.acknowledge();
   }
-  expect(member.partitionReports.map(({ pid }) => pid)).toEqual(pids);
+  expect(member.partitionReports.map(({ partitionId }) => partitionId)).toEqual(partitionIds);
   expect(largest(member)).toBeLessThanOrEqual(LIMITS.frameBytesMax);
 });
 
@@ -105,13 +105,14 @@ function watchUnderWay(cell: Cell, node: string): { bytes: number; chunks: numbe
 }
 
 test("R5: a node gets a state that is much larger than what may be on its way, while the cell works on", () => {
-  const limits = { ...small.limits, underWayBytesMax: 8_192 };
+  const limits = { ...small.limits, inflightBytesMax: 8_192 };
   const filter = { remember: 2_000, generations: 5, capacityPerGeneration: 700, falsePositiveRate: 1e-6, seed: 7 };
   const cell = runningCell({ partitions: 4, settings: { limits, uncommittedSpanMax: 200, filter } });
   const work = (rounds: number) => {
     for (let round = 0; round < rounds; round++) {
-      for (let pid = 0; pid < 4; pid++)
-        for (let i = 0; i < 8; i++) cell.produce(pid, `${round % 7 === 0 ? "long" : "id"}-${cell.now}-${pid}-${i}`);
+      for (let partitionId = 0; partitionId < 4; partitionId++)
+        for (let i = 0; i < 8; i++)
+          cell.produce(partitionId, `${round % 7 === 0 ? "long" : "id"}-${cell.now}-${partitionId}-${i}`);
       cell.advance(20);
     }
   };
@@ -133,9 +134,9 @@ test("R5: a node gets a state that is much larger than what may be on its way, w
   const leader = cell.activeLeader()!.core;
   const { replica } = cell.node(away).core;
   expect([replica.appliedEpoch, replica.appliedSeq]).toEqual([leader.epoch, leader.leader!.state.replication.seq]);
-  for (let pid = 0; pid < 4; pid++) {
-    expect(replica.table.partition(pid).watermark).toBe(cell.log[pid]!.length);
-    expect(replica.table.rows(pid)).toEqual(leader.replica.table.rows(pid));
+  for (let partitionId = 0; partitionId < 4; partitionId++) {
+    expect(replica.table.partition(partitionId).watermark).toBe(cell.log[partitionId]!.length);
+    expect(replica.table.rows(partitionId)).toEqual(leader.replica.table.rows(partitionId));
   }
   expect(leader.ctx.counters.unexpectedSeen).toBe(0);
 }, 20_000);

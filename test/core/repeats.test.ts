@@ -5,8 +5,8 @@ import { OneMember } from "./one-member.ts";
 const IDS = Array.from({ length: 900 }, (_, i) => `pay-${i}`);
 
 test("in one second a node claims about 6,000 tasks that come a second time", () => {
-  const member = new OneMember().own({ pids: [0, 1] });
-  const { outstanding } = member.core.member.state.questions;
+  const member = new OneMember().own({ partitionIds: [0, 1] });
+  const { outstanding } = member.core.member.state.pendingClaims;
   member.deliver(0, 400, IDS.slice(0, 400));
   member.answerClaim(Verdict.doubtful);
   const before = member.claimed.length;
@@ -18,7 +18,7 @@ test("in one second a node claims about 6,000 tasks that come a second time", ()
     const questions = [...outstanding]; // a copy, because an answer changes the map
     for (const [number, { ownership, doubts, offsets }] of questions) {
       const results = new Uint8Array(offsets.count).fill(doubts ? Verdict.executed : Verdict.doubtful);
-      member.decide({ number, ownership, results, stamps: new Float64Array(0) });
+      member.decide({ number, ownership, results, grantNumbers: new Float64Array(0) });
     }
   }
   expect(member.claimed.length - before).toBeWithin(5_500, 7_000);

@@ -6,19 +6,19 @@ import { coreStatus } from "../../src/inspect/core-status.ts";
 import { granted, OneMember } from "./one-member.ts";
 import { listOf, type Overrides, runningCell } from "./support.ts";
 
-const STOP = { type: "partition-problem", pid: 0, problem: "truncated" } as const;
+const STOP = { type: "partition-problem", partitionId: 0, problem: "truncated" } as const;
 const OUT_OF_RANGE = { ...STOP, problem: "out-of-range" } as const;
 const UNREADABLE = { ...STOP, problem: "unreadable" } as const;
 
 function ownerOfTwo(overrides: Overrides, records: number): OneMember {
-  return new OneMember(overrides).own({ pids: [0, 1] }).deliver(0, records);
+  return new OneMember(overrides).own({ partitionIds: [0, 1] }).deliver(0, records);
 }
 
 function deliverToSecond(member: OneMember): number {
   const offsets = Array.from({ length: 20 }, (_, i) => i);
-  member.fetched(0, offsets, 20, { pid: 1 });
+  member.fetched(0, offsets, 20, { partitionId: 1 });
   member.claim();
-  return member.claims.filter(({ pid }) => pid === 1).flatMap((claim) => listOf(claim.offsets)).length;
+  return member.claims.filter(({ partitionId }) => partitionId === 1).flatMap((claim) => listOf(claim.offsets)).length;
 }
 
 test("R21: grants in a stopped partition take no room from the claims of the others", () => {
@@ -52,12 +52,12 @@ test("at the limit of doubts only a partition with many of them pauses, and the 
 
 test("R11: a node gives back the unstarted tasks of a stopped partition when the leader asks about them", () => {
   const member = new OneMember({ settings: { concurrency: 1 } }).own().deliver(0, 2);
-  const stamp = member.answerClaim();
+  const grantNumber = member.answerClaim();
   expect(member.started).toEqual([0]);
-  expect(member.ask(1, stamp + 1, false)).toBe("pending");
+  expect(member.ask(1, grantNumber + 1, false)).toBe("pending");
   member.step(STOP);
-  expect(member.ask(1, stamp + 1, false)).toBe("refused");
-  expect(member.ask(0, stamp, false)).toBe("running");
+  expect(member.ask(1, grantNumber + 1, false)).toBe("refused");
+  expect(member.ask(0, grantNumber, false)).toBe("running");
 });
 
 test("R15: a partition stays stopped when the leader answers a report that was sent before the stop", () => {
@@ -84,7 +84,7 @@ test("R15: after an unclean start tasks with an id do not wait for a partition t
     cell.handler = () => ({ ms: 5, outcome: "success" });
     const owner = () => [...cell.nodes.values()].find(({ alive, core }) => alive && core.member.state.windows.has(0));
     cell.until("owned", () => owner() !== undefined);
-    cell.tell(owner()!.name, { type: "partition-problem", pid: 0, problem });
+    cell.tell(owner()!.name, { type: "partition-problem", partitionId: 0, problem });
     for (const leader of ["first", "second"]) {
       cell.advance(40_000);
       cell.produce(1, `of the ${leader}`);
@@ -160,7 +160,7 @@ test("records before an unreadable place are executed and committed; the place i
   const member = new OneMember().own().deliver(0, 2);
   member.step(UNREADABLE);
   member.tick(1);
-  expect(member.last("resume").pid).toBe(0);
+  expect(member.last("resume").partitionId).toBe(0);
   member.step(UNREADABLE);
   expect(member.last("alarm")).toMatchObject({ code: "unreadable" });
   expect(member.last("alarm").message).toContain("reads no further: the task log cannot be read from offset 2 on");

@@ -4,7 +4,7 @@ import type {
   ClaimBatch,
   Delta,
   DoubtPage,
-  FactBatch,
+  OutcomeBatch,
   Offsets,
   PartitionReport,
   PeerMessage,
@@ -110,7 +110,7 @@ export function claimOf(
 ): ClaimBatch {
   return {
     number,
-    pid: 0,
+    partitionId: 0,
     ownership: 1,
     generation: 1,
     offsets: offsetsOf(...offsets),
@@ -139,25 +139,25 @@ export function doubtsOf(
 }
 
 export function factsOf(
-  phase: FactBatch["phase"],
+  phase: OutcomeBatch["phase"],
   offsets: readonly number[],
-  more: Partial<FactBatch> = {},
-): FactBatch {
-  return { pid: 0, phase, offsets: offsetsOf(...offsets), hashes: new Uint32Array(0), ...more };
+  more: Partial<OutcomeBatch> = {},
+): OutcomeBatch {
+  return { partitionId: 0, phase, offsets: offsetsOf(...offsets), hashes: new Uint32Array(0), ...more };
 }
 
 export function watermarkOf(watermark: number, more: Partial<WatermarkRow> = {}): WatermarkRow {
-  return { pid: 0, from: 0, watermark, readTo: watermark, logEpoch: 0, lostEnd: 0, ...more };
+  return { partitionId: 0, from: 0, watermark, readTo: watermark, logEpoch: 0, lostEnd: 0, ...more };
 }
 
 export function deltaOf(phases: Readonly<Record<number, number>>, watermarks: readonly WatermarkRow[] = []): Delta {
   const offsets = Object.keys(phases).map(Number);
   const none = new Uint8Array(0);
   const entries = {
-    pid: 0,
+    partitionId: 0,
     offsets: offsetsOf(...offsets),
     holder: "z/1",
-    firstStamp: 1,
+    firstGrantNumber: 1,
     phases: Uint8Array.from(Object.values(phases)),
     unknownRuns: none,
     attempts: none,
@@ -167,12 +167,12 @@ export function deltaOf(phases: Readonly<Record<number, number>>, watermarks: re
 }
 
 export function commitOf(position: number, logEpoch = 0): Pick<ReportMessage, "commits"> {
-  return { commits: [{ pid: 0, ownership: 1, generation: 1, position, logEpoch, journal: NO_ROWS }] };
+  return { commits: [{ partitionId: 0, ownership: 1, generation: 1, position, logEpoch, journal: NO_ROWS }] };
 }
 
 export function partitionReportOf(more: Partial<PartitionReport> = {}): PartitionReport {
   return {
-    pid: 0,
+    partitionId: 0,
     ownership: 1,
     generation: 1,
     position: 0,
@@ -206,7 +206,7 @@ export function reportOf(epoch: number, number: number, more: Partial<ReportMess
     partitions: [],
     progress: [],
     rewritten: [],
-    factsComplete: true,
+    outcomesComplete: true,
     draining: false,
     runsNothing: false,
     ...more,
@@ -215,7 +215,7 @@ export function reportOf(epoch: number, number: number, more: Partial<ReportMess
 
 /** What a record of the journal says about one task without an id. */
 export const ONE_ROW: JournalRows = {
-  pid: 0,
+  partitionId: 0,
   offsets: { base: 0, count: 1, deltas: new Uint32Array(0) },
   ends: new Uint8Array(0),
   attempts: new Uint8Array(0),

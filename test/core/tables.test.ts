@@ -2,14 +2,14 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import { DeltaBuilder } from "../../src/core/leader/replication/delta-builder.ts";
-import { partitionId, topicIndexOf } from "../../src/core/protocol/identity.ts";
+import { toPartitionId, topicIndexOf } from "../../src/core/protocol/identity.ts";
 import { HashIndex } from "../../src/core/leader/dedup/hash-index.ts";
 import {
   DELAYED_FLAG,
   DIRTY_FLAG,
   FREE_FLAG,
   FRESH_FLAG,
-  NAMED_FLAG,
+  HAS_ID_FLAG,
   Phase,
   type EntryBatch,
 } from "../../src/core/protocol/messages.ts";
@@ -18,16 +18,16 @@ import { GrantTable } from "../../src/core/replica/grant-table.ts";
 import { isFinalPhase, type PartitionTable } from "../../src/core/replica/partition-table.ts";
 import { listOf } from "./support.ts";
 
-const KEPT = 0x07 | DIRTY_FLAG | FREE_FLAG | NAMED_FLAG;
+const KEPT = 0x07 | DIRTY_FLAG | FREE_FLAG | HAS_ID_FLAG;
 const HOLDERS = ["", "a/1", "b/1", "b/2"];
 
-const flags = [DIRTY_FLAG, FREE_FLAG, NAMED_FLAG, FRESH_FLAG].map((flag) => fc.constantFrom(0, flag));
+const flags = [DIRTY_FLAG, FREE_FLAG, HAS_ID_FLAG, FRESH_FLAG].map((flag) => fc.constantFrom(0, flag));
 const phaseByte = fc.tuple(fc.nat(7), ...flags).map((parts) => parts.reduce((byte, part) => byte | part));
 const word = fc.nat(3).map((n) => n * 0x5555_5555); // few values, so that hashes are often equal
 const row = fc.record({
   holder: fc.constantFrom(...HOLDERS),
   epoch: fc.integer({ min: 1, max: 3 }),
-  stamp: fc.integer({ min: 1, max: 9 }),
+  grantNumber: fc.integer({ min: 1, max: 9 }),
   phaseByte,
   unknownRuns: fc.nat(255),
   attempts: fc.nat(255),
@@ -63,8 +63,8 @@ class Model {
 }
 
 function write(table: GrantTable, partition: PartitionTable, offset: number, r: Row): void {
-  const { epoch, stamp, unknownRuns, attempts, hi, lo } = r;
-  partition.write(offset, table.holderIndex(r.holder), epoch, stamp, r.phaseByte, unknownRuns, attempts, hi, lo);
+  const { epoch, grantNumber, unknownRuns, attempts, hi, lo } = r;
+  partition.write(offset, table.holderIndex(r.holder), epoch, grantNumber, r.phaseByte, unknownRuns, attempts, hi, lo);
 }
 
 function expectSame(partition: PartitionTable, model: Model, around: number): void {
@@ -92,7 +92,7 @@ function expectSame(partition: PartitionTable, model: Model, around: number): vo
     });
     expect(partition.isDelayed(offset)).toBe((byte & DELAYED_FLAG) !== 0 && (byte & 7) === Phase.dead);
     expect(partition.isFree(offset)).toBe((byte & FREE_FLAG) !== 0);
-    expect(partition.isNamed(offset)).toBe((byte & NAMED_FLAG) !== 0);
+    expect(partition.hasId(offset)).toBe((byte & HAS_ID_FLAG) !== 0);
   }
 }
 
@@ -165,7 +165,7 @@ describe("PartitionTable", () => {
           }
           const finals = all.filter(({ phase }) => isFinalPhase(phase));
           const candidates = finals.length > 0 ? finals : all;
-          const rank = ({ epoch, stamp }: { epoch: number; stamp: number }) => epoch * 100 + stamp;
+          const rank = ({ epoch, grantNumber }: { epoch: number; grantNumber: number }) => epoch * 100 + grantNumber;
           expect(rank(found!)).toBe(Math.max(...candidates.map(rank)));
           expect(isFinalPhase(found!.phase)).toBe(finals.length > 0);
           expect(candidates).toContainEqual(found!);
@@ -177,18 +177,18 @@ describe("PartitionTable", () => {
 });
 
 describe("a table that is being synchronised", () => {
-  const changed = (phase: number, firstStamp: number): EntryBatch => ({
-    pid: 0,
+  const changed = (phase: number, firstGrantNumber: number): EntryBatch => ({
+    partitionId: 0,
     offsets: packOffsets([7], 0, 1),
     holder: "a/1",
-    firstStamp,
+    firstGrantNumber,
     phases: Uint8Array.of(phase),
     unknownRuns: new Uint8Array(0),
     attempts: new Uint8Array(0),
     hashes: new Uint32Array(0),
   });
   const counts = { unknownRuns: 0, attempts: 0 };
-  const named = { holder: "a/1", epoch: 3, stamp: 5, phaseByte: Phase.executing, ...counts, hi: 1, lo: 2 };
+  const named = { holder: "a/1", epoch: 3, grantNumber: 5, phaseByte: Phase.executing, ...counts, hi: 1, lo: 2 };
 
   test("ignores a change of an entry whose row has not come yet", () => {
     const table = new GrantTable();
@@ -201,7 +201,7 @@ describe("a table that is being synchronised", () => {
     const leader = new GrantTable();
     const member = new GrantTable();
     for (const table of [leader, member]) table.partition(0).restartAt(0);
-    write(member, member.partition(0), 7, { ...named, stamp: 4, hi: 0, lo: 0 });
+    write(member, member.partition(0), 7, { ...named, grantNumber: 4, hi: 0, lo: 0 });
     member.apply(changed(Phase.executing, 5), 3);
     write(leader, leader.partition(0), 7, named);
     member.merge(leader.rows(0)!);
@@ -213,38 +213,40 @@ describe("HashIndex", () => {
   const FIRST = 2 ** 33 - 100; // offsets that need more than 32 bits
 
   test("finds the topic's other entries with the same hash, and no deleted ones", () => {
-    const pids = [0, 1, partitionId(1, 0)];
-    const entry = fc.record({ pid: fc.constantFrom(...pids), at: fc.nat(20), row });
+    const partitionIds = [0, 1, toPartitionId(1, 0)];
+    const entry = fc.record({ partitionId: fc.constantFrom(...partitionIds), at: fc.nat(20), row });
     fc.assert(
       fc.property(fc.array(entry, { maxLength: 80 }), fc.nat(15), fc.boolean(), (entries, watermark, rebuild) => {
         const table = new GrantTable();
         const index = new HashIndex(table);
-        const model = new Map<string, { pid: number; offset: number; hi: number; lo: number }>();
-        for (const pid of pids) table.partition(pid).restartAt(FIRST);
-        for (const { pid, at, row: r } of entries) {
+        const model = new Map<string, { partitionId: number; offset: number; hi: number; lo: number }>();
+        for (const partitionId of partitionIds) table.partition(partitionId).restartAt(FIRST);
+        for (const { partitionId, at, row: r } of entries) {
           const offset = FIRST + at;
-          write(table, table.partition(pid), offset, { ...r, phaseByte: r.phaseByte | NAMED_FLAG });
-          if (r.hi !== 0 || r.lo !== 0) index.add(pid, offset, r.hi, r.lo);
-          model.set(`${pid}:${offset}`, { pid, offset, hi: r.hi, lo: r.lo });
+          write(table, table.partition(partitionId), offset, { ...r, phaseByte: r.phaseByte | HAS_ID_FLAG });
+          if (r.hi !== 0 || r.lo !== 0) index.add(partitionId, offset, r.hi, r.lo);
+          model.set(`${partitionId}:${offset}`, { partitionId, offset, hi: r.hi, lo: r.lo });
         }
         table.partition(1).advance(FIRST + watermark);
         if (rebuild) index.rebuild();
-        const live = [...model.values()].filter(({ pid, offset }) => pid !== 1 || offset >= FIRST + watermark);
-        const questions = entries.flatMap(({ pid, at, row: { hi, lo } }) =>
-          [at, 99].map((place) => ({ pid, offset: FIRST + place, hi, lo })),
+        const live = [...model.values()].filter(
+          ({ partitionId, offset }) => partitionId !== 1 || offset >= FIRST + watermark,
+        );
+        const questions = entries.flatMap(({ partitionId, at, row: { hi, lo } }) =>
+          [at, 99].map((place) => ({ partitionId, offset: FIRST + place, hi, lo })),
         );
         for (const asked of questions.filter(({ hi, lo }) => hi !== 0 || lo !== 0)) {
           const same = live.filter(
-            ({ hi, lo, pid, offset }) =>
+            ({ hi, lo, partitionId, offset }) =>
               hi === asked.hi &&
               lo === asked.lo &&
-              topicIndexOf(pid) === topicIndexOf(asked.pid) &&
-              !(pid === asked.pid && offset === asked.offset),
+              topicIndexOf(partitionId) === topicIndexOf(asked.partitionId) &&
+              !(partitionId === asked.partitionId && offset === asked.offset),
           );
-          const found = [...index.others(asked.hi, asked.lo, asked.pid, asked.offset)];
-          const key = ({ pid, offset }: { pid: number; offset: number }) => `${pid}:${offset}`;
+          const found = [...index.others(asked.hi, asked.lo, asked.partitionId, asked.offset)];
+          const key = ({ partitionId, offset }: { partitionId: number; offset: number }) => `${partitionId}:${offset}`;
           expect([...new Set(found.map(key))].toSorted()).toEqual(same.map(key).toSorted());
-          expect(index.hasOther(asked.hi, asked.lo, asked.pid, asked.offset)).toBe(same.length > 0);
+          expect(index.hasOther(asked.hi, asked.lo, asked.partitionId, asked.offset)).toBe(same.length > 0);
         }
         expect([...index.others(7, 7, 0, 0)]).toEqual([]);
       }),
@@ -259,58 +261,70 @@ describe("HashIndex", () => {
     partition.restartAt(0);
     for (let offset = 0; offset < 12_000; offset++) {
       const lo = offset >> 1;
-      partition.write(offset, 0, 1, 1 + offset, Phase.granted | NAMED_FLAG, 0, 0, 7, lo);
+      partition.write(offset, 0, 1, 1 + offset, Phase.granted | HAS_ID_FLAG, 0, 0, 7, lo);
       index.add(0, offset, 7, lo);
     }
     for (let offset = 0; offset < 12_000; offset += 97)
-      expect([...index.others(7, offset >> 1, 0, offset)]).toEqual([{ pid: 0, offset: offset ^ 1 }]);
+      expect([...index.others(7, offset >> 1, 0, offset)]).toEqual([{ partitionId: 0, offset: offset ^ 1 }]);
   });
 });
 
 describe("DeltaBuilder", () => {
   test("a replica that applies the deltas has what the leader wrote", () => {
-    const change = fc.record({ pid: fc.nat(1), at: fc.nat(30), row, raise: fc.nat(40) });
+    const change = fc.record({ partitionId: fc.nat(1), at: fc.nat(30), row, raise: fc.nat(40) });
     fc.assert(
       fc.property(fc.array(change, { maxLength: 80 }), fc.nat(9), (changes, perDelta) => {
         const leader = new GrantTable();
         const replica = new GrantTable();
         const builder = new DeltaBuilder();
         let seq = 0;
-        let stamp = 0;
+        let grantNumber = 0;
         const take = () => {
           const delta = builder.take(3, ++seq);
           expect(delta).toMatchObject({ epoch: 3, seq });
-          for (const { pid, from, watermark, readTo, logEpoch } of delta.watermarks) {
-            if (replica.partition(pid).from !== from) replica.partition(pid).restartAt(from);
-            replica.partition(pid).advance(watermark);
-            replica.partition(pid).relyOn(readTo, logEpoch);
+          for (const { partitionId, from, watermark, readTo, logEpoch } of delta.watermarks) {
+            if (replica.partition(partitionId).from !== from) replica.partition(partitionId).restartAt(from);
+            replica.partition(partitionId).advance(watermark);
+            replica.partition(partitionId).relyOn(readTo, logEpoch);
           }
           for (const batch of delta.entries) replica.apply(batch, delta.epoch);
           expect(builder.empty).toBe(true);
         };
-        for (const table of [leader, replica]) for (const pid of [0, 1]) table.partition(pid).restartAt(0);
-        changes.forEach(({ pid, at, row: r, raise }, i) => {
-          const partition = leader.partition(pid);
+        for (const table of [leader, replica])
+          for (const partitionId of [0, 1]) table.partition(partitionId).restartAt(0);
+        changes.forEach(({ partitionId, at, row: r, raise }, i) => {
+          const partition = leader.partition(partitionId);
           if (raise < 5) {
             partition.advance(partition.watermark + raise);
             partition.relyOn(partition.watermark, 3);
-            builder.watermark(pid, partition);
+            builder.watermark(partitionId, partition);
           }
           const offset = partition.watermark + at;
           const slot = partition.slot(offset);
           const known = partition.has(offset);
           const hi = known ? partition.hashes[2 * slot]! : r.hi;
           const lo = known ? partition.hashes[2 * slot + 1]! : r.lo;
-          write(leader, partition, offset, { ...r, epoch: 3, stamp: ++stamp, hi, lo });
+          write(leader, partition, offset, { ...r, epoch: 3, grantNumber: ++grantNumber, hi, lo });
           const { unknownRuns, attempts } = r;
-          builder.change(pid, r.holder, offset, stamp, r.phaseByte, unknownRuns, attempts, hi, lo, !known);
+          builder.change(
+            partitionId,
+            r.holder,
+            offset,
+            grantNumber,
+            r.phaseByte,
+            unknownRuns,
+            attempts,
+            hi,
+            lo,
+            !known,
+          );
           if (i % (perDelta + 1) === 0) take();
         });
         take();
-        for (const pid of [0, 1]) {
-          expect(replica.rows(pid)).toEqual(leader.rows(pid));
-          const { watermark, known } = leader.partition(pid);
-          expect(replica.partition(pid)).toMatchObject({ watermark, known });
+        for (const partitionId of [0, 1]) {
+          expect(replica.rows(partitionId)).toEqual(leader.rows(partitionId));
+          const { watermark, known } = leader.partition(partitionId);
+          expect(replica.partition(partitionId)).toMatchObject({ watermark, known });
         }
         expect(replica.ledger).toBe(leader.ledger);
       }),

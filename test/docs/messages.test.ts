@@ -48,7 +48,7 @@ const FROM_OTHER_TESTS: Readonly<Record<string, readonly string[]>> = {
   "test/core/drops.test.ts": [" done already: "],
   "test/execution/set-aside.test.ts": ["; it will be tried again"],
   "test/runtime/consumption.test.ts": [" cannot be read at the moment: "],
-  "test/runtime/failing-topics.test.ts": ['fail, the last one with "'],
+  "test/runtime/circuit-breaker-alarms.test.ts": ['fail, the last one with "'],
   "test/execution/runner.test.ts": [
     "a handler neither ended in its time nor obeyed its abort signal; the node goes on",
   ],
@@ -151,7 +151,7 @@ const PROVOKERS: Readonly<Record<keyof typeof FROM_A_CELL, () => Cell>> = {
   unreadable() {
     const cell = stage();
     for (let times = 0; times < 2; times++) {
-      cell.tell("owner", { type: "partition-problem", pid: 0, problem: "unreadable" });
+      cell.tell("owner", { type: "partition-problem", partitionId: 0, problem: "unreadable" });
       cell.advance(1_000);
     }
     return cell;

@@ -63,7 +63,13 @@ test("a record that cannot be decoded is never run, and its dead record says why
   };
   await using bench = new Bench({ decode, execute: () => void runs++ });
   expect(await bench.outcomes([1])).toEqual([invalid]);
-  const aside = { type: "set-aside", kind: "dead", pid: executeEffect([]).pid, offset: 1, reason: "invalid" } as const;
+  const aside = {
+    type: "set-aside",
+    kind: "dead",
+    partitionId: executeEffect([]).partitionId,
+    offset: 1,
+    reason: "invalid",
+  } as const;
   bench.runner.setAside({ ...aside, attempts: 0, conflict: null });
   await bench.runner.idle();
   expect(headerTexts(bench.producer.sent[0]!.records[0]!)).toContainEqual([
@@ -162,7 +168,13 @@ test("`taskId` and `decode` get copies of the record's bytes", async () => {
 
 test("the check of a record that cannot be decoded ends as invalid", async () => {
   await using bench = new Bench({ check }, valueOf("no JSON"));
-  bench.runner.check({ type: "check", pid: executeEffect([1]).pid, offset: 1, epoch: 7, stamp: 1 });
+  bench.runner.check({
+    type: "check",
+    partitionId: executeEffect([1]).partitionId,
+    offset: 1,
+    epoch: 7,
+    grantNumber: 1,
+  });
   await bench.runner.idle();
   expect(bench.checks).toMatchObject([{ offset: 1, answer: "invalid" }]);
 });

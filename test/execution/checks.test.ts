@@ -3,7 +3,7 @@ import type { TaskDefinition } from "../../src/api/define.ts";
 import type { CheckEffect } from "../../src/execution/runner.ts";
 import { Bench, PID } from "./support.ts";
 
-const effect: CheckEffect = { type: "check", pid: PID, offset: 8, epoch: 2, stamp: 31 };
+const effect: CheckEffect = { type: "check", partitionId: PID, offset: 8, epoch: 2, grantNumber: 31 };
 
 const answers: [string, unknown, string][] = [
   ["executed", () => "executed", "executed"],
@@ -28,7 +28,7 @@ for (const [name, check, expected] of answers) {
     bench.runner.check(effect);
     expect(bench.checks).toEqual([]);
     await bench.runner.idle();
-    expect(bench.checks as unknown[]).toEqual([{ offset: 8, stamp: 31, answer: expected }]);
+    expect(bench.checks as unknown[]).toEqual([{ offset: 8, grantNumber: 31, answer: expected }]);
     expect(bench.lines.length).toBe(expected === "none" ? 1 : 0);
   });
 }
@@ -45,7 +45,7 @@ test("R6: a check that takes too long is aborted, and its late answer is ignored
   });
   bench.runner.check(effect);
   await bench.runner.idle();
-  expect(bench.checks).toEqual([{ offset: 8, stamp: 31, answer: "none" }]);
+  expect(bench.checks).toEqual([{ offset: 8, grantNumber: 31, answer: "none" }]);
   expect(aborted).toBe(true);
   gate.resolve("executed");
   await Bun.sleep(5);

@@ -2,7 +2,7 @@
 /* oxlint-disable unicorn/no-thenable */
 import { describe, expect, test } from "bun:test";
 import { Outcome } from "../../src/core/protocol/events.ts";
-import { partitionId } from "../../src/core/protocol/identity.ts";
+import { toPartitionId } from "../../src/core/protocol/identity.ts";
 import type { Task, TaskContext, TaskDefinition } from "../../src/api/define.ts";
 import { FailedForGood, OutcomeUnknown } from "../../src/api/outcome-errors.ts";
 import { Bench, executeEffect, PID, record } from "./support.ts";
@@ -253,12 +253,12 @@ describe("results", () => {
     await using bench = new Bench({ execute: (task) => (task.offset % 2 === 0 ? undefined : Promise.resolve()) });
     const offsets = Array.from({ length: 1_000 }, (_, i) => i);
     bench.runner.execute(executeEffect(offsets));
-    bench.runner.execute(executeEffect([5_000], { pid: partitionId(0, 4) }));
+    bench.runner.execute(executeEffect([5_000], { partitionId: toPartitionId(0, 4) }));
     expect(bench.batches).toEqual([]);
     await bench.runner.idle();
-    expect(bench.batches.map((batch) => [batch.pid, batch.offsets.length])).toEqual([
+    expect(bench.batches.map((batch) => [batch.partitionId, batch.offsets.length])).toEqual([
       [PID, 1_000],
-      [partitionId(0, 4), 1],
+      [toPartitionId(0, 4), 1],
     ]);
     expect(bench.batches[0]!.offsets.toSorted((a, b) => a - b)).toEqual(offsets);
     expect(bench.batches[0]!.outcomes.every((outcome) => outcome === success)).toBe(true);
@@ -344,8 +344,8 @@ test("each topic runs its own handler", async () => {
   const ran: string[] = [];
   const definition = (topic: string) => ({ topic, onUnknown: "park" as const, execute: () => void ran.push(topic) });
   await using bench = new Bench([definition("b"), definition("a")]);
-  await bench.outcomes([1], { pid: partitionId(0, 0) });
-  await bench.outcomes([2], { pid: partitionId(1, 0) });
+  await bench.outcomes([1], { partitionId: toPartitionId(0, 0) });
+  await bench.outcomes([2], { partitionId: toPartitionId(1, 0) });
   expect(ran).toEqual(["a", "b"]);
 });
 

@@ -5,7 +5,7 @@ import { afterAll, describe, expect, test } from "bun:test";
 import undici from "undici/index.js";
 import { Outcome } from "../../src/core/protocol/events.ts";
 import type { TaskDefinition } from "../../src/api/define.ts";
-import type { HandlerResults } from "../../src/execution/outbox.ts";
+import type { HandlerResults } from "../../src/execution/result-batcher.ts";
 import { FailedForGood, NothingHappened, OutcomeUnknown } from "../../src/api/outcome-errors.ts";
 import { Bench, executeEffect } from "./support.ts";
 
@@ -217,6 +217,12 @@ test("isLastAttempt is true from attemptsMax on, and false in a check", async ()
   const check: TaskDefinition["check"] = (_, { isLastAttempt }) => (seen.push(isLastAttempt), "executed");
   await using bench = new Bench({ execute, check, attemptsMax: 2 });
   await bench.outcomes([0, 1, 2], { attempts: Uint8Array.of(1, 2, 3) });
-  bench.runner.check({ type: "check", pid: executeEffect([]).pid, offset: 0, epoch: 1, stamp: 1 });
+  bench.runner.check({
+    type: "check",
+    partitionId: executeEffect([]).partitionId,
+    offset: 0,
+    epoch: 1,
+    grantNumber: 1,
+  });
   expect(seen).toEqual([false, true, true, false]);
 });

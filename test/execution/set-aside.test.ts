@@ -9,7 +9,7 @@ function effect(offset: number, more: Partial<SetAsideEffect> = {}): SetAsideEff
   return {
     type: "set-aside",
     kind: "dead",
-    pid: PID,
+    partitionId: PID,
     offset,
     reason: "attempts-max",
     attempts: 5,
@@ -117,7 +117,7 @@ test("letters go to the topics that the definition names", async () => {
 });
 
 test("a letter gets the present time if its topic deletes old records, or refuses the record's time", async () => {
-  await using bench = new Bench({}, { forgetfulTopics: new Set(["payments.dead"]) });
+  await using bench = new Bench({}, { topicsWithTimeRetention: new Set(["payments.dead"]) });
   bench.producer.guard = async (_topic, records) => {
     if (records.some(({ timestampMs }) => timestampMs === 1_700_000_000_002))
       throw new VouchError("task-log", "too old");
@@ -271,7 +271,7 @@ test("a side topic that takes no records is reported, with the reason and for ho
 test("a conflict is parked with both payload hashes and the record that was executed", async () => {
   const former = { "vouch-conflict-origin": new TextEncoder().encode("payments:1:1") };
   await using bench = new Bench({}, { record: (_pid, offset) => record(offset, "{}", { headers: former }) });
-  const conflict = { pid: PID, offset: 7, payloadHi: 0xa, payloadLo: 0xb0000000, ownHi: 1, ownLo: 2 };
+  const conflict = { partitionId: PID, offset: 7, payloadHi: 0xa, payloadLo: 0xb0000000, ownHi: 1, ownLo: 2 };
   bench.runner.setAside(effect(1, { kind: "parked", reason: "conflict", conflict }));
   bench.runner.setAside(effect(2, { kind: "parked", reason: "unknown" }));
   await bench.runner.idle();

@@ -106,7 +106,7 @@ test("R23: a handler that throws after its node was cut off has ended unknown", 
 });
 
 describe("R6: the answer of a check does not count", () => {
-  const effect = { type: "check", pid: PID, offset: 8, epoch: 2, stamp: 31 } as const;
+  const effect = { type: "check", partitionId: PID, offset: 8, epoch: 2, grantNumber: 31 } as const;
 
   test("when the process slept past the check's time before it read the answer", async () => {
     await using bench = new Bench({

@@ -1,12 +1,12 @@
 /** A runner with fake records, a fake producer and a fake log. */
 import type { CheckResult } from "../../src/core/protocol/events.ts";
-import { partitionId } from "../../src/core/protocol/identity.ts";
+import { toPartitionId } from "../../src/core/protocol/identity.ts";
 import type { TaskDefinition } from "../../src/api/define.ts";
 import { resolveTasks } from "../../src/tasks/resolve.ts";
 import { type ExecuteEffect, Runner, type RunnerOptions } from "../../src/execution/runner.ts";
 import { headerListOf, type OutgoingRecord, type TaskProducer, type TaskRecord } from "../../src/task-log/task-log.ts";
 
-export const PID = partitionId(0, 3);
+export const PID = toPartitionId(0, 3);
 
 export function record(
   offset: number,
@@ -26,12 +26,12 @@ export function record(
 export function executeEffect(offsets: readonly number[], more: Partial<ExecuteEffect> = {}): ExecuteEffect {
   return {
     type: "execute",
-    pid: PID,
+    partitionId: PID,
     ownership: 1,
     epoch: 7,
     validUntil: Number.POSITIVE_INFINITY,
     offsets: Float64Array.from(offsets),
-    stamps: Float64Array.from(offsets, (offset) => 1_000 + offset),
+    grantNumbers: Float64Array.from(offsets, (offset) => 1_000 + offset),
     attempts: new Uint8Array(offsets.length).fill(1),
     afterSends: false,
     ...more,
@@ -63,14 +63,14 @@ export class FakeProducer implements TaskProducer {
 }
 
 export interface ResultBatch {
-  readonly pid: number;
+  readonly partitionId: number;
   readonly offsets: readonly number[];
   readonly outcomes: readonly number[];
 }
 
 export class Bench implements AsyncDisposable {
   readonly batches: ResultBatch[] = [];
-  readonly checks: { offset: number; stamp: number; answer: CheckResult }[] = [];
+  readonly checks: { offset: number; grantNumber: number; answer: CheckResult }[] = [];
   readonly hangs: number[] = [];
   readonly overdue: number[] = [];
   readonly setAsides: { offset: number; acknowledged: boolean }[] = [];
@@ -99,11 +99,11 @@ export class Bench implements AsyncDisposable {
       group: "vouch",
       onHang: (_pid, offset) => void this.hangs.push(offset),
       onOverdueCheck: (_pid, change) => void this.overdue.push(change),
-      forgetfulTopics: new Set(),
+      topicsWithTimeRetention: new Set(),
       log: (level, message, fields) => this.lines.push({ level, message, fields }),
-      onResults: ({ pid, offsets, outcomes }) =>
-        this.batches.push({ pid, offsets: Array.from(offsets), outcomes: Array.from(outcomes) }),
-      onCheckResult: (_pid, offset, stamp, answer) => this.checks.push({ offset, stamp, answer }),
+      onResults: ({ partitionId, offsets, outcomes }) =>
+        this.batches.push({ partitionId, offsets: Array.from(offsets), outcomes: Array.from(outcomes) }),
+      onCheckResult: (_pid, offset, grantNumber, answer) => this.checks.push({ offset, grantNumber, answer }),
       onSetAside: (_pid, offset, acknowledged) => this.setAsides.push({ offset, acknowledged }),
       ...more,
     });

@@ -26,7 +26,7 @@ const handlers: Record<string, (context: Context) => unknown> = {
 
 const mode = process.argv[2] ?? "";
 const endless = mode.endsWith("past-lease") || mode === "ignores-isolation";
-const watchdog = await startWatchdog({ lookMs: 20, askMs: 50, healthyMs: FOREVER_MS });
+const watchdog = await startWatchdog({ pollMs: 20, askMs: 50, healthyMs: FOREVER_MS });
 const types = resolveTasks([
   {
     name: "child",
@@ -48,7 +48,7 @@ const runner = new Runner({
   dedupEpoch: 0,
   group: "vouch",
   onHang: () => undefined,
-  forgetfulTopics: new Set(),
+  topicsWithTimeRetention: new Set(),
   record: (_pid, offset) => record(offset),
   producer: new FakeProducer(),
   guard: watchdog,

@@ -66,7 +66,7 @@ describe("R12: the heartbeat", () => {
   test("each answer moves healthyUntil forward", async () => {
     const told: number[] = [];
     await using watchdog = await startWatchdog({
-      lookMs: 5,
+      pollMs: 5,
       askMs: 10,
       healthyMs: 500,
       onHealthy: (until) => told.push(until),
@@ -80,13 +80,13 @@ describe("R12: the heartbeat", () => {
 
   test("an answer counts from the time of its question, even if it is read later", async () => {
     let now = 1_000;
-    await using watchdog = await startWatchdog({ lookMs: 5, askMs: 60_000, healthyMs: 100, now: () => now });
+    await using watchdog = await startWatchdog({ pollMs: 5, askMs: 60_000, healthyMs: 100, now: () => now });
     now = 5_000;
     expect(watchdog.healthyUntil()).toBe(1_100);
   });
 
   test("if the watchdog's thread does not answer in time, the start fails", async () => {
-    const refused = await startWatchdog({ lookMs: 60_000, startMs: 100 }).then(
+    const refused = await startWatchdog({ pollMs: 60_000, startMs: 100 }).then(
       () => "it started",
       (error: unknown) => String(error),
     );
@@ -96,7 +96,7 @@ describe("R12: the heartbeat", () => {
   test("a closed watchdog is never healthy", async () => {
     let ended: Watchdog;
     {
-      await using watchdog = await startWatchdog({ lookMs: 5 });
+      await using watchdog = await startWatchdog({ pollMs: 5 });
       ended = watchdog;
     }
     expect(ended.healthyUntil()).toBe(Number.NEGATIVE_INFINITY);

@@ -1,7 +1,6 @@
 import { afterEach, expect, test } from "bun:test";
-import { partitionId } from "../../src/core/protocol/identity.ts";
-import type { ProgressRow } from "../../src/core/protocol/messages.ts";
-import type { PartitionStatus } from "../../src/inspect/core-status.ts";
+import { toPartitionId } from "../../src/core/protocol/identity.ts";
+import type { PartitionStatus, PeerProgress } from "../../src/inspect/core-status.ts";
 import { askMembers, askUrl, cellText, type CellView } from "../../src/inspect/cell-status.ts";
 import { table } from "../../src/inspect/layout.ts";
 import type { NodeStatus } from "../../src/inspect/node-status.ts";
@@ -57,7 +56,7 @@ test("the text has a summary, the nodes, the partitions in order, and every prob
     waitingFor: "the log",
     partitions: coreStatus().partitions.map((partition) => ({
       ...partition,
-      pid: partitionId(0, 1),
+      pid: toPartitionId(0, 1),
       stopped: "truncated",
     })),
   });
@@ -110,7 +109,7 @@ test("long names are shortened in the middle, so that a table fits on 80 columns
 test("partitions without an owner are listed", () => {
   const core = coreStatus();
   const owned = core.partitions.map(({ pid }) => pid);
-  expect(owned).toEqual([partitionId(0, 2)]);
+  expect(owned).toEqual([toPartitionId(0, 2)]);
   expect(textOf(nodeStatus({ partitionCounts: [5], core })).replaceAll(/\s+/g, " ")).toContain(
     "payments: no node that answers owns partitions 0-1 3-4: a rebalance, or",
   );
@@ -128,13 +127,20 @@ function largeCell(silent: readonly number[] = []): CellView {
       .filter((p) => p % 7 === node)
       .map((p) => ({
         ...example!,
-        pid: partitionId(0, p),
+        pid: toPartitionId(0, p),
         position: 9e15 - 100 - p,
         fetchPosition: 9e15,
         logEnd: 9e15,
       }));
-  const progress = (node: number): ProgressRow[] =>
-    owned(node).map(({ pid }) => ({ pid, generation: 1, delivered: 50, claimed: 50, executed: 40, committed: 30 }));
+  const progress = (node: number): PeerProgress[] =>
+    owned(node).map(({ pid }) => ({
+      pid,
+      generation: 1,
+      delivered: 50,
+      claimed: 50,
+      executed: 40,
+      committed: 30,
+    }));
   const leaderStatus = {
     ...coreStatus().leaderStatus!,
     inSync: names.map((name) => `${name}/boot`),
@@ -220,7 +226,7 @@ test("if two nodes say that they lead, the higher epoch counts, and the other no
 test("the first ten stopped partitions, alarms and a wrong node at an address are reported", () => {
   const partitions = Array.from({ length: 40 }, (_, p) => ({
     ...coreStatus().partitions[0]!,
-    pid: partitionId(0, p),
+    pid: toPartitionId(0, p),
     stopped: p < 12 ? "truncated" : "",
   }));
   const status = nodeStatus({ nodeId: "n1", core: coreStatus({ partitions }), alarms: ["the event loop stood still"] });

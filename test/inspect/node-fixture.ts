@@ -1,5 +1,5 @@
 /** The status of a fake node. Each counter has its own value, so that a test can find it in the output. */
-import { partitionId } from "../../src/core/protocol/identity.ts";
+import { toPartitionId } from "../../src/core/protocol/identity.ts";
 import type { CoreStatus } from "../../src/inspect/core-status.ts";
 import { Alarms } from "../../src/ops/alarms.ts";
 import { Health } from "../../src/ops/health.ts";
@@ -37,7 +37,7 @@ export function coreStatus(changes: Partial<CoreStatus> = {}): CoreStatus {
     filterFalsePositiveRate: 0.0004,
     partitions: [
       {
-        pid: partitionId(0, 2),
+        pid: toPartitionId(0, 2),
         ownership: 1,
         generation: 3,
         position: 90,

@@ -1,15 +1,15 @@
 import { expect, test } from "bun:test";
-import { LATER_FROM, partitionId } from "../../src/core/protocol/identity.ts";
+import { LATER_FROM, toPartitionId } from "../../src/core/protocol/identity.ts";
 import { dropText } from "../../src/inspect/drop-text.ts";
 import { lostText } from "../../src/inspect/task/task-text.ts";
-import { End } from "../../src/core/journal/ends.ts";
+import { TaskOutcome } from "../../src/core/journal/outcomes.ts";
 import { nodeTaskAnswer, type TaskReport } from "../../src/inspect/task/task-answer.ts";
 import { endText, historyLine, outcomeOf, type TaskEnd } from "../../src/inspect/task/task-end.ts";
 import { mergeTask } from "../../src/inspect/task/task-merge.ts";
 import { reportText } from "../../src/inspect/task/task-text.ts";
 import { nodeStatus } from "./node-fixture.ts";
 
-function ended(end: keyof typeof End, more: Partial<TaskEnd> = {}): TaskEnd {
+function ended(end: keyof typeof TaskOutcome, more: Partial<TaskEnd> = {}): TaskEnd {
   return {
     topic: "payments",
     partition: 3,
@@ -40,7 +40,7 @@ function merged(...ends: readonly TaskEnd[]): TaskReport {
 }
 
 test("the text of each end begins with its outcome", () => {
-  const names = Object.keys(End) as (keyof typeof End)[];
+  const names = Object.keys(TaskOutcome) as (keyof typeof TaskOutcome)[];
   for (const end of names.filter((name) => name !== "unclearElsewhere"))
     expect(endText(ended(end))).toStartWith(outcomeOf(end));
   expect(endText(ended("unclearElsewhere"))).toStartWith("dead, parked, dropped or delayed");
@@ -90,8 +90,10 @@ test("texts name the real place of a record in the topic for later tasks", () =>
   const first = { partition: LATER_FROM + 1, offset: 4 };
   expect(endText(ended("duplicate", { first: { ...first, at: null } }))).toContain("payments.later:1:4 was executed");
   const firsts = [{ ...first, atMs: 0, payloadHi: 0, payloadLo: 0 }];
-  const pid = partitionId(0, LATER_FROM + 2);
-  expect(dropText({ type: "dropped", pid, reason: "duplicate", offsets: [9], firsts }, ["payments"]).fields).toEqual({
+  const partitionId = toPartitionId(0, LATER_FROM + 2);
+  expect(
+    dropText({ type: "dropped", partitionId, reason: "duplicate", offsets: [9], firsts }, ["payments"]).fields,
+  ).toEqual({
     tasks: "payments.later:2:9",
     reason: "duplicate",
     first: "payments.later:1:4",

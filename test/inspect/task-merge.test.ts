@@ -27,7 +27,7 @@ function answerOf(
 ): NodeTaskAnswer {
   const { core } = cell.node(name);
   const [hashHi, hashLo] = hashOf(`t:${id}`);
-  const found = record === null ? null : { pid: record.partition, offset: record.offset };
+  const found = record === null ? null : { partitionId: record.partition, offset: record.offset };
   const view = lookUpTask(core, { ids: [{ topic: 0, id, hashHi, hashLo, asked: true }], record: found }, cell.now);
   const status = nodeStatus({ nodeId: name, topics: ["tasks"], core: coreStatus(core, cell.now) });
   return nodeTaskAnswer({ id, topic: "" }, status, { view, journal: { ends: [], trouble: "" } }, new Date(0));

@@ -78,9 +78,9 @@ describe("peer links", () => {
     expect(b.links[0]!.outgoing).toBe(false);
     expect(b.messages.map(({ message }) => message.epoch)).toEqual(Array.from({ length: 500 }, (_, epoch) => epoch));
     expect(b.messages[0]!.receiver).toBe(b.self.bootId);
-    b.links[0]!.send("f".repeat(32), { kind: "nudge", epoch: 3, pids: [1, 2] });
+    b.links[0]!.send("f".repeat(32), { kind: "nudge", epoch: 3, partitionIds: [1, 2] });
     await until(() => a.messages.length === 1);
-    expect(a.messages[0]).toMatchObject({ receiver: "f".repeat(32), message: { kind: "nudge", pids: [1, 2] } });
+    expect(a.messages[0]).toMatchObject({ receiver: "f".repeat(32), message: { kind: "nudge", partitionIds: [1, 2] } });
   });
 
   test("everything sent in one turn leaves in one write", async () => {
@@ -221,10 +221,10 @@ describe("peer links", () => {
     using raw = await shakenHands(server);
     raw.pause();
     const link = server.links[0]!;
-    const pids = Array.from({ length: 10_000 }, () => 4_000_000_000);
+    const partitionIds = Array.from({ length: 10_000 }, () => 4_000_000_000);
     let most = 0;
     while (server.closed.length === 0) {
-      link.send("0".repeat(32), { kind: "nudge", epoch: 1, pids });
+      link.send("0".repeat(32), { kind: "nudge", epoch: 1, partitionIds });
       most = Math.max(most, link.unsentBytes);
       await Promise.resolve();
     }

@@ -12,14 +12,14 @@ export const Letter = values("none open sentBack");
 export const Life = values("down frozen up");
 /** `before`: the record was committed before the cell moved to its present Kafka cluster. */
 export const Committed = values("no yes before");
-/** A row with this `record` is a closing row. Its `word` is the number of the stop. */
+/** A row with this `record` is a shutdown marker. Its `word` is the number of the stop. */
 export const CLOSING = 255;
 /** A row with this `before` says that no earlier row of its partition is missing. */
 export const NOTHING_MISSING = 255;
 
 /**
  * `world`
- * - `closing`: the number of the closing row that a copied journal must have.
+ * - `closing`: the number of the shutdown marker that a copied journal must have.
  * - `forgiven`: a person gave up lost rows. After that, the model allows that a task runs twice.
  * - `misjudged`: a task was parked without a good reason.
  *
@@ -79,7 +79,7 @@ export function append(to: JournalState, record: number, word: number, before: n
   to.journal.end++;
 }
 
-/** Whether the leader has read the closing row of this stop. Without `stop`, any closing row counts. */
+/** Whether the leader has read the shutdown marker of this stop. Without `stop`, any shutdown marker counts. */
 export function hasClosingRow(state: JournalState, stop?: number): boolean {
   for (let n = 0; n < state.journal.read && n < state.journal.end; n++) {
     const { record, word } = state.row(n);

@@ -32,7 +32,10 @@ export const mutations: readonly Mutation[] = [
       "r23-delayed-untold": ["phase: Phase.dead, delayed: true },\n];", "phase: Phase.dead },\n];"],
     },
     "J2: a delayed task that is delivered to its node again gets no row that calls it dead": {
-      "j2-delayed-is-dead": ["[State.delayed]: End.postponed,", "[State.delayed]: End.failedElsewhere,"],
+      "j2-delayed-is-dead": [
+        "[State.delayed]: TaskOutcome.postponed,",
+        "[State.delayed]: TaskOutcome.failedElsewhere,",
+      ],
     },
   }),
   ...of("later.test.ts", {
@@ -44,7 +47,7 @@ export const mutations: readonly Mutation[] = [
     },
     "R23: a task whose next attempt is far away is written to the topic for later tasks, and then committed past": {
       "r23-never-later": ["return at - ctx.now > ctx.settings.retryInPlaceMs;", "return false;"],
-      "r23-later-is-executed": ["  later: End.postponed,\n", "  later: End.executedElsewhere,\n"],
+      "r23-later-is-executed": ["  later: TaskOutcome.postponed,\n", "  later: TaskOutcome.executedElsewhere,\n"],
     },
     "R23: a task that may have had an effect is written only when the effect must have happened": {
       "r23-later-unsettled": ["  window.writeAgain(offset, from);\n", "  window.writeAgain(offset, 0);\n"],
@@ -70,7 +73,7 @@ export const mutations: readonly Mutation[] = [
       "c4-earlier-finals": ["intersect(union(mayRun, ended.ranges), [", "intersect(mayRun, ["],
     },
     "rule C4: so is what a commit of another topic generation names": {
-      "c4-generation": [" && commit.topicGeneration === ctx.topic(pid).topicGeneration", ""],
+      "c4-generation": [" && commit.topicGeneration === ctx.topic(partitionId).topicGeneration", ""],
     },
     "R15: a new dedup epoch waits for no records that the log has lost": {
       "r15-lost-suspects": ["ended.ranges), [position, logEnd])", "ended.ranges), [position, Infinity])"],
@@ -111,14 +114,14 @@ export const mutations: readonly Mutation[] = [
       "j5-hang-unseen": ["this.hangs.markSeen(pairs, seenOut);", ""],
     },
     "R23: the handler ends while its record is being written, and the partition moves: the new owner can go on": {
-      "r23-hang-moved": ["if (kept === State.executing) retained.change(", "if (false) retained.change("],
+      "r23-hang-moved": ["if (kept === State.executing) revoked.change(", "if (false) revoked.change("],
     },
     "R23: if another node has waited for the task for a while, this process must be restarted": {
       "r23-hang-blocks": ["if (item.revoke) state.hangs.isAskedFor", "if (false) state.hangs.isAskedFor"],
       "r23-hang-at-once": ["if (ctx.now < task.since + ctx.settings.retryInPlaceMs) return;", ""],
     },
     "R23: a handler begins to hang while its partition is away: the row about its end has the task id": {
-      "r23-hang-unnamed": ["this.#state.retained.get(pid, offset) ?? {", "{"],
+      "r23-hang-unnamed": ["this.#state.revoked.get(partitionId, offset) ?? {", "{"],
     },
     "J5: the same record hangs again on another node: the end of the first handler says nothing about the second": {
       "j5-hangs-twice": ["formerOffset !== undefined && (row.atMs", "(row.atMs"],
@@ -130,11 +133,11 @@ export const mutations: readonly Mutation[] = [
       ],
     },
     "R23: effectSettleMs after the handler has ended, the journal and the leader hear of it": {
-      "r23-hang-unended": ["if (isTold) rows.endedAs(task, End.hangEnded);", ""],
+      "r23-hang-unended": ["if (isTold) rows.endedAs(task, TaskOutcome.hangEnded);", ""],
     },
     "J5: a task whose handler hangs on another node waits until that handler has ended, or its process is gone": {
       "j5-hangs": ['return hangs.some((hang) => this.#mayRun(hang)) ? "wait" : past;', "return past;"],
-      "j5-hangs-forever": ["return this.#leader.connected(on) || !holders.isGone(on, pid);", "return true;"],
+      "j5-hangs-forever": ["return this.#leader.connected(on) || !holders.isGone(on, partitionId);", "return true;"],
     },
   }),
   ...of("scheduler/topic-shares.test.ts", {
@@ -153,7 +156,7 @@ export const mutations: readonly Mutation[] = [
       "r21-last-slot": ["seat.used === 0 ? 1 : 0", "0"],
     },
     "R21: two partitions with a backlog get the same share, however many idle partitions the node has": {
-      "r21-equal-turns": ["this.#last.set(pid, ++this.#count);", ""],
+      "r21-equal-turns": ["this.#last.set(partitionId, ++this.#count);", ""],
     },
   }),
   ...of("scheduler/outage.test.ts", {
@@ -163,7 +166,7 @@ export const mutations: readonly Mutation[] = [
       "r23-gives-back": ["each.window.giveBack(each.offset, each.attemptsBefore);", ";"],
     },
     "R23: if a task's partition moves during an outage, the task's failure uses up no attempt": {
-      "r23-outage-moved": [" || state.slots.of(pid).health.isFailing);", ");"],
+      "r23-outage-moved": [" || state.slots.of(partitionId).health.isFailing)", ")"],
     },
     "R23: after the first success all slots work again, and failures use up attempts": {
       "r23-outage-ends": ["    this.isFailing = false;\n", ""],
@@ -194,15 +197,15 @@ export const mutations: readonly Mutation[] = [
     },
     "J2: a task that another node finished gets a row with the same word before its commit": {
       "j2-done-elsewhere": [
-        "    this.finish(window, offset, End[end]);\n",
-        '    if (end.endsWith("Elsewhere")) return this.dropCommitted(window, offset);\n    this.finish(window, offset, End[end]);\n',
+        "    this.finish(window, offset, TaskOutcome[outcome]);\n",
+        '    if (outcome.endsWith("Elsewhere")) return this.dropCommitted(window, offset);\n    this.finish(window, offset, TaskOutcome[outcome]);\n',
       ],
     },
     "J2: the leader tells how another node finished a task, so that the row has the same word": {
       "j2-word-of-another": ["[Phase.dead]: Verdict.failed,", "[Phase.dead]: Verdict.executed,"],
     },
     "J2: the row of a dead task says that nothing happened": {
-      "j2-always-executed": ["ends: areAll(ends, End.executed) ? NO_BYTES : ends,", "ends: NO_BYTES,"],
+      "j2-always-executed": ["ends: areAll(ends, TaskOutcome.executed) ? NO_BYTES : ends,", "ends: NO_BYTES,"],
     },
     "J3: of several rows of a task the strongest counts, in whatever order they came": {
       "j3-last-row": [
@@ -218,12 +221,15 @@ export const mutations: readonly Mutation[] = [
       "j4-unread": ["if (waiting.length === 0 && this.#leader.replica.ids.hasRead(rows)) return true;", "return true;"],
     },
     "J4: a new leader answers for task ids when it has read to the end of the journal; other tasks go on": {
-      "j4-too-early": ['if (!this.isReady || !this.#leader.toldRows.isComplete(asked.pid)) return "wait";', ""],
+      "j4-too-early": [
+        'if (!this.isReady || !this.#leader.journalBarrier.isComplete(asked.partitionId)) return "wait";',
+        "",
+      ],
       "j4-ready-at-once": ["return this.#leader.replica.ids.readTo >= this.#endAtStart;", "return true;"],
       "j4-end-unknown": ["  #endAtStart = Infinity;\n", "  #endAtStart = 0;\n"],
     },
     "J4: a new leader also reads the rows that the commits of its nodes speak of": {
-      "j4-told-by-commits": ["    leader.toldRows.reported(report.pid, report.journal);\n", ""],
+      "j4-told-by-commits": ["    leader.journalBarrier.reported(report.partitionId, report.journal);\n", ""],
     },
     "J3: a task that waits for its check is dropped if the row of its earlier run comes late": {
       "j3-late-row": ["if (own.dirty) return null;", "if (own.dirty) return Verdict.adopted;"],
@@ -241,8 +247,8 @@ export const mutations: readonly Mutation[] = [
       "j5-one-per-read": ["reading.ids.size < ANSWERS_PER_READ_MAX", "reading.ids.size < 1"],
     },
     "J5: a leader that needs many old records at once keeps more of them, and frees that memory later": {
-      "j5-no-room": ["this.kept.makeRoom(ctx.now);", ";"],
-      "j5-room-stays": ["leader.past.kept.turn(this.#ctx.now);", ""],
+      "j5-no-room": ["this.cache.makeRoom(ctx.now);", ";"],
+      "j5-room-stays": ["leader.dedup.cache.turn(this.#ctx.now);", ""],
     },
     "J6: a letter waits for the first record of its task, which has no id of its own, and is dropped if that ran": {
       "j6-original": ["const before = pastOfOriginal(question, overruled);", 'const before = "nothing" as Past;'],
@@ -256,11 +262,11 @@ export const mutations: readonly Mutation[] = [
     },
     "J6: a letter that names a record which does not exist runs": {
       "j6-no-partition": [
-        'leader.ctx.topic(pid).partitions ? "wait" : "nothing";',
-        'leader.ctx.topic(pid).partitions ? "wait" : "wait";',
+        'leader.ctx.topic(partitionId).partitions ? "wait" : "nothing";',
+        'leader.ctx.topic(partitionId).partitions ? "wait" : "wait";',
       ],
       "j6-no-offset": [
-        'if (original.offset >= Math.max(leader.owners.of(original.pid).logEnd, table.known.readTo)) return "nothing";',
+        'if (original.offset >= Math.max(leader.owners.of(original.partitionId).logEnd, table.known.readTo)) return "nothing";',
         "",
       ],
     },
@@ -290,7 +296,10 @@ export const mutations: readonly Mutation[] = [
       "j8-ignored": ["if (found.sinceDecided === null || isOverruled)", "if (true)"],
     },
     "J8, J10: after a repair of the journal, a decision that is sent twice still runs its task once": {
-      "j8-repaired": ["word !== Word.executed && !entry.isBack)", "word !== Word.executed)"],
+      "j8-repaired": [
+        "outcomeClass !== OutcomeClass.executed && !entry.isBack)",
+        "outcomeClass !== OutcomeClass.executed)",
+      ],
     },
     "R23, J10: after a repair of the journal, the leader still knows that a handler no longer hangs": {
       "r23-repaired": ["formerOffset !== undefined && (row.atMs", "false && (row.atMs"],
@@ -314,7 +323,7 @@ export const mutations: readonly Mutation[] = [
       "j8-before-the-row": ['isParkedInTable(question) ? "wait" : past;', "isParkedInTable(question) ? past : past;"],
     },
     "J8: an older record that is executed after its row counts, although its row is overruled": {
-      "j8-executed-since": [" && row.word === (wasDone ? Word.executed : Word.unknown)", ""],
+      "j8-executed-since": [" && row.outcomeClass === (wasDone ? OutcomeClass.executed : OutcomeClass.unknown)", ""],
     },
     "J6: a letter of another group gets a row and is committed, and neither runs nor is checked": {
       "j6-other-group": ["takeLetters(window.passedBy, batch.passedBy, batch.nextPosition);", ""],
@@ -324,24 +333,27 @@ export const mutations: readonly Mutation[] = [
     },
     "J10: if the journal lost rows that a commit speaks of, an alarm says so, and tasks with an id wait": {
       "j10-unrecorded": ["ctx.now >= this.#lostAt + GONE_AFTER_MS", "false"],
-      "j10-no-alarm": ["if (!this.#missing.has(rows) || !isLost(rows) || this.#lost.has(pid)) continue;", "continue;"],
+      "j10-no-alarm": [
+        "if (!this.#missing.has(rows) || !isLost(rows) || this.#lost.has(partitionId)) continue;",
+        "continue;",
+      ],
       "j10-other-rows": ["return this.#times.get(end - 1) === atMs ||", "return true ||"],
     },
     "J10: the leader notices that the journal lost a record that it had read": {
-      "j10-read-before": ["    toldRows.lostSome();\n", ""],
+      "j10-read-before": ["    journalBarrier.lostSome();\n", ""],
     },
     "J10: lost rows stay lost, however many records the journal gets afterwards": {
-      "j10-watermark": ["if (this.#lost.has(pid)) continue;", ""],
+      "j10-watermark": ["if (this.#lost.has(partitionId)) continue;", ""],
       "j10-forgotten": [
-        "if (ids.remembers(rows)) this.#lost.delete(pid);",
-        "if (ids.hasRead(rows)) this.#lost.delete(pid);",
+        "if (ids.remembers(rows)) this.#lost.delete(partitionId);",
+        "if (ids.hasRead(rows)) this.#lost.delete(partitionId);",
       ],
     },
     "J10: after the journal lost its newest records, a node still notices that an older one is missing": {
       "j10-times": ["if (offset < from) this.#times.set", "if (false) this.#times.set"],
     },
     "J10: a commit names a newer journal record only after the node has found the one that the last commit named": {
-      "j10-unfound": ["if (isNamed && !ids.hasRead(window.journalEnd))", "if (false)"],
+      "j10-unfound": ["if (hasId && !ids.hasRead(window.journalEnd))", "if (false)"],
       "j10-former-offset": [
         "if (formerOffset !== undefined) this.#formerPlaces.set(`${formerOffset} ${atMs}`, true);",
         "",
@@ -353,7 +365,7 @@ export const mutations: readonly Mutation[] = [
   }),
   ...of("may-run.test.ts", {
     "rule C1: a task is claimed and granted at once, and starts when a commit that names it is acknowledged": {
-      "c1-unacknowledged": ["this.#sent = named;", "this.#sent = this.#acknowledged = named;"],
+      "c1-unacknowledged": ["this.#sent = reserved;", "this.#sent = this.#acknowledged = reserved;"],
     },
     "rule C1: the next attempt of a task waits while a commit is under way that does not name the task": {
       "c1-unnamed": ["return covers(this.#startable, offset);", "return offset >= 0;"],
@@ -367,7 +379,7 @@ export const mutations: readonly Mutation[] = [
     },
     "rule C1: whichever commit a new owner reads after a crash, it names each task that may have run or calls it final":
       {
-        "c1-left-behind": ["this.#lost === null ? named : intersect(this.#lost, named);", "named;"],
+        "c1-left-behind": ["this.#lost === null ? reserved : intersect(this.#lost, reserved);", "reserved;"],
       },
     "rule C2: a new owner names the tasks of the last commit until they are final or granted to the new owner": {
       "c2-carried-on": [
@@ -391,7 +403,7 @@ export const mutations: readonly Mutation[] = [
       ],
     },
     "rule C2: a node that drains commits how the named tasks ended, also when it fetches nothing more": {
-      "c2-unread": ["(last && window.namesUnread)", "(false)"],
+      "c2-unread": ["(last && window.reservesUnread)", "(false)"],
     },
     "rule C3: a commit reserves one task per free slot, and none that is not delivered or lies beyond the span": {
       "c3-free-slots": ["at < end && count < most; at++", "at < end; at++"],
@@ -422,7 +434,7 @@ export const mutations: readonly Mutation[] = [
     "rule C3: the last commit before a rebalance, and all commits of a draining node, name only started tasks": {
       "c3-last-commit": [
         "if (!state.mayStart()) return plan;\n    const deal = new Deal(state, this.#line(), plan);",
-        "const deal = new Deal(state, this.#turns.line(state.windows.values(), hasWork), plan);",
+        "const deal = new Deal(state, this.#roundRobin.line(state.windows.values(), hasWork), plan);",
       ],
     },
     "rule C3: a node that drains commits at once that it will start nothing more, since it may be killed soon": {
@@ -435,7 +447,10 @@ export const mutations: readonly Mutation[] = [
       "c4-everything": ["mayRun: drained ? NO_RANGES : [...report.mayRun]", "mayRun: [table.watermark, report.logEnd]"],
     },
     "rule C5: a silent node's task that the last commit does not name is given away at once, without a check": {
-      "c5-named": ["(pid, holder) && !covers(this.#leader.owners.of(pid).mayRun, offset);", "(pid, holder);"],
+      "c5-named": [
+        "(partitionId, holder) && !covers(this.#leader.owners.of(partitionId).mayRun, offset);",
+        "(partitionId, holder);",
+      ],
     },
     "rule C5: without this cell's latest commit every task of a silent node waits for the quarantine": {
       "c5-no-commit": ["const ANYTHING: Ranges = [0, Infinity];", "const ANYTHING: Ranges = [];"],
@@ -443,20 +458,20 @@ export const mutations: readonly Mutation[] = [
     },
     "rule C5: a connected node is asked about its task, even if the last commit does not name it": {
       "c5-connected": [
-        "(!leader.connected(holder) && holders.neverStarted(pid, offset, holder))",
-        "neverStarted(leader, pid, offset, holder)",
+        "(!leader.connected(holder) && holders.neverStarted(partitionId, offset, holder))",
+        "neverStarted(leader, partitionId, offset, holder)",
       ],
     },
     "rule C5: a task of a silent node stays in doubt if another record with its id was executed or runs": {
-      "c5-same-id": ["if (free && table.isNamed(offset)) return false;", ""],
+      "c5-same-id": ["if (free && table.hasId(offset)) return false;", ""],
     },
     "rule C5: records with the task id of a silent node's task wait until a new owner has read the last commit": {
-      "c5-unread": ["if (!this.#isCommitRead(pid, holder)) return false;", ""],
+      "c5-unread": ["if (!this.#isCommitRead(partitionId, holder)) return false;", ""],
     },
     "rule C5: when a node with hundreds of grants dies in a cell without checks, only the tasks that its last commit names are parked":
       {
         "c5-quarantine": [
-          "return this.#isCommitRead(pid, holder) && !covers(this.#leader.owners.of(pid).mayRun, offset);",
+          "return this.#isCommitRead(partitionId, holder) && !covers(this.#leader.owners.of(partitionId).mayRun, offset);",
           "return false;",
         ],
       },
@@ -489,7 +504,10 @@ export const mutations: readonly Mutation[] = [
       "r1-epoch-of-commits": ["this.#giveEpoch(highestEpoch(event.partitions, this.ctx.settings.clusterUuid));", ""],
     },
     "R1: a node reports its executed and running tasks again to the next leader": {
-      "r1-facts-again": ["    this.leaderActive = true;\n    this.facts.queueAll();", "    this.leaderActive = true;"],
+      "r1-facts-again": [
+        "    this.leaderActive = true;\n    this.unreported.queueAll();",
+        "    this.leaderActive = true;",
+      ],
     },
     "R2: a node refuses a message for another incarnation of itself": {
       "r2-receiver": ["if (to !== this.incarnation) {", 'if (to === "") {'],
@@ -513,8 +531,8 @@ export const mutations: readonly Mutation[] = [
     },
     "R3: members hear of a new watermark when the last member of the set has acknowledged it": {
       "r3-watermark-waits": [
-        'this.queue({ kind: "watermark", row: table.rowOf(pid) });',
-        'for (const peer of this.peers.values()) this.send(peer.connection, peer.incarnation, { kind: "watermarks", epoch: this.epoch, rows: [table.rowOf(pid)] });',
+        'this.queue({ kind: "watermark", row: table.rowOf(partitionId) });',
+        'for (const peer of this.peers.values()) this.send(peer.connection, peer.incarnation, { kind: "watermarks", epoch: this.epoch, rows: [table.rowOf(partitionId)] });',
       ],
     },
     "R3: while a member is disconnected no grant is sent, until the set without that member is written": {
@@ -626,8 +644,8 @@ export const mutations: readonly Mutation[] = [
       },
     "R5: tasks that a node outside the set runs or has executed are entered into the table": {
       "r5-facts-of-outsider": [
-        "for (const batch of report.finished) factsReported(",
-        "if (leader.inSync.includes(peer.incarnation)) for (const batch of report.finished) factsReported(",
+        "for (const batch of report.finished) outcomesReported(",
+        "if (leader.inSync.includes(peer.incarnation)) for (const batch of report.finished) outcomesReported(",
       ],
     },
     "R5: when a node says that it runs a task of another holder, the holder stays; a final task stays final": {
@@ -640,19 +658,22 @@ export const mutations: readonly Mutation[] = [
   }),
   ...of("r06-r15-two-topics.test.ts", {
     "R6: a payment is not dropped when an e-mail with the same task id was executed": {
-      "r6-entry-of-its-topic": ["return topicIndexOf(otherPid) === topicIndexOf(pid);", "return true;"],
+      "r6-entry-of-its-topic": ["return topicIndexOf(otherPartitionId) === topicIndexOf(partitionId);", "return true;"],
     },
     "R6: a payment does not wait for a running e-mail with the same task id": {
-      "r6-waits-in-its-topic": ["if (otherPid === pid) return otherOffset", "return otherPid !== pid || otherOffset"],
+      "r6-waits-in-its-topic": [
+        "if (otherPartitionId === partitionId) return otherOffset",
+        "return otherPartitionId !== partitionId || otherOffset",
+      ],
     },
     "R6: a payment is not dropped when an e-mail waits for another e-mail with the same task id": {
       "r6-row-of-its-topic": [
-        "if (topicIndexOf(rows.pid) !== topicIndexOf(pid) || rows.ids[i] !== id) continue;",
+        "if (topicIndexOf(rows.partitionId) !== topicIndexOf(partitionId) || rows.ids[i] !== id) continue;",
         "if (rows.ids[i] !== id) continue;",
       ],
     },
     "R15e: after an unclean start a new task id waits for the suspects of its own topic only": {
-      "r15-suspects-of-its-topic": ["topicIndexOf(other) !== topic || unnamed.at", "unnamed.at"],
+      "r15-suspects-of-its-topic": ["topicIndexOf(other) !== topic || unhashed.at", "unhashed.at"],
     },
   }),
   ...of("r06-settle.test.ts", {
@@ -667,27 +688,27 @@ export const mutations: readonly Mutation[] = [
     },
     "R6: step 3: a node whose own run ended unknown gets the task back to check it, after effectSettleMs": {
       "r6-own-unknown": ["if (openRun === OpenRun.none) {", "if (openRun !== OpenRun.threw) {"],
-      "r6-own-settles": ["if (!grants.hasSettled(pid, offset)) return Verdict.wait;", ""],
+      "r6-own-settles": ["if (!grants.hasSettled(partitionId, offset)) return Verdict.wait;", ""],
     },
     "R6: step 3: a node that had to check a task first, and asks for it again, must check it again": {
       "r6-own-dirty": ["if (own.dirty) return null;", ""],
       "r6-claim-adopts": ["(table.phaseOf(offset)) || table.isDirty(offset)", "(table.phaseOf(offset))"],
     },
     "R6: step 3: a task that another node holds is given away only when that node has given it back": {
-      "r6-exclusive": ["return waitsFor(question, own, pid, true) ? Verdict.wait : null;", "return null;"],
+      "r6-exclusive": ["return waitsFor(question, own, partitionId, true) ? Verdict.wait : null;", "return null;"],
     },
     "R6: step 3: a node waits for a task that runs elsewhere, and is told when it ends": {
-      "r6-told": ["this.#waiting.wake(pid, offset);", ";"],
+      "r6-told": ["this.#waiting.wake(partitionId, offset);", ";"],
     },
     "R6: step 3: a task that ended unknown on another node is given away to be checked, after effectSettleMs": {
-      "r6-unknown-settles": ["if (!grants.hasSettled(pid, offset)) return;", ""],
+      "r6-unknown-settles": ["if (!grants.hasSettled(partitionId, offset)) return;", ""],
     },
     "R6: step 3: when a task is committed, the leader forgets the time of its unknown end": {
-      "r6-unknown-kept": ["this.grants.committed(pid, watermark);", ""],
+      "r6-unknown-kept": ["this.grants.committed(partitionId, watermark);", ""],
     },
     "R6: step 4: when the node that executed a record is gone, the leader asks the new owner for the record's id": {
       "r6-owner-not-asked": [
-        "const asked = isHere ? holder : leader.owners.of(pid).incarnation;",
+        "const asked = isHere ? holder : leader.owners.of(partitionId).incarnation;",
         "const asked = holder;",
       ],
     },
@@ -707,7 +728,7 @@ export const mutations: readonly Mutation[] = [
         "r6-executor-gone": ['isHeld && hasMoved);\n    return "wait";', 'isHeld && hasMoved);\n    return "nothing";'],
       },
     "R6: step 4: a record waits while a node holds another with its id; after a rebalance that grant is revoked": {
-      "r6-moved": ["const hasMoved = owners.of(pid).incarnation !== holder;", "const hasMoved = true;"],
+      "r6-moved": ["const hasMoved = owners.of(partitionId).incarnation !== holder;", "const hasMoved = true;"],
     },
     "R6: step 4: a record with the same id and another payload is a conflict": {
       "r6-conflict": ["return { verdict: Verdict.conflict, first };", ";"],
@@ -718,18 +739,21 @@ export const mutations: readonly Mutation[] = [
     },
     "J5: a task with an id that was given back is asked about with its full id: another record may have run since": {
       "j5-given-back": [
-        "if (free && table.isNamed(offset)) return false;",
-        "if (free && table.isNamed(offset) && table.isDirty(offset)) return false;",
+        "if (free && table.hasId(offset)) return false;",
+        "if (free && table.hasId(offset) && table.isDirty(offset)) return false;",
       ],
     },
     "R6: a dirty entry that is given back stays dirty, and keeps its counts, until the task is final": {
       "r6-keeps-dirty": ["const dirty = entry.dirty || change.dirty;", "const dirty = change.dirty;"],
     },
     "R6: a grant is not sent if its entry has changed since": {
-      "r6-validated": ["if (table.stampOf(offset) === stamp && table.holderOf(offset) === what.peer)", "if (true)"],
+      "r6-validated": [
+        "if (table.grantNumberOf(offset) === grantNumber && table.holderOf(offset) === what.peer)",
+        "if (true)",
+      ],
     },
     "R6: a grant becomes a doubt when the filter of another member knew the task": {
-      "r6-union": ["entry.stamp !== entries.firstStamp + index", "true"],
+      "r6-union": ["entry.grantNumber !== entries.firstGrantNumber + index", "true"],
     },
     "R6: a member looks up each new task in its own filter, once": {
       "r6-resend": [
@@ -742,7 +766,7 @@ export const mutations: readonly Mutation[] = [
     "R7: a node that reads on from the watermark first asks whether the log still has the records below it": {
       "r7-known-from-there": [
         "readKnownLog(state, next);",
-        'state.ctx.emit({ type: "seek", pid: window.pid, position });',
+        'state.ctx.emit({ type: "seek", partitionId: window.partitionId, position });',
       ],
     },
     "R7: if the log seems to end before the last offset that was read, a node asks Kafka again before it reads on": {
@@ -772,13 +796,13 @@ export const mutations: readonly Mutation[] = [
     "R7: another program's commits are taken over only if a person asks for it; another cell's never are": {
       "r7-other-cell": ["if (report.hadCommit && report.from === OTHER_CELLS) {", "if (false) {"],
       "r7-takeover": [
-        '(report.hadCommit && !report.ours && leader.ctx.topic(report.pid).startAt !== "committed")',
+        '(report.hadCommit && !report.ours && leader.ctx.topic(report.partitionId).startAt !== "committed")',
         "(false)",
       ],
     },
     "R7: another tool moved the offset ahead: when no node holds a task of the partition any more, it begins again there":
       {
-        "r7-held-first": ["if (waitsForHeld(leader, pid, table)) continue;", ""],
+        "r7-held-first": ["if (waitsForHeld(leader, partitionId, table)) continue;", ""],
         "r7-entries-above": ["this.lostEnd = 0;", "this.lostEnd = 0;\n    this.top = from;"],
       },
     "R7: a position below `from` stops the partition with an alarm": {
@@ -795,7 +819,7 @@ export const mutations: readonly Mutation[] = [
       "r7-same-from": ["const ours = report.ours && report.from === table.from;", "const ours = report.ours;"],
     },
     "R7: the watermark never falls": {
-      "r7-never-falls": ["if (watermark <= this.replica.table.partition(pid).watermark) return;", ""],
+      "r7-never-falls": ["if (watermark <= this.replica.table.partition(partitionId).watermark) return;", ""],
     },
     "R7: records that are delivered again below the watermark are dropped, and none above it": {
       "r7-redelivered": ["if (offset < window.watermark && window.infoKnown)", "if (false)"],
@@ -806,8 +830,8 @@ export const mutations: readonly Mutation[] = [
     },
     "R7: nothing runs again when the group's offset goes back": {
       "r7-lost-offset": [
-        'leader.raiseWatermark(report.pid, report.position, report.journal);\n      return "";',
-        'table.restartAt(report.position);\n    leader.replication.builder.watermark(report.pid, table);\n    return "";',
+        'leader.raiseWatermark(report.partitionId, report.position, report.journal);\n      return "";',
+        'table.restartAt(report.position);\n    leader.replication.builder.watermark(report.partitionId, table);\n    return "";',
       ],
     },
     "R7: a granted task does not start when a former owner's commit has raised the watermark above it": {
@@ -843,7 +867,10 @@ export const mutations: readonly Mutation[] = [
       "r9-barrier": ["this.admitted && !this.group.barrier && !this.draining", "this.admitted && !this.draining"],
     },
     "R9: a node ignores a verdict for an earlier assignment of the partition": {
-      "r9-ownership": ["window?.ownership !== batch.ownership || asked.pid", "window === undefined || asked.pid"],
+      "r9-ownership": [
+        "window?.ownership !== batch.ownership || asked.partitionId",
+        "window === undefined || asked.partitionId",
+      ],
     },
     "R9: a lease that was interrupted makes earlier grants void": {
       "r9-new-lease": ['=== "new") {\n          state.voidUnstarted();', '=== "new") {'],
@@ -873,7 +900,10 @@ export const mutations: readonly Mutation[] = [
       "r11-unread": ["const isUnread = window !== undefined &&", "const isUnread = false &&"],
     },
     "R11: after a refusal a node ignores grants up to the refused stamp": {
-      "r11-refused-through": ["if (stamp > 0 && stamp <= (state.refusedThrough.get(window.pid) ?? 0))", "if (false)"],
+      "r11-refused-through": [
+        "if (grantNumber > 0 && grantNumber <= (state.refusedThrough.get(window.partitionId) ?? 0))",
+        "if (false)",
+      ],
     },
     "R11: refused stamps do not count in the next epoch": {
       "r11-new-epoch": ["    this.refusedThrough.clear();\n", ""],
@@ -936,7 +966,10 @@ export const mutations: readonly Mutation[] = [
     },
     "R13: a node reports each task that it has executed, also after it has lost the partition": {
       "r13-all-the-time": ["this.#queue = this.#takeFinished();", ""],
-      "r13-elsewhere": ["    state.ended(pid, offset, End.executed, runMs[i]!, task.id !== null);\n", ""],
+      "r13-elsewhere": [
+        "    state.ended(partitionId, offset, TaskOutcome.executed, runMs[i]!, task.id !== null);\n",
+        "",
+      ],
     },
     "R13: a task is not run again when its commit fails and the leader dies before any member knows that it was done": {
       "r13-survives-leader": ["state === State.absent || ", "state === State.absent || isFinal(state) || "],
@@ -957,8 +990,8 @@ export const mutations: readonly Mutation[] = [
     },
     "R14: a node tells the leader a position only when the commit of it was acknowledged": {
       "r14-told-after": [
-        "sent.push({ pid: window.pid, ownership: window.ownership, position, anchors, dead: window.deadToCommit.length });",
-        "sent.push({ pid: window.pid, ownership: window.ownership, position, anchors, dead: window.deadToCommit.length });\n      state.commitNotes.push({ pid: window.pid, ownership: window.ownership, generation: 1, position });",
+        "sent.push({\n        partitionId: window.partitionId,\n        ownership: window.ownership,\n        position,\n        anchors,\n        dead: window.deadToCommit.length,\n      });",
+        "sent.push({ partitionId: window.partitionId, ownership: window.ownership, position, anchors, dead: window.deadToCommit.length });\n      state.commitNotes.push({ partitionId: window.partitionId, ownership: window.ownership, generation: 1, position });",
       ],
     },
     "R14: after a refused commit a node commits nothing more until the next rebalance, and reports what it executed": {
@@ -966,7 +999,7 @@ export const mutations: readonly Mutation[] = [
     },
     "R14: a position is committed again when its commit ended unknown, for all partitions or for this one": {
       "r14-unknown": ['if (ownOutcome === "committed")', 'if (ownOutcome !== "refused")'],
-      "r14-left-out": ['except.includes(sent.pid) ? "unknown"', 'except.length < 0 ? "unknown"'],
+      "r14-left-out": ['except.includes(sent.partitionId) ? "unknown"', 'except.length < 0 ? "unknown"'],
     },
     "R14: after a commit that ended unknown a node waits for commitIntervalMs, also if the next one is urgent": {
       "r14-asked-in-a-row": ["this.#notBefore = this.#state.ctx.now + ctx.settings.commitIntervalMs;", ""],
@@ -1043,7 +1076,10 @@ export const mutations: readonly Mutation[] = [
       "r15-written-all-the-time": ["ctx.now - this.#writtenAt >= ctx.settings.watermarkPersistMs;", "false;"],
     },
     "R15: the coordinator keeps a partition's watermark until its owner has reported": {
-      "r15-rows-kept": ["for (const row of this.coldStart.storedRows) if (!known.has(row.pid)) rows.push(row);", ""],
+      "r15-rows-kept": [
+        "for (const row of this.coldStart.storedRows) if (!known.has(row.partitionId)) rows.push(row);",
+        "",
+      ],
     },
     "R15: at a first start all tasks are new": {
       "r15-first-start": [
@@ -1065,7 +1101,7 @@ export const mutations: readonly Mutation[] = [
       ],
     },
     "R15: suspects are checked only when every connected node has told what it runs": {
-      "r15-all-heard": ["for (const peer of leader.peers.values()) if (!peer.factsComplete) return false;", ""],
+      "r15-all-heard": ["for (const peer of leader.peers.values()) if (!peer.outcomesComplete) return false;", ""],
     },
     "R15: if no commit of this cell is as new as the watermark, everything up to the log's end is suspect": {
       "r15-log-end": ["if (gone) return { mayRun: [table.watermark, report.logEnd], wholeLog: true };", ""],
@@ -1073,16 +1109,19 @@ export const mutations: readonly Mutation[] = [
     "R15: where a version before 0.2 drained, nothing is suspect unless the position has changed since": {
       "r15-clean-start": ["mayRun: drained ? NO_RANGES : [...report.mayRun]", "mayRun: [...report.mayRun]"],
       "r15-other-position": ["this.#allDrained && report.position === table.watermark", "this.#allDrained"],
-      "r15-old-mark": ["if (this.#known.has(what.pid) && !this.#saysDrained)", "if (this.#known.has(what.pid))"],
+      "r15-old-mark": [
+        "if (this.#known.has(what.partitionId) && !this.#saysDrained)",
+        "if (this.#known.has(what.partitionId))",
+      ],
     },
     "R15: tasks that ran after the clean stop of a version before 0.2 are checked after a crash": {
       "r15-old-mark-crash": ["      this.#watermarks.clean,\n", "      false,\n"],
     },
     "R15: a task with an id waits until every suspect has its hash, and longer if one of them is its duplicate": {
-      "r15-named": ["if (!this.#isUnclean || this.#named.has(topic)) return false;", "return false;"],
+      "r15-named": ["if (!this.#isUnclean || this.#hashed.has(topic)) return false;", "return false;"],
     },
     "R15e: a task with an id does not wait for suspects below the start of the log": {
-      "r15-records-gone": ["unnamed.at = Math.max(unnamed.at, logStart);", ""],
+      "r15-records-gone": ["unhashed.at = Math.max(unhashed.at, logStart);", ""],
     },
     "R15: a task with an id waits until every partition has an owner that reported it": {
       "r15-unreported": ["if (this.#isUnreported(topic)) return true;", ""],
@@ -1095,21 +1134,21 @@ export const mutations: readonly Mutation[] = [
     },
     "R15: a partition that is in no member's table has suspects, even if the last set is not lost": {
       "r15-persisted": [
-        "if (table.from < 0) leader.coldStart.store({ pid, from, watermark, readTo: watermark, logEpoch, lostEnd: 0 });",
+        "if (table.from < 0)\n        leader.coldStart.store({ partitionId, from, watermark, readTo: watermark, logEpoch, lostEnd: 0 });",
         "if (table.from < 0) table.restartAt(from);",
       ],
     },
     "R15: after a power failure every task that ran is checked, and none runs twice": {
-      "r15-power-loss": ["this.#isUnclean = true;\n    this.#named.delete(topicIndexOf(pid));", "  return;\n"],
+      "r15-power-loss": ["this.#isUnclean = true;\n    this.#hashed.delete(topicIndexOf(partitionId));", "  return;\n"],
     },
     "R15: after a clean stop of all nodes no waiting task is in doubt, and attempts go on counting": {
-      "r15-drained-unread": ["const ended = endOf(state, pid, at);", "const ended = null;"],
+      "r15-drained-unread": ["const ended = endOf(state, partitionId, at);", "const ended = null;"],
     },
     "R15: a task with an id does not wait for offsets without a record, even if a commit names them": {
-      "r15-gaps": ["state.facts.nameGaps({ pid: window.pid, namedGaps: gaps });", ""],
+      "r15-gaps": ["state.unreported.reportGaps({ partitionId: window.partitionId, reservedGaps: gaps });", ""],
     },
     "R15: a node tells each new leader which offsets named by a commit have no record": {
-      "r15-gaps-again": ["this.nameGaps(window);", ""],
+      "r15-gaps-again": ["this.reportGaps(window);", ""],
     },
   }),
   ...of("r15-evicted.test.ts", {
@@ -1158,30 +1197,33 @@ export const mutations: readonly Mutation[] = [
       ],
     },
   }),
-  ...of("r15-recorded.test.ts", {
+  ...of("r15-persisted.test.ts", {
     "R15: the leader records a partition after its first commit; verdicts about it wait for that write": {
-      "r15-given-unrecorded": ["if (this.#known.has(what.pid) && !this.#saysDrained)", "if (this.#held.length === 0)"],
+      "r15-given-unrecorded": [
+        "if (this.#known.has(what.partitionId) && !this.#saysDrained)",
+        "if (this.#held.length === 0)",
+      ],
     },
     "R15: a partition that is not recorded yet does not hold up the others": {
       "r15-recorded-all-or-none": [
-        "this.#held = held.filter(({ pid }) => !this.#known.has(pid));\n    return held.filter(({ pid }) => this.#known.has(pid));",
+        "this.#held = held.filter(({ partitionId }) => !this.#known.has(partitionId));\n    return held.filter(({ partitionId }) => this.#known.has(partitionId));",
         "if (this.#due.size > 0) return [];\n    this.#held = [];\n    return held;",
       ],
     },
     "R15: when the write of the record ends unknown it is repeated, and verdicts wait for it": {
       "r15-recorded-is-not-sent": [
         "this.#writing = [...this.#due];",
-        "this.#writing = [...this.#due];\n    for (const pid of this.#due) this.#known.add(pid);",
+        "this.#writing = [...this.#due];\n    for (const partitionId of this.#due) this.#known.add(partitionId);",
       ],
     },
     "R15: the next leader records a partition that its members know and the coordinator does not": {
-      "r15-recorded-later": ["if (isDue || (recorded.isDue && ctx.now >= this.#againAt))", "if (isDue)"],
+      "r15-recorded-later": ["if (isDue || (persisted.isDue && ctx.now >= this.#againAt))", "if (isDue)"],
     },
     "R15: a verdict that waited for the record is not sent to a node that has reconnected since": {
       "r15-recorded-reconnected": ["else if (leader.peers.get(what.peer)?.connection === what.connection) {", "else {"],
     },
     "R15: a recorded partition without a commit is suspect up to the log's end, and raises an alarm": {
-      "r15-lost-silently": ["table.from || leader.recorded.has(report.pid)", "table.from"],
+      "r15-lost-silently": ["table.from || leader.persisted.has(report.partitionId)", "table.from"],
     },
     "R15: tasks are checked after the group's offsets and then all nodes were lost, also in a cell's first seconds": {
       "r15-commit-gone-at-from": [
@@ -1190,7 +1232,10 @@ export const mutations: readonly Mutation[] = [
       ],
     },
     "R15: a cell that dies before its first commit has recorded no partition, and starts as a new one": {
-      "r15-recorded-unbegun": ["watermarkRows().filter(({ pid }) => this.recorded.names(pid));", "watermarkRows();"],
+      "r15-recorded-unbegun": [
+        "watermarkRows().filter(({ partitionId }) => this.persisted.includes(partitionId));",
+        "watermarkRows();",
+      ],
     },
   }),
   ...of("r15-stale-start.test.ts", {
@@ -1250,12 +1295,12 @@ export const mutations: readonly Mutation[] = [
       "r20-policy": ['else if (onUnknown === "drop") state.drop(window, offset, "dropped");', ""],
     },
     "J5: a record that was given back is new when a record with an equal hash runs; with an equal id it waits": {
-      "j5-given-back-waits": ['if (isHeld && waitsFor(question, entry, pid, hasMoved)) return "wait";', ""],
+      "j5-given-back-waits": ['if (isHeld && waitsFor(question, entry, partitionId, hasMoved)) return "wait";', ""],
     },
     "R20: tasks without a check are claimed ahead like all others": {
       "r20-claimed-ahead": [
         "return window.nextHeld() < this.#endOf(",
-        "return this.#state.ctx.topic(window.pid).hasCheck && window.nextHeld() < this.#endOf(",
+        "return this.#state.ctx.topic(window.partitionId).hasCheck && window.nextHeld() < this.#endOf(",
       ],
     },
     "R20: a check that does not know is asked again with growing pauses, up to checkAttemptsMax times": {
@@ -1306,7 +1351,7 @@ export const mutations: readonly Mutation[] = [
       "r21-turns": ["return Math.min(share, Math.floor(starts / (untriedEach + 1)));", "return share;"],
     },
     "R21: at most checkConcurrency checks run; a check whose task is given back counts until it ends": {
-      "r21-void-checks": ["  state.slots.countChecks(pid, -1);\n", ""],
+      "r21-void-checks": ["  state.slots.countChecks(partitionId, -1);\n", ""],
     },
     "R21: a check that goes on after its time limit keeps its slot until it ends": {
       "r21-overdue-slot": ["this.checking - this.overdue;", "this.checking;"],
@@ -1402,15 +1447,18 @@ export const mutations: readonly Mutation[] = [
       "r23-poison-in-a-cell": ["if (unknownRuns >= ctx.settings.unknownMax) return Verdict.poison;", ""],
     },
     "R23: when a node dies, a task counts as run only if the node had said that its check or handler begins": {
-      "r23-grant-is-no-run": ["unknownRun: table.phaseOf(offset) === Phase.executing }", "unknownRun: true }"],
+      "r23-grant-is-no-run": ["unknownRun: table.phaseOf(offset) === Phase.executing,\n    }", "unknownRun: true }"],
     },
     "R23: a node tells the leader before it begins a doubt's check or handler, and when a check decided nothing": {
-      "r23-check-announced": ["  state.facts.beginsWork(pid, doubt);", ""],
-      "r23-check-ended": ["  state.facts.endsWork(pid, doubt);\n  if (!state.mayStart())", "  if (!state.mayStart())"],
+      "r23-check-announced": ["  state.unreported.beginsWork(partitionId, doubt);", ""],
+      "r23-check-ended": [
+        "  state.unreported.endsWork(partitionId, doubt);\n  if (!state.mayStart())",
+        "  if (!state.mayStart())",
+      ],
     },
     "R23: of tasks that are one run away from poison a node gets one at a time, or one every 5 s": {
       "r23-last-runs": [
-        "if (isSuspicious && poisonGuard.mustWait(asker.incarnation, pid, offset, isLast)) return Verdict.wait;",
+        "if (isSuspicious && poisonGuard.mustWait(asker.incarnation, partitionId, offset, isLast)) return Verdict.wait;",
         "",
       ],
     },
@@ -1429,10 +1477,13 @@ export const mutations: readonly Mutation[] = [
         "j5-dead-counts": ["phase === Phase.dead || phase === Phase.recorded || (", "phase === Phase.recorded || ("],
       },
     "R23: a node that has lost the partition does not repeat a refused write to the dead topic": {
-      "r23-not-the-owner": ["{ state: acknowledged ? stateAfter(end) : State.held }", "{ state: State.dead }"],
+      "r23-not-the-owner": ["{ state: acknowledged ? stateAfter(outcome) : State.held }", "{ state: State.dead }"],
     },
     "R23: a start that the runner refused at the last moment does not count as an attempt": {
-      "r23-not-started": ["\n      window.hold", "\n      window.attempts[window.slot(offset)]!++;\n      window.hold"],
+      "r23-not-started": [
+        "notStarted:\n      window.hold",
+        "notStarted:\n      window.attempts[window.slot(offset)]!++;\n      window.hold",
+      ],
     },
     "R24: the leader refuses claims of a node that does not own the partition, or owned it only before the last rebalance":
       {
@@ -1446,7 +1497,7 @@ export const mutations: readonly Mutation[] = [
       "r24-repeated": ["if (!isRepeated) owner.overruled = null;", "owner.overruled = null;"],
     },
     "R24: the leader's status shows how far each node has come": {
-      "r24-status": ["progress: [...peer.progress.values()],", "progress: [],"],
+      "r24-status": ["progress: [...peer.progress.values()].map(", "progress: [].map("],
     },
     "R24: a node reports how far it has come": {
       "r24-progress": ["progress: active ? room.take(this.#progress) : [],", "progress: [],"],
@@ -1503,7 +1554,7 @@ export const mutations: readonly Mutation[] = [
       "r14-stopped": ["if (window.commitFatal) return false;", ""],
     },
     "R15e: after a lost commit a task with an id does not wait for offsets without a record": {
-      "r15-gaps-read-early": ["  window.nameGaps(gaps);\n  if (table.lostEnd", "  if (table.lostEnd"],
+      "r15-gaps-read-early": ["  window.reserveGaps(gaps);\n  if (table.lostEnd", "  if (table.lostEnd"],
     },
   }),
   ...of("tables.test.ts", {
@@ -1518,7 +1569,7 @@ export const mutations: readonly Mutation[] = [
       "tables-row-to-come": ["      if (keeps && !partition.has(offset)) continue;\n", ""],
     },
     "a table that is being synchronised > gets the hash of an entry from its row, also when a change came first": {
-      "tables-equal-stamps": ["partition.stampOf(offset)) >= 0;", "partition.stampOf(offset)) > 0;"],
+      "tables-equal-grants": ["partition.grantNumberOf(offset)) >=", "partition.grantNumberOf(offset)) >"],
     },
     "HashIndex > finds the topic's other entries with the same hash, and no deleted ones": {
       "tables-other-hash": [
@@ -1528,7 +1579,7 @@ export const mutations: readonly Mutation[] = [
     },
     "HashIndex > grows with the table and stays exact": {
       "tables-rebuild": [
-        "for (const [pid, partition] of this.#table.partitions) this.#addPartition(pid, partition);",
+        "for (const [partitionId, partition] of this.#table.partitions) this.#addPartition(partitionId, partition);",
         "",
       ],
     },
@@ -1537,7 +1588,7 @@ export const mutations: readonly Mutation[] = [
     },
     "DeltaBuilder > entries side by side go in one batch; members see which entries are new to the filter, but do not store that":
       {
-        "tables-company": ["stamp === open.firstStamp + this.#offsets.length &&", "false &&"],
+        "tables-company": ["grantNumber === open.firstGrantNumber + this.#offsets.length &&", "false &&"],
       },
     "packed offsets are read as they were written": {
       "tables-packed": ["if (list[end - 1]! - base === count - 1)", "if (count > 0)"],

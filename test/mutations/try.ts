@@ -2,7 +2,7 @@
  * Puts one bug at a time into a copy of the source, and runs the test that must then fail.
  *
  *   bun test/mutations/try.ts            tries all mutations of the list
- *   bun test/mutations/try.ts R3 r9-era  tries those of rule R3, and the one with the id r9-era
+ *   bun test/mutations/try.ts R3 r9-lease generation  tries those of rule R3, and the one with the id r9-lease generation
  */
 import { cp, mkdtemp, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { AlarmCode } from "../../src/core/protocol/effects.ts";
-import { partitionId } from "../../src/core/protocol/identity.ts";
+import { toPartitionId } from "../../src/core/protocol/identity.ts";
 import { ALARM_NAMES } from "../../src/inspect/alarm-names.ts";
 import { cellText } from "../../src/inspect/cell-status.ts";
 import type { CoreStatus } from "../../src/inspect/core-status.ts";
@@ -56,10 +56,10 @@ test.each<[AlarmCode, string, CoreStatus, number]>([
 ])("the core's alarm %s is raised while %s", (code, _, status, lastsMs) => {
   const { alarms } = logged();
   const ofCore = new CoreAlarms(alarms);
-  ofCore.raise({ type: "alarm", code, pid: partitionId(0, 2), message: "why" }, "payments/2", 0);
-  ofCore.look(() => status, lastsMs);
+  ofCore.raise({ type: "alarm", code, partitionId: toPartitionId(0, 2), message: "why" }, "payments/2", 0);
+  ofCore.poll(() => status, lastsMs);
   expect(alarms.raised).toEqual([{ alarm: code, subject: "payments/2", message: "why" }]);
-  ofCore.look(() => healthy, lastsMs + 1);
+  ofCore.poll(() => healthy, lastsMs + 1);
   expect(alarms.raised).toEqual([]);
 });
 

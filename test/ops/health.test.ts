@@ -24,7 +24,7 @@ function looks(
 ): HealthNews[] {
   const news: HealthNews[] = [];
   for (let at = from; at < to; at += 1_000)
-    news.push(...of.look({ verdicts: countsAt(at), oldestAskMs }, at, () => "n3, which is 120 changes behind"));
+    news.push(...of.sample({ verdicts: countsAt(at), oldestAskMs }, at, () => "n3, which is 120 changes behind"));
   return news;
 }
 
@@ -105,10 +105,10 @@ describe("M10: verdicts", () => {
 
   test("M10: a question without an answer for 1.5 s raises an alarm", () => {
     const node = health();
-    expect(node.look({ verdicts: verdicts({}), oldestAskMs: 1_499 }, 0, nobody)).toEqual([]);
-    const [news] = node.look({ verdicts: verdicts({}), oldestAskMs: 1_500 }, 500, nobody);
+    expect(node.sample({ verdicts: verdicts({}), oldestAskMs: 1_499 }, 0, nobody)).toEqual([]);
+    const [news] = node.sample({ verdicts: verdicts({}), oldestAskMs: 1_500 }, 500, nobody);
     expect(news).toMatchObject({ alarm: "verdicts", raised: true });
     expect(news!.message).toContain("no verdict for 1.5 s");
-    expect(node.look({ verdicts: verdicts({}), oldestAskMs: 0 }, 1_000, nobody)).toMatchObject([{ raised: false }]);
+    expect(node.sample({ verdicts: verdicts({}), oldestAskMs: 0 }, 1_000, nobody)).toMatchObject([{ raised: false }]);
   });
 });

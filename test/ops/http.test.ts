@@ -3,7 +3,7 @@ import { VouchError } from "../../src/support/errors.ts";
 import { type HttpServer, openHttp } from "../../src/ops/http.ts";
 import { NodeMetrics } from "../../src/ops/metrics.ts";
 import { type NodeStatus, readiness } from "../../src/inspect/node-status.ts";
-import { partitionId } from "../../src/core/protocol/identity.ts";
+import { toPartitionId } from "../../src/core/protocol/identity.ts";
 import type { AlarmName } from "../../src/inspect/alarm-names.ts";
 import { coreStatus, nodeStatus, vitals } from "../inspect/node-fixture.ts";
 
@@ -89,7 +89,7 @@ describe("readiness", () => {
     expect(waiting.find((check) => check.name === "in-sync")?.detail).toBe(waitingFor);
     const partitions = coreStatus().partitions.map((partition) => ({
       ...partition,
-      pid: partitionId(0, 5),
+      pid: toPartitionId(0, 5),
       stopped: "out of range",
     }));
     const stopped = readiness(nodeStatus({}, { partitions }));

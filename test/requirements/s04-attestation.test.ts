@@ -20,13 +20,13 @@ const NO_CHECK_HELPS = {
 } as const;
 
 function attestations(cluster: Cluster): { of(partition: number): Attestation[] } {
-  const seen: { readonly pid: number; readonly status: Attestation }[] = [];
+  const seen: { readonly partitionId: number; readonly status: Attestation }[] = [];
   for (const node of cluster.nodes) {
     node.proxy.onFrame = ({ message }) => {
       if (message?.kind === "answer") seen.push(...message.items);
     };
   }
-  return { of: (partition) => seen.filter((item) => item.pid === partition).map((item) => item.status) };
+  return { of: (partition) => seen.filter((item) => item.partitionId === partition).map((item) => item.status) };
 }
 
 test("S4: a node waits while another runs its doubtful task, then drops and commits it", async () => {

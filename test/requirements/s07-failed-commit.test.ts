@@ -22,7 +22,9 @@ test("S7: a commit is refused after a rebalance, and the task is committed witho
     let submitted = false;
     leader.proxy.onFrame = ({ peer, message }) => {
       if (peer !== executor.name || message?.kind !== "report") return;
-      submitted ||= message.finished.some(({ pid, phase }) => pid === partition && phase === Phase.executed);
+      submitted ||= message.finished.some(
+        ({ partitionId, phase }) => partitionId === partition && phase === Phase.executed,
+      );
     };
     await cluster.produce([{ partition: partition!, id: "uncommitted", work: { gate: "end" } }]);
     await cluster.waitFor("its run", () => cluster.starts("uncommitted").length === 1);

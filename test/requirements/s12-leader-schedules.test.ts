@@ -4,13 +4,13 @@
  */
 import { expect, test } from "bun:test";
 import { nodeIdOf, partitionOf } from "../../src/core/protocol/identity.ts";
-import type { ProgressRow } from "../../src/core/protocol/messages.ts";
 import { type Cluster, withCluster } from "../support/cluster.ts";
+import type { PeerProgress } from "../../src/inspect/core-status.ts";
 
 const PARTITIONS = 6;
 const ALL = Array.from({ length: PARTITIONS }, (_, partition) => partition);
 
-interface Row extends ProgressRow {
+interface Row extends PeerProgress {
   readonly node: string;
 }
 
@@ -32,7 +32,7 @@ async function tracked(cluster: Cluster): Promise<Map<number, Row>> {
 async function expectTracked(
   cluster: Cluster,
   what: string,
-  expected: (partition: number) => Omit<ProgressRow, "pid" | "generation">,
+  expected: (partition: number) => Omit<PeerProgress, "pid" | "generation">,
 ) {
   let seen: unknown;
   let wanted: unknown;

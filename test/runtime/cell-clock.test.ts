@@ -44,7 +44,7 @@ class Clocks {
   }
 
   alarmsOf(node: string): string[] {
-    return [...this.of(node).look().keys()];
+    return [...this.of(node).poll().keys()];
   }
 }
 
@@ -68,7 +68,7 @@ test("R23: of two clocks the earlier one counts, and both nodes know how far the
   for (const node of ["a", "b"]) {
     expect(clocks.errorOf(node)).toBe(-HOUR);
     expect(clocks.of(node).leadMs()).toBe(HOUR);
-    expect([...clocks.of(node).look().values()]).toEqual([
+    expect([...clocks.of(node).poll().values()]).toEqual([
       "the clock of b is 60 min ahead of the clock of a. Delayed tasks follow the clock of a. Set the clock that is wrong",
     ]);
   }
@@ -111,7 +111,7 @@ test("a node that is ahead and left alone keeps the cell's time: for ten minutes
     clocks.now += 9 * MINUTE;
     expect([clocks.alarmsOf("a"), clocks.errorOf("a")]).toEqual([["a"], 0]);
     clocks.now += 2 * MINUTE;
-    clocks.of("a").look();
+    clocks.of("a").poll();
     expect(clocks.errorOf("a")).toBe(errorMs);
   }
 });

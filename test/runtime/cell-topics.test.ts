@@ -37,7 +37,7 @@ class Cell {
     /** Ten seconds pass before each look. */
     const look = async (times = 1): Promise<void> => {
       for (let i = 0; i < times; i++) {
-        topics.look((now += 10_000));
+        topics.poll((now += 10_000));
         await Bun.sleep(1);
       }
     };

@@ -36,7 +36,7 @@ describe("a jump of the wall clock", () => {
     for (const step of [251, -251, 3_600_000]) {
       const { state, clock } = clocks();
       state.wall += step;
-      expect(clock.look()).toBe(1_000);
+      expect(clock.sync()).toBe(1_000);
       expect(clock.takeJump()).toBe(true);
       expect(clock.takeJump()).toBe(false);
       expect(clock.now()).toBe(1_000);
@@ -59,18 +59,18 @@ describe("R12: a machine that was suspended", () => {
     pass(500);
     suspend(20_000);
     pass(5);
-    expect(clock.look()).toBeCloseTo(21_505, -2);
-    expect(clock.now()).toBe(clock.look());
+    expect(clock.sync()).toBeCloseTo(21_505, -2);
+    expect(clock.now()).toBe(clock.sync());
     expect(clock.takeJump()).toBe(true);
   });
 
   test("the node's time includes each of several suspensions", () => {
     const { clock, pass, suspend } = clocks();
-    let last = clock.look();
+    let last = clock.sync();
     for (const ms of [20_000, 300, 3_600_000]) {
       suspend(ms);
       pass(1);
-      const now = clock.look();
+      const now = clock.sync();
       expect(now - last).toBeGreaterThan(ms - 20);
       expect(now - last).toBeLessThan(ms + 20);
       last = now;
@@ -82,7 +82,7 @@ describe("R12: a machine that was suspended", () => {
     const { uptimeReads } = state;
     for (let look = 0; look < 1_000; look++) {
       pass(100);
-      clock.look();
+      clock.sync();
     }
     expect(state.uptimeReads).toBe(uptimeReads);
   });

@@ -4,7 +4,7 @@ import type { CoreEvent, DeliveredBatch } from "../../src/core/protocol/events.t
 import { BatchHasher } from "../../src/runtime/consumer/batch-hasher.ts";
 import { Consumption } from "../../src/runtime/consumer/consumption.ts";
 import { PartitionNames } from "../../src/runtime/topics/partition-names.ts";
-import { namedTopics } from "../support/named-topics.ts";
+import { hashedTopics } from "../support/named-topics.ts";
 import type { TopicIdentity } from "../../src/runtime/topics/topic-identity.ts";
 import type {
   Assignment,
@@ -72,7 +72,7 @@ function make(identity?: TopicIdentity) {
   const lines: string[] = [];
   const consumption = new Consumption({
     consumer: () => consumers[consumers.push(new FakeConsumer()) - 1]!,
-    names: new PartitionNames(namedTopics("orders")),
+    names: new PartitionNames(hashedTopics("orders")),
     hasher: new BatchHasher(hash, 0, [{ name: "orders", generation: 1, taskId: () => null }]),
     later: {
       own: () => undefined,
@@ -98,7 +98,7 @@ function make(identity?: TopicIdentity) {
     const answer = handlers().onAssign({ generation, memberId: "m", partitions: [partition] });
     consumption.positions({
       type: "positions",
-      partitions: [{ pid: 2, ownership, position, paused: false, known: { readTo: position, logEpoch: -1 } }],
+      partitions: [{ partitionId: 2, ownership, position, paused: false, known: { readTo: position, logEpoch: -1 } }],
     });
     return answer;
   };
@@ -132,7 +132,7 @@ test("R14: a revocation and an assignment end only after the core has answered",
   expect(events.at(-1)).toEqual({
     type: "assigned",
     generation: 4,
-    partitions: [{ pid: 2, committed: 7, metadata: "m", logStart: 0, logEnd: 9 }],
+    partitions: [{ partitionId: 2, committed: 7, metadata: "m", logStart: 0, logEnd: 9 }],
   });
   expect(consumption.joined).toBe(true);
 });
@@ -150,14 +150,14 @@ test("E18: an assignment tells the core which topics were replaced and which par
   await assign(4, 1, 7);
   expect(events.at(-1)).toMatchObject({
     type: "assigned",
-    partitions: [{ pid: 2, added: true, idPrefix: "orders@an id:" }],
+    partitions: [{ partitionId: 2, added: true, idPrefix: "orders@an id:" }],
   });
   const partition = { topic: "orders", partition: 2, committed: null, metadata: "", logStart: 0, logEnd: 9 };
   void handlers().onAssign({ generation: 5, memberId: "m", partitions: [partition] });
   await Bun.sleep(1);
   expect(events.at(-1)).toMatchObject({
     type: "assigned",
-    partitions: [{ pid: 2, replaced: expect.stringContaining("(new id)") }],
+    partitions: [{ partitionId: 2, replaced: expect.stringContaining("(new id)") }],
   });
   handlers().onProblem("orders", 2, "replaced", "at work");
   expect(events.at(-1)).toMatchObject({ problem: "replaced", detail: expect.stringContaining("(at work)") });
@@ -233,17 +233,17 @@ test("pause, resume and seek reach the consumer, and released records are forgot
   const { consumers, consumption, handlers } = await joined();
   handlers().onBatch(batch(1, 0, 6));
   handlers().onBatch(batch(1, 6, 12));
-  consumption.pause({ type: "pause", pid: 2 });
-  consumption.resume({ type: "resume", pid: 2 });
-  consumption.seek({ type: "seek", pid: 2, position: 9 });
-  consumption.release({ type: "release-records", pid: 2, below: 6 });
+  consumption.pause({ type: "pause", partitionId: 2 });
+  consumption.resume({ type: "resume", partitionId: 2 });
+  consumption.seek({ type: "seek", partitionId: 2, position: 9 });
+  consumption.release({ type: "release-records", partitionId: 2, below: 6 });
   expect(consumers[0]!.calls).toEqual(["pause orders 2", "resume orders 2", "seek orders 2 9"]);
   expect([5, 6, 8, 9].map((offset) => consumption.record(2, offset)?.offset)).toEqual([undefined, 6, 8, undefined]);
 });
 
 test("R14: each commit is tried once and has one result, even if the node is not in the group", async () => {
   const { consumers, consumption, events, assign } = make();
-  const commits = [{ pid: 2, position: 5, metadata: "x" }];
+  const commits = [{ partitionId: 2, position: 5, metadata: "x" }];
   consumption.commit({ type: "commit", number: 1, generation: 3, commits });
   await Bun.sleep(1);
   consumption.join();
@@ -280,7 +280,12 @@ test("R14: each commit is tried once and has one result, even if the node is not
 test("if a commit left out a topic, its result names the partitions of the topic", async () => {
   const { consumers, consumption, events } = await joined(3, 1, 0);
   consumers[0]!.outcome = { outcome: "committed", without: ["orders"] };
-  consumption.commit({ type: "commit", number: 1, generation: 3, commits: [{ pid: 2, position: 5, metadata: "x" }] });
+  consumption.commit({
+    type: "commit",
+    number: 1,
+    generation: 3,
+    commits: [{ partitionId: 2, position: 5, metadata: "x" }],
+  });
   await Bun.sleep(1);
   expect(events.at(-1)).toMatchObject({ type: "commit-result", outcome: "committed", except: [2] });
 });
@@ -298,8 +303,8 @@ test("a partition that cannot be read is logged once, and listed as a problem un
 test("large records are copied out of the broker's answer at once, small ones later", async () => {
   const { handlers } = await joined();
   const left: string[] = [];
-  handlers().onBatch(batch(1, 0, 10, { bytes: 2_000, leaveAnswer: () => void left.push("small") }));
-  handlers().onBatch(batch(1, 10, 20, { bytes: 1_000_000, leaveAnswer: () => void left.push("large") }));
+  handlers().onBatch(batch(1, 0, 10, { bytes: 2_000, copyOutOfResponse: () => void left.push("small") }));
+  handlers().onBatch(batch(1, 10, 20, { bytes: 1_000_000, copyOutOfResponse: () => void left.push("large") }));
   expect(left).toEqual(["large"]);
 });
 
@@ -308,7 +313,7 @@ test("a partition whose records take too much memory is paused until they are re
   handlers().onBatch(batch(1, 0, 10, { bytes: 2_000 }));
   expect(consumers[0]!.calls).toEqual(["pause orders 2"]);
   expect(consumption.memory).toEqual({ bytes: 2_000, heldBack: 1 });
-  consumption.release({ type: "release-records", pid: 2, below: 10 });
+  consumption.release({ type: "release-records", partitionId: 2, below: 10 });
   expect(consumers[0]!.calls).toEqual(["pause orders 2", "resume orders 2"]);
 });
 
@@ -337,7 +342,7 @@ test("the death of a consumer is reported once, and then the node can join with 
   consumption.join();
   const second = consumers[1]!;
   second.handlers!.onProblem("orders", 2, "out-of-range");
-  expect(events.at(-1)).toEqual({ type: "partition-problem", pid: 2, problem: "out-of-range" });
+  expect(events.at(-1)).toEqual({ type: "partition-problem", partitionId: 2, problem: "out-of-range" });
 });
 
 test("close ends waiting revocations and assignments, and leaves the group", async () => {
@@ -354,7 +359,7 @@ test("close ends waiting revocations and assignments, and leaves the group", asy
 test("R14: after a seek, the core does not hear of a batch that was fetched before it", async () => {
   const { consumption, handlers, delivered } = await joined(4, 1, 0);
   handlers().onBatch(batch(4, 0, 3));
-  consumption.seek({ type: "seek", pid: 2, position: 0 });
+  consumption.seek({ type: "seek", partitionId: 2, position: 0 });
   handlers().onBatch(batch(4, 3, 6));
   handlers().onBatch(batch(4, 0, 3));
   expect(delivered().map(({ fetchedFrom }) => fetchedFrom)).toEqual([0, 0]);

@@ -12,7 +12,7 @@ import type { CoreEvent } from "../../src/core/protocol/events.ts";
 import { VouchError } from "../../src/support/errors.ts";
 import { Coordination } from "../../src/runtime/membership/coordination.ts";
 import { PartitionNames } from "../../src/runtime/topics/partition-names.ts";
-import { namedTopics } from "../support/named-topics.ts";
+import { hashedTopics } from "../support/named-topics.ts";
 import { memberInfo } from "../conformance/coordinator-spec.ts";
 
 const P1 = 65_536 + 1; // partition 1 of the topic with index 1
@@ -65,7 +65,7 @@ function make() {
   const coordination = new Coordination({
     isDeleted: async (topic) => topic === "deleted",
     coordinator,
-    names: new PartitionNames(namedTopics("orders", "payments")),
+    names: new PartitionNames(hashedTopics("orders", "payments")),
     post: (event) => {
       events.push(event);
       waiting.shift()?.(event);
@@ -130,7 +130,7 @@ describe("coordination", () => {
       outcome: "won",
       epoch: 7,
       inSync: { incarnations: ["a/1", "b/2"], evicted: ["c/2"], version: 3 },
-      watermarks: { clean: true, partitions: [{ pid: P1, from: 5, watermark: 90, logEpoch: 2 }] },
+      watermarks: { clean: true, partitions: [{ partitionId: P1, from: 5, watermark: 90, logEpoch: 2 }] },
     });
     expect(coordinator.calls).toEqual(["compete 6", "read in-sync", "read watermarks"]);
   });
@@ -171,7 +171,7 @@ describe("coordination", () => {
     };
     await eventOf(() => coordination.compete({ type: "compete", highestKnownEpoch: 0 }));
     await Bun.sleep(1);
-    const partitions = [{ pid: P1, from: 5, watermark: 120, logEpoch: 2 }];
+    const partitions = [{ partitionId: P1, from: 5, watermark: 120, logEpoch: 2 }];
     const write = (): void => coordination.writeWatermarks({ type: "write-watermarks", epoch: 7, partitions });
     expect(await eventOf(write)).toEqual({ type: "watermarks-written", epoch: 7, outcome: "written" });
     expect(coordinator.watermarksWritten).toEqual([
@@ -207,14 +207,14 @@ describe("coordination", () => {
 
 describe("partition names", () => {
   test("are written and read back, and other texts are refused", () => {
-    const names = new PartitionNames(namedTopics("orders", "payments"));
+    const names = new PartitionNames(hashedTopics("orders", "payments"));
     expect(names.text(P1)).toBe("payments#1");
     expect(names.parse("payments#1")).toBe(P1);
-    expect(names.pid("orders", 3)).toBe(3);
+    expect(names.idOf("orders", 3)).toBe(3);
     for (const text of ["payments", "payments#", "payments#x", "payments#65536", "other#1", "#1", "payments#1#"]) {
       expect(names.parse(text)).toBeNull();
     }
-    names.add(namedTopics("a"));
-    expect([names.pid("a", 1), names.topicOf(P1)]).toEqual([2 * 65_536 + 1, "payments"]);
+    names.add(hashedTopics("a"));
+    expect([names.idOf("a", 1), names.topicOf(P1)]).toEqual([2 * 65_536 + 1, "payments"]);
   });
 });

@@ -1,6 +1,6 @@
 /** R23: a task whose failures used no attempt travels through `<topic>.later`. */
 import { expect, test } from "bun:test";
-import { LATER_FROM, partitionId } from "../../src/core/protocol/identity.ts";
+import { LATER_FROM, toPartitionId } from "../../src/core/protocol/identity.ts";
 import { duePartitionOf, toDue } from "../../src/tasks/later.ts";
 import type { SetAsideEffect } from "../../src/execution/runner.ts";
 import { LaterTopics } from "../../src/runtime/delay/later-topics.ts";
@@ -29,13 +29,13 @@ async function letterOf(from: TaskRecord, more: Partial<SetAsideEffect>, error?:
   await using bench = new Bench({ execute: () => Promise.reject(error) }, { record: () => from });
   if (error !== undefined) await bench.outcomes([from.offset]);
   const effect = { type: "set-aside", kind: "later", reason: "later", attempts: 0, conflict: null } as const;
-  bench.runner.setAside({ ...effect, pid: PID, offset: from.offset, ...more });
+  bench.runner.setAside({ ...effect, partitionId: PID, offset: from.offset, ...more });
   await bench.runner.idle();
   return stored(bench.producer.sent[0]!.records[0]!);
 }
 
 const dueOf = (waiting: TaskRecord): TaskRecord =>
-  later.recordsOf(partitionId(0, LATER_FROM + 1), [stored(toDue(waiting, 1), 40)])[0]!;
+  later.recordsOf(toPartitionId(0, LATER_FROM + 1), [stored(toDue(waiting, 1), 40)])[0]!;
 const waitOf = (due: TaskRecord) => later.waitsOf([due])?.get(due.offset);
 const namesOf = (letter: TaskRecord): string[] => letter.headerList!().map(([name]) => name);
 const EXCUSED = { excuses: { count: 3, agoMs: 60_000 } };

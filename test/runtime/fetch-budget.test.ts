@@ -10,20 +10,21 @@ function openLog(partitions: number) {
   const paused = new Set<PartitionId>();
   const neededBytes = new Map<PartitionId, number>();
   const budget = new FetchBudget(BYTES_MAX, {
-    pause: (pid) => void paused.add(pid),
-    resume: (pid) => void paused.delete(pid),
-    mustFetch: (pid) => (neededBytes.get(pid) ?? 0) > kept[pid]!,
+    pause: (partitionId) => void paused.add(partitionId),
+    resume: (partitionId) => void paused.delete(partitionId),
+    mustFetch: (partitionId) => (neededBytes.get(partitionId) ?? 0) > kept[partitionId]!,
   });
-  const pids = Array.from({ length: partitions }, (_, pid) => pid);
-  const kept = pids.map(() => 0);
-  budget.begin(pids.map((pid) => ({ pid, paused: false })));
-  const keep = (pid: PartitionId, bytes: number): void => budget.keeps(pid, (kept[pid] = bytes));
-  const fetch = (pid: PartitionId): boolean => {
-    if (paused.has(pid)) return false;
-    keep(pid, kept[pid]! + FETCH_BYTES);
+  const partitionIds = Array.from({ length: partitions }, (_, partitionId) => partitionId);
+  const kept = partitionIds.map(() => 0);
+  budget.begin(partitionIds.map((partitionId) => ({ partitionId, paused: false })));
+  const keep = (partitionId: PartitionId, bytes: number): void =>
+    budget.keeps(partitionId, (kept[partitionId] = bytes));
+  const fetch = (partitionId: PartitionId): boolean => {
+    if (paused.has(partitionId)) return false;
+    keep(partitionId, kept[partitionId]! + FETCH_BYTES);
     return true;
   };
-  return { budget, paused, pids, kept, neededBytes, keep, fetch };
+  return { budget, paused, partitionIds, kept, neededBytes, keep, fetch };
 }
 
 test("one busy partition leaves memory for the others", () => {
@@ -56,27 +57,27 @@ test("a partition is fetched beyond the memory limit up to a record that other t
   const { budget, fetch, kept, neededBytes } = openLog(1);
   while (fetch(0));
   neededBytes.set(0, 5 * BYTES_MAX);
-  budget.lookAgain();
+  budget.recheck();
   while (fetch(0));
   expect(kept[0]).toBe(5 * BYTES_MAX);
 });
 
 test("in any order of steps, memory exceeds the limit by at most one fetch per partition", () => {
-  const step = fc.record({ pid: fc.nat(3), does: fc.constantFrom("fetch", "done", "pause", "resume") });
+  const step = fc.record({ partitionId: fc.nat(3), does: fc.constantFrom("fetch", "done", "pause", "resume") });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
-      const { budget, paused, pids, kept, keep, fetch } = openLog(4);
+      const { budget, paused, partitionIds, kept, keep, fetch } = openLog(4);
       const byCore = new Set<PartitionId>();
-      for (const { pid, does } of steps) {
-        if (does === "fetch") fetch(pid);
-        else if (does === "done") keep(pid, Math.max(0, kept[pid]! - FETCH_BYTES));
+      for (const { partitionId, does } of steps) {
+        if (does === "fetch") fetch(partitionId);
+        else if (does === "done") keep(partitionId, Math.max(0, kept[partitionId]! - FETCH_BYTES));
         else if (does === "pause") {
-          byCore.add(pid);
-          budget.pause(pid);
-        } else if (byCore.delete(pid)) budget.resume(pid);
+          byCore.add(partitionId);
+          budget.pause(partitionId);
+        } else if (byCore.delete(partitionId)) budget.resume(partitionId);
         expect(budget.bytes).toBe(kept.reduce((sum, bytes) => sum + bytes, 0));
-        expect(budget.bytes).toBeLessThanOrEqual(BYTES_MAX + pids.length * FETCH_BYTES);
-        for (const each of pids) if (kept[each] === 0) expect(paused.has(each)).toBe(byCore.has(each));
+        expect(budget.bytes).toBeLessThanOrEqual(BYTES_MAX + partitionIds.length * FETCH_BYTES);
+        for (const each of partitionIds) if (kept[each] === 0) expect(paused.has(each)).toBe(byCore.has(each));
       }
     }),
   );

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { End } from "../../src/core/journal/ends.ts";
+import { TaskOutcome } from "../../src/core/journal/outcomes.ts";
 import { addFirst } from "../../src/core/journal/rows.ts";
 import { openEmbeddedTaskLog } from "../../src/embedded/task-log/embedded-task-log.ts";
 import { FIRST_PAGE, type HistoryPlace, type HistoryQuestion } from "../../src/inspect/history.ts";
@@ -68,7 +68,7 @@ class Searched implements AsyncDisposable {
   }
 }
 
-const { pid: _pid, ...ROW } = ONE_ROW;
+const { partitionId: _pid, ...ROW } = ONE_ROW;
 const NO_ROWS: NamedRows = { ...ROW, topic: "payments", partition: 3, ids: [] };
 
 function from(base: number, count = 1): Pick<NamedRows, "offsets"> {
@@ -85,7 +85,7 @@ test("a row is found by the record's place, with everything that it says", async
   addFirst(first, { partition: 0, offset: 4, atMs: START_MS, payloadHi: 1, payloadLo: 2 });
   await searched.write(60, {
     offsets: { base: 17, count: 3, deltas: Uint32Array.of(2, 0, 5) },
-    ends: Uint8Array.of(End.dead, End.executed, End.conflict),
+    ends: Uint8Array.of(TaskOutcome.dead, TaskOutcome.executed, TaskOutcome.conflict),
     attempts: Uint8Array.of(5, 2, 0),
     runMs: Uint32Array.of(0, 32, 0),
     agoMs: Uint32Array.of(0, 1_500, 0),
@@ -131,7 +131,7 @@ test("a row without details is found together with the older row that has them",
   await using searched = await Searched.open();
   await searched.write(0, from(7));
   await searched.writeMany(Array.from({ length: 100 }, (_, i) => from(100 + i)));
-  await searched.write(80, { ...from(7), ends: Uint8Array.of(End.executedElsewhere) });
+  await searched.write(80, { ...from(7), ends: Uint8Array.of(TaskOutcome.executedElsewhere) });
   const found = await searched.search.at({ topic: "payments", partition: 3, offset: 7 });
   expect(found.map(({ end }) => end)).toEqual(["executedElsewhere", "executed"]);
 });
@@ -149,10 +149,10 @@ test("a task id is found only in its topic, and a record that is gone has no row
 test("the history has each task once, by time, outcome and topic", async () => {
   await using searched = await Searched.open();
   await searched.write(0, from(0, 2_500));
-  const ends = new Uint8Array(1_500).fill(End.executed);
-  ends.set([End.dead, End.invalid, End.parked], 700);
+  const ends = new Uint8Array(1_500).fill(TaskOutcome.executed);
+  ends.set([TaskOutcome.dead, TaskOutcome.invalid, TaskOutcome.parked], 700);
   await searched.write(10, { ...from(2_500, 1_500), ends });
-  await searched.write(20, { topic: "emails", ends: Uint8Array.of(End.dead) });
+  await searched.write(20, { topic: "emails", ends: Uint8Array.of(TaskOutcome.dead) });
   await searched.write(30, from(9_000), { group: "another cell" });
   await searched.write(40, from(4_000), { isFollowed: false });
 

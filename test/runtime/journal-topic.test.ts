@@ -1,9 +1,14 @@
 import { expect, test } from "bun:test";
 import type { Coordinator, TopicRecord } from "../../src/coordinator/coordinator.ts";
 import { openEmbeddedTaskLog } from "../../src/embedded/task-log/embedded-task-log.ts";
-import { openJournalTopic, recordClosing, recordLoss, recordMove } from "../../src/runtime/journal/journal-topic.ts";
+import { openJournalTopic, recordShutdown, recordLoss, recordMove } from "../../src/runtime/journal/journal-topic.ts";
 import type { JournalTopic } from "../../src/task-log/task-log.ts";
-import { encodeClosing, encodeJournal, type NamedRows, withFormerOffset } from "../../src/wire/journal-record.ts";
+import {
+  encodeShutdownMarker,
+  encodeJournal,
+  type NamedRows,
+  withFormerOffset,
+} from "../../src/wire/journal-record.ts";
 import { temporaryFolder, type TemporaryFolder } from "../support/servers/processes.ts";
 
 const NAME = "vouch.journal";
@@ -67,8 +72,8 @@ class Cluster implements AsyncDisposable {
   }
 
   async stops(coordinator: Records, node: string, atMs: number, others: readonly string[] = []): Promise<void> {
-    await this.topic.append([encodeClosing({ ...HEAD, atMs }, { incarnation: node, others })]);
-    await recordClosing(coordinator, atMs);
+    await this.topic.append([encodeShutdownMarker({ ...HEAD, atMs }, { incarnation: node, others })]);
+    await recordShutdown(coordinator, atMs);
   }
 
   /** Copies the first `count` records of the journal, as MirrorMaker does. */
@@ -185,7 +190,7 @@ test("J11: a cell moves with a copy of its journal that has the closing rows of 
   await using before = await Cluster.start("A");
   await before.open(coordinator);
   await before.rows();
-  await before.stops(coordinator, "n1/1", 5); // an earlier stop, whose closing row is not enough
+  await before.stops(coordinator, "n1/1", 5); // an earlier stop, whose shutdown marker is not enough
   await before.rows();
   await before.stops(coordinator, "n1/2", 7, ["n2/2"]); // two nodes stop at the same time
   await before.stops(coordinator, "n2/2", 8, ["n1/2"]);

@@ -2,8 +2,8 @@
 import { expect, test } from "bun:test";
 import { loadKeyHash } from "../../native-ish/key-hash.ts";
 import type { CoreEvent } from "../../src/core/protocol/events.ts";
-import { partitionId } from "../../src/core/protocol/identity.ts";
-import { End } from "../../src/core/journal/ends.ts";
+import { toPartitionId } from "../../src/core/protocol/identity.ts";
+import { TaskOutcome } from "../../src/core/journal/outcomes.ts";
 import { IdMemory } from "../../src/core/journal/id-memory.ts";
 import { firstOfRow, type JournalEntry } from "../../src/core/journal/rows.ts";
 import { offsetAt } from "../../src/core/protocol/offsets.ts";
@@ -18,7 +18,7 @@ import type { JournalTopic, TopicDurability } from "../../src/task-log/task-log.
 import { decodeJournal } from "../../src/wire/journal-record.ts";
 import { ONE_ROW } from "../core/support.ts";
 import { until } from "../links/support.ts";
-import { namedTopics } from "../support/named-topics.ts";
+import { hashedTopics } from "../support/named-topics.ts";
 import { temporaryFolder, type TemporaryFolder } from "../support/servers/processes.ts";
 
 const TOPICS = ["payments", "clicks"];
@@ -47,7 +47,7 @@ class Node {
       lost: "",
       remember: REMEMBER,
       head: { group: "vouch", dedupEpoch: 0, node: "n1", boot: "b1", hashing: "seed 0" },
-      names: new PartitionNames(namedTopics(...TOPICS)),
+      names: new PartitionNames(hashedTopics(...TOPICS)),
       hasher,
       idAt: () => "",
       letterTopicOf: () => "",
@@ -62,7 +62,7 @@ class Node {
   async readAll(): Promise<this> {
     const { logEnd } = await this.#topic.ends();
     await until(() => this.ids.readTo >= logEnd);
-    this.journal.look(this.ids, null);
+    this.journal.poll(this.ids, null);
     return this;
   }
 
@@ -74,10 +74,15 @@ class Node {
   }
 
   /** Writes one record. Without `ids`, it has 1,000 tasks without an id. */
-  async ended(topic: number, ids: readonly string[], ends: readonly End[] = [], firsts: number[] = []): Promise<void> {
+  async ended(
+    topic: number,
+    ids: readonly string[],
+    ends: readonly TaskOutcome[] = [],
+    firsts: number[] = [],
+  ): Promise<void> {
     const rows = {
       ...ONE_ROW,
-      pid: partitionId(topic, 0),
+      partitionId: toPartitionId(topic, 0),
       offsets: { ...ONE_ROW.offsets, base: 50, count: ids.length || 1_000 },
       runMs: new Uint32Array(ids.length === 0 ? 1_000 : 0),
       hashes: Uint32Array.from(ids.flatMap((id) => hashOf(topic, id))),
@@ -101,7 +106,7 @@ class Node {
   async snapshot(retention = SMALL): Promise<void> {
     const before = this.journal.window.start?.snapshot;
     await until(() => {
-      this.journal.look(this.ids, retention);
+      this.journal.poll(this.ids, retention);
       return this.journal.window.start?.snapshot !== before;
     });
   }
@@ -119,7 +124,7 @@ class Node {
 
   async endsOf(topic: number, id: string): Promise<number[]> {
     const rows = (await this.recordsOf(topic, id)).flatMap((entry) => entry.rows);
-    return rows.map(({ ids, ends }) => (ids.includes(id) ? (ends[ids.indexOf(id)] ?? End.executed) : 0));
+    return rows.map(({ ids, ends }) => (ids.includes(id) ? (ends[ids.indexOf(id)] ?? TaskOutcome.executed) : 0));
   }
 }
 
@@ -184,13 +189,13 @@ test("a node that starts knows a payment that came before many times more clicks
   const first = await log.start();
   await first.ended(PAYMENTS, ["pay-7"]);
   await first.clicks(0, 800);
-  expect(await (await log.start()).endsOf(PAYMENTS, "pay-7")).toEqual([End.executed]);
+  expect(await (await log.start()).endsOf(PAYMENTS, "pay-7")).toEqual([TaskOutcome.executed]);
 });
 
 test("rows without ids fill the journal again and again: all nodes keep the rows of a payment, in their order", async () => {
   await using log = await Log.open();
   const [leader, follower] = [await log.start(), await log.start()];
-  await leader.ended(PAYMENTS, ["pay-7"], [End.parked]);
+  await leader.ended(PAYMENTS, ["pay-7"], [TaskOutcome.parked]);
   await leader.ended(PAYMENTS, ["pay-7"]);
   const before = await leader.recordsOf(PAYMENTS, "pay-7");
   for (let round = 0; round < 2; round++) {
@@ -201,7 +206,7 @@ test("rows without ids fill the journal again and again: all nodes keep the rows
   }
   expect(log.logStart).toBeGreaterThan(8);
   for (const node of [leader, follower, await log.start()]) {
-    expect(await node.endsOf(PAYMENTS, "pay-7")).toEqual([End.parked, End.executed]);
+    expect(await node.endsOf(PAYMENTS, "pay-7")).toEqual([TaskOutcome.parked, TaskOutcome.executed]);
     expect(await node.recordsOf(PAYMENTS, "pay-7")).toMatchObject(before.map(({ offset, atMs }) => ({ offset, atMs })));
     const found = await node.journal.search.withIds([0, 1], [{ topic: "payments", id: "pay-7" }]);
     expect(found.map(({ end }) => end)).toEqual(["parked", "executed"]);
@@ -212,25 +217,25 @@ test("rows without ids fill the journal again and again: all nodes keep the rows
 test("a snapshot leaves out forgotten ids and surplus rows, and keeps the details of the others", async () => {
   await using log = await Log.open();
   const leader = await log.start();
-  for (let i = 0; i < 4; i++) await leader.ended(PAYMENTS, ["often"], [End.dead]);
+  for (let i = 0; i < 4; i++) await leader.ended(PAYMENTS, ["often"], [TaskOutcome.dead]);
   const firsts = [0, 1, 0, 0, 0, 0, 2, 0, 0, 0];
-  await leader.ended(PAYMENTS, ["often", "once"], [End.conflict, End.duplicate], firsts);
-  await leader.ended(PAYMENTS, ["often"], [End.dead]);
+  await leader.ended(PAYMENTS, ["often", "once"], [TaskOutcome.conflict, TaskOutcome.duplicate], firsts);
+  await leader.ended(PAYMENTS, ["often"], [TaskOutcome.dead]);
   await leader.clicks(0, 500);
   await leader.snapshot({ bytes: 100, ms: Infinity });
   await log.deleteOld();
   const node = await log.start();
   const [rows] = (await node.recordsOf(PAYMENTS, "once"))[0]!.rows;
   expect([rows!.ids, offsetAt(rows!.offsets, 0), firstOfRow(rows!, 0)?.offset]).toEqual([["once"], 51, 2]);
-  expect(await node.endsOf(CLICKS, "click-401")).toEqual([End.executed]);
+  expect(await node.endsOf(CLICKS, "click-401")).toEqual([TaskOutcome.executed]);
   expect(await node.endsOf(CLICKS, "click-0")).toEqual([]);
 });
 
 test("a journal that deletes by age gets a snapshot although nothing is written, and an open hang stays open", async () => {
   await using log = await Log.open();
   const leader = await log.start();
-  await leader.ended(PAYMENTS, ["over", "open"], [End.hanging, End.hanging]);
-  await leader.ended(PAYMENTS, ["over"], [End.hangEnded]);
+  await leader.ended(PAYMENTS, ["over", "open"], [TaskOutcome.hanging, TaskOutcome.hanging]);
+  await leader.ended(PAYMENTS, ["over"], [TaskOutcome.hangEnded]);
   await leader.snapshot({ bytes: Infinity, ms: 400 });
   await log.deleteOld();
   expect(log.logStart).toBe(2);
@@ -256,7 +261,8 @@ test("J11: a copy of the journal has lower offsets, and its snapshot still count
   const second = await copy.start();
   await moved.snapshot({ bytes: Infinity, ms: Infinity });
   for (const node of [moved, await second.readAll(), await copy.start()]) {
-    for (const id of ["pay-7", "pay-8", "pay-9"]) expect(await node.endsOf(PAYMENTS, id)).toEqual([End.executed]);
+    for (const id of ["pay-7", "pay-8", "pay-9"])
+      expect(await node.endsOf(PAYMENTS, id)).toEqual([TaskOutcome.executed]);
     expect(node.journal.window.takeCut(node.ids)).toBeNull();
   }
 });
@@ -279,7 +285,7 @@ function watching({ journal, ids }: Node, settings: Partial<TopicDurability> = {
     log: (_, message) => void warnings.push(message),
   });
   const look = (now: number): string[] => {
-    windows.look(ids, true, now);
+    windows.poll(ids, true, now);
     return alarms.raised.map(({ message }) => message);
   };
   return { look, warnings };

@@ -1,15 +1,15 @@
 import { expect, test } from "bun:test";
 import { loadKeyHash } from "../../native-ish/key-hash.ts";
 import type { CoreEvent } from "../../src/core/protocol/events.ts";
-import { partitionId } from "../../src/core/protocol/identity.ts";
-import { End } from "../../src/core/journal/ends.ts";
+import { toPartitionId } from "../../src/core/protocol/identity.ts";
+import { TaskOutcome } from "../../src/core/journal/outcomes.ts";
 import type { JournalEntry, JournalRows } from "../../src/core/journal/rows.ts";
 import { openEmbeddedTaskLog } from "../../src/embedded/task-log/embedded-task-log.ts";
 import { VouchError } from "../../src/support/errors.ts";
 import { BatchHasher } from "../../src/runtime/consumer/batch-hasher.ts";
 import { Journal, type JournalOptions } from "../../src/runtime/journal/journal.ts";
 import { PartitionNames } from "../../src/runtime/topics/partition-names.ts";
-import { namedTopics } from "../support/named-topics.ts";
+import { hashedTopics } from "../support/named-topics.ts";
 import type { JournalTopic } from "../../src/task-log/task-log.ts";
 import { encodeJournal } from "../../src/wire/journal-record.ts";
 import { until } from "../links/support.ts";
@@ -17,7 +17,7 @@ import { temporaryFolder, type TemporaryFolder } from "../support/servers/proces
 
 const NAME = "vouch.journal";
 const HEAD = { group: "vouch", dedupEpoch: 0, node: "n1", hashing: "seed 0" };
-const ORDERS = partitionId(0, 3);
+const ORDERS = toPartitionId(0, 3);
 
 const hash = await loadKeyHash(0);
 const hasher = new BatchHasher(hash, 0, [{ name: "orders", generation: 1, taskId: () => null }]);
@@ -29,7 +29,7 @@ function hashesOf(...ids: readonly string[]): Uint32Array {
 /** Returns one row per id, for tasks at the offsets 10, 11 and so on. The id null means a task without an id. */
 function rowsOf(ids: readonly (string | null)[], more: Partial<JournalRows> = {}): JournalRows {
   return {
-    pid: ORDERS,
+    partitionId: ORDERS,
     offsets: { base: 10, count: ids.length, deltas: new Uint32Array(0) },
     ends: new Uint8Array(0),
     attempts: new Uint8Array(0),
@@ -60,7 +60,7 @@ class Follower {
       lost: "",
       remember,
       head: { ...HEAD, ...head },
-      names: new PartitionNames(namedTopics("orders")),
+      names: new PartitionNames(hashedTopics("orders")),
       hasher,
       idAt: (name, partition, offset) => `${name}:${partition}:${offset}`,
       letterTopicOf: (name, kind) => `${name}.${kind}`,
@@ -126,7 +126,7 @@ class EmbeddedJournal implements AsyncDisposable {
 test("every node reads the rows that one node wrote, and can look up their record again", async () => {
   await using embedded = await EmbeddedJournal.open();
   const [writer, reader] = [embedded.node(), embedded.node({ node: "n2" })];
-  const ends = Uint8Array.of(End.executed, End.parked);
+  const ends = Uint8Array.of(TaskOutcome.executed, TaskOutcome.parked);
   const rows = rowsOf(["a", "b"], { ends });
   writer.journal.write({ type: "write-rows", number: 7, rows: [rows] });
   expect(await writer.event("rows-written")).toEqual({
@@ -159,7 +159,7 @@ test("J1: rows of another group, of another dedup epoch, of unknown topics and o
     node.journal.write({ type: "write-rows", number: 1, rows: [rowsOf([node === own ? "ours" : "theirs"])] });
     await node.event("rows-written");
   }
-  const { pid: _, ids: __, ...columns } = rowsOf(["a"]);
+  const { partitionId: _, ids: __, ...columns } = rowsOf(["a"]);
   const unknown = { ...columns, ids: ["a"], topic: "invoices", partition: 0 };
   const values = [
     ...encodeJournal({ ...HEAD, atMs: 1, named: 0 }, [unknown]),
@@ -351,7 +351,7 @@ test("a node begins to read near the end, if the journal has far more task ids t
 test("a node begins early enough, although many rows are about duplicates", async () => {
   await using embedded = await EmbeddedJournal.open();
   const writer = embedded.node();
-  const ends = new Uint8Array(10).fill(End.duplicate);
+  const ends = new Uint8Array(10).fill(TaskOutcome.duplicate);
   for (let number = 1; number <= 40; number++) {
     const ids = Array.from({ length: 10 }, (_, i) => `${number <= 10 ? number : 10}-${i}`);
     writer.journal.write({ type: "write-rows", number, rows: [rowsOf(ids, number <= 10 ? {} : { ends })] });
@@ -363,7 +363,7 @@ test("a node begins early enough, although many rows are about duplicates", asyn
 
 test("a node that has not read the journal yet writes no count: the next node still begins early enough", async () => {
   await using embedded = await EmbeddedJournal.open();
-  const { pid: _, ids: __, ...columns } = rowsOf(Array.from({ length: 10 }, () => "a"));
+  const { partitionId: _, ids: __, ...columns } = rowsOf(Array.from({ length: 10 }, () => "a"));
   for (let i = 0; i < 40; i++) {
     const ids = Array.from({ length: 10 }, (_, j) => `${i}-${j}`);
     const head = { ...HEAD, atMs: i, named: i === 30 || i === 31 ? 0 : 10 * i };

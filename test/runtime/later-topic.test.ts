@@ -1,11 +1,11 @@
 /** How one `<topic>.later` moves its records, on a log that is compacted as Kafka does it. */
 import { expect, test } from "bun:test";
 import { TopicRefusedError, VouchError } from "../../src/support/errors.ts";
-import { deletionOf, DueRecord, toLater, WAITING } from "../../src/tasks/later.ts";
+import { tombstoneOf, DueRecord, toLater, WAITING } from "../../src/tasks/later.ts";
 import { letterOf } from "../../src/tasks/letter.ts";
 import { SetAsideWriter } from "../../src/execution/set-aside.ts";
 import { LaterTopic, type Ownership } from "../../src/runtime/delay/later-topic.ts";
-import { WaitingTasks } from "../../src/runtime/delay/waiting-tasks.ts";
+import { DelayedTasks } from "../../src/runtime/delay/delayed-tasks.ts";
 import { headerListOf, type OutgoingRecord, type TaskRecord } from "../../src/task-log/task-log.ts";
 import { sizeOf } from "../support/later-reads.ts";
 
@@ -263,7 +263,7 @@ test("another node owned the partition in between: what it moved does not move a
   const { reads } = owner.log;
   await until(() => owner.log.reads > reads);
   owner.topic.pause();
-  owner.log.append(deletionOf(owner.log.records[1]!.key!, WAITING, 1));
+  owner.log.append(tombstoneOf(owner.log.records[1]!.key!, WAITING, 1));
   owner.add([4]);
   owner.nowMs += 2 * HOUR_MS;
   owner.topic.own(ownership(3));
@@ -353,7 +353,7 @@ test.each([
         kind: "later",
         waiting,
         target: "orders.later",
-        pid: 0,
+        partitionId: 0,
       });
     }
     await until(() => owner.topic.count === TASKS);
@@ -372,7 +372,7 @@ test.each([
 
 test("waiting tasks take at most 20 bytes each, also while tasks come and go, and then free them", () => {
   const TASKS = 70_000;
-  const waiting = new WaitingTasks();
+  const waiting = new DelayedTasks();
   let most = 0;
   for (let offset = 0; offset < 3 * TASKS; offset++) {
     waiting.delete(offset - TASKS);

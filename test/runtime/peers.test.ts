@@ -98,8 +98,8 @@ test("both nodes learn the other's clock, also if only the one that dials has se
   a.addresses.set(b.incarnation, b.endpoint.address);
   a.revisions.set(b.incarnation, 1);
   a.peers.dial(b.incarnation);
-  await until(() => a.clock.look().size > 0 && b.clock.look().size > 0);
-  expect([...a.clock.look().keys(), ...b.clock.look().keys()]).toEqual(["a", "a"]);
+  await until(() => a.clock.poll().size > 0 && b.clock.poll().size > 0);
+  expect([...a.clock.poll().keys(), ...b.clock.poll().keys()]).toEqual(["a", "a"]);
 });
 
 test("a node whose registration has no revision gets no frame about clocks", async () => {
@@ -126,7 +126,16 @@ test.each([
   await until(() => a.has("connected"));
   const { connection } = a.events[0] as Extract<CoreEvent, { type: "connected" }>;
   const dead = factsOf(Phase.dead, [7]);
-  const item = { pid: 0, offset: 7, stamp: 1, attempts: 1, taskId: "", idKnown: true, payloadHi: 0, payloadLo: 0 };
+  const item = {
+    partitionId: 0,
+    offset: 7,
+    grantNumber: 1,
+    attempts: 1,
+    taskId: "",
+    idKnown: true,
+    payloadHi: 0,
+    payloadLo: 0,
+  };
   const messagesOf = (as: typeof status): PeerMessage[] => [
     reportOf(1, 1, { finished: [as === "delayed" ? { ...dead, delayed: true } : dead] }),
     { kind: "answer", epoch: 1, number: 1, items: [{ ...item, status: as }] },

@@ -72,7 +72,7 @@ test("while the core reports a stalled topic, the alarm is raised and the node i
     while ((await readyz(node)).code !== code) await Bun.sleep(10);
   };
   await untilCode(200);
-  reports.push({ type: "stalled", pid: 0, isOver: false });
+  reports.push({ type: "stalled", partitionId: 0, isOver: false });
   await untilCode(503);
   const detail = expect.stringMatching(
     /^topic orders is stalled: tasks of orders\/0 wait, .* for 30 s.*a bug in Vouch/,
@@ -80,7 +80,7 @@ test("while the core reports a stalled topic, the alarm is raised and the node i
   expect((await readyz(node)).checks.filter(({ ok }) => !ok)).toEqual([{ name: "starts", ok: false, detail }]);
   expect(await metrics(node)).toContain('vouch_alarm{alarm="stalled"} 1');
   expect(textOf(node.status())).toContain("a: topic orders is stalled");
-  reports.push({ type: "stalled", pid: 0, isOver: true });
+  reports.push({ type: "stalled", partitionId: 0, isOver: true });
   await untilCode(200);
   expect(await metrics(node)).toContain('vouch_alarm{alarm="stalled"} 0');
   expect(cell.logged.filter(({ alarm }) => alarm === "stalled").map(({ level }) => level)).toEqual(["error", "info"]);

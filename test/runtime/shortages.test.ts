@@ -19,7 +19,7 @@ function watching(log: Pick<TaskLog, "admin">, minInSync = 2) {
     log: (_, message) => void warnings.push(message),
   });
   const look = (nodes: readonly string[], now: number, topics: readonly TopicHandlers[] = []): string[] => {
-    shortages.look(nodes, topics, now);
+    shortages.poll(nodes, topics, now);
     return alarms.raised.map(({ message }) => message);
   };
   return { shortages, look, warnings };

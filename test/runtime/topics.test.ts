@@ -3,7 +3,7 @@ import type { Coordinator, TopicRecord } from "../../src/coordinator/coordinator
 import { ConfigurationError, VouchError } from "../../src/support/errors.ts";
 import { resolveTasks } from "../../src/tasks/resolve.ts";
 import { openTopics } from "../../src/runtime/topics/topics.ts";
-import type { LastingTopic, TaskAdmin, TopicDurability } from "../../src/task-log/task-log.ts";
+import type { DurableTopic, TaskAdmin, TopicDurability } from "../../src/task-log/task-log.ts";
 import { metadataOf } from "../core/one-member.ts";
 
 const tasks = resolveTasks([
@@ -41,9 +41,9 @@ function make(
     const partitions = existing[topic];
     return partitions === undefined ? null : { topic, partitions };
   };
-  const createTopic = async (topic: string, partitions: number, lasting?: LastingTopic): Promise<void> =>
+  const createTopic = async (topic: string, partitions: number, durable?: DurableTopic): Promise<void> =>
     void created.push(
-      `${topic} ${partitions} like ${lasting?.like.join()}${lasting?.isCompacted === true ? ", compacted" : ""}`,
+      `${topic} ${partitions} like ${durable?.like.join()}${durable?.isCompacted === true ? ", compacted" : ""}`,
     );
   const recordsIn: Record<string, number> = {}; // in each partition
   const commitsIn: Record<string, string> = {}; // the metadata in each partition
@@ -122,7 +122,10 @@ test("a topic for letters that is weaker than its source is reported, with the c
       `to do: ${command} vouch.journal --add-config retention.ms=-1,retention.bytes=1000`,
   ]);
   // The settings of payments.dead are unknown, so the node assumes that the topic deletes old letters.
-  expect(opened.map(({ forgetfulTopics }) => forgetfulTopics)).toEqual([["orders.dead"], ["payments.dead"]]);
+  expect(opened.map(({ topicsWithTimeRetention }) => topicsWithTimeRetention)).toEqual([
+    ["orders.dead"],
+    ["payments.dead"],
+  ]);
 });
 
 test("own topics that allow unclean elections, or need every replica, are reported", async () => {

@@ -3,7 +3,7 @@ import { WaitNotice } from "../../src/runtime/start/wait-notice.ts";
 
 test("a wait is reported once, after one second", () => {
   const notice = new WaitNotice();
-  const told = [0, 500, 999, 1_000, 1_500, 90_000].map((now) => notice.look("another node", now));
+  const told = [0, 500, 999, 1_000, 1_500, 90_000].map((now) => notice.poll("another node", now));
   expect(told).toEqual(["", "", "", "another node", "", ""]);
 });
 
@@ -20,5 +20,5 @@ test("a short wait is not reported, but a later, longer wait of the same kind is
     ["a link", 10_300],
     ["a link", 11_300],
   ];
-  expect(looks.map(([text, now]) => notice.look(text, now))).toEqual(["", "", "", "", "", "a link", "", "", "a link"]);
+  expect(looks.map(([text, now]) => notice.poll(text, now))).toEqual(["", "", "", "", "", "a link", "", "", "a link"]);
 });

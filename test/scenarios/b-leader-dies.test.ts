@@ -188,7 +188,7 @@ test("B9: the leader dies when all nodes know that a task was executed: the owne
   cell.until("all know", () => ["other", "spare"].every((name) => entryAt(cell, name) === "executed"));
 
   cell.crash("leader");
-  const told = counts(cell, "facts", { from: "owner" });
+  const told = counts(cell, "outcomes", { from: "owner" });
   cell.mayLead = (name) => name === "other";
   anotherLeads(cell);
   cell.until("told again", () => told.count > 0);

@@ -29,13 +29,13 @@ import {
   zombie,
 } from "./stage.ts";
 
-function stampOf(cell: Cell, offset: number): number {
-  return cell.node("owner").core.member.state.windows.get(0)!.stampOf(offset);
+function grantNumberOf(cell: Cell, offset: number): number {
+  return cell.node("owner").core.member.state.windows.get(0)!.grantNumberOf(offset);
 }
 
 test("C1, C19: the leader stands still for longer than a lease, and wakes within its session: it leads on, and the owner asks again", () => {
   const cell = ownerExecutesAndHolds();
-  const stamp = stampOf(cell, 1);
+  const grantNumber = grantNumberOf(cell, 1);
   cell.pause("leader");
   cell.until("the owner's lease is over", () => cell.node("owner").core.role === "suspended", 3_500);
   cell.advance(1_000);
@@ -46,7 +46,7 @@ test("C1, C19: the leader stands still for longer than a lease, and wakes within
   ended(cell, { runs: 2, checks: 0 });
   expect(cell.epoch).toBe(1);
   expect(onlyRun(cell, 1).token[0]).toBe(1);
-  expect(onlyRun(cell, 1).token[1]).toBeGreaterThan(stamp);
+  expect(onlyRun(cell, 1).token[1]).toBeGreaterThan(grantNumber);
 });
 
 for (const guard of ["its deadline", "the epochs"]) {
@@ -345,7 +345,7 @@ test("C17: the leader loses its session every two seconds: each loss costs one e
 
 test("C18: the clocks of a node disagree: it starts nothing until a later report is answered, and aborts nothing", () => {
   const cell = ownerExecutesAndHolds();
-  const stamp = stampOf(cell, 1);
+  const grantNumber = grantNumberOf(cell, 1);
   loses(cell, "reports", { from: "owner" });
   cell.tell("owner", { type: "clock-jump" });
   expect(stateAt(cell, "owner", 0)).toBe("executing");
@@ -354,5 +354,5 @@ test("C18: the clocks of a node disagree: it starts nothing until a later report
   expect(cell.runs).toHaveLength(1);
   losesNothing(cell);
   ended(cell, { runs: 2, checks: 0 });
-  expect(onlyRun(cell, 1).token[1]).toBeGreaterThan(stamp);
+  expect(onlyRun(cell, 1).token[1]).toBeGreaterThan(grantNumber);
 });

@@ -137,7 +137,7 @@ function arrivesLate(cell: Cell, what: What, cause: () => void): void {
 test("D8: the leader refuses a report of the old epoch that a task was executed: the owner reports it again", () => {
   const cell = stage({ spares: ["spare"] });
   ownerCommits(cell, "lost");
-  arrivesLate(cell, "facts", () => cell.produce(0));
+  arrivesLate(cell, "outcomes", () => cell.produce(0));
   expect(onlyRun(cell).outcome).toBe("success");
   expect(entryAt(cell, "leader")).toBe("granted to owner");
   cell.until("told again", () => entryAt(cell, "leader") === "executed");
@@ -192,7 +192,7 @@ test("D12: a node has connected again, and a grant arrives on its old connection
   const late = slows(cell, 500, "verdicts", { from: "leader", to: "owner" });
   cell.produce(0);
   cell.until("the grant is on its way", () => late.count > 0);
-  const oldStamp = cell.node("leader").core.replica.table.partition(0).stampOf(0);
+  const oldStamp = cell.node("leader").core.replica.table.partition(0).grantNumberOf(0);
   cell.latencyMs = () => 1;
   // Makes the owner close its link to the leader and dial again.
   for (const name of ["other", "leader"])

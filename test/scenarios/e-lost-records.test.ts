@@ -205,7 +205,7 @@ test("E18: the log was cut and written again, so its leader epoch fell: the part
 test("E18: Kafka answers that the position is out of range: the partition stops with an alarm", () => {
   const cell = stage();
   finishes(cell, 5);
-  cell.tell("owner", { type: "partition-problem", pid: 0, problem: "out of range" });
+  cell.tell("owner", { type: "partition-problem", partitionId: 0, problem: "out of range" });
   cell.produceMany(0, 5);
   cell.advance(5_000);
   expect(cell.node("owner").alarms.join()).toContain("out-of-range");

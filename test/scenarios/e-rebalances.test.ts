@@ -199,7 +199,7 @@ test("E11: a commit fails for good: the partition stops with an alarm, and its o
 test("E12: a commit failed, the leader died, and the partition moved: the next owner waits until the old one has reported its task", () => {
   const cell = stage({ spares: ["spare"] });
   ownerCommits(cell, "lost");
-  loses(cell, "facts", { from: "owner" });
+  loses(cell, "outcomes", { from: "owner" });
   cell.produce(0);
   untilState(cell, "owner", "executed");
   expect(entryAt(cell, "leader")).toBe("granted to owner");
@@ -321,7 +321,7 @@ test("E24: records of an earlier ownership, or of another position, arrive: the 
   const cell = stage();
   const window = () => cell.node("owner").core.member.state.windows.get(0)!;
   const stale: DeliveredBatch = {
-    pid: 0,
+    partitionId: 0,
     ownership: window().ownership,
     fetchedFrom: 0,
     nextPosition: 2,

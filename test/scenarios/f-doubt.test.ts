@@ -138,7 +138,7 @@ for (const loss of ["dies", "loses the partition"]) {
 test("F6: a node dies when its check said `executed`, and before the commit: its successor checks again, and drops the task", () => {
   const cell = otherDoubts(true);
   cell.commitOutcome = (node) => (node === "other" ? "lost" : "committed");
-  loses(cell, "facts", { from: "other" });
+  loses(cell, "outcomes", { from: "other" });
   untilState(cell, "other", "dropped");
   expect(cell.committed[0]).toBe(0);
   expect(entryAt(cell, "leader")).toBe("granted to other dirty");

@@ -121,7 +121,7 @@ test("F16: a dead letter could not be written, and the partition moves: the next
   cell.acknowledgeSetAside = true;
   cell.drain();
   expect(cell.setAside.map(({ kind }) => kind)).toEqual(["dead"]);
-  cell.until("forgotten", () => cell.node("owner").core.member.state.retained.partitions.size === 0, 5_000);
+  cell.until("forgotten", () => cell.node("owner").core.member.state.revoked.partitions.size === 0, 5_000);
 });
 
 test("F16: a dead letter is written while the group joins again: the owner knows afterwards that it was written", () => {

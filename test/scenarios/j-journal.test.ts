@@ -1,6 +1,6 @@
 /** Section J of docs/internals/failure-matrix.md: the cell remembers how tasks ended, even long after their commit. */
 import { expect, test } from "bun:test";
-import { End } from "../../src/core/journal/ends.ts";
+import { TaskOutcome } from "../../src/core/journal/outcomes.ts";
 import type { JournalRows } from "../../src/core/journal/rows.ts";
 import { offsetAt } from "../../src/core/protocol/offsets.ts";
 import type { Cell } from "../support/cell.ts";
@@ -33,13 +33,14 @@ function logOf(cell: Cell): string {
 
 /** Returns the rows of the journal about this task id, in order. Example: "0:1 duplicate" for partition 0, offset 1. */
 function rowsOf(cell: Cell, id = ID): string[] {
-  const names = Object.keys(End) as (keyof typeof End)[];
-  const endOf = ({ ends }: JournalRows, i: number) => names.find((name) => End[name] === (ends[i] ?? End.executed))!;
+  const names = Object.keys(TaskOutcome) as (keyof typeof TaskOutcome)[];
+  const endOf = ({ ends }: JournalRows, i: number) =>
+    names.find((name) => TaskOutcome[name] === (ends[i] ?? TaskOutcome.executed))!;
   return cell.journal
     .rows()
     .flatMap((rows) =>
       rows.ids.flatMap((each, i) =>
-        each === id ? [`${rows.pid}:${offsetAt(rows.offsets, i)} ${endOf(rows, i)}`] : [],
+        each === id ? [`${rows.partitionId}:${offsetAt(rows.offsets, i)} ${endOf(rows, i)}`] : [],
       ),
     );
 }
@@ -168,7 +169,7 @@ test("J2: a dead record without an id of its own is delivered again before its c
   cell.advance(1_000);
   cell.move(0, "other");
   cell.advance(3_000);
-  expect(cell.journal.rows().map(({ ends }) => [...ends])).toEqual([[End.dead]]);
+  expect(cell.journal.rows().map(({ ends }) => [...ends])).toEqual([[TaskOutcome.dead]]);
 });
 
 test("J10: the journal takes no rows for 30 s: handlers go on, and everything is committed afterwards", () => {
@@ -243,7 +244,7 @@ test("J3: a frozen node writes an old row when it wakes: the newer and stronger 
   const cell = stage({ topic: { attemptsMax: 1 } });
   cell.handler = ({ node }) => ({ ms: 5, outcome: node === "owner" ? "failure" : "success" });
   cell.journalDown = true;
-  loses(cell, "facts", { from: "owner" });
+  loses(cell, "outcomes", { from: "owner" });
   cell.produce(0, ID);
   untilState(cell, "owner", "dead");
   cell.pause("owner");

@@ -9,11 +9,11 @@ import { claimOf, doubtsOf, factsOf } from "../core/support.ts";
 test("R3: a member of the set missed too many changes: it gets the state again, and may then claim", () => {
   const leader = new OneLeader({ settings: { deltaLogMax: 2 } }).activate("A/1", "B/1");
   leader.own("A/1");
-  leader.own("B/1", { pid: 1 });
-  leader.claim("B/1", claimOf(1, [0], { pid: 1 }));
+  leader.own("B/1", { partitionId: 1 });
+  leader.claim("B/1", claimOf(1, [0], { partitionId: 1 }));
   const { seq } = leader.leader.state.replication;
   leader.detach("A/1");
-  for (let n = 1; n < 6; n++) leader.report("B/1", { claims: [claimOf(1 + n, [n], { pid: 1 })] });
+  for (let n = 1; n < 6; n++) leader.report("B/1", { claims: [claimOf(1 + n, [n], { partitionId: 1 })] });
   leader.attach("A/1", { appliedEpoch: leader.epoch, appliedSeq: seq });
   expect(leader.messagesTo("A/1", "state-chunk").at(0)).toMatchObject({ first: true, replace: false });
   expect(leader.messagesTo("A/1", "admitted")).toHaveLength(0);
@@ -105,7 +105,7 @@ test("R6: a node gives a grant back and no longer knows its task id: a duplicate
 });
 
 test("R6: a node outside the in-sync set knows the id of a task that runs: the grant stays", () => {
-  const limits = { ...LIMITS, underWayBytesMax: 4_000 }; // so small that the leader soon holds back deltas for C and D
+  const limits = { ...LIMITS, inflightBytesMax: 4_000 }; // so small that the leader soon holds back deltas for C and D
   const leader = new OneLeader({ settings: { limits } }).activate("A/1", "B/1");
   leader.own("A/1");
   for (const name of ["C/1", "D/1"]) leader.attach(name);
@@ -144,7 +144,7 @@ test("R7: the former owner's last commit raises the watermark: a lower commit of
   leader.own("B/1", { generation: 2, position: 100, hadCommit: true, logEnd: 1_000 });
   leader.report("A/1", {
     finished: [factsOf(Phase.executed, [0, 1, 130])],
-    commits: [{ pid: 0, ownership: 1, generation: 1, position: 120, logEpoch: 0, journal: NO_ROWS }],
+    commits: [{ partitionId: 0, ownership: 1, generation: 1, position: 120, logEpoch: 0, journal: NO_ROWS }],
   });
   leader.acknowledgeAll();
   leader.tick(20);
@@ -178,11 +178,11 @@ test("R12: two runs of a task end unknown, and the first wait was cut short by a
 });
 
 test("R15: the table has no room for all tasks in doubt: the rest gets entries when the watermark comes near", () => {
-  const watermarks = { partitions: [{ pid: 0, from: 0, watermark: 50 }] };
+  const watermarks = { partitions: [{ partitionId: 0, from: 0, watermark: 50 }] };
   const leader = new OneLeader({ inSync: ["X/1"], watermarks }).activate("A/1", "B/1");
   leader.own("A/1", { position: 50, hadCommit: true, logEnd: 200_000 });
   leader.report("A/1", {
-    commits: [{ pid: 0, ownership: 1, generation: 1, position: 100_000, logEpoch: 0, journal: NO_ROWS }],
+    commits: [{ partitionId: 0, ownership: 1, generation: 1, position: 100_000, logEpoch: 0, journal: NO_ROWS }],
   });
   leader.acknowledgeAll();
   expect(leader.claim("A/1", claimOf(1, [100_000, 100_001]))).toEqual(["doubtful", "doubtful"]);

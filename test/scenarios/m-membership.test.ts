@@ -73,7 +73,7 @@ test("M2: a new node without state wins the election: it takes the state of the 
   anotherLeads(cell);
   expect(cell.now - diedAt).toBeGreaterThan(SESSION_MS + LEASE_MS);
   expect(entryAt(cell, "empty", 20)).toMatch(/(granted to|executing at) owner/);
-  expect(cell.node("empty").core.replica.watermarkRows()).toMatchObject([{ pid: 0, from: 0, watermark: 20 }]);
+  expect(cell.node("empty").core.replica.watermarkRows()).toMatchObject([{ partitionId: 0, from: 0, watermark: 20 }]);
   cell.end(onlyRun(cell, 20), "success");
   ended(cell, { runs: 21, checks: 0 });
 });

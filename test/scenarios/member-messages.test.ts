@@ -48,8 +48,8 @@ test("R10: an adoption in the next epoch has the same stamp as the old one: the 
   member.deliver(0, 1);
   member.answerClaim(Verdict.doubtful);
   member.claim();
-  const stamp = member.answerDoubts(Verdict.adopted);
-  const { pid, offset, epoch } = member.last("check");
+  const grantNumber = member.answerDoubts(Verdict.adopted);
+  const { partitionId, offset, epoch } = member.last("check");
   member.epoch = 2;
   member.say({ kind: "welcome", epoch: 2, active: true, resumeSeq: 0, member: true });
   member.claim();
@@ -60,13 +60,13 @@ test("R10: an adoption in the next epoch has the same stamp as the old one: the 
     attempts: new Uint8Array(0),
     firsts: new Float64Array(0),
     results: Uint8Array.of(Verdict.adopted),
-    stamps: Float64Array.of(stamp),
+    grantNumbers: Float64Array.of(grantNumber),
   };
-  member.say({ kind: "verdicts", epoch: 2, batches: [{ number, pid: 0, ownership, ...answer }] });
+  member.say({ kind: "verdicts", epoch: 2, batches: [{ number, partitionId: 0, ownership, ...answer }] });
   expect(member.all("check")).toHaveLength(2);
-  member.step({ type: "check-result", pid, offset, epoch, stamp, answer: "not-executed" });
+  member.step({ type: "check-result", partitionId, offset, epoch, grantNumber, answer: "not-executed" });
   expect(member.started).toEqual([]);
-  member.step({ type: "check-result", pid, offset, epoch: member.epoch, stamp, answer: "not-executed" });
+  member.step({ type: "check-result", partitionId, offset, epoch: member.epoch, grantNumber, answer: "not-executed" });
   expect(member.started).toEqual([0]);
 });
 
@@ -77,7 +77,7 @@ test("R14: a commit is refused after the member has joined again: the member com
   expect(member.core.member.commits.busy).toBe(true);
   const { number } = member.last("commit");
   member.group++;
-  const partition = { pid: 0, committed: 0, metadata: metadataOf({ position: 0 }), logStart: 0, logEnd: 1_000 };
+  const partition = { partitionId: 0, committed: 0, metadata: metadataOf({ position: 0 }), logStart: 0, logEnd: 1_000 };
   member.step({ type: "assigned", generation: member.group, partitions: [partition] });
   member.step({ type: "commit-result", number, outcome: "refused", reason: "ILLEGAL_GENERATION" });
   member.tick(200);
@@ -118,7 +118,7 @@ for (const { ends, position } of [
 
 test("R15: the leader ignored a report about a partition, because its right to lead was over: the member sends it again", () => {
   const member = new OneMember();
-  const partitions = [{ pid: 0, committed: null, metadata: "", logStart: 0, logEnd: 10 }];
+  const partitions = [{ partitionId: 0, committed: null, metadata: "", logStart: 0, logEnd: 10 }];
   member.step({ type: "assigned", generation: 1, partitions });
   member.tick();
   const first = member.reports.length;
@@ -176,7 +176,14 @@ test("R17: the leader ignored some reports, because its right to lead was over: 
 
 test("E18: a partition belongs to a topic that was replaced: it stops at once, the leader hears nothing of it, and nothing is committed", () => {
   const member = new OneMember();
-  const partition = { pid: 0, committed: null, metadata: "", logStart: 0, logEnd: 9, replaced: "another topic" };
+  const partition = {
+    partitionId: 0,
+    committed: null,
+    metadata: "",
+    logStart: 0,
+    logEnd: 9,
+    replaced: "another topic",
+  };
   member.step({ type: "assigned", generation: 1, partitions: [partition] });
   expect(member.last("positions").partitions[0]).toMatchObject({ position: 0, paused: true });
   expect(member.last("alarm")).toMatchObject({ code: "truncated", message: expect.stringContaining("another topic") });

@@ -105,7 +105,7 @@ test("R7: another tool moves the offset forward, and the owner is dead: the cell
 
 test("R11: a node refuses grants of an epoch with high stamps: it takes the grants of the next epoch, whose stamps are low", () => {
   const cell = stage({ settings: { concurrency: 1 }, spares: ["spare"] });
-  (cell.activeLeader()!.core.leader!.state.grants as { stamp: number }).stamp = 1_000_000;
+  (cell.activeLeader()!.core.leader!.state.grants as { grantNumber: number }).grantNumber = 1_000_000;
   hangs(cell);
   cell.produceMany(0, 10);
   cell.until("one runs", () => cell.runs.length === 1);

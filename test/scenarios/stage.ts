@@ -136,7 +136,7 @@ function anchored(cell: Cell, name: string, partition: number): boolean {
 export function stateAt(cell: Cell, node: string, offset = 0, partition = 0): keyof typeof State {
   const { state } = cell.node(node).core.member;
   const code =
-    state.windows.get(partition)?.stateOf(offset) || state.retained.get(partition, offset)?.state || State.absent;
+    state.windows.get(partition)?.stateOf(offset) || state.revoked.get(partition, offset)?.state || State.absent;
   return (Object.keys(State) as (keyof typeof State)[]).find((name) => State[name] === code)!;
 }
 
@@ -164,7 +164,7 @@ type Test = (message: PeerMessage) => boolean;
 const MESSAGES = {
   claims: (message) => message.kind === "report" && message.claims.length > 0,
   doubts: (message) => message.kind === "report" && message.doubts.length > 0,
-  facts: (message) => message.kind === "report" && message.finished.length > 0,
+  outcomes: (message) => message.kind === "report" && message.finished.length > 0,
   commits: (message) => message.kind === "report" && message.commits.some(({ position }) => position > 0),
   reports: (message) => message.kind === "report",
   verdicts: (message) => message.kind === "verdicts",

@@ -2,14 +2,14 @@ import type { Acts } from "./fault-acts.ts";
 import { quarantineMs } from "../../src/core/protocol/settings.ts";
 import type { FaultField } from "./faults.ts";
 
-const LOOK_MS = 100;
+const POLL_MS = 100;
 const LOOKS_MAX = 300;
 /** Longer than any node takes to stop. */
 const HELD_DOWN_MS = 60_000;
 
 function when(field: FaultField, condition: () => boolean, run: () => void, looks = 0): void {
   if (condition()) run();
-  else if (looks < LOOKS_MAX) field.later(LOOK_MS, () => when(field, condition, run, looks + 1));
+  else if (looks < LOOKS_MAX) field.later(POLL_MS, () => when(field, condition, run, looks + 1));
 }
 
 function powerLoss({ simulation, random, ms, told, keepDown }: FaultField): void {

@@ -2,7 +2,7 @@ import type { Acts } from "./fault-acts.ts";
 import type { FaultField } from "./faults.ts";
 import type { FaultKind } from "./history.ts";
 
-export function lasting(
+export function durable(
   kind: FaultKind,
   set: (field: FaultField, isOn: boolean) => void,
   hits: "one node" | "all" = "all",
@@ -82,7 +82,7 @@ function journalLoss({ simulation, random, told }: FaultField): void {
 
 const OF_COORDINATOR: Acts<"coordinator-quorum" | "session-expiry" | "lost-answers" | "stale-reads" | "slow-watches"> =
   {
-    "coordinator-quorum": lasting("coordinator-quorum", ({ simulation }, isOn) => {
+    "coordinator-quorum": durable("coordinator-quorum", ({ simulation }, isOn) => {
       simulation.zookeeper.setQuorum(!isOn);
     }),
     "session-expiry": ({ simulation: { zookeeper }, name, told }) => {
@@ -90,8 +90,8 @@ const OF_COORDINATOR: Acts<"coordinator-quorum" | "session-expiry" | "lost-answe
       zookeeper.expireSessionOf(name);
     },
     "lost-answers": lostAnswers,
-    "stale-reads": lasting("stale-reads", ({ simulation }, isOn) => (simulation.zookeeper.staleReads = isOn)),
-    "slow-watches": lasting("slow-watches", ({ simulation: { zookeeper, settings }, random }, isOn) => {
+    "stale-reads": durable("stale-reads", ({ simulation }, isOn) => (simulation.zookeeper.staleReads = isOn)),
+    "slow-watches": durable("slow-watches", ({ simulation: { zookeeper, settings }, random }, isOn) => {
       zookeeper.watchDelayMs = isOn ? random.between(50, settings.timing.sessionMs) : 0;
     }),
   };
@@ -119,7 +119,7 @@ const OF_LOG: Acts<
     kafka.move(partition, name);
   },
   "rebalance-storm": storm,
-  "lost-revocation": lasting(
+  "lost-revocation": durable(
     "lost-revocation",
     ({ simulation, name }, isOn) => {
       const { lostRevocation } = simulation.kafka.brokers;
@@ -163,7 +163,7 @@ const OF_LOG: Acts<
     set(true);
     last("rights-lost", "", ms, () => set(false));
   },
-  "log-down": lasting("cut-log", ({ simulation }, isOn) => {
+  "log-down": durable("cut-log", ({ simulation }, isOn) => {
     for (const each of simulation.names) simulation.setReach(each, "log", !isOn);
   }),
   "log-flush": ({ simulation: { kafka } }) => {
@@ -174,7 +174,7 @@ const OF_LOG: Acts<
   "fatal-commit": (field) => commitTrouble(field, "fatal-commit"),
   "journal-trouble": journalTrouble,
   "journal-loss": journalLoss,
-  "stale-commit-accepted": lasting("stale-commit-accepted", ({ simulation }, isOn) => {
+  "stale-commit-accepted": durable("stale-commit-accepted", ({ simulation }, isOn) => {
     simulation.kafka.brokers.acceptsStaleCommits = isOn;
   }),
 };
@@ -208,18 +208,18 @@ const OF_USERS: Acts<
   "backlog" | "check-trouble" | "set-aside-trouble" | "slow-handlers" | "failing-handlers" | "nothing-succeeds"
 > = {
   backlog: ({ simulation, workload }) => workload.backlog(simulation),
-  "check-trouble": lasting("check-trouble", ({ workload, random }, isOn) => {
+  "check-trouble": durable("check-trouble", ({ workload, random }, isOn) => {
     workload.checkTrouble = isOn ? 0.2 + 0.8 * random.next() : 0;
   }),
-  "set-aside-trouble": lasting("set-aside-trouble", ({ simulation }, isOn) => {
+  "set-aside-trouble": durable("set-aside-trouble", ({ simulation }, isOn) => {
     const chance = isOn ? 0.35 : 0;
     Object.assign(simulation.kafka.brokers.sendTrouble, { failed: chance, lostAnswer: chance, slow: chance });
   }),
-  "slow-handlers": lasting("slow-handlers", ({ workload }, isOn) => (workload.slowness = isOn ? 1 : 0)),
-  "failing-handlers": lasting("failing-handlers", ({ workload, random }, isOn) => {
+  "slow-handlers": durable("slow-handlers", ({ workload }, isOn) => (workload.slowness = isOn ? 1 : 0)),
+  "failing-handlers": durable("failing-handlers", ({ workload, random }, isOn) => {
     workload.failing = isOn ? random.pick([0.3, 0.6, 1]) : 0;
   }),
-  "nothing-succeeds": lasting("nothing-succeeds", ({ workload }, isOn) => (workload.isDown = isOn)),
+  "nothing-succeeds": durable("nothing-succeeds", ({ workload }, isOn) => (workload.isDown = isOn)),
 };
 
 export const OF_SERVICES = { ...OF_COORDINATOR, ...OF_LOG, ...OF_OUTSIDERS, ...OF_USERS };

@@ -3,7 +3,7 @@ import type { Act } from "./fault-plan.ts";
 import type { FaultField } from "./faults.ts";
 import type { FaultKind } from "./history.ts";
 import { OF_CELLS } from "./fault-acts-cell.ts";
-import { lasting, OF_SERVICES } from "./fault-acts-services.ts";
+import { durable, OF_SERVICES } from "./fault-acts-services.ts";
 
 export type Acts<Names extends string> = Record<Names, (field: FaultField) => void>;
 
@@ -119,13 +119,13 @@ const OF_NODES: Acts<
     if (field.second !== "") cut(field, "cut-peers", [[field.name, field.second]], field.second);
   },
   split,
-  "cut-coordinator": lasting(
+  "cut-coordinator": durable(
     "cut-coordinator",
     (field, isOn) => field.simulation.setReach(field.name, "coordinator", !isOn),
     "one node",
   ),
-  "cut-log": lasting("cut-log", (field, isOn) => field.simulation.setReach(field.name, "log", !isOn), "one node"),
-  "cut-all": lasting("cut-all", cutAll, "one node"),
+  "cut-log": durable("cut-log", (field, isOn) => field.simulation.setReach(field.name, "log", !isOn), "one node"),
+  "cut-all": durable("cut-all", cutAll, "one node"),
   "drop-links": ({ simulation, name, told }) => {
     told("drop-links", name);
     simulation.network.dropConnections(name);

@@ -12,7 +12,7 @@ import type { Workload } from "./workload.ts";
 
 /** A fault is dropped if its moment does not come within this time. */
 const MOMENT_WAIT_MS = 6_000;
-const LOOK_EVERY_MS = 100;
+const POLL_MS = 100;
 const DOWN_MS = 2_000;
 const NO_SCENE: Scene = { actor: "", subject: "", partition: -1 };
 
@@ -49,7 +49,7 @@ export class Faults {
   readonly #simulation: Simulation;
   readonly #workload: Workload;
   #armed: Armed[] = [];
-  readonly #lasting = new Set<() => void>();
+  readonly #durable = new Set<() => void>();
   readonly #downUntil = new Map<string, number>();
   #over = false;
   /** The time at which the run must end. Infinity: the run ends when the cell has come to rest. */
@@ -60,14 +60,14 @@ export class Faults {
     this.#workload = workload;
     for (const fault of plan) simulation.time.after(fault.at, () => this.#begin(fault, 0));
     simulation.onMoment = (node, event, effects) => this.#onStep(node, event, effects);
-    simulation.time.after(LOOK_EVERY_MS, () => this.#look());
+    simulation.time.after(POLL_MS, () => this.#look());
   }
 
   heal(): void {
     this.#over = true;
     this.#armed = [];
-    for (const undo of this.#lasting) undo();
-    this.#lasting.clear();
+    for (const undo of this.#durable) undo();
+    this.#durable.clear();
     const { names, network } = this.#simulation;
     network.healAll();
     for (const name of names) this.#simulation.continue(name);
@@ -100,7 +100,7 @@ export class Faults {
         this.#simulation.start(name);
       }
     }
-    time.after(LOOK_EVERY_MS, () => this.#look());
+    time.after(POLL_MS, () => this.#look());
   }
 
   #begin(fault: PlannedFault, index: number): void {
@@ -209,12 +209,12 @@ export class Faults {
 
   #last(kind: FaultKind, node: string, ms: number, undo: () => void): void {
     const once = (): void => {
-      if (!this.#lasting.delete(once)) return;
+      if (!this.#durable.delete(once)) return;
       undo();
       this.#simulation.lastingFaults--;
       this.#simulation.healed(kind, node);
     };
-    this.#lasting.add(once);
+    this.#durable.add(once);
     this.#simulation.lastingFaults++;
     this.#simulation.time.after(ms, once);
   }

@@ -85,8 +85,8 @@ export class Handlers {
   }
 
   /** A task does not show that it waited in the topic for later tasks. Only the effect that starts it does. */
-  willStart({ pid, epoch, stamps }: Extract<CoreEffect, { type: "execute" }>): void {
-    if (isLater(pid)) for (const stamp of stamps) this.#dueTokens.add(`${epoch}-${stamp}`);
+  willStart({ partitionId, epoch, grantNumbers }: Extract<CoreEffect, { type: "execute" }>): void {
+    if (isLater(partitionId)) for (const grantNumber of grantNumbers) this.#dueTokens.add(`${epoch}-${grantNumber}`);
   }
 
   died(process: SimulatedProcess): void {
@@ -151,7 +151,7 @@ export class Handlers {
       taskId: nameOf(task),
       hasWaited: this.#dueTokens.has(`${token.epoch}-${token.sequence}`),
       epoch: token.epoch,
-      stamp: token.sequence,
+      grantNumber: token.sequence,
       attempt,
       startedAt: Infinity,
       endedAt: Infinity,
@@ -178,7 +178,7 @@ export class Handlers {
       offset: run.offset,
       taskId: run.taskId,
       epoch: run.epoch,
-      stamp: run.stamp,
+      grantNumber: run.grantNumber,
       attempt: run.attempt,
     });
   }
@@ -260,9 +260,9 @@ export class Handlers {
   }
 
   #takesToken(run: Run): boolean {
-    const [epoch, stamp] = this.#tokens.get(run.taskId) ?? [0, 0];
-    if (run.epoch < epoch || (run.epoch === epoch && run.stamp < stamp)) return false;
-    this.#tokens.set(run.taskId, [run.epoch, run.stamp]);
+    const [epoch, grantNumber] = this.#tokens.get(run.taskId) ?? [0, 0];
+    if (run.epoch < epoch || (run.epoch === epoch && run.grantNumber < grantNumber)) return false;
+    this.#tokens.set(run.taskId, [run.epoch, run.grantNumber]);
     return true;
   }
 

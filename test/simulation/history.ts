@@ -84,7 +84,7 @@ export type HistoryEvent = At &
         readonly run: number;
         readonly taskId: string;
         readonly epoch: number;
-        readonly stamp: number;
+        readonly grantNumber: number;
         readonly attempt: number;
       } & Where &
         Who)

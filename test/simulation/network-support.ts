@@ -59,8 +59,8 @@ export class Bench {
     return outcome.link;
   }
 
-  send(from: Node, link: Link, epoch: number, pids: readonly number[] = []): void {
-    this.in(from.process, () => link.send("0".repeat(32), { kind: "nudge", epoch, pids: [...pids] }));
+  send(from: Node, link: Link, epoch: number, partitionIds: readonly number[] = []): void {
+    this.in(from.process, () => link.send("0".repeat(32), { kind: "nudge", epoch, partitionIds: [...partitionIds] }));
   }
 
   pair(): { readonly server: RawEnd; readonly client: RawEnd } {

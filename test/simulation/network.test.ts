@@ -13,13 +13,13 @@ describe("peer links on the simulated network", () => {
         Object.assign(bench.network.settings, { splitChance: 0.9, partialWriteChance: 0.5, sendBufferBytes: 50_000 });
         const [a, b] = [bench.node("a"), bench.node("b")];
         const link = bench.linked(a, b);
-        const pids = (epoch: number): number[] => upTo([0, 1, 300, 9_000][epoch % 4]!);
+        const partitionIds = (epoch: number): number[] => upTo([0, 1, 300, 9_000][epoch % 4]!);
         for (const epoch of upTo(40)) {
-          bench.send(a, link, epoch, pids(epoch));
+          bench.send(a, link, epoch, partitionIds(epoch));
           if (epoch % 3 === 0) bench.time.advance(1);
         }
         bench.time.advance(2_000);
-        const expected = upTo(40).map((epoch) => ({ kind: "nudge", epoch, pids: pids(epoch) }));
+        const expected = upTo(40).map((epoch) => ({ kind: "nudge", epoch, partitionIds: partitionIds(epoch) }));
         expect(b.recorder.messages.map(({ message }) => message)).toEqual(expected as never);
         expect(link.unsentBytes).toBe(0);
       }, seed);
@@ -213,15 +213,15 @@ describe("peer links on the simulated network", () => {
         const [a, b] = [bench.node("a"), bench.node("b")];
         const link = bench.linked(a, b);
         bench.network.settings.partialWriteChance = 0.7;
-        const pids = upTo(10).map((n) => n * 1_000_000);
+        const partitionIds = upTo(10).map((n) => n * 1_000_000);
         for (const epoch of upTo(200)) {
-          bench.send(a, link, epoch, pids);
+          bench.send(a, link, epoch, partitionIds);
           if (epoch === 3) bench.network.corruptNext("a", "b");
           bench.time.advance(epoch < 4 ? 0 : 100);
         }
         const { messages, endpoint } = b.recorder;
         expect(messages.length).toBeLessThan(12);
-        const sent = upTo(messages.length).map((epoch) => ({ kind: "nudge", epoch, pids }));
+        const sent = upTo(messages.length).map((epoch) => ({ kind: "nudge", epoch, partitionIds }));
         expect(messages.map(({ message }) => message)).toEqual(sent as never);
         expect(endpoint.counters.protocolErrors + endpoint.counters.frameTimeouts).toBe(1);
         expect([a.recorder.closed.length, b.recorder.closed.length]).toEqual([1, 1]);

@@ -25,7 +25,7 @@ export interface Run {
   readonly taskId: string;
   readonly hasWaited: boolean; // in the topic for later tasks
   readonly epoch: number;
-  readonly stamp: number;
+  readonly grantNumber: number;
   readonly attempt: number;
   startedAt: number; // Infinity before the first instruction runs
   endedAt: number;

@@ -3,7 +3,7 @@
  * both topics in a row, the first topic first.
  */
 import {
-  partitionId,
+  toPartitionId,
   partitionOf as partitionInTopic,
   topicIndexOf,
   type PartitionId,
@@ -16,8 +16,8 @@ export const NEW_TOPIC = "tasks-new";
 /** In runs with a second topic, the first one has this many partitions. */
 export const BEFORE_NEW = 4;
 
-export function partitionOf(pid: PartitionId): number {
-  return BEFORE_NEW * topicIndexOf(pid) + partitionInTopic(pid);
+export function partitionOf(partitionId: PartitionId): number {
+  return BEFORE_NEW * topicIndexOf(partitionId) + partitionInTopic(partitionId);
 }
 
 export interface TopicPartition {
@@ -26,12 +26,14 @@ export interface TopicPartition {
 }
 
 export function partitionIdOf(partition: number, hasNewTopic: boolean): PartitionId {
-  return hasNewTopic && partition >= BEFORE_NEW ? partitionId(1, partition - BEFORE_NEW) : partitionId(0, partition);
+  return hasNewTopic && partition >= BEFORE_NEW
+    ? toPartitionId(1, partition - BEFORE_NEW)
+    : toPartitionId(0, partition);
 }
 
 export function placeOf(number: number, hasNewTopic: boolean): TopicPartition {
-  const pid = partitionIdOf(number, hasNewTopic);
-  return { topic: topicIndexOf(pid) === 0 ? FIRST_TOPIC : NEW_TOPIC, partition: partitionInTopic(pid) };
+  const partitionId = partitionIdOf(number, hasNewTopic);
+  return { topic: topicIndexOf(partitionId) === 0 ? FIRST_TOPIC : NEW_TOPIC, partition: partitionInTopic(partitionId) };
 }
 
 /** Returns the index of the topic that has the partition with this number. */

@@ -164,7 +164,7 @@ function isAtRest(simulation: Simulation): boolean {
   const { owner, groupGeneration } = simulation;
   for (let partition = 0; partition < log.length; partition++) {
     const windows = nodes.get(owner[partition] ?? "")?.core?.member.state.windows;
-    const window = windows?.values().find(({ pid }) => partitionOf(pid) === partition);
+    const window = windows?.values().find(({ partitionId }) => partitionOf(partitionId) === partition);
     if (window?.generation !== groupGeneration) return false;
     // If the group's offsets were lost, the owner reads the whole partition again and must finish all its records.
     if (window.committable < window.fetchPosition && !isStopped(simulation, partition)) return false;
@@ -181,7 +181,7 @@ function hasPostponedWork(simulation: Simulation): boolean {
   if (endsOf(simulation).anyIsDue) return true;
   for (const { core } of simulation.nodes.values())
     for (const window of core?.member.state.windows.values() ?? [])
-      if (isLater(window.pid) && window.committable < window.fetchPosition) return true;
+      if (isLater(window.partitionId) && window.committable < window.fetchPosition) return true;
   return false;
 }
 
@@ -190,7 +190,7 @@ function stoppedPartitions({ names, nodes, history }: Simulation): ReadonlySet<n
   if (!history.events.some((event) => event.type === "fault" && MEDDLING.includes(event.kind))) return stopped;
   for (const name of names)
     for (const window of nodes.get(name)?.core?.member.state.windows.values() ?? [])
-      if (window.stopped !== "") stopped.add(partitionOf(window.pid));
+      if (window.stopped !== "") stopped.add(partitionOf(window.partitionId));
   return stopped;
 }
 

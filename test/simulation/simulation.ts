@@ -383,11 +383,11 @@ export class Simulation implements World {
         ...who,
         code,
         message,
-        partition: effect.pid < 0 ? -1 : partitionOf(effect.pid),
+        partition: effect.partitionId < 0 ? -1 : partitionOf(effect.partitionId),
       });
     } else if (losesState(effect)) this.history.add({ type: "state-lost", ...who });
     else if (effect.type === "dropped") {
-      const partition = partitionOf(effect.pid);
+      const partition = partitionOf(effect.partitionId);
       for (const offset of effect.offsets) {
         const taskId = this.taskIdOf(partition, offset);
         this.history.add({ type: "dropped", ...who, partition, offset, taskId, reason: effect.reason });

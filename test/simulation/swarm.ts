@@ -123,12 +123,12 @@ const REAL_LIMITS: WorldLimits = { ...LIMITS, unsentBytesMax: defaultLinkSetting
 /** Small cells never reach the real limits, but they often reach these limits. */
 const SMALL_LIMITS: WorldLimits = {
   frameBytesMax: 4_096,
-  underWayBytesMax: 16_384,
+  inflightBytesMax: 16_384,
   slotsMax: 512,
   slowStartSlots: 1,
   unsentBytesMax: 65_536,
 };
-const SMALLEST_LIMITS: WorldLimits = { ...SMALL_LIMITS, frameBytesMax: 2_048, underWayBytesMax: 8_192, slotsMax: 256 };
+const SMALLEST_LIMITS: WorldLimits = { ...SMALL_LIMITS, frameBytesMax: 2_048, inflightBytesMax: 8_192, slotsMax: 256 };
 
 function limitsOf(random: Random): Pick<SimulationSettings, "limits" | "gapMax"> & { spanMax: number } {
   const limits = random.pick([REAL_LIMITS, REAL_LIMITS, SMALL_LIMITS, SMALLEST_LIMITS]);

@@ -73,7 +73,7 @@ function words(event: HistoryEvent): string {
     case "process":
       return `${event.node}: process ${event.pid} ${event.what} ${event.detail}`;
     case "handler-start": {
-      const token = `token ${event.epoch}.${event.stamp}`;
+      const token = `token ${event.epoch}.${event.grantNumber}`;
       const record = `record ${event.partition}:${event.offset}`;
       return `${event.node}: STARTS ${event.taskId}, run ${event.run}, ${record}, ${token}, attempt ${event.attempt}`;
     }

@@ -91,7 +91,7 @@ function changeIn(
   what: "grant" | "own-grant" | "adoption" | "fact",
   leader: Incarnation,
 ): Sighting | null {
-  for (const { pid, holder, phases } of delta.entries) {
+  for (const { partitionId, holder, phases } of delta.entries) {
     const flags = phases[0] ?? 0;
     const phase = flags & PHASE_MASK;
     const isDirty = (flags & DIRTY_FLAG) !== 0;
@@ -100,7 +100,7 @@ function changeIn(
       what === "fact"
         ? phase === Phase.executed
         : isGrant && isDirty === (what === "adoption") && (what === "own-grant") === (holder === leader);
-    if (found) return { subject: holder, partition: partitionOf(pid) };
+    if (found) return { subject: holder, partition: partitionOf(partitionId) };
   }
   return null;
 }
@@ -130,8 +130,8 @@ function sent(moment: Moment, to: Incarnation, message: PeerMessage, self: Incar
   switch (message.kind) {
     case "report": {
       const { claims, doubts, finished, commits } = message;
-      if (moment === "asks") return seen(claims.length > 0, claims[0] && partitionOf(claims[0].pid));
-      if (moment === "asks-doubts") return seen(doubts.length > 0, doubts[0] && partitionOf(doubts[0].pid));
+      if (moment === "asks") return seen(claims.length > 0, claims[0] && partitionOf(claims[0].partitionId));
+      if (moment === "asks-doubts") return seen(doubts.length > 0, doubts[0] && partitionOf(doubts[0].partitionId));
       if (moment === "reports-facts") return seen(finished.length > 0);
       return seen(moment === "reports-commit" && commits.length > 0);
     }
@@ -143,7 +143,7 @@ function sent(moment: Moment, to: Incarnation, message: PeerMessage, self: Incar
       const wanted = moment === "granted-sent" ? Verdict.granted : Verdict.doubtful;
       if (moment !== "granted-sent" && moment !== "doubtful-sent") return null;
       const batch = message.batches.find(({ results }) => results.includes(wanted));
-      return seen(batch !== undefined, batch && partitionOf(batch.pid));
+      return seen(batch !== undefined, batch && partitionOf(batch.partitionId));
     }
     case "state-chunk":
       return seen(moment === "state-chunk-sent" || (moment === "sync-chunk-sent" && message.purpose === "sync"));
@@ -151,7 +151,7 @@ function sent(moment: Moment, to: Incarnation, message: PeerMessage, self: Incar
       return seen(moment === "question-sent");
     case "answer": {
       const item = moment === "refusal-sent" ? message.items.find(({ status }) => status === "refused") : undefined;
-      return seen(item !== undefined, item && partitionOf(item.pid));
+      return seen(item !== undefined, item && partitionOf(item.partitionId));
     }
     default:
       return null;
@@ -173,7 +173,7 @@ function arrived(moment: Moment, message: PeerMessage, leader: Incarnation): Sig
       if (moment === "verdicts-arrive") return NOBODY;
       const batch = message.batches.find(({ results }) => results.includes(Verdict.granted));
       if (moment !== "granted-arrives" || batch === undefined) return null;
-      return { subject: "", partition: partitionOf(batch.pid) };
+      return { subject: "", partition: partitionOf(batch.partitionId) };
     }
     case "state-chunk":
       return seen(moment === "state-chunk-arrives");
@@ -194,12 +194,13 @@ function ofEvent(moment: Moment, event: CoreEvent, leader: Incarnation): Sightin
     case "message":
       return arrived(moment, event.message, leader);
     case "results":
-      if (moment === "ended-well") return seen(event.outcomes.includes(Outcome.success), partitionOf(event.pid));
-      return seen(moment === "ended", partitionOf(event.pid));
+      if (moment === "ended-well")
+        return seen(event.outcomes.includes(Outcome.success), partitionOf(event.partitionId));
+      return seen(moment === "ended", partitionOf(event.partitionId));
     case "check-result":
-      return seen(moment === "check-ended", partitionOf(event.pid));
+      return seen(moment === "check-ended", partitionOf(event.partitionId));
     case "delivered":
-      return seen(moment === "delivered", partitionOf(event.batch.pid));
+      return seen(moment === "delivered", partitionOf(event.batch.partitionId));
     case "commit-result":
       return seen(moment === (event.outcome === "committed" ? "commit-answered" : "commit-refused"));
     case "revoked":
@@ -221,9 +222,9 @@ function ofEffect(moment: Moment, effect: CoreEffect, self: Incarnation): Sighti
     case "send":
       return sent(moment, effect.to, effect.message, self);
     case "execute":
-      return seen(moment === "starts", partitionOf(effect.pid));
+      return seen(moment === "starts", partitionOf(effect.partitionId));
     case "check":
-      return seen(moment === "check-begins", partitionOf(effect.pid));
+      return seen(moment === "check-begins", partitionOf(effect.partitionId));
     case "commit":
       return seen(moment === "commit-sent");
     case "write-in-sync":
@@ -231,7 +232,7 @@ function ofEffect(moment: Moment, effect: CoreEffect, self: Incarnation): Sighti
     case "write-watermarks":
       return seen(moment === "watermarks-write");
     case "set-aside":
-      return seen(moment === "set-aside-begins", partitionOf(effect.pid));
+      return seen(moment === "set-aside-begins", partitionOf(effect.partitionId));
     case "leave-group":
       return seen(moment === "leaves-group");
     case "role":

@@ -2,8 +2,8 @@
  * Replaces `new Worker(...)` for the watchdog's thread. The thread goes on while the main thread is blocked, and stands
  * still while the process is stopped.
  */
-import { WatchdogEye, type Moment } from "../../src/execution/watchdog/watchdog-eye.ts";
-import { Word, type WatchdogStart } from "../../src/execution/watchdog/watchdog-words.ts";
+import { DeadlineMonitor, type Moment } from "../../src/execution/watchdog/deadline-monitor.ts";
+import { Field, type WatchdogStart } from "../../src/execution/watchdog/shared-memory.ts";
 import type { SimulatedProcess, VirtualTime } from "./virtual-time.ts";
 
 const IDLE_LOOKS = 4;
@@ -32,17 +32,17 @@ export function watchdogThreads(time: VirtualTime, onBite: OnBite): unknown {
       this.#ended = true;
     }
 
-    postMessage({ words, lookMs }: WatchdogStart): void {
-      const eye = new WatchdogEye(words, lookMs, this.#moment());
+    postMessage({ memory, pollMs }: WatchdogStart): void {
+      const eye = new DeadlineMonitor(memory, pollMs, this.#moment());
       const look = (): void => {
-        if (this.#ended || this.#process.state === "dead" || Atomics.load(words, Word.stop) === 1) return;
-        const guards = Atomics.load(words, Word.running) > 0;
-        time.after(guards ? lookMs : lookMs * IDLE_LOOKS, look);
+        if (this.#ended || this.#process.state === "dead" || Atomics.load(memory, Field.stop) === 1) return;
+        const guards = Atomics.load(memory, Field.running) > 0;
+        time.after(guards ? pollMs : pollMs * IDLE_LOOKS, look);
         if (this.#process.state === "stopped") return;
-        const verdict = eye.look(this.#moment());
+        const verdict = eye.poll(this.#moment());
         if (verdict !== "") onBite(this.#process, verdict);
       };
-      time.after(lookMs, look);
+      time.after(pollMs, look);
     }
 
     #moment(): Moment {

@@ -164,7 +164,7 @@ export class Cell {
     incarnations: [],
     version: 1,
   };
-  watermarks = { clean: false, partitions: [] as { pid: number; from: number; watermark: number }[] };
+  watermarks = { clean: false, partitions: [] as { partitionId: number; from: number; watermark: number }[] };
   #seed = 1;
   #boots = 0;
 
@@ -608,17 +608,17 @@ export class Cell {
         this.#revoked(node);
         return;
       case "positions":
-        for (const { pid, ownership, position, paused } of effect.partitions)
-          node.ownerships.set(pid, { ownership, position, paused });
+        for (const { partitionId, ownership, position, paused } of effect.partitions)
+          node.ownerships.set(partitionId, { ownership, position, paused });
         return;
       case "pause":
       case "resume": {
-        const owned = node.ownerships.get(effect.pid);
+        const owned = node.ownerships.get(effect.partitionId);
         if (owned !== undefined) owned.paused = effect.type === "pause";
         return;
       }
       case "seek": {
-        const owned = node.ownerships.get(effect.pid);
+        const owned = node.ownerships.get(effect.partitionId);
         if (owned !== undefined) owned.position = effect.position;
         return;
       }
@@ -640,11 +640,11 @@ export class Cell {
       case "set-aside":
         this.after(2, () => {
           if (!node.alive) return;
-          const { kind, pid, offset, reason, conflict } = effect;
+          const { kind, partitionId, offset, reason, conflict } = effect;
           const acknowledged = this.acknowledgeSetAside;
-          const other = conflict === null ? {} : { conflictsWith: [conflict.pid, conflict.offset] };
-          if (acknowledged) this.setAside.push({ kind, partition: pid, offset, reason, ...other });
-          this.#event(node, { type: "set-aside-result", pid, offset, acknowledged });
+          const other = conflict === null ? {} : { conflictsWith: [conflict.partitionId, conflict.offset] };
+          if (acknowledged) this.setAside.push({ kind, partition: partitionId, offset, reason, ...other });
+          this.#event(node, { type: "set-aside-result", partitionId, offset, acknowledged });
         });
         return;
       case "abort-all":
@@ -844,13 +844,13 @@ export class Cell {
     }
     member.joinedGeneration = generation;
     const partitions = [...this.assignment.keys()]
-      .filter((pid) => this.assignment[pid] === member.name)
-      .map((pid) => ({
-        pid,
-        committed: this.committed[pid]!,
-        metadata: this.metadata[pid]!,
+      .filter((partitionId) => this.assignment[partitionId] === member.name)
+      .map((partitionId) => ({
+        partitionId,
+        committed: this.committed[partitionId]!,
+        metadata: this.metadata[partitionId]!,
         logStart: this.logStart,
-        logEnd: this.log[pid]!.length,
+        logEnd: this.log[partitionId]!.length,
       }));
     this.#event(member, { type: "assigned", generation, partitions });
   }
@@ -866,8 +866,8 @@ export class Cell {
 
   #fetch(node: CellNode): void {
     if (node.cut || !node.inGroup) return;
-    for (const [pid, owned] of node.ownerships) {
-      const records = this.log[pid]!;
+    for (const [partitionId, owned] of node.ownerships) {
+      const records = this.log[partitionId]!;
       if (owned.paused || owned.position >= records.length) continue;
       const begin = owned.position;
       // As in Kafka, an answer skips any number of offsets without a record.
@@ -886,14 +886,14 @@ export class Cell {
         const record = records[offset]!;
         ids.push(record.id);
         const prefix = record.id === null ? "k:" : "t:";
-        hashes.set(hashOf(prefix + this.taskIdOf(pid, offset)), 2 * i);
+        hashes.set(hashOf(prefix + this.taskIdOf(partitionId, offset)), 2 * i);
         payloads.set([record.payload, record.payload], 2 * i);
       });
       owned.position = end;
       this.#event(node, {
         type: "delivered",
         batch: {
-          pid,
+          partitionId,
           ownership: owned.ownership,
           fetchedFrom: begin,
           nextPosition: end,
@@ -922,9 +922,9 @@ export class Cell {
     const stale = !node.inGroup || effect.generation !== node.joinedGeneration || !current;
     if ((stale && !this.takesStaleCommits) || how === "refused") return answer("refused", "ILLEGAL_GENERATION");
     if (how === "fatal") return answer("fatal", "not authorized");
-    for (const { pid, position, metadata } of effect.commits) {
-      this.committed[pid] = position;
-      this.metadata[pid] = metadata;
+    for (const { partitionId, position, metadata } of effect.commits) {
+      this.committed[partitionId] = position;
+      this.metadata[partitionId] = metadata;
     }
     answer(how, how);
   }
@@ -955,17 +955,17 @@ export class Cell {
     for (let i = 0; i < effect.offsets.length; i++) {
       const offset = effect.offsets[i]!;
       if (this.now >= effect.validUntil)
-        throw new Error(`started after its lease: ${node.name} ${effect.pid}:${offset}`);
-      const taskId = this.taskIdOf(effect.pid, offset);
+        throw new Error(`started after its lease: ${node.name} ${effect.partitionId}:${offset}`);
+      const taskId = this.taskIdOf(effect.partitionId, offset);
       const overlap = this.runs.find(
         (run) => run.taskId === taskId && run.endedAt === Infinity && !this.node(run.node).paused,
       );
       const run: Run = {
         node: node.name,
-        partition: effect.pid,
+        partition: effect.partitionId,
         offset,
         taskId,
-        token: [effect.epoch, effect.stamps[i]!],
+        token: [effect.epoch, effect.grantNumbers[i]!],
         startedAt: this.now,
         attempt: effect.attempts[i]!,
         endedAt: Infinity,
@@ -1001,7 +1001,7 @@ export class Cell {
     const code = outcome === "success" ? Outcome.success : outcome === "failure" ? Outcome.failure : Outcome.unknown;
     this.#event(node, {
       type: "results",
-      pid: run.partition,
+      partitionId: run.partition,
       offsets: Float64Array.of(run.offset),
       outcomes: Uint8Array.of(code),
       runMs: Uint32Array.of(run.endedAt - run.startedAt),
@@ -1009,9 +1009,11 @@ export class Cell {
     });
   }
 
-  #check(node: CellNode, { pid, offset, epoch, stamp }: Extract<CoreEffect, { type: "check" }>): void {
-    this.checks.push({ node: node.name, partition: pid, offset, at: this.now });
-    const answer = this.check(this.taskIdOf(pid, offset), node.name);
-    this.after(this.checkMs, () => this.#event(node, { type: "check-result", pid, offset, epoch, stamp, answer }));
+  #check(node: CellNode, { partitionId, offset, epoch, grantNumber }: Extract<CoreEffect, { type: "check" }>): void {
+    this.checks.push({ node: node.name, partition: partitionId, offset, at: this.now });
+    const answer = this.check(this.taskIdOf(partitionId, offset), node.name);
+    this.after(this.checkMs, () =>
+      this.#event(node, { type: "check-result", partitionId, offset, epoch, grantNumber, answer }),
+    );
   }
 }

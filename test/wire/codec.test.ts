@@ -55,7 +55,14 @@ describe("codec", () => {
   test("a task id is decoded as it was sent, however long it is and whatever it begins with", () => {
     for (const head of ["\ufeff", "\u0000", "x"]) {
       for (const length of [1, 60, 250]) {
-        const item = { pid: 1, offset: 2, stamp: 3, status: "executed", attempts: 0, idKnown: true } as const;
+        const item = {
+          partitionId: 1,
+          offset: 2,
+          grantNumber: 3,
+          status: "executed",
+          attempts: 0,
+          idKnown: true,
+        } as const;
         const items = [{ ...item, taskId: head + "x".repeat(length), payloadHi: 0, payloadLo: 0 }];
         const { message } = decodeMessage(bytesOf({ kind: "answer", epoch: 1, number: 1, items }));
         expect(message).toMatchObject({ items });
@@ -73,7 +80,7 @@ describe("codec", () => {
   });
 
   test("a decoded message does not share memory with the encoder", () => {
-    const message: PeerMessage = { kind: "nudge", epoch: 1, pids: [1, 2, 3] };
+    const message: PeerMessage = { kind: "nudge", epoch: 1, partitionIds: [1, 2, 3] };
     const first = encoder.encode(BOOT, message);
     const kept = first.slice();
     encoder.encode(BOOT, emptyReport);
@@ -111,21 +118,21 @@ describe("decoder", () => {
 
   test("refuses inconsistent lengths and unknown codes inside typed arrays", () => {
     const doubles = (numbers: number[]) => new Uint8Array(Float64Array.from(numbers).buffer);
-    const verdicts = (results: number[], stamps: number[], attempts: number[], firsts: number[] = []) => {
-      const bytes = [Uint8Array.from(results), doubles(stamps), Uint8Array.from(attempts), doubles(firsts)];
+    const verdicts = (results: number[], grantNumbers: number[], attempts: number[], firsts: number[] = []) => {
+      const bytes = [Uint8Array.from(results), doubles(grantNumbers), Uint8Array.from(attempts), doubles(firsts)];
       return encode([schemas.verdicts.number, BOOT, 1, [[1, 2, 3, ...bytes]]]);
     };
-    expect(refusalOf(verdicts([1, 2, 3], [5, 6], []))).toBe(""); // two of these three verdicts need a stamp
-    expect(refusalOf(verdicts([1, 2, 3], [5], []))).toContain("stamps");
+    expect(refusalOf(verdicts([1, 2, 3], [5, 6], []))).toBe(""); // two of these three verdicts need a grant number
+    expect(refusalOf(verdicts([1, 2, 3], [5], []))).toContain("grantNumbers");
     expect(refusalOf(verdicts([1, 2, 3], [5, 6], [1]))).toContain("attempts");
     expect(refusalOf(verdicts([0], [], []))).toContain("results");
     expect(refusalOf(verdicts([15], [], []))).toContain("results");
     const { duplicate, conflict } = Verdict;
     expect(refusalOf(verdicts([duplicate, conflict], [], [], [1, 2, 3, 4, 5, 6, 7, 8, 9, 10]))).toBe("");
     expect(refusalOf(verdicts([conflict], [], [], [1, 2, 3, 4]))).toContain("4 words for 1 duplicates and conflicts");
-    expect(refusalOf(verdicts([1], [Number.NaN], []))).toContain("stamps");
-    expect(refusalOf(verdicts([1], [2 ** 53], []))).toContain("stamps");
-    expect(refusalOf(verdicts([1], [-1], []))).toContain("stamps");
+    expect(refusalOf(verdicts([1], [Number.NaN], []))).toContain("grantNumbers");
+    expect(refusalOf(verdicts([1], [2 ** 53], []))).toContain("grantNumbers");
+    expect(refusalOf(verdicts([1], [-1], []))).toContain("grantNumbers");
     const claim = (count: number, words: number, deltas: number) => {
       const offsets = [0, count, new Uint8Array(4 * deltas)];
       const claims = [[1, 1, 1, 1, offsets, 0, new Uint8Array(4 * words), new Uint8Array(0)]];

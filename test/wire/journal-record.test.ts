@@ -1,12 +1,12 @@
 import { encode } from "@msgpack/msgpack";
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import { End } from "../../src/core/journal/ends.ts";
+import { TaskOutcome } from "../../src/core/journal/outcomes.ts";
 import { FIRST_WORDS } from "../../src/core/journal/rows.ts";
 import { boundedTaskId } from "../../src/tasks/task-id.ts";
 import {
   decodeJournal,
-  encodeIdList,
+  encodeCheckpoint,
   encodeJournal,
   type JournalHead,
   type NamedRows,
@@ -43,7 +43,7 @@ function rowsOf(count: number, isNamed: boolean): fc.Arbitrary<NamedRows> {
     topic: fc.stringMatching(/^[a-z.]{1,20}$/),
     partition: fc.integer({ min: 0, max: 65_535 }),
     offsets: fc.record({ base: offset, count: fc.constant(count), deltas: column(count, u32, words) }),
-    ends: column(count, fc.constantFrom(...Object.values(End)), bytes),
+    ends: column(count, fc.constantFrom(...Object.values(TaskOutcome)), bytes),
     attempts: column(count, fc.integer({ min: 0, max: 255 }), bytes),
     runMs: column(count, u32, words),
     agoMs: column(count, u32, words),
@@ -90,7 +90,7 @@ describe("records of the journal", () => {
     const full: Omit<NamedRows, "partition"> = {
       topic: "t".repeat(249),
       offsets: { base: 1, count, deltas: new Uint32Array(count) },
-      ends: new Uint8Array(count).fill(End.duplicate),
+      ends: new Uint8Array(count).fill(TaskOutcome.duplicate),
       attempts: new Uint8Array(count).fill(2),
       runMs: new Uint32Array(count).fill(3),
       agoMs: new Uint32Array(count).fill(4),
@@ -163,7 +163,7 @@ describe("records that another program wrote", () => {
       contents: { ends: 2, firstMs: 7, lastMs: 9, offsets: [["orders:0", 10, 12] as const] },
       earlier: [1, 3],
     };
-    expect(decodeJournal(encodeIdList(head, list))?.list).toEqual(list);
+    expect(decodeJournal(encodeCheckpoint(head, list))?.list).toEqual(list);
     const packed = { topicId: "", from: 0, to: 1, toMs: 1, ends: 0, firstMs: 0, lastMs: 0, offsets: [], earlier: [] };
     const found = (more: object) => decodeJournal(encode({ ...record, list: { ...packed, ...more } }))?.list;
     expect(found({})?.to).toBe(1);

@@ -24,7 +24,7 @@ test("a list that is too long for one frame is sent in several, complete and in 
     samples.verdicts.map((message) => ({ message, field: "batches" })),
     samples.watermarks.map((message) => ({ message, field: "rows" })),
     samples.answer.map((message) => ({ message, field: "items" })),
-    samples.nudge.map((message) => ({ message, field: "pids" })),
+    samples.nudge.map((message) => ({ message, field: "partitionIds" })),
   ];
   fc.assert(
     fc.property(fc.oneof(...lists), fc.integer({ min: 1_500, max: 4_000 }), ({ message, field }, bytesMax) => {
@@ -38,8 +38,8 @@ test("a list that is too long for one frame is sent in several, complete and in 
 });
 
 test("a nudge for 200,000 partitions is sent in several frames", () => {
-  const pids = Array.from({ length: 200_000 }, (_, i) => 65_536 * (i >> 10) + (i & 1_023));
-  const parts = inFrames({ kind: "nudge", epoch: 1, pids }, 1024 * 1024);
+  const partitionIds = Array.from({ length: 200_000 }, (_, i) => 65_536 * (i >> 10) + (i & 1_023));
+  const parts = inFrames({ kind: "nudge", epoch: 1, partitionIds }, 1024 * 1024);
   expect(parts.length).toBeGreaterThan(1);
   for (const part of parts) expect(() => encoder.encode(BOOT, part)).not.toThrow();
 });

@@ -21,7 +21,9 @@ const counter = fc.integer({ min: 0, max: OFFSET_MAX });
 const rowsEnd = fc.record({ end: counter, atMs: counter });
 const orNone = fc.integer({ min: -1, max: OFFSET_MAX });
 const generation = fc.integer({ min: -1, max: 0x7fff_ffff });
-const pid = fc.tuple(fc.integer({ min: 0, max: 20 }), fc.integer({ min: 0, max: 500 })).map(([t, p]) => t * 65_536 + p);
+const partitionId = fc
+  .tuple(fc.integer({ min: 0, max: 20 }), fc.integer({ min: 0, max: 500 }))
+  .map(([t, p]) => t * 65_536 + p);
 const incarnation = fc
   .tuple(fc.stringMatching(/^[a-z][a-z0-9-]{0,12}$/), fc.stringMatching(/^[0-9a-f]{32}$/))
   .map(([node, boot]) => `${node}/${boot}`);
@@ -66,7 +68,7 @@ const phaseByte = fc
 function questionFields(count: number) {
   return {
     number: counter,
-    pid,
+    partitionId,
     ownership: counter,
     generation,
     offsets: offsets(count),
@@ -102,14 +104,14 @@ function placesOf(count: number): fc.Arbitrary<Float64Array> {
 
 const fact = size.chain((count) =>
   fc.record({
-    pid,
+    partitionId,
     phase,
     offsets: offsets(count),
     hashes: optional(words(2 * count), none32),
   }),
 );
 const watermark = fc.record({
-  pid,
+  partitionId,
   from: orNone,
   watermark: counter,
   readTo: counter,
@@ -121,20 +123,20 @@ const verdicts = fc.array(fc.constantFrom(...Object.values(Verdict)), { maxLengt
   const firsts = results.filter((each) => each === Verdict.duplicate || each === Verdict.conflict).length;
   return fc.record({
     number: counter,
-    pid,
+    partitionId,
     ownership: counter,
     results: fc.constant(Uint8Array.from(results)),
-    stamps: doubles(given),
+    grantNumbers: doubles(given),
     attempts: optional(bytesOf(given), none8),
     firsts: doubles(FIRST_WORDS * firsts),
   });
 });
 const entry = size.chain((count) =>
   fc.record({
-    pid,
+    partitionId,
     offsets: offsets(count),
     holder: fc.oneof(incarnation, fc.constant("")),
-    firstStamp: counter,
+    firstGrantNumber: counter,
     phases: bytesOf(count, phaseByte),
     unknownRuns: optional(bytesOf(count), none8),
     attempts: optional(bytesOf(count), none8),
@@ -143,14 +145,14 @@ const entry = size.chain((count) =>
 );
 const row = fc.tuple(size, fc.array(incarnation, { minLength: 1, maxLength: 4 })).chain(([count, holders]) =>
   fc.record({
-    pid,
+    partitionId,
     offsets: doubles(count),
     holders: fc.constant(holders),
     holderIndex: fc
       .array(fc.integer({ min: 0, max: holders.length - 1 }), { minLength: count, maxLength: count })
       .map((values) => Uint16Array.from(values)),
     epochs: doubles(count, epoch),
-    stamps: doubles(count),
+    grantNumbers: doubles(count),
     phases: bytesOf(count, phaseByte),
     unknownRuns: bytesOf(count),
     attempts: bytesOf(count),
@@ -189,11 +191,18 @@ const fields: { readonly [K in Kind]: Fields<MessageOf<K>> } = {
     doubts: some(doubt),
     finished: some(fact),
     commits: some(
-      fc.record({ pid, ownership: counter, generation, position: counter, logEpoch: generation, journal: rowsEnd }),
+      fc.record({
+        partitionId,
+        ownership: counter,
+        generation,
+        position: counter,
+        logEpoch: generation,
+        journal: rowsEnd,
+      }),
     ),
     partitions: some(
       fc.record({
-        pid,
+        partitionId,
         ownership: counter,
         generation,
         position: counter,
@@ -209,10 +218,10 @@ const fields: { readonly [K in Kind]: Fields<MessageOf<K>> } = {
       }),
     ),
     progress: some(
-      fc.record({ pid, generation, delivered: orNone, claimed: orNone, executed: orNone, committed: orNone }),
+      fc.record({ partitionId, generation, delivered: orNone, claimed: orNone, executed: orNone, committed: orNone }),
     ),
-    rewritten: some(pid),
-    factsComplete: fc.boolean(),
+    rewritten: some(partitionId),
+    outcomesComplete: fc.boolean(),
     draining: fc.boolean(),
     runsNothing: fc.boolean(),
   },
@@ -226,16 +235,19 @@ const fields: { readonly [K in Kind]: Fields<MessageOf<K>> } = {
   },
   watermarks: { rows: some(watermark) },
   partitions: {
-    partitions: some(fc.record({ pid, ownership: counter, from: orNone, watermark: counter, stop: taskId })),
+    partitions: some(fc.record({ partitionId, ownership: counter, from: orNone, watermark: counter, stop: taskId })),
   },
-  question: { number, items: some(fc.record({ pid, offset: counter, stamp: counter, revoke: fc.boolean() })) },
+  question: {
+    number,
+    items: some(fc.record({ partitionId, offset: counter, grantNumber: counter, revoke: fc.boolean() })),
+  },
   answer: {
     number,
     items: some(
       fc.record({
-        pid,
+        partitionId,
         offset: counter,
-        stamp: counter,
+        grantNumber: counter,
         status: fc.constantFrom(...ATTESTATIONS),
         attempts: byte,
         taskId,
@@ -245,7 +257,7 @@ const fields: { readonly [K in Kind]: Fields<MessageOf<K>> } = {
       }),
     ),
   },
-  nudge: { pids: some(pid) },
+  nudge: { partitionIds: some(partitionId) },
   attach: { appliedEpoch: epoch, appliedSeq: counter, draining: fc.boolean() },
   welcome: { active: fc.boolean(), resumeSeq: orNone, member: fc.boolean() },
   "state-request": { taken: counter },

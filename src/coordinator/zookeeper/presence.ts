@@ -11,7 +11,7 @@ import { TakenNodeId } from "../session-notes.ts";
 import type { CellPaths, ServerAddress } from "./connect-string.ts";
 import { type SessionOptions, ZooKeeperSession } from "./session.ts";
 import type { SessionTicket } from "./session-supervisor.ts";
-import { type Look, ZooKeeperCell } from "./zookeeper-cell.ts";
+import { type QueryResult, ZooKeeperCell } from "./zookeeper-cell.ts";
 
 export interface PresenceOptions {
   readonly session: SessionOptions;
@@ -213,34 +213,34 @@ export class ZooKeeperPresence implements CellSession {
     const { members, leader } = this.#stale;
     this.#stale = { members: false, leader: false };
     if (members) {
-      const look = await arrival.readMembers(() => this.#onWatch(arrival, "members"));
+      const result = await arrival.readMembers(() => this.#onWatch(arrival, "members"));
       if (arrival !== this.#arrival) return;
-      this.#reportMembers(look);
+      this.#reportMembers(result);
       // A person may have deleted this node's record. Then register again.
-      if (!look.value.some((member) => member.nodeId === this.#options.self.nodeId))
+      if (!result.value.some((member) => member.nodeId === this.#options.self.nodeId))
         this.#startArrival(arrival.session);
     }
     if (leader && arrival === this.#arrival) {
-      const look = await arrival.readLeader(() => this.#onWatch(arrival, "leader"));
-      if (arrival === this.#arrival) this.#reportLeader(look);
+      const result = await arrival.readLeader(() => this.#onWatch(arrival, "leader"));
+      if (arrival === this.#arrival) this.#reportLeader(result);
     }
   }
 
-  #reportMembers(look: Look<readonly MemberInfo[]>): void {
-    for (const warning of look.unreadable) this.warn(warning);
-    const text = JSON.stringify(look.value);
+  #reportMembers(result: QueryResult<readonly MemberInfo[]>): void {
+    for (const warning of result.unreadable) this.warn(warning);
+    const text = JSON.stringify(result.value);
     if (text === this.#emitted.members) return;
     this.#emitted.members = text;
-    this.#emit({ type: "members", members: look.value });
+    this.#emit({ type: "members", members: result.value });
   }
 
-  #reportLeader(look: Look<LeaderInfo | null>): void {
-    for (const warning of look.unreadable) this.warn(warning);
-    const text = JSON.stringify(look.value);
+  #reportLeader(result: QueryResult<LeaderInfo | null>): void {
+    for (const warning of result.unreadable) this.warn(warning);
+    const text = JSON.stringify(result.value);
     if (text === this.#emitted.leader) return;
     this.#emitted.leader = text;
-    this.#highestEpoch = Math.max(this.#highestEpoch, look.value?.epoch ?? 0);
-    this.#emit({ type: "leader", leader: look.value });
+    this.#highestEpoch = Math.max(this.#highestEpoch, result.value?.epoch ?? 0);
+    this.#emit({ type: "leader", leader: result.value });
   }
 
   warn(message: string): void {

@@ -36,7 +36,7 @@ import type { NodeData, Operation, Reply } from "./requests.ts";
 import type { ZooKeeperSession } from "./session.ts";
 import { readWatermarks, writeWatermarks } from "./watermark-pages.ts";
 
-export interface Look<T> {
+export interface QueryResult<T> {
   readonly value: T;
   /** A warning for each record that was left out. */
   readonly unreadable: readonly string[];
@@ -272,7 +272,7 @@ export class ZooKeeperCell implements Cell {
     return { members: members.value, leader: leader.value };
   }
 
-  async readMembers(watcher?: () => void): Promise<Look<readonly MemberInfo[]>> {
+  async readMembers(watcher?: () => void): Promise<QueryResult<readonly MemberInfo[]>> {
     const { members } = this.paths;
     const reply = await this.#ask((connection) => connection.getChildren(members, watcher));
     const names = unless(reply, "list the members", "no-node") ?? [];
@@ -290,7 +290,7 @@ export class ZooKeeperCell implements Cell {
     return { value, unreadable };
   }
 
-  async readLeader(watcher?: () => void): Promise<Look<LeaderInfo | null>> {
+  async readLeader(watcher?: () => void): Promise<QueryResult<LeaderInfo | null>> {
     const path = this.paths.leader;
     if (watcher !== undefined) {
       const there = valueOf(await this.#ask((connection) => connection.exists(path, watcher)), "look for the leader");

@@ -9,24 +9,25 @@ export class PlaceMap<V> {
     return this.#size;
   }
 
-  get(pid: PartitionId, offset: number): V | undefined {
-    return this.#partitions.get(pid)?.get(offset);
+  get(partitionId: PartitionId, offset: number): V | undefined {
+    return this.#partitions.get(partitionId)?.get(offset);
   }
 
-  set(pid: PartitionId, offset: number, value: V): void {
-    let values = this.#partitions.get(pid);
-    if (values === undefined) this.#partitions.set(pid, (values = new Map()));
+  set(partitionId: PartitionId, offset: number, value: V): void {
+    let values = this.#partitions.get(partitionId);
+    if (values === undefined) this.#partitions.set(partitionId, (values = new Map()));
     this.#size -= values.size;
     values.set(offset, value);
     this.#size += values.size;
   }
 
-  delete(pid: PartitionId, offset: number): void {
-    if (this.#partitions.get(pid)?.delete(offset) === true) this.#size--;
+  delete(partitionId: PartitionId, offset: number): void {
+    if (this.#partitions.get(partitionId)?.delete(offset) === true) this.#size--;
   }
 
-  deleteBelow(pid: PartitionId, end: number): void {
-    for (const offset of this.#partitions.get(pid)?.keys() ?? []) if (offset < end) this.delete(pid, offset);
+  deleteBelow(partitionId: PartitionId, end: number): void {
+    for (const offset of this.#partitions.get(partitionId)?.keys() ?? [])
+      if (offset < end) this.delete(partitionId, offset);
   }
 
   clear(): void {

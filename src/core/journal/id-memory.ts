@@ -10,7 +10,7 @@ import { topicIndexOf } from "../protocol/identity.ts";
 import { filterParameters } from "../replica/filter-size.ts";
 import { RecentMap } from "../collections/recent-map.ts";
 import type { FilterSettings } from "../protocol/settings.ts";
-import { wordAt, type Word } from "./ends.ts";
+import { outcomeClassAt, type OutcomeClass } from "./outcomes.ts";
 import { IdIndex, type IndexedRow, type WindowSize } from "./id-index.ts";
 import { OpenHangs } from "./open-hangs.ts";
 import type { JournalEntry, JournalRows, ListedIds, RowsEnd } from "./rows.ts";
@@ -139,7 +139,7 @@ export class IdMemory {
     for (const { topic, hashes, rows } of topics) {
       const offsetAt = (i: number): number => from.offset + Math.floor(rows[i]! / 4);
       const timeAt = (i: number): number => timeBetween(from, to, offsetAt(i));
-      this.#index.add(topic, { hashes, offsetAt, wordAt: (i) => (rows[i]! % 4) as Word, timeAt });
+      this.#index.add(topic, { hashes, offsetAt, classAt: (i) => (rows[i]! % 4) as OutcomeClass, timeAt });
     }
     for (const entry of hangs) this.hangs.read(entry);
     this.readTo = next;
@@ -156,8 +156,13 @@ export class IdMemory {
     return this.#times.get(end - 1) === atMs || this.#formerPlaces.get(`${end - 1} ${atMs}`) === true;
   }
 
-  #add({ offset, atMs }: JournalEntry, { pid, hashes, ends }: JournalRows): void {
-    const rows = { hashes, offsetAt: () => offset, wordAt: (i: number) => wordAt(ends, i), timeAt: () => atMs };
-    this.#index.add(topicIndexOf(pid), rows);
+  #add({ offset, atMs }: JournalEntry, { partitionId, hashes, ends }: JournalRows): void {
+    const rows = {
+      hashes,
+      offsetAt: () => offset,
+      classAt: (i: number) => outcomeClassAt(ends, i),
+      timeAt: () => atMs,
+    };
+    this.#index.add(topicIndexOf(partitionId), rows);
   }
 }

@@ -3,26 +3,26 @@
  * is forgotten as a whole.
  */
 import { BLOCK_BITS, BloomFilter, type EstimatedParameters } from "../../../native-ish/bloom.ts";
-import type { Word } from "./ends.ts";
+import type { OutcomeClass } from "./outcomes.ts";
 
 const LOAD_MAX = 0.8;
-const SLOT_WORDS = 3; // the two halves of the hash, and the place of the row with its word
+const SLOT_WORDS = 3; // the two halves of the hash, and the place of the row with its outcome class
 export const ROW_BYTES = (4 * SLOT_WORDS) / LOAD_MAX;
 /**
- * A segment keeps this many rows per hash and word: the first ones and the newest. So a task that comes again and again
+ * A segment keeps this many rows per hash and class: the first ones and the newest. So a task that comes again and again
  * does not fill it. One row would not be enough, because other ids may have the same hash.
  */
 const SAME_MAX = 4;
 const ROWS_PER_ID_MAX = 3 * SAME_MAX;
 /** A place is the offset of a journal record minus `first` of the segment. */
 export const PLACES_MAX = 2 ** 30;
-/** The slot of a row that has moved to a newer segment. It has no word, and searches go on behind it. */
+/** The slot of a row that has moved to a newer segment. It has no class, and searches go on behind it. */
 const MOVED = 4;
 const FILTER_SLACK = 1.125;
 
 export interface IndexedRow {
   readonly offset: number; // of the journal record
-  readonly word: Word;
+  readonly outcomeClass: OutcomeClass;
 }
 
 /** A record of the journal, and when it was written. */
@@ -92,9 +92,9 @@ export class IdSegment {
     this.touched = sum;
   }
 
-  add(hi: number, lo: number, offset: number, word: Word): void {
+  add(hi: number, lo: number, offset: number, outcomeClass: OutcomeClass): void {
     const words = this.#words;
-    const value = (offset - this.#first) * 4 + word;
+    const value = (offset - this.#first) * 4 + outcomeClass;
     if (offset < this.lowest) this.lowest = offset;
     if (offset > this.highest) this.highest = offset;
     let isKnown = false;
@@ -105,7 +105,7 @@ export class IdSegment {
       if (words[at] !== lo || words[at + 1] !== hi || words[at + 2] === MOVED) continue;
       if (words[at + 2] === value) return;
       isKnown = true;
-      if (words[at + 2]! % 4 !== word) continue;
+      if (words[at + 2]! % 4 !== outcomeClass) continue;
       if (same++ === 0 || words[at + 2]! > words[newest + 2]!) newest = at;
     }
     if (same >= SAME_MAX) {
@@ -121,7 +121,7 @@ export class IdSegment {
 
   find(hi: number, lo: number, into: IndexedRow[]): void {
     for (let at = this.#slotOf(hi, lo); this.#words[at + 2] !== 0; at = this.#next(at))
-      if (this.#has(at, hi, lo)) into.push({ offset: this.#offsetAt(at), word: this.#wordAt(at) });
+      if (this.#has(at, hi, lo)) into.push({ offset: this.#offsetAt(at), outcomeClass: this.#classAt(at) });
   }
 
   /** Moves all rows with this hash into `newer`. */
@@ -129,7 +129,7 @@ export class IdSegment {
     const before = this.rows;
     for (let at = this.#slotOf(hi, lo); this.#words[at + 2] !== 0; at = this.#next(at)) {
       if (!this.#has(at, hi, lo)) continue;
-      newer.add(hi, lo, this.#offsetAt(at), this.#wordAt(at));
+      newer.add(hi, lo, this.#offsetAt(at), this.#classAt(at));
       this.#words[at + 2] = MOVED;
       this.rows--;
     }
@@ -173,7 +173,7 @@ export class IdSegment {
     for (let at = 0; at < words.length; at += SLOT_WORDS) {
       if (words[at + 2]! % 4 === 0) continue;
       if (this.#offsetAt(at) < from && this.#offsetAt(this.#newestLike(at)) < from) continue;
-      other.add(words[at + 1]!, words[at]!, this.#offsetAt(at), this.#wordAt(at));
+      other.add(words[at + 1]!, words[at]!, this.#offsetAt(at), this.#classAt(at));
       hashes[end++] = words[at + 1]!;
       hashes[end++] = words[at]!;
     }
@@ -198,8 +198,8 @@ export class IdSegment {
     return this.#first + Math.floor(this.#words[at + 2]! / 4);
   }
 
-  #wordAt(at: number): Word {
-    return (this.#words[at + 2]! % 4) as Word;
+  #classAt(at: number): OutcomeClass {
+    return (this.#words[at + 2]! % 4) as OutcomeClass;
   }
 
   #slotOf(hi: number, lo: number): number {

@@ -1,7 +1,7 @@
 /** The handlers of which the journal says that they hang, and not yet that they have ended (R23). */
 import { type Incarnation, type PartitionId, topicIndexOf } from "../protocol/identity.ts";
 import { offsetAt } from "../protocol/offsets.ts";
-import { End } from "./ends.ts";
+import { TaskOutcome } from "./outcomes.ts";
 import type { JournalEntry, JournalRows } from "./rows.ts";
 
 /** A process repeats the row of its hang every few minutes. If no row came for this long, the process is gone. */
@@ -10,7 +10,7 @@ const SWEEP_MS = HANG_KEPT_MS / 24;
 
 /** The newest row about one handler. */
 interface Told {
-  readonly pid: PartitionId;
+  readonly partitionId: PartitionId;
   readonly offset: number;
   readonly id: string | null;
   readonly hi: number;
@@ -37,7 +37,7 @@ export class OpenHangs {
 
   of(topic: number, hi: number, lo: number, id: string): readonly Hang[] {
     const isOpen = (hang: Told): hang is Hang =>
-      hang.on !== null && hang.hi === hi && hang.id === id && topicIndexOf(hang.pid) === topic;
+      hang.on !== null && hang.hi === hi && hang.id === id && topicIndexOf(hang.partitionId) === topic;
     return this.#hangs.get(lo)?.filter(isOpen) ?? NONE;
   }
 
@@ -61,17 +61,18 @@ export class OpenHangs {
 
   #take({ offset: at, atMs, writer = "", formerOffset }: JournalEntry, rows: JournalRows, i: number): void {
     const [hi, lo] = [rows.hashes[2 * i]!, rows.hashes[2 * i + 1]!];
-    const on = rows.ends[i] === End.hanging ? writer : null;
-    const [pid, offset] = [rows.pid, offsetAt(rows.offsets, i)];
+    const on = rows.ends[i] === TaskOutcome.hanging ? writer : null;
+    const [partitionId, offset] = [rows.partitionId, offsetAt(rows.offsets, i)];
     const all = this.#hangs.get(lo) ?? NONE;
-    const isSame = (other: Told): boolean => other.hi === hi && other.pid === pid && other.offset === offset;
+    const isSame = (other: Told): boolean =>
+      other.hi === hi && other.partitionId === partitionId && other.offset === offset;
     // A record that the journal had lost comes after newer ones. Then only the times tell the order.
     const isNewer = ({ on: other, row }: Told): boolean =>
       formerOffset !== undefined && (row.atMs > atMs || (row.atMs === atMs && other === null));
     const isAbout = (other: Told): boolean => isSame(other) && (on === null || other.on === null || other.on === on);
     if (on !== null && all.some((other) => isAbout(other) && isNewer(other))) return;
     const others = all.filter((other) => !isAbout(other) || isNewer(other));
-    const told = { pid, offset, id: rows.ids[i] ?? null, hi, on, row: { offset: at, atMs }, readAt: this.#now };
+    const told = { partitionId, offset, id: rows.ids[i] ?? null, hi, on, row: { offset: at, atMs }, readAt: this.#now };
     this.#hangs.set(lo, [...others, told]);
   }
 
@@ -89,12 +90,12 @@ export class OpenHangs {
 }
 
 const NONE: readonly Hang[] = [];
-const HANG_ENDS = [End.hanging, End.hangEnded] as const;
+const HANG_ENDS = [TaskOutcome.hanging, TaskOutcome.hangEnded] as const;
 
 function hasOpen(hangs: readonly Told[], hi: number): boolean {
   return hangs.some((hang) => hang.on !== null && hang.hi === hi);
 }
 
 export function isAboutHang(end: number | undefined): boolean {
-  return end === End.hanging || end === End.hangEnded;
+  return end === TaskOutcome.hanging || end === TaskOutcome.hangEnded;
 }

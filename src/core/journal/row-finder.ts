@@ -1,4 +1,4 @@
-import { type JournalRows, namedIn } from "./rows.ts";
+import { type JournalRows, idCountOf } from "./rows.ts";
 
 export interface FoundRow {
   readonly rows: JournalRows;
@@ -19,7 +19,7 @@ export class RowFinder {
   readonly #links: Int32Array;
 
   constructor(parts: readonly JournalRows[]) {
-    const count = namedIn(parts);
+    const count = idCountOf(parts);
     this.#parts = parts;
     this.#last = new Int32Array(2 ** Math.ceil(Math.log2(count + 1)));
     this.#links = new Int32Array(LINK_WORDS * count);

@@ -1,14 +1,14 @@
 import type { Incarnation, PartitionId } from "../protocol/identity.ts";
 import type { Offsets } from "../protocol/messages.ts";
 import { offsetAt, packAnyOrder } from "../protocol/offsets.ts";
-import { End, type Word } from "./ends.ts";
+import { TaskOutcome, type OutcomeClass } from "./outcomes.ts";
 
 /**
  * Rows of the journal about finished tasks of one partition, with one array per column. Either all of these rows have a
  * task id, or none has.
  */
 export interface JournalRows {
-  readonly pid: PartitionId;
+  readonly partitionId: PartitionId;
   readonly offsets: Offsets; // in the order in which the tasks ended
   readonly ends: Uint8Array; // an `End` per task; empty: every handler returned
   readonly attempts: Uint8Array; // empty: one attempt each
@@ -51,7 +51,7 @@ export function firstAt(firsts: Float64Array, index: number): FirstRun | null {
 }
 
 export function hasFirst(end: number): boolean {
-  return end === End.duplicate || end === End.conflict;
+  return end === TaskOutcome.duplicate || end === TaskOutcome.conflict;
 }
 
 export function firstOfRow({ ends, firsts }: Pick<JournalRows, "ends" | "firsts">, i: number): FirstRun | null {
@@ -74,7 +74,7 @@ export function someRows(rows: JournalRows, indexes: readonly number[]): Journal
     if (first !== null && picked.has(i)) addFirst(firsts, first);
   }
   return {
-    pid: rows.pid,
+    partitionId: rows.partitionId,
     offsets: packAnyOrder(Float64Array.from(indexes, (i) => offsetAt(rows.offsets, i))),
     ends: Uint8Array.from(pick(rows.ends)),
     attempts: Uint8Array.from(pick(rows.attempts)),
@@ -125,11 +125,16 @@ export interface ListedTopic {
 }
 
 export interface SearchedRows {
-  readonly rows: readonly { readonly hi: number; readonly lo: number; readonly offset: number; readonly word: Word }[];
+  readonly rows: readonly {
+    readonly hi: number;
+    readonly lo: number;
+    readonly offset: number;
+    readonly outcomeClass: OutcomeClass;
+  }[];
   readonly logStart: number; // after the search
 }
 
 /** How many of these rows have a task id. */
-export function namedIn(rows: readonly Pick<JournalRows, "hashes">[]): number {
+export function idCountOf(rows: readonly Pick<JournalRows, "hashes">[]): number {
   return rows.reduce((count, { hashes }) => count + hashes.length / 2, 0);
 }

@@ -3,7 +3,7 @@
  * row, its older rows move to the open segment. So each id is in one segment, and counts once.
  */
 import type { EstimatedParameters } from "../../../native-ish/bloom.ts";
-import type { Word } from "./ends.ts";
+import type { OutcomeClass } from "./outcomes.ts";
 import { IdSegment, type IndexedRow, type JournalPoint, PLACES_MAX } from "./id-segment.ts";
 
 /** Each segment costs one look into a filter per task. Above this number, the two smallest neighbours are merged. */
@@ -19,7 +19,7 @@ const PREPARED_ROWS = 64;
 export interface NewRows {
   readonly hashes: Uint32Array; // 2 per row
   offsetAt(i: number): number;
-  wordAt(i: number): Word;
+  classAt(i: number): OutcomeClass;
   timeAt(i: number): number;
 }
 
@@ -84,7 +84,7 @@ export class TopicWindow {
       const lo = hashes[2 * i + 1]!;
       if (hi === 0 && lo === 0) continue; // the node that wrote the row had forgotten the id
       if (known[i - begin] !== 0) this.#moveTo(open, hi, lo);
-      open.add(hi, lo, offset, rows.wordAt(i));
+      open.add(hi, lo, offset, rows.classAt(i));
     }
     open.filter.addMany(i === end ? some : hashes.subarray(2 * begin, 2 * i));
     open.endsAt({ offset: rows.offsetAt(i - 1), atMs: rows.timeAt(i - 1) });

@@ -19,11 +19,11 @@ export function drainedPeers(leader: LeaderState): Incarnation[] {
 
 function askForHeld(leader: LeaderState, peer: Peer): boolean {
   let asked = 0;
-  for (const [pid, table] of leader.replica.table.partitions) {
+  for (const [partitionId, table] of leader.replica.table.partitions) {
     for (let offset = table.watermark; offset < table.top && asked < QUESTIONS_MAX; offset++) {
       if (!table.has(offset) || isFinalPhase(table.phaseOf(offset)) || table.holderOf(offset) !== peer.incarnation)
         continue;
-      leader.holders.ask(pid, offset, true);
+      leader.holders.ask(partitionId, offset, true);
       asked++;
     }
   }

@@ -5,7 +5,7 @@ import type { Offsets, PartitionInfo, PeerMessage, WatermarkRow } from "../proto
 import type { Ranges } from "../collections/ranges.ts";
 import type { Replica } from "../replica/replica.ts";
 import { PoisonGuard } from "./grants/poison-guard.ts";
-import { Recorded } from "./grants/named-partitions.ts";
+import { PersistedPartitions } from "./grants/persisted-partitions.ts";
 import { type Peer, SELF } from "./replication/peer.ts";
 import type { ProvenDeaths } from "./replication/quarantine.ts";
 import { type InSyncSet, newInSyncSet } from "./replication/in-sync-set.ts";
@@ -13,8 +13,8 @@ import { type Replication, newReplication } from "./replication/replication.ts";
 import { type Grants, newGrants } from "./grants/grants.ts";
 import { Waiting } from "./grants/waiting.ts";
 import { ColdStart } from "./grants/cold-start.ts";
-import { PastRuns } from "./dedup/past-runs.ts";
-import { ToldRows } from "./dedup/told-rows.ts";
+import { DedupLookup } from "./dedup/dedup-lookup.ts";
+import { JournalBarrier } from "./dedup/journal-barrier.ts";
 import type { RowsEnd } from "../journal/rows.ts";
 import { Owners } from "./grants/owners.ts";
 import { Holders } from "./grants/holders.ts";
@@ -34,11 +34,11 @@ export interface PendingVerdicts {
   readonly peer: Incarnation;
   readonly connection: number;
   readonly number: number;
-  readonly pid: PartitionId;
+  readonly partitionId: PartitionId;
   readonly ownership: number;
   readonly offsets: Offsets;
   readonly results: Uint8Array;
-  readonly stamps: Float64Array;
+  readonly grantNumbers: Float64Array;
   readonly attempts: Uint8Array;
   readonly firsts: Float64Array;
 }
@@ -71,7 +71,7 @@ export class LeaderState {
   readonly peers = new Map<Incarnation, Peer>();
   registered = new Set<Incarnation>();
   readonly inSync: InSyncSet = newInSyncSet();
-  readonly recorded = new Recorded();
+  readonly persisted = new PersistedPartitions();
 
   /** When each disconnected node sent its last message. */
   readonly lastFrame = new Map<Incarnation, number>();
@@ -84,8 +84,8 @@ export class LeaderState {
   readonly owners = new Owners(this);
   readonly holders = new Holders(this);
   readonly poisonGuard = new PoisonGuard(this);
-  readonly past = new PastRuns(this);
-  readonly toldRows = new ToldRows(this);
+  readonly dedup = new DedupLookup(this);
+  readonly journalBarrier = new JournalBarrier(this);
 
   constructor(
     ctx: Context,
@@ -136,30 +136,30 @@ export class LeaderState {
   }
 
   watermarkRows(): WatermarkRow[] {
-    const rows = this.replica.watermarkRows().filter(({ pid }) => this.recorded.names(pid));
-    const known = new Set(rows.map((row) => row.pid));
-    for (const row of this.coldStart.storedRows) if (!known.has(row.pid)) rows.push(row);
+    const rows = this.replica.watermarkRows().filter(({ partitionId }) => this.persisted.includes(partitionId));
+    const known = new Set(rows.map((row) => row.partitionId));
+    for (const row of this.coldStart.storedRows) if (!known.has(row.partitionId)) rows.push(row);
     return rows;
   }
 
   /** J4: the watermark passes a task only when this leader's index has the task's row. */
-  raiseWatermark(pid: PartitionId, watermark: number, rows: RowsEnd): void {
-    if (watermark <= this.replica.table.partition(pid).watermark) return;
-    if (this.toldRows.hasRowsOf(pid, watermark, rows)) this.passWatermark(pid, watermark);
+  raiseWatermark(partitionId: PartitionId, watermark: number, rows: RowsEnd): void {
+    if (watermark <= this.replica.table.partition(partitionId).watermark) return;
+    if (this.journalBarrier.hasRowsOf(partitionId, watermark, rows)) this.passWatermark(partitionId, watermark);
   }
 
-  passWatermark(pid: PartitionId, watermark: number): void {
-    const table = this.replica.table.partition(pid);
+  passWatermark(partitionId: PartitionId, watermark: number): void {
+    const table = this.replica.table.partition(partitionId);
     table.advance(watermark);
-    this.grants.committed(pid, watermark);
-    this.replication.builder.watermark(pid, table);
-    this.queue({ kind: "watermark", row: table.rowOf(pid) });
+    this.grants.committed(partitionId, watermark);
+    this.replication.builder.watermark(partitionId, table);
+    this.queue({ kind: "watermark", row: table.rowOf(partitionId) });
   }
 
   /** A node has read the log up to `end`. If the log loses any of these records, the partition must stop (R7). */
-  relyOn(pid: PartitionId, end: number, logEpoch: number): void {
-    const table = this.replica.table.partition(pid);
-    if (table.relyOn(end, logEpoch)) this.replication.builder.watermark(pid, table);
+  relyOn(partitionId: PartitionId, end: number, logEpoch: number): void {
+    const table = this.replica.table.partition(partitionId);
+    if (table.relyOn(end, logEpoch)) this.replication.builder.watermark(partitionId, table);
   }
 
   /** Sends all watermarks again, because a member that was disconnected may have missed some. */
@@ -172,7 +172,7 @@ export class LeaderState {
    * coordinator has recorded their partition.
    */
   queue(what: Pending): void {
-    if (this.recorded.holds(what, ({ peer, connection }) => this.peers.get(peer)?.connection === connection)) return;
+    if (this.persisted.holds(what, ({ peer, connection }) => this.peers.get(peer)?.connection === connection)) return;
     this.replication.wait(what);
   }
 
@@ -182,8 +182,8 @@ export class LeaderState {
       this.replica.hasAll(this.epoch, this.replication.seq);
       for (const peer of this.peers.values()) peer.deltasMade(this.replication.seq, this.ctx.now);
     }
-    for (const [incarnation, pids] of this.waiting.takeNudges())
-      this.sendTo(incarnation, { kind: "nudge", epoch: this.epoch, pids: [...pids] });
+    for (const [incarnation, partitionIds] of this.waiting.takeNudges())
+      this.sendTo(incarnation, { kind: "nudge", epoch: this.epoch, partitionIds: [...partitionIds] });
   }
 
   forgetReleased(): void {

@@ -15,7 +15,7 @@ import type { Replica } from "../replica/replica.ts";
 import { Activation } from "./replication/activation.ts";
 import { beginSync, feedPeers } from "./replication/feed.ts";
 import { changeInSync } from "./replication/set-changes.ts";
-import { commitReported, factsReported, seenReported } from "./grants/facts.ts";
+import { commitReported, outcomesReported, seenReported } from "./grants/reported-outcomes.ts";
 import { release } from "./replication/release.ts";
 import { settleClaims } from "./grants/claims.ts";
 import { settleDoubts } from "./dedup/settle.ts";
@@ -146,13 +146,13 @@ export class Leader {
       number: report.number,
       leaseMs,
     });
-    peer.underWay.taken(report.taken);
+    peer.inflights.taken(report.taken);
     if (report.seen.length > 0) seenReported(leader, report.seen);
     this.#acknowledged(peer, report);
     peer.drains(report.draining);
     if (!leader.mayAct()) return;
     peer.reported(report);
-    for (const batch of report.finished) factsReported(leader, peer, batch);
+    for (const batch of report.finished) outcomesReported(leader, peer, batch);
     for (const note of report.commits) commitReported(leader, note);
     for (const partition of report.partitions) leader.owners.reported(peer, partition);
     if (leader.inSync.members.includes(peer.incarnation)) {
@@ -206,30 +206,30 @@ export class Leader {
   /** J4: when the leader has read what was missing, the nodes ask again about the tasks that waited for it. */
   journal(event: JournalEvent): void {
     const leader = this.state;
-    const { past, toldRows } = leader;
+    const { dedup, journalBarrier } = leader;
     let isNews = false;
-    if (event.type === "rows-found") past.found(event.offset, event.entries);
-    else if (event.type === "rows-searched") past.lookBack.searched(event);
+    if (event.type === "rows-found") dedup.found(event.offset, event.entries);
+    else if (event.type === "rows-searched") dedup.lookBack.searched(event);
     else if (event.type === "journal-end") {
       if (event.epoch !== leader.epoch) return;
-      past.journalEnds(event.end);
-      toldRows.journalEnds(event.end);
+      dedup.journalEnds(event.end);
+      journalBarrier.journalEnds(event.end);
     } else {
       if (event.again === true) this.#readJournalAgain();
-      else if (past.isReady) past.kept.addNewest(event.entries);
-      if (event.skipped === true || event.listed !== undefined) past.lookBack.forget();
-      else past.lookBack.read(event.entries);
-      isNews = toldRows.read();
+      else if (dedup.isReady) dedup.cache.addNewest(event.entries);
+      if (event.skipped === true || event.listed !== undefined) dedup.lookBack.forget();
+      else dedup.lookBack.read(event.entries);
+      isNews = journalBarrier.read();
     }
-    if (isNews || (!this.#wasReady && past.isReady)) this.#wakeAll("");
-    this.#wasReady = past.isReady;
+    if (isNews || (!this.#wasReady && dedup.isReady)) this.#wakeAll("");
+    this.#wasReady = dedup.isReady;
   }
 
   /** J10: the journal lost records, and other records may have their offsets now. */
   #readJournalAgain(): void {
-    const { past, toldRows, epoch } = this.state;
-    past.forget();
-    toldRows.lostSome();
+    const { dedup, journalBarrier, epoch } = this.state;
+    dedup.forget();
+    journalBarrier.lostSome();
     if (this.state.active) this.#ctx.emit({ type: "find-journal-end", epoch });
   }
 
@@ -324,10 +324,10 @@ export class Leader {
       if (this.record.last === "no") changeInSync(leader, this.#disconnectedAt);
       this.#checkQuorum();
       this.record.turn();
-      leader.toldRows.turn();
+      leader.journalBarrier.turn();
     }
-    leader.past.kept.turn(this.#ctx.now);
-    leader.past.lookBack.turn();
+    leader.dedup.cache.turn(this.#ctx.now);
+    leader.dedup.lookBack.turn();
     leader.flush();
     feedPeers(leader);
     leader.holders.flush();

@@ -26,9 +26,9 @@ export class WatermarkRecord {
 
   turn(): void {
     if (this.#isWriting || this.#last !== "no") return;
-    const { ctx, recorded } = this.#leader;
+    const { ctx, persisted } = this.#leader;
     const isDue = ctx.now - this.#writtenAt >= ctx.settings.watermarkPersistMs;
-    if (isDue || (recorded.isDue && ctx.now >= this.#againAt)) this.#write();
+    if (isDue || (persisted.isDue && ctx.now >= this.#againAt)) this.#write();
   }
 
   writeLast(): void {
@@ -37,18 +37,18 @@ export class WatermarkRecord {
   }
 
   #write(): void {
-    const { ctx, epoch, recorded } = this.#leader;
-    recorded.writes();
+    const { ctx, epoch, persisted } = this.#leader;
+    persisted.writes();
     this.#isWriting = true;
     ctx.emit({ type: "write-watermarks", epoch, partitions: this.#leader.watermarkRows() });
   }
 
   written(outcome: "written" | "unknown"): void {
-    const { ctx, recorded } = this.#leader;
+    const { ctx, persisted } = this.#leader;
     this.#isWriting = false;
     this.#writtenAt = ctx.now;
     if (this.#last === "under way") this.#last = "done"; // also after a failed write: the old watermarks are still true
     if (outcome === "unknown") this.#againAt = ctx.now + WRITE_AGAIN_MS;
-    else for (const held of recorded.written()) this.#leader.queue(held);
+    else for (const held of persisted.written()) this.#leader.queue(held);
   }
 }

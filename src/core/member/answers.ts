@@ -4,15 +4,15 @@
  */
 import { OpenRun, type Attestation, type AnswerItem, type QuestionItem } from "../protocol/messages.ts";
 import type { MemberState } from "./state/state.ts";
-import { State, type Retained } from "./partition/task-life.ts";
+import { State, type RevokedTask } from "./partition/task-life.ts";
 import type { PartitionWindow } from "./partition/window.ts";
 
 export function answer(state: MemberState, item: QuestionItem): AnswerItem {
-  const window = state.windows.get(item.pid);
+  const window = state.windows.get(item.partitionId);
   if (window !== undefined && window.stateOf(item.offset) !== State.absent)
     return answerFromWindow(state, window, item);
-  const task = state.retained.get(item.pid, item.offset);
-  if (task !== undefined) return answerFromRetained(state, task, item);
+  const task = state.revoked.get(item.partitionId, item.offset);
+  if (task !== undefined) return answerFromRevoked(state, task, item);
   // The node must still read this record. Perhaps it can do so only after it has committed earlier records, and these
   // may wait for the leader's decision about this task. So the node gives the task back.
   const isUnread = window !== undefined && item.offset >= window.fetchPosition;
@@ -23,9 +23,9 @@ export function answer(state: MemberState, item: QuestionItem): AnswerItem {
 
 function blank(item: QuestionItem): AnswerItem {
   return {
-    pid: item.pid,
+    partitionId: item.partitionId,
     offset: item.offset,
-    stamp: item.stamp,
+    grantNumber: item.grantNumber,
     status: "absent",
     attempts: 0,
     taskId: "",
@@ -35,10 +35,10 @@ function blank(item: QuestionItem): AnswerItem {
   };
 }
 
-/** From now on the node ignores grants up to `item.stamp`, because the revoked grant may still be on its way. */
+/** From now on the node ignores grants up to `item.grant number`, because the revoked grant may still be on its way. */
 function refuse(state: MemberState, item: QuestionItem): void {
-  const known = state.refusedThrough.get(item.pid) ?? 0;
-  if (item.stamp > known) state.refusedThrough.set(item.pid, item.stamp);
+  const known = state.refusedThrough.get(item.partitionId) ?? 0;
+  if (item.grantNumber > known) state.refusedThrough.set(item.partitionId, item.grantNumber);
 }
 
 function answerFromWindow(state: MemberState, window: PartitionWindow, item: QuestionItem): AnswerItem {
@@ -71,13 +71,13 @@ function answerFromWindow(state: MemberState, window: PartitionWindow, item: Que
 
 /** Kafka can lose the end of a partition. Then another record can have the offset that the leader asks about. */
 function wasReplaced({ table }: MemberState, window: PartitionWindow, offset: number): boolean {
-  const entry = table.partitions.get(window.pid)?.read(offset) ?? null;
+  const entry = table.partitions.get(window.partitionId)?.read(offset) ?? null;
   if (entry === null || (entry.hashHi === 0 && entry.hashLo === 0)) return false;
   const slot = window.slot(offset);
   return entry.hashHi !== window.hashes[2 * slot] || entry.hashLo !== window.hashes[2 * slot + 1];
 }
 
-function answerFromRetained(state: MemberState, task: Retained, item: QuestionItem): AnswerItem {
+function answerFromRevoked(state: MemberState, task: RevokedTask, item: QuestionItem): AnswerItem {
   const known = {
     ...blank(item),
     attempts: task.attempts,

@@ -7,15 +7,15 @@ import type { MemberState } from "./state/state.ts";
 import { State } from "./partition/task-life.ts";
 
 export function takeCheckResult(state: MemberState, result: Extract<MemberEvent, { type: "check-result" }>): void {
-  const { pid, offset, epoch, stamp, answer } = result;
+  const { partitionId, offset, epoch, grantNumber, answer } = result;
   const { now } = state.ctx;
-  state.slots.countChecks(pid, -1);
-  state.slots.of(pid).health.checkEnded(answer !== "none");
-  if (epoch !== state.epoch) return; // stamps begin again in each epoch, so an equal stamp proves nothing
-  const window = state.windows.get(pid);
+  state.slots.countChecks(partitionId, -1);
+  state.slots.of(partitionId).health.checkEnded(answer !== "none");
+  if (epoch !== state.epoch) return; // grant numbers begin again in each epoch, so an equal grant number proves nothing
+  const window = state.windows.get(partitionId);
   const doubt = window?.doubts.get(offset);
   if (window === undefined || doubt === undefined || !doubt.checking) return;
-  if (window.stateOf(offset) !== State.adopted || window.stampOf(offset) !== stamp) return;
+  if (window.stateOf(offset) !== State.adopted || window.grantNumberOf(offset) !== grantNumber) return;
   doubt.checkEnded(answer);
   if (answer === "executed") {
     state.settleDoubt(window, offset, "checkedExecuted");
@@ -38,10 +38,10 @@ export function takeCheckResult(state: MemberState, result: Extract<MemberEvent,
       return;
     }
     window.lanes.delay(offset, now);
-    state.facts.endsWork(pid, doubt);
+    state.unreported.endsWork(partitionId, doubt);
     return;
   }
-  state.facts.endsWork(pid, doubt);
+  state.unreported.endsWork(partitionId, doubt);
   if (!state.mayStart()) {
     window.lanes.delay(offset, now); // the answer does not count: this node may be cut off from the check's service
     return;

@@ -1,14 +1,21 @@
 /** Takes the partitions that the consumer group assigns, and the records that the task log delivers (R14). */
 import type { AssignedEvent, DeliveredBatch } from "../protocol/events.ts";
-import { End } from "../journal/ends.ts";
+import { TaskOutcome } from "../journal/outcomes.ts";
 
 import { OpenRun, Phase, type PartitionInfo } from "../protocol/messages.ts";
 import { covers, intersect, RangeBuilder } from "../collections/ranges.ts";
 import { isFinalPhase } from "../replica/partition-table.ts";
-import { bitAt, bitsEnd, doubtsOf, MAY_RUN_RANGES_MAX, parseMetadata, type ToldByCommit } from "./commits/metadata.ts";
+import {
+  bitAt,
+  bitsEnd,
+  doubtsOf,
+  MAY_RUN_RANGES_MAX,
+  parseMetadata,
+  type CommitMetadata,
+} from "./commits/metadata.ts";
 import { pausePartition, stopPartition, stopReplaced, stopsAtOtherRecords } from "./pauses.ts";
 import type { MemberState } from "./state/state.ts";
-import { isFinal, isUnstarted, State, type Retained } from "./partition/task-life.ts";
+import { isFinal, isUnstarted, State, type RevokedTask } from "./partition/task-life.ts";
 import { newWindow, type PartitionWindow } from "./partition/window.ts";
 
 export function assign(state: MemberState, generation: number, partitions: readonly AssignedEvent[]): void {
@@ -18,14 +25,14 @@ export function assign(state: MemberState, generation: number, partitions: reado
   const positions = partitions.map((partition) => {
     const window = openWindow(state, partition);
     if (state.group.joinEpoch !== state.epoch) window.doubtOwnership();
-    state.windows.set(partition.pid, window);
+    state.windows.set(partition.partitionId, window);
     // If the commit is older than the watermark, the grant table also says which tasks may have run (rule C2).
-    if (window.ours && state.table.partition(partition.pid).watermark > window.committed)
+    if (window.ours && state.table.partition(partition.partitionId).watermark > window.committed)
       recallFromTable(state, window);
     if (partition.replaced !== undefined) stopReplaced(state, window, partition.replaced);
-    const { pid, ownership, fetchPosition: position, paused, log } = window;
+    const { partitionId, ownership, fetchPosition: position, paused, log } = window;
     return {
-      pid,
+      partitionId,
       ownership,
       position,
       paused,
@@ -38,16 +45,16 @@ export function assign(state: MemberState, generation: number, partitions: reado
 
 function openWindow(state: MemberState, partition: AssignedEvent): PartitionWindow {
   const { ctx, group } = state;
-  const { pid, committed, logStart, logEnd } = partition;
+  const { partitionId, committed, logStart, logEnd } = partition;
   const { settings } = ctx;
   const commit = committed === null ? null : parseMetadata(partition.metadata, committed);
   const isOtherCluster = commit !== null && commit.clusterUuid !== settings.clusterUuid;
   const ours = commit !== null && !isOtherCluster && commit.dedupEpoch <= settings.dedupEpoch;
   const isCurrent =
-    commit?.dedupEpoch === settings.dedupEpoch && commit.topicGeneration === ctx.topic(pid).topicGeneration;
-  const atEnd = ctx.topic(pid).startAt === "latest" && partition.added !== true;
+    commit?.dedupEpoch === settings.dedupEpoch && commit.topicGeneration === ctx.topic(partitionId).topicGeneration;
+  const atEnd = ctx.topic(partitionId).startAt === "latest" && partition.added !== true;
   const latest = Math.max(logStart, Math.min(partition.startOffset ?? logEnd, logEnd));
-  return newWindow(pid, group.ownership, group.generation, {
+  return newWindow(partitionId, group.ownership, group.generation, {
     position: committed ?? (atEnd ? latest : logStart),
     logStart,
     logEnd,
@@ -62,22 +69,22 @@ function openWindow(state: MemberState, partition: AssignedEvent): PartitionWind
 /** The group's committed offset is gone. Begin at the watermark: `startAt` could skip tasks that never ran (R15c). */
 export function beginAt(state: MemberState, window: PartitionWindow, position: number): PartitionWindow {
   state.retain(window);
-  const { pid, ownership, generation, paused, log, idPrefix } = window;
+  const { partitionId, ownership, generation, paused, log, idPrefix } = window;
   const begin = { position, logStart: log.start, logEnd: log.end, paused, idPrefix };
-  const next = newWindow(pid, ownership, generation, begin);
-  state.windows.set(pid, next);
+  const next = newWindow(partitionId, ownership, generation, begin);
+  state.windows.set(partitionId, next);
   readKnownLog(state, next);
   return next;
 }
 
 /** With `known`, the task log can check that it still has the records that earlier owners have read. */
 export function readKnownLog(state: MemberState, window: PartitionWindow): void {
-  const { known } = state.table.partition(window.pid);
-  state.ctx.emit({ type: "seek", pid: window.pid, position: window.fetchPosition, known });
+  const { known } = state.table.partition(window.partitionId);
+  state.ctx.emit({ type: "seek", partitionId: window.partitionId, position: window.fetchPosition, known });
 }
 
 export function deliver(state: MemberState, batch: DeliveredBatch): void {
-  const window = state.windows.get(batch.pid);
+  const window = state.windows.get(batch.partitionId);
   if (window === undefined || window.ownership !== batch.ownership || state.group.barrier) {
     state.ctx.counters.discardedBatches++;
     return;
@@ -89,7 +96,7 @@ export function deliver(state: MemberState, batch: DeliveredBatch): void {
   if (window.stopped !== "") return;
   if (batch.fetchedFrom !== window.fetchPosition) {
     state.ctx.counters.discardedBatches++;
-    state.ctx.emit({ type: "seek", pid: window.pid, position: window.fetchPosition });
+    state.ctx.emit({ type: "seek", partitionId: window.partitionId, position: window.fetchPosition });
     return;
   }
   const newestEpoch = epochBefore(window, batch.nextPosition);
@@ -106,7 +113,7 @@ export function deliver(state: MemberState, batch: DeliveredBatch): void {
     window.reserve(held.nextPosition);
     if (window.unreadable !== "") {
       window.cannotRead("");
-      state.ctx.log("info", `${state.ctx.partitionName(window.pid)} can be read again`);
+      state.ctx.log("info", `${state.ctx.partitionName(window.partitionId)} can be read again`);
     }
     takeRecords(state, window, held);
   }
@@ -115,7 +122,7 @@ export function deliver(state: MemberState, batch: DeliveredBatch): void {
     recallRuns(state, window, window.fetchPosition, window.waitsFor);
     state.ctx.limit("windowSlots");
     pausePartition(state, window);
-    state.ctx.emit({ type: "seek", pid: window.pid, position: window.fetchPosition });
+    state.ctx.emit({ type: "seek", partitionId: window.partitionId, position: window.fetchPosition });
     return;
   }
   if (window.fetchPosition - window.committed >= state.ctx.settings.uncommittedSpanMax) {
@@ -175,7 +182,7 @@ function takeRecords(state: MemberState, window: PartitionWindow, batch: Deliver
   // Add all records before the first task is settled: settling moves the committable position, which skips empty slots.
   for (let i = 0; i < offsets.length; i++) {
     const offset = offsets[i]!;
-    const task = state.retained.get(window.pid, offset);
+    const task = state.revoked.get(window.partitionId, offset);
     if (offset < window.watermark && window.infoKnown) settleBelowWatermark(state, window, offset);
     else if (window.read !== null && isFinalBy(window.read, offset) && task?.state !== State.executed) {
       // The condition leaves out tasks that this node executed. They must stay "executed", so that their duplicates are
@@ -187,12 +194,12 @@ function takeRecords(state: MemberState, window: PartitionWindow, batch: Deliver
   }
   // The leader needs the full task id of a letter, and only questions about tasks in doubt contain it.
   for (const offset of letters) if (window.stateOf(offset) === State.held) state.doubt(window, offset, {});
-  state.facts.nameFinals(window, byBitmap);
+  state.unreported.reportFinals(window, byBitmap);
   state.ctx.counters.delivered += offsets.length;
   window.advanceCommittable();
 }
 
-function isFinalBy({ finals, position }: ToldByCommit, offset: number): boolean {
+function isFinalBy({ finals, position }: CommitMetadata, offset: number): boolean {
   return bitAt(finals, offset - position);
 }
 
@@ -208,20 +215,21 @@ function recallRuns(state: MemberState, window: PartitionWindow, begin: number, 
   const gaps: number[] = [];
   const { slotsMax } = state.ctx.settings.limits;
   const told = window.committed + slotsMax;
-  const named = intersect(read.mayRun, [begin, Math.min(end, window.base + slotsMax)]);
-  for (let i = 0; i < named.length; i += 2) {
-    for (let offset = named[i]!; offset < named[i + 1]!; offset++) {
+  const reserved = intersect(read.mayRun, [begin, Math.min(end, window.base + slotsMax)]);
+  for (let i = 0; i < reserved.length; i += 2) {
+    for (let offset = reserved[i]!; offset < reserved[i + 1]!; offset++) {
       if (window.stateOf(offset) !== State.absent) window.recall(offset, { mayHaveRun: true });
       else if (offset < told) gaps.push(offset);
     }
   }
   for (let offset = Math.max(begin, read.position); offset < Math.min(end, finalEnd); offset++) {
-    if (isFinalBy(read, offset) && window.stateOf(offset) === State.absent && !covers(named, offset)) gaps.push(offset);
+    if (isFinalBy(read, offset) && window.stateOf(offset) === State.absent && !covers(reserved, offset))
+      gaps.push(offset);
   }
   if (gaps.length > 0) {
     gaps.sort((a, b) => a - b);
-    window.nameGaps(gaps);
-    state.facts.nameGaps({ pid: window.pid, namedGaps: gaps });
+    window.reserveGaps(gaps);
+    state.unreported.reportGaps({ partitionId: window.partitionId, reservedGaps: gaps });
   }
   for (let i = 0; i < read.attempts.length; i += 2) {
     const offset = read.attempts[i]!;
@@ -241,8 +249,8 @@ export function tellWhatWasRead(state: MemberState, window: PartitionWindow): vo
   for (let offset = Math.max(window.base, read.position); offset < end; offset++) {
     if (isFinalBy(read, offset) && window.stateOf(offset) === State.dropped) finals.push(offset);
   }
-  state.facts.nameFinals(window, finals);
-  state.facts.nameGaps(window);
+  state.unreported.reportFinals(window, finals);
+  state.unreported.reportGaps(window);
 }
 
 /**
@@ -250,7 +258,7 @@ export function tellWhatWasRead(state: MemberState, window: PartitionWindow): vo
  * this owner must name these tasks (rule C2).
  */
 export function recallFromTable(state: MemberState, window: PartitionWindow): void {
-  const table = state.table.partition(window.pid);
+  const table = state.table.partition(window.partitionId);
   const unread = new RangeBuilder(MAY_RUN_RANGES_MAX);
   // Offsets below the watermark are done. They are added here so that the next commit can mark them as final.
   if (table.watermark > window.fetchPosition) unread.add(window.fetchPosition, table.watermark, false);
@@ -265,7 +273,7 @@ export function recallFromTable(state: MemberState, window: PartitionWindow): vo
     else if (here !== State.absent) window.recall(offset, { mayHaveRun: true });
     else if (offset >= window.base) gaps.push(offset);
   }
-  window.nameGaps(gaps);
+  window.reserveGaps(gaps);
   if (table.lostEnd > lostFrom) unread.add(lostFrom, table.lostEnd, false);
   window.alsoMayRun(unread.ranges);
 }
@@ -282,29 +290,33 @@ function settleByBitmap(state: MemberState, window: PartitionWindow, offset: num
   state.settleDoubt(window, offset, "attestedExecuted");
   state.dropCommitted(window, offset);
   // The node that executed the task may have died before it wrote the row. Only people who search the journal need it.
-  const wasExecuted = state.table.partitions.get(window.pid)?.phaseOf(offset) === Phase.executed;
-  const isNamed = window.idOf(offset) !== null;
-  if (wasExecuted && !isNamed) state.rows.ended(window.pid, offset, End.executedElsewhere, 0, false);
+  const wasExecuted = state.table.partitions.get(window.partitionId)?.phaseOf(offset) === Phase.executed;
+  const hasId = window.idOf(offset) !== null;
+  if (wasExecuted && !hasId) state.rows.ended(window.partitionId, offset, TaskOutcome.executedElsewhere, 0, false);
   // An older version without a journal made this commit, so the task has no row yet.
-  if (isNamed && window.read?.journal.end === 0) state.rows.ended(window.pid, offset, End.unclearElsewhere, 0, true);
+  if (hasId && window.read?.journal.end === 0)
+    state.rows.ended(window.partitionId, offset, TaskOutcome.unclearElsewhere, 0, true);
 }
 
 /**
  * A task that runs or ran on this node is delivered again. The record joins the earlier run, so that the task does not
  * run twice (R8).
  */
-function rejoin(state: MemberState, window: PartitionWindow, offset: number, task: Retained): void {
-  state.retained.forget(window.pid, offset);
+function rejoin(state: MemberState, window: PartitionWindow, offset: number, task: RevokedTask): void {
+  state.revoked.forget(window.partitionId, offset);
   if (window.stateOf(offset) !== State.held) return;
   // If this node was silent for long (R12), another node may hold the task now. Then only the other node may drop the
   // task or set it aside.
   const isAside = isFinal(task.state) && task.state !== State.executed;
-  if (isAside && state.table.partitions.get(window.pid)?.isHeldByAnother(offset, state.ctx.incarnation) === true)
+  if (
+    isAside &&
+    state.table.partitions.get(window.partitionId)?.isHeldByAnother(offset, state.ctx.incarnation) === true
+  )
     return;
   const { openRun } = task;
   const mayHaveRun = openRun !== OpenRun.none || task.state === State.executing;
   const isTried = task.attempts > 0 || task.aside !== null;
-  window.recall(offset, { mayHaveRun, stamp: task.stamp, ...(isTried ? { attempts: task.attempts } : {}) });
+  window.recall(offset, { mayHaveRun, grantNumber: task.grantNumber, ...(isTried ? { attempts: task.attempts } : {}) });
   window.waitOn(offset, task);
   if (openRun !== OpenRun.none) {
     state.doubt(window, offset, { openRun });
@@ -316,19 +328,19 @@ function rejoin(state: MemberState, window: PartitionWindow, offset: number, tas
   else window.set(offset, task.state as State);
   if (task.state === State.executing) state.hangs.rejoined(window, offset);
   // Perhaps the journal does not have the row of the earlier run. So this node writes another row (J2).
-  const end = ENDS_BEFORE[task.state];
-  if (end === undefined) return;
-  if (window.passedBy.has(offset)) state.rows.ended(window.pid, offset, End.passedBy, 0, false);
-  else state.rows.ended(window.pid, offset, end, 0, true);
+  const outcome = OUTCOMES_BEFORE[task.state];
+  if (outcome === undefined) return;
+  if (window.passedBy.has(offset)) state.rows.ended(window.partitionId, offset, TaskOutcome.passedBy, 0, false);
+  else state.rows.ended(window.partitionId, offset, outcome, 0, true);
 }
 
-const ENDS_BEFORE: Partial<Record<number, End>> = {
-  [State.executed]: End.executedElsewhere,
-  [State.dropped]: End.executedElsewhere,
-  [State.dead]: End.failedElsewhere,
-  [State.delayed]: End.postponed,
-  [State.parked]: End.unclearElsewhere,
-  [State.unclear]: End.unclearElsewhere,
+const OUTCOMES_BEFORE: Partial<Record<number, TaskOutcome>> = {
+  [State.executed]: TaskOutcome.executedElsewhere,
+  [State.dropped]: TaskOutcome.executedElsewhere,
+  [State.dead]: TaskOutcome.failedElsewhere,
+  [State.delayed]: TaskOutcome.postponed,
+  [State.parked]: TaskOutcome.unclearElsewhere,
+  [State.unclear]: TaskOutcome.unclearElsewhere,
 };
 
 /**
@@ -336,7 +348,7 @@ const ENDS_BEFORE: Partial<Record<number, End>> = {
  * is acknowledged.
  */
 export function partitionInfo(state: MemberState, info: PartitionInfo): void {
-  const window = state.windows.get(info.pid);
+  const window = state.windows.get(info.partitionId);
   if (window === undefined || window.ownership !== info.ownership) return;
   window.reportIsOver();
   if (info.stop !== "") {
@@ -358,8 +370,8 @@ export function partitionInfo(state: MemberState, info: PartitionInfo): void {
   const isOurs = window.ours && window.readFrom === info.from && window.committed >= info.watermark;
   if (!isOurs && !window.anchored) recallFromTable(state, current);
   // If earlier owners have read further than this log reaches, ask the log again before reading on.
-  const isShort = state.table.partition(info.pid).known.readTo > Math.max(window.log.end, window.fetchPosition);
+  const isShort = state.table.partition(info.partitionId).known.readTo > Math.max(window.log.end, window.fetchPosition);
   if (isShort && !lost) readKnownLog(state, window);
-  state.watermarkAcknowledged(info.pid, info.watermark);
+  state.watermarkAcknowledged(info.partitionId, info.watermark);
   tellWhatWasRead(state, current);
 }

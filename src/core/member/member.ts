@@ -123,7 +123,7 @@ export class Member {
         state.retainAll();
         return;
       case "handler-hangs":
-        state.hangs.begins(event.pid, event.offset);
+        state.hangs.begins(event.partitionId, event.offset);
         return;
       case "results":
         takeResults(state, event);
@@ -135,10 +135,10 @@ export class Member {
         takeCheckResult(state, event);
         return;
       case "overdue-checks":
-        state.slots.countChecks(event.pid, 0, event.change);
+        state.slots.countChecks(event.partitionId, 0, event.change);
         return;
       case "set-aside-result":
-        takeSetAsideResult(state, event.pid, event.offset, event.acknowledged);
+        takeSetAsideResult(state, event.partitionId, event.offset, event.acknowledged);
         return;
       case "watchdog":
         state.watched(event.healthyUntil);
@@ -152,7 +152,7 @@ export class Member {
       case "drain":
         state.drain();
         this.reports.drains();
-        for (const window of state.windows.values()) this.#ctx.emit({ type: "pause", pid: window.pid });
+        for (const window of state.windows.values()) this.#ctx.emit({ type: "pause", partitionId: window.partitionId });
         return;
       default:
         event satisfies never;
@@ -180,7 +180,7 @@ export class Member {
         for (const batch of message.batches) applyVerdicts(state, batch);
         return;
       case "watermarks":
-        for (const row of message.rows) state.watermarkAcknowledged(row.pid, row.watermark);
+        for (const row of message.rows) state.watermarkAcknowledged(row.partitionId, row.watermark);
         return;
       case "partitions":
         for (const info of message.partitions) partitionInfo(state, info);
@@ -191,14 +191,14 @@ export class Member {
           epoch: state.epoch,
           number: message.number,
           items: message.items.map((item) => {
-            if (item.revoke) state.hangs.isAskedFor(item.pid, item.offset);
-            if (item.revoke) this.#handOver.isAskedFor(item.pid);
+            if (item.revoke) state.hangs.isAskedFor(item.partitionId, item.offset);
+            if (item.revoke) this.#handOver.isAskedFor(item.partitionId);
             return answer(state, item);
           }),
         });
         return;
       case "nudge":
-        state.questions.nudge(message.pids);
+        state.pendingClaims.nudge(message.partitionIds);
         return;
       case "admitted":
         this.admit();

@@ -7,7 +7,7 @@ const READ_AGAIN_MS = 10_000;
 export function pausePartition(state: MemberState, window: PartitionWindow): void {
   if (window.paused) return;
   window.pause();
-  state.ctx.emit({ type: "pause", pid: window.pid });
+  state.ctx.emit({ type: "pause", partitionId: window.partitionId });
 }
 
 export function resumePartitions(state: MemberState): void {
@@ -23,7 +23,7 @@ export function resumePartitions(state: MemberState): void {
     const isFar = window.fetchPosition - window.committed >= uncommittedSpanMax;
     if (isFar || (isFull && state.hasManyDoubts(window))) continue;
     window.resume();
-    state.ctx.emit({ type: "resume", pid: window.pid });
+    state.ctx.emit({ type: "resume", partitionId: window.partitionId });
   }
 }
 
@@ -47,16 +47,16 @@ export function stopPartition(
   window.stop(why);
   // A position below the start of the log only means that old records were deleted. The other records are unchanged.
   const isRewritten = code === "truncated" || (code === "out-of-range" && window.fetchPosition >= window.log.start);
-  if (isRewritten) state.isRewritten(window.pid);
+  if (isRewritten) state.isRewritten(window.partitionId);
   pausePartition(state, window);
-  state.ctx.alarm(code, window.pid, `${state.ctx.partitionName(window.pid)} stopped: ${why}`);
+  state.ctx.alarm(code, window.partitionId, `${state.ctx.partitionName(window.partitionId)} stopped: ${why}`);
 }
 
 export function partitionProblem(
   state: MemberState,
-  { pid, problem, detail = "" }: Extract<CoreEvent, { type: "partition-problem" }>,
+  { partitionId, problem, detail = "" }: Extract<CoreEvent, { type: "partition-problem" }>,
 ): void {
-  const window = state.windows.get(pid);
+  const window = state.windows.get(partitionId);
   if (window === undefined) return;
   if (problem === "unreadable") {
     readNoFurther(state, window);
@@ -72,7 +72,7 @@ export function partitionProblem(
  * records would count as done.
  */
 export function stopsAtOtherRecords(state: MemberState, window: PartitionWindow): boolean {
-  const known = state.table.partitions.get(window.pid);
+  const known = state.table.partitions.get(window.partitionId);
   if (known === undefined || known.logEpoch < 0) return false;
   const first = window.log.firstAfter(known.logEpoch);
   if (first >= known.readTo) return false;
@@ -110,6 +110,6 @@ function readNoFurther(state: MemberState, window: PartitionWindow): void {
   const again = window.failedToRead(state.ctx.now + READ_AGAIN_MS);
   if (!again || window.unreadable !== "") return;
   window.cannotRead(`the task log cannot be read from offset ${window.fetchPosition} on`);
-  const name = state.ctx.partitionName(window.pid);
-  state.ctx.alarm("unreadable", window.pid, `${name} reads no further: ${window.unreadable}`);
+  const name = state.ctx.partitionName(window.partitionId);
+  state.ctx.alarm("unreadable", window.partitionId, `${name} reads no further: ${window.unreadable}`);
 }

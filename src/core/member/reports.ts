@@ -69,7 +69,7 @@ export class Reports {
     window.reports();
     const { finals, mayRun } = contentAbove(state, window, window.committed);
     const report: PartitionReport = {
-      pid: window.pid,
+      partitionId: window.partitionId,
       ownership: window.ownership,
       generation: window.generation,
       position: window.committed,
@@ -92,7 +92,7 @@ export class Reports {
     const { settings } = this.#state.ctx;
     if (!this.#attached) return;
     // News about tasks in doubt ignores this limit: the leader must get it before the check or the handler begins.
-    const free = state.lease.inFlight < settings.reportsInFlightMax || state.facts.hasNews;
+    const free = state.lease.inFlight < settings.reportsInFlightMax || state.unreported.hasNews;
     const heartbeat = now - this.#lastReportAt >= settings.heartbeatMs;
     if (!free && !heartbeat) return;
     if (!heartbeat && !this.#somethingToSay()) return;
@@ -100,7 +100,7 @@ export class Reports {
       state.lease.inFlight > 0 &&
       !heartbeat &&
       !this.#appliedDirty &&
-      !state.facts.hasNews &&
+      !state.unreported.hasNews &&
       now < this.#pendingSince + settings.batchDelayMs
     ) {
       if (this.#pendingSince === Infinity) this.#pendingSince = now;
@@ -108,31 +108,31 @@ export class Reports {
     }
     this.#pendingSince = Infinity;
     do this.#sendReport(free);
-    while (this.#state.facts.hasNewsLeft);
+    while (this.#state.unreported.hasNewsLeft);
   }
 
   #somethingToSay(): boolean {
     const state = this.#state;
-    if (this.#appliedDirty || this.#seen.length > 0 || state.facts.hasNews) return true;
-    if (state.leaderActive && (state.commitNotes.length > 0 || state.facts.isBehind || this.#finishedDue()))
+    if (this.#appliedDirty || this.#seen.length > 0 || state.unreported.hasNews) return true;
+    if (state.leaderActive && (state.commitNotes.length > 0 || state.unreported.isBehind || this.#finishedDue()))
       return true;
     if (state.admitted && state.partitionReports.length > 0) return true;
     if (state.leaderActive && state.drained && !this.#runsNothingSaid) return true;
-    return state.questions.hasClaims || state.questions.nextDoubtAt <= this.#state.ctx.now;
+    return state.pendingClaims.hasClaims || state.pendingClaims.nextDoubtAt <= this.#state.ctx.now;
   }
 
   /** Finished tasks are collected for up to `batchDelayMs`, because each report costs every node some work. */
   #finishedDue(): boolean {
     const { now } = this.#state.ctx;
     const state = this.#state;
-    const count = state.facts.finishedCount;
+    const count = state.unreported.finishedCount;
     if (count === 0) {
       this.#finishedSince = Infinity;
       return false;
     }
     if (this.#finishedSince === Infinity) this.#finishedSince = now;
     const { claimBatchMax, batchDelayMs } = this.#state.ctx.settings;
-    if (state.slots.running === 0 || state.retained.partitions.size > 0 || state.draining || count >= claimBatchMax)
+    if (state.slots.running === 0 || state.revoked.partitions.size > 0 || state.draining || count >= claimBatchMax)
       return true;
     return now - this.#finishedSince >= batchDelayMs;
   }
@@ -145,13 +145,13 @@ export class Reports {
     const active = state.leaderActive;
     if (active && this.#progress.length === 0 && now - this.#lastProgressAt >= PROGRESS_INTERVAL_MS) {
       this.#lastProgressAt = now;
-      this.#progress = this.#lookAtProgress();
+      this.#progress = this.#sampleProgress();
     }
     room.use(bytesMaxOf(state.rewritten));
     const seen = room.take(this.#seen);
     const commits = active ? room.take(state.commitNotes) : [];
     const partitions = state.admitted ? room.take(state.partitionReports) : [];
-    const finished = active ? state.facts.take(room) : [];
+    const finished = active ? state.unreported.take(room) : [];
     const runsNothing = state.drained && active;
     if (runsNothing) this.#runsNothingSaid = true;
     const report: ReportMessage = {
@@ -164,14 +164,14 @@ export class Reports {
       taken: this.#taken,
       generation: state.group.generation,
       seen,
-      claims: state.questions.takeClaims(room),
-      doubts: state.questions.takeDoubts(room),
+      claims: state.pendingClaims.takeClaims(room),
+      doubts: state.pendingClaims.takeDoubts(room),
       finished,
       commits,
       partitions,
       progress: active ? room.take(this.#progress) : [],
       rewritten: state.rewritten,
-      factsComplete: state.facts.complete,
+      outcomesComplete: state.unreported.complete,
       draining: state.draining,
       runsNothing,
     };
@@ -181,11 +181,11 @@ export class Reports {
     this.#send(report);
   }
 
-  #lookAtProgress(): ProgressRow[] {
+  #sampleProgress(): ProgressRow[] {
     const rows: ProgressRow[] = [];
     for (const window of this.#state.windows.values()) {
       rows.push({
-        pid: window.pid,
+        partitionId: window.partitionId,
         generation: window.generation,
         delivered: window.fetchPosition,
         claimed: window.claimedThrough,

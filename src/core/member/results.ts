@@ -1,6 +1,6 @@
 /** Takes the results of handlers (R23). */
 import { type MemberEvent, Outcome } from "../protocol/events.ts";
-import { End } from "../journal/ends.ts";
+import { TaskOutcome } from "../journal/outcomes.ts";
 import { OpenRun } from "../protocol/messages.ts";
 import { attemptFailed, type Failure, isExcusedElsewhere } from "./retries.ts";
 import { setAside } from "./set-aside.ts";
@@ -11,22 +11,22 @@ import type { PartitionWindow } from "./partition/window.ts";
 type Results = Extract<MemberEvent, { type: "results" }>;
 
 export function takeResults(state: MemberState, results: Results): void {
-  const { pid, offsets, outcomes, runMs } = results;
-  const window = state.windows.get(pid);
-  const topic = state.slots.of(pid);
-  state.slots.handlersEnded(pid, offsets.length, results.handlerMs);
+  const { partitionId, offsets, outcomes, runMs } = results;
+  const window = state.windows.get(partitionId);
+  const topic = state.slots.of(partitionId);
+  state.slots.handlersEnded(partitionId, offsets.length, results.handlerMs);
   let lastFailed = true; // so that the topic's health hears of the first success
   for (let i = 0; i < offsets.length; i++) {
     const offset = offsets[i]!;
     const outcome = outcomes[i]! as Outcome;
-    topic.attemptIsOver(pid, offset);
-    if (outcome === Outcome.success && lastFailed) topic.health.succeeded(pid);
+    topic.attemptIsOver(partitionId, offset);
+    if (outcome === Outcome.success && lastFailed) topic.health.succeeded(partitionId);
     lastFailed = outcome !== Outcome.success;
     if (isFailure(outcome) || outcome === Outcome.threw) state.ctx.counters.failedAttempts++;
     if (outcome === Outcome.unknown) state.ctx.counters.unknownEnds++;
-    if (state.hangs.running > 0) state.hangs.ended(pid, offset);
+    if (state.hangs.running > 0) state.hangs.ended(partitionId, offset);
     if (window?.stateOf(offset) !== State.executing) endElsewhere(state, results, i);
-    else if (outcome === Outcome.success) state.finish(window, offset, End.executed, runMs[i]);
+    else if (outcome === Outcome.success) state.finish(window, offset, TaskOutcome.executed, runMs[i]);
     else endHere(state, window, offset, { outcome, runMs: runMs[i]!, trouble: results.troubles?.get(offset) });
   }
 }
@@ -63,23 +63,27 @@ function isFailure(outcome: Outcome): boolean {
 }
 
 /** The partition moved away while the handler ran. */
-function endElsewhere(state: MemberState, { pid, offsets, outcomes, runMs, troubles }: Results, i: number): void {
+function endElsewhere(
+  state: MemberState,
+  { partitionId, offsets, outcomes, runMs, troubles }: Results,
+  i: number,
+): void {
   const offset = offsets[i]!;
   const outcome = outcomes[i]! as Outcome;
-  const task = state.retained.get(pid, offset);
+  const task = state.revoked.get(partitionId, offset);
   if (task?.state !== State.executing) return;
   if (outcome === Outcome.success) {
-    state.retained.change(pid, offset, { state: State.executed });
-    state.ended(pid, offset, End.executed, runMs[i]!, task.id !== null);
+    state.revoked.change(partitionId, offset, { state: State.executed });
+    state.ended(partitionId, offset, TaskOutcome.executed, runMs[i]!, task.id !== null);
     return;
   }
   // A run that failed for good counts as one failed attempt here. The new owner runs the task again and sees the
   // failure.
   const hasFailed = isFailure(outcome) || outcome === Outcome.threw;
-  const usesAttempt = hasFailed && !isExcusedElsewhere(state, pid, troubles?.get(offset));
+  const usesAttempt = hasFailed && !isExcusedElsewhere(state, partitionId, troubles?.get(offset));
   const openRun = outcome === Outcome.unknown ? OpenRun.unknown : OpenRun.threw;
   const toldMs = troubles?.get(offset)?.retryAfterMs ?? 0;
-  state.retained.change(pid, offset, {
+  state.revoked.change(partitionId, offset, {
     state: State.held,
     startsAt: toldMs > 0 ? state.ctx.now + toldMs : 0,
     attempts: task.attempts + (usesAttempt ? 1 : 0),

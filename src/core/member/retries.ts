@@ -24,12 +24,12 @@ const UNCHECKED_MOVES_MS = 300_000;
 const JITTER_MAX = 1.5;
 
 export function hasNoAttemptLeft(state: MemberState, window: PartitionWindow, offset: number): boolean {
-  return window.attemptsOf(offset) >= state.ctx.topic(window.pid).attemptsMax;
+  return window.attemptsOf(offset) >= state.ctx.topic(window.partitionId).attemptsMax;
 }
 
 export function attemptFailed(state: MemberState, window: PartitionWindow, offset: number, failure: Failure): void {
   const { outcome, trouble } = failure;
-  const isUnclear = outcome === Outcome.threw || outcome === Outcome.unknown;
+  const isUnknown = outcome === Outcome.threw || outcome === Outcome.unknown;
   const isExcused = judge(state, window, offset, failure);
   if (isExcused) window.excuse(offset, state.ctx.now);
   else if (outcome === Outcome.unknown) {
@@ -40,8 +40,8 @@ export function attemptFailed(state: MemberState, window: PartitionWindow, offse
   const at = retryTime(state, window, offset, toldMs);
   const isOften = isExcused && window.excuses.get(offset)!.count >= EXCUSES_IN_PLACE;
   const moves = isOften || (isExcused && toldMs > TOLD_IN_PLACE_MS_MAX);
-  if (isUnclear) {
-    const hasNoCheckHere = isExcused && state.slots.of(window.pid).health.checksAreSilent;
+  if (isUnknown) {
+    const hasNoCheckHere = isExcused && state.slots.of(window.partitionId).health.checksAreSilent;
     waitForCheck(state, window, offset, { at, moves: moves || hasNoCheckHere });
   } else if (!isExcused && hasNoAttemptLeft(state, window, offset))
     setAside(state, window, offset, { kind: "dead", reason: "attempts" });
@@ -53,14 +53,14 @@ export function attemptFailed(state: MemberState, window: PartitionWindow, offse
 function judge(state: MemberState, window: PartitionWindow, offset: number, failure: Failure): boolean {
   const { outcome, trouble } = failure;
   const { now } = state.ctx;
-  const { hasCheck, onUnknown, outageMaxMs } = state.ctx.topic(window.pid);
-  const { health } = state.slots.of(window.pid);
+  const { hasCheck, onUnknown, outageMaxMs } = state.ctx.topic(window.partitionId);
+  const { health } = state.slots.of(window.partitionId);
   const excuses = window.excuses.get(offset);
   const isAlone = health.succeededAt < (excuses?.since ?? lastAttemptAt(state, window, offset, failure));
   const isFirst = window.failsFirst(offset) && (window.attemptsOf(offset) === 0 || excuses !== undefined);
   if (isAlone && isFirst) health.firstAttemptFailed(window, offset);
-  const isUnclear = outcome === Outcome.threw || outcome === Outcome.unknown;
-  const endsTask = isUnclear && !hasCheck && onUnknown !== "execute";
+  const isUnknown = outcome === Outcome.threw || outcome === Outcome.unknown;
+  const endsTask = isUnknown && !hasCheck && onUnknown !== "execute";
   health.breaker.failed(endsTask, health.isFailing, now);
   if (outcome === Outcome.notYet) return true; // the handler has not started
   if (endsTask || now - (excuses?.since ?? now) >= outageMaxMs) return false;
@@ -78,12 +78,19 @@ function lastAttemptAt(state: MemberState, window: PartitionWindow, offset: numb
 }
 
 /** For a handler whose partition has moved away. */
-export function isExcusedElsewhere(state: MemberState, pid: PartitionId, trouble: ServiceTrouble | undefined): boolean {
-  return state.ctx.topic(pid).outageMaxMs > 0 && (trouble !== undefined || state.slots.of(pid).health.isFailing);
+export function isExcusedElsewhere(
+  state: MemberState,
+  partitionId: PartitionId,
+  trouble: ServiceTrouble | undefined,
+): boolean {
+  return (
+    state.ctx.topic(partitionId).outageMaxMs > 0 &&
+    (trouble !== undefined || state.slots.of(partitionId).health.isFailing)
+  );
 }
 
-function backoffMs({ ctx }: MemberState, { pid }: PartitionWindow, failures: number): number {
-  const { retryBackoffMs, retryBackoffMaxMs } = ctx.topic(pid);
+function backoffMs({ ctx }: MemberState, { partitionId }: PartitionWindow, failures: number): number {
+  const { retryBackoffMs, retryBackoffMaxMs } = ctx.topic(partitionId);
   return Math.min(retryBackoffMaxMs, retryBackoffMs * 2 ** Math.min(failures - 1, 64));
 }
 
@@ -113,7 +120,7 @@ function waitForCheck(
     return;
   }
   // After the write, the check may be asked for another record of the task. So the effect must have settled before.
-  const from = state.ctx.now + state.ctx.topic(window.pid).effectSettleMs;
+  const from = state.ctx.now + state.ctx.topic(window.partitionId).effectSettleMs;
   setAsideFrom(state, window, { offset, from }, { kind: "later", reason: "later-unclear", at: movedTime(state, at) });
 }
 
@@ -124,7 +131,7 @@ function waitForCheck(
 export function movesUnchecked(state: MemberState, window: PartitionWindow, offset: number): boolean {
   const { now, settings } = state.ctx;
   const since = window.excuses.get(offset)?.since;
-  if (since === undefined || state.slots.of(window.pid).health.succeededAt >= since) return false;
+  if (since === undefined || state.slots.of(window.partitionId).health.succeededAt >= since) return false;
   if (now - since >= Math.min(UNCHECKED_MOVES_MS, settings.checkRetryMs)) return false;
   window.excuse(offset, now);
   const at = movedTime(state, retryTime(state, window, offset, 0));

@@ -1,6 +1,6 @@
 /** Writes records to the dead-letter or parked topic. A task is final only when its write is acknowledged (R23). */
 import type { PartitionId } from "../protocol/identity.ts";
-import { End } from "../journal/ends.ts";
+import { TaskOutcome } from "../journal/outcomes.ts";
 import type { MemberState } from "./state/state.ts";
 import { RUN_BLINDLY, State, stateAfter, type Aside } from "./partition/task-life.ts";
 import type { PartitionWindow } from "./partition/window.ts";
@@ -34,7 +34,7 @@ function emitWrite(state: MemberState, window: PartitionWindow, offset: number, 
   state.ctx.emit({
     type: "set-aside",
     kind,
-    pid: window.pid,
+    partitionId: window.partitionId,
     offset,
     reason,
     attempts,
@@ -53,8 +53,13 @@ export function writeAgain(state: MemberState, window: PartitionWindow): void {
   }
 }
 
-export function takeSetAsideResult(state: MemberState, pid: PartitionId, offset: number, acknowledged: boolean): void {
-  const window = state.windows.get(pid);
+export function takeSetAsideResult(
+  state: MemberState,
+  partitionId: PartitionId,
+  offset: number,
+  acknowledged: boolean,
+): void {
+  const window = state.windows.get(partitionId);
   if (window !== undefined && window.stateOf(offset) === State.writing) {
     const write = window.writes.get(offset);
     if (write === undefined) return;
@@ -62,37 +67,37 @@ export function takeSetAsideResult(state: MemberState, pid: PartitionId, offset:
       window.writeAgain(offset, state.ctx.now + WRITE_AGAIN_MS, true);
       return;
     }
-    state.finish(window, offset, endOf(write, (window.flags[window.slot(offset)]! & RUN_BLINDLY) !== 0));
+    state.finish(window, offset, outcomeOf(write, (window.flags[window.slot(offset)]! & RUN_BLINDLY) !== 0));
     return;
   }
-  const task = state.retained.get(pid, offset);
+  const task = state.revoked.get(partitionId, offset);
   if (task === undefined || task.state !== State.writing) return;
   // The handler still runs, so the task counts as executing. The partition's new owner waits until the handler has
   // ended, and so does the record in `<topic>.later`.
   if (task.aside?.reason === "hangs") {
-    state.retained.change(pid, offset, { state: State.executing });
+    state.revoked.change(partitionId, offset, { state: State.executing });
     return;
   }
   // This node does not own the partition now. So a failed write is not repeated, and the task counts as not started.
-  const end = task.aside === null ? End.deadUnclear : endOf(task.aside, false);
-  state.retained.change(pid, offset, { state: acknowledged ? stateAfter(end) : State.held });
+  const outcome = task.aside === null ? TaskOutcome.deadUnclear : outcomeOf(task.aside, false);
+  state.revoked.change(partitionId, offset, { state: acknowledged ? stateAfter(outcome) : State.held });
   if (!acknowledged) return;
-  state.ended(pid, offset, end, 0, task.id !== null);
+  state.ended(partitionId, offset, outcome, 0, task.id !== null);
 }
 
-const ENDS: Readonly<Record<Aside["reason"], End>> = {
-  attempts: End.dead,
-  invalid: End.invalid,
-  "failed-for-good": End.failedForGood,
-  unknown: End.parked,
-  poison: End.poison,
-  conflict: End.conflict,
-  later: End.postponed,
-  "later-unclear": End.postponedUnclear,
-  hangs: End.hanging,
+const OUTCOMES: Readonly<Record<Aside["reason"], TaskOutcome>> = {
+  attempts: TaskOutcome.dead,
+  invalid: TaskOutcome.invalid,
+  "failed-for-good": TaskOutcome.failedForGood,
+  unknown: TaskOutcome.parked,
+  poison: TaskOutcome.poison,
+  conflict: TaskOutcome.conflict,
+  later: TaskOutcome.postponed,
+  "later-unclear": TaskOutcome.postponedUnclear,
+  hangs: TaskOutcome.hanging,
 };
 
-function endOf({ kind, reason }: Aside, ranBlindly: boolean): End {
-  if (!ranBlindly || kind === "parked" || reason === "hangs") return ENDS[reason];
-  return kind === "dead" ? End.deadUnclear : End.postponedUnclear;
+function outcomeOf({ kind, reason }: Aside, ranBlindly: boolean): TaskOutcome {
+  if (!ranBlindly || kind === "parked" || reason === "hangs") return OUTCOMES[reason];
+  return kind === "dead" ? TaskOutcome.deadUnclear : TaskOutcome.postponedUnclear;
 }

@@ -42,13 +42,13 @@ function chooseRetries(state: MemberState, window: PartitionWindow, most: number
 }
 
 function begin(state: MemberState, window: PartitionWindow, offset: number): boolean {
-  if (window.eras[window.slot(offset)] !== state.era) {
+  if (window.leaseGenerations[window.slot(offset)] !== state.leaseGeneration) {
     window.hold(offset);
     state.ctx.counters.heldAgain++;
     return false;
   }
   if (!window.mayRun.mayStart(offset)) return false;
-  window.start(offset, state.era, false);
+  window.start(offset, state.leaseGeneration, false);
   offsetsOut.push(offset);
   return true;
 }
@@ -59,23 +59,23 @@ function begin(state: MemberState, window: PartitionWindow, offset: number): boo
  */
 function execute(state: MemberState, window: PartitionWindow, lane: Lane, afterSends: boolean): void {
   const count = offsetsOut.length;
-  const stamps = new Float64Array(count);
+  const grantNumbers = new Float64Array(count);
   const attempts = new Uint8Array(count);
   for (let i = 0; i < count; i++) {
     const slot = window.slot(offsetsOut[i]!);
-    stamps[i] = window.stamps[slot]!;
+    grantNumbers[i] = window.grantNumbers[slot]!;
     attempts[i] = window.attempts[slot]! + 1;
   }
-  state.slots.handlersBegin(window.pid, offsetsOut, lane);
+  state.slots.handlersBegin(window.partitionId, offsetsOut, lane);
   state.ctx.counters.started += count;
   state.ctx.emit({
     type: "execute",
-    pid: window.pid,
+    partitionId: window.partitionId,
     ownership: window.ownership,
     epoch: state.epoch,
     validUntil: Math.min(state.lease.until, state.watchdogUntil),
     offsets: new Float64Array(offsetsOut),
-    stamps,
+    grantNumbers,
     attempts,
     afterSends,
   });
@@ -84,7 +84,7 @@ function execute(state: MemberState, window: PartitionWindow, lane: Lane, afterS
 /** Without a check, `onUnknown` parks or drops an adopted task. That needs no slot. */
 function endWithoutStart(state: MemberState, window: PartitionWindow): void {
   if (window.lanes.checks.size === 0 || window.stopped !== "") return;
-  const { hasCheck, onUnknown } = state.ctx.topic(window.pid);
+  const { hasCheck, onUnknown } = state.ctx.topic(window.partitionId);
   if (hasCheck || onUnknown === "execute") return;
   for (const offset of window.lanes.checks) {
     if (!asksAgain(state, window, offset)) decideByPolicy(state, window, window.doubts.get(offset)!);
@@ -93,7 +93,7 @@ function endWithoutStart(state: MemberState, window: PartitionWindow): void {
 
 /** Asks a check only when the task could start right after the answer. Later the answer may be out of date. */
 function startDoubts(state: MemberState, window: PartitionWindow, most: number): number {
-  const { hasCheck } = state.ctx.topic(window.pid);
+  const { hasCheck } = state.ctx.topic(window.partitionId);
   let [started, passed] = [0, 0];
   for (const offset of window.lanes.checks) {
     if (started >= most || passed >= most) break;
@@ -115,36 +115,36 @@ function asksAgain(state: MemberState, window: PartitionWindow, offset: number):
   return true;
 }
 
-function hasEndedElsewhere(state: MemberState, { pid, watermark }: PartitionWindow, offset: number): boolean {
-  return offset < watermark || isFinalPhase(state.table.partitions.get(pid)?.phaseOf(offset) ?? -1);
+function hasEndedElsewhere(state: MemberState, { partitionId, watermark }: PartitionWindow, offset: number): boolean {
+  return offset < watermark || isFinalPhase(state.table.partitions.get(partitionId)?.phaseOf(offset) ?? -1);
 }
 
 function ask(state: MemberState, window: PartitionWindow, doubt: Doubt): void {
-  const { pid } = window;
+  const { partitionId } = window;
   const { offset } = doubt;
   doubt.checkBegins();
   window.lanes.remove(offset);
-  state.slots.countChecks(pid, 1);
+  state.slots.countChecks(partitionId, 1);
   state.ctx.counters.checks++;
-  state.facts.beginsWork(pid, doubt); // tell the leader first: the check may end this process
+  state.unreported.beginsWork(partitionId, doubt); // tell the leader first: the check may end this process
   window.mayHaveRun(offset);
-  state.ctx.emit({ type: "check", pid, offset, epoch: state.epoch, stamp: window.stampOf(offset) });
+  state.ctx.emit({ type: "check", partitionId, offset, epoch: state.epoch, grantNumber: window.grantNumberOf(offset) });
 }
 
 /** The handler takes the slot that the scheduler gave to the doubt. Returns whether it has started. */
 export function startAdopted(state: MemberState, window: PartitionWindow, doubt: Doubt): boolean {
   const { offset } = doubt;
   if (!state.mayStart() || window.stopped !== "" || !window.mayRun.mayStart(offset)) return false;
-  window.start(offset, state.era, true);
+  window.start(offset, state.leaseGeneration, true);
   offsetsOut.length = 0;
   offsetsOut.push(offset);
-  execute(state, window, "checks", state.facts.beginsWork(window.pid, doubt));
+  execute(state, window, "checks", state.unreported.beginsWork(window.partitionId, doubt));
   return true;
 }
 
 /** `onUnknown` decides, because there is no check or the check does not know (R20). Returns whether a handler starts. */
 export function decideByPolicy(state: MemberState, window: PartitionWindow, doubt: Doubt): boolean {
-  const { onUnknown } = state.ctx.topic(window.pid);
+  const { onUnknown } = state.ctx.topic(window.partitionId);
   const { offset } = doubt;
   const runs = onUnknown === "execute";
   if (runs && hasNoAttemptLeft(state, window, offset)) {

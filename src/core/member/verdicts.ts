@@ -1,13 +1,13 @@
 /** Applies the leader's answers to claims and doubts (R6). */
 import type { PayloadConflict } from "../protocol/effects.ts";
-import { partitionId, topicIndexOf } from "../protocol/identity.ts";
+import { toPartitionId, topicIndexOf } from "../protocol/identity.ts";
 import { firstAt, type FirstRun } from "../journal/rows.ts";
 import { gives, Verdict, type VerdictBatch } from "../protocol/messages.ts";
 import { offsetAt } from "../protocol/offsets.ts";
 import { isFar, waitIfEarly } from "./retries.ts";
 import { setAside } from "./set-aside.ts";
 import { settleBelowWatermark } from "./intake.ts";
-import type { Question } from "./state/questions.ts";
+import type { PendingClaim } from "./state/pending-claims.ts";
 import type { MemberState } from "./state/state.ts";
 import { State } from "./partition/task-life.ts";
 import type { PartitionWindow } from "./partition/window.ts";
@@ -19,26 +19,26 @@ const CLOCKS_DIFFER_MS_MAX = 60_000;
 class Verdicts {
   offset = 0;
   verdict: Verdict = Verdict.refused;
-  stamp = 0;
+  grantNumber = 0;
   attempts = 0;
   readonly #batch: VerdictBatch;
-  readonly #asked: Question;
+  readonly #asked: PendingClaim;
   #at = 0;
   #given = 0;
   #firsts = 0;
 
-  constructor(batch: VerdictBatch, asked: Question) {
+  constructor(batch: VerdictBatch, asked: PendingClaim) {
     this.#batch = batch;
     this.#asked = asked;
   }
 
   next(): boolean {
-    const { results, stamps, attempts } = this.#batch;
+    const { results, grantNumbers, attempts } = this.#batch;
     if (this.#at >= Math.min(this.#asked.offsets.count, results.length)) return false;
     this.offset = offsetAt(this.#asked.offsets, this.#at);
     this.verdict = results[this.#at++]! as Verdict;
     const isGiven = gives(this.verdict);
-    this.stamp = isGiven ? stamps[this.#given]! : 0;
+    this.grantNumber = isGiven ? grantNumbers[this.#given]! : 0;
     this.attempts = isGiven && attempts.length > 0 ? attempts[this.#given]! : 0;
     if (isGiven) this.#given++;
     if (this.verdict === Verdict.conflict || this.verdict === Verdict.duplicate) this.#firsts++;
@@ -67,10 +67,10 @@ const FINISHED = {
 } as const;
 
 export function applyVerdicts(state: MemberState, batch: VerdictBatch): void {
-  const asked = state.questions.take(batch.number);
+  const asked = state.pendingClaims.take(batch.number);
   if (asked !== undefined) state.ctx.verdictTimes.observe(state.ctx.now - asked.askedAt);
-  const window = state.windows.get(batch.pid);
-  if (asked === undefined || window?.ownership !== batch.ownership || asked.pid !== batch.pid) {
+  const window = state.windows.get(batch.partitionId);
+  if (asked === undefined || window?.ownership !== batch.ownership || asked.partitionId !== batch.partitionId) {
     state.ctx.counters.staleVerdicts += batch.results.length;
     return;
   }
@@ -81,7 +81,7 @@ export function applyVerdicts(state: MemberState, batch: VerdictBatch): void {
 }
 
 function applyVerdict(state: MemberState, window: PartitionWindow, answer: Verdicts): void {
-  const { offset, verdict, stamp, attempts } = answer;
+  const { offset, verdict, grantNumber, attempts } = answer;
   const { now } = state.ctx;
   const doubt = window.doubts.get(offset);
   if (!answer.isExpected(window, doubt)) {
@@ -89,7 +89,7 @@ function applyVerdict(state: MemberState, window: PartitionWindow, answer: Verdi
     return;
   }
   doubt?.answered(verdict, now);
-  if (stamp > 0 && stamp <= (state.refusedThrough.get(window.pid) ?? 0)) {
+  if (grantNumber > 0 && grantNumber <= (state.refusedThrough.get(window.partitionId) ?? 0)) {
     state.ctx.counters.staleVerdicts++; // this node refused the grant while the verdict was on its way (R11)
     if (doubt === undefined) window.hold(offset);
     return;
@@ -104,7 +104,7 @@ function applyVerdict(state: MemberState, window: PartitionWindow, answer: Verdi
   switch (verdict) {
     case Verdict.granted:
       if (doubt !== undefined) state.settleDoubt(window, offset, whyRegranted(doubt));
-      grant(state, window, offset, stamp);
+      grant(state, window, offset, grantNumber);
       return;
     case Verdict.adopted:
       adopt(state, window, answer);
@@ -127,7 +127,7 @@ function applyVerdict(state: MemberState, window: PartitionWindow, answer: Verdi
       setAside(state, window, offset, { kind: "parked", reason: "poison" });
       return;
     case Verdict.conflict:
-      if (answer.first !== null) state.rows.cameFirst(window.pid, offset, answer.first);
+      if (answer.first !== null) state.rows.cameFirst(window.partitionId, offset, answer.first);
       setAside(state, window, offset, { kind: "parked", reason: "conflict", conflict: conflictOf(window, answer) });
       return;
     case Verdict.refused:
@@ -155,8 +155,8 @@ function conflictOf(window: PartitionWindow, { first, offset }: Verdicts): Paylo
   if (first === null) return null;
   const [ownHi, ownLo] = window.payloadOf(offset);
   const { partition, offset: firstOffset, payloadHi, payloadLo } = first;
-  const pid = partitionId(topicIndexOf(window.pid), partition);
-  return { pid, offset: firstOffset, payloadHi, payloadLo, ownHi, ownLo };
+  const partitionId = toPartitionId(topicIndexOf(window.partitionId), partition);
+  return { partitionId, offset: firstOffset, payloadHi, payloadLo, ownHi, ownLo };
 }
 
 function whyRegranted(doubt: Doubt): "waitedForHolder" | "regranted" | "falsePositive" {
@@ -164,19 +164,19 @@ function whyRegranted(doubt: Doubt): "waitedForHolder" | "regranted" | "falsePos
   return doubt.verdictLost ? "regranted" : "falsePositive";
 }
 
-function grant(state: MemberState, window: PartitionWindow, offset: number, stamp: number): void {
-  window.grant(offset, stamp, state.era);
+function grant(state: MemberState, window: PartitionWindow, offset: number, grantNumber: number): void {
+  window.grant(offset, grantNumber, state.leaseGeneration);
   state.ctx.counters.granted++;
   waitIfEarly(state, window, offset);
 }
 
-function adopt(state: MemberState, window: PartitionWindow, { offset, stamp }: Verdicts): void {
+function adopt(state: MemberState, window: PartitionWindow, { offset, grantNumber }: Verdicts): void {
   const doubt = window.doubts.get(offset);
   if (doubt === undefined) {
     state.doubt(window, offset, {}); // cannot happen: the leader gives this verdict only for tasks in doubt
     return;
   }
-  window.adopt(offset, stamp);
+  window.adopt(offset, grantNumber);
   doubt.adopt();
   const at = window.startsAt.get(offset) ?? 0;
   if (window.earliestStartOf(offset) - state.ctx.now > CLOCKS_DIFFER_MS_MAX && !window.wasTried(offset)) {

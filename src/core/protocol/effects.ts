@@ -1,7 +1,7 @@
 /** The core does no I/O. It returns effects, which the caller carries out in order. Results come back as events. */
 import type { Excuses } from "./events.ts";
 import type { Incarnation, PartitionId } from "./identity.ts";
-import type { LetterKind } from "../journal/ends.ts";
+import type { LetterKind } from "../journal/outcomes.ts";
 import type { FirstRun, JournalRows, RowsEnd } from "../journal/rows.ts";
 import type { PeerMessage } from "./messages.ts";
 import type { DropReason } from "../counters.ts";
@@ -21,7 +21,7 @@ export type Role =
 export const CUT_OFF = "cut off from the leader for longer than lease and grace";
 
 export interface CommitEntry {
-  readonly pid: PartitionId;
+  readonly partitionId: PartitionId;
   readonly position: number;
   readonly metadata: string;
 }
@@ -43,9 +43,9 @@ export interface KnownLog {
   readonly logEpoch: number; // highest Kafka leader epoch of the records below `readTo`; -1 if unknown
 }
 
-/** Two records have the same task id but different payloads. `pid` and `offset` name the record that was executed. */
+/** Two records have the same task id but different payloads. `partitionId` and `offset` name the record that was executed. */
 export interface PayloadConflict {
-  readonly pid: PartitionId;
+  readonly partitionId: PartitionId;
   readonly offset: number;
   readonly payloadHi: number;
   readonly payloadLo: number;
@@ -72,7 +72,7 @@ export type CoreEffect =
       readonly type: "write-watermarks";
       readonly epoch: number;
       readonly partitions: readonly {
-        readonly pid: PartitionId;
+        readonly partitionId: PartitionId;
         readonly from: number;
         readonly watermark: number;
         readonly logEpoch: number;
@@ -84,23 +84,23 @@ export type CoreEffect =
   | {
       readonly type: "positions";
       readonly partitions: readonly {
-        readonly pid: PartitionId;
+        readonly partitionId: PartitionId;
         readonly ownership: number;
         readonly position: number;
         readonly paused: boolean;
         readonly known: KnownLog;
       }[];
     }
-  | { readonly type: "pause"; readonly pid: PartitionId }
-  | { readonly type: "resume"; readonly pid: PartitionId }
-  | { readonly type: "seek"; readonly pid: PartitionId; readonly position: number; readonly known?: KnownLog }
+  | { readonly type: "pause"; readonly partitionId: PartitionId }
+  | { readonly type: "resume"; readonly partitionId: PartitionId }
+  | { readonly type: "seek"; readonly partitionId: PartitionId; readonly position: number; readonly known?: KnownLog }
   | {
       readonly type: "commit";
       readonly number: number;
       readonly generation: number;
       readonly commits: readonly CommitEntry[];
     }
-  | { readonly type: "release-records"; readonly pid: PartitionId; readonly below: number }
+  | { readonly type: "release-records"; readonly partitionId: PartitionId; readonly below: number }
   | { readonly type: "write-rows"; readonly number: number; readonly rows: readonly JournalRows[] }
   | { readonly type: "find-journal-end"; readonly epoch: number }
   /** The journal lost this record, and no node has it. null: the journal has it again. */
@@ -116,27 +116,27 @@ export type CoreEffect =
     }
   | {
       readonly type: "execute";
-      readonly pid: PartitionId;
+      readonly partitionId: PartitionId;
       readonly ownership: number;
       readonly epoch: number;
       readonly validUntil: number; // no handler may start at this time or later
       readonly offsets: Float64Array;
-      readonly stamps: Float64Array; // epoch and stamp together are the fencing token
+      readonly grantNumbers: Float64Array; // epoch and grant number together are the fencing token
       readonly attempts: Uint8Array; // the attempt number of each task, from 1
       /** Start only after all messages are sent: the leader must hear of a run that may end this node. */
       readonly afterSends: boolean;
     }
   | {
       readonly type: "check";
-      readonly pid: PartitionId;
+      readonly partitionId: PartitionId;
       readonly offset: number;
       readonly epoch: number;
-      readonly stamp: number;
+      readonly grantNumber: number;
     }
   | {
       readonly type: "set-aside";
       readonly kind: LetterKind;
-      readonly pid: PartitionId;
+      readonly partitionId: PartitionId;
       readonly offset: number;
       readonly reason: string;
       readonly attempts: number;
@@ -147,18 +147,23 @@ export type CoreEffect =
   | { readonly type: "abort-all"; readonly reason: string }
   | {
       readonly type: "dropped";
-      readonly pid: PartitionId;
+      readonly partitionId: PartitionId;
       readonly reason: DropReason;
       readonly offsets: number[];
       readonly firsts: (FirstRun | null)[]; // the executed record for a duplicate; else null
     }
   | { readonly type: "role"; readonly role: Role; readonly epoch: number }
-  | { readonly type: "alarm"; readonly code: AlarmCode; readonly message: string; readonly pid: PartitionId }
+  | { readonly type: "alarm"; readonly code: AlarmCode; readonly message: string; readonly partitionId: PartitionId }
   /** Another node has waited a while for a handler that hangs here. */
-  | { readonly type: "hang-blocks"; readonly pid: PartitionId; readonly offset: number }
+  | { readonly type: "hang-blocks"; readonly partitionId: PartitionId; readonly offset: number }
   /** All tasks of the topic fail, or (`isOver`) one has succeeded again. `offset`: the task that failed last, or -1. */
-  | { readonly type: "topic-fails"; readonly pid: PartitionId; readonly offset: number; readonly isOver: boolean }
+  | {
+      readonly type: "topic-fails";
+      readonly partitionId: PartitionId;
+      readonly offset: number;
+      readonly isOver: boolean;
+    }
   /** Tasks of this partition wait, their topic starts nothing, and no reason explains that; or that is over. */
-  | { readonly type: "stalled"; readonly pid: PartitionId; readonly isOver: boolean }
+  | { readonly type: "stalled"; readonly partitionId: PartitionId; readonly isOver: boolean }
   | { readonly type: "log"; readonly level: "info" | "warn"; readonly message: string }
   | { readonly type: "stopped"; readonly clean: boolean; readonly reason: string };

@@ -26,7 +26,7 @@ export type Place = readonly [partition: number, offset: number];
 /** What a letter says about its task, if the journal may not know it: the letter is old, or of an earlier epoch (J6). */
 export interface EarlierLetter {
   readonly origin: Place | null; // the letter's record, which runs again in this epoch; null if unknown
-  readonly isUnclear: boolean; // nobody knew whether the task had run
+  readonly isUnknown: boolean; // nobody knew whether the task had run
 }
 
 /** What a record in a due partition of `<topic>.later` says about the other records of its task (J13). */
@@ -56,7 +56,7 @@ export interface ServiceTrouble {
 }
 
 export interface DeliveredBatch {
-  readonly pid: PartitionId;
+  readonly partitionId: PartitionId;
   readonly ownership: number; // changes with every assignment of the partition to this node
   readonly fetchedFrom: number;
   readonly nextPosition: number;
@@ -79,7 +79,7 @@ export interface DeliveredBatch {
 }
 
 export interface AssignedEvent {
-  readonly pid: PartitionId;
+  readonly partitionId: PartitionId;
   readonly committed: number | null;
   readonly metadata: string;
   readonly logStart: number;
@@ -105,7 +105,7 @@ export interface WatermarksState {
   /** Only release 5c06555 writes true, after all nodes have drained. */
   readonly clean: boolean;
   readonly partitions: readonly {
-    readonly pid: PartitionId;
+    readonly partitionId: PartitionId;
     readonly from: number;
     readonly watermark: number;
     readonly logEpoch?: number;
@@ -160,18 +160,18 @@ export type MemberEvent =
     }
   | {
       readonly type: "partition-problem";
-      readonly pid: PartitionId;
+      readonly partitionId: PartitionId;
       readonly problem: string;
       readonly detail?: string;
     }
   | { readonly type: "group-left" }
   /** The handler still runs, although its time is over and its signal is aborted. Its result may still come. */
-  | { readonly type: "handler-hangs"; readonly pid: PartitionId; readonly offset: number }
+  | { readonly type: "handler-hangs"; readonly partitionId: PartitionId; readonly offset: number }
   /** 1: a check goes on after its time limit. -1: such a check has ended. */
-  | { readonly type: "overdue-checks"; readonly pid: PartitionId; readonly change: 1 | -1 }
+  | { readonly type: "overdue-checks"; readonly partitionId: PartitionId; readonly change: 1 | -1 }
   | {
       readonly type: "results";
-      readonly pid: PartitionId;
+      readonly partitionId: PartitionId;
       readonly offsets: Float64Array;
       readonly outcomes: Uint8Array;
       readonly runMs: Uint32Array; // how long each handler ran, in whole milliseconds
@@ -180,15 +180,15 @@ export type MemberEvent =
     }
   | {
       readonly type: "check-result";
-      readonly pid: PartitionId;
+      readonly partitionId: PartitionId;
       readonly offset: number;
       readonly epoch: number;
-      readonly stamp: number;
+      readonly grantNumber: number;
       readonly answer: CheckResult;
     }
   | {
       readonly type: "set-aside-result";
-      readonly pid: PartitionId;
+      readonly partitionId: PartitionId;
       readonly offset: number;
       readonly acknowledged: boolean;
     }

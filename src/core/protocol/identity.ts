@@ -10,8 +10,8 @@ export const LATER_FROM = 32_768;
 export const PARTITIONS_PER_TOPIC_MAX = LATER_FROM;
 
 /** Whether this is a partition of `<topic>.later`. */
-export function isLater(pid: PartitionId): boolean {
-  return partitionOf(pid) >= LATER_FROM;
+export function isLater(partitionId: PartitionId): boolean {
+  return partitionOf(partitionId) >= LATER_FROM;
 }
 
 /** Returns the partition's name for log lines, for example `payments:3` or `payments.later:1`. */
@@ -21,16 +21,16 @@ export function logPlace(topic: string, partition: number, between = ":"): strin
     : `${topic}.later${between}${partition - LATER_FROM}`;
 }
 
-export function partitionId(topicIndex: number, partition: number): PartitionId {
+export function toPartitionId(topicIndex: number, partition: number): PartitionId {
   return topicIndex * 65_536 + partition;
 }
 
-export function topicIndexOf(pid: PartitionId): number {
-  return Math.floor(pid / 65_536);
+export function topicIndexOf(partitionId: PartitionId): number {
+  return Math.floor(partitionId / 65_536);
 }
 
-export function partitionOf(pid: PartitionId): number {
-  return pid % 65_536;
+export function partitionOf(partitionId: PartitionId): number {
+  return partitionId % 65_536;
 }
 
 /** `nodeId/bootId`. A node gets a new boot id with every start. */
@@ -53,6 +53,6 @@ export function deliveryKeyText(topic: string, topicGeneration: number, partitio
   return `${topic}@${topicGeneration}:${partition}:${offset}`;
 }
 
-export function compareStamps(epochA: number, sequenceA: number, epochB: number, sequenceB: number): number {
+export function compareGrants(epochA: number, sequenceA: number, epochB: number, sequenceB: number): number {
   return epochA === epochB ? sequenceA - sequenceB : epochA - epochB;
 }

@@ -48,7 +48,7 @@ const LISTS: Readonly<Partial<Record<PeerMessage["kind"], string>>> = {
   partitions: "partitions",
   question: "items",
   answer: "items",
-  nudge: "pids",
+  nudge: "partitionIds",
 };
 
 export function inFrames(message: PeerMessage, frameBytesMax: number): readonly PeerMessage[] {

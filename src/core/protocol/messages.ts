@@ -21,8 +21,8 @@ export const DIRTY_FLAG = 0x08;
 export const DELAYED_FLAG = DIRTY_FLAG; // with `Phase.dead`, which is never dirty: it waits in `<topic>.later`
 export const FRESH_FLAG = 0x10; // the leader's Bloom filter does not know the task, so every member asks its own filter
 export const FREE_FLAG = 0x20; // no node holds the task
-export const NAMED_FLAG = 0x40; // the task has an id of its own, which other records may have too
-export const PHASE_FLAGS = DIRTY_FLAG | FRESH_FLAG | FREE_FLAG | NAMED_FLAG;
+export const HAS_ID_FLAG = 0x40; // the task has an id of its own, which other records may have too
+export const PHASE_FLAGS = DIRTY_FLAG | FRESH_FLAG | FREE_FLAG | HAS_ID_FLAG;
 
 export const Verdict = {
   granted: 1,
@@ -41,7 +41,7 @@ export const Verdict = {
 } as const;
 export type Verdict = (typeof Verdict)[keyof typeof Verdict];
 
-/** Whether the verdict gives the task to the asking node. Only such verdicts carry a stamp. */
+/** Whether the verdict gives the task to the asking node. Only such verdicts carry a grant number. */
 export function gives(verdict: number): boolean {
   return verdict === Verdict.granted || verdict === Verdict.adopted;
 }
@@ -55,7 +55,7 @@ export interface Offsets {
 
 export interface ClaimBatch {
   readonly number: number;
-  readonly pid: PartitionId;
+  readonly partitionId: PartitionId;
   readonly ownership: number;
   readonly generation: number;
   readonly offsets: Offsets;
@@ -83,7 +83,7 @@ export type Earlier = (typeof Earlier)[keyof typeof Earlier];
 /** The node asks what to do with tasks that may have run before. */
 export interface DoubtPage {
   readonly number: number;
-  readonly pid: PartitionId;
+  readonly partitionId: PartitionId;
   readonly ownership: number;
   readonly generation: number;
   readonly offsets: Offsets;
@@ -105,8 +105,8 @@ export interface DoubtPage {
   readonly checkedTo?: Float64Array; // J13: `DueCopy.checkedTo` per task; an offset beyond the journal if it has none
 }
 
-export interface FactBatch {
-  readonly pid: PartitionId;
+export interface OutcomeBatch {
+  readonly partitionId: PartitionId;
   readonly phase: Phase;
   readonly delayed?: true; // only with `Phase.dead`
   readonly offsets: Offsets;
@@ -115,7 +115,7 @@ export interface FactBatch {
 
 /** A commit that the task log has acknowledged. Only such commits raise the watermark (R7). */
 export interface CommitNote {
-  readonly pid: PartitionId;
+  readonly partitionId: PartitionId;
   readonly ownership: number;
   readonly generation: number;
   readonly position: number;
@@ -127,7 +127,7 @@ export const OTHER_CELLS = -2;
 
 /** A new owner sends this after it has read the last commit of the partition. */
 export interface PartitionReport {
-  readonly pid: PartitionId;
+  readonly partitionId: PartitionId;
   readonly ownership: number;
   readonly generation: number;
   readonly position: number;
@@ -143,7 +143,7 @@ export interface PartitionReport {
 }
 
 export interface ProgressRow {
-  readonly pid: PartitionId;
+  readonly partitionId: PartitionId;
   readonly generation: number;
   readonly delivered: number;
   readonly claimed: number;
@@ -170,12 +170,12 @@ export interface ReportMessage {
   readonly seen: readonly SeenException[];
   readonly claims: readonly ClaimBatch[];
   readonly doubts: readonly DoubtPage[];
-  readonly finished: readonly FactBatch[];
+  readonly finished: readonly OutcomeBatch[];
   readonly commits: readonly CommitNote[];
   readonly partitions: readonly PartitionReport[];
   readonly progress: readonly ProgressRow[];
   readonly rewritten: readonly PartitionId[];
-  readonly factsComplete: boolean; // the leader knows every task that the node runs or has executed
+  readonly outcomesComplete: boolean; // the leader knows every task that the node runs or has executed
   readonly draining: boolean;
   readonly runsNothing: boolean; // no handler runs, and none will start
 }
@@ -190,11 +190,11 @@ export interface AckMessage {
 
 export interface VerdictBatch {
   readonly number: number;
-  readonly pid: PartitionId;
+  readonly partitionId: PartitionId;
   readonly ownership: number;
   readonly results: Uint8Array; // a `Verdict` per task, in the order of the question
-  readonly stamps: Float64Array; // one per verdict that gives a task
-  readonly attempts: Uint8Array; // earlier attempts, one value per stamp; empty if all are 0
+  readonly grantNumbers: Float64Array; // one per verdict that gives a task
+  readonly attempts: Uint8Array; // earlier attempts, one value per grant number; empty if all are 0
   /** For each duplicate and each conflict, in order: the executed record (`FirstRun`). */
   readonly firsts: Float64Array;
 }
@@ -205,12 +205,12 @@ export interface VerdictsMessage {
   readonly batches: readonly VerdictBatch[];
 }
 
-/** Entry i has the stamp `firstStamp + i`. `unknownRuns` and `attempts` are empty if all their values are 0. */
+/** Entry i has the grant number `firstGrantNumber + i`. `unknownRuns` and `attempts` are empty if all their values are 0. */
 export interface EntryBatch {
-  readonly pid: PartitionId;
+  readonly partitionId: PartitionId;
   readonly offsets: Offsets;
   readonly holder: Incarnation;
-  readonly firstStamp: number;
+  readonly firstGrantNumber: number;
   readonly phases: Uint8Array;
   readonly unknownRuns: Uint8Array;
   readonly attempts: Uint8Array;
@@ -218,7 +218,7 @@ export interface EntryBatch {
 }
 
 export interface WatermarkRow {
-  readonly pid: PartitionId;
+  readonly partitionId: PartitionId;
   readonly from: number;
   readonly watermark: number;
   readonly readTo: number; // the cell has read the records below this offset, so the log must still have them
@@ -250,7 +250,7 @@ export interface WatermarksMessage {
 
 /** The answer to a `PartitionReport`. The owner asks for no task of the partition before it has this answer. */
 export interface PartitionInfo {
-  readonly pid: PartitionId;
+  readonly partitionId: PartitionId;
   readonly ownership: number;
   readonly from: number;
   readonly watermark: number;
@@ -264,9 +264,9 @@ export interface PartitionsMessage {
 }
 
 export interface QuestionItem {
-  readonly pid: PartitionId;
+  readonly partitionId: PartitionId;
   readonly offset: number;
-  readonly stamp: number;
+  readonly grantNumber: number;
   /** True: the holder gives the task back, unless the task runs. False: the holder only tells the status. */
   readonly revoke: boolean;
 }
@@ -294,9 +294,9 @@ export type Attestation =
   | "absent";
 
 export interface AnswerItem {
-  readonly pid: PartitionId;
+  readonly partitionId: PartitionId;
   readonly offset: number;
-  readonly stamp: number;
+  readonly grantNumber: number;
   readonly status: Attestation;
   readonly attempts: number;
   readonly taskId: string;
@@ -316,7 +316,7 @@ export interface AnswerMessage {
 export interface NudgeMessage {
   readonly kind: "nudge";
   readonly epoch: number;
-  readonly pids: readonly PartitionId[];
+  readonly partitionIds: readonly PartitionId[];
 }
 
 export interface AttachMessage {
@@ -343,12 +343,12 @@ export interface StateRequestMessage {
 }
 
 export interface TableRows {
-  readonly pid: PartitionId;
+  readonly partitionId: PartitionId;
   readonly offsets: Float64Array;
   readonly holders: readonly Incarnation[];
   readonly holderIndex: Uint16Array;
   readonly epochs: Float64Array;
-  readonly stamps: Float64Array;
+  readonly grantNumbers: Float64Array;
   readonly phases: Uint8Array;
   readonly unknownRuns: Uint8Array;
   readonly attempts: Uint8Array;

@@ -70,14 +70,14 @@ export interface CoreSettings {
 /** R21: these limits are the same on all nodes of a version. Only simulations change them. */
 export interface Limits {
   readonly frameBytesMax: number;
-  readonly underWayBytesMax: number;
+  readonly inflightBytesMax: number;
   readonly slotsMax: number; // offsets per partition; a power of two
   readonly slowStartSlots: number; // how many handlers a topic may run at first
 }
 
 export const LIMITS: Limits = {
   frameBytesMax: 1024 * 1024,
-  underWayBytesMax: 2 * 1024 * 1024,
+  inflightBytesMax: 2 * 1024 * 1024,
   slotsMax: 65_536,
   slowStartSlots: 4,
 };
@@ -90,9 +90,9 @@ export interface FilterSettings {
   readonly seed: number;
 }
 
-/** All reports that are under way must fit into `underWayBytesMax` together. */
+/** All reports that are under way must fit into `inflightBytesMax` together. */
 export function reportBytesMax({ limits, reportsInFlightMax }: CoreSettings): number {
-  return Math.min(limits.frameBytesMax, limits.underWayBytesMax / reportsInFlightMax);
+  return Math.min(limits.frameBytesMax, limits.inflightBytesMax / reportsInFlightMax);
 }
 
 /** A node that is silent for this long has certainly stopped (R12). */

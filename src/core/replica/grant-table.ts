@@ -2,7 +2,7 @@
  * Every task that was given to a node and is not committed yet. Only the leader changes the table; all other nodes
  * apply the leader's deltas in order.
  */
-import { compareStamps, type Incarnation, type PartitionId } from "../protocol/identity.ts";
+import { compareGrants, type Incarnation, type PartitionId } from "../protocol/identity.ts";
 import { bytesMaxOf } from "../protocol/message-size.ts";
 import { PHASE_MASK, type EntryBatch, type TableRows } from "../protocol/messages.ts";
 import { LIMITS } from "../protocol/settings.ts";
@@ -19,11 +19,11 @@ export class GrantTable {
     this.#slotsMax = slotsMax;
   }
 
-  partition(pid: PartitionId): PartitionTable {
-    let partition = this.partitions.get(pid);
+  partition(partitionId: PartitionId): PartitionTable {
+    let partition = this.partitions.get(partitionId);
     if (partition === undefined) {
       partition = newPartitionTable(this.#holders, this.#slotsMax);
-      this.partitions.set(pid, partition);
+      this.partitions.set(partitionId, partition);
     }
     return partition;
   }
@@ -49,7 +49,7 @@ export class GrantTable {
   }
 
   apply(batch: EntryBatch, epoch: number): void {
-    const partition = this.partition(batch.pid);
+    const partition = this.partition(batch.partitionId);
     const holder = this.holderIndex(batch.holder);
     const { base, count, deltas } = batch.offsets;
     for (let i = 0; i < count; i++) {
@@ -63,12 +63,22 @@ export class GrantTable {
       const lo = keeps ? partition.hashes[2 * slot + 1]! : batch.hashes[2 * i + 1]!;
       const unknownRuns = batch.unknownRuns.length === 0 ? 0 : batch.unknownRuns[i]!;
       const attempts = batch.attempts.length === 0 ? 0 : batch.attempts[i]!;
-      partition.write(offset, holder, epoch, batch.firstStamp + i, batch.phases[i]!, unknownRuns, attempts, hi, lo);
+      partition.write(
+        offset,
+        holder,
+        epoch,
+        batch.firstGrantNumber + i,
+        batch.phases[i]!,
+        unknownRuns,
+        attempts,
+        hi,
+        lo,
+      );
     }
   }
 
-  rows(pid: PartitionId, from = 0, bytesMax = Infinity): TableRows | null {
-    const partition = this.partitions.get(pid);
+  rows(partitionId: PartitionId, from = 0, bytesMax = Infinity): TableRows | null {
+    const partition = this.partitions.get(partitionId);
     if (partition === undefined || partition.entries === 0) return null;
     const offsets: number[] = [];
     const holders = new Map<Incarnation, number>();
@@ -83,12 +93,12 @@ export class GrantTable {
     }
     if (offsets.length === 0) return null;
     return {
-      pid,
+      partitionId,
       offsets: Float64Array.from(offsets),
       holders: [...holders.keys()],
       holderIndex: Uint16Array.from(offsets, (offset) => holders.get(partition.holderOf(offset))!),
       epochs: Float64Array.from(offsets, (offset) => partition.epochOf(offset)),
-      stamps: Float64Array.from(offsets, (offset) => partition.stampOf(offset)),
+      grantNumbers: Float64Array.from(offsets, (offset) => partition.grantNumberOf(offset)),
       phases: Uint8Array.from(offsets, (offset) => partition.meta[partition.slot(offset)]! & KEPT),
       unknownRuns: Uint8Array.from(offsets, (offset) => partition.unknownRunsOf(offset)),
       attempts: Uint8Array.from(offsets, (offset) => partition.attemptsOf(offset)),
@@ -98,9 +108,9 @@ export class GrantTable {
     };
   }
 
-  /** A finished task wins over an unfinished one. Otherwise the higher epoch and stamp win (R5). */
+  /** A finished task wins over an unfinished one. Otherwise the higher epoch and grant number win (R5). */
   merge(rows: TableRows): void {
-    const partition = this.partition(rows.pid);
+    const partition = this.partition(rows.partitionId);
     for (let i = 0; i < rows.offsets.length; i++) {
       const offset = rows.offsets[i]!;
       if (!partition.fits(offset)) continue;
@@ -110,7 +120,7 @@ export class GrantTable {
         offset,
         holder,
         rows.epochs[i]!,
-        rows.stamps[i]!,
+        rows.grantNumbers[i]!,
         rows.phases[i]!,
         rows.unknownRuns[i]!,
         rows.attempts[i]!,
@@ -125,6 +135,9 @@ function wins(rows: TableRows, i: number, partition: PartitionTable, offset: num
   const theirs = isFinalPhase(rows.phases[i]! & PHASE_MASK);
   const ours = isFinalPhase(partition.phaseOf(offset));
   if (theirs !== ours) return theirs;
-  // If the stamps are equal, the row wins: it may have a hash that the entry lacks.
-  return compareStamps(rows.epochs[i]!, rows.stamps[i]!, partition.epochOf(offset), partition.stampOf(offset)) >= 0;
+  // If the grant numbers are equal, the row wins: it may have a hash that the entry lacks.
+  return (
+    compareGrants(rows.epochs[i]!, rows.grantNumbers[i]!, partition.epochOf(offset), partition.grantNumberOf(offset)) >=
+    0
+  );
 }

@@ -4,7 +4,7 @@ import {
   DELAYED_FLAG,
   DIRTY_FLAG,
   FREE_FLAG,
-  NAMED_FLAG,
+  HAS_ID_FLAG,
   Phase,
   PHASE_MASK,
   type WatermarkRow,
@@ -12,7 +12,7 @@ import {
 import { moveRing } from "../collections/ring.ts";
 
 const PRESENT = 0x80;
-export const KEPT = PHASE_MASK | DIRTY_FLAG | FREE_FLAG | NAMED_FLAG;
+export const KEPT = PHASE_MASK | DIRTY_FLAG | FREE_FLAG | HAS_ID_FLAG;
 const SLOTS_MIN = 1_024;
 
 /** A copy of one entry. Code that runs for every task reads single columns instead, to save the allocation. */
@@ -20,7 +20,7 @@ export interface Entry {
   readonly offset: number;
   readonly holder: Incarnation;
   readonly epoch: number;
-  readonly stamp: number;
+  readonly grantNumber: number;
   readonly phase: Phase;
   readonly dirty: boolean;
   readonly unknownRuns: number;
@@ -66,7 +66,7 @@ class PartitionTableState {
   #mask = SLOTS_MIN - 1;
   #holder = new Uint32Array(SLOTS_MIN);
   #epoch = new Uint32Array(SLOTS_MIN);
-  #stamp = new Float64Array(SLOTS_MIN);
+  #grantNumber = new Float64Array(SLOTS_MIN);
   #unknownRuns = new Uint8Array(SLOTS_MIN);
   #attempts = new Uint8Array(SLOTS_MIN);
 
@@ -113,16 +113,16 @@ class PartitionTableState {
     return this.phaseOf(offset) === Phase.dead && (this.meta[offset & this.#mask]! & DELAYED_FLAG) !== 0;
   }
 
-  isNamed(offset: number): boolean {
-    return this.has(offset) && (this.meta[offset & this.#mask]! & NAMED_FLAG) !== 0;
+  hasId(offset: number): boolean {
+    return this.has(offset) && (this.meta[offset & this.#mask]! & HAS_ID_FLAG) !== 0;
   }
 
   holderOf(offset: number): Incarnation {
     return this.has(offset) ? this.#holders.names[this.#holder[offset & this.#mask]!]! : "";
   }
 
-  stampOf(offset: number): number {
-    return this.has(offset) ? this.#stamp[offset & this.#mask]! : -1;
+  grantNumberOf(offset: number): number {
+    return this.has(offset) ? this.#grantNumber[offset & this.#mask]! : -1;
   }
 
   epochOf(offset: number): number {
@@ -145,7 +145,7 @@ class PartitionTableState {
       offset,
       holder: this.#holders.names[this.#holder[slot]!]!,
       epoch: this.#epoch[slot]!,
-      stamp: this.#stamp[slot]!,
+      grantNumber: this.#grantNumber[slot]!,
       phase: (meta & PHASE_MASK) as Phase,
       dirty: this.isDirty(offset),
       unknownRuns: this.#unknownRuns[slot]!,
@@ -160,7 +160,7 @@ class PartitionTableState {
     offset: number,
     holderIndex: number,
     epoch: number,
-    stamp: number,
+    grantNumber: number,
     phaseByte: number,
     unknownRuns: number,
     attempts: number,
@@ -176,7 +176,7 @@ class PartitionTableState {
     this.meta[slot] = PRESENT | (phaseByte & KEPT);
     this.#holder[slot] = holderIndex;
     this.#epoch[slot] = epoch;
-    this.#stamp[slot] = stamp;
+    this.#grantNumber[slot] = grantNumber;
     this.#unknownRuns[slot] = unknownRuns;
     this.#attempts[slot] = attempts;
     this.hashes[2 * slot] = hi;
@@ -184,9 +184,9 @@ class PartitionTableState {
     if (offset >= this.top) this.top = offset + 1;
   }
 
-  rowOf(pid: PartitionId): WatermarkRow {
+  rowOf(partitionId: PartitionId): WatermarkRow {
     const { from, watermark, readTo, logEpoch, lostEnd } = this;
-    return { pid, from, watermark, readTo, logEpoch, lostEnd };
+    return { partitionId, from, watermark, readTo, logEpoch, lostEnd };
   }
 
   isLost(offset: number): boolean {
@@ -250,7 +250,7 @@ class PartitionTableState {
     this.hashes = move(this.hashes, 2);
     this.#holder = move(this.#holder);
     this.#epoch = move(this.#epoch);
-    this.#stamp = move(this.#stamp);
+    this.#grantNumber = move(this.#grantNumber);
     this.#unknownRuns = move(this.#unknownRuns);
     this.#attempts = move(this.#attempts);
     this.#mask = mask;

@@ -5,7 +5,7 @@
 import { IdMemory } from "../journal/id-memory.ts";
 import {
   FRESH_FLAG,
-  NAMED_FLAG,
+  HAS_ID_FLAG,
   type Delta,
   type EntryBatch,
   type SeenException,
@@ -59,8 +59,8 @@ export class Replica {
 
   watermarkRows(): WatermarkRow[] {
     const rows: WatermarkRow[] = [];
-    for (const [pid, partition] of this.table.partitions) {
-      if (partition.from >= 0) rows.push(partition.rowOf(pid));
+    for (const [partitionId, partition] of this.table.partitions) {
+      if (partition.from >= 0) rows.push(partition.rowOf(partitionId));
     }
     return rows;
   }
@@ -83,7 +83,7 @@ export class Replica {
   }
 
   setWatermark(row: WatermarkRow): void {
-    const partition = this.table.partition(row.pid);
+    const partition = this.table.partition(row.partitionId);
     if (partition.from !== row.from) partition.restartAt(row.from);
     partition.advance(row.watermark);
     partition.relyOn(row.readTo, row.logEpoch);
@@ -91,7 +91,7 @@ export class Replica {
   }
 
   #meet({ hashes, phases, offsets }: EntryBatch, seq: number, batch: number, exceptions: SeenException[]): void {
-    if (hashes.length === 0 || !phases.some((phase) => (phase & NAMED_FLAG) !== 0)) return;
+    if (hashes.length === 0 || !phases.some((phase) => (phase & HAS_ID_FLAG) !== 0)) return;
     if (this.#seen.length < offsets.count) this.#seen = new Uint8Array(2 * offsets.count);
     if (this.ids.hear(hashes, this.#seen) === offsets.count) return;
     for (let index = 0; index < offsets.count; index++) {
@@ -109,7 +109,7 @@ export class Replica {
     for (const row of chunk.watermarks) this.#mergeWatermark(row);
     for (const rows of chunk.rows) {
       this.table.merge(rows);
-      if (rows.phases.some((phase) => (phase & NAMED_FLAG) !== 0)) this.ids.meetMany(rows.hashes);
+      if (rows.phases.some((phase) => (phase & HAS_ID_FLAG) !== 0)) this.ids.meetMany(rows.hashes);
     }
     if (chunk.purpose === "merge" || !chunk.last) return "";
     this.hasAll(epoch, seq);
@@ -123,7 +123,7 @@ export class Replica {
 
   /** The row with the higher `from` is newer: `from` rises when the cell begins the partition again (R7). */
   #mergeWatermark(row: WatermarkRow): void {
-    const partition = this.table.partition(row.pid);
+    const partition = this.table.partition(row.partitionId);
     if (row.from > partition.from) partition.restartAt(row.from);
     if (row.from === partition.from) partition.advance(row.watermark);
     partition.relyOn(row.readTo, row.logEpoch);

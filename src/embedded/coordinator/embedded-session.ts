@@ -93,7 +93,7 @@ export class EmbeddedSession implements CellSession {
           this.warn(`the embedded coordinator could not write: ${describeError(error)}`);
         throw error;
       } finally {
-        this.#look();
+        this.#poll();
       }
     };
     return {
@@ -128,7 +128,7 @@ export class EmbeddedSession implements CellSession {
     return shared.read((database) => body(new CellTables(database, this.#clock)), this.#requestMs);
   }
 
-  #look(): void {
+  #poll(): void {
     this.#seenVersion = -1;
     this.#pollMs = POLL_MIN_MS;
     this.#wakeUp.wake();
@@ -267,7 +267,7 @@ export class EmbeddedSession implements CellSession {
     if (session.announced) return;
     session.announced = true;
     this.#emitted = { members: "", leader: "" };
-    this.#look();
+    this.#poll();
     this.#emit({ type: "session", state: "connected" });
   }
 

@@ -101,7 +101,7 @@ export class EmbeddedConsumer implements TaskConsumer {
   }
 
   wake(): void {
-    this.#reader?.lookAgain();
+    this.#reader?.recheck();
     this.#wakeUp.wake();
   }
 

@@ -28,10 +28,10 @@ export class PartitionReader {
 
   begin(assignment: Assignment, positions: readonly PartitionPosition[]): void {
     this.positions.replace(assignment, positions);
-    this.lookAgain();
+    this.recheck();
   }
 
-  lookAgain(): void {
+  recheck(): void {
     this.#seenVersion = -1;
   }
 
@@ -50,12 +50,12 @@ export class PartitionReader {
       const found = await store.fetch(topic, partition, position, this.#options.maxBytesPerPartition);
       // The partition may have been paused or moved while the database was busy.
       if (!this.positions.stillWants(read, position) || interrupted()) {
-        this.lookAgain();
+        this.recheck();
         continue;
       }
       if (!this.#deliver(read, found)) continue;
       delivered = true;
-      this.lookAgain();
+      this.recheck();
       await nextTurn();
     }
     return delivered;

@@ -4,8 +4,8 @@
  */
 import { dlopen } from "bun:ffi";
 import { readFileSync, write } from "node:fs";
-import { type Verdict, type Moment, WatchdogEye } from "./watchdog-eye.ts";
-import { nameFrom, Word, type WatchdogStart } from "./watchdog-words.ts";
+import { type Verdict, type Moment, DeadlineMonitor } from "./deadline-monitor.ts";
+import { nameFrom, Field, type WatchdogStart } from "./shared-memory.ts";
 
 const LAST_WORDS_MS = 40;
 
@@ -17,9 +17,9 @@ const WHAT_NOW =
 
 function lastWords(verdict: Exclude<Verdict, "">, start: WatchdogStart, silentMs: number): string {
   const stands = silentMs > SILENT_MS ? `, and the event loop has stood still for ${Math.round(silentMs)} ms` : "";
-  const name = nameFrom(start.words, start.topics);
+  const name = nameFrom(start.memory, start.topics);
   const killing = `killing process ${process.pid}`;
-  const running = Atomics.load(start.words, Word.running);
+  const running = Atomics.load(start.memory, Field.running);
   const fewer =
     stands !== "" && running > 1
       ? `${running} handlers shared the event loop: lower concurrency in their definition, or --concurrency; also, `
@@ -73,18 +73,18 @@ function kill(words: () => string, end: () => void): void {
 
 function watch(start: WatchdogStart): void {
   const end = ending();
-  const eye = new WatchdogEye(start.words, start.lookMs, now());
+  const monitor = new DeadlineMonitor(start.memory, start.pollMs, now());
   let killing = false;
   const timer = setInterval(() => {
-    if (Atomics.load(start.words, Word.stop) === 1) {
+    if (Atomics.load(start.memory, Field.stop) === 1) {
       clearInterval(timer);
       return;
     }
-    const verdict = eye.look(now());
+    const verdict = monitor.poll(now());
     if (verdict === "" || killing) return;
     killing = true;
-    kill(() => lastWords(verdict, start, eye.silentMs(now())), end);
-  }, start.lookMs);
+    kill(() => lastWords(verdict, start, monitor.silentMs(now())), end);
+  }, start.pollMs);
 }
 
 addEventListener("message", (event: MessageEvent<WatchdogStart>) => watch(event.data), { once: true });

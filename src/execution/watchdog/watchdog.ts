@@ -5,13 +5,13 @@
 import type { PartitionId } from "../../core/protocol/identity.ts";
 import { VouchError } from "../../support/errors.ts";
 import threadText from "./watchdog-thread.txt";
-import { durationWord, nameFrom, Word, WORDS, type WatchdogStart } from "./watchdog-words.ts";
+import { encodeDuration, nameFrom, Field, FIELDS, type WatchdogStart } from "./shared-memory.ts";
 
 export interface WorkGuard {
   /** The process is killed if a task still runs after `remainingMs`. `running`: in how many tasks user code runs. */
   work(running: number, remainingMs: number): void;
   /** Stores which task runs, so that log lines can name it. */
-  names?(pid: PartitionId, offset: number, isCheck: boolean): void;
+  names?(partitionId: PartitionId, offset: number, isCheck: boolean): void;
   /** No handler may start after this moment of the monotonic clock. */
   healthyUntil(): number;
 }
@@ -19,7 +19,7 @@ export interface WorkGuard {
 export interface WatchdogOptions {
   readonly now?: () => number;
   readonly topics?: readonly string[];
-  readonly lookMs?: number;
+  readonly pollMs?: number;
   readonly askMs?: number;
   readonly healthyMs?: number; // after each question that the watchdog answers, handlers can start for this long
   readonly startMs?: number;
@@ -31,13 +31,13 @@ export interface WatchdogOptions {
 /** A bundled program has no file for the thread, so the thread's code is a text. */
 const THREAD_URL = URL.createObjectURL(new Blob([threadText], { type: "application/javascript" }));
 
-const LOOK_MS = 50;
+const POLL_MS = 50;
 const ASK_MS = 250;
 const HEALTHY_MS = 1_500;
 const START_MS = 10_000;
 
 export class Watchdog implements WorkGuard, AsyncDisposable {
-  readonly #words = new Int32Array(new SharedArrayBuffer(WORDS * Int32Array.BYTES_PER_ELEMENT));
+  readonly #memory = new Int32Array(new SharedArrayBuffer(FIELDS * Int32Array.BYTES_PER_ELEMENT));
   readonly #worker: Worker;
   readonly #now: () => number;
   readonly #healthyMs: number;
@@ -56,13 +56,13 @@ export class Watchdog implements WorkGuard, AsyncDisposable {
     this.lease(Number.POSITIVE_INFINITY);
     this.work(0, Number.POSITIVE_INFINITY);
     this.#askedAtMs = this.#now();
-    Atomics.add(this.#words, Word.question, 1);
+    Atomics.add(this.#memory, Field.question, 1);
     this.#worker = new Worker(THREAD_URL);
     this.#worker.addEventListener("error", (event) => this.#fail(event.message));
     this.#worker.addEventListener("close", () => this.#fail("the thread ended"));
     this.#worker.unref();
-    const { topics = [], lookMs = LOOK_MS } = options;
-    this.#worker.postMessage({ words: this.#words, lookMs, topics } satisfies WatchdogStart);
+    const { topics = [], pollMs = POLL_MS } = options;
+    this.#worker.postMessage({ memory: this.#memory, pollMs, topics } satisfies WatchdogStart);
     this.#timer = setInterval(() => this.#ask(), options.askMs ?? ASK_MS);
     this.#timer.unref();
   }
@@ -71,31 +71,31 @@ export class Watchdog implements WorkGuard, AsyncDisposable {
    * Handlers must end within `remainingMs`. The watchdog counts down from the last call, so call `lease` at every tick.
    */
   lease(remainingMs: number): void {
-    Atomics.store(this.#words, Word.leaseMs, durationWord(remainingMs));
-    Atomics.add(this.#words, Word.leaseCounter, 1);
+    Atomics.store(this.#memory, Field.leaseMs, encodeDuration(remainingMs));
+    Atomics.add(this.#memory, Field.leaseCounter, 1);
   }
 
   work(running: number, remainingMs: number): void {
     // The order matters: the time limit must be there before the task counts as running.
-    Atomics.store(this.#words, Word.workMs, durationWord(remainingMs));
-    Atomics.add(this.#words, Word.workCounter, 1);
-    Atomics.store(this.#words, Word.running, running);
+    Atomics.store(this.#memory, Field.workMs, encodeDuration(remainingMs));
+    Atomics.add(this.#memory, Field.workCounter, 1);
+    Atomics.store(this.#memory, Field.running, running);
   }
 
   /** Called for each task, so only what changed is written. */
-  names(pid: PartitionId, offset: number, isCheck: boolean): void {
-    const words = this.#words;
+  names(partitionId: PartitionId, offset: number, isCheck: boolean): void {
+    const memory = this.#memory;
     const [high, check] = [Math.floor(offset / 2 ** 32), isCheck ? 1 : 0];
-    if (words[Word.pid] !== pid) Atomics.store(words, Word.pid, pid);
-    if (words[Word.offsetHigh] !== high) Atomics.store(words, Word.offsetHigh, high);
-    if (words[Word.isCheck] !== check) Atomics.store(words, Word.isCheck, check);
-    Atomics.store(words, Word.offsetLow, offset);
+    if (memory[Field.partitionId] !== partitionId) Atomics.store(memory, Field.partitionId, partitionId);
+    if (memory[Field.offsetHigh] !== high) Atomics.store(memory, Field.offsetHigh, high);
+    if (memory[Field.isCheck] !== check) Atomics.store(memory, Field.isCheck, check);
+    Atomics.store(memory, Field.offsetLow, offset);
   }
 
   busyWith(): string {
-    const running = Atomics.load(this.#words, Word.running);
+    const running = Atomics.load(this.#memory, Field.running);
     if (running === 0) return "";
-    const name = nameFrom(this.#words, this.#options.topics ?? []);
+    const name = nameFrom(this.#memory, this.#options.topics ?? []);
     return running === 1 ? name : `${name} and ${running - 1} more`;
   }
 
@@ -113,17 +113,17 @@ export class Watchdog implements WorkGuard, AsyncDisposable {
    * (R12).
    */
   async [Symbol.asyncDispose](): Promise<void> {
-    if (this.#closed || Atomics.load(this.#words, Word.running) > 0) return;
+    if (this.#closed || Atomics.load(this.#memory, Field.running) > 0) return;
     this.#closed = true;
     clearInterval(this.#timer);
-    Atomics.store(this.#words, Word.stop, 1);
+    Atomics.store(this.#memory, Field.stop, 1);
     this.#healthyUntil = Number.NEGATIVE_INFINITY;
     this.#worker.terminate();
   }
 
   /** The time in which handlers may start counts from the question, not from the answer. */
   #collect(): void {
-    if (this.#closed || Atomics.load(this.#words, Word.answer) !== Atomics.load(this.#words, Word.question)) return;
+    if (this.#closed || Atomics.load(this.#memory, Field.answer) !== Atomics.load(this.#memory, Field.question)) return;
     const until = this.#askedAtMs + this.#healthyMs;
     if (until <= this.#healthyUntil) return;
     this.#healthyUntil = until;
@@ -133,9 +133,9 @@ export class Watchdog implements WorkGuard, AsyncDisposable {
   #ask(): void {
     this.#collect();
     // Do not ask again before the answer. Otherwise a watchdog that answers late would look as if it answered quickly.
-    if (Atomics.load(this.#words, Word.answer) !== Atomics.load(this.#words, Word.question)) return;
+    if (Atomics.load(this.#memory, Field.answer) !== Atomics.load(this.#memory, Field.question)) return;
     this.#askedAtMs = this.#now();
-    Atomics.add(this.#words, Word.question, 1);
+    Atomics.add(this.#memory, Field.question, 1);
   }
 
   #fail(message: string): void {

@@ -20,27 +20,27 @@ import type {
   TaskView,
 } from "./task-view.ts";
 import { leaderView } from "./leader-view.ts";
-import { type Wait, waitOf, waitOfRetained } from "./task-waits.ts";
+import { type Wait, waitOf, waitOfRevoked } from "./task-waits.ts";
 
 const RECORDS_MAX = 100;
 
 interface Found {
-  readonly pid: PartitionId;
+  readonly partitionId: PartitionId;
   readonly offset: number;
   readonly asked: boolean;
 }
 
 type Search = Map<string, Found>;
 
-function add(search: Search, pid: PartitionId, offset: number, asked: boolean): void {
-  const key = `${pid}:${offset}`;
-  if (search.size < RECORDS_MAX && !search.has(key)) search.set(key, { pid, offset, asked });
+function add(search: Search, partitionId: PartitionId, offset: number, asked: boolean): void {
+  const key = `${partitionId}:${offset}`;
+  if (search.size < RECORDS_MAX && !search.has(key)) search.set(key, { partitionId, offset, asked });
 }
 
 export function lookUpTask(node: NodeCore, query: TaskQuery, now: number): TaskView {
   const search: Search = new Map();
   const { record } = query;
-  if (record !== null && isKnown(node, record.pid)) add(search, record.pid, record.offset, true);
+  if (record !== null && isKnown(node, record.partitionId)) add(search, record.partitionId, record.offset, true);
   for (const id of query.ids) findById(node, search, id);
   const { ids } = node.replica;
   const rows = query.ids.flatMap(({ hashHi, hashLo }) => ids.find(hashHi, hashLo));
@@ -51,61 +51,63 @@ export function lookUpTask(node: NodeCore, query: TaskQuery, now: number): TaskV
   };
 }
 
-function isKnown(node: NodeCore, pid: PartitionId): boolean {
-  const { windows, retained } = node.member.state;
-  return windows.has(pid) || retained.partitions.has(pid) || node.replica.table.partitions.has(pid);
+function isKnown(node: NodeCore, partitionId: PartitionId): boolean {
+  const { windows, revoked } = node.member.state;
+  return (
+    windows.has(partitionId) || revoked.partitions.has(partitionId) || node.replica.table.partitions.has(partitionId)
+  );
 }
 
 /** Returns "" for a record without an id of its own, and null if this node does not know the record. */
-function idOf(node: NodeCore, pid: PartitionId, offset: number): string | null {
-  const { windows, retained } = node.member.state;
-  const window = windows.get(pid);
+function idOf(node: NodeCore, partitionId: PartitionId, offset: number): string | null {
+  const { windows, revoked } = node.member.state;
+  const window = windows.get(partitionId);
   if (window !== undefined && window.stateOf(offset) !== State.absent) return window.idOf(offset) ?? "";
-  const task = retained.get(pid, offset);
+  const task = revoked.get(partitionId, offset);
   return task === undefined ? null : (task.id ?? "");
 }
 
 function findById(node: NodeCore, search: Search, { topic, id, hashHi, hashLo, asked }: IdInTopic): void {
-  const { windows, retained } = node.member.state;
+  const { windows, revoked } = node.member.state;
   for (const window of windows.values()) {
-    if (topicIndexOf(window.pid) !== topic) continue;
+    if (topicIndexOf(window.partitionId) !== topic) continue;
     for (let at = window.base; at < window.fetchPosition; at++) {
       const slot = window.slot(at);
       if (window.hashes[2 * slot] !== hashHi || window.hashes[2 * slot + 1] !== hashLo) continue;
-      if (window.states[slot] !== State.absent && window.idOf(at) === id) add(search, window.pid, at, asked);
+      if (window.states[slot] !== State.absent && window.idOf(at) === id) add(search, window.partitionId, at, asked);
     }
   }
-  for (const [pid, tasks] of retained.partitions) {
-    if (topicIndexOf(pid) !== topic) continue;
-    for (const [offset, task] of tasks) if (task.id === id) add(search, pid, offset, asked);
+  for (const [partitionId, tasks] of revoked.partitions) {
+    if (topicIndexOf(partitionId) !== topic) continue;
+    for (const [offset, task] of tasks) if (task.id === id) add(search, partitionId, offset, asked);
   }
-  for (const [pid, table] of node.replica.table.partitions) {
-    if (topicIndexOf(pid) !== topic) continue;
+  for (const [partitionId, table] of node.replica.table.partitions) {
+    if (topicIndexOf(partitionId) !== topic) continue;
     for (let at = table.watermark; at < table.top; at++) {
       const slot = table.slot(at);
       if (table.hashes[2 * slot] !== hashHi || table.hashes[2 * slot + 1] !== hashLo || !table.has(at)) continue;
       // Different ids can have the same hash, and the table has no ids.
-      if ((idOf(node, pid, at) ?? id) === id) add(search, pid, at, asked);
+      if ((idOf(node, partitionId, at) ?? id) === id) add(search, partitionId, at, asked);
     }
   }
 }
 
-function recordView(node: NodeCore, { pid, offset, asked }: Found, now: number): RecordView {
+function recordView(node: NodeCore, { partitionId, offset, asked }: Found, now: number): RecordView {
   return {
-    pid,
+    partitionId,
     offset,
-    taskId: idOf(node, pid, offset),
+    taskId: idOf(node, partitionId, offset),
     asked,
-    place: placeView(node, pid),
-    own: ownView(node, pid, offset, now),
-    entry: entryView(node.replica.table.partitions.get(pid), offset),
-    leader: node.leader === null ? null : leaderView(node.leader, pid, offset, now),
+    place: placeView(node, partitionId),
+    own: ownView(node, partitionId, offset, now),
+    entry: entryView(node.replica.table.partitions.get(partitionId), offset),
+    leader: node.leader === null ? null : leaderView(node.leader, partitionId, offset, now),
   };
 }
 
-function placeView(node: NodeCore, pid: PartitionId): PlaceView {
-  const table = node.replica.table.partitions.get(pid);
-  const window = node.member.state.windows.get(pid);
+function placeView(node: NodeCore, partitionId: PartitionId): PlaceView {
+  const table = node.replica.table.partitions.get(partitionId);
+  const window = node.member.state.windows.get(partitionId);
   return {
     from: table?.from ?? window?.from ?? -1,
     watermark: Math.max(table?.watermark ?? 0, window?.watermark ?? 0),
@@ -122,22 +124,22 @@ function constantName<Name extends string>(table: Readonly<Record<Name, number>>
   return (Object.keys(table) as Name[]).find((name) => table[name] === value);
 }
 
-function ownView(node: NodeCore, pid: PartitionId, offset: number, now: number): OwnView | null {
+function ownView(node: NodeCore, partitionId: PartitionId, offset: number, now: number): OwnView | null {
   const { state } = node.member;
-  const window = state.windows.get(pid);
+  const window = state.windows.get(partitionId);
   if (window !== undefined && window.stateOf(offset) !== State.absent) {
     const slot = window.slot(offset);
     const doubt = window.doubts.get(offset);
-    return own(window.states[slot]!, true, window.attempts[slot]!, window.stamps[slot]!, {
+    return own(window.states[slot]!, true, window.attempts[slot]!, window.grantNumbers[slot]!, {
       ...waitOf(state, window, offset, now),
       doubt: doubt === undefined ? null : doubtView(doubt, now),
       reason: window.writes.get(offset)?.reason ?? "",
     });
   }
-  const task = state.retained.get(pid, offset);
+  const task = state.revoked.get(partitionId, offset);
   if (task === undefined) return null;
-  return own(task.state, false, task.attempts, task.stamp, {
-    ...waitOfRetained(task.state, task.aside?.kind ?? null),
+  return own(task.state, false, task.attempts, task.grantNumber, {
+    ...waitOfRevoked(task.state, task.aside?.kind ?? null),
     doubt: null,
     reason: task.aside?.reason ?? "",
   });
@@ -147,11 +149,11 @@ function own(
   state: number,
   owned: boolean,
   attempts: number,
-  stamp: number,
+  grantNumber: number,
   more: Wait & Pick<OwnView, "doubt" | "reason">,
 ): OwnView {
   const ageMs = more.doubt?.ageMs ?? null;
-  return { state: constantName(State, state) as OwnState, owned, attempts, stamp, ageMs, ...more };
+  return { state: constantName(State, state) as OwnState, owned, attempts, stamp: grantNumber, ageMs, ...more };
 }
 
 function doubtView(doubt: Doubt, now: number): DoubtView {
@@ -172,7 +174,7 @@ function doubtView(doubt: Doubt, now: number): DoubtView {
 function entryView(table: PartitionTable | undefined, offset: number): EntryView | null {
   const entry = table?.read(offset) ?? null;
   if (entry === null) return null;
-  const { holder, epoch, stamp, dirty, unknownRuns, attempts } = entry;
+  const { holder, epoch, grantNumber, dirty, unknownRuns, attempts } = entry;
   const phase = table!.isDelayed(offset) ? "delayed" : constantName(Phase, entry.phase)!;
-  return { phase, holder, epoch, stamp, dirty, unknownRuns, attempts };
+  return { phase, holder, epoch, stamp: grantNumber, dirty, unknownRuns, attempts };
 }

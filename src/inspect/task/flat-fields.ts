@@ -70,7 +70,7 @@ export function endFields(end: TaskEnd | null, nowMs: number): EndFields {
 
 interface NodeView {
   readonly nodeId: string;
-  readonly record: Omit<RecordView, "pid">;
+  readonly record: Omit<RecordView, "partitionId">;
 }
 
 export function flatFields(

@@ -8,33 +8,33 @@ import { isSuspect } from "../../core/leader/grants/cold-start.ts";
 
 export function leaderView(
   { state: leader }: Leader,
-  pid: PartitionId,
+  partitionId: PartitionId,
   offset: number,
   now: number,
 ): LeaderView | null {
   if (!leader.active) return null;
-  // `table.partition(pid)` would create a table for any partition that a person asks about.
-  const table = leader.replica.table.partitions.get(pid);
+  // `table.partition(partitionId)` would create a table for any partition that a person asks about.
+  const table = leader.replica.table.partitions.get(partitionId);
   const held = table !== undefined && table.has(offset) && !isFinalPhase(table.phaseOf(offset));
   const holder = held ? table.holderOf(offset) : "";
-  const settleMs = leader.ctx.topic(pid).effectSettleMs;
+  const settleMs = leader.ctx.topic(partitionId).effectSettleMs;
   const silent = holder !== "" && !leader.connected(holder);
   const provenAt = leader.deaths.provenAt(holder);
   const quarantineOver = silent ? quarantineEnd(leader, holder, settleMs) : 0;
   const goneAt = Math.min(quarantineOver, provenAt + settleMs);
-  const unknownSince = leader.grants.unknownSince(pid, offset);
+  const unknownSince = leader.grants.unknownSince(partitionId, offset);
   const suspect = table !== undefined && isSuspect(table, offset) && !leader.coldStart.mayBeAdopted;
   const suspectMs = leader.activatedAt + longestQuarantineMs(leader.ctx) - now;
   return {
-    owner: leader.owners.of(pid).incarnation,
+    owner: leader.owners.of(partitionId).incarnation,
     holderStanding: holder === "" ? "" : !silent ? "connected" : provenAt === Infinity ? "silent" : "dead",
     goneInMs: silent ? Math.max(0, goneAt - now) : suspect ? Math.max(0, suspectMs) : null,
-    attestation: holder === "" ? "" : leader.holders.lastWord(pid, offset),
+    attestation: holder === "" ? "" : leader.holders.lastWord(partitionId, offset),
     settlesInMs: unknownSince === undefined ? null : Math.max(0, unknownSince + settleMs - now),
     suspect,
     behind: [...leader.inSync.required()].filter(
       (incarnation) => (leader.peers.get(incarnation)?.applied ?? -1) < leader.replication.seq,
     ),
-    waiters: leader.waiting.nodesAt(pid, offset),
+    waiters: leader.waiting.nodesAt(partitionId, offset),
   };
 }

@@ -14,7 +14,7 @@ export interface TaskQuestion {
   readonly topic: string; // "" for all topics
 }
 
-export interface NodeRecord extends Omit<RecordView, "pid">, EndFields {
+export interface NodeRecord extends Omit<RecordView, "partitionId">, EndFields {
   readonly topic: string;
   readonly partition: number;
 }
@@ -134,8 +134,8 @@ export function nodeTaskAnswer(
     seen:
       view.journal.length + journal.ends.length > 0 ||
       view.records.some(({ own, entry }) => own !== null || entry !== null),
-    records: view.records.map(({ pid, ...record }) => {
-      const [topic, partition] = [node.topics[topicIndexOf(pid)] ?? "?", partitionOf(pid)];
+    records: view.records.map(({ partitionId, ...record }) => {
+      const [topic, partition] = [node.topics[topicIndexOf(partitionId)] ?? "?", partitionOf(partitionId)];
       const end = journal.ends.find(
         (each) => each.topic === topic && each.partition === partition && each.offset === record.offset,
       );

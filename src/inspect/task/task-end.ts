@@ -1,6 +1,6 @@
 /** How a task ended, as its row in the journal says. `vouch history --json` prints one `TaskEnd` per line. */
 import { LATER_FROM, logPlace } from "../../core/protocol/identity.ts";
-import { End } from "../../core/journal/ends.ts";
+import { TaskOutcome } from "../../core/journal/outcomes.ts";
 import { escapeText, idText } from "../../support/escape.ts";
 import { ageText } from "../layout.ts";
 
@@ -18,7 +18,7 @@ export const OUTCOMES = [
 ] as const;
 export type Outcome = (typeof OUTCOMES)[number];
 
-type EndName = keyof typeof End;
+type EndName = keyof typeof TaskOutcome;
 
 export interface TaskEnd {
   readonly topic: string;
@@ -66,7 +66,7 @@ const OUTCOME_OF: Readonly<Record<EndName, Outcome>> = {
   passedBy: "passed-by",
 };
 
-const NAMES = new Map<number, EndName>(Object.entries(End).map(([name, end]) => [end, name as EndName]));
+const NAMES = new Map<number, EndName>(Object.entries(TaskOutcome).map(([name, end]) => [end, name as EndName]));
 
 /** A later version of Vouch can write numbers that this version does not know. They count as unclear. */
 export function endName(end: number): EndName {
@@ -120,7 +120,7 @@ export function endText(task: TaskEnd): string {
       return `dead, parked, dropped or delayed${ELSEWHERE}`;
     case "postponed":
     case "postponedUnclear":
-      return `later${postponedText(task, tries)}: it was moved to ${letterTopic}, to wait until it is due`;
+      return `later${delayedText(task, tries)}: it was moved to ${letterTopic}, to wait until it is due`;
     case "hanging":
       return `later: its handler on ${node} did not end in its time; its record waits in ${letterTopic} until the handler ends`;
     case "hangEnded":
@@ -134,7 +134,7 @@ export function endText(task: TaskEnd): string {
 
 const ELSEWHERE = " before this time, by a node that left no details";
 
-function postponedText({ attempts, partition, node }: TaskEnd, tries: string): string {
+function delayedText({ attempts, partition, node }: TaskEnd, tries: string): string {
   if (attempts > 0) return `, after ${tries}`;
   // A record that was due moves again only after a failure. A first move may also be that of a `run-at`.
   if (partition < LATER_FROM) return "";

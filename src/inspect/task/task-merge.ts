@@ -90,7 +90,7 @@ function recordReport(
   nowMs: number,
 ): TaskRecordReport {
   const end = strongest(ends);
-  const word = views.length === 0 ? null : wordOf(views);
+  const word = views.length === 0 ? null : outcomeClassOf(views);
   const { topic, partition, offset } = word?.record ?? end!;
   const state = word === null ? "finished" : stateOf(word);
   const isLive = state === "in-flight" || state === "adopted" || state === "doubtful";
@@ -151,7 +151,7 @@ function liveReport(word: Word, state: TaskState, shortage: string): LiveReport 
   };
 }
 
-function wordOf(views: readonly View[]): Word {
+function outcomeClassOf(views: readonly View[]): Word {
   const newest = [...views].sort((a, b) => b.epoch - a.epoch);
   const leading = newest.find((view) => view.leads);
   const owners = views

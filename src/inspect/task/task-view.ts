@@ -14,7 +14,7 @@ export interface IdInTopic {
 
 export interface TaskQuery {
   readonly ids: readonly IdInTopic[];
-  readonly record: { readonly pid: PartitionId; readonly offset: number } | null;
+  readonly record: { readonly partitionId: PartitionId; readonly offset: number } | null;
 }
 
 export type OwnState = Exclude<keyof typeof State, "absent">;
@@ -79,7 +79,7 @@ export interface PlaceView {
 }
 
 export interface RecordView {
-  readonly pid: PartitionId;
+  readonly partitionId: PartitionId;
   readonly offset: number;
   readonly taskId: string | null;
   readonly asked: boolean;

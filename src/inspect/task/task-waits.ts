@@ -1,6 +1,6 @@
 /** Puts into words what a task, or a topic, waits for on this node. */
 import { topicIndexOf } from "../../core/protocol/identity.ts";
-import type { LetterKind } from "../../core/journal/ends.ts";
+import type { LetterKind } from "../../core/journal/outcomes.ts";
 import { type Lane, LANES } from "../../core/member/scheduler/lanes.ts";
 import { type Reason, whyLaneWaits, whyNodeWaits } from "../../core/member/scheduler/reasons.ts";
 import { checksMax, type TopicSlots } from "../../core/member/scheduler/slots.ts";
@@ -60,7 +60,7 @@ const REASONS: Readonly<Record<Reason, (place: Place) => string>> = {
 export function waitOf(state: MemberState, window: PartitionWindow, offset: number, now: number): Wait {
   const current = window.stateOf(offset);
   const lane = current === State.adopted ? "checks" : window.wasTried(offset) ? "retries" : "untried";
-  const place: Place = { state, window, topic: state.slots.of(window.pid), lane, now };
+  const place: Place = { state, window, topic: state.slots.of(window.partitionId), lane, now };
   const doubt = window.doubts.get(offset);
   if (current === State.executing) return wait("its handler to end");
   if (current === State.writing) return waitOfWriting(window, offset, now);
@@ -71,7 +71,7 @@ export function waitOf(state: MemberState, window: PartitionWindow, offset: numb
   if (doubt?.checking === true) return wait("its check to answer");
   const dueAt = window.lanes.timed.get(offset);
   if (dueAt !== undefined) return wait(timeOf(place, offset), dueAt, now);
-  const reason = offset >= state.questionsEnd(window) ? "span" : whyLaneWaits(state, window, lane, now);
+  const reason = offset >= state.claimsEnd(window) ? "span" : whyLaneWaits(state, window, lane, now);
   // The leader's view may know more about a late verdict.
   if (current === State.asked && (reason === null || reason === "leader-silent"))
     return { ...wait("the leader's verdict"), awaitsLeader: true };
@@ -80,9 +80,9 @@ export function waitOf(state: MemberState, window: PartitionWindow, offset: numb
 
 /** One entry for each topic of which this node owns partitions. */
 export function topicWaits(state: MemberState, now: number): TopicWait[] {
-  const byTopic = Map.groupBy(state.windows.values(), ({ pid }) => topicIndexOf(pid));
+  const byTopic = Map.groupBy(state.windows.values(), ({ partitionId }) => topicIndexOf(partitionId));
   return [...byTopic].map(([number, windows]) => {
-    const topic = state.slots.of(windows[0]!.pid);
+    const topic = state.slots.of(windows[0]!.partitionId);
     const waiting = windows.reduce((sum, { lanes }) => sum + lanes.size + lanes.timed.size, 0);
     const lanes = LANES.flatMap((lane) => windows.map((window) => ({ window, lane })));
     const next = lanes.find(({ window, lane }) => window.lanes.sizeOf(lane) > 0);
@@ -116,7 +116,7 @@ function timeOf({ state, window }: Place, offset: number): string {
   if (doubt !== undefined && doubt.checks > 0)
     return `check ${doubt.checkAttempts + 1} of ${checkAttemptsMax}: the last one gave no usable answer`;
   if (!window.wasTried(offset)) return "its time (run-at)";
-  const attempt = `attempt ${window.attemptsOf(offset) + 1} of ${state.ctx.topic(window.pid).attemptsMax}`;
+  const attempt = `attempt ${window.attemptsOf(offset) + 1} of ${state.ctx.topic(window.partitionId).attemptsMax}`;
   return `${attempt}, after a back-off${window.excuses.has(offset) ? ": its service is down or busy" : ""}`;
 }
 
@@ -135,7 +135,7 @@ function waitOfDoubt(place: Place, doubt: Doubt): Wait {
   const reason = whyNodeWaits(state, now) ?? (window.infoKnown ? null : "partition-unknown");
   if (reason !== null) return wait(REASONS[reason](place));
   if (!window.anchored) return wait("the first commit of this node in the partition");
-  if (doubt.offset >= state.questionsEnd(window)) return wait(REASONS.span(place));
+  if (doubt.offset >= state.claimsEnd(window)) return wait(REASONS.span(place));
   if (doubt.asking !== 0) return { ...wait("the leader's answer"), awaitsLeader: true };
   const said = SAID[doubt.said];
   return wait(said === undefined ? "the leader to be asked" : `the next question: ${said}`, doubt.askAt, now);
@@ -149,7 +149,7 @@ function waitOfWriting(window: PartitionWindow, offset: number, now: number): Wa
   return wait("the next try to copy its record: the last one was not acknowledged", aside.retryAt, now);
 }
 
-export function waitOfRetained(current: number, kind: LetterKind | null): Wait {
+export function waitOfRevoked(current: number, kind: LetterKind | null): Wait {
   if (current === State.executing) return wait("its handler to end; the partition has moved");
   if (current === State.writing)
     return wait(`the log to acknowledge it as ${kind ?? "parked"}; the partition has moved`);

@@ -29,6 +29,7 @@ import { defaultIdPrefix } from "../../tasks/task-id.ts";
 import { replacedText, type TopicIdentity } from "../topics/topic-identity.ts";
 import { refuseNewerCommits } from "../start/upgrade.ts";
 import type { PartitionNames } from "../topics/partition-names.ts";
+import { UnreadablePartitions, problemText } from "./unreadable-partitions.ts";
 
 export interface ConsumptionOptions {
   readonly consumer: (topics: readonly string[]) => TaskConsumer;
@@ -50,7 +51,7 @@ const RECORDS_PER_EVENT_MAX = 4_096;
  * A record keeps the broker's whole answer in memory. After this many fetched bytes, records that still wait are copied
  * out of their answers.
  */
-const LEAVE_ANSWERS_EVERY_BYTES = 32 * 1024 * 1024;
+const COPY_OUT_EVERY_BYTES = 32 * 1024 * 1024;
 /** Larger records are copied at once, because even a few of them would keep much memory. */
 const LARGE_RECORD_BYTES = 4 * 1024;
 
@@ -74,21 +75,23 @@ export class Consumption {
   staleBatches = 0;
   #fetchedBytes = 0;
   #fetchedLarge = false;
-  readonly #troubles = new Map<string, string>();
+  readonly #unreadable: UnreadablePartitions;
   trouble = "";
 
   constructor(options: ConsumptionOptions) {
     this.#options = options;
+    this.#unreadable = new UnreadablePartitions(options.log);
     this.#budget = new FetchBudget(options.recordBytesMax, {
-      pause: (pid) => {
-        const { topic, partition } = this.#where(pid);
+      pause: (partitionId) => {
+        const { topic, partition } = this.#where(partitionId);
         this.#consumer?.pause(topic, partition);
       },
-      resume: (pid) => {
-        const { topic, partition } = this.#where(pid);
+      resume: (partitionId) => {
+        const { topic, partition } = this.#where(partitionId);
         this.#consumer?.resume(topic, partition);
       },
-      mustFetch: (pid) => (this.#partitions.get(pid)?.position ?? Infinity) < (this.#mustReadTo.get(pid) ?? 0),
+      mustFetch: (partitionId) =>
+        (this.#partitions.get(partitionId)?.position ?? Infinity) < (this.#mustReadTo.get(partitionId) ?? 0),
     });
   }
 
@@ -97,7 +100,7 @@ export class Consumption {
   }
 
   get troubles(): readonly string[] {
-    return [...this.#troubles].map(([partition, what]) => `${partition} cannot be read at the moment: ${what}`);
+    return this.#unreadable.texts;
   }
 
   /**
@@ -106,15 +109,15 @@ export class Consumption {
    */
   mustRead(ends: ReadonlyMap<PartitionId, number>): void {
     this.#mustReadTo = ends;
-    this.#budget.lookAgain();
+    this.#budget.recheck();
   }
 
   get joined(): boolean {
     return this.#generation >= 0;
   }
 
-  record(pid: PartitionId, offset: number): TaskRecord | null {
-    return this.#partitions.get(pid)?.get(offset) ?? null;
+  record(partitionId: PartitionId, offset: number): TaskRecord | null {
+    return this.#partitions.get(partitionId)?.get(offset) ?? null;
   }
 
   /** From now on this node reads these topics, and no others. */
@@ -149,10 +152,12 @@ export class Consumption {
   positions(effect: Effect<"positions">): void {
     this.#partitions.clear();
     this.#budget.begin(effect.partitions);
-    const positions: PartitionPosition[] = effect.partitions.map(({ pid, ownership, position, paused, known }) => {
-      this.#partitions.set(pid, new DeliveredRecords(ownership, position));
-      return { ...this.#where(pid), position, paused, known };
-    });
+    const positions: PartitionPosition[] = effect.partitions.map(
+      ({ partitionId, ownership, position, paused, known }) => {
+        this.#partitions.set(partitionId, new DeliveredRecords(ownership, position));
+        return { ...this.#where(partitionId), position, paused, known };
+      },
+    );
     for (const { topic, partition, logStart } of this.#waiting)
       positions.push({ topic, partition, position: logStart, paused: true });
     this.#assigned?.resolve(positions);
@@ -160,33 +165,33 @@ export class Consumption {
     if (this.#consumer !== null) this.#options.later.own(this.#waiting, this.#generation, this.#consumer);
   }
 
-  pause({ pid }: Effect<"pause">): void {
-    this.#budget.pause(pid);
+  pause({ partitionId }: Effect<"pause">): void {
+    this.#budget.pause(partitionId);
   }
 
-  resume({ pid }: Effect<"resume">): void {
-    this.#budget.resume(pid);
+  resume({ partitionId }: Effect<"resume">): void {
+    this.#budget.resume(partitionId);
   }
 
-  seek({ pid, position, known }: Effect<"seek">): void {
-    const { topic, partition } = this.#where(pid);
-    const records = this.#partitions.get(pid);
+  seek({ partitionId, position, known }: Effect<"seek">): void {
+    const { topic, partition } = this.#where(partitionId);
+    const records = this.#partitions.get(partitionId);
     records?.seek(position);
     this.#consumer?.seek(topic, partition, position, known);
-    this.#budget.keeps(pid, records?.bytes ?? 0);
+    this.#budget.keeps(partitionId, records?.bytes ?? 0);
   }
 
   commit(effect: Effect<"commit">): void {
     void this.#commit(effect);
   }
 
-  release({ pid, below }: Effect<"release-records">): void {
-    const records = this.#partitions.get(pid);
+  release({ partitionId, below }: Effect<"release-records">): void {
+    const records = this.#partitions.get(partitionId);
     if (records === undefined) return;
     const released = records.release(below);
     if (released.length === 0) return;
-    this.#budget.keeps(pid, records.bytes);
-    this.#options.later.done(pid, released);
+    this.#budget.keeps(partitionId, records.bytes);
+    this.#options.later.done(partitionId, released);
   }
 
   /** Leaves the group without asking the core. Call `close` only after the core has stopped. */
@@ -216,7 +221,7 @@ export class Consumption {
         if (detail === "" || partition < 0) log("warn", problemText(topic, partition, problem), {});
         this.#stop(topic, partition, problem, detail);
       },
-      onTrouble: (topic, partition, what) => this.#onTrouble(`${topic}/${partition}`, what),
+      onTrouble: (topic, partition, what) => this.#unreadable.set(`${topic}/${partition}`, what),
       onWarning: (message) => {
         this.trouble = message;
         log("warn", message, {});
@@ -237,7 +242,7 @@ export class Consumption {
     refuseNewerCommits(assignment.partitions);
     this.#generation = assignment.generation;
     this.trouble = "";
-    this.#troubles.clear();
+    this.#unreadable.clear();
     const checking = this.#options.identity?.check(assignment) ?? null;
     if (checking === null) return this.#take(assignment, new Map());
     return checking.then((replaced) => {
@@ -253,29 +258,20 @@ export class Consumption {
     this.#waiting = assignment.partitions.filter((each) => names.isWaiting(each));
     const partitions = assignment.partitions.flatMap(({ topic, partition, ...rest }) => {
       if (names.isWaiting({ topic, partition })) return [];
-      const pid = names.pid(topic, partition);
-      assert(pid !== null, `assigned a partition of ${topic}, which was not asked for`);
+      const partitionId = names.idOf(topic, partition);
+      assert(partitionId !== null, `assigned a partition of ${topic}, which was not asked for`);
       const { committed, metadata, logStart, logEnd } = rest;
-      const main = names.topicOf(pid);
+      const main = names.topicOf(partitionId);
       const named = identity === undefined ? {} : { idPrefix: defaultIdPrefix(main, identity.idOf(main)) };
       const added = main !== topic || identity?.addedSince(topic, partition) === true ? { added: true } : {};
       const startOffset = identity?.startOffsetOf(topic, partition);
       const start = startOffset === undefined ? {} : { startOffset };
       const what = replaced.get(topic);
       const stopped = what === undefined ? {} : { replaced: this.#replacedText(topic, what) };
-      return [{ pid, committed, metadata, logStart, logEnd, ...named, ...added, ...start, ...stopped }];
+      return [{ partitionId, committed, metadata, logStart, logEnd, ...named, ...added, ...start, ...stopped }];
     });
     this.#options.post({ type: "assigned", generation: assignment.generation, partitions });
     return this.#assigned.promise;
-  }
-
-  #onTrouble(partition: string, what: string): void {
-    if (what === (this.#troubles.get(partition) ?? "")) return;
-    const fields = { alarm: "partition-unavailable" };
-    if (what === "") this.#troubles.delete(partition);
-    else this.#troubles.set(partition, what);
-    if (what === "") this.#options.log("info", `${partition} can be read again`, { ...fields, over: true });
-    else this.#options.log("warn", `${partition} cannot be read at the moment: ${what}; it is tried again`, fields);
   }
 
   #replacedText(topic: string, what: string): string {
@@ -283,24 +279,24 @@ export class Consumption {
   }
 
   #stop(topic: string, partition: number, problem: PartitionProblem, detail: string): void {
-    const pid = this.#options.names.pid(topic, partition);
-    if (pid === null) return;
-    this.#options.post({ type: "partition-problem", pid, problem, ...(detail === "" ? {} : { detail }) });
+    const partitionId = this.#options.names.idOf(topic, partition);
+    if (partitionId === null) return;
+    this.#options.post({ type: "partition-problem", partitionId, problem, ...(detail === "" ? {} : { detail }) });
   }
 
   #onBatch(batch: RecordBatch): void {
-    const pid = this.#options.names.pid(batch.topic, batch.partition);
-    const records = pid === null ? undefined : this.#partitions.get(pid);
-    if (pid === null || records === undefined || batch.generation !== this.#generation || this.#over) {
+    const partitionId = this.#options.names.idOf(batch.topic, batch.partition);
+    const records = partitionId === null ? undefined : this.#partitions.get(partitionId);
+    if (partitionId === null || records === undefined || batch.generation !== this.#generation || this.#over) {
       this.staleBatches++;
       return;
     }
     const { nextPosition, leaderEpoch: logEpoch, logEnd } = batch;
     const isLarge = batch.bytes > LARGE_RECORD_BYTES * batch.records.length;
-    if (isLarge) batch.leaveAnswer?.();
-    const leaveLater = isLarge ? undefined : batch.leaveAnswer;
+    if (isLarge) batch.copyOutOfResponse?.();
+    const leaveLater = isLarge ? undefined : batch.copyOutOfResponse;
     const { later, hasher } = this.#options;
-    const all = later.recordsOf(pid, batch.records);
+    const all = later.recordsOf(partitionId, batch.records);
     let fetchedFrom = batch.fetchedFrom;
     for (let begin = 0; ; begin += RECORDS_PER_EVENT_MAX) {
       const end = begin + RECORDS_PER_EVENT_MAX;
@@ -315,13 +311,13 @@ export class Consumption {
         this.staleBatches++;
         return;
       }
-      const hashed = hasher.hash(topicIndexOf(pid), batch.partition, part);
+      const hashed = hasher.hash(topicIndexOf(partitionId), batch.partition, part);
       const { ownership } = records;
       const waits = later.waitsOf(part);
       this.#options.post({
         type: "delivered",
         batch: {
-          pid,
+          partitionId,
           ownership,
           fetchedFrom,
           nextPosition: next,
@@ -334,10 +330,10 @@ export class Consumption {
       if (last) break;
       fetchedFrom = next;
     }
-    this.#budget.keeps(pid, records.bytes);
+    this.#budget.keeps(partitionId, records.bytes);
     this.#fetchedBytes += batch.bytes;
     this.#fetchedLarge ||= isLarge;
-    if (this.#fetchedBytes < LEAVE_ANSWERS_EVERY_BYTES) return;
+    if (this.#fetchedBytes < COPY_OUT_EVERY_BYTES) return;
     this.#fetchedBytes = 0;
     for (const each of this.#partitions.values()) each.leaveOldAnswers();
     if (this.#fetchedLarge) Bun.gc(false); // a few large objects alone do not start the garbage collector
@@ -375,7 +371,11 @@ export class Consumption {
 
   async #commit({ number, generation, commits }: Effect<"commit">): Promise<void> {
     const { post } = this.#options;
-    const entries = commits.map(({ pid, position, metadata }) => ({ ...this.#where(pid), position, metadata }));
+    const entries = commits.map(({ partitionId, position, metadata }) => ({
+      ...this.#where(partitionId),
+      position,
+      metadata,
+    }));
     let result: CommitOutcome = { outcome: "refused", reason: "this node is not in the consumer group" };
     try {
       if (this.#consumer !== null) result = await this.#consumer.commit(generation, entries);
@@ -385,16 +385,13 @@ export class Consumption {
     const { outcome } = result;
     if (result.outcome !== "committed") return post({ type: "commit-result", number, outcome, reason: result.reason });
     const { without = [] } = result;
-    const except = commits.flatMap(({ pid }) => (without.includes(this.#where(pid).topic) ? [pid] : []));
+    const except = commits.flatMap(({ partitionId }) =>
+      without.includes(this.#where(partitionId).topic) ? [partitionId] : [],
+    );
     post({ type: "commit-result", number, outcome, reason: "", ...(except.length === 0 ? {} : { except }) });
   }
 
-  #where(pid: PartitionId): { topic: string; partition: number } {
-    return this.#options.names.placeOf(pid);
+  #where(partitionId: PartitionId): { topic: string; partition: number } {
+    return this.#options.names.placeOf(partitionId);
   }
-}
-
-function problemText(topic: string, partition: number, problem: PartitionProblem): string {
-  if (problem === "missing-topic") return `topic ${topic} does not exist; work on it begins when somebody creates it`;
-  return `the task log has a problem with ${topic}/${partition}: ${problem}`;
 }

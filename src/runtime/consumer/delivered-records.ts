@@ -9,7 +9,7 @@ interface Batch {
   readonly nextPosition: number;
   readonly records: readonly TaskRecord[]; // ignore records from `nextPosition` on: a seek dropped them
   readonly bytes: number;
-  leaveAnswer: (() => void) | null;
+  copyOutOfResponse: (() => void) | null;
   isOld: boolean;
 }
 
@@ -45,12 +45,12 @@ export class DeliveredRecords {
     nextPosition: number,
     records: readonly TaskRecord[],
     bytes: number,
-    leaveAnswer: (() => void) | null = null,
+    copyOutOfResponse: (() => void) | null = null,
   ): boolean {
     if (fetchedFrom !== this.#position) return false;
     this.#position = nextPosition;
     if (records.length > 0)
-      this.#batches.push({ fetchedFrom, nextPosition, records, bytes, leaveAnswer, isOld: false });
+      this.#batches.push({ fetchedFrom, nextPosition, records, bytes, copyOutOfResponse, isOld: false });
     return true;
   }
 
@@ -61,8 +61,8 @@ export class DeliveredRecords {
   leaveOldAnswers(): void {
     for (const batch of this.#batches) {
       if (batch.isOld) {
-        batch.leaveAnswer?.();
-        batch.leaveAnswer = null;
+        batch.copyOutOfResponse?.();
+        batch.copyOutOfResponse = null;
       }
       batch.isOld = true;
     }

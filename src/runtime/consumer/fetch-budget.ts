@@ -10,10 +10,10 @@ interface Partition {
 }
 
 export interface Fetching {
-  pause(pid: PartitionId): void;
-  resume(pid: PartitionId): void;
+  pause(partitionId: PartitionId): void;
+  resume(partitionId: PartitionId): void;
   /** True if other tasks wait for the next records of this partition (R15e). */
-  mustFetch(pid: PartitionId): boolean;
+  mustFetch(partitionId: PartitionId): boolean;
 }
 
 export class FetchBudget {
@@ -36,56 +36,56 @@ export class FetchBudget {
     return this.#heldBack.size;
   }
 
-  begin(partitions: readonly { readonly pid: PartitionId; readonly paused: boolean }[]): void {
+  begin(partitions: readonly { readonly partitionId: PartitionId; readonly paused: boolean }[]): void {
     this.#partitions.clear();
     this.#heldBack.clear();
     this.#bytes = 0;
-    for (const { pid, paused } of partitions) this.#partitions.set(pid, { bytes: 0, paused });
+    for (const { partitionId, paused } of partitions) this.#partitions.set(partitionId, { bytes: 0, paused });
   }
 
-  pause(pid: PartitionId): void {
-    const partition = this.#partitions.get(pid);
+  pause(partitionId: PartitionId): void {
+    const partition = this.#partitions.get(partitionId);
     if (partition === undefined || partition.paused) return;
     partition.paused = true;
-    if (!this.#heldBack.has(pid)) this.#fetching.pause(pid);
+    if (!this.#heldBack.has(partitionId)) this.#fetching.pause(partitionId);
   }
 
-  resume(pid: PartitionId): void {
-    const partition = this.#partitions.get(pid);
+  resume(partitionId: PartitionId): void {
+    const partition = this.#partitions.get(partitionId);
     if (partition === undefined || !partition.paused) return;
     partition.paused = false;
-    if (!this.#heldBack.has(pid)) this.#fetching.resume(pid);
+    if (!this.#heldBack.has(partitionId)) this.#fetching.resume(partitionId);
   }
 
-  keeps(pid: PartitionId, bytes: number): void {
-    const partition = this.#partitions.get(pid);
+  keeps(partitionId: PartitionId, bytes: number): void {
+    const partition = this.#partitions.get(partitionId);
     if (partition === undefined) return;
     const isMore = bytes > partition.bytes;
     this.#bytes += bytes - partition.bytes;
     partition.bytes = bytes;
-    if (isMore) this.#holdBack(pid, partition);
-    else this.lookAgain();
+    if (isMore) this.#holdBack(partitionId, partition);
+    else this.recheck();
   }
 
-  lookAgain(): void {
+  recheck(): void {
     for (const waiting of this.#heldBack) this.#letGo(waiting);
   }
 
-  #holdBack(pid: PartitionId, partition: Partition): void {
-    if (this.#heldBack.has(pid) || this.#mayFetch(pid, partition)) return;
-    this.#heldBack.add(pid);
-    if (!partition.paused) this.#fetching.pause(pid);
+  #holdBack(partitionId: PartitionId, partition: Partition): void {
+    if (this.#heldBack.has(partitionId) || this.#mayFetch(partitionId, partition)) return;
+    this.#heldBack.add(partitionId);
+    if (!partition.paused) this.#fetching.pause(partitionId);
   }
 
-  #letGo(pid: PartitionId): void {
-    const partition = this.#partitions.get(pid)!;
-    if (!this.#mayFetch(pid, partition)) return;
-    this.#heldBack.delete(pid);
-    if (!partition.paused) this.#fetching.resume(pid);
+  #letGo(partitionId: PartitionId): void {
+    const partition = this.#partitions.get(partitionId)!;
+    if (!this.#mayFetch(partitionId, partition)) return;
+    this.#heldBack.delete(partitionId);
+    if (!partition.paused) this.#fetching.resume(partitionId);
   }
 
-  #mayFetch(pid: PartitionId, { bytes }: Partition): boolean {
+  #mayFetch(partitionId: PartitionId, { bytes }: Partition): boolean {
     const half = this.#bytesMax / 2;
-    return bytes < half / this.#partitions.size || this.#bytes < half || this.#fetching.mustFetch(pid);
+    return bytes < half / this.#partitions.size || this.#bytes < half || this.#fetching.mustFetch(partitionId);
   }
 }

@@ -70,7 +70,7 @@ export class CellClock {
   }
 
   /** Call this regularly. Returns a message for each node whose clock differs from the cell's time. */
-  look(): ReadonlyMap<string, string> {
+  poll(): ReadonlyMap<string, string> {
     const { minInSync, now } = this.#options;
     // A node that cannot work alone never follows its own clock alone.
     const kept = minInSync > 1 ? this.#voters() : [];

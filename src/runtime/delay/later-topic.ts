@@ -6,7 +6,7 @@
  * reads on where it stopped. A new owner reads from the log's start: the commit is only there for tools that show lag.
  */
 import { describeError, mayBeOneRecord, NewerFormatError } from "../../support/errors.ts";
-import { deletionOf, dueAtOf, duePartitionOf, endedBy, tickOf, toDue, WAITING } from "../../tasks/later.ts";
+import { tombstoneOf, dueAtOf, duePartitionOf, endedBy, tickOf, toDue, WAITING } from "../../tasks/later.ts";
 import type {
   CommitOutcome,
   JournalPart,
@@ -18,7 +18,7 @@ import type {
 import { WakeUp } from "../../support/waiting.ts";
 import type { OpenCopies } from "./copies/open-copies.ts";
 import type { RuntimeLog } from "../options.ts";
-import { WaitingTasks } from "./waiting-tasks.ts";
+import { DelayedTasks } from "./delayed-tasks.ts";
 
 export interface LaterTopicOptions {
   readonly name: string;
@@ -42,7 +42,7 @@ export interface Ownership {
   readonly commit: (position: number) => Promise<CommitOutcome>;
 }
 
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 const COMMIT_EVERY_MS = 1_000;
 const ROUND_AWAITED_MS = 50;
 const AGAIN_MS = 1_000;
@@ -56,7 +56,7 @@ const OFFSETS_PER_DUE_MAX = 3;
 
 export class LaterTopic {
   readonly #options: LaterTopicOptions;
-  readonly #waiting = new WaitingTasks();
+  readonly #waiting = new DelayedTasks();
   readonly #running: Promise<void>;
   /** Deletions of records that have moved. They are not written yet. */
   #deletions: OutgoingRecord[] = [];
@@ -116,7 +116,7 @@ export class LaterTopic {
     while (!this.#closed) {
       const ownership = this.#ownership;
       if (ownership === null || this.#isPaused) {
-        await this.#wakeUp.wait(LOOK_MS);
+        await this.#wakeUp.wait(POLL_MS);
         continue;
       }
       try {
@@ -154,7 +154,7 @@ export class LaterTopic {
       }
       this.#position = ends.logStart;
     }
-    const part = await topic.read(this.#position, Math.min(LOOK_MS, Math.max(1, this.#waiting.nextMs - nowMs())));
+    const part = await topic.read(this.#position, Math.min(POLL_MS, Math.max(1, this.#waiting.nextMs - nowMs())));
     // A new leader may lack records, and may have given their offsets to others.
     const hasNewLeader = part.records.length > 0 && part.leaderEpoch !== this.#last?.leaderEpoch;
     const mustCompare = hasNewLeader || this.#mayBeAnotherLog;
@@ -243,12 +243,12 @@ export class LaterTopic {
       if (records.length > 1) for (const record of records) await this.#move([record]);
       else {
         this.#refused.set(records[0]!.offset, describeError(error));
-        this.#waiting.postpone(records[0]!.offset, this.#options.nowMs() + REFUSED_AGAIN_MS);
+        this.#waiting.delay(records[0]!.offset, this.#options.nowMs() + REFUSED_AGAIN_MS);
       }
       return;
     }
     for (const { key, offset } of records) {
-      this.#deletions.push(deletionOf(key!, WAITING, offset));
+      this.#deletions.push(tombstoneOf(key!, WAITING, offset));
       this.#forget(offset);
     }
   }

@@ -1,7 +1,7 @@
 /** This node's work on `<topic>.later`: it moves due records, restores them, and deletes them when they are done. */
 import { LATER_FROM, partitionOf, type PartitionId } from "../../core/protocol/identity.ts";
 import type { DeliveredBatch, Wait } from "../../core/protocol/events.ts";
-import { deletionOf, DueRecord, runAtOf } from "../../tasks/later.ts";
+import { tombstoneOf, DueRecord, runAtOf } from "../../tasks/later.ts";
 import {
   type AssignedPartition,
   type CommitOutcome,
@@ -67,9 +67,9 @@ export class LaterTopics {
   }
 
   /** Leaves out the records of other cells. The others get back the key and value that they had in the user's topic. */
-  recordsOf(pid: PartitionId, records: readonly TaskRecord[]): readonly TaskRecord[] {
-    if (partitionOf(pid) < LATER_FROM) return records;
-    const topic = this.#options.names.topicOf(pid);
+  recordsOf(partitionId: PartitionId, records: readonly TaskRecord[]): readonly TaskRecord[] {
+    if (partitionOf(partitionId) < LATER_FROM) return records;
+    const topic = this.#options.names.topicOf(partitionId);
     return records.flatMap((record) => DueRecord.of(record, topic, this.#options.group) ?? []);
   }
 
@@ -94,12 +94,12 @@ export class LaterTopics {
   }
 
   /** These records are done, so the compacted topic no longer needs them. */
-  done(pid: PartitionId, batches: readonly { readonly records: readonly TaskRecord[] }[]): void {
-    if (partitionOf(pid) < LATER_FROM) return;
-    const { topic, partition } = this.#options.names.placeOf(pid);
+  done(partitionId: PartitionId, batches: readonly { readonly records: readonly TaskRecord[] }[]): void {
+    if (partitionOf(partitionId) < LATER_FROM) return;
+    const { topic, partition } = this.#options.names.placeOf(partitionId);
     const deletions = batches.flatMap(({ records }) =>
       records.flatMap((record) =>
-        record instanceof DueRecord ? deletionOf(record.laterKey, partition, record.offset) : [],
+        record instanceof DueRecord ? tombstoneOf(record.laterKey, partition, record.offset) : [],
       ),
     );
     if (deletions.length === 0) return;

@@ -3,7 +3,7 @@
  * rows are in no useful order: clocks differ, tasks end in any order, and a topic that is created again begins at
  * offset 0.
  */
-import { End } from "../../core/journal/ends.ts";
+import { TaskOutcome } from "../../core/journal/outcomes.ts";
 import type { JournalEnds } from "../../task-log/task-log.ts";
 import type { Contents, DecodedRecord, NamedRows } from "../../wire/journal-record.ts";
 import {
@@ -76,7 +76,7 @@ export class JournalBlocks {
     const block = this.#openBlock(offset);
     for (const some of rows) {
       const { ends } = some;
-      block.ends |= ends.length === 0 ? bitOf(End.executed) : ends.reduce((bits, end) => bits | bitOf(end), 0);
+      block.ends |= ends.length === 0 ? bitOf(TaskOutcome.executed) : ends.reduce((bits, end) => bits | bitOf(end), 0);
       block.firstMs = Math.min(block.firstMs, firstMs);
       block.lastMs = Math.max(block.lastMs, atMs);
       this.#addOffsets(some);

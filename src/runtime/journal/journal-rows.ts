@@ -27,20 +27,20 @@ export class RowTranslator {
 
   /** Returns null for a topic that this node does not know. */
   topicOf(name: string): number | null {
-    const pid = this.#options.names.pid(name, 0);
-    if (pid === null) this.skipped.add(name);
-    return pid === null ? null : topicIndexOf(pid);
+    const partitionId = this.#options.names.idOf(name, 0);
+    if (partitionId === null) this.skipped.add(name);
+    return partitionId === null ? null : topicIndexOf(partitionId);
   }
 
-  named({ pid, ids, ...rows }: JournalRows): NamedRows {
+  named({ partitionId, ids, ...rows }: JournalRows): NamedRows {
     const { names, hasher, idAt } = this.#options;
-    const [topic, partition] = [names.topicOf(pid), partitionOf(pid)];
+    const [topic, partition] = [names.topicOf(partitionId), partitionOf(partitionId)];
     if (!ids.includes(null)) return { ...rows, topic, partition, ids: ids as readonly string[] };
     const hashes = rows.hashes.slice();
     const named = ids.map((id, i) => {
       if (id !== null) return id;
       const letter = idAt(topic, partition, offsetAt(rows.offsets, i));
-      hashes.set(hasher.taskIdPair(topicIndexOf(pid), letter), 2 * i);
+      hashes.set(hasher.taskIdPair(topicIndexOf(partitionId), letter), 2 * i);
       return letter;
     });
     return { ...rows, topic, partition, hashes, ids: named };
@@ -57,15 +57,15 @@ export class RowTranslator {
 
   #rowsOf(rows: NamedRows, { hashing }: DecodedRecord): JournalRows[] {
     const { names, hasher, head } = this.#options;
-    const pid = names.pid(rows.topic, rows.partition);
-    if (pid === null) this.skipped.add(rows.topic);
-    if (pid === null || rows.hashes.length === 0) return [];
+    const partitionId = names.idOf(rows.topic, rows.partition);
+    if (partitionId === null) this.skipped.add(rows.topic);
+    if (partitionId === null || rows.hashes.length === 0) return [];
     const { offsets, ends, attempts, runMs, agoMs, payloads, firsts } = rows;
-    const known = { pid, offsets, ends, attempts, runMs, agoMs, hashes: rows.hashes, payloads, firsts };
+    const known = { partitionId, offsets, ends, attempts, runMs, agoMs, hashes: rows.hashes, payloads, firsts };
     if (hashing === head.hashing)
       return [Object.defineProperty(known, "ids", { get: () => rows.ids }) as unknown as JournalRows];
     const ids = head.hashing.endsWith(HASHED) ? rows.ids.map(hashedTaskId) : rows.ids;
-    const hashes = Uint32Array.from(ids.flatMap((id) => [...hasher.taskIdPair(topicIndexOf(pid), id)]));
+    const hashes = Uint32Array.from(ids.flatMap((id) => [...hasher.taskIdPair(topicIndexOf(partitionId), id)]));
     return [{ ...known, hashes, ids }];
   }
 }

@@ -1,5 +1,5 @@
 /** Searches the journal when a person asks. A search reads little more than the records of its answer. */
-import { End, letterOf, type LetterKind } from "../../core/journal/ends.ts";
+import { TaskOutcome, letterOf, type LetterKind } from "../../core/journal/outcomes.ts";
 import { firstOfRow } from "../../core/journal/rows.ts";
 import { offsetAt } from "../../core/protocol/offsets.ts";
 import { VouchError } from "../../support/errors.ts";
@@ -173,7 +173,7 @@ export class JournalSearch {
 
   #endOf({ node, atMs }: DecodedRecord, rows: NamedRows, i: number): TaskEnd {
     const { topic, partition, offsets, agoMs, attempts, runMs, ids } = rows;
-    const end = rows.ends[i] ?? End.executed;
+    const end = rows.ends[i] ?? TaskOutcome.executed;
     const name = endName(end);
     const first = firstOfRow(rows, i);
     const letter = letterOf(end);
@@ -187,7 +187,7 @@ export class JournalSearch {
       node,
       at: timeOf(atMs - (agoMs[i] ?? 0)),
       attempts: attempts[i] ?? 1,
-      tookMs: end === End.executed ? (runMs[i] ?? 0) : null,
+      tookMs: end === TaskOutcome.executed ? (runMs[i] ?? 0) : null,
       first:
         first === null
           ? null
@@ -203,7 +203,7 @@ function timeOf(ms: number): string {
 
 function bitsOf(outcomes: readonly Outcome[]): number {
   if (outcomes.length === 0) return -1;
-  const ends = Object.values(End).filter((end) => outcomes.includes(outcomeOf(endName(end))));
+  const ends = Object.values(TaskOutcome).filter((end) => outcomes.includes(outcomeOf(endName(end))));
   return ends.reduce<number>((bits, end) => bits | bitOf(end), 0);
 }
 
@@ -214,7 +214,7 @@ function rowsWithin({ atMs, rows }: DecodedRecord, { topic, ends, sinceMs, until
   for (const some of rows) {
     if (topic !== "" && some.topic !== topic) continue;
     for (let i = 0; i < some.offsets.count; i++) {
-      if ((bitOf(some.ends[i] ?? End.executed) & ends) === 0) continue;
+      if ((bitOf(some.ends[i] ?? TaskOutcome.executed) & ends) === 0) continue;
       const endedMs = atMs - (some.agoMs[i] ?? 0);
       if (endedMs >= sinceMs && endedMs <= untilMs) found.push([some, i]);
     }

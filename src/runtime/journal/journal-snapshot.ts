@@ -3,7 +3,7 @@
  * (J12). Each record keeps its offset and its time. So the core cannot tell whether it comes from a snapshot.
  */
 import { topicIndexOf } from "../../core/protocol/identity.ts";
-import { End } from "../../core/journal/ends.ts";
+import { TaskOutcome } from "../../core/journal/outcomes.ts";
 import type { IdMemory } from "../../core/journal/id-memory.ts";
 import { HANG_KEPT_MS, isAboutHang } from "../../core/journal/open-hangs.ts";
 import { type JournalEntry, type JournalRows, someRows } from "../../core/journal/rows.ts";
@@ -171,7 +171,7 @@ export async function writeSnapshot({ id, to, hashing, source, ids, rows, append
   for await (const { offset, record } of source) {
     const entry = rows.entryOf(offset, record);
     const kept = entry.rows.flatMap((some) => {
-      const isInWindow = offset >= (windowsFrom.get(topicIndexOf(some.pid)) ?? Infinity);
+      const isInWindow = offset >= (windowsFrom.get(topicIndexOf(some.partitionId)) ?? Infinity);
       const indexes = rememberedOf(entry, some, isInWindow ? ids : null);
       return indexes.length === 0 ? [] : [rows.named(someRows(some, indexes))];
     });
@@ -187,12 +187,12 @@ export async function writeSnapshot({ id, to, hashing, source, ids, rows, append
 
 /** Rows about hangs stay even if the index lacks them: an open hang must stay known, and no hang may lose its end. */
 function rememberedOf({ offset, atMs }: JournalEntry, rows: JournalRows, ids: Remembered | null): number[] {
-  const { pid, hashes, ends } = rows;
+  const { partitionId, hashes, ends } = rows;
   const isRecent = Date.now() < atMs + HANG_KEPT_MS;
   const indexes: number[] = [];
   for (let i = 0; 2 * i < hashes.length; i++) {
-    const found = ids?.find(hashes[2 * i]!, hashes[2 * i + 1]!, topicIndexOf(pid)) ?? [];
-    const isHangRow = isAboutHang(ends[i]) && (isRecent || (ends[i] === End.hangEnded && found.length > 0));
+    const found = ids?.find(hashes[2 * i]!, hashes[2 * i + 1]!, topicIndexOf(partitionId)) ?? [];
+    const isHangRow = isAboutHang(ends[i]) && (isRecent || (ends[i] === TaskOutcome.hangEnded && found.length > 0));
     if (isHangRow || found.some((row) => row.offset === offset)) indexes.push(i);
   }
   return indexes;

@@ -3,7 +3,7 @@ import type { Coordinator, TopicRecord } from "../../coordinator/coordinator.ts"
 import type { RowsEnd } from "../../core/journal/rows.ts";
 import { ConfigurationError, VouchError } from "../../support/errors.ts";
 import type { JournalEnds, JournalTopic, TaskAdmin } from "../../task-log/task-log.ts";
-import { type ClosingRow, readJournalRecord, type DecodedRecord } from "../../wire/journal-record.ts";
+import { type ShutdownMarker, readJournalRecord, type DecodedRecord } from "../../wire/journal-record.ts";
 
 export interface JournalTopicOptions {
   readonly coordinator: Pick<Coordinator, "ensureTopic" | "replaceTopic" | "observe">;
@@ -32,7 +32,7 @@ const GIVE_UP =
 const ROW_BYTES = 200;
 /** While the journal has no living replica, no task of any topic can be committed. */
 export const REPLICAS_MIN = 3;
-/** How many of the last records are searched for the closing rows of all nodes. */
+/** How many of the last records are searched for the shutdown markers of all nodes. */
 const TAIL = 256;
 /** After a loss, the nodes write the lost records again within this many records. */
 const WRITTEN_AGAIN_WITHIN = 2_000;
@@ -129,8 +129,8 @@ export async function recordMove(coordinator: Pick<Coordinator, "replaceTopic">,
   await coordinator.replaceTopic(RECORD_NAME, moved);
 }
 
-/** J11: records when this node wrote its closing row. A later copy of the journal must have this row. */
-export async function recordClosing(
+/** J11: records when this node wrote its shutdown marker. A later copy of the journal must have this row. */
+export async function recordShutdown(
   coordinator: Pick<Coordinator, "ensureTopic" | "replaceTopic">,
   closedAtMs: number,
 ): Promise<void> {
@@ -176,11 +176,11 @@ function refuseForeign(
   }
 }
 
-/** J11: true if only closing rows follow the closing row of `closedAtMs`, and no node's closing row is missing. */
+/** J11: true if only shutdown markers follow the shutdown marker of `closedAtMs`, and no node's shutdown marker is missing. */
 function endsWithLastStop(tail: readonly TailRecord[], closedAtMs: number): boolean {
   const at = tail.findIndex((record) => record?.closing != null && record.atMs === closedAtMs);
   if (at < 0) return false;
-  const closings = (records: readonly TailRecord[]): ClosingRow[] =>
+  const closings = (records: readonly TailRecord[]): ShutdownMarker[] =>
     records.flatMap((record) => (record?.closing == null ? [] : [record.closing]));
   const closed = new Set(closings(tail).map(({ incarnation }) => incarnation));
   const last = tail.slice(at);

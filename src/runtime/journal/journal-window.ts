@@ -7,7 +7,7 @@ import type { JournalEnds, JournalTopic, TaskRecord } from "../../task-log/task-
 import { type DecodedRecord, encodeSnapshot, type JournalHead, type WindowStart } from "../../wire/journal-record.ts";
 import type { SnapshotEnd, SnapshotPart } from "../../wire/journal-snapshot.ts";
 import { type Age, JournalAges } from "./journal-ages.ts";
-import type { Beginning } from "./journal-beginning.ts";
+import type { ReplayStart } from "./replay-start.ts";
 import type { RowTranslator } from "./journal-rows.ts";
 import { type OwnRecords, type PlacedRecord, type Remembered, Snapshot, writeSnapshot } from "./journal-snapshot.ts";
 import type { RuntimeLog } from "../options.ts";
@@ -54,7 +54,7 @@ export class JournalWindow {
   #former: Snapshot | null = null;
   #cutAtStart: Cut | null = null;
   /** `takeCut` has looked at the records before this offset. */
-  #lookedTo = 0;
+  #polledTo = 0;
   #logEndAtStart = Infinity;
   /** Snapshots before this offset can come from the original of a copied journal. */
   #takesFrom = Infinity;
@@ -71,7 +71,7 @@ export class JournalWindow {
   }
 
   /** Gives the snapshot's records to `take`, and returns the offset from which on the node must read the journal. */
-  async open({ offset, ends }: Beginning, take: (records: readonly PlacedRecord[]) => void): Promise<number> {
+  async open({ offset, ends }: ReplayStart, take: (records: readonly PlacedRecord[]) => void): Promise<number> {
     const start = await this.#lastStart(ends, offset > 0);
     this.start = start;
     const from = start === undefined ? offset : await this.#find(start, ends);
@@ -82,7 +82,7 @@ export class JournalWindow {
     const count =
       snapshot?.isWhole === false ? Math.max(1, snapshot.to) : ends.logStart - Math.max(began, snapshot?.to ?? 0);
     this.#cutAtStart = count > 0 ? { count, of: "record" } : null;
-    this.logStart = this.#lookedTo = ends.logStart;
+    this.logStart = this.#polledTo = ends.logStart;
     this.#logEndAtStart = ends.logEnd;
     this.#takesFrom = Math.min(this.#takesFrom, ends.logEnd);
     return Math.max(ends.logStart, snapshot?.to ?? 0, Math.min(offset, from));
@@ -151,8 +151,8 @@ export class JournalWindow {
   takeCut(ids: Remembered): Cut | null {
     const cut = this.#cutAtStart;
     this.#cutAtStart = null;
-    if (cut !== null || !this.isRead(ids) || this.logStart === this.#lookedTo) return cut;
-    this.#lookedTo = this.logStart;
+    if (cut !== null || !this.isRead(ids) || this.logStart === this.#polledTo) return cut;
+    this.#polledTo = this.logStart;
     const snapshot = this.#snapshot;
     const from = snapshot !== null && snapshot.begin >= this.logStart ? snapshot.to : -Infinity;
     const count = from < this.logStart ? ids.countBetween(from, this.logStart) : 0;
@@ -160,7 +160,7 @@ export class JournalWindow {
   }
 
   /** Call this regularly. `retention`: how much the journal keeps; null if this node is not the one to write snapshots. */
-  look(ids: Remembered, retention: Age | null): void {
+  poll(ids: Remembered, retention: Age | null): void {
     if (!this.isRead(ids) || this.#lastRead === null) return;
     const snapshot = this.#snapshot;
     const { offset: readOffset, record } = this.#lastRead;

@@ -5,18 +5,18 @@ import type { JournalEntry, RowsEnd } from "../../core/journal/rows.ts";
 import { describeError, NewerFormatError, VouchError } from "../../support/errors.ts";
 import type { JournalPart, JournalTopic } from "../../task-log/task-log.ts";
 import {
-  type ClosingRow,
+  type ShutdownMarker,
   readJournalRecord,
-  encodeClosing,
-  encodeIdList,
+  encodeShutdownMarker,
+  encodeCheckpoint,
   encodeJournal,
   type DecodedRecord,
   type JournalHead,
 } from "../../wire/journal-record.ts";
 import type { Age } from "./journal-ages.ts";
-import { findBeginning, newIdsIn } from "./journal-beginning.ts";
+import { findReplayStart, newIdsIn } from "./replay-start.ts";
 import { JournalRepair, type Moment } from "./journal-repair.ts";
-import { IdLists, type NewList } from "./id-lists.ts";
+import { Checkpoints, type NewCheckpoint } from "./checkpoints.ts";
 import { RowTranslator, type RowTranslatorOptions } from "./journal-rows.ts";
 import { JournalScan } from "../delay/copies/journal-scan.ts";
 import { OwnRecords, type PlacedRecord, type Remembered } from "./journal-snapshot.ts";
@@ -58,7 +58,7 @@ export class Journal {
   readonly #options: JournalOptions;
   readonly #following: Promise<void>;
   readonly #rows: RowTranslator;
-  readonly #lists: IdLists;
+  readonly #checkpoints: Checkpoints;
   readonly #repair: JournalRepair;
   #closed = false;
   /** About how many rows in the journal have a task id; 0 if unknown. */
@@ -80,7 +80,7 @@ export class Journal {
     this.search = new JournalSearch({ ...options, group: options.head.group, oldRecordAt });
     const rows = (this.#rows = new RowTranslator(options));
     const records = new OwnRecords(options.topic, (record) => this.#isOurs(record));
-    this.#lists = new IdLists({ ...options.head, rows, recordAt: (offset) => records.at(offset) });
+    this.#checkpoints = new Checkpoints({ ...options.head, rows, recordAt: (offset) => records.at(offset) });
     this.window = new JournalWindow({ ...options, rows, records, head: () => this.#head() });
     this.scan = new JournalScan(options.topic, records, rows);
     this.#repair = new JournalRepair(options.topic, options.head.node);
@@ -114,8 +114,8 @@ export class Journal {
   }
 
   /** Call this regularly. `retention`: null if another node writes the snapshots. */
-  look(ids: Remembered, retention: Age | null): void {
-    this.window.look(ids, this.#options.lost !== "" || !this.#repair.isDone ? null : retention);
+  poll(ids: Remembered, retention: Age | null): void {
+    this.window.poll(ids, this.#options.lost !== "" || !this.#repair.isDone ? null : retention);
   }
 
   async close(): Promise<void> {
@@ -146,26 +146,26 @@ export class Journal {
   }
 
   #head(): JournalHead {
-    const [{ newest }, { start }] = [this.#lists, this.window];
+    const [{ newest }, { start }] = [this.#checkpoints, this.window];
     const head = { ...this.#options.head, atMs: Math.floor(Date.now()), named: this.#idCount };
     return { ...head, ...(newest === undefined ? {} : { newestList: newest }), ...(start && { window: start }) };
   }
 
-  async #writeList(list: NewList): Promise<void> {
+  async #writeCheckpoint(list: NewCheckpoint): Promise<void> {
     const contents = this.search.blocks.contentsOf(list.from, list.to);
     // An error does no harm: without the list, a starting node reads the records.
-    await this.#options.topic.append([encodeIdList(this.#head(), { ...list, contents })]).catch(() => undefined);
+    await this.#options.topic.append([encodeCheckpoint(this.#head(), { ...list, contents })]).catch(() => undefined);
   }
 
-  /** J11: writes this node's closing row, and returns the time in it. */
-  async sayClosing(closing: ClosingRow): Promise<number> {
-    // A closing row says that the journal is complete.
+  /** J11: writes this node's shutdown marker, and returns the time in it. */
+  async writeShutdownMarker(closing: ShutdownMarker): Promise<number> {
+    // A shutdown marker says that the journal is complete.
     await this.#repair.writeLost();
     if (this.#lacksRows) throw new VouchError("refused", "the journal lacks rows");
     this.#isClosing = true;
     await this.window.stop();
     const head = this.#head();
-    await this.#options.topic.append([encodeClosing(head, closing)]);
+    await this.#options.topic.append([encodeShutdownMarker(head, closing)]);
     return head.atMs;
   }
 
@@ -215,7 +215,7 @@ export class Journal {
 
   async #follow(): Promise<void> {
     const { topic, post } = this.#options;
-    let position = await this.#findBeginning();
+    let position = await this.#findReplayStart();
     if (position > 0) post({ type: "journal-read", entries: [], next: position, skipped: true });
     let last: Moment | null = null;
     let leaderEpoch = 0;
@@ -230,9 +230,9 @@ export class Journal {
             post({ type: "journal-read", entries: [], next: position, again: true });
           }
         }
-        const list = await this.#lists.next(position);
+        const list = await this.#checkpoints.next(position);
         if (list?.from === position) {
-          const listed = await this.#lists.take(list);
+          const listed = await this.#checkpoints.take(list);
           this.search.blocks.addPart(position, list.to, list.contents);
           this.window.ages.add(position, list.details.bytes, list.details.fromMs);
           [position, last] = [list.to, null];
@@ -282,12 +282,12 @@ export class Journal {
       log("error", `the journal ${name} lost records: it is read from its beginning`, {});
     } else log("warn", `the journal ${name} lost its records from offset ${from} on: the nodes write them again`, {});
     this.search.blocks.beginAgainAt(from ?? 0);
-    this.#lists.lostFrom(from ?? 0);
+    this.#checkpoints.lostFrom(from ?? 0);
     this.window.lostFrom(from ?? 0);
     return from ?? 0;
   }
 
-  async #findBeginning(): Promise<number> {
+  async #findReplayStart(): Promise<number> {
     const { topic, head, remember, post } = this.#options;
     const take = (records: readonly PlacedRecord[]): void => {
       const entries = records.map(({ offset, record }) => this.#rows.entryOf(offset, record));
@@ -295,13 +295,13 @@ export class Journal {
     };
     while (!this.#closed) {
       try {
-        const beginning = await findBeginning(topic, head.group, remember);
-        const { ends, named } = beginning;
+        const replayStart = await findReplayStart(topic, head.group, remember);
+        const { ends, idCount } = replayStart;
         this.end = ends.logEnd;
         // Set the count now: this node can write records, which contain it, before it has read the journal.
-        if (named > 0) [this.#idCount, this.#countedTo] = [named, ends.logEnd - 1];
-        const offset = await this.window.open(beginning, take);
-        await this.#lists.find(offset, ends);
+        if (idCount > 0) [this.#idCount, this.#countedTo] = [idCount, ends.logEnd - 1];
+        const offset = await this.window.open(replayStart, take);
+        await this.#checkpoints.find(offset, ends);
         this.search.blocks.beginsAt(offset, ends);
         return offset;
       } catch (error) {
@@ -351,9 +351,9 @@ export class Journal {
       if (!isOurs) continue;
       if (blocks !== undefined && record.list === null && record.snapshot === undefined)
         this.#repair.read(each, record);
-      const due = blocks === undefined ? null : this.#lists.add(offset, record, storedBytesOf(each));
+      const due = blocks === undefined ? null : this.#checkpoints.add(offset, record, storedBytesOf(each));
       // A list must have the ids of all topics, because starting nodes read it instead of the rows.
-      if (due !== null && !this.#isClosing && this.#rows.skipped.size === 0) void this.#writeList(due);
+      if (due !== null && !this.#isClosing && this.#rows.skipped.size === 0) void this.#writeCheckpoint(due);
       entries.push(this.#rows.entryOf(offset, record));
     }
     return entries;

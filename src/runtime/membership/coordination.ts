@@ -195,10 +195,10 @@ export class Coordination {
     const { epoch } = effect;
     const { dedupEpoch } = this.#options;
     const rows: Record<string, Rows[string]> = { ...this.#rows };
-    for (const { pid, from, watermark, logEpoch } of effect.partitions) {
+    for (const { partitionId, from, watermark, logEpoch } of effect.partitions) {
       const row = [from, watermark, dedupEpoch, logEpoch] as const;
-      const generation = this.#generationOf(pid);
-      rows[this.#options.names.text(pid)] = generation === 1 ? row : [...row, generation];
+      const generation = this.#generationOf(partitionId);
+      rows[this.#options.names.text(partitionId)] = generation === 1 ? row : [...row, generation];
     }
     this.#rows = rows;
     const outcome = await this.#written("the watermarks", () =>
@@ -222,15 +222,18 @@ export class Coordination {
     this.#rows = record.partitions;
     const partitions = Object.entries(record.partitions).flatMap(([name, row]) => {
       const [from, watermark, dedupEpoch = 0, logEpoch = -1, generation = 1] = row;
-      const pid = this.#options.names.parse(name);
-      const isValid = pid !== null && dedupEpoch === this.#options.dedupEpoch && generation === this.#generationOf(pid);
-      return isValid ? [{ pid, from, watermark, logEpoch }] : [];
+      const partitionId = this.#options.names.parse(name);
+      const isValid =
+        partitionId !== null &&
+        dedupEpoch === this.#options.dedupEpoch &&
+        generation === this.#generationOf(partitionId);
+      return isValid ? [{ partitionId, from, watermark, logEpoch }] : [];
     });
     return { clean: record.clean, partitions };
   }
 
-  #generationOf(pid: PartitionId): number {
-    return this.generations.get(this.#options.names.placeOf(pid).topic) ?? 1;
+  #generationOf(partitionId: PartitionId): number {
+    return this.generations.get(this.#options.names.placeOf(partitionId).topic) ?? 1;
   }
 
   #warn(what: string, error: unknown): void {

@@ -10,7 +10,7 @@ export const EVENT_SHOWN_MS = 600_000;
 
 interface Open {
   readonly code: AlarmCode;
-  readonly pid: PartitionId;
+  readonly partitionId: PartitionId;
   readonly partition: string;
   readonly at: number;
 }
@@ -23,22 +23,24 @@ export class CoreAlarms {
     this.#alarms = alarms;
   }
 
-  raise({ code, pid, message }: Extract<CoreEffect, { type: "alarm" }>, partition: string, now: number): void {
-    this.#open.set(`${code} ${pid}`, { code, pid, partition, at: now });
+  raise({ code, partitionId, message }: Extract<CoreEffect, { type: "alarm" }>, partition: string, now: number): void {
+    this.#open.set(`${code} ${partitionId}`, { code, partitionId, partition, at: now });
     this.#alarms.raise({ alarm: code, subject: partition, message }, partition === "" ? {} : { partition });
   }
 
   /** Call this regularly. */
-  look(status: () => CoreStatus, now: number): void {
+  poll(status: () => CoreStatus, now: number): void {
     if (this.#open.size === 0) return;
     const { partitions, leaderStatus } = status();
-    const stopped = new Set(partitions.filter((each) => each.stopped !== "").map(({ pid }) => pid));
-    const overText = ({ code, pid, partition, at }: Open): string => {
+    const stopped = new Set(
+      partitions.filter((each) => each.stopped !== "").map(({ pid: partitionId }) => partitionId),
+    );
+    const overText = ({ code, partitionId, partition, at }: Open): string => {
       if (code === "foreign-commit" || code === "offsets-lost")
         return now - at < EVENT_SHOWN_MS ? "" : `${partition}: no new ${code} for ${ageText(EVENT_SHOWN_MS)}`;
       if (code === "journal")
         return leaderStatus?.lacksRows === true ? "" : `${partition}: this node waits for no lost rows any more`;
-      return stopped.has(pid) ? "" : `${partition} goes on, or has left this node`;
+      return stopped.has(partitionId) ? "" : `${partition} goes on, or has left this node`;
     };
     for (const [key, open] of this.#open) {
       const message = overText(open);

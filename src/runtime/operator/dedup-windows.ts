@@ -20,7 +20,7 @@ const ADVICE_ROOM = 1.1;
 
 export interface DedupWindowsOptions {
   readonly alarms: Alarms;
-  readonly journal: Pick<Journal, "look" | "window">;
+  readonly journal: Pick<Journal, "poll" | "window">;
   readonly journalTopic: string;
   readonly remember: number;
   /** The cell's topics, by their number. */
@@ -53,11 +53,11 @@ export class DedupWindows {
   }
 
   /** Call this regularly. `now`: the node's clock. */
-  look(ids: Remembered, leads: boolean, now: number): void {
+  poll(ids: Remembered, leads: boolean, now: number): void {
     const { alarms, journal, journalTopic, remember } = this.#options;
     this.#settingsAt ??= now + SETTINGS_FIRST_MS;
     if (now >= this.#settingsAt) void this.#readSettings(now);
-    journal.look(ids, leads ? this.#retention : null);
+    journal.poll(ids, leads ? this.#retention : null);
     const cut = journal.window.takeCut(ids);
     if (cut !== null) this.#cut = { message: cutText(journalTopic, remember, cut), at: now };
     alarms.set(

@@ -10,7 +10,7 @@ import type { TaskAdmin } from "../../task-log/task-log.ts";
 import type { CellClock } from "../delay/cell-clock.ts";
 import { CoreAlarms } from "./core-alarms.ts";
 import { DedupWindows } from "./dedup-windows.ts";
-import { FailingTopics } from "./failing-topics.ts";
+import { CircuitBreakerAlarms } from "./circuit-breaker-alarms.ts";
 import { hangTexts } from "../hanging-handlers.ts";
 import type { RunningCore, RuntimeOptions } from "../options.ts";
 import type { PartitionNames } from "../topics/partition-names.ts";
@@ -26,7 +26,7 @@ export class NodeAlarms {
   readonly #names: PartitionNames;
   readonly #clock: CellClock;
   readonly #ofCore: CoreAlarms;
-  readonly #failing: FailingTopics;
+  readonly #breakers: CircuitBreakerAlarms;
   #parts: NodeParts | null = null;
   #shortages: Shortages | null = null;
   #windows: DedupWindows | null = null;
@@ -38,7 +38,7 @@ export class NodeAlarms {
     this.alarms = new Alarms(options.log);
     this.health = new Health(options.health);
     this.#ofCore = new CoreAlarms(this.alarms);
-    this.#failing = new FailingTopics(this.alarms);
+    this.#breakers = new CircuitBreakerAlarms(this.alarms);
   }
 
   get unhandledTopics(): readonly string[] {
@@ -71,36 +71,38 @@ export class NodeAlarms {
   }
 
   note(effect: AlarmEffect, now: number): void {
-    const partition = effect.pid < 0 ? "" : partitionName(this.#names.topics, effect.pid);
+    const partition = effect.partitionId < 0 ? "" : partitionName(this.#names.topics, effect.partitionId);
     if (effect.type === "alarm") return this.#ofCore.raise(effect, partition, now);
-    const topic = this.#names.topicOf(effect.pid);
+    const topic = this.#names.topicOf(effect.partitionId);
     if (effect.type === "stalled") {
       if (effect.isOver) this.alarms.end("stalled", topic, `topic ${topic} is no longer stalled`);
       else this.alarms.raise({ alarm: "stalled", subject: topic, message: stalledText(topic, partition) });
-    } else if (effect.isOver) this.#failing.isOver(topic);
+    } else if (effect.isOver) this.#breakers.isOver(topic);
     else {
-      const error = this.#parts?.runner.errorOf(effect.pid, effect.offset) ?? null;
-      this.#failing.begins(topic, error, this.#options.tasks.find((task) => task.topic === topic)?.outageMaxMs ?? 0);
+      const error = this.#parts?.runner.errorOf(effect.partitionId, effect.offset) ?? null;
+      this.#breakers.begins(topic, error, this.#options.tasks.find((task) => task.topic === topic)?.outageMaxMs ?? 0);
     }
   }
 
   /** Call this before `look`, unless the node stops: then the other nodes may be stopping too. */
-  lookAtCell({ coordination: { registered }, topics }: NodeParts, own: Incarnation, now: number): void {
-    if (registered?.includes(own) === true) this.#shortages?.look(registered, topics.handlers(registered), now);
+  pollCell({ coordination: { registered }, topics }: NodeParts, own: Incarnation, now: number): void {
+    if (registered?.includes(own) === true) this.#shortages?.poll(registered, topics.handlers(registered), now);
   }
 
   /** Call this at least once a second. */
-  look(core: RunningCore, now: number): void {
+  poll(core: RunningCore, now: number): void {
     const status = (): CoreStatus => core.status(now);
-    this.#ofCore.look(status, now);
-    this.#windows?.look(core.ids, core.leads(), now);
-    this.#parts?.letters.look(this.alarms, now);
-    this.#failing.look(() => new Set(status().partitions.map(({ pid }) => this.#names.topicOf(pid))));
+    this.#ofCore.poll(status, now);
+    this.#windows?.poll(core.ids, core.leads(), now);
+    this.#parts?.letters.poll(this.alarms, now);
+    this.#breakers.poll(
+      () => new Set(status().partitions.map(({ pid: partitionId }) => this.#names.topicOf(partitionId))),
+    );
     const verdicts = core.verdicts(now);
     const isLate = verdicts.oldestAskMs >= this.#options.health.verdictMs;
     if (isLate && this.#shortages?.lacksNodes === true) this.health.excuseVerdicts(now);
-    for (const news of this.health.look(verdicts, now, () => slowestMember(status()))) this.#tell(news);
-    this.alarms.set("clock", this.#clock.look(), (node) => `the clock of ${node} is right again, or its node has left`);
+    for (const news of this.health.sample(verdicts, now, () => slowestMember(status()))) this.#tell(news);
+    this.alarms.set("clock", this.#clock.poll(), (node) => `the clock of ${node} is right again, or its node has left`);
     const quotas = (this.#options.taskLog.troubles ?? []).join("; ");
     this.alarms.set(
       "quota",

@@ -48,7 +48,7 @@ export class Shortages {
   }
 
   /** Call this regularly. */
-  look(registered: readonly Incarnation[], topics: readonly TopicHandlers[], now: number): void {
+  poll(registered: readonly Incarnation[], topics: readonly TopicHandlers[], now: number): void {
     const { alarms, settings } = this.#options;
     const nodes = new Set(registered.map(nodeIdOf)).size;
     this.#lacksNodes = nodes < settings.minInSync;

@@ -29,7 +29,7 @@ interface Sources {
   readonly hasher: BatchHasher;
   readonly journal: Journal;
   readonly letters?: Pick<LetterWatch, "isGone">;
-  readonly look: (query: TaskQuery) => TaskView;
+  readonly query: (query: TaskQuery) => TaskView;
   readonly status: () => NodeStatus;
 }
 
@@ -43,7 +43,7 @@ export async function answerTask(question: TaskQuestion, sources: Sources): Prom
 
 export function answerAtOnce(id: string, sources: Sources): InstantAnswer {
   const question = { id, topic: "" };
-  const view = sources.look(taskQuery(question, sources));
+  const view = sources.query(taskQuery(question, sources));
   const journal = { ends: [], trouble: "the journal is read only when the answer is awaited" };
   const answer = nodeTaskAnswer(question, sources.status(), { view, journal }, new Date());
   return Object.assign(answerTask(question, sources), answer);
@@ -51,7 +51,7 @@ export function answerAtOnce(id: string, sources: Sources): InstantAnswer {
 
 async function findTask(question: TaskQuestion, sources: Sources): Promise<NodeKnowledge> {
   const query = taskQuery(question, sources);
-  const view = sources.look(query);
+  const view = sources.query(query);
   const reading = readJournal(query, view, sources);
   try {
     if (await endsWithin(reading, JOURNAL_MS)) return await reading;
@@ -68,7 +68,7 @@ function taskQuery({ id: text, topic }: TaskQuestion, { hasher, names }: Sources
     isAsked(name) ? taskIdsOf(text).map((id) => idIn(hasher, index, id, true)) : [],
   );
   const record = recordOf(text, names);
-  return { ids, record: record !== null && isAsked(names.topicOf(record.pid)) ? record : null };
+  return { ids, record: record !== null && isAsked(names.topicOf(record.partitionId)) ? record : null };
 }
 
 function idIn(hasher: BatchHasher, topic: number, id: string, asked: boolean): IdInTopic {
@@ -82,23 +82,23 @@ function recordOf(text: string, names: PartitionNames): TaskQuery["record"] {
   const partition = Number(groups["partition"]);
   const offset = Number(groups["offset"]);
   if (partition > PARTITION_MAX || !Number.isSafeInteger(offset)) return null;
-  const pid = names.pid(groups["topic"] ?? "", partition);
-  return pid === null ? null : { pid, offset };
+  const partitionId = names.idOf(groups["topic"] ?? "", partition);
+  return partitionId === null ? null : { partitionId, offset };
 }
 
 async function readJournal(query: TaskQuery, view: TaskView, sources: Sources): Promise<NodeKnowledge> {
-  const { hasher, journal, look, names } = sources;
+  const { hasher, journal, names } = sources;
   const { search, unread } = journal;
   const { record } = query;
-  const place = view.records.find(({ pid }) => pid === record?.pid)?.place;
+  const place = view.records.find(({ partitionId }) => partitionId === record?.partitionId)?.place;
   const isOpen = record !== null && place !== undefined && place.from >= 0 && record.offset >= place.watermark;
   const here = record === null ? [] : await search.at(placeOf(record, names), !isOpen);
   // Also look for other records with the same task id, such as a duplicate or a letter that a person sent back.
   const named = new Set(here.map(({ taskId }) => taskId));
   if (record !== null) named.add(view.records.find(({ asked }) => asked)?.taskId ?? null);
   const others = [...named].filter((id) => id !== null && id !== "" && !query.ids.some((known) => known.id === id));
-  const ids = [...query.ids, ...others.map((id) => idIn(hasher, topicIndexOf(record!.pid), id!, false))];
-  const all = others.length === 0 ? view : look({ ids, record });
+  const ids = [...query.ids, ...others.map((id) => idIn(hasher, topicIndexOf(record!.partitionId), id!, false))];
+  const all = others.length === 0 ? view : sources.query({ ids, record });
   const found = await search.withIds(
     all.journal,
     ids.map(({ topic, id }) => ({ topic: names.topics[topic]!, id })),
@@ -120,14 +120,14 @@ async function withLoss<End extends TaskEnd>(end: End, all: readonly End[], { le
   return (await letters?.isGone(topic, taskId, Date.parse(at))) === true ? { ...end, isGone: true } : end;
 }
 
-function placeOf({ pid, offset }: NonNullable<TaskQuery["record"]>, names: PartitionNames): Place {
-  return { topic: names.topicOf(pid), partition: partitionOf(pid), offset };
+function placeOf({ partitionId, offset }: NonNullable<TaskQuery["record"]>, names: PartitionNames): Place {
+  return { topic: names.topicOf(partitionId), partition: partitionOf(partitionId), offset };
 }
 
 export function withRunning(view: TaskView, runner: Pick<Runner, "runs">): TaskView {
   const records = view.records.map((record) => {
-    const { own, pid, offset } = record;
-    const runs = own?.state === "executing" ? runner.runs(pid, offset) : null;
+    const { own, partitionId, offset } = record;
+    const runs = own?.state === "executing" ? runner.runs(partitionId, offset) : null;
     return own === null || runs === null ? record : { ...record, own: { ...own, ...runs } };
   });
   return { ...view, records };

@@ -10,7 +10,7 @@ import { lookUpTask } from "../../inspect/task/find-task.ts";
 import type { TaskType } from "../../api/define.ts";
 import { defaultLinkSettings } from "../../links/link-settings.ts";
 import type { Logger } from "../../ops/log.ts";
-import { Repeats } from "../../support/repeats.ts";
+import { LogThrottle } from "../../support/log-throttle.ts";
 import type { OpenedTopic, RunningCore, RuntimeLog, RuntimeOptions } from "../options.ts";
 
 export type Surroundings = Pick<RuntimeOptions, "self" | "coordinator" | "taskLog">;
@@ -69,10 +69,10 @@ export function assemble(
   };
 }
 
-export function withoutRepeats(logger: Logger): RuntimeLog {
-  const repeats = new Repeats(() => performance.now());
+export function throttled(logger: Logger): RuntimeLog {
+  const throttle = new LogThrottle(() => performance.now());
   return (level, message, fields) => {
-    const held = level === "warn" ? repeats.pass(message) : 0;
+    const held = level === "warn" ? throttle.pass(message) : 0;
     if (held !== null) logger.log(level, message, held === 0 ? fields : { ...fields, repeated: held });
   };
 }
@@ -115,14 +115,17 @@ export function aboutCore(core: NodeCore): Omit<RunningCore, "step"> {
   return {
     partitionCounts: core.ctx.settings.topics.map(({ partitions }) => partitions),
     status: (at) => coreStatus(core, at),
-    look: (query, at) => lookUpTask(core, query, at),
+    query: (query, at) => lookUpTask(core, query, at),
     // Called twice a second, so do not build the whole status here.
     waits: () => ({ waitingFor: core.waitingFor, leader: core.election.leader?.incarnation ?? "" }),
     verdicts: (at) => ({
       verdicts: core.ctx.verdictTimes.counts,
-      oldestAskMs: core.member.state.questions.oldestMs(at),
+      oldestAskMs: core.member.state.pendingClaims.oldestMs(at),
     }),
-    toldEnds: () => new Map([...core.member.state.windows.values()].map(({ pid, toldEnd }) => [pid, toldEnd])),
+    reservedEnds: () =>
+      new Map(
+        [...core.member.state.windows.values()].map(({ partitionId, reservedEnd }) => [partitionId, reservedEnd]),
+      ),
     ids: core.replica.ids,
     leads: () => core.leader !== null,
     isolationDeadline: () => core.member.isolationDeadline,

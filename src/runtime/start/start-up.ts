@@ -20,13 +20,13 @@ import { CODEC_NAME } from "../../wire/codec.ts";
 import { BatchHasher, hashedTopic, KEY_FORMAT } from "../consumer/batch-hasher.ts";
 import { CellTopics } from "../topics/cell-topics.ts";
 import { Coordination, memberInfo } from "../membership/coordination.ts";
-import { DeathProof } from "../membership/death-proof.ts";
+import { DeathDetector } from "../membership/death-detector.ts";
 import type { OpenedTopic, RuntimeOptions } from "../options.ts";
 import { Peers } from "../membership/peers.ts";
 import { TopicIdentity } from "../topics/topic-identity.ts";
 import { openTopics } from "../topics/topics.ts";
 import { journalBytesOf, openJournalTopic, recordMove } from "../journal/journal-topic.ts";
-import { persistently } from "../../support/persistently.ts";
+import { retry } from "../../support/retry.ts";
 import { inspectStoredData, keepOldIds } from "./upgrade.ts";
 import { createWork, type Prepared, type Work, type WorkHooks } from "./work.ts";
 
@@ -50,7 +50,7 @@ export interface NodeParts extends Work {
   readonly peers: Peers;
   readonly coordination: Coordination;
   readonly hasher: BatchHasher;
-  readonly deaths: DeathProof;
+  readonly deaths: DeathDetector;
   readonly edges: () => Readonly<Record<string, number>>;
   readonly acceptPeers: () => void;
 }
@@ -75,7 +75,7 @@ export async function openParts(
   const endpoint = openEndpoint(options, peers, stack);
   const self = memberInfo(options, formatAddress(options.advertise(parseAddress(endpoint.address))), httpAddress);
   log("info", "listening", { peerAddress: self.peerAddress, httpAddress: self.httpAddress });
-  const deaths = new DeathProof(
+  const deaths = new DeathDetector(
     self.process,
     (incarnation) => hooks.post({ type: "death-proven", incarnation }),
     options.self.readProcess,
@@ -133,9 +133,9 @@ export async function openParts(
     begin: (ready) => consumption.reads(ready.flatMap(({ task }) => [task.topic, task.laterTopic])),
     log,
   });
-  const all = await persistently({ log, signal: options.signal ?? NEVER }, "the cell's topics", () => topics.open());
+  const all = await retry({ log, signal: options.signal ?? NEVER }, "the cell's topics", () => topics.open());
   know(all);
-  const keptIds = await persistently({ log, signal: options.signal ?? NEVER }, "the cell's topics", () =>
+  const keptIds = await retry({ log, signal: options.signal ?? NEVER }, "the cell's topics", () =>
     keepOldIds(coordinator, oldIds, own, options.journalIds),
   );
   const settings = options.settings(coordinator.clusterUuid(), self.bootId, all, own);
@@ -222,13 +222,13 @@ async function register(
     await coordinator.start(self, (event) => coordination.onEvent(event));
     log("info", "registered", { incarnation: incarnationOf(self.nodeId, self.bootId), peerAddress: self.peerAddress });
     const { groupId } = consumer;
-    await persistently({ log, signal }, "the task log", async () => admin.checkVersions?.());
-    const oldIds = await persistently({ log, signal }, "the cell's stored data", () =>
+    await retry({ log, signal }, "the task log", async () => admin.checkVersions?.());
+    const oldIds = await retry({ log, signal }, "the cell's stored data", () =>
       inspectStoredData({ coordinator, admin, groupId, tasks }),
     );
     const journalTopic = taskLog.journal(options.journalTopic);
     const taskTopics = tasks.map((task) => task.topic);
-    const { lost, moved } = await persistently({ log, signal }, `the journal ${options.journalTopic}`, () =>
+    const { lost, moved } = await retry({ log, signal }, `the journal ${options.journalTopic}`, () =>
       openJournalTopic({
         ...options,
         admin,
@@ -238,7 +238,7 @@ async function register(
         taskTopics,
       }),
     );
-    await persistently({ log, signal }, "the task log", async () =>
+    await retry({ log, signal }, "the task log", async () =>
       admin.warnOfLimits?.(groupId, options.journalTopic, METADATA_BYTES_MAX),
     );
     const hasMoved = moved !== null;
@@ -255,7 +255,7 @@ async function register(
       log,
       signal,
     });
-    if (hasMoved) await persistently({ log, signal }, "the move", () => recordMove(coordinator, moved));
+    if (hasMoved) await retry({ log, signal }, "the move", () => recordMove(coordinator, moved));
     // An abort closes the coordinator. A node that still went on starting would wait for the coordinator forever.
     if (signal.aborted) throw new VouchError("closed", "the node was stopped while it was starting");
     return { topics, journalTopic, lost, oldIds };

@@ -10,7 +10,7 @@ export class WaitNotice {
   #since = 0;
   #told = false;
 
-  look(text: string, now: number): string {
+  poll(text: string, now: number): string {
     if (text !== this.#text) {
       this.#text = text;
       this.#since = now;

@@ -17,7 +17,7 @@ import { Journal } from "../journal/journal.ts";
 import { LaterTopics } from "../delay/later-topics.ts";
 import type { OpenedTopic, RuntimeOptions } from "../options.ts";
 import type { PartitionNames } from "../topics/partition-names.ts";
-import { persistently } from "../../support/persistently.ts";
+import { retry } from "../../support/retry.ts";
 import type { TopicIdentity } from "../topics/topic-identity.ts";
 
 export interface WorkHooks {
@@ -76,7 +76,7 @@ export function createWork(
       boundedTaskId(`${defaultIdPrefix(topic, identity.idOf(topic))}${partition}:${offset}`),
     letterTopicOf: (topic, kind) => tasks.find((task) => task.topic === topic)?.[`${kind}Topic`] ?? "",
     recordLoss: (loss) =>
-      persistently(
+      retry(
         { log, signal: options.signal ?? new AbortController().signal },
         "the coordinator's record of the journal",
         () => recordLoss(coordinator, loss),
@@ -96,8 +96,8 @@ export function createWork(
     hashesIds: options.journalIds === "hashed",
     log,
   });
-  const forgetful = new Set(topics.flatMap(({ forgetfulTopics }) => forgetfulTopics));
-  const letters = new LetterWatch({ topics, keeper: copies, admin: () => taskLog.admin(), forgetful, log });
+  const withTimeRetention = new Set(topics.flatMap(({ topicsWithTimeRetention }) => topicsWithTimeRetention));
+  const letters = new LetterWatch({ topics, keeper: copies, admin: () => taskLog.admin(), withTimeRetention, log });
   const later = new LaterTopics({ taskLog, topics, names, clock, copies, group: consumer.groupId, onFatal: fail, log });
   stack.defer(() => later.close());
   const marks = new DeliveryMarks();
@@ -109,7 +109,7 @@ export function createWork(
     names,
     hasher,
     post: (event) => {
-      if (event.type === "delivered") marks.delivered(event.batch.pid, event.batch.nextPosition, journal.end);
+      if (event.type === "delivered") marks.delivered(event.batch.partitionId, event.batch.nextPosition, journal.end);
       post(event);
     },
     onFatal: fail,
@@ -124,14 +124,14 @@ export function createWork(
     cellMs: () => clock.nowMs(),
     isCutOff,
     record,
-    journalEndOf: (pid, offset) => marks.journalEndOf(pid, offset),
+    journalEndOf: (partitionId, offset) => marks.journalEndOf(partitionId, offset),
     producer,
     guard,
     post,
     identityOf: (topic) => identity.idOf(topic),
     dedupEpoch: options.dedupEpoch,
     group: consumer.groupId,
-    forgetfulTopics: forgetful,
+    topicsWithTimeRetention: withTimeRetention,
     log: workLog,
   });
   stack.defer(async () => {

@@ -24,7 +24,7 @@ export interface TopicHandlers extends CellTopic {
   readonly isHandled: boolean;
 }
 
-const LOOK_EVERY_MS = 2_000;
+const POLL_MS = 2_000;
 const KNOWN_MAX = 256;
 
 export class CellTopics {
@@ -33,8 +33,8 @@ export class CellTopics {
   /** The version of the list that this node knows. */
   #version = 0;
   #list: TopicList = { topics: [], known: [] };
-  #looksAt = 0;
-  #isLooking = false;
+  #pollsAt = 0;
+  #isPolling = false;
   #begun: readonly string[] = [];
   #unknownTo = "";
 
@@ -72,17 +72,17 @@ export class CellTopics {
   }
 
   /** Call this regularly. */
-  look(now: number): void {
-    if (this.#isLooking || now < this.#looksAt) return;
-    this.#isLooking = true;
-    void this.#look()
+  poll(now: number): void {
+    if (this.#isPolling || now < this.#pollsAt) return;
+    this.#isPolling = true;
+    void this.#poll()
       .then((list) => this.#settleTimes.lower(list, now))
       .catch((error: unknown) =>
         this.#options.log("warn", `the list of the cell's topics: ${describeError(error)}; it will be tried again`, {}),
       )
       .finally(() => {
-        this.#isLooking = false;
-        this.#looksAt = now + LOOK_EVERY_MS;
+        this.#isPolling = false;
+        this.#pollsAt = now + POLL_MS;
       });
   }
 
@@ -95,7 +95,7 @@ export class CellTopics {
     return list;
   }
 
-  async #look(): Promise<TopicList> {
+  async #poll(): Promise<TopicList> {
     // Learn first: as soon as the list says that this node knows a new topic, other nodes may read it.
     const learnt = await this.learn();
     const tell = (now: TopicList): TopicList => this.#withSelf(now, this.#version);

@@ -72,14 +72,14 @@ export async function inspectLetterTopics(
 ): Promise<ReadonlySet<string>> {
   const found = await weaknessesOf([...letterTopics, journal], admin);
   for (const { warning } of found) if (warning !== "") log("warn", warning, {});
-  return new Set(found.flatMap(({ name, isForgetful }) => (isForgetful ? [name] : [])));
+  return new Set(found.flatMap(({ name, hasTimeRetention }) => (hasTimeRetention ? [name] : [])));
 }
 
 /** `warning` is "" for a topic whose settings are good. */
 export async function weaknessesOf(
   topics: readonly (JournalNeeds | LetterTopic)[],
   admin: Pick<TaskAdmin, "describeDurability">,
-): Promise<readonly { readonly name: string; readonly warning: string; readonly isForgetful: boolean }[]> {
+): Promise<readonly { readonly name: string; readonly warning: string; readonly hasTimeRetention: boolean }[]> {
   const names = new Set(topics.flatMap(({ name, sources }) => [name, ...sources]));
   const known = await admin.describeDurability([...names]);
   return topics.map((topic) => {
@@ -96,7 +96,7 @@ export async function weaknessesOf(
       },
     );
     const warning = weakness === "" ? "" : `topic ${name} can lose or refuse records: ${weakness}`;
-    return { name, warning, isForgetful: own.retentionMs !== NO_LIMIT };
+    return { name, warning, hasTimeRetention: own.retentionMs !== NO_LIMIT };
   });
 }
 

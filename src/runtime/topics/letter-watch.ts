@@ -14,11 +14,11 @@ export interface LetterWatchOptions {
   readonly keeper: Pick<CopyKeeper, "sets" | "stored">;
   readonly admin: () => Pick<TaskAdmin, "describeDurability" | "describeTopic" | "close">;
   /** The runner's set of letter topics that delete old records. */
-  readonly forgetful: Set<string>;
+  readonly withTimeRetention: Set<string>;
   readonly log: RuntimeLog;
 }
 
-const LOOK_EVERY_MS = 30_000;
+const POLL_MS = 30_000;
 
 export class LetterWatch {
   readonly #options: LetterWatchOptions;
@@ -26,20 +26,20 @@ export class LetterWatch {
   #weaknesses: ReadonlyMap<string, string> | null = null;
   /** The topics whose `<topic>.later` does not exist, and how many tasks waited there. */
   #deleted: ReadonlyMap<string, number> = new Map();
-  #looksAt = 0;
+  #pollsAt = 0;
 
   constructor(options: LetterWatchOptions) {
     this.#options = options;
   }
 
   /** Call this regularly. `now`: the node's clock. */
-  look(alarms: Alarms, now: number): void {
-    if (now >= this.#looksAt) {
-      this.#looksAt = Infinity;
+  poll(alarms: Alarms, now: number): void {
+    if (now >= this.#pollsAt) {
+      this.#pollsAt = Infinity;
       // If the brokers or the coordinator are away, other alarms say so.
       void this.#inspect()
         .catch(() => undefined)
-        .then(() => (this.#looksAt = now + LOOK_EVERY_MS));
+        .then(() => (this.#pollsAt = now + POLL_MS));
     }
     const { sets } = this.#options.keeper;
     const messages = new Map<string, string>();
@@ -61,7 +61,7 @@ export class LetterWatch {
   }
 
   async #inspect(): Promise<void> {
-    const { topics, keeper, forgetful, log } = this.#options;
+    const { topics, keeper, withTimeRetention, log } = this.#options;
     const admin = this.#options.admin();
     try {
       const deleted = new Map<string, number>();
@@ -71,8 +71,8 @@ export class LetterWatch {
       this.#deleted = deleted;
       if (deleted.size > 0) return;
       const found = await weaknessesOf(letterTopicsOf(topics), admin);
-      for (const { name, warning, isForgetful } of found) {
-        if (isForgetful) forgetful.add(name);
+      for (const { name, warning, hasTimeRetention } of found) {
+        if (hasTimeRetention) withTimeRetention.add(name);
         if (warning !== "" && warning !== (this.#weaknesses?.get(name) ?? warning)) log("warn", warning, {});
       }
       this.#weaknesses = new Map(found.map(({ name, warning }) => [name, warning]));

@@ -1,4 +1,10 @@
-import { LATER_FROM, partitionId, partitionOf, topicIndexOf, type PartitionId } from "../../core/protocol/identity.ts";
+import {
+  LATER_FROM,
+  toPartitionId,
+  partitionOf,
+  topicIndexOf,
+  type PartitionId,
+} from "../../core/protocol/identity.ts";
 import { WAITING } from "../../tasks/later.ts";
 
 export interface NamedTopic {
@@ -32,25 +38,25 @@ export class PartitionNames {
     }
   }
 
-  topicOf(pid: PartitionId): string {
-    const topic = this.topics[topicIndexOf(pid)];
-    if (topic === undefined) throw new Error(`no topic for partition id ${pid}`);
+  topicOf(partitionId: PartitionId): string {
+    const topic = this.topics[topicIndexOf(partitionId)];
+    if (topic === undefined) throw new Error(`no topic for partition id ${partitionId}`);
     return topic;
   }
 
   /** Returns the partition's place in the task log: in the topic itself, or in its `<topic>.later`. */
-  placeOf(pid: PartitionId): LogPlace {
-    const topic = this.topicOf(pid);
-    const partition = partitionOf(pid);
+  placeOf(partitionId: PartitionId): LogPlace {
+    const topic = this.topicOf(partitionId);
+    const partition = partitionOf(partitionId);
     if (partition < LATER_FROM) return { topic, partition };
-    return { topic: this.#laterTopics[topicIndexOf(pid)]!, partition: partition - LATER_FROM };
+    return { topic: this.#laterTopics[topicIndexOf(partitionId)]!, partition: partition - LATER_FROM };
   }
 
-  pid(topic: string, partition: number): PartitionId | null {
+  idOf(topic: string, partition: number): PartitionId | null {
     const index = this.#index.get(topic);
-    if (index !== undefined) return partitionId(index, partition);
+    if (index !== undefined) return toPartitionId(index, partition);
     const later = this.#laterIndex.get(topic);
-    return later === undefined || partition === WAITING ? null : partitionId(later, LATER_FROM + partition);
+    return later === undefined || partition === WAITING ? null : toPartitionId(later, LATER_FROM + partition);
   }
 
   /** Whether tasks wait in this partition until they are due. The core does not know such partitions. */
@@ -58,14 +64,14 @@ export class PartitionNames {
     return partition === WAITING && this.#laterIndex.has(topic);
   }
 
-  text(pid: PartitionId): string {
-    return `${this.topicOf(pid)}#${partitionOf(pid)}`;
+  text(partitionId: PartitionId): string {
+    return `${this.topicOf(partitionId)}#${partitionOf(partitionId)}`;
   }
 
   parse(text: string): PartitionId | null {
     const hash = text.lastIndexOf("#");
     const partition = Number(text.slice(hash + 1));
     if (hash < 1 || !/^\d{1,5}$/.test(text.slice(hash + 1)) || partition > 65_535) return null;
-    return this.pid(text.slice(0, hash), partition);
+    return this.idOf(text.slice(0, hash), partition);
   }
 }

@@ -12,7 +12,7 @@ import {
   type JournalNeeds,
 } from "./letter-topics.ts";
 import type { OpenedTopic, RuntimeLog } from "../options.ts";
-import { persistently } from "../../support/persistently.ts";
+import { retry } from "../../support/retry.ts";
 
 export interface TopicsOptions {
   readonly coordinator: Coordinator;
@@ -35,14 +35,12 @@ const FIRST_GENERATION = 1;
  * @throws ConfigurationError if the configuration contradicts what the cell recorded
  */
 export async function openTopics(options: TopicsOptions): Promise<readonly OpenedTopic[]> {
-  const opened: Omit<OpenedTopic, "forgetfulTopics" | "laterPartitions" | "laterIsNew">[] = [];
+  const opened: Omit<OpenedTopic, "topicsWithTimeRetention" | "laterPartitions" | "laterIsNew">[] = [];
   const violations: string[] = [];
   for (const task of options.tasks) {
     // Look at the log before the record: if several nodes start at once, each saw its ends before any node was ready.
-    const start = await persistently(options, `the end of topic ${task.topic}`, () => askedStartOf(task, options));
-    const record = await persistently(options, `the record of topic ${task.topic}`, () =>
-      recordOf(task, start, options),
-    );
+    const start = await retry(options, `the end of topic ${task.topic}`, () => askedStartOf(task, options));
+    const record = await retry(options, `the record of topic ${task.topic}`, () => recordOf(task, start, options));
     if (record.dedupEpoch > options.dedupEpoch) {
       violations.push(
         `dedup-epoch: topic ${task.topic} is at dedup epoch ${record.dedupEpoch} in this cell, expected at least that, ` +
@@ -50,16 +48,14 @@ export async function openTopics(options: TopicsOptions): Promise<readonly Opene
       );
     }
     const { generation } = record;
-    const partitions = await persistently(options, `topic ${task.topic}`, () => partitionsOf(task.topic, options));
+    const partitions = await retry(options, `topic ${task.topic}`, () => partitionsOf(task.topic, options));
     if (partitions > PARTITIONS_PER_TOPIC_MAX) {
       violations.push(
         `topic ${task.topic}: expected at most ${PARTITIONS_PER_TOPIC_MAX} partitions, got ${partitions}`,
       );
     }
     const where = `where to begin in ${task.topic}`;
-    const begun = await persistently(options, where, () =>
-      begin({ topic: task.topic, partitions, start }, record, options),
-    );
+    const begun = await retry(options, where, () => begin({ topic: task.topic, partitions, start }, record, options));
     opened.push({ task, generation, partitions, ...begun });
   }
   if (violations.length > 0) throw new ConfigurationError(violations);
@@ -67,21 +63,21 @@ export async function openTopics(options: TopicsOptions): Promise<readonly Opene
   const found = new Map<string, Awaited<ReturnType<typeof createLetterTopic>>>();
   for (const each of letterTopics) {
     const create = () => createLetterTopic(each, options.admin);
-    found.set(each.name, await persistently(options, `topic ${each.name}`, create));
+    found.set(each.name, await retry(options, `topic ${each.name}`, create));
   }
   const small = opened
     .filter(({ task }) => found.get(task.laterTopic)!.partitions < 2)
     .map(({ task }) => task.laterTopic);
   if (small.length > 0)
     throw new ConfigurationError(small.map((name) => `topic ${name}: expected 2 or more partitions, got 1`));
-  const forgetful = await persistently(options, "the topics for letters and the journal", () =>
+  const withTimeRetention = await retry(options, "the topics for letters and the journal", () =>
     inspectLetterTopics(letterTopics, options.journal, options.admin, options.log),
   );
   return opened.map((topic) => ({
     ...topic,
     laterPartitions: found.get(topic.task.laterTopic)!.partitions - 1,
     laterIsNew: found.get(topic.task.laterTopic)!.isNew,
-    forgetfulTopics: letterNamesOf(topic.task).filter((name) => forgetful.has(name)),
+    topicsWithTimeRetention: letterNamesOf(topic.task).filter((name) => withTimeRetention.has(name)),
   }));
 }
 

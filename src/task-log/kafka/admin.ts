@@ -5,7 +5,7 @@ import { endsWithin } from "../../support/waiting.ts";
 import { keyOf } from "../partition-positions.ts";
 import {
   type GroupOffset,
-  type LastingTopic,
+  type DurableTopic,
   type PartitionCommit,
   type TaskAdmin,
   TOPIC_NAME,
@@ -26,7 +26,7 @@ import { createClient, type KafkaClient } from "./client/client.ts";
 import type { KafkaTaskLogOptions } from "./index.ts";
 import { isBusy, isUnknownTopic, toVouchError, withCode } from "./client/kafka-errors.ts";
 import { committedOffsets, EARLIEST, LATEST, listOffsets, newCluster } from "./client/kafkajs-hooks.ts";
-import { createLastingTopic } from "./lasting-topics.ts";
+import { createDurableTopic } from "./durable-topics.ts";
 import { describeTopics } from "./topic-durability.ts";
 
 const CLOSE_MS = 5_000;
@@ -108,15 +108,15 @@ export class KafkaAdmin implements TaskAdmin {
     return new Map(described.map(([name, { durability }]) => [name, durability]));
   }
 
-  async createTopic(topic: string, partitions: number, lasting?: LastingTopic): Promise<void> {
+  async createTopic(topic: string, partitions: number, durable?: DurableTopic): Promise<void> {
     const wanted = { topic, numPartitions: partitions };
     await this.#ask(`creating ${topic} failed`, async (cluster) => {
       try {
-        if (lasting === undefined) return void (await createTopic(cluster, wanted));
-        const warning = await createLastingTopic(cluster, wanted, lasting);
+        if (durable === undefined) return void (await createTopic(cluster, wanted));
+        const warning = await createDurableTopic(cluster, wanted, durable);
         if (warning !== "") this.#options.onWarning(warning);
       } catch (thrown) {
-        const advice = creationAdvice(topic, thrown, lasting?.namedBy);
+        const advice = creationAdvice(topic, thrown, durable?.namedBy);
         throw advice === "" ? thrown : toVouchError(`${this.#name}: creating ${topic} failed`, thrown, advice);
       }
     });

@@ -3,7 +3,7 @@ import type Broker from "kafkajs/src/broker";
 import type Cluster from "kafkajs/src/cluster";
 import { anyBroker, API_KEY, configsOf, coordinatorOf, RESOURCE } from "./admin-requests.ts";
 import { withCode } from "./client/kafka-errors.ts";
-import { lookAtTopics } from "./client/log-look.ts";
+import { requestTopicMetadata } from "./client/metadata-requests.ts";
 
 /** The broker must offer a version from `lowest` to `highest`. kafkajs knows no higher ones. */
 const NEEDED: readonly (readonly [name: string, apiKey: number, lowest: number, highest: number])[] = [
@@ -40,8 +40,8 @@ export function missingRequests({ versions }: Pick<Broker, "versions">): readonl
 }
 
 export async function lacksTopicIds(cluster: Cluster, topic: string): Promise<boolean> {
-  const looks = await lookAtTopics(await anyBroker(cluster), [topic]);
-  return looks === null || looks.get(topic)?.id === "";
+  const byTopic = await requestTopicMetadata(await anyBroker(cluster), [topic]);
+  return byTopic === null || byTopic.get(topic)?.id === "";
 }
 
 /**

@@ -19,7 +19,7 @@ import {
   type SessionHandlers,
   OtherTopics,
 } from "./group/group-session.ts";
-import { isBusy, isHopeless, isOthersGroup, isRefused, withCode } from "./client/kafka-errors.ts";
+import { isBusy, isNonRetriable, isOthersGroup, isRefused, withCode } from "./client/kafka-errors.ts";
 import { NO_OWNERSHIP } from "./group/sticky-assigner.ts";
 
 const BACKOFF_MIN_MS = 100;
@@ -115,13 +115,13 @@ export class KafkaConsumer implements TaskConsumer {
       const [revoked] = await Promise.allSettled([this.#revoke(handlers)]);
       const failed = revoked.status === "rejected" ? new HandlerFailure(describeError(revoked.reason)) : error;
       // Permissions that worked before can come back. If they never worked, the configuration is wrong.
-      const mayPass = !isHopeless(failed) || (hasWorked && isRefused(failed));
-      const hopeless = failed instanceof HandlerFailure || !mayPass;
-      await session.close({ leave: hopeless });
+      const mayPass = !isNonRetriable(failed) || (hasWorked && isRefused(failed));
+      const nonRetriable = failed instanceof HandlerFailure || !mayPass;
+      await session.close({ leave: nonRetriable });
       past = session.past;
       this.#session = null;
       if (this.#stopping !== null) break;
-      if (hopeless) {
+      if (nonRetriable) {
         this.#fail(handlers, failed);
         break;
       }

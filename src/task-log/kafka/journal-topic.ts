@@ -23,7 +23,7 @@ import {
   NO_LEADER,
   READ_UNCOMMITTED,
 } from "./client/kafkajs-hooks.ts";
-import { lookAtTopics } from "./client/log-look.ts";
+import { requestTopicMetadata } from "./client/metadata-requests.ts";
 import { decodeRecordBatches, type RecordRun, UnreadableBatch } from "./fetch/record-batches.ts";
 import { TopicWriter } from "./topic-writer.ts";
 
@@ -155,11 +155,11 @@ export class KafkaJournalTopic implements JournalTopic {
   }
 
   async #identity(leader: Broker): Promise<Pick<JournalEnds, "topicId">> {
-    const looks = await lookAtTopics(leader, [this.#topic]);
-    if (looks === null) return {};
-    const look = looks.get(this.#topic);
-    if (look === undefined) throw new VouchError("unavailable", `${this.#topic} was deleted just now`);
-    return look.id === "" ? {} : { topicId: look.id };
+    const byTopic = await requestTopicMetadata(leader, [this.#topic]);
+    if (byTopic === null) return {};
+    const metadata = byTopic.get(this.#topic);
+    if (metadata === undefined) throw new VouchError("unavailable", `${this.#topic} was deleted just now`);
+    return metadata.id === "" ? {} : { topicId: metadata.id };
   }
 
   #connect(): Connected {

@@ -11,7 +11,7 @@ import {
   partitionsOf,
   topicConfigsOf,
 } from "./admin-requests.ts";
-import { isHopeless, isRefused } from "./client/kafka-errors.ts";
+import { isNonRetriable, isRefused } from "./client/kafka-errors.ts";
 
 export const SETTING = {
   minInSync: "min.insync.replicas",
@@ -60,7 +60,7 @@ function valueOf<T>(answer: Answer<T> | undefined): T | null {
   if (answer === undefined || answer.errorCode === ERROR.unknownTopic) return null;
   if (answer.errorCode === ERROR.none) return answer.value;
   const error = createErrorFromCode(answer.errorCode);
-  if (isHopeless(error)) return null;
+  if (isNonRetriable(error)) return null;
   throw error;
 }
 

@@ -10,7 +10,7 @@ import {
   type ServiceTrouble,
   type Wait,
 } from "../../../src/core/protocol/events.ts";
-import { LATER_FROM, partitionId, topicIndexOf } from "../../../src/core/protocol/identity.ts";
+import { LATER_FROM, toPartitionId, topicIndexOf } from "../../../src/core/protocol/identity.ts";
 import { bitAt, parseMetadata } from "../../../src/core/member/commits/metadata.ts";
 import { STALL_MS } from "../../../src/core/member/scheduler/slow-start.ts";
 import { gives, type ReportMessage, Verdict } from "../../../src/core/protocol/messages.ts";
@@ -33,7 +33,7 @@ export interface Task {
   readonly topic: number;
   readonly handler: () => Ending;
   readonly starts: number[];
-  pid: number;
+  partitionId: number;
   offset: number;
   checks: number;
   moves: number;
@@ -64,15 +64,18 @@ export class BusyNode {
     (a, b) => a.at < b.at || (a.at === b.at && a.order < b.order),
   );
   #order = 0;
-  #stamp = 0;
+  #grantNumber = 0;
   #stepAt: number;
 
   constructor(topics: readonly Partial<TopicSettings>[] = [{}], settings: Partial<CoreSettings> = {}) {
     const [base] = settingsOf("node").topics;
     const all = topics.map((topic, i) => ({ ...base!, name: `topic${i}`, ...DEFAULTS, ...topic }));
-    const pids = all.flatMap((_, i) => [partitionId(i, 0), partitionId(i, LATER_FROM + 1)]);
-    for (const pid of pids) this.#logs.set(pid, []);
-    this.member = new OneMember({ settings: { ...SETTINGS, ...settings, topics: all } }).own({ pids, logEnd: 0 });
+    const partitionIds = all.flatMap((_, i) => [toPartitionId(i, 0), toPartitionId(i, LATER_FROM + 1)]);
+    for (const partitionId of partitionIds) this.#logs.set(partitionId, []);
+    this.member = new OneMember({ settings: { ...SETTINGS, ...settings, topics: all } }).own({
+      partitionIds,
+      logEnd: 0,
+    });
     this.member.acknowledge();
     this.#stepAt = this.now;
     const tick = (): void => {
@@ -91,9 +94,9 @@ export class BusyNode {
   }
 
   send(count: number, handler: () => Ending = () => ({}), { topic = 0, inMs = 0, isSuspect = false } = {}): Task[] {
-    const fresh = { pid: 0, offset: 0, checks: 0, moves: 0, isRunning: false, end: "", endedAt: Infinity };
+    const fresh = { partitionId: 0, offset: 0, checks: 0, moves: 0, isRunning: false, end: "", endedAt: Infinity };
     const tasks = Array.from({ length: count }, () => ({ ...fresh, topic, handler, isSuspect, starts: [] }));
-    this.#deliver(partitionId(topic, 0), tasks, inMs > 0 ? { attempts: 0, ms: inMs } : undefined);
+    this.#deliver(toPartitionId(topic, 0), tasks, inMs > 0 ? { attempts: 0, ms: inMs } : undefined);
     return tasks;
   }
 
@@ -112,9 +115,9 @@ export class BusyNode {
   /** The tasks that do not run and have not succeeded, and that a crash of all nodes would put in doubt now. */
   needlessDoubts(): number {
     let count = 0;
-    for (const [pid, { position, metadata }] of this.#metadata) {
+    for (const [partitionId, { position, metadata }] of this.#metadata) {
       const { mayRun, finals } = parseMetadata(metadata, position)!;
-      const log = this.#logs.get(pid)!;
+      const log = this.#logs.get(partitionId)!;
       for (let at = position; at < (mayRun.at(-1) ?? 0); at++)
         if (covers(mayRun, at) && !bitAt(finals, at - position) && !log[at]?.isRunning && log[at]?.end !== "executed")
           count++;
@@ -122,8 +125,8 @@ export class BusyNode {
     return count;
   }
 
-  why({ pid, offset }: Task): string {
-    return waitOf(this.state, this.state.windows.get(pid)!, offset, this.now).waitsFor;
+  why({ partitionId, offset }: Task): string {
+    return waitOf(this.state, this.state.windows.get(partitionId)!, offset, this.now).waitsFor;
   }
 
   whyTopic(topic: number): string {
@@ -134,14 +137,14 @@ export class BusyNode {
     this.#timers.push({ at: this.now + ms, order: this.#order++, run });
   }
 
-  #deliver(pid: number, tasks: readonly Task[], wait?: Wait): void {
-    const log = this.#logs.get(pid)!;
+  #deliver(partitionId: number, tasks: readonly Task[], wait?: Wait): void {
+    const log = this.#logs.get(partitionId)!;
     const fetchedFrom = log.length;
-    const offsets = tasks.map((task) => Object.assign(task, { pid, offset: log.push(task) - 1 }).offset);
+    const offsets = tasks.map((task) => Object.assign(task, { partitionId, offset: log.push(task) - 1 }).offset);
     const waits = new Map(wait === undefined ? [] : offsets.map((offset) => [offset, wait]));
     const records = { offsets: Float64Array.from(offsets), hashes: hashesOf(offsets), ids: null, payloads: null };
     const { ownership } = this.state.group;
-    const place = { pid, ownership, fetchedFrom, nextPosition: log.length, logEnd: log.length, logEpoch: 0 };
+    const place = { partitionId, ownership, fetchedFrom, nextPosition: log.length, logEnd: log.length, logEpoch: 0 };
     this.#step({ type: "delivered", batch: { ...place, ...records, waits } });
   }
 
@@ -162,14 +165,14 @@ export class BusyNode {
 
   #carryOut(effect: CoreEffect): void {
     if (effect.type === "topic-fails" || effect.type === "stalled") this.notes.push(effect);
-    else if (effect.type === "execute") for (const offset of effect.offsets) this.#execute(effect.pid, offset);
+    else if (effect.type === "execute") for (const offset of effect.offsets) this.#execute(effect.partitionId, offset);
     else if (effect.type === "set-aside") this.#setAside(effect);
     else if (effect.type === "check") {
-      const task = this.#logs.get(effect.pid)![effect.offset]!;
+      const task = this.#logs.get(effect.partitionId)![effect.offset]!;
       task.checks++;
       this.#after(1, () => this.#step({ ...effect, type: "check-result", answer: this.check(task) }));
     } else if (effect.type === "commit") {
-      for (const commit of effect.commits) this.#metadata.set(commit.pid, commit);
+      for (const commit of effect.commits) this.#metadata.set(commit.partitionId, commit);
       const { number } = effect;
       this.#after(SERVER_MS, () => this.#step({ type: "commit-result", number, outcome: "committed", reason: "" }));
     } else if (effect.type === "send" && effect.message.kind === "report") {
@@ -181,21 +184,21 @@ export class BusyNode {
   #answer({ number, claims, doubts, commits }: ReportMessage): void {
     this.#say({ kind: "ack", number, leaseMs: 3_000 });
     const batches = [...claims, ...doubts].map((question) => {
-      const log = this.#logs.get(question.pid)!;
+      const log = this.#logs.get(question.partitionId)!;
       const isDoubt = "ids" in question;
       const results = Uint8Array.from(this.grants ? listOf(question.offsets) : [], (offset) =>
         isDoubt ? Verdict.adopted : log[offset]!.isSuspect ? Verdict.doubtful : Verdict.granted,
       );
-      const stamps = Float64Array.from(results.filter(gives), () => ++this.#stamp);
-      return { ...question, results, stamps, attempts: new Uint8Array(0), firsts: new Float64Array(0) };
+      const grantNumbers = Float64Array.from(results.filter(gives), () => ++this.#grantNumber);
+      return { ...question, results, grantNumbers, attempts: new Uint8Array(0), firsts: new Float64Array(0) };
     });
     if (batches.length > 0) this.#say({ kind: "verdicts", batches });
-    const rows = commits.map(({ pid, position }) => ({ ...watermarkOf(position), pid }));
+    const rows = commits.map(({ partitionId, position }) => ({ ...watermarkOf(position), partitionId }));
     if (rows.length > 0) this.#say({ kind: "watermarks", rows });
   }
 
-  #execute(pid: number, offset: number): void {
-    const task = this.#logs.get(pid)![offset]!;
+  #execute(partitionId: number, offset: number): void {
+    const task = this.#logs.get(partitionId)![offset]!;
     const { ms = 1, computeMs = 0, outcome = "success", trouble } = task.handler();
     task.starts.push(this.now);
     task.isRunning = true;
@@ -208,14 +211,22 @@ export class BusyNode {
         const handlerMs = this.now - task.starts.at(-1)!;
         const ends = { offsets: Float64Array.of(offset), outcomes: Uint8Array.of(Outcome[outcome]) };
         const troubles = new Map(trouble === undefined ? [] : [[offset, trouble]]);
-        this.#step({ type: "results", pid, ...ends, runMs: Uint32Array.of(handlerMs), handlerMs, troubles });
+        this.#step({ type: "results", partitionId, ...ends, runMs: Uint32Array.of(handlerMs), handlerMs, troubles });
       });
     });
   }
 
-  #setAside({ pid, offset, kind, reason, attempts, waitMs = 0, excuses }: Extract<CoreEffect, { type: "set-aside" }>) {
-    const task = this.#logs.get(pid)![offset]!;
-    this.#after(SERVER_MS, () => this.#step({ type: "set-aside-result", pid, offset, acknowledged: true }));
+  #setAside({
+    partitionId,
+    offset,
+    kind,
+    reason,
+    attempts,
+    waitMs = 0,
+    excuses,
+  }: Extract<CoreEffect, { type: "set-aside" }>) {
+    const task = this.#logs.get(partitionId)![offset]!;
+    this.#after(SERVER_MS, () => this.#step({ type: "set-aside-result", partitionId, offset, acknowledged: true }));
     if (kind !== "later") {
       Object.assign(task, { end: reason, endedAt: this.now });
       return;
@@ -223,7 +234,7 @@ export class BusyNode {
     task.moves++;
     task.isSuspect = reason !== "later";
     const wait = { attempts, ms: 0, ...(excuses && { excuses: { ...excuses, agoMs: excuses.agoMs + waitMs } }) };
-    this.#after(waitMs, () => this.#deliver(partitionId(topicIndexOf(pid), LATER_FROM + 1), [task], wait));
+    this.#after(waitMs, () => this.#deliver(toPartitionId(topicIndexOf(partitionId), LATER_FROM + 1), [task], wait));
   }
 }
 

@@ -107,7 +107,7 @@ test.each(["before", "during"])(
     const ends = { offsets: Float64Array.of(0), outcomes: Uint8Array.of(Outcome.failure), runMs: Uint32Array.of(0) };
     const troubles = new Map([[0, { retryAfterMs: 2_000 }]]);
     if (when === "during") member.barrier();
-    member.step({ type: "results", pid: 0, ...ends, handlerMs: 0, troubles });
+    member.step({ type: "results", partitionId: 0, ...ends, handlerMs: 0, troubles });
     if (when === "before") member.barrier();
     member.own().deliver(0, 1).answerAll();
     member.tick(1_900);

@@ -46,9 +46,9 @@ test.each([
 
 test("checks that never end leave one for a topic whose first doubt comes later", () => {
   const node = new BusyNode([{ hasCheck: true }, { hasCheck: true }]);
-  node.check = ({ topic, pid }) => {
+  node.check = ({ topic, partitionId }) => {
     if (topic === 1) return "not-executed";
-    node.member.step({ type: "overdue-checks", pid, change: 1 });
+    node.member.step({ type: "overdue-checks", partitionId, change: 1 });
     return "none";
   };
   node.send(30, undefined, { isSuspect: true });

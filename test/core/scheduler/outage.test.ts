@@ -55,7 +55,7 @@ test("R23: if a task's partition moves during an outage, the task's failure uses
   const [offset] = running(member);
   member.lose();
   member.end(offset!, "failure");
-  expect(member.core.member.state.retained.get(0, offset!)).toMatchObject({ attempts: 0 });
+  expect(member.core.member.state.revoked.get(0, offset!)).toMatchObject({ attempts: 0 });
 });
 
 test("R23: after the first success all slots work again, and failures use up attempts", () => {

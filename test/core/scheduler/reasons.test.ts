@@ -52,11 +52,11 @@ test("a topic is stalled after 30 s in which its claims bring nothing, until a t
   node.run(29_000);
   expect(node.notes).toEqual([]);
   node.run(2_000);
-  expect(node.notes).toEqual([{ type: "stalled", pid: 0, isOver: false }]);
+  expect(node.notes).toEqual([{ type: "stalled", partitionId: 0, isOver: false }]);
   node.grants = true;
   node.send(1);
   node.run(500);
-  expect(node.notes.at(-1)).toEqual({ type: "stalled", pid: 0, isOver: true });
+  expect(node.notes.at(-1)).toEqual({ type: "stalled", partitionId: 0, isOver: true });
 });
 
 test("a topic is stalled too if the task that gets no grant comes back from .later", () => {

@@ -1,6 +1,6 @@
 /** How topics and partitions share the slots of a node. */
 import { expect, test } from "bun:test";
-import { partitionId, topicIndexOf } from "../../../src/core/protocol/identity.ts";
+import { toPartitionId, topicIndexOf } from "../../../src/core/protocol/identity.ts";
 import { OneMember } from "../one-member.ts";
 import { settingsOf } from "../support.ts";
 
@@ -11,12 +11,12 @@ const BACKLOG = Array.from({ length: 500 }, (_, offset) => offset);
 function nodeWith(concurrency: number, most: readonly number[], owned = most.length): OneMember {
   const topic = settingsOf("node").topics[0]!;
   const topics = most.map((each, index) => ({ ...topic, name: `topic-${index}`, concurrency: each }));
-  const pids = Array.from({ length: owned }, (_, index) => partitionId(index, 0));
-  return new OneMember({ settings: { concurrency, topics } }).own({ pids });
+  const partitionIds = Array.from({ length: owned }, (_, index) => toPartitionId(index, 0));
+  return new OneMember({ settings: { concurrency, topics } }).own({ partitionIds });
 }
 
 function getsBacklog(member: OneMember, topic: number): OneMember {
-  member.fetched(0, BACKLOG, BACKLOG.length, { pid: partitionId(topic, 0) });
+  member.fetched(0, BACKLOG, BACKLOG.length, { partitionId: toPartitionId(topic, 0) });
   member.claim();
   member.answerAll();
   member.commitAll();
@@ -33,7 +33,7 @@ test("R21: a topic cannot take all handler slots from another, and a free slot g
   expect(running(getsBacklog(member, EMAILS))).toEqual([99, 1]);
   const afterEnds = (from: number, to: number): number[] => {
     for (let offset = from; offset < to; offset++) {
-      member.end(offset, "success", partitionId(REPORTS, 0));
+      member.end(offset, "success", toPartitionId(REPORTS, 0));
       member.commitAll();
     }
     return running(member);
@@ -62,23 +62,23 @@ test("R21: with more topics than slots, each topic can still start a task when a
     const member = nodeWith(concurrency, [1, 1, 1, 1, 1]);
     for (let topic = 0; topic < concurrency; topic++) expect(running(getsBacklog(member, topic))[topic]).toBe(1);
     expect(running(getsBacklog(member, 4))[4]).toBe(0);
-    member.end(0, "success", partitionId(0, 0));
+    member.end(0, "success", toPartitionId(0, 0));
     member.commitAll();
-    expect(topicIndexOf(member.last("execute").pid)).toBe(4);
+    expect(topicIndexOf(member.last("execute").partitionId)).toBe(4);
   }
 });
 
 test("R21: two partitions with a backlog get the same share, however many idle partitions the node has", () => {
-  const pids = Array.from({ length: 12 }, (_, partition) => partition);
-  const member = new OneMember({ settings: { concurrency: 1, claimBatchMax: 10 } }).own({ pids });
-  for (const pid of [0, 1]) member.fetched(0, BACKLOG, BACKLOG.length, { pid });
+  const partitionIds = Array.from({ length: 12 }, (_, partition) => partition);
+  const member = new OneMember({ settings: { concurrency: 1, claimBatchMax: 10 } }).own({ partitionIds });
+  for (const partitionId of [0, 1]) member.fetched(0, BACKLOG, BACKLOG.length, { partitionId });
   for (let ended = 0; ended < 200; ended++) {
     member.claim();
     member.answerAll();
     member.commitAll();
-    const { pid, offsets } = member.last("execute");
-    member.end(offsets[0]!, "success", pid);
+    const { partitionId, offsets } = member.last("execute");
+    member.end(offsets[0]!, "success", partitionId);
   }
-  const startedInFirst = member.all("execute").filter(({ pid }) => pid === 0).length;
+  const startedInFirst = member.all("execute").filter(({ partitionId }) => partitionId === 0).length;
   expect(startedInFirst).toBeWithin(90, 111);
 });

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import type { TopicRecord } from "../../../src/coordinator/coordinator.ts";
 import { decodeTopic, encodeRecord } from "../../../src/coordinator/records.ts";
-import { End } from "../../../src/core/journal/ends.ts";
+import { TaskOutcome } from "../../../src/core/journal/outcomes.ts";
 import type { JournalEntry } from "../../../src/core/journal/rows.ts";
 import { openEmbeddedTaskLog } from "../../../src/embedded/task-log/embedded-task-log.ts";
 import { VouchError } from "../../../src/support/errors.ts";
@@ -86,7 +86,7 @@ class Owner implements AsyncDisposable {
       };
     };
     const topics = [{ task: tasksOf()[0]!, partitions: 1 }];
-    this.watch = new LetterWatch({ topics, keeper: this.keeper, admin, forgetful: new Set(), log });
+    this.watch = new LetterWatch({ topics, keeper: this.keeper, admin, withTimeRetention: new Set(), log });
   }
 
   static async with(...copies: readonly OutgoingRecord[]): Promise<Owner> {
@@ -123,7 +123,7 @@ class Owner implements AsyncDisposable {
     await this.settled();
   }
 
-  ended(taskId: string, end: End, offset = 0): void {
+  ended(taskId: string, end: TaskOutcome, offset = 0): void {
     const hashes = Uint32Array.from(hashOf(taskId));
     const rows = { ...ONE_ROW, offsets: offsetsOf(offset), ends: Uint8Array.of(end), hashes, ids: [taskId] };
     this.journal.push({ offset: this.journal.length, atMs: Date.now(), rows: [rows] });
@@ -168,9 +168,9 @@ async function* inTurn<T>(items: readonly T[]): AsyncIterable<T> {
 
 test("a copy whose task was executed is due at once, and one of another id with the same hash goes on waiting", async () => {
   await using owner = await Owner.with(copyFor("pay-1", 0, DUE, 0), copyFor("pay-2", 1, DUE, 0));
-  owner.ended("click-1", End.executed);
-  owner.ended("pay-1", End.executed);
-  owner.ended("click-2", End.executed);
+  owner.ended("click-1", TaskOutcome.executed);
+  owner.ended("pay-1", TaskOutcome.executed);
+  owner.ended("click-2", TaskOutcome.executed);
   await owner.start();
   expect(await owner.moved(1)).toEqual(["pay-1 later 0:1"]);
   await owner.settled();
@@ -179,7 +179,7 @@ test("a copy whose task was executed is due at once, and one of another id with 
 
 test("copies of release b037386 are compared with the whole journal before any of them moves", async () => {
   await using owner = await Owner.with(copyFor("pay-1", 0, DUE), copyFor("pay-2", 1, Date.now() - 1_000));
-  for (const id of ["click-1", "pay-1", "click-2"]) owner.ended(id, End.executed);
+  for (const id of ["click-1", "pay-1", "click-2"]) owner.ended(id, TaskOutcome.executed);
   owner.journalStart = 1;
   await owner.start();
   expect((await owner.moved(2)).toSorted()).toEqual(["pay-1 later 0:1", "pay-2 later 0:3"]);
@@ -187,9 +187,9 @@ test("copies of release b037386 are compared with the whole journal before any o
 
 test("a copy carries an unclear end of its task beyond the journal's retention and to the next owner", async () => {
   await using owner = await Owner.with(copyFor("pay-1", 0, DUE, 0), copyFor("pay-22", 1, DUE, 1));
-  owner.ended("pay-22", End.parked); // before its copy was written
-  owner.ended("pay-1", End.postponedUnclear);
-  owner.ended("pay-22", End.postponed);
+  owner.ended("pay-22", TaskOutcome.parked); // before its copy was written
+  owner.ended("pay-1", TaskOutcome.postponedUnclear);
+  owner.ended("pay-22", TaskOutcome.postponed);
   await owner.start();
   owner.journalStart = 3;
   await owner.start();
@@ -199,7 +199,7 @@ test("a copy carries an unclear end of its task beyond the journal's retention a
 
 test("a copy keeps its old offset if the journal has deleted rows that the set has not seen", async () => {
   await using owner = await Owner.with(copyFor("pay-1", 0, DUE, 0), copyFor("pay-2", 1, DUE, 1));
-  for (const id of ["pay-1", "click-1"]) owner.ended(id, End.executed);
+  for (const id of ["pay-1", "click-1"]) owner.ended(id, TaskOutcome.executed);
   owner.journalStart = 1;
   await owner.start();
   owner.nowMs = DUE + 1_000;
@@ -208,12 +208,12 @@ test("a copy keeps its old offset if the journal has deleted rows that the set h
 
 test("dead and parked tasks are open until they run or are removed, and a repeated row counts once", async () => {
   await using owner = await Owner.with();
-  owner.ended("a", End.dead, 1);
-  owner.ended("a", End.dead, 1);
-  owner.ended("bb", End.parked, 2);
-  owner.ended("ccc", End.conflict, 3);
-  owner.ended("dddd", End.failedForGood, 4);
-  owner.ended("dddd", End.executed, 5);
+  owner.ended("a", TaskOutcome.dead, 1);
+  owner.ended("a", TaskOutcome.dead, 1);
+  owner.ended("bb", TaskOutcome.parked, 2);
+  owner.ended("ccc", TaskOutcome.conflict, 3);
+  owner.ended("dddd", TaskOutcome.failedForGood, 4);
+  owner.ended("dddd", TaskOutcome.executed, 5);
   await owner.start();
   expect(owner.keeper.openLetters).toEqual({ orders: { dead: 1, parked: 2 } });
   expect(await owner.copies.find("a")).toMatchObject([{ kind: "dead", reason: "dead", origin: "orders:0:1" }]);
@@ -221,8 +221,8 @@ test("dead and parked tasks are open until they run or are removed, and a repeat
   const [first] = await owner.copies.list("parked", { limit: 1 });
   expect(await owner.copies.list("parked", { from: first!.record.offset + 1 })).toMatchObject([{ taskId: "ccc" }]);
 
-  owner.ended("bb", End.executed, 6);
-  owner.ended("ccc", End.duplicate, 7);
+  owner.ended("bb", TaskOutcome.executed, 6);
+  owner.ended("ccc", TaskOutcome.duplicate, 7);
   await owner.copies.remove(await owner.copies.find("a"));
   await owner.settled();
   await owner.start();
@@ -240,7 +240,7 @@ test("waiting tasks that the retention deletes are counted, with and without an 
   owner.keeper.close("orders");
   owner.logStart = 3;
   await owner.start();
-  owner.watch.look(owner.alarms, 0);
+  owner.watch.poll(owner.alarms, 0);
   expect(owner.alarms.raised).toMatchObject([{ alarm: "copies-gone", subject: "orders" }]);
   expect(owner.alarms.raised[0]!.message).toStartWith("topic orders.later has lost about 3 waiting tasks");
   expect(await Promise.all(["c", "d"].map((id) => owner.watch.isGone("orders", id, 0)))).toEqual([true, false]);
@@ -258,7 +258,7 @@ test("a running node notices a new time limit, and a deleted topic with the numb
   await owner.start();
   let now = 0;
   const lookUntil = (condition: () => boolean): Promise<void> =>
-    until(() => (owner.watch.look(owner.alarms, (now += 60_000)), condition()));
+    until(() => (owner.watch.poll(owner.alarms, (now += 60_000)), condition()));
   await lookUntil(() => now > 180_000);
   owner.settings = { retentionMs: 5_000, cleanupPolicy: "delete" };
   await lookUntil(() => owner.logged.length > 0);
@@ -272,8 +272,8 @@ test("a running node notices a new time limit, and a deleted topic with the numb
 test("a copy that is too large to be written again holds up no other, and no owner gives it a later offset", async () => {
   const large = { ...copyFor("pay-1", 0, DUE, 0), value: "x".repeat(2_000) };
   await using owner = await Owner.with(large, copyFor("pay-22", 1, DUE), copyFor("pay-333", 2, 1_000));
-  owner.ended("pay-1", End.executed);
-  owner.ended("pay-22", End.executed);
+  owner.ended("pay-1", TaskOutcome.executed);
+  owner.ended("pay-22", TaskOutcome.executed);
   owner.valueLengthMax = 1_000;
   await owner.start();
   expect((await owner.moved(2)).toSorted()).toEqual(["pay-22 later 0:1", "pay-333 later 0:2"]);

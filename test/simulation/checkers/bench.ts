@@ -174,11 +174,11 @@ export class Bench implements World {
       deadline: Infinity,
       inSync: this.setOf(this.inSync),
       replication: { released: 0, seq: 0, log: [], waiting: [], builder: { empty: true } },
-      grants: { stamp: 0, unknownEnds: 0 },
+      grants: { grantNumber: 0, unknownEnds: 0 },
       waiting: { size: 0 },
-      past: { isReady: true },
-      toldRows: { hasLost: false, isComplete: () => true },
-      coldStart: { isUnclean: false, namedTopics: 0, storedRows: [], partitions: [] },
+      dedup: { isReady: true },
+      journalBarrier: { hasLost: false, isComplete: () => true },
+      coldStart: { isUnclean: false, hashedTopics: 0, storedRows: [], partitions: [] },
       owners: { of: () => ({ generation: -1, incarnation: "" }) },
       replica: node.core.replica,
       ...more,
@@ -197,7 +197,7 @@ export class Bench implements World {
       if (state === State.adopted) node.core.member.state.doubt(window, offset, {});
       if (state !== State.held) window.set(offset, state);
       window.recorded(offsetsOf(offset), NO_ROWS);
-      window.eras[window.slot(offset)] = node.core.member.state.era;
+      window.leaseGenerations[window.slot(offset)] = node.core.member.state.leaseGeneration;
     }
     node.core.member.state.windows.set(0, window);
     this.owner[0] = node.name;
@@ -225,7 +225,7 @@ export class Bench implements World {
   run(node: SimulatedNode, offset: number): Run {
     const number = this.runs.length + 1;
     const who = { node: node.name, pid: node.process.pid, taskId: this.taskIdOf(0, offset) };
-    const where = { partition: 0, offset, epoch: 1, stamp: number, attempt: 1 };
+    const where = { partition: 0, offset, epoch: 1, grantNumber: number, attempt: 1 };
     const times = { startedAt: this.now, endedAt: Infinity, effectAt: Infinity };
     const run: Run = { number, ...who, ...where, ...times, hasWaited: false, outcome: "running", trouble: null };
     this.runs.push(run);
@@ -273,12 +273,12 @@ export class Bench implements World {
   }
 }
 
-export function entryOf(offset: number, holder: SimulatedNode, stamp: number): EntryBatch {
+export function entryOf(offset: number, holder: SimulatedNode, grantNumber: number): EntryBatch {
   return {
-    pid: 0,
+    partitionId: 0,
     offsets: offsetsOf(offset),
     holder: holder.incarnation,
-    firstStamp: stamp,
+    firstGrantNumber: grantNumber,
     phases: Uint8Array.of(0),
     unknownRuns: new Uint8Array(0),
     attempts: new Uint8Array(0),
@@ -286,15 +286,15 @@ export function entryOf(offset: number, holder: SimulatedNode, stamp: number): E
   };
 }
 
-export function executeOf(offset: number, stamp: number, attempt = 1): CoreEffect {
+export function executeOf(offset: number, grantNumber: number, attempt = 1): CoreEffect {
   return {
     type: "execute",
-    pid: 0,
+    partitionId: 0,
     ownership: 1,
     epoch: 1,
     validUntil: Infinity,
     offsets: Float64Array.of(offset),
-    stamps: Float64Array.of(stamp),
+    grantNumbers: Float64Array.of(grantNumber),
     attempts: Uint8Array.of(attempt),
     afterSends: false,
   };
@@ -308,7 +308,7 @@ export function deltaTo(to: SimulatedNode, seq: number, entries: readonly EntryB
 export function resultOf(outcome: number, runMs = 0): CoreEvent {
   return {
     type: "results",
-    pid: 0,
+    partitionId: 0,
     offsets: Float64Array.of(0),
     outcomes: Uint8Array.of(outcome),
     runMs: Uint32Array.of(runMs),

@@ -12,9 +12,10 @@ export function keyOf(partition: number, offset: number): string {
 }
 
 export function tellRun(run: Run): string {
-  const { number, node, pid, partition, offset, attempt, epoch, stamp, startedAt, endedAt, effectAt, outcome } = run;
+  const { number, node, pid, partition, offset, attempt, epoch, grantNumber, startedAt, endedAt, effectAt, outcome } =
+    run;
   return (
-    `run ${number} of ${partition}:${offset} on ${node} (process ${pid}, attempt ${attempt}, token ${epoch}-${stamp}), ` +
+    `run ${number} of ${partition}:${offset} on ${node} (process ${pid}, attempt ${attempt}, token ${epoch}-${grantNumber}), ` +
     `started ${startedAt}, ended ${endedAt}, effect ${effectAt}, ${outcome}`
   );
 }
@@ -94,7 +95,7 @@ export function stampsBefore(): (node: SimulatedNode) => number {
   const known = new Map<string, number>();
   return (node) => {
     const before = known.get(node.incarnation) ?? Infinity;
-    known.set(node.incarnation, node.core!.leader!.state.grants.stamp);
+    known.set(node.incarnation, node.core!.leader!.state.grants.grantNumber);
     return before;
   };
 }

@@ -1,7 +1,7 @@
 /** Plays each scene twice: with the invariant broken, which the checker must report, and with the invariant kept. */
 import { expect, test } from "bun:test";
 import { Outcome, type CoreEvent } from "../../../src/core/protocol/events.ts";
-import { partitionId } from "../../../src/core/protocol/identity.ts";
+import { toPartitionId } from "../../../src/core/protocol/identity.ts";
 import { CHECKED, State } from "../../../src/core/member/partition/task-life.ts";
 import { newWindow } from "../../../src/core/member/partition/window.ts";
 import { DIRTY_FLAG, FREE_FLAG, type AnswerItem } from "../../../src/core/protocol/messages.ts";
@@ -24,17 +24,22 @@ type Effect = Parameters<Bench["tick"]>[1];
 function delivered(offsets: readonly number[], end: number, ids: string[] | null = null): CoreEvent {
   const range = { fetchedFrom: 0, nextPosition: end, logEnd: end };
   const hashes = Uint32Array.from({ length: 2 * offsets.length }, (_, word) => (ids === null ? 0 : word & 1));
-  const rest = { pid: 0, ownership: 1, hashes, ids, payloads: null, logEpoch: 0 };
+  const rest = { partitionId: 0, ownership: 1, hashes, ids, payloads: null, logEpoch: 0 };
   return { type: "delivered", batch: { ...range, ...rest, offsets: Float64Array.from(offsets) } };
 }
 
 function answerOf(status: AnswerItem["status"]) {
-  const item = { pid: 0, offset: 0, stamp: 1, status, attempts: 0, taskId: "", idKnown: true };
+  const item = { partitionId: 0, offset: 0, grantNumber: 1, status, attempts: 0, taskId: "", idKnown: true };
   return { kind: "answer", epoch: 1, number: 1, items: [{ ...item, payloadHi: 0, payloadLo: 0 }] } as const;
 }
 
 function commitOf(position: number, generation = 1): Effect {
-  return { type: "commit", number: 1, generation, commits: [{ pid: 0, position, metadata: metadataOf({ position }) }] };
+  return {
+    type: "commit",
+    number: 1,
+    generation,
+    commits: [{ partitionId: 0, position, metadata: metadataOf({ position }) }],
+  };
 }
 
 function writesSet(bench: Bench, ...nodes: readonly BenchNode[]): Effect {
@@ -347,7 +352,7 @@ const scenes: Readonly<Record<string, Scene>> = {
     const [a] = bench.cell();
     bench.produce("");
     bench.given(0, a, isBad ? 0 : DIRTY_FLAG);
-    bench.tick(a, { type: "check", pid: 0, offset: 0, epoch: 1, stamp: 7 });
+    bench.tick(a, { type: "check", partitionId: 0, offset: 0, epoch: 1, grantNumber: 7 });
   },
   "I25: a task runs, and the stored commit does not name it": (bench, isBad) => {
     const [a] = bench.cell();
@@ -411,7 +416,7 @@ const scenes: Readonly<Record<string, Scene>> = {
     bench.produce("");
     if (!isBad) bench.tick(a, executeOf(0, 7));
     bench.window(a, 1, State.adopted).doubts.get(0)!.adopt();
-    bench.tick(a, { type: "check", pid: 0, offset: 0, epoch: 1, stamp: 7 });
+    bench.tick(a, { type: "check", partitionId: 0, offset: 0, epoch: 1, grantNumber: 7 });
   },
   "I26: a task is dead although it never started": (bench, isBad) => {
     bench.produce("");
@@ -429,7 +434,8 @@ const scenes: Readonly<Record<string, Scene>> = {
     bench.configure({ topicConcurrency: 2, concurrency: 2 });
     const a = bench.node("a");
     bench.window(a, 2);
-    if (isBad) a.core.member.state.windows.set(partitionId(1, 0), newWindow(partitionId(1, 0), 1, 1, { position: 0 }));
+    if (isBad)
+      a.core.member.state.windows.set(toPartitionId(1, 0), newWindow(toPartitionId(1, 0), 1, 1, { position: 0 }));
     bench.tick(a, executeOf(0, 7));
     bench.tick(a, executeOf(1, 8));
   },

@@ -22,14 +22,14 @@ export function watermarkFollowsCommits(world: World): Observer {
       if (state === undefined || !state.active) return;
       let known = watermarks.get(state.epoch);
       if (known === undefined) watermarks.set(state.epoch, (known = new Map()));
-      for (const [pid, table] of node.core!.replica.table.partitions) {
-        const before = known.get(pid) ?? 0;
+      for (const [partitionId, table] of node.core!.replica.table.partitions) {
+        const before = known.get(partitionId) ?? 0;
         if (table.watermark === before) continue;
-        const name = `${node.name} (epoch ${state.epoch}): W of partition ${partitionOf(pid)}`;
+        const name = `${node.name} (epoch ${state.epoch}): W of partition ${partitionOf(partitionId)}`;
         if (table.watermark < before)
           violated("I18", `${name} fell from ${before} to ${table.watermark} at ${world.now}`);
-        known.set(pid, table.watermark);
-        const partition = partitionOf(pid);
+        known.set(partitionId, table.watermark);
+        const partition = partitionOf(partitionId);
         if (partition >= LATER_FROM) continue; // the history has no commits of the topics for later tasks
         const limit = Math.max(highest[partition] ?? 0, world.logStart[partition] ?? 0);
         if (table.watermark > limit)
@@ -52,11 +52,11 @@ export function commitsAreOwned(world: World): Observer {
       violated("I19", `${name} is of generation ${commit.generation}, joined is ${state.group.generation}`);
     if (state.group.standing !== "in" && state.group.standing !== "leaving")
       violated("I19", `${name} is sent while "${state.group.standing}"`);
-    for (const { pid, position } of commit.commits) {
-      const where = `${name}, partition ${partitionOf(pid)}, position ${position}`;
-      const window = state.windows.get(pid);
+    for (const { partitionId, position } of commit.commits) {
+      const where = `${name}, partition ${partitionOf(partitionId)}, position ${position}`;
+      const window = state.windows.get(partitionId);
       if (window === undefined || window.generation !== commit.generation) violated("I19", `${where}: not owned`);
-      const known = positions.get(`${node.incarnation}|${window.ownership}|${pid}`) ?? window.readPosition;
+      const known = positions.get(`${node.incarnation}|${window.ownership}|${partitionId}`) ?? window.readPosition;
       if (position < known) violated("I19", `${where}: below ${known}, which is committed`);
       if (position > window.committable && position > window.committed)
         violated("I19", `${where}: ${window.committable} is not finished`);
@@ -68,10 +68,10 @@ export function commitsAreOwned(world: World): Observer {
       if (event.type === "commit-result" && event.outcome === "committed") {
         const commit = sent.get(`${node.incarnation}|${event.number}`);
         const { windows } = node.core!.member.state;
-        for (const { pid, position } of commit?.commits ?? []) {
-          const window = windows.get(pid);
+        for (const { partitionId, position } of commit?.commits ?? []) {
+          const window = windows.get(partitionId);
           if (window?.generation === commit!.generation)
-            positions.set(`${node.incarnation}|${window.ownership}|${pid}`, position);
+            positions.set(`${node.incarnation}|${window.ownership}|${partitionId}`, position);
         }
       }
       for (const effect of effects) {
@@ -118,24 +118,25 @@ export function coldStartIsSafe(world: World): Observer {
     const says = told === null ? "nothing" : `may run ${told.mayRun.join()}`;
     violated("I25", `the stored commit of partition ${partition} at ${position} says ${says}: ${tellRun(run)}`);
   };
-  const startsChecked = (node: SimulatedNode, pid: PartitionId, offset: number): void => {
-    const window = node.core!.member.state.windows.get(pid);
+  const startsChecked = (node: SimulatedNode, partitionId: PartitionId, offset: number): void => {
+    const window = node.core!.member.state.windows.get(partitionId);
     if (window === undefined || (window.flags[window.slot(offset)]! & CHECKED) !== 0) return;
-    const key = keyOf(partitionOf(pid), offset);
+    const key = keyOf(partitionOf(partitionId), offset);
     for (const copy of copiesOf(world))
-      if (copy.core!.replica.table.partition(pid).isDirty(offset))
+      if (copy.core!.replica.table.partition(partitionId).isDirty(offset))
         violated("I25", `${key} starts on ${node.name} at ${world.now} without a check; it is dirty at ${copy.name}`);
   };
   const suspects = (node: SimulatedNode): void => {
     const state = node.core!.leader?.state;
     if (state === undefined || !state.active || !state.coldStart.isUnclean || state.epoch < world.epoch) return;
-    for (const pid of state.coldStart.partitions) {
-      const key = `${state.epoch}|${pid}`;
+    for (const partitionId of state.coldStart.partitions) {
+      const key = `${state.epoch}|${partitionId}`;
       // Without the journal's rows the watermark stays low. Then the table has no room for all tasks of the commit.
-      if (judged.has(key) || foreign.has(partitionOf(pid)) || !state.toldRows.isComplete(pid)) continue;
+      if (judged.has(key) || foreign.has(partitionOf(partitionId)) || !state.journalBarrier.isComplete(partitionId))
+        continue;
       judged.add(key);
-      const table = node.core!.replica.table.partition(pid);
-      for (const [offset, run] of open[partitionOf(pid)] ?? [])
+      const table = node.core!.replica.table.partition(partitionId);
+      for (const [offset, run] of open[partitionOf(partitionId)] ?? [])
         if (offset >= table.watermark && run.outcome !== "failure" && !table.has(offset) && offset >= table.lostEnd)
           violated("I25", `${node.name} lost its table and has no entry at ${world.now}: ${tellRun(run)}`);
     }
@@ -169,7 +170,8 @@ export function coldStartIsSafe(world: World): Observer {
     onStep(node, _event, effects) {
       readRuns();
       for (const effect of effects)
-        if (effect.type === "execute") for (const offset of effect.offsets) startsChecked(node, effect.pid, offset);
+        if (effect.type === "execute")
+          for (const offset of effect.offsets) startsChecked(node, effect.partitionId, offset);
       suspects(node);
     },
   };

@@ -51,7 +51,7 @@ export function outagesKillNothing(world: World): Observer {
     onStep({ process }, _event, effects) {
       for (const effect of effects)
         if (effect.type === "topic-fails")
-          failing[effect.isOver ? "delete" : "add"](`${process.pid}|${topicIndexOf(effect.pid)}`);
+          failing[effect.isOver ? "delete" : "add"](`${process.pid}|${topicIndexOf(effect.partitionId)}`);
     },
     onHistory(event) {
       if (event.type === "fault") hasClockJumped ||= event.kind === "clock-jump";
@@ -72,7 +72,7 @@ export function hopelessTasksDie(world: World): Observer {
   let isDisturbed = false;
   /** When a topic begins to fail, attempts are given back. So they are repeated without an excuse. */
   let givenBackAt = -Infinity;
-  const isHopeless = (): boolean => {
+  const isNonRetriable = (): boolean => {
     const { trouble, hasCheck, checkIsTruthful, onUnknown } = world.settings;
     if (isDisturbed || trouble === null || trouble.kind === "slow" || (hasCheck && !checkIsTruthful)) return false;
     return trouble.kind !== "timeout" || hasCheck || onUnknown === "execute";
@@ -99,11 +99,12 @@ export function hopelessTasksDie(world: World): Observer {
         open.add(event.taskId);
         records.set(event.taskId, (records.get(event.taskId) ?? 0) + 1);
       } else if (event.type === "set-aside" && event.kind === "dead") open.delete(event.taskId);
-      else if (event.type === "handler-start" && records.get(event.taskId) === 1 && isHopeless()) judge(event.taskId);
+      else if (event.type === "handler-start" && records.get(event.taskId) === 1 && isNonRetriable())
+        judge(event.taskId);
     },
     atRest() {
       const alive = [...open];
-      if (alive.length > 0 && isHopeless())
+      if (alive.length > 0 && isNonRetriable())
         violated("V8", `at rest, ${alive.length} tasks that always fail are not dead: ${alive.slice(0, 5).join(", ")}`);
     },
   };

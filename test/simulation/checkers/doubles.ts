@@ -68,9 +68,10 @@ class Doubles implements Observer {
     const leader = node.core!.leader;
     if (leader !== null && leader.state.gone.size > 0) for (const gone of leader.state.gone) this.#gone.add(gone);
     if (event.type !== "delivered" || event.batch.ids === null) return;
-    const { pid, offsets, ids, hashes } = event.batch;
+    const { partitionId, offsets, ids, hashes } = event.batch;
     for (let i = 0; i < offsets.length; i++)
-      if (ids[i] != null) this.#hashes.set(keyOf(partitionOf(pid), offsets[i]!), [hashes[2 * i]!, hashes[2 * i + 1]!]);
+      if (ids[i] != null)
+        this.#hashes.set(keyOf(partitionOf(partitionId), offsets[i]!), [hashes[2 * i]!, hashes[2 * i + 1]!]);
   }
 
   /** Returns why two handlers of one task may run at once, or null if nothing allows it. */

@@ -34,11 +34,11 @@ const MEANS: Partial<Record<AnswerItem["status"], readonly number[]>> = {
 };
 
 /** Whether the node's grant is void, because its lease or epoch ended after the grant (R10). */
-function takenBack(state: MemberState, pid: PartitionId, offset: number): boolean {
-  const window = state.windows.get(pid);
+function takenBack(state: MemberState, partitionId: PartitionId, offset: number): boolean {
+  const window = state.windows.get(partitionId);
   const here = window?.stateOf(offset);
   if (window === undefined || (here !== State.held && here !== State.asked)) return false;
-  return window.stampOf(offset) > 0 && window.eras[window.slot(offset)] !== state.era;
+  return window.grantNumberOf(offset) > 0 && window.leaseGenerations[window.slot(offset)] !== state.leaseGeneration;
 }
 
 export function answersAreTrue(world: World): Observer {
@@ -47,33 +47,34 @@ export function answersAreTrue(world: World): Observer {
   const askedOthers = new Set<string>();
   const answers = (node: SimulatedNode, items: readonly AnswerItem[]): void => {
     const { state } = node.core!.member;
-    for (const { pid, offset, status } of items) {
+    for (const { partitionId, offset, status } of items) {
       const allowed = MEANS[status];
       if (allowed === undefined) continue;
-      const here = state.windows.get(pid)?.stateOf(offset) ?? State.absent;
-      const kept = state.retained.get(pid, offset)?.state ?? State.absent;
+      const here = state.windows.get(partitionId)?.stateOf(offset) ?? State.absent;
+      const kept = state.revoked.get(partitionId, offset)?.state ?? State.absent;
       if (allowed.includes(here) || allowed.includes(kept)) continue;
-      if (status === "pending" && takenBack(state, pid, offset)) continue;
+      if (status === "pending" && takenBack(state, partitionId, offset)) continue;
       violated(
         "I21",
-        `${node.name} says "${status}" of ${keyOf(partitionOf(pid), offset)} at ${world.now}, in state ${here}`,
+        `${node.name} says "${status}" of ${keyOf(partitionOf(partitionId), offset)} at ${world.now}, in state ${here}`,
       );
     }
   };
   const noteOthers = (node: SimulatedNode, asked: string, { epoch, number, items }: QuestionMessage): void => {
     const table = node.core!.leader?.state.replica.table;
     if (table === undefined) return; // it has just resigned, and takes no answers
-    for (const { pid, offset } of items)
-      if (table.partition(pid).holderOf(offset) !== asked) askedOthers.add(`${epoch}:${number}:${pid}:${offset}`);
+    for (const { partitionId, offset } of items)
+      if (table.partition(partitionId).holderOf(offset) !== asked)
+        askedOthers.add(`${epoch}:${number}:${partitionId}:${offset}`);
   };
   const taken = (node: SimulatedNode, { number, items }: AnswerMessage, before: number): void => {
     const { epoch, replica } = node.core!.leader!.state;
-    for (const { pid, offset, status, attempts } of items) {
-      if (askedOthers.has(`${epoch}:${number}:${pid}:${offset}`)) continue;
-      const table = replica.table.partition(pid);
+    for (const { partitionId, offset, status, attempts } of items) {
+      if (askedOthers.has(`${epoch}:${number}:${partitionId}:${offset}`)) continue;
+      const table = replica.table.partition(partitionId);
       const entry = table.read(offset);
-      if (entry === null || isFinalPhase(entry.phase) || entry.epoch !== epoch || entry.stamp <= before) continue;
-      const name = `${node.name} changes ${keyOf(partitionOf(pid), offset)} at ${world.now} on "${status}"`;
+      if (entry === null || isFinalPhase(entry.phase) || entry.epoch !== epoch || entry.grantNumber <= before) continue;
+      const name = `${node.name} changes ${keyOf(partitionOf(partitionId), offset)} at ${world.now} on "${status}"`;
       const knowsNothing = status === "absent" || status === "pending" || status === "running";
       if (knowsNothing && table.isFree(offset)) violated("I21", `${name}: its entry is free`);
       if (status === "unknown" && !entry.dirty) violated("R11", `${name}: its entry is clean`);
@@ -138,12 +139,12 @@ export function noCheckWithoutEvidence(world: World): Observer {
     onStep(node, _event, effects) {
       for (const effect of effects) {
         if (effect.type !== "check") continue;
-        const partition = partitionOf(effect.pid);
+        const partition = partitionOf(effect.partitionId);
         if (world.log[partition]?.[effect.offset]?.taskId !== "") continue;
         for (const copy of copiesOf(world)) {
-          const table = copy.core!.replica.table.partition(effect.pid);
+          const table = copy.core!.replica.table.partition(effect.partitionId);
           if (table.isDirty(effect.offset) || isSuspect(table, effect.offset)) continue;
-          if (returnedMeanwhile(world, node, copy, effect.pid, effect.offset)) continue;
+          if (returnedMeanwhile(world, node, copy, effect.partitionId, effect.offset)) continue;
           violated(
             "I24",
             `${node.name} checks ${keyOf(partition, effect.offset)} at ${world.now}; at ${copy.name} its entry is ` +

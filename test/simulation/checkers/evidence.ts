@@ -1,6 +1,6 @@
 import type { CoreEffect } from "../../../src/core/protocol/effects.ts";
 import { Outcome, type CoreEvent } from "../../../src/core/protocol/events.ts";
-import { nodeIdOf, partitionId, type PartitionId } from "../../../src/core/protocol/identity.ts";
+import { nodeIdOf, toPartitionId, type PartitionId } from "../../../src/core/protocol/identity.ts";
 import { partitionOf } from "../places.ts";
 import { parseMetadata } from "../../../src/core/member/commits/metadata.ts";
 import { isDeadOrDelayed, State } from "../../../src/core/member/partition/task-life.ts";
@@ -56,12 +56,12 @@ export function checkedBeforeAnotherRun(world: World): Observer {
 /** J5: while a node holds one record of a task, no node is given another record of the same task. */
 export function oneRecordPerId(world: World): Observer {
   const records = recordsOf(world);
-  return ofGrants((node, pid, offset) => {
-    const partition = partitionOf(pid);
-    const given = node.core!.replica.table.partition(pid).read(offset);
+  return ofGrants((node, partitionId, offset) => {
+    const partition = partitionOf(partitionId);
+    const given = node.core!.replica.table.partition(partitionId).read(offset);
     for (const other of records.of(world.taskIdOf(partition, offset))) {
       if (other.partition === partition && other.offset === offset) continue;
-      const entry = node.core!.replica.table.partition(partitionId(0, other.partition)).read(other.offset);
+      const entry = node.core!.replica.table.partition(toPartitionId(0, other.partition)).read(other.offset);
       if (entry === null || isFinalPhase(entry.phase) || entry.holder === "") continue;
       // The log lost a record, and another one has its offset. The entry is still about the lost one.
       if (entry.hashHi !== given?.hashHi || entry.hashLo !== given.hashLo) continue;
@@ -75,7 +75,7 @@ export function oneRecordPerId(world: World): Observer {
 }
 
 /** Calls `given` when a leader sends a new grant to the other nodes. */
-export function ofGrants(given: (leader: SimulatedNode, pid: PartitionId, offset: number) => void): Observer {
+export function ofGrants(given: (leader: SimulatedNode, partitionId: PartitionId, offset: number) => void): Observer {
   const judged = new Map<string, number>();
   return {
     quietSteps: [],
@@ -93,8 +93,8 @@ export function ofGrants(given: (leader: SimulatedNode, pid: PartitionId, offset
             const flags = batch.phases[i]!;
             if ((flags & PHASE_MASK) !== Phase.granted || (flags & FREE_FLAG) !== 0) continue;
             const offset = offsetAt(batch.offsets, i);
-            const table = node.core!.replica.table.partition(batch.pid);
-            if (table.stampOf(offset) === batch.firstStamp + i) given(node, batch.pid, offset);
+            const table = node.core!.replica.table.partition(batch.partitionId);
+            if (table.grantNumberOf(offset) === batch.firstGrantNumber + i) given(node, batch.partitionId, offset);
           }
         }
       }
@@ -173,8 +173,8 @@ export function startsAreNamed(world: World): Observer {
   type Commit = Extract<CoreEffect, { type: "commit" }>;
   const sent = new Map<string, Commit>();
   const named = new Map<string, Ranges>();
-  const rangesOf = (commit: Commit | undefined, pid: PartitionId): Ranges | null => {
-    const entry = commit?.commits.find((each) => each.pid === pid);
+  const rangesOf = (commit: Commit | undefined, partitionId: PartitionId): Ranges | null => {
+    const entry = commit?.commits.find((each) => each.partitionId === partitionId);
     return entry === undefined ? null : (parseMetadata(entry.metadata, entry.position)?.mayRun ?? NO_RANGES);
   };
   return {
@@ -182,9 +182,9 @@ export function startsAreNamed(world: World): Observer {
     onStep(node, event, effects) {
       const { state } = node.core!.member;
       if (event.type === "assigned") {
-        for (const { pid, committed, metadata } of event.partitions)
+        for (const { partitionId, committed, metadata } of event.partitions)
           named.set(
-            `${node.incarnation}|${event.generation}|${pid}`,
+            `${node.incarnation}|${event.generation}|${partitionId}`,
             parseMetadata(metadata, committed ?? 0)?.mayRun ?? NO_RANGES,
           );
       }
@@ -192,20 +192,20 @@ export function startsAreNamed(world: World): Observer {
         const commit = sent.get(node.incarnation);
         sent.delete(node.incarnation);
         if (event.outcome === "committed")
-          for (const { pid } of commit?.commits ?? [])
-            named.set(`${node.incarnation}|${commit!.generation}|${pid}`, rangesOf(commit, pid)!);
+          for (const { partitionId } of commit?.commits ?? [])
+            named.set(`${node.incarnation}|${commit!.generation}|${partitionId}`, rangesOf(commit, partitionId)!);
       }
       for (const effect of effects) {
         if (effect.type === "commit") sent.set(node.incarnation, effect);
         if (effect.type !== "execute") continue;
-        const generation = state.windows.get(effect.pid)?.generation ?? state.group.generation;
-        const acknowledged = named.get(`${node.incarnation}|${generation}|${effect.pid}`) ?? NO_RANGES;
-        const later = rangesOf(sent.get(node.incarnation), effect.pid);
+        const generation = state.windows.get(effect.partitionId)?.generation ?? state.group.generation;
+        const acknowledged = named.get(`${node.incarnation}|${generation}|${effect.partitionId}`) ?? NO_RANGES;
+        const later = rangesOf(sent.get(node.incarnation), effect.partitionId);
         for (const offset of effect.offsets)
           if (!covers(acknowledged, offset) || (later !== null && !covers(later, offset)))
             violated(
               "R15",
-              `${node.name} starts ${keyOf(partitionOf(effect.pid), offset)} at ${world.now}; acknowledged is ${acknowledged.join()}, sent ${later?.join()}`,
+              `${node.name} starts ${keyOf(partitionOf(effect.partitionId), offset)} at ${world.now}; acknowledged is ${acknowledged.join()}, sent ${later?.join()}`,
             );
       }
     },
@@ -218,7 +218,7 @@ export function seeksWhereItIs(world: World): Observer {
     onStep(node, _event, effects) {
       for (const effect of effects) {
         if (effect.type !== "seek") continue;
-        const at = node.core!.member.state.windows.get(effect.pid)?.fetchPosition ?? effect.position;
+        const at = node.core!.member.state.windows.get(effect.partitionId)?.fetchPosition ?? effect.position;
         if (at !== effect.position)
           violated("R14", `${node.name} seeks ${effect.position} at ${world.now}; it has delivered up to ${at}`);
       }
@@ -229,17 +229,17 @@ export function seeksWhereItIs(world: World): Observer {
 export function endsAreCertain(world: World): Observer {
   const aside = (node: SimulatedNode, event: Extract<CoreEvent, { type: "set-aside-result" }>): void => {
     if (event.acknowledged) return;
-    const { windows, retained } = node.core!.member.state;
-    const here = windows.get(event.pid)?.stateOf(event.offset) ?? State.absent;
-    const kept = retained.get(event.pid, event.offset)?.state ?? State.absent;
+    const { windows, revoked } = node.core!.member.state;
+    const here = windows.get(event.partitionId)?.stateOf(event.offset) ?? State.absent;
+    const kept = revoked.get(event.partitionId, event.offset)?.state ?? State.absent;
     if (isDeadOrDelayed(here) || here === State.parked || isDeadOrDelayed(kept) || kept === State.parked)
       violated(
         "R23",
-        `${keyOf(partitionOf(event.pid), event.offset)} is set aside on ${node.name} at ${world.now}, unwritten`,
+        `${keyOf(partitionOf(event.partitionId), event.offset)} is set aside on ${node.name} at ${world.now}, unwritten`,
       );
   };
   const results = (node: SimulatedNode, event: Extract<CoreEvent, { type: "results" }>): void => {
-    const window = node.core!.member.state.windows.get(event.pid);
+    const window = node.core!.member.state.windows.get(event.partitionId);
     event.offsets.forEach((offset, i) => {
       const outcome = event.outcomes[i];
       if ((outcome !== Outcome.unknown && outcome !== Outcome.threw) || window === undefined) return;
@@ -250,7 +250,7 @@ export function endsAreCertain(world: World): Observer {
       if (state === State.granted || state === State.writing || state === State.executed)
         violated(
           "R23",
-          `${keyOf(partitionOf(event.pid), offset)} may have happened on ${node.name} at ${world.now}, and is in state ${state}`,
+          `${keyOf(partitionOf(event.partitionId), offset)} may have happened on ${node.name} at ${world.now}, and is in state ${state}`,
         );
     });
   };
@@ -261,20 +261,20 @@ export function endsAreCertain(world: World): Observer {
       else if (event.type === "results") results(node, event);
       for (const effect of effects) {
         if (effect.type === "set-aside") {
-          const here = node.core!.member.state.windows.get(effect.pid)?.stateOf(effect.offset) ?? State.absent;
+          const here = node.core!.member.state.windows.get(effect.partitionId)?.stateOf(effect.offset) ?? State.absent;
           if (isDeadOrDelayed(here) || here === State.parked)
             violated(
               "R23",
-              `${keyOf(partitionOf(effect.pid), effect.offset)} is ${effect.kind} on ${node.name} at ${world.now}, and its record is yet to be written`,
+              `${keyOf(partitionOf(effect.partitionId), effect.offset)} is ${effect.kind} on ${node.name} at ${world.now}, and its record is yet to be written`,
             );
         } else if (effect.type === "execute" || effect.type === "check") {
           const { replica, ctx } = node.core!;
-          const table = replica.table.partition(effect.pid);
+          const table = replica.table.partition(effect.partitionId);
           for (const offset of effect.type === "check" ? [effect.offset] : effect.offsets)
             if (table.holderOf(offset) === node.incarnation && table.unknownRunsOf(offset) >= ctx.settings.unknownMax)
               violated(
                 "R23",
-                `${keyOf(partitionOf(effect.pid), offset)} is begun once more on ${node.name} at ${world.now}: poison`,
+                `${keyOf(partitionOf(effect.partitionId), offset)} is begun once more on ${node.name} at ${world.now}: poison`,
               );
         }
       }
@@ -290,19 +290,19 @@ export function formerOwnersGetNothing(world: World): Observer {
       if (state === undefined) return;
       const before = stampBefore(node);
       if (event.type !== "message" || event.message.kind !== "report") return;
-      for (const { pid, generation, offsets } of [...event.message.claims, ...event.message.doubts]) {
-        const owner = state.owners.of(pid);
+      for (const { partitionId, generation, offsets } of [...event.message.claims, ...event.message.doubts]) {
+        const owner = state.owners.of(partitionId);
         if (generation >= owner.generation || !state.connected(owner.incarnation)) continue;
         if (owner.incarnation === node.incarnation) continue;
-        const table = state.replica.table.partition(pid);
+        const table = state.replica.table.partition(partitionId);
         for (let i = 0; i < offsets.count; i++) {
           const offset = offsetAt(offsets, i);
-          if (table.isFree(offset) || table.stampOf(offset) <= before || table.epochOf(offset) !== state.epoch)
+          if (table.isFree(offset) || table.grantNumberOf(offset) <= before || table.epochOf(offset) !== state.epoch)
             continue;
           if (isFinalPhase(table.phaseOf(offset)) || table.holderOf(offset) === owner.incarnation) continue;
           violated(
             "R24",
-            `${node.name} gives ${keyOf(partitionOf(pid), offset)} at ${world.now} to generation ${generation}; ${owner.incarnation} has ${owner.generation}`,
+            `${node.name} gives ${keyOf(partitionOf(partitionId), offset)} at ${world.now} to generation ${generation}; ${owner.incarnation} has ${owner.generation}`,
           );
         }
       }

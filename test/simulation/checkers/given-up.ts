@@ -181,7 +181,7 @@ export function onlyWhatMayHaveRun(world: World): Observer {
   };
 
   const ended = ({ process }: SimulatedNode, event: Extract<CoreEvent, { type: "results" }>): void => {
-    const partition = partitionOf(event.pid);
+    const partition = partitionOf(event.partitionId);
     event.offsets.forEach((offset, i) => {
       const outcome = event.outcomes[i];
       if (outcome === Outcome.success || outcome === Outcome.unknown || outcome === Outcome.threw) return;
@@ -199,9 +199,9 @@ export function onlyWhatMayHaveRun(world: World): Observer {
         lives.of(node.process).isCommitting = false;
       for (const effect of effects) {
         if (effect.type === "commit") lives.of(node.process).isCommitting = true;
-        if (effect.type === "check") judge(partitionOf(effect.pid), effect.offset, "checked");
+        if (effect.type === "check") judge(partitionOf(effect.partitionId), effect.offset, "checked");
         if (effect.type !== "execute") continue;
-        const partition = partitionOf(effect.pid);
+        const partition = partitionOf(effect.partitionId);
         lives.shareOf(node.process, partition).intervals[0].started += effect.offsets.length;
         for (const offset of effect.offsets) count(partition, offset, 1);
       }

@@ -1,6 +1,6 @@
 import type { CoreEffect } from "../../../src/core/protocol/effects.ts";
 import { partitionOf } from "../places.ts";
-import { compareStamps } from "../../../src/core/protocol/identity.ts";
+import { compareGrants } from "../../../src/core/protocol/identity.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
 import { keyOf, nodeOf, violated } from "./checker.ts";
 import { releasedOf, type Activated } from "./released.ts";
@@ -98,9 +98,9 @@ export function activationKnows(world: World): Observer {
 
 function judgeTable(world: World, { node, epoch }: Activated): void {
   const { table } = node.core!.replica;
-  for (const [pid, partition] of releasedOf(world).partitions) {
-    const mine = table.partition(pid);
-    const where = `${node.name} begins epoch ${epoch} at ${world.now}: partition ${partitionOf(pid)}`;
+  for (const [partitionId, partition] of releasedOf(world).partitions) {
+    const mine = table.partition(partitionId);
+    const where = `${node.name} begins epoch ${epoch} at ${world.now}: partition ${partitionOf(partitionId)}`;
     if (mine.from < partition.from || mine.watermark < partition.watermark)
       violated(
         "I12",
@@ -109,9 +109,10 @@ function judgeTable(world: World, { node, epoch }: Activated): void {
     for (const [offset, entry] of partition.entries) {
       if (offset < mine.watermark) continue;
       const isFinal = mine.phaseOf(offset) >= 2;
-      const isNewer = compareStamps(mine.epochOf(offset), mine.stampOf(offset), entry.epoch, entry.stamp) >= 0;
+      const isNewer =
+        compareGrants(mine.epochOf(offset), mine.grantNumberOf(offset), entry.epoch, entry.grantNumber) >= 0;
       if (mine.has(offset) && (isFinal || (isNewer && !entry.isFinal))) continue;
-      const key = keyOf(partitionOf(pid), offset);
+      const key = keyOf(partitionOf(partitionId), offset);
       violated(
         "I12",
         `${where}, entry ${key}: ${JSON.stringify(entry)} was released, it has ${JSON.stringify(mine.read(offset))}`,

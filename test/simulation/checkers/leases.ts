@@ -34,7 +34,7 @@ const REPORTS_KEPT = 4_096;
 interface Known {
   led: boolean;
   until: number;
-  era: number;
+  leaseGeneration: number;
   epoch: number;
   readonly reports: Map<number, { readonly at: number; readonly connection: number }>;
 }
@@ -64,30 +64,33 @@ export function leasesRunFromTheReport(world: World): Observer {
   return {
     onStep(node, event, effects, now) {
       const { leader, member } = node.core!;
-      const { lease, era, epoch, windows } = member.state;
+      const { lease, leaseGeneration, epoch, windows } = member.state;
       let known = nodes.get(node.incarnation);
       if (known === undefined)
-        nodes.set(node.incarnation, (known = { led: false, until: lease.until, era, epoch, reports: new Map() }));
+        nodes.set(
+          node.incarnation,
+          (known = { led: false, until: lease.until, leaseGeneration, epoch, reports: new Map() }),
+        );
       const leads = leader !== null || known.led;
       known.led = leader !== null;
       if (lease.until > known.until && !leads && now < lease.until) granted(node, known, event, lease.until);
       const began = now >= known.until && now < lease.until;
-      if (era === known.era && (began || epoch > known.epoch))
+      if (leaseGeneration === known.leaseGeneration && (began || epoch > known.epoch))
         violated(
           "R9",
           `${node.name} has a new lease or epoch at ${world.now}, and what was granted before stays startable`,
         );
       const isAnswer = event.type === "message" && event.message.kind === "verdicts";
-      if (era !== known.era && !leads && !isAnswer)
+      if (leaseGeneration !== known.leaseGeneration && !leads && !isAnswer)
         for (const window of windows.values())
           for (const { offset } of window.doubts.values())
             if (window.stateOf(offset) === State.adopted)
               violated(
                 "R9",
-                `${node.name} keeps its adoption of ${window.pid}:${offset} into a new era at ${world.now}`,
+                `${node.name} keeps its adoption of ${window.partitionId}:${offset} into a new era at ${world.now}`,
               );
       known.until = lease.until;
-      known.era = era;
+      known.leaseGeneration = leaseGeneration;
       known.epoch = epoch;
       for (const effect of effects) {
         if (effect.type !== "send" || effect.message.kind !== "report") continue;

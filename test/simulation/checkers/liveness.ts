@@ -66,15 +66,15 @@ export function everythingIsFinished(world: World): Observer {
         const { state } = node.core!.member;
         for (const window of state.windows.values()) {
           // A member that has not heard of the last rebalance still has windows of partitions that other nodes own.
-          if (window.stopped !== "" || world.owner[partitionOf(window.pid)] !== node.name) continue;
-          if (stopped.has(partitionOf(window.pid))) continue;
-          const where = `at rest (${world.now}): ${node.name}, partition ${partitionOf(window.pid)}`;
+          if (window.stopped !== "" || world.owner[partitionOf(window.partitionId)] !== node.name) continue;
+          if (stopped.has(partitionOf(window.partitionId))) continue;
+          const where = `at rest (${world.now}): ${node.name}, partition ${partitionOf(window.partitionId)}`;
           if (window.doubts.size > 0) violated("V2", `${where}: ${window.doubts.size} doubts`);
           if (window.committable < window.fetchPosition) violated("V2", `${where}: ${window.committable} is open`);
           const leader = [...world.nodes.values()].find(
             (other) => isLive(other) && other.core!.leader?.state.active === true,
           );
-          const watermark = leader?.core!.replica.table.partition(window.pid).watermark ?? -1;
+          const watermark = leader?.core!.replica.table.partition(window.partitionId).watermark ?? -1;
           if (window.anchored && watermark !== window.committed)
             violated("V2", `${where}: W is ${watermark}, committed ${window.committed}`);
         }
@@ -169,19 +169,21 @@ export function oneOutcomeEach(world: World): Observer {
   };
   const answered = (asked: Asked, event: CoreEvent): void => {
     if (event.type === "results")
-      for (const offset of event.offsets) answer(asked, `run ${keyOf(partitionOf(event.pid), offset)}`);
+      for (const offset of event.offsets) answer(asked, `run ${keyOf(partitionOf(event.partitionId), offset)}`);
     else if (event.type === "commit-result") answer(asked, `commit ${event.number}`);
-    else if (event.type === "check-result") answer(asked, `check ${keyOf(partitionOf(event.pid), event.offset)}`);
+    else if (event.type === "check-result")
+      answer(asked, `check ${keyOf(partitionOf(event.partitionId), event.offset)}`);
     else if (event.type === "set-aside-result")
-      answer(asked, `set aside ${keyOf(partitionOf(event.pid), event.offset)}`);
+      answer(asked, `set aside ${keyOf(partitionOf(event.partitionId), event.offset)}`);
     else if (event.type === "in-sync-written") answer(asked, `set of epoch ${event.epoch}`);
   };
   const asks = (asked: Asked, effect: CoreEffect): void => {
     if (effect.type === "execute")
-      for (const offset of effect.offsets) ask(asked, `run ${keyOf(partitionOf(effect.pid), offset)}`);
+      for (const offset of effect.offsets) ask(asked, `run ${keyOf(partitionOf(effect.partitionId), offset)}`);
     else if (effect.type === "commit") ask(asked, `commit ${effect.number}`);
-    else if (effect.type === "check") ask(asked, `check ${keyOf(partitionOf(effect.pid), effect.offset)}`);
-    else if (effect.type === "set-aside") ask(asked, `set aside ${keyOf(partitionOf(effect.pid), effect.offset)}`);
+    else if (effect.type === "check") ask(asked, `check ${keyOf(partitionOf(effect.partitionId), effect.offset)}`);
+    else if (effect.type === "set-aside")
+      ask(asked, `set aside ${keyOf(partitionOf(effect.partitionId), effect.offset)}`);
     else if (effect.type === "write-in-sync") ask(asked, `set of epoch ${effect.epoch}`);
   };
   return {

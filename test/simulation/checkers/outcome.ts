@@ -166,13 +166,17 @@ export function nothingSkipped(world: World): Observer {
     onStep(node, event) {
       if (event.type !== "delivered" && event.type !== "assigned") return;
       for (const window of node.core!.member.state.windows.values()) {
-        const key = `${node.incarnation}|${window.pid}|${window.ownership}|${window.readPosition}`;
+        const key = `${node.incarnation}|${window.partitionId}|${window.ownership}|${window.readPosition}`;
         const before = positions.get(key) ?? window.readPosition;
         positions.set(key, window.fetchPosition);
         if (window.fetchPosition === before) continue;
-        const partition = partitionOf(window.pid);
+        const partition = partitionOf(window.partitionId);
         const name = `${node.name}, partition ${partition}`;
-        if (event.type !== "delivered" || event.batch.pid !== window.pid || event.batch.fetchedFrom !== before)
+        if (
+          event.type !== "delivered" ||
+          event.batch.partitionId !== window.partitionId ||
+          event.batch.fetchedFrom !== before
+        )
           violated(
             "I4",
             `${name}: the fetch position went from ${before} to ${window.fetchPosition} without a delivery`,

@@ -14,7 +14,7 @@ import { losesState, shared } from "./checker.ts";
 interface ReleasedEntry {
   readonly holder: string;
   readonly epoch: number;
-  readonly stamp: number;
+  readonly grantNumber: number;
   readonly isFinal: boolean;
   readonly hi: number;
   readonly lo: number;
@@ -46,7 +46,7 @@ class Released implements Observer {
    * In-sync sets that were written by leaders without the cell's state. A leader that begins from such a set has no old
    * state either.
    */
-  readonly #forgetful = new Set<string>();
+  readonly #withTimeRetention = new Set<string>();
   #leader = "";
   #through = 0;
   #pending: Delta[] = [];
@@ -56,17 +56,19 @@ class Released implements Observer {
     this.activated = null;
     const { leader } = node.core!;
     const inherits =
-      leader !== null && !leader.state.active && this.#forgetful.has(leader.state.inSync.last.toSorted().join());
+      leader !== null &&
+      !leader.state.active &&
+      this.#withTimeRetention.has(leader.state.inSync.last.toSorted().join());
     for (const effect of effects)
       if (effect.type === "write-in-sync" && (inherits || this.#lost.has(`${node.incarnation}|${effect.epoch}`)))
-        this.#forgetful.add(effect.incarnations.toSorted().join());
+        this.#withTimeRetention.add(effect.incarnations.toSorted().join());
     if (leader === null) return;
     const { state } = leader;
     for (const effect of effects) if (losesState(effect)) this.#lost.add(`${node.incarnation}|${state.epoch}`);
     if (state.active && state.epoch > this.epoch) {
       const lost =
         this.#lost.has(`${node.incarnation}|${state.epoch}`) ||
-        this.#forgetful.has(state.inSync.last.toSorted().join());
+        this.#withTimeRetention.has(state.inSync.last.toSorted().join());
       const begun = lost ? node.core!.replica.watermarkRows() : [];
       this.activated = { node, epoch: state.epoch, lost, begun };
       this.epoch = state.epoch;
@@ -91,24 +93,24 @@ class Released implements Observer {
     if (through > this.#through) this.#through = through;
   }
 
-  partition(pid: PartitionId): ReleasedPartition {
-    let partition = this.partitions.get(pid);
+  partition(partitionId: PartitionId): ReleasedPartition {
+    let partition = this.partitions.get(partitionId);
     if (partition === undefined) {
       partition = { from: -1, watermark: 0, entries: new Map() };
-      this.partitions.set(pid, partition);
+      this.partitions.set(partitionId, partition);
     }
     return partition;
   }
 
   #apply(delta: Delta): void {
     for (const row of delta.watermarks) {
-      const partition = this.partition(row.pid);
+      const partition = this.partition(row.partitionId);
       partition.from = row.from;
       partition.watermark = Math.max(partition.watermark, row.watermark);
       for (const offset of partition.entries.keys()) if (offset < partition.watermark) partition.entries.delete(offset);
     }
     for (const batch of delta.entries) {
-      const { entries, watermark } = this.partition(batch.pid);
+      const { entries, watermark } = this.partition(batch.partitionId);
       for (let i = 0; i < batch.offsets.count; i++) {
         const offset = offsetAt(batch.offsets, i);
         const given = batch.hashes.length > 0;
@@ -117,8 +119,8 @@ class Released implements Observer {
         const lo = given ? batch.hashes[2 * i + 1]! : (known?.lo ?? 0);
         if (offset < watermark) continue;
         const isFinal = isFinalPhase(batch.phases[i]! & PHASE_MASK);
-        const stamp = batch.firstStamp + i;
-        entries.set(offset, { holder: batch.holder, epoch: delta.epoch, stamp, isFinal, hi, lo });
+        const grantNumber = batch.firstGrantNumber + i;
+        entries.set(offset, { holder: batch.holder, epoch: delta.epoch, grantNumber, isFinal, hi, lo });
       }
     }
   }
@@ -126,10 +128,10 @@ class Released implements Observer {
   #begin({ lost, begun }: Activated): void {
     if (!lost) return;
     this.partitions.clear();
-    const sent = new Set(this.#pending.flatMap((delta) => delta.watermarks.map((row) => row.pid)));
+    const sent = new Set(this.#pending.flatMap((delta) => delta.watermarks.map((row) => row.partitionId)));
     for (const row of begun) {
-      if (sent.has(row.pid)) continue;
-      const partition = this.partition(row.pid);
+      if (sent.has(row.partitionId)) continue;
+      const partition = this.partition(row.partitionId);
       partition.from = row.from;
       partition.watermark = row.watermark;
     }

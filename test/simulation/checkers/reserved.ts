@@ -38,27 +38,27 @@ export function fewAreReserved(world: World): Observer {
     if (found === undefined) nodes.set(incarnation, (found = { paces: new Map(), carried: new Map() }));
     return found;
   };
-  const paceOf = (node: SimulatedNode, pid: PartitionId): Pace => {
+  const paceOf = (node: SimulatedNode, partitionId: PartitionId): Pace => {
     const { paces } = of(node);
-    let pace = paces.get(topicIndexOf(pid));
-    if (pace === undefined) paces.set(topicIndexOf(pid), (pace = { ended: [], running: 0 }));
+    let pace = paces.get(topicIndexOf(partitionId));
+    if (pace === undefined) paces.set(topicIndexOf(partitionId), (pace = { ended: [], running: 0 }));
     return pace;
   };
 
   /** How many tasks of the topic can start, if all handlers are as quick as the quickest recent one. */
-  const mostOf = (node: SimulatedNode, pid: PartitionId): number => {
+  const mostOf = (node: SimulatedNode, partitionId: PartitionId): number => {
     const { concurrency, topicConcurrency, timing } = world.settings;
-    const { ended, running } = paceOf(node, pid);
+    const { ended, running } = paceOf(node, partitionId);
     const slots = Math.min(concurrency, topicConcurrency);
     while (ended.length > 0 && ended[0]!.at < ended.at(-1)!.at - PACE_MS) ended.shift();
     const quickestMs = Math.max(1, Math.min(...ended.map(({ ms }) => ms)));
     return Math.max(0, slots - running) + Math.ceil((slots * 2 * timing.commitIntervalMs) / quickestMs);
   };
 
-  const untouched = (node: SimulatedNode, pid: PartitionId, named: Ranges): number => {
-    const partition = partitionOf(pid);
-    const carried = of(node).carried.get(pid) ?? NO_RANGES;
-    const window = node.core?.member.state.windows.get(pid);
+  const untouched = (node: SimulatedNode, partitionId: PartitionId, named: Ranges): number => {
+    const partition = partitionOf(partitionId);
+    const carried = of(node).carried.get(partitionId) ?? NO_RANGES;
+    const window = node.core?.member.state.windows.get(partitionId);
     let count = 0;
     for (let i = 0; i < named.length; i += 2)
       for (let offset = named[i]!; offset < named[i + 1]!; offset++) {
@@ -71,16 +71,16 @@ export function fewAreReserved(world: World): Observer {
 
   const judge = (node: SimulatedNode, { commits }: Extract<CoreEffect, { type: "commit" }>): void => {
     const counts = new Map<number, number>();
-    for (const { pid, position, metadata } of commits) {
-      if (isLater(pid)) continue;
+    for (const { partitionId, position, metadata } of commits) {
+      if (isLater(partitionId)) continue;
       const named = parseMetadata(metadata, position)?.mayRun ?? NO_RANGES;
-      const here = untouched(node, pid, named);
+      const here = untouched(node, partitionId, named);
       if (here === 0) continue;
-      const count = here + (counts.get(topicIndexOf(pid)) ?? 0);
-      counts.set(topicIndexOf(pid), count);
-      const most = mostOf(node, pid);
+      const count = here + (counts.get(topicIndexOf(partitionId)) ?? 0);
+      counts.set(topicIndexOf(partitionId), count);
+      const most = mostOf(node, partitionId);
       if (count <= most) continue;
-      const where = `up to partition ${partitionOf(pid)} (${named.join()})`;
+      const where = `up to partition ${partitionOf(partitionId)} (${named.join()})`;
       violated("I31", `${node.name} names ${count} untouched tasks at ${world.now}, ${where}; ${most} can start soon`);
     }
   };
@@ -93,20 +93,20 @@ export function fewAreReserved(world: World): Observer {
     onStep(node, event, effects) {
       if (isBlind) return;
       if (event.type === "assigned") {
-        for (const { pid, committed, metadata } of event.partitions)
-          of(node).carried.set(pid, parseMetadata(metadata, committed ?? 0)?.mayRun ?? NO_RANGES);
+        for (const { partitionId, committed, metadata } of event.partitions)
+          of(node).carried.set(partitionId, parseMetadata(metadata, committed ?? 0)?.mayRun ?? NO_RANGES);
       } else if (event.type === "results") {
-        const pace = paceOf(node, event.pid);
+        const pace = paceOf(node, event.partitionId);
         pace.running -= event.offsets.length;
         pace.ended.push({ at: world.now, ms: Math.min(...event.runMs) });
       }
       for (const effect of effects) {
         if (effect.type === "commit") judge(node, effect);
         else if (effect.type === "check" || effect.type === "set-aside")
-          touched.add(keyOf(partitionOf(effect.pid), effect.offset));
+          touched.add(keyOf(partitionOf(effect.partitionId), effect.offset));
         else if (effect.type === "execute" || effect.type === "dropped") {
-          for (const offset of effect.offsets) touched.add(keyOf(partitionOf(effect.pid), offset));
-          if (effect.type === "execute") paceOf(node, effect.pid).running += effect.offsets.length;
+          for (const offset of effect.offsets) touched.add(keyOf(partitionOf(effect.partitionId), offset));
+          if (effect.type === "execute") paceOf(node, effect.partitionId).running += effect.offsets.length;
         }
       }
     },

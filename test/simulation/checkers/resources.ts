@@ -23,9 +23,9 @@ export function withinBounds(world: World): Observer {
   const judge = (name: string, what: string, value: number, max: number): void => {
     if (value > max) violated("X1", `${name}: ${what} is ${value} at ${world.now}, of ${max}`);
   };
-  const { frameBytesMax, underWayBytesMax, unsentBytesMax } = world.settings.limits;
-  // One frame may go beyond `underWayBytesMax`, and one more may carry the watermarks of all partitions.
-  const stateBytesMax = underWayBytesMax + 2 * frameBytesMax;
+  const { frameBytesMax, inflightBytesMax, unsentBytesMax } = world.settings.limits;
+  // One frame may go beyond `inflightBytesMax`, and one more may carry the watermarks of all partitions.
+  const stateBytesMax = inflightBytesMax + 2 * frameBytesMax;
   /** One step sends at most half of what a link can queue, so that a burst never closes the link. */
   const judgeBursts = (name: string, effects: readonly CoreEffect[]): void => {
     const all = new Map<number, number>();
@@ -63,7 +63,7 @@ export function withinBounds(world: World): Observer {
         for (const window of state.windows.values())
           judge(
             node.name,
-            `offsets above the committed one in partition ${partitionOf(window.pid)}`,
+            `offsets above the committed one in partition ${partitionOf(window.partitionId)}`,
             window.fetchPosition - window.committed,
             settings.uncommittedSpanMax + BATCH_MAX,
           );
@@ -88,7 +88,7 @@ export function nothingLeaks(world: World): Observer {
           "running handlers": state.slots.running,
           "running checks": state.slots.checking,
           doubts: state.doubtCount,
-          "outstanding claims": state.questions.outstanding.size,
+          "outstanding claims": state.pendingClaims.outstanding.size,
           "retained tasks": retainedFor(node.core!),
         };
         if (leader?.state.active === true) {
@@ -98,7 +98,7 @@ export function nothingLeaks(world: World): Observer {
           left["unknown ends"] = leader.state.grants.unknownEnds;
         }
         for (const window of state.windows.values())
-          left[`partition ${partitionOf(window.pid)}`] =
+          left[`partition ${partitionOf(window.partitionId)}`] =
             window.lanes.size +
             window.lanes.timed.size +
             window.writes.size +
@@ -117,9 +117,9 @@ export function nothingLeaks(world: World): Observer {
  */
 function retainedFor({ member, replica }: NodeCore): number {
   let count = 0;
-  const watermarks = new Map(replica.watermarkRows().map((row) => [row.pid, row.watermark]));
-  for (const [pid, tasks] of member.state.retained.partitions) {
-    const watermark = watermarks.get(pid) ?? 0;
+  const watermarks = new Map(replica.watermarkRows().map((row) => [row.partitionId, row.watermark]));
+  for (const [partitionId, tasks] of member.state.revoked.partitions) {
+    const watermark = watermarks.get(partitionId) ?? 0;
     for (const [offset, { state }] of tasks)
       if (offset >= watermark || !(isFinal(state) || isUnstarted(state))) count++;
   }

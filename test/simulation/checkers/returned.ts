@@ -11,14 +11,16 @@ export function returnedMeanwhile(
   world: World,
   node: SimulatedNode,
   copy: SimulatedNode,
-  pid: PartitionId,
+  partitionId: PartitionId,
   offset: number,
 ): boolean {
-  const table = copy.core!.replica.table.partition(pid);
-  const window = node.core!.member.state.windows.get(pid);
+  const table = copy.core!.replica.table.partition(partitionId);
+  const window = node.core!.member.state.windows.get(partitionId);
   if (window === undefined || table.phaseOf(offset) !== Phase.executed) return false;
-  if (table.holderOf(offset) === node.incarnation || table.stampOf(offset) <= window.stampOf(offset)) return false;
-  const runs = world.runsByTask.get(world.taskIdOf(partitionOf(pid), offset)) ?? [];
-  const isEarlier = (run: Run): boolean => run.epoch < node.core!.epoch || run.stamp < window.stampOf(offset);
+  if (table.holderOf(offset) === node.incarnation || table.grantNumberOf(offset) <= window.grantNumberOf(offset))
+    return false;
+  const runs = world.runsByTask.get(world.taskIdOf(partitionOf(partitionId), offset)) ?? [];
+  const isEarlier = (run: Run): boolean =>
+    run.epoch < node.core!.epoch || run.grantNumber < window.grantNumberOf(offset);
   return runs.some((run) => run.pid !== node.process.pid && run.outcome === "success" && isEarlier(run));
 }

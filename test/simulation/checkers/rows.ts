@@ -1,7 +1,7 @@
 import { partitionOf } from "../places.ts";
-import { End, Word, wordOf } from "../../../src/core/journal/ends.ts";
+import { TaskOutcome, OutcomeClass, outcomeClassOf } from "../../../src/core/journal/outcomes.ts";
 import type { JournalRows } from "../../../src/core/journal/rows.ts";
-import { bitAt, parseMetadata, type CommitMetadata } from "../../../src/core/member/commits/metadata.ts";
+import { bitAt, parseMetadata, type FullCommitMetadata } from "../../../src/core/member/commits/metadata.ts";
 import { offsetAt } from "../../../src/core/protocol/offsets.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
 import { keyOf, violated } from "./checker.ts";
@@ -18,7 +18,7 @@ export function rowsComeFirst(world: World): Observer {
   const writing = new Map<string, readonly JournalRows[]>();
   const recorded = new Set<string>();
   const passed: number[] = [];
-  const told: (CommitMetadata | null)[] = []; // the metadata of each partition's last commit
+  const told: (FullCommitMetadata | null)[] = []; // the metadata of each partition's last commit
   let isBlind = false;
   return {
     quietSteps: ["rows-written"],
@@ -40,8 +40,8 @@ export function rowsComeFirst(world: World): Observer {
     },
     onStep(node, event, effects) {
       if (event.type === "rows-written" && event.rows !== null) {
-        for (const { pid, offsets } of writing.get(`${node.incarnation}|${event.number}`) ?? [])
-          for (let i = 0; i < offsets.count; i++) recorded.add(keyOf(partitionOf(pid), offsetAt(offsets, i)));
+        for (const { partitionId, offsets } of writing.get(`${node.incarnation}|${event.number}`) ?? [])
+          for (let i = 0; i < offsets.count; i++) recorded.add(keyOf(partitionOf(partitionId), offsetAt(offsets, i)));
       }
       for (const effect of effects)
         if (effect.type === "write-rows") writing.set(`${node.incarnation}|${effect.number}`, effect.rows);
@@ -63,24 +63,25 @@ export function indexTakesOver(world: World): Observer {
     },
     onStep(node, event) {
       if (event.type === "delivered" && event.batch.ids !== null) {
-        const { pid, offsets, ids, hashes: words } = event.batch;
+        const { partitionId, offsets, ids, hashes: words } = event.batch;
         for (let i = 0; i < offsets.length; i++)
-          if (ids[i] != null) hashes.set(keyOf(partitionOf(pid), offsets[i]!), [words[2 * i]!, words[2 * i + 1]!]);
+          if (ids[i] != null)
+            hashes.set(keyOf(partitionOf(partitionId), offsets[i]!), [words[2 * i]!, words[2 * i + 1]!]);
       }
       const leader = node.core!.leader?.state;
-      if (leader === undefined || !leader.past.isReady || leader.epoch < world.epoch) return;
-      for (const [pid, { watermark, from }] of node.core!.replica.table.partitions) {
-        const key = `${leader.epoch}|${pid}`;
+      if (leader === undefined || !leader.dedup.isReady || leader.epoch < world.epoch) return;
+      for (const [partitionId, { watermark, from }] of node.core!.replica.table.partitions) {
+        const key = `${leader.epoch}|${partitionId}`;
         const before = passed.get(key) ?? (from < 0 ? 0 : watermark);
         passed.set(key, Math.max(before, watermark));
-        if (isBlind || !leader.toldRows.isComplete(pid)) continue;
+        if (isBlind || !leader.journalBarrier.isComplete(partitionId)) continue;
         for (let offset = before; offset < watermark; offset++) {
-          const hash = hashes.get(keyOf(partitionOf(pid), offset));
+          const hash = hashes.get(keyOf(partitionOf(partitionId), offset));
           const { ids } = node.core!.replica;
           if (hash === undefined || ids.count >= world.settings.remember || ids.find(...hash).length > 0) continue;
           violated(
             "J4",
-            `the watermark of ${node.name} passes ${keyOf(partitionOf(pid), offset)} at ${world.now}, and its index has no row of the task`,
+            `the watermark of ${node.name} passes ${keyOf(partitionOf(partitionId), offset)} at ${world.now}, and its index has no row of the task`,
           );
         }
       }
@@ -91,7 +92,10 @@ export function indexTakesOver(world: World): Observer {
 /** Whether the node's index is full and no longer knows that the task with this hash was executed. */
 export function hasForgotten({ settings }: World, { core }: SimulatedNode, hash: readonly [number, number]): boolean {
   const { ids } = core!.replica;
-  return ids.count >= settings.remember && !ids.find(...hash).some(({ word }) => word === Word.executed);
+  return (
+    ids.count >= settings.remember &&
+    !ids.find(...hash).some(({ outcomeClass }) => outcomeClass === OutcomeClass.executed)
+  );
 }
 
 interface ExecutedRow {
@@ -110,10 +114,10 @@ export function executedIsExecuted(world: World): Observer {
   const reads = new Map<string, { at: number; readTo: number; before: number }>();
   let end = 0;
   const written = (rows: readonly JournalRows[]): void => {
-    for (const { pid, offsets, ids, ends, hashes } of rows) {
+    for (const { partitionId, offsets, ids, ends, hashes } of rows) {
       ids.forEach((id, i) => {
-        if (id === null || wordOf(ends[i] ?? End.executed) !== Word.executed) return;
-        const taskId = world.taskIdOf(partitionOf(pid), offsetAt(offsets, i));
+        if (id === null || outcomeClassOf(ends[i] ?? TaskOutcome.executed) !== OutcomeClass.executed) return;
+        const taskId = world.taskIdOf(partitionOf(partitionId), offsetAt(offsets, i));
         if (!executed.has(taskId)) executed.set(taskId, { end, hash: [hashes[2 * i]!, hashes[2 * i + 1]!] });
       });
     }
@@ -131,10 +135,10 @@ export function executedIsExecuted(world: World): Observer {
     if (known.at < world.now) known.before = known.readTo;
     reads.set(incarnation, Object.assign(known, { at: world.now, readTo }));
   };
-  const grants = ofGrants((node, pid, offset) => {
-    const row = executed.get(world.taskIdOf(partitionOf(pid), offset));
+  const grants = ofGrants((node, partitionId, offset) => {
+    const row = executed.get(world.taskIdOf(partitionOf(partitionId), offset));
     // A record without an id of its own is not looked up in the journal. If its commit is lost, the check decides.
-    const hasOwnId = world.log[partitionOf(pid)]?.[offset]?.taskId !== "";
+    const hasOwnId = world.log[partitionOf(partitionId)]?.[offset]?.taskId !== "";
     if (row === undefined || !hasOwnId) return;
     const newest = Math.max(0, ...endAtStart.keys());
     if ((node.core!.leader?.state.epoch ?? 0) < newest) return; // nodes ignore the grants of a former leader (R1)
@@ -142,8 +146,8 @@ export function executedIsExecuted(world: World): Observer {
     if (hasForgotten(world, node, row.hash)) return;
     violated(
       "J3",
-      `${node.name} gives ${keyOf(partitionOf(pid), offset)} at ${world.now}, and the journal says below ${row.end} that ` +
-        `${world.taskIdOf(partitionOf(pid), offset)} was executed`,
+      `${node.name} gives ${keyOf(partitionOf(partitionId), offset)} at ${world.now}, and the journal says below ${row.end} that ` +
+        `${world.taskIdOf(partitionOf(partitionId), offset)} was executed`,
     );
   });
   return {

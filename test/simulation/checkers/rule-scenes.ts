@@ -1,5 +1,5 @@
 import { Outcome, type CoreEvent } from "../../../src/core/protocol/events.ts";
-import { End } from "../../../src/core/journal/ends.ts";
+import { TaskOutcome } from "../../../src/core/journal/outcomes.ts";
 import type { JournalRows } from "../../../src/core/journal/rows.ts";
 import { State } from "../../../src/core/member/partition/task-life.ts";
 import { DIRTY_FLAG, FREE_FLAG, type AnswerItem, type ReportMessage } from "../../../src/core/protocol/messages.ts";
@@ -53,14 +53,21 @@ function released(bench: Bench, status: AnswerItem["status"], flags: number, att
   const { table } = a.core.replica;
   table.partition(0).restartAt(0);
   table.partition(0).write(0, 0, 1, 9, FREE_FLAG | flags, 0, attempts, 1, 1);
-  const item = { pid: 0, offset: 0, stamp: 1, status, attempts: 2, taskId: "", idKnown: true };
+  const item = { partitionId: 0, offset: 0, grantNumber: 1, status, attempts: 2, taskId: "", idKnown: true };
   bench.message(a, { kind: "answer", epoch: 1, number: 1, items: [{ ...item, payloadHi: 0, payloadLo: 0 }] });
 }
 
-function rowOf(id: string, end: End): JournalRows {
+function rowOf(id: string, end: TaskOutcome): JournalRows {
   const none = new Uint32Array(0);
   const rest = { attempts: new Uint8Array(0), runMs: none, agoMs: none, payloads: none, firsts: new Float64Array(0) };
-  return { ...rest, pid: 0, offsets: offsetsOf(0), ends: Uint8Array.of(end), hashes: Uint32Array.of(0, 1), ids: [id] };
+  return {
+    ...rest,
+    partitionId: 0,
+    offsets: offsetsOf(0),
+    ends: Uint8Array.of(end),
+    hashes: Uint32Array.of(0, 1),
+    ids: [id],
+  };
 }
 
 function startsAfter(bench: Bench, outcome: "committed" | "unknown", later: Ranges | null): void {
@@ -68,7 +75,7 @@ function startsAfter(bench: Bench, outcome: "committed" | "unknown", later: Rang
   bench.window(a, 1, State.executing);
   const commit = (number: number, mayRun: Ranges): Effect => {
     const metadata = metadataOf({ position: 0, mayRun });
-    return { type: "commit", number, generation: 1, commits: [{ pid: 0, position: 0, metadata }] };
+    return { type: "commit", number, generation: 1, commits: [{ partitionId: 0, position: 0, metadata }] };
   };
   bench.tick(a, commit(1, [0, 1]));
   bench.step(a, { type: "commit-result", number: 1, outcome, reason: "" });
@@ -76,7 +83,7 @@ function startsAfter(bench: Bench, outcome: "committed" | "unknown", later: Rang
   bench.tick(a, executeOf(0, 7));
 }
 
-const setAsideFailed: CoreEvent = { type: "set-aside-result", pid: 0, offset: 0, acknowledged: false };
+const setAsideFailed: CoreEvent = { type: "set-aside-result", partitionId: 0, offset: 0, acknowledged: false };
 const ack = { kind: "ack", epoch: 1, number: 1, leaseMs: 100 } as const;
 
 export const ruleScenes: Readonly<Record<string, Scene>> = {
@@ -96,7 +103,11 @@ export const ruleScenes: Readonly<Record<string, Scene>> = {
   "J3: a task is given to a node although the journal says that it was executed": (bench, isBad) => {
     const [a, b] = bench.cell();
     bench.produce("x", "x");
-    bench.tick(a, { type: "write-rows", number: 1, rows: [rowOf("x", isBad ? End.executed : End.dead)] });
+    bench.tick(a, {
+      type: "write-rows",
+      number: 1,
+      rows: [rowOf("x", isBad ? TaskOutcome.executed : TaskOutcome.dead)],
+    });
     bench.step(a, { type: "rows-written", number: 1, rows: { end: 1, atMs: 0 } });
     a.core.replica.ids.read([], 1);
     bench.tick(a);
@@ -159,7 +170,7 @@ export const ruleScenes: Readonly<Record<string, Scene>> = {
   "R14: a node seeks past the end of its last delivery": (bench, isBad) => {
     const a = bench.node("a");
     bench.window(a, 3);
-    bench.tick(a, { type: "seek", pid: 0, position: isBad ? 5 : 3 });
+    bench.tick(a, { type: "seek", partitionId: 0, position: isBad ? 5 : 3 });
   },
   "R15: a task starts, and only an unanswered commit names it": (bench, isBad) => {
     startsAfter(bench, isBad ? "unknown" : "committed", null);
@@ -209,13 +220,13 @@ export const ruleScenes: Readonly<Record<string, Scene>> = {
   "R23: a task is dead before its record is written": (bench, isBad) => {
     const a = bench.node("a");
     bench.window(a, 1, isBad ? State.dead : State.writing);
-    const record = { pid: 0, offset: 0, reason: "attempts", attempts: 1, conflict: null } as const;
+    const record = { partitionId: 0, offset: 0, reason: "attempts", attempts: 1, conflict: null } as const;
     bench.tick(a, { type: "set-aside", kind: "dead", ...record });
   },
   "R24: a former owner is given a task": (bench, isBad) => {
     const a = leader(bench, { owners: { of: () => ({ generation: 3, incarnation: "c/1" }) } });
     bench.given(0, bench.node("b"));
-    const claim = { pid: 0, generation: isBad ? 2 : 3, offsets: offsetsOf(0) };
+    const claim = { partitionId: 0, generation: isBad ? 2 : 3, offsets: offsetsOf(0) };
     bench.message(a, reportOf(1, { claims: [claim] as unknown as ReportMessage["claims"] }));
   },
 };

@@ -27,13 +27,13 @@ function owner(bench: Bench): BenchNode {
 
 function names(count: number): CoreEffect {
   const metadata = metadataOf({ position: 0, mayRun: [0, count] });
-  return { type: "commit", number: 1, generation: 1, commits: [{ pid: 0, position: 0, metadata }] };
+  return { type: "commit", number: 1, generation: 1, commits: [{ partitionId: 0, position: 0, metadata }] };
 }
 
 export const schedulerScenes: Readonly<Record<string, Scene>> = {
   "I27: a slot starts many attempts in one second while all tasks fail": (bench, isBad) => {
     const a = bench.node("a");
-    bench.tick(a, { type: "topic-fails", pid: 0, offset: 0, isOver: false });
+    bench.tick(a, { type: "topic-fails", partitionId: 0, offset: 0, isOver: false });
     for (let offset = 0; offset < 10; offset++) {
       bench.tick(a, executeOf(offset, 7));
       bench.pass(isBad ? 200 : 334);
@@ -46,7 +46,7 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     for (const offset of offsets) bench.tick(a, executeOf(offset, 7));
     const outcomes = new Uint8Array(40).fill(Outcome.failure);
     if (!isBad) outcomes[20] = Outcome.success;
-    bench.step(a, { type: "results", pid: 0, offsets, outcomes, runMs: new Uint32Array(40), handlerMs: 0 });
+    bench.step(a, { type: "results", partitionId: 0, offsets, outcomes, runMs: new Uint32Array(40), handlerMs: 0 });
   },
   "I29: a task starts before its time": (bench, isBad) => {
     bench.produceOne({ runAt: 1_000 });
@@ -84,7 +84,7 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     bench.configure({ attemptsMax: 1 });
     const a = bench.node("a");
     bench.produce("");
-    bench.tick(a, { type: "topic-fails", pid: 0, offset: 0, isOver: !isBad });
+    bench.tick(a, { type: "topic-fails", partitionId: 0, offset: 0, isOver: !isBad });
     fails(bench, a, "error");
     bench.setAside(0, "dead", "attempts");
   },
@@ -144,7 +144,7 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     bench.look();
   },
   "V7: a node says that a topic has stalled": (bench, isBad) => {
-    bench.tick(bench.node("a"), { type: "stalled", pid: 0, isOver: !isBad });
+    bench.tick(bench.node("a"), { type: "stalled", partitionId: 0, isOver: !isBad });
   },
   "V8: at rest a task that always fails is parked instead of dead": (bench, isBad) => {
     bench.configure({ trouble: TROUBLE });

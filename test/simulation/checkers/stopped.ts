@@ -32,7 +32,7 @@ class StoppedPartitions implements Observer {
    */
   get lacksRows(): boolean {
     const { nodes } = this.#world;
-    return this.#isRecorded || nodes.values().some(({ core }) => core?.leader?.state.toldRows.hasLost === true);
+    return this.#isRecorded || nodes.values().some(({ core }) => core?.leader?.state.journalBarrier.hasLost === true);
   }
 
   has(partition: number): boolean {
@@ -64,7 +64,7 @@ export function waitsForOne({ log, committed }: World, stopped: ReadonlySet<numb
 export function namesSuspects(world: World): boolean {
   for (const { core } of world.nodes.values()) {
     const state = core?.leader?.state;
-    if (state?.active === true && state.coldStart.isUnclean && state.coldStart.namedTopics === 0) return true;
+    if (state?.active === true && state.coldStart.isUnclean && state.coldStart.hashedTopics === 0) return true;
   }
   return false;
 }

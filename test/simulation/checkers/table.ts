@@ -31,12 +31,12 @@ export function noFalseNegative(world: World): Observer {
   const compare = (): void => {
     for (const copy of copiesOf(world)) {
       const { ids } = copy.core!.replica;
-      for (const [pid, partition] of released.partitions)
+      for (const [partitionId, partition] of released.partitions)
         for (const [offset, { hi, lo }] of partition.entries)
           if (ids.find(hi, lo).length > 0 && !ids.has(hi, lo))
             violated(
               "I14",
-              `the filter of ${copy.name} does not know ${keyOf(partitionOf(pid), offset)} at ${world.now}`,
+              `the filter of ${copy.name} does not know ${keyOf(partitionOf(partitionId), offset)} at ${world.now}`,
             );
     }
   };
@@ -61,9 +61,9 @@ export function copiesAreEqual(world: World): Observer {
 
 function compareTables(world: World, leader: SimulatedNode, copy: SimulatedNode): void {
   const theirs = copy.core!.replica.table;
-  for (const [pid, table] of leader.core!.replica.table.partitions) {
-    const other = theirs.partition(pid);
-    const where = `partition ${partitionOf(pid)} at ${world.now}`;
+  for (const [partitionId, table] of leader.core!.replica.table.partitions) {
+    const other = theirs.partition(partitionId);
+    const where = `partition ${partitionOf(partitionId)} at ${world.now}`;
     if (table.from < 0) continue;
     if (table.from !== other.from || table.watermark !== other.watermark || table.entries !== other.entries)
       violated(
@@ -86,13 +86,13 @@ export function executedIsKnown(world: World): Observer {
     if (node === undefined || node.process.pid !== run.pid || node.process.state === "dead" || node.core === null)
       return true;
     const { state } = node.core.member;
-    const pid = world.partitionIdOf(run.partition);
-    const here = state.windows.get(pid)?.stateOf(run.offset) ?? State.absent;
-    const kept = state.retained.get(pid, run.offset)?.state ?? State.absent;
+    const partitionId = world.partitionIdOf(run.partition);
+    const here = state.windows.get(partitionId)?.stateOf(run.offset) ?? State.absent;
+    const kept = state.revoked.get(partitionId, run.offset)?.state ?? State.absent;
     if (here === State.executed || here === State.executing || kept === State.executed || kept === State.executing)
       return true;
     return copiesOf(world).every((copy) => {
-      const table = copy.core!.replica.table.partition(pid);
+      const table = copy.core!.replica.table.partition(partitionId);
       return run.offset < table.watermark || isFinalPhase(table.phaseOf(run.offset));
     });
   };

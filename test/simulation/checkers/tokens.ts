@@ -1,5 +1,5 @@
 import type { CoreEffect } from "../../../src/core/protocol/effects.ts";
-import { compareStamps, type PartitionId } from "../../../src/core/protocol/identity.ts";
+import { compareGrants, type PartitionId } from "../../../src/core/protocol/identity.ts";
 import { partitionOf } from "../places.ts";
 import { State } from "../../../src/core/member/partition/task-life.ts";
 import type { PartitionWindow } from "../../../src/core/member/partition/window.ts";
@@ -96,20 +96,20 @@ interface Applied {
   ledger: number;
 }
 
-function couldStart(node: SimulatedNode, pid: PartitionId, offset: number): boolean {
+function couldStart(node: SimulatedNode, partitionId: PartitionId, offset: number): boolean {
   if (!isLive(node)) return false;
   const { state } = node.core!.member;
-  const window = state.windows.get(pid);
+  const window = state.windows.get(partitionId);
   if (window === undefined || window.stopped !== "" || window.stateOf(offset) !== State.granted) return false;
   if (!window.mayRun.mayStart(offset)) return false;
   const now = node.process.monotonicMs();
   const mayStart = state.mayStart() && state.lease.valid(now) && now < state.watchdogUntil;
-  return mayStart && window.eras[window.slot(offset)] === state.era;
+  return mayStart && window.leaseGenerations[window.slot(offset)] === state.leaseGeneration;
 }
 
 interface Started {
   readonly epoch: number;
-  readonly stamp: number;
+  readonly grantNumber: number;
   readonly attempt: number;
   readonly incarnation: string;
   readonly key: string;
@@ -118,11 +118,11 @@ interface Started {
 export function oneGrant(world: World): Observer {
   const last = new Map<string, Started>();
   const records = recordsOf(world);
-  const others = (node: SimulatedNode, pid: PartitionId, offset: number): void => {
-    const taskId = world.taskIdOf(partitionOf(pid), offset);
+  const others = (node: SimulatedNode, partitionId: PartitionId, offset: number): void => {
+    const taskId = world.taskIdOf(partitionOf(partitionId), offset);
     for (const record of records.of(taskId)) {
       for (const other of world.nodes.values()) {
-        if (other === node && record.offset === offset && record.partition === partitionOf(pid)) continue;
+        if (other === node && record.offset === offset && record.partition === partitionOf(partitionId)) continue;
         if (!couldStart(other, world.partitionIdOf(record.partition), record.offset)) continue;
         const key = keyOf(record.partition, record.offset);
         violated("I8", `${taskId} starts on ${node.name} at ${world.now}, and ${other.name} may start ${key} as well`);
@@ -131,25 +131,31 @@ export function oneGrant(world: World): Observer {
   };
   const rises = (node: SimulatedNode, effect: Execute, i: number): void => {
     const offset = effect.offsets[i]!;
-    const key = keyOf(partitionOf(effect.pid), offset);
-    const taskId = world.taskIdOf(partitionOf(effect.pid), offset);
+    const key = keyOf(partitionOf(effect.partitionId), offset);
+    const taskId = world.taskIdOf(partitionOf(effect.partitionId), offset);
     const { incarnation } = node;
-    const next = { epoch: effect.epoch, stamp: effect.stamps[i]!, attempt: effect.attempts[i]!, incarnation, key };
+    const next = {
+      epoch: effect.epoch,
+      grantNumber: effect.grantNumbers[i]!,
+      attempt: effect.attempts[i]!,
+      incarnation,
+      key,
+    };
     const before = last.get(taskId);
     last.set(taskId, next);
     if (before === undefined) return;
-    const order = compareStamps(next.epoch, next.stamp, before.epoch, before.stamp);
+    const order = compareGrants(next.epoch, next.grantNumber, before.epoch, before.grantNumber);
     if (order > 0) return;
     // All attempts under one grant have the same token. The next one starts when the last one has ended.
     const runs = world.runsByTask.get(taskId) ?? [];
     const runsStill = runs.some(
-      (run) => run.epoch === before.epoch && run.stamp === before.stamp && run.endedAt === Infinity,
+      (run) => run.epoch === before.epoch && run.grantNumber === before.grantNumber && run.endedAt === Infinity,
     );
     if (order === 0 && before.incarnation === incarnation && before.key === key && !runsStill) return;
     violated(
       "I8",
-      `the token of ${taskId} did not rise: ${before.epoch}-${before.stamp} (attempt ${before.attempt}, ${before.key} at ` +
-        `${before.incarnation}), then ${next.epoch}-${next.stamp} (attempt ${next.attempt}, ${key} at ${incarnation}) at ${world.now}`,
+      `the token of ${taskId} did not rise: ${before.epoch}-${before.grantNumber} (attempt ${before.attempt}, ${before.key} at ` +
+        `${before.incarnation}), then ${next.epoch}-${next.grantNumber} (attempt ${next.attempt}, ${key} at ${incarnation}) at ${world.now}`,
     );
   };
   return {
@@ -158,7 +164,7 @@ export function oneGrant(world: World): Observer {
       for (const effect of effects) {
         if (effect.type !== "execute") continue;
         for (let i = 0; i < effect.offsets.length; i++) {
-          others(node, effect.pid, effect.offsets[i]!);
+          others(node, effect.partitionId, effect.offsets[i]!);
           rises(node, effect, i);
         }
       }
@@ -168,12 +174,12 @@ export function oneGrant(world: World): Observer {
 
 /**
  * I9: the table names the node that starts a task. Stamps are not compared, because an entry that is marked dirty gets
- * a higher stamp.
+ * a higher grant number.
  */
 export function startsAreGranted(world: World): Observer {
   const check = (
     node: SimulatedNode,
-    pid: PartitionId,
+    partitionId: PartitionId,
     offset: number,
     epoch: number,
     now: number,
@@ -181,8 +187,8 @@ export function startsAreGranted(world: World): Observer {
     suspendsLater: boolean,
   ): void => {
     const { state } = node.core!.member;
-    const name = `${what} of ${keyOf(partitionOf(pid), offset)} on ${node.name} at ${world.now}`;
-    const window = state.windows.get(pid);
+    const name = `${what} of ${keyOf(partitionOf(partitionId), offset)} on ${node.name} at ${world.now}`;
+    const window = state.windows.get(partitionId);
     if (epoch !== node.core!.epoch) violated("I9", `${name}: epoch ${epoch}, the node is in ${node.core!.epoch}`);
     if (!state.lease.valid(now)) violated("I9", `${name}: the lease ended at ${state.lease.until}, now ${now}`);
     if (now >= state.watchdogUntil)
@@ -192,9 +198,9 @@ export function startsAreGranted(world: World): Observer {
     if (window === undefined || window.ownership !== state.group.ownership)
       violated("I9", `${name}: another ownership`);
     for (const copy of copiesOf(world)) {
-      const table = copy.core!.replica.table.partition(pid);
+      const table = copy.core!.replica.table.partition(partitionId);
       if (table.holderOf(offset) === node.incarnation && !isFinalPhase(table.phaseOf(offset))) continue;
-      if (returnedMeanwhile(world, node, copy, pid, offset)) continue;
+      if (returnedMeanwhile(world, node, copy, partitionId, offset)) continue;
       const entry = JSON.stringify(table.read(offset));
       violated("I9", `${name} (epoch ${epoch}): at ${copy.name} its entry is ${entry}, watermark ${table.watermark}`);
     }
@@ -206,11 +212,13 @@ export function startsAreGranted(world: World): Observer {
         if (effect.type !== "check" && effect.type !== "execute") continue;
         // In one tick a leader may start tasks and then find that it must resign. Those starts were valid.
         const later = effects.some((other, i) => i > place && other.type === "role" && other.role === "suspended");
-        if (effect.type === "check") check(node, effect.pid, effect.offset, effect.epoch, now, "a check", later);
+        if (effect.type === "check")
+          check(node, effect.partitionId, effect.offset, effect.epoch, now, "a check", later);
         else {
           if (effect.validUntil <= now)
             violated("I9", `${node.name} starts at ${now} what is valid until ${effect.validUntil}`);
-          for (const offset of effect.offsets) check(node, effect.pid, offset, effect.epoch, now, "a start", later);
+          for (const offset of effect.offsets)
+            check(node, effect.partitionId, offset, effect.epoch, now, "a start", later);
         }
       }
     },
@@ -232,10 +240,12 @@ export function tableNamesHolders(world: World): Observer {
     offset: number,
   ): void => {
     const state = window.states[window.slot(offset)]!;
-    const isGranted = state === State.granted && window.eras[window.slot(offset)] === node.core!.member.state.era;
+    const isGranted =
+      state === State.granted &&
+      window.leaseGenerations[window.slot(offset)] === node.core!.member.state.leaseGeneration;
     if (!isGranted && state !== State.executing) return;
     if (window.lanes.timed.has(offset) || window.lanes.retries.has(offset)) return; // the table is asked at its start
-    const partition = partitionOf(window.pid);
+    const partition = partitionOf(window.partitionId);
     const runs = world.runsByTask.get(world.taskIdOf(partition, offset)) ?? [];
     // A process that was stopped for longer than the quarantine may report its own run. The table takes this report,
     // even if another node holds the task now (R5).
@@ -247,9 +257,9 @@ export function tableNamesHolders(world: World): Observer {
       if (run === undefined || run.startedAt <= (isolated.get(node.incarnation) ?? -1)) return;
     }
     for (const copy of copies) {
-      const table = copy.core!.replica.table.partition(window.pid);
+      const table = copy.core!.replica.table.partition(window.partitionId);
       if (table.holderOf(offset) === node.incarnation) continue;
-      if (returnedMeanwhile(world, node, copy, window.pid, offset)) continue;
+      if (returnedMeanwhile(world, node, copy, window.partitionId, offset)) continue;
       const what = state === State.executing ? "runs" : "was granted";
       violated(
         "I16",

@@ -31,8 +31,8 @@ interface Topic {
 export function failingTopicsSlowDown(world: World): Observer {
   const topics = new Map<string, Topic>();
   const tried = new Set<string>();
-  const topicOf = ({ incarnation }: SimulatedNode, pid: PartitionId): Topic => {
-    const name = `${incarnation}|${topicIndexOf(pid)}`;
+  const topicOf = ({ incarnation }: SimulatedNode, partitionId: PartitionId): Topic => {
+    const name = `${incarnation}|${topicIndexOf(partitionId)}`;
     let topic = topics.get(name);
     if (topic === undefined) {
       const starts = { attempts: [], checks: [] };
@@ -41,11 +41,14 @@ export function failingTopicsSlowDown(world: World): Observer {
     return topic;
   };
 
-  const ended = (node: SimulatedNode, { pid, offsets, outcomes }: Extract<CoreEvent, { type: "results" }>): void => {
-    const topic = topicOf(node, pid);
+  const ended = (
+    node: SimulatedNode,
+    { partitionId, offsets, outcomes }: Extract<CoreEvent, { type: "results" }>,
+  ): void => {
+    const topic = topicOf(node, partitionId);
     offsets.forEach((offset, i) => {
-      const isFirst = topic.firsts.delete(keyOf(pid, offset));
-      if (isFirst && FAILURES.has(outcomes[i]!) && node.core!.member.state.windows.has(pid)) topic.failed++;
+      const isFirst = topic.firsts.delete(keyOf(partitionId, offset));
+      if (isFirst && FAILURES.has(outcomes[i]!) && node.core!.member.state.windows.has(partitionId)) topic.failed++;
       if (outcomes[i] !== Outcome.success) return;
       topic.firsts.clear();
       topic.failed = 0;
@@ -64,12 +67,12 @@ export function failingTopicsSlowDown(world: World): Observer {
       violated("I27", `${node.name} began ${times.length} ${what} in the second up to ${world.now}; all tasks fail`);
   };
 
-  const started = (node: SimulatedNode, { pid, offsets }: Extract<CoreEffect, { type: "execute" }>): void => {
-    const topic = topicOf(node, pid);
+  const started = (node: SimulatedNode, { partitionId, offsets }: Extract<CoreEffect, { type: "execute" }>): void => {
+    const topic = topicOf(node, partitionId);
     for (const offset of offsets) {
-      const key = keyOf(pid, offset);
+      const key = keyOf(partitionId, offset);
       if (!topic.checked.delete(key)) begins(node, topic, "attempts");
-      if (!tried.has(key) && !isLater(pid)) topic.firsts.add(key);
+      if (!tried.has(key) && !isLater(partitionId)) topic.firsts.add(key);
       tried.add(key);
     }
   };
@@ -81,17 +84,17 @@ export function failingTopicsSlowDown(world: World): Observer {
       for (const effect of effects) {
         if (effect.type === "execute") started(node, effect);
         else if (effect.type === "check") {
-          const topic = topicOf(node, effect.pid);
-          topic.checked.add(keyOf(effect.pid, effect.offset));
+          const topic = topicOf(node, effect.partitionId);
+          topic.checked.add(keyOf(effect.partitionId, effect.offset));
           begins(node, topic, "checks");
         } else if (effect.type === "topic-fails") {
-          const topic = topicOf(node, effect.pid);
+          const topic = topicOf(node, effect.partitionId);
           topic.isFailing = !effect.isOver;
           for (const times of Object.values(topic.starts)) times.length = 0;
         }
       }
       if (event.type !== "results") return;
-      const { isFailing, failed } = topicOf(node, event.pid);
+      const { isFailing, failed } = topicOf(node, event.partitionId);
       if (!isFailing && failed >= FAILED_MAX)
         violated("I27", `${failed} tasks failed on ${node.name} in a row at ${world.now}, and it goes on as before`);
     },
@@ -104,8 +107,8 @@ export function withinItsShare(world: World): Observer {
     return Math.min(topicConcurrency, topics > 1 && concurrency > 1 ? concurrency - 1 : Infinity);
   };
   const running = new Map<string, number>();
-  const count = ({ incarnation }: SimulatedNode, pid: PartitionId, more: number): number => {
-    const name = `${incarnation}|${topicIndexOf(pid)}`;
+  const count = ({ incarnation }: SimulatedNode, partitionId: PartitionId, more: number): number => {
+    const name = `${incarnation}|${topicIndexOf(partitionId)}`;
     const sum = (running.get(name) ?? 0) + more;
     running.set(name, sum);
     return sum;
@@ -113,10 +116,10 @@ export function withinItsShare(world: World): Observer {
   return {
     quietSteps: ["results"],
     onStep(node, event, effects) {
-      if (event.type === "results") count(node, event.pid, -event.offsets.length);
+      if (event.type === "results") count(node, event.partitionId, -event.offsets.length);
       for (const effect of effects) {
         if (effect.type !== "execute") continue;
-        const tasks = count(node, effect.pid, effect.offsets.length);
+        const tasks = count(node, effect.partitionId, effect.offsets.length);
         const most = mostOf(new Set(node.core!.member.state.windows.keys().map(topicIndexOf)).size);
         if (tasks > most)
           violated("I28", `${node.name} runs ${tasks} tasks of a topic at ${world.now}; the limit is ${most}`);

@@ -132,7 +132,10 @@ export function neverStalled(world: World): Observer {
     onStep(node, _event, effects) {
       for (const effect of effects)
         if (effect.type === "stalled" && !effect.isOver)
-          violated("V7", `${node.name} says at ${world.now} that partition ${partitionOf(effect.pid)} has stalled`);
+          violated(
+            "V7",
+            `${node.name} says at ${world.now} that partition ${partitionOf(effect.partitionId)} has stalled`,
+          );
     },
   };
 }

@@ -14,13 +14,13 @@ export function keepsItsShare(world: World): Observer {
       const { ids } = node.core!.replica;
       const topics = nodes.get(ids) ?? new Map<number, Newest>();
       nodes.set(ids, topics);
-      for (const { pid, hashes } of event.entries.flatMap(({ rows }) => rows)) {
-        const newest: Newest = topics.get(topicIndexOf(pid)) ?? new Map();
+      for (const { partitionId, hashes } of event.entries.flatMap(({ rows }) => rows)) {
+        const newest: Newest = topics.get(topicIndexOf(partitionId)) ?? new Map();
         for (let i = 0; i < hashes.length; i += 2) {
           const hash = [hashes[i]!, hashes[i + 1]!] as const;
           if (hash[0] === 0 && hash[1] === 0) continue;
           newest.delete(hash.join());
-          topics.set(topicIndexOf(pid), newest.set(hash.join(), hash));
+          topics.set(topicIndexOf(partitionId), newest.set(hash.join(), hash));
         }
       }
       const share = Math.floor(world.settings.remember / topics.size);

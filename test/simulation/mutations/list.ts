@@ -151,7 +151,7 @@ const rows: readonly Row[] = [
   {
     id: "r6-waits",
     bug: "a duplicate does not wait for the record of its id that is held",
-    find: 'if (isHeld && waitsFor(question, entry, pid, hasMoved)) return "wait";',
+    find: 'if (isHeld && waitsFor(question, entry, partitionId, hasMoved)) return "wait";',
     replace: "",
   },
   { id: "r6-final", bug: "a final entry is given again" },
@@ -167,15 +167,15 @@ const rows: readonly Row[] = [
   {
     id: "r6-gone-is-clean",
     bug: "what a lost node held is granted, not adopted",
-    find: "leader.grants.free(pid, table, offset, { dirty: true, unknownRun: table.phaseOf(offset) === Phase.executing });",
-    replace: "leader.grants.free(pid, table, offset, { dirty: false, unknownRun: false });",
+    find: "leader.grants.free(partitionId, table, offset, {\n      dirty: true,\n      unknownRun: table.phaseOf(offset) === Phase.executing,\n    });",
+    replace: "leader.grants.free(partitionId, table, offset, { dirty: false, unknownRun: false });",
   },
   { id: "r7-lost-offset", bug: "a position that is not ours begins the partition again below the watermark" },
   {
     id: "r7-watermark-one-more",
     bug: "the watermark is raised one beyond the acknowledged commit",
-    find: "leader.raiseWatermark(note.pid, note.position, note.journal);",
-    replace: "leader.raiseWatermark(note.pid, note.position + 1, note.journal);",
+    find: "leader.raiseWatermark(note.partitionId, note.position, note.journal);",
+    replace: "leader.raiseWatermark(note.partitionId, note.position + 1, note.journal);",
   },
   {
     id: "r7-drops-one-more",
@@ -217,8 +217,8 @@ const rows: readonly Row[] = [
   {
     id: "r11-release-from-unknown",
     bug: '"unknown" is taken for a release',
-    find: 'if (!grants.hasSettled(pid, offset)) return;\n        grants.free(pid, table, offset, { dirty: true, unknownRun: status === "unknown", attempts });',
-    replace: "grants.free(pid, table, offset, { dirty: false, unknownRun: false });",
+    find: 'if (!grants.hasSettled(partitionId, offset)) return;\n        grants.free(partitionId, table, offset, { dirty: true, unknownRun: status === "unknown", attempts });',
+    replace: "grants.free(partitionId, table, offset, { dirty: false, unknownRun: false });",
   },
   {
     id: "r12-proof-settles",
@@ -293,8 +293,8 @@ const rows: readonly Row[] = [
   {
     id: "c1-sent-only",
     bug: "a commit counts as acknowledged when it is sent",
-    find: "    this.#sent = named;\n    this.#update();",
-    replace: "    this.#sent = named;\n    this.#acknowledged = named;\n    this.#update();",
+    find: "    this.#sent = reserved;\n    this.#update();",
+    replace: "    this.#sent = reserved;\n    this.#acknowledged = reserved;\n    this.#update();",
   },
   {
     id: "c1-retry",
@@ -323,7 +323,7 @@ const rows: readonly Row[] = [
   {
     id: "c4-no-suspects",
     bug: "after the loss of all tables nothing is in doubt",
-    find: "this.#isUnclean = true;\n    this.#named.delete(topicIndexOf(pid));",
+    find: "this.#isUnclean = true;\n    this.#hashed.delete(topicIndexOf(partitionId));",
     replace: "  return;\n",
   },
   {
@@ -335,8 +335,8 @@ const rows: readonly Row[] = [
   {
     id: "c5-named-too",
     bug: "a silent node's task is free at once although a commit names it",
-    find: "return this.#isCommitRead(pid, holder) && !covers(this.#leader.owners.of(pid).mayRun, offset);",
-    replace: "return this.#isCommitRead(pid, holder);",
+    find: "return this.#isCommitRead(partitionId, holder) && !covers(this.#leader.owners.of(partitionId).mayRun, offset);",
+    replace: "return this.#isCommitRead(partitionId, holder);",
   },
   {
     id: "r15-named",
@@ -509,7 +509,7 @@ const rows: readonly Row[] = [
   {
     id: "shell-unknown-is-failure",
     bug: "a handler that threw after its time counts as failed",
-    find: "attempt.look() ? ABORTED : ",
+    find: "attempt.poll() ? ABORTED : ",
     replace: "",
   },
   {
@@ -533,7 +533,7 @@ const rows: readonly Row[] = [
   {
     id: "shell-memory",
     bug: "a node whose memory is full does not fetch the tasks that others wait for",
-    find: " || this.#fetching.mustFetch(pid);",
+    find: " || this.#fetching.mustFetch(partitionId);",
     replace: ";",
     overrides: { faults: ["all die"], recordBytes: 100_000, headerIds: 1, duplicateIds: 0.5, partitions: 6 },
   },
@@ -555,7 +555,7 @@ const rows: readonly Row[] = [
       partitions: 16,
       tasks: 800,
       spanMax: 102,
-      limits: { frameBytesMax: 2_048, underWayBytesMax: 8_192, slotsMax: 256, unsentBytesMax: 65_536 },
+      limits: { frameBytesMax: 2_048, inflightBytesMax: 8_192, slotsMax: 256, unsentBytesMax: 65_536 },
     },
   },
   {

@@ -27,7 +27,7 @@ interface Attached {
   cutOffAt: number; // the time of the next `onUnreachable`; Infinity while the client is connected
 }
 
-const LOOK_EVERY_MS = 200;
+const POLL_MS = 200;
 const RETRY_MS = [50, 1_000] as const;
 
 export class GroupCoordinator {
@@ -39,7 +39,7 @@ export class GroupCoordinator {
   readonly #random: Random;
   readonly #newGroup: (groupId: string) => Group;
   readonly #attached = new Set<Attached>();
-  #isLooking = false;
+  #isPolling = false;
 
   constructor(link: BrokerLink, random: Random, newGroup: (groupId: string) => Group) {
     this.#time = link.time;
@@ -60,17 +60,17 @@ export class GroupCoordinator {
   attach(client: GroupClient): () => void {
     const attached: Attached = { client, telling: false, retrying: false, cutOffAt: Infinity };
     this.#attached.add(attached);
-    if (!this.#isLooking) this.#lookLater();
+    if (!this.#isPolling) this.#lookLater();
     return () => this.#attached.delete(attached);
   }
 
   #lookLater(): void {
-    this.#isLooking = true;
-    this.#time.after(LOOK_EVERY_MS, () => this.#look());
+    this.#isPolling = true;
+    this.#time.after(POLL_MS, () => this.#look());
   }
 
   #look(): void {
-    this.#isLooking = false;
+    this.#isPolling = false;
     for (const attached of this.#attached) {
       if (attached.client.process.state === "dead") this.#attached.delete(attached);
       else this.#lookAt(attached);

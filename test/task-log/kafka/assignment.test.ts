@@ -1,13 +1,13 @@
 import { expect, test } from "bun:test";
 import type ConsumerGroup from "kafkajs/src/consumer/consumerGroup";
 import { describeAssignment } from "../../../src/task-log/kafka/group/assignment.ts";
-import type { TopicLook } from "../../../src/task-log/kafka/client/log-look.ts";
+import type { TopicMetadata } from "../../../src/task-log/kafka/client/metadata-requests.ts";
 import { WakeUp } from "../../../src/support/waiting.ts";
 
 const leaderEpochs = new Map([[0, 0]]);
 
-/** `looks` are the broker's successive answers about its topics. */
-function groupWith(looks: ReadonlyMap<string, TopicLook>[], versions = { 3: { minVersion: 0, maxVersion: 12 } }) {
+/** `byTopic` are the broker's successive answers about its topics. */
+function groupWith(looks: ReadonlyMap<string, TopicMetadata>[], versions = { 3: { minVersion: 0, maxVersion: 12 } }) {
   const broker = {
     versions,
     connectionPool: { send: async () => ({ looks: looks.length > 1 ? looks.shift() : looks[0] }) },

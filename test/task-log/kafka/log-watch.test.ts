@@ -20,7 +20,7 @@ test("E18: a replaced topic is noticed even if its partition is paused", async (
     connectionPool: { send: async () => ({ looks }) },
   };
   const cluster = { findBroker: async () => broker, findTopicPartitionMetadata: () => [{}] };
-  await watch.look({ cluster } as unknown as ConsumerGroup, "1");
+  await watch.poll({ cluster } as unknown as ConsumerGroup, "1");
   expect(problems).toEqual(["t/0 replaced: its id was old, is new"]);
   expect(positions.get("t", 0)?.paused).toBe(true);
 });

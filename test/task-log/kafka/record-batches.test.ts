@@ -63,7 +63,7 @@ test("a record that waits long keeps only its own batch in memory, not the whole
   const headers = [["task-id", "first"]] as const;
   const answer = bytesOf({ baseOffset: 0, value, headers }, { baseOffset: 1, value });
   const [run] = decodeRecordBatches(answer, 0, []);
-  for (const body of run!.bodies) body.leaveAnswer();
+  for (const body of run!.bodies) body.copyOutOfResponse();
   answer.fill(0); // as if the answer's memory were reused
   const waiting = run!.records[0]!;
   expect((waiting.value as Buffer).buffer.byteLength).toBeLessThan(11_000);

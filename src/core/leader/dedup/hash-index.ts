@@ -10,14 +10,14 @@ const SLOTS_MIN = 4_096;
 const LOAD_MAX = 0.6;
 
 export interface EntryRef {
-  readonly pid: PartitionId;
+  readonly partitionId: PartitionId;
   readonly offset: number;
 }
 
 export class HashIndex {
   readonly #table: GrantTable;
-  readonly #pids: PartitionId[] = [];
-  readonly #pidIndex = new Map<PartitionId, number>();
+  readonly #partitionIds: PartitionId[] = [];
+  readonly #partitionIndex = new Map<PartitionId, number>();
   #mask = SLOTS_MIN - 1;
   #used = 0;
   /** Two words per slot: the low half of the hash, and the low 32 bits of the offset. */
@@ -29,23 +29,23 @@ export class HashIndex {
     this.#table = table;
   }
 
-  add(pid: PartitionId, offset: number, hi: number, lo: number): void {
+  add(partitionId: PartitionId, offset: number, hi: number, lo: number): void {
     if (this.#used >= (this.#mask + 1) * LOAD_MAX) this.rebuild();
     let slot = mix(hi, lo) & this.#mask;
     while (this.#partition[slot] !== 0) slot = (slot + 1) & this.#mask;
-    this.#partition[slot] = 1 + this.#indexOf(pid);
+    this.#partition[slot] = 1 + this.#indexOf(partitionId);
     this.#words[2 * slot] = lo;
     this.#words[2 * slot + 1] = offset >>> 0;
     this.#used++;
   }
 
-  hasOther(hi: number, lo: number, pid: PartitionId, offset: number): boolean {
+  hasOther(hi: number, lo: number, partitionId: PartitionId, offset: number): boolean {
     for (let slot = mix(hi, lo) & this.#mask; this.#partition[slot] !== 0; slot = (slot + 1) & this.#mask) {
       if (this.#words[2 * slot] !== lo) continue;
-      const other = this.#pids[this.#partition[slot]! - 1]!;
-      if (this.#words[2 * slot + 1] === offset >>> 0 && other === pid) continue;
+      const other = this.#partitionIds[this.#partition[slot]! - 1]!;
+      if (this.#words[2 * slot + 1] === offset >>> 0 && other === partitionId) continue;
       const at = this.#resolve(other, this.#words[2 * slot + 1]!, hi, lo);
-      if (at >= 0 && isOther(other, at, pid, offset)) return true;
+      if (at >= 0 && isOther(other, at, partitionId, offset)) return true;
     }
     return false;
   }
@@ -54,13 +54,13 @@ export class HashIndex {
    * Thousands of records may have one task id. So this yields one entry at a time, and the caller can stop early.
    * An entry can come twice. The caller may change the table meanwhile, even if that rebuilds the index.
    */
-  *others(hi: number, lo: number, pid: PartitionId, offset: number): Generator<EntryRef> {
+  *others(hi: number, lo: number, partitionId: PartitionId, offset: number): Generator<EntryRef> {
     const [words, partition, mask] = [this.#words, this.#partition, this.#mask];
     for (let slot = mix(hi, lo) & mask; partition[slot] !== 0; slot = (slot + 1) & mask) {
       if (words[2 * slot] !== lo) continue;
-      const other = this.#pids[partition[slot]! - 1]!;
+      const other = this.#partitionIds[partition[slot]! - 1]!;
       const at = this.#resolve(other, words[2 * slot + 1]!, hi, lo);
-      if (at >= 0 && isOther(other, at, pid, offset)) yield { pid: other, offset: at };
+      if (at >= 0 && isOther(other, at, partitionId, offset)) yield { partitionId: other, offset: at };
     }
   }
 
@@ -72,21 +72,21 @@ export class HashIndex {
     this.#used = 0;
     this.#words = new Uint32Array(2 * slots);
     this.#partition = new Uint32Array(slots);
-    for (const [pid, partition] of this.#table.partitions) this.#addPartition(pid, partition);
+    for (const [partitionId, partition] of this.#table.partitions) this.#addPartition(partitionId, partition);
   }
 
-  #addPartition(pid: PartitionId, partition: PartitionTable): void {
+  #addPartition(partitionId: PartitionId, partition: PartitionTable): void {
     for (let offset = partition.watermark; offset < partition.top; offset++) {
       if (!partition.has(offset)) continue;
       const slot = partition.slot(offset);
-      if (partition.isNamed(offset))
-        this.add(pid, offset, partition.hashes[2 * slot]!, partition.hashes[2 * slot + 1]!);
+      if (partition.hasId(offset))
+        this.add(partitionId, offset, partition.hashes[2 * slot]!, partition.hashes[2 * slot + 1]!);
     }
   }
 
   /** `low`: the low 32 bits of the offset. Returns -1 if the entry is gone. */
-  #resolve(pid: PartitionId, low: number, hi: number, lo: number): number {
-    const partition = this.#table.partitions.get(pid);
+  #resolve(partitionId: PartitionId, low: number, hi: number, lo: number): number {
+    const partition = this.#table.partitions.get(partitionId);
     if (partition === undefined) return -1;
     const distance = (low - (partition.watermark >>> 0)) >>> 0;
     const offset = partition.watermark + distance;
@@ -95,18 +95,23 @@ export class HashIndex {
     return partition.hashes[2 * at] === hi && partition.hashes[2 * at + 1] === lo ? offset : -1;
   }
 
-  #indexOf(pid: PartitionId): number {
-    const known = this.#pidIndex.get(pid);
+  #indexOf(partitionId: PartitionId): number {
+    const known = this.#partitionIndex.get(partitionId);
     if (known !== undefined) return known;
-    const index = this.#pids.push(pid) - 1;
-    this.#pidIndex.set(pid, index);
+    const index = this.#partitionIds.push(partitionId) - 1;
+    this.#partitionIndex.set(partitionId, index);
     return index;
   }
 }
 
-function isOther(otherPid: PartitionId, otherOffset: number, pid: PartitionId, offset: number): boolean {
-  if (otherPid === pid) return otherOffset !== offset;
-  return topicIndexOf(otherPid) === topicIndexOf(pid);
+function isOther(
+  otherPartitionId: PartitionId,
+  otherOffset: number,
+  partitionId: PartitionId,
+  offset: number,
+): boolean {
+  if (otherPartitionId === partitionId) return otherOffset !== offset;
+  return topicIndexOf(otherPartitionId) === topicIndexOf(partitionId);
 }
 
 function mix(hi: number, lo: number): number {

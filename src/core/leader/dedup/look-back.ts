@@ -4,7 +4,7 @@
  */
 import type { JournalEvent } from "../../protocol/events.ts";
 import { type PartitionId, topicIndexOf } from "../../protocol/identity.ts";
-import { wordAt } from "../../journal/ends.ts";
+import { outcomeClassAt } from "../../journal/outcomes.ts";
 import type { IndexedRow } from "../../journal/id-index.ts";
 import type { JournalEntry } from "../../journal/rows.ts";
 import type { LeaderState } from "../leader-state.ts";
@@ -55,16 +55,21 @@ export class LookBack {
   }
 
   /** Returns at least those rows from offset `since` on that the index lacks, or null if `asker` must wait. */
-  of(pid: PartitionId, hash: { readonly hi: number; readonly lo: number }, since: number, asker: string): Found | null {
+  of(
+    partitionId: PartitionId,
+    hash: { readonly hi: number; readonly lo: number },
+    since: number,
+    asker: string,
+  ): Found | null {
     const { ctx, waiting } = this.#leader;
-    if (since === Infinity || this.#windowFrom(topicIndexOf(pid)) <= since) return NOTHING;
+    if (since === Infinity || this.#windowFrom(topicIndexOf(partitionId)) <= since) return NOTHING;
     const task = this.#watch(hash.hi, hash.lo);
     task.askedAt = ctx.now;
     if (task.searchedFrom <= since)
       return { rows: task.rows.filter(({ offset }) => offset >= since), isCut: since < task.logStart };
     if (since < task.wantedFrom) this.#unsearched.set(task, hash.lo);
     task.wantedFrom = Math.min(task.wantedFrom, since);
-    waiting.waitFor(SEARCH, 0, asker, pid);
+    waiting.waitFor(SEARCH, 0, asker, partitionId);
     return null;
   }
 
@@ -113,7 +118,7 @@ export class LookBack {
       this.#searchesAt = this.#leader.ctx.now + AGAIN_MS;
       return;
     }
-    for (const { hi, lo, offset, word } of found.rows) this.#add(hi, lo, { offset, word });
+    for (const { hi, lo, offset, outcomeClass } of found.rows) this.#add(hi, lo, { offset, outcomeClass });
     for (const task of search.tasks) {
       [task.searchedFrom, task.logStart] = [search.from, found.logStart];
       if (task.wantedFrom >= search.from) this.#unsearched.delete(task);
@@ -129,12 +134,13 @@ export class LookBack {
       for (const { hashes, ends } of rows)
         for (let i = 0; 2 * i < hashes.length; i++)
           if (this.#watched.has(hashes[2 * i + 1]!))
-            this.#add(hashes[2 * i]!, hashes[2 * i + 1]!, { offset, word: wordAt(ends, i) });
+            this.#add(hashes[2 * i]!, hashes[2 * i + 1]!, { offset, outcomeClass: outcomeClassAt(ends, i) });
   }
 
   #add(hi: number, lo: number, row: IndexedRow): void {
     const rows = this.#watched.get(lo)?.find((task) => task.hi === hi)?.rows;
-    if (rows?.some(({ offset, word }) => offset === row.offset && word === row.word) === false) rows.push(row);
+    if (rows?.some(({ offset, outcomeClass }) => offset === row.offset && outcomeClass === row.outcomeClass) === false)
+      rows.push(row);
   }
 
   /** The journal lost records, or this node has not read some. */

@@ -1,7 +1,7 @@
 /** Settle (R6, J5): decides about one task that may have run before. After the answer "wait" the node asks again. */
-import { Word } from "../../journal/ends.ts";
+import { OutcomeClass } from "../../journal/outcomes.ts";
 import { addFirst, type FirstRun } from "../../journal/rows.ts";
-import { partitionId, partitionOf, topicIndexOf, type PartitionId } from "../../protocol/identity.ts";
+import { toPartitionId, partitionOf, topicIndexOf, type PartitionId } from "../../protocol/identity.ts";
 import type { LeaderState } from "../leader-state.ts";
 import {
   DIRTY_FLAG,
@@ -9,7 +9,7 @@ import {
   FREE_FLAG,
   FRESH_FLAG,
   gives,
-  NAMED_FLAG,
+  HAS_ID_FLAG,
   OpenRun,
   Phase,
   Verdict,
@@ -21,17 +21,17 @@ import type { Peer } from "../replication/peer.ts";
 import { answer, isRefused, readUpTo } from "../grants/claims.ts";
 import { isSuspect } from "../grants/cold-start.ts";
 import type { KnownId } from "../grants/holders.ts";
-import type { OverruledRow, Past } from "./past-runs.ts";
+import type { OverruledRow, Past } from "./dedup-lookup.ts";
 
 interface PlaceOf {
-  readonly pid: PartitionId;
+  readonly partitionId: PartitionId;
   readonly offset: number;
 }
 
 interface Question {
   readonly leader: LeaderState;
   readonly asker: Peer;
-  readonly pid: PartitionId;
+  readonly partitionId: PartitionId;
   readonly offset: number;
   readonly table: PartitionTable;
   readonly hash: { readonly hi: number; readonly lo: number };
@@ -53,9 +53,9 @@ type Answer = Verdict | { readonly verdict: Verdict; readonly first: FirstRun };
 
 export function settleDoubts(leader: LeaderState, asker: Peer, page: DoubtPage): void {
   const { count } = page.offsets;
-  const table = leader.replica.table.partition(page.pid);
+  const table = leader.replica.table.partition(page.partitionId);
   const results = new Uint8Array(count).fill(Verdict.refused);
-  const stamps: number[] = [];
+  const grantNumbers: number[] = [];
   const attempts: number[] = [];
   const firsts: number[] = [];
   if (!isRefused(leader, asker, page)) {
@@ -67,53 +67,53 @@ export function settleDoubts(leader: LeaderState, asker: Peer, page: DoubtPage):
       results[i] = verdict;
       if (typeof found !== "number") addFirst(firsts, found.first);
       if (!gives(verdict)) continue;
-      stamps.push(table.stampOf(question.offset));
+      grantNumbers.push(table.grantNumberOf(question.offset));
       attempts.push(table.attemptsOf(question.offset));
     }
   }
   answer(leader, asker, page, {
     results,
-    stamps: Float64Array.from(stamps),
+    grantNumbers: Float64Array.from(grantNumbers),
     attempts: attempts.some((n) => n > 0) ? Uint8Array.from(attempts) : new Uint8Array(0),
     firsts: Float64Array.from(firsts),
   });
 }
 
 function questionOf(leader: LeaderState, asker: Peer, page: DoubtPage, i: number): Question {
-  const { pid, hashes, ids, payloads, openRuns } = page;
+  const { partitionId, hashes, ids, payloads, openRuns } = page;
   const offset = offsetAt(page.offsets, i);
   return {
     leader,
     asker,
-    pid,
+    partitionId,
     offset,
-    table: leader.replica.table.partition(pid),
+    table: leader.replica.table.partition(partitionId),
     hash: { hi: hashes[2 * i]!, lo: hashes[2 * i + 1]! },
     id: ids[i] === "" ? null : ids[i]!,
     payload: payloads.length === 0 ? null : { hi: payloads[2 * i]!, lo: payloads[2 * i + 1]! },
     openRun: (openRuns[i] ?? OpenRun.none) as OpenRun,
-    original: placeIn(page.originals, i, pid, offset),
+    original: placeIn(page.originals, i, partitionId, offset),
     earlier: (page.earlier[i] ?? Earlier.none) as Earlier,
-    decided: placeIn(page.decided, i, pid, offset),
+    decided: placeIn(page.decided, i, partitionId, offset),
     checkedTo: page.checkedTo?.[i] ?? Infinity,
   };
 }
 
 /** Returns null if the question names no other record. */
-function placeIn(places: Float64Array, i: number, pid: PartitionId, offset: number): PlaceOf | null {
+function placeIn(places: Float64Array, i: number, partitionId: PartitionId, offset: number): PlaceOf | null {
   if (places.length === 0) return null;
   const [partition, at] = [places[2 * i]!, places[2 * i + 1]!];
-  return partition === partitionOf(pid) && at === offset
+  return partition === partitionOf(partitionId) && at === offset
     ? null
-    : { pid: partitionId(topicIndexOf(pid), partition), offset: at };
+    : { partitionId: toPartitionId(topicIndexOf(partitionId), partition), offset: at };
 }
 
 function settle(question: Question): Answer {
-  const { leader, pid, offset, id, payload } = question;
+  const { leader, partitionId, offset, id, payload } = question;
   const answer = decide(question);
   if (id !== null && !(typeof answer === "object" ? answer.verdict === Verdict.duplicate : NAMELESS.has(answer))) {
     const { hi: payloadHi, lo: payloadLo } = payload ?? { hi: 0, lo: 0 };
-    leader.holders.learn({ pid, offset, taskId: id, payloadHi, payloadLo });
+    leader.holders.learn({ partitionId, offset, taskId: id, payloadHi, payloadLo });
   }
   return answer;
 }
@@ -122,10 +122,10 @@ function settle(question: Question): Answer {
 const NAMELESS: ReadonlySet<Verdict> = new Set([Verdict.committed, Verdict.refused, Verdict.doubtful]);
 
 function decide(question: Question): Answer {
-  const { leader, pid, offset, table, hash, id } = question;
+  const { leader, partitionId, offset, table, hash, id } = question;
   if (offset < table.watermark) return offset >= table.from ? Verdict.committed : Verdict.refused;
   if (!table.fits(offset)) return Verdict.doubtful;
-  leader.coldStart.name(pid, offset, hash, id !== null);
+  leader.coldStart.name(partitionId, offset, hash, id !== null);
   const own = table.read(offset);
   if (own !== null && isFinalPhase(own.phase)) return answerFinished(question, own);
   if (isSuspect(table, offset) && !leader.coldStart.mayBeAdopted) return Verdict.wait;
@@ -143,7 +143,7 @@ function answerFinished(question: Question, own: Entry): Answer {
   return typeof past === "object" ? dropOrPark(question, past.executed) : FINISHED[own.phase]!;
 }
 
-/** The verdict about a record that is finished already. The node writes the same word into the journal (J2). */
+/** The verdict about a record that is finished already. The node writes the same outcome class into the journal (J2). */
 const FINISHED: Partial<Record<Phase, Verdict>> = {
   [Phase.executed]: Verdict.executed,
   [Phase.dropped]: Verdict.executed,
@@ -155,26 +155,31 @@ const FINISHED: Partial<Record<Phase, Verdict>> = {
 
 /** Returns null if the holder does not decide. Then other records of the task and its earlier runs decide. */
 function settleHolder(question: Question, own: Entry): Verdict | null {
-  const { leader, asker, pid, table, openRun } = question;
+  const { leader, asker, partitionId, table, openRun } = question;
   const { grants } = leader;
   const { offset, holder } = own;
   if (holder === "") return null;
-  if (holder !== asker.incarnation) return waitsFor(question, own, pid, true) ? Verdict.wait : null;
+  if (holder !== asker.incarnation) return waitsFor(question, own, partitionId, true) ? Verdict.wait : null;
   if (openRun === OpenRun.none) {
     // The task may have run. Decide again, because the journal may have got the row of that run since the last grant.
     if (own.dirty) return null;
-    grants.give(holder, pid, table, offset, own.hashHi, own.hashLo, 0);
+    grants.give(holder, partitionId, table, offset, own.hashHi, own.hashLo, 0);
     return Verdict.granted;
   }
-  if (!grants.hasSettled(pid, offset)) return Verdict.wait;
-  grants.free(pid, table, offset, { dirty: true, unknownRun: openRun === OpenRun.unknown });
+  if (!grants.hasSettled(partitionId, offset)) return Verdict.wait;
+  grants.free(partitionId, table, offset, { dirty: true, unknownRun: openRun === OpenRun.unknown });
   return null;
 }
 
-function waitsFor({ leader, asker, pid }: Question, entry: Entry, entryPid: PartitionId, revoke: boolean): boolean {
+function waitsFor(
+  { leader, asker, partitionId }: Question,
+  entry: Entry,
+  entryPartitionId: PartitionId,
+  revoke: boolean,
+): boolean {
   const { offset, holder } = entry;
-  if (leader.connected(holder)) leader.waiting.waitFor(entryPid, offset, asker.incarnation, pid);
-  return !leader.holders.end(entryPid, offset, revoke);
+  if (leader.connected(holder)) leader.waiting.waitFor(entryPartitionId, offset, asker.incarnation, partitionId);
+  return !leader.holders.end(entryPartitionId, offset, revoke);
 }
 
 /** J5: what other records with this task id say. The grant table has the newest ones, and the journal all others. */
@@ -186,7 +191,8 @@ function pastOf(question: Question): Past {
 
 /** J8: a letter can come back before the leader has read its row. Only that row shows which rows are older. */
 function isParkedInTable({ leader, hash, decided }: Question): boolean {
-  const entry = decided === null ? null : leader.replica.table.partitions.get(decided.pid)?.read(decided.offset);
+  const entry =
+    decided === null ? null : leader.replica.table.partitions.get(decided.partitionId)?.read(decided.offset);
   return entry?.phase === Phase.parked && entry.hashHi === hash.hi && entry.hashLo === hash.lo;
 }
 
@@ -195,22 +201,24 @@ function isOverruled(place: PlaceOf, phase: Phase, { decided }: Question, rows: 
   const wasDone = phase === Phase.executed || phase === Phase.dropped;
   if (!isFinalPhase(phase)) return false;
   if (isSame(place, decided)) return !wasDone;
-  return rows.some((row) => isSame(place, row) && row.word === (wasDone ? Word.executed : Word.unknown));
+  return rows.some(
+    (row) => isSame(place, row) && row.outcomeClass === (wasDone ? OutcomeClass.executed : OutcomeClass.unknown),
+  );
 }
 
 function pastOfRecords(question: Question, overruled: OverruledRow[]): Past {
-  const { leader, asker, pid, offset, hash, id, decided, checkedTo } = question;
+  const { leader, asker, partitionId, offset, hash, id, decided, checkedTo } = question;
   if (id === null) return "nothing";
-  let past = leader.past.of({ pid, hash, id, decided, checkedTo }, asker.incarnation, overruled);
+  let past = leader.dedup.of({ partitionId, hash, id, decided, checkedTo }, asker.incarnation, overruled);
   if (past === "wait" || typeof past === "object") return past;
   if (question.earlier === Earlier.unclear) past = "unknown";
   const before = pastOfOriginal(question, overruled);
   if (before === "wait" || typeof before === "object") return before;
   if (before === "unknown") past = before;
-  for (const ref of leader.grants.index.others(hash.hi, hash.lo, pid, offset)) {
-    const entry = leader.replica.table.partition(ref.pid).read(ref.offset);
+  for (const ref of leader.grants.index.others(hash.hi, hash.lo, partitionId, offset)) {
+    const entry = leader.replica.table.partition(ref.partitionId).read(ref.offset);
     if (entry === null || isOverruled(ref, entry.phase, question, overruled)) continue;
-    const found = pastOfEntry(question, id, ref.pid, entry);
+    const found = pastOfEntry(question, id, ref.partitionId, entry);
     if (found === "wait" || typeof found === "object") return found;
     if (found === "unknown") past = found;
   }
@@ -222,10 +230,11 @@ function pastOfRecords(question: Question, overruled: OverruledRow[]): Past {
  * table knows it only by the place of that record.
  */
 function pastOfOriginal(question: Question, overruled: readonly OverruledRow[]): Past {
-  const { leader, asker, pid, hash, original, earlier } = question;
+  const { leader, asker, partitionId, hash, original, earlier } = question;
   if (original === null) return "nothing";
-  const table = leader.replica.table.partitions.get(original.pid);
-  if (table === undefined) return partitionOf(original.pid) < leader.ctx.topic(pid).partitions ? "wait" : "nothing";
+  const table = leader.replica.table.partitions.get(original.partitionId);
+  if (table === undefined)
+    return partitionOf(original.partitionId) < leader.ctx.topic(partitionId).partitions ? "wait" : "nothing";
   if (table.from >= 0 && original.offset < table.watermark) {
     if (earlier === Earlier.none || original.offset < table.from) return "nothing"; // the journal has its row, if any
     // J6: after a new dedup epoch began, the first record of an earlier letter ran again. If it failed again, the
@@ -233,7 +242,7 @@ function pastOfOriginal(question: Question, overruled: readonly OverruledRow[]):
     return leader.replica.ids.find(hash.hi, hash.lo).length > 0 ? "nothing" : "unknown";
   }
   // Any program can write the header `vouch-task-id`, so it can name a record that does not exist.
-  if (original.offset >= Math.max(leader.owners.of(original.pid).logEnd, table.known.readTo)) return "nothing";
+  if (original.offset >= Math.max(leader.owners.of(original.partitionId).logEnd, table.known.readTo)) return "nothing";
   const entry = table.read(original.offset);
   if (entry === null) return "wait";
   const { phase, holder } = entry;
@@ -244,11 +253,12 @@ function pastOfOriginal(question: Question, overruled: readonly OverruledRow[]):
   const saysNothing = phase === Phase.recorded || isOverruled(original, phase, question, overruled);
   // Until a commit says that a dead record is final, it would count as new after the loss of all nodes, and run too.
   if (isFinalPhase(phase) && phase !== Phase.dead) return saysNothing ? "nothing" : "unknown";
-  if (leader.connected(holder)) leader.waiting.waitFor(original.pid, original.offset, asker.incarnation, pid);
+  if (leader.connected(holder))
+    leader.waiting.waitFor(original.partitionId, original.offset, asker.incarnation, partitionId);
   return "wait";
 }
 
-function pastOfEntry(question: Question, id: string, pid: PartitionId, entry: Entry): Past {
+function pastOfEntry(question: Question, id: string, partitionId: PartitionId, entry: Entry): Past {
   const { leader, asker } = question;
   const { holders, owners, waiting } = leader;
   const { offset, phase, holder } = entry;
@@ -256,71 +266,74 @@ function pastOfEntry(question: Question, id: string, pid: PartitionId, entry: En
   const saysNothing = phase === Phase.dead || phase === Phase.recorded || (!isFinalPhase(phase) && !entry.dirty);
   if (saysNothing && !isHeld) return "nothing";
   const wasDone = phase === Phase.executed || phase === Phase.dropped;
-  const table = leader.replica.table.partition(pid);
+  const table = leader.replica.table.partition(partitionId);
   if (isSuspect(table, offset) && !leader.coldStart.mayBeAdopted) return "wait";
-  const known = holders.idOf(pid, offset);
-  const hasMoved = owners.of(pid).incarnation !== holder;
+  const known = holders.idOf(partitionId, offset);
+  const hasMoved = owners.of(partitionId).incarnation !== holder;
   if (known === undefined) {
     // If a dead node held the record and never started it, its id does not matter.
-    const isFree = isHeld && !leader.connected(holder) && holders.end(pid, offset, hasMoved);
+    const isFree = isHeld && !leader.connected(holder) && holders.end(partitionId, offset, hasMoved);
     if (isFree && !table.isDirty(offset)) return "nothing";
-    waiting.waitFor(pid, offset, asker.incarnation, question.pid);
-    holders.ask(pid, offset, isHeld && hasMoved);
+    waiting.waitFor(partitionId, offset, asker.incarnation, question.partitionId);
+    holders.ask(partitionId, offset, isHeld && hasMoved);
     return "wait";
   }
   if (known.taskId !== id) return "nothing";
   if (wasDone) return { executed: firstOf(known) };
-  if (isHeld && waitsFor(question, entry, pid, hasMoved)) return "wait";
+  if (isHeld && waitsFor(question, entry, partitionId, hasMoved)) return "wait";
   return isFinalPhase(phase) || table.isDirty(offset) ? "unknown" : "nothing";
 }
 
 function isSame(a: PlaceOf, b: PlaceOf | null): boolean {
-  return a.pid === b?.pid && a.offset === b.offset;
+  return a.partitionId === b?.partitionId && a.offset === b.offset;
 }
 
-function firstOf({ pid, offset, payloadHi, payloadLo }: Omit<KnownId, "taskId">): FirstRun {
-  return { partition: partitionOf(pid), offset, atMs: 0, payloadHi, payloadLo };
+function firstOf({ partitionId, offset, payloadHi, payloadLo }: Omit<KnownId, "taskId">): FirstRun {
+  return { partition: partitionOf(partitionId), offset, atMs: 0, payloadHi, payloadLo };
 }
 
 /** Another record of this task was executed. If both payloads are known and differ, a person must decide (J9). */
 function dropOrPark(question: Question, first: FirstRun): Answer {
-  const { leader, asker, pid, offset, table, hash, payload } = question;
+  const { leader, asker, partitionId, offset, table, hash, payload } = question;
   const { payloadHi, payloadLo } = first;
   const isKnown = payload !== null && (payloadHi !== 0 || payloadLo !== 0);
   const isConflict = isKnown && (payload.hi !== payloadHi || payload.lo !== payloadLo);
-  const isParked = isConflict && leader.ctx.topic(pid).onConflict === "park";
+  const isParked = isConflict && leader.ctx.topic(partitionId).onConflict === "park";
   // Add an entry with the task's hash. After an unclean start, new task ids wait until all suspects have one (R15e).
   if (!table.has(offset)) {
     const [holder, phase, flags] = isParked
-      ? (["", Phase.granted, FREE_FLAG | NAMED_FLAG] as const)
-      : ([asker.incarnation, Phase.dropped, NAMED_FLAG] as const);
-    leader.grants.change(pid, table, offset, holder, phase, flags, 0, 0, hash.hi, hash.lo);
+      ? (["", Phase.granted, FREE_FLAG | HAS_ID_FLAG] as const)
+      : ([asker.incarnation, Phase.dropped, HAS_ID_FLAG] as const);
+    leader.grants.change(partitionId, table, offset, holder, phase, flags, 0, 0, hash.hi, hash.lo);
   }
   if (isParked) return { verdict: Verdict.conflict, first };
   // After the loss of all nodes, the row may be about this record itself.
-  const isItself = first.partition === partitionOf(pid) && first.offset === offset;
+  const isItself = first.partition === partitionOf(partitionId) && first.offset === offset;
   return isItself ? Verdict.executed : { verdict: Verdict.duplicate, first };
 }
 
-function give({ leader, asker, pid, offset, table, hash, id, openRun }: Question, mayHaveRun: boolean): Verdict {
+function give(
+  { leader, asker, partitionId, offset, table, hash, id, openRun }: Question,
+  mayHaveRun: boolean,
+): Verdict {
   const { coldStart, ctx, grants, poisonGuard, replica } = leader;
   const { hi, lo } = hash;
   const own = table.read(offset);
-  if (id !== null && own === null && coldStart.mayKnow(pid)) return Verdict.wait;
+  if (id !== null && own === null && coldStart.mayKnow(partitionId)) return Verdict.wait;
   const unknownRuns = own?.unknownRuns ?? 0;
   if (unknownRuns >= ctx.settings.unknownMax) return Verdict.poison;
   const isLast = unknownRuns > 0 && unknownRuns + 1 >= ctx.settings.unknownMax;
   const isSuspicious = isLast || (openRun === OpenRun.none && table.isDirty(offset));
-  if (isSuspicious && poisonGuard.mustWait(asker.incarnation, pid, offset, isLast)) return Verdict.wait;
+  if (isSuspicious && poisonGuard.mustWait(asker.incarnation, partitionId, offset, isLast)) return Verdict.wait;
   if (own === null && grants.roomFor(table) <= 0) return Verdict.full;
-  const named = id === null ? 0 : NAMED_FLAG;
+  const idFlag = id === null ? 0 : HAS_ID_FLAG;
   const isFresh = id !== null && !replica.ids.meet(hi, lo) && own === null;
   if (mayHaveRun && !table.isDirty(offset)) {
     // Mark the entry as dirty first, because `grants.give` keeps that flag.
-    const flags = FREE_FLAG | DIRTY_FLAG | named;
-    grants.change(pid, table, offset, "", Phase.granted, flags, unknownRuns, own?.attempts ?? 0, hi, lo);
+    const flags = FREE_FLAG | DIRTY_FLAG | idFlag;
+    grants.change(partitionId, table, offset, "", Phase.granted, flags, unknownRuns, own?.attempts ?? 0, hi, lo);
   }
-  grants.give(asker.incarnation, pid, table, offset, hi, lo, isFresh ? FRESH_FLAG | named : named);
-  if (isSuspicious) poisonGuard.given(asker.incarnation, pid, offset, isLast);
+  grants.give(asker.incarnation, partitionId, table, offset, hi, lo, isFresh ? FRESH_FLAG | idFlag : idFlag);
+  if (isSuspicious) poisonGuard.given(asker.incarnation, partitionId, offset, isLast);
   return table.isDirty(offset) ? Verdict.adopted : Verdict.granted;
 }

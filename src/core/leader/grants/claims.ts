@@ -4,7 +4,7 @@
  */
 import { topicIndexOf } from "../../protocol/identity.ts";
 import type { LeaderState } from "../leader-state.ts";
-import { FRESH_FLAG, NAMED_FLAG, Verdict, type ClaimBatch, type DoubtPage } from "../../protocol/messages.ts";
+import { FRESH_FLAG, HAS_ID_FLAG, Verdict, type ClaimBatch, type DoubtPage } from "../../protocol/messages.ts";
 import { offsetAt } from "../../protocol/offsets.ts";
 import { isFinalPhase, type PartitionTable } from "../../replica/partition-table.ts";
 import type { Peer } from "../replication/peer.ts";
@@ -34,7 +34,7 @@ interface Asked {
 
 export function settleClaims(leader: LeaderState, peer: Peer, claim: ClaimBatch): void {
   const { count } = claim.offsets;
-  const table = leader.replica.table.partition(claim.pid);
+  const table = leader.replica.table.partition(claim.partitionId);
   const results = new Uint8Array(count).fill(Verdict.doubtful);
   if (isRefused(leader, peer, claim)) results.fill(Verdict.refused);
   else {
@@ -42,50 +42,59 @@ export function settleClaims(leader: LeaderState, peer: Peer, claim: ClaimBatch)
     const asked = { leader, peer, claim, table, results };
     testFresh(asked, classify(asked));
   }
-  const stamps = new Float64Array(count);
+  const grantNumbers = new Float64Array(count);
   const attempts = new Uint8Array(count);
   let anyAttempts = false;
   let given = 0;
   for (let i = 0; i < count; i++) {
     if (results[i] !== Verdict.granted) continue;
     const offset = offsetAt(claim.offsets, i);
-    stamps[given] = table.stampOf(offset);
+    grantNumbers[given] = table.grantNumberOf(offset);
     attempts[given] = table.attemptsOf(offset);
     if (attempts[given]! > 0) anyAttempts = true;
     given++;
   }
   answer(leader, peer, claim, {
     results,
-    stamps: stamps.subarray(0, given),
+    grantNumbers: grantNumbers.subarray(0, given),
     attempts: anyAttempts ? attempts.subarray(0, given) : NO_BYTES,
     firsts: NO_WORDS,
   });
 }
 
 export function isRefused({ owners, replica }: LeaderState, peer: Peer, claim: ClaimBatch | DoubtPage): boolean {
-  const owner = owners.of(claim.pid);
+  const owner = owners.of(claim.partitionId);
   return (
     claim.generation < owner.generation ||
     (owner.incarnation !== peer.incarnation && claim.generation === owner.generation) ||
-    replica.table.partition(claim.pid).from < 0
+    replica.table.partition(claim.partitionId).from < 0
   );
 }
 
-export function readUpTo(leader: LeaderState, { pid, offsets, logEpoch }: ClaimBatch | DoubtPage): void {
-  if (offsets.count > 0) leader.relyOn(pid, offsetAt(offsets, offsets.count - 1) + 1, logEpoch);
+export function readUpTo(leader: LeaderState, { partitionId, offsets, logEpoch }: ClaimBatch | DoubtPage): void {
+  if (offsets.count > 0) leader.relyOn(partitionId, offsetAt(offsets, offsets.count - 1) + 1, logEpoch);
 }
 
 interface Answers {
   readonly results: Uint8Array;
-  readonly stamps: Float64Array;
+  readonly grantNumbers: Float64Array;
   readonly attempts: Uint8Array;
   readonly firsts: Float64Array;
 }
 
 export function answer(leader: LeaderState, peer: Peer, claim: ClaimBatch | DoubtPage, answers: Answers): void {
-  const { number, pid, ownership, offsets } = claim;
+  const { number, partitionId, ownership, offsets } = claim;
   const { incarnation, connection } = peer;
-  leader.queue({ kind: "verdicts", peer: incarnation, connection, number, pid, ownership, offsets, ...answers });
+  leader.queue({
+    kind: "verdicts",
+    peer: incarnation,
+    connection,
+    number,
+    partitionId,
+    ownership,
+    offsets,
+    ...answers,
+  });
 }
 
 /**
@@ -94,13 +103,13 @@ export function answer(leader: LeaderState, peer: Peer, claim: ClaimBatch | Doub
  */
 function classify(asked: Asked): number {
   const { leader, peer, claim, table, results } = asked;
-  const { coldStart, grants, past, toldRows } = leader;
-  const { hashes, idIsKey, pid } = claim;
+  const { coldStart, grants, dedup, journalBarrier } = leader;
+  const { hashes, idIsKey, partitionId } = claim;
   const { count } = claim.offsets;
   reserveScratch(count);
   let room = grants.roomFor(table);
   let fresh = 0;
-  const isJournalRead = past.isReady && toldRows.isComplete(pid);
+  const isJournalRead = dedup.isReady && journalBarrier.isComplete(partitionId);
   for (let i = 0; i < count; i++) {
     const offset = offsetAt(claim.offsets, i);
     if (offset < table.watermark) {
@@ -120,12 +129,13 @@ function classify(asked: Asked): number {
     const lo = hashes[2 * i + 1]!;
     if (offset < table.lostEnd) continue;
     if (idIsKey.length === 0 || idIsKey[i] === 1) {
-      grants.give(peer.incarnation, pid, table, offset, hi, lo, 0);
+      grants.give(peer.incarnation, partitionId, table, offset, hi, lo, 0);
       results[i] = Verdict.granted;
       room--;
       continue;
     }
-    if (!isJournalRead || grants.index.hasOther(hi, lo, pid, offset) || coldStart.mayKnow(pid)) continue;
+    if (!isJournalRead || grants.index.hasOther(hi, lo, partitionId, offset) || coldStart.mayKnow(partitionId))
+      continue;
     freshPairs[2 * fresh] = hi;
     freshPairs[2 * fresh + 1] = lo;
     freshIndex[fresh++] = i;
@@ -137,27 +147,27 @@ function classify(asked: Asked): number {
 /** Grants a task again if its earlier grant was certainly never started. */
 function grantsAgain({ leader, peer, claim, table }: Asked, i: number, offset: number): boolean {
   const { grants, holders } = leader;
-  const { pid, hashes } = claim;
+  const { partitionId, hashes } = claim;
   const hi = hashes[2 * i]!;
   const lo = hashes[2 * i + 1]!;
   if (isFinalPhase(table.phaseOf(offset)) || table.isDirty(offset)) return false;
   const holder = table.holderOf(offset);
-  const free = table.isFree(offset) || (!leader.connected(holder) && holders.neverStarted(pid, offset, holder));
+  const free = table.isFree(offset) || (!leader.connected(holder) && holders.neverStarted(partitionId, offset, holder));
   if (!free && holder !== peer.incarnation) return false;
-  if (free && table.isNamed(offset)) return false; // another record of the task may have been executed since
-  grants.give(peer.incarnation, pid, table, offset, hi, lo, 0);
+  if (free && table.hasId(offset)) return false; // another record of the task may have been executed since
+  grants.give(peer.incarnation, partitionId, table, offset, hi, lo, 0);
   return true;
 }
 
 function testFresh({ leader, peer, claim, table, results }: Asked, fresh: number): void {
   if (fresh === 0) return;
-  leader.replica.ids.meetNew(freshPairs.subarray(0, 2 * fresh), freshSeen, topicIndexOf(claim.pid));
+  leader.replica.ids.meetNew(freshPairs.subarray(0, 2 * fresh), freshSeen, topicIndexOf(claim.partitionId));
   for (let j = 0; j < fresh; j++) {
     if (freshSeen[j] !== 0) continue;
     const i = freshIndex[j]!;
     const offset = offsetAt(claim.offsets, i);
     const [hi, lo] = [freshPairs[2 * j]!, freshPairs[2 * j + 1]!];
-    leader.grants.give(peer.incarnation, claim.pid, table, offset, hi, lo, FRESH_FLAG | NAMED_FLAG);
+    leader.grants.give(peer.incarnation, claim.partitionId, table, offset, hi, lo, FRESH_FLAG | HAS_ID_FLAG);
     results[i] = Verdict.granted;
   }
 }

@@ -2,12 +2,12 @@
  * R15: when all nodes were down, the grant table is lost. The last commits name the tasks that may have run: the
  * suspects. Each suspect is checked before it may run again.
  */
-import { LATER_FROM, partitionId, topicIndexOf, type PartitionId } from "../../protocol/identity.ts";
+import { LATER_FROM, toPartitionId, topicIndexOf, type PartitionId } from "../../protocol/identity.ts";
 import type { LeaderState, LostPartition } from "../leader-state.ts";
 import {
   DIRTY_FLAG,
   FREE_FLAG,
-  NAMED_FLAG,
+  HAS_ID_FLAG,
   Phase,
   type PartitionReport,
   type WatermarkRow,
@@ -19,7 +19,7 @@ import { isFinalPhase, type PartitionTable } from "../../replica/partition-table
 const NO_BITS = new Uint8Array(0);
 
 /** The suspects from `at` up to `end` may have no hash yet. */
-interface Unnamed {
+interface Unhashed {
   at: number;
   end: number;
 }
@@ -30,8 +30,8 @@ export class ColdStart {
   /** The nodes were drained by release 5c06555, whose commits name too many tasks. */
   #allDrained = false;
   readonly #stored = new Map<PartitionId, WatermarkRow>();
-  readonly #unnamed = new Map<PartitionId, Unnamed>();
-  readonly #named = new Set<number>();
+  readonly #unhashed = new Map<PartitionId, Unhashed>();
+  readonly #hashed = new Set<number>();
 
   constructor(leader: LeaderState) {
     this.#leader = leader;
@@ -45,12 +45,12 @@ export class ColdStart {
     return [...this.#stored.values()];
   }
 
-  get namedTopics(): number {
-    return this.#named.size;
+  get hashedTopics(): number {
+    return this.#hashed.size;
   }
 
   get partitions(): readonly PartitionId[] {
-    return [...this.#unnamed.keys()];
+    return [...this.#unhashed.keys()];
   }
 
   begin(): void {
@@ -62,22 +62,22 @@ export class ColdStart {
   }
 
   store(row: WatermarkRow): void {
-    this.#stored.set(row.pid, row);
+    this.#stored.set(row.partitionId, row);
   }
 
   /** Returns null if the table was not lost, or if this cell never worked on the partition. */
   restore(report: PartitionReport, table: PartitionTable): LostPartition | null {
     if (table.from >= 0) return null;
-    const stored = this.#stored.get(report.pid);
+    const stored = this.#stored.get(report.partitionId);
     if (stored === undefined && !report.ours) return null;
     let gone = false;
     if (stored !== undefined) {
       const { replication } = this.#leader;
-      this.#stored.delete(report.pid);
+      this.#stored.delete(report.partitionId);
       table.restartAt(stored.from);
       table.advance(stored.watermark);
       table.relyOn(stored.readTo, stored.logEpoch);
-      replication.builder.watermark(report.pid, table);
+      replication.builder.watermark(report.partitionId, table);
       gone = !report.hadCommit || !report.ours || report.position < stored.watermark;
     }
     if (gone) return { mayRun: [table.watermark, report.logEnd], wholeLog: true };
@@ -88,71 +88,84 @@ export class ColdStart {
   /** R15d: offsets that the last commit names and does not mark as finished become suspects. */
   mark(report: PartitionReport, table: PartitionTable, { mayRun, wholeLog }: LostPartition): void {
     const { ctx, grants, replication } = this.#leader;
-    const { pid, position } = report;
+    const { partitionId, position } = report;
     this.#isUnclean = true;
-    this.#named.delete(topicIndexOf(pid));
+    this.#hashed.delete(topicIndexOf(partitionId));
     const bits = report.ours ? report.finals : NO_BITS;
     const mayRunEnd = mayRun.at(-1) ?? 0;
-    this.#unnamed.set(pid, { at: table.watermark, end: Math.max(position + 8 * bits.length, mayRunEnd) });
+    this.#unhashed.set(partitionId, { at: table.watermark, end: Math.max(position + 8 * bits.length, mayRunEnd) });
     const { slotsMax } = ctx.settings.limits;
     const hasRoom = mayRunEnd <= table.watermark + slotsMax;
     if (wholeLog || !hasRoom) {
       // Do not use the end of `bits`, which can lie beyond the end of the log: new tasks would wait for records that do
       // not exist.
       table.loses(mayRunEnd);
-      replication.builder.watermark(pid, table);
+      replication.builder.watermark(partitionId, table);
     }
     for (let i = 0; i < bits.length * 8; i++) {
       const offset = position + i;
       if ((bits[i >> 3]! & (1 << (i & 7))) === 0 || !table.fits(offset)) continue;
       if (table.has(offset) && isFinalPhase(table.phaseOf(offset))) continue;
-      grants.change(pid, table, offset, "", Phase.recorded, 0, 0, 0, 0, 0);
+      grants.change(partitionId, table, offset, "", Phase.recorded, 0, 0, 0, 0, 0);
     }
     for (let i = 0; i < mayRun.length; i += 2) {
       const end = Math.min(mayRun[i + 1]!, table.watermark + slotsMax);
       for (let offset = Math.max(mayRun[i]!, table.watermark); offset < end; offset++) {
         if (table.has(offset)) continue;
-        grants.change(pid, table, offset, "", Phase.executing, FREE_FLAG | DIRTY_FLAG, 0, 0, 0, 0);
+        grants.change(partitionId, table, offset, "", Phase.executing, FREE_FLAG | DIRTY_FLAG, 0, 0, 0, 0);
       }
     }
   }
 
   /** R15e: the record of a suspect was delivered. Its hash is stored, so that duplicates of the task are recognised. */
   name(
-    pid: PartitionId,
+    partitionId: PartitionId,
     offset: number,
     { hi, lo }: { readonly hi: number; readonly lo: number },
-    isNamed: boolean,
+    hasId: boolean,
   ): void {
     const { grants, replica } = this.#leader;
-    const table = replica.table.partition(pid);
+    const table = replica.table.partition(partitionId);
     const slot = table.slot(offset);
     const unmarked = table.isLost(offset);
     const phase = table.phaseOf(offset) as Phase;
-    const isFinal = table.has(offset) && isFinalPhase(phase) && isUnnamed(table, offset);
+    const isFinal = table.has(offset) && isFinalPhase(phase) && isUnhashed(table, offset);
     if (!unmarked && !isFinal && !isSuspect(table, offset)) return;
     if (!unmarked && table.hashes[2 * slot] === hi && table.hashes[2 * slot + 1] === lo) return;
-    if (isNamed) replica.ids.meet(hi, lo);
+    if (hasId) replica.ids.meet(hi, lo);
     const runs = table.unknownRunsOf(offset);
     const attempts = table.attemptsOf(offset);
-    const named = isNamed ? NAMED_FLAG : 0;
-    if (isFinal) grants.change(pid, table, offset, table.holderOf(offset), phase, named, runs, attempts, hi, lo);
-    else grants.change(pid, table, offset, "", Phase.executing, FREE_FLAG | DIRTY_FLAG | named, runs, attempts, hi, lo);
+    const idFlag = hasId ? HAS_ID_FLAG : 0;
+    if (isFinal)
+      grants.change(partitionId, table, offset, table.holderOf(offset), phase, idFlag, runs, attempts, hi, lo);
+    else
+      grants.change(
+        partitionId,
+        table,
+        offset,
+        "",
+        Phase.executing,
+        FREE_FLAG | DIRTY_FLAG | idFlag,
+        runs,
+        attempts,
+        hi,
+        lo,
+      );
   }
 
   /** R15e: whether a task id of this topic may belong to a suspect whose hash is not known yet. */
-  mayKnow(pid: PartitionId): boolean {
+  mayKnow(partitionId: PartitionId): boolean {
     const { peers, replica } = this.#leader;
-    const topic = topicIndexOf(pid);
-    if (!this.#isUnclean || this.#named.has(topic)) return false;
+    const topic = topicIndexOf(partitionId);
+    if (!this.#isUnclean || this.#hashed.has(topic)) return false;
     if (this.#isUnreported(topic)) return true;
-    for (const [other, unnamed] of this.#unnamed) {
-      if (topicIndexOf(other) !== topic || unnamed.at >= unnamed.end) continue;
+    for (const [other, unhashed] of this.#unhashed) {
+      if (topicIndexOf(other) !== topic || unhashed.at >= unhashed.end) continue;
       const { incarnation: owner, logStart } = this.#leader.owners.of(other);
       if (peers.get(owner)?.rewritten.includes(other) === true) continue; // the records of these suspects are gone
-      if (unnamedLeft(replica.table.partition(other), unnamed, logStart)) return true;
+      if (unhashedLeft(replica.table.partition(other), unhashed, logStart)) return true;
     }
-    this.#named.add(topic);
+    this.#hashed.add(topic);
     return false;
   }
 
@@ -162,11 +175,11 @@ export class ColdStart {
    */
   #isUnreported(topic: number): boolean {
     const { ctx, owners, replica } = this.#leader;
-    const isUnknown = (pid: PartitionId): boolean =>
-      (replica.table.partitions.get(pid)?.from ?? -1) < 0 && owners.of(pid).generation < 0;
+    const isUnknown = (partitionId: PartitionId): boolean =>
+      (replica.table.partitions.get(partitionId)?.from ?? -1) < 0 && owners.of(partitionId).generation < 0;
     const { partitions = 0, laterPartitions = 0 } = ctx.topics[topic] ?? {};
-    for (let i = 0; i < partitions; i++) if (isUnknown(partitionId(topic, i))) return true;
-    for (let i = 0; i < laterPartitions; i++) if (isUnknown(partitionId(topic, LATER_FROM + 1 + i))) return true;
+    for (let i = 0; i < partitions; i++) if (isUnknown(toPartitionId(topic, i))) return true;
+    for (let i = 0; i < laterPartitions; i++) if (isUnknown(toPartitionId(topic, LATER_FROM + 1 + i))) return true;
     return false;
   }
 
@@ -174,16 +187,16 @@ export class ColdStart {
     const { ctx, inSync, replica } = this.#leader;
     const anyUnreported = ctx.topics.some((_, topic) => this.#isUnreported(topic));
     if (inSync.last.length > 0 && anyUnreported) this.#isUnclean = true;
-    for (const [pid, table] of replica.table.partitions) {
+    for (const [partitionId, table] of replica.table.partitions) {
       for (let offset = table.watermark; offset < table.top; offset++)
-        if (isUnnamed(table, offset)) this.#inherit(pid, offset, offset + 1);
-      if (table.lostEnd > table.watermark) this.#inherit(pid, table.watermark, table.lostEnd);
+        if (isUnhashed(table, offset)) this.#inherit(partitionId, offset, offset + 1);
+      if (table.lostEnd > table.watermark) this.#inherit(partitionId, table.watermark, table.lostEnd);
     }
   }
 
-  #inherit(pid: PartitionId, offset: number, end: number): void {
-    const known = this.#unnamed.get(pid) ?? { at: Infinity, end: 0 };
-    this.#unnamed.set(pid, { at: Math.min(known.at, offset), end: Math.max(known.end, end) });
+  #inherit(partitionId: PartitionId, offset: number, end: number): void {
+    const known = this.#unhashed.get(partitionId) ?? { at: Infinity, end: 0 };
+    this.#unhashed.set(partitionId, { at: Math.min(known.at, offset), end: Math.max(known.end, end) });
     this.#isUnclean = true;
   }
 
@@ -194,7 +207,7 @@ export class ColdStart {
   get mayBeAdopted(): boolean {
     const leader = this.#leader;
     const { last, lastEvicted } = leader.inSync;
-    for (const peer of leader.peers.values()) if (!peer.factsComplete) return false;
+    for (const peer of leader.peers.values()) if (!peer.outcomesComplete) return false;
     if (leader.ctx.now >= leader.activatedAt + longestQuarantineMs(leader.ctx)) return true;
     if (last.length === 0) return false;
     return (
@@ -208,13 +221,13 @@ export function isSuspect(table: PartitionTable, offset: number): boolean {
   return table.isFree(offset) && table.phaseOf(offset) === Phase.executing;
 }
 
-function unnamedLeft(table: PartitionTable, unnamed: Unnamed, logStart: number): boolean {
-  unnamed.at = Math.max(unnamed.at, logStart);
-  while (unnamed.at < unnamed.end && !isUnnamed(table, unnamed.at) && !table.isLost(unnamed.at)) unnamed.at++;
-  return unnamed.at < unnamed.end;
+function unhashedLeft(table: PartitionTable, unhashed: Unhashed, logStart: number): boolean {
+  unhashed.at = Math.max(unhashed.at, logStart);
+  while (unhashed.at < unhashed.end && !isUnhashed(table, unhashed.at) && !table.isLost(unhashed.at)) unhashed.at++;
+  return unhashed.at < unhashed.end;
 }
 
-function isUnnamed(table: PartitionTable, offset: number): boolean {
+function isUnhashed(table: PartitionTable, offset: number): boolean {
   if (!table.has(offset) || table.phaseOf(offset) === Phase.recorded) return false; // a recorded task is in the journal
   const slot = table.slot(offset);
   return table.hashes[2 * slot] === 0 && table.hashes[2 * slot + 1] === 0;

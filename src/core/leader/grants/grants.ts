@@ -1,7 +1,7 @@
 /** Every decision of the leader is written to the grant table here. */
 import type { Context } from "../../context.ts";
 import type { Incarnation, PartitionId } from "../../protocol/identity.ts";
-import { DELAYED_FLAG, DIRTY_FLAG, FREE_FLAG, FRESH_FLAG, NAMED_FLAG, Phase } from "../../protocol/messages.ts";
+import { DELAYED_FLAG, DIRTY_FLAG, FREE_FLAG, FRESH_FLAG, HAS_ID_FLAG, Phase } from "../../protocol/messages.ts";
 import { PlaceMap } from "../../collections/place-map.ts";
 import type { DeltaBuilder } from "../replication/delta-builder.ts";
 import type { GrantTable } from "../../replica/grant-table.ts";
@@ -14,7 +14,7 @@ type LeaderParts = Pick<LeaderState, "ctx" | "epoch" | "replica" | "replication"
 
 class GrantsState {
   readonly index: HashIndex;
-  stamp = 0;
+  grantNumber = 0;
   readonly #ctx: Context;
   readonly #epoch: number;
   readonly #table: GrantTable;
@@ -32,9 +32,9 @@ class GrantsState {
     this.index = new HashIndex(replica.table);
   }
 
-  /** Takes numbers, because an object for each granted task would be slow. Returns the entry's stamp. */
+  /** Takes numbers, because an object for each granted task would be slow. Returns the entry's grant number. */
   change(
-    pid: PartitionId,
+    partitionId: PartitionId,
     table: PartitionTable,
     offset: number,
     holder: Incarnation,
@@ -47,25 +47,27 @@ class GrantsState {
   ): number {
     const slot = table.slot(offset);
     const known = table.has(offset) && table.hashes[2 * slot] === hi && table.hashes[2 * slot + 1] === lo;
-    const stamp = ++this.stamp;
-    const named = known && table.isNamed(offset) ? NAMED_FLAG : 0;
+    const grantNumber = ++this.grantNumber;
+    const idFlag = known && table.hasId(offset) ? HAS_ID_FLAG : 0;
     const delayed = phase === Phase.dead && table.isDelayed(offset) ? DELAYED_FLAG : 0;
-    const phaseByte = phase | flags | named | delayed;
+    const phaseByte = phase | flags | idFlag | delayed;
     const withHashes = !known || (flags & FRESH_FLAG) !== 0;
     const holderIndex = this.#table.holderIndex(holder);
-    table.write(offset, holderIndex, this.#epoch, stamp, phaseByte, unknownRuns, attempts, hi, lo);
-    if (!known && (flags & NAMED_FLAG) !== 0) this.index.add(pid, offset, hi, lo);
-    this.#delta.change(pid, holder, offset, stamp, phaseByte, unknownRuns, attempts, hi, lo, withHashes);
+    table.write(offset, holderIndex, this.#epoch, grantNumber, phaseByte, unknownRuns, attempts, hi, lo);
+    if (!known && (flags & HAS_ID_FLAG) !== 0) this.index.add(partitionId, offset, hi, lo);
+    this.#delta.change(partitionId, holder, offset, grantNumber, phaseByte, unknownRuns, attempts, hi, lo, withHashes);
     // Forget when the last run ended unknown: a later run with an unknown outcome needs its own `effectSettleMs`.
-    if (this.#unknownSince.size > 0 && (holder === "" || isFinalPhase(phase))) this.#unknownSince.delete(pid, offset);
-    if (this.#waiting.size > 0 && (isFinalPhase(phase) || (flags & FREE_FLAG) !== 0)) this.#waiting.wake(pid, offset);
-    return stamp;
+    if (this.#unknownSince.size > 0 && (holder === "" || isFinalPhase(phase)))
+      this.#unknownSince.delete(partitionId, offset);
+    if (this.#waiting.size > 0 && (isFinalPhase(phase) || (flags & FREE_FLAG) !== 0))
+      this.#waiting.wake(partitionId, offset);
+    return grantNumber;
   }
 
   /** Takes numbers, not an object, to save an allocation for each granted task. */
   give(
     holder: Incarnation,
-    pid: PartitionId,
+    partitionId: PartitionId,
     table: PartitionTable,
     offset: number,
     hi: number,
@@ -75,23 +77,23 @@ class GrantsState {
     const dirty = table.isDirty(offset) ? DIRTY_FLAG : 0;
     const unknownRuns = table.unknownRunsOf(offset);
     const attempts = table.attemptsOf(offset);
-    this.change(pid, table, offset, holder, Phase.granted, flags | dirty, unknownRuns, attempts, hi, lo);
+    this.change(partitionId, table, offset, holder, Phase.granted, flags | dirty, unknownRuns, attempts, hi, lo);
   }
 
   rewrite(
-    pid: PartitionId,
+    partitionId: PartitionId,
     entry: Entry,
     change: { readonly holder?: Incarnation; readonly phase?: Phase; readonly flags: number },
   ): void {
     const { offset, unknownRuns, attempts, hashHi, hashLo } = entry;
     const { holder = entry.holder, phase = entry.phase, flags } = change;
-    const table = this.#table.partition(pid);
-    this.change(pid, table, offset, holder, phase, flags, unknownRuns, attempts, hashHi, hashLo);
+    const table = this.#table.partition(partitionId);
+    this.change(partitionId, table, offset, holder, phase, flags, unknownRuns, attempts, hashHi, hashLo);
   }
 
   /** R6: a dirty entry stays dirty, and the counts of attempts and unknown runs never fall. */
   free(
-    pid: PartitionId,
+    partitionId: PartitionId,
     table: PartitionTable,
     offset: number,
     change: { readonly dirty: boolean; readonly unknownRun: boolean; readonly attempts?: number },
@@ -102,7 +104,7 @@ class GrantsState {
     const flags = FREE_FLAG | (dirty ? DIRTY_FLAG : 0);
     const unknownRuns = Math.min(255, entry.unknownRuns + (change.unknownRun ? 1 : 0));
     const attempts = Math.max(entry.attempts, change.attempts ?? 0);
-    this.change(pid, table, offset, "", 0, flags, unknownRuns, attempts, entry.hashHi, entry.hashLo);
+    this.change(partitionId, table, offset, "", 0, flags, unknownRuns, attempts, entry.hashHi, entry.hashLo);
   }
 
   /** R21: half of the table is shared equally, so a partition that fills the other half stops only itself. */
@@ -114,20 +116,20 @@ class GrantsState {
   }
 
   /** The first call starts the wait of `effectSettleMs`. */
-  hasSettled(pid: PartitionId, offset: number): boolean {
+  hasSettled(partitionId: PartitionId, offset: number): boolean {
     const { now } = this.#ctx;
-    const since = this.unknownSince(pid, offset) ?? now;
-    this.#unknownSince.set(pid, offset, since);
-    return now >= since + this.#ctx.topic(pid).effectSettleMs;
+    const since = this.unknownSince(partitionId, offset) ?? now;
+    this.#unknownSince.set(partitionId, offset, since);
+    return now >= since + this.#ctx.topic(partitionId).effectSettleMs;
   }
 
   /** Forgets the times of committed tasks. `change` misses a task that is committed before the leader hears its end. */
-  committed(pid: PartitionId, watermark: number): void {
-    this.#unknownSince.deleteBelow(pid, watermark);
+  committed(partitionId: PartitionId, watermark: number): void {
+    this.#unknownSince.deleteBelow(partitionId, watermark);
   }
 
-  unknownSince(pid: PartitionId, offset: number): number | undefined {
-    return this.#unknownSince.get(pid, offset);
+  unknownSince(partitionId: PartitionId, offset: number): number | undefined {
+    return this.#unknownSince.get(partitionId, offset);
   }
 
   get unknownEnds(): number {

@@ -21,7 +21,7 @@ const ITEMS_PER_QUESTION_MAX = 1_024;
 const UNCHANGED: ReadonlySet<Attestation> = new Set(["unknown", "threw", "running", "pending", "absent"]);
 
 export interface KnownId {
-  readonly pid: PartitionId;
+  readonly partitionId: PartitionId;
   readonly offset: number;
   readonly taskId: string;
   readonly payloadHi: number;
@@ -47,41 +47,41 @@ export class Holders {
     this.#leader = leader;
   }
 
-  idOf(pid: PartitionId, offset: number): KnownId | undefined {
-    return this.#ids.get(pid, offset);
+  idOf(partitionId: PartitionId, offset: number): KnownId | undefined {
+    return this.#ids.get(partitionId, offset);
   }
 
-  lastWord(pid: PartitionId, offset: number): Attestation | "" {
-    return this.#asked.get(keyOf(pid, offset))?.said ?? "";
+  lastWord(partitionId: PartitionId, offset: number): Attestation | "" {
+    return this.#asked.get(keyOf(partitionId, offset))?.said ?? "";
   }
 
   /**
    * With `revoke`, the holder must give the task back, unless the task runs. If the holder is not connected, the
    * partition's new owner is asked instead. The new owner cannot give the task back, but it can tell the task id.
    */
-  ask(pid: PartitionId, offset: number, revoke: boolean): void {
+  ask(partitionId: PartitionId, offset: number, revoke: boolean): void {
     const leader = this.#leader;
     const { now } = leader.ctx;
-    const table = leader.replica.table.partition(pid);
+    const table = leader.replica.table.partition(partitionId);
     const holder = table.holderOf(offset);
-    const key = keyOf(pid, offset);
+    const key = keyOf(partitionId, offset);
     const known = this.#asked.get(key);
     if (known !== undefined && known.holder === holder && (known.revoke || !revoke) && now < known.until) return;
     if (this.#asked.size >= this.#tidyAt) this.#tidy();
     const said = known !== undefined && known.holder === holder ? known.said : "";
     this.#asked.set(key, { until: now + ASK_AGAIN_MS, holder, revoke, said });
     const isHere = leader.connected(holder);
-    const asked = isHere ? holder : leader.owners.of(pid).incarnation;
+    const asked = isHere ? holder : leader.owners.of(partitionId).incarnation;
     if (!leader.connected(asked)) return;
-    const item = { pid, offset, stamp: this.#stampHere(table, offset), revoke: revoke && isHere };
+    const item = { partitionId, offset, grantNumber: this.#grantNumberHere(table, offset), revoke: revoke && isHere };
     const items = this.#outgoing.get(asked);
     if (items === undefined) this.#outgoing.set(asked, [item]);
     else items.push(item);
   }
 
-  /** Stamps start again in each epoch. An old stamp would make the holder ignore new grants, so 0 is sent instead. */
-  #stampHere(table: PartitionTable, offset: number): number {
-    return table.epochOf(offset) === this.#leader.epoch ? table.stampOf(offset) : 0;
+  /** Stamps start again in each epoch. An old grant number would make the holder ignore new grants, so 0 is sent instead. */
+  #grantNumberHere(table: PartitionTable, offset: number): number {
+    return table.epochOf(offset) === this.#leader.epoch ? table.grantNumberOf(offset) : 0;
   }
 
   #tidy(): void {
@@ -107,7 +107,7 @@ export class Holders {
 
   answered(peer: Peer, items: readonly AnswerItem[]): void {
     for (const item of items) {
-      const key = keyOf(item.pid, item.offset);
+      const key = keyOf(item.partitionId, item.offset);
       const known = this.#asked.get(key);
       if (known?.holder === peer.incarnation && UNCHANGED.has(item.status)) {
         known.until = this.#leader.ctx.now + PAUSE_MS;
@@ -119,16 +119,16 @@ export class Holders {
   }
 
   /** The full task id of a record is known now, so nodes that wait for it ask again. */
-  learn({ pid, offset, taskId, payloadHi, payloadLo }: KnownId): void {
-    if (this.#ids.get(pid, offset) !== undefined) return;
+  learn({ partitionId, offset, taskId, payloadHi, payloadLo }: KnownId): void {
+    if (this.#ids.get(partitionId, offset) !== undefined) return;
     if (this.#ids.size >= IDS_MAX) this.#ids.clear(); // nodes tell the ids again when they are needed
-    this.#ids.set(pid, offset, { pid, offset, taskId, payloadHi, payloadLo });
-    this.#leader.waiting.wake(pid, offset);
+    this.#ids.set(partitionId, offset, { partitionId, offset, taskId, payloadHi, payloadLo });
+    this.#leader.waiting.wake(partitionId, offset);
   }
 
-  #apply(peer: Peer, { pid, offset, status, stamp, attempts }: AnswerItem): void {
+  #apply(peer: Peer, { partitionId, offset, status, grantNumber, attempts }: AnswerItem): void {
     const { epoch, grants, replica } = this.#leader;
-    const table = replica.table.partition(pid);
+    const table = replica.table.partition(partitionId);
     const entry = table.read(offset);
     if (entry === null || entry.holder !== peer.incarnation || isFinalPhase(entry.phase)) return;
     switch (status) {
@@ -138,20 +138,20 @@ export class Holders {
       case "parked":
       case "unclear":
       case "recorded":
-        grants.rewrite(pid, entry, { phase: Phase[status], flags: 0 });
+        grants.rewrite(partitionId, entry, { phase: Phase[status], flags: 0 });
         return;
       case "delayed":
-        grants.rewrite(pid, entry, { phase: Phase.dead, flags: DELAYED_FLAG });
+        grants.rewrite(partitionId, entry, { phase: Phase.dead, flags: DELAYED_FLAG });
         return;
       case "refused":
         // The refusal is about an older grant. The newer grant stays valid.
-        if (entry.epoch === epoch && entry.stamp > stamp) return;
-        grants.free(pid, table, offset, { dirty: false, unknownRun: false, attempts });
+        if (entry.epoch === epoch && entry.grantNumber > grantNumber) return;
+        grants.free(partitionId, table, offset, { dirty: false, unknownRun: false, attempts });
         return;
       case "unknown":
       case "threw":
-        if (!grants.hasSettled(pid, offset)) return;
-        grants.free(pid, table, offset, { dirty: true, unknownRun: status === "unknown", attempts });
+        if (!grants.hasSettled(partitionId, offset)) return;
+        grants.free(partitionId, table, offset, { dirty: true, unknownRun: status === "unknown", attempts });
         return;
       case "running":
       case "pending":
@@ -163,22 +163,25 @@ export class Holders {
   }
 
   /** Frees the entry if its holder can no longer run the task. Otherwise asks a connected holder, and returns false. */
-  end(pid: PartitionId, offset: number, revoke: boolean): boolean {
+  end(partitionId: PartitionId, offset: number, revoke: boolean): boolean {
     const leader = this.#leader;
-    const table = leader.replica.table.partition(pid);
+    const table = leader.replica.table.partition(partitionId);
     const holder = table.holderOf(offset);
     if (leader.connected(holder)) {
-      this.ask(pid, offset, revoke);
+      this.ask(partitionId, offset, revoke);
       return false;
     }
-    if (!this.#isCommitRead(pid, holder)) return false;
-    if (this.neverStarted(pid, offset, holder)) {
-      leader.grants.free(pid, table, offset, { dirty: false, unknownRun: false });
+    if (!this.#isCommitRead(partitionId, holder)) return false;
+    if (this.neverStarted(partitionId, offset, holder)) {
+      leader.grants.free(partitionId, table, offset, { dirty: false, unknownRun: false });
       return true;
     }
-    if (!this.isGone(holder, pid)) return false;
+    if (!this.isGone(holder, partitionId)) return false;
     // The death of a holder counts as an unknown run only if the holder had reported that it worked on the task (R23).
-    leader.grants.free(pid, table, offset, { dirty: true, unknownRun: table.phaseOf(offset) === Phase.executing });
+    leader.grants.free(partitionId, table, offset, {
+      dirty: true,
+      unknownRun: table.phaseOf(offset) === Phase.executing,
+    });
     return true;
   }
 
@@ -186,20 +189,20 @@ export class Holders {
    * Rule C5: a handler starts only after a commit has named its task, and a former owner can no longer commit. So a
    * task that the last commit does not name was never started.
    */
-  neverStarted(pid: PartitionId, offset: number, holder: Incarnation): boolean {
-    return this.#isCommitRead(pid, holder) && !covers(this.#leader.owners.of(pid).mayRun, offset);
+  neverStarted(partitionId: PartitionId, offset: number, holder: Incarnation): boolean {
+    return this.#isCommitRead(partitionId, holder) && !covers(this.#leader.owners.of(partitionId).mayRun, offset);
   }
 
   /** Before a new owner has read the last commit, the old holder may have started any task. */
-  #isCommitRead(pid: PartitionId, holder: Incarnation): boolean {
-    const { incarnation: owner } = this.#leader.owners.of(pid);
+  #isCommitRead(partitionId: PartitionId, holder: Incarnation): boolean {
+    const { incarnation: owner } = this.#leader.owners.of(partitionId);
     return owner !== "" && owner !== holder;
   }
 
   /** After the node has stopped, `effectSettleMs` must pass too, so that a check sees the effects of the last runs. */
-  isGone(incarnation: Incarnation, pid: PartitionId): boolean {
+  isGone(incarnation: Incarnation, partitionId: PartitionId): boolean {
     const leader = this.#leader;
-    const settleMs = leader.ctx.topic(pid).effectSettleMs;
+    const settleMs = leader.ctx.topic(partitionId).effectSettleMs;
     const proven = isProvenDead(leader, incarnation, settleMs);
     if (!proven && leader.ctx.now < quarantineEnd(leader, incarnation, settleMs)) return false;
     leader.gone.add(incarnation);
@@ -207,6 +210,6 @@ export class Holders {
   }
 }
 
-function keyOf(pid: PartitionId, offset: number): string {
-  return `${pid}:${offset}`;
+function keyOf(partitionId: PartitionId, offset: number): string {
+  return `${partitionId}:${offset}`;
 }

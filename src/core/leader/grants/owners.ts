@@ -48,14 +48,14 @@ export class Owners {
     this.#leader = leader;
   }
 
-  of(pid: PartitionId): Owner {
-    return this.#owners.get(pid) ?? NOBODY;
+  of(partitionId: PartitionId): Owner {
+    return this.#owners.get(partitionId) ?? NOBODY;
   }
 
   reported(peer: Peer, report: PartitionReport): void {
     const leader = this.#leader;
-    let owner = this.#owners.get(report.pid);
-    if (owner === undefined) this.#owners.set(report.pid, (owner = { ...NOBODY }));
+    let owner = this.#owners.get(report.partitionId);
+    if (owner === undefined) this.#owners.set(report.partitionId, (owner = { ...NOBODY }));
     // The owner repeats its report after a reconnection. A repeated report must not clear `overruled`.
     const isRepeated = owner.incarnation === peer.incarnation && owner.generation === report.generation;
     if (!isRepeated) owner.overruled = null;
@@ -70,15 +70,15 @@ export class Owners {
     owner.jump = null;
     owner.logStart = report.logStart;
     owner.logEnd = report.logEnd;
-    leader.toldRows.reported(report.pid, report.journal);
-    const table = leader.replica.table.partition(report.pid);
+    leader.journalBarrier.reported(report.partitionId, report.journal);
+    const table = leader.replica.table.partition(report.partitionId);
     const lost = leader.coldStart.restore(report, table);
     owner.mayRun = isLatest && report.ours && report.position >= table.watermark ? [...report.mayRun] : ANYTHING;
     const stop = table.from < 0 ? this.#begin(report, table) : this.#goOn(owner, report, table, lost);
     if (lost !== null && (stop === null || stop === "")) leader.coldStart.mark(report, table, lost);
-    if (report.ours && table.from >= 0) leader.recorded.committed(report.pid);
+    if (report.ours && table.from >= 0) leader.persisted.committed(report.partitionId);
     if (stop === null) return; // `settleJumps` answers when no node holds a task of the partition
-    this.#inform(peer.incarnation, report.pid, report.ownership, stop);
+    this.#inform(peer.incarnation, report.partitionId, report.ownership, stop);
   }
 
   /**
@@ -89,12 +89,12 @@ export class Owners {
     return (this.#leader.peers.get(owner.incarnation)?.generation ?? -1) >= owner.generation;
   }
 
-  #inform(incarnation: Incarnation, pid: PartitionId, ownership: number, stop: string): void {
+  #inform(incarnation: Incarnation, partitionId: PartitionId, ownership: number, stop: string): void {
     const leader = this.#leader;
     const peer = leader.peers.get(incarnation);
     if (peer === undefined) return;
-    const table = leader.replica.table.partition(pid);
-    const info = { pid, ownership, from: table.from, watermark: table.watermark, stop };
+    const table = leader.replica.table.partition(partitionId);
+    const info = { partitionId, ownership, from: table.from, watermark: table.watermark, stop };
     leader.queue({ kind: "partition", peer: incarnation, connection: peer.connection, info });
   }
 
@@ -109,7 +109,7 @@ export class Owners {
         `stop all nodes, put its UUID and epoch back as docs/recovery.md tells, and start them`
       );
     }
-    if (report.hadCommit && !report.ours && leader.ctx.topic(report.pid).startAt !== "committed") {
+    if (report.hadCommit && !report.ours && leader.ctx.topic(report.partitionId).startAt !== "committed") {
       return (
         `takeover refused: the group has committed offset ${report.position}, which is not Vouch's; ` +
         `expected no committed offset, or all nodes stopped and started with --start-at committed to take the group over`
@@ -118,15 +118,15 @@ export class Owners {
     const from = report.ours && report.from >= 0 ? report.from : report.position;
     table.restartAt(from);
     table.advance(report.position);
-    leader.replication.builder.watermark(report.pid, table);
-    if (report.ours) leader.relyOn(report.pid, report.position, report.logEpoch);
+    leader.replication.builder.watermark(report.partitionId, table);
+    if (report.ours) leader.relyOn(report.partitionId, report.position, report.logEpoch);
     return "";
   }
 
   /** Returns "" to go on, a reason to stop, or null when the answer must wait. */
   #goOn(owner: OwnerState, report: PartitionReport, table: PartitionTable, lost: LostPartition | null): string | null {
     const leader = this.#leader;
-    const name = leader.ctx.partitionName(report.pid);
+    const name = leader.ctx.partitionName(report.partitionId);
     if (report.hadCommit && report.position < table.from) {
       return `committed offset ${report.position} lies below ${table.from}, where this cell began to read; start a new dedup epoch to replay`;
     }
@@ -135,20 +135,20 @@ export class Owners {
       if (lost?.wholeLog === true) {
         leader.ctx.alarm(
           "offsets-lost",
-          report.pid,
+          report.partitionId,
           `${name}: the group's committed offset is gone; an older one, ${report.position}, is back. [${table.from}, ` +
             `${table.watermark}) stays valid; what lies above it may have run, and is checked`,
         );
       }
-      leader.relyOn(report.pid, report.position, report.logEpoch);
-      leader.raiseWatermark(report.pid, report.position, report.journal);
+      leader.relyOn(report.partitionId, report.position, report.logEpoch);
+      leader.raiseWatermark(report.partitionId, report.position, report.journal);
       return "";
     }
     if (!report.hadCommit) {
-      if (table.watermark > table.from || leader.recorded.has(report.pid)) {
+      if (table.watermark > table.from || leader.persisted.has(report.partitionId)) {
         leader.ctx.alarm(
           "offsets-lost",
-          report.pid,
+          report.partitionId,
           `${name}: the group's committed offset is gone; [${table.from}, ${table.watermark}) stays valid`,
         );
       }
@@ -159,7 +159,7 @@ export class Owners {
     } else {
       leader.ctx.alarm(
         "foreign-commit",
-        report.pid,
+        report.partitionId,
         `${name}: committed offset ${report.position} was not written by this cell (watermark ${table.watermark})`,
       );
       if (report.position <= table.watermark) return "";
@@ -182,36 +182,36 @@ export class Owners {
   /** R7: another program moved the committed offset ahead. Reading goes on there when no node holds a task any more. */
   settleJumps(): void {
     const leader = this.#leader;
-    for (const [pid, owner] of this.#owners) {
+    for (const [partitionId, owner] of this.#owners) {
       const { jump } = owner;
       if (jump === null || !leader.mayAct()) continue;
-      const table = leader.replica.table.partition(pid);
-      if (waitsForHeld(leader, pid, table)) continue;
+      const table = leader.replica.table.partition(partitionId);
+      if (waitsForHeld(leader, partitionId, table)) continue;
       owner.jump = null;
       const skipped = jump.to - table.watermark;
       // A late report may have raised the watermark above `jump.to`. The watermark never falls.
       if (skipped > 0) {
         leader.ctx.counters.skipped += skipped;
         table.restartAt(jump.to);
-        leader.replication.builder.watermark(pid, table);
+        leader.replication.builder.watermark(partitionId, table);
         leader.ctx.alarm(
           "foreign-commit",
-          pid,
-          `${leader.ctx.partitionName(pid)}: ${skipped} offsets were skipped by a commit that is not this cell's; continues at ${jump.to}`,
+          partitionId,
+          `${leader.ctx.partitionName(partitionId)}: ${skipped} offsets were skipped by a commit that is not this cell's; continues at ${jump.to}`,
         );
         if (jump.suspects !== null) leader.coldStart.mark(jump.suspects.report, table, jump.suspects.lost);
       }
-      this.#inform(jump.peer, pid, jump.ownership, "");
+      this.#inform(jump.peer, partitionId, jump.ownership, "");
     }
   }
 }
 
 /** Whether nodes still hold tasks of this partition. The leader tells these nodes to give the tasks back. */
-function waitsForHeld(leader: LeaderState, pid: PartitionId, table: PartitionTable): boolean {
+function waitsForHeld(leader: LeaderState, partitionId: PartitionId, table: PartitionTable): boolean {
   let waits = false;
   for (let offset = table.watermark; offset < table.top; offset++) {
     if (!table.has(offset) || isFinalPhase(table.phaseOf(offset)) || table.isFree(offset)) continue;
-    if (!leader.holders.end(pid, offset, true)) waits = true;
+    if (!leader.holders.end(partitionId, offset, true)) waits = true;
   }
   return waits;
 }

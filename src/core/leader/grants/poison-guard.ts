@@ -11,7 +11,7 @@ import type { LeaderState } from "../leader-state.ts";
 export const ALONE_MS = 5_000;
 
 interface Given {
-  readonly pid: PartitionId;
+  readonly partitionId: PartitionId;
   readonly offset: number;
   readonly at: number;
 }
@@ -31,12 +31,12 @@ export class PoisonGuard {
     this.#leader = leader;
   }
 
-  mustWait(node: Incarnation, pid: PartitionId, offset: number, isLast: boolean): boolean {
+  mustWait(node: Incarnation, partitionId: PartitionId, offset: number, isLast: boolean): boolean {
     const given = this.#given.get(node);
     if (given === undefined) return false;
     const { now } = this.#leader.ctx;
     const isInTheWay = (other: Given): boolean =>
-      (other.pid !== pid || other.offset !== offset) && this.#runs(node, other);
+      (other.partitionId !== partitionId || other.offset !== offset) && this.#runs(node, other);
     let found = given.last !== null && isInTheWay(given.last) ? given.last : undefined;
     if (isLast) {
       found ??= given.suspicious.values().find(isInTheWay);
@@ -44,19 +44,19 @@ export class PoisonGuard {
     } else given.othersWaitSince = found === undefined ? Infinity : Math.min(given.othersWaitSince, now);
     const since = isLast ? given.lastWaitsSince : given.othersWaitSince;
     if (found === undefined || now >= since + ALONE_MS) return false;
-    this.#leader.waiting.waitFor(found.pid, found.offset, node, pid);
+    this.#leader.waiting.waitFor(found.partitionId, found.offset, node, partitionId);
     return true;
   }
 
-  #runs(node: Incarnation, { pid, offset, at }: Given): boolean {
+  #runs(node: Incarnation, { partitionId, offset, at }: Given): boolean {
     const { ctx, replica } = this.#leader;
-    const table = replica.table.partition(pid);
+    const table = replica.table.partition(partitionId);
     return ctx.now < at + ALONE_MS && table.holderOf(offset) === node && !isFinalPhase(table.phaseOf(offset));
   }
 
-  given(node: Incarnation, pid: PartitionId, offset: number, isLast: boolean): void {
+  given(node: Incarnation, partitionId: PartitionId, offset: number, isLast: boolean): void {
     const given = this.#given.get(node) ?? this.#begin(node);
-    const task = { pid, offset, at: this.#leader.ctx.now };
+    const task = { partitionId, offset, at: this.#leader.ctx.now };
     if (isLast) {
       given.last = task;
       given.lastWaitsSince = Infinity;

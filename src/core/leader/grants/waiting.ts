@@ -11,33 +11,33 @@ export class Waiting {
     return this.#nodes.size;
   }
 
-  nodesAt(pid: PartitionId, offset: number): readonly Incarnation[] {
-    return [...(this.#nodes.get(pid, offset)?.keys() ?? [])];
+  nodesAt(partitionId: PartitionId, offset: number): readonly Incarnation[] {
+    return [...(this.#nodes.get(partitionId, offset)?.keys() ?? [])];
   }
 
-  /** `askerPid` is the partition of the task that waits. */
-  waitFor(pid: PartitionId, offset: number, asker: Incarnation, askerPid: PartitionId): void {
-    let byNode = this.#nodes.get(pid, offset);
+  /** `askerPartitionId` is the partition of the task that waits. */
+  waitFor(partitionId: PartitionId, offset: number, asker: Incarnation, askerPartitionId: PartitionId): void {
+    let byNode = this.#nodes.get(partitionId, offset);
     if (byNode === undefined) {
       if (this.#nodes.size >= ENTRIES_MAX) this.#nodes.clear(); // the nodes ask again anyway
       byNode = new Map();
-      this.#nodes.set(pid, offset, byNode);
+      this.#nodes.set(partitionId, offset, byNode);
     }
-    const pids = byNode.get(asker);
-    if (pids === undefined) byNode.set(asker, new Set([askerPid]));
-    else pids.add(askerPid);
+    const partitionIds = byNode.get(asker);
+    if (partitionIds === undefined) byNode.set(asker, new Set([askerPartitionId]));
+    else partitionIds.add(askerPartitionId);
   }
 
-  wake(pid: PartitionId, offset: number): void {
-    const byNode = this.#nodes.get(pid, offset);
+  wake(partitionId: PartitionId, offset: number): void {
+    const byNode = this.#nodes.get(partitionId, offset);
     if (byNode === undefined) return;
-    this.#nodes.delete(pid, offset);
-    for (const [node, pids] of byNode) this.nudge(node, pids);
+    this.#nodes.delete(partitionId, offset);
+    for (const [node, partitionIds] of byNode) this.nudge(node, partitionIds);
   }
 
-  nudge(node: Incarnation, pids: Iterable<PartitionId>): void {
+  nudge(node: Incarnation, partitionIds: Iterable<PartitionId>): void {
     const known = this.#nudges.get(node) ?? new Set<PartitionId>();
-    for (const pid of pids) known.add(pid);
+    for (const partitionId of partitionIds) known.add(partitionId);
     this.#nudges.set(node, known);
   }
 

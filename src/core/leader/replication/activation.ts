@@ -152,13 +152,14 @@ export class Activation {
     this.#restored = true;
     const leader = this.#leader;
     if (this.#watermarks.clean) leader.coldStart.allDrained();
-    leader.recorded.read(
-      this.#watermarks.partitions.map(({ pid }) => pid),
+    leader.persisted.read(
+      this.#watermarks.partitions.map(({ partitionId }) => partitionId),
       this.#watermarks.clean,
     );
-    for (const { pid, from, watermark, logEpoch = -1 } of this.#watermarks.partitions) {
-      const table = leader.replica.table.partition(pid);
-      if (table.from < 0) leader.coldStart.store({ pid, from, watermark, readTo: watermark, logEpoch, lostEnd: 0 });
+    for (const { partitionId, from, watermark, logEpoch = -1 } of this.#watermarks.partitions) {
+      const table = leader.replica.table.partition(partitionId);
+      if (table.from < 0)
+        leader.coldStart.store({ partitionId, from, watermark, readTo: watermark, logEpoch, lostEnd: 0 });
       else if (from > table.from) table.restartAt(from);
       if (table.from === from) table.advance(watermark);
       if (table.from >= 0) table.relyOn(watermark, logEpoch);

@@ -10,7 +10,7 @@ export const ENTRIES_PER_BATCH_MAX = 4_096;
 const ENTRY_BYTES = 7;
 const HASH_BYTES = 8;
 const BATCH_BYTES = 96;
-const WATERMARK_BYTES = bytesMaxOf({ pid: 0, from: 0, watermark: 0, readTo: 0, logEpoch: 0, lostEnd: 0 });
+const WATERMARK_BYTES = bytesMaxOf({ partitionId: 0, from: 0, watermark: 0, readTo: 0, logEpoch: 0, lostEnd: 0 });
 
 export class DeltaBuilder {
   readonly #frameBytesMax: number;
@@ -18,7 +18,7 @@ export class DeltaBuilder {
   #room: Room;
   #entries: EntryBatch[] = [];
   readonly #watermarks = new Map<PartitionId, WatermarkRow>();
-  #open: { pid: PartitionId; holder: Incarnation; withHashes: boolean; firstStamp: number } | null = null;
+  #open: { partitionId: PartitionId; holder: Incarnation; withHashes: boolean; firstGrantNumber: number } | null = null;
   readonly #offsets = new NumberList();
   readonly #phases = new NumberList();
   readonly #unknownRuns = new NumberList();
@@ -45,10 +45,10 @@ export class DeltaBuilder {
 
   /** Takes numbers, because an object for each granted task would be slow. */
   change(
-    pid: PartitionId,
+    partitionId: PartitionId,
     holder: Incarnation,
     offset: number,
-    stamp: number,
+    grantNumber: number,
     phaseByte: number,
     unknownRuns: number,
     attempts: number,
@@ -60,17 +60,17 @@ export class DeltaBuilder {
     const open = this.#open;
     const joins =
       open !== null &&
-      open.pid === pid &&
+      open.partitionId === partitionId &&
       open.holder === holder &&
       open.withHashes === withHashes &&
-      stamp === open.firstStamp + this.#offsets.length &&
+      grantNumber === open.firstGrantNumber + this.#offsets.length &&
       offset > this.#offsets.values[this.#offsets.length - 1]! &&
       this.#offsets.length < ENTRIES_PER_BATCH_MAX &&
       this.#room.use(bytes);
     if (!joins) {
       this.#close();
       this.#use(BATCH_BYTES + bytesMaxOf(holder) + bytes);
-      this.#open = { pid, holder, withHashes, firstStamp: stamp };
+      this.#open = { partitionId, holder, withHashes, firstGrantNumber: grantNumber };
     }
     this.#offsets.push(offset);
     this.#phases.push(phaseByte);
@@ -83,9 +83,9 @@ export class DeltaBuilder {
     }
   }
 
-  watermark(pid: PartitionId, table: PartitionTable): void {
-    if (!this.#watermarks.has(pid)) this.#use(WATERMARK_BYTES);
-    this.#watermarks.set(pid, table.rowOf(pid));
+  watermark(partitionId: PartitionId, table: PartitionTable): void {
+    if (!this.#watermarks.has(partitionId)) this.#use(WATERMARK_BYTES);
+    this.#watermarks.set(partitionId, table.rowOf(partitionId));
   }
 
   take(epoch: number, seq: number): Delta {
@@ -115,10 +115,10 @@ export class DeltaBuilder {
     if (open === null) return;
     const n = this.#offsets.length;
     this.#entries.push({
-      pid: open.pid,
+      partitionId: open.partitionId,
       offsets: packOffsets(this.#offsets.values, 0, n),
       holder: open.holder,
-      firstStamp: open.firstStamp,
+      firstGrantNumber: open.firstGrantNumber,
       phases: new Uint8Array(this.#phases.values.subarray(0, n)),
       unknownRuns: this.#anyCounts ? new Uint8Array(this.#unknownRuns.values.subarray(0, n)) : EMPTY_BYTES,
       attempts: this.#anyCounts ? new Uint8Array(this.#attempts.values.subarray(0, n)) : EMPTY_BYTES,

@@ -5,7 +5,7 @@
 import { SELF, type Peer } from "./peer.ts";
 import { bytesMaxOf } from "../../protocol/message-size.ts";
 import type { StateChunkMessage } from "../../protocol/messages.ts";
-import { bodyOf, headOf, type StatePart } from "../../replica/state-parts.ts";
+import { bodyOf, headOf, type SnapshotChunk } from "../../replica/snapshot-chunks.ts";
 import { type LeaderState } from "../leader-state.ts";
 
 /** Call this only when all changes so far are in deltas. With `replace`, the node first drops its own state. */
@@ -22,7 +22,7 @@ export function feedPeers(leader: LeaderState): void {
 }
 
 function feed(leader: LeaderState, peer: Peer): void {
-  while (peer.underWay.hasRoom) {
+  while (peer.inflights.hasRoom) {
     if (peer.sent < leader.replication.seq) {
       sendDelta(leader, peer);
       continue;
@@ -45,10 +45,10 @@ function sendDelta(leader: LeaderState, peer: Peer): void {
   leader.send(peer.connection, peer.incarnation, { kind: "delta", epoch: leader.epoch, delta: next.delta });
 }
 
-function sendChunk(leader: LeaderState, peer: Peer, part: StatePart, replace: boolean): void {
+function sendChunk(leader: LeaderState, peer: Peer, part: SnapshotChunk, replace: boolean): void {
   const { epoch } = leader;
   const { seq } = leader.replication;
   const chunk: StateChunkMessage = { kind: "state-chunk", epoch, purpose: "sync", seq, replace, ...part };
-  peer.underWay.sent(bytesMaxOf(chunk));
+  peer.inflights.sent(bytesMaxOf(chunk));
   leader.send(peer.connection, peer.incarnation, chunk);
 }

@@ -1,8 +1,8 @@
 import type { Context } from "../../context.ts";
 import type { Incarnation, PartitionId } from "../../protocol/identity.ts";
 import type { ProgressRow, ReportMessage } from "../../protocol/messages.ts";
-import type { StatePart } from "../../replica/state-parts.ts";
-import { UnderWay } from "../../replica/under-way.ts";
+import type { SnapshotChunk } from "../../replica/snapshot-chunks.ts";
+import { Inflights } from "../../replica/inflights.ts";
 
 /** The connection of the leader to itself. */
 export const SELF = -1;
@@ -12,7 +12,7 @@ class PeerState {
   readonly connection: number;
   /** The epoch of the state that the node had when it attached; 0 if that state was not complete. */
   readonly stateEpoch: number;
-  readonly underWay: UnderWay;
+  readonly inflights: Inflights;
   readonly progress = new Map<PartitionId, ProgressRow>();
   /**
    * "attached": no complete state yet. "syncing": the leader sends the state. "synced": the node acknowledges deltas.
@@ -23,7 +23,7 @@ class PeerState {
   behindSince = Infinity; // since when an acknowledgement is missing; Infinity if none is missing
   lastFrameAt: number;
 
-  parts: Iterator<StatePart, void> | null = null;
+  parts: Iterator<SnapshotChunk, void> | null = null;
   replaces = false;
   syncSeq = Infinity; // the last delta that the state transfer contains; Infinity until the transfer ends
 
@@ -32,7 +32,7 @@ class PeerState {
 
   generation = -1;
   rewritten: readonly PartitionId[] = [];
-  factsComplete = false;
+  outcomesComplete = false;
   draining = false;
   runsNothing = false;
   holdsNothing = false;
@@ -42,7 +42,7 @@ class PeerState {
     this.incarnation = who.incarnation;
     this.connection = who.connection;
     this.stateEpoch = who.stateEpoch;
-    this.underWay = new UnderWay(settings.limits.underWayBytesMax);
+    this.inflights = new Inflights(settings.limits.inflightBytesMax);
     this.lastFrameAt = now;
   }
 
@@ -55,11 +55,11 @@ class PeerState {
   }
 
   reported(report: ReportMessage): void {
-    this.factsComplete = report.factsComplete;
+    this.outcomesComplete = report.outcomesComplete;
     this.runsNothing = report.runsNothing || this.runsNothing;
     this.generation = report.generation;
     this.rewritten = report.rewritten;
-    for (const row of report.progress) this.progress.set(row.pid, row);
+    for (const row of report.progress) this.progress.set(row.partitionId, row);
   }
 
   resumes(seq: number, latest: number, now: number): void {
@@ -71,7 +71,7 @@ class PeerState {
 
   sentDelta(bytes: number): void {
     this.sent++;
-    this.underWay.sent(bytes);
+    this.inflights.sent(bytes);
   }
 
   deltasMade(latest: number, now: number): void {
@@ -87,7 +87,7 @@ class PeerState {
     if (this.applied >= latest) this.behindSince = Infinity;
   }
 
-  beginSync(seq: number, replaces: boolean, parts: Iterator<StatePart, void>): void {
+  beginSync(seq: number, replaces: boolean, parts: Iterator<SnapshotChunk, void>): void {
     this.standing = "syncing";
     this.replaces = replaces;
     this.syncSeq = Infinity;

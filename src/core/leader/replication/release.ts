@@ -22,7 +22,7 @@ export function release(leader: LeaderState): void {
   const outboxes = new Map<Incarnation, Outbox>();
   const watermarks = new Map<number, WatermarkRow>();
   for (const what of released) {
-    if (what.kind === "watermark") watermarks.set(what.row.pid, what.row);
+    if (what.kind === "watermark") watermarks.set(what.row.partitionId, what.row);
     else if (leader.peers.get(what.peer)?.connection === what.connection) {
       const outbox = outboxFor(outboxes, what.peer, what.connection);
       if (what.kind === "partition") outbox.partitions.push(what.info);
@@ -54,21 +54,21 @@ function sendAll(leader: LeaderState, outboxes: ReadonlyMap<Incarnation, Outbox>
 
 /** R6: the table may have changed since the decision. A grant that is no longer in the table becomes "doubtful". */
 function validated(leader: LeaderState, what: PendingVerdicts): VerdictBatch {
-  const { number, pid, ownership, results, stamps, attempts, firsts, offsets } = what;
-  const plain: VerdictBatch = { number, pid, ownership, results, stamps, attempts, firsts };
-  if (stamps.length === 0) return plain;
-  const table = leader.replica.table.partition(pid);
+  const { number, partitionId, ownership, results, grantNumbers, attempts, firsts, offsets } = what;
+  const plain: VerdictBatch = { number, partitionId, ownership, results, grantNumbers, attempts, firsts };
+  if (grantNumbers.length === 0) return plain;
+  const table = leader.replica.table.partition(partitionId);
   const withdrawn = new Set<number>();
   let given = 0;
   for (let i = 0; i < results.length; i++) {
     if (!gives(results[i]!)) continue;
-    const stamp = stamps[given++]!;
+    const grantNumber = grantNumbers[given++]!;
     const offset = offsetAt(offsets, i);
-    if (table.stampOf(offset) === stamp && table.holderOf(offset) === what.peer) continue;
+    if (table.grantNumberOf(offset) === grantNumber && table.holderOf(offset) === what.peer) continue;
     results[i] = Verdict.doubtful;
     withdrawn.add(given - 1);
   }
   if (withdrawn.size === 0) return plain;
   const isValid = (_: number, at: number): boolean => !withdrawn.has(at);
-  return { ...plain, stamps: stamps.filter(isValid), attempts: attempts.filter(isValid) };
+  return { ...plain, grantNumbers: grantNumbers.filter(isValid), attempts: attempts.filter(isValid) };
 }

@@ -16,7 +16,7 @@ class ReplicationState<What> {
 
   constructor({ deltaLogMax, limits }: CoreSettings) {
     this.builder = new DeltaBuilder(limits.frameBytesMax);
-    this.log = new DeltaLog(deltaLogMax, LOG_WINDOWS * limits.underWayBytesMax);
+    this.log = new DeltaLog(deltaLogMax, LOG_WINDOWS * limits.inflightBytesMax);
   }
 
   /** The number of the delta that will contain the last change so far. */

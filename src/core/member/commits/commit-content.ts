@@ -50,9 +50,9 @@ export function contentAbove(
     if (tried > 0 || standing === State.writing) attempts.push(at, tried);
     // Until the journal has the row of a finished task, the commit says that the task may have run (J2).
     const mayHaveRun = isFinal(standing) || (window.flags[slot]! & MAY_HAVE_RUN) !== 0;
-    const isNamed = mayHaveRun || covers(next, at);
-    if (isNamed) mayRun.add(at, at + 1, joins);
-    joins = isNamed;
+    const isReserved = mayHaveRun || covers(next, at);
+    if (isReserved) mayRun.add(at, at + 1, joins);
+    joins = isReserved;
   }
   // All tasks from here on are new.
   const fresh = rangesFrom(next, at);
@@ -64,7 +64,7 @@ export function contentAbove(
 
 /** Repeats what the former owner's commit says about records that this node has not fetched yet (rule C2). */
 function keepRead(state: MemberState, window: PartitionWindow, { position, finals, mayRun, attempts }: Draft): void {
-  const { read, fetchPosition, pid } = window;
+  const { read, fetchPosition, partitionId } = window;
   if (read === null) return;
   const end = Math.min(read.position + bitsEnd(read.finals), position + OFFSETS_TOLD_MAX);
   for (let at = Math.max(fetchPosition, position); at < end; at++) {
@@ -79,7 +79,7 @@ function keepRead(state: MemberState, window: PartitionWindow, { position, final
   for (let i = 0; i < unread.length; i += 2) {
     const [begin, rangeEnd] = [unread[i]!, unread[i + 1]!];
     for (let at = begin; at < Math.min(rangeEnd, limit); at++) {
-      const ended = endOf(state, pid, at);
+      const ended = endOf(state, partitionId, at);
       if (ended === null) mayRun.add(at, at + 1, false);
       else if (ended.isFinal) setBit(finals, at - position);
       else if (ended.attempts > 0) tried.set(at, ended.attempts);
@@ -92,22 +92,22 @@ function keepRead(state: MemberState, window: PartitionWindow, { position, final
 /** Returns null if the task may still run, or may have run. */
 function endOf(
   state: MemberState,
-  pid: PartitionId,
+  partitionId: PartitionId,
   offset: number,
 ): { readonly isFinal: boolean; readonly attempts: number } | null {
-  const task = state.retained.get(pid, offset);
+  const task = state.revoked.get(partitionId, offset);
   // A commit may call a task with an id final only when the journal has its row (J2). Here that is not certain.
   if (task !== undefined && isFinal(task.state)) return task.id === null ? { isFinal: true, attempts: 0 } : null;
   // Only an admitted member with a lease has an up-to-date copy of the table: no grant counts before it has it (R3).
   const isCurrent = state.admitted && state.lease.valid(state.ctx.now);
-  const table = isCurrent ? state.table.partitions.get(pid) : undefined;
+  const table = isCurrent ? state.table.partitions.get(partitionId) : undefined;
   if (table !== undefined && offset < table.watermark) return { isFinal: true, attempts: 0 };
   const entry = table?.read(offset) ?? null;
   if (entry === null) return null;
   if (isFinalPhase(entry.phase)) {
     // Dead and parked tasks always need their rows, because a person can send their letters back (J6).
     const wasDone = entry.phase === Phase.executed || entry.phase === Phase.dropped;
-    const needsNoRow = entry.phase === Phase.recorded || (wasDone && !table!.isNamed(offset));
+    const needsNoRow = entry.phase === Phase.recorded || (wasDone && !table!.hasId(offset));
     return needsNoRow ? { isFinal: true, attempts: 0 } : null;
   }
   if (entry.dirty) return null;

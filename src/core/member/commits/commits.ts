@@ -25,7 +25,7 @@ interface InFlight {
   readonly epoch: number;
   readonly last: boolean; // the last commit before a join
   readonly windows: readonly {
-    readonly pid: PartitionId;
+    readonly partitionId: PartitionId;
     readonly ownership: number;
     readonly position: number;
     readonly anchors: boolean;
@@ -116,10 +116,16 @@ export class Commits {
       const isOwed = last && state.group.isBack && window.ours && window.stopped === "";
       if (!isOwed && !worthCommitting(window, next, last)) continue;
       const position = Math.max(window.committable, window.committed);
-      commits.push({ pid: window.pid, position, metadata: this.#describe(window, position, next) });
+      commits.push({ partitionId: window.partitionId, position, metadata: this.#describe(window, position, next) });
       window.commitSent();
       const anchors = window.infoKnown || window.anchored;
-      sent.push({ pid: window.pid, ownership: window.ownership, position, anchors, dead: window.deadToCommit.length });
+      sent.push({
+        partitionId: window.partitionId,
+        ownership: window.ownership,
+        position,
+        anchors,
+        dead: window.deadToCommit.length,
+      });
     }
     if (commits.length === 0) return;
     this.#lastAt = this.#state.ctx.now;
@@ -139,7 +145,7 @@ export class Commits {
     return formatMetadata({
       position,
       dedupEpoch: settings.dedupEpoch,
-      topicGeneration: ctx.topic(window.pid).topicGeneration,
+      topicGeneration: ctx.topic(window.partitionId).topicGeneration,
       clusterUuid: settings.clusterUuid,
       epoch,
       from: window.from >= 0 ? window.from : (window.read?.from ?? -1),
@@ -174,9 +180,9 @@ export class Commits {
       this.#notBefore = this.#state.ctx.now + ctx.settings.commitIntervalMs;
     }
     for (const sent of inFlight.windows) {
-      const window = this.#state.windows.get(sent.pid);
+      const window = this.#state.windows.get(sent.partitionId);
       if (window === undefined || window.ownership !== sent.ownership) continue;
-      const ownOutcome = except.includes(sent.pid) ? "unknown" : outcome;
+      const ownOutcome = except.includes(sent.partitionId) ? "unknown" : outcome;
       window.mayRun.answered(ownOutcome);
       if (ownOutcome === "committed") this.#committed(window, sent);
       else window.commitMisses();
@@ -210,10 +216,11 @@ export class Commits {
     for (const offset of window.deadToCommit.splice(0, dead)) {
       if (offset < position || !isDeadOrDelayed(window.stateOf(offset))) continue;
       window.set(offset, State.recorded);
-      state.facts.ended(window.pid, offset, State.recorded);
+      state.unreported.ended(window.partitionId, offset, State.recorded);
     }
     if (anchors) window.anchor();
-    if (position > window.committed) state.ctx.emit({ type: "release-records", pid: window.pid, below: position });
+    if (position > window.committed)
+      state.ctx.emit({ type: "release-records", partitionId: window.partitionId, below: position });
     window.committedTo(position);
     state.tellCommitted(window);
   }
@@ -223,7 +230,7 @@ function worthCommitting(window: PartitionWindow, next: Next, last: boolean): bo
   if (window.commitFatal) return false;
   if (window.needsProof) return true;
   if (window.stopped !== "" && window.committable === window.committed) return false;
-  if (last && window.namesUnread) return true;
+  if (last && window.reservesUnread) return true;
   if (!window.infoKnown && !window.anchored) return false; // a commit needs `from`, which the leader has not sent yet
   return (
     !window.anchored ||

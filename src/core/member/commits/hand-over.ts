@@ -8,7 +8,7 @@ import { OpenRun, type PeerMessage } from "../../protocol/messages.ts";
 import { answer } from "../answers.ts";
 import type { Commits } from "./commits.ts";
 import type { MemberState } from "../state/state.ts";
-import { takeEndsFromTable } from "./table-ends.ts";
+import { takeEndsFromTable } from "./table-outcomes.ts";
 import { isFinal, State } from "../partition/task-life.ts";
 
 /** Most handlers end within this time. Then one last commit covers them, and no other node has to wait for them. */
@@ -42,8 +42,8 @@ export class HandOver {
   }
 
   /** The leader wants a task back. So the partition has an owner that does not drain, and that will commit. */
-  isAskedFor(pid: PartitionId): void {
-    const open = this.#open.get(pid);
+  isAskedFor(partitionId: PartitionId): void {
+    const open = this.#open.get(partitionId);
     if (open !== undefined) open.quietSince = this.#state.ctx.now;
   }
 
@@ -74,8 +74,8 @@ export class HandOver {
     if (group.standing !== "in" || group.barrier) return false;
     if (this.#readUntil === Infinity) this.#readUntil = ctx.now + this.#waitMs;
     if (ctx.now >= this.#readUntil) return true;
-    for (const { stopped, fetchPosition, toldEnd, log } of windows.values())
-      if (stopped === "" && fetchPosition < Math.min(toldEnd, log.end)) return false;
+    for (const { stopped, fetchPosition, reservedEnd, log } of windows.values())
+      if (stopped === "" && fetchPosition < Math.min(reservedEnd, log.end)) return false;
     return true;
   }
 
@@ -96,17 +96,21 @@ export class HandOver {
   }
 
   #noteOpenTasks(): void {
-    const { windows, retained } = this.#state;
+    const { windows, revoked } = this.#state;
     for (const window of windows.values())
       for (let at = window.committable; at < window.fetchPosition; at++)
-        if (isOpen(window.stateOf(at))) this.#openOf(window.pid).running.add(at);
-    for (const [pid, tasks] of retained.partitions)
-      for (const [offset, task] of tasks) if (isOpen(task.state)) this.#openOf(pid).running.add(offset);
+        if (isOpen(window.stateOf(at))) this.#openOf(window.partitionId).running.add(at);
+    for (const [partitionId, tasks] of revoked.partitions)
+      for (const [offset, task] of tasks) if (isOpen(task.state)) this.#openOf(partitionId).running.add(offset);
   }
 
-  #openOf(pid: PartitionId): LeftOpen {
-    const open = this.#open.get(pid) ?? { running: new Set(), ended: new Set(), quietSince: this.#state.ctx.now };
-    this.#open.set(pid, open);
+  #openOf(partitionId: PartitionId): LeftOpen {
+    const open = this.#open.get(partitionId) ?? {
+      running: new Set(),
+      ended: new Set(),
+      quietSince: this.#state.ctx.now,
+    };
+    this.#open.set(partitionId, open);
     return open;
   }
 
@@ -114,8 +118,8 @@ export class HandOver {
     const state = this.#state;
     const { ctx, group, lease } = state;
     let quietSince = Infinity;
-    for (const [pid, open] of this.#open) {
-      this.#lookAt(pid, open);
+    for (const [partitionId, open] of this.#open) {
+      this.#poll(partitionId, open);
       if (open.ended.size > 0) quietSince = Math.min(quietSince, open.quietSince);
     }
     // An isolated node must stay out of the group (R16).
@@ -124,21 +128,21 @@ export class HandOver {
     } else if (!group.othersMayWork || ctx.now >= quietSince + this.#waitMs) this.#comeBack();
   }
 
-  #lookAt(pid: PartitionId, open: LeftOpen): void {
-    const { retained } = this.#state;
+  #poll(partitionId: PartitionId, open: LeftOpen): void {
+    const { revoked } = this.#state;
     for (const offset of open.running) {
-      if (isOpen(retained.get(pid, offset)?.state ?? State.absent)) continue;
+      if (isOpen(revoked.get(partitionId, offset)?.state ?? State.absent)) continue;
       open.running.delete(offset);
       open.ended.add(offset);
     }
-    for (const offset of open.ended) if (!this.#needsCommit(pid, offset)) open.ended.delete(offset);
+    for (const offset of open.ended) if (!this.#needsCommit(partitionId, offset)) open.ended.delete(offset);
   }
 
   /** A task with an unclear end needs no commit: the last one says that it may have run. */
-  #needsCommit(pid: PartitionId, offset: number): boolean {
-    const { ctx, retained, table } = this.#state;
-    const task = retained.get(pid, offset);
-    const known = table.partitions.get(pid);
+  #needsCommit(partitionId: PartitionId, offset: number): boolean {
+    const { ctx, revoked, table } = this.#state;
+    const task = revoked.get(partitionId, offset);
+    const known = table.partitions.get(partitionId);
     if (task === undefined || offset < (known?.watermark ?? 0)) return false;
     if (isFinal(task.state)) return true;
     return task.openRun === OpenRun.none && known?.isHeldByAnother(offset, ctx.incarnation) !== true;
@@ -156,11 +160,11 @@ export class HandOver {
   /** Another draining node may get the partition. Only the table can tell it that these attempts had no effect. */
   #giveFailedBack(): void {
     const state = this.#state;
-    for (const [pid, { ended }] of this.#open) {
+    for (const [partitionId, { ended }] of this.#open) {
       for (const offset of ended) {
-        const task = state.retained.get(pid, offset);
+        const task = state.revoked.get(partitionId, offset);
         if (task?.state !== State.held) continue;
-        const items = [answer(state, { pid, offset, stamp: task.stamp, revoke: true })];
+        const items = [answer(state, { partitionId, offset, grantNumber: task.grantNumber, revoke: true })];
         this.#send({ kind: "answer", epoch: state.epoch, number: 0, items });
       }
     }

@@ -12,7 +12,7 @@ import { EPOCH_MAX } from "../../protocol/identity.ts";
 import { NO_ROWS, type RowsEnd } from "../../journal/rows.ts";
 import { intersect, NO_RANGES, RangeBuilder, type Ranges, union } from "../../collections/ranges.ts";
 
-export interface CommitMetadata {
+export interface FullCommitMetadata {
   readonly position: number;
   readonly dedupEpoch: number;
   readonly topicGeneration: number;
@@ -32,7 +32,7 @@ export interface CommitMetadata {
   readonly finals: Uint8Array; // bit i: offset position + i is final
 }
 
-export type ToldByCommit = Omit<CommitMetadata, "dedupEpoch" | "topicGeneration" | "clusterUuid" | "epoch">;
+export type CommitMetadata = Omit<FullCommitMetadata, "dedupEpoch" | "topicGeneration" | "clusterUuid" | "epoch">;
 
 export const METADATA_VERSION = 3;
 export const METADATA_BYTES_MAX = 4_096;
@@ -46,13 +46,13 @@ export const BITMAP_BYTES_MAX = PACKED_BYTES_MAX - MAY_RUN_BYTES_MAX - 1 - 3;
 /** How far above its position a commit can mark tasks as final. No task further up may start. */
 export const OFFSETS_TOLD_MAX = 8 * BITMAP_BYTES_MAX;
 
-export function formatMetadata(metadata: CommitMetadata): string {
+export function formatMetadata(metadata: FullCommitMetadata): string {
   const { dedupEpoch, topicGeneration, clusterUuid, epoch, from, logEpoch, journal } = metadata;
   const packed = pack(metadata).toBase64();
   return `v3|${dedupEpoch}|${topicGeneration}|${clusterUuid}|${epoch}|${from}|${logEpoch}|${journal.end}|${journal.atMs}|${packed}`;
 }
 
-function pack({ position, readTo, mayRun, attempts, finals }: CommitMetadata): Uint8Array {
+function pack({ position, readTo, mayRun, attempts, finals }: FullCommitMetadata): Uint8Array {
   const bytes: number[] = [];
   pushNumber(bytes, readTo - position);
   pushNumber(bytes, mayRun.length / 2);
@@ -88,7 +88,7 @@ export function metadataVersion(text: string): number {
 }
 
 /** Returns null if another program, or a later release, wrote this text. */
-export function parseMetadata(text: string, position: number): CommitMetadata | null {
+export function parseMetadata(text: string, position: number): FullCommitMetadata | null {
   const parts = text.split("|");
   if (parts[0] === "v1") return parseVersion1(parts, position);
   const isVersion2 = parts[0] === "v2" && parts.length === 8; // version 2 has no journal fields
@@ -104,7 +104,7 @@ export function parseMetadata(text: string, position: number): CommitMetadata | 
 }
 
 /** Release 5c06555 wrote a ceiling: every task below the ceiling may have run. */
-function parseVersion1(parts: readonly string[], position: number): CommitMetadata | null {
+function parseVersion1(parts: readonly string[], position: number): FullCommitMetadata | null {
   if (parts.length !== 9) return null;
   const numbers = integers([parts[1], parts[2], parts[4], parts[5], parts[6], parts[7]]);
   const finals = decodeBase64(parts[8]!);
@@ -127,7 +127,7 @@ function integers<const Texts extends readonly (string | undefined)[]>(
 function unpack(
   bytes: Uint8Array,
   position: number,
-): Pick<CommitMetadata, "readTo" | "mayRun" | "attempts" | "finals"> | null {
+): Pick<FullCommitMetadata, "readTo" | "mayRun" | "attempts" | "finals"> | null {
   let at = 0;
   const next = (): number => {
     let value = 0;
@@ -158,7 +158,7 @@ function unpack(
  * Rule C4: what counts of a commit from another dedup epoch or topic generation. Its rows are forgotten, and other
  * records can have its offsets now. So its final tasks are in doubt too.
  */
-export function doubtsOf({ position, mayRun, finals }: ToldByCommit, logEnd: number): ToldByCommit {
+export function doubtsOf({ position, mayRun, finals }: CommitMetadata, logEnd: number): CommitMetadata {
   const ended = new RangeBuilder(Infinity);
   for (let i = 0; i < 8 * finals.length; i++) if (bitAt(finals, i)) ended.add(position + i, position + i + 1, false);
   const doubts = intersect(union(mayRun, ended.ranges), [position, logEnd]);

@@ -40,15 +40,15 @@ export class MayRun {
     return covers(this.#startable, offset);
   }
 
-  read(named: Ranges): void {
-    this.#acknowledged = named;
+  read(reserved: Ranges): void {
+    this.#acknowledged = reserved;
     this.#update();
   }
 
-  sent(named: Ranges, next: Next): void {
+  sent(reserved: Ranges, next: Next): void {
     this.reserved = next.count;
     this.nextEnd = next.ranges.at(-1) ?? 0;
-    this.#sent = named;
+    this.#sent = reserved;
     this.#update();
   }
 
@@ -57,15 +57,15 @@ export class MayRun {
    * acknowledged.
    */
   answered(outcome: "committed" | "refused" | "unknown" | "fatal"): void {
-    const named = this.#sent;
+    const reserved = this.#sent;
     this.#sent = null;
-    if (named === null) return;
+    if (reserved === null) return;
     if (outcome === "committed") {
-      this.#acknowledged = named;
+      this.#acknowledged = reserved;
       if (this.#heardSince) this.#lost = null;
       this.#heardSince = this.#lost !== null;
     } else if (outcome === "unknown") {
-      this.#lost = this.#lost === null ? named : intersect(this.#lost, named);
+      this.#lost = this.#lost === null ? reserved : intersect(this.#lost, reserved);
       this.#heardSince = false;
     }
     this.#update();

@@ -1,7 +1,7 @@
 import { AssertionError } from "../../assert.ts";
 import type { PayloadConflict } from "../../protocol/effects.ts";
 import type { PartitionId } from "../../protocol/identity.ts";
-import { End, type LetterKind } from "../../journal/ends.ts";
+import { TaskOutcome, type LetterKind } from "../../journal/outcomes.ts";
 import type { OpenRun } from "../../protocol/messages.ts";
 
 export const State = {
@@ -68,9 +68,11 @@ export function mayFollow(from: number, to: State): boolean {
   return ((FOLLOWERS[from]! >> to) & 1) === 1;
 }
 
-export function impossible(pid: PartitionId, offset: number, from: number, to: State): AssertionError {
+export function impossible(partitionId: PartitionId, offset: number, from: number, to: State): AssertionError {
   const names = Object.keys(State);
-  return new AssertionError(`task ${offset} of partition ${pid} cannot become "${names[to]}" after "${names[from]}"`);
+  return new AssertionError(
+    `task ${offset} of partition ${partitionId} cannot become "${names[to]}" after "${names[from]}"`,
+  );
 }
 
 export function isFinal(state: number): boolean {
@@ -92,30 +94,30 @@ export function waitsForStart(state: number): boolean {
   return state < State.executing || state === State.adopted;
 }
 
-const STATE_OF: Readonly<Record<End, State>> = {
-  [End.executed]: State.executed,
-  [End.checked]: State.dropped,
-  [End.duplicate]: State.dropped,
-  [End.dropped]: State.unclear,
-  [End.dead]: State.dead,
-  [End.deadUnclear]: State.unclear,
-  [End.parked]: State.parked,
-  [End.conflict]: State.parked,
-  [End.executedElsewhere]: State.dropped,
-  [End.failedElsewhere]: State.dead,
-  [End.unclearElsewhere]: State.unclear,
-  [End.invalid]: State.dead,
-  [End.failedForGood]: State.dead,
-  [End.poison]: State.parked,
-  [End.postponed]: State.delayed,
-  [End.postponedUnclear]: State.unclear,
-  [End.hanging]: State.hanging,
-  [End.hangEnded]: State.unclear,
-  [End.passedBy]: State.dropped,
+const STATE_OF: Readonly<Record<TaskOutcome, State>> = {
+  [TaskOutcome.executed]: State.executed,
+  [TaskOutcome.checked]: State.dropped,
+  [TaskOutcome.duplicate]: State.dropped,
+  [TaskOutcome.dropped]: State.unclear,
+  [TaskOutcome.dead]: State.dead,
+  [TaskOutcome.deadUnclear]: State.unclear,
+  [TaskOutcome.parked]: State.parked,
+  [TaskOutcome.conflict]: State.parked,
+  [TaskOutcome.executedElsewhere]: State.dropped,
+  [TaskOutcome.failedElsewhere]: State.dead,
+  [TaskOutcome.unclearElsewhere]: State.unclear,
+  [TaskOutcome.invalid]: State.dead,
+  [TaskOutcome.failedForGood]: State.dead,
+  [TaskOutcome.poison]: State.parked,
+  [TaskOutcome.postponed]: State.delayed,
+  [TaskOutcome.postponedUnclear]: State.unclear,
+  [TaskOutcome.hanging]: State.hanging,
+  [TaskOutcome.hangEnded]: State.unclear,
+  [TaskOutcome.passedBy]: State.dropped,
 };
 
-export function stateAfter(end: End): State {
-  return STATE_OF[end];
+export function stateAfter(outcome: TaskOutcome): State {
+  return STATE_OF[outcome];
 }
 
 export const HAS_ID = 1;
@@ -138,9 +140,9 @@ export interface Excused {
   readonly since: number;
 }
 
-export interface Retained {
+export interface RevokedTask {
   readonly state: number;
-  readonly stamp: number;
+  readonly grantNumber: number;
   readonly epoch: number;
   readonly attempts: number;
   readonly hashHi: number;
@@ -176,7 +178,7 @@ export interface AsideWrite extends Aside {
 }
 
 /** `id` is null if the record has no task id of its own. */
-export type TaskName = Pick<Retained, "hashHi" | "hashLo" | "id"> & {
-  readonly pid: PartitionId;
+export type TaskName = Pick<RevokedTask, "hashHi" | "hashLo" | "id"> & {
+  readonly partitionId: PartitionId;
   readonly offset: number;
 };

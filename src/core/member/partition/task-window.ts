@@ -33,7 +33,7 @@ const STATES = Object.keys(State).length;
 const NO_DELTAS = new Uint32Array(0);
 
 export abstract class TaskWindow {
-  readonly pid: PartitionId;
+  readonly partitionId: PartitionId;
 
   base: number;
   fetchPosition: number;
@@ -62,14 +62,14 @@ export abstract class TaskWindow {
   states = new Uint8Array(SLOTS_MIN);
   flags = new Uint8Array(SLOTS_MIN);
   attempts = new Uint8Array(SLOTS_MIN);
-  stamps = new Float64Array(SLOTS_MIN);
-  eras = new Uint32Array(SLOTS_MIN);
+  grantNumbers = new Float64Array(SLOTS_MIN);
+  leaseGenerations = new Uint32Array(SLOTS_MIN);
   hashes = new Uint32Array(2 * SLOTS_MIN);
   payloads = new Uint32Array(0); // payload hashes; empty until a record has a task id of its own
   #ids: (string | null)[] = [];
 
-  constructor(pid: PartitionId, position: number) {
-    this.pid = pid;
+  constructor(partitionId: PartitionId, position: number) {
+    this.partitionId = partitionId;
     this.base = position;
     this.fetchPosition = position;
     this.committable = position;
@@ -102,8 +102,8 @@ export abstract class TaskWindow {
     return offset >= this.base && offset < this.fetchPosition ? this.states[offset & this.#mask]! : State.absent;
   }
 
-  stampOf(offset: number): number {
-    return this.stamps[offset & this.#mask]!;
+  grantNumberOf(offset: number): number {
+    return this.grantNumbers[offset & this.#mask]!;
   }
 
   attemptsOf(offset: number): number {
@@ -120,7 +120,7 @@ export abstract class TaskWindow {
   }
 
   /** Whether the task's row in the journal has a task id. */
-  isNamed(offset: number): boolean {
+  hasId(offset: number): boolean {
     return (this.flags[offset & this.#mask]! & (HAS_ID | MAY_HAVE_LETTER)) !== 0;
   }
 
@@ -128,7 +128,7 @@ export abstract class TaskWindow {
   nameOf(offset: number): TaskName {
     const slot = offset & this.#mask;
     const [hashHi, hashLo] = [this.hashes[2 * slot]!, this.hashes[2 * slot + 1]!];
-    return { pid: this.pid, offset, hashHi, hashLo, id: this.idOf(offset) };
+    return { partitionId: this.partitionId, offset, hashHi, hashLo, id: this.idOf(offset) };
   }
 
   payloadOf(offset: number): readonly [number, number] {
@@ -162,8 +162,8 @@ export abstract class TaskWindow {
     this.states = move(this.states);
     this.flags = move(this.flags);
     this.attempts = move(this.attempts);
-    this.stamps = move(this.stamps);
-    this.eras = move(this.eras);
+    this.grantNumbers = move(this.grantNumbers);
+    this.leaseGenerations = move(this.leaseGenerations);
     this.hashes = move(this.hashes, 2);
     if (this.payloads.length > 0) this.payloads = move(this.payloads, 2);
     this.lanes.grow(move);
@@ -204,7 +204,7 @@ export abstract class TaskWindow {
 
   recall(
     offset: number,
-    run: { readonly mayHaveRun?: boolean; readonly attempts?: number; readonly stamp?: number },
+    run: { readonly mayHaveRun?: boolean; readonly attempts?: number; readonly grantNumber?: number },
   ): void {
     const slot = offset & this.#mask;
     if (run.mayHaveRun === true) this.flags[slot]! |= MAY_HAVE_RUN;
@@ -212,7 +212,7 @@ export abstract class TaskWindow {
       this.attempts[slot] = run.attempts;
       this.flags[slot]! |= MAY_HAVE_LETTER;
     }
-    if (run.stamp !== undefined) this.stamps[slot] = run.stamp;
+    if (run.grantNumber !== undefined) this.grantNumbers[slot] = run.grantNumber;
     if (offset >= this.freshFrom) this.freshFrom = offset + 1;
     if ((run.attempts ?? 0) > 0 && this.lanes.isUntried(offset)) this.lineUp(offset);
   }
@@ -232,7 +232,7 @@ export abstract class TaskWindow {
   #become(offset: number, state: State): void {
     const slot = offset & this.#mask;
     const from = this.states[slot]!;
-    if (!mayFollow(from, state)) throw impossible(this.pid, offset, from, state);
+    if (!mayFollow(from, state)) throw impossible(this.partitionId, offset, from, state);
     this.#counts[from]!--;
     this.#counts[state]!++;
     this.states[slot] = state;
@@ -260,27 +260,27 @@ export abstract class TaskWindow {
     this.repeats = inDoubt > 0.9 * count;
   }
 
-  grant(offset: number, stamp: number, era: number): void {
+  grant(offset: number, grantNumber: number, leaseGeneration: number): void {
     const slot = offset & this.#mask;
     this.#become(offset, State.granted);
     if (!this.lanes.isUntried(offset)) this.lineUp(offset);
     this.flags[slot]! &= ~(MAY_HAVE_RUN | CHECKED | RUN_BLINDLY);
-    this.stamps[slot] = stamp;
-    this.eras[slot] = era;
+    this.grantNumbers[slot] = grantNumber;
+    this.leaseGenerations[slot] = leaseGeneration;
   }
 
-  adopt(offset: number, stamp: number): void {
+  adopt(offset: number, grantNumber: number): void {
     this.set(offset, State.adopted);
     this.flags[offset & this.#mask]! |= MAY_HAVE_LETTER;
-    this.stamps[offset & this.#mask] = stamp;
+    this.grantNumbers[offset & this.#mask] = grantNumber;
   }
 
-  start(offset: number, era: number, checked: boolean): void {
+  start(offset: number, leaseGeneration: number, checked: boolean): void {
     const slot = offset & this.#mask;
     this.#become(offset, State.executing);
     this.lanes.remove(offset);
     this.flags[slot]! |= checked ? MAY_HAVE_RUN | CHECKED : MAY_HAVE_RUN;
-    this.eras[slot] = era;
+    this.leaseGenerations[slot] = leaseGeneration;
   }
 
   runsBlindly(offset: number): void {
@@ -386,7 +386,7 @@ export abstract class TaskWindow {
   watchOldest(now: number): void {
     if (this.base > this.committable || this.committable > this.fetchPosition || this.committed > this.committable)
       throw new AssertionError(
-        `offsets of partition ${this.pid} are out of order: base ${this.base}, committed ${this.committed}, committable ${this.committable}, fetched ${this.fetchPosition}`,
+        `offsets of partition ${this.partitionId} are out of order: base ${this.base}, committed ${this.committed}, committable ${this.committable}, fetched ${this.fetchPosition}`,
       );
     if (this.committable >= this.fetchPosition) this.openSince = Infinity;
     else if (this.openSince === Infinity || this.#openAt !== this.committable) this.openSince = now;

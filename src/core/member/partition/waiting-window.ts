@@ -1,6 +1,6 @@
 /** When the tasks of a partition may start, and how often they have failed. That decides their lanes. */
 import type { Wait } from "../../protocol/events.ts";
-import { type Excused, FAILED_HERE, isUnstarted, type Retained, State, waitsForStart } from "./task-life.ts";
+import { type Excused, FAILED_HERE, isUnstarted, type RevokedTask, State, waitsForStart } from "./task-life.ts";
 import { TaskWindow } from "./task-window.ts";
 
 export class WaitingWindow extends TaskWindow {
@@ -61,7 +61,7 @@ export class WaitingWindow extends TaskWindow {
   }
 
   /** Takes what this node knew about the task before a rebalance. */
-  waitOn(offset: number, { startsAt, excuses }: Retained): void {
+  waitOn(offset: number, { startsAt, excuses }: RevokedTask): void {
     if (excuses !== undefined) this.#excuses.set(offset, excuses);
     if (startsAt > (this.#startsAt.get(offset) ?? 0)) this.startAt(offset, startsAt);
     else if (excuses !== undefined) this.lineUp(offset);

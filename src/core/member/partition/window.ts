@@ -6,7 +6,7 @@ import { NO_ROWS } from "../../journal/rows.ts";
 import { NO_RANGES, union, type Ranges } from "../../collections/ranges.ts";
 import { type LogSeen, newLogSeen } from "./log-seen.ts";
 import { MayRun } from "./may-run.ts";
-import { bitsEnd, type ToldByCommit } from "../commits/metadata.ts";
+import { bitsEnd, type CommitMetadata } from "../commits/metadata.ts";
 import { forgetBelow, WaitingWindow } from "./waiting-window.ts";
 
 export interface Beginning {
@@ -16,7 +16,7 @@ export interface Beginning {
   readonly paused?: boolean;
   readonly hadCommit?: boolean;
   /** What the group's last commit says; null if this cell did not make that commit. */
-  readonly commit?: ToldByCommit | null;
+  readonly commit?: CommitMetadata | null;
   /** The cluster UUID in the group's last commit, if another cell made it. */
   readonly otherCluster?: string;
   readonly idPrefix?: string;
@@ -44,8 +44,8 @@ class OwnedWindow extends WaitingWindow {
   readonly passedBy = new Map<number, true>();
   /** Dead and delayed tasks whose rows are written. Their letters wait until a commit says that they are final (J6). */
   readonly deadToCommit: number[] = [];
-  read: ToldByCommit | null;
-  namedGaps: readonly number[] = []; // offsets that the commit names although they have no record
+  read: CommitMetadata | null;
+  reservedGaps: readonly number[] = []; // offsets that the commit names although they have no record
 
   from = -1; // the offset at which the cell began to read this partition; -1 if unknown
   infoKnown = false; // the leader has answered the partition report
@@ -72,9 +72,9 @@ class OwnedWindow extends WaitingWindow {
    */
   replaced = false;
 
-  constructor(pid: PartitionId, ownership: number, generation: number, begin: Beginning) {
+  constructor(partitionId: PartitionId, ownership: number, generation: number, begin: Beginning) {
     const { position, logStart = 0, logEnd = 0, paused = false, commit = null, otherCluster = "" } = begin;
-    super(pid, position);
+    super(partitionId, position);
     this.ownership = ownership;
     this.generation = generation;
     this.log = newLogSeen(logStart, logEnd);
@@ -141,9 +141,9 @@ class OwnedWindow extends WaitingWindow {
     return place === null ? null : [Number(place[1]), Number(place[2])];
   }
 
-  nameGaps(offsets: readonly number[]): void {
+  reserveGaps(offsets: readonly number[]): void {
     if (offsets.length > 0)
-      this.namedGaps = [...this.namedGaps.filter((offset) => offset >= this.committed), ...offsets];
+      this.reservedGaps = [...this.reservedGaps.filter((offset) => offset >= this.committed), ...offsets];
   }
 
   alsoMayRun(ranges: Ranges): void {
@@ -160,12 +160,12 @@ class OwnedWindow extends WaitingWindow {
     this.read = { ...(this.read ?? nothing), mayRun: union(this.read?.mayRun ?? NO_RANGES, ranges) };
   }
 
-  get namesUnread(): boolean {
+  get reservesUnread(): boolean {
     return (this.read?.mayRun.at(-1) ?? 0) > this.fetchPosition;
   }
 
   /** The group's last commit says nothing about tasks from this offset on. */
-  get toldEnd(): number {
+  get reservedEnd(): number {
     if (this.read === null) return 0;
     const { position, finals, mayRun } = this.read;
     return Math.max(position + bitsEnd(finals), mayRun.at(-1) ?? 0);
@@ -227,6 +227,11 @@ class OwnedWindow extends WaitingWindow {
 
 export type PartitionWindow = Readonly<OwnedWindow>;
 
-export function newWindow(pid: PartitionId, ownership: number, generation: number, begin: Beginning): PartitionWindow {
-  return new OwnedWindow(pid, ownership, generation, begin);
+export function newWindow(
+  partitionId: PartitionId,
+  ownership: number,
+  generation: number,
+  begin: Beginning,
+): PartitionWindow {
+  return new OwnedWindow(partitionId, ownership, generation, begin);
 }

@@ -15,7 +15,7 @@ export class CircuitBreaker {
   nextAt = 0;
   #costly = 0;
   #pauseMs = 0;
-  #probe: { readonly pid: PartitionId; readonly offset: number } | null = null;
+  #probe: { readonly partitionId: PartitionId; readonly offset: number } | null = null;
   #probeEnded = false;
 
   /** How many tasks may start until `time`. */
@@ -24,15 +24,15 @@ export class CircuitBreaker {
     return this.#probe === null && time >= this.nextAt ? 1 : 0;
   }
 
-  begins(pid: PartitionId, offset: number): void {
+  begins(partitionId: PartitionId, offset: number): void {
     if (!this.isOpen) return;
-    this.#probe = { pid, offset };
+    this.#probe = { partitionId, offset };
     this.takesNewest = !this.takesNewest;
   }
 
   /** Call this for each attempt, before `failed`. */
-  ended(pid: PartitionId, offset: number): void {
-    this.#probeEnded = this.#probe?.offset === offset && this.#probe.pid === pid;
+  ended(partitionId: PartitionId, offset: number): void {
+    this.#probeEnded = this.#probe?.offset === offset && this.#probe.partitionId === partitionId;
     if (this.#probeEnded) this.#probe = null;
   }
 

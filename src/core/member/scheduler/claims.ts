@@ -4,7 +4,7 @@
  */
 import type { MemberState } from "../state/state.ts";
 import type { PartitionWindow } from "../partition/window.ts";
-import { Turns } from "./turns.ts";
+import { RoundRobin } from "./round-robin.ts";
 
 /** The held tasks of this partition below `end` are to be claimed. */
 export interface Wanted {
@@ -23,7 +23,7 @@ const DOUBT_PAGES_AHEAD = 4;
 
 export class Claims {
   readonly #state: MemberState;
-  readonly #turns = new Turns();
+  readonly #roundRobin = new RoundRobin();
   #repeatsNotBefore = -Infinity;
 
   constructor(state: MemberState) {
@@ -40,13 +40,13 @@ export class Claims {
   /** In the order of the partitions' turns. */
   wanted(): Wanted[] {
     const ahead = this.#ahead();
-    const windows = this.#turns.line(this.#state.windows.values(), (window) => this.#isWanted(window, ahead));
+    const windows = this.#roundRobin.line(this.#state.windows.values(), (window) => this.#isWanted(window, ahead));
     return windows.map((window) => ({ window, end: this.#endOf(window, ahead) }));
   }
 
   /** `isFirst`: in its report. The others only get what is left, and keep their place. */
   claimed(window: PartitionWindow, count: number, isFirst: boolean): void {
-    if (isFirst) this.#turns.took(window.pid);
+    if (isFirst) this.#roundRobin.took(window.partitionId);
     if (!this.#isSlowed(window)) return;
     const since = Math.max(this.#repeatsNotBefore, this.#state.ctx.now - REPEATS_LATE_MS);
     this.#repeatsNotBefore = since + count / REPEATS_PER_MS;
@@ -62,7 +62,7 @@ export class Claims {
   }
 
   #endOf(window: PartitionWindow, ahead: number): number {
-    return Math.min(this.#state.questionsEnd(window), Math.max(window.mayRun.nextEnd, window.firstUntried + ahead));
+    return Math.min(this.#state.claimsEnd(window), Math.max(window.mayRun.nextEnd, window.firstUntried + ahead));
   }
 
   /** A partition claims again when half of its grants are used, so that not every finished handler costs a claim. */

@@ -57,7 +57,7 @@ export class Deal {
     this.#againLeft = slots.againMax - slots.again;
     this.#checksLeft = checksMax(state.ctx.settings) - slots.checking - slots.overdue;
     for (const window of windows) {
-      const topic = slots.of(window.pid);
+      const topic = slots.of(window.partitionId);
       const seat = this.#seats.get(topic);
       if (seat === undefined) this.#seats.set(topic, seatOf(topic, window));
       else seat.windows.push(window);

@@ -32,22 +32,22 @@ export class Health {
     this.#failures.push({ window, offset, attemptsBefore: window.attemptsOf(offset) });
     if (this.#failures.length < FAILURES_MIN) return;
     const failures = this.#failures.splice(0);
-    if (this.#ctx.topic(window.pid).outageMaxMs > 0)
+    if (this.#ctx.topic(window.partitionId).outageMaxMs > 0)
       for (const each of failures) each.window.giveBack(each.offset, each.attemptsBefore);
     this.isFailing = true;
-    this.#ctx.emit({ type: "topic-fails", pid: window.pid, offset, isOver: false });
+    this.#ctx.emit({ type: "topic-fails", partitionId: window.partitionId, offset, isOver: false });
   }
 
   checkEnded(hasAnswered: boolean): void {
     this.checksAreSilent = !hasAnswered;
   }
 
-  succeeded(pid: PartitionId): void {
+  succeeded(partitionId: PartitionId): void {
     this.succeededAt = this.#ctx.now;
     this.#failures.length = 0;
     this.breaker.close();
     if (!this.isFailing) return;
     this.isFailing = false;
-    this.#ctx.emit({ type: "topic-fails", pid, offset: -1, isOver: true });
+    this.#ctx.emit({ type: "topic-fails", partitionId, offset: -1, isOver: true });
   }
 }

@@ -64,9 +64,9 @@ export class Plan implements Taker {
   takeUnfetched(windows: readonly PartitionWindow[]): void {
     const { slots } = this.#state;
     const behind = windows.filter((window) => window.log.end > window.fetchPosition && isPlain(window));
-    for (const [topic, some] of Map.groupBy(behind, ({ pid }) => slots.of(pid))) {
+    for (const [topic, some] of Map.groupBy(behind, ({ partitionId }) => slots.of(partitionId))) {
       let left = topic.health.isFailing ? 0 : topic.finishing;
-      for (const [{ pid }, { count }] of this.#chosen) if (slots.of(pid) === topic) left -= count;
+      for (const [{ partitionId }, { count }] of this.#chosen) if (slots.of(partitionId) === topic) left -= count;
       for (const window of some) this.#takeUnfetched(window, Math.floor(left / some.length));
     }
   }
@@ -96,7 +96,7 @@ export class Plan implements Taker {
     const end = Math.min(window.fetchPosition, spanEnd(this.#state, window));
     const onlyGranted = awaitsNoGrants(this.#state, window);
     if (chosen.at >= end || (onlyGranted && window.granted === 0)) return 0;
-    const { breaker } = this.#state.slots.of(window.pid).health;
+    const { breaker } = this.#state.slots.of(window.partitionId).health;
     if (breaker.isOpen && breaker.takesNewest && !onlyGranted) chosen.at = lanes.newestUntried(chosen.at, end);
     let count = 0;
     let joins = false;

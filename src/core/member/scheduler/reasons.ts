@@ -45,11 +45,11 @@ export function whyLaneWaits(state: MemberState, window: PartitionWindow, lane: 
   if (node !== null) return node;
   if (!window.infoKnown) return "partition-unknown";
   if (lane === "untried" && window.lanes.untried > 0 && window.firstUntried >= spanEnd(state, window)) return "span";
-  const limit = whyNoSlot(state, state.slots.of(window.pid), lane);
+  const limit = whyNoSlot(state, state.slots.of(window.partitionId), lane);
   if (limit !== null) return limit;
   if (now - state.commitAwaitedSince >= ANSWER_MS || window.mayRun.isUncertain) return "commits-unanswered";
   if (lane !== "untried") return null;
-  if (state.questions.oldestMs(now) >= ANSWER_MS) return "leader-silent";
+  if (state.pendingClaims.oldestMs(now) >= ANSWER_MS) return "leader-silent";
   if (now < window.fullUntil + ANSWER_MS && window.fullUntil > 0) return "table-full";
   return window.repeats ? "repeats" : null;
 }

@@ -10,7 +10,7 @@ import { Deal, type Taker } from "./deal.ts";
 import { Plan, untriedInReach } from "./plan.ts";
 import { blameStall } from "./slow-start.ts";
 import { StallWatch } from "./stall-watch.ts";
-import { Turns } from "./turns.ts";
+import { RoundRobin } from "./round-robin.ts";
 
 /** A commit lasts until the next one is acknowledged, which is sent one interval later. */
 const INTERVALS_RESERVED = 2;
@@ -19,7 +19,7 @@ export class Scheduler {
   readonly claims: Claims;
   readonly #state: MemberState;
   readonly #stalls: StallWatch;
-  readonly #turns = new Turns();
+  readonly #roundRobin = new RoundRobin();
 
   constructor(state: MemberState) {
     this.#state = state;
@@ -48,7 +48,7 @@ export class Scheduler {
     const take: Taker["take"] = (window, lane, most) => {
       const count = start(window, lane, most);
       if (count === 0) return 0;
-      slots.of(window.pid).took(lane, count, this.#turns.took(window.pid));
+      slots.of(window.partitionId).took(lane, count, this.#roundRobin.took(window.partitionId));
       window.mayRun.started(count);
       return count;
     };
@@ -78,7 +78,7 @@ export class Scheduler {
   }
 
   #line(): PartitionWindow[] {
-    return this.#state.mayStart() ? this.#turns.line(this.#state.windows.values(), hasWork) : [];
+    return this.#state.mayStart() ? this.#roundRobin.line(this.#state.windows.values(), hasWork) : [];
   }
 }
 

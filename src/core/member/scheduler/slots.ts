@@ -78,19 +78,19 @@ class TopicState {
     return this.pace.finishing(this.running, this.slowStart.limit, this.#ctx.now);
   }
 
-  handlersBegin(pid: PartitionId, offsets: readonly number[], lane: Lane): void {
+  handlersBegin(partitionId: PartitionId, offsets: readonly number[], lane: Lane): void {
     if (this.running === 0) this.pace.wakes(this.#ctx.now);
     this.running += offsets.length;
-    if (lane !== "untried") for (const offset of offsets) this.#retrying.set(pid, offset, lane);
+    if (lane !== "untried") for (const offset of offsets) this.#retrying.set(partitionId, offset, lane);
     if (this.isCheck(lane)) this.checked += offsets.length;
-    this.health.breaker.begins(pid, offsets[0]!);
+    this.health.breaker.begins(partitionId, offsets[0]!);
   }
 
   /** The handler has ended, or hangs. Then it keeps its slot, but other tasks no longer wait for its end. */
-  attemptIsOver(pid: PartitionId, offset: number): void {
-    if (this.checked > 0 && this.#retrying.get(pid, offset) === "checks") this.checked--;
-    if (this.#retrying.size > 0) this.#retrying.delete(pid, offset);
-    if (this.health.breaker.isOpen) this.health.breaker.ended(pid, offset);
+  attemptIsOver(partitionId: PartitionId, offset: number): void {
+    if (this.checked > 0 && this.#retrying.get(partitionId, offset) === "checks") this.checked--;
+    if (this.#retrying.size > 0) this.#retrying.delete(partitionId, offset);
+    if (this.health.breaker.isOpen) this.health.breaker.ended(partitionId, offset);
   }
 
   handlersEnded(count: number, handlerMs: number): void {
@@ -149,12 +149,12 @@ class SlotsState {
     return this.concurrency - this.running - this.checking - this.overdue;
   }
 
-  of(pid: PartitionId): TopicSlots {
-    return this.topics[topicIndexOf(pid)]!;
+  of(partitionId: PartitionId): TopicSlots {
+    return this.topics[topicIndexOf(partitionId)]!;
   }
 
-  own(pids: Iterable<PartitionId>): void {
-    this.present = [...new Set(Array.from(pids, (pid) => this.of(pid)))];
+  own(partitionIds: Iterable<PartitionId>): void {
+    this.present = [...new Set(Array.from(partitionIds, (partitionId) => this.of(partitionId)))];
   }
 
   /** How many slots stay free for `idle` topics in which nothing runs, so that their next task starts at once. */
@@ -171,21 +171,21 @@ class SlotsState {
     return this.topics.reduce((sum, { retrying }) => sum + retrying, this.checking);
   }
 
-  handlersBegin(pid: PartitionId, offsets: readonly number[], lane: Lane): void {
+  handlersBegin(partitionId: PartitionId, offsets: readonly number[], lane: Lane): void {
     this.running += offsets.length;
-    this.of(pid).handlersBegin(pid, offsets, lane);
+    this.of(partitionId).handlersBegin(partitionId, offsets, lane);
   }
 
-  handlersEnded(pid: PartitionId, count: number, handlerMs: number): void {
+  handlersEnded(partitionId: PartitionId, count: number, handlerMs: number): void {
     this.running -= count;
-    this.of(pid).handlersEnded(count, handlerMs);
+    this.of(partitionId).handlersEnded(count, handlerMs);
   }
 
   /** `checking` and `overdue` are changes. */
-  countChecks(pid: PartitionId, checking: number, overdue = 0): void {
+  countChecks(partitionId: PartitionId, checking: number, overdue = 0): void {
     this.checking += checking;
     this.overdue += overdue;
-    this.of(pid).countChecks(checking, overdue);
+    this.of(partitionId).countChecks(checking, overdue);
   }
 }
 

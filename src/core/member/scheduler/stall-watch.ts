@@ -8,10 +8,10 @@ import { whyLaneWaits } from "./reasons.ts";
 import type { TopicSlots } from "./slots.ts";
 
 export const STALLED_MS = 30_000;
-const LOOK_MS = 250;
+const POLL_MS = 250;
 
 interface Suspect {
-  readonly pid: PartitionId;
+  readonly partitionId: PartitionId;
   readonly since: number;
   isRaised: boolean;
 }
@@ -19,7 +19,7 @@ interface Suspect {
 export class StallWatch {
   readonly #state: MemberState;
   readonly #suspects = new Map<TopicSlots, Suspect>();
-  #lookAt = 0;
+  #pollAt = 0;
 
   constructor(state: MemberState) {
     this.#state = state;
@@ -27,21 +27,21 @@ export class StallWatch {
 
   turn(): void {
     const { ctx } = this.#state;
-    if (ctx.now < this.#lookAt) return;
-    this.#lookAt = ctx.now + LOOK_MS;
+    if (ctx.now < this.#pollAt) return;
+    this.#pollAt = ctx.now + POLL_MS;
     const unexplained = this.#unexplained();
     for (const [topic, suspect] of this.#suspects) {
-      const { pid, since, isRaised } = suspect;
+      const { partitionId, since, isRaised } = suspect;
       if (!unexplained.has(topic) || topic.startedAt > since) {
         this.#suspects.delete(topic);
-        if (isRaised) ctx.emit({ type: "stalled", pid, isOver: true });
+        if (isRaised) ctx.emit({ type: "stalled", partitionId, isOver: true });
       } else if (!isRaised && ctx.now - since >= STALLED_MS) {
         suspect.isRaised = true;
-        ctx.emit({ type: "stalled", pid, isOver: false });
+        ctx.emit({ type: "stalled", partitionId, isOver: false });
       }
     }
-    for (const [topic, pid] of unexplained)
-      if (!this.#suspects.has(topic)) this.#suspects.set(topic, { pid, since: ctx.now, isRaised: false });
+    for (const [topic, partitionId] of unexplained)
+      if (!this.#suspects.has(topic)) this.#suspects.set(topic, { partitionId, since: ctx.now, isRaised: false });
   }
 
   /** For each topic whose tasks wait without a reason: a partition of such tasks. */
@@ -51,7 +51,7 @@ export class StallWatch {
     for (const window of state.windows.values())
       for (const lane of LANES)
         if (hasWork(window, lane) && whyLaneWaits(state, window, lane, state.ctx.now) === null)
-          found.set(state.slots.of(window.pid), window.pid);
+          found.set(state.slots.of(window.partitionId), window.partitionId);
     return found;
   }
 }

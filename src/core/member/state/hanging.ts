@@ -3,7 +3,7 @@
  * `<topic>.later`, so that commits can pass them. The journal says that the handlers run, and then that they ended.
  */
 import type { PartitionId } from "../../protocol/identity.ts";
-import { End } from "../../journal/ends.ts";
+import { TaskOutcome } from "../../journal/outcomes.ts";
 import { OpenRun } from "../../protocol/messages.ts";
 import { setAside } from "../set-aside.ts";
 import type { MemberState } from "./state.ts";
@@ -35,20 +35,25 @@ class HangingHandlers {
     return this.#total;
   }
 
-  begins(pid: PartitionId, offset: number): void {
-    const window = this.#state.windows.get(pid);
+  begins(partitionId: PartitionId, offset: number): void {
+    const window = this.#state.windows.get(partitionId);
     this.#total++;
-    this.#state.slots.of(pid).attemptIsOver(pid, offset);
+    this.#state.slots.of(partitionId).attemptIsOver(partitionId, offset);
     const isHere = window?.stateOf(offset) === State.executing;
-    const { hashHi, hashLo, id } = this.#state.retained.get(pid, offset) ?? { hashHi: 0, hashLo: 0, id: null };
-    const name = isHere ? window.nameOf(offset) : { pid, offset, hashHi, hashLo, id };
-    this.#tasks.set(`${pid}:${offset}`, { ...name, toldAt: Infinity, overAt: Infinity, since: this.#state.ctx.now });
+    const { hashHi, hashLo, id } = this.#state.revoked.get(partitionId, offset) ?? { hashHi: 0, hashLo: 0, id: null };
+    const name = isHere ? window.nameOf(offset) : { partitionId, offset, hashHi, hashLo, id };
+    this.#tasks.set(`${partitionId}:${offset}`, {
+      ...name,
+      toldAt: Infinity,
+      overAt: Infinity,
+      since: this.#state.ctx.now,
+    });
     if (isHere) this.#moves(window, offset);
   }
 
   /** The partition has moved away and back, so this node has the record of the running task again. */
   rejoined(window: PartitionWindow, offset: number): void {
-    if (this.#tasks.has(`${window.pid}:${offset}`)) this.#moves(window, offset);
+    if (this.#tasks.has(`${window.partitionId}:${offset}`)) this.#moves(window, offset);
   }
 
   #moves(window: PartitionWindow, offset: number): void {
@@ -62,25 +67,25 @@ class HangingHandlers {
   }
 
   /** The partition has moved, and its new owner waits for this handler. A restart of this process ends the wait. */
-  isAskedFor(pid: PartitionId, offset: number): void {
-    const task = this.#tasks.get(`${pid}:${offset}`);
+  isAskedFor(partitionId: PartitionId, offset: number): void {
+    const task = this.#tasks.get(`${partitionId}:${offset}`);
     const { ctx } = this.#state;
     if (task?.overAt !== Infinity || this.#isWanted) return;
     if (ctx.now < task.since + ctx.settings.retryInPlaceMs) return; // it may still end by itself
     this.#isWanted = true;
-    ctx.emit({ type: "hang-blocks", pid, offset });
+    ctx.emit({ type: "hang-blocks", partitionId, offset });
   }
 
-  told(pid: PartitionId, offset: number): void {
-    const task = this.#tasks.get(`${pid}:${offset}`);
+  told(partitionId: PartitionId, offset: number): void {
+    const task = this.#tasks.get(`${partitionId}:${offset}`);
     if (task !== undefined) task.toldAt = this.#state.ctx.now;
   }
 
-  ended(pid: PartitionId, offset: number): void {
-    const task = this.#tasks.get(`${pid}:${offset}`);
+  ended(partitionId: PartitionId, offset: number): void {
+    const task = this.#tasks.get(`${partitionId}:${offset}`);
     if (task === undefined) return;
     this.#total--;
-    task.overAt = this.#state.ctx.now + this.#state.ctx.topic(pid).effectSettleMs;
+    task.overAt = this.#state.ctx.now + this.#state.ctx.topic(partitionId).effectSettleMs;
   }
 
   /** When `effectSettleMs` has passed after the handler's end, the check can find out what the handler did. */
@@ -90,26 +95,26 @@ class HangingHandlers {
       const isTold = task.toldAt !== Infinity;
       if (task.overAt === Infinity && ctx.now >= task.toldAt + TOLD_EVERY_MS) {
         task.toldAt = ctx.now;
-        rows.endedAs(task, End.hanging);
+        rows.endedAs(task, TaskOutcome.hanging);
       }
       if (task.overAt > ctx.now || !this.#isSettled(task)) continue;
       this.#tasks.delete(key);
-      if (isTold) rows.endedAs(task, End.hangEnded);
+      if (isTold) rows.endedAs(task, TaskOutcome.hangEnded);
     }
   }
 
   /** Returns false while the record is being written to `<topic>.later`. */
-  #isSettled({ pid, offset }: Hanging): boolean {
-    const { facts, retained, windows } = this.#state;
-    const window = windows.get(pid);
+  #isSettled({ partitionId, offset }: Hanging): boolean {
+    const { unreported, revoked, windows } = this.#state;
+    const window = windows.get(partitionId);
     const here = window?.stateOf(offset) ?? State.absent;
-    const kept = retained.get(pid, offset)?.state;
+    const kept = revoked.get(partitionId, offset)?.state;
     if (here === State.writing || kept === State.writing) return false;
-    if (kept === State.executing) retained.change(pid, offset, { state: State.held, openRun: OpenRun.unknown });
+    if (kept === State.executing) revoked.change(partitionId, offset, { state: State.held, openRun: OpenRun.unknown });
     if (here === State.executing) this.#state.doubt(window!, offset, { openRun: OpenRun.unknown });
     if (here === State.hanging) {
       window!.set(offset, State.unclear);
-      facts.ended(pid, offset, State.unclear);
+      unreported.ended(partitionId, offset, State.unclear);
     }
     return true;
   }

@@ -1,7 +1,7 @@
 /** Writes the rows of finished tasks. A task is committed only when the journal has its row (J2). */
 import type { MemberEvent } from "../../protocol/events.ts";
 import type { PartitionId } from "../../protocol/identity.ts";
-import { End } from "../../journal/ends.ts";
+import { TaskOutcome } from "../../journal/outcomes.ts";
 import { addFirst, hasFirst, NO_ROWS, type FirstRun, type JournalRows, type RowsEnd } from "../../journal/rows.ts";
 import { NumberList, offsetAt, packAnyOrder } from "../../protocol/offsets.ts";
 import { PlaceMap } from "../../collections/place-map.ts";
@@ -28,9 +28,9 @@ class EndedTasks {
   readonly runMs = new NumberList();
   readonly at = new NumberList();
 
-  push(offset: number, end: End, runMs: number, at: number): void {
+  push(offset: number, outcome: TaskOutcome, runMs: number, at: number): void {
     this.offsets.push(offset);
-    this.ends.push(end);
+    this.ends.push(outcome);
     this.runMs.push(runMs);
     this.at.push(at);
   }
@@ -49,7 +49,7 @@ function areAll(values: Uint8Array | Uint32Array, value: number): boolean {
 interface EndedHere {
   readonly plain: EndedTasks;
   /** Tasks whose rows have a task id. */
-  readonly named: EndedTasks;
+  readonly withIds: EndedTasks;
 }
 
 interface Writing {
@@ -68,7 +68,7 @@ interface Written {
 function takeWritten(window: PartitionWindow, { offsets, ends }: JournalRows, at: RowsEnd): void {
   window.recorded(offsets, at);
   for (let i = 0; i < ends.length; i++) {
-    if (ends[i] === End.executed) continue;
+    if (ends[i] === TaskOutcome.executed) continue;
     const offset = offsetAt(offsets, i);
     if (isDeadOrDelayed(window.stateOf(offset))) window.deadToCommit.push(offset);
   }
@@ -84,7 +84,7 @@ export class Rows {
   #count = 0;
   #writing: Writing | null = null;
   #next = 1;
-  #hasNamed = false;
+  #hasIds = false;
   #writtenAt = -Infinity;
 
   constructor(state: MemberState) {
@@ -96,21 +96,22 @@ export class Rows {
     return this.#count + this.#written.length + (this.#writing === null ? 0 : 1);
   }
 
-  /** `isNamed`: the row has a task id. Takes numbers, not an object, because it runs for each task. */
-  ended(pid: PartitionId, offset: number, end: End, runMs: number, isNamed: boolean): void {
-    let here = this.#ended.get(pid);
-    if (here === undefined) this.#ended.set(pid, (here = { plain: new EndedTasks(), named: new EndedTasks() }));
-    (isNamed ? here.named : here.plain).push(offset, end, runMs, this.#state.ctx.now);
-    if (isNamed) this.#hasNamed = true;
+  /** `hasId`: the row has a task id. Takes numbers, not an object, because it runs for each task. */
+  ended(partitionId: PartitionId, offset: number, outcome: TaskOutcome, runMs: number, hasId: boolean): void {
+    let here = this.#ended.get(partitionId);
+    if (here === undefined)
+      this.#ended.set(partitionId, (here = { plain: new EndedTasks(), withIds: new EndedTasks() }));
+    (hasId ? here.withIds : here.plain).push(offset, outcome, runMs, this.#state.ctx.now);
+    if (hasId) this.#hasIds = true;
     this.#count++;
   }
 
   /** Like `ended`, for a task that this node may have forgotten. */
-  endedAs({ pid, offset, hashHi, hashLo, id }: TaskName, end: End): void {
+  endedAs({ partitionId, offset, hashHi, hashLo, id }: TaskName, outcome: TaskOutcome): void {
     this.#others.push({
-      pid,
+      partitionId,
       offsets: packAnyOrder(Float64Array.of(offset)),
-      ends: Uint8Array.of(end),
+      ends: Uint8Array.of(outcome),
       attempts: NO_BYTES,
       runMs: NO_WORDS,
       agoMs: NO_WORDS,
@@ -120,12 +121,12 @@ export class Rows {
       firsts: NO_FIRSTS,
     });
     this.#count++;
-    this.#hasNamed = true;
+    this.#hasIds = true;
   }
 
   /** The row of a duplicate or a conflict names the record that came first. */
-  cameFirst(pid: PartitionId, offset: number, first: FirstRun): void {
-    this.#firsts.set(pid, offset, first);
+  cameFirst(partitionId: PartitionId, offset: number, first: FirstRun): void {
+    this.#firsts.set(partitionId, offset, first);
   }
 
   turn(): void {
@@ -143,7 +144,7 @@ export class Rows {
     if (group.barrier || draining) return true;
     const { rowDelayMs, uncommittedSpanMax } = ctx.settings;
     if (this.#count >= uncommittedSpanMax / 2) return true; // a partition pauses at this span if it cannot commit
-    return ctx.now >= this.#writtenAt + (this.#hasNamed ? rowDelayMs : PLAIN_LONGER * rowDelayMs);
+    return ctx.now >= this.#writtenAt + (this.#hasIds ? rowDelayMs : PLAIN_LONGER * rowDelayMs);
   }
 
   #write(rows: readonly JournalRows[], ownership: number): void {
@@ -174,60 +175,60 @@ export class Rows {
     const { ids } = this.#state;
     for (const written of this.#written.splice(0)) {
       const { rows, at, ownership } = written;
-      const window = this.#state.windows.get(rows.pid);
+      const window = this.#state.windows.get(rows.partitionId);
       if (window?.ownership !== ownership) continue;
-      const isNamed = rows.ids.length > 0;
-      if (isNamed && !ids.hasRead(window.journalEnd)) this.#written.push(written);
-      else takeWritten(window, rows, isNamed ? at : NO_ROWS);
+      const hasId = rows.ids.length > 0;
+      if (hasId && !ids.hasRead(window.journalEnd)) this.#written.push(written);
+      else takeWritten(window, rows, hasId ? at : NO_ROWS);
     }
   }
 
   #take(): JournalRows[] {
     const taken: JournalRows[] = this.#others.splice(0);
-    for (const [pid, { plain, named }] of this.#ended) {
-      for (const tasks of [plain, named]) {
+    for (const [partitionId, { plain, withIds }] of this.#ended) {
+      for (const tasks of [plain, withIds]) {
         const { length } = tasks.offsets;
         for (let begin = 0; begin < length; begin += ROWS_MAX)
-          taken.push(this.#rowsOf(pid, tasks, [begin, Math.min(length, begin + ROWS_MAX)], tasks === named));
+          taken.push(this.#rowsOf(partitionId, tasks, [begin, Math.min(length, begin + ROWS_MAX)], tasks === withIds));
         tasks.clear();
       }
     }
     this.#count = 0;
-    this.#hasNamed = false;
+    this.#hasIds = false;
     return taken;
   }
 
-  #rowsOf(pid: PartitionId, tasks: EndedTasks, part: readonly [number, number], isNamed: boolean): JournalRows {
+  #rowsOf(partitionId: PartitionId, tasks: EndedTasks, part: readonly [number, number], hasId: boolean): JournalRows {
     const [begin, end] = part;
     const { now } = this.#state.ctx;
-    const window = this.#state.windows.get(pid);
+    const window = this.#state.windows.get(partitionId);
     const offsets = tasks.offsets.values.subarray(begin, end);
     const ends = new Uint8Array(tasks.ends.values.subarray(begin, end));
     const runMs = new Uint32Array(tasks.runMs.values.subarray(begin, end));
     const attempts = new Uint8Array(offsets.length);
-    for (let i = 0; i < offsets.length; i++) attempts[i] = this.#attemptsOf(window, pid, offsets[i]!, ends[i]!);
+    for (let i = 0; i < offsets.length; i++) attempts[i] = this.#attemptsOf(window, partitionId, offsets[i]!, ends[i]!);
     const isLate = now - tasks.at.values[begin]! > SHORTLY_MS;
     return {
-      pid,
+      partitionId,
       offsets: packAnyOrder(offsets),
-      ends: areAll(ends, End.executed) ? NO_BYTES : ends,
+      ends: areAll(ends, TaskOutcome.executed) ? NO_BYTES : ends,
       attempts: areAll(attempts, 1) ? NO_BYTES : attempts,
       runMs: areAll(runMs, 0) ? NO_WORDS : runMs,
       agoMs: isLate ? Uint32Array.from(tasks.at.values.subarray(begin, end), (at) => now - at) : NO_WORDS,
-      ...(isNamed ? this.#names(window, pid, offsets) : { hashes: NO_WORDS, payloads: NO_WORDS, ids: [] }),
-      firsts: this.#firsts.size === 0 ? NO_FIRSTS : this.#takeFirsts(pid, offsets, ends),
+      ...(hasId ? this.#names(window, partitionId, offsets) : { hashes: NO_WORDS, payloads: NO_WORDS, ids: [] }),
+      firsts: this.#firsts.size === 0 ? NO_FIRSTS : this.#takeFirsts(partitionId, offsets, ends),
     };
   }
 
-  #attemptsOf(window: PartitionWindow | undefined, pid: PartitionId, offset: number, end: number): number {
+  #attemptsOf(window: PartitionWindow | undefined, partitionId: PartitionId, offset: number, end: number): number {
     const isHere = window !== undefined && window.stateOf(offset) !== 0;
-    const failed = isHere ? window.attemptsOf(offset) : (this.#state.retained.get(pid, offset)?.attempts ?? 0);
-    return Math.min(255, failed + (end === End.executed ? 1 : 0));
+    const failed = isHere ? window.attemptsOf(offset) : (this.#state.revoked.get(partitionId, offset)?.attempts ?? 0);
+    return Math.min(255, failed + (end === TaskOutcome.executed ? 1 : 0));
   }
 
   #names(
     window: PartitionWindow | undefined,
-    pid: PartitionId,
+    partitionId: PartitionId,
     offsets: Float64Array,
   ): Pick<JournalRows, "hashes" | "payloads" | "ids"> {
     const hashes = new Uint32Array(2 * offsets.length);
@@ -243,7 +244,7 @@ export class Rows {
         ids.push(window.idOf(offset));
         continue;
       }
-      const task = this.#state.retained.get(pid, offset);
+      const task = this.#state.revoked.get(partitionId, offset);
       if (task !== undefined) hashes.set([task.hashHi, task.hashLo], 2 * i);
       if (task !== undefined) payloads.set([task.payloadHi, task.payloadLo], 2 * i);
       ids.push(task === undefined ? "" : task.id);
@@ -251,12 +252,12 @@ export class Rows {
     return { hashes, payloads, ids };
   }
 
-  #takeFirsts(pid: PartitionId, offsets: Float64Array, ends: Uint8Array): Float64Array {
+  #takeFirsts(partitionId: PartitionId, offsets: Float64Array, ends: Uint8Array): Float64Array {
     const words: number[] = [];
     offsets.forEach((offset, i) => {
       if (!hasFirst(ends[i]!)) return;
-      addFirst(words, this.#firsts.get(pid, offset) ?? NOT_KNOWN);
-      this.#firsts.delete(pid, offset);
+      addFirst(words, this.#firsts.get(partitionId, offset) ?? NOT_KNOWN);
+      this.#firsts.delete(partitionId, offset);
     });
     return Float64Array.from(words);
   }

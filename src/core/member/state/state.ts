@@ -2,7 +2,7 @@
 import type { Context } from "../../context.ts";
 import type { DoubtsSettled, DropReason } from "../../counters.ts";
 import type { PartitionId } from "../../protocol/identity.ts";
-import { End, isElsewhere, letterOf } from "../../journal/ends.ts";
+import { TaskOutcome, isElsewhere, letterOf } from "../../journal/outcomes.ts";
 import type { FirstRun } from "../../journal/rows.ts";
 import type { CommitNote, PartitionReport } from "../../protocol/messages.ts";
 import { offsetAt } from "../../protocol/offsets.ts";
@@ -10,12 +10,12 @@ import type { GrantTable } from "../../replica/grant-table.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { IdMemory } from "../../journal/id-memory.ts";
 import { newDoubt, type WhyDoubtful } from "../partition/doubt.ts";
-import { Facts } from "./facts.ts";
+import { UnreportedOutcomes } from "./unreported-outcomes.ts";
 import { newGroup } from "./group.ts";
 import { newHangs, type Hangs } from "./hanging.ts";
 import { Lease } from "./lease.ts";
-import { Questions } from "./questions.ts";
-import { newRetainedTasks, type RetainedTasks } from "./retained.ts";
+import { PendingClaims } from "./pending-claims.ts";
+import { newRevokedPartitions, type RevokedPartitions } from "./revoked-partitions.ts";
 import { Scheduler } from "../scheduler/scheduler.ts";
 import { newSlots, type Slots } from "../scheduler/slots.ts";
 import { Rows } from "./rows.ts";
@@ -30,7 +30,7 @@ const DROP_REASONS = {
   executedElsewhere: "redelivered",
   failedElsewhere: "redelivered",
   unclearElsewhere: "redelivered",
-} as const satisfies Partial<Record<keyof typeof End, DropReason>>;
+} as const satisfies Partial<Record<keyof typeof TaskOutcome, DropReason>>;
 
 class MemberTruth {
   readonly ctx: Context;
@@ -38,25 +38,25 @@ class MemberTruth {
   readonly table: GrantTable;
   readonly ids: Readonly<IdMemory>;
   readonly windows: Map<PartitionId, PartitionWindow> = new Map();
-  readonly retained: RetainedTasks = newRetainedTasks();
+  readonly revoked: RevokedPartitions = newRevokedPartitions();
   readonly group = newGroup();
   readonly slots: Slots;
   readonly lease: Lease;
 
   readonly scheduler = new Scheduler(this);
-  readonly questions = new Questions(this);
-  readonly facts = new Facts(this);
+  readonly pendingClaims = new PendingClaims(this);
+  readonly unreported = new UnreportedOutcomes(this);
   readonly rows = new Rows(this);
   readonly hangs: Hangs = newHangs(this);
   readonly commitNotes: CommitNote[] = [];
   readonly partitionReports: PartitionReport[] = [];
-  /** Per partition, the highest stamp that this node has refused. Verdicts up to this stamp are ignored (R11). */
+  /** Per partition, the highest grant number that this node has refused. Verdicts up to this grant number are ignored (R11). */
   readonly refusedThrough = new Map<PartitionId, number>();
   /** Owned partitions whose log has other records than the cell has read. */
   rewritten: readonly PartitionId[] = [];
 
   epoch = 0;
-  era = 1; // rises with each epoch and lease number: grants of an older era are void
+  leaseGeneration = 1; // rises with each epoch and lease number: grants of an older lease generation are void
   admitted = false; // this node is in the in-sync set
   leaderActive = false;
   doubtCount = 0;
@@ -78,7 +78,7 @@ class MemberTruth {
    * Questions end at this offset. A task further up cannot start yet (rule C3), and a grant for it would block earlier
    * records with the same task id.
    */
-  questionsEnd({ fetchPosition, committed }: PartitionWindow): number {
+  claimsEnd({ fetchPosition, committed }: PartitionWindow): number {
     return Math.min(fetchPosition, committed + this.ctx.settings.uncommittedSpanMax);
   }
 
@@ -104,7 +104,7 @@ class MemberTruth {
   leaderLost(): void {
     this.admitted = false;
     this.leaderActive = false;
-    this.facts.leaderLost();
+    this.unreported.leaderLost();
     this.lease.forgetReports();
     this.loseVerdicts();
     for (const window of this.windows.values()) window.leaderLost();
@@ -113,7 +113,7 @@ class MemberTruth {
   leaderIsActive(): void {
     if (this.leaderActive) return;
     this.leaderActive = true;
-    this.facts.queueAll();
+    this.unreported.queueAll();
   }
 
   admit(): void {
@@ -124,7 +124,7 @@ class MemberTruth {
   /** The leader has ignored some reports, so this node repeats what they said. */
   tellAgain(): void {
     this.loseVerdicts();
-    if (this.leaderActive) this.facts.queueAll();
+    if (this.leaderActive) this.unreported.queueAll();
     this.partitionReports.length = 0;
     for (const window of this.windows.values()) {
       window.reportIsOver();
@@ -132,13 +132,13 @@ class MemberTruth {
     }
   }
 
-  tellCommitted({ pid, ownership, generation, committed: position, log, journalEnd }: PartitionWindow): void {
-    this.commitNotes.push({ pid, ownership, generation, position, logEpoch: log.epoch, journal: journalEnd });
+  tellCommitted({ partitionId, ownership, generation, committed: position, log, journalEnd }: PartitionWindow): void {
+    this.commitNotes.push({ partitionId, ownership, generation, position, logEpoch: log.epoch, journal: journalEnd });
   }
 
   /** A higher epoch or a new lease number makes unstarted grants void (R10). */
   voidUnstarted(): void {
-    this.era++;
+    this.leaseGeneration++;
     const { counters, now } = this.ctx;
     for (const window of this.windows.values()) {
       for (let at = window.committable; at < window.fetchPosition; at++) {
@@ -156,7 +156,7 @@ class MemberTruth {
       }
       for (const doubt of window.doubts.values()) doubt.leaderLost(now);
     }
-    this.questions.forget();
+    this.pendingClaims.forget();
   }
 
   /**
@@ -164,8 +164,8 @@ class MemberTruth {
    * granted the task.
    */
   loseVerdicts(): void {
-    for (const { pid, ownership, offsets } of this.questions.outstanding.values()) {
-      const window = this.windows.get(pid);
+    for (const { partitionId, ownership, offsets } of this.pendingClaims.outstanding.values()) {
+      const window = this.windows.get(partitionId);
       if (window === undefined || window.ownership !== ownership) continue;
       for (let i = 0; i < offsets.count; i++) {
         const offset = offsetAt(offsets, i);
@@ -175,26 +175,26 @@ class MemberTruth {
         this.ctx.counters.verdictsLost++;
       }
     }
-    this.questions.forget();
+    this.pendingClaims.forget();
   }
 
-  watermarkAcknowledged(pid: PartitionId, watermark: number): void {
-    const window = this.windows.get(pid);
+  watermarkAcknowledged(partitionId: PartitionId, watermark: number): void {
+    const window = this.windows.get(partitionId);
     if (window !== undefined && watermark > window.watermark) window.watermarkRose(watermark);
-    this.retained.forgetBelow(pid, watermark);
+    this.revoked.forgetBelow(partitionId, watermark);
   }
 
   retainAll(): void {
     for (const window of this.windows.values()) this.retain(window);
     this.windows.clear();
-    this.questions.forget();
-    this.facts.forgetNews();
+    this.pendingClaims.forget();
+    this.unreported.forgetNews();
     this.partitionReports.length = 0;
   }
 
   /** The caller must remove or replace the window. */
   retain(window: PartitionWindow): void {
-    this.retained.keep(window, this.epoch);
+    this.revoked.keep(window, this.epoch);
     for (const offset of window.doubts.keys()) this.endDoubt(window, offset);
   }
 
@@ -203,58 +203,63 @@ class MemberTruth {
     this.rewritten = [];
   }
 
-  isRewritten(pid: PartitionId): void {
-    this.rewritten = [...this.rewritten, pid];
+  isRewritten(partitionId: PartitionId): void {
+    this.rewritten = [...this.rewritten, partitionId];
   }
 
   suspend(suspended: boolean): void {
     this.paused = suspended;
   }
 
-  finish(window: PartitionWindow, offset: number, end: End, runMs = 0): void {
-    window.finish(offset, stateAfter(end));
-    this.ended(window.pid, offset, end, runMs, window.isNamed(offset));
+  finish(window: PartitionWindow, offset: number, outcome: TaskOutcome, runMs = 0): void {
+    window.finish(offset, stateAfter(outcome));
+    this.ended(window.partitionId, offset, outcome, runMs, window.hasId(offset));
   }
 
   /** Tells the leader and the journal how a task ended. Takes numbers, not an object, because it runs for each task. */
-  ended(pid: PartitionId, offset: number, end: End, runMs: number, isNamed: boolean): void {
-    const letter = letterOf(end);
+  ended(partitionId: PartitionId, offset: number, outcome: TaskOutcome, runMs: number, hasId: boolean): void {
+    const letter = letterOf(outcome);
     // If the task may have a letter, its row has the task id of that letter.
-    const mayHaveLetter = letter !== undefined || isElsewhere(end);
-    this.rows.ended(pid, offset, end, runMs, isNamed || mayHaveLetter);
-    if (end === End.hanging) this.hangs.told(pid, offset);
-    else this.facts.ended(pid, offset, stateAfter(end));
+    const mayHaveLetter = letter !== undefined || isElsewhere(outcome);
+    this.rows.ended(partitionId, offset, outcome, runMs, hasId || mayHaveLetter);
+    if (outcome === TaskOutcome.hanging) this.hangs.told(partitionId, offset);
+    else this.unreported.ended(partitionId, offset, stateAfter(outcome));
     const { counters } = this.ctx;
-    if (end === End.executed) counters.executed++;
+    if (outcome === TaskOutcome.executed) counters.executed++;
     else if (letter !== undefined) counters[letter]++;
     else counters.dropped++;
   }
 
-  drop(window: PartitionWindow, offset: number, end: keyof typeof DROP_REASONS, first: FirstRun | null = null): void {
-    if (end === "failedElsewhere" && this.table.partitions.get(window.pid)?.isDelayed(offset) === true) {
+  drop(
+    window: PartitionWindow,
+    offset: number,
+    outcome: keyof typeof DROP_REASONS,
+    first: FirstRun | null = null,
+  ): void {
+    if (outcome === "failedElsewhere" && this.table.partitions.get(window.partitionId)?.isDelayed(offset) === true) {
       this.#dropDelayed(window, offset);
       return;
     }
-    if (first !== null) this.rows.cameFirst(window.pid, offset, first);
-    this.finish(window, offset, End[end]);
-    this.ctx.dropped(window.pid, offset, DROP_REASONS[end], first);
+    if (first !== null) this.rows.cameFirst(window.partitionId, offset, first);
+    this.finish(window, offset, TaskOutcome[outcome]);
+    this.ctx.dropped(window.partitionId, offset, DROP_REASONS[outcome], first);
   }
 
   /** Another node moved the task to `<topic>.later`. No end says "elsewhere": older nodes would read a new one as unknown. */
   #dropDelayed(window: PartitionWindow, offset: number): void {
     window.finish(offset, State.delayed);
-    this.rows.ended(window.pid, offset, End.postponed, 0, true);
-    this.facts.ended(window.pid, offset, State.delayed);
+    this.rows.ended(window.partitionId, offset, TaskOutcome.postponed, 0, true);
+    this.unreported.ended(window.partitionId, offset, State.delayed);
     this.ctx.counters.dropped++;
-    this.ctx.dropped(window.pid, offset, "redelivered");
+    this.ctx.dropped(window.partitionId, offset, "redelivered");
   }
 
   /** Drops a record that Kafka delivered again although a commit says that it is final. */
   dropCommitted(window: PartitionWindow, offset: number): void {
     window.finish(offset, State.recorded);
-    this.facts.ended(window.pid, offset, State.recorded);
+    this.unreported.ended(window.partitionId, offset, State.recorded);
     this.ctx.counters.dropped++;
-    this.ctx.dropped(window.pid, offset, "redelivered");
+    this.ctx.dropped(window.partitionId, offset, "redelivered");
   }
 
   doubt(window: PartitionWindow, offset: number, why: WhyDoubtful): void {
@@ -312,12 +317,14 @@ class MemberTruth {
 
   get drained(): boolean {
     if (!this.draining || this.writesAnything()) return false;
-    return this.group.standing === "out" && this.handlersToEnd === 0 && this.facts.isEmpty && this.rows.waiting === 0;
+    return (
+      this.group.standing === "out" && this.handlersToEnd === 0 && this.unreported.isEmpty && this.rows.waiting === 0
+    );
   }
 
   writesAnything(): boolean {
     for (const window of this.windows.values()) if (window.countOf(State.writing) > 0) return true;
-    return this.retained.writesAny;
+    return this.revoked.writesAny;
   }
 }
 

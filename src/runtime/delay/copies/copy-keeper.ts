@@ -72,7 +72,7 @@ export class CopyKeeper {
       dedupEpoch,
       storedId: hashesIds ? hashedTaskId : (id) => id,
       hashOf: (id) => hasher.taskIdPair(index, id),
-      placeOf: (pid, offset) => `${logPlace(topic, partitionOf(pid))}:${offset}`,
+      placeOf: (partitionId, offset) => `${logPlace(topic, partitionOf(partitionId))}:${offset}`,
       load: () => this.stored(topic).catch((error: unknown) => this.#notLoaded(error)),
       onRead: () => this.#wakeUp.wake(),
     });
@@ -146,9 +146,9 @@ export class CopyKeeper {
       const from = Math.min(...rounds.values().map(([, round]) => round.from));
       for await (const entry of journal.scan.between(from, logEnd))
         for (const rows of entry.rows) {
-          const [copies, round] = rounds.get(topicIndexOf(rows.pid)) ?? [];
+          const [copies, round] = rounds.get(topicIndexOf(rows.partitionId)) ?? [];
           if (round === undefined || entry.offset < round.from) continue;
-          if (copies!.see(entry, rows) >= NOTES_MAX) await flush(topicIndexOf(rows.pid));
+          if (copies!.see(entry, rows) >= NOTES_MAX) await flush(topicIndexOf(rows.partitionId));
         }
       for (const topic of rounds.keys()) await flush(topic);
       const { logStart } = await journal.scan.ends();

@@ -2,15 +2,15 @@
  * The records of the set of open copies, in partition 0 of `<topic>.later`. A waiting task's record is its own entry.
  * A dead or parked task has a small entry that names its record.
  */
-import { End, letterOf } from "../../../core/journal/ends.ts";
+import { TaskOutcome, letterOf } from "../../../core/journal/outcomes.ts";
 import { checkedHeader, checkedToOf } from "../../../tasks/checked.ts";
 import { textIn } from "../../../tasks/headers.ts";
 import { dueAtOf, WAITING } from "../../../tasks/later.ts";
 import { headersOf, LetterHeader } from "../../../tasks/letter.ts";
-import { type Addressee, isUnclearReason } from "../../../tasks/sent-back.ts";
+import { type Addressee, isUnknownReason } from "../../../tasks/sent-back.ts";
 import { endName } from "../../../inspect/task/task-end.ts";
 import type { OutgoingHeader, OutgoingRecord, TaskRecord } from "../../../task-log/task-log.ts";
-import { type CopyKind, SETTLED, UNCLEAR } from "./copy-table.ts";
+import { type CopyKind, SETTLED, UNKNOWN } from "./copy-table.ts";
 
 /** Only in the entry of a dead or parked task: "dead" or "parked". */
 const KIND = "vouch-letter";
@@ -45,8 +45,8 @@ export function copyOf(record: TaskRecord, { group, dedupEpoch }: Addressee): Op
 
 export function flagsOf({ kind, reason, dueAtMs }: OpenCopy): number {
   // The id of a conflict was executed before it was parked.
-  if (dueAtMs === STALE_DUE_MS || reason === endName(End.conflict)) return SETTLED;
-  return kind !== "later" || isUnclearReason(reason) ? UNCLEAR : 0;
+  if (dueAtMs === STALE_DUE_MS || reason === endName(TaskOutcome.conflict)) return SETTLED;
+  return kind !== "later" || isUnknownReason(reason) ? UNKNOWN : 0;
 }
 
 /** The row of a dead or parked task, at `offset` of the journal. */

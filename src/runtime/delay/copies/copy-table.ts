@@ -6,7 +6,7 @@ export const KINDS = ["later", "dead", "parked"] as const;
 export type CopyKind = (typeof KINDS)[number];
 
 /** Flag: the copy says itself that its task may have run. */
-export const UNCLEAR = 4;
+export const UNKNOWN = 4;
 /** Flag: rows of the journal change nothing for this copy any more. */
 export const SETTLED = 8;
 const KIND_MASK = 3;

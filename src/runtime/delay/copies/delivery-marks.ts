@@ -14,9 +14,9 @@ export class DeliveryMarks {
   readonly #marks = new Map<PartitionId, Mark[]>();
 
   /** `journalEnd`: -1 if it is not known yet. */
-  delivered(pid: PartitionId, below: number, journalEnd: number): void {
-    let marks = this.#marks.get(pid);
-    if (marks === undefined) this.#marks.set(pid, (marks = []));
+  delivered(partitionId: PartitionId, below: number, journalEnd: number): void {
+    let marks = this.#marks.get(partitionId);
+    if (marks === undefined) this.#marks.set(partitionId, (marks = []));
     const last = marks.at(-1);
     if (last !== undefined && below <= last.below) return;
     if (last?.journalEnd === journalEnd) last.below = below;
@@ -24,14 +24,14 @@ export class DeliveryMarks {
   }
 
   /** The records below this offset are done. */
-  release(pid: PartitionId, below: number): void {
-    const marks = this.#marks.get(pid) ?? [];
+  release(partitionId: PartitionId, below: number): void {
+    const marks = this.#marks.get(partitionId) ?? [];
     const kept = marks.findIndex((mark) => mark.below > below);
     marks.splice(0, kept < 0 ? marks.length : kept);
   }
 
   /** Returns -1 if it is not known. */
-  journalEndOf(pid: PartitionId, offset: number): number {
-    return this.#marks.get(pid)?.find(({ below }) => offset < below)?.journalEnd ?? -1;
+  journalEndOf(partitionId: PartitionId, offset: number): number {
+    return this.#marks.get(partitionId)?.find(({ below }) => offset < below)?.journalEnd ?? -1;
   }
 }

@@ -1,5 +1,5 @@
 /** Reads a part of the journal again, for rows that the duplicate window may have forgotten (J13). */
-import { wordAt } from "../../../core/journal/ends.ts";
+import { outcomeClassAt } from "../../../core/journal/outcomes.ts";
 import type { JournalEntry, SearchedRows } from "../../../core/journal/rows.ts";
 import type { JournalEnds, JournalTopic } from "../../../task-log/task-log.ts";
 import type { RowTranslator } from "../../journal/journal-rows.ts";
@@ -46,6 +46,6 @@ export function rowsWith(lows: ReadonlySet<number>, { offset, rows }: JournalEnt
   for (const { hashes, ends } of rows)
     for (let i = 0; 2 * i < hashes.length; i++)
       if (lows.has(hashes[2 * i + 1]!))
-        found.push({ hi: hashes[2 * i]!, lo: hashes[2 * i + 1]!, offset, word: wordAt(ends, i) });
+        found.push({ hi: hashes[2 * i]!, lo: hashes[2 * i + 1]!, offset, outcomeClass: outcomeClassAt(ends, i) });
   return found;
 }

@@ -7,12 +7,12 @@
  */
 import type { CopiesRecord } from "../../../coordinator/coordinator.ts";
 import type { PartitionId } from "../../../core/protocol/identity.ts";
-import { End, letterOf, Word, wordAt } from "../../../core/journal/ends.ts";
+import { TaskOutcome, letterOf, OutcomeClass, outcomeClassAt } from "../../../core/journal/outcomes.ts";
 import type { JournalEntry, JournalRows } from "../../../core/journal/rows.ts";
 import { offsetAt } from "../../../core/protocol/offsets.ts";
 import { mayBeOneRecord, VouchError } from "../../../support/errors.ts";
 import { checkedHeader, checkedToOf } from "../../../tasks/checked.ts";
-import { deletionOf, WAITING } from "../../../tasks/later.ts";
+import { tombstoneOf, WAITING } from "../../../tasks/later.ts";
 import type { Addressee } from "../../../tasks/sent-back.ts";
 import {
   headerListOf,
@@ -23,7 +23,7 @@ import {
   type TaskRecord,
 } from "../../../task-log/task-log.ts";
 import { copyOf, entryOf, flagsOf, type LetterRow, type OpenCopy, replaced, revised } from "./copy-records.ts";
-import { type CopyKind, CopyTable, SETTLED, UNCLEAR } from "./copy-table.ts";
+import { type CopyKind, CopyTable, SETTLED, UNKNOWN } from "./copy-table.ts";
 
 export interface OpenCopiesOptions extends Addressee {
   /** The name of `<topic>.later`, and its partition 0. */
@@ -33,7 +33,7 @@ export interface OpenCopiesOptions extends Addressee {
   /** Returns a task id as the journal has it. */
   readonly storedId: (taskId: string) => string;
   readonly hashOf: (storedId: string) => readonly [number, number];
-  readonly placeOf: (pid: PartitionId, offset: number) => string;
+  readonly placeOf: (partitionId: PartitionId, offset: number) => string;
   /** Returns null while the coordinator is away. */
   readonly load: () => Promise<CopiesRecord | null>;
   /** Called when the set is complete, and can be compared with the journal. */
@@ -116,7 +116,7 @@ export class OpenCopies {
 
   /** A waiting copy that is due meanwhile can still run. A letter stays in its own topic. */
   async remove(copies: readonly OpenCopy[]): Promise<void> {
-    const deletions = copies.map(({ record }) => deletionOf(record.key!, WAITING, record.offset));
+    const deletions = copies.map(({ record }) => tombstoneOf(record.key!, WAITING, record.offset));
     if (deletions.length > 0) await this.#options.producer.send(this.#options.name, deletions);
   }
 
@@ -215,27 +215,27 @@ export class OpenCopies {
 
   /** Notes what rows of this topic mean for the set. Returns how many notes wait for `flush`. */
   see(row: JournalEntry, rows: JournalRows): number {
-    const { pid, hashes, ends, offsets } = rows;
+    const { partitionId, hashes, ends, offsets } = rows;
     const { listedTo, checkedBelow, checkedTo } = this.#stored!;
     const table = this.#table;
     if (row.offset >= listedTo)
       for (let i = 0; i < ends.length; i++) {
         const end = ends[i]!;
-        if (end === End.executed || (letterOf(end) ?? "later") === "later" || !rows.ids[i]) continue;
-        const place = this.#options.placeOf(pid, offsetAt(offsets, i));
+        if (end === TaskOutcome.executed || (letterOf(end) ?? "later") === "later" || !rows.ids[i]) continue;
+        const place = this.#options.placeOf(partitionId, offsetAt(offsets, i));
         this.#letters.push({ taskId: rows.ids[i]!, end, place, offset: row.offset });
       }
     const seen = new Set<string>();
     for (let i = 0; table.size > 0 && 2 * i < hashes.length; i++) {
-      const word = wordAt(ends, i);
-      if (word === Word.failed || !table.has(hashes[2 * i]!, hashes[2 * i + 1]!)) continue;
+      const outcomeClass = outcomeClassAt(ends, i);
+      if (outcomeClass === OutcomeClass.failed || !table.has(hashes[2 * i]!, hashes[2 * i + 1]!)) continue;
       // One task id can have very many rows and very many copies.
-      const said = `${word} ${rows.ids[i]}`;
+      const said = `${outcomeClass} ${rows.ids[i]}`;
       if (seen.has(said)) continue;
       seen.add(said);
-      const wasExecuted = word === Word.executed;
+      const wasExecuted = outcomeClass === OutcomeClass.executed;
       for (const copy of table.find(hashes[2 * i]!, hashes[2 * i + 1]!)) {
-        if ((table.at(copy)!.flags & (wasExecuted ? SETTLED : SETTLED | UNCLEAR)) !== 0) continue;
+        if ((table.at(copy)!.flags & (wasExecuted ? SETTLED : SETTLED | UNKNOWN)) !== 0) continue;
         if (copy < checkedBelow && row.offset < checkedTo) continue;
         this.#matches.push({
           copy,
@@ -261,7 +261,7 @@ export class OpenCopies {
       const match = own.find(({ wasExecuted }) => wasExecuted) ?? own[0];
       if (match === undefined) continue;
       revisedOffsets.push(offset);
-      if (copy.kind !== "later") records.push(deletionOf(key!, WAITING, offset));
+      if (copy.kind !== "later") records.push(tombstoneOf(key!, WAITING, offset));
       // The leader decides about a stale copy, as about every record. It may be a conflict (J9), or overrule the row (J8).
       else revisions.set(offset, revised(copy, match.wasExecuted, checkedHeader(dedupEpoch, own[0]!.row.offset)));
     }

@@ -34,7 +34,7 @@ const REFUSED_RIGHTS = [
 export const isRefused = withCode(...REFUSED_RIGHTS);
 
 /** True if trying again cannot help until a person changes something. */
-export const isHopeless = withCode(
+export const isNonRetriable = withCode(
   ...REFUSED_RIGHTS,
   "UNSUPPORTED_SASL_MECHANISM",
   "UNSUPPORTED_VERSION",
@@ -119,7 +119,7 @@ function writeAdvice(topic: string, thrown: unknown): string {
 /** True if the same request can succeed later, perhaps at another broker. */
 export function isTransient(thrown: unknown): boolean {
   const isMoving = isStaleMetadata(thrown) && !isUnknownTopic(thrown);
-  return !isHopeless(thrown) && (isUnreachable(thrown) || isBusy(thrown) || isMoving);
+  return !isNonRetriable(thrown) && (isUnreachable(thrown) || isBusy(thrown) || isMoving);
 }
 
 export function toVouchError(what: string, thrown: unknown, advice = ""): VouchError {

@@ -5,7 +5,7 @@
 
 import type ConsumerGroup from "kafkajs/src/consumer/consumerGroup";
 import type { Assignment } from "../../task-log.ts";
-import { lookAtTopics } from "../client/log-look.ts";
+import { requestTopicMetadata } from "../client/metadata-requests.ts";
 import type { FetchSink } from "./partition-fetcher.ts";
 import type { PartitionPositions } from "../../partition-positions.ts";
 
@@ -16,7 +16,7 @@ export class LogWatch {
   readonly #positions: PartitionPositions;
   readonly #sink: Pick<FetchSink, "onProblem">;
   #ids: ReadonlyMap<string, string> = new Map();
-  #lookedAtMs = Number.NEGATIVE_INFINITY;
+  #polledAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(topics: readonly string[], positions: PartitionPositions, sink: Pick<FetchSink, "onProblem">) {
     this.#topics = topics;
@@ -32,18 +32,18 @@ export class LogWatch {
 
   /** Makes the next `look` ask the broker at once. */
   soon(): void {
-    this.#lookedAtMs = Number.NEGATIVE_INFINITY;
+    this.#polledAtMs = Number.NEGATIVE_INFINITY;
   }
 
-  async look(group: ConsumerGroup, nodeId: string): Promise<void> {
+  async poll(group: ConsumerGroup, nodeId: string): Promise<void> {
     const nowMs = performance.now();
-    if (nowMs - this.#lookedAtMs < EVERY_MS) return;
-    this.#lookedAtMs = nowMs;
+    if (nowMs - this.#polledAtMs < EVERY_MS) return;
+    this.#polledAtMs = nowMs;
     const broker = await group.cluster.findBroker({ nodeId });
-    const looks = await lookAtTopics(broker, this.#topics);
-    if (looks === null) return;
+    const byTopic = await requestTopicMetadata(broker, this.#topics);
+    if (byTopic === null) return;
     let grown = false;
-    for (const [topic, { id, leaderEpochs }] of looks) {
+    for (const [topic, { id, leaderEpochs }] of byTopic) {
       const before = this.#ids.get(topic) ?? id;
       if (id !== "" && before !== id) this.#reportReplaced(topic, before, id);
       for (const [partition, epoch] of leaderEpochs) this.#positions.leaderHeardOf(topic, partition, epoch);

@@ -26,7 +26,7 @@ import {
   leadersOf,
   listOffsets,
 } from "../client/kafkajs-hooks.ts";
-import { epochEnd } from "../client/log-look.ts";
+import { epochEnd } from "../client/metadata-requests.ts";
 import { decodeRecordBatches, type RecordRun, UnreadableBatch } from "./record-batches.ts";
 
 export type FetchSink = Pick<ConsumerHandlers, "onBatch" | "onProblem" | "onTrouble" | "onWarning">;
@@ -251,8 +251,8 @@ export class PartitionFetcher {
         logEnd: read.endTold,
         records: run.records,
         bytes: run.bytes,
-        leaveAnswer: () => {
-          for (const body of run.bodies) body.leaveAnswer();
+        copyOutOfResponse: () => {
+          for (const body of run.bodies) body.copyOutOfResponse();
         },
       });
       // `onBatch` may have paused the partition, moved its position, or begun to stop the consumer.

@@ -32,7 +32,7 @@ export class BatchBody {
     this.#isShared = isShared;
   }
 
-  leaveAnswer(): void {
+  copyOutOfResponse(): void {
     if (this.#isShared) this.bytes = Buffer.from(this.bytes);
     this.#isShared = false;
   }

@@ -14,8 +14,8 @@ export class TroubleWatch {
   readonly #sink: Pick<FetchSink, "onTrouble">;
   #leftOut: readonly LeftOut[] = [];
   readonly #leaderless = new Set<string>();
-  #lookedAtMs = Number.NEGATIVE_INFINITY;
-  #isLooking = false;
+  #polledAtMs = Number.NEGATIVE_INFINITY;
+  #isPolling = false;
   #mustJoin = false;
 
   constructor(positions: PartitionPositions, sink: Pick<FetchSink, "onTrouble">) {
@@ -31,16 +31,16 @@ export class TroubleWatch {
   }
 
   /** Returns true if a partition that was left out of the last join can be read now. */
-  look(group: ConsumerGroup): boolean {
+  poll(group: ConsumerGroup): boolean {
     const nowMs = performance.now();
-    if (this.#isLooking || nowMs - this.#lookedAtMs < EVERY_MS) return this.#mustJoin;
-    this.#lookedAtMs = nowMs;
-    this.#lookForLeaders(group);
+    if (this.#isPolling || nowMs - this.#polledAtMs < EVERY_MS) return this.#mustJoin;
+    this.#polledAtMs = nowMs;
+    this.#pollLeaders(group);
     if (this.#leftOut.length > 0 || this.#leaderless.size > 0) void this.#ask(group);
     return this.#mustJoin;
   }
 
-  #lookForLeaders({ cluster }: ConsumerGroup): void {
+  #pollLeaders({ cluster }: ConsumerGroup): void {
     const leaderOf = leadersOf(cluster);
     for (const { topic, partition } of this.#positions.all()) {
       const key = keyOf(topic, partition);
@@ -53,7 +53,7 @@ export class TroubleWatch {
   }
 
   async #ask({ cluster }: ConsumerGroup): Promise<void> {
-    this.#isLooking = true;
+    this.#isPolling = true;
     const asked = this.#leftOut;
     try {
       await cluster.refreshMetadata();
@@ -62,6 +62,6 @@ export class TroubleWatch {
     } catch (error) {
       for (const { topic, partition } of asked) this.#sink.onTrouble(topic, partition, describeError(error));
     }
-    this.#isLooking = false;
+    this.#isPolling = false;
   }
 }

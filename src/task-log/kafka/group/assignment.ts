@@ -19,7 +19,7 @@ import {
   NO_LEADER,
   type TopicPartition,
 } from "../client/kafkajs-hooks.ts";
-import { lookAtTopics } from "../client/log-look.ts";
+import { requestTopicMetadata } from "../client/metadata-requests.ts";
 
 const RETRY_MS = 100;
 const ELECTION_MS = 1_000;
@@ -55,18 +55,18 @@ async function describeOnce(group: ConsumerGroup): Promise<Described> {
   const { bounds, leftOut } = await boundsOf(group.cluster, assigned);
   const readable = assigned.filter(({ topic, partition }) => bounds.has(keyOf(topic, partition)));
   const topics = [...new Set(readable.map(({ topic }) => topic))];
-  const [looks, committed] = await Promise.all([
-    lookAtTopics(group.coordinator, topics),
+  const [byTopic, committed] = await Promise.all([
+    requestTopicMetadata(group.coordinator, topics),
     committedOffsets(group, readable),
   ]);
   for (const topic of topics) {
     // Without the topic's id, a new topic could be taken for a deleted topic of the same name.
-    if (looks?.has(topic) === false) throw new Error(`the group's coordinator has not heard of topic "${topic}" yet`);
+    if (byTopic?.has(topic) === false) throw new Error(`the group's coordinator has not heard of topic "${topic}" yet`);
   }
   const partitions = readable.map(({ topic, partition }): AssignedPartition => {
     const key = keyOf(topic, partition);
     const commit = committed.get(key) ?? { committed: null, metadata: "" };
-    return { topic, partition, ...commit, ...bounds.get(key)!, topicId: looks?.get(topic)?.id || undefined };
+    return { topic, partition, ...commit, ...bounds.get(key)!, topicId: byTopic?.get(topic)?.id || undefined };
   });
   const { generationId: generation, memberId } = group.offsetManager;
   return { assignment: { generation, memberId, partitions }, leftOut };

@@ -13,7 +13,7 @@ import type { CommitOutcome, ConsumerHandlers, ConsumerOptions, KnownLog, Partit
 import { describeAssignment } from "./assignment.ts";
 import { askOnce, CLIENT_RETRY, createClient, type KafkaClient, type KafkaConnection } from "../client/client.ts";
 import { commitInGeneration } from "./commit.ts";
-import { isHopeless, isTimedOut, isUnknownTopic, isUnreachable } from "../client/kafka-errors.ts";
+import { isNonRetriable, isTimedOut, isUnknownTopic, isUnreachable } from "../client/kafka-errors.ts";
 import { attachGroupHooks, endRequest, type GroupHooks, leaveGroup, rejoinRequest } from "../client/kafkajs-hooks.ts";
 import { LogWatch } from "../fetch/log-watch.ts";
 import { type FetchSink, PartitionFetcher } from "../fetch/partition-fetcher.ts";
@@ -180,10 +180,10 @@ export class GroupSession implements GroupHooks {
       return;
     }
     if (!this.#gateOpen || this.#membership === null) throw rejoinRequest();
-    if (this.#troubles.look(group)) throw rejoinRequest();
+    if (this.#troubles.poll(group)) throw rejoinRequest();
     try {
       await group.cluster.refreshMetadataIfNecessary();
-      await this.#watch.look(group, nodeId);
+      await this.#watch.poll(group, nodeId);
       group.checkForStaleAssignment();
       await this.#fetcher.fetch(group, nodeId);
       this.#fetchFailures = 0;
@@ -211,7 +211,7 @@ export class GroupSession implements GroupHooks {
     try {
       await group.recoverFromFetch(error);
     } catch (unrecovered) {
-      if (isHopeless(unrecovered) || this.#fetchFailures >= FETCH_FAILURES_MAX) throw unrecovered;
+      if (isNonRetriable(unrecovered) || this.#fetchFailures >= FETCH_FAILURES_MAX) throw unrecovered;
       await this.#stopWakeUp.wait(FETCH_RETRY_MS * 2 ** this.#fetchFailures++);
     }
   }

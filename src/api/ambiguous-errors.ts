@@ -1,0 +1,238 @@
+/**
+ * Recognises errors which mean that a request was sent but its answer got lost: the service may have done the work.
+ * Without a check, such a run ends unknown (R23). An error that can mean both counts as a lost answer.
+ */
+import { retryAfterIn } from "./retry-after.ts";
+
+/** The operating system's codes for a connection that broke. With the system call `connect`, nothing was sent. */
+const SOCKET_CODES = [
+  "ECONNRESET",
+  "ECONNABORTED",
+  "EPIPE",
+  "ETIMEDOUT",
+  "EHOSTUNREACH",
+  "EHOSTDOWN",
+  "ENETUNREACH",
+  "ENETDOWN",
+  "ENETRESET",
+  "ENOTCONN",
+];
+
+/** Codes and names that say that the connection broke, or that the server was too slow or went away. */
+const BROKEN = anyOf(
+  ...SOCKET_CODES,
+  // Time-outs and aborts
+  /\w*(?:Timeout|TimedOut)(?:Error|Exception)|E(?:SOCKET)?TIMED?OUT|AbortError|ABORT_ERR|ERR_CANCELED/,
+  // Node.js and axios
+  /ERR_(?:NETWORK|HTTP2_(?:STREAM_|SESSION_)?ERROR|HTTP2_GOAWAY_SESSION|STREAM_PREMATURE_CLOSE|SOCKET_(?:CLOSED|TIMEOUT))/,
+  /ERR_BAD_RESPONSE|HPE_\w+|ERR_SSL_\w*(?:BAD_RECORD_MAC|UNEXPECTED_EOF\w*)/,
+  // undici
+  /UND_ERR_(?:SOCKET|HEADERS_(?:TIMEOUT|OVERFLOW)|BODY_TIMEOUT|ABORTED|DESTROYED|RES_\w+)|HTTPParserError/,
+  // Bun's fetch
+  /Malformed_HTTP_Response|InvalidHTTPResponse|ZlibError|(?:Brotli|Zstd)DecompressionError|TooManyRedirects/,
+  // Bun's clients for SQL and Redis
+  /ERR_(?:POSTGRES|MYSQL|REDIS)_(?:CONNECTION_CLOSED|\w+_TIMEOUT|INVALID_RESPONSE\w*|UNEXPECTED_(?:MESSAGE|PACKET))/,
+  // SQLSTATE: the connection broke, the outcome is unknown, the server shuts down, the session was killed
+  /0800[0367]|08S01|40003|57P0[12]|70100/,
+  // mysql2, postgres.js, Prisma, MongoDB, ioredis
+  /PROTOCOL_(?:CONNECTION_LOST|SEQUENCE_TIMEOUT)|CONNECTION_(?:CLOSED|ENDED|DESTROYED)|P1008|P1017/,
+  /Mongo(?:Network|ServerSelection|WriteConcern)Error|MaxRetriesPerRequestError/,
+  // kafkajs, and the broker's answers after it has appended the records
+  /KafkaJSConnection(?:Closed)?Error|REQUEST_TIMED_OUT|NETWORK_EXCEPTION|NOT_ENOUGH_REPLICAS_AFTER_APPEND/,
+  // nodemailer, Stripe
+  /ESOCKET|ECONNECTION|StripeConnectionError|StripeAPIError/,
+);
+
+/** An answer came, but the client could not use it. `decode` gets some of the same errors from a bad record. */
+const UNUSABLE = anyOf(
+  /Z_(?:DATA|BUF)_ERROR|ERR__ERROR_\w+|ZSTD_error_\w+/,
+  /ERR_BODY_PARSE_FAILURE|invalid-json/,
+  /ERR_(?:FR_)?TOO_MANY_REDIRECTS|UnexpectedRedirect/,
+);
+
+/** No connection was made. */
+const UNREACHED = anyOf(
+  /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT|ERR_(?:POSTGRES|MYSQL)_CONNECTION_REFUSED/,
+  /ConnectionRefused|FailedToOpenSocket|CONNECT_TIMEOUT|0800[14]|57P03|P1001/,
+);
+
+/** The server has no room for the request. */
+const OVERLOADED = anyOf(
+  /Throttling(?:Exception)?|RequestLimitExceeded|ProvisionedThroughputExceededException/, // AWS, with status 400
+  /53300|ER_CON_COUNT_ERROR/, // PostgreSQL and MySQL: too many connections
+);
+
+/** The server answered, and one bad request is enough to get such an answer. */
+const BAD_ANSWER = anyOf(/ZlibError|\w+DecompressionError|TooManyRedirects|StripeAPIError|InternalError/);
+
+/** 500 is missing, because one bad payload often causes it. Proxies and some APIs use the statuses above 520. */
+const OUTAGE_STATUSES: ReadonlySet<number> = new Set([408, 429, 502, 503, 504, 521, 522, 523, 524, 529]);
+
+/** gRPC: deadline exceeded, unavailable. */
+const GRPC_OUTAGE_CODES: ReadonlySet<unknown> = new Set([4, 14]);
+
+/** gRPC: cancelled, unknown, deadline exceeded, internal, unavailable, data loss. */
+const GRPC_CODES: ReadonlySet<unknown> = new Set([1, 2, 4, 13, 14, 15]);
+
+/** Bun's S3 client leaves out the status. */
+const S3_CODES: ReadonlySet<unknown> = new Set(["InternalError", "ServiceUnavailable", "SlowDown", "RequestTimeout"]);
+
+const UNREACHED_IN_WORDS = new RegExp(
+  `\\b(?:connect (?:${SOCKET_CODES.join("|")})|getaddrinfo E[A-Z_]+|ECONNREFUSED|ENOTFOUND|EAI_AGAIN)\\b`,
+  "g",
+);
+const SOCKET_CODE_IN_WORDS = new RegExp(`\\b(?:${SOCKET_CODES.join("|")}|ESOCKETTIMEDOUT)\\b`);
+
+const LOST_IN_WORDS: readonly RegExp[] = [
+  /\btime[ds]?[ -]?outs?\b|\bdeadline\b.{0,20}\bexceeded\b|\btook too long\b|\bcontext cancell?ed\b/i,
+  /\b(?:connection|socket|stream|request|session|channel)\b.{0,40}\b(?:closed|lost|reset|terminated|ended|aborted|broken?|dropped|killed|destroyed|cancell?ed|hang ?up|unexpectedly)\b/i,
+  /\b(?:closed|lost|reset|terminat\w+|aborted|broken|dropped)\b.{0,12}\b(?:connection|socket|stream|pipe)\b/i,
+  /\b(?:other side closed|premature close|gone away|unexpected EOF|EOF$|disconnect(?:ed)?|network error|operation was (?:aborted|cancell?ed))\b/i,
+  /\bno (?:answer|response|reply)\b|\b(?:did not|didn't) (?:answer|respond|reply)\b/i,
+  /^(?:aborted|terminated|redirect count exceeded|unexpected redirect|unknown RESP type.*)$/i,
+  // "HTTP error! Status: 503", "the bank answered 500"
+  /\b(?:http|status|code|respon\w+|answer\w*|return\w*|said|got)\b\D{0,24}\b(?:5\d\d|30[123]|408|429)\b/i,
+  // "payment failed: 503", "API error (502)", "504 <html>"
+  /(?:^|\b(?:fail\w*|error)(?: with)?\W{1,3})(?:5\d\d|30[123]|408|429)\b(?![.,]\d)/i,
+  /\b(?:Internal Server Error|Bad Gateway|Service Unavailable|Too Many Requests)\b/i,
+];
+
+/** A response, or an error that has the fields of its response. */
+interface Answer {
+  readonly status?: unknown;
+  readonly statusCode?: unknown;
+  readonly headers?: unknown;
+  readonly redirected?: unknown; // fetch
+  readonly redirectUrls?: { readonly length?: unknown }; // got
+  readonly request?: { readonly _redirectable?: { readonly _isRedirect?: unknown } }; // axios
+}
+
+/** The service did not take the request. */
+export interface Refusal {
+  readonly status: 429 | 503;
+  readonly retryAfterMs: number;
+}
+
+const REFUSAL_IN_WORDS = { 429: /\b429\b|Too Many Requests/gi, 503: /\b503\b|Service Unavailable/gi } as const;
+
+interface Fields extends Answer {
+  readonly name?: unknown;
+  readonly type?: unknown;
+  readonly code?: unknown;
+  readonly errno?: unknown;
+  readonly sqlState?: unknown;
+  readonly message?: unknown;
+  readonly syscall?: unknown;
+  readonly metadata?: unknown;
+  readonly details?: unknown;
+  readonly httpStatus?: unknown;
+  readonly response?: Answer | null;
+  readonly $response?: Answer;
+  readonly $metadata?: { readonly httpStatusCode?: unknown };
+}
+
+/**
+ * `chain`: the error, and all errors around and inside it. `refusal`: of the error or one inside it. A wrapper often
+ * repeats the status of its cause.
+ */
+export function losesAnswer(error: Fields, chain: readonly Fields[], refusal: Refusal | null): boolean {
+  const status = statusOf(error);
+  if (status === refusal?.status) return false;
+  if (isAmbiguousStatus(status)) return true;
+  if (failedToConnect(error, chain)) return false;
+  const message = typeof error.message === "string" ? error.message : "";
+  const text = refusal === null ? message : message.replace(REFUSAL_IN_WORDS[refusal.status], "");
+  const rest = text.replace(UNREACHED_IN_WORDS, "");
+  if (SOCKET_CODE_IN_WORDS.test(rest)) return true;
+  const labels = labelsOf(error);
+  if (rest !== text || labels.some((label) => UNREACHED.test(label))) return false;
+  if (isBroken(error) || labels.some((label) => UNUSABLE.test(label))) return true;
+  // `response.json()` throws the same error as `JSON.parse`.
+  if (error.name === "SyntaxError" && text.includes("JSON")) return true;
+  // Bun's `fetch` reads an empty answer as null. The error about that null may quote the call.
+  if (error.name === "TypeError" && text.includes(".json()")) return true;
+  return [text, ...labels].map(asWords).some((words) => LOST_IN_WORDS.some((pattern) => pattern.test(words)));
+}
+
+/** Reads no message, because a decoder's message often quotes its record. */
+export function isServerTrouble(error: Fields): boolean {
+  if (isConnectCall(error) || isBroken(error) || isFailingStatus(statusOf(error))) return true;
+  return labelsOf(error).some((label) => UNREACHED.test(label));
+}
+
+/** True if the error says that other requests to the same service would fail too. Reads no message. */
+export function isOutage(error: Fields): boolean {
+  const labels = labelsOf(error);
+  if (labels.some((label) => OVERLOADED.test(label))) return true;
+  const status = statusOf(error);
+  if (status !== null && status >= 400 && status < 600) return OUTAGE_STATUSES.has(status);
+  if (isGrpc(error)) return GRPC_OUTAGE_CODES.has(error.code);
+  return isServerTrouble(error) && !labels.some((label) => BAD_ANSWER.test(label));
+}
+
+/** 429, or 503 with `Retry-After`. After a redirect it is no refusal: the first request may have done the work. */
+export function refusalOf(error: Fields): Refusal | null {
+  const status = statusOf(error);
+  if (status !== 429 && status !== 503) return null;
+  const answer = error.response ?? error.$response ?? error;
+  if (wasRedirected(answer)) return null;
+  const retryAfterMs = retryAfterIn(answer.headers ?? error.headers);
+  return status === 503 && retryAfterMs === null ? null : { status, retryAfterMs: retryAfterMs ?? 0 };
+}
+
+function wasRedirected({ redirected, redirectUrls, request }: Answer): boolean {
+  return (
+    redirected === true || Number(redirectUrls?.length) > 0 || request?.["_redirectable"]?.["_isRedirect"] === true
+  );
+}
+
+export function statusOf({ status, statusCode, httpStatus, response, $metadata }: Fields): number | null {
+  const found = [response?.status, response?.statusCode, $metadata?.httpStatusCode, status, statusCode, httpStatus];
+  const code = found.find((each) => Number.isInteger(each) || (typeof each === "string" && /^\d{3}$/.test(each)));
+  return code === undefined ? null : Number(code);
+}
+
+/** A wrapper often copies the code of its cause, but not the system call. */
+function failedToConnect(error: Fields, chain: readonly Fields[]): boolean {
+  if (error.syscall !== undefined || error.code === undefined) return isConnectCall(error);
+  return chain.some((other) => other.code === error.code && isConnectCall(other));
+}
+
+function isConnectCall({ syscall }: Fields): boolean {
+  return syscall === "connect" || syscall === "getaddrinfo";
+}
+
+function isBroken(error: Fields): boolean {
+  if (error.name === "S3Error" && S3_CODES.has(error.code)) return true;
+  return (isGrpc(error) && GRPC_CODES.has(error.code)) || labelsOf(error).some((label) => BROKEN.test(label));
+}
+
+function isGrpc({ code, metadata, details }: Fields): boolean {
+  return typeof code === "number" && (metadata !== undefined || details !== undefined);
+}
+
+/** Clients differ in where they say what kind of error it is. Some say it only by the error's class. */
+function labelsOf(error: Fields): string[] {
+  const { code, errno, sqlState, name, type } = error;
+  return [code, errno, sqlState, name, type, error.constructor?.name].filter((label) => typeof label === "string");
+}
+
+/** "readTimeout" and "DEADLINE_EXCEEDED" become two words each. */
+function asWords(text: string): string {
+  return text.replace(/(?<=[a-z])(?=[A-Z])|_/g, " ");
+}
+
+/** A service that fails, is overloaded or times out may already have done the work. */
+function isFailingStatus(status: number | null): boolean {
+  return status !== null && (status >= 500 || status === 408 || status === 429) && status < 600;
+}
+
+/** After a success or a redirect, the work may be done too. Only 307 and 308 ask for the same request again. */
+function isAmbiguousStatus(status: number | null): boolean {
+  if (status === null || status === 307 || status === 308) return false;
+  return (status >= 200 && status < 400) || isFailingStatus(status);
+}
+
+function anyOf(...patterns: readonly (string | RegExp)[]): RegExp {
+  return new RegExp(`^(?:${patterns.map((each) => (typeof each === "string" ? each : each.source)).join("|")})$`);
+}

@@ -1,0 +1,226 @@
+/**
+ * What the journal says about a task id (J5). The index finds rows by their hash. To compare the full ids, the leader
+ * needs the journal record itself, and reads it again if it is not in memory.
+ */
+import { OutcomeClass, outcomeClassAt } from "../../journal/outcomes.ts";
+import type { IndexedRow } from "../../journal/id-index.ts";
+import type { Hang } from "../../journal/open-hangs.ts";
+import { firstOfRow, type FirstRun, type JournalEntry, type JournalRows } from "../../journal/rows.ts";
+import { partitionOf, topicIndexOf, type PartitionId } from "../../protocol/identity.ts";
+import type { LeaderState } from "../leader-state.ts";
+import { offsetAt } from "../../protocol/offsets.ts";
+import { RecentMap } from "../../collections/recent-map.ts";
+import { CachedRecord, JournalRecordCache } from "./journal-record-cache.ts";
+import { LookBack } from "./look-back.ts";
+
+const ASK_AGAIN_MS = 2_000;
+/** A journal record can have 700 kB, so at most this many are read at the same time. */
+const READS_MAX = 16;
+/** With this many reads under way, the leader keeps more old records. Tasks in a new order need each one many times. */
+const MANY_READS = 4;
+/** When a read ends, the leader looks up at most this many task ids. It looks up the others when nodes ask again. */
+const ANSWERS_PER_READ_MAX = 64;
+const ANSWERS_MAX = 65_536;
+/** Stands for the journal in `leader.waiting`, whose other ids are partitions of tasks. */
+const JOURNAL: PartitionId = -1;
+
+export interface AskedId {
+  readonly partitionId: PartitionId;
+  readonly hash: { readonly hi: number; readonly lo: number };
+  readonly id: string;
+  /** J8: a person has decided about this parked record, so its row and older ones no longer count. */
+  readonly decided?: { readonly partitionId: PartitionId; readonly offset: number } | null;
+  /** J13: the rows from this offset of the journal on count, even if the window has forgotten them. */
+  readonly checkedTo?: number;
+}
+
+/** A row that a decision overrules (J8). */
+export interface OverruledRow {
+  readonly partitionId: PartitionId;
+  readonly offset: number;
+  readonly outcomeClass: OutcomeClass;
+}
+
+export type Past = { readonly executed: FirstRun } | "unknown" | "nothing" | "wait";
+type Known = Exclude<Past, "wait">;
+
+interface InRecord {
+  readonly all: Known;
+  /**
+   * J8: a person's decision overrules the parked record's row and older rows. This is like `all`, but counts only the
+   * newer rows. null: the parked record's row is in another journal record, or nobody knows which rows are newer.
+   */
+  readonly sinceDecided: Known | null;
+  /** Only with a decision: the task's rows up to the parked record's, or all if that one is not here. */
+  readonly untilDecided: readonly OverruledRow[];
+}
+
+const LOST: InRecord = { all: "unknown", sinceDecided: null, untilDecided: [] };
+
+/** A record of the journal that is being read again, and the ids that will be looked up in it. */
+interface Reading {
+  askedAt: number;
+  readonly ids: Map<string, AskedId>;
+}
+
+export class DedupLookup {
+  readonly cache = new JournalRecordCache();
+  readonly lookBack: LookBack;
+  readonly #leader: LeaderState;
+  /** Where the journal ended after the new in-sync set was written. Rows that an earlier leader knew are below it. */
+  #endAtStart = Infinity;
+  readonly #readings = new Map<number, Reading>();
+  /** What was found in records that were read again. `kept` may drop such a record before the node asks again. */
+  readonly #answers = new RecentMap<string, InRecord>(ANSWERS_MAX);
+
+  constructor(leader: LeaderState) {
+    this.#leader = leader;
+    this.lookBack = new LookBack(leader);
+  }
+
+  /** Whether the index has every row that this leader must know. Before that, tasks with an id wait (J4). */
+  get isReady(): boolean {
+    return this.#leader.replica.ids.readTo >= this.#endAtStart;
+  }
+
+  journalEnds(at: number): void {
+    if (this.#endAtStart === Infinity) this.#endAtStart = at;
+  }
+
+  /** The journal lost records, so what is known of its offsets is outdated. */
+  forget(): void {
+    this.#endAtStart = Infinity;
+    this.cache.clear();
+    this.lookBack.forget();
+    this.#answers.clear();
+  }
+
+  /** `asker` waits for the answer if a record of the journal must be read first. Fills `overruled`. */
+  of(asked: AskedId, asker: string, overruled: OverruledRow[] = []): Past {
+    if (!this.isReady || !this.#leader.journalBarrier.isComplete(asked.partitionId)) return "wait";
+    const topic = topicIndexOf(asked.partitionId);
+    const hangs = this.#leader.replica.ids.hangs.of(topic, asked.hash.hi, asked.hash.lo, asked.id);
+    const forgotten = this.lookBack.of(asked.partitionId, asked.hash, asked.checkedTo ?? Infinity, asker);
+    if (forgotten === null) return "wait";
+    let past: Known = hangs.length === 0 && !forgotten.isCut ? "nothing" : "unknown";
+    const hasDecision = asked.decided != null;
+    const rows = this.#leader.replica.ids.find(asked.hash.hi, asked.hash.lo, topic);
+    for (const row of forgotten.rows) rows.push(row);
+    if (rows.length > 1) {
+      // Without a person's decision (J8) the order does not matter, so records that are in memory come first.
+      const mustRead = ({ offset }: IndexedRow): number => Number(!hasDecision && this.cache.at(offset) === undefined);
+      rows.sort((a, b) => mustRead(a) - mustRead(b) || a.offset - b.offset);
+    }
+    let isOverruled = false;
+    let last = NaN;
+    const older: OverruledRow[] = [];
+    for (const { offset, outcomeClass } of rows) {
+      if (offset === last) continue;
+      if (!hasDecision && outcomeClass === OutcomeClass.failed) continue;
+      const entry = this.cache.at(offset);
+      const found = entry === undefined ? this.#answers.get(keyOf(offset, asked)) : findIn(entry, asked);
+      if (found === undefined) {
+        this.#read(offset, asked, asker);
+        return "wait";
+      }
+      last = offset;
+      for (const row of found.untilDecided) older.push(row);
+      // A person's decision overrules the parked record's first row and all older rows. All newer rows count, also if the
+      // parked record gets a second row later (J2).
+      if (found.sinceDecided === null || isOverruled) past = stronger(past, found.all);
+      else {
+        past = found.sinceDecided;
+        isOverruled = true;
+        for (const row of older) overruled.push(row);
+      }
+      if (!hasDecision && typeof past === "object") return past;
+    }
+    return hangs.some((hang) => this.#mayRun(hang)) ? "wait" : past;
+  }
+
+  /** Whether the handler may still run (R23). */
+  #mayRun({ partitionId, on }: Hang): boolean {
+    const { holders } = this.#leader;
+    return this.#leader.connected(on) || !holders.isGone(on, partitionId);
+  }
+
+  #read(offset: number, asked: AskedId, asker: string): void {
+    const { ctx, waiting } = this.#leader;
+    let reading = this.#readings.get(offset);
+    if (reading === undefined) {
+      if (this.#readings.size >= READS_MAX) this.#forgetOverdue();
+      if (this.#readings.size >= READS_MAX) return; // the node asks again
+      if (this.#readings.size >= MANY_READS) this.cache.makeRoom(ctx.now);
+      this.#readings.set(offset, (reading = { askedAt: -Infinity, ids: new Map() }));
+    }
+    if (reading.ids.size < ANSWERS_PER_READ_MAX) reading.ids.set(keyOf(offset, asked), asked);
+    waiting.waitFor(JOURNAL, offset, asker, asked.partitionId);
+    if (ctx.now < reading.askedAt + ASK_AGAIN_MS) return;
+    reading.askedAt = ctx.now;
+    ctx.emit({ type: "read-rows", offset });
+  }
+
+  /** Forgets reads that got no answer in time, because perhaps no node waits for them any more. */
+  #forgetOverdue(): void {
+    for (const [offset, { askedAt }] of this.#readings)
+      if (this.#leader.ctx.now >= askedAt + ASK_AGAIN_MS) this.#readings.delete(offset);
+  }
+
+  /** `asked`: the offset of the record to look for. If `entries` lacks this record, nobody knows what it said. */
+  found(asked: number, entries: readonly JournalEntry[]): void {
+    this.cache.addOlder(entries);
+    const found = entries.find(({ offset }) => offset === asked);
+    const entry = found === undefined ? null : (this.cache.at(asked) ?? new CachedRecord(found));
+    for (const [key, id] of this.#readings.get(asked)?.ids ?? [])
+      this.#answers.set(key, entry === null ? LOST : findIn(entry, id));
+    this.#readings.delete(asked);
+    this.#leader.waiting.wake(JOURNAL, asked);
+  }
+}
+
+function keyOf(offset: number, { partitionId, id, decided }: AskedId): string {
+  return `${offset}:${topicIndexOf(partitionId)}:${decided?.partitionId}:${decided?.offset}:${id}`;
+}
+
+/** If no row has the hash, the journal lost the record that had it (J10), and nobody knows what that record said. */
+function findIn(entry: CachedRecord, { partitionId, hash, id, decided }: AskedId): InRecord {
+  const found = entry.find(hash.hi, hash.lo);
+  if (found.length === 0) return LOST;
+  let all: Known = "nothing";
+  let sinceDecided: Known | null = null;
+  const untilDecided: OverruledRow[] = [];
+  for (const { rows, i } of found) {
+    if (topicIndexOf(rows.partitionId) !== topicIndexOf(partitionId) || rows.ids[i] !== id) continue;
+    if (typeof all === "object" && decided == null) return { all, sinceDecided, untilDecided };
+    const outcomeClass = outcomeClassAt(rows.ends, i);
+    const place = { partitionId: rows.partitionId, offset: offsetAt(rows.offsets, i) };
+    const isDecided = place.partitionId === decided?.partitionId && place.offset === decided.offset;
+    if (decided != null && sinceDecided === null) untilDecided.push({ ...place, outcomeClass });
+    if (isDecided && outcomeClass !== OutcomeClass.executed && !entry.isBack) sinceDecided ??= "nothing";
+    if (isDecided && outcomeClass === OutcomeClass.unknown) continue;
+    if (outcomeClass === OutcomeClass.failed) continue;
+    const said: Known = outcomeClass === OutcomeClass.executed ? { executed: firstOf(entry.atMs, rows, i) } : "unknown";
+    all = stronger(all, said);
+    if (sinceDecided !== null) sinceDecided = stronger(sinceDecided, said);
+  }
+  return { all, sinceDecided, untilDecided };
+}
+
+/** J3: executed counts before unknown, and unknown before nothing. */
+function stronger(a: Known, b: Known): Known {
+  return typeof a === "object" || b === "nothing" ? a : b;
+}
+
+/** The executed record that row `i` is about. For a duplicate, that is the record that came first. */
+function firstOf(atMs: number, rows: JournalRows, i: number): FirstRun {
+  const told = firstOfRow(rows, i);
+  if (told !== null) return told;
+  const { payloads, agoMs } = rows;
+  return {
+    partition: partitionOf(rows.partitionId),
+    offset: offsetAt(rows.offsets, i),
+    atMs: atMs - (agoMs[i] ?? 0),
+    payloadHi: payloads[2 * i] ?? 0,
+    payloadLo: payloads[2 * i + 1] ?? 0,
+  };
+}

@@ -1,0 +1,140 @@
+/**
+ * Commits say up to where the journal has the rows of committed tasks. The leader relies on such a commit only when its
+ * own index has these rows (J4). If the journal lost them, the leader notices it here (J10).
+ */
+import type { RowsEnd } from "../../journal/rows.ts";
+import { topicIndexOf, type PartitionId } from "../../protocol/identity.ts";
+import type { LeaderState } from "../leader-state.ts";
+
+interface WaitingCommit {
+  readonly position: number;
+  readonly rows: RowsEnd;
+}
+
+/** At most this many commits of one partition wait for the journal. A further commit replaces the last one. */
+const COMMITS_MAX = 64;
+/** If lost rows are still missing after this time, the leader assumes that no node has them. */
+const GONE_AFTER_MS = 30_000;
+/** An index that is behind for this long may wait for rows that the journal no longer has. */
+const ASK_AFTER_MS = 5_000;
+
+export class JournalBarrier {
+  readonly #leader: LeaderState;
+  /** Commits that wait until the index has their rows, in order. The watermark has not passed them. */
+  readonly #commits = new Map<PartitionId, readonly WaitingCommit[]>();
+  /** Rows that new owners reported from the last commits. Tasks with an id wait until the index has these rows. */
+  readonly #reported = new Map<PartitionId, RowsEnd>();
+  /** Rows that commits name and the journal no longer has. Tasks with an id wait until it has them again (J10). */
+  readonly #lost = new Map<PartitionId, RowsEnd>();
+  /** The newest rows that the commits of each partition named. */
+  readonly #newest = new Map<PartitionId, RowsEnd>();
+  #lostAt = Infinity;
+  #isRecorded = false;
+  #askAt = Infinity;
+  /** Rows that were missing when the leader last asked for the journal's end. Newer rows can lie beyond that end. */
+  #missing: ReadonlySet<RowsEnd> = new Set();
+
+  constructor(leader: LeaderState) {
+    this.#leader = leader;
+  }
+
+  /** Whether the journal lacks rows that a commit names. Tasks with an id wait until it has them again. */
+  get hasLost(): boolean {
+    return this.#lost.size > 0;
+  }
+
+  reported(partitionId: PartitionId, rows: RowsEnd): void {
+    this.#newest.set(partitionId, rows);
+    if (!this.#leader.replica.ids.hasRead(rows)) this.#reported.set(partitionId, rows);
+  }
+
+  /** Whether the index has the rows of every commit that owners of the topic's partitions reported. */
+  isComplete(topicOf: PartitionId): boolean {
+    if (this.#reported.size + this.#lost.size === 0) return true;
+    const isOfTopic = (partitionId: PartitionId): boolean => topicIndexOf(partitionId) === topicIndexOf(topicOf);
+    return !this.#reported.keys().some(isOfTopic) && !this.#lost.keys().some(isOfTopic);
+  }
+
+  /** Returns whether the watermark may rise to this commit now. If not, `read` raises the watermark later. */
+  hasRowsOf(partitionId: PartitionId, position: number, rows: RowsEnd): boolean {
+    this.#newest.set(partitionId, rows);
+    const waiting = this.#commits.get(partitionId) ?? [];
+    if (waiting.length === 0 && this.#leader.replica.ids.hasRead(rows)) return true;
+    // Keep the earlier commits: the watermark can rise to them before the index has the rows of this one.
+    this.#commits.set(partitionId, [...waiting.slice(0, COMMITS_MAX - 1), { position, rows }]);
+    return false;
+  }
+
+  /** The journal lost records, perhaps also some that the index had read. */
+  lostSome(): void {
+    for (const [partitionId, rows] of this.#newest) this.reported(partitionId, rows);
+  }
+
+  /** The index has read more rows. Returns whether tasks that waited may go on. */
+  read(): boolean {
+    const { ids } = this.#leader.replica;
+    const before = this.#reported.size + this.#lost.size;
+    for (const [partitionId, rows] of this.#lost) if (ids.remembers(rows)) this.#lost.delete(partitionId);
+    if (this.#lost.size === 0 && this.#isRecorded) this.#record(null);
+    for (const [partitionId, waiting] of this.#commits) {
+      if (this.#lost.has(partitionId)) continue;
+      const firstUnread = waiting.findIndex(({ rows }) => !ids.hasRead(rows));
+      if (firstUnread === 0) continue;
+      const due = firstUnread < 0 ? waiting : waiting.slice(0, firstUnread);
+      if (firstUnread < 0) this.#commits.delete(partitionId);
+      else this.#commits.set(partitionId, waiting.slice(firstUnread));
+      this.#leader.passWatermark(partitionId, due.at(-1)!.position);
+    }
+    for (const [partitionId, rows] of this.#reported)
+      if (!this.#lost.has(partitionId) && ids.hasRead(rows)) this.#reported.delete(partitionId);
+    return this.#reported.size + this.#lost.size < before;
+  }
+
+  /** Asks for the journal's end if the index stays behind, to tell a slow index from lost rows. */
+  turn(): void {
+    const { ctx, epoch } = this.#leader;
+    if (this.#lost.size > 0 && !this.#isRecorded && ctx.now >= this.#lostAt + GONE_AFTER_MS)
+      this.#record([...this.#lost.values()].reduce((newest, rows) => (rows.end > newest.end ? rows : newest)));
+    if (this.#commits.size === 0 && this.#reported.size === 0) this.#askAt = Infinity;
+    else if (this.#askAt === Infinity) this.#askAt = ctx.now + ASK_AFTER_MS;
+    else if (ctx.now >= this.#askAt) {
+      this.#askAt = ctx.now + ASK_AFTER_MS;
+      this.#missing = new Set(this.#waitedFor().map(([, rows]) => rows));
+      ctx.emit({ type: "find-journal-end", epoch });
+    }
+  }
+
+  /**
+   * Has the loss written to the coordinator. A node that starts later cannot notice it itself once the journal has many
+   * newer records. null: the journal has the record again.
+   */
+  #record(rows: RowsEnd | null): void {
+    this.#isRecorded = rows !== null;
+    this.#leader.ctx.emit({ type: "journal-lacks", rows });
+  }
+
+  #waitedFor(): readonly (readonly [PartitionId, RowsEnd])[] {
+    const first = [...this.#commits].map(([partitionId, [waiting]]) => [partitionId, waiting!.rows] as const);
+    return [...first, ...this.#reported];
+  }
+
+  journalEnds(at: number): void {
+    const { ids } = this.#leader.replica;
+    const isLost = (rows: RowsEnd): boolean => rows.end > at || (rows.end <= ids.readTo && !ids.hasRead(rows));
+    for (const [partitionId, rows] of this.#waitedFor()) {
+      if (!this.#missing.has(rows) || !isLost(rows) || this.#lost.has(partitionId)) continue;
+      if (this.#lost.size === 0) this.#lostAt = this.#leader.ctx.now;
+      this.#lost.set(partitionId, rows);
+      const { ctx } = this.#leader;
+      const when = new Date(rows.atMs).toISOString();
+      ctx.alarm(
+        "journal",
+        partitionId,
+        `${ctx.partitionName(partitionId)}: the journal lost rows. The last commit names the journal's record at offset ` +
+          `${rows.end - 1}, written at ${when}. The journal ends at ${at} and does not have this record. So tasks with an ` +
+          `id wait, because nobody can tell whether they ran. Restore the journal's topic. Or stop all nodes and start ` +
+          `them with a higher --dedup-epoch: the cell then forgets all task ids`,
+      );
+    }
+  }
+}

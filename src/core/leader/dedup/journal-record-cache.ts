@@ -1,0 +1,79 @@
+/** The journal records that the leader has in memory. It needs them to compare full task ids (J5). */
+import type { Incarnation } from "../../protocol/identity.ts";
+import { type FoundRow, RowFinder } from "../../journal/row-finder.ts";
+import { type JournalEntry, type JournalRows, idCountOf } from "../../journal/rows.ts";
+import { RecentMap } from "../../collections/recent-map.ts";
+
+/** How many rows each of the two maps keeps. A row takes about 200 bytes. */
+const ROWS_MAX = 65_536;
+/** After `makeRoom`, the map of older records keeps this many rows for `ROOM_MS`. */
+const ROOM_ROWS_MAX = 5 * ROWS_MAX;
+export const ROOM_MS = 60_000;
+/** Each partition in a record counts as this many extra rows, because even short arrays take memory. */
+const ROWS_PER_PARTITION = 4;
+
+/** A record of the journal. Its rows are made ready for searches when the first task is looked up. */
+export class CachedRecord {
+  readonly offset: number;
+  readonly atMs: number;
+  readonly writer: Incarnation | undefined;
+  /** The journal had lost this record, so it comes after newer ones. */
+  readonly isBack: boolean;
+  readonly #rows: readonly JournalRows[];
+  #finder: RowFinder | null = null;
+
+  constructor({ offset, atMs, rows, writer, formerOffset }: JournalEntry) {
+    this.offset = offset;
+    this.atMs = atMs;
+    this.writer = writer;
+    this.isBack = formerOffset !== undefined;
+    this.#rows = rows;
+  }
+
+  find(hi: number, lo: number): FoundRow[] {
+    return (this.#finder ??= new RowFinder(this.#rows)).find(hi, lo);
+  }
+}
+
+export class JournalRecordCache {
+  readonly #newest = new RecentMap<number, CachedRecord>(ROWS_MAX);
+  /** Older records that were read again. They have their own map, because new records would soon push them out. */
+  readonly #older = new RecentMap<number, CachedRecord>(ROWS_MAX);
+  #roomUntil = Infinity;
+
+  at(offset: number): CachedRecord | undefined {
+    return this.#newest.get(offset) ?? this.#older.get(offset);
+  }
+
+  addNewest(entries: readonly JournalEntry[]): void {
+    for (const entry of entries) add(this.#newest, entry);
+  }
+
+  addOlder(entries: readonly JournalEntry[]): void {
+    for (const entry of entries) add(this.#older, entry);
+  }
+
+  /** Keeps more of the older records for a while. */
+  makeRoom(now: number): void {
+    this.#roomUntil = now + ROOM_MS;
+    this.#older.resize(ROOM_ROWS_MAX);
+  }
+
+  turn(now: number): void {
+    if (now < this.#roomUntil) return;
+    this.#roomUntil = Infinity;
+    this.#older.resize(ROWS_MAX);
+  }
+
+  clear(): void {
+    this.#newest.clear();
+    this.#older.clear();
+  }
+}
+
+function add(records: RecentMap<number, CachedRecord>, entry: JournalEntry): void {
+  const { offset, rows } = entry;
+  const idCount = idCountOf(rows);
+  if (idCount === 0 || records.get(offset) !== undefined) return;
+  records.set(offset, new CachedRecord(entry), idCount + ROWS_PER_PARTITION * rows.length);
+}

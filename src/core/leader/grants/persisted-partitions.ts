@@ -1,0 +1,66 @@
+/**
+ * R15c: the leader gives no task of a partition before the coordinator has recorded that partition. So a recorded
+ * partition without a commit is not new: its commit was lost.
+ */
+import type { PartitionId } from "../../protocol/identity.ts";
+import type { Pending, PendingVerdicts } from "../leader-state.ts";
+
+const HELD_MAX = 1_024;
+
+export class PersistedPartitions {
+  readonly #known = new Set<PartitionId>();
+  readonly #due = new Set<PartitionId>();
+  /**
+   * The coordinator's data says that all nodes have drained. Only release 5c06555 writes that. The leader gives no
+   * task until it has overwritten this data.
+   */
+  #saysDrained = false;
+  #writing: readonly PartitionId[] = [];
+  #held: PendingVerdicts[] = [];
+
+  read(partitionIds: Iterable<PartitionId>, saysDrained: boolean): void {
+    this.#saysDrained = saysDrained;
+    for (const partitionId of partitionIds) this.#known.add(partitionId);
+  }
+
+  has(partitionId: PartitionId): boolean {
+    return this.#known.has(partitionId);
+  }
+
+  includes(partitionId: PartitionId): boolean {
+    return this.#known.has(partitionId) || this.#due.has(partitionId);
+  }
+
+  committed(partitionId: PartitionId): void {
+    if (!this.#known.has(partitionId)) this.#due.add(partitionId);
+  }
+
+  get isDue(): boolean {
+    return this.#due.size > 0 || this.#saysDrained;
+  }
+
+  writes(): void {
+    this.#writing = [...this.#due];
+  }
+
+  written(): readonly PendingVerdicts[] {
+    for (const partitionId of this.#writing) {
+      this.#known.add(partitionId);
+      this.#due.delete(partitionId);
+    }
+    this.#writing = [];
+    this.#saysDrained = false;
+    const held = this.#held;
+    this.#held = held.filter(({ partitionId }) => !this.#known.has(partitionId));
+    return held.filter(({ partitionId }) => this.#known.has(partitionId));
+  }
+
+  /** Keeps the verdicts and returns true if they must wait until the coordinator has recorded their partition. */
+  holds(what: Pending, isHere: (what: PendingVerdicts) => boolean): boolean {
+    if (what.kind !== "verdicts" || what.grantNumbers.length === 0) return false;
+    if (this.#known.has(what.partitionId) && !this.#saysDrained) return false;
+    if (this.#held.length >= HELD_MAX) this.#held = this.#held.filter(isHere);
+    this.#held.push(what);
+    return true;
+  }
+}

@@ -1,0 +1,91 @@
+import type { Peer } from "../replication/peer.ts";
+import type { Incarnation } from "../../protocol/identity.ts";
+import {
+  DELAYED_FLAG,
+  FREE_FLAG,
+  DIRTY_FLAG,
+  HAS_ID_FLAG,
+  Phase,
+  type CommitNote,
+  type OutcomeBatch,
+  type SeenException,
+} from "../../protocol/messages.ts";
+import { offsetAt } from "../../protocol/offsets.ts";
+import { isFinalPhase, type PartitionTable } from "../../replica/partition-table.ts";
+import type { LeaderState } from "../leader-state.ts";
+
+/** What a node reports about its own tasks is true in every epoch (R5, R13). */
+export function outcomesReported(leader: LeaderState, peer: Peer, batch: OutcomeBatch): void {
+  const table = leader.replica.table.partition(batch.partitionId);
+  const owner = leader.owners.of(batch.partitionId).incarnation;
+  const withHashes = batch.hashes.length > 0;
+  for (let i = 0; i < batch.offsets.count; i++) {
+    const offset = offsetAt(batch.offsets, i);
+    if (!table.fits(offset)) continue;
+    const known = table.has(offset);
+    const slot = table.slot(offset);
+    const kept = known && !(withHashes && table.hashes[2 * slot] === 0 && table.hashes[2 * slot + 1] === 0);
+    const hi = kept ? table.hashes[2 * slot]! : withHashes ? batch.hashes[2 * i]! : 0;
+    const lo = kept ? table.hashes[2 * slot + 1]! : withHashes ? batch.hashes[2 * i + 1]! : 0;
+    if (!kept && withHashes) leader.replica.ids.meet(hi, lo);
+    const current = table.phaseOf(offset);
+    let { phase } = batch;
+    let holder = peer.incarnation;
+    let flags = withHashes ? HAS_ID_FLAG : 0;
+    if (!isFinalPhase(phase)) {
+      if (!isNews(table, offset, peer.incarnation, batch.phase)) continue;
+      flags |= table.isDirty(offset) ? DIRTY_FLAG : 0;
+    } else if (isFinalPhase(current) && !replaces(phase, current)) {
+      if (kept) continue;
+      // The entry had no hash yet. With the hash, duplicates of the task are recognised.
+      if (phase !== current) holder = table.holderOf(offset);
+      phase = current as Phase;
+    } else {
+      // Ignore a late "dead" or "parked" from the old holder if the task was granted to another node since (R12).
+      if (batch.phase !== Phase.executed && table.isHeldByAnother(offset, peer.incarnation)) continue;
+      if (batch.phase === Phase.executed && owner !== peer.incarnation) leader.ctx.counters.ledgerEntries++;
+      if (batch.delayed === true) flags |= DELAYED_FLAG;
+    }
+    const runs = table.unknownRunsOf(offset);
+    const attempts = table.attemptsOf(offset);
+    leader.grants.change(batch.partitionId, table, offset, holder, phase, flags, runs, attempts, hi, lo);
+  }
+}
+
+/** A final entry changes only if the task was executed after all, or if a commit now has the dead task (J6). */
+function replaces(phase: Phase, current: number): boolean {
+  if (phase === Phase.executed) return current !== Phase.executed;
+  return phase === Phase.recorded && current === Phase.dead;
+}
+
+function isNews(table: PartitionTable, offset: number, incarnation: Incarnation, phase: Phase): boolean {
+  if (!table.has(offset) || table.isFree(offset)) return phase === Phase.executing;
+  const current = table.phaseOf(offset);
+  return !isFinalPhase(current) && current !== phase && table.holderOf(offset) === incarnation;
+}
+
+export function commitReported(leader: LeaderState, note: CommitNote): void {
+  const table = leader.replica.table.partition(note.partitionId);
+  if (table.from < 0 || note.position < table.from) return;
+  leader.persisted.committed(note.partitionId);
+  leader.relyOn(note.partitionId, note.position, note.logEpoch);
+  leader.raiseWatermark(note.partitionId, note.position, note.journal);
+}
+
+/**
+ * A member's Bloom filter knew a task that the leader's did not. The grant is taken back before it is sent. Then the
+ * node asks again with the full task id.
+ */
+export function seenReported(leader: LeaderState, exceptions: readonly SeenException[]): void {
+  for (const { seq, batch, index } of exceptions) {
+    if (seq <= leader.replication.released) continue; // the grant was sent already, so the task may run by now
+    const entries = leader.replication.log.at(seq)?.delta.entries[batch];
+    if (entries === undefined || index >= entries.offsets.count) continue;
+    const offset = offsetAt(entries.offsets, index);
+    const table = leader.replica.table.partition(entries.partitionId);
+    const entry = table.read(offset);
+    if (entry === null || entry.grantNumber !== entries.firstGrantNumber + index || isFinalPhase(entry.phase)) continue;
+    leader.ctx.counters.unexpectedSeen++;
+    leader.grants.rewrite(entries.partitionId, entry, { holder: "", phase: Phase.granted, flags: FREE_FLAG });
+  }
+}

@@ -1,0 +1,220 @@
+/**
+ * What a node asks its leader. A claim asks for new tasks and contains their hashes. A question about a task in doubt,
+ * which may have run before, contains the full task id.
+ */
+import type { EarlierLetter, Place } from "../../protocol/events.ts";
+import { partitionOf, type PartitionId } from "../../protocol/identity.ts";
+import { Earlier, type ClaimBatch, type DoubtPage, type Offsets } from "../../protocol/messages.ts";
+import { bytesMaxOf, QUESTION_BYTES, type Room } from "../../protocol/message-size.ts";
+import { NumberList, packOffsets } from "../../protocol/offsets.ts";
+import type { Doubt } from "../partition/doubt.ts";
+import type { MemberState } from "./state.ts";
+import { State } from "../partition/task-life.ts";
+import type { PartitionWindow } from "../partition/window.ts";
+
+export interface PendingClaim {
+  readonly partitionId: PartitionId;
+  readonly ownership: number;
+  readonly offsets: Offsets;
+  readonly doubts: boolean;
+  readonly askedAt: number;
+}
+
+const scratch = new NumberList();
+/** No journal reaches this offset. */
+const BEYOND = 2 ** 47;
+const NO_BYTES = new Uint8Array(0);
+const NO_WORDS = new Uint32Array(0);
+const NO_NUMBERS = new Float64Array(0);
+
+export class PendingClaims {
+  readonly #state: MemberState;
+  readonly #outstanding = new Map<number, PendingClaim>();
+  #next = 1;
+
+  constructor(state: MemberState) {
+    this.#state = state;
+  }
+
+  get outstanding(): ReadonlyMap<number, PendingClaim> {
+    return this.#outstanding;
+  }
+
+  oldestMs(now: number): number {
+    for (const { askedAt } of this.#outstanding.values()) return now - askedAt; // the map has the oldest question first
+    return 0;
+  }
+
+  /** Returns undefined if the answer no longer counts. */
+  take(number: number): PendingClaim | undefined {
+    const question = this.#outstanding.get(number);
+    this.#outstanding.delete(number);
+    return question;
+  }
+
+  forget(): void {
+    this.#outstanding.clear();
+  }
+
+  get #mayAsk(): boolean {
+    const { admitted, leaderActive, group, draining } = this.#state;
+    return admitted && leaderActive && !group.barrier && !draining;
+  }
+
+  get hasClaims(): boolean {
+    return this.#mayAsk && this.#state.scheduler.claims.areWanted;
+  }
+
+  takeClaims(frame: Room): ClaimBatch[] {
+    const batches: ClaimBatch[] = [];
+    if (!this.#mayAsk) return batches;
+    const { claims } = this.#state.scheduler;
+    let room = this.#state.ctx.settings.claimBatchMax;
+    for (const { window, end } of claims.wanted()) {
+      const most = Math.min(room, frame.countOf(QUESTION_BYTES.claim, QUESTION_BYTES.head));
+      if (most <= 0) break;
+      const batch = this.#claim(window, most, end);
+      frame.use(QUESTION_BYTES.head + QUESTION_BYTES.claim * batch.offsets.count);
+      claims.claimed(window, batch.offsets.count, batches.length === 0);
+      batches.push(batch);
+      room -= batch.offsets.count;
+    }
+    return batches;
+  }
+
+  #claim(window: PartitionWindow, most: number, end: number): ClaimBatch {
+    scratch.clear();
+    let at = window.nextHeld();
+    for (; at < end && scratch.length < most; at++) {
+      if (window.states[window.slot(at)] !== State.held) continue;
+      window.set(at, State.asked);
+      scratch.push(at);
+    }
+    window.claimedTo(at);
+    this.#state.ctx.counters.claimed += scratch.length;
+    return this.#ask(window, false);
+  }
+
+  get nextDoubtAt(): number {
+    let next = Infinity;
+    if (!this.#mayAsk || this.#state.doubtCount === 0) return next;
+    for (const window of this.#state.windows.values())
+      for (const doubt of this.#doubtsOf(window))
+        if (doubt.askAt < next && this.#isAskable(window, doubt)) next = doubt.askAt;
+    return next;
+  }
+
+  #doubtsOf(window: PartitionWindow): Iterable<Doubt> {
+    return window.anchored && window.infoKnown && window.stopped === "" ? window.doubts.values() : [];
+  }
+
+  #isAskable(window: PartitionWindow, { offset, asking }: Doubt): boolean {
+    return (
+      asking === 0 && offset < this.#state.claimsEnd(window) && window.states[window.slot(offset)] === State.doubtful
+    );
+  }
+
+  takeDoubts(frame: Room): DoubtPage[] {
+    const pages: DoubtPage[] = [];
+    const { ctx, windows, doubtCount } = this.#state;
+    if (!this.#mayAsk || doubtCount === 0) return pages;
+    const perWindow: { readonly window: PartitionWindow; readonly due: Doubt[] }[] = [];
+    for (const window of windows.values()) {
+      const due: Doubt[] = [];
+      for (const doubt of this.#doubtsOf(window))
+        if (doubt.askAt <= ctx.now && this.#isAskable(window, doubt)) due.push(doubt);
+      if (due.length > 0) perWindow.push({ window, due: due.sort(longestDue) });
+    }
+    perWindow.sort((a, b) => longestDue(a.due[0]!, b.due[0]!));
+    let room = ctx.settings.doubtPageMax;
+    for (const { window, due } of perWindow) {
+      if (room <= 0) break;
+      const asked = fitting(window, due.slice(0, room), frame).sort((a, b) => a.offset - b.offset);
+      if (asked.length === 0) break;
+      pages.push(this.#askDoubts(window, asked));
+      room -= asked.length;
+    }
+    return pages;
+  }
+
+  #askDoubts(window: PartitionWindow, doubts: readonly Doubt[]): DoubtPage {
+    scratch.clear();
+    for (const { offset } of doubts) scratch.push(offset);
+    const question = this.#ask(window, true);
+    for (const doubt of doubts) doubt.ask(question.number);
+    const payloads = window.payloads.length === 0 ? NO_WORDS : new Uint32Array(2 * doubts.length);
+    if (payloads.length > 0)
+      doubts.forEach(({ offset }, i) => ([payloads[2 * i], payloads[2 * i + 1]] = window.payloadOf(offset)));
+    const ids = doubts.map(({ offset }) => window.idOf(offset) ?? "");
+    const openRuns = Uint8Array.from(doubts, ({ openRun }) => openRun);
+    const { copies, earlierLetters } = window;
+    const originals = placesOf(
+      window,
+      doubts,
+      (offset, i) =>
+        window.originalOf(ids[i]!) ?? earlierLetters.get(offset)?.origin ?? copies.get(offset)?.origin ?? null,
+    );
+    const decided = placesOf(window, doubts, (offset) => window.decisions.get(offset) ?? null);
+    const earlier =
+      earlierLetters.size === 0 ? NO_BYTES : Uint8Array.from(doubts, ({ offset }) => sayOf(earlierLetters.get(offset)));
+    const page = { ...question, ids, payloads, openRuns, originals, earlier, decided };
+    if (copies.size === 0) return page;
+    return { ...page, checkedTo: Float64Array.from(doubts, ({ offset }) => copies.get(offset)?.checkedTo ?? BEYOND) };
+  }
+
+  /** Something has changed for the tasks in doubt of these partitions. This node asks the leader about them at once. */
+  nudge(partitionIds: readonly PartitionId[]): void {
+    const { now } = this.#state.ctx;
+    for (const partitionId of partitionIds)
+      for (const doubt of this.#state.windows.get(partitionId)?.doubts.values() ?? [])
+        if (doubt.askAt > now) doubt.askAgain(now);
+  }
+
+  /** Builds a question about the offsets in `scratch`. */
+  #ask(window: PartitionWindow, doubts: boolean): ClaimBatch {
+    const { partitionId, ownership, generation, log } = window;
+    const count = scratch.length;
+    const offsets = packOffsets(scratch.values, 0, count);
+    const hashes = new Uint32Array(2 * count);
+    let idIsKey = NO_BYTES;
+    for (let i = 0; i < count; i++) {
+      const offset = scratch.values[i]!;
+      const slot = window.slot(offset);
+      hashes[2 * i] = window.hashes[2 * slot]!;
+      hashes[2 * i + 1] = window.hashes[2 * slot + 1]!;
+      if (!window.hasOwnId(offset)) continue;
+      if (idIsKey.length === 0) idIsKey = new Uint8Array(count).fill(1);
+      idIsKey[i] = 0;
+    }
+    const number = this.#next++;
+    this.#outstanding.set(number, { partitionId, ownership, offsets, doubts, askedAt: this.#state.ctx.now });
+    return { number, partitionId, ownership, generation, offsets, logEpoch: log.epoch, hashes, idIsKey };
+  }
+}
+
+function sayOf(letter: EarlierLetter | undefined): Earlier {
+  if (letter === undefined) return Earlier.none;
+  return letter.isUnknown ? Earlier.unclear : Earlier.failed;
+}
+
+/** Returns 2 numbers per task: its place, or its own record if the place is null. Empty if all places are null. */
+function placesOf(
+  { partitionId }: PartitionWindow,
+  doubts: readonly Doubt[],
+  placeOf: (offset: number, index: number) => Place | null,
+): Float64Array {
+  const places = doubts.map(({ offset }, i) => placeOf(offset, i));
+  if (places.every((place) => place === null)) return NO_NUMBERS;
+  return Float64Array.from(places.flatMap((place, i) => place ?? [partitionOf(partitionId), doubts[i]!.offset]));
+}
+
+function fitting(window: PartitionWindow, due: readonly Doubt[], frame: Room): Doubt[] {
+  if (!frame.use(QUESTION_BYTES.head)) return [];
+  const cut = due.findIndex(({ offset }) => !frame.use(QUESTION_BYTES.doubt + bytesMaxOf(window.idOf(offset) ?? "")));
+  return cut < 0 ? [...due] : due.slice(0, cut);
+}
+
+/** The task that has been in doubt longest comes first, because other tasks may wait for the answer about it (R15e). */
+function longestDue(a: Doubt, b: Doubt): number {
+  return a.askAt - b.askAt || a.offset - b.offset;
+}

@@ -1,0 +1,33 @@
+/** R4: sends this node's state to a new leader, at the leader's pace. */
+import { bytesMaxOf } from "../protocol/message-size.ts";
+import type { Replica } from "./replica.ts";
+import type { Limits } from "../protocol/settings.ts";
+import { bodyOf, headOf, type SnapshotChunk } from "./snapshot-chunks.ts";
+import { Inflights } from "./inflights.ts";
+
+export class SnapshotSender {
+  readonly #parts: Iterator<SnapshotChunk, void>;
+  readonly #inflights: Inflights;
+
+  constructor(replica: Replica, limits: Limits) {
+    this.#parts = wholeState(replica, limits);
+    this.#inflights = new Inflights(limits.inflightBytesMax);
+  }
+
+  due(taken: number): SnapshotChunk[] {
+    this.#inflights.taken(taken);
+    const due: SnapshotChunk[] = [];
+    while (this.#inflights.hasRoom) {
+      const part = this.#parts.next().value;
+      if (part === undefined) break;
+      this.#inflights.sent(bytesMaxOf(part));
+      due.push(part);
+    }
+    return due;
+  }
+}
+
+function* wholeState(replica: Replica, limits: Limits): Generator<SnapshotChunk, void, undefined> {
+  yield* headOf(replica, limits);
+  yield* bodyOf(replica, limits);
+}

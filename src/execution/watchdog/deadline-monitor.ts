@@ -1,0 +1,93 @@
+import assert from "node:assert/strict";
+import { NO_LIMIT, Field, FIELDS } from "./shared-memory.ts";
+
+export type Verdict = "" | "lease" | "handler";
+
+/**
+ * One moment on two clocks. The time between two moments is read from the clock that advanced further, because the
+ * monotonic clock may stop while the machine sleeps.
+ */
+export interface Moment {
+  readonly monotonicMs: number;
+  readonly uptimeMs: number;
+}
+
+function elapsedMs(from: Moment, to: Moment): number {
+  return Math.max(to.monotonicMs - from.monotonicMs, to.uptimeMs - from.uptimeMs);
+}
+
+class Countdown {
+  readonly #memory: Int32Array;
+  readonly #counterField: number;
+  readonly #encodeDuration: number;
+  #counter = 0;
+  #durationMs: number = NO_LIMIT;
+  #from: Moment;
+
+  constructor(memory: Int32Array, counterField: number, encodeDuration: number, at: Moment) {
+    this.#memory = memory;
+    this.#counterField = counterField;
+    this.#encodeDuration = encodeDuration;
+    this.#from = at;
+  }
+
+  /**
+   * The main thread can write a new duration at any time between two looks of the watchdog. So a new duration counts
+   * from the earlier look.
+   */
+  over(previous: Moment, at: Moment): boolean {
+    const counter = Atomics.load(this.#memory, this.#counterField);
+    if (counter !== this.#counter) {
+      this.#counter = counter;
+      this.#durationMs = Atomics.load(this.#memory, this.#encodeDuration);
+      this.#from = previous;
+    }
+    return this.#durationMs !== NO_LIMIT && elapsedMs(this.#from, at) >= this.#durationMs;
+  }
+}
+
+export class DeadlineMonitor {
+  readonly #memory: Int32Array;
+  readonly #slipMs: number;
+  readonly #lease: Countdown;
+  readonly #work: Countdown;
+  #previous: Moment;
+  #slipped = false;
+  #question = 0;
+  #questionAt: Moment;
+
+  constructor(memory: Int32Array, pollMs: number, at: Moment) {
+    assert(memory.length === FIELDS);
+    this.#memory = memory;
+    this.#slipMs = pollMs * 4;
+    this.#lease = new Countdown(memory, Field.leaseCounter, Field.leaseMs, at);
+    this.#work = new Countdown(memory, Field.workCounter, Field.workMs, at);
+    this.#previous = at;
+    this.#questionAt = at;
+  }
+
+  /** How long ago the main thread last asked whether the watchdog lives. A blocked event loop cannot ask. */
+  silentMs(at: Moment): number {
+    return elapsedMs(this.#questionAt, at);
+  }
+
+  poll(at: Moment): Verdict {
+    const previous = this.#previous;
+    this.#previous = at;
+    const leaseOver = this.#lease.over(previous, at);
+    const workOver = this.#work.over(previous, at);
+    const question = Atomics.load(this.#memory, Field.question);
+    if (question !== this.#question) {
+      this.#question = question;
+      this.#questionAt = at;
+    }
+    Atomics.store(this.#memory, Field.answer, question);
+    // If the previous look was long ago, the whole process may have slept. Then the main thread needs a moment to write
+    // new time limits, so wait for one more look. Never wait for two: a watchdog that is always late must still kill.
+    const slipped = elapsedMs(previous, at) > this.#slipMs && !this.#slipped;
+    this.#slipped = slipped;
+    if (slipped || Atomics.load(this.#memory, Field.running) === 0) return "";
+    if (leaseOver) return "lease";
+    return workOver ? "handler" : "";
+  }
+}

@@ -1,0 +1,83 @@
+/** When each record of `<topic>.later` is due. A million can wait, so a record takes 16 bytes and some spare room. */
+const SIZE_MIN = 1_024;
+const SPARE_ROOM = 1.25;
+
+export class DelayedTasks {
+  /** Both arrays are in the order of the offsets. */
+  #offsets = new Float64Array(SIZE_MIN);
+  #dueAtMs = new Float64Array(SIZE_MIN); // Infinity if the record does not wait any more
+  #length = 0;
+  #gone = 0;
+  #next = Infinity;
+
+  get count(): number {
+    return this.#length - this.#gone;
+  }
+
+  get bytes(): number {
+    return this.#offsets.byteLength + this.#dueAtMs.byteLength;
+  }
+
+  /** When the next record is due, in milliseconds since 1970; Infinity if none waits. Can be too early. */
+  get nextMs(): number {
+    return this.#next;
+  }
+
+  /** Offsets must come in order. */
+  add(offset: number, dueAtMs: number): void {
+    if (this.#length === this.#offsets.length) this.#resize();
+    this.#offsets[this.#length] = offset;
+    this.#dueAtMs[this.#length++] = dueAtMs;
+    this.#next = Math.min(this.#next, dueAtMs);
+  }
+
+  delete(offset: number): void {
+    const at = this.#placeOf(offset);
+    if (this.#offsets[at] !== offset || at >= this.#length || this.#dueAtMs[at] === Infinity) return;
+    this.#dueAtMs[at] = Infinity;
+    if (++this.#gone > Math.max(SIZE_MIN, this.count)) this.#resize();
+  }
+
+  /** The record must be due. */
+  delay(offset: number, dueAtMs: number): void {
+    this.#dueAtMs[this.#placeOf(offset)] = dueAtMs;
+  }
+
+  /** Returns the offsets of up to `most` records that are due, in order. */
+  due(nowMs: number, most: number): number[] {
+    const found: number[] = [];
+    if (nowMs < this.#next) return found;
+    this.#next = Infinity;
+    for (let i = 0; i < this.#length; i++) {
+      const at = this.#dueAtMs[i]!;
+      if (at <= nowMs && found.length < most) found.push(this.#offsets[i]!);
+      if (at < this.#next) this.#next = at;
+    }
+    return found;
+  }
+
+  clear(): void {
+    [this.#length, this.#gone, this.#next] = [0, 0, Infinity];
+    this.#resize();
+  }
+
+  #placeOf(offset: number): number {
+    let [low, high] = [0, this.#length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (this.#offsets[middle]! < offset) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  #resize(): void {
+    const [offsets, dueAtMs, length] = [this.#offsets, this.#dueAtMs, this.#length];
+    const size = Math.max(SIZE_MIN, Math.ceil(this.count * SPARE_ROOM));
+    this.#offsets = new Float64Array(size);
+    this.#dueAtMs = new Float64Array(size);
+    this.#length = 0;
+    this.#gone = 0;
+    for (let i = 0; i < length; i++) if (dueAtMs[i] !== Infinity) this.add(offsets[i]!, dueAtMs[i]!);
+  }
+}

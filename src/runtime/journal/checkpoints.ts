@@ -1,0 +1,230 @@
+/**
+ * Checkpoints: lists of task ids in the journal. If most journal records have only a few rows, a starting node would need minutes to
+ * read them all. So the nodes also write lists: each has the task ids of all records since the last list. A starting
+ * node reads the lists instead of these records.
+ */
+import { type JournalEntry, type ListedIds, type ListedTopic, idCountOf } from "../../core/journal/rows.ts";
+import { TaskOutcome, outcomeClassAt } from "../../core/journal/outcomes.ts";
+import { TIMES_MAX } from "../../core/journal/id-memory.ts";
+import { isAboutHang } from "../../core/journal/open-hangs.ts";
+import type { JournalEnds } from "../../task-log/task-log.ts";
+import type { DecodedRecord, Checkpoint, CheckpointDetails, NamedRows } from "../../wire/journal-record.ts";
+import { bitOf } from "./journal-blocks.ts";
+import type { RowTranslator } from "./journal-rows.ts";
+
+/** A list is due after this many task ids, or after this many records. */
+const IDS_PER_CHECKPOINT = 32_768;
+const RECORDS_PER_CHECKPOINT = 65_536;
+/** If the records have more task ids than this on average, they need no list: reading them is quick enough. */
+const FEW_IDS = 20;
+/** A list has 12 bytes per task id, and must fit into one journal record. */
+const IDS_MAX = 50_000;
+const CHECKPOINTS_MAX = 1_000;
+/** A starting node reads the records about hangs one by one. With more of them, a list does not save time. */
+const HANGS_MAX = 1_000;
+/** The size of a small record, for lists that do not say it. */
+const RECORD_BYTES = 330;
+
+export type NewCheckpoint = Omit<Checkpoint, "contents">;
+export type UsableCheckpoint = Checkpoint & { readonly details: CheckpointDetails };
+
+/** Collects the task ids for the next list from the records that this node reads. */
+class IdCollector {
+  #from = 0;
+  #count = 0;
+  #hashes = new Uint32Array(0);
+  #rows = new Uint32Array(0);
+  /** For each task id: the place of its topic in `#topics`. */
+  #topicOf = new Uint16Array(0);
+  #topics = new Map<string, number>();
+  #hangs: number[] = [];
+  #fromMs: number | null = null;
+  #bytes = 0;
+
+  /** Forgets the collected task ids. The next list begins at this offset. */
+  beginAt(offset: number): void {
+    this.#from = offset;
+    this.#count = this.#bytes = 0;
+    this.#topics = new Map();
+    this.#hangs = [];
+    this.#fromMs = null;
+  }
+
+  /** Returns true when a list becomes due, so only once per list. */
+  add(offset: number, { rows, atMs }: DecodedRecord, bytes: number): boolean {
+    // Begin again if the list that was due is still missing: its node died, or the journal took no records.
+    if (this.#count + idCountOf(rows) > IDS_MAX || offset - this.#from >= 2 * RECORDS_PER_CHECKPOINT)
+      this.beginAt(offset);
+    const wasDue = this.#isDue(offset);
+    for (const some of rows) if (some.hashes.length > 0) this.#take(offset, some);
+    if (rows.some(({ ends }) => ends.some(isAboutHang))) this.#hangs.push(offset);
+    this.#fromMs ??= atMs;
+    this.#bytes += bytes;
+    const to = offset + 1;
+    if (wasDue || !this.#isDue(to)) return false;
+    if (this.#count <= FEW_IDS * (to - this.#from) && this.#hangs.length <= HANGS_MAX) return true;
+    this.beginAt(to);
+    return false;
+  }
+
+  #isDue(to: number): boolean {
+    return this.#count >= IDS_PER_CHECKPOINT || to - this.#from >= RECORDS_PER_CHECKPOINT;
+  }
+
+  #take(offset: number, { topic, hashes, ends }: NamedRows): void {
+    if (this.#rows.length === 0) {
+      this.#hashes = new Uint32Array(2 * IDS_MAX);
+      this.#rows = new Uint32Array(IDS_MAX);
+      this.#topicOf = new Uint16Array(IDS_MAX);
+    }
+    if (!this.#topics.has(topic)) this.#topics.set(topic, this.#topics.size);
+    this.#topicOf.fill(this.#topics.get(topic)!, this.#count, this.#count + hashes.length / 2);
+    for (let i = 0; 2 * i < hashes.length; i++) {
+      const at = this.#count++;
+      this.#hashes[2 * at] = hashes[2 * i]!;
+      this.#hashes[2 * at + 1] = hashes[2 * i + 1]!;
+      this.#rows[at] = 4 * (offset - this.#from) + outcomeClassAt(ends, i);
+    }
+  }
+
+  listed(): Pick<UsableCheckpoint, "from" | "hashes" | "rows" | "details"> {
+    const topicOf = this.#topicOf.subarray(0, this.#count);
+    const order = [...topicOf.keys()].sort((a, b) => topicOf[a]! - topicOf[b]!);
+    const counts = new Uint32Array(this.#topics.size);
+    for (const topic of topicOf) counts[topic]!++;
+    const topics = [...this.#topics].map(([name, topic]) => [name, counts[topic]!] as const);
+    return {
+      from: this.#from,
+      hashes: new Uint32Array(2 * order.length).map((_, i) => this.#hashes[2 * order[i >> 1]! + (i & 1)]!),
+      rows: Uint32Array.from(order, (at) => this.#rows[at]!),
+      details: { topics, hangs: this.#hangs, fromMs: this.#fromMs ?? 0, bytes: this.#bytes },
+    };
+  }
+}
+
+/** A list without details can be used if all its rows are of one topic, and none is about a hang. */
+function withDetails(checkpoint: Checkpoint): UsableCheckpoint | null {
+  const { details, contents, rows, from, to, toMs } = checkpoint;
+  if (details !== undefined) return { ...checkpoint, details };
+  const names = new Set(contents.offsets.map(([partition]) => partition.slice(0, partition.lastIndexOf(":"))));
+  if (names.size !== 1 || (contents.ends & (bitOf(TaskOutcome.hanging) | bitOf(TaskOutcome.hangEnded))) !== 0)
+    return null;
+  const topics = [...names].map((name) => [name, rows.length] as const);
+  const fromMs = Math.min(toMs, contents.firstMs);
+  return { ...checkpoint, details: { topics, hangs: [], fromMs, bytes: RECORD_BYTES * (to - from) } };
+}
+
+export interface CheckpointsOptions {
+  readonly node: string;
+  readonly hashing: string;
+  readonly rows: RowTranslator;
+  /** Returns null if this cell has no record at this offset. */
+  readonly recordAt: (offset: number) => Promise<DecodedRecord | null>;
+}
+
+export class Checkpoints {
+  readonly #options: CheckpointsOptions;
+  readonly #collector = new IdCollector();
+  /** The offsets of the lists in the journal, the oldest first. */
+  #known: readonly number[] = [];
+  /** The offsets of the lists that this node still has to read. */
+  #left: readonly number[] = [];
+  #next: UsableCheckpoint | null = null;
+  /** From this offset on, the node reads the records themselves: it compares their times with commits (J10). */
+  #end = 0;
+  /** This node writes lists only for records that came after its start. */
+  #newFrom = Infinity;
+  /** A copy of the journal is another topic. There, the records can have other offsets than the lists say. */
+  #topicId = "";
+
+  constructor(options: CheckpointsOptions) {
+    this.#options = options;
+  }
+
+  get newest(): number | undefined {
+    return this.#known.at(-1);
+  }
+
+  /** Finds the lists that this node can read. `begin`: the offset where it begins to read the journal. */
+  async find(begin: number, { logEnd, topicId = "" }: JournalEnds): Promise<void> {
+    this.#collector.beginAt(begin);
+    this.#newFrom = logEnd;
+    this.#topicId = topicId;
+    this.#end = logEnd - TIMES_MAX;
+    if (this.#end <= 0) return;
+    const last = await this.#options.recordAt(logEnd - 1);
+    const newest = last?.list == null ? last?.newestList : logEnd - 1;
+    if (newest === undefined) return;
+    const checkpoint = await this.#checkpointAt(newest);
+    if (checkpoint !== null) this.#known = this.#left = [...checkpoint.earlier, newest];
+  }
+
+  /** Call this when the journal lost its records from this offset on. */
+  lostFrom(offset: number): void {
+    this.#known = this.#known.filter((checkpoint) => checkpoint < offset);
+    this.#left = [];
+    this.#next = null;
+    this.#newFrom = offset === 0 ? Infinity : offset;
+    this.#collector.beginAt(offset);
+  }
+
+  /** Call this for each record of the cell, in order. Returns a list if this node must write one now. */
+  add(offset: number, record: DecodedRecord, bytes: number): NewCheckpoint | null {
+    const { list, node, hashing, rows, atMs } = record;
+    if (list !== null && offset > (this.newest ?? -1)) {
+      const earlier = this.#known.length > 0 ? this.#known : list.earlier;
+      this.#known = [...earlier.slice(-CHECKPOINTS_MAX), offset];
+    }
+    if (list !== null || (hashing !== this.#options.hashing && idCountOf(rows) > 0)) {
+      this.#collector.beginAt(offset + 1);
+      return null;
+    }
+    // All nodes collect the same ids. The node that wrote the last record also writes the list.
+    const isDue = this.#collector.add(offset, record, bytes);
+    if (!isDue || node !== this.#options.node || offset < this.#newFrom) return null;
+    return { ...this.#collector.listed(), to: offset + 1, toMs: atMs, topicId: this.#topicId, earlier: this.#known };
+  }
+
+  /** Returns the next list that begins at `position` or later, or null if there is none. */
+  async next(position: number): Promise<UsableCheckpoint | null> {
+    while (this.#next === null || this.#next.from < position) {
+      const [offset, ...others] = this.#left.filter((at) => at > position);
+      if (offset === undefined) return (this.#next = null);
+      const found = await this.#checkpointAt(offset);
+      const checkpoint = found === null ? null : withDetails(found);
+      const isUsable = checkpoint !== null && checkpoint.from >= position && checkpoint.to <= this.#end;
+      // Older brokers have no topic ids, so compare a time, too.
+      const fits = isUsable && (await this.#options.recordAt(checkpoint.to - 1))?.atMs === checkpoint.toMs;
+      this.#next = fits ? checkpoint : null;
+      this.#left = others;
+    }
+    return this.#next;
+  }
+
+  /** Returns the list's task ids for the core. Then the node skips the list's records. */
+  async take({ from, to, toMs, hashes, rows, details }: UsableCheckpoint): Promise<ListedIds> {
+    const { recordAt, rows: translator } = this.#options;
+    const hangs: JournalEntry[] = [];
+    for (const offset of details.hangs) {
+      const record = await recordAt(offset);
+      if (record !== null) hangs.push(translator.entryOf(offset, record));
+    }
+    const topics: ListedTopic[] = [];
+    let end = 0;
+    for (const [name, count] of details.topics) {
+      const [topic, begin] = [translator.topicOf(name), end];
+      end += count;
+      if (topic !== null && count > 0)
+        topics.push({ topic, hashes: hashes.subarray(2 * begin, 2 * end), rows: rows.subarray(begin, end) });
+    }
+    this.#next = null;
+    this.#collector.beginAt(to);
+    return { from: { offset: from, atMs: details.fromMs }, to: { offset: to - 1, atMs: toMs }, topics, hangs };
+  }
+
+  async #checkpointAt(offset: number): Promise<Checkpoint | null> {
+    const record = await this.#options.recordAt(offset);
+    const checkpoint = record?.hashing === this.#options.hashing ? record.list : null;
+    return checkpoint?.topicId === this.#topicId && checkpoint.to <= offset ? checkpoint : null;
+  }
+}

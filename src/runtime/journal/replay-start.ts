@@ -1,0 +1,52 @@
+/**
+ * Finds the part of the journal that has the newest task ids. If the journal says that the duplicate window begins
+ * earlier, a starting node reads more (`journal-window.ts`).
+ */
+import { isElsewhere } from "../../core/journal/outcomes.ts";
+import { hasFirst, idCountOf } from "../../core/journal/rows.ts";
+import type { JournalEnds, JournalTopic } from "../../task-log/task-log.ts";
+import { decodeJournal, type NamedRows } from "../../wire/journal-record.ts";
+
+/** The core keeps up to 1.25 times `remember` task ids. Read more, because their count is not exact. */
+const BEYOND = 2;
+
+export interface ReplayStart {
+  readonly offset: number;
+  readonly ends: JournalEnds;
+  readonly idCount: number; // about how many rows in the journal have a task id; 0 if unknown
+}
+
+export async function findReplayStart(topic: JournalTopic, group: string, remember: number): Promise<ReplayStart> {
+  const ends = await topic.ends();
+  const kept = BEYOND * remember;
+  const idCount = await idsBefore(topic, group, ends.logEnd - 1);
+  let [low, high] = [ends.logStart, ends.logEnd];
+  while (idCount > kept && high - low > 1) {
+    const middle = Math.floor((low + high) / 2);
+    const before = await idsBefore(topic, group, middle);
+    if (before === 0 || before > idCount - kept) high = middle;
+    else low = middle;
+  }
+  return { offset: low, ends, idCount };
+}
+
+/**
+ * Returns about how many task ids the journal has before `offset`. Each journal record contains this count. It is 0 if
+ * its writer did not know the count yet.
+ */
+async function idsBefore(topic: JournalTopic, group: string, offset: number): Promise<number> {
+  if (offset < 0) return 0;
+  for (const { value } of (await topic.read(offset, 0)).records) {
+    const record = decodeJournal(value);
+    if (record?.group === group && record.named > 0) return record.named;
+  }
+  return 0;
+}
+
+/** Counts the task ids in these rows. Leaves out rows about a task id that another row already has. */
+export function newIdsIn(rows: readonly NamedRows[]): number {
+  let count = idCountOf(rows);
+  for (const { ends, hashes } of rows)
+    if (hashes.length > 0) count -= ends.reduce((sum, end) => sum + Number(hasFirst(end) || isElsewhere(end)), 0);
+  return count;
+}

@@ -1,0 +1,89 @@
+/**
+ * Proves that another node's process is dead, so that its tasks need not wait for the quarantine (R12). The proof needs
+ * two observations: this node saw the process alive, and later the process was gone.
+ */
+import type { MemberInfo, ProcessIdentity } from "../../coordinator/coordinator.ts";
+import { incarnationOf, type Incarnation } from "../../core/protocol/identity.ts";
+import type { ProcessState } from "./process-identity.ts";
+
+export const POLL_MS = 250;
+const WATCHED_MAX = 64;
+/** A process usually ends a little after its node has left the member list, so it is watched for longer. */
+const WATCHED_AFTER_MS = 600_000;
+
+interface Watched {
+  readonly pid: number;
+  readonly startTime: string;
+  seenAlive: boolean;
+  unlistedSince: number;
+}
+
+export class DeathDetector {
+  readonly #self: ProcessIdentity;
+  readonly #onProven: (incarnation: Incarnation) => void;
+  readonly #read: (pid: number) => ProcessState;
+  readonly #watched = new Map<Incarnation, Watched>();
+  #polledAt = Number.NEGATIVE_INFINITY;
+
+  constructor(
+    self: ProcessIdentity,
+    onProven: (incarnation: Incarnation) => void,
+    read: (pid: number) => ProcessState,
+  ) {
+    this.#self = self;
+    this.#onProven = onProven;
+    this.#read = read;
+  }
+
+  members(members: readonly MemberInfo[], now: number): void {
+    const listed = new Set<Incarnation>();
+    for (const member of members) {
+      const incarnation = incarnationOf(member.nodeId, member.bootId);
+      listed.add(incarnation);
+      const known = this.#watched.get(incarnation);
+      if (known !== undefined) known.unlistedSince = Number.POSITIVE_INFINITY;
+      else if (this.#canWatch(member.process) && this.#watched.size < WATCHED_MAX) {
+        const { pid, startTime } = member.process;
+        this.#watched.set(incarnation, { pid, startTime, seenAlive: false, unlistedSince: Number.POSITIVE_INFINITY });
+      }
+    }
+    for (const [incarnation, watched] of this.#watched) {
+      if (!listed.has(incarnation)) watched.unlistedSince = Math.min(watched.unlistedSince, now);
+    }
+    // Look at new members now: a death proves something only if the process was seen alive before.
+    this.#poll(now);
+  }
+
+  tick(now: number): void {
+    if (now - this.#polledAt >= POLL_MS) this.#poll(now);
+  }
+
+  #canWatch(other: ProcessIdentity): boolean {
+    const self = this.#self;
+    return (
+      self.kernelBootId !== "" &&
+      self.pidNamespace !== "" &&
+      other.kernelBootId === self.kernelBootId &&
+      other.pidNamespace === self.pidNamespace &&
+      other.startTime !== "" &&
+      // Another node in this same process cannot die before this node does.
+      other.pid !== self.pid
+    );
+  }
+
+  #poll(now: number): void {
+    this.#polledAt = now;
+    for (const [incarnation, watched] of this.#watched) {
+      const state = this.#read(watched.pid);
+      if (state === "unreadable") continue;
+      const alive = state !== null && state.startTime === watched.startTime && !state.zombie;
+      if (alive) {
+        watched.seenAlive = true;
+        if (now - watched.unlistedSince > WATCHED_AFTER_MS) this.#watched.delete(incarnation);
+        continue;
+      }
+      this.#watched.delete(incarnation);
+      if (watched.seenAlive) this.#onProven(incarnation);
+    }
+  }
+}

@@ -1,0 +1,39 @@
+import type { TaskError } from "../../tasks/letter.ts";
+import { ageText } from "../../inspect/layout.ts";
+import type { Alarms } from "../../ops/alarms.ts";
+
+/** Tells people when all tasks of a topic fail, and when they succeed again. */
+export class CircuitBreakerAlarms {
+  readonly #alarms: Alarms;
+  readonly #messages = new Map<string, string>();
+
+  constructor(alarms: Alarms) {
+    this.#alarms = alarms;
+  }
+
+  begins(topic: string, error: TaskError | null, outageMaxMs: number): void {
+    const last = error === null ? "" : `, the last one with "${error.message}"`;
+    const attempts =
+      outageMaxMs === 0
+        ? "Failures use up attempts, because outageMaxMs is 0"
+        : `Failures use no attempts for up to ${ageText(outageMaxMs)} (outageMaxMs)`;
+    const message =
+      `all tasks of ${topic} fail${last}. Until one succeeds, this node slows the topic to one attempt per slot and ` +
+      `second. New tasks still get their first attempt. ${attempts}`;
+    this.#messages.set(topic, message);
+    this.#alarms.raise({ alarm: "topic-fails", subject: topic, message });
+  }
+
+  isOver(topic: string): void {
+    this.#messages.delete(topic);
+    this.#alarms.end("topic-fails", topic, `a task of ${topic} has succeeded again`);
+  }
+
+  /** A node without partitions of a topic cannot learn that it works again. So it is silent until it has one. */
+  poll(ownedTopics: () => ReadonlySet<string>): void {
+    if (this.#messages.size === 0) return;
+    const owned = ownedTopics();
+    const messages = new Map([...this.#messages].filter(([topic]) => owned.has(topic)));
+    this.#alarms.set("topic-fails", messages, (topic) => `this node has no partition of ${topic} any more`);
+  }
+}

@@ -1,0 +1,25 @@
+import { describeError, VouchError } from "./errors.ts";
+
+export interface RetryOptions {
+  readonly log: (level: "warn", message: string, fields: Readonly<Record<string, unknown>>) => void;
+  readonly signal: AbortSignal;
+}
+
+const RETRY_MS = 1_000;
+
+/** Repeats `attempt` while it fails with a retriable error. */
+export async function retry<T>({ log, signal }: RetryOptions, what: string, attempt: () => Promise<T>): Promise<T> {
+  let told = "";
+  for (;;) {
+    if (signal.aborted) throw new VouchError("closed", "the node was stopped while it was starting");
+    try {
+      return await attempt();
+    } catch (error) {
+      if (!(error instanceof VouchError) || !error.retriable) throw error;
+      const message = `${what} cannot be opened yet: ${describeError(error)}`;
+      if (message !== told) log("warn", message, {});
+      told = message;
+    }
+    await Bun.sleep(RETRY_MS);
+  }
+}

@@ -1,0 +1,115 @@
+/**
+ * Two requests that kafkajs lacks. Layouts: Kafka's protocol guide, "Metadata API" version 10 and "OffsetForLeaderEpoch
+ * API" version 3.
+ */
+
+import type Broker from "kafkajs/src/broker";
+import Decoder from "kafkajs/src/protocol/decoder";
+import Encoder from "kafkajs/src/protocol/encoder";
+import { createErrorFromCode } from "kafkajs/src/protocol/error";
+import { readInt64 } from "../fetch/fetch-response.ts";
+import type { TopicPartition } from "./kafkajs-hooks.ts";
+
+export interface TopicMetadata {
+  readonly id: string; // 32 hex digits, "" if the cluster has no topic ids
+  readonly leaderEpochs: ReadonlyMap<number, number>;
+}
+
+const METADATA = { apiKey: 3, apiVersion: 10, apiName: "Metadata" };
+const OFFSET_FOR_LEADER_EPOCH = { apiKey: 23, apiVersion: 3, apiName: "OffsetForLeaderEpoch" };
+const REQUEST_TIMEOUT_MS = 5_000;
+const ID_BYTES = 16;
+const NO_ID = "0".repeat(2 * ID_BYTES);
+
+/** Returns null if the broker has no topic ids (before Kafka 2.8). Topics that do not exist are left out. */
+export async function requestTopicMetadata(
+  broker: Broker,
+  topics: readonly string[],
+): Promise<ReadonlyMap<string, TopicMetadata> | null> {
+  if ((broker.versions?.[METADATA.apiKey]?.maxVersion ?? 0) < METADATA.apiVersion) return null;
+  // In this version, the length of a list is written as its count + 1.
+  const request = new Encoder().writeInt8(0).writeUVarInt(topics.length + 1);
+  for (const topic of topics) request.writeBuffer(Buffer.alloc(ID_BYTES)).writeUVarIntString(topic).writeInt8(0);
+  request.writeInt32(0);
+  const { byTopic } = await broker.connectionPool.send<{ readonly byTopic: ReadonlyMap<string, TopicMetadata> }>({
+    request: { ...METADATA, encode: async () => request },
+    response: { decode: async (payload) => decodeMetadata(new Decoder(payload)), parse: async (answer) => answer },
+    requestTimeout: REQUEST_TIMEOUT_MS,
+  });
+  return byTopic;
+}
+
+/**
+ * Returns the offset where the records up to `leaderEpoch` end, or -1 if the broker does not know that epoch. The
+ * broker must lead the partition in `currentEpoch`; -1 allows any epoch.
+ */
+export async function epochEnd(
+  broker: Broker,
+  { topic, partition }: TopicPartition,
+  leaderEpoch: number,
+  currentEpoch: number,
+): Promise<number> {
+  const replica = -1;
+  const request = new Encoder().writeInt32(replica).writeInt32(1).writeString(topic).writeInt32(1);
+  request.writeInt32(partition).writeInt32(currentEpoch).writeInt32(leaderEpoch);
+  const { endOffset } = await broker.connectionPool.send<{ readonly endOffset: number }>({
+    request: { ...OFFSET_FOR_LEADER_EPOCH, encode: async () => request },
+    response: { decode: async (payload) => decodeEpochEnd(payload), parse: async (answer) => answer },
+    requestTimeout: REQUEST_TIMEOUT_MS,
+  });
+  return endOffset;
+}
+
+interface Answer {
+  readonly clientSideThrottleTime: number;
+}
+
+function decodeEpochEnd(payload: Buffer): { readonly endOffset: number } & Answer {
+  const nameBytes = payload.readInt16BE(8);
+  const at = 10 + nameBytes + 4;
+  const errorCode = payload.readInt16BE(at);
+  if (errorCode !== 0) throw createErrorFromCode(errorCode);
+  return { clientSideThrottleTime: payload.readInt32BE(0), endOffset: readInt64(payload, at + 10) };
+}
+
+function decodeMetadata(decoder: Decoder): { readonly byTopic: ReadonlyMap<string, TopicMetadata> } & Answer {
+  skipTags(decoder);
+  const clientSideThrottleTime = decoder.readInt32();
+  decoder.readUVarIntArray(() => {
+    decoder.forward(4);
+    decoder.readUVarIntString();
+    decoder.forward(4);
+    decoder.readUVarIntString();
+    skipTags(decoder);
+  });
+  decoder.readUVarIntString();
+  decoder.forward(4);
+  const byTopic = new Map<string, TopicMetadata>();
+  decoder.readUVarIntArray(() => {
+    const errorCode = decoder.readInt16();
+    const name = decoder.readUVarIntString();
+    const id = decoder.readBytes(ID_BYTES).toString("hex");
+    decoder.forward(1);
+    const leaderEpochs = new Map<number, number>();
+    decoder.readUVarIntArray(() => {
+      decoder.forward(2);
+      const partition = decoder.readInt32();
+      decoder.forward(4);
+      leaderEpochs.set(partition, decoder.readInt32());
+      for (let lists = 0; lists < 3; lists++) decoder.readUVarIntArray(() => decoder.forward(4));
+      skipTags(decoder);
+    });
+    decoder.forward(4);
+    skipTags(decoder);
+    if (errorCode === 0 && name !== null) byTopic.set(name, { id: id === NO_ID ? "" : id, leaderEpochs });
+  });
+  return { clientSideThrottleTime, byTopic };
+}
+
+/** kafkajs's own function skips one byte too few per tag. */
+function skipTags(decoder: Decoder): void {
+  for (let left = decoder.readUVarInt(); left > 0; left--) {
+    decoder.readUVarInt();
+    decoder.forward(decoder.readUVarInt());
+  }
+}

@@ -1,0 +1,31 @@
+import { expect, test } from "bun:test";
+import { Alarms } from "../../src/ops/alarms.ts";
+import { CircuitBreakerAlarms } from "../../src/runtime/operator/circuit-breaker-alarms.ts";
+
+test("a topic whose tasks all fail is an alarm with the last error, until a task succeeds", () => {
+  const lines: [level: string, message: string, fields: object][] = [];
+  const alarms = new Alarms((...line) => void lines.push(line));
+  const failing = new CircuitBreakerAlarms(alarms);
+  failing.begins("payments", { name: "Error", message: "connect ECONNREFUSED" }, 3_600_000);
+  const [alarm] = alarms.raised.map(({ message }) => message);
+  expect(alarm).toStartWith('all tasks of payments fail, the last one with "connect ECONNREFUSED". ');
+  failing.isOver("payments");
+  expect(alarms.raised).toEqual([]);
+  expect(lines).toEqual([
+    ["error", alarm!, { alarm: "topic-fails" }],
+    ["info", "a task of payments has succeeded again", { alarm: "topic-fails", over: true }],
+  ]);
+});
+
+test("the alarm says for how long failures use no attempts, and is raised only while the node has a partition", () => {
+  const alarms = new Alarms(() => undefined);
+  const failing = new CircuitBreakerAlarms(alarms);
+  const raisedWith = (...owned: string[]): string[] => {
+    failing.poll(() => new Set(owned));
+    return alarms.raised.map(({ message }) => message.split(". ").at(-1)!);
+  };
+  failing.begins("payments", null, 2_000);
+  failing.begins("mails", null, 0);
+  expect(raisedWith("mails")).toEqual(["Failures use up attempts, because outageMaxMs is 0"]);
+  expect(raisedWith("payments")).toEqual(["Failures use no attempts for up to 2.0 s (outageMaxMs)"]);
+});
