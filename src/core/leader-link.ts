@@ -157,7 +157,7 @@ export class LeaderLink {
     if (chunk.first && replica.appliedEpoch === 0) this.#member.reports.applied(0, 0, []);
     const refusal = replica.addChunk(chunk);
     if (refusal !== "") {
-      replica.isPartial();
+      replica.markPartial();
       this.#member.reports.applied(0, 0, []);
       this.#ctx.counters.refusedMessages++;
       this.#ctx.log("warn", `a part of the leader's state was refused (${refusal}): connecting to the leader again`);

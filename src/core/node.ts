@@ -281,7 +281,7 @@ export class NodeCore {
     this.#loop = [];
     this.member.detach();
     // A complete copy of the state stays complete, because merging only adds. An incomplete copy must not be used (R5).
-    if (!complete) this.replica.isPartial();
+    if (!complete) this.replica.markPartial();
   }
 
   #resign(why: string): void {
@@ -339,7 +339,7 @@ export class NodeCore {
     if (knowsPeers && this.leader?.state.active === true && hasSuccessor(this.leader.state)) this.#resign("draining");
     const { leader, member } = this;
     const alone = this.#members.every((other) => other === this.incarnation);
-    member.state.group.othersAre(!alone && leader?.state.active !== true); // a leader with a successor has resigned
+    member.state.group.setOthersMayWork(!alone && leader?.state.active !== true); // a leader with a successor has resigned
     const lastWords = leader?.record.last === "done" && leader.state.peers.size === 1;
     const stop = mayStop({
       waitedMs,

@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
 import { State } from "../../src/core/member/partition/task-life.ts";
-import { newWindow, type PartitionWindow } from "../../src/core/member/partition/window.ts";
+import { PartitionWindow } from "../../src/core/member/partition/window.ts";
 
 function windowWithOneTask(): PartitionWindow {
-  const window = newWindow(3, 1, 1, { position: 10 });
+  const window = new PartitionWindow(3, 1, 1, { position: 10 });
   window.reserve(11);
   window.fetchedTo(11);
   window.add(10, 1, 2, null, 0, 0);

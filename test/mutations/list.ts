@@ -117,7 +117,7 @@ export const mutations: readonly Mutation[] = [
       "r23-hang-moved": ["if (kept === State.executing) revoked.change(", "if (false) revoked.change("],
     },
     "R23: if another node has waited for the task for a while, this process must be restarted": {
-      "r23-hang-blocks": ["if (item.revoke) state.hangs.isAskedFor", "if (false) state.hangs.isAskedFor"],
+      "r23-hang-blocks": ["if (item.revoke) state.hangs.noteRevoke", "if (false) state.hangs.noteRevoke"],
       "r23-hang-at-once": ["if (ctx.now < task.since + ctx.settings.retryInPlaceMs) return;", ""],
     },
     "R23: a handler begins to hang while its partition is away: the row about its end has the task id": {
@@ -653,7 +653,7 @@ export const mutations: readonly Mutation[] = [
     },
     "R5: a leader that loses its session before it has merged all states does not offer a half-merged state to the next leader":
       {
-        "r5-half-merged": ["if (!complete) this.replica.isPartial();", ""],
+        "r5-half-merged": ["if (!complete) this.replica.markPartial();", ""],
       },
   }),
   ...of("r06-r15-two-topics.test.ts", {

@@ -9,7 +9,7 @@ test("a topic whose tasks all fail is an alarm with the last error, until a task
   failing.begins("payments", { name: "Error", message: "connect ECONNREFUSED" }, 3_600_000);
   const [alarm] = alarms.raised.map(({ message }) => message);
   expect(alarm).toStartWith('all tasks of payments fail, the last one with "connect ECONNREFUSED". ');
-  failing.isOver("payments");
+  failing.end("payments");
   expect(alarms.raised).toEqual([]);
   expect(lines).toEqual([
     ["error", alarm!, { alarm: "topic-fails" }],

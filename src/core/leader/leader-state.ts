@@ -8,9 +8,9 @@ import { PoisonGuard } from "./grants/poison-guard.ts";
 import { PersistedPartitions } from "./grants/persisted-partitions.ts";
 import { type Peer, SELF } from "./replication/peer.ts";
 import type { ProvenDeaths } from "./replication/quarantine.ts";
-import { type InSyncSet, newInSyncSet } from "./replication/in-sync-set.ts";
-import { type Replication, newReplication } from "./replication/replication.ts";
-import { type Grants, newGrants } from "./grants/grants.ts";
+import { InSyncSet } from "./replication/in-sync-set.ts";
+import { Replication } from "./replication/replication.ts";
+import { Grants } from "./grants/grants.ts";
 import { Waiting } from "./grants/waiting.ts";
 import { ColdStart } from "./grants/cold-start.ts";
 import { DedupLookup } from "./dedup/dedup-lookup.ts";
@@ -70,7 +70,7 @@ export class LeaderState {
 
   readonly peers = new Map<Incarnation, Peer>();
   registered = new Set<Incarnation>();
-  readonly inSync: InSyncSet = newInSyncSet();
+  readonly inSync = new InSyncSet();
   readonly persisted = new PersistedPartitions();
 
   /** When each disconnected node sent its last message. */
@@ -99,11 +99,11 @@ export class LeaderState {
     this.deadline = deadline;
     this.deaths = deaths;
     this.send = send;
-    this.replication = newReplication(ctx.settings);
-    this.grants = newGrants(this);
+    this.replication = new Replication(ctx.settings);
+    this.grants = new Grants(this);
   }
 
-  nodesAre(registered: readonly Incarnation[]): void {
+  setRegistered(registered: readonly Incarnation[]): void {
     this.registered = new Set(registered);
   }
 
@@ -115,7 +115,7 @@ export class LeaderState {
   activate(): void {
     this.activatedAt = this.ctx.now;
     this.replication.begins();
-    this.replica.hasAll(this.epoch, this.replication.seq);
+    this.replica.markComplete(this.epoch, this.replication.seq);
   }
 
   get active(): boolean {
@@ -179,7 +179,7 @@ export class LeaderState {
   flush(): void {
     if (!this.replication.builder.empty) {
       if (this.replication.makeDeltas(this.epoch)) this.ctx.limit("deltaLogMax");
-      this.replica.hasAll(this.epoch, this.replication.seq);
+      this.replica.markComplete(this.epoch, this.replication.seq);
       for (const peer of this.peers.values()) peer.deltasMade(this.replication.seq, this.ctx.now);
     }
     for (const [incarnation, partitionIds] of this.waiting.takeNudges())

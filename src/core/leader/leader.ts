@@ -1,5 +1,5 @@
 /** The leader of one epoch. A decision is announced only after the whole in-sync set has acknowledged it (R3). */
-import { newPeer, SELF, type Peer } from "./replication/peer.ts";
+import { Peer, SELF } from "./replication/peer.ts";
 import type { Context } from "../context.ts";
 import type { InSyncState, JournalEvent, LeaderEvent } from "../protocol/events.ts";
 import type { Incarnation } from "../protocol/identity.ts";
@@ -44,7 +44,7 @@ export class Leader {
     const complete = replica.appliedEpoch;
     this.state = new LeaderState(ctx, replica, won, send);
     const { incarnation } = ctx;
-    this.state.peers.set(incarnation, newPeer({ incarnation, connection: SELF, stateEpoch: complete }, ctx));
+    this.state.peers.set(incarnation, new Peer({ incarnation, connection: SELF, stateEpoch: complete }, ctx));
     this.activation = new Activation(this.state, won);
     this.#quorumSince = ctx.now;
     this.record = new WatermarkRecord(this.state);
@@ -53,7 +53,7 @@ export class Leader {
   attached(connection: number, incarnation: Incarnation, message: AttachMessage): void {
     const leader = this.state;
     leader.flush();
-    const peer = newPeer({ incarnation, connection, stateEpoch: message.appliedEpoch }, this.#ctx);
+    const peer = new Peer({ incarnation, connection, stateEpoch: message.appliedEpoch }, this.#ctx);
     peer.drains(message.draining);
     leader.peers.set(incarnation, peer);
     this.#disconnectedAt.delete(incarnation);
@@ -177,7 +177,7 @@ export class Leader {
   coordinator(event: LeaderEvent): void {
     switch (event.type) {
       case "members":
-        this.state.nodesAre(event.members);
+        this.state.setRegistered(event.members);
         return;
       case "coordinator-deadline":
         this.state.mayActUntil(event.at);

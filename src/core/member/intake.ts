@@ -16,7 +16,7 @@ import {
 import { pausePartition, stopPartition, stopReplaced, stopsAtOtherRecords } from "./pauses.ts";
 import type { MemberState } from "./state/state.ts";
 import { isFinal, isUnstarted, State, type RevokedTask } from "./partition/task-life.ts";
-import { newWindow, type PartitionWindow } from "./partition/window.ts";
+import { PartitionWindow } from "./partition/window.ts";
 
 export function assign(state: MemberState, generation: number, partitions: readonly AssignedEvent[]): void {
   // The old windows are still here if the last commit before the join timed out. Keep their running tasks (R8).
@@ -54,7 +54,7 @@ function openWindow(state: MemberState, partition: AssignedEvent): PartitionWind
     commit?.dedupEpoch === settings.dedupEpoch && commit.topicGeneration === ctx.topic(partitionId).topicGeneration;
   const atEnd = ctx.topic(partitionId).startAt === "latest" && partition.added !== true;
   const latest = Math.max(logStart, Math.min(partition.startOffset ?? logEnd, logEnd));
-  return newWindow(partitionId, group.ownership, group.generation, {
+  return new PartitionWindow(partitionId, group.ownership, group.generation, {
     position: committed ?? (atEnd ? latest : logStart),
     logStart,
     logEnd,
@@ -71,7 +71,7 @@ export function beginAt(state: MemberState, window: PartitionWindow, position: n
   state.retain(window);
   const { partitionId, ownership, generation, paused, log, idPrefix } = window;
   const begin = { position, logStart: log.start, logEnd: log.end, paused, idPrefix };
-  const next = newWindow(partitionId, ownership, generation, begin);
+  const next = new PartitionWindow(partitionId, ownership, generation, begin);
   state.windows.set(partitionId, next);
   readKnownLog(state, next);
   return next;
@@ -350,7 +350,7 @@ const OUTCOMES_BEFORE: Partial<Record<number, TaskOutcome>> = {
 export function partitionInfo(state: MemberState, info: PartitionInfo): void {
   const window = state.windows.get(info.partitionId);
   if (window === undefined || window.ownership !== info.ownership) return;
-  window.reportIsOver();
+  window.endReport();
   if (info.stop !== "") {
     const isRefused = info.from < 0;
     const other =

@@ -18,7 +18,7 @@ import { takeSetAsideResult, writeAgain } from "./set-aside.ts";
 import { startWork } from "./starts.ts";
 import type { Replica } from "../replica/replica.ts";
 import { Reports } from "./reports.ts";
-import { type MemberState, newMemberState } from "./state/state.ts";
+import { MemberState } from "./state/state.ts";
 
 export class Member {
   readonly state: MemberState;
@@ -33,7 +33,7 @@ export class Member {
   constructor(ctx: Context, replica: Replica, send: (message: PeerMessage) => void) {
     this.#ctx = ctx;
     this.#send = send;
-    this.state = newMemberState(ctx, replica);
+    this.state = new MemberState(ctx, replica);
     this.commits = new Commits(this.state);
     this.#handOver = new HandOver(this.state, this.commits, send);
     this.reports = new Reports(this.state, send);
@@ -46,13 +46,13 @@ export class Member {
 
   attach(active: boolean, member: boolean): void {
     this.reports.attached();
-    if (active) this.state.leaderIsActive();
+    if (active) this.state.markLeaderActive();
     if (member) this.admit();
   }
 
   admit(): void {
     const { state } = this;
-    state.leaderIsActive();
+    state.markLeaderActive();
     if (state.admitted) return;
     state.admit();
     for (const window of state.windows.values()) this.reports.queuePartition(window);
@@ -191,8 +191,8 @@ export class Member {
           epoch: state.epoch,
           number: message.number,
           items: message.items.map((item) => {
-            if (item.revoke) state.hangs.isAskedFor(item.partitionId, item.offset);
-            if (item.revoke) this.#handOver.isAskedFor(item.partitionId);
+            if (item.revoke) state.hangs.noteRevoke(item.partitionId, item.offset);
+            if (item.revoke) this.#handOver.noteRevoke(item.partitionId);
             return answer(state, item);
           }),
         });

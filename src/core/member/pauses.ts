@@ -47,7 +47,7 @@ export function stopPartition(
   window.stop(why);
   // A position below the start of the log only means that old records were deleted. The other records are unchanged.
   const isRewritten = code === "truncated" || (code === "out-of-range" && window.fetchPosition >= window.log.start);
-  if (isRewritten) state.isRewritten(window.partitionId);
+  if (isRewritten) state.markRewritten(window.partitionId);
   pausePartition(state, window);
   state.ctx.alarm(code, window.partitionId, `${state.ctx.partitionName(window.partitionId)} stopped: ${why}`);
 }

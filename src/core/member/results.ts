@@ -19,7 +19,7 @@ export function takeResults(state: MemberState, results: Results): void {
   for (let i = 0; i < offsets.length; i++) {
     const offset = offsets[i]!;
     const outcome = outcomes[i]! as Outcome;
-    topic.attemptIsOver(partitionId, offset);
+    topic.endAttempt(partitionId, offset);
     if (outcome === Outcome.success && lastFailed) topic.health.succeeded(partitionId);
     lastFailed = outcome !== Outcome.success;
     if (isFailure(outcome) || outcome === Outcome.threw) state.ctx.counters.failedAttempts++;

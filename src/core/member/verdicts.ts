@@ -138,7 +138,7 @@ function applyVerdict(state: MemberState, window: PartitionWindow, answer: Verdi
       doubt?.askAgain(now + state.ctx.settings.doubtIntervalMs);
       return;
     case Verdict.full:
-      window.isFullUntil(now + state.ctx.settings.doubtIntervalMs);
+      window.holdClaimsUntil(now + state.ctx.settings.doubtIntervalMs);
       if (doubt === undefined) window.hold(offset);
       else doubt.askAgain(window.fullUntil);
       return;

@@ -6,7 +6,7 @@ import { compareGrants, type Incarnation, type PartitionId } from "../protocol/i
 import { bytesMaxOf } from "../protocol/message-size.ts";
 import { PHASE_MASK, type EntryBatch, type TableRows } from "../protocol/messages.ts";
 import { LIMITS } from "../protocol/settings.ts";
-import { HolderNames, isFinalPhase, KEPT, newPartitionTable, type PartitionTable } from "./partition-table.ts";
+import { HolderNames, isFinalPhase, KEPT, PartitionTable } from "./partition-table.ts";
 
 const ROW_BYTES = 37;
 
@@ -22,7 +22,7 @@ export class GrantTable {
   partition(partitionId: PartitionId): PartitionTable {
     let partition = this.partitions.get(partitionId);
     if (partition === undefined) {
-      partition = newPartitionTable(this.#holders, this.#slotsMax);
+      partition = new PartitionTable(this.#holders, this.#slotsMax);
       this.partitions.set(partitionId, partition);
     }
     return partition;

@@ -48,7 +48,7 @@ export class HolderNames {
   }
 }
 
-class PartitionTableState {
+export class PartitionTable {
   from = -1; // -1: this cell has not begun to read the partition
   watermark = 0;
   top = 0;
@@ -255,10 +255,4 @@ class PartitionTableState {
     this.#attempts = move(this.#attempts);
     this.#mask = mask;
   }
-}
-
-export type PartitionTable = Readonly<PartitionTableState>;
-
-export function newPartitionTable(holders: HolderNames, slotsMax: number): PartitionTable {
-  return new PartitionTableState(holders, slotsMax);
 }

@@ -47,13 +47,13 @@ export class Replica {
   }
 
   /** Marks the state as complete up to this delta. */
-  hasAll(epoch: number, seq: number): void {
+  markComplete(epoch: number, seq: number): void {
     this.appliedEpoch = epoch;
     this.appliedSeq = seq;
   }
 
   /** Marks the state as incomplete: the state must not be used before the next complete sync. */
-  isPartial(): void {
+  markPartial(): void {
     this.appliedEpoch = 0;
   }
 
@@ -78,7 +78,7 @@ export class Replica {
       this.#sync.seq = delta.seq;
       return exceptions;
     }
-    this.hasAll(delta.epoch, delta.seq);
+    this.markComplete(delta.epoch, delta.seq);
     return exceptions;
   }
 
@@ -112,7 +112,7 @@ export class Replica {
       if (rows.phases.some((phase) => (phase & HAS_ID_FLAG) !== 0)) this.ids.meetMany(rows.hashes);
     }
     if (chunk.purpose === "merge" || !chunk.last) return "";
-    this.hasAll(epoch, seq);
+    this.markComplete(epoch, seq);
     this.#sync = null;
     return "";
   }

@@ -24,7 +24,7 @@ export class CircuitBreakerAlarms {
     this.#alarms.raise({ alarm: "topic-fails", subject: topic, message });
   }
 
-  isOver(topic: string): void {
+  end(topic: string): void {
     this.#messages.delete(topic);
     this.#alarms.end("topic-fails", topic, `a task of ${topic} has succeeded again`);
   }

@@ -77,7 +77,7 @@ export class NodeAlarms {
     if (effect.type === "stalled") {
       if (effect.isOver) this.alarms.end("stalled", topic, `topic ${topic} is no longer stalled`);
       else this.alarms.raise({ alarm: "stalled", subject: topic, message: stalledText(topic, partition) });
-    } else if (effect.isOver) this.#breakers.isOver(topic);
+    } else if (effect.isOver) this.#breakers.end(topic);
     else {
       const error = this.#parts?.runner.errorOf(effect.partitionId, effect.offset) ?? null;
       this.#breakers.begins(topic, error, this.#options.tasks.find((task) => task.topic === topic)?.outageMaxMs ?? 0);

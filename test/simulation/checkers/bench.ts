@@ -3,7 +3,7 @@ import type { CoreEffect } from "../../../src/core/protocol/effects.ts";
 import type { CoreEvent } from "../../../src/core/protocol/events.ts";
 import { NO_ROWS } from "../../../src/core/journal/rows.ts";
 import { State } from "../../../src/core/member/partition/task-life.ts";
-import { newWindow, type PartitionWindow } from "../../../src/core/member/partition/window.ts";
+import { PartitionWindow } from "../../../src/core/member/partition/window.ts";
 import type { EntryBatch, PeerMessage } from "../../../src/core/protocol/messages.ts";
 import { NodeCore } from "../../../src/core/node.ts";
 import { offsetsOf, settingsOf } from "../../core/support.ts";
@@ -188,7 +188,7 @@ export class Bench implements World {
 
   /** Makes the node the owner of partition 0, with the records [0, count) delivered and in the given state. */
   window(node: BenchNode, count: number, state: State = State.held): PartitionWindow {
-    const window = newWindow(0, 1, 1, { position: 0 });
+    const window = new PartitionWindow(0, 1, 1, { position: 0 });
     window.fetchedTo(count);
     window.mayRun.read([0, count]);
     for (let offset = 0; offset < count; offset++) {

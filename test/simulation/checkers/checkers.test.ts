@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { Outcome, type CoreEvent } from "../../../src/core/protocol/events.ts";
 import { toPartitionId } from "../../../src/core/protocol/identity.ts";
 import { CHECKED, State } from "../../../src/core/member/partition/task-life.ts";
-import { newWindow } from "../../../src/core/member/partition/window.ts";
+import { PartitionWindow } from "../../../src/core/member/partition/window.ts";
 import { DIRTY_FLAG, FREE_FLAG, type AnswerItem } from "../../../src/core/protocol/messages.ts";
 import { metadataOf } from "../../core/one-member.ts";
 import { ONE_ROW } from "../../core/support.ts";
@@ -435,7 +435,10 @@ const scenes: Readonly<Record<string, Scene>> = {
     const a = bench.node("a");
     bench.window(a, 2);
     if (isBad)
-      a.core.member.state.windows.set(toPartitionId(1, 0), newWindow(toPartitionId(1, 0), 1, 1, { position: 0 }));
+      a.core.member.state.windows.set(
+        toPartitionId(1, 0),
+        new PartitionWindow(toPartitionId(1, 0), 1, 1, { position: 0 }),
+      );
     bench.tick(a, executeOf(0, 7));
     bench.tick(a, executeOf(1, 8));
   },

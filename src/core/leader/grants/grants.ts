@@ -12,7 +12,7 @@ import type { Waiting } from "./waiting.ts";
 
 type LeaderParts = Pick<LeaderState, "ctx" | "epoch" | "replica" | "replication" | "waiting">;
 
-class GrantsState {
+export class Grants {
   readonly index: HashIndex;
   grantNumber = 0;
   readonly #ctx: Context;
@@ -135,10 +135,4 @@ class GrantsState {
   get unknownEnds(): number {
     return this.#unknownSince.size;
   }
-}
-
-export type Grants = Readonly<GrantsState>;
-
-export function newGrants(leader: LeaderParts): Grants {
-  return new GrantsState(leader);
 }

@@ -2,7 +2,7 @@
 import type { InSyncState } from "../../protocol/events.ts";
 import { nodeIdOf, type Incarnation } from "../../protocol/identity.ts";
 
-class InSyncSetState {
+export class InSyncSet {
   members: readonly Incarnation[] = [];
   version = 0;
   /** The set that was sent to the coordinator and is not confirmed yet. */
@@ -53,12 +53,6 @@ class InSyncSetState {
     yield* this.members;
     for (const incarnation of this.pending ?? []) if (!this.members.includes(incarnation)) yield incarnation;
   }
-}
-
-export type InSyncSet = Readonly<InSyncSetState>;
-
-export function newInSyncSet(): InSyncSet {
-  return new InSyncSetState();
 }
 
 export function sameSet(a: readonly Incarnation[], b: readonly Incarnation[]): boolean {

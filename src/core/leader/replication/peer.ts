@@ -7,7 +7,7 @@ import { Inflights } from "../../replica/inflights.ts";
 /** The connection of the leader to itself. */
 export const SELF = -1;
 
-class PeerState {
+export class Peer {
   readonly incarnation: Incarnation;
   readonly connection: number;
   /** The epoch of the state that the node had when it attached; 0 if that state was not complete. */
@@ -38,7 +38,7 @@ class PeerState {
   holdsNothing = false;
   goesAfter = Infinity;
 
-  constructor(who: Pick<PeerState, "incarnation" | "connection" | "stateEpoch">, { settings, now }: Context) {
+  constructor(who: Pick<Peer, "incarnation" | "connection" | "stateEpoch">, { settings, now }: Context) {
     this.incarnation = who.incarnation;
     this.connection = who.connection;
     this.stateEpoch = who.stateEpoch;
@@ -125,10 +125,4 @@ class PeerState {
     else if (this.goesAfter === Infinity) this.goesAfter = lastChange;
     this.holdsNothing = released >= this.goesAfter;
   }
-}
-
-export type Peer = Readonly<PeerState>;
-
-export function newPeer(who: Pick<Peer, "incarnation" | "connection" | "stateEpoch">, ctx: Context): Peer {
-  return new PeerState(who, ctx);
 }

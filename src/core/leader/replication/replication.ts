@@ -6,7 +6,7 @@ import { DeltaLog } from "./delta-log.ts";
 const LOG_WINDOWS = 16;
 const RELEASED_KEPT_MAX = 4_096;
 
-class ReplicationState<What> {
+export class Replication<What> {
   seq = 0;
   released = 0; // the highest delta that the whole in-sync set has acknowledged
   readonly builder: DeltaBuilder;
@@ -62,10 +62,4 @@ class ReplicationState<What> {
     }
     return released;
   }
-}
-
-export type Replication<What> = Readonly<ReplicationState<What>>;
-
-export function newReplication<What>(settings: CoreSettings): Replication<What> {
-  return new ReplicationState(settings);
 }

@@ -42,7 +42,7 @@ export class HandOver {
   }
 
   /** The leader wants a task back. So the partition has an owner that does not drain, and that will commit. */
-  isAskedFor(partitionId: PartitionId): void {
+  noteRevoke(partitionId: PartitionId): void {
     const open = this.#open.get(partitionId);
     if (open !== undefined) open.quietSince = this.#state.ctx.now;
   }

@@ -11,7 +11,7 @@ export interface WhyDoubtful {
   readonly openRun?: OpenRun;
 }
 
-class DoubtState {
+export class Doubt {
   readonly offset: number;
   readonly since: number;
   askAt: number;
@@ -104,10 +104,4 @@ class DoubtState {
     if (now - this.#unansweredSince >= settings.checkRetryMs) return 0;
     return Math.min(CHECK_PAUSES_MAX, 2 ** (this.checksUnanswered - 1));
   }
-}
-
-export type Doubt = Readonly<DoubtState>;
-
-export function newDoubt(offset: number, now: number, why: WhyDoubtful): Doubt {
-  return new DoubtState(offset, now, why);
 }

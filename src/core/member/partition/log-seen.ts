@@ -1,6 +1,6 @@
 /** What this node has seen of a partition's log. Log epochs (Kafka's leader epochs) never fall along the log. */
 
-class LogSeenState {
+export class LogSeen {
   start: number;
   end: number;
   /** Log epoch of the last delivered record; -1 before the first. */
@@ -38,10 +38,4 @@ class LogSeenState {
   firstAfter(epoch: number): number {
     return this.#rises.find((rise) => rise.epoch > epoch)?.offset ?? Infinity;
   }
-}
-
-export type LogSeen = Readonly<LogSeenState>;
-
-export function newLogSeen(start: number, end: number): LogSeen {
-  return new LogSeenState(start, end);
 }

@@ -4,7 +4,7 @@ import { OTHER_CELLS } from "../../protocol/messages.ts";
 import type { DueCopy, EarlierLetter, Place } from "../../protocol/events.ts";
 import { NO_ROWS } from "../../journal/rows.ts";
 import { NO_RANGES, union, type Ranges } from "../../collections/ranges.ts";
-import { type LogSeen, newLogSeen } from "./log-seen.ts";
+import { LogSeen } from "./log-seen.ts";
 import { MayRun } from "./may-run.ts";
 import { bitsEnd, type CommitMetadata } from "../commits/metadata.ts";
 import { forgetBelow, WaitingWindow } from "./waiting-window.ts";
@@ -22,7 +22,7 @@ export interface Beginning {
   readonly idPrefix?: string;
 }
 
-class OwnedWindow extends WaitingWindow {
+export class PartitionWindow extends WaitingWindow {
   readonly ownership: number;
   readonly generation: number;
   readonly log: LogSeen;
@@ -77,7 +77,7 @@ class OwnedWindow extends WaitingWindow {
     super(partitionId, position);
     this.ownership = ownership;
     this.generation = generation;
-    this.log = newLogSeen(logStart, logEnd);
+    this.log = new LogSeen(logStart, logEnd);
     this.readPosition = position;
     this.paused = paused;
     this.hadCommit = begin.hadCommit ?? false;
@@ -175,7 +175,7 @@ class OwnedWindow extends WaitingWindow {
     this.reported = true;
   }
 
-  reportIsOver(): void {
+  endReport(): void {
     this.reported = false;
   }
 
@@ -195,7 +195,7 @@ class OwnedWindow extends WaitingWindow {
     this.confirmed = this.replaced || (this.stopped !== "" && !this.#tellsRuns);
   }
 
-  isFullUntil(at: number): void {
+  holdClaimsUntil(at: number): void {
     this.fullUntil = at;
   }
 
@@ -223,15 +223,4 @@ class OwnedWindow extends WaitingWindow {
   commitsFail(): void {
     this.commitFatal = true;
   }
-}
-
-export type PartitionWindow = Readonly<OwnedWindow>;
-
-export function newWindow(
-  partitionId: PartitionId,
-  ownership: number,
-  generation: number,
-  begin: Beginning,
-): PartitionWindow {
-  return new OwnedWindow(partitionId, ownership, generation, begin);
 }

@@ -12,7 +12,7 @@ import { Pace } from "./pace.ts";
 import { SlowStart } from "./slow-start.ts";
 import { TokenBucket } from "./token-bucket.ts";
 
-class TopicState {
+export class TopicSlots {
   /** How many handlers and checks of the topic may ever run at once on this node. */
   readonly most: number;
   readonly hasCheck: boolean;
@@ -87,7 +87,7 @@ class TopicState {
   }
 
   /** The handler has ended, or hangs. Then it keeps its slot, but other tasks no longer wait for its end. */
-  attemptIsOver(partitionId: PartitionId, offset: number): void {
+  endAttempt(partitionId: PartitionId, offset: number): void {
     if (this.checked > 0 && this.#retrying.get(partitionId, offset) === "checks") this.checked--;
     if (this.#retrying.size > 0) this.#retrying.delete(partitionId, offset);
     if (this.health.breaker.isOpen) this.health.breaker.ended(partitionId, offset);
@@ -118,8 +118,6 @@ class TopicState {
   }
 }
 
-export type TopicSlots = Readonly<TopicState>;
-
 export function countStarts(untriedSince: { retries: number; checks: number }, lane: Lane, count: number): void {
   if (lane !== "untried") untriedSince[lane] = 0;
   else for (const other of AGAIN) untriedSince[other] += count;
@@ -128,7 +126,7 @@ export function countStarts(untriedSince: { retries: number; checks: number }, l
 /** The lanes of tasks that were tried before. */
 export const AGAIN = ["checks", "retries"] as const;
 
-class SlotsState {
+export class Slots {
   readonly concurrency: number;
   /** By topic number. */
   readonly topics: readonly TopicSlots[];
@@ -142,7 +140,7 @@ class SlotsState {
 
   constructor(ctx: Context) {
     this.concurrency = ctx.settings.concurrency;
-    this.topics = ctx.settings.topics.map((topic) => new TopicState(ctx, topic));
+    this.topics = ctx.settings.topics.map((topic) => new TopicSlots(ctx, topic));
   }
 
   get free(): number {
@@ -205,10 +203,4 @@ export function checksMax({
   checkConcurrency,
 }: Pick<CoreSettings, "concurrency" | "checkConcurrency">): number {
   return Math.min(checkConcurrency, Math.ceil(concurrency / 2));
-}
-
-export type Slots = Readonly<SlotsState>;
-
-export function newSlots(ctx: Context): Slots {
-  return new SlotsState(ctx);
 }

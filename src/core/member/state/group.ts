@@ -1,6 +1,6 @@
 /** This node's place in the consumer group. While `barrier` is true, no task is started or claimed (R14). */
 
-class GroupState {
+export class Group {
   /** "away": a draining node is out of the group, but may have to join again to commit (R22). */
   standing: "out" | "joining" | "in" | "leaving" | "away" = "out";
   barrier = false;
@@ -37,7 +37,7 @@ class GroupState {
     if (!may && this.standing === "away") this.standing = "out";
   }
 
-  othersAre(mayWork: boolean): void {
+  setOthersMayWork(mayWork: boolean): void {
     this.othersMayWork = mayWork;
   }
 
@@ -66,10 +66,4 @@ class GroupState {
     this.standing = this.#mayComeBack ? "away" : "out";
     this.barrier = false;
   }
-}
-
-export type Group = Readonly<GroupState>;
-
-export function newGroup(): Group {
-  return new GroupState();
 }

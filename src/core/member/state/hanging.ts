@@ -20,7 +20,7 @@ interface Hanging extends TaskName {
   readonly since: number;
 }
 
-class HangingHandlers {
+export class Hangs {
   readonly #state: MemberState;
   readonly #tasks = new Map<string, Hanging>();
   #total = 0;
@@ -38,7 +38,7 @@ class HangingHandlers {
   begins(partitionId: PartitionId, offset: number): void {
     const window = this.#state.windows.get(partitionId);
     this.#total++;
-    this.#state.slots.of(partitionId).attemptIsOver(partitionId, offset);
+    this.#state.slots.of(partitionId).endAttempt(partitionId, offset);
     const isHere = window?.stateOf(offset) === State.executing;
     const { hashHi, hashLo, id } = this.#state.revoked.get(partitionId, offset) ?? { hashHi: 0, hashLo: 0, id: null };
     const name = isHere ? window.nameOf(offset) : { partitionId, offset, hashHi, hashLo, id };
@@ -67,7 +67,7 @@ class HangingHandlers {
   }
 
   /** The partition has moved, and its new owner waits for this handler. A restart of this process ends the wait. */
-  isAskedFor(partitionId: PartitionId, offset: number): void {
+  noteRevoke(partitionId: PartitionId, offset: number): void {
     const task = this.#tasks.get(`${partitionId}:${offset}`);
     const { ctx } = this.#state;
     if (task?.overAt !== Infinity || this.#isWanted) return;
@@ -118,10 +118,4 @@ class HangingHandlers {
     }
     return true;
   }
-}
-
-export type Hangs = Readonly<HangingHandlers>;
-
-export function newHangs(state: MemberState): Hangs {
-  return new HangingHandlers(state);
 }

@@ -4,7 +4,7 @@ import { OpenRun } from "../../protocol/messages.ts";
 import { isFinal, isUnstarted, State, type RevokedTask } from "../partition/task-life.ts";
 import type { PartitionWindow } from "../partition/window.ts";
 
-class RevokedPartitionsState {
+export class RevokedPartitions {
   readonly #partitions = new Map<PartitionId, Map<number, RevokedTask>>();
 
   get partitions(): ReadonlyMap<PartitionId, ReadonlyMap<number, RevokedTask>> {
@@ -85,10 +85,4 @@ function revokedTaskOf(window: PartitionWindow, offset: number, epoch: number): 
     startsAt: hasFailed ? (window.startsAt.get(offset) ?? 0) : 0,
     excuses,
   };
-}
-
-export type RevokedPartitions = Readonly<RevokedPartitionsState>;
-
-export function newRevokedPartitions(): RevokedPartitions {
-  return new RevokedPartitionsState();
 }

@@ -9,15 +9,15 @@ import { offsetAt } from "../../protocol/offsets.ts";
 import type { GrantTable } from "../../replica/grant-table.ts";
 import type { Replica } from "../../replica/replica.ts";
 import type { IdMemory } from "../../journal/id-memory.ts";
-import { newDoubt, type WhyDoubtful } from "../partition/doubt.ts";
+import { Doubt, type WhyDoubtful } from "../partition/doubt.ts";
 import { UnreportedOutcomes } from "./unreported-outcomes.ts";
-import { newGroup } from "./group.ts";
-import { newHangs, type Hangs } from "./hanging.ts";
+import { Group } from "./group.ts";
+import { Hangs } from "./hanging.ts";
 import { Lease } from "./lease.ts";
 import { PendingClaims } from "./pending-claims.ts";
-import { newRevokedPartitions, type RevokedPartitions } from "./revoked-partitions.ts";
+import { RevokedPartitions } from "./revoked-partitions.ts";
 import { Scheduler } from "../scheduler/scheduler.ts";
-import { newSlots, type Slots } from "../scheduler/slots.ts";
+import { Slots } from "../scheduler/slots.ts";
 import { Rows } from "./rows.ts";
 import { State, stateAfter } from "../partition/task-life.ts";
 import type { PartitionWindow } from "../partition/window.ts";
@@ -32,14 +32,14 @@ const DROP_REASONS = {
   unclearElsewhere: "redelivered",
 } as const satisfies Partial<Record<keyof typeof TaskOutcome, DropReason>>;
 
-class MemberTruth {
+export class MemberState {
   readonly ctx: Context;
   /** This node's copy of the leader's grant table, which may be out of date. */
   readonly table: GrantTable;
   readonly ids: Readonly<IdMemory>;
   readonly windows: Map<PartitionId, PartitionWindow> = new Map();
-  readonly revoked: RevokedPartitions = newRevokedPartitions();
-  readonly group = newGroup();
+  readonly revoked = new RevokedPartitions();
+  readonly group = new Group();
   readonly slots: Slots;
   readonly lease: Lease;
 
@@ -47,7 +47,7 @@ class MemberTruth {
   readonly pendingClaims = new PendingClaims(this);
   readonly unreported = new UnreportedOutcomes(this);
   readonly rows = new Rows(this);
-  readonly hangs: Hangs = newHangs(this);
+  readonly hangs = new Hangs(this);
   readonly commitNotes: CommitNote[] = [];
   readonly partitionReports: PartitionReport[] = [];
   /** Per partition, the highest grant number that this node has refused. Verdicts up to this grant number are ignored (R11). */
@@ -70,7 +70,7 @@ class MemberTruth {
     this.ctx = ctx;
     this.table = table;
     this.ids = ids;
-    this.slots = newSlots(ctx);
+    this.slots = new Slots(ctx);
     this.lease = new Lease(ctx.now);
   }
 
@@ -110,7 +110,7 @@ class MemberTruth {
     for (const window of this.windows.values()) window.leaderLost();
   }
 
-  leaderIsActive(): void {
+  markLeaderActive(): void {
     if (this.leaderActive) return;
     this.leaderActive = true;
     this.unreported.queueAll();
@@ -127,7 +127,7 @@ class MemberTruth {
     if (this.leaderActive) this.unreported.queueAll();
     this.partitionReports.length = 0;
     for (const window of this.windows.values()) {
-      window.reportIsOver();
+      window.endReport();
       if (window.anchored) this.tellCommitted(window);
     }
   }
@@ -203,7 +203,7 @@ class MemberTruth {
     this.rewritten = [];
   }
 
-  isRewritten(partitionId: PartitionId): void {
+  markRewritten(partitionId: PartitionId): void {
     this.rewritten = [...this.rewritten, partitionId];
   }
 
@@ -270,7 +270,7 @@ class MemberTruth {
       window.doubt(offset, known);
       return;
     }
-    window.doubt(offset, newDoubt(offset, now, why));
+    window.doubt(offset, new Doubt(offset, now, why));
     this.doubtCount++;
     counters.doubts++;
     if (this.doubtCount > settings.doubtfulMax) this.ctx.limit("doubtfulMax");
@@ -326,10 +326,4 @@ class MemberTruth {
     for (const window of this.windows.values()) if (window.countOf(State.writing) > 0) return true;
     return this.revoked.writesAny;
   }
-}
-
-export type MemberState = Readonly<MemberTruth>;
-
-export function newMemberState(ctx: Context, replica: Replica): MemberState {
-  return new MemberTruth(ctx, replica);
 }
