@@ -119,22 +119,6 @@ function cyclesIn(graph: ReadonlyMap<string, readonly string[]>): string[] {
   return cycles;
 }
 
-function valueImportsOf(path: string, text: string): string[] {
-  const code = codeOf(text);
-  const statements = [...code.matchAll(/(?:import|export)\s+(?!type\b)([^;]*?)\bfrom\s*"(\.{1,2}\/[^"]+)"/g)];
-  const values = statements.filter(([, names]) => {
-    const listed = /\{([\s\S]*)\}/.exec(names!)?.[1];
-    const rest = names!.replace(/\{[\s\S]*\}/, "").replace(/[\s,]/g, "");
-    return (
-      rest !== "" ||
-      listed === undefined ||
-      listed.split(",").some((name) => name.trim() !== "" && !name.trim().startsWith("type "))
-    );
-  });
-  const bare = [...code.matchAll(/\bimport(?:\(|\s)\s*"(\.{1,2}\/[^"]+)"/g)].map((match) => match[1]!);
-  return [...values.map((match) => match[2]!), ...bare].map((to) => relative(ROOT, join(ROOT, dirname(path), to)));
-}
-
 test("every import is allowed by the table", async () => {
   const forbidden: string[] = [];
   for (const [path, text] of await sources()) {
@@ -158,9 +142,9 @@ test("every file is in the table, and every allowed import is used", async () =>
   expect(idle).toEqual([]);
 });
 
-test("no files import each other in a cycle", async () => {
+test("no files import each other in a cycle, not even for types", async () => {
   const graph = new Map<string, string[]>();
-  for (const [path, text] of await sources()) graph.set(path, valueImportsOf(path, text));
+  for (const [path, text] of await sources()) graph.set(path, importsOf(path, text));
   expect(cyclesIn(graph)).toEqual([]);
 });
 
@@ -271,11 +255,6 @@ describe("these tests can fail", () => {
       "src/d.ts",
       "src/a/e.ts",
     ]);
-    expect(
-      valueImportsOf(
-        "src/a.ts",
-        'import type { A } from "./b.ts";\nimport { type C, d } from "./e.ts";\nimport { type F } from "./g.ts";',
-      ),
-    ).toEqual(["src/e.ts"]);
+    expect(importsOf("src/a.ts", 'import type { B } from "./b.ts";')).toEqual(["src/b.ts"]);
   });
 });

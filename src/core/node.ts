@@ -12,7 +12,7 @@ import { Leader } from "./leader/leader.ts";
 import { Member } from "./member/member.ts";
 import { highestEpoch } from "./member/commits/metadata.ts";
 import type { PeerMessage, RefusedMessage } from "./protocol/messages.ts";
-import { ProvenDeaths } from "./leader/replication/quarantine.ts";
+import { ProvenDeaths } from "./leader/replication/proven-deaths.ts";
 import { Replica } from "./replica/replica.ts";
 import type { CoreSettings } from "./protocol/settings.ts";
 /** A leader also sends messages to itself. More rounds than this in one step would mean an endless loop. */

@@ -10,7 +10,7 @@ import type { ConsumerOptions, TaskLog } from "../task-log/task-log.ts";
 import type { HelloParameter } from "../wire/hello.ts";
 import type { DrivenCore } from "./driver.ts";
 import type { ProcessState } from "./membership/process-identity.ts";
-import type { Remembered } from "./journal/journal-snapshot.ts";
+import type { Remembered } from "../core/journal/id-memory.ts";
 
 export type RuntimeLog = (
   level: "info" | "warn" | "error",

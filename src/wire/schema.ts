@@ -19,7 +19,6 @@ import {
   type DoubtPage,
   type EntryBatch,
   type OutcomeBatch,
-  type Offsets,
   type PartitionInfo,
   type PartitionReport,
   type PeerMessage,
@@ -31,6 +30,7 @@ import {
   type WatermarkRow,
   OpenRun,
 } from "../core/protocol/messages.ts";
+import type { Offsets } from "../core/protocol/offsets.ts";
 import { FIRST_WORDS, type RowsEnd } from "../core/journal/rows.ts";
 import { MAY_RUN_RANGES_MAX } from "../core/member/commits/metadata.ts";
 import * as field from "./fields.ts";

@@ -1,5 +1,6 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
-import type { LiveReport, TaskRecordReport, TaskReport } from "../../src/inspect/task/task-answer.ts";
+import type { TaskRecordReport, TaskReport } from "../../src/inspect/task/task-answer.ts";
+import type { LiveReport } from "../../src/inspect/task/flat-fields.ts";
 import { type Cluster, withCluster } from "../support/cluster.ts";
 import { vouch } from "../support/vouch-command.ts";
 

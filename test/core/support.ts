@@ -5,15 +5,14 @@ import type {
   Delta,
   DoubtPage,
   OutcomeBatch,
-  Offsets,
   PartitionReport,
   PeerMessage,
   ReportMessage,
   WatermarkRow,
 } from "../../src/core/protocol/messages.ts";
+import { type Offsets, packOffsets } from "../../src/core/protocol/offsets.ts";
 import { NO_ROWS, type JournalRows } from "../../src/core/journal/rows.ts";
 import { NodeCore } from "../../src/core/node.ts";
-import { packOffsets } from "../../src/core/protocol/offsets.ts";
 import type { CoreSettings, TopicSettings } from "../../src/core/protocol/settings.ts";
 import { Cell, hashOf, type CellOptions } from "../support/cell.ts";
 import { isForJournal, MemoryJournal } from "../support/journal.ts";

@@ -5,12 +5,12 @@ import type { Doubt } from "../../src/core/member/partition/doubt.ts";
 import { lookUpTask } from "../../src/inspect/task/find-task.ts";
 import {
   type AskedEnd,
-  type LiveReport,
   type NodeTaskAnswer,
   nodeTaskAnswer,
   type TaskRecordReport,
   type TaskReport,
 } from "../../src/inspect/task/task-answer.ts";
+import type { LiveReport } from "../../src/inspect/task/flat-fields.ts";
 import { mergeTask } from "../../src/inspect/task/task-merge.ts";
 import { reportText } from "../../src/inspect/task/task-text.ts";
 import { type Cell, hashOf } from "../support/cell.ts";

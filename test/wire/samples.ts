@@ -9,9 +9,9 @@ import {
   Phase,
   Verdict,
   type Attestation,
-  type Offsets,
   type PeerMessage,
 } from "../../src/core/protocol/messages.ts";
+import type { Offsets } from "../../src/core/protocol/offsets.ts";
 import { OFFSET_MAX } from "../../src/wire/limits.ts";
 import type { Kind, MessageOf } from "../../src/wire/schema.ts";
 

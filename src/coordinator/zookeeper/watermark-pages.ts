@@ -12,12 +12,20 @@ import {
   INITIAL_WATERMARKS,
   type WatermarkPages,
 } from "../records.ts";
-import type { ZooKeeperCell } from "./zookeeper-cell.ts";
+import type { CellPaths } from "./connect-string.ts";
+import type { NodeData } from "./requests.ts";
+
+interface CellNodes {
+  readonly paths: CellPaths;
+  readGuarded(path: string): Promise<NodeData>;
+  readRequired(path: string): Promise<NodeData>;
+  prepareGuarded(path: string, initial: string): Promise<void>;
+}
 
 /** Half of ZooKeeper's limit, because a character can take several bytes. */
 const PAGE_CHARACTERS_MAX = 512 * 1024;
 
-export async function readWatermarks(cell: ZooKeeperCell): Promise<Versioned<WatermarksRecord>> {
+export async function readWatermarks(cell: CellNodes): Promise<Versioned<WatermarksRecord>> {
   const { paths } = cell;
   const { text, version } = await cell.readGuarded(paths.watermarks);
   const pages = decodePages(text);
@@ -32,7 +40,7 @@ export async function readWatermarks(cell: ZooKeeperCell): Promise<Versioned<Wat
 }
 
 export async function writeWatermarks(
-  cell: ZooKeeperCell,
+  cell: CellNodes,
   record: WatermarksRecord,
   write: (path: string, text: string) => Promise<WriteOutcome>,
 ): Promise<WriteOutcome> {

@@ -166,3 +166,5 @@ export class IdMemory {
     this.#index.add(topicIndexOf(partitionId), rows);
   }
 }
+
+export type Remembered = Pick<IdMemory, "countBetween" | "find" | "neededFrom" | "readTo" | "windows">;

@@ -1,6 +1,5 @@
 import type { Incarnation, PartitionId } from "../protocol/identity.ts";
-import type { Offsets } from "../protocol/messages.ts";
-import { offsetAt, packAnyOrder } from "../protocol/offsets.ts";
+import { type Offsets, offsetAt, packAnyOrder } from "../protocol/offsets.ts";
 import { TaskOutcome, type OutcomeClass } from "./outcomes.ts";
 
 /**

@@ -1,13 +1,12 @@
 import type { Context } from "../context.ts";
 import type { InSyncState, WatermarksState } from "../protocol/events.ts";
 import type { Incarnation, PartitionId } from "../protocol/identity.ts";
-import type { Offsets, PartitionInfo, PeerMessage, WatermarkRow } from "../protocol/messages.ts";
-import type { Ranges } from "../collections/ranges.ts";
+import type { PeerMessage, WatermarkRow } from "../protocol/messages.ts";
 import type { Replica } from "../replica/replica.ts";
 import { PoisonGuard } from "./grants/poison-guard.ts";
 import { PersistedPartitions } from "./grants/persisted-partitions.ts";
 import { type Peer, SELF } from "./replication/peer.ts";
-import type { ProvenDeaths } from "./replication/quarantine.ts";
+import type { ProvenDeaths } from "./replication/proven-deaths.ts";
 import { InSyncSet } from "./replication/in-sync-set.ts";
 import { Replication } from "./replication/replication.ts";
 import { Grants } from "./grants/grants.ts";
@@ -18,6 +17,7 @@ import { JournalBarrier } from "./dedup/journal-barrier.ts";
 import type { RowsEnd } from "../journal/rows.ts";
 import { Owners } from "./grants/owners.ts";
 import { Holders } from "./grants/holders.ts";
+import type { Pending, SharedState } from "./shared-state.ts";
 
 export interface WonElection {
   readonly epoch: number;
@@ -28,38 +28,7 @@ export interface WonElection {
   readonly deadline: number;
 }
 
-/** These verdicts are sent after the whole in-sync set has acknowledged the grants. */
-export interface PendingVerdicts {
-  readonly kind: "verdicts";
-  readonly peer: Incarnation;
-  readonly connection: number;
-  readonly number: number;
-  readonly partitionId: PartitionId;
-  readonly ownership: number;
-  readonly offsets: Offsets;
-  readonly results: Uint8Array;
-  readonly grantNumbers: Float64Array;
-  readonly attempts: Uint8Array;
-  readonly firsts: Float64Array;
-}
-
-export type Pending =
-  | PendingVerdicts
-  | {
-      readonly kind: "partition";
-      readonly peer: Incarnation;
-      readonly connection: number;
-      readonly info: PartitionInfo;
-    }
-  | { readonly kind: "watermark"; readonly row: WatermarkRow };
-
-export interface LostPartition {
-  readonly mayRun: Ranges;
-  /** No usable commit is left. So any task up to the end of the log may have run. */
-  readonly wholeLog: boolean;
-}
-
-export class LeaderState {
+export class LeaderState implements SharedState {
   readonly ctx: Context;
   readonly replica: Replica;
   readonly epoch: number;

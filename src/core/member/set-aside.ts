@@ -1,13 +1,15 @@
 /** Writes records to the dead-letter or parked topic. A task is final only when its write is acknowledged (R23). */
 import type { PartitionId } from "../protocol/identity.ts";
 import { TaskOutcome } from "../journal/outcomes.ts";
-import type { MemberState } from "./state/state.ts";
 import { RUN_BLINDLY, State, stateAfter, type Aside } from "./partition/task-life.ts";
 import type { PartitionWindow } from "./partition/window.ts";
+import type { SharedState } from "./state/shared-state.ts";
+
+export type SetAsideNeeds = Pick<SharedState, "ctx" | "revoked" | "windows" | "finish" | "ended" | "endDoubt">;
 
 const WRITE_AGAIN_MS = 1_000;
 
-export function setAside(state: MemberState, window: PartitionWindow, offset: number, aside: Aside): void {
+export function setAside(state: SetAsideNeeds, window: PartitionWindow, offset: number, aside: Aside): void {
   state.endDoubt(window, offset);
   window.write(offset, aside);
   emitWrite(state, window, offset, aside);
@@ -15,7 +17,7 @@ export function setAside(state: MemberState, window: PartitionWindow, offset: nu
 
 /** Like `setAside`, but the write begins at `from`. Until then, all other records of the task wait. */
 export function setAsideFrom(
-  state: MemberState,
+  state: SetAsideNeeds,
   window: PartitionWindow,
   { offset, from }: { readonly offset: number; readonly from: number },
   aside: Aside,
@@ -25,7 +27,7 @@ export function setAsideFrom(
   window.writeAgain(offset, from);
 }
 
-function emitWrite(state: MemberState, window: PartitionWindow, offset: number, aside: Aside): void {
+function emitWrite(state: SetAsideNeeds, window: PartitionWindow, offset: number, aside: Aside): void {
   const { kind, reason, conflict = null, at } = aside;
   const waits = at === undefined ? {} : { waitMs: Math.max(0, at - state.ctx.now) };
   const excused = kind === "later" ? window.excuses.get(offset) : undefined;
@@ -44,7 +46,7 @@ function emitWrite(state: MemberState, window: PartitionWindow, offset: number, 
   });
 }
 
-export function writeAgain(state: MemberState, window: PartitionWindow): void {
+export function writeAgain(state: SetAsideNeeds, window: PartitionWindow): void {
   for (const offset of window.writeAt.take(state.ctx.now)) {
     const aside = window.writes.get(offset);
     if (aside === undefined) continue;
@@ -54,7 +56,7 @@ export function writeAgain(state: MemberState, window: PartitionWindow): void {
 }
 
 export function takeSetAsideResult(
-  state: MemberState,
+  state: SetAsideNeeds,
   partitionId: PartitionId,
   offset: number,
   acknowledged: boolean,

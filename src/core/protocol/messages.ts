@@ -1,6 +1,7 @@
 /** Every message carries the epoch of its sender (R1). The receiver's incarnation is in the frame header (R2). */
 import type { Incarnation, PartitionId } from "./identity.ts";
 import type { RowsEnd } from "../journal/rows.ts";
+import type { Offsets } from "./offsets.ts";
 
 export const Phase = {
   granted: 0,
@@ -44,13 +45,6 @@ export type Verdict = (typeof Verdict)[keyof typeof Verdict];
 /** Whether the verdict gives the task to the asking node. Only such verdicts carry a grant number. */
 export function gives(verdict: number): boolean {
   return verdict === Verdict.granted || verdict === Verdict.adopted;
-}
-
-/** The offset at index i is `base + deltas[i]`, or `base + i` if `deltas` is empty. */
-export interface Offsets {
-  readonly base: number;
-  readonly count: number;
-  readonly deltas: Uint32Array;
 }
 
 export interface ClaimBatch {

@@ -1,5 +1,3 @@
-import type { Offsets } from "./messages.ts";
-
 const NONE = new Uint32Array(0);
 
 /** `list` must be ascending, and `end` is exclusive. */
@@ -52,4 +50,11 @@ export class NumberList {
   clear(): void {
     this.length = 0;
   }
+}
+
+/** The offset at index i is `base + deltas[i]`, or `base + i` if `deltas` is empty. */
+export interface Offsets {
+  readonly base: number;
+  readonly count: number;
+  readonly deltas: Uint32Array;
 }

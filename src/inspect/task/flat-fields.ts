@@ -1,7 +1,6 @@
 /** Fields of the task JSON that repeat `live` and `end` in the form that programs for release 5c06555 read. */
-import type { LiveReport } from "./task-answer.ts";
 import type { Outcome, TaskEnd } from "./task-end.ts";
-import type { RecordView } from "./task-view.ts";
+import type { RecordView, OwnView } from "./task-view.ts";
 
 export interface SetAside {
   readonly kind: "dead" | "parked";
@@ -88,4 +87,22 @@ export function flatFields(
     outcome: live !== null || end === null ? "" : OUTCOMES[end.outcome],
     views: views.map(({ nodeId, record: { own, entry } }) => ({ nodeId, view: own?.state ?? entry?.phase ?? "" })),
   };
+}
+
+/** What the nodes say about a task that is not finished. */
+export interface LiveReport {
+  readonly owner: string; // the node that has the partition
+  readonly holder: string; // the node that may run the task
+  readonly runsOn: string;
+  readonly phase: OwnView["state"] | "";
+  readonly epoch: number | null; // with `sequence`: the fencing token of the last grant
+  readonly sequence: number | null;
+  readonly attempts: number; // failed attempts
+  readonly unknownRuns: number;
+  readonly ageMs: number | null;
+  readonly waitsFor: string;
+  readonly withinMs: number | null; // the task waits no longer than this
+  readonly verdict: string;
+  readonly attestation: string; // what the holder answered when the leader asked about the task
+  readonly checks: { readonly asked: number; readonly answer: string; readonly runs: boolean } | null;
 }

@@ -4,10 +4,10 @@
  */
 import { nodeIdOf, partitionOf, topicIndexOf } from "../../core/protocol/identity.ts";
 import type { RaisedAlarm } from "../alarm-names.ts";
-import { type EndFields, endFields, type FlatFields } from "./flat-fields.ts";
+import { type EndFields, endFields, type FlatFields, type LiveReport } from "./flat-fields.ts";
 import type { NodeStatus } from "../node-status.ts";
 import { OUTCOMES, type TaskEnd } from "./task-end.ts";
-import type { OwnView, RecordView, TaskView } from "./task-view.ts";
+import type { RecordView, TaskView } from "./task-view.ts";
 
 export interface TaskQuestion {
   readonly id: string; // a task id, or the position of a record as topic:partition:offset
@@ -69,24 +69,6 @@ export interface TaskRecordReport extends FlatFields {
   readonly text: string;
   readonly end: TaskEnd | null;
   readonly live: LiveReport | null; // null if the task is finished
-}
-
-/** What the nodes say about a task that is not finished. */
-export interface LiveReport {
-  readonly owner: string; // the node that has the partition
-  readonly holder: string; // the node that may run the task
-  readonly runsOn: string;
-  readonly phase: OwnView["state"] | "";
-  readonly epoch: number | null; // with `sequence`: the fencing token of the last grant
-  readonly sequence: number | null;
-  readonly attempts: number; // failed attempts
-  readonly unknownRuns: number;
-  readonly ageMs: number | null;
-  readonly waitsFor: string;
-  readonly withinMs: number | null; // the task waits no longer than this
-  readonly verdict: string;
-  readonly attestation: string; // what the holder answered when the leader asked about the task
-  readonly checks: { readonly asked: number; readonly answer: string; readonly runs: boolean } | null;
 }
 
 export interface TaskMemberAnswer {

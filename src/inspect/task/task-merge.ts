@@ -5,10 +5,9 @@
 import type { LeaderInfo } from "../../coordinator/coordinator.ts";
 import { logPlace, nodeIdOf } from "../../core/protocol/identity.ts";
 import type { RaisedAlarm } from "../alarm-names.ts";
-import { flatFields } from "./flat-fields.ts";
+import { flatFields, type LiveReport } from "./flat-fields.ts";
 import {
   type AskedEnd,
-  type LiveReport,
   type NodeRecord,
   type NodeTaskAnswer,
   TASK_STATES,

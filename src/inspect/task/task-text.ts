@@ -2,7 +2,6 @@ import { logPlace } from "../../core/protocol/identity.ts";
 import { idText } from "../../support/escape.ts";
 import { ageText, columns, wrap } from "../layout.ts";
 import type {
-  LiveReport,
   NodeTaskAnswer,
   TaskMemberAnswer,
   TaskQuestion,
@@ -10,6 +9,7 @@ import type {
   TaskReport,
   TaskState,
 } from "./task-answer.ts";
+import type { LiveReport } from "./flat-fields.ts";
 import { endText, nameText, type TaskEnd, timeText } from "./task-end.ts";
 import type { LeaderView, OwnState, PlaceView } from "./task-view.ts";
 

@@ -4,7 +4,7 @@
  */
 import { topicIndexOf } from "../../core/protocol/identity.ts";
 import { TaskOutcome } from "../../core/journal/outcomes.ts";
-import type { IdMemory } from "../../core/journal/id-memory.ts";
+import type { Remembered } from "../../core/journal/id-memory.ts";
 import { HANG_KEPT_MS, isAboutHang } from "../../core/journal/open-hangs.ts";
 import { type JournalEntry, type JournalRows, someRows } from "../../core/journal/rows.ts";
 import { VouchError } from "../../support/errors.ts";
@@ -26,8 +26,6 @@ export interface PlacedRecord {
   readonly offset: number;
   readonly record: DecodedRecord;
 }
-
-export type Remembered = Pick<IdMemory, "countBetween" | "find" | "neededFrom" | "readTo" | "windows">;
 
 /** Reads the records of one cell and dedup epoch. */
 export class OwnRecords {

@@ -9,7 +9,8 @@ import type { SnapshotEnd, SnapshotPart } from "../../wire/journal-snapshot.ts";
 import { type Age, JournalAges } from "./journal-ages.ts";
 import type { ReplayStart } from "./replay-start.ts";
 import type { RowTranslator } from "./journal-rows.ts";
-import { type OwnRecords, type PlacedRecord, type Remembered, Snapshot, writeSnapshot } from "./journal-snapshot.ts";
+import { type OwnRecords, type PlacedRecord, Snapshot, writeSnapshot } from "./journal-snapshot.ts";
+import type { Remembered } from "../../core/journal/id-memory.ts";
 import type { RuntimeLog } from "../options.ts";
 
 /** A snapshot is due when the records since the last one fill this part of the retention. */

@@ -7,7 +7,7 @@ import type { Alarms } from "../../ops/alarms.ts";
 import type { TaskAdmin, TopicDurability } from "../../task-log/task-log.ts";
 import { EVENT_SHOWN_MS } from "./core-alarms.ts";
 import type { Age } from "../journal/journal-ages.ts";
-import type { Remembered } from "../journal/journal-snapshot.ts";
+import type { Remembered } from "../../core/journal/id-memory.ts";
 import { journalBytesOf } from "../journal/journal-topic.ts";
 import type { Cut } from "../journal/journal-window.ts";
 import type { Journal } from "../journal/journal.ts";

@@ -22,8 +22,7 @@ import {
   partitionsOf,
 } from "./admin-requests.ts";
 import { commitMetadataLack, lacksTopicIds, missingRequests } from "./broker-support.ts";
-import { createClient, type KafkaClient } from "./client/client.ts";
-import type { KafkaTaskLogOptions } from "./index.ts";
+import { createClient, type KafkaClient, type KafkaTaskLogOptions } from "./client/client.ts";
 import { isBusy, isUnknownTopic, toVouchError, withCode } from "./client/kafka-errors.ts";
 import { committedOffsets, EARLIEST, LATEST, listOffsets, newCluster } from "./client/kafkajs-hooks.ts";
 import { createDurableTopic } from "./durable-topics.ts";

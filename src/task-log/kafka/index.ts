@@ -4,14 +4,10 @@ import { ConfigurationError, VouchError } from "../../support/errors.ts";
 import type { ConsumerOptions, JournalTopic, TaskAdmin, TaskConsumer, TaskLog, TaskProducer } from "../task-log.ts";
 import { KafkaAdmin } from "./admin.ts";
 import { BrokerHealth } from "./client/broker-health.ts";
-import type { KafkaConnection } from "./client/client.ts";
+import type { KafkaTaskLogOptions } from "./client/client.ts";
 import { KafkaConsumer } from "./consumer.ts";
 import { KafkaJournalTopic } from "./journal-topic.ts";
 import { KafkaProducer } from "./producer.ts";
-
-export interface KafkaTaskLogOptions extends KafkaConnection {
-  readonly onWarning: (message: string) => void;
-}
 
 export function openKafkaTaskLog(options: KafkaTaskLogOptions): TaskLog {
   const violations = options.brokers

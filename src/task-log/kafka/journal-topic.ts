@@ -8,10 +8,9 @@ import { createErrorFromCode } from "kafkajs/src/protocol/error";
 import { VouchError } from "../../support/errors.ts";
 import { keyOf } from "../partition-positions.ts";
 import type { JournalEnds, JournalPart, JournalTopic } from "../task-log.ts";
-import { createClient, type KafkaClient } from "./client/client.ts";
+import { createClient, type KafkaClient, type KafkaTaskLogOptions } from "./client/client.ts";
 import { FetchQuota } from "./fetch/fetch-quota.ts";
 import type { FetchedPartition } from "./fetch/fetch-response.ts";
-import type { KafkaTaskLogOptions } from "./index.ts";
 import { isRefused, isStaleMetadata, isUnknownTopic, isUnreachable, toVouchError } from "./client/kafka-errors.ts";
 import {
   EARLIEST,

@@ -2,7 +2,7 @@
 
 import { VouchError } from "../../support/errors.ts";
 import type { OutgoingRecord, TaskProducer } from "../task-log.ts";
-import type { KafkaTaskLogOptions } from "./index.ts";
+import type { KafkaTaskLogOptions } from "./client/client.ts";
 import { TopicWriter } from "./topic-writer.ts";
 
 export class KafkaProducer implements TaskProducer {

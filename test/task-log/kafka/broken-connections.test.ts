@@ -1,6 +1,7 @@
 /** The tests have a relay each, and run side by side, because most of them wait for a time-out. */
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
-import { type KafkaTaskLogOptions, openKafkaTaskLog } from "../../../src/task-log/kafka/index.ts";
+import { openKafkaTaskLog } from "../../../src/task-log/kafka/index.ts";
+import type { KafkaTaskLogOptions } from "../../../src/task-log/kafka/client/client.ts";
 import { type KafkaServer, startKafka } from "../../support/servers/kafka.ts";
 import { waitUntil } from "../../support/servers/processes.ts";
 import { quickOptions, Recorder } from "./recorder.ts";

@@ -7,11 +7,18 @@ import type { IndexedRow } from "../../journal/id-index.ts";
 import type { Hang } from "../../journal/open-hangs.ts";
 import { firstOfRow, type FirstRun, type JournalEntry, type JournalRows } from "../../journal/rows.ts";
 import { partitionOf, topicIndexOf, type PartitionId } from "../../protocol/identity.ts";
-import type { LeaderState } from "../leader-state.ts";
 import { offsetAt } from "../../protocol/offsets.ts";
 import { RecentMap } from "../../collections/recent-map.ts";
 import { CachedRecord, JournalRecordCache } from "./journal-record-cache.ts";
 import { LookBack } from "./look-back.ts";
+import type { SharedState } from "../shared-state.ts";
+import type { Holders } from "../grants/holders.ts";
+import type { JournalBarrier } from "./journal-barrier.ts";
+
+type Needs = Pick<SharedState, "ctx" | "replica" | "waiting" | "connected"> & {
+  readonly holders: Holders;
+  readonly journalBarrier: JournalBarrier;
+};
 
 const ASK_AGAIN_MS = 2_000;
 /** A journal record can have 700 kB, so at most this many are read at the same time. */
@@ -66,14 +73,14 @@ interface Reading {
 export class DedupLookup {
   readonly cache = new JournalRecordCache();
   readonly lookBack: LookBack;
-  readonly #leader: LeaderState;
+  readonly #leader: Needs;
   /** Where the journal ended after the new in-sync set was written. Rows that an earlier leader knew are below it. */
   #endAtStart = Infinity;
   readonly #readings = new Map<number, Reading>();
   /** What was found in records that were read again. `kept` may drop such a record before the node asks again. */
   readonly #answers = new RecentMap<string, InRecord>(ANSWERS_MAX);
 
-  constructor(leader: LeaderState) {
+  constructor(leader: Needs) {
     this.#leader = leader;
     this.lookBack = new LookBack(leader);
   }

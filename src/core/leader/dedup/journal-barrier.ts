@@ -4,7 +4,9 @@
  */
 import type { RowsEnd } from "../../journal/rows.ts";
 import { topicIndexOf, type PartitionId } from "../../protocol/identity.ts";
-import type { LeaderState } from "../leader-state.ts";
+import type { SharedState } from "../shared-state.ts";
+
+type Needs = Pick<SharedState, "ctx" | "epoch" | "replica" | "passWatermark">;
 
 interface WaitingCommit {
   readonly position: number;
@@ -19,7 +21,7 @@ const GONE_AFTER_MS = 30_000;
 const ASK_AFTER_MS = 5_000;
 
 export class JournalBarrier {
-  readonly #leader: LeaderState;
+  readonly #leader: Needs;
   /** Commits that wait until the index has their rows, in order. The watermark has not passed them. */
   readonly #commits = new Map<PartitionId, readonly WaitingCommit[]>();
   /** Rows that new owners reported from the last commits. Tasks with an id wait until the index has these rows. */
@@ -34,7 +36,7 @@ export class JournalBarrier {
   /** Rows that were missing when the leader last asked for the journal's end. Newer rows can lie beyond that end. */
   #missing: ReadonlySet<RowsEnd> = new Set();
 
-  constructor(leader: LeaderState) {
+  constructor(leader: Needs) {
     this.#leader = leader;
   }
 

@@ -7,7 +7,9 @@ import { type PartitionId, topicIndexOf } from "../../protocol/identity.ts";
 import { outcomeClassAt } from "../../journal/outcomes.ts";
 import type { IndexedRow } from "../../journal/id-index.ts";
 import type { JournalEntry } from "../../journal/rows.ts";
-import type { LeaderState } from "../leader-state.ts";
+import type { SharedState } from "../shared-state.ts";
+
+type Needs = Pick<SharedState, "ctx" | "replica" | "waiting">;
 
 /** Nodes ask again much sooner. So after this time, nobody waits for the answer. */
 const KEPT_MS = 60_000;
@@ -41,7 +43,7 @@ interface Search {
 const NOTHING: Found = { rows: [], isCut: false };
 
 export class LookBack {
-  readonly #leader: LeaderState;
+  readonly #leader: Needs;
   /** By the lower half of the task's hash. New rows are collected too, because the window can forget them meanwhile. */
   readonly #watched = new Map<number, Watched[]>();
   readonly #unsearched = new Map<Watched, number>();
@@ -50,7 +52,7 @@ export class LookBack {
   #searchesAt = 0;
   #sweepsAt = 0;
 
-  constructor(leader: LeaderState) {
+  constructor(leader: Needs) {
     this.#leader = leader;
   }
 

@@ -3,7 +3,7 @@
  * suspects. Each suspect is checked before it may run again.
  */
 import { LATER_FROM, toPartitionId, topicIndexOf, type PartitionId } from "../../protocol/identity.ts";
-import type { LeaderState, LostPartition } from "../leader-state.ts";
+import type { LostPartition, SharedState } from "../shared-state.ts";
 import {
   DIRTY_FLAG,
   FREE_FLAG,
@@ -13,8 +13,13 @@ import {
   type WatermarkRow,
 } from "../../protocol/messages.ts";
 import { NO_RANGES } from "../../collections/ranges.ts";
-import { isDead, longestQuarantineMs } from "../replication/evicted.ts";
+import { isDead, longestQuarantineMs, type EvictionNeeds } from "../replication/evicted.ts";
 import { isFinalPhase, type PartitionTable } from "../../replica/partition-table.ts";
+import type { Grants } from "./grants.ts";
+import type { Owner } from "./owner.ts";
+
+type Needs = Pick<SharedState, "replica" | "replication" | "connected"> &
+  EvictionNeeds & { readonly grants: Grants; readonly owners: { of(partitionId: PartitionId): Owner } };
 
 const NO_BITS = new Uint8Array(0);
 
@@ -25,7 +30,7 @@ interface Unhashed {
 }
 
 export class ColdStart {
-  readonly #leader: LeaderState;
+  readonly #leader: Needs;
   #isUnclean = false;
   /** The nodes were drained by release 5c06555, whose commits name too many tasks. */
   #allDrained = false;
@@ -33,7 +38,7 @@ export class ColdStart {
   readonly #unhashed = new Map<PartitionId, Unhashed>();
   readonly #hashed = new Set<number>();
 
-  constructor(leader: LeaderState) {
+  constructor(leader: Needs) {
     this.#leader = leader;
   }
 

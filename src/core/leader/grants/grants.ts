@@ -6,11 +6,11 @@ import { PlaceMap } from "../../collections/place-map.ts";
 import type { DeltaBuilder } from "../replication/delta-builder.ts";
 import type { GrantTable } from "../../replica/grant-table.ts";
 import { type Entry, isFinalPhase, type PartitionTable } from "../../replica/partition-table.ts";
-import type { LeaderState } from "../leader-state.ts";
 import { HashIndex } from "../dedup/hash-index.ts";
 import type { Waiting } from "./waiting.ts";
+import type { SharedState } from "../shared-state.ts";
 
-type LeaderParts = Pick<LeaderState, "ctx" | "epoch" | "replica" | "replication" | "waiting">;
+type Needs = Pick<SharedState, "ctx" | "epoch" | "replica" | "replication" | "waiting">;
 
 export class Grants {
   readonly index: HashIndex;
@@ -23,7 +23,7 @@ export class Grants {
   /** Per entry: when a run ended with an unknown outcome. Effects of that run may still happen. */
   readonly #unknownSince = new PlaceMap<number>();
 
-  constructor({ ctx, epoch, replica, replication, waiting }: LeaderParts) {
+  constructor({ ctx, epoch, replica, replication, waiting }: Needs) {
     this.#ctx = ctx;
     this.#epoch = epoch;
     this.#table = replica.table;

@@ -3,13 +3,18 @@
  * certainly stopped (R12).
  */
 import { type Incarnation, type PartitionId } from "../../protocol/identity.ts";
-import type { LeaderState } from "../leader-state.ts";
 import { DELAYED_FLAG, Phase, type AnswerItem, type Attestation, type QuestionItem } from "../../protocol/messages.ts";
 import { PlaceMap } from "../../collections/place-map.ts";
 import { covers } from "../../collections/ranges.ts";
 import { isFinalPhase, type PartitionTable } from "../../replica/partition-table.ts";
 import type { Peer } from "../replication/peer.ts";
-import { isProvenDead, quarantineEnd } from "../replication/quarantine.ts";
+import { isProvenDead, quarantineEnd, type QuarantineNeeds } from "../replication/quarantine.ts";
+import type { SharedState } from "../shared-state.ts";
+import type { Grants } from "./grants.ts";
+import type { Owner } from "./owner.ts";
+
+type Needs = Pick<SharedState, "epoch" | "replica" | "gone" | "waiting" | "connected" | "sendTo"> &
+  QuarantineNeeds & { readonly grants: Grants; readonly owners: { of(partitionId: PartitionId): Owner } };
 
 const ASK_AGAIN_MS = 1_000;
 /** After an answer that changed nothing, such as "running", the holder is not asked again for this long. */
@@ -36,14 +41,14 @@ interface Asked {
 }
 
 export class Holders {
-  readonly #leader: LeaderState;
+  readonly #leader: Needs;
   readonly #outgoing = new Map<Incarnation, QuestionItem[]>();
   readonly #asked = new Map<string, Asked>();
   #tidyAt = TIDY_MIN;
   readonly #ids = new PlaceMap<KnownId>();
   #next = 1;
 
-  constructor(leader: LeaderState) {
+  constructor(leader: Needs) {
     this.#leader = leader;
   }
 

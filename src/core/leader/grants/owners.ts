@@ -4,31 +4,24 @@ import type { Incarnation, PartitionId } from "../../protocol/identity.ts";
 import { OTHER_CELLS, type PartitionReport } from "../../protocol/messages.ts";
 import { NO_RANGES, type Ranges } from "../../collections/ranges.ts";
 import { isFinalPhase, type PartitionTable } from "../../replica/partition-table.ts";
-import type { LeaderState, LostPartition } from "../leader-state.ts";
+import type { LostPartition, SharedState } from "../shared-state.ts";
+import type { OwnerState, Owner } from "./owner.ts";
+import type { Holders } from "./holders.ts";
+import type { JournalBarrier } from "../dedup/journal-barrier.ts";
+import type { ColdStart } from "./cold-start.ts";
+import type { PersistedPartitions } from "./persisted-partitions.ts";
+
+type Needs = Pick<
+  SharedState,
+  "ctx" | "replica" | "replication" | "peers" | "mayAct" | "queue" | "relyOn" | "raiseWatermark"
+> & {
+  readonly coldStart: ColdStart;
+  readonly holders: Holders;
+  readonly journalBarrier: JournalBarrier;
+  readonly persisted: PersistedPartitions;
+};
 /** Without the last commit of this cell, any task may have run. */
 const ANYTHING: Ranges = [0, Infinity];
-
-/** Another program has moved the committed offset ahead (R7). */
-interface Jump {
-  readonly to: number;
-  readonly peer: Incarnation;
-  readonly ownership: number;
-  readonly suspects: { readonly report: PartitionReport; readonly lost: LostPartition } | null;
-}
-
-interface OwnerState {
-  incarnation: Incarnation;
-  generation: number;
-  /** A report with a lower group generation, kept until the owner is gone (R24). */
-  overruled: { readonly peer: Incarnation; readonly report: PartitionReport } | null;
-  /** Only these tasks may have been started by a former owner (rule C5). */
-  mayRun: Ranges;
-  logStart: number;
-  logEnd: number; // where the log ended when the owner sent its report
-  jump: Jump | null;
-}
-
-export type Owner = Readonly<OwnerState>;
 
 const NOBODY: Owner = {
   incarnation: "",
@@ -41,10 +34,10 @@ const NOBODY: Owner = {
 };
 
 export class Owners {
-  readonly #leader: LeaderState;
+  readonly #leader: Needs;
   readonly #owners = new Map<PartitionId, OwnerState>();
 
-  constructor(leader: LeaderState) {
+  constructor(leader: Needs) {
     this.#leader = leader;
   }
 
@@ -207,7 +200,7 @@ export class Owners {
 }
 
 /** Whether nodes still hold tasks of this partition. The leader tells these nodes to give the tasks back. */
-function waitsForHeld(leader: LeaderState, partitionId: PartitionId, table: PartitionTable): boolean {
+function waitsForHeld(leader: Needs, partitionId: PartitionId, table: PartitionTable): boolean {
   let waits = false;
   for (let offset = table.watermark; offset < table.top; offset++) {
     if (!table.has(offset) || isFinalPhase(table.phaseOf(offset)) || table.isFree(offset)) continue;

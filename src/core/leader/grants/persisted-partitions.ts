@@ -3,7 +3,7 @@
  * partition without a commit is not new: its commit was lost.
  */
 import type { PartitionId } from "../../protocol/identity.ts";
-import type { Pending, PendingVerdicts } from "../leader-state.ts";
+import type { Pending, PendingVerdicts } from "../shared-state.ts";
 
 const HELD_MAX = 1_024;
 

@@ -5,7 +5,9 @@
  */
 import type { Incarnation, PartitionId } from "../../protocol/identity.ts";
 import { isFinalPhase } from "../../replica/partition-table.ts";
-import type { LeaderState } from "../leader-state.ts";
+import type { SharedState } from "../shared-state.ts";
+
+type Needs = Pick<SharedState, "ctx" | "replica" | "waiting" | "connected">;
 
 /** After this time, a waiting task starts beside the others. They may run for hours, and new ones may keep coming. */
 export const ALONE_MS = 5_000;
@@ -24,10 +26,10 @@ interface GivenTo {
 }
 
 export class PoisonGuard {
-  readonly #leader: LeaderState;
+  readonly #leader: Needs;
   readonly #given = new Map<Incarnation, GivenTo>();
 
-  constructor(leader: LeaderState) {
+  constructor(leader: Needs) {
     this.#leader = leader;
   }
 

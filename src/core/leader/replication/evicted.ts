@@ -5,8 +5,10 @@
 import type { Context } from "../../context.ts";
 import type { Incarnation } from "../../protocol/identity.ts";
 import { quarantineMs } from "../../protocol/settings.ts";
-import { isProvenDead, quarantineEnd } from "./quarantine.ts";
-import type { LeaderState } from "../leader-state.ts";
+import { isProvenDead, quarantineEnd, type QuarantineNeeds } from "./quarantine.ts";
+import type { SharedState } from "../shared-state.ts";
+
+export type EvictionNeeds = Pick<SharedState, "inSync" | "active" | "peers"> & QuarantineNeeds;
 
 export const EVICTED_MAX = 64;
 /** Stands for any node. Replaces all names if there are more than EVICTED_MAX. */
@@ -21,11 +23,11 @@ function settleMs(ctx: Context): number {
   return Math.max(...ctx.topics.map((topic) => topic.effectSettleMs), 0);
 }
 
-export function isDead(leader: LeaderState, incarnation: Incarnation): boolean {
+export function isDead(leader: EvictionNeeds, incarnation: Incarnation): boolean {
   return isProvenDead(leader, incarnation, settleMs(leader.ctx));
 }
 
-export function evictedBeside(leader: LeaderState, next: readonly Incarnation[]): Incarnation[] {
+export function evictedBeside(leader: EvictionNeeds, next: readonly Incarnation[]): Incarnation[] {
   const names = new Set([...leader.inSync.evicted, ...(leader.active ? leader.inSync.members : leader.inSync.last)]);
   const stays = (incarnation: Incarnation): boolean => !next.includes(incarnation) && mayRun(leader, incarnation);
   const known = [...leader.peers.keys(), ...leader.lastFrame.keys()];
@@ -36,7 +38,7 @@ export function evictedBeside(leader: LeaderState, next: readonly Incarnation[])
   return anybody || left.length > EVICTED_MAX ? [ANYBODY] : left;
 }
 
-function mayRun(leader: LeaderState, incarnation: Incarnation): boolean {
+function mayRun(leader: EvictionNeeds, incarnation: Incarnation): boolean {
   const peer = leader.peers.get(incarnation);
   if (peer !== undefined) return !peer.runsNothing;
   if (isDead(leader, incarnation)) return false;

@@ -5,7 +5,8 @@
 import type { Incarnation } from "../../protocol/identity.ts";
 import { gives, Verdict, type PartitionInfo, type VerdictBatch, type WatermarkRow } from "../../protocol/messages.ts";
 import { offsetAt } from "../../protocol/offsets.ts";
-import type { LeaderState, PendingVerdicts } from "../leader-state.ts";
+import type { LeaderState } from "../leader-state.ts";
+import type { PendingVerdicts } from "../shared-state.ts";
 
 interface Outbox {
   readonly connection: number;

@@ -8,7 +8,7 @@ import type { PartitionId } from "../../protocol/identity.ts";
 import { contentAbove } from "./commit-content.ts";
 import { stopPartition } from "../pauses.ts";
 import { formatMetadata } from "./metadata.ts";
-import { type Next, NOTHING_NEXT } from "../scheduler/plan.ts";
+import { type Next, NOTHING_NEXT } from "../partition/may-run.ts";
 import type { MemberState } from "../state/state.ts";
 import { isDeadOrDelayed, State } from "../partition/task-life.ts";
 import type { PartitionWindow } from "../partition/window.ts";

@@ -3,7 +3,6 @@
  * all of these commits must name a task before the task starts.
  */
 import { covers, intersect, NO_RANGES, type Ranges } from "../../collections/ranges.ts";
-import type { Next } from "../scheduler/plan.ts";
 
 export class MayRun {
   /** How many of the tasks that the last commit reserved have not started. */
@@ -78,3 +77,11 @@ export class MayRun {
     this.#startable = startable;
   }
 }
+
+/** The tasks of one partition that start next. */
+export interface Next {
+  readonly ranges: Ranges;
+  readonly count: number;
+}
+
+export const NOTHING_NEXT: Next = { ranges: NO_RANGES, count: 0 };

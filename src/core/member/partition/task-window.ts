@@ -4,9 +4,8 @@
  */
 import { AssertionError } from "../../assert.ts";
 import type { PartitionId } from "../../protocol/identity.ts";
-import type { Offsets } from "../../protocol/messages.ts";
+import { type Offsets, offsetAt } from "../../protocol/offsets.ts";
 import { NO_ROWS, type RowsEnd } from "../../journal/rows.ts";
-import { offsetAt } from "../../protocol/offsets.ts";
 import { moveRing } from "../../collections/ring.ts";
 import type { Doubt } from "./doubt.ts";
 import { DueTimes } from "../scheduler/due-times.ts";

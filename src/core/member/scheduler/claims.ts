@@ -2,9 +2,11 @@
  * Says which tasks to claim: those that start next, and some beyond them, so that handlers never wait for the leader.
  * The limit is a place in each partition, not a count. So no grant can take the room of a task that comes before it.
  */
-import type { MemberState } from "../state/state.ts";
 import type { PartitionWindow } from "../partition/window.ts";
 import { RoundRobin } from "./round-robin.ts";
+import type { SharedState } from "../state/shared-state.ts";
+
+type Needs = Pick<SharedState, "ctx" | "windows" | "claimsEnd" | "doubtCountToSettle">;
 
 /** The held tasks of this partition below `end` are to be claimed. */
 export interface Wanted {
@@ -22,11 +24,11 @@ const REPEATS_LATE_MS = 100;
 const DOUBT_PAGES_AHEAD = 4;
 
 export class Claims {
-  readonly #state: MemberState;
+  readonly #state: Needs;
   readonly #roundRobin = new RoundRobin();
   #repeatsNotBefore = -Infinity;
 
-  constructor(state: MemberState) {
+  constructor(state: Needs) {
     this.#state = state;
   }
 

@@ -3,10 +3,12 @@
  * a topic's slots to its lanes, and a lane's slots to partitions. Starts and commits use the same deal, each with a
  * `Taker` of its own.
  */
-import type { MemberState } from "../state/state.ts";
 import type { PartitionWindow } from "../partition/window.ts";
 import type { Lane } from "./lanes.ts";
 import { AGAIN, checksMax, countStarts, tenthOf, type TopicSlots, withoutTenth } from "./slots.ts";
+import type { SharedState } from "../state/shared-state.ts";
+
+type Needs = Pick<SharedState, "ctx" | "slots">;
 
 export interface Taker {
   /** True: partitions get equal parts. False: each takes what it can, in turn. */
@@ -41,7 +43,7 @@ const SLOTS_FOR_ALL_LANES = 3;
 const RETRIES_FIRST = AGAIN.toReversed();
 
 export class Deal {
-  readonly #state: MemberState;
+  readonly #state: Needs;
   readonly #taker: Taker;
   readonly #seats = new Map<TopicSlots, Seat>();
   #free: number;
@@ -49,7 +51,7 @@ export class Deal {
   #checksLeft: number;
 
   /** `windows`: the partitions that have waiting tasks, in the order of their turns. */
-  constructor(state: MemberState, windows: readonly PartitionWindow[], taker: Taker) {
+  constructor(state: Needs, windows: readonly PartitionWindow[], taker: Taker) {
     const { slots } = state;
     this.#state = state;
     this.#taker = taker;

@@ -1,18 +1,13 @@
 /** The tasks that a commit reserves: those that the scheduler will start before the commit after it (rule C3). */
-import { NO_RANGES, RangeBuilder, type Ranges, union } from "../../collections/ranges.ts";
-import type { MemberState } from "../state/state.ts";
+import { RangeBuilder, union } from "../../collections/ranges.ts";
 import { State } from "../partition/task-life.ts";
 import type { PartitionWindow } from "../partition/window.ts";
 import type { Taker } from "./deal.ts";
 import type { Lane } from "./lanes.ts";
+import { type Next, NOTHING_NEXT } from "../partition/may-run.ts";
+import type { SharedState } from "../state/shared-state.ts";
 
-/** The tasks of one partition that start next. */
-export interface Next {
-  readonly ranges: Ranges;
-  readonly count: number;
-}
-
-export const NOTHING_NEXT: Next = { ranges: NO_RANGES, count: 0 };
+type Needs = Pick<SharedState, "ctx" | "slots">;
 
 interface Chosen {
   readonly untried: RangeBuilder;
@@ -25,10 +20,10 @@ interface Chosen {
 
 export class Plan implements Taker {
   readonly spreads = true;
-  readonly #state: MemberState;
+  readonly #state: Needs;
   readonly #chosen = new Map<PartitionWindow, Chosen>();
 
-  constructor(state: MemberState) {
+  constructor(state: Needs) {
     this.#state = state;
   }
 
@@ -117,18 +112,18 @@ export class Plan implements Taker {
 }
 
 /** How many untried tasks a plan could take. */
-export function untriedInReach(state: MemberState, window: PartitionWindow): number {
+export function untriedInReach(state: Needs, window: PartitionWindow): number {
   if (awaitsNoGrants(state, window)) return 0;
   return Math.max(0, Math.min(window.lanes.untried, spanEnd(state, window) - window.firstUntried));
 }
 
 /** The leader will not grant the untried tasks soon: they are duplicates, or its table is full. */
-function awaitsNoGrants({ ctx }: MemberState, { repeats, fullUntil }: PartitionWindow): boolean {
+function awaitsNoGrants({ ctx }: Needs, { repeats, fullUntil }: PartitionWindow): boolean {
   return repeats || ctx.now < fullUntil;
 }
 
 /** The commit moves the position to `committable`. */
-export function spanEnd({ ctx }: MemberState, { committable }: PartitionWindow): number {
+export function spanEnd({ ctx }: Needs, { committable }: PartitionWindow): number {
   return committable + ctx.settings.uncommittedSpanMax;
 }
 

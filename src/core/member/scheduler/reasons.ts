@@ -1,9 +1,22 @@
 /** Says why the tasks of a lane do not start. People see this reason, and without one the topic is stalled. */
-import type { MemberState } from "../state/state.ts";
 import type { PartitionWindow } from "../partition/window.ts";
 import type { Lane } from "./lanes.ts";
 import { spanEnd } from "./plan.ts";
 import { checksMax, type TopicSlots, withoutTenth } from "./slots.ts";
+import type { SharedState } from "../state/shared-state.ts";
+
+export type ReasonNeeds = Pick<
+  SharedState,
+  | "ctx"
+  | "slots"
+  | "group"
+  | "lease"
+  | "admitted"
+  | "leaderActive"
+  | "draining"
+  | "watchdogUntil"
+  | "commitAwaitedSince"
+> & { readonly pendingClaims: { oldestMs(now: number): number } };
 
 export type Reason =
   | "draining"
@@ -30,7 +43,7 @@ export type Reason =
 const ANSWER_MS = 1_000;
 
 /** What keeps all tasks of this node from starting (R9). */
-export function whyNodeWaits(state: MemberState, now: number): Reason | null {
+export function whyNodeWaits(state: ReasonNeeds, now: number): Reason | null {
   if (state.draining) return "draining";
   if (state.group.barrier || state.group.standing !== "in") return "rebalance";
   if (!state.admitted) return "not-admitted";
@@ -39,7 +52,7 @@ export function whyNodeWaits(state: MemberState, now: number): Reason | null {
 }
 
 /** Returns null if the front of the lane is about to start. */
-export function whyLaneWaits(state: MemberState, window: PartitionWindow, lane: Lane, now: number): Reason | null {
+export function whyLaneWaits(state: ReasonNeeds, window: PartitionWindow, lane: Lane, now: number): Reason | null {
   if (window.stopped !== "") return "stopped";
   const node = whyNodeWaits(state, now);
   if (node !== null) return node;
@@ -54,7 +67,7 @@ export function whyLaneWaits(state: MemberState, window: PartitionWindow, lane: 
   return window.repeats ? "repeats" : null;
 }
 
-function whyNoSlot({ slots, ctx }: MemberState, topic: TopicSlots, lane: Lane): Reason | null {
+function whyNoSlot({ slots, ctx }: ReasonNeeds, topic: TopicSlots, lane: Lane): Reason | null {
   const isCheck = topic.isCheck(lane);
   if (topic.used >= topic.most && topic.most < slots.concurrency) return "topic-slots";
   const idle = slots.present.filter(({ used }) => used === 0).length;

@@ -3,7 +3,6 @@
  * claims all follow that one answer, which `deal.ts` gives. It only chooses among tasks: R9 and rule C1 still guard
  * each start.
  */
-import type { MemberState } from "../state/state.ts";
 import type { PartitionWindow } from "../partition/window.ts";
 import { Claims } from "./claims.ts";
 import { Deal, type Taker } from "./deal.ts";
@@ -11,17 +10,21 @@ import { Plan, untriedInReach } from "./plan.ts";
 import { blameStall } from "./slow-start.ts";
 import { StallWatch } from "./stall-watch.ts";
 import { RoundRobin } from "./round-robin.ts";
+import type { SharedState } from "../state/shared-state.ts";
+import type { ReasonNeeds } from "./reasons.ts";
+
+type Needs = Pick<SharedState, "windows" | "mayStart" | "claimsEnd" | "doubtCountToSettle"> & ReasonNeeds;
 
 /** A commit lasts until the next one is acknowledged, which is sent one interval later. */
 const INTERVALS_RESERVED = 2;
 
 export class Scheduler {
   readonly claims: Claims;
-  readonly #state: MemberState;
+  readonly #state: Needs;
   readonly #stalls: StallWatch;
   readonly #roundRobin = new RoundRobin();
 
-  constructor(state: MemberState) {
+  constructor(state: Needs) {
     this.#state = state;
     this.claims = new Claims(state);
     this.#stalls = new StallWatch(state);

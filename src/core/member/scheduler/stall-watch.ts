@@ -1,11 +1,13 @@
 /** Raises the alarm `stalled`: a topic has work, none of it starts, and no reason explains that. It means a bug. */
 import type { PartitionId } from "../../protocol/identity.ts";
-import type { MemberState } from "../state/state.ts";
 import { State } from "../partition/task-life.ts";
 import type { PartitionWindow } from "../partition/window.ts";
 import { type Lane, LANES } from "./lanes.ts";
-import { whyLaneWaits } from "./reasons.ts";
+import { whyLaneWaits, type ReasonNeeds } from "./reasons.ts";
 import type { TopicSlots } from "./slots.ts";
+import type { SharedState } from "../state/shared-state.ts";
+
+type Needs = Pick<SharedState, "windows"> & ReasonNeeds;
 
 export const STALLED_MS = 30_000;
 const POLL_MS = 250;
@@ -17,11 +19,11 @@ interface Suspect {
 }
 
 export class StallWatch {
-  readonly #state: MemberState;
+  readonly #state: Needs;
   readonly #suspects = new Map<TopicSlots, Suspect>();
   #pollAt = 0;
 
-  constructor(state: MemberState) {
+  constructor(state: Needs) {
     this.#state = state;
   }
 

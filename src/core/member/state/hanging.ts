@@ -5,10 +5,15 @@
 import type { PartitionId } from "../../protocol/identity.ts";
 import { TaskOutcome } from "../../journal/outcomes.ts";
 import { OpenRun } from "../../protocol/messages.ts";
-import { setAside } from "../set-aside.ts";
-import type { MemberState } from "./state.ts";
+import { setAside, type SetAsideNeeds } from "../set-aside.ts";
 import { State, type TaskName } from "../partition/task-life.ts";
 import type { PartitionWindow } from "../partition/window.ts";
+import type { SharedState } from "./shared-state.ts";
+import type { Rows } from "./rows.ts";
+import type { UnreportedOutcomes } from "./unreported-outcomes.ts";
+
+type Needs = Pick<SharedState, "slots" | "doubt"> &
+  SetAsideNeeds & { readonly rows: Rows; readonly unreported: UnreportedOutcomes };
 
 /** The row `hanging` is written again this often. A hang that nobody repeats ends after `HANG_KEPT_MS`. */
 const TOLD_EVERY_MS = 300_000;
@@ -21,12 +26,12 @@ interface Hanging extends TaskName {
 }
 
 export class Hangs {
-  readonly #state: MemberState;
+  readonly #state: Needs;
   readonly #tasks = new Map<string, Hanging>();
   #total = 0;
   #isWanted = false;
 
-  constructor(state: MemberState) {
+  constructor(state: Needs) {
     this.#state = state;
   }
 

@@ -4,13 +4,19 @@
  */
 import type { EarlierLetter, Place } from "../../protocol/events.ts";
 import { partitionOf, type PartitionId } from "../../protocol/identity.ts";
-import { Earlier, type ClaimBatch, type DoubtPage, type Offsets } from "../../protocol/messages.ts";
+import { Earlier, type ClaimBatch, type DoubtPage } from "../../protocol/messages.ts";
+import { type Offsets, NumberList, packOffsets } from "../../protocol/offsets.ts";
 import { bytesMaxOf, QUESTION_BYTES, type Room } from "../../protocol/message-size.ts";
-import { NumberList, packOffsets } from "../../protocol/offsets.ts";
 import type { Doubt } from "../partition/doubt.ts";
-import type { MemberState } from "./state.ts";
 import { State } from "../partition/task-life.ts";
 import type { PartitionWindow } from "../partition/window.ts";
+import type { SharedState } from "./shared-state.ts";
+import type { Claims } from "../scheduler/claims.ts";
+
+type Needs = Pick<
+  SharedState,
+  "ctx" | "windows" | "group" | "admitted" | "leaderActive" | "draining" | "doubtCount" | "claimsEnd"
+> & { readonly scheduler: { readonly claims: Claims } };
 
 export interface PendingClaim {
   readonly partitionId: PartitionId;
@@ -28,11 +34,11 @@ const NO_WORDS = new Uint32Array(0);
 const NO_NUMBERS = new Float64Array(0);
 
 export class PendingClaims {
-  readonly #state: MemberState;
+  readonly #state: Needs;
   readonly #outstanding = new Map<number, PendingClaim>();
   #next = 1;
 
-  constructor(state: MemberState) {
+  constructor(state: Needs) {
     this.#state = state;
   }
 

@@ -5,9 +5,11 @@ import { TaskOutcome } from "../../journal/outcomes.ts";
 import { addFirst, hasFirst, NO_ROWS, type FirstRun, type JournalRows, type RowsEnd } from "../../journal/rows.ts";
 import { NumberList, offsetAt, packAnyOrder } from "../../protocol/offsets.ts";
 import { PlaceMap } from "../../collections/place-map.ts";
-import type { MemberState } from "./state.ts";
 import { isDeadOrDelayed, type TaskName } from "../partition/task-life.ts";
 import type { PartitionWindow } from "../partition/window.ts";
+import type { SharedState } from "./shared-state.ts";
+
+type Needs = Pick<SharedState, "ctx" | "ids" | "group" | "revoked" | "windows" | "draining">;
 
 const WRITE_AGAIN_MS = 500;
 const ROWS_MAX = 2_048;
@@ -75,7 +77,7 @@ function takeWritten(window: PartitionWindow, { offsets, ends }: JournalRows, at
 }
 
 export class Rows {
-  readonly #state: MemberState;
+  readonly #state: Needs;
   readonly #ended = new Map<PartitionId, EndedHere>();
   readonly #firsts = new PlaceMap<FirstRun>();
   readonly #others: JournalRows[] = [];
@@ -87,7 +89,7 @@ export class Rows {
   #hasIds = false;
   #writtenAt = -Infinity;
 
-  constructor(state: MemberState) {
+  constructor(state: Needs) {
     this.#state = state;
   }
 

@@ -1,4 +1,4 @@
-/** What a node knows about its own work. All files in this folder share this state. */
+/** What a node knows about its own work. The steps of a task share this state. */
 import type { Context } from "../../context.ts";
 import type { DoubtsSettled, DropReason } from "../../counters.ts";
 import type { PartitionId } from "../../protocol/identity.ts";
@@ -21,6 +21,7 @@ import { Slots } from "../scheduler/slots.ts";
 import { Rows } from "./rows.ts";
 import { State, stateAfter } from "../partition/task-life.ts";
 import type { PartitionWindow } from "../partition/window.ts";
+import type { SharedState } from "./shared-state.ts";
 
 const DROP_REASONS = {
   checked: "checked",
@@ -32,7 +33,7 @@ const DROP_REASONS = {
   unclearElsewhere: "redelivered",
 } as const satisfies Partial<Record<keyof typeof TaskOutcome, DropReason>>;
 
-export class MemberState {
+export class MemberState implements SharedState {
   readonly ctx: Context;
   /** This node's copy of the leader's grant table, which may be out of date. */
   readonly table: GrantTable;

@@ -6,9 +6,11 @@ import type { Room } from "../../protocol/message-size.ts";
 import { NumberList, packOffsets } from "../../protocol/offsets.ts";
 import { reportBytesMax } from "../../protocol/settings.ts";
 import type { Doubt } from "../partition/doubt.ts";
-import type { MemberState } from "./state.ts";
 import { State } from "../partition/task-life.ts";
 import type { PartitionWindow } from "../partition/window.ts";
+import type { SharedState } from "./shared-state.ts";
+
+type Needs = Pick<SharedState, "ctx" | "revoked" | "windows">;
 
 /** The states in which a task's handler runs here, and what the leader is told about them. */
 const RUNNING = [State.executing, State.hanging].map((state) => ({ state, phase: Phase.executing }));
@@ -33,7 +35,7 @@ const OUTCOME_BYTES = 12;
 const NO_HASHES = new Uint32Array(0);
 
 export class UnreportedOutcomes {
-  readonly #state: MemberState;
+  readonly #state: Needs;
   /** Tasks that ended since the last report: one list of offsets per phase, in the order of `FINAL_PHASES`. */
   readonly #finished = new Map<PartitionId, NumberList[]>();
   #queue: OutcomeBatch[] = [];
@@ -45,7 +47,7 @@ export class UnreportedOutcomes {
   readonly #news = new Map<PartitionId, Map<number, Phase>>();
   #newsLeft: OutcomeBatch[] = [];
 
-  constructor(state: MemberState) {
+  constructor(state: Needs) {
     this.#state = state;
   }
 

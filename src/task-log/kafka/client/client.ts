@@ -110,3 +110,7 @@ function warningLog(onWarning: (message: string) => void): (entry: LogEntry) => 
     onWarning(message);
   };
 }
+
+export interface KafkaTaskLogOptions extends KafkaConnection {
+  readonly onWarning: (message: string) => void;
+}

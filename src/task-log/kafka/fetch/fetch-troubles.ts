@@ -1,5 +1,5 @@
 import type { FetchedPartition } from "./fetch-response.ts";
-import type { FetchSink } from "./partition-fetcher.ts";
+import type { FetchSink } from "./fetch-sink.ts";
 import type { ReadPosition } from "../../partition-positions.ts";
 
 const REFUSED_PAUSE_MS = 1_000;

@@ -6,7 +6,7 @@
 import type ConsumerGroup from "kafkajs/src/consumer/consumerGroup";
 import type { Assignment } from "../../task-log.ts";
 import { requestTopicMetadata } from "../client/metadata-requests.ts";
-import type { FetchSink } from "./partition-fetcher.ts";
+import type { FetchSink } from "./fetch-sink.ts";
 import type { PartitionPositions } from "../../partition-positions.ts";
 
 const EVERY_MS = 4_000;

@@ -12,7 +12,7 @@ import {
   type ReadPosition,
   reliedUpon,
 } from "../../partition-positions.ts";
-import type { ConsumerHandlers, ConsumerOptions } from "../../task-log.ts";
+import type { ConsumerOptions } from "../../task-log.ts";
 import { WakeUp } from "../../../support/waiting.ts";
 import { FetchQuota } from "./fetch-quota.ts";
 import type { FetchedPartition } from "./fetch-response.ts";
@@ -28,8 +28,7 @@ import {
 } from "../client/kafkajs-hooks.ts";
 import { epochEnd } from "../client/metadata-requests.ts";
 import { decodeRecordBatches, type RecordRun, UnreadableBatch } from "./record-batches.ts";
-
-export type FetchSink = Pick<ConsumerHandlers, "onBatch" | "onProblem" | "onTrouble" | "onWarning">;
+import type { FetchSink } from "./fetch-sink.ts";
 
 const STALE_METADATA_PAUSE_MS = 100;
 const ENDS_EVERY_MS = 4_000;

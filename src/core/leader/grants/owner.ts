@@ -1,0 +1,27 @@
+/** What the leader knows about the owner of one partition. */
+import type { Incarnation } from "../../protocol/identity.ts";
+import type { PartitionReport } from "../../protocol/messages.ts";
+import type { Ranges } from "../../collections/ranges.ts";
+import type { LostPartition } from "../shared-state.ts";
+
+/** Another program has moved the committed offset ahead (R7). */
+interface Jump {
+  readonly to: number;
+  readonly peer: Incarnation;
+  readonly ownership: number;
+  readonly suspects: { readonly report: PartitionReport; readonly lost: LostPartition } | null;
+}
+
+export interface OwnerState {
+  incarnation: Incarnation;
+  generation: number;
+  /** A report with a lower group generation, kept until the owner is gone (R24). */
+  overruled: { readonly peer: Incarnation; readonly report: PartitionReport } | null;
+  /** Only these tasks may have been started by a former owner (rule C5). */
+  mayRun: Ranges;
+  logStart: number;
+  logEnd: number; // where the log ended when the owner sent its report
+  jump: Jump | null;
+}
+
+export type Owner = Readonly<OwnerState>;

@@ -1,0 +1,66 @@
+/** What the parts of a leader share. Each part picks what it needs, and names the other parts that it calls. */
+import type { Incarnation, PartitionId } from "../protocol/identity.ts";
+import type { PartitionInfo, WatermarkRow, PeerMessage } from "../protocol/messages.ts";
+import type { Offsets } from "../protocol/offsets.ts";
+import type { Ranges } from "../collections/ranges.ts";
+import type { Context } from "../context.ts";
+import type { Replica } from "../replica/replica.ts";
+import type { Peer } from "./replication/peer.ts";
+import type { ProvenDeaths } from "./replication/proven-deaths.ts";
+import type { InSyncSet } from "./replication/in-sync-set.ts";
+import type { Replication } from "./replication/replication.ts";
+import type { Waiting } from "./grants/waiting.ts";
+import type { RowsEnd } from "../journal/rows.ts";
+
+/** These verdicts are sent after the whole in-sync set has acknowledged the grants. */
+export interface PendingVerdicts {
+  readonly kind: "verdicts";
+  readonly peer: Incarnation;
+  readonly connection: number;
+  readonly number: number;
+  readonly partitionId: PartitionId;
+  readonly ownership: number;
+  readonly offsets: Offsets;
+  readonly results: Uint8Array;
+  readonly grantNumbers: Float64Array;
+  readonly attempts: Uint8Array;
+  readonly firsts: Float64Array;
+}
+
+export type Pending =
+  | PendingVerdicts
+  | {
+      readonly kind: "partition";
+      readonly peer: Incarnation;
+      readonly connection: number;
+      readonly info: PartitionInfo;
+    }
+  | { readonly kind: "watermark"; readonly row: WatermarkRow };
+
+export interface LostPartition {
+  readonly mayRun: Ranges;
+  /** No usable commit is left. So any task up to the end of the log may have run. */
+  readonly wholeLog: boolean;
+}
+
+export interface SharedState {
+  readonly ctx: Context;
+  readonly replica: Replica;
+  readonly epoch: number;
+  readonly deaths: ProvenDeaths;
+  readonly activatedAt: number;
+  readonly active: boolean;
+  readonly peers: ReadonlyMap<Incarnation, Peer>;
+  readonly inSync: InSyncSet;
+  readonly lastFrame: ReadonlyMap<Incarnation, number>;
+  readonly gone: Set<Incarnation>;
+  readonly replication: Replication<Pending>;
+  readonly waiting: Waiting;
+  mayAct(): boolean;
+  connected(incarnation: Incarnation): boolean;
+  sendTo(incarnation: Incarnation, message: PeerMessage): void;
+  queue(what: Pending): void;
+  raiseWatermark(partitionId: PartitionId, watermark: number, rows: RowsEnd): void;
+  passWatermark(partitionId: PartitionId, watermark: number): void;
+  relyOn(partitionId: PartitionId, end: number, logEpoch: number): void;
+}

@@ -1,0 +1,34 @@
+/** What the parts of a member's state share. Each part picks what it needs, and names the other parts that it calls. */
+import type { Context } from "../../context.ts";
+import type { PartitionId } from "../../protocol/identity.ts";
+import type { TaskOutcome } from "../../journal/outcomes.ts";
+import type { IdMemory } from "../../journal/id-memory.ts";
+import type { WhyDoubtful } from "../partition/doubt.ts";
+import type { Group } from "./group.ts";
+import type { Lease } from "./lease.ts";
+import type { RevokedPartitions } from "./revoked-partitions.ts";
+import type { Slots } from "../scheduler/slots.ts";
+import type { PartitionWindow } from "../partition/window.ts";
+
+export interface SharedState {
+  readonly ctx: Context;
+  readonly ids: Readonly<IdMemory>;
+  readonly windows: ReadonlyMap<PartitionId, PartitionWindow>;
+  readonly revoked: RevokedPartitions;
+  readonly group: Group;
+  readonly slots: Slots;
+  readonly lease: Lease;
+  readonly admitted: boolean;
+  readonly leaderActive: boolean;
+  readonly doubtCount: number;
+  readonly draining: boolean;
+  readonly watchdogUntil: number;
+  readonly commitAwaitedSince: number;
+  mayStart(): boolean;
+  claimsEnd(window: PartitionWindow): number;
+  finish(window: PartitionWindow, offset: number, outcome: TaskOutcome, runMs?: number): void;
+  ended(partitionId: PartitionId, offset: number, outcome: TaskOutcome, runMs: number, hasId: boolean): void;
+  doubt(window: PartitionWindow, offset: number, why: WhyDoubtful): void;
+  endDoubt(window: PartitionWindow, offset: number): void;
+  doubtCountToSettle(): number;
+}
