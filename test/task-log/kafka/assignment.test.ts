@@ -7,10 +7,10 @@ import { WakeUp } from "../../../src/support/waiting.ts";
 const leaderEpochs = new Map([[0, 0]]);
 
 /** `byTopic` are the broker's successive answers about its topics. */
-function groupWith(looks: ReadonlyMap<string, TopicMetadata>[], versions = { 3: { minVersion: 0, maxVersion: 12 } }) {
+function groupWith(byTopic: ReadonlyMap<string, TopicMetadata>[], versions = { 3: { minVersion: 0, maxVersion: 12 } }) {
   const broker = {
     versions,
-    connectionPool: { send: async () => ({ looks: looks.length > 1 ? looks.shift() : looks[0] }) },
+    connectionPool: { send: async () => ({ byTopic: byTopic.length > 1 ? byTopic.shift() : byTopic[0] }) },
     offsetFetch: async () => ({
       responses: [{ topic: "t", partitions: [{ partition: 0, offset: "7", metadata: "" }] }],
     }),

@@ -14,10 +14,10 @@ test("E18: a replaced topic is noticed even if its partition is paused", async (
     onProblem: (topic, number, problem, detail) => problems.push(`${topic}/${number} ${problem}: ${detail}`),
   });
   watch.assigned(assignment);
-  const looks = new Map([["t", { id: "new", leaderEpochs: new Map([[0, 0]]) }]]);
+  const byTopic = new Map([["t", { id: "new", leaderEpochs: new Map([[0, 0]]) }]]);
   const broker = {
     versions: { 3: { minVersion: 0, maxVersion: 12 } },
-    connectionPool: { send: async () => ({ looks }) },
+    connectionPool: { send: async () => ({ byTopic }) },
   };
   const cluster = { findBroker: async () => broker, findTopicPartitionMetadata: () => [{}] };
   await watch.poll({ cluster } as unknown as ConsumerGroup, "1");
