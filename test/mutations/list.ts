@@ -1435,7 +1435,7 @@ export const mutations: readonly Mutation[] = [
       "r23-unknown": ["state.doubt(window, offset, { openRun: OpenRun.unknown });", "window.retry(offset, 0);"],
     },
     "R23: after an attempt that threw, the check is asked at the end of the back-off, before the next attempt": {
-      "r23-threw-backs-off": ["    window.startAt(offset, at);\n    state.doubt(", "    state.doubt("],
+      "r23-threw-backs-off": ["  window.startAt(offset, at); // also", "  // also"],
     },
     "R23: when the last attempt threw, the task is dead only if the check says that it did not run": {
       "r23-threw-last": ["    if (hasNoAttemptLeft(state, window, offset)) {", "    if (false) {"],

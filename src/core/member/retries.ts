@@ -114,8 +114,8 @@ function waitForCheck(
   offset: number,
   { at, moves }: { readonly at: number; readonly moves: boolean },
 ): void {
+  window.startAt(offset, at); // also for a task that moves: a rebalance can come before its write
   if (!moves && !isFar(state, at)) {
-    window.startAt(offset, at);
     state.doubt(window, offset, { openRun: OpenRun.threw });
     return;
   }

@@ -119,6 +119,17 @@ test.each(["before", "during"])(
   },
 );
 
+test("a rebalance keeps the pause of a task whose effect must settle before it moves to `.later`", () => {
+  const member = granted(1, { topic: { effectSettleMs: 2_000 } });
+  const ends = { offsets: Float64Array.of(0), outcomes: Uint8Array.of(Outcome.threw), runMs: Uint32Array.of(0) };
+  const troubles = new Map([[0, { retryAfterMs: 60_000 }]]);
+  member.step({ type: "results", partitionId: 0, ...ends, handlerMs: 0, troubles });
+  const failedAt = member.now;
+  member.barrier();
+  member.own().deliver(0, 1);
+  expect(member.window.startsAt.get(0)).toBe(failedAt + 60_000);
+});
+
 test("time-outs of a silent service are reported as no unknown runs, which would make the tasks poison", () => {
   const node = new BusyNode([{ hasCheck: true }]);
   const backAt = node.now + 30_000;
