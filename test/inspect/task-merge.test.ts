@@ -113,7 +113,7 @@ test("a task in a backlog names its topic's concurrency, also between the end of
   untilState(cell, "owner", "executing");
   const { core } = cell.node("owner");
   cell.until("an end", () => core.ctx.counters.executed > 0);
-  expect(one(cell, "order-19").waitsFor).toBe("its turn: tasks before it are being started, 2 at a time (concurrency)");
+  expect(one(cell, "order-19").waitsFor).toBe("a turn: tasks before it are being started, 2 at a time (concurrency)");
 });
 
 test("a task whose check waits in a failing topic is reported with the pace of checks", () => {
@@ -124,7 +124,7 @@ test("a task whose check waits in a failing topic is reported with the pace of c
   const waitsFor = (): string => one(cell, "order-39").waitsFor;
   cell.until("all attempts", () => cell.node("owner").core.ctx.counters.unknownEnds >= 40);
   cell.until("its check to be due", () => one(cell, "order-39").state === "adopted" && waitsFor().includes("failing"));
-  expect(waitsFor()).toBe("its turn: the topic is failing, so this node starts 2 checks per second");
+  expect(waitsFor()).toBe("a turn: the topic is failing, so this node starts 2 checks per second");
 });
 
 test("of a task's moves to `.later`, the report begins with the last one, and says why it moved again", () => {

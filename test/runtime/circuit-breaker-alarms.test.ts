@@ -29,3 +29,11 @@ test("the alarm says for how long failures use no attempts, and is raised only w
   expect(raisedWith("mails")).toEqual(["Failures use up attempts, because outageMaxMs is 0"]);
   expect(raisedWith("payments")).toEqual(["Failures use no attempts for up to 2.0 s (outageMaxMs)"]);
 });
+
+test("the alarm names the circuit breaker only if unclear failures end their tasks", () => {
+  const alarms = new Alarms(() => undefined);
+  const failing = new CircuitBreakerAlarms(alarms);
+  failing.begins("checked", null, 0);
+  failing.begins("unchecked", null, 0, true);
+  expect(alarms.raised.map(({ message }) => message.includes("only one task runs"))).toEqual([false, true]);
+});

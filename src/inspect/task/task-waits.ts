@@ -41,8 +41,8 @@ const REASONS: Readonly<Record<Reason, (place: Place) => string>> = {
   stopped: ({ window }) => `a person: the partition stands still (${window.stopped})`,
   "partition-unknown": () => "what the leader knows about the partition",
   span: ({ window }) => `the task at offset ${window.committable}: commits cannot pass it (--uncommitted-span-max)`,
-  "circuit-breaker": () => "its turn: the topic is failing with unclear ends, so one task runs at a time",
-  failing: (place) => `its turn: the topic is failing, so this node starts ${paceText(place)} per second`,
+  "circuit-breaker": () => "a turn: the topic is failing with unclear ends, so one task runs at a time",
+  failing: (place) => `a turn: the topic is failing, so this node starts ${paceText(place)} per second`,
   "topic-slots": ({ topic }) => `a free handler of its topic: ${topic.used} of ${topic.most} run (concurrency)`,
   "slow-start": ({ topic: { slowStart, used }, now }) =>
     `a free handler: ${used} run, and ${slowStart.isWary(now) ? "more would block the event loop" : "the topic gains slots gradually"}`,
@@ -54,7 +54,7 @@ const REASONS: Readonly<Record<Reason, (place: Place) => string>> = {
   "commits-unanswered": () => "the task log: it does not acknowledge this node's commits",
   "leader-silent": () => "the leader's verdict, which is late",
   "table-full": () => "room in the leader's table (--table-slots-max)",
-  repeats: () => "its turn: the tasks before it are duplicates, which are dropped first",
+  repeats: () => "a turn: the tasks before it are duplicates, which are dropped first",
 };
 
 export function waitOf(state: MemberState, window: PartitionWindow, offset: number, now: number): Wait {
@@ -86,7 +86,7 @@ export function topicWaits(state: MemberState, now: number): TopicWait[] {
     const waiting = windows.reduce((sum, { lanes }) => sum + lanes.size + lanes.timed.size, 0);
     const lanes = LANES.flatMap((lane) => windows.map((window) => ({ window, lane })));
     const next = lanes.find(({ window, lane }) => window.lanes.sizeOf(lane) > 0);
-    const timed = waiting > 0 ? "their time: a back-off or a run-at" : "";
+    const timed = waiting > 0 ? "a back-off or a run-at" : "";
     const waitsFor = next === undefined ? timed : laneWait({ state, ...next, topic, now });
     return { topic: number, running: topic.running, waiting, waitsFor };
   });
@@ -102,7 +102,7 @@ function turnOf(place: Place): string {
   const { state, window, topic } = place;
   if (topic.health.isFailing) return REASONS[topic.health.breaker.isOpen ? "circuit-breaker" : "failing"](place);
   const isLimited = topic.most < state.slots.concurrency && topic.used + window.lanes.size > topic.most;
-  return `its turn: tasks before it are being started${isLimited ? `, ${topic.most} at a time (concurrency)` : ""}`;
+  return `a turn: tasks before it are being started${isLimited ? `, ${topic.most} at a time (concurrency)` : ""}`;
 }
 
 function paceText({ state, topic, lane }: Place): string {

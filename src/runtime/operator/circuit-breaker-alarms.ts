@@ -11,15 +11,19 @@ export class CircuitBreakerAlarms {
     this.#alarms = alarms;
   }
 
-  begins(topic: string, error: TaskError | null, outageMaxMs: number): void {
+  begins(topic: string, error: TaskError | null, outageMaxMs: number, endsUnclearTasks = false): void {
     const last = error === null ? "" : `, the last one with "${error.message}"`;
     const attempts =
       outageMaxMs === 0
         ? "Failures use up attempts, because outageMaxMs is 0"
         : `Failures use no attempts for up to ${ageText(outageMaxMs)} (outageMaxMs)`;
+    const breaker = endsUnclearTasks
+      ? " But without a check, a failure that may have had an effect parks or drops its task, and after 20 of them " +
+        "only one task runs in up to 10 s."
+      : "";
     const message =
       `all tasks of ${topic} fail${last}. Until one succeeds, this node slows the topic to one attempt per slot and ` +
-      `second. New tasks still get their first attempt. ${attempts}`;
+      `second. New tasks still get their first attempt.${breaker} ${attempts}`;
     this.#messages.set(topic, message);
     this.#alarms.raise({ alarm: "topic-fails", subject: topic, message });
   }

@@ -80,7 +80,8 @@ export class NodeAlarms {
     } else if (effect.isOver) this.#breakers.end(topic);
     else {
       const error = this.#parts?.runner.errorOf(effect.partitionId, effect.offset) ?? null;
-      this.#breakers.begins(topic, error, this.#options.tasks.find((task) => task.topic === topic)?.outageMaxMs ?? 0);
+      const type = this.#options.tasks.find((task) => task.topic === topic);
+      this.#breakers.begins(topic, error, type?.outageMaxMs ?? 0, type?.check === null && type.onUnknown !== "execute");
     }
   }
 

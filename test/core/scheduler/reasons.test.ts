@@ -9,9 +9,9 @@ test.each([
   ["a free handler: 100 of 100 run", [{}], LONG, 5_000],
   ["a free handler: 99 of 100 run, and the rest is kept for other topics", [{}, {}], LONG, 5_000],
   ["a free handler: 4 run, and the topic gains slots gradually", [{}], LONG, 100],
-  ["its turn: the topic is failing, so this node starts 100 attempts per second", [{}], () => REFUSED, 5_000],
+  ["a turn: the topic is failing, so this node starts 100 attempts per second", [{}], () => REFUSED, 5_000],
   [
-    "its turn: the topic is failing with unclear ends, so one task runs at a time",
+    "a turn: the topic is failing with unclear ends, so one task runs at a time",
     [{}],
     () => ({ outcome: "threw" }) as const,
     5_000,
