@@ -1,4 +1,7 @@
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { Kafka } from "kafkajs";
+import { coordinatorOf } from "../../../src/task-log/kafka/admin-requests.ts";
+import { newCluster } from "../../../src/task-log/kafka/client/kafkajs-hooks.ts";
 import { openKafkaTaskLog } from "../../../src/task-log/kafka/index.ts";
 import type { TaskLog } from "../../../src/task-log/task-log.ts";
 import { type KafkaCluster, startKafkaCluster } from "../../support/servers/kafka.ts";
@@ -41,6 +44,33 @@ test("after a clean restart of a broker, every acknowledged record is in its par
   await send("last");
   expect(await readUpTo(log, "restart", "last")).toEqual(PARTITIONS.map(() => ["before", "to former leaders", "last"]));
   await log.close();
+});
+
+test("a consumer that stops repeats its last commit, and finds the group's new coordinator", async () => {
+  const log = open(cluster.brokers);
+  await log.admin().createTopic("moved", 1);
+  const consumer = log.consumer({ ...quickOptions("moved", ["moved"]), sessionTimeoutMs: 120_000 });
+  const recorder = new Recorder();
+  await consumer.start(recorder);
+  await recorder.until("an assignment", () => recorder.assignments.length === 1);
+  const known = await newCluster(new Kafka({ brokers: cluster.brokers.split(","), logLevel: 0 }));
+  await known.connect();
+  const { port } = (await coordinatorOf(known, "moved")).connectionPool;
+  await known.disconnect();
+  const former = cluster.servers.find(({ brokers }) => brokers.endsWith(`:${port}`))!;
+  let outcome = "unknown";
+  recorder.onRevoke = async () => {
+    await former.kill("SIGTERM");
+    for (let tries = 0; tries < 100 && outcome === "unknown"; tries++) {
+      const commits = [{ topic: "moved", partition: 0, position: 0, metadata: "last" }];
+      ({ outcome } = await consumer.commit(recorder.assignment.generation, commits));
+      await Bun.sleep(200);
+    }
+  };
+  await consumer.stop();
+  await former.restart();
+  await log.close();
+  expect(outcome).toBe("committed");
 });
 
 test("the only configured broker is killed: new clients of the task log find the other brokers", async () => {

@@ -130,12 +130,15 @@ declare module "kafkajs/src/broker" {
 
 declare module "kafkajs/src/consumer/offsetManager" {
   import type Broker from "kafkajs/src/broker";
+  import type Cluster from "kafkajs/src/cluster";
 
   /** A consumer's membership in one group generation. Each join makes a new object. */
   export default class OffsetManager {
     readonly groupId: string;
     readonly generationId: number;
     readonly memberId: string;
+    readonly cluster: Cluster;
+    coordinator: Broker;
     getCoordinator(): Promise<Broker>;
   }
 }

@@ -2,10 +2,15 @@ import type OffsetManager from "kafkajs/src/consumer/offsetManager";
 import { endsWithin } from "../../../support/waiting.ts";
 import { split } from "../../split.ts";
 import type { CommitOutcome, PartitionCommit } from "../../task-log.ts";
+import { coordinatorOf } from "../admin-requests.ts";
 import { commitOutcomeOf, isRefused } from "../client/kafka-errors.ts";
 import { byTopic } from "../client/kafkajs-hooks.ts";
 
 const COMMIT_TIMEOUT_MS = 10_000;
+const LOOK_UP_MS = 2_000;
+
+/** The last commit of these had no clear answer, so the group may have a new coordinator. */
+const unanswered = new WeakSet<OffsetManager>();
 
 /**
  * Kafka stores the commits of one request as one batch, and refuses a batch above `max.message.bytes` (1 MiB by
@@ -74,6 +79,7 @@ async function commitOnce(
   let givenUp = false;
   let answer: Answer = { outcome: "unknown", reason: `no answer within ${COMMIT_TIMEOUT_MS} ms` };
   const send = async (): Promise<void> => {
+    if (unanswered.delete(membership)) await findCoordinator(membership);
     const coordinator = await membership.getCoordinator();
     if (givenUp) return; // a late commit could overwrite a newer one
     const { groupId, memberId, generationId: groupGenerationId } = membership;
@@ -88,5 +94,18 @@ async function commitOnce(
   });
   await endsWithin(sent, Math.max(0, until - performance.now()));
   givenUp = true;
+  if (answer.outcome === "unknown" && answer.isForbidden !== true) unanswered.add(membership);
   return answer;
+}
+
+/**
+ * kafkajs looks for the coordinator only when it joins, and a node that drains joins only after its last commit. The
+ * new coordinator knows the member and its generation. Without an answer the old one is tried again.
+ */
+async function findCoordinator(membership: OffsetManager): Promise<void> {
+  const found = coordinatorOf(membership.cluster, membership.groupId).then(
+    (coordinator) => void (membership.coordinator = coordinator),
+    () => undefined,
+  );
+  await endsWithin(found, LOOK_UP_MS);
 }
