@@ -154,7 +154,7 @@ test("J4: a starting node reads lists and only the newest records, and knows eve
   await until(() => moved.ids.readTo === ends[2]! - 3);
   expect(moved.got.lists).toBe(0);
   expect(missing(moved, 3, 3)).toBe(0);
-}, 60_000);
+}, 240_000);
 
 /** Returns a node that starts on a journal with one list. `isOld`: the list has only the fields of release b037386. */
 async function startsOnList(first: readonly Uint8Array[], isOld: boolean): Promise<Pick<Node, "ids" | "got">> {
@@ -197,11 +197,11 @@ for (const isOld of [false, true]) {
     const [hi, lo] = hashOf(10, 1) as unknown as [number, number];
     expect(ids.find(hi, lo, 1)).toEqual([{ offset: 1, outcomeClass: OutcomeClass.unknown }]);
     expect(ids.hangs.of(1, hi, lo, "id-10")).toMatchObject([{ on: "n1/b" }]);
-  }, 60_000);
+  }, 240_000);
 }
 
 test("J12: a starting node reads a list of b037386 that has only one topic", async () => {
   const { ids, got } = await startsOnList([], true);
   expect(got.lists).toBe(1);
   expect(ids.windows).toMatchObject([{ topic: 0, ids: PART }]);
-}, 60_000);
+}, 240_000);

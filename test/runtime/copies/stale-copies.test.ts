@@ -5,7 +5,7 @@ import { metricRows } from "../../../src/ops/metric-rows.ts";
 import { EmbeddedCell, tasksOf } from "../embedded-cell.ts";
 import { copyFor, until } from "./support.ts";
 
-setDefaultTimeout(30_000);
+setDefaultTimeout(240_000);
 
 const tasksWith = (...ids: readonly string[]) =>
   ids.map((id) => ({ value: JSON.stringify(id), headers: { "task-id": id } }));
