@@ -493,3 +493,16 @@ test("R15: a node tells each new leader which offsets named by a commit have no 
   member.tick();
   expect(gaps()).toEqual([3, 4]);
 });
+
+test.each(["before", "after"])(
+  "R15d: a suspect stays one if a survivor calls it dead %s the commit is read",
+  (when) => {
+    const watermarks = { partitions: [{ partitionId: 0, from: 0, watermark: 0 }] };
+    const leader = new OneLeader({ inSync: ["z/1"], watermarks, ...ONE_PARTITION }).activate("m/1", "s/1");
+    const dead = factsOf(Phase.dead, [4], { hashes: Uint32Array.of(7, 8) });
+    if (when === "before") leader.report("s/1", { finished: [dead] });
+    leader.own("m/1", { ours: true, hadCommit: true, from: 0, logEnd: 20, mayRun: [4, 5] });
+    if (when === "after") leader.report("s/1", { finished: [dead] });
+    expect(leader.entry(4)).toMatchObject({ phase: Phase.executing, holder: "", dirty: true, hashHi: 7, hashLo: 8 });
+  },
+);

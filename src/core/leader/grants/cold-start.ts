@@ -116,8 +116,22 @@ export class ColdStart {
     for (let i = 0; i < mayRun.length; i += 2) {
       const end = Math.min(mayRun[i + 1]!, table.watermark + slotsMax);
       for (let offset = Math.max(mayRun[i]!, table.watermark); offset < end; offset++) {
-        if (table.has(offset)) continue;
-        grants.change(partitionId, table, offset, "", Phase.executing, FREE_FLAG | DIRTY_FLAG, 0, 0, 0, 0);
+        const entry = table.read(offset);
+        // A node that has outlived the last set may call a task dead that the set ran afterwards.
+        if (entry !== null && entry.phase !== Phase.dead) continue;
+        const flags = FREE_FLAG | DIRTY_FLAG | (table.hasId(offset) ? HAS_ID_FLAG : 0);
+        grants.change(
+          partitionId,
+          table,
+          offset,
+          "",
+          Phase.executing,
+          flags,
+          0,
+          0,
+          entry?.hashHi ?? 0,
+          entry?.hashLo ?? 0,
+        );
       }
     }
   }

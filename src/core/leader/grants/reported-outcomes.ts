@@ -40,6 +40,10 @@ export function outcomesReported(leader: LeaderState, peer: Peer, batch: Outcome
       // The entry had no hash yet. With the hash, duplicates of the task are recognised.
       if (phase !== current) holder = table.holderOf(offset);
       phase = current as Phase;
+    } else if (phase === Phase.dead && table.isFree(offset) && table.isDirty(offset)) {
+      // The report can be older than a run on a node that is gone. Only its hash counts (R15d).
+      if (kept || !withHashes) continue;
+      [holder, phase, flags] = ["", current as Phase, flags | FREE_FLAG | DIRTY_FLAG];
     } else {
       // Ignore a late "dead" or "parked" from the old holder if the task was granted to another node since (R12).
       if (batch.phase !== Phase.executed && table.isHeldByAnother(offset, peer.incarnation)) continue;
