@@ -214,11 +214,15 @@ export function totalQueue(world: World): Observer {
     },
     atRest() {
       const lost: string[] = [];
+      const held = stopped.dueTaskIds();
+      const waits = (partition: number, offset: number): boolean =>
+        ends.isPostponed(partition, offset) && held.has(world.taskIdOf(partition, offset));
       world.log.forEach((records, partition) => {
         if (stopped.has(partition)) return;
         const from = Math.max(world.logStart[partition] ?? 0, skipped[partition] ?? 0);
         for (let offset = from; offset < records.length; offset++)
-          if (!records[offset]!.isGap && !ends.hasEnded(partition, offset)) lost.push(keyOf(partition, offset));
+          if (!records[offset]!.isGap && !ends.hasEnded(partition, offset) && !waits(partition, offset))
+            lost.push(keyOf(partition, offset));
       });
       if (lost.length > 0)
         violated("I5", `at rest, and ${lost.length} records have no end: ${lost.slice(0, 20).join(", ")}`);

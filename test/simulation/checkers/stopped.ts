@@ -2,7 +2,9 @@
 import type { HistoryEvent } from "../history.ts";
 import type { CoreEffect } from "../../../src/core/protocol/effects.ts";
 import type { CoreEvent } from "../../../src/core/protocol/events.ts";
+import { isLater } from "../../../src/core/protocol/identity.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
+import { partitionOf } from "../places.ts";
 import { shared } from "./checker.ts";
 
 const STOPS = new Set(["position-below-from", "out-of-range", "truncated", "commit-fatal", "takeover-refused"]);
@@ -43,6 +45,18 @@ class StoppedPartitions implements Observer {
       namesSuspects(this.#world) ||
       waitsForOne(this.#world, this.#partitions, partition)
     );
+  }
+
+  /** The ids of the tasks that are due, and not committed in a stopped partition of `<topic>.later`. */
+  dueTaskIds(): Set<string> {
+    const ids = new Set<string>();
+    for (const { core } of this.#world.nodes.values())
+      for (const { partitionId, stopped, committed } of core?.member.state.windows.values() ?? []) {
+        if (!isLater(partitionId) || stopped === "") continue;
+        const idAt = (offset: number): string => this.#world.taskIdOf(partitionOf(partitionId), offset);
+        for (let offset = Math.max(0, committed); idAt(offset) !== ""; offset++) ids.add(idAt(offset));
+      }
+    return ids;
   }
 }
 
