@@ -80,14 +80,15 @@ function orderOfJoining(frames: readonly PassingFrame[]): void {
   expect(order).toEqual(order.toSorted((a, b) => a - b));
 }
 
-/** `syncMaxMs` is long here, so the other times must be longer too. */
+/** The long handlers must outlast two elections, each of which waits `syncMaxMs`, also on a busy machine. */
 const PATIENT: Partial<NodeConfig> = {
   syncMaxMs: 2_000,
-  isolationGraceMs: 6_500,
-  isolateAfterMs: 8_000,
-  uncleanStartAfterMs: 9_000,
-  kafkaSessionMs: 9_000,
-  kafkaRebalanceMs: 9_000,
+  handlerTimeoutMs: 120_000,
+  isolationGraceMs: 14_500,
+  isolateAfterMs: 16_000,
+  uncleanStartAfterMs: 17_000,
+  kafkaSessionMs: 17_000,
+  kafkaRebalanceMs: 17_000,
 };
 const TASKS = 60;
 
