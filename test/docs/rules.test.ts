@@ -32,6 +32,16 @@ test("R1 to R24 and J1 to J13 are each defined once, except R18, which is gone",
   ]);
 });
 
+test("each rule that the core keeps has a test in test/core whose title begins with it", async () => {
+  const tested = new Set<string>();
+  for (const file of new Glob("test/core/**/*.test.ts").scanSync(ROOT)) {
+    const text = await Bun.file(join(ROOT, file)).text();
+    for (const [, rule] of text.matchAll(/^test\("(?:rule )?([RCJ]\d+): /gm)) tested.add(rule!);
+  }
+  const ofTheCore = defined.filter((rule) => /^([RC]\d+|J([2-68]|10))$/.test(rule));
+  expect(ofTheCore.filter((rule) => !tested.has(rule))).toEqual([]);
+});
+
 test("only a heading defines a rule", () => {
   const page =
     "### R1: One\nas R2 says\n\n#### R1a: Half\n### R1: Again\n## R3: a chapter\n### C4: Four\n### Rules: none";

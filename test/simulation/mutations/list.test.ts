@@ -1,14 +1,17 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { fileWith } from "../../mutations/sources.ts";
 import { seededBugs } from "./list.ts";
+import { fileWith } from "./sources.ts";
 
+const ROOT = join(import.meta.dir, "..", "..", "..");
 const TABLE = join(import.meta.dir, "found-by.md");
 
-test("the sources have each bug's `find` text exactly once, and `replace` differs from it", () => {
+test("the sources have each bug's `find` text exactly once, and `replace` differs from it and compiles", async () => {
+  const compiler = new Bun.Transpiler({ loader: "ts" });
   for (const { find, replace } of seededBugs) {
-    fileWith(find);
+    const source = await Bun.file(join(ROOT, fileWith(find))).text();
     expect(replace).not.toBe(find);
+    compiler.transformSync(source.split(find).join(replace));
   }
   expect(new Set(seededBugs.map(({ id }) => id)).size).toBe(seededBugs.length);
 });

@@ -1,22 +1,16 @@
-/**
- * Seeded bugs that the simulation must find. A row without `find` and `replace` takes both from the mutation with the
- * same id in `test/mutations/list.ts`.
- */
-import { mutations as unitMutations } from "../../mutations/list.ts";
+/** Seeded bugs that the simulation must find. An id begins with the rule that the bug breaks. */
 import { LEAVES_A_COPY } from "../aimed-faults.ts";
 import type { SeedOptions } from "../seed-result.ts";
 import { SHORT } from "../swarm.ts";
 
-interface Row {
+export interface SeededBug {
   readonly id: string;
   readonly bug: string;
   /** Occurs exactly once in `src` and `native-ish`. */
-  readonly find?: string;
-  readonly replace?: string;
+  readonly find: string;
+  readonly replace: string;
   readonly overrides?: SeedOptions["overrides"];
 }
-
-export type SeededBug = Row & Required<Pick<Row, "find" | "replace">>;
 
 /** One node without faults: nothing but the bug can explain a wait. */
 const CALM = {
@@ -34,28 +28,53 @@ const CALM = {
   faultMs: 30_000,
 } as const;
 
-const rows: readonly Row[] = [
-  { id: "j2-commit-first", bug: "a commit passes a finished task whose row is not in the journal yet" },
-  { id: "j2-done-elsewhere", bug: "no row is written for a task that another node finished" },
+export const seededBugs: readonly SeededBug[] = [
+  {
+    id: "j2-commit-first",
+    bug: "a commit passes a finished task whose row is not in the journal yet",
+    find: "if (this.states[slot] !== State.absent && (this.flags[slot]! & RECORDED) === 0) break;",
+    replace: "if (this.states[slot] !== State.absent && !isFinal(this.states[slot]!)) break;",
+  },
+  {
+    id: "j2-done-elsewhere",
+    bug: "no row is written for a task that another node finished",
+    find: "    this.finish(window, offset, TaskOutcome[outcome]);\n",
+    replace:
+      '    if (outcome.endsWith("Elsewhere")) return this.dropCommitted(window, offset);\n    this.finish(window, offset, TaskOutcome[outcome]);\n',
+  },
   {
     id: "j2-word-of-another",
     bug: "a dead task counts as executed when its partition has moved",
+    find: "[Phase.dead]: Verdict.failed,",
+    replace: "[Phase.dead]: Verdict.executed,",
     overrides: { faults: ["move", "commit-trouble"], headerIds: 1, attemptsMax: 1 },
   },
-  { id: "j2-always-executed", bug: "each row says that its task was executed, however it ended" },
+  {
+    id: "j2-always-executed",
+    bug: "each row says that its task was executed, however it ended",
+    find: "ends: areAll(ends, TaskOutcome.executed) ? NO_BYTES : ends,",
+    replace: "ends: NO_BYTES,",
+  },
   {
     id: "j3-last-row",
     bug: "the last row of a task decides, not the strongest",
+    find: "const rows = this.#leader.replica.ids.find(asked.hash.hi, asked.hash.lo, topic);",
+    replace:
+      "const rows = this.#leader.replica.ids.find(asked.hash.hi, asked.hash.lo, topic).sort((a, b) => b.offset - a.offset).slice(0, 1);",
     overrides: { headerIds: 1, duplicateIds: 0.6 },
   },
   {
     id: "j4-unread",
     bug: "the watermark passes tasks before the leader's index has their rows",
+    find: "if (waiting.length === 0 && this.#leader.replica.ids.hasRead(rows)) return true;",
+    replace: "return true;",
     overrides: { faults: ["journal-trouble"], headerIds: 1 },
   },
   {
     id: "j4-too-early",
     bug: "a new leader answers for task ids before it has read to the end of the journal",
+    find: 'if (!this.isReady || !this.#leader.journalBarrier.isComplete(asked.partitionId)) return "wait";',
+    replace: "",
     overrides: {
       faults: ["the next leader is behind in the journal"],
       nodes: 3,
@@ -67,11 +86,15 @@ const rows: readonly Row[] = [
   {
     id: "j12-share",
     bug: "a topic with new task ids pushes out those of another topic",
+    find: "each.keep(share, segmentIds);",
+    replace: "each.keep(each === window ? share : 1, segmentIds);",
     overrides: { newPartitions: 2, partitions: 4, headerIds: 1, remember: 50 },
   },
   {
     id: "j13-window-only",
     bug: "a due copy runs if the window has forgotten that its task was executed",
+    find: "for (const row of forgotten.rows) rows.push(row);",
+    replace: "",
     overrides: {
       faults: [LEAVES_A_COPY],
       timing: { ...SHORT, retryBackoffMs: 10_000, retryBackoffMaxMs: 10_000 },
@@ -91,26 +114,36 @@ const rows: readonly Row[] = [
   {
     id: "j5-set-aside-unclear",
     bug: "a task runs unchecked although another record of it was parked",
+    find: 'return isFinalPhase(phase) || table.isDirty(offset) ? "unknown"',
+    replace: 'return table.isDirty(offset) ? "unknown"',
     overrides: { headerIds: 1, duplicateIds: 0.6, hasCheck: false, onUnknown: "park" },
   },
   {
     id: "j5-dead-counts",
     bug: "a dead letter that is sent back counts as a task that may have run",
+    find: "phase === Phase.dead || phase === Phase.recorded || (",
+    replace: "phase === Phase.recorded || (",
     overrides: { headerIds: 1, attemptsMax: 1, hasCheck: false, onUnknown: "park" },
   },
   {
     id: "r23-later-unsettled",
     bug: "a task in the topic for later tasks is checked before its effect settled",
+    find: "  window.writeAgain(offset, from);\n",
+    replace: "  window.writeAgain(offset, 0);\n",
     overrides: { retryInPlaceMs: 100, headerIds: 1, duplicateIds: 0.6 },
   },
   {
     id: "r23-later-unclear",
     bug: "a new owner runs a task unchecked, although its last attempt may have had an effect",
+    find: 'const mayHaveRun = aside?.reason === "later-unclear";',
+    replace: "const mayHaveRun = false;",
     overrides: { retryInPlaceMs: 100, faults: ["move"] },
   },
   {
     id: "j5-hangs",
     bug: "another record of a task runs while its handler hangs",
+    find: 'return hangs.some((hang) => this.#mayRun(hang)) ? "wait" : past;',
+    replace: "return past;",
     overrides: { headerIds: 1, duplicateIds: 0.6 },
   },
   {
@@ -120,9 +153,25 @@ const rows: readonly Row[] = [
     replace: "return;",
     overrides: { faults: ["journal-loss"], headerIds: 1 },
   },
-  { id: "r1-candidate", bug: "a candidate does not say which epochs it has heard of" },
-  { id: "r3-lowest", bug: "a grant goes out before the in-sync set has it" },
-  { id: "r3-watermark-waits", bug: "a watermark is told before the in-sync set has it" },
+  {
+    id: "r1-candidate",
+    bug: "a candidate does not say which epochs it has heard of",
+    find: "highestKnownEpoch: epoch",
+    replace: "highestKnownEpoch: 0",
+  },
+  {
+    id: "r3-lowest",
+    bug: "a grant goes out before the in-sync set has it",
+    find: "if (peer.applied < lowest) lowest = peer.applied;",
+    replace: "",
+  },
+  {
+    id: "r3-watermark-waits",
+    bug: "a watermark is told before the in-sync set has it",
+    find: 'this.queue({ kind: "watermark", row: table.rowOf(partitionId) });',
+    replace:
+      'for (const peer of this.peers.values()) this.send(peer.connection, peer.incarnation, { kind: "watermarks", epoch: this.epoch, rows: [table.rowOf(partitionId)] });',
+  },
   {
     id: "r3-lost-acknowledgement",
     bug: "an acknowledgement that goes one further than the last is lost",
@@ -135,28 +184,85 @@ const rows: readonly Row[] = [
     find: "    this.#appliedSeq = seq;\n",
     replace: "    this.#appliedSeq = seq + 1;\n",
   },
-  { id: "r3-missing-member", bug: "a member without a link holds up no release" },
-  { id: "r3-union", bug: "no union of the old and the new set while a change is under way" },
-  { id: "r3-one-at-a-time", bug: "a second change of the set is sent before the first one's outcome is known" },
-  { id: "r4-push-first", bug: "the set is written before its members have the merged state" },
+  {
+    id: "r3-missing-member",
+    bug: "a member without a link holds up no release",
+    find: 'if (peer === undefined || peer.standing !== "synced") return this.replication.released;',
+    replace: "if (peer === undefined) continue;",
+  },
+  {
+    id: "r3-union",
+    bug: "no union of the old and the new set while a change is under way",
+    find: "for (const incarnation of this.pending ?? [])",
+    replace: "for (const incarnation of [] as string[])",
+  },
+  {
+    id: "r3-one-at-a-time",
+    bug: "a second change of the set is sent before the first one's outcome is known",
+    find: "if (!leader.mayAct() || leader.inSync.pending !== null)",
+    replace: "if (!leader.mayAct())",
+  },
+  {
+    id: "r4-push-first",
+    bug: "the set is written before its members have the merged state",
+    find: '?.standing === "synced");',
+    replace: '?.standing !== "attached");',
+  },
   {
     id: "r5-own-state",
     bug: "a winner outside the last set takes its own table and bits for the cell's",
+    find: "else leader.replica.clear();",
+    replace: "",
     overrides: { faults: ["M4 the last set dies, another lives"], nodes: 3, minInSync: 2 },
   },
-  { id: "r6-own-dirty", bug: "an adopted entry is given again without a check" },
-  { id: "r6-claim-adopts", bug: "a claim is granted what only an adoption may have" },
-  { id: "r6-own-settles", bug: "the asker's run that ended unknown is checked before its effect settled" },
-  { id: "r6-id-bit", bug: "a task id that the filter knows is granted at once" },
+  {
+    id: "r6-own-dirty",
+    bug: "an adopted entry is given again without a check",
+    find: "if (own.dirty) return null;",
+    replace: "",
+  },
+  {
+    id: "r6-claim-adopts",
+    bug: "a claim is granted what only an adoption may have",
+    find: "(table.phaseOf(offset)) || table.isDirty(offset)",
+    replace: "(table.phaseOf(offset))",
+  },
+  {
+    id: "r6-own-settles",
+    bug: "the asker's run that ended unknown is checked before its effect settled",
+    find: "if (!grants.hasSettled(partitionId, offset)) return Verdict.wait;",
+    replace: "",
+  },
+  {
+    id: "r6-id-bit",
+    bug: "a task id that the filter knows is granted at once",
+    find: "if (freshSeen[j] !== 0) continue;",
+    replace: "",
+  },
   {
     id: "r6-waits",
     bug: "a duplicate does not wait for the record of its id that is held",
     find: 'if (isHeld && waitsFor(question, entry, partitionId, hasMoved)) return "wait";',
     replace: "",
   },
-  { id: "r6-final", bug: "a final entry is given again" },
-  { id: "r6-exclusive", bug: "a doubt is given to two askers" },
-  { id: "r6-keeps-dirty", bug: "a release forgets that a run may exist" },
+  {
+    id: "r6-final",
+    bug: "a final entry is given again",
+    find: "if (own !== null && isFinalPhase(own.phase)) return answerFinished(question, own);",
+    replace: "",
+  },
+  {
+    id: "r6-exclusive",
+    bug: "a doubt is given to two askers",
+    find: "return waitsFor(question, own, partitionId, true) ? Verdict.wait : null;",
+    replace: "return null;",
+  },
+  {
+    id: "r6-keeps-dirty",
+    bug: "a release forgets that a run may exist",
+    find: "const dirty = entry.dirty || change.dirty;",
+    replace: "const dirty = change.dirty;",
+  },
   {
     id: "r6-release-deletes",
     bug: "a release deletes the entry",
@@ -170,7 +276,13 @@ const rows: readonly Row[] = [
     find: "leader.grants.free(partitionId, table, offset, {\n      dirty: true,\n      unknownRun: table.phaseOf(offset) === Phase.executing,\n    });",
     replace: "leader.grants.free(partitionId, table, offset, { dirty: false, unknownRun: false });",
   },
-  { id: "r7-lost-offset", bug: "a position that is not ours begins the partition again below the watermark" },
+  {
+    id: "r7-lost-offset",
+    bug: "a position that is not ours begins the partition again below the watermark",
+    find: 'leader.raiseWatermark(report.partitionId, report.position, report.journal);\n      return "";',
+    replace:
+      'table.restartAt(report.position);\n    leader.replication.builder.watermark(report.partitionId, table);\n    return "";',
+  },
   {
     id: "r7-watermark-one-more",
     bug: "the watermark is raised one beyond the acknowledged commit",
@@ -183,23 +295,49 @@ const rows: readonly Row[] = [
     find: "const end = Math.min(watermark, this.top);",
     replace: "const end = Math.min(watermark + 1, this.top);",
   },
-  { id: "r8-joins", bug: "a redelivery of what runs here is asked for beside it" },
-  { id: "r9-lease", bug: "the lease is not looked at before a start" },
+  {
+    id: "r8-joins",
+    bug: "a redelivery of what runs here is asked for beside it",
+    find: "window.set(offset, task.state as State);",
+    replace: ";",
+  },
+  {
+    id: "r9-lease",
+    bug: "the lease is not looked at before a start",
+    find: "this.lease.valid(now) && now < this.watchdogUntil;",
+    replace: "now < this.watchdogUntil;",
+  },
   {
     id: "r9-watchdog",
     bug: "a node without a watchdog starts handlers",
+    find: "this.lease.valid(now) && now < this.watchdogUntil;",
+    replace: "this.lease.valid(now);",
     overrides: { faults: ["block", "stop"] },
   },
   {
     id: "r9-barrier",
     bug: "handlers start while the group rebalances",
+    find: "this.admitted && !this.group.barrier && !this.draining",
+    replace: "this.admitted && !this.draining",
     overrides: { faults: ["move", "rebalance-storm"] },
   },
-  { id: "r9-number", bug: "a renewed lease keeps its number, whatever passed meanwhile" },
-  { id: "r9-new-lease", bug: "old grants are startable under a new lease" },
+  {
+    id: "r9-number",
+    bug: "a renewed lease keeps its number, whatever passed meanwhile",
+    find: '    if (was) return "renewed";\n',
+    replace: '    if (this.number > 0) return "renewed";\n',
+  },
+  {
+    id: "r9-new-lease",
+    bug: "old grants are startable under a new lease",
+    find: '=== "new") {\n          state.voidUnstarted();',
+    replace: '=== "new") {',
+  },
   {
     id: "r10-held",
     bug: "a grant of a former epoch or lease stays granted",
+    find: "\n          window.hold(at);",
+    replace: "",
     overrides: { faults: ["session-expiry", "cut-coordinator"], nodes: 3, minInSync: 2 },
   },
   {
@@ -223,6 +361,8 @@ const rows: readonly Row[] = [
   {
     id: "r12-proof-settles",
     bug: "a proven death is believed before its effects settled",
+    find: "return leader.ctx.now >= leader.deaths.provenAt(incarnation) + settleMs;",
+    replace: "return leader.deaths.provenAt(incarnation) < Infinity;",
     overrides: {
       faults: ["move", "kill", "rebalance-storm"],
       nodes: 3,
@@ -235,11 +375,15 @@ const rows: readonly Row[] = [
   {
     id: "r12-member-node",
     bug: "a member node that is gone proves a death",
+    find: "return leader.ctx.now >= leader.deaths.provenAt(incarnation) + settleMs;",
+    replace: "return !leader.registered.has(incarnation);",
     overrides: { faults: ["cut-all", "move"], nodes: 4, minInSync: 2, partitions: 6, tasks: 160 },
   },
   {
     id: "r12-activation",
     bug: "the quarantine does not count from the activation",
+    find: "const heard = Math.max(leader.lastFrame.get(incarnation) ?? -Infinity, leader.activatedAt);",
+    replace: "const heard = leader.lastFrame.get(incarnation) ?? -Infinity;",
     overrides: {
       faults: ["F12 holder cut off, its partition moved", "session-expiry", "kill"],
       nodes: 3,
@@ -253,7 +397,12 @@ const rows: readonly Row[] = [
     find: "if (!this.aborted) this.#host.judge(this);",
     replace: "",
   },
-  { id: "r13-kept", bug: "an executed task is forgotten before the watermark has passed it" },
+  {
+    id: "r13-kept",
+    bug: "an executed task is forgotten before the watermark has passed it",
+    find: "if (offset < watermark && (isFinal(task.state) || isUnstarted(task.state))) this",
+    replace: "this",
+  },
   {
     id: "r14-positioned",
     bug: "after a join a partition is read from one beyond what the group has committed",
@@ -272,10 +421,18 @@ const rows: readonly Row[] = [
     find: "const end = Math.min(this.watermark, this.committed, this.committable);",
     replace: "const end = Math.min(this.watermark, this.committed, this.committable) + 1;",
   },
-  { id: "r14-told-after", bug: "the watermark is told before the commit is acknowledged" },
+  {
+    id: "r14-told-after",
+    bug: "the watermark is told before the commit is acknowledged",
+    find: "sent.push({\n        partitionId: window.partitionId,\n        ownership: window.ownership,\n        position,\n        anchors,\n        dead: window.deadToCommit.length,\n      });",
+    replace:
+      "sent.push({ partitionId: window.partitionId, ownership: window.ownership, position, anchors, dead: window.deadToCommit.length });\n      state.commitNotes.push({ partitionId: window.partitionId, ownership: window.ownership, generation: 1, position });",
+  },
   {
     id: "r14-unknown",
     bug: "a commit without an answer counts as made",
+    find: 'if (ownOutcome === "committed")',
+    replace: 'if (ownOutcome !== "refused")',
     overrides: { faults: ["commit-trouble", "kill"] },
   },
   {
@@ -341,17 +498,41 @@ const rows: readonly Row[] = [
   {
     id: "r15-named",
     bug: "task ids are answered for before the ids of the suspects are known",
+    find: "if (!this.#isUnclean || this.#hashed.has(topic)) return false;",
+    replace: "return false;",
     overrides: { faults: ["all die"], partitions: 4, headerIds: 1, duplicateIds: 0.7, onUnknown: "drop" },
   },
   {
     id: "r16-joins-again",
     bug: "an isolated node never joins the group again",
+    find: "        state.group.left();\n",
+    replace: "        state.group.leave();\n",
     overrides: { faults: ["cut-all", "split", "cut-peers"], nodes: 3, minInSync: 2 },
   },
-  { id: "r16-pauses", bug: "fetching goes on without a lease" },
-  { id: "r17-from-sending", bug: "a lease runs from when its acknowledgement arrives" },
-  { id: "r17-no-acks", bug: "heartbeats are answered past the coordinator's deadline" },
-  { id: "r17-remaining", bug: "a leader gives longer leases than it has itself" },
+  {
+    id: "r16-pauses",
+    bug: "fetching goes on without a lease",
+    find: "setSuspended(state, !state.lease.valid(now) || !state.admitted);",
+    replace: "",
+  },
+  {
+    id: "r17-from-sending",
+    bug: "a lease runs from when its acknowledgement arrives",
+    find: "const until = sentAt + leaseMs;",
+    replace: "const until = now + leaseMs;",
+  },
+  {
+    id: "r17-no-acks",
+    bug: "heartbeats are answered past the coordinator's deadline",
+    find: "if (remaining <= 0) return;",
+    replace: "",
+  },
+  {
+    id: "r17-remaining",
+    bug: "a leader gives longer leases than it has itself",
+    find: "const leaseMs = Math.min(this.#ctx.settings.leaseMs, remaining);",
+    replace: "const { leaseMs } = this.#ctx.settings;",
+  },
   {
     id: "r19-compared",
     bug: "a peer with other parameters is let in",
@@ -365,7 +546,12 @@ const rows: readonly Row[] = [
     replace: "topics.unshift(entry)",
     overrides: { newPartitions: 2, partitions: 4, headerIds: 1 },
   },
-  { id: "r20-answers", bug: '"not executed" drops the task' },
+  {
+    id: "r20-answers",
+    bug: '"not executed" drops the task',
+    find: 'if (answer === "executed") {',
+    replace: 'if (answer !== "unknown") {',
+  },
   {
     id: "r20-checked-first",
     bug: "an adoption starts unchecked",
@@ -432,6 +618,8 @@ const rows: readonly Row[] = [
   {
     id: "r22-claims-nothing",
     bug: "a draining node goes on starting",
+    find: " && !this.draining && this.lease.valid(now) && now",
+    replace: " && this.lease.valid(now) && now",
     overrides: { faults: ["drain"], concurrency: 1 },
   },
   {
@@ -469,10 +657,17 @@ const rows: readonly Row[] = [
     replace: "    if (at > 0 && this.stateOf(offset) !== State.adopted) {\n      this.lanes.delay(offset, at);",
     overrides: { faults: ["kill", "offsets-lost", "power-loss"], delayed: 0.4, retryInPlaceMs: 30_000, hasCheck: true },
   },
-  { id: "r23-unknown", bug: "a run that ended unknown counts as a failure" },
+  {
+    id: "r23-unknown",
+    bug: "a run that ended unknown counts as a failure",
+    find: "state.doubt(window, offset, { openRun: OpenRun.unknown });",
+    replace: "window.retry(offset, 0);",
+  },
   {
     id: "r23-acknowledged",
     bug: "a task is dead although its record could not be written",
+    find: "    if (!acknowledged)",
+    replace: "    if (false)",
     overrides: { faults: ["set-aside-trouble"], attemptsMax: 1 },
   },
   {
@@ -571,13 +766,3 @@ const rows: readonly Row[] = [
     replace: "",
   },
 ];
-
-function bugOf(row: Row): SeededBug {
-  const { id, find, replace } = row;
-  if (find !== undefined && replace !== undefined) return { ...row, find, replace };
-  const unit = unitMutations.find((mutation) => mutation.id === id);
-  if (unit === undefined) throw new Error(`test/mutations/list.ts has no ${id}`);
-  return { ...row, find: unit.find, replace: unit.replace };
-}
-
-export const seededBugs: readonly SeededBug[] = rows.map(bugOf);

@@ -1,8 +1,8 @@
 /** Puts the bug that SIMULATION_MUTATION names into the product. A worker of the simulation preloads this module. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileWith } from "../../mutations/sources.ts";
 import { seededBugs } from "./list.ts";
+import { fileWith } from "./sources.ts";
 
 const ROOT = join(import.meta.dir, "..", "..", "..");
 
