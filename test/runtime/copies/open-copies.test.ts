@@ -123,9 +123,9 @@ class Owner implements AsyncDisposable {
     await this.settled();
   }
 
-  ended(taskId: string, end: TaskOutcome, offset = 0): void {
-    const hashes = Uint32Array.from(hashOf(taskId));
-    const rows = { ...ONE_ROW, offsets: offsetsOf(offset), ends: Uint8Array.of(end), hashes, ids: [taskId] };
+  ended(taskId: string, end: TaskOutcome, offset = 0, payload = 0): void {
+    const named = { hashes: Uint32Array.from(hashOf(taskId)), payloads: Uint32Array.of(0, payload), ids: [taskId] };
+    const rows = { ...ONE_ROW, ...named, offsets: offsetsOf(offset), ends: Uint8Array.of(end) };
     this.journal.push({ offset: this.journal.length, atMs: Date.now(), rows: [rows] });
   }
 
@@ -227,6 +227,22 @@ test("dead and parked tasks are open until they run or are removed, and a repeat
   await owner.settled();
   await owner.start();
   expect(owner.keeper.openLetters).toEqual({ orders: { dead: 0, parked: 1 } });
+});
+
+test("a task that is sent back and set aside again is open once, as its newest letter", async () => {
+  await using owner = await Owner.with();
+  owner.ended("a", TaskOutcome.dead, 1);
+  owner.ended("bb", TaskOutcome.parked, 2);
+  owner.ended("ccc", TaskOutcome.conflict, 3, 100);
+  await owner.start();
+  owner.ended("a", TaskOutcome.dead, 4);
+  owner.ended("bb", TaskOutcome.failedForGood, 5);
+  owner.ended("ccc", TaskOutcome.conflict, 6, 100);
+  owner.ended("ccc", TaskOutcome.conflict, 7, 200); // another payload is another task
+  await owner.settled();
+  await owner.start();
+  expect(owner.keeper.openLetters).toEqual({ orders: { dead: 2, parked: 2 } });
+  expect(await owner.copies.find("bb")).toMatchObject([{ kind: "dead", origin: "orders:0:5" }]);
 });
 
 test("waiting tasks that the retention deletes are counted, with and without an owner, and are known as gone", async () => {

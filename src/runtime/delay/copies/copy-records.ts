@@ -54,10 +54,13 @@ export interface LetterRow {
   readonly taskId: string;
   readonly end: number;
   readonly place: string;
+  /** The hash of the record's value. */
+  readonly payload: string;
   readonly offset: number;
 }
 
-export function entryOf({ taskId, end, place, offset }: LetterRow, { group, dedupEpoch }: Addressee): OutgoingRecord {
+export function entryOf(row: LetterRow, { group, dedupEpoch }: Addressee): OutgoingRecord {
+  const { taskId, end, place, payload, offset } = row;
   const kind = letterOf(end)!;
   const headers: OutgoingHeader[] = [
     [KIND, kind],
@@ -67,8 +70,9 @@ export function entryOf({ taskId, end, place, offset }: LetterRow, { group, dedu
     [LetterHeader.origin, place],
     checkedHeader(dedupEpoch, offset),
   ];
-  // After a task's topic was created again, another task can have its place.
-  return { partition: WAITING, key: `${group} ${place} ${kind} ${taskId}`, value: kind, headers };
+  // The entry of a task's newest letter replaces the one before. Conflicts share their id with other tasks.
+  const what = end === TaskOutcome.conflict ? `conflict-${payload}` : "letter";
+  return { partition: WAITING, key: `${group} ${what} ${taskId}`, value: kind, headers };
 }
 
 /** Returns the record that replaces a waiting copy, after a row of its task has come. */

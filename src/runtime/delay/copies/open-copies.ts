@@ -223,7 +223,8 @@ export class OpenCopies {
         const end = ends[i]!;
         if (end === TaskOutcome.executed || (letterOf(end) ?? "later") === "later" || !rows.ids[i]) continue;
         const place = this.#options.placeOf(partitionId, offsetAt(offsets, i));
-        this.#letters.push({ taskId: rows.ids[i]!, end, place, offset: row.offset });
+        const payload = rows.payloads.subarray(2 * i, 2 * i + 2).join("-");
+        this.#letters.push({ taskId: rows.ids[i]!, end, place, payload, offset: row.offset });
       }
     const seen = new Set<string>();
     for (let i = 0; table.size > 0 && 2 * i < hashes.length; i++) {
@@ -252,7 +253,8 @@ export class OpenCopies {
   async flush(round: Round): Promise<void> {
     const { name, producer, dedupEpoch } = this.#options;
     const matches = Map.groupBy(this.#matches.splice(0), ({ copy }) => copy);
-    const records = this.#letters.splice(0).map((letter) => entryOf(letter, this.#options));
+    const entries = this.#letters.splice(0).map((letter) => entryOf(letter, this.#options));
+    const deletions: OutgoingRecord[] = [];
     const revisedOffsets: number[] = [];
     const revisions = new Map<number, OutgoingRecord>();
     for (const copy of await this.#read([...matches.keys()].sort((a, b) => a - b))) {
@@ -261,12 +263,13 @@ export class OpenCopies {
       const match = own.find(({ wasExecuted }) => wasExecuted) ?? own[0];
       if (match === undefined) continue;
       revisedOffsets.push(offset);
-      if (copy.kind !== "later") records.push(tombstoneOf(key!, WAITING, offset));
+      if (copy.kind !== "later") deletions.push(tombstoneOf(key!, WAITING, offset));
       // The leader decides about a stale copy, as about every record. It may be a conflict (J9), or overrule the row (J8).
       else revisions.set(offset, revised(copy, match.wasExecuted, checkedHeader(dedupEpoch, own[0]!.row.offset)));
     }
     if (round.table !== this.#table) throw new VouchError("unavailable", `${name} is read again`);
-    if (records.length > 0) await producer.send(name, records);
+    // A new entry can have the key of a deleted one, and compaction keeps the last.
+    if (deletions.length + entries.length > 0) await producer.send(name, [...deletions, ...entries]);
     if (revisions.size > 0) await this.#revise([...revisions]);
     for (const offset of revisedOffsets) round.table.flag(offset, SETTLED);
   }
