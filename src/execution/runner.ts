@@ -22,7 +22,7 @@ import { handlerContext } from "./handler-context.ts";
 import { DueRecord, waitingOf } from "../tasks/later.ts";
 import type { LetterContent, TaskError } from "../tasks/letter.ts";
 import { ResultBatcher, type ResultHandlers } from "./result-batcher.ts";
-import { decisionOf, sentBackOf } from "../tasks/sent-back.ts";
+import { decisionOf, firstEpochOf, sentBackOf } from "../tasks/sent-back.ts";
 import { conflictHeaders, describeSetAside, type SetAsideRequest, SetAsideWriter } from "./set-aside.ts";
 import { TaskMakers } from "../tasks/task.ts";
 import type { WorkGuard } from "./watchdog/watchdog.ts";
@@ -233,6 +233,7 @@ export class Runner implements AsyncDisposable {
       error: this.#failures.errorOf(partitionId, offset) ?? (record instanceof DueRecord ? record.error : null),
       conflict: conflict === null ? null : conflictHeaders(this.#attempts.typeOf(conflict.partitionId).topic, conflict),
       dedupEpoch: kind === "later" && record instanceof DueRecord ? record.dedupEpoch : this.#options.dedupEpoch,
+      firstEpoch: firstEpochOf(record, topic, this.#options),
       group: this.#options.group,
       parked: this.#parkedOf(effect, record, maker.type),
       keepsTime: !this.#options.topicsWithTimeRetention.has(target),

@@ -12,6 +12,7 @@ export const LetterHeader = {
   error: "vouch-error",
   timestamp: "vouch-timestamp", // the record's time, if the letter has the present time
   dedupEpoch: "vouch-dedup-epoch",
+  firstEpoch: "vouch-first-epoch", // the dedup epoch of the task's first record, if that is an earlier one (J6)
   group: "vouch-group", // the consumer group of the cell; other groups pass the letter by (J6)
   payloadHash: "vouch-payload-hash",
   conflictPayloadHash: "vouch-conflict-payload-hash",
@@ -58,6 +59,7 @@ export interface LetterContent {
   readonly error: TaskError | null;
   readonly conflict: LetterConflict | null;
   readonly dedupEpoch: number;
+  readonly firstEpoch?: string | undefined;
   readonly group: string;
   /** J8: the parked record as topic:partition:offset, and whether a person has decided that its task runs. */
   readonly parked: { readonly at: string; readonly isDecided: boolean } | null;
@@ -79,6 +81,7 @@ export function letterOf(content: LetterContent): OutgoingRecord {
     [LetterHeader.error, error === null ? undefined : `${error.name}: ${error.message}`],
     [LetterHeader.timestamp, keepsTime ? undefined : record.timestampMs],
     [LetterHeader.dedupEpoch, dedupEpoch],
+    [LetterHeader.firstEpoch, content.firstEpoch],
     [LetterHeader.group, group],
     [LetterHeader.decision, parked?.isDecided === true ? "run" : undefined],
     [LetterHeader.parkedAt, parked?.at],

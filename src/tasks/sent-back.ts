@@ -14,6 +14,7 @@ export interface SentBack {
   readonly parkedAt: Place | null;
   readonly group: string;
   readonly dedupEpoch: string;
+  readonly firstEpoch: string;
   readonly reason: string;
   readonly decision: string;
 }
@@ -40,7 +41,7 @@ export function sentBackOf(headers: Headers, topic: string): SentBack | null {
   if (origin === null && told !== undefined) return null;
   const parkedAt = parkedPlaceIn(text(LetterHeader.parkedAt), topic) ?? origin;
   const [dedupEpoch, reason] = [text(LetterHeader.dedupEpoch), text(LetterHeader.reason)];
-  return { taskId, origin, parkedAt, group, dedupEpoch, reason, decision };
+  return { taskId, origin, parkedAt, group, dedupEpoch, firstEpoch: text(LetterHeader.firstEpoch), reason, decision };
 }
 
 /** Runs for each record with headers, so it makes no text for ordinary names. */
@@ -89,6 +90,13 @@ function isOfEarlierEpoch(letter: SentBack, { dedupEpoch }: Addressee): boolean 
   return dedupEpoch !== 0 && letter.dedupEpoch !== String(dedupEpoch) && !isOfFirstRelease(letter);
 }
 
+/** Returns the dedup epoch of the first record of this record's task, if that is an earlier one. */
+export function firstEpochOf(record: TaskRecord, topic: string, cell: Addressee): string | undefined {
+  const letter = sentBackOf(record.laterHeaders ?? record.headers, topic);
+  if (letter === null || hadNoId(letter)) return undefined;
+  return letter.firstEpoch || (isOfEarlierEpoch(letter, cell) ? letter.dedupEpoch || "0" : undefined);
+}
+
 function isDecided(letter: SentBack, cell: Addressee): boolean {
   return letter.decision === "run" && letter.parkedAt !== null && !isOfAnotherGroup(letter, cell);
 }
@@ -113,6 +121,7 @@ export function earlierLetterOf(letter: SentBack | null, cell: Addressee): Earli
   if (letter === null || hadNoId(letter)) return null;
   const isUnknown = isUnknownReason(letter.reason) && !isDecided(letter, cell);
   if (isOfEarlierEpoch(letter, cell)) return { origin: letter.origin, isUnknown };
+  if (letter.firstEpoch !== "") return { origin: null, isUnknown, hasLeftItsPlace: true };
   return isUnknown ? { origin: null, isUnknown } : null;
 }
 

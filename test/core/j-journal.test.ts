@@ -587,6 +587,11 @@ test("J6: after a new dedup epoch, another task can have the place of a letter's
   expect(leader.doubt("m/1", doubtsOf(3, [10], { ...letter, ids: ["tasks@topic:0:3"] }))).toEqual(["adopted"]);
 });
 
+test("J6: a letter does not wait for a later record of its own partition", () => {
+  const letter = { ids: ["pay-7"], originals: Float64Array.of(0, 9), earlier: Uint8Array.of(Earlier.failed) };
+  expect(voting().doubt("m/1", doubtsOf(1, [3], letter))).toEqual(["granted"]);
+});
+
 test("J6: a letter that names a record which does not exist runs", () => {
   const leader = voting();
   for (const [i, [partition, offset]] of [[999, 0] as const, [0, 1e9] as const].entries()) {

@@ -10,6 +10,7 @@ import type { ProvenDeaths } from "./replication/proven-deaths.ts";
 import { InSyncSet } from "./replication/in-sync-set.ts";
 import { Replication } from "./replication/replication.ts";
 import { Grants } from "./grants/grants.ts";
+import { LetterWaits } from "./dedup/letter-waits.ts";
 import { Waiting } from "./grants/waiting.ts";
 import { ColdStart } from "./grants/cold-start.ts";
 import { DedupLookup } from "./dedup/dedup-lookup.ts";
@@ -49,6 +50,7 @@ export class LeaderState implements SharedState {
   readonly replication: Replication<Pending>;
   readonly grants: Grants;
   readonly waiting = new Waiting();
+  readonly letterWaits = new LetterWaits();
   readonly coldStart = new ColdStart(this);
   readonly owners = new Owners(this);
   readonly holders = new Holders(this);

@@ -27,6 +27,8 @@ export type Place = readonly [partition: number, offset: number];
 export interface EarlierLetter {
   readonly origin: Place | null; // the letter's record, which runs again in this epoch; null if unknown
   readonly isUnknown: boolean; // nobody knew whether the task had run
+  /** The task's first record is of an earlier epoch than the letter, so its place can have another task by now. */
+  readonly hasLeftItsPlace?: true;
 }
 
 /** What a record in a due partition of `<topic>.later` says about the other records of its task (J13). */

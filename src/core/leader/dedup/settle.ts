@@ -22,11 +22,7 @@ import { answer, isRefused, readUpTo } from "../grants/claims.ts";
 import { isSuspect } from "../grants/cold-start.ts";
 import type { KnownId } from "../grants/holders.ts";
 import type { OverruledRow, Past } from "./dedup-lookup.ts";
-
-interface PlaceOf {
-  readonly partitionId: PartitionId;
-  readonly offset: number;
-}
+import type { PlaceOf } from "./letter-waits.ts";
 
 interface Question {
   readonly leader: LeaderState;
@@ -230,8 +226,25 @@ function pastOfRecords(question: Question, overruled: OverruledRow[]): Past {
  * table knows it only by the place of that record.
  */
 function pastOfOriginal(question: Question, overruled: readonly OverruledRow[]): Past {
-  const { leader, asker, partitionId, hash, original, earlier } = question;
-  if (original === null) return "nothing";
+  const { leader, partitionId, offset, original, earlier } = question;
+  // A letter is younger than its first record. So a later record of its partition is another task.
+  if (original === null || (original.partitionId === partitionId && original.offset > offset)) return "nothing";
+  const past = pastOfPlace(question, original, overruled);
+  if (past !== "wait") return past;
+  const letter = { partitionId, offset };
+  if (earlier !== Earlier.none && leader.letterWaits.closesCircle(letter, original)) return "unknown";
+  leader.letterWaits.add(letter, original, (place) => isFinished(leader, place));
+  return "wait";
+}
+
+function isFinished({ replica }: LeaderState, { partitionId, offset }: PlaceOf): boolean {
+  const table = replica.table.partition(partitionId);
+  const entry = table.read(offset);
+  return offset < table.watermark || (entry !== null && isFinalPhase(entry.phase));
+}
+
+function pastOfPlace(question: Question, original: PlaceOf, overruled: readonly OverruledRow[]): Past {
+  const { leader, asker, partitionId, hash, earlier } = question;
   const table = leader.replica.table.partitions.get(original.partitionId);
   if (table === undefined)
     return partitionOf(original.partitionId) < leader.ctx.topic(partitionId).partitions ? "wait" : "nothing";

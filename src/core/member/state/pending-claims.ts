@@ -154,12 +154,11 @@ export class PendingClaims {
     const ids = doubts.map(({ offset }) => window.idOf(offset) ?? "");
     const openRuns = Uint8Array.from(doubts, ({ openRun }) => openRun);
     const { copies, earlierLetters } = window;
-    const originals = placesOf(
-      window,
-      doubts,
-      (offset, i) =>
-        window.originalOf(ids[i]!) ?? earlierLetters.get(offset)?.origin ?? copies.get(offset)?.origin ?? null,
-    );
+    const originals = placesOf(window, doubts, (offset, i) => {
+      const letter = earlierLetters.get(offset);
+      const placeInId = letter?.hasLeftItsPlace === true ? null : window.originalOf(ids[i]!);
+      return placeInId ?? letter?.origin ?? copies.get(offset)?.origin ?? null;
+    });
     const decided = placesOf(window, doubts, (offset) => window.decisions.get(offset) ?? null);
     const earlier =
       earlierLetters.size === 0 ? NO_BYTES : Uint8Array.from(doubts, ({ offset }) => sayOf(earlierLetters.get(offset)));
@@ -200,7 +199,8 @@ export class PendingClaims {
 
 function sayOf(letter: EarlierLetter | undefined): Earlier {
   if (letter === undefined) return Earlier.none;
-  return letter.isUnknown ? Earlier.unclear : Earlier.failed;
+  if (letter.isUnknown) return Earlier.unclear;
+  return letter.hasLeftItsPlace === true ? Earlier.none : Earlier.failed;
 }
 
 /** Returns 2 numbers per task: its place, or its own record if the place is null. Empty if all places are null. */
