@@ -65,6 +65,9 @@ All commands read flags, variables and \`--config FILE\` [as a node does](config
 
 \`status\`, \`task\` and \`history\` find the nodes through the coordinator, and ask them over HTTP. Their times are in UTC.
 
+A task that has waited ends in \`<topic>.later\`, and texts call that topic so even if \`laterTopic\` gives it another name. In JSON, \`topic\` stays
+your topic, and the \`partition\` 32768 + n is partition n of \`<topic>.later\`.
+
 ${COMMANDS.map(commandSection).join("\n\n")}
 
 ## Outcomes

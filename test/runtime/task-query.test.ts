@@ -1,5 +1,8 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
+import type { TaskDefinition } from "../../src/api/define.ts";
+import { NothingHappened } from "../../src/api/outcome-errors.ts";
 import { FIRST_PAGE } from "../../src/inspect/history.ts";
+import { nameText } from "../../src/inspect/task/task-end.ts";
 import { mergeTask } from "../../src/inspect/task/task-merge.ts";
 import type { RunningNode } from "../../src/runtime/running-node.ts";
 import { EmbeddedCell, tasksOf } from "./embedded-cell.ts";
@@ -46,4 +49,20 @@ test("E3: after a restart of the whole cell, the node still tells how, where and
   const hour = { sinceMs: Date.now() - 3_600_000, untilMs: Date.now() };
   const history = await node.history({ topic: "", outcomes: [], ...hour, page: FIRST_PAGE });
   expect(new Set(history!.tasks.map(({ offset }) => offset))).toEqual(new Set([0, 1, 2, 3]));
+});
+
+test("a task is found by the place that `history` prints, also if its `.later` has another name", async () => {
+  await using cell = await EmbeddedCell.open();
+  await cell.produce("orders", [{ value: "1" }]);
+  const execute: TaskDefinition["execute"] = (_, { attempt }) => {
+    if (attempt === 1) throw new NothingHappened("not now");
+  };
+  const node = await cell.start(tasksOf({ execute, laterTopic: "waits" }), { retryInPlaceMs: 1 });
+  const question = { topic: "", outcomes: ["executed" as const], sinceMs: 0, page: FIRST_PAGE };
+  const executed = async () => (await node.history({ ...question, untilMs: Date.now() }))?.tasks[0];
+  while ((await executed()) === undefined) await Bun.sleep(20);
+  const [place] = nameText((await executed())!).split(" ");
+  expect(place).toStartWith("orders.later:");
+  for (const name of [place!, place!.replace("orders.later", "waits")])
+    expect((await ask(node, name)).state).toBe("executed");
 });

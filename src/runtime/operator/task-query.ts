@@ -1,5 +1,11 @@
 /** Finds out what happened to a task, from the memory of this node and from the journal. */
-import { partitionOf, topicIndexOf } from "../../core/protocol/identity.ts";
+import {
+  LATER_FROM,
+  type PartitionId,
+  partitionOf,
+  toPartitionId,
+  topicIndexOf,
+} from "../../core/protocol/identity.ts";
 import { describeError, VouchError } from "../../support/errors.ts";
 import type { Runner } from "../../execution/runner.ts";
 import { taskIdsOf } from "../../tasks/task-id.ts";
@@ -82,8 +88,15 @@ function recordOf(text: string, names: PartitionNames): TaskQuery["record"] {
   const partition = Number(groups["partition"]);
   const offset = Number(groups["offset"]);
   if (partition > PARTITION_MAX || !Number.isSafeInteger(offset)) return null;
-  const partitionId = names.idOf(groups["topic"] ?? "", partition);
+  const name = groups["topic"] ?? "";
+  const partitionId = names.idOf(name, partition) ?? laterIdOf(name, partition, names);
   return partitionId === null ? null : { partitionId, offset };
+}
+
+/** Logs and answers write `<topic>.later`, also if the definition gives that topic another name. */
+function laterIdOf(name: string, partition: number, { topics }: PartitionNames): PartitionId | null {
+  const index = topics.findIndex((topic) => name === `${topic}.later`);
+  return index < 0 || partition >= LATER_FROM ? null : toPartitionId(index, LATER_FROM + partition);
 }
 
 async function readJournal(query: TaskQuery, view: TaskView, sources: Sources): Promise<NodeKnowledge> {
