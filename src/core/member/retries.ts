@@ -2,6 +2,7 @@
 import { Outcome, type ServiceTrouble } from "../protocol/events.ts";
 import type { PartitionId } from "../protocol/identity.ts";
 import { OpenRun } from "../protocol/messages.ts";
+import { endsUnknownRuns } from "../protocol/settings.ts";
 import { setAside, setAsideFrom } from "./set-aside.ts";
 import type { MemberState } from "./state/state.ts";
 import type { PartitionWindow } from "./partition/window.ts";
@@ -53,14 +54,15 @@ export function attemptFailed(state: MemberState, window: PartitionWindow, offse
 function judge(state: MemberState, window: PartitionWindow, offset: number, failure: Failure): boolean {
   const { outcome, trouble } = failure;
   const { now } = state.ctx;
-  const { hasCheck, onUnknown, outageMaxMs } = state.ctx.topic(window.partitionId);
+  const topic = state.ctx.topic(window.partitionId);
+  const { outageMaxMs } = topic;
   const { health } = state.slots.of(window.partitionId);
   const excuses = window.excuses.get(offset);
   const isAlone = health.succeededAt < (excuses?.since ?? lastAttemptAt(state, window, offset, failure));
   const isFirst = window.failsFirst(offset) && (window.attemptsOf(offset) === 0 || excuses !== undefined);
   if (isAlone && isFirst) health.firstAttemptFailed(window, offset);
   const isUnknown = outcome === Outcome.threw || outcome === Outcome.unknown;
-  const endsTask = isUnknown && !hasCheck && onUnknown !== "execute";
+  const endsTask = isUnknown && endsUnknownRuns(topic);
   health.breaker.failed(endsTask, health.isFailing, now);
   if (outcome === Outcome.notYet) return true; // the handler has not started
   if (endsTask || now - (excuses?.since ?? now) >= outageMaxMs) return false;

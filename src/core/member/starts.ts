@@ -1,4 +1,5 @@
 /** Starts the handlers and checks that the scheduler chooses, if they are granted and reserved (R9, rule C1). */
+import { endsUnknownRuns } from "../protocol/settings.ts";
 import { isFinalPhase } from "../replica/partition-table.ts";
 import type { Doubt } from "./partition/doubt.ts";
 import { hasNoAttemptLeft } from "./retries.ts";
@@ -84,8 +85,7 @@ function execute(state: MemberState, window: PartitionWindow, lane: Lane, afterS
 /** Without a check, `onUnknown` parks or drops an adopted task. That needs no slot. */
 function endWithoutStart(state: MemberState, window: PartitionWindow): void {
   if (window.lanes.checks.size === 0 || window.stopped !== "") return;
-  const { hasCheck, onUnknown } = state.ctx.topic(window.partitionId);
-  if (hasCheck || onUnknown === "execute") return;
+  if (!endsUnknownRuns(state.ctx.topic(window.partitionId))) return;
   for (const offset of window.lanes.checks) {
     if (!asksAgain(state, window, offset)) decideByPolicy(state, window, window.doubts.get(offset)!);
   }

@@ -99,3 +99,8 @@ export function reportBytesMax({ limits, reportsInFlightMax }: CoreSettings): nu
 export function quarantineMs(times: Pick<CoreSettings, "leaseMs" | "isolationGraceMs" | "quarantineMarginMs">): number {
   return times.leaseMs + times.isolationGraceMs + times.quarantineMarginMs;
 }
+
+/** Whether a task that may have run is parked or dropped: there is no check, and it may not run again (R20). */
+export function endsUnknownRuns({ hasCheck, onUnknown }: TopicSettings): boolean {
+  return !hasCheck && onUnknown !== "execute";
+}

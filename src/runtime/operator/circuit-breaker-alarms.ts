@@ -1,3 +1,4 @@
+import { COSTLY_MAX, PAUSE_MAX_MS } from "../../core/member/scheduler/circuit-breaker.ts";
 import type { TaskError } from "../../tasks/letter.ts";
 import { ageText } from "../../inspect/layout.ts";
 import type { Alarms } from "../../ops/alarms.ts";
@@ -18,8 +19,8 @@ export class CircuitBreakerAlarms {
         ? "Failures use up attempts, because outageMaxMs is 0"
         : `Failures use no attempts for up to ${ageText(outageMaxMs)} (outageMaxMs)`;
     const breaker = endsUnclearTasks
-      ? " But without a check, a failure that may have had an effect parks or drops its task, and after 20 of them " +
-        "only one task runs in up to 10 s."
+      ? " But without a check, a failure that may have had an effect parks or drops its task, and after " +
+        `${COSTLY_MAX} of them only one task runs in up to ${PAUSE_MAX_MS / 1_000} s.`
       : "";
     const message =
       `all tasks of ${topic} fail${last}. Until one succeeds, this node slows the topic to one attempt per slot and ` +

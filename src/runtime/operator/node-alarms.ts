@@ -1,6 +1,7 @@
 /** Connects each cause of an alarm with the node's `Alarms`. */
 import type { CoreEffect } from "../../core/protocol/effects.ts";
 import { type Incarnation, nodeIdOf } from "../../core/protocol/identity.ts";
+import { endsUnknownRuns } from "../../core/protocol/settings.ts";
 import { STALLED_MS } from "../../core/member/scheduler/stall-watch.ts";
 import type { CoreStatus } from "../../inspect/core-status.ts";
 import { type DedupWindow, partitionName } from "../../inspect/node-status.ts";
@@ -80,8 +81,13 @@ export class NodeAlarms {
     } else if (effect.isOver) this.#breakers.end(topic);
     else {
       const error = this.#parts?.runner.errorOf(effect.partitionId, effect.offset) ?? null;
-      const type = this.#options.tasks.find((task) => task.topic === topic);
-      this.#breakers.begins(topic, error, type?.outageMaxMs ?? 0, type?.check === null && type.onUnknown !== "execute");
+      const settings = this.#parts?.settings.topics.find(({ name }) => name === topic);
+      this.#breakers.begins(
+        topic,
+        error,
+        settings?.outageMaxMs ?? 0,
+        settings !== undefined && endsUnknownRuns(settings),
+      );
     }
   }
 

@@ -5,9 +5,9 @@
 import type { PartitionId } from "../../protocol/identity.ts";
 
 /** The breaker opens when this many more failures were costly than harmless, and closes when they are even again. */
-const COSTLY_MAX = 20;
+export const COSTLY_MAX = 20;
 const PAUSE_MIN_MS = 250;
-const PAUSE_MAX_MS = 10_000;
+export const PAUSE_MAX_MS = 10_000;
 
 export class CircuitBreaker {
   isOpen = false;
