@@ -9,7 +9,7 @@ export interface DrainProgress {
   readonly finished: boolean;
   readonly leading: "no" | "activating" | "active";
   /** This node is the last one, and it has written the watermarks to the coordinator. */
-  readonly lastWords: boolean;
+  readonly wroteLastWatermarks: boolean;
   readonly alone: boolean;
   readonly leaderKnown: boolean;
   readonly link: "none" | "dialled" | "welcomed";
@@ -26,7 +26,7 @@ interface Way {
 }
 
 const WAYS: readonly Way[] = [
-  { reason: "drained", when: ({ lastWords }) => lastWords },
+  { reason: "drained", when: ({ wroteLastWatermarks }) => wroteLastWatermarks },
   {
     reason: "drained; no other node is left",
     when: (at) => at.alone && at.finished && at.leading !== "active" && at.waitedMs >= at.settings.heartbeatMs,

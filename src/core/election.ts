@@ -108,7 +108,7 @@ export class Election {
       this.#competeAt = this.#ctx.now + COMPETE_AGAIN_MS * (0.5 + this.#ctx.random());
   }
 
-  leads(): void {
+  cancelNext(): void {
     // This node has won, so cancel the further election that `named` may have planned.
     this.#competeAt = Infinity;
   }

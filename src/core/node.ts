@@ -243,7 +243,7 @@ export class NodeCore {
       this.ctx.emit({ type: "resign", epoch });
       return;
     }
-    this.election.leads();
+    this.election.cancelNext();
     this.#link.drop();
     this.#giveEpoch(epoch);
     this.ctx.counters.elections++;
@@ -340,13 +340,13 @@ export class NodeCore {
     const { leader, member } = this;
     const alone = this.#members.every((other) => other === this.incarnation);
     member.state.group.setOthersMayWork(!alone && leader?.state.active !== true); // a leader with a successor has resigned
-    const lastWords = leader?.record.last === "done" && leader.state.peers.size === 1;
+    const wroteLastWatermarks = leader?.record.last === "done" && leader.state.peers.size === 1;
     const stop = mayStop({
       waitedMs,
       idleMs: now - this.#idleSince,
       finished: member.state.drained,
       leading: leader === null ? "no" : leader.state.active ? "active" : "activating",
-      lastWords,
+      wroteLastWatermarks,
       alone,
       leaderKnown: this.election.leader !== null,
       link: this.#link.welcomed ? "welcomed" : this.#link.exists ? "dialled" : "none",
@@ -355,7 +355,7 @@ export class NodeCore {
       settings: this.ctx.settings,
     });
     if (stop === null) return;
-    if (lastWords) this.ctx.emit({ type: "resign", epoch: leader.state.epoch });
+    if (wroteLastWatermarks) this.ctx.emit({ type: "resign", epoch: leader.state.epoch });
     this.#stop(stop.clean, stop.reason);
   }
 

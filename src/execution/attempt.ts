@@ -26,7 +26,7 @@ export class Attempt implements TaskContext, Clocked {
   readonly deadlineMs: number;
   /** If the attempt still runs at this time, the watchdog kills the process. */
   killAtMs: number;
-  /** May be out of date: `look()` compares the clock first. */
+  /** May be out of date: `poll()` compares the clock first. */
   aborted = false;
   ranMs = 0;
   readonly #type: TaskType;
@@ -60,7 +60,7 @@ export class Attempt implements TaskContext, Clocked {
   }
 
   get signal(): AbortSignal {
-    this.poll(); // `fetch` never calls `look`, so the signal must be up to date when user code gets it
+    this.poll(); // `fetch` never calls `poll`, so the signal must be up to date when user code gets it
     if (this.#controller === null) {
       this.#controller = clockedController(this);
       if (this.#reason !== null) this.#controller.abort(this.#reason);

@@ -5,7 +5,7 @@
  * `fetch` and `AbortSignal.any` read the native state, so they learn of the abort later.
  */
 
-/** `look` must abort the signal's controller if the time is over. */
+/** `poll` must abort the signal's controller if the time is over. */
 export interface Clocked {
   poll(): unknown;
 }

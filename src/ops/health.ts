@@ -72,7 +72,7 @@ export class Health {
     return { alarm: "event-loop", raised: true, message };
   }
 
-  /** Call this before `look` while a verdict is late because the cell has too few nodes. That is no sign of a slow node. */
+  /** Call this before `sample` while a verdict is late because the cell has too few nodes. That is no sign of a slow node. */
   excuseVerdicts(now: number): void {
     this.#excusedUntil = now + EXCUSED_MS;
   }

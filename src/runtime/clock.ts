@@ -29,7 +29,7 @@ export class NodeClock {
     this.#uptimeAheadMs = clocks.uptimeMs() - clocks.monotonicMs();
   }
 
-  /** The time, read quickly: a suspension counts only after the next `look`. */
+  /** The time, read quickly: a suspension counts only after the next `sync`. */
   now(): number {
     return this.#clocks.monotonicMs() + this.#suspendedMs;
   }

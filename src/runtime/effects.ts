@@ -63,7 +63,7 @@ export function carryOut(effect: CoreEffect, shell: Shell): void {
     case "write-rows":
       return journal.write(effect);
     case "journal-lacks":
-      return journal.lacks(effect);
+      return journal.noteLacking(effect);
     case "find-journal-end":
       return journal.findEnd(effect);
     case "read-rows":

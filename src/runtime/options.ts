@@ -36,7 +36,7 @@ export interface RunningCore extends DrivenCore {
   /** How many partitions each topic had when the node started, by topic index. */
   readonly partitionCounts: readonly number[];
   status(now: number): CoreStatus;
-  /** Searches whole tables. Call `look` only when a person asks. */
+  /** Searches whole tables. Call `query` only when a person asks. */
   query(query: TaskQuery, now: number): TaskView;
   waits(): Pick<CoreStatus, "waitingFor" | "leader">;
   verdicts(now: number): HealthSample;

@@ -324,7 +324,7 @@ export class RunningNode implements AsyncDisposable {
       const others = registered.filter((other) => other !== incarnation);
       await recordShutdown(coordinator, await journal.writeShutdownMarker({ incarnation, others }));
     } catch (error) {
-      log("warn", `the journal has no closing row of this node: ${describeError(error)}`, {});
+      log("warn", `the journal has no shutdown marker of this node: ${describeError(error)}`, {});
     }
   }
 

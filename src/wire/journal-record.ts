@@ -76,7 +76,7 @@ export interface CheckpointDetails {
 
 /** Limits for all rows in a part of the journal. They can be too wide, but never too narrow. */
 export interface Contents {
-  readonly ends: number; // which ends the rows have, one bit per `End`
+  readonly ends: number; // which ends the rows have, one bit per `TaskOutcome`
   readonly firstMs: number;
   readonly lastMs: number;
   readonly offsets: readonly (readonly [partition: string, lowest: number, highest: number])[];

@@ -133,7 +133,7 @@ const packedOutcomes = field.record<Omit<OutcomeBatch, "phase" | "delayed"> & { 
   (value) =>
     emptyOr(value.hashes.length, 2 * value.offsets.count)
       ? null
-      : `${value.hashes.length} hash words for ${value.offsets.count} facts`,
+      : `${value.hashes.length} hash words for ${value.offsets.count} outcomes`,
 );
 
 const outcomes: field.Field<OutcomeBatch> = {

@@ -6,7 +6,7 @@ test("a topic whose tasks all fail is an alarm with the last error, until a task
   const lines: [level: string, message: string, fields: object][] = [];
   const alarms = new Alarms((...line) => void lines.push(line));
   const failing = new CircuitBreakerAlarms(alarms);
-  failing.begins("payments", { name: "Error", message: "connect ECONNREFUSED" }, 3_600_000);
+  failing.begin("payments", { name: "Error", message: "connect ECONNREFUSED" }, 3_600_000);
   const [alarm] = alarms.raised.map(({ message }) => message);
   expect(alarm).toStartWith('all tasks of payments fail, the last one with "connect ECONNREFUSED". ');
   failing.end("payments");
@@ -24,8 +24,8 @@ test("the alarm says for how long failures use no attempts, and is raised only w
     failing.poll(() => new Set(owned));
     return alarms.raised.map(({ message }) => message.split(". ").at(-1)!);
   };
-  failing.begins("payments", null, 2_000);
-  failing.begins("mails", null, 0);
+  failing.begin("payments", null, 2_000);
+  failing.begin("mails", null, 0);
   expect(raisedWith("mails")).toEqual(["Failures use up attempts, because outageMaxMs is 0"]);
   expect(raisedWith("payments")).toEqual(["Failures use no attempts for up to 2.0 s (outageMaxMs)"]);
 });
@@ -33,7 +33,7 @@ test("the alarm says for how long failures use no attempts, and is raised only w
 test("the alarm names the circuit breaker only if unclear failures end their tasks", () => {
   const alarms = new Alarms(() => undefined);
   const failing = new CircuitBreakerAlarms(alarms);
-  failing.begins("checked", null, 0);
-  failing.begins("unchecked", null, 0, true);
+  failing.begin("checked", null, 0);
+  failing.begin("unchecked", null, 0, true);
   expect(alarms.raised.map(({ message }) => message.includes("only one task runs"))).toEqual([false, true]);
 });

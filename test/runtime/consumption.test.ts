@@ -87,7 +87,7 @@ function make(identity?: TopicIdentity) {
     log: (_level, message) => lines.push(message),
     recordBytesMax: 1_000,
   });
-  consumption.reads(["orders"]);
+  consumption.subscribe(["orders"]);
   const handlers = (): ConsumerHandlers => consumers.at(-1)!.handlers!;
   const assign = async (
     generation: number,

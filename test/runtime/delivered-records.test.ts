@@ -54,13 +54,13 @@ test("a batch that waits long is copied out of the broker's answer, once", () =>
   const add = (from: number): boolean =>
     kept.add(from, from + 10, records(from, from + 10, false), 100, () => void left.push(from));
   add(0);
-  kept.leaveOldAnswers();
+  kept.copyOutOld();
   add(10);
   expect(left).toEqual([]);
-  kept.leaveOldAnswers();
+  kept.copyOutOld();
   expect(left).toEqual([0]);
   kept.release(10);
-  kept.leaveOldAnswers();
+  kept.copyOutOld();
   expect(left).toEqual([0, 10]);
 });
 

@@ -18,7 +18,7 @@ function openLog(partitions: number) {
   const kept = partitionIds.map(() => 0);
   budget.begin(partitionIds.map((partitionId) => ({ partitionId, paused: false })));
   const keep = (partitionId: PartitionId, bytes: number): void =>
-    budget.keeps(partitionId, (kept[partitionId] = bytes));
+    budget.setBytes(partitionId, (kept[partitionId] = bytes));
   const fetch = (partitionId: PartitionId): boolean => {
     if (paused.has(partitionId)) return false;
     keep(partitionId, kept[partitionId]! + FETCH_BYTES);

@@ -117,7 +117,7 @@ export class LongJournal implements AsyncDisposable {
     const search = new JournalSearch({ topic, group: HEAD.group, letterTopicOf: () => "" });
     let position = followed === "newest" ? this.#newestFrom : 0;
     const end = followed === "nothing" ? 0 : this.#records;
-    search.blocks.beginsAt(position, await real.ends());
+    search.blocks.beginAt(position, await real.ends());
     while (position < end) {
       const { records, next } = await real.read(position, 1);
       for (const { offset, value } of records) search.blocks.add(offset, decodeJournal(value)!);

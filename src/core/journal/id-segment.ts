@@ -73,11 +73,11 @@ export class IdSegment {
     return this.ids >= this.capacity || this.rows >= this.#room;
   }
 
-  beginsAt(point: JournalPoint): void {
+  beginAt(point: JournalPoint): void {
     this.from = point;
   }
 
-  endsAt(point: JournalPoint): void {
+  endAt(point: JournalPoint): void {
     this.to = point;
   }
 

@@ -9,7 +9,7 @@ import { TaskOutcome, type OutcomeClass } from "./outcomes.ts";
 export interface JournalRows {
   readonly partitionId: PartitionId;
   readonly offsets: Offsets; // in the order in which the tasks ended
-  readonly ends: Uint8Array; // an `End` per task; empty: every handler returned
+  readonly ends: Uint8Array; // a `TaskOutcome` per task; empty: every handler returned
   readonly attempts: Uint8Array; // empty: one attempt each
   readonly runMs: Uint32Array; // how long the last attempt ran; empty: less than 1 ms each
   readonly agoMs: Uint32Array; // how long before the record was written each task ended; empty: less than 100 ms
@@ -119,7 +119,7 @@ export interface ListedIds {
 export interface ListedTopic {
   readonly topic: number;
   readonly hashes: Uint32Array; // 2 per task id; never empty
-  /** One number per task id: 4 × (the record's offset − the offset of `from`) + the `Word` of the row. */
+  /** One number per task id: 4 × (the record's offset − the offset of `from`) + the `OutcomeClass` of the row. */
   readonly rows: Uint32Array;
 }
 

@@ -87,7 +87,7 @@ export class TopicWindow {
       open.add(hi, lo, offset, rows.classAt(i));
     }
     open.filter.addMany(i === end ? some : hashes.subarray(2 * begin, 2 * i));
-    open.endsAt({ offset: rows.offsetAt(i - 1), atMs: rows.timeAt(i - 1) });
+    open.endAt({ offset: rows.offsetAt(i - 1), atMs: rows.timeAt(i - 1) });
     return i;
   }
 
@@ -99,7 +99,7 @@ export class TopicWindow {
   /** Call this when the journal lost its records from this offset on. Other records will get their offsets (J10). */
   lostFrom(offset: number): void {
     for (const segment of this.#segments)
-      if (segment.from.offset > offset) segment.beginsAt({ ...segment.from, offset });
+      if (segment.from.offset > offset) segment.beginAt({ ...segment.from, offset });
   }
 
   /** Opens a segment for `ids` task ids. */
@@ -110,7 +110,7 @@ export class TopicWindow {
     for (let i = this.#segments.length - 2; i >= 0; i--) {
       if (this.#segments[i]!.ids > 0) continue;
       const [empty] = this.#segments.splice(i, 1);
-      this.#segments[i]!.beginsAt(empty!.from);
+      this.#segments[i]!.beginAt(empty!.from);
     }
     if (this.#segments.length > SEGMENTS_MAX) this.#mergeSmallest();
   }
@@ -124,7 +124,7 @@ export class TopicWindow {
     const [a, b] = pair;
     const size = { ids: a.ids + b.ids, rows: a.rows + b.rows, first: Math.min(a.lowest, b.lowest) };
     const merged = new IdSegment({ ...size, filter: this.#filter }, a.from);
-    merged.endsAt(b.to);
+    merged.endAt(b.to);
     for (const segment of pair) segment.copyTo(merged);
     this.#segments.splice(this.#segments.indexOf(a), 2, merged);
   }
@@ -149,7 +149,7 @@ export class TopicWindow {
     const { from, ids, rows } = isWhole ? { from: -Infinity, ids: needed, rows: segment.rows } : segment.newest(needed);
     const begin = isWhole ? segment.from : { offset: from, atMs: timeBetween(segment.from, segment.to, from) };
     const smaller = new IdSegment({ ids, rows, first: segment.lowest, filter: this.#filter }, begin);
-    smaller.endsAt(segment.to);
+    smaller.endAt(segment.to);
     segment.copyTo(smaller, from);
     return smaller;
   }

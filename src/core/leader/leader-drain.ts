@@ -10,7 +10,7 @@ export function drainedPeers(leader: LeaderState): Incarnation[] {
   const drained: Incarnation[] = [];
   for (const peer of leader.peers.values()) {
     if (!peer.draining || !peer.runsNothing) continue;
-    peer.returns(askForHeld(leader, peer), leader.replication.lastChange, leader.replication.released);
+    peer.trackHandBack(askForHeld(leader, peer), leader.replication.lastChange, leader.replication.released);
     if (peer.holdsNothing && !leader.inSync.members.includes(peer.incarnation) && leader.inSync.pending === null)
       drained.push(peer.incarnation);
   }

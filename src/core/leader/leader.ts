@@ -54,7 +54,7 @@ export class Leader {
     const leader = this.state;
     leader.flush();
     const peer = new Peer({ incarnation, connection, stateEpoch: message.appliedEpoch }, this.#ctx);
-    peer.drains(message.draining);
+    peer.setDraining(message.draining);
     leader.peers.set(incarnation, peer);
     this.#disconnectedAt.delete(incarnation);
     leader.gone.delete(incarnation);
@@ -73,7 +73,7 @@ export class Leader {
       return;
     }
     leader.tellWatermarks();
-    peer.resumes(message.appliedSeq, leader.replication.seq, this.#ctx.now);
+    peer.resume(message.appliedSeq, leader.replication.seq, this.#ctx.now);
   }
 
   detached(incarnation: Incarnation, connection: number): void {
@@ -149,7 +149,7 @@ export class Leader {
     peer.inflights.taken(report.taken);
     if (report.seen.length > 0) seenReported(leader, report.seen);
     this.#acknowledged(peer, report);
-    peer.drains(report.draining);
+    peer.setDraining(report.draining);
     if (!leader.mayAct()) return;
     peer.reported(report);
     for (const batch of report.finished) outcomesReported(leader, peer, batch);

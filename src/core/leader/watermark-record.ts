@@ -38,7 +38,7 @@ export class WatermarkRecord {
 
   #write(): void {
     const { ctx, epoch, persisted } = this.#leader;
-    persisted.writes();
+    persisted.beginWrite();
     this.#isWriting = true;
     ctx.emit({ type: "write-watermarks", epoch, partitions: this.#leader.watermarkRows() });
   }

@@ -35,7 +35,7 @@ function blank(item: QuestionItem): AnswerItem {
   };
 }
 
-/** From now on the node ignores grants up to `item.grant number`, because the revoked grant may still be on its way. */
+/** From now on the node ignores grants up to `item.grantNumber`, because the revoked grant may still be on its way. */
 function refuse(state: MemberState, item: QuestionItem): void {
   const known = state.refusedThrough.get(item.partitionId) ?? 0;
   if (item.grantNumber > known) state.refusedThrough.set(item.partitionId, item.grantNumber);

@@ -38,10 +38,10 @@ export function takeCheckResult(state: MemberState, result: Extract<MemberEvent,
       return;
     }
     window.lanes.delay(offset, now);
-    state.unreported.endsWork(partitionId, doubt);
+    state.unreported.endWork(partitionId, doubt);
     return;
   }
-  state.unreported.endsWork(partitionId, doubt);
+  state.unreported.endWork(partitionId, doubt);
   if (!state.mayStart()) {
     window.lanes.delay(offset, now); // the answer does not count: this node may be cut off from the check's service
     return;

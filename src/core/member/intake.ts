@@ -20,7 +20,7 @@ import { PartitionWindow } from "./partition/window.ts";
 
 export function assign(state: MemberState, generation: number, partitions: readonly AssignedEvent[]): void {
   // The old windows are still here if the last commit before the join timed out. Keep their running tasks (R8).
-  if (state.windows.size > 0) state.retainAll();
+  if (state.windows.size > 0) state.revokeAll();
   state.assigned(generation);
   const positions = partitions.map((partition) => {
     const window = openWindow(state, partition);
@@ -68,7 +68,7 @@ function openWindow(state: MemberState, partition: AssignedEvent): PartitionWind
 
 /** The group's committed offset is gone. Begin at the watermark: `startAt` could skip tasks that never ran (R15c). */
 export function beginAt(state: MemberState, window: PartitionWindow, position: number): PartitionWindow {
-  state.retain(window);
+  state.revoke(window);
   const { partitionId, ownership, generation, paused, log, idPrefix } = window;
   const begin = { position, logStart: log.start, logEnd: log.end, paused, idPrefix };
   const next = new PartitionWindow(partitionId, ownership, generation, begin);

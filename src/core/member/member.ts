@@ -120,10 +120,10 @@ export class Member {
       case "group-left":
         state.group.left();
         this.#leftGroupAt = now;
-        state.retainAll();
+        state.revokeAll();
         return;
       case "handler-hangs":
-        state.hangs.begins(event.partitionId, event.offset);
+        state.hangs.add(event.partitionId, event.offset);
         return;
       case "results":
         takeResults(state, event);
@@ -151,7 +151,7 @@ export class Member {
         return;
       case "drain":
         state.drain();
-        this.reports.drains();
+        this.reports.announceDrain();
         for (const window of state.windows.values()) this.#ctx.emit({ type: "pause", partitionId: window.partitionId });
         return;
       default:
@@ -162,7 +162,7 @@ export class Member {
   #barrierThrough(): void {
     if (!this.state.group.barrier || !this.commits.barrierThrough) return;
     this.commits.endBarrier();
-    this.state.retainAll();
+    this.state.revokeAll();
     this.#ctx.emit({ type: "revoke-done" });
   }
 

@@ -51,7 +51,7 @@ export class Reports {
   }
 
   /** The leader must know at once, so that it does not hand the leadership to this node. */
-  drains(): void {
+  announceDrain(): void {
     this.#appliedDirty = true;
   }
 

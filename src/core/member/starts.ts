@@ -126,7 +126,7 @@ function ask(state: MemberState, window: PartitionWindow, doubt: Doubt): void {
   window.lanes.remove(offset);
   state.slots.countChecks(partitionId, 1);
   state.ctx.counters.checks++;
-  state.unreported.beginsWork(partitionId, doubt); // tell the leader first: the check may end this process
+  state.unreported.beginWork(partitionId, doubt); // tell the leader first: the check may end this process
   window.mayHaveRun(offset);
   state.ctx.emit({ type: "check", partitionId, offset, epoch: state.epoch, grantNumber: window.grantNumberOf(offset) });
 }
@@ -138,7 +138,7 @@ export function startAdopted(state: MemberState, window: PartitionWindow, doubt:
   window.start(offset, state.leaseGeneration, true);
   offsetsOut.length = 0;
   offsetsOut.push(offset);
-  execute(state, window, "checks", state.unreported.beginsWork(window.partitionId, doubt));
+  execute(state, window, "checks", state.unreported.beginWork(window.partitionId, doubt));
   return true;
 }
 

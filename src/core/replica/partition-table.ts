@@ -198,7 +198,7 @@ export class PartitionTable {
     return watermark > readTo ? { readTo: watermark, logEpoch: -1 } : { readTo, logEpoch };
   }
 
-  loses(end: number): void {
+  markLostBelow(end: number): void {
     if (end > this.lostEnd) this.lostEnd = end;
   }
 

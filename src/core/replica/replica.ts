@@ -87,7 +87,7 @@ export class Replica {
     if (partition.from !== row.from) partition.restartAt(row.from);
     partition.advance(row.watermark);
     partition.relyOn(row.readTo, row.logEpoch);
-    partition.loses(row.lostEnd);
+    partition.markLostBelow(row.lostEnd);
   }
 
   #meet({ hashes, phases, offsets }: EntryBatch, seq: number, batch: number, exceptions: SeenException[]): void {
@@ -127,6 +127,6 @@ export class Replica {
     if (row.from > partition.from) partition.restartAt(row.from);
     if (row.from === partition.from) partition.advance(row.watermark);
     partition.relyOn(row.readTo, row.logEpoch);
-    partition.loses(row.lostEnd);
+    partition.markLostBelow(row.lostEnd);
   }
 }

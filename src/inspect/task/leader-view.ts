@@ -29,7 +29,7 @@ export function leaderView(
     owner: leader.owners.of(partitionId).incarnation,
     holderStanding: holder === "" ? "" : !silent ? "connected" : provenAt === Infinity ? "silent" : "dead",
     goneInMs: silent ? Math.max(0, goneAt - now) : suspect ? Math.max(0, suspectMs) : null,
-    attestation: holder === "" ? "" : leader.holders.lastWord(partitionId, offset),
+    attestation: holder === "" ? "" : leader.holders.lastAttestation(partitionId, offset),
     settlesInMs: unknownSince === undefined ? null : Math.max(0, unknownSince + settleMs - now),
     suspect,
     behind: [...leader.inSync.required()].filter(

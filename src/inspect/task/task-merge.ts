@@ -89,12 +89,12 @@ function recordReport(
   nowMs: number,
 ): TaskRecordReport {
   const end = strongest(ends);
-  const word = views.length === 0 ? null : outcomeClassOf(views);
-  const { topic, partition, offset } = word?.record ?? end!;
-  const state = word === null ? "finished" : stateOf(word);
+  const sources = views.length === 0 ? null : sourcesOf(views);
+  const { topic, partition, offset } = sources?.record ?? end!;
+  const state = sources === null ? "finished" : stateOf(sources);
   const isLive = state === "in-flight" || state === "adopted" || state === "doubtful";
   const shortage = shortageText(shortages, topic);
-  const live = word !== null && isLive ? liveReport(word, state, shortage) : null;
+  const live = sources !== null && isLive ? liveReport(sources, state, shortage) : null;
   const record = {
     topic,
     partition,
@@ -106,9 +106,9 @@ function recordReport(
     live,
     ...flatFields({ live, end }, views, nowMs),
   };
-  if (live !== null) return { ...record, text: liveText(state, live, word?.leader ?? null) };
+  if (live !== null) return { ...record, text: liveText(state, live, sources?.leader ?? null) };
   if (end !== null) return { ...record, text: endedText(end, nowMs) };
-  const text = lostText(record, word!.record.place);
+  const text = lostText(record, sources!.record.place);
   return { ...record, text: state === "unknown" && shortage !== "" ? `${text}; ${shortage}` : text };
 }
 
@@ -118,7 +118,7 @@ function strongest(ends: readonly AskedEnd[]): AskedEnd | null {
   return ends.toSorted((a, b) => rank(a) - rank(b) || Number(b.isGone ?? 0) - Number(a.isGone ?? 0))[0] ?? null;
 }
 
-interface Word {
+interface Sources {
   readonly record: NodeRecord;
   readonly running: View | undefined; // from the node that runs the handler, or sets the task aside
   readonly owner: View | undefined;
@@ -127,8 +127,8 @@ interface Word {
   readonly leader: LeaderView | null;
 }
 
-function liveReport(word: Word, state: TaskState, shortage: string): LiveReport {
-  const { running, owner, keeper, entry, leader } = word;
+function liveReport(sources: Sources, state: TaskState, shortage: string): LiveReport {
+  const { running, owner, keeper, entry, leader } = sources;
   const own = (running ?? owner ?? keeper)?.record.own ?? null;
   const doubt = owner?.record.own?.doubt ?? null;
   return {
@@ -142,7 +142,7 @@ function liveReport(word: Word, state: TaskState, shortage: string): LiveReport 
     unknownRuns: entry?.unknownRuns ?? 0,
     ageMs: own?.ageMs ?? null,
     ...(shortage === "" || running !== undefined
-      ? waitOf(word, state)
+      ? waitOf(sources, state)
       : { waitsFor: `a person: ${shortage}`, withinMs: null }),
     verdict: doubt?.verdict ?? "",
     attestation: leader?.attestation ?? "",
@@ -150,7 +150,7 @@ function liveReport(word: Word, state: TaskState, shortage: string): LiveReport 
   };
 }
 
-function outcomeClassOf(views: readonly View[]): Word {
+function sourcesOf(views: readonly View[]): Sources {
   const newest = [...views].sort((a, b) => b.epoch - a.epoch);
   const leading = newest.find((view) => view.leads);
   const owners = views
@@ -180,7 +180,7 @@ const LIVE_STATES: Partial<Record<OwnState, TaskState>> = {
   adopted: "adopted",
 };
 
-function stateOf({ record, running, owner, keeper, entry, leader }: Word): TaskState {
+function stateOf({ record, running, owner, keeper, entry, leader }: Sources): TaskState {
   if (running !== undefined) return "in-flight";
   const own = owner?.record.own?.state;
   if (own !== undefined) return LIVE_STATES[own] ?? "finished";
@@ -194,7 +194,7 @@ function stateOf({ record, running, owner, keeper, entry, leader }: Word): TaskS
   return kept === undefined ? "unknown" : (LIVE_STATES[kept] ?? "finished");
 }
 /** If the task waits for another node, only the leader knows which node. */
-function waitOf({ running, owner, keeper, entry, leader }: Word, state: TaskState): Wait {
+function waitOf({ running, owner, keeper, entry, leader }: Sources, state: TaskState): Wait {
   const waits = leader !== null && (state === "doubtful" || (state === "in-flight" && running === undefined));
   const forOther = waits ? waitForOther(leader, entry, owner, state) : null;
   if (forOther !== null) return forOther;

@@ -121,7 +121,7 @@ export class Consumption {
   }
 
   /** From now on this node reads these topics, and no others. */
-  reads(topics: readonly string[]): void {
+  subscribe(topics: readonly string[]): void {
     this.#topics = topics;
     if (this.#joinsLater) this.join();
     else this.#consumer?.subscribe(topics);
@@ -178,7 +178,7 @@ export class Consumption {
     const records = this.#partitions.get(partitionId);
     records?.seek(position);
     this.#consumer?.seek(topic, partition, position, known);
-    this.#budget.keeps(partitionId, records?.bytes ?? 0);
+    this.#budget.setBytes(partitionId, records?.bytes ?? 0);
   }
 
   commit(effect: Effect<"commit">): void {
@@ -190,7 +190,7 @@ export class Consumption {
     if (records === undefined) return;
     const released = records.release(below);
     if (released.length === 0) return;
-    this.#budget.keeps(partitionId, records.bytes);
+    this.#budget.setBytes(partitionId, records.bytes);
     this.#options.later.done(partitionId, released);
   }
 
@@ -294,7 +294,7 @@ export class Consumption {
     const { nextPosition, leaderEpoch: logEpoch, logEnd } = batch;
     const isLarge = batch.bytes > LARGE_RECORD_BYTES * batch.records.length;
     if (isLarge) batch.copyOutOfResponse?.();
-    const leaveLater = isLarge ? undefined : batch.copyOutOfResponse;
+    const copyOutLater = isLarge ? undefined : batch.copyOutOfResponse;
     const { later, hasher } = this.#options;
     const all = later.recordsOf(partitionId, batch.records);
     let fetchedFrom = batch.fetchedFrom;
@@ -304,7 +304,7 @@ export class Consumption {
       const part = begin === 0 && last ? all : all.slice(begin, end);
       const next = last ? nextPosition : all[end]!.offset;
       // The memory of the batch is free only when its last part is released, so the last part has all bytes.
-      const isNext = records.add(fetchedFrom, next, part, last ? batch.bytes : 0, last ? leaveLater : undefined);
+      const isNext = records.add(fetchedFrom, next, part, last ? batch.bytes : 0, last ? copyOutLater : undefined);
       // This batch was fetched before the last seek. The core would answer it with another seek, and lose newer
       // records.
       if (!isNext && next > fetchedFrom) {
@@ -330,12 +330,12 @@ export class Consumption {
       if (last) break;
       fetchedFrom = next;
     }
-    this.#budget.keeps(partitionId, records.bytes);
+    this.#budget.setBytes(partitionId, records.bytes);
     this.#fetchedBytes += batch.bytes;
     this.#fetchedLarge ||= isLarge;
     if (this.#fetchedBytes < COPY_OUT_EVERY_BYTES) return;
     this.#fetchedBytes = 0;
-    for (const each of this.#partitions.values()) each.leaveOldAnswers();
+    for (const each of this.#partitions.values()) each.copyOutOld();
     if (this.#fetchedLarge) Bun.gc(false); // a few large objects alone do not start the garbage collector
     this.#fetchedLarge = false;
   }

@@ -58,7 +58,7 @@ export class DeliveredRecords {
    * The first call only marks a batch. Most records are finished before the second call, so copying them would be
    * wasted.
    */
-  leaveOldAnswers(): void {
+  copyOutOld(): void {
     for (const batch of this.#batches) {
       if (batch.isOld) {
         batch.copyOutOfResponse?.();

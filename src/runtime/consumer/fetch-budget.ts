@@ -57,7 +57,7 @@ export class FetchBudget {
     if (!this.#heldBack.has(partitionId)) this.#fetching.resume(partitionId);
   }
 
-  keeps(partitionId: PartitionId, bytes: number): void {
+  setBytes(partitionId: PartitionId, bytes: number): void {
     const partition = this.#partitions.get(partitionId);
     if (partition === undefined) return;
     const isMore = bytes > partition.bytes;

@@ -51,7 +51,7 @@ export class JournalAges {
   }
 
   /** Makes `of` exact for this offset, at which the journal ends now. */
-  endsAt(offset: number, nowMs: number): void {
+  endAt(offset: number, nowMs: number): void {
     this.#marks.push({ offset, bytesBefore: this.#bytes, atMs: nowMs });
   }
 

@@ -23,7 +23,7 @@ const BLOCK_RECORDS_MIN = 64;
 /** A block ends where the next one begins. */
 interface Block {
   readonly from: number;
-  ends: number; // which ends the block's rows have, one bit per `End`
+  ends: number; // which ends the block's rows have, one bit per `TaskOutcome`
   firstMs: number;
   lastMs: number;
 }
@@ -36,7 +36,7 @@ export interface Place {
 
 export interface EndedWithin extends Period {
   readonly topic: string; // "" for all topics
-  readonly ends: number; // which ends to search for, one bit per `End`
+  readonly ends: number; // which ends to search for, one bit per `TaskOutcome`
 }
 
 /** All ends that this version does not know share the last bit. */
@@ -60,7 +60,7 @@ export class JournalBlocks {
   }
 
   /** Says where this node begins to read the journal. Call this before the first `add`. */
-  beginsAt(offset: number, { logStart, logEnd }: JournalEnds): void {
+  beginAt(offset: number, { logStart, logEnd }: JournalEnds): void {
     this.#next = offset;
     // Otherwise large blocks of lists would soon be merged with each other.
     while (this.#recordsPerBlock * (BLOCKS_MAX / 2) < logEnd - offset) this.#recordsPerBlock *= 2;

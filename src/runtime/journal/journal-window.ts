@@ -175,7 +175,7 @@ export class JournalWindow {
     const { bytes, ms } = this.ages.of(snapshot?.to ?? 0, nowMs);
     if (!isShifted && bytes <= DUE * retention.bytes && ms <= DUE * retention.ms) return;
     const young = this.ages.youngerThan({ bytes: LEFT_OUT * retention.bytes, ms: LEFT_OUT * retention.ms }, nowMs);
-    if (young > ids.readTo) this.ages.endsAt(ids.readTo, nowMs);
+    if (young > ids.readTo) this.ages.endAt(ids.readTo, nowMs);
     void this.#write(ids, Math.max(snapshot?.to ?? 0, Math.min(young, ids.readTo)));
   }
 

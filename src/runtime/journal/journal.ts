@@ -110,7 +110,7 @@ export class Journal {
     void found.then((rows) => this.#options.post({ type: "rows-searched", number, found: rows }));
   }
 
-  lacks({ rows }: Effect<"journal-lacks">): void {
+  noteLacking({ rows }: Effect<"journal-lacks">): void {
     this.#lossRecorded = this.#lossRecorded.then(() => this.#options.recordLoss(rows)).catch(() => undefined);
   }
 
@@ -303,7 +303,7 @@ export class Journal {
         if (idCount > 0) [this.#idCount, this.#countedTo] = [idCount, ends.logEnd - 1];
         const offset = await this.window.open(replayStart, take);
         await this.#checkpoints.find(offset, ends);
-        this.search.blocks.beginsAt(offset, ends);
+        this.search.blocks.beginAt(offset, ends);
         return offset;
       } catch (error) {
         this.#cannotRead(error);

@@ -12,7 +12,7 @@ export class CircuitBreakerAlarms {
     this.#alarms = alarms;
   }
 
-  begins(topic: string, error: TaskError | null, outageMaxMs: number, endsUnclearTasks = false): void {
+  begin(topic: string, error: TaskError | null, outageMaxMs: number, endsUnclearTasks = false): void {
     const last = error === null ? "" : `, the last one with "${error.message}"`;
     const attempts =
       outageMaxMs === 0

@@ -82,7 +82,7 @@ export class NodeAlarms {
     else {
       const error = this.#parts?.runner.errorOf(effect.partitionId, effect.offset) ?? null;
       const settings = this.#parts?.settings.topics.find(({ name }) => name === topic);
-      this.#breakers.begins(
+      this.#breakers.begin(
         topic,
         error,
         settings?.outageMaxMs ?? 0,
@@ -91,7 +91,7 @@ export class NodeAlarms {
     }
   }
 
-  /** Call this before `look`, unless the node stops: then the other nodes may be stopping too. */
+  /** Call this before `poll`, unless the node stops: then the other nodes may be stopping too. */
   pollCell({ coordination: { registered }, topics }: NodeParts, own: Incarnation, now: number): void {
     if (registered?.includes(own) === true) this.#shortages?.poll(registered, topics.handlers(registered), now);
   }

@@ -130,7 +130,7 @@ export async function openParts(
         topics: new Map([...news].map(([number, topic]) => [number, options.topicSettings(topic, ownOf(topic))])),
       });
     },
-    begin: (ready) => consumption.reads(ready.flatMap(({ task }) => [task.topic, task.laterTopic])),
+    begin: (ready) => consumption.subscribe(ready.flatMap(({ task }) => [task.topic, task.laterTopic])),
     log,
   });
   const all = await retry({ log, signal: options.signal ?? NEVER }, "the cell's topics", () => topics.open());

@@ -22,7 +22,7 @@ export class HashIndex {
   #used = 0;
   /** Two words per slot: the low half of the hash, and the low 32 bits of the offset. */
   #words = new Uint32Array(2 * SLOTS_MIN);
-  /** Per slot: 1 + the index of the partition in `#pids`, or 0 if the slot is empty. */
+  /** Per slot: 1 + the index of the partition in `#partitionIds`, or 0 if the slot is empty. */
   #partition = new Uint32Array(SLOTS_MIN);
 
   constructor(table: GrantTable) {

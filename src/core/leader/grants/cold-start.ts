@@ -104,7 +104,7 @@ export class ColdStart {
     if (wholeLog || !hasRoom) {
       // Do not use the end of `bits`, which can lie beyond the end of the log: new tasks would wait for records that do
       // not exist.
-      table.loses(mayRunEnd);
+      table.markLostBelow(mayRunEnd);
       replication.builder.watermark(partitionId, table);
     }
     for (let i = 0; i < bits.length * 8; i++) {

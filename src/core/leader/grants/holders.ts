@@ -56,7 +56,7 @@ export class Holders {
     return this.#ids.get(partitionId, offset);
   }
 
-  lastWord(partitionId: PartitionId, offset: number): Attestation | "" {
+  lastAttestation(partitionId: PartitionId, offset: number): Attestation | "" {
     return this.#asked.get(keyOf(partitionId, offset))?.said ?? "";
   }
 
@@ -84,7 +84,7 @@ export class Holders {
     else items.push(item);
   }
 
-  /** Stamps start again in each epoch. An old grant number would make the holder ignore new grants, so 0 is sent instead. */
+  /** Grant numbers start again in each epoch. An old one would make the holder ignore new grants, so 0 is sent instead. */
   #grantNumberHere(table: PartitionTable, offset: number): number {
     return table.epochOf(offset) === this.#leader.epoch ? table.grantNumberOf(offset) : 0;
   }

@@ -39,7 +39,7 @@ export class PersistedPartitions {
     return this.#due.size > 0 || this.#saysDrained;
   }
 
-  writes(): void {
+  beginWrite(): void {
     this.#writing = [...this.#due];
   }
 

@@ -246,7 +246,7 @@ export class Activation {
     leader.inSync.tookRecord(inSync);
     this.phase = "merging";
     // The merged state may still change, so acknowledgements of the earlier push must not count.
-    leader.replication.pushesAgain();
+    leader.replication.skipNumber();
     for (const peer of leader.peers.values()) if (peer.connection !== SELF) peer.unsynced();
     return "again";
   }

@@ -21,7 +21,7 @@ export class InSyncSet {
     this.version = version;
   }
 
-  writes(next: readonly Incarnation[], evicted: readonly Incarnation[]): void {
+  beginWrite(next: readonly Incarnation[], evicted: readonly Incarnation[]): void {
     this.pending = next;
     this.#pendingEvicted = evicted;
   }

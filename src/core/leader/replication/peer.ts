@@ -50,7 +50,7 @@ export class Peer {
     this.lastFrameAt = now;
   }
 
-  drains(isDraining: boolean): void {
+  setDraining(isDraining: boolean): void {
     this.draining = isDraining;
   }
 
@@ -62,7 +62,7 @@ export class Peer {
     for (const row of report.progress) this.progress.set(row.partitionId, row);
   }
 
-  resumes(seq: number, latest: number, now: number): void {
+  resume(seq: number, latest: number, now: number): void {
     this.standing = "synced";
     this.applied = seq;
     this.sent = seq;
@@ -120,7 +120,7 @@ export class Peer {
   }
 
   /** A draining node may leave only when the whole in-sync set knows that the node holds no task. */
-  returns(holdsTasks: boolean, lastChange: number, released: number): void {
+  trackHandBack(holdsTasks: boolean, lastChange: number, released: number): void {
     if (holdsTasks) this.goesAfter = Infinity;
     else if (this.goesAfter === Infinity) this.goesAfter = lastChange;
     this.holdsNothing = released >= this.goesAfter;

@@ -8,7 +8,7 @@ import { offsetAt } from "../../protocol/offsets.ts";
 import type { LeaderState } from "../leader-state.ts";
 import type { PendingVerdicts } from "../shared-state.ts";
 
-interface Outbox {
+interface PeerBatch {
   readonly connection: number;
   readonly verdicts: VerdictBatch[];
   readonly partitions: PartitionInfo[];
@@ -20,31 +20,35 @@ export function release(leader: LeaderState): void {
   if (through < 0) return;
   const released = leader.replication.release(through);
   leader.forgetReleased();
-  const outboxes = new Map<Incarnation, Outbox>();
+  const batches = new Map<Incarnation, PeerBatch>();
   const watermarks = new Map<number, WatermarkRow>();
   for (const what of released) {
     if (what.kind === "watermark") watermarks.set(what.row.partitionId, what.row);
     else if (leader.peers.get(what.peer)?.connection === what.connection) {
-      const outbox = outboxFor(outboxes, what.peer, what.connection);
-      if (what.kind === "partition") outbox.partitions.push(what.info);
-      else outbox.verdicts.push(validated(leader, what));
+      const batch = batchFor(batches, what.peer, what.connection);
+      if (what.kind === "partition") batch.partitions.push(what.info);
+      else batch.verdicts.push(validated(leader, what));
     }
   }
-  sendAll(leader, outboxes, [...watermarks.values()]);
+  sendAll(leader, batches, [...watermarks.values()]);
 }
 
-function outboxFor(outboxes: Map<Incarnation, Outbox>, peer: Incarnation, connection: number): Outbox {
-  let outbox = outboxes.get(peer);
-  if (outbox === undefined) {
-    outbox = { connection, verdicts: [], partitions: [] };
-    outboxes.set(peer, outbox);
+function batchFor(batches: Map<Incarnation, PeerBatch>, peer: Incarnation, connection: number): PeerBatch {
+  let batch = batches.get(peer);
+  if (batch === undefined) {
+    batch = { connection, verdicts: [], partitions: [] };
+    batches.set(peer, batch);
   }
-  return outbox;
+  return batch;
 }
 
-function sendAll(leader: LeaderState, outboxes: ReadonlyMap<Incarnation, Outbox>, rows: readonly WatermarkRow[]): void {
+function sendAll(
+  leader: LeaderState,
+  batches: ReadonlyMap<Incarnation, PeerBatch>,
+  rows: readonly WatermarkRow[],
+): void {
   const { epoch } = leader;
-  for (const [peer, { connection, verdicts, partitions }] of outboxes) {
+  for (const [peer, { connection, verdicts, partitions }] of batches) {
     if (partitions.length > 0) leader.send(connection, peer, { kind: "partitions", epoch, partitions });
     if (verdicts.length > 0) leader.send(connection, peer, { kind: "verdicts", epoch, batches: verdicts });
   }

@@ -47,7 +47,7 @@ export class Replication<What> {
   }
 
   /** Skips a number, so that acknowledgements of the state that was sent before are too low to count. */
-  pushesAgain(): void {
+  skipNumber(): void {
     this.seq++;
   }
 

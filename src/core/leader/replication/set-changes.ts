@@ -28,7 +28,7 @@ export function changeInSync(leader: LeaderState, disconnectedAt: ReadonlyMap<In
 
 export function writeSet(leader: LeaderState, next: readonly Incarnation[]): void {
   const evicted = evictedBeside(leader, next);
-  leader.inSync.writes(next, evicted);
+  leader.inSync.beginWrite(next, evicted);
   const { epoch, inSync } = leader;
   leader.ctx.emit({ type: "write-in-sync", epoch, incarnations: next, evicted, version: inSync.version });
 }

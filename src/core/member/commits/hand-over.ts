@@ -90,7 +90,7 @@ export class HandOver {
         "info",
         `leaving the consumer group, so that other nodes go on; handlers that still run: ${handlersToEnd}`,
       );
-    group.mayComeBack(handlersToEnd > 0);
+    group.setMayComeBack(handlersToEnd > 0);
     group.leave();
     ctx.emit({ type: "leave-group" });
   }
@@ -124,7 +124,7 @@ export class HandOver {
     }
     // An isolated node must stay out of the group (R16).
     if (quietSince === Infinity || ctx.now - lease.lastUntil >= ctx.settings.isolateAfterMs) {
-      if (state.handlersToEnd === 0 && !state.writesAnything()) group.mayComeBack(false);
+      if (state.handlersToEnd === 0 && !state.writesAnything()) group.setMayComeBack(false);
     } else if (!group.othersMayWork || ctx.now >= quietSince + this.#waitMs) this.#comeBack();
   }
 

@@ -87,7 +87,7 @@ export class Doubt {
     this.checkSaid = answer;
   }
 
-  works(isAtWork: boolean): void {
+  setAtWork(isAtWork: boolean): void {
     this.atWork = isAtWork;
   }
 

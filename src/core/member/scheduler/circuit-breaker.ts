@@ -24,7 +24,7 @@ export class CircuitBreaker {
     return this.#probe === null && time >= this.nextAt ? 1 : 0;
   }
 
-  begins(partitionId: PartitionId, offset: number): void {
+  started(partitionId: PartitionId, offset: number): void {
     if (!this.isOpen) return;
     this.#probe = { partitionId, offset };
     this.takesNewest = !this.takesNewest;

@@ -16,7 +16,7 @@ export class Pace {
   }
 
   /** Handlers begin while none of the topic runs. */
-  wakes(now: number): void {
+  wake(now: number): void {
     this.#busySince = now;
   }
 

@@ -79,11 +79,11 @@ export class TopicSlots {
   }
 
   handlersBegin(partitionId: PartitionId, offsets: readonly number[], lane: Lane): void {
-    if (this.running === 0) this.pace.wakes(this.#ctx.now);
+    if (this.running === 0) this.pace.wake(this.#ctx.now);
     this.running += offsets.length;
     if (lane !== "untried") for (const offset of offsets) this.#retrying.set(partitionId, offset, lane);
     if (this.isCheck(lane)) this.checked += offsets.length;
-    this.health.breaker.begins(partitionId, offsets[0]!);
+    this.health.breaker.started(partitionId, offsets[0]!);
   }
 
   /** The handler has ended, or hangs. Then it keeps its slot, but other tasks no longer wait for its end. */

@@ -32,7 +32,7 @@ export class Group {
     this.join(epoch);
   }
 
-  mayComeBack(may: boolean): void {
+  setMayComeBack(may: boolean): void {
     this.#mayComeBack = may;
     if (!may && this.standing === "away") this.standing = "out";
   }

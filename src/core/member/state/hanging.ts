@@ -40,7 +40,7 @@ export class Hangs {
     return this.#total;
   }
 
-  begins(partitionId: PartitionId, offset: number): void {
+  add(partitionId: PartitionId, offset: number): void {
     const window = this.#state.windows.get(partitionId);
     this.#total++;
     this.#state.slots.of(partitionId).endAttempt(partitionId, offset);
@@ -53,15 +53,15 @@ export class Hangs {
       overAt: Infinity,
       since: this.#state.ctx.now,
     });
-    if (isHere) this.#moves(window, offset);
+    if (isHere) this.#move(window, offset);
   }
 
   /** The partition has moved away and back, so this node has the record of the running task again. */
   rejoined(window: PartitionWindow, offset: number): void {
-    if (this.#tasks.has(`${window.partitionId}:${offset}`)) this.#moves(window, offset);
+    if (this.#tasks.has(`${window.partitionId}:${offset}`)) this.#move(window, offset);
   }
 
-  #moves(window: PartitionWindow, offset: number): void {
+  #move(window: PartitionWindow, offset: number): void {
     const { ctx } = this.#state;
     window.attemptFailed(offset);
     setAside(this.#state, window, offset, {

@@ -185,8 +185,8 @@ export class MemberState implements SharedState {
     this.revoked.forgetBelow(partitionId, watermark);
   }
 
-  retainAll(): void {
-    for (const window of this.windows.values()) this.retain(window);
+  revokeAll(): void {
+    for (const window of this.windows.values()) this.revoke(window);
     this.windows.clear();
     this.pendingClaims.forget();
     this.unreported.forgetNews();
@@ -194,7 +194,7 @@ export class MemberState implements SharedState {
   }
 
   /** The caller must remove or replace the window. */
-  retain(window: PartitionWindow): void {
+  revoke(window: PartitionWindow): void {
     this.revoked.keep(window, this.epoch);
     for (const offset of window.doubts.keys()) this.endDoubt(window, offset);
   }

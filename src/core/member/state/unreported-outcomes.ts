@@ -129,15 +129,15 @@ export class UnreportedOutcomes {
     return batches;
   }
 
-  beginsWork(partitionId: PartitionId, doubt: Doubt): boolean {
+  beginWork(partitionId: PartitionId, doubt: Doubt): boolean {
     if (doubt.atWork) return false;
-    doubt.works(true);
+    doubt.setAtWork(true);
     this.#tellWork(partitionId, doubt.offset, Phase.executing);
     return true;
   }
 
-  endsWork(partitionId: PartitionId, doubt: Doubt): void {
-    doubt.works(false);
+  endWork(partitionId: PartitionId, doubt: Doubt): void {
+    doubt.setAtWork(false);
     this.#tellWork(partitionId, doubt.offset, Phase.granted);
   }
 

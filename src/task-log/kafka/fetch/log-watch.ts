@@ -30,7 +30,7 @@ export class LogWatch {
     );
   }
 
-  /** Makes the next `look` ask the broker at once. */
+  /** Makes the next `poll` ask the broker at once. */
   soon(): void {
     this.#polledAtMs = Number.NEGATIVE_INFINITY;
   }
