@@ -1,4 +1,5 @@
 /** The leader of one epoch. A decision is announced only after the whole in-sync set has acknowledged it (R3). */
+import { assert } from "../assert.ts";
 import { Peer, SELF } from "./replication/peer.ts";
 import type { Context } from "../context.ts";
 import type { InSyncState, JournalEvent, LeaderEvent } from "../protocol/events.ts";
@@ -312,6 +313,7 @@ export class Leader {
   turn(): void {
     const leader = this.state;
     if (this.activation.phase !== "active") {
+      assert(leader.replication.builder.empty, "a leader decides nothing before it is active (R4)");
       this.activation.tick();
       if (this.activation.phase === "failed") this.#giveUp("resign", this.activation.failure);
       else feedPeers(leader);

@@ -1,4 +1,5 @@
 /** A ring with one slot per offset from `watermark` to `top`. Only the watermark removes entries (R6). */
+import { assert } from "../assert.ts";
 import type { Incarnation, PartitionId } from "../protocol/identity.ts";
 import {
   DELAYED_FLAG,
@@ -224,6 +225,8 @@ export class PartitionTable {
     }
     this.watermark = watermark;
     if (this.top < watermark) this.top = watermark;
+    assert(this.ledger >= 0 && this.ledger <= this.entries, "the ledger is a part of the grant table");
+    assert(this.entries <= this.top - watermark, "no entry lies below the watermark (R6)");
   }
 
   /** Begins the partition at `from`. This happens again when another program has moved the committed offset (R7). */

@@ -2,6 +2,7 @@
  * Answers the claims of nodes. A task that is not certainly new gets the answer "doubtful". The node then asks again
  * with the full task id (`settle.ts`).
  */
+import { assert } from "../../assert.ts";
 import { topicIndexOf } from "../../protocol/identity.ts";
 import type { LeaderState } from "../leader-state.ts";
 import { FRESH_FLAG, HAS_ID_FLAG, Verdict, type ClaimBatch, type DoubtPage } from "../../protocol/messages.ts";
@@ -85,6 +86,8 @@ interface Answers {
 export function answer(leader: LeaderState, peer: Peer, claim: ClaimBatch | DoubtPage, answers: Answers): void {
   const { number, partitionId, ownership, offsets } = claim;
   const { incarnation, connection } = peer;
+  assert(leader.mayAct(), "only an active leader decides, and only before its deadline (R17)");
+  assert(leader.inSync.members.includes(incarnation), "only members of the in-sync set get verdicts (R3)");
   leader.queue({
     kind: "verdicts",
     peer: incarnation,

@@ -1,4 +1,5 @@
 /** R3: only one change of the in-sync set can be under way at a time. */
+import { assert } from "../../assert.ts";
 import type { InSyncState } from "../../protocol/events.ts";
 import { nodeIdOf, type Incarnation } from "../../protocol/identity.ts";
 
@@ -22,6 +23,7 @@ export class InSyncSet {
   }
 
   beginWrite(next: readonly Incarnation[], evicted: readonly Incarnation[]): void {
+    assert(this.pending === null, "one change of the in-sync set is in flight at a time (R3)");
     this.pending = next;
     this.#pendingEvicted = evicted;
   }

@@ -2,6 +2,7 @@
  * R3: a verdict is sent only after the whole in-sync set has acknowledged its grants. The same is true for watermarks
  * and for answers to partition reports.
  */
+import { assert } from "../../assert.ts";
 import type { Incarnation } from "../../protocol/identity.ts";
 import { gives, Verdict, type PartitionInfo, type VerdictBatch, type WatermarkRow } from "../../protocol/messages.ts";
 import { offsetAt } from "../../protocol/offsets.ts";
@@ -73,6 +74,7 @@ function validated(leader: LeaderState, what: PendingVerdicts): VerdictBatch {
     results[i] = Verdict.doubtful;
     withdrawn.add(given - 1);
   }
+  assert(given === grantNumbers.length, "each verdict that gives a task has one grant number");
   if (withdrawn.size === 0) return plain;
   const isValid = (_: number, at: number): boolean => !withdrawn.has(at);
   return { ...plain, grantNumbers: grantNumbers.filter(isValid), attempts: attempts.filter(isValid) };
