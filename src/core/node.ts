@@ -15,6 +15,8 @@ import type { PeerMessage, RefusedMessage } from "./protocol/messages.ts";
 import { ProvenDeaths } from "./leader/replication/proven-deaths.ts";
 import { Replica } from "./replica/replica.ts";
 import type { CoreSettings } from "./protocol/settings.ts";
+import { describeWait, roleOf } from "./role.ts";
+
 /** A leader also sends messages to itself. More rounds than this in one step would mean an endless loop. */
 const LOOP_MAX = 1_000;
 /**
@@ -32,11 +34,11 @@ export class NodeCore {
   role: Role = "observer";
   waitingFor = "the coordinator";
   readonly election: Election;
+  readonly link: LeaderLink;
 
   /** The highest epoch that the coordinator or a commit has named. */
   #epochGiven = 0;
   readonly #connections = new Map<number, Incarnation>();
-  readonly #link: LeaderLink;
   #members: readonly Incarnation[] = [];
   #coordinatorDeadline = 0;
   #drainBegan = Infinity;
@@ -50,7 +52,7 @@ export class NodeCore {
     this.replica = new Replica(settings.filter, settings.limits);
     this.member = new Member(this.ctx, this.replica, (message) => this.#toLeader(message));
     this.election = new Election(this.ctx);
-    this.#link = new LeaderLink(this.ctx, this.replica, this.member);
+    this.link = new LeaderLink(this.ctx, this.replica, this.member);
   }
 
   get incarnation(): Incarnation {
@@ -79,7 +81,7 @@ export class NodeCore {
         this.#disconnected(event.connection);
         return;
       case "dial-failed":
-        this.#link.dialFailed(event.peer);
+        this.link.dialFailed(event.peer);
         return;
       case "message":
         this.#message(event.connection, event.to, event.message);
@@ -145,19 +147,19 @@ export class NodeCore {
 
   #connected(connection: number, peer: Incarnation, outgoing: boolean): void {
     this.#connections.set(connection, peer);
-    if (outgoing) this.#link.opened(connection, peer, this.epoch);
+    if (outgoing) this.link.opened(connection, peer, this.epoch);
   }
 
   #disconnected(connection: number): void {
     const peer = this.#connections.get(connection);
     this.#connections.delete(connection);
     if (peer !== undefined) this.leader?.detached(peer, connection);
-    this.#link.closed(connection);
+    this.link.closed(connection);
   }
 
   #toLeader(message: PeerMessage): void {
     if (this.leader !== null) this.#loop.push({ toLeader: true, message });
-    else this.#link.send(message);
+    else this.link.send(message);
   }
 
   #message(connection: number, to: Incarnation, message: PeerMessage): void {
@@ -172,7 +174,7 @@ export class NodeCore {
       this.ctx.emit({ type: "disconnect", connection, reason: "it names an epoch that no election gave" });
     } else if (message.kind === "refused") {
       this.#refused(connection, message);
-    } else if (message.kind !== "attach" && this.#link.uses(connection)) {
+    } else if (message.kind !== "attach" && this.link.uses(connection)) {
       this.#fromLeader(connection, from, message);
     } else {
       this.#fromPeer(connection, from, message);
@@ -198,14 +200,14 @@ export class NodeCore {
       return;
     }
     if (message.epoch > this.epoch) this.#acceptEpoch(message.epoch);
-    this.#link.receive(message);
+    this.link.receive(message);
   }
 
   #refused(connection: number, message: RefusedMessage): void {
     if (message.epoch > this.epoch) this.#acceptEpoch(message.epoch);
-    if (!this.#link.uses(connection)) return;
+    if (!this.link.uses(connection)) return;
     if (message.reason === "drained" && this.#drainBegan !== Infinity) this.#stop(true, "drained");
-    else this.#link.drop();
+    else this.link.drop();
   }
 
   #giveEpoch(epoch: number): void {
@@ -219,13 +221,13 @@ export class NodeCore {
     this.epoch = epoch;
     if (this.leader !== null && this.leader.state.epoch < epoch) this.#depose(`epoch ${epoch} exists`);
     this.member.acceptEpoch(epoch);
-    if (this.#link.welcomed) this.member.attach(false, false); // the connected leader may have won the new epoch too
+    if (this.link.welcomed) this.member.attach(false, false); // the connected leader may have won the new epoch too
   }
 
   #leaderChanged(named: NamedLeader | null): void {
     const { leader } = this;
     this.#epochGiven = Math.max(this.#epochGiven, named?.epoch ?? 0);
-    if (named?.incarnation !== this.election.leader?.incarnation) this.#link.leaderChanged();
+    if (named?.incarnation !== this.election.leader?.incarnation) this.link.leaderChanged();
     if (leader !== null && named === null) this.#depose("the leader node is gone");
     else if (leader !== null && named!.incarnation !== this.incarnation && named!.epoch > leader.state.epoch)
       this.#depose(`${named!.incarnation} leads epoch ${named!.epoch}`);
@@ -244,7 +246,7 @@ export class NodeCore {
       return;
     }
     this.election.cancelNext();
-    this.#link.drop();
+    this.link.drop();
     this.#giveEpoch(epoch);
     this.ctx.counters.elections++;
     this.ctx.log(
@@ -293,7 +295,7 @@ export class NodeCore {
   }
 
   #turn(): void {
-    this.#link.keep(this.election.leader?.incarnation ?? "");
+    this.link.keep(this.election.leader?.incarnation ?? "");
     if (this.leader === null) this.election.turn(this.epoch);
     this.member.turn();
     this.leader?.turn();
@@ -319,8 +321,8 @@ export class NodeCore {
     if (leader !== null && leader.over === "fenced") this.#depose(leader.overReason);
     else if (leader !== null && leader.over === "resign") this.#resign(leader.overReason);
     this.#drain();
-    this.waitingFor = this.#describeWait();
-    const role = this.#currentRole();
+    this.waitingFor = describeWait(this);
+    const role = roleOf(this);
     if (role === this.role || this.role === "stopped") return;
     this.role = role;
     this.ctx.emit({ type: "role", role, epoch: this.epoch });
@@ -349,7 +351,7 @@ export class NodeCore {
       wroteLastWatermarks,
       alone,
       leaderKnown: this.election.leader !== null,
-      link: this.#link.welcomed ? "welcomed" : this.#link.exists ? "dialled" : "none",
+      link: this.link.welcomed ? "welcomed" : this.link.exists ? "dialled" : "none",
       stranger: member.state.lease.number === 0,
       unreported: member.state.revoked.partitions.size > 0,
       settings: this.ctx.settings,
@@ -365,36 +367,5 @@ export class NodeCore {
     this.role = "stopped";
     this.ctx.emit({ type: "role", role: "stopped", epoch: this.epoch });
     this.ctx.emit({ type: "stopped", clean, reason });
-  }
-
-  #currentRole(): Role {
-    const { now } = this.ctx;
-    const { state } = this.member;
-    if (this.#drainBegan !== Infinity) return "draining";
-    if (this.leader !== null) return this.leader.state.active ? "leader" : "activating";
-    if (
-      state.group.standing === "out" &&
-      now - state.lease.lastUntil >= this.ctx.settings.isolateAfterMs &&
-      this.epoch > 0 &&
-      !state.admitted &&
-      !this.#link.welcomed
-    )
-      return "isolated";
-    if (state.admitted) return state.lease.valid(now) ? "member" : "suspended";
-    if (this.#link.welcomed) return "learner";
-    if (this.election.candidate) return "candidate";
-    if (this.epoch > 0 && state.group.standing !== "out") return "suspended";
-    return "observer";
-  }
-
-  #describeWait(): string {
-    if (this.leader !== null)
-      return this.leader.state.active ? "" : this.leader.activation.waitingFor || "the last in-sync set";
-    if (this.member.state.admitted) return "";
-    if (!this.election.connected) return "the coordinator";
-    if (this.election.leader === null) return "an election";
-    return this.#link.welcomed
-      ? "synchronisation with the leader"
-      : `a link to the leader ${nodeIdOf(this.election.leader.incarnation)}`;
   }
 }

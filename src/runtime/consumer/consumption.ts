@@ -1,8 +1,7 @@
 /**
  * Connects the core with the task log. At a rebalance, the consumer waits until the core has answered.
  *
- * Guarantees: the core gets a batch only if there was no rebalance since the fetch (R14). A commit is tried once and
- * has exactly one result.
+ * Guarantee: the core gets a batch only if there was no rebalance since the fetch (R14).
  */
 import assert from "node:assert/strict";
 import type { CoreEffect } from "../../core/protocol/effects.ts";
@@ -12,7 +11,6 @@ import { describeError, toError } from "../../support/errors.ts";
 import type {
   AssignedPartition,
   Assignment,
-  CommitOutcome,
   ConsumerHandlers,
   PartitionPosition,
   PartitionProblem,
@@ -21,6 +19,7 @@ import type {
   TaskRecord,
 } from "../../task-log/task-log.ts";
 import type { BatchHasher } from "./batch-hasher.ts";
+import { commit } from "./commit.ts";
 import { DeliveredRecords } from "./delivered-records.ts";
 import { FetchBudget } from "./fetch-budget.ts";
 import type { LaterTopics } from "../delay/later-topics.ts";
@@ -182,7 +181,7 @@ export class Consumption {
   }
 
   commit(effect: Effect<"commit">): void {
-    void this.#commit(effect);
+    void commit(effect, this.#consumer, this.#options);
   }
 
   release({ partitionId, below }: Effect<"release-records">): void {
@@ -367,28 +366,6 @@ export class Consumption {
     if (this.#consumer !== consumer) return;
     this.#left(consumer);
     this.#options.onFatal(error);
-  }
-
-  async #commit({ number, generation, commits }: Effect<"commit">): Promise<void> {
-    const { post } = this.#options;
-    const entries = commits.map(({ partitionId, position, metadata }) => ({
-      ...this.#where(partitionId),
-      position,
-      metadata,
-    }));
-    let result: CommitOutcome = { outcome: "refused", reason: "this node is not in the consumer group" };
-    try {
-      if (this.#consumer !== null) result = await this.#consumer.commit(generation, entries);
-    } catch (error) {
-      result = { outcome: "unknown", reason: describeError(error) };
-    }
-    const { outcome } = result;
-    if (result.outcome !== "committed") return post({ type: "commit-result", number, outcome, reason: result.reason });
-    const { without = [] } = result;
-    const except = commits.flatMap(({ partitionId }) =>
-      without.includes(this.#where(partitionId).topic) ? [partitionId] : [],
-    );
-    post({ type: "commit-result", number, outcome, reason: "", ...(except.length === 0 ? {} : { except }) });
   }
 
   #where(partitionId: PartitionId): { topic: string; partition: number } {

@@ -1,0 +1,40 @@
+/** Tells people where a node stands in its cell. */
+import type { Context } from "./context.ts";
+import type { Election } from "./election.ts";
+import type { LeaderLink } from "./leader-link.ts";
+import type { Leader } from "./leader/leader.ts";
+import type { Member } from "./member/member.ts";
+import type { Role } from "./protocol/effects.ts";
+import { nodeIdOf } from "./protocol/identity.ts";
+
+interface Node {
+  readonly ctx: Context;
+  readonly member: Member;
+  readonly leader: Leader | null;
+  readonly election: Election;
+  readonly link: LeaderLink;
+  readonly epoch: number;
+}
+
+export function roleOf({ ctx, member: { state }, leader, election, link, epoch }: Node): Role {
+  if (state.draining) return "draining";
+  if (leader !== null) return leader.state.active ? "leader" : "activating";
+  const isLongOut = state.group.standing === "out" && ctx.now - state.lease.lastUntil >= ctx.settings.isolateAfterMs;
+  if (isLongOut && epoch > 0 && !state.admitted && !link.welcomed) return "isolated";
+  if (state.admitted) return state.lease.valid(ctx.now) ? "member" : "suspended";
+  if (link.welcomed) return "learner";
+  if (election.candidate) return "candidate";
+  if (epoch > 0 && state.group.standing !== "out") return "suspended";
+  return "observer";
+}
+
+/** What keeps the node from working; "" if nothing does. */
+export function describeWait({ member, leader, election, link }: Node): string {
+  if (leader !== null) return leader.state.active ? "" : leader.activation.waitingFor || "the last in-sync set";
+  if (member.state.admitted) return "";
+  if (!election.connected) return "the coordinator";
+  if (election.leader === null) return "an election";
+  return link.welcomed
+    ? "synchronisation with the leader"
+    : `a link to the leader ${nodeIdOf(election.leader.incarnation)}`;
+}

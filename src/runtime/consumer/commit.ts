@@ -1,0 +1,31 @@
+/** A commit is tried once and has exactly one result (R14). */
+import type { CoreEffect } from "../../core/protocol/effects.ts";
+import type { CoreEvent } from "../../core/protocol/events.ts";
+import { describeError } from "../../support/errors.ts";
+import type { CommitOutcome, TaskConsumer } from "../../task-log/task-log.ts";
+import type { PartitionNames } from "../topics/partition-names.ts";
+
+export async function commit(
+  { number, generation, commits }: Extract<CoreEffect, { type: "commit" }>,
+  consumer: TaskConsumer | null,
+  { names, post }: { readonly names: PartitionNames; readonly post: (event: CoreEvent) => void },
+): Promise<void> {
+  const entries = commits.map(({ partitionId, position, metadata }) => ({
+    ...names.placeOf(partitionId),
+    position,
+    metadata,
+  }));
+  let result: CommitOutcome = { outcome: "refused", reason: "this node is not in the consumer group" };
+  try {
+    if (consumer !== null) result = await consumer.commit(generation, entries);
+  } catch (error) {
+    result = { outcome: "unknown", reason: describeError(error) };
+  }
+  const { outcome } = result;
+  if (result.outcome !== "committed") return post({ type: "commit-result", number, outcome, reason: result.reason });
+  const { without = [] } = result;
+  const except = commits.flatMap(({ partitionId }) =>
+    without.includes(names.placeOf(partitionId).topic) ? [partitionId] : [],
+  );
+  post({ type: "commit-result", number, outcome, reason: "", ...(except.length === 0 ? {} : { except }) });
+}
