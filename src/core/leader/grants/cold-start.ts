@@ -21,6 +21,7 @@ import type { Owner } from "./owner.ts";
 type Needs = Pick<SharedState, "replica" | "replication" | "connected"> &
   EvictionNeeds & { readonly grants: Grants; readonly owners: { of(partitionId: PartitionId): Owner } };
 
+const SUSPECT_FLAGS = FREE_FLAG | DIRTY_FLAG;
 const NO_BITS = new Uint8Array(0);
 
 /** The suspects from `at` up to `end` may have no hash yet. */
@@ -119,19 +120,9 @@ export class ColdStart {
         const entry = table.read(offset);
         // A node that has outlived the last set may call a task dead that the set ran afterwards.
         if (entry !== null && entry.phase !== Phase.dead) continue;
-        const flags = FREE_FLAG | DIRTY_FLAG | (table.hasId(offset) ? HAS_ID_FLAG : 0);
-        grants.change(
-          partitionId,
-          table,
-          offset,
-          "",
-          Phase.executing,
-          flags,
-          0,
-          0,
-          entry?.hashHi ?? 0,
-          entry?.hashLo ?? 0,
-        );
+        const flags = SUSPECT_FLAGS | (table.hasId(offset) ? HAS_ID_FLAG : 0);
+        const [hi, lo] = [entry?.hashHi ?? 0, entry?.hashLo ?? 0];
+        grants.change(partitionId, table, offset, "", Phase.executing, flags, 0, 0, hi, lo);
       }
     }
   }
@@ -157,19 +148,7 @@ export class ColdStart {
     const idFlag = hasId ? HAS_ID_FLAG : 0;
     if (isFinal)
       grants.change(partitionId, table, offset, table.holderOf(offset), phase, idFlag, runs, attempts, hi, lo);
-    else
-      grants.change(
-        partitionId,
-        table,
-        offset,
-        "",
-        Phase.executing,
-        FREE_FLAG | DIRTY_FLAG | idFlag,
-        runs,
-        attempts,
-        hi,
-        lo,
-      );
+    else grants.change(partitionId, table, offset, "", Phase.executing, SUSPECT_FLAGS | idFlag, runs, attempts, hi, lo);
   }
 
   /** R15e: whether a task id of this topic may belong to a suspect whose hash is not known yet. */

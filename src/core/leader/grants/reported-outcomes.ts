@@ -40,13 +40,10 @@ export function outcomesReported(leader: LeaderState, peer: Peer, batch: Outcome
       // The entry had no hash yet. With the hash, duplicates of the task are recognised.
       if (phase !== current) holder = table.holderOf(offset);
       phase = current as Phase;
-    } else if (phase === Phase.dead && table.isFree(offset) && table.isDirty(offset)) {
-      // The report can be older than a run on a node that is gone. Only its hash counts (R15d).
-      if (kept || !withHashes) continue;
-      [holder, phase, flags] = ["", current as Phase, flags | FREE_FLAG | DIRTY_FLAG];
+    } else if (mayBeOutdated(table, offset, peer.incarnation, phase)) {
+      if (!kept && withHashes) leader.coldStart.name(batch.partitionId, offset, { hi, lo }, true);
+      continue;
     } else {
-      // Ignore a late "dead" or "parked" from the old holder if the task was granted to another node since (R12).
-      if (batch.phase !== Phase.executed && table.isHeldByAnother(offset, peer.incarnation)) continue;
       if (batch.phase === Phase.executed && owner !== peer.incarnation) leader.ctx.counters.ledgerEntries++;
       if (batch.delayed === true) flags |= DELAYED_FLAG;
     }
@@ -54,6 +51,13 @@ export function outcomesReported(leader: LeaderState, peer: Peer, batch: Outcome
     const attempts = table.attemptsOf(offset);
     leader.grants.change(batch.partitionId, table, offset, holder, phase, flags, runs, attempts, hi, lo);
   }
+}
+
+/** Whether another node may have run the task since the reporting node ended it (R12, R15d). */
+function mayBeOutdated(table: PartitionTable, offset: number, incarnation: Incarnation, phase: Phase): boolean {
+  if (phase === Phase.executed) return false;
+  if (table.isHeldByAnother(offset, incarnation)) return true;
+  return phase === Phase.dead && table.isFree(offset) && table.isDirty(offset);
 }
 
 /** A final entry changes only if the task was executed after all, or if a commit now has the dead task (J6). */
