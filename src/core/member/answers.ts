@@ -2,9 +2,15 @@
  * Answers the leader's questions about tasks of this node. If the leader revokes a task that does not run here, the
  * node gives the task back, even if it does not know the task (R11).
  */
-import { OpenRun, type Attestation, type AnswerItem, type QuestionItem } from "../protocol/messages.ts";
+import {
+  OpenRun,
+  type Attestation,
+  type AnswerItem,
+  type FinalState,
+  type QuestionItem,
+} from "../protocol/messages.ts";
 import type { MemberState } from "./state/state.ts";
-import { State, type RevokedTask } from "./partition/task-life.ts";
+import { isFinal, State, STATE_NAMES, type RevokedTask } from "./partition/task-life.ts";
 import type { PartitionWindow } from "./partition/window.ts";
 
 export function answer(state: MemberState, item: QuestionItem): AnswerItem {
@@ -97,26 +103,6 @@ const OPEN_RUNS = [null, "unknown", "threw"] as const;
 
 /** Returns null for an unstarted task: only an unstarted task can be revoked. */
 function settledStatus(current: number, openRun: OpenRun): Attestation | null {
-  switch (current) {
-    case State.executing:
-    case State.writing:
-    case State.hanging:
-      return "running";
-    case State.executed:
-      return "executed";
-    case State.dropped:
-      return "dropped";
-    case State.dead:
-      return "dead";
-    case State.delayed:
-      return "delayed";
-    case State.parked:
-      return "parked";
-    case State.unclear:
-      return "unclear";
-    case State.recorded:
-      return "recorded";
-    default:
-      return OPEN_RUNS[openRun];
-  }
+  if (current === State.executing || current === State.writing || current === State.hanging) return "running";
+  return isFinal(current) ? (STATE_NAMES[current] as FinalState) : OPEN_RUNS[openRun];
 }

@@ -272,20 +272,10 @@ export interface QuestionMessage {
   readonly items: readonly QuestionItem[];
 }
 
-export type Attestation =
-  | "pending"
-  | "running"
-  | "executed"
-  | "dropped"
-  | "dead"
-  | "delayed"
-  | "parked"
-  | "unclear"
-  | "recorded"
-  | "unknown"
-  | "threw"
-  | "refused"
-  | "absent";
+/** A final state has the same name in a node's window, in the grant table and in an attestation. */
+export type FinalState = Exclude<keyof typeof Phase, "granted" | "executing"> | "delayed";
+
+export type Attestation = FinalState | "pending" | "running" | "unknown" | "threw" | "refused" | "absent";
 
 export interface AnswerItem {
   readonly partitionId: PartitionId;

@@ -1,7 +1,7 @@
 /** What one node knows about one task. Durations are milliseconds, null if unknown. */
 import type { CheckResult } from "../../core/protocol/events.ts";
 import type { Incarnation, PartitionId } from "../../core/protocol/identity.ts";
-import type { Attestation, Verdict } from "../../core/protocol/messages.ts";
+import type { Attestation, FinalState, Phase, Verdict } from "../../core/protocol/messages.ts";
 import type { State } from "../../core/member/partition/task-life.ts";
 
 export interface IdInTopic {
@@ -46,8 +46,7 @@ export interface OwnView {
 }
 
 export interface EntryView {
-  readonly phase:
-    "granted" | "executing" | "executed" | "dropped" | "dead" | "delayed" | "parked" | "unclear" | "recorded";
+  readonly phase: keyof typeof Phase | FinalState;
   readonly holder: Incarnation;
   readonly epoch: number;
   readonly stamp: number;

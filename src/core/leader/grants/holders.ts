@@ -137,14 +137,6 @@ export class Holders {
     const entry = table.read(offset);
     if (entry === null || entry.holder !== peer.incarnation || isFinalPhase(entry.phase)) return;
     switch (status) {
-      case "executed":
-      case "dropped":
-      case "dead":
-      case "parked":
-      case "unclear":
-      case "recorded":
-        grants.rewrite(partitionId, entry, { phase: Phase[status], flags: 0 });
-        return;
       case "delayed":
         grants.rewrite(partitionId, entry, { phase: Phase.dead, flags: DELAYED_FLAG });
         return;
@@ -163,7 +155,7 @@ export class Holders {
       case "absent":
         return;
       default:
-        status satisfies never;
+        grants.rewrite(partitionId, entry, { phase: Phase[status], flags: 0 });
     }
   }
 

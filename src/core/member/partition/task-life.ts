@@ -27,6 +27,8 @@ export type State = (typeof State)[keyof typeof State];
 
 type Name = keyof typeof State;
 
+export const STATE_NAMES = Object.keys(State) as readonly Name[];
+
 const NEXT: { readonly [from in Name]: readonly Name[] } = {
   absent: [],
   // If a held task ran here before the partition moved away and back, it takes its former state again.
@@ -69,9 +71,8 @@ export function mayFollow(from: number, to: State): boolean {
 }
 
 export function impossible(partitionId: PartitionId, offset: number, from: number, to: State): AssertionError {
-  const names = Object.keys(State);
   return new AssertionError(
-    `task ${offset} of partition ${partitionId} cannot become "${names[to]}" after "${names[from]}"`,
+    `task ${offset} of partition ${partitionId} cannot become "${STATE_NAMES[to]}" after "${STATE_NAMES[from]}"`,
   );
 }
 
