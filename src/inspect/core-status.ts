@@ -94,7 +94,7 @@ export function coreStatus(node: NodeCore, now: number): CoreStatus {
       if (doubt.since < oldestDoubt) oldestDoubt = doubt.since;
       if (doubt.checking) checksWaiting--;
     }
-    oldestOpen = Math.min(oldestOpen, window.openSince);
+    oldestOpen = Math.min(oldestOpen, window.commits.openSince);
     checksWaiting += window.countOf(State.adopted);
     partitions.push({
       pid: window.partitionId,
@@ -105,8 +105,8 @@ export function coreStatus(node: NodeCore, now: number): CoreStatus {
       logEnd: window.log.end,
       watermark: window.watermark,
       ceiling: Math.max(window.committed, window.mayRun.end),
-      paused: window.paused,
-      stopped: window.stopped === "" ? window.unreadable : window.stopped,
+      paused: window.fetching.paused,
+      stopped: window.stopped === "" ? window.fetching.unreadable : window.stopped,
     });
   }
   // Counting the filter's bits would read megabytes and block the node, so `outlook` uses counters.

@@ -36,7 +36,7 @@ test("R21: doubts in a stopped partition do not keep the node from reading the o
   member.step(STOP);
   deliverToSecond(member);
   member.tick(1);
-  expect(member.core.member.state.windows.get(1)!.paused).toBe(false);
+  expect(member.core.member.state.windows.get(1)!.fetching.paused).toBe(false);
 });
 
 test("at the limit of doubts only a partition with many of them pauses, and the limit is counted", () => {
@@ -46,7 +46,7 @@ test("at the limit of doubts only a partition with many of them pauses, and the 
   member.deliver(10, 5, [], { claim: false });
   member.tick(1);
   const { windows } = member.core.member.state;
-  expect([windows.get(0)!.paused, windows.get(1)!.paused]).toEqual([true, false]);
+  expect([windows.get(0)!.fetching.paused, windows.get(1)!.fetching.paused]).toEqual([true, false]);
   expect(member.core.ctx.counters.limitHits["doubtfulMax"]).toBeGreaterThan(0);
 });
 
@@ -68,7 +68,7 @@ test("R15: a partition stays stopped when the leader answers a report that was s
   member.step({ ...STOP, problem: "replaced", detail: "another topic" });
   member.inform({ watermark: 20 });
   member.claim();
-  expect(member.window).toMatchObject({ stopped: "another topic", replaced: true });
+  expect(member.window).toMatchObject({ stopped: "another topic", assignment: { replaced: true } });
   expect([...member.all("seek"), ...member.all("resume"), ...member.all("commit")]).toEqual([]);
 });
 

@@ -225,7 +225,10 @@ test("E13: a node does not hear that its partition moved: the leader refuses its
   cell.takesStaleCommits = true;
   cell.node("owner").deaf = true;
   cell.move(0, "other");
-  cell.until("the new owner has it", () => cell.node("other").core.member.state.windows.get(0)?.anchored === true);
+  cell.until(
+    "the new owner has it",
+    () => cell.node("other").core.member.state.windows.get(0)?.assignment.anchored === true,
+  );
   expect(cell.node("owner").ownerships.has(0)).toBe(true);
   slows(cell, 200, "reports", { from: "other" }); // so that the old owner's claims arrive first
   cell.produceMany(0, 5);

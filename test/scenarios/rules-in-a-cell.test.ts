@@ -87,7 +87,7 @@ test("R7: another tool moves the offset forward: the cell waits for the task tha
   cell.assignment[0] = "other";
   rewritesCommit(cell, 60, "somebody else's");
   cell.advance(5_000);
-  expect(cell.node("other").core.member.state.windows.get(0)!.infoKnown).toBe(false);
+  expect(cell.node("other").core.member.state.windows.get(0)!.assignment.infoKnown).toBe(false);
   cell.end(cell.runs[0]!, "success");
   cell.drain(10_000);
   expect(cell.runs.filter(({ offset }) => offset < 60)).toHaveLength(1);

@@ -129,7 +129,7 @@ export function isNamed(cell: Cell, offset = 0, partition = 0): boolean {
 
 function anchored(cell: Cell, name: string, partition: number): boolean {
   const window = cell.node(name).core.member.state.windows.get(partition);
-  return window !== undefined && window.anchored && window.generation === cell.groupGeneration;
+  return window !== undefined && window.assignment.anchored && window.generation === cell.groupGeneration;
 }
 
 /** Returns the state of a task at a node, even if the partition has moved to another node since. */

@@ -78,14 +78,14 @@ export class LeaderState implements SharedState {
     this.registered = new Set(registered);
   }
 
-  mayActUntil(deadline: number): void {
+  setDeadline(deadline: number): void {
     this.deadline = deadline;
   }
 
   /** Call this only after the coordinator has stored the new in-sync set. From now on the leader decides. */
   activate(): void {
     this.activatedAt = this.ctx.now;
-    this.replication.begins();
+    this.replication.begin();
     this.replica.markComplete(this.epoch, this.replication.seq);
   }
 

@@ -181,7 +181,7 @@ export class Leader {
         this.state.setRegistered(event.members);
         return;
       case "coordinator-deadline":
-        this.state.mayActUntil(event.at);
+        this.state.setDeadline(event.at);
         return;
       case "death-proven":
         this.#wakeAll(event.incarnation);

@@ -24,19 +24,19 @@ export function assign(state: MemberState, generation: number, partitions: reado
   state.assigned(generation);
   const positions = partitions.map((partition) => {
     const window = openWindow(state, partition);
-    if (state.group.joinEpoch !== state.epoch) window.doubtOwnership();
+    if (state.group.joinEpoch !== state.epoch) window.assignment.doubtOwnership();
     state.windows.set(partition.partitionId, window);
     // If the commit is older than the watermark, the grant table also says which tasks may have run (rule C2).
-    if (window.ours && state.table.partition(partition.partitionId).watermark > window.committed)
+    if (window.assignment.ours && state.table.partition(partition.partitionId).watermark > window.committed)
       recallFromTable(state, window);
     if (partition.replaced !== undefined) stopReplaced(state, window, partition.replaced);
-    const { partitionId, ownership, fetchPosition: position, paused, log } = window;
+    const { partitionId, ownership, fetchPosition: position, fetching, assignment, log } = window;
     return {
       partitionId,
       ownership,
       position,
-      paused,
-      known: { readTo: window.read?.readTo ?? position, logEpoch: log.epoch },
+      paused: fetching.paused,
+      known: { readTo: assignment.read?.readTo ?? position, logEpoch: log.epoch },
     };
   });
   state.slots.own(state.windows.keys());
@@ -69,8 +69,8 @@ function openWindow(state: MemberState, partition: AssignedEvent): PartitionWind
 /** The group's committed offset is gone. Begin at the watermark: `startAt` could skip tasks that never ran (R15c). */
 export function beginAt(state: MemberState, window: PartitionWindow, position: number): PartitionWindow {
   state.revoke(window);
-  const { partitionId, ownership, generation, paused, log, idPrefix } = window;
-  const begin = { position, logStart: log.start, logEnd: log.end, paused, idPrefix };
+  const { partitionId, ownership, generation, fetching, log, letters } = window;
+  const begin = { position, logStart: log.start, logEnd: log.end, paused: fetching.paused, idPrefix: letters.idPrefix };
   const next = new PartitionWindow(partitionId, ownership, generation, begin);
   state.windows.set(partitionId, next);
   readKnownLog(state, next);
@@ -90,7 +90,7 @@ export function deliver(state: MemberState, batch: DeliveredBatch): void {
     return;
   }
   if (batch.nextPosition === batch.fetchedFrom) {
-    window.log.reachesTo(batch.logEnd);
+    window.log.extendTo(batch.logEnd);
     return;
   }
   if (window.stopped !== "") return;
@@ -105,21 +105,21 @@ export function deliver(state: MemberState, batch: DeliveredBatch): void {
     stopPartition(state, window, "truncated", why);
     return;
   }
-  window.log.reachesTo(batch.logEnd);
+  window.log.extendTo(batch.logEnd);
   if (window.isEmpty) window.skipTo(batch.offsets[0] ?? batch.nextPosition);
   const held = holdable(window, batch, state.ctx.settings.limits.slotsMax);
   if (held.nextPosition > batch.fetchedFrom) {
     window.log.delivered(batch.logEpoch);
     window.reserve(held.nextPosition);
-    if (window.unreadable !== "") {
-      window.cannotRead("");
+    if (window.fetching.unreadable !== "") {
+      window.fetching.setUnreadable("");
       state.ctx.log("info", `${state.ctx.partitionName(window.partitionId)} can be read again`);
     }
     takeRecords(state, window, held);
   }
   if (held !== batch) {
-    window.waitForRoom(batch.offsets[held.offsets.length] ?? batch.nextPosition - 1);
-    recallRuns(state, window, window.fetchPosition, window.waitsFor);
+    window.fetching.waitForRoom(batch.offsets[held.offsets.length] ?? batch.nextPosition - 1);
+    recallRuns(state, window, window.fetchPosition, window.fetching.waitsFor);
     state.ctx.limit("windowSlots");
     pausePartition(state, window);
     state.ctx.emit({ type: "seek", partitionId: window.partitionId, position: window.fetchPosition });
@@ -133,7 +133,7 @@ export function deliver(state: MemberState, batch: DeliveredBatch): void {
   }
 }
 
-function epochBefore({ log, read }: PartitionWindow, position: number): number {
+function epochBefore({ log, assignment: { read } }: PartitionWindow, position: number): number {
   return read !== null && position >= read.readTo ? Math.max(log.lastEpoch, read.logEpoch) : log.lastEpoch;
 }
 
@@ -146,20 +146,10 @@ function holdable(window: PartitionWindow, batch: DeliveredBatch, slotsMax: numb
   return { ...batch, offsets, nextPosition: last === undefined ? window.fetchPosition : last + 1 };
 }
 
-/** Takes what the letters before `end` say, and returns their offsets. The window has no room for later ones yet. */
-function takeLetters<Told>(
-  known: Map<number, Told>,
-  told: ReadonlyMap<number, Told> | undefined,
-  end: number,
-): readonly number[] {
-  const taken = [...(told ?? [])].filter(([offset]) => offset < end);
-  for (const [offset, each] of taken) known.set(offset, each);
-  return taken.map(([offset]) => offset);
-}
-
 function takeRecords(state: MemberState, window: PartitionWindow, batch: DeliveredBatch): void {
   const { offsets, hashes, ids, payloads } = batch;
-  const letters: number[] = [];
+  const { letters } = window;
+  const toAsk: number[] = [];
   window.fetchedTo(batch.nextPosition);
   for (let i = 0; i < offsets.length; i++) {
     const offset = offsets[i]!;
@@ -167,24 +157,22 @@ function takeRecords(state: MemberState, window: PartitionWindow, batch: Deliver
     const payloadHi = payloads === null ? 0 : payloads[2 * i]!;
     const payloadLo = payloads === null ? 0 : payloads[2 * i + 1]!;
     window.add(offset, hashes[2 * i]!, hashes[2 * i + 1]!, id, payloadHi, payloadLo);
-    if (id !== null && window.originalOf(id) !== null) letters.push(offset);
+    if (id !== null && letters.originalOf(id) !== null) toAsk.push(offset);
   }
-  letters.push(...takeLetters(window.earlierLetters, batch.earlierLetters, batch.nextPosition));
-  letters.push(...takeLetters(window.decisions, batch.decisions, batch.nextPosition));
-  letters.push(...takeLetters(window.copies, batch.copies, batch.nextPosition));
-  takeLetters(window.passedBy, batch.passedBy, batch.nextPosition);
+  toAsk.push(...letters.take(batch));
   for (const [offset, wait] of batch.waits ?? [])
-    if (offset < batch.nextPosition) window.takeWait(offset, wait, state.ctx.now);
+    if (offset < batch.nextPosition) window.waits.takeWait(offset, wait, state.ctx.now);
   if (offsets.length > 0) window.log.record(offsets[0]!, batch.logEpoch, window.committed);
   if (stopsAtOtherRecords(state, window)) return;
   recallRuns(state, window, batch.fetchedFrom, batch.nextPosition);
   const byBitmap: number[] = [];
+  const { infoKnown, read } = window.assignment;
   // Add all records before the first task is settled: settling moves the committable position, which skips empty slots.
   for (let i = 0; i < offsets.length; i++) {
     const offset = offsets[i]!;
     const task = state.revoked.get(window.partitionId, offset);
-    if (offset < window.watermark && window.infoKnown) settleBelowWatermark(state, window, offset);
-    else if (window.read !== null && isFinalBy(window.read, offset) && task?.state !== State.executed) {
+    if (offset < window.watermark && infoKnown) settleBelowWatermark(state, window, offset);
+    else if (read !== null && isFinalBy(read, offset) && task?.state !== State.executed) {
       // The condition leaves out tasks that this node executed. They must stay "executed", so that their duplicates are
       // dropped.
       settleByBitmap(state, window, offset);
@@ -193,7 +181,7 @@ function takeRecords(state: MemberState, window: PartitionWindow, batch: Deliver
     if (task !== undefined) rejoin(state, window, offset, task);
   }
   // The leader needs the full task id of a letter, and only questions about tasks in doubt contain it.
-  for (const offset of letters) if (window.stateOf(offset) === State.held) state.doubt(window, offset, {});
+  for (const offset of toAsk) if (window.stateOf(offset) === State.held) state.doubt(window, offset, {});
   state.unreported.reportFinals(window, byBitmap);
   state.ctx.counters.delivered += offsets.length;
   window.advanceCommittable();
@@ -208,7 +196,7 @@ function isFinalBy({ finals, position }: CommitMetadata, offset: number): boolea
  * id of each offset that the commit names, so this node also reports offsets that have no record.
  */
 function recallRuns(state: MemberState, window: PartitionWindow, begin: number, end: number): void {
-  const { read } = window;
+  const { read } = window.assignment;
   if (read === null) return;
   const finalEnd = read.position + bitsEnd(read.finals);
   if (begin >= Math.max(read.mayRun.at(-1) ?? 0, 1 + (read.attempts.at(-2) ?? 0), finalEnd)) return;
@@ -228,8 +216,8 @@ function recallRuns(state: MemberState, window: PartitionWindow, begin: number, 
   }
   if (gaps.length > 0) {
     gaps.sort((a, b) => a - b);
-    window.reserveGaps(gaps);
-    state.unreported.reportGaps({ partitionId: window.partitionId, reservedGaps: gaps });
+    window.assignment.reserveGaps(gaps);
+    state.unreported.reportGaps(window.partitionId, gaps);
   }
   for (let i = 0; i < read.attempts.length; i += 2) {
     const offset = read.attempts[i]!;
@@ -242,7 +230,7 @@ function recallRuns(state: MemberState, window: PartitionWindow, begin: number, 
  * no room for these offsets.
  */
 export function tellWhatWasRead(state: MemberState, window: PartitionWindow): void {
-  const { read } = window;
+  const { read } = window.assignment;
   if (read === null) return;
   const finals: number[] = [];
   const end = Math.min(window.fetchPosition, read.position + bitsEnd(read.finals));
@@ -250,7 +238,7 @@ export function tellWhatWasRead(state: MemberState, window: PartitionWindow): vo
     if (isFinalBy(read, offset) && window.stateOf(offset) === State.dropped) finals.push(offset);
   }
   state.unreported.reportFinals(window, finals);
-  state.unreported.reportGaps(window);
+  state.unreported.reportGaps(window.partitionId, window.assignment.reservedGaps);
 }
 
 /**
@@ -273,9 +261,9 @@ export function recallFromTable(state: MemberState, window: PartitionWindow): vo
     else if (here !== State.absent) window.recall(offset, { mayHaveRun: true });
     else if (offset >= window.base) gaps.push(offset);
   }
-  window.reserveGaps(gaps);
+  window.assignment.reserveGaps(gaps);
   if (table.lostEnd > lostFrom) unread.add(lostFrom, table.lostEnd, false);
-  window.alsoMayRun(unread.ranges);
+  window.assignment.alsoMayRun(unread.ranges);
 }
 
 /** Drops a task that is committed already (R6). The task is put in doubt first, so that the metrics count it. */
@@ -294,7 +282,7 @@ function settleByBitmap(state: MemberState, window: PartitionWindow, offset: num
   const hasId = window.idOf(offset) !== null;
   if (wasExecuted && !hasId) state.rows.ended(window.partitionId, offset, TaskOutcome.executedElsewhere, 0, false);
   // An older version without a journal made this commit, so the task has no row yet.
-  if (hasId && window.read?.journal.end === 0)
+  if (hasId && window.assignment.read?.journal.end === 0)
     state.rows.ended(window.partitionId, offset, TaskOutcome.unclearElsewhere, 0, true);
 }
 
@@ -317,7 +305,7 @@ function rejoin(state: MemberState, window: PartitionWindow, offset: number, tas
   const mayHaveRun = openRun !== OpenRun.none || task.state === State.executing;
   const isTried = task.attempts > 0 || task.aside !== null;
   window.recall(offset, { mayHaveRun, grantNumber: task.grantNumber, ...(isTried ? { attempts: task.attempts } : {}) });
-  window.waitOn(offset, task);
+  window.waits.waitOn(offset, task);
   if (openRun !== OpenRun.none) {
     state.doubt(window, offset, { openRun });
     return;
@@ -330,7 +318,7 @@ function rejoin(state: MemberState, window: PartitionWindow, offset: number, tas
   // Perhaps the journal does not have the row of the earlier run. So this node writes another row (J2).
   const outcome = OUTCOMES_BEFORE[task.state];
   if (outcome === undefined) return;
-  if (window.passedBy.has(offset)) state.rows.ended(window.partitionId, offset, TaskOutcome.passedBy, 0, false);
+  if (window.letters.passedBy.has(offset)) state.rows.ended(window.partitionId, offset, TaskOutcome.passedBy, 0, false);
   else state.rows.ended(window.partitionId, offset, outcome, 0, true);
 }
 
@@ -350,25 +338,26 @@ const OUTCOMES_BEFORE: Partial<Record<number, TaskOutcome>> = {
 export function partitionInfo(state: MemberState, info: PartitionInfo): void {
   const window = state.windows.get(info.partitionId);
   if (window === undefined || window.ownership !== info.ownership) return;
-  window.endReport();
+  window.assignment.endReport();
   if (info.stop !== "") {
     const isRefused = info.from < 0;
     const other =
-      isRefused && window.otherCluster !== ""
-        ? ` (its commit names cluster ${window.otherCluster}, this cell is ${state.ctx.settings.clusterUuid})`
+      isRefused && window.assignment.otherCluster !== ""
+        ? ` (its commit names cluster ${window.assignment.otherCluster}, this cell is ${state.ctx.settings.clusterUuid})`
         : "";
     stopPartition(state, window, isRefused ? "takeover-refused" : "position-below-from", info.stop + other);
     return;
   }
   if (stopsAtOtherRecords(state, window)) return;
-  const isOutside = window.readPosition > info.watermark || window.readPosition < info.from;
-  const lost = !window.hadCommit && !window.anchored && isOutside;
+  const isOutside = window.assignment.readPosition > info.watermark || window.assignment.readPosition < info.from;
+  const lost = !window.assignment.hadCommit && !window.assignment.anchored && isOutside;
   // Ignore this answer if the partition is stopped: the next commit would skip records that this node has not read.
   if (lost && window.stopped !== "") return;
   const current = lost ? beginAt(state, window, info.watermark) : window;
-  current.leaderKnows(info.from);
-  const isOurs = window.ours && window.readFrom === info.from && window.committed >= info.watermark;
-  if (!isOurs && !window.anchored) recallFromTable(state, current);
+  current.assignment.takeInfo(info.from);
+  const isOurs =
+    window.assignment.ours && window.assignment.readFrom === info.from && window.committed >= info.watermark;
+  if (!isOurs && !window.assignment.anchored) recallFromTable(state, current);
   // If earlier owners have read further than this log reaches, ask the log again before reading on.
   const isShort = state.table.partition(info.partitionId).known.readTo > Math.max(window.log.end, window.fetchPosition);
   if (isShort && !lost) readKnownLog(state, window);

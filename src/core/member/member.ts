@@ -243,7 +243,7 @@ export class Member {
   #joinAnew(): void {
     const { state } = this;
     if (state.group.standing !== "in" || state.group.barrier) return;
-    if (![...state.windows.values()].some((window) => window.needsJoin)) return;
+    if (![...state.windows.values()].some((window) => window.assignment.needsJoin)) return;
     state.group.leave();
     this.#ctx.log(
       "info",

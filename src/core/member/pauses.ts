@@ -5,8 +5,8 @@ import type { PartitionWindow } from "./partition/window.ts";
 const READ_AGAIN_MS = 10_000;
 
 export function pausePartition(state: MemberState, window: PartitionWindow): void {
-  if (window.paused) return;
-  window.pause();
+  if (window.fetching.paused) return;
+  window.fetching.pause();
   state.ctx.emit({ type: "pause", partitionId: window.partitionId });
 }
 
@@ -15,14 +15,14 @@ export function resumePartitions(state: MemberState): void {
   const { uncommittedSpanMax, doubtfulMax, limits } = state.ctx.settings;
   const isFull = state.doubtCountToSettle() > doubtfulMax / 2;
   for (const window of state.windows.values()) {
-    if (!window.paused || window.stopped !== "") continue;
-    if (window.unreadable !== "" && state.ctx.now < window.readAgainAt) continue;
-    if (!window.isEmpty && window.waitsFor >= window.base + limits.slotsMax) continue;
+    if (!window.fetching.paused || window.stopped !== "") continue;
+    if (window.fetching.unreadable !== "" && state.ctx.now < window.fetching.readAgainAt) continue;
+    if (!window.isEmpty && window.fetching.waitsFor >= window.base + limits.slotsMax) continue;
     // Resume as soon as there is any room: the leader may hold back the first tasks until this node has read a later
     // record (R15e).
     const isFar = window.fetchPosition - window.committed >= uncommittedSpanMax;
     if (isFar || (isFull && state.hasManyDoubts(window))) continue;
-    window.resume();
+    window.fetching.resume();
     state.ctx.emit({ type: "resume", partitionId: window.partitionId });
   }
 }
@@ -76,9 +76,9 @@ export function stopsAtOtherRecords(state: MemberState, window: PartitionWindow)
   if (known === undefined || known.logEpoch < 0) return false;
   const first = window.log.firstAfter(known.logEpoch);
   if (first >= known.readTo) return false;
-  window.log.knowsOf(known.logEpoch); // later commits carry this epoch, so that the next owner stops as well
+  window.log.setEpoch(known.logEpoch); // later commits carry this epoch, so that the next owner stops as well
   // An offset above the commit would skip tasks. And whoever sets the offset wipes out what the commit says may have run.
-  const isCommitted = (window.ours || window.anchored) && window.committed >= known.watermark;
+  const isCommitted = (window.assignment.ours || window.assignment.anchored) && window.committed >= known.watermark;
   const offsets =
     isCommitted && first > window.committed
       ? "leave the group's offsets as they are"
@@ -96,7 +96,7 @@ export function stopsAtOtherRecords(state: MemberState, window: PartitionWindow)
 
 /** The topic was deleted and created again, so the same offsets now belong to other tasks. */
 export function stopReplaced(state: MemberState, window: PartitionWindow, why: string): void {
-  window.replace();
+  window.assignment.replace();
   stopPartition(state, window, "truncated", why);
 }
 
@@ -107,9 +107,9 @@ export function stopReplaced(state: MemberState, window: PartitionWindow, why: s
 function readNoFurther(state: MemberState, window: PartitionWindow): void {
   if (window.stopped !== "") return;
   pausePartition(state, window);
-  const again = window.failedToRead(state.ctx.now + READ_AGAIN_MS);
-  if (!again || window.unreadable !== "") return;
-  window.cannotRead(`the task log cannot be read from offset ${window.fetchPosition} on`);
+  const again = window.fetching.failedToRead(window.fetchPosition, state.ctx.now + READ_AGAIN_MS);
+  if (!again || window.fetching.unreadable !== "") return;
+  window.fetching.setUnreadable(`the task log cannot be read from offset ${window.fetchPosition} on`);
   const name = state.ctx.partitionName(window.partitionId);
-  state.ctx.alarm("unreadable", window.partitionId, `${name} reads no further: ${window.unreadable}`);
+  state.ctx.alarm("unreadable", window.partitionId, `${name} reads no further: ${window.fetching.unreadable}`);
 }

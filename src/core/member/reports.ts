@@ -65,23 +65,29 @@ export class Reports {
 
   queuePartition(window: PartitionWindow): void {
     const state = this.#state;
-    if (window.reported || window.infoKnown || !window.confirmed || window.replaced) return;
-    window.reports();
+    if (
+      window.assignment.reported ||
+      window.assignment.infoKnown ||
+      !window.assignment.confirmed ||
+      window.assignment.replaced
+    )
+      return;
+    window.assignment.beginReport();
     const { finals, mayRun } = contentAbove(state, window, window.committed);
     const report: PartitionReport = {
       partitionId: window.partitionId,
       ownership: window.ownership,
       generation: window.generation,
       position: window.committed,
-      ours: window.ours || window.anchored,
-      hadCommit: window.hadCommit || window.anchored,
-      from: window.anchored ? window.from : window.readFrom,
+      ours: window.assignment.ours || window.assignment.anchored,
+      hadCommit: window.assignment.hadCommit || window.assignment.anchored,
+      from: window.assignment.anchored ? window.assignment.from : window.assignment.readFrom,
       mayRun: Float64Array.from(mayRun),
       finals,
       logStart: window.log.start,
       logEnd: window.log.end,
       logEpoch: window.log.epoch,
-      journal: window.journalEnd,
+      journal: window.commits.journalEnd,
     };
     state.partitionReports.push(report);
   }
@@ -188,7 +194,7 @@ export class Reports {
         partitionId: window.partitionId,
         generation: window.generation,
         delivered: window.fetchPosition,
-        claimed: window.claimedThrough,
+        claimed: window.claims.through,
         executed: window.executedCount,
         committed: window.committed,
       });

@@ -35,14 +35,14 @@ type Ending = Omit<Failure, "outcome"> & { readonly outcome: Exclude<Outcome, ty
 
 function endHere(state: MemberState, window: PartitionWindow, offset: number, ending: Ending): void {
   const { outcome } = ending;
-  if (isUnstarted(outcome) || isFailure(outcome)) window.didNotRun(offset);
+  if (isUnstarted(outcome) || isFailure(outcome)) window.markNotRun(offset);
   switch (outcome) {
     case Outcome.notStarted:
       window.hold(offset);
       state.ctx.counters.heldAgain++;
       return;
     case Outcome.failedForGood:
-      window.attemptFailed(offset);
+      window.waits.attemptFailed(offset);
       setAside(state, window, offset, { kind: "dead", reason: "failed-for-good" });
       return;
     case Outcome.invalid:

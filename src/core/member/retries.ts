@@ -32,14 +32,14 @@ export function attemptFailed(state: MemberState, window: PartitionWindow, offse
   const { outcome, trouble } = failure;
   const isUnknown = outcome === Outcome.threw || outcome === Outcome.unknown;
   const isExcused = judge(state, window, offset, failure);
-  if (isExcused) window.excuse(offset, state.ctx.now);
+  if (isExcused) window.waits.excuse(offset, state.ctx.now);
   else if (outcome === Outcome.unknown) {
     state.doubt(window, offset, { openRun: OpenRun.unknown });
     return;
-  } else window.attemptFailed(offset);
+  } else window.waits.attemptFailed(offset);
   const toldMs = trouble?.retryAfterMs ?? 0;
   const at = retryTime(state, window, offset, toldMs);
-  const isOften = isExcused && window.excuses.get(offset)!.count >= EXCUSES_IN_PLACE;
+  const isOften = isExcused && window.waits.excuses.get(offset)!.count >= EXCUSES_IN_PLACE;
   const moves = isOften || (isExcused && toldMs > TOLD_IN_PLACE_MS_MAX);
   if (isUnknown) {
     const hasNoCheckHere = isExcused && state.slots.of(window.partitionId).health.checksAreSilent;
@@ -57,9 +57,9 @@ function judge(state: MemberState, window: PartitionWindow, offset: number, fail
   const topic = state.ctx.topic(window.partitionId);
   const { outageMaxMs } = topic;
   const { health } = state.slots.of(window.partitionId);
-  const excuses = window.excuses.get(offset);
+  const excuses = window.waits.excuses.get(offset);
   const isAlone = health.succeededAt < (excuses?.since ?? lastAttemptAt(state, window, offset, failure));
-  const isFirst = window.failsFirst(offset) && (window.attemptsOf(offset) === 0 || excuses !== undefined);
+  const isFirst = window.waits.markFailed(offset) && (window.attemptsOf(offset) === 0 || excuses !== undefined);
   if (isAlone && isFirst) health.firstAttemptFailed(window, offset);
   const isUnknown = outcome === Outcome.threw || outcome === Outcome.unknown;
   const endsTask = isUnknown && endsUnknownRuns(topic);
@@ -67,7 +67,7 @@ function judge(state: MemberState, window: PartitionWindow, offset: number, fail
   if (outcome === Outcome.notYet) return true; // the handler has not started
   if (endsTask || now - (excuses?.since ?? now) >= outageMaxMs) return false;
   if ((trouble?.retryAfterMs ?? null) !== null) return true;
-  if (!isAlone) window.forgetExcuses(offset);
+  if (!isAlone) window.waits.forgetExcuses(offset);
   // A handler that was aborted because this node is cut off says nothing about the service.
   const isOutage = health.isFailing && (outcome !== Outcome.unknown || state.lease.valid(now));
   return isAlone && (trouble !== undefined || isOutage);
@@ -101,7 +101,7 @@ function retryTime(state: MemberState, window: PartitionWindow, offset: number, 
   const { ctx } = state;
   if (hasNoAttemptLeft(state, window, offset)) return ctx.now;
   if (toldMs > 0) return ctx.now + toldMs;
-  const failures = window.attemptsOf(offset) + (window.excuses.get(offset)?.count ?? 0);
+  const failures = window.attemptsOf(offset) + (window.waits.excuses.get(offset)?.count ?? 0);
   return ctx.now + backoffMs(state, window, failures) * (JITTER_MAX - 1 + ctx.random());
 }
 
@@ -116,7 +116,7 @@ function waitForCheck(
   offset: number,
   { at, moves }: { readonly at: number; readonly moves: boolean },
 ): void {
-  window.startAt(offset, at); // also for a task that moves: a rebalance can come before its write
+  window.waits.startAt(offset, at); // also for a task that moves: a rebalance can come before its write
   if (!moves && !isFar(state, at)) {
     state.doubt(window, offset, { openRun: OpenRun.threw });
     return;
@@ -132,10 +132,10 @@ function waitForCheck(
  */
 export function movesUnchecked(state: MemberState, window: PartitionWindow, offset: number): boolean {
   const { now, settings } = state.ctx;
-  const since = window.excuses.get(offset)?.since;
+  const since = window.waits.excuses.get(offset)?.since;
   if (since === undefined || state.slots.of(window.partitionId).health.succeededAt >= since) return false;
   if (now - since >= Math.min(UNCHECKED_MOVES_MS, settings.checkRetryMs)) return false;
-  window.excuse(offset, now);
+  window.waits.excuse(offset, now);
   const at = movedTime(state, retryTime(state, window, offset, 0));
   setAside(state, window, offset, { kind: "later", reason: "later-unclear", at });
   return true;
@@ -149,11 +149,13 @@ export function isFar({ ctx }: MemberState, at: number): boolean {
 /** Call this for a task that was granted, or whose attempt has failed without an effect. */
 function waitUntil(state: MemberState, window: PartitionWindow, offset: number, at: number): void {
   if (isFar(state, at)) setAside(state, window, offset, { kind: "later", reason: "later", at });
-  else window.retry(offset, at);
+  else window.waits.retry(offset, at);
 }
 
 /** A task that was just granted must wait if its record says so, or if an attempt on another node has failed. */
 export function waitIfEarly(state: MemberState, window: PartitionWindow, offset: number): void {
-  const at = window.startsAt.get(offset) ?? (window.attemptsOf(offset) > 0 ? retryTime(state, window, offset, 0) : 0);
+  if (window.lanes.isUntried(offset)) return;
+  const at =
+    window.waits.startsAt.get(offset) ?? (window.attemptsOf(offset) > 0 ? retryTime(state, window, offset, 0) : 0);
   if (at > state.ctx.now) waitUntil(state, window, offset, at);
 }

@@ -24,13 +24,13 @@ export function setAsideFrom(
 ): void {
   state.endDoubt(window, offset);
   window.write(offset, aside);
-  window.writeAgain(offset, from);
+  window.writes.schedule(offset, from);
 }
 
 function emitWrite(state: SetAsideNeeds, window: PartitionWindow, offset: number, aside: Aside): void {
   const { kind, reason, conflict = null, at } = aside;
   const waits = at === undefined ? {} : { waitMs: Math.max(0, at - state.ctx.now) };
-  const excused = kind === "later" ? window.excuses.get(offset) : undefined;
+  const excused = kind === "later" ? window.waits.excuses.get(offset) : undefined;
   const excuses = excused && { excuses: { count: excused.count, agoMs: state.ctx.now - excused.since } };
   const attempts = window.attemptsOf(offset);
   state.ctx.emit({
@@ -47,10 +47,10 @@ function emitWrite(state: SetAsideNeeds, window: PartitionWindow, offset: number
 }
 
 export function writeAgain(state: SetAsideNeeds, window: PartitionWindow): void {
-  for (const offset of window.writeAt.take(state.ctx.now)) {
+  for (const offset of window.writes.due.take(state.ctx.now)) {
     const aside = window.writes.get(offset);
     if (aside === undefined) continue;
-    window.writeAgain(offset, Infinity);
+    window.writes.schedule(offset, Infinity);
     emitWrite(state, window, offset, aside);
   }
 }
@@ -66,7 +66,7 @@ export function takeSetAsideResult(
     const write = window.writes.get(offset);
     if (write === undefined) return;
     if (!acknowledged) {
-      window.writeAgain(offset, state.ctx.now + WRITE_AGAIN_MS, true);
+      window.writes.schedule(offset, state.ctx.now + WRITE_AGAIN_MS, true);
       return;
     }
     state.finish(window, offset, outcomeOf(write, (window.flags[window.slot(offset)]! & RUN_BLINDLY) !== 0));

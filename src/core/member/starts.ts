@@ -127,7 +127,7 @@ function ask(state: MemberState, window: PartitionWindow, doubt: Doubt): void {
   state.slots.countChecks(partitionId, 1);
   state.ctx.counters.checks++;
   state.unreported.beginWork(partitionId, doubt); // tell the leader first: the check may end this process
-  window.mayHaveRun(offset);
+  window.markMayHaveRun(offset);
   state.ctx.emit({ type: "check", partitionId, offset, epoch: state.epoch, grantNumber: window.grantNumberOf(offset) });
 }
 
@@ -154,7 +154,7 @@ export function decideByPolicy(state: MemberState, window: PartitionWindow, doub
   }
   if (runs && !startAdopted(state, window, doubt)) return false;
   state.settleDoubt(window, offset, "byPolicy");
-  if (runs) window.runsBlindly(offset);
+  if (runs) window.markBlindRun(offset);
   else if (onUnknown === "drop") state.drop(window, offset, "dropped");
   else setAside(state, window, offset, { kind: "parked", reason: "unknown" });
   return runs;

@@ -76,11 +76,12 @@ export function applyVerdicts(state: MemberState, batch: VerdictBatch): void {
   }
   const verdicts = new Verdicts(batch, asked);
   const doubtsBefore = window.doubts.size;
-  while (verdicts.next()) applyVerdict(state, window, verdicts);
-  if (!asked.doubts) window.claimAnswered(window.doubts.size - doubtsBefore, asked.offsets.count);
+  const { passedBy } = window.letters;
+  while (verdicts.next()) applyVerdict(state, window, verdicts, passedBy.size > 0 && passedBy.has(verdicts.offset));
+  if (!asked.doubts) window.claims.answered(window.doubts.size - doubtsBefore, asked.offsets.count);
 }
 
-function applyVerdict(state: MemberState, window: PartitionWindow, answer: Verdicts): void {
+function applyVerdict(state: MemberState, window: PartitionWindow, answer: Verdicts, isPassedBy: boolean): void {
   const { offset, verdict, grantNumber, attempts } = answer;
   const { now } = state.ctx;
   const doubt = window.doubts.get(offset);
@@ -95,7 +96,7 @@ function applyVerdict(state: MemberState, window: PartitionWindow, answer: Verdi
     return;
   }
   // J6: a letter of another group never runs here, so it ends as soon as this node may end it.
-  if ((gives(verdict) || verdict === Verdict.executed) && window.passedBy.size > 0 && window.passedBy.has(offset)) {
+  if ((gives(verdict) || verdict === Verdict.executed) && isPassedBy) {
     if (doubt !== undefined) state.settleDoubt(window, offset, "regranted");
     state.drop(window, offset, "passedBy");
     return;
@@ -138,9 +139,9 @@ function applyVerdict(state: MemberState, window: PartitionWindow, answer: Verdi
       doubt?.askAgain(now + state.ctx.settings.doubtIntervalMs);
       return;
     case Verdict.full:
-      window.holdClaimsUntil(now + state.ctx.settings.doubtIntervalMs);
+      window.claims.holdUntil(now + state.ctx.settings.doubtIntervalMs);
       if (doubt === undefined) window.hold(offset);
-      else doubt.askAgain(window.fullUntil);
+      else doubt.askAgain(window.claims.fullUntil);
       return;
     case Verdict.doubtful:
       if (doubt === undefined) state.doubt(window, offset, {});
@@ -178,8 +179,8 @@ function adopt(state: MemberState, window: PartitionWindow, { offset, grantNumbe
   }
   window.adopt(offset, grantNumber);
   doubt.adopt();
-  const at = window.startsAt.get(offset) ?? 0;
-  if (window.earliestStartOf(offset) - state.ctx.now > CLOCKS_DIFFER_MS_MAX && !window.wasTried(offset)) {
+  const at = window.waits.startsAt.get(offset) ?? 0;
+  if (window.waits.earliestStartOf(offset) - state.ctx.now > CLOCKS_DIFFER_MS_MAX && !window.waits.wasTried(offset)) {
     state.settleDoubt(window, offset, "regranted");
     setAside(state, window, offset, { kind: "later", reason: "later", at });
   } else if (isFar(state, at)) setAside(state, window, offset, { kind: "later", reason: "later-unclear", at });

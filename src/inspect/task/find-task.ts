@@ -109,7 +109,7 @@ function placeView(node: NodeCore, partitionId: PartitionId): PlaceView {
   const table = node.replica.table.partitions.get(partitionId);
   const window = node.member.state.windows.get(partitionId);
   return {
-    from: table?.from ?? window?.from ?? -1,
+    from: table?.from ?? window?.assignment.from ?? -1,
     watermark: Math.max(table?.watermark ?? 0, window?.watermark ?? 0),
     owned: window !== undefined,
     generation: window?.generation ?? -1,

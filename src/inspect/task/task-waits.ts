@@ -59,7 +59,7 @@ const REASONS: Readonly<Record<Reason, (place: Place) => string>> = {
 
 export function waitOf(state: MemberState, window: PartitionWindow, offset: number, now: number): Wait {
   const current = window.stateOf(offset);
-  const lane = current === State.adopted ? "checks" : window.wasTried(offset) ? "retries" : "untried";
+  const lane = current === State.adopted ? "checks" : window.waits.wasTried(offset) ? "retries" : "untried";
   const place: Place = { state, window, topic: state.slots.of(window.partitionId), lane, now };
   const doubt = window.doubts.get(offset);
   if (current === State.executing) return wait("its handler to end");
@@ -115,9 +115,9 @@ function timeOf({ state, window }: Place, offset: number): string {
   const doubt = window.doubts.get(offset);
   if (doubt !== undefined && doubt.checks > 0)
     return `check ${doubt.checkAttempts + 1} of ${checkAttemptsMax}: the last one gave no usable answer`;
-  if (!window.wasTried(offset)) return "its time (run-at)";
+  if (!window.waits.wasTried(offset)) return "its time (run-at)";
   const attempt = `attempt ${window.attemptsOf(offset) + 1} of ${state.ctx.topic(window.partitionId).attemptsMax}`;
-  return `${attempt}, after a back-off${window.excuses.has(offset) ? ": its service is down or busy" : ""}`;
+  return `${attempt}, after a back-off${window.waits.excuses.has(offset) ? ": its service is down or busy" : ""}`;
 }
 
 function wait(waitsFor: string, until: number = Infinity, now = 0): Wait {
@@ -132,9 +132,9 @@ const SAID: Readonly<Record<number, string>> = {
 
 function waitOfDoubt(place: Place, doubt: Doubt): Wait {
   const { state, window, now } = place;
-  const reason = whyNodeWaits(state, now) ?? (window.infoKnown ? null : "partition-unknown");
+  const reason = whyNodeWaits(state, now) ?? (window.assignment.infoKnown ? null : "partition-unknown");
   if (reason !== null) return wait(REASONS[reason](place));
-  if (!window.anchored) return wait("the first commit of this node in the partition");
+  if (!window.assignment.anchored) return wait("the first commit of this node in the partition");
   if (doubt.offset >= state.claimsEnd(window)) return wait(REASONS.span(place));
   if (doubt.asking !== 0) return { ...wait("the leader's answer"), awaitsLeader: true };
   const said = SAID[doubt.said];

@@ -124,7 +124,10 @@ export function aboutCore(core: NodeCore): Omit<RunningCore, "step"> {
     }),
     reservedEnds: () =>
       new Map(
-        [...core.member.state.windows.values()].map(({ partitionId, reservedEnd }) => [partitionId, reservedEnd]),
+        [...core.member.state.windows.values()].map(({ partitionId, assignment }) => [
+          partitionId,
+          assignment.reservedEnd,
+        ]),
       ),
     ids: core.replica.ids,
     leads: () => core.leader !== null,

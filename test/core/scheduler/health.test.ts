@@ -112,7 +112,7 @@ test.each(["before", "during"])(
     member.own().deliver(0, 1).answerAll();
     member.tick(1_900);
     member.claim();
-    expect([member.started, member.window.excuses.size]).toEqual([[0], when === "before" ? 1 : 0]);
+    expect([member.started, member.window.waits.excuses.size]).toEqual([[0], when === "before" ? 1 : 0]);
     member.tick(100);
     member.claim();
     expect(member.started).toEqual([0, 0]);
@@ -127,7 +127,7 @@ test("a rebalance keeps the pause of a task whose effect must settle before it m
   const failedAt = member.now;
   member.barrier();
   member.own().deliver(0, 1);
-  expect(member.window.startsAt.get(0)).toBe(failedAt + 60_000);
+  expect(member.window.waits.startsAt.get(0)).toBe(failedAt + 60_000);
 });
 
 test("time-outs of a silent service are reported as no unknown runs, which would make the tasks poison", () => {

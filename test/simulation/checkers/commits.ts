@@ -56,7 +56,8 @@ export function commitsAreOwned(world: World): Observer {
       const where = `${name}, partition ${partitionOf(partitionId)}, position ${position}`;
       const window = state.windows.get(partitionId);
       if (window === undefined || window.generation !== commit.generation) violated("I19", `${where}: not owned`);
-      const known = positions.get(`${node.incarnation}|${window.ownership}|${partitionId}`) ?? window.readPosition;
+      const known =
+        positions.get(`${node.incarnation}|${window.ownership}|${partitionId}`) ?? window.assignment.readPosition;
       if (position < known) violated("I19", `${where}: below ${known}, which is committed`);
       if (position > window.committable && position > window.committed)
         violated("I19", `${where}: ${window.committable} is not finished`);

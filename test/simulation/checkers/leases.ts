@@ -117,7 +117,8 @@ export function idleWithoutALease(world: World): Observer {
       // A draining node that has joined again reads for its last commit, also without a leader (R22).
       if (event.type !== "tick" || state.group.isBack) return;
       const fetches =
-        !state.lease.valid(now) && [...state.windows.values()].some(({ paused, stopped }) => !paused && stopped === "");
+        !state.lease.valid(now) &&
+        [...state.windows.values()].some(({ fetching, stopped }) => !fetching.paused && stopped === "");
       const ticks = fetches ? (fetching.get(node.incarnation) ?? 0) + 1 : 0;
       fetching.set(node.incarnation, ticks);
       if (ticks > TICKS_MAX) violated("R16", `${node.name} has no lease, and fetches at ${world.now}`);

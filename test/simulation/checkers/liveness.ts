@@ -75,7 +75,7 @@ export function everythingIsFinished(world: World): Observer {
             (other) => isLive(other) && other.core!.leader?.state.active === true,
           );
           const watermark = leader?.core!.replica.table.partition(window.partitionId).watermark ?? -1;
-          if (window.anchored && watermark !== window.committed)
+          if (window.assignment.anchored && watermark !== window.committed)
             violated("V2", `${where}: W is ${watermark}, committed ${window.committed}`);
         }
       }

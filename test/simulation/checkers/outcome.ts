@@ -166,8 +166,8 @@ export function nothingSkipped(world: World): Observer {
     onStep(node, event) {
       if (event.type !== "delivered" && event.type !== "assigned") return;
       for (const window of node.core!.member.state.windows.values()) {
-        const key = `${node.incarnation}|${window.partitionId}|${window.ownership}|${window.readPosition}`;
-        const before = positions.get(key) ?? window.readPosition;
+        const key = `${node.incarnation}|${window.partitionId}|${window.ownership}|${window.assignment.readPosition}`;
+        const before = positions.get(key) ?? window.assignment.readPosition;
         positions.set(key, window.fetchPosition);
         if (window.fetchPosition === before) continue;
         const partition = partitionOf(window.partitionId);

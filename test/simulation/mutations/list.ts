@@ -128,8 +128,8 @@ export const seededBugs: readonly SeededBug[] = [
   {
     id: "r23-later-unsettled",
     bug: "a task in the topic for later tasks is checked before its effect settled",
-    find: "  window.writeAgain(offset, from);\n",
-    replace: "  window.writeAgain(offset, 0);\n",
+    find: "  window.writes.schedule(offset, from);\n",
+    replace: "  window.writes.schedule(offset, 0);\n",
     overrides: { retryInPlaceMs: 100, headerIds: 1, duplicateIds: 0.6 },
   },
   {
@@ -406,8 +406,8 @@ export const seededBugs: readonly SeededBug[] = [
   {
     id: "r14-positioned",
     bug: "after a join a partition is read from one beyond what the group has committed",
-    find: "      ownership,\n      position,\n      paused,\n",
-    replace: "      ownership,\n      position: position + 1,\n      paused,\n",
+    find: "      ownership,\n      position,\n      paused: fetching",
+    replace: "      ownership,\n      position: position + 1,\n      paused: fetching",
   },
   {
     id: "r14-one-more",
@@ -424,9 +424,9 @@ export const seededBugs: readonly SeededBug[] = [
   {
     id: "r14-told-after",
     bug: "the watermark is told before the commit is acknowledged",
-    find: "sent.push({\n        partitionId: window.partitionId,\n        ownership: window.ownership,\n        position,\n        anchors,\n        dead: window.deadToCommit.length,\n      });",
+    find: "sent.push({\n        partitionId: window.partitionId,\n        ownership: window.ownership,\n        position,\n        anchors,\n        dead: window.commits.dead.length,\n      });",
     replace:
-      "sent.push({ partitionId: window.partitionId, ownership: window.ownership, position, anchors, dead: window.deadToCommit.length });\n      state.commitNotes.push({ partitionId: window.partitionId, ownership: window.ownership, generation: 1, position });",
+      "sent.push({ partitionId: window.partitionId, ownership: window.ownership, position, anchors, dead: window.commits.dead.length });\n      state.commitNotes.push({ partitionId: window.partitionId, ownership: window.ownership, generation: 1, position });",
   },
   {
     id: "r14-unknown",
@@ -474,8 +474,8 @@ export const seededBugs: readonly SeededBug[] = [
   {
     id: "c2-forgets-unknown",
     bug: "a run that ended unknown is not named any more",
-    find: "if (isUnstarted(outcome) || isFailure(outcome)) window.didNotRun(offset);",
-    replace: "if (outcome !== Outcome.success) window.didNotRun(offset);",
+    find: "if (isUnstarted(outcome) || isFailure(outcome)) window.markNotRun(offset);",
+    replace: "if (outcome !== Outcome.success) window.markNotRun(offset);",
   },
   {
     id: "c4-no-suspects",
@@ -653,15 +653,16 @@ export const seededBugs: readonly SeededBug[] = [
   {
     id: "r23-adoption-early",
     bug: "an adopted task is checked and started before its `run-at`",
-    find: "    if (at > 0) {\n      this.lanes.delay(offset, at);",
-    replace: "    if (at > 0 && this.stateOf(offset) !== State.adopted) {\n      this.lanes.delay(offset, at);",
+    find: "    if (at > 0) {\n      this.#window.lanes.delay(offset, at);",
+    replace:
+      "    if (at > 0 && this.#window.stateOf(offset) !== State.adopted) {\n      this.#window.lanes.delay(offset, at);",
     overrides: { faults: ["kill", "offsets-lost", "power-loss"], delayed: 0.4, retryInPlaceMs: 30_000, hasCheck: true },
   },
   {
     id: "r23-unknown",
     bug: "a run that ended unknown counts as a failure",
     find: "state.doubt(window, offset, { openRun: OpenRun.unknown });",
-    replace: "window.retry(offset, 0);",
+    replace: "window.waits.retry(offset, 0);",
   },
   {
     id: "r23-acknowledged",

@@ -42,7 +42,7 @@ export class Replication<What> {
     return isFull;
   }
 
-  begins(): void {
+  begin(): void {
     this.released = this.seq;
   }
 

@@ -64,7 +64,8 @@ export function contentAbove(
 
 /** Repeats what the former owner's commit says about records that this node has not fetched yet (rule C2). */
 function keepRead(state: MemberState, window: PartitionWindow, { position, finals, mayRun, attempts }: Draft): void {
-  const { read, fetchPosition, partitionId } = window;
+  const { fetchPosition, partitionId } = window;
+  const { read } = window.assignment;
   if (read === null) return;
   const end = Math.min(read.position + bitsEnd(read.finals), position + OFFSETS_TOLD_MAX);
   for (let at = Math.max(fetchPosition, position); at < end; at++) {

@@ -29,7 +29,7 @@ interface InFlight {
     readonly ownership: number;
     readonly position: number;
     readonly anchors: boolean;
-    readonly dead: number; // how many of the window's `deadToCommit` this commit has
+    readonly dead: number; // how many of the window's `commits.dead` this commit has
   }[];
 }
 
@@ -98,9 +98,9 @@ export class Commits {
   #urgent(): boolean {
     const span = this.#state.ctx.settings.uncommittedSpanMax;
     for (const window of this.#state.windows.values()) {
-      if (window.needsProof) return true;
-      if (!window.infoKnown || window.stopped !== "") continue;
-      if (!window.anchored || window.committable - window.committed >= span / 4) return true;
+      if (window.assignment.needsProof) return true;
+      if (!window.assignment.infoKnown || window.stopped !== "") continue;
+      if (!window.assignment.anchored || window.committable - window.committed >= span / 4) return true;
     }
     return this.#state.scheduler.needsCommit;
   }
@@ -113,18 +113,18 @@ export class Commits {
     for (const window of state.windows.values()) {
       const next = plan?.of(window) ?? NOTHING_NEXT;
       // A node that came back during its drain must say what its handlers have done (R22).
-      const isOwed = last && state.group.isBack && window.ours && window.stopped === "";
+      const isOwed = last && state.group.isBack && window.assignment.ours && window.stopped === "";
       if (!isOwed && !worthCommitting(window, next, last)) continue;
       const position = Math.max(window.committable, window.committed);
       commits.push({ partitionId: window.partitionId, position, metadata: this.#describe(window, position, next) });
-      window.commitSent();
-      const anchors = window.infoKnown || window.anchored;
+      window.commits.setNews(false);
+      const anchors = window.assignment.infoKnown || window.assignment.anchored;
       sent.push({
         partitionId: window.partitionId,
         ownership: window.ownership,
         position,
         anchors,
-        dead: window.deadToCommit.length,
+        dead: window.commits.dead.length,
       });
     }
     if (commits.length === 0) return;
@@ -148,10 +148,10 @@ export class Commits {
       topicGeneration: ctx.topic(window.partitionId).topicGeneration,
       clusterUuid: settings.clusterUuid,
       epoch,
-      from: window.from >= 0 ? window.from : (window.read?.from ?? -1),
-      readTo: Math.max(window.fetchPosition, window.read?.readTo ?? 0),
+      from: window.assignment.from >= 0 ? window.assignment.from : (window.assignment.read?.from ?? -1),
+      readTo: Math.max(window.fetchPosition, window.assignment.read?.readTo ?? 0),
       logEpoch: window.log.epoch,
-      journal: window.journalEnd,
+      journal: window.commits.journalEnd,
       mayRun,
       attempts,
       finals,
@@ -185,10 +185,10 @@ export class Commits {
       const ownOutcome = except.includes(sent.partitionId) ? "unknown" : outcome;
       window.mayRun.answered(ownOutcome);
       if (ownOutcome === "committed") this.#committed(window, sent);
-      else window.commitMisses();
-      if (ownOutcome === "committed" && inFlight.epoch === this.#state.epoch) window.confirm();
+      else window.commits.setNews(true);
+      if (ownOutcome === "committed" && inFlight.epoch === this.#state.epoch) window.assignment.confirm();
       if (outcome !== "fatal") continue;
-      window.commitsFail();
+      window.assignment.markCommitsFatal();
       stopPartition(this.#state, window, "commit-fatal", `the task log refuses commits: ${reason}`);
     }
     if (!this.#barrier) return;
@@ -213,12 +213,12 @@ export class Commits {
   #committed(window: PartitionWindow, { position, anchors, dead }: Sent): void {
     const state = this.#state;
     // The letters of these tasks may run now (J6). Below the position, the watermark tells the leader the same.
-    for (const offset of window.deadToCommit.splice(0, dead)) {
+    for (const offset of window.commits.dead.splice(0, dead)) {
       if (offset < position || !isDeadOrDelayed(window.stateOf(offset))) continue;
       window.set(offset, State.recorded);
       state.unreported.ended(window.partitionId, offset, State.recorded);
     }
-    if (anchors) window.anchor();
+    if (anchors) window.assignment.anchor();
     if (position > window.committed)
       state.ctx.emit({ type: "release-records", partitionId: window.partitionId, below: position });
     window.committedTo(position);
@@ -227,15 +227,15 @@ export class Commits {
 }
 
 function worthCommitting(window: PartitionWindow, next: Next, last: boolean): boolean {
-  if (window.commitFatal) return false;
-  if (window.needsProof) return true;
+  if (window.assignment.commitFatal) return false;
+  if (window.assignment.needsProof) return true;
   if (window.stopped !== "" && window.committable === window.committed) return false;
-  if (last && window.reservesUnread) return true;
-  if (!window.infoKnown && !window.anchored) return false; // a commit needs `from`, which the leader has not sent yet
+  if (last && window.assignment.reservesUnread) return true;
+  if (!window.assignment.infoKnown && !window.assignment.anchored) return false; // a commit needs `from`, which the leader has not sent yet
   return (
-    !window.anchored ||
+    !window.assignment.anchored ||
     window.committable > window.committed ||
-    window.endsSinceCommit > 0 ||
+    window.commits.hasNews ||
     window.mayRun.reserved > next.count ||
     !window.mayRun.allows(next.ranges)
   );

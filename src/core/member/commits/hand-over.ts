@@ -74,8 +74,8 @@ export class HandOver {
     if (group.standing !== "in" || group.barrier) return false;
     if (this.#readUntil === Infinity) this.#readUntil = ctx.now + this.#waitMs;
     if (ctx.now >= this.#readUntil) return true;
-    for (const { stopped, fetchPosition, reservedEnd, log } of windows.values())
-      if (stopped === "" && fetchPosition < Math.min(reservedEnd, log.end)) return false;
+    for (const { stopped, fetchPosition, assignment, log } of windows.values())
+      if (stopped === "" && fetchPosition < Math.min(assignment.reservedEnd, log.end)) return false;
     return true;
   }
 

@@ -13,7 +13,7 @@ export function takeEndsFromTable(state: MemberState): void {
   if (!state.admitted || !state.lease.valid(state.ctx.now)) return;
   for (const window of state.windows.values()) {
     const table = state.table.partitions.get(window.partitionId);
-    if (table === undefined || window.stopped !== "" || !window.ours) continue;
+    if (table === undefined || window.stopped !== "" || !window.assignment.ours) continue;
     for (let at = window.committable; at < Math.min(window.fetchPosition, table.top); at++) {
       const here = window.stateOf(at);
       const entry = here === State.held || here === State.doubtful ? table.read(at) : null;
@@ -25,7 +25,7 @@ export function takeEndsFromTable(state: MemberState): void {
 function takeEnd(state: MemberState, window: PartitionWindow, { offset, phase, holder, dirty, attempts }: Entry): void {
   if (!isFinalPhase(phase)) {
     if (holder !== "" || dirty) return;
-    window.didNotRun(offset);
+    window.markNotRun(offset);
     if (attempts > window.attemptsOf(offset)) window.recall(offset, { attempts });
     return;
   }

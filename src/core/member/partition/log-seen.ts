@@ -14,11 +14,11 @@ export class LogSeen {
     this.end = end;
   }
 
-  reachesTo(end: number): void {
+  extendTo(end: number): void {
     if (end > this.end) this.end = end;
   }
 
-  knowsOf(epoch: number): void {
+  setEpoch(epoch: number): void {
     this.epoch = epoch;
   }
 

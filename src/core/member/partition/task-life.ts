@@ -173,11 +173,6 @@ export interface Aside {
   readonly conflict?: PayloadConflict | null;
 }
 
-export interface AsideWrite extends Aside {
-  readonly retryAt: number; // when the next write begins; Infinity while a write is under way
-  readonly hasFailed: boolean; // the last write was not acknowledged
-}
-
 /** `id` is null if the record has no task id of its own. */
 export type TaskName = Pick<RevokedTask, "hashHi" | "hashLo" | "id"> & {
   readonly partitionId: PartitionId;

@@ -1,226 +1,378 @@
-/** What a node knows about a partition that it owns. Each assignment by the consumer group begins with a new window. */
+/**
+ * The tasks of a partition that this node owns, in a ring of typed arrays without an object per task. Each assignment
+ * begins with a new window. Always: base <= committable <= fetchPosition, and committed <= committable.
+ */
+import { AssertionError } from "../../assert.ts";
 import type { PartitionId } from "../../protocol/identity.ts";
-import { OTHER_CELLS } from "../../protocol/messages.ts";
-import type { DueCopy, EarlierLetter, Place } from "../../protocol/events.ts";
-import { NO_ROWS } from "../../journal/rows.ts";
-import { NO_RANGES, union, type Ranges } from "../../collections/ranges.ts";
+import { type Offsets, offsetAt } from "../../protocol/offsets.ts";
+import { NO_ROWS, type RowsEnd } from "../../journal/rows.ts";
+import { moveRing } from "../../collections/ring.ts";
+import { type Assigned, Assignment } from "./assignment.ts";
+import { ClaimProgress } from "./claim-progress.ts";
+import { CommitProgress } from "./commit-progress.ts";
+import type { Doubt } from "./doubt.ts";
+import { Fetching } from "./fetching.ts";
+import { Letters } from "./letters.ts";
 import { LogSeen } from "./log-seen.ts";
 import { MayRun } from "./may-run.ts";
-import { bitsEnd, type CommitMetadata } from "../commits/metadata.ts";
-import { forgetBelow, WaitingWindow } from "./waiting-window.ts";
+import { Waits } from "./waits.ts";
+import { Writes } from "./writes.ts";
+import { Lanes } from "../scheduler/lanes.ts";
+import {
+  CHECKED,
+  HAS_ID,
+  MAY_HAVE_LETTER,
+  impossible,
+  isFinal,
+  MAY_HAVE_RUN,
+  mayFollow,
+  RECORDED,
+  RUN_BLINDLY,
+  State,
+  waitsForStart,
+  type Aside,
+  type TaskName,
+} from "./task-life.ts";
 
-export interface Beginning {
-  readonly position: number;
-  readonly logStart?: number;
-  readonly logEnd?: number;
-  readonly paused?: boolean;
-  readonly hadCommit?: boolean;
-  /** What the group's last commit says; null if this cell did not make that commit. */
-  readonly commit?: CommitMetadata | null;
-  /** The cluster UUID in the group's last commit, if another cell made it. */
-  readonly otherCluster?: string;
-  readonly idPrefix?: string;
-}
+const SLOTS_MIN = 1_024;
+const STATES = Object.keys(State).length;
+const NO_DELTAS = new Uint32Array(0);
 
-export class PartitionWindow extends WaitingWindow {
+export class PartitionWindow {
+  readonly partitionId: PartitionId;
   readonly ownership: number;
   readonly generation: number;
+  readonly assignment: Assignment;
+  readonly fetching: Fetching;
   readonly log: LogSeen;
-
-  readonly readPosition: number;
-  readonly hadCommit: boolean;
-  readonly ours: boolean;
-  readonly readFrom: number;
-  readonly otherCluster: string;
-  /** Task ids of records without an id of their own begin with this; "" if it is not known. */
-  readonly idPrefix: string;
-  /** J8: letters with a person's decision to run the task. Key: the letter's offset. Value: the parked record. */
-  readonly decisions = new Map<number, Place>();
-  /** By the letter's offset. */
-  readonly earlierLetters = new Map<number, EarlierLetter>();
-  /** By the copy's offset. */
-  readonly copies = new Map<number, DueCopy>();
-  /** J6: the offsets of letters that name another consumer group. */
-  readonly passedBy = new Map<number, true>();
-  /** Dead and delayed tasks whose rows are written. Their letters wait until a commit says that they are final (J6). */
-  readonly deadToCommit: number[] = [];
-  read: CommitMetadata | null;
-  reservedGaps: readonly number[] = []; // offsets that the commit names although they have no record
-
-  from = -1; // the offset at which the cell began to read this partition; -1 if unknown
-  infoKnown = false; // the leader has answered the partition report
-  reported = false; // the partition report waits to be sent or answered
-  fullUntil = 0; // the leader's table is full: this node claims nothing before this time
-  anchored = false; // a commit that contains `from` was acknowledged, so this node may claim tasks
+  readonly letters: Letters;
   readonly mayRun = new MayRun();
-  /**
-   * False after the epoch has risen, until an acknowledged commit proves that this node still owns the partition. Until
-   * then the leader gets no partition report, because the report may be out of date.
-   */
-  confirmed = true;
-  commitFatal = false;
-
-  paused: boolean;
-  waitsFor = 0; // offset of a record that did not fit into the window
+  readonly claims = new ClaimProgress();
+  readonly commits = new CommitProgress();
+  readonly waits: Waits = new Waits(this);
+  readonly writes = new Writes();
+  readonly doubts = new Map<number, Doubt>();
+  readonly lanes = new Lanes(SLOTS_MIN);
   stopped = ""; // the reason, or "" if the partition is not stopped
-  unreadable = ""; // the reason, or "" if the log can be read
-  readAgainAt = 0;
-  #unreadableAt = -1;
-  /**
-   * The topic was deleted and created again. This node sends no partition report, because the leader only
-   * knows the old partition.
-   */
-  replaced = false;
 
-  constructor(partitionId: PartitionId, ownership: number, generation: number, begin: Beginning) {
-    const { position, logStart = 0, logEnd = 0, paused = false, commit = null, otherCluster = "" } = begin;
-    super(partitionId, position);
+  base: number;
+  fetchPosition: number;
+  committable: number; // first delivered offset that is not final, or the fetch position
+  committed: number;
+  watermark = 0;
+  #claimCursor: number; // no held task lies below
+  /** From this offset on every task is held, was never tried, and is not known to have run. */
+  freshFrom = 0;
+  executedCount = 0;
+
+  readonly #counts = new Int32Array(STATES); // of tasks, by state
+  #mask = SLOTS_MIN - 1;
+  states = new Uint8Array(SLOTS_MIN);
+  flags = new Uint8Array(SLOTS_MIN);
+  attempts = new Uint8Array(SLOTS_MIN);
+  grantNumbers = new Float64Array(SLOTS_MIN);
+  leaseGenerations = new Uint32Array(SLOTS_MIN);
+  hashes = new Uint32Array(2 * SLOTS_MIN);
+  payloads = new Uint32Array(0); // payload hashes; empty until a record has a task id of its own
+  #ids: (string | null)[] = [];
+
+  constructor(partitionId: PartitionId, ownership: number, generation: number, assigned: Assigned) {
+    const { position, logStart = 0, logEnd = 0, paused = false, commit = null, idPrefix = "" } = assigned;
+    this.partitionId = partitionId;
     this.ownership = ownership;
     this.generation = generation;
+    this.base = this.fetchPosition = this.committable = this.committed = this.#claimCursor = position;
+    this.assignment = new Assignment(this, assigned);
+    this.fetching = new Fetching(paused);
     this.log = new LogSeen(logStart, logEnd);
-    this.readPosition = position;
-    this.paused = paused;
-    this.hadCommit = begin.hadCommit ?? false;
-    this.otherCluster = otherCluster;
-    this.idPrefix = begin.idPrefix ?? "";
-    this.ours = commit !== null;
-    this.readFrom = commit?.from ?? (otherCluster === "" ? -1 : OTHER_CELLS);
-    this.read = commit;
+    this.letters = new Letters(idPrefix);
     if (commit === null) return;
-    this.log.knowsOf(commit.logEpoch);
-    this.journalEnd = commit.journal;
+    this.log.setEpoch(commit.logEpoch);
+    this.commits.takeRows(commit.journal);
     this.mayRun.read(commit.mayRun);
   }
 
-  override forgetDone(): void {
-    super.forgetDone();
-    forgetBelow(this.decisions, this.base);
-    forgetBelow(this.earlierLetters, this.base);
-    forgetBelow(this.copies, this.base);
-    forgetBelow(this.passedBy, this.base);
+  get held(): number {
+    return this.#counts[State.held]!;
   }
 
-  pause(): void {
-    this.paused = true;
+  get granted(): number {
+    return this.#counts[State.granted]!;
   }
 
-  resume(): void {
-    this.paused = false;
+  get running(): number {
+    return this.#counts[State.executing]!;
   }
 
-  waitForRoom(offset: number): void {
-    this.waitsFor = offset;
+  /** The state must not be final. */
+  countOf(state: State): number {
+    return this.#counts[state]!;
+  }
+
+  slot(offset: number): number {
+    return offset & this.#mask;
+  }
+
+  stateOf(offset: number): number {
+    return offset >= this.base && offset < this.fetchPosition ? this.states[offset & this.#mask]! : State.absent;
+  }
+
+  grantNumberOf(offset: number): number {
+    return this.grantNumbers[offset & this.#mask]!;
+  }
+
+  attemptsOf(offset: number): number {
+    return this.attempts[offset & this.#mask]!;
+  }
+
+  idOf(offset: number): string | null {
+    const slot = offset & this.#mask;
+    return (this.flags[slot]! & HAS_ID) !== 0 ? (this.#ids[slot] ?? null) : null;
+  }
+
+  hasOwnId(offset: number): boolean {
+    return (this.flags[offset & this.#mask]! & HAS_ID) !== 0;
+  }
+
+  /** Whether the task's row in the journal has a task id. */
+  hasId(offset: number): boolean {
+    return (this.flags[offset & this.#mask]! & (HAS_ID | MAY_HAVE_LETTER)) !== 0;
+  }
+
+  /** Allocates an object, so only rare paths may call this. */
+  nameOf(offset: number): TaskName {
+    const slot = offset & this.#mask;
+    const [hashHi, hashLo] = [this.hashes[2 * slot]!, this.hashes[2 * slot + 1]!];
+    return { partitionId: this.partitionId, offset, hashHi, hashLo, id: this.idOf(offset) };
+  }
+
+  payloadOf(offset: number): readonly [number, number] {
+    const slot = offset & this.#mask;
+    return this.payloads.length === 0 ? [0, 0] : [this.payloads[2 * slot]!, this.payloads[2 * slot + 1]!];
+  }
+
+  /** Infinity if there is none. */
+  get firstUntried(): number {
+    return this.lanes.firstUntried(this.base);
+  }
+
+  get isEmpty(): boolean {
+    return this.base === this.fetchPosition;
+  }
+
+  /** Does not enforce a limit: the caller must do that (R21). */
+  reserve(nextPosition: number): void {
+    const need = nextPosition - this.base;
+    if (need <= this.#mask + 1) return;
+    let mask = this.#mask;
+    while (mask + 1 < need) mask = 2 * mask + 1;
+    const move = moveRing(this.base, this.fetchPosition, this.#mask, mask);
+    const ids = this.#ids;
+    this.#ids = [];
+    for (let at = this.base; at < this.fetchPosition; at++)
+      if (this.hasOwnId(at)) this.#ids[at & mask] = ids[at & this.#mask] ?? null;
+    this.states = move(this.states);
+    this.flags = move(this.flags);
+    this.attempts = move(this.attempts);
+    this.grantNumbers = move(this.grantNumbers);
+    this.leaseGenerations = move(this.leaseGenerations);
+    this.hashes = move(this.hashes, 2);
+    if (this.payloads.length > 0) this.payloads = move(this.payloads, 2);
+    this.lanes.grow(move);
+    this.#mask = mask;
+  }
+
+  /** Moves an empty window past a gap of any length. */
+  skipTo(offset: number): void {
+    this.base = this.fetchPosition = this.committable = this.#claimCursor = offset;
+  }
+
+  /** The slot must be reserved and empty. Takes numbers, not an object, to save an allocation per record. */
+  add(offset: number, hi: number, lo: number, id: string | null, payloadHi: number, payloadLo: number): void {
+    const slot = offset & this.#mask;
+    this.states[slot] = State.held;
+    this.#counts[State.held]!++;
+    this.lanes.add(offset, "untried");
+    this.attempts[slot] = 0;
+    this.hashes[2 * slot] = hi;
+    this.hashes[2 * slot + 1] = lo;
+    if (id === null) {
+      this.flags[slot] = 0;
+      return;
+    }
+    this.flags[slot] = HAS_ID;
+    this.#ids[slot] = id;
+    if (this.payloads.length === 0) this.payloads = new Uint32Array(2 * (this.#mask + 1));
+    this.payloads[2 * slot] = payloadHi;
+    this.payloads[2 * slot + 1] = payloadLo;
   }
 
   stop(why: string): void {
     this.stopped = why;
   }
 
-  replace(): void {
-    this.replaced = true;
-    this.confirmed = true;
-    this.commitFatal = true;
+  fetchedTo(position: number): void {
+    this.fetchPosition = position;
   }
 
-  /** Returns whether reading has failed at this position before. */
-  failedToRead(againAt: number): boolean {
-    const again = this.#unreadableAt === this.fetchPosition;
-    this.#unreadableAt = this.fetchPosition;
-    this.readAgainAt = againAt;
-    return again;
+  recall(
+    offset: number,
+    run: { readonly mayHaveRun?: boolean; readonly attempts?: number; readonly grantNumber?: number },
+  ): void {
+    const slot = offset & this.#mask;
+    if (run.mayHaveRun === true) this.flags[slot]! |= MAY_HAVE_RUN;
+    if (run.attempts !== undefined) {
+      this.attempts[slot] = run.attempts;
+      this.flags[slot]! |= MAY_HAVE_LETTER;
+    }
+    if (run.grantNumber !== undefined) this.grantNumbers[slot] = run.grantNumber;
+    if (offset >= this.freshFrom) this.freshFrom = offset + 1;
+    if ((run.attempts ?? 0) > 0 && this.lanes.isUntried(offset)) this.waits.lineUp(offset);
   }
 
-  cannotRead(why: string): void {
-    this.unreadable = why;
+  set(offset: number, state: State): void {
+    const from = this.states[offset & this.#mask]!;
+    this.#become(offset, state);
+    if (waitsForStart(state)) {
+      if (!this.lanes.isUntried(offset)) this.waits.lineUp(offset);
+    } else if (waitsForStart(from)) this.lanes.remove(offset);
   }
 
-  /** If `id` was made from the place of a record, returns this place. Letters can have such ids. */
-  originalOf(id: string): Place | null {
-    if (this.idPrefix === "" || !id.startsWith(this.idPrefix)) return null;
-    const place = /^(\d{1,5}):(\d{1,16})$/.exec(id.slice(this.idPrefix.length));
-    return place === null ? null : [Number(place[1]), Number(place[2])];
+  /** Leaves the lanes to the caller. Each task passes here four times, so this must stay small enough to be inlined. */
+  #become(offset: number, state: State): void {
+    const slot = offset & this.#mask;
+    const from = this.states[slot]!;
+    if (!mayFollow(from, state)) throw impossible(this.partitionId, offset, from, state);
+    this.#counts[from]!--;
+    this.#counts[state]!++;
+    this.states[slot] = state;
+    if (offset >= this.freshFrom) this.freshFrom = offset + 1;
   }
 
-  reserveGaps(offsets: readonly number[]): void {
-    if (offsets.length > 0)
-      this.reservedGaps = [...this.reservedGaps.filter((offset) => offset >= this.committed), ...offsets];
+  hold(offset: number): void {
+    this.set(offset, State.held);
+    if (offset < this.#claimCursor) this.#claimCursor = offset;
   }
 
-  alsoMayRun(ranges: Ranges): void {
-    const { committed: position, from } = this;
-    const nothing = {
-      position,
-      from,
-      readTo: position,
-      logEpoch: -1,
-      journal: NO_ROWS,
-      attempts: [],
-      finals: new Uint8Array(0),
-    };
-    this.read = { ...(this.read ?? nothing), mayRun: union(this.read?.mayRun ?? NO_RANGES, ranges) };
+  nextHeld(): number {
+    let at = Math.max(this.#claimCursor, this.base);
+    while (at < this.fetchPosition && this.states[at & this.#mask] !== State.held) at++;
+    this.#claimCursor = at;
+    return at;
   }
 
-  get reservesUnread(): boolean {
-    return (this.read?.mayRun.at(-1) ?? 0) > this.fetchPosition;
+  claimedTo(offset: number): void {
+    this.#claimCursor = offset;
+    this.claims.sent(offset);
   }
 
-  /** The group's last commit says nothing about tasks from this offset on. */
-  get reservedEnd(): number {
-    if (this.read === null) return 0;
-    const { position, finals, mayRun } = this.read;
-    return Math.max(position + bitsEnd(finals), mayRun.at(-1) ?? 0);
+  grant(offset: number, grantNumber: number, leaseGeneration: number): void {
+    const slot = offset & this.#mask;
+    this.#become(offset, State.granted);
+    if (!this.lanes.isUntried(offset)) this.waits.lineUp(offset);
+    this.flags[slot]! &= ~(MAY_HAVE_RUN | CHECKED | RUN_BLINDLY);
+    this.grantNumbers[slot] = grantNumber;
+    this.leaseGenerations[slot] = leaseGeneration;
   }
 
-  reports(): void {
-    this.reported = true;
+  adopt(offset: number, grantNumber: number): void {
+    this.set(offset, State.adopted);
+    this.flags[offset & this.#mask]! |= MAY_HAVE_LETTER;
+    this.grantNumbers[offset & this.#mask] = grantNumber;
   }
 
-  endReport(): void {
-    this.reported = false;
+  start(offset: number, leaseGeneration: number, checked: boolean): void {
+    const slot = offset & this.#mask;
+    this.#become(offset, State.executing);
+    this.lanes.remove(offset);
+    this.flags[slot]! |= checked ? MAY_HAVE_RUN | CHECKED : MAY_HAVE_RUN;
+    this.leaseGenerations[slot] = leaseGeneration;
   }
 
-  leaderKnows(from: number): void {
-    this.infoKnown = true;
-    this.from = from;
+  markBlindRun(offset: number): void {
+    this.flags[offset & this.#mask]! |= RUN_BLINDLY;
   }
 
-  leaderLost(): void {
-    this.infoKnown = false;
-    this.reported = false;
+  /** From now on every commit names the task. */
+  markMayHaveRun(offset: number): void {
+    this.flags[offset & this.#mask]! |= MAY_HAVE_RUN;
   }
 
-  doubtOwnership(): void {
-    this.infoKnown = false;
-    // No node has run a task of a stopped partition without a commit of this cell, so it does not matter who owns it.
-    this.confirmed = this.replaced || (this.stopped !== "" && !this.#tellsRuns);
+  markNotRun(offset: number): void {
+    const slot = offset & this.#mask;
+    // After a blind run, nobody knows whether the run before it had an effect.
+    if ((this.flags[slot]! & RUN_BLINDLY) === 0) this.flags[slot]! &= ~MAY_HAVE_RUN;
+    this.commits.setNews(true);
   }
 
-  holdClaimsUntil(at: number): void {
-    this.fullUntil = at;
+  write(offset: number, aside: Aside): void {
+    this.set(offset, State.writing);
+    this.writes.set(offset, { ...aside, retryAt: Infinity, hasFailed: false });
   }
 
-  get needsProof(): boolean {
-    return !this.confirmed && !this.commitFatal && this.#tellsRuns;
+  finish(offset: number, state: State): void {
+    this.set(offset, state);
+    if (this.writes.size > 0 && this.writes.delete(offset)) this.writes.due.delete(offset);
+    if (state === State.executed) this.executedCount++;
+    if (state === State.recorded) this.recorded({ base: offset, count: 1, deltas: NO_DELTAS }, NO_ROWS);
   }
 
-  /** Whether only a new join can prove that this node still owns the partition, because a commit cannot. */
-  get needsJoin(): boolean {
-    return !this.confirmed && !this.needsProof;
+  /** J2: the journal has these tasks' rows, so they can be committed. `rows`: `NO_ROWS` for tasks without an id. */
+  recorded(offsets: Offsets, rows: RowsEnd): void {
+    let isNews = false;
+    for (let i = 0; i < offsets.count; i++) {
+      const offset = offsetAt(offsets, i);
+      if (!isFinal(this.stateOf(offset))) continue;
+      this.flags[offset & this.#mask]! |= RECORDED;
+      isNews = true;
+    }
+    if (isNews) this.commits.setNews(true);
+    this.commits.takeRows(rows);
+    this.advanceCommittable();
   }
 
-  get #tellsRuns(): boolean {
-    return this.anchored || this.ours;
+  committedTo(position: number): void {
+    if (position > this.committed) this.committed = position;
+    this.forgetDone();
   }
 
-  anchor(): void {
-    this.anchored = true;
+  advanceCommittable(): void {
+    let at = this.committable;
+    while (at < this.fetchPosition) {
+      const slot = at & this.#mask;
+      if (this.states[slot] !== State.absent && (this.flags[slot]! & RECORDED) === 0) break;
+      at++;
+    }
+    this.committable = at;
   }
 
-  confirm(): void {
-    this.confirmed = true;
+  watermarkRose(watermark: number): void {
+    this.watermark = watermark;
+    // A former owner has committed the granted tasks below the watermark, but the leader heard of it only after the
+    // grant. This node asks for these tasks again, and the leader answers that they are committed.
+    for (let at = this.committable; at < Math.min(watermark, this.fetchPosition); at++)
+      if (this.stateOf(at) === State.granted) this.hold(at);
+    this.forgetDone();
   }
 
-  commitsFail(): void {
-    this.commitFatal = true;
+  forgetDone(): void {
+    const end = Math.min(this.watermark, this.committed, this.committable);
+    for (let at = this.base; at < end; at++) {
+      const slot = at & this.#mask;
+      this.states[slot] = State.absent;
+      if ((this.flags[slot]! & HAS_ID) !== 0) this.#ids[slot] = null;
+      this.flags[slot] = 0;
+    }
+    if (end > this.base) this.base = end;
+    this.waits.forgetBelow(this.base);
+    this.letters.forgetBelow(this.base);
+  }
+
+  watchOldest(now: number): void {
+    if (this.base > this.committable || this.committable > this.fetchPosition || this.committed > this.committable)
+      throw new AssertionError(
+        `offsets of partition ${this.partitionId} are out of order: base ${this.base}, committed ${this.committed}, committable ${this.committable}, fetched ${this.fetchPosition}`,
+      );
+    this.commits.watch(this.committable, this.committable < this.fetchPosition, now);
   }
 }

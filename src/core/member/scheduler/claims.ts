@@ -70,16 +70,17 @@ export class Claims {
   /** A partition claims again when half of its grants are used, so that not every finished handler costs a claim. */
   #isWanted(window: PartitionWindow, ahead: number): boolean {
     const { now } = this.#state.ctx;
-    if (window.held === 0 || !window.anchored || !window.infoKnown || window.stopped !== "") return false;
-    if (now < window.fullUntil || (now < this.#repeatsNotBefore && this.#isSlowed(window))) return false;
+    const { assignment } = window;
+    if (window.held === 0 || !assignment.anchored || !assignment.infoKnown || window.stopped !== "") return false;
+    if (now < window.claims.fullUntil || (now < this.#repeatsNotBefore && this.#isSlowed(window))) return false;
     return window.nextHeld() < this.#endOf(window, Math.ceil(ahead / 2));
   }
 
-  #isSlowed({ repeats }: PartitionWindow): boolean {
-    if (!repeats) return false;
+  #isSlowed({ claims }: PartitionWindow): boolean {
+    if (!claims.repeats) return false;
     if (this.#state.doubtCountToSettle() >= DOUBT_PAGES_AHEAD * this.#state.ctx.settings.doubtPageMax) return true;
     for (const other of this.#state.windows.values())
-      if (!other.repeats && other.stopped === "" && (other.held > 0 || other.log.end > other.fetchPosition))
+      if (!other.claims.repeats && other.stopped === "" && (other.held > 0 || other.log.end > other.fetchPosition))
         return true;
     return false;
   }

@@ -33,7 +33,7 @@ export class Health {
     if (this.#failures.length < FAILURES_MIN) return;
     const failures = this.#failures.splice(0);
     if (this.#ctx.topic(window.partitionId).outageMaxMs > 0)
-      for (const each of failures) each.window.giveBack(each.offset, each.attemptsBefore);
+      for (const each of failures) each.window.waits.giveBack(each.offset, each.attemptsBefore);
     this.isFailing = true;
     this.#ctx.emit({ type: "topic-fails", partitionId: window.partitionId, offset, isOver: false });
   }

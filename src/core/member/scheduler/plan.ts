@@ -118,7 +118,7 @@ export function untriedInReach(state: Needs, window: PartitionWindow): number {
 }
 
 /** The leader will not grant the untried tasks soon: they are duplicates, or its table is full. */
-function awaitsNoGrants({ ctx }: Needs, { repeats, fullUntil }: PartitionWindow): boolean {
+function awaitsNoGrants({ ctx }: Needs, { claims: { repeats, fullUntil } }: PartitionWindow): boolean {
   return repeats || ctx.now < fullUntil;
 }
 
@@ -136,6 +136,6 @@ function takeFrom(chosen: Chosen, lane: "retries" | "checks", most: number): num
   return most;
 }
 
-function isPlain({ repeats, startsAt }: PartitionWindow): boolean {
+function isPlain({ claims: { repeats }, waits: { startsAt } }: PartitionWindow): boolean {
   return !repeats && startsAt.size === 0;
 }

@@ -56,15 +56,15 @@ export function whyLaneWaits(state: ReasonNeeds, window: PartitionWindow, lane: 
   if (window.stopped !== "") return "stopped";
   const node = whyNodeWaits(state, now);
   if (node !== null) return node;
-  if (!window.infoKnown) return "partition-unknown";
+  if (!window.assignment.infoKnown) return "partition-unknown";
   if (lane === "untried" && window.lanes.untried > 0 && window.firstUntried >= spanEnd(state, window)) return "span";
   const limit = whyNoSlot(state, state.slots.of(window.partitionId), lane);
   if (limit !== null) return limit;
   if (now - state.commitAwaitedSince >= ANSWER_MS || window.mayRun.isUncertain) return "commits-unanswered";
   if (lane !== "untried") return null;
   if (state.pendingClaims.oldestMs(now) >= ANSWER_MS) return "leader-silent";
-  if (now < window.fullUntil + ANSWER_MS && window.fullUntil > 0) return "table-full";
-  return window.repeats ? "repeats" : null;
+  if (now < window.claims.fullUntil + ANSWER_MS && window.claims.fullUntil > 0) return "table-full";
+  return window.claims.repeats ? "repeats" : null;
 }
 
 function whyNoSlot({ slots, ctx }: ReasonNeeds, topic: TopicSlots, lane: Lane): Reason | null {

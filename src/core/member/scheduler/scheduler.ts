@@ -33,7 +33,7 @@ export class Scheduler {
   /** Tasks whose time has come enter their lanes, and topics gain slots. */
   turn(): void {
     const { ctx, slots, windows } = this.#state;
-    for (const window of windows.values()) window.releaseDue(ctx.now);
+    for (const window of windows.values()) window.waits.releaseDue(ctx.now);
     for (const { slowStart, used } of slots.present) slowStart.turn(used, ctx.now);
     this.#stalls.turn();
   }
@@ -85,7 +85,7 @@ export class Scheduler {
   }
 }
 
-function isWorking({ infoKnown, stopped }: PartitionWindow): boolean {
+function isWorking({ assignment: { infoKnown }, stopped }: PartitionWindow): boolean {
   return infoKnown && stopped === "";
 }
 

@@ -63,7 +63,7 @@ export class Hangs {
 
   #move(window: PartitionWindow, offset: number): void {
     const { ctx } = this.#state;
-    window.attemptFailed(offset);
+    window.waits.attemptFailed(offset);
     setAside(this.#state, window, offset, {
       kind: "later",
       reason: "hangs",

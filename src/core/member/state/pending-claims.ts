@@ -111,7 +111,8 @@ export class PendingClaims {
   }
 
   #doubtsOf(window: PartitionWindow): Iterable<Doubt> {
-    return window.anchored && window.infoKnown && window.stopped === "" ? window.doubts.values() : [];
+    const { anchored, infoKnown } = window.assignment;
+    return anchored && infoKnown && window.stopped === "" ? window.doubts.values() : [];
   }
 
   #isAskable(window: PartitionWindow, { offset, asking }: Doubt): boolean {
@@ -153,13 +154,13 @@ export class PendingClaims {
       doubts.forEach(({ offset }, i) => ([payloads[2 * i], payloads[2 * i + 1]] = window.payloadOf(offset)));
     const ids = doubts.map(({ offset }) => window.idOf(offset) ?? "");
     const openRuns = Uint8Array.from(doubts, ({ openRun }) => openRun);
-    const { copies, earlierLetters } = window;
+    const { copies, earlier: earlierLetters } = window.letters;
     const originals = placesOf(window, doubts, (offset, i) => {
       const letter = earlierLetters.get(offset);
-      const placeInId = letter?.hasLeftItsPlace === true ? null : window.originalOf(ids[i]!);
+      const placeInId = letter?.hasLeftItsPlace === true ? null : window.letters.originalOf(ids[i]!);
       return placeInId ?? letter?.origin ?? copies.get(offset)?.origin ?? null;
     });
-    const decided = placesOf(window, doubts, (offset) => window.decisions.get(offset) ?? null);
+    const decided = placesOf(window, doubts, (offset) => window.letters.decisions.get(offset) ?? null);
     const earlier =
       earlierLetters.size === 0 ? NO_BYTES : Uint8Array.from(doubts, ({ offset }) => sayOf(earlierLetters.get(offset)));
     const page = { ...question, ids, payloads, openRuns, originals, earlier, decided };

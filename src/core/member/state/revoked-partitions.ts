@@ -63,7 +63,7 @@ function revokedTaskOf(window: PartitionWindow, offset: number, epoch: number): 
   const attempts = window.attempts[slot]!;
   const mayHaveRun = aside?.reason === "later-unclear";
   const openRun = window.doubts.get(offset)?.openRun ?? (mayHaveRun ? OpenRun.threw : OpenRun.none);
-  const excuses = window.excuses.get(offset);
+  const excuses = window.waits.excuses.get(offset);
   const hasFailed = attempts > 0 || excuses !== undefined;
   if (state === State.absent || (isUnstarted(state) && !hasFailed && openRun === OpenRun.none)) return null;
   // Do not keep this task: only a higher watermark would remove it again, and the watermark may never rise.
@@ -82,7 +82,7 @@ function revokedTaskOf(window: PartitionWindow, offset: number, epoch: number): 
     payloadLo,
     openRun,
     aside,
-    startsAt: hasFailed ? (window.startsAt.get(offset) ?? 0) : 0,
+    startsAt: hasFailed ? (window.waits.startsAt.get(offset) ?? 0) : 0,
     excuses,
   };
 }

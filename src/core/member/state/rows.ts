@@ -72,7 +72,7 @@ function takeWritten(window: PartitionWindow, { offsets, ends }: JournalRows, at
   for (let i = 0; i < ends.length; i++) {
     if (ends[i] === TaskOutcome.executed) continue;
     const offset = offsetAt(offsets, i);
-    if (isDeadOrDelayed(window.stateOf(offset))) window.deadToCommit.push(offset);
+    if (isDeadOrDelayed(window.stateOf(offset))) window.commits.dead.push(offset);
   }
 }
 
@@ -180,7 +180,7 @@ export class Rows {
       const window = this.#state.windows.get(rows.partitionId);
       if (window?.ownership !== ownership) continue;
       const hasId = rows.ids.length > 0;
-      if (hasId && !ids.hasRead(window.journalEnd)) this.#written.push(written);
+      if (hasId && !ids.hasRead(window.commits.journalEnd)) this.#written.push(written);
       else takeWritten(window, rows, hasId ? at : NO_ROWS);
     }
   }

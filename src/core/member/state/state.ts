@@ -99,7 +99,7 @@ export class MemberState implements SharedState {
     this.refusedThrough.clear();
     this.leaderLost();
     this.voidUnstarted();
-    for (const window of this.windows.values()) window.doubtOwnership();
+    for (const window of this.windows.values()) window.assignment.doubtOwnership();
   }
 
   leaderLost(): void {
@@ -108,7 +108,7 @@ export class MemberState implements SharedState {
     this.unreported.leaderLost();
     this.lease.forgetReports();
     this.loseVerdicts();
-    for (const window of this.windows.values()) window.leaderLost();
+    for (const window of this.windows.values()) window.assignment.leaderLost();
   }
 
   markLeaderActive(): void {
@@ -128,13 +128,14 @@ export class MemberState implements SharedState {
     if (this.leaderActive) this.unreported.queueAll();
     this.partitionReports.length = 0;
     for (const window of this.windows.values()) {
-      window.endReport();
-      if (window.anchored) this.tellCommitted(window);
+      window.assignment.endReport();
+      if (window.assignment.anchored) this.tellCommitted(window);
     }
   }
 
-  tellCommitted({ partitionId, ownership, generation, committed: position, log, journalEnd }: PartitionWindow): void {
-    this.commitNotes.push({ partitionId, ownership, generation, position, logEpoch: log.epoch, journal: journalEnd });
+  tellCommitted({ partitionId, ownership, generation, committed: position, log, commits }: PartitionWindow): void {
+    const { journalEnd: journal } = commits;
+    this.commitNotes.push({ partitionId, ownership, generation, position, logEpoch: log.epoch, journal });
   }
 
   /** A higher epoch or a new lease number makes unstarted grants void (R10). */
@@ -266,12 +267,9 @@ export class MemberState implements SharedState {
   doubt(window: PartitionWindow, offset: number, why: WhyDoubtful): void {
     const { now, settings, counters } = this.ctx;
     const known = window.doubts.get(offset);
-    if (known !== undefined) {
-      known.beginAgain(now, why);
-      window.doubt(offset, known);
-      return;
-    }
-    window.doubt(offset, new Doubt(offset, now, why));
+    window.set(offset, State.doubtful);
+    if (known !== undefined) return known.beginAgain(now, why);
+    window.doubts.set(offset, new Doubt(offset, now, why));
     this.doubtCount++;
     counters.doubts++;
     if (this.doubtCount > settings.doubtfulMax) this.ctx.limit("doubtfulMax");
@@ -283,9 +281,7 @@ export class MemberState implements SharedState {
   }
 
   endDoubt(window: PartitionWindow, offset: number): void {
-    if (!window.doubts.has(offset)) return;
-    window.endDoubt(offset);
-    this.doubtCount--;
+    if (window.doubts.delete(offset)) this.doubtCount--;
   }
 
   /**

@@ -169,7 +169,7 @@ export class UnreportedOutcomes {
     this.#complete = false;
     for (const lists of this.#finished.values()) for (const list of lists) list.clear();
     for (const window of this.#state.windows.values()) {
-      this.reportGaps(window);
+      this.reportGaps(window.partitionId, window.assignment.reservedGaps);
       for (const { state, ...reported } of [...FINAL_PHASES, ...RUNNING]) {
         this.#queueWindow(window, state, reported);
       }
@@ -197,8 +197,8 @@ export class UnreportedOutcomes {
    * The leader waits for a hash of each offset that a commit names. For an offset without a record, this node reports a
    * hash that no task has.
    */
-  reportGaps({ partitionId, reservedGaps }: Pick<PartitionWindow, "partitionId" | "reservedGaps">): void {
-    this.#queueOutcomes(partitionId, RECORDED, reservedGaps, (offset) => [0, offset % 2 ** 32 || 1]);
+  reportGaps(partitionId: PartitionId, gaps: readonly number[]): void {
+    this.#queueOutcomes(partitionId, RECORDED, gaps, (offset) => [0, offset % 2 ** 32 || 1]);
   }
 
   #queueWithHashes(window: PartitionWindow, reported: ReportedPhase, offsets: readonly number[]): void {

@@ -1,0 +1,26 @@
+/** What the next commit of one partition must say, and how long a task has held it up. */
+import { NO_ROWS, type RowsEnd } from "../../journal/rows.ts";
+
+export class CommitProgress {
+  journalEnd = NO_ROWS;
+  /** Tasks have ended since the last commit, or that commit may be lost. */
+  hasNews = false;
+  /** Dead and delayed tasks whose rows are written. Their letters wait until a commit says that they are final (J6). */
+  readonly dead: number[] = [];
+  openSince = Infinity; // since when the lowest unfinished task holds up commits; Infinity if there is none
+  #openAt = -1;
+
+  setNews(hasNews: boolean): void {
+    this.hasNews = hasNews;
+  }
+
+  takeRows(rows: RowsEnd): void {
+    if (rows.end > 0) this.journalEnd = rows;
+  }
+
+  watch(committable: number, isOpen: boolean, now: number): void {
+    if (!isOpen) this.openSince = Infinity;
+    else if (this.openSince === Infinity || this.#openAt !== committable) this.openSince = now;
+    this.#openAt = committable;
+  }
+}

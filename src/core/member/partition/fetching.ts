@@ -1,0 +1,36 @@
+/** Whether a partition is fetched, and what it waits for if not. */
+export class Fetching {
+  paused: boolean;
+  waitsFor = 0; // offset of a record that did not fit into the window
+  unreadable = ""; // the reason, or "" if the log can be read
+  readAgainAt = 0;
+  #unreadableAt = -1;
+
+  constructor(paused: boolean) {
+    this.paused = paused;
+  }
+
+  pause(): void {
+    this.paused = true;
+  }
+
+  resume(): void {
+    this.paused = false;
+  }
+
+  waitForRoom(offset: number): void {
+    this.waitsFor = offset;
+  }
+
+  /** Returns whether reading has failed at this position before. */
+  failedToRead(position: number, againAt: number): boolean {
+    const again = this.#unreadableAt === position;
+    this.#unreadableAt = position;
+    this.readAgainAt = againAt;
+    return again;
+  }
+
+  setUnreadable(why: string): void {
+    this.unreadable = why;
+  }
+}

@@ -1,0 +1,46 @@
+/** What the letters among a partition's records say about their tasks. Each map's key is the letter's offset. */
+import type { DeliveredBatch, DueCopy, EarlierLetter, Place } from "../../protocol/events.ts";
+import { forgetBelow } from "./waits.ts";
+
+export class Letters {
+  /** Task ids of records without an id of their own begin with this; "" if it is not known. */
+  readonly idPrefix: string;
+  /** J8: letters with a person's decision to run the task. Value: the parked record. */
+  readonly decisions = new Map<number, Place>();
+  readonly earlier = new Map<number, EarlierLetter>();
+  readonly copies = new Map<number, DueCopy>();
+  /** J6: letters that name another consumer group. */
+  readonly passedBy = new Map<number, true>();
+
+  constructor(idPrefix: string) {
+    this.idPrefix = idPrefix;
+  }
+
+  /** Returns the offsets of the letters about which the leader must decide. */
+  take({ earlierLetters, decisions, copies, passedBy, nextPosition: end }: DeliveredBatch): readonly number[] {
+    takeBelow(end, passedBy, this.passedBy);
+    return [
+      ...takeBelow(end, earlierLetters, this.earlier),
+      ...takeBelow(end, decisions, this.decisions),
+      ...takeBelow(end, copies, this.copies),
+    ];
+  }
+
+  /** If `id` was made from the place of a record, returns this place. Letters can have such ids. */
+  originalOf(id: string): Place | null {
+    if (this.idPrefix === "" || !id.startsWith(this.idPrefix)) return null;
+    const place = /^(\d{1,5}):(\d{1,16})$/.exec(id.slice(this.idPrefix.length));
+    return place === null ? null : [Number(place[1]), Number(place[2])];
+  }
+
+  forgetBelow(base: number): void {
+    for (const known of [this.decisions, this.earlier, this.copies, this.passedBy]) forgetBelow(known, base);
+  }
+}
+
+/** The window has no room yet for letters from `end` on. */
+function takeBelow<T>(end: number, told: ReadonlyMap<number, T> | undefined, known: Map<number, T>): readonly number[] {
+  const taken = [...(told ?? [])].filter(([offset]) => offset < end);
+  for (const [offset, each] of taken) known.set(offset, each);
+  return taken.map(([offset]) => offset);
+}

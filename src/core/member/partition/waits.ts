@@ -1,0 +1,125 @@
+/** When the tasks of a partition may start, and how often they have failed. That decides their lanes. */
+import type { Wait } from "../../protocol/events.ts";
+import { type Excused, FAILED_HERE, isUnstarted, type RevokedTask, State, waitsForStart } from "./task-life.ts";
+import type { Lanes } from "../scheduler/lanes.ts";
+
+interface Needs {
+  readonly lanes: Lanes;
+  readonly attempts: Uint8Array;
+  readonly flags: Uint8Array;
+  slot(offset: number): number;
+  stateOf(offset: number): number;
+  set(offset: number, state: State): void;
+  recall(offset: number, run: { readonly attempts: number }): void;
+}
+
+export class Waits {
+  readonly #window: Needs;
+  /** By offset: no start before this time, which a record, a back-off or a service has set. 0 once it has come. */
+  readonly startsAt = new Map<number, number>();
+  readonly excuses = new Map<number, Excused>();
+  #leadMs = 0;
+
+  constructor(window: Needs) {
+    this.#window = window;
+  }
+
+  /** When the task's time comes by the latest clock of the cell. */
+  earliestStartOf(offset: number): number {
+    return (this.startsAt.get(offset) ?? 0) - this.#leadMs;
+  }
+
+  wasTried(offset: number): boolean {
+    const slot = this.#window.slot(offset);
+    return (
+      this.#window.attempts[slot]! > 0 || (this.#window.flags[slot]! & FAILED_HERE) !== 0 || this.excuses.has(offset)
+    );
+  }
+
+  /** Puts a task that waits for its start into the lane where it belongs now. */
+  lineUp(offset: number): void {
+    const at = this.startsAt.get(offset) ?? 0;
+    if (at > 0) {
+      this.#window.lanes.delay(offset, at);
+      return;
+    }
+    const state = this.#window.stateOf(offset);
+    this.#window.lanes.remove(offset);
+    if (state === State.adopted) this.#window.lanes.add(offset, "checks");
+    else if (!this.wasTried(offset)) this.#window.lanes.add(offset, "untried");
+    else if (state === State.granted) this.#window.lanes.add(offset, "retries");
+  }
+
+  releaseDue(now: number): void {
+    for (const offset of this.#window.lanes.takeDue(now)) {
+      if ((this.startsAt.get(offset) ?? Infinity) <= now) this.startsAt.set(offset, 0);
+      this.lineUp(offset);
+    }
+  }
+
+  /** Takes what the record of a task that was just delivered says. */
+  takeWait(offset: number, { attempts, ms, leadMs = 0, excuses }: Wait, now: number): void {
+    this.#leadMs = Math.max(this.#leadMs, leadMs);
+    this.#window.recall(offset, { attempts });
+    if (excuses !== undefined) this.excuses.set(offset, { count: excuses.count, since: now - excuses.agoMs });
+    this.startAt(offset, ms > 0 ? now + ms : 0);
+  }
+
+  /** Takes what this node knew about the task before a rebalance. */
+  waitOn(offset: number, { startsAt, excuses }: RevokedTask): void {
+    if (excuses !== undefined) this.excuses.set(offset, excuses);
+    if (startsAt > (this.startsAt.get(offset) ?? 0)) this.startAt(offset, startsAt);
+    else if (excuses !== undefined) this.lineUp(offset);
+  }
+
+  startAt(offset: number, at: number): void {
+    this.startsAt.set(offset, at);
+    if (waitsForStart(this.#window.stateOf(offset))) this.lineUp(offset);
+  }
+
+  retry(offset: number, at: number): void {
+    this.startAt(offset, at);
+    if (this.#window.stateOf(offset) !== State.granted) this.#window.set(offset, State.granted);
+  }
+
+  /** Notes a failure. Returns whether it is the first since the task was delivered. */
+  markFailed(offset: number): boolean {
+    const slot = this.#window.slot(offset);
+    const isFirst = (this.#window.flags[slot]! & FAILED_HERE) === 0;
+    this.#window.flags[slot]! |= FAILED_HERE;
+    return isFirst;
+  }
+
+  attemptFailed(offset: number): void {
+    this.#window.attempts[this.#window.slot(offset)]!++;
+  }
+
+  /** Gives the task back the attempts that it used up before its whole topic counted as failing. */
+  giveBack(offset: number, attemptsBefore: number): void {
+    const state = this.#window.stateOf(offset);
+    const isOpen = state === State.executing || (isUnstarted(state) && state !== State.absent);
+    if (isOpen) this.#window.attempts[this.#window.slot(offset)] = attemptsBefore;
+  }
+
+  excuse(offset: number, now: number): void {
+    const { count = 0, since = now } = this.excuses.get(offset) ?? {};
+    this.excuses.set(offset, { count: count + 1, since });
+  }
+
+  forgetExcuses(offset: number): void {
+    this.excuses.delete(offset);
+  }
+
+  forgetBelow(base: number): void {
+    forgetBelow(this.startsAt, base);
+    forgetBelow(this.excuses, base);
+  }
+}
+
+/** Looks only at the oldest entries. One that was added late goes when the entries before it have gone. */
+export function forgetBelow(byOffset: Map<number, unknown>, base: number): void {
+  for (const offset of byOffset.keys()) {
+    if (offset >= base) return;
+    byOffset.delete(offset);
+  }
+}

@@ -1,0 +1,19 @@
+/** The records of a partition that are on their way to the dead-letter, parked or later topic, by offset. */
+import { DueTimes } from "../scheduler/due-times.ts";
+import type { Aside } from "./task-life.ts";
+
+interface Write extends Aside {
+  readonly retryAt: number; // when the next write begins; Infinity while a write is under way
+  readonly hasFailed: boolean; // the last write was not acknowledged
+}
+
+export class Writes extends Map<number, Write> {
+  readonly due = new DueTimes();
+
+  schedule(offset: number, retryAt: number, hasFailed = false): void {
+    const write = this.get(offset);
+    if (write === undefined) return;
+    this.set(offset, { ...write, retryAt, hasFailed });
+    if (retryAt < Infinity) this.due.set(offset, retryAt);
+  }
+}
