@@ -2,6 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
 import { Glob } from "bun";
+import { letterOf, reasonOf, TaskOutcome } from "../../src/core/journal/outcomes.ts";
 import { COMMANDS } from "../../src/cli/cli.ts";
 import { loadOptions } from "../../src/config/load.ts";
 import { nodeConfig } from "../../src/config/node-config.ts";
@@ -166,11 +167,10 @@ test("docs/troubleshooting.md has a heading, a cause and a cure for just the ala
   expect(explained).toEqual([...ALARM_NAMES]);
 });
 
-test("docs/dead-letters.md explains every reason for parked and dead tasks", async () => {
-  const sources = await sourceText();
-  const given = [...sources.matchAll(/setAside\([^;]*?"(?:dead|parked)", ([^;]+?)\);/g)].flatMap((match) =>
-    [...match[1]!.matchAll(/"([\w-]+)"/g)].map((word) => word[1]!),
-  );
+test("docs/dead-letters.md explains every reason for parked and dead tasks", () => {
+  const given = Object.values(TaskOutcome)
+    .filter((outcome) => letterOf(outcome) === "dead" || letterOf(outcome) === "parked")
+    .map(reasonOf);
   expect(given.length).toBeGreaterThanOrEqual(5);
   const explained = [...documents.get("docs/dead-letters.md")!.matchAll(/^\| `\.(?:dead|parked)` +\| `([\w-]+)`/gm)];
   expect([...new Set(explained.map((match) => match[1]!))].sort()).toEqual([...new Set(given)].sort());

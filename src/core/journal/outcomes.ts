@@ -85,6 +85,22 @@ export function letterOf(outcome: number): LetterKind | undefined {
   return PARKED.has(outcome) ? "parked" : undefined;
 }
 
+const REASONS: Partial<Record<number, string>> = {
+  [TaskOutcome.invalid]: "invalid",
+  [TaskOutcome.failedForGood]: "failed-for-good",
+  [TaskOutcome.parked]: "unknown",
+  [TaskOutcome.poison]: "poison",
+  [TaskOutcome.conflict]: "conflict",
+  [TaskOutcome.postponed]: "later",
+  [TaskOutcome.postponedUnclear]: "later-unclear",
+  [TaskOutcome.hanging]: "hangs",
+};
+
+/** How the header of a letter, and `vouch task`, spell an outcome that has a letter. */
+export function reasonOf(outcome: number): string {
+  return REASONS[outcome] ?? "attempts";
+}
+
 /** Whether another node finished the task. */
 export function isElsewhere(outcome: number): boolean {
   return outcome >= TaskOutcome.executedElsewhere && outcome <= TaskOutcome.unclearElsewhere;

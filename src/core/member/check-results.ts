@@ -1,4 +1,5 @@
 /** Takes the answers of the user's check (R20). */
+import { TaskOutcome } from "../journal/outcomes.ts";
 import type { MemberEvent } from "../protocol/events.ts";
 import { hasNoAttemptLeft, movesUnchecked } from "./retries.ts";
 import { setAside } from "./set-aside.ts";
@@ -24,13 +25,13 @@ export function takeCheckResult(state: MemberState, result: Extract<MemberEvent,
   }
   if (answer === "invalid") {
     state.settleDoubt(window, offset, "checkedNotExecuted");
-    setAside(state, window, offset, { kind: "dead", reason: "invalid" });
+    setAside(state, window, offset, { outcome: TaskOutcome.invalid });
     return;
   }
   if (answer === "not-executed") {
     if (hasNoAttemptLeft(state, window, offset)) {
       state.settleDoubt(window, offset, "checkedNotExecuted");
-      setAside(state, window, offset, { kind: "dead", reason: "attempts" });
+      setAside(state, window, offset, { outcome: TaskOutcome.dead });
       return;
     }
     if (startAdopted(state, window, doubt)) {

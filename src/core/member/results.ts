@@ -43,10 +43,10 @@ function endHere(state: MemberState, window: PartitionWindow, offset: number, en
       return;
     case Outcome.failedForGood:
       window.waits.attemptFailed(offset);
-      setAside(state, window, offset, { kind: "dead", reason: "failed-for-good" });
+      setAside(state, window, offset, { outcome: TaskOutcome.failedForGood });
       return;
     case Outcome.invalid:
-      setAside(state, window, offset, { kind: "dead", reason: "invalid" });
+      setAside(state, window, offset, { outcome: TaskOutcome.invalid });
       return;
     default:
       attemptFailed(state, window, offset, { ...ending, outcome });

@@ -1,4 +1,5 @@
 /** Decides what a failure costs its task, when the task runs again, and where it waits until then (R23). */
+import { TaskOutcome } from "../journal/outcomes.ts";
 import { Outcome, type ServiceTrouble } from "../protocol/events.ts";
 import type { PartitionId } from "../protocol/identity.ts";
 import { OpenRun } from "../protocol/messages.ts";
@@ -45,8 +46,8 @@ export function attemptFailed(state: MemberState, window: PartitionWindow, offse
     const hasNoCheckHere = isExcused && state.slots.of(window.partitionId).health.checksAreSilent;
     waitForCheck(state, window, offset, { at, moves: moves || hasNoCheckHere });
   } else if (!isExcused && hasNoAttemptLeft(state, window, offset))
-    setAside(state, window, offset, { kind: "dead", reason: "attempts" });
-  else if (moves) setAside(state, window, offset, { kind: "later", reason: "later", at: movedTime(state, at) });
+    setAside(state, window, offset, { outcome: TaskOutcome.dead });
+  else if (moves) setAside(state, window, offset, { outcome: TaskOutcome.postponed, at: movedTime(state, at) });
   else waitUntil(state, window, offset, at);
 }
 
@@ -123,7 +124,7 @@ function waitForCheck(
   }
   // After the write, the check may be asked for another record of the task. So the effect must have settled before.
   const from = state.ctx.now + state.ctx.topic(window.partitionId).effectSettleMs;
-  setAsideFrom(state, window, { offset, from }, { kind: "later", reason: "later-unclear", at: movedTime(state, at) });
+  setAsideFrom(state, window, { offset, from }, { outcome: TaskOutcome.postponedUnclear, at: movedTime(state, at) });
 }
 
 /**
@@ -137,7 +138,7 @@ export function movesUnchecked(state: MemberState, window: PartitionWindow, offs
   if (now - since >= Math.min(UNCHECKED_MOVES_MS, settings.checkRetryMs)) return false;
   window.waits.excuse(offset, now);
   const at = movedTime(state, retryTime(state, window, offset, 0));
-  setAside(state, window, offset, { kind: "later", reason: "later-unclear", at });
+  setAside(state, window, offset, { outcome: TaskOutcome.postponedUnclear, at });
   return true;
 }
 
@@ -148,7 +149,7 @@ export function isFar({ ctx }: MemberState, at: number): boolean {
 
 /** Call this for a task that was granted, or whose attempt has failed without an effect. */
 function waitUntil(state: MemberState, window: PartitionWindow, offset: number, at: number): void {
-  if (isFar(state, at)) setAside(state, window, offset, { kind: "later", reason: "later", at });
+  if (isFar(state, at)) setAside(state, window, offset, { outcome: TaskOutcome.postponed, at });
   else window.waits.retry(offset, at);
 }
 

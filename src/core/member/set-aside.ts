@@ -1,6 +1,6 @@
 /** Writes records to the dead-letter or parked topic. A task is final only when its write is acknowledged (R23). */
 import type { PartitionId } from "../protocol/identity.ts";
-import { TaskOutcome } from "../journal/outcomes.ts";
+import { letterOf, reasonOf, TaskOutcome } from "../journal/outcomes.ts";
 import { RUN_BLINDLY, State, stateAfter, type Aside } from "./partition/task-life.ts";
 import type { PartitionWindow } from "./partition/window.ts";
 import type { SharedState } from "./state/shared-state.ts";
@@ -28,7 +28,8 @@ export function setAsideFrom(
 }
 
 function emitWrite(state: SetAsideNeeds, window: PartitionWindow, offset: number, aside: Aside): void {
-  const { kind, reason, conflict = null, at } = aside;
+  const { outcome, conflict = null, at } = aside;
+  const kind = letterOf(outcome)!;
   const waits = at === undefined ? {} : { waitMs: Math.max(0, at - state.ctx.now) };
   const excused = kind === "later" ? window.waits.excuses.get(offset) : undefined;
   const excuses = excused && { excuses: { count: excused.count, agoMs: state.ctx.now - excused.since } };
@@ -38,7 +39,7 @@ function emitWrite(state: SetAsideNeeds, window: PartitionWindow, offset: number
     kind,
     partitionId: window.partitionId,
     offset,
-    reason,
+    reason: reasonOf(outcome),
     attempts,
     conflict,
     ...waits,
@@ -76,30 +77,18 @@ export function takeSetAsideResult(
   if (task === undefined || task.state !== State.writing) return;
   // The handler still runs, so the task counts as executing. The partition's new owner waits until the handler has
   // ended, and so does the record in `<topic>.later`.
-  if (task.aside?.reason === "hangs") {
+  if (task.aside?.outcome === TaskOutcome.hanging) {
     state.revoked.change(partitionId, offset, { state: State.executing });
     return;
   }
   // This node does not own the partition now. So a failed write is not repeated, and the task counts as not started.
-  const outcome = task.aside === null ? TaskOutcome.deadUnclear : outcomeOf(task.aside, false);
+  const outcome = task.aside?.outcome ?? TaskOutcome.deadUnclear;
   state.revoked.change(partitionId, offset, { state: acknowledged ? stateAfter(outcome) : State.held });
   if (!acknowledged) return;
   state.ended(partitionId, offset, outcome, 0, task.id !== null);
 }
 
-const OUTCOMES: Readonly<Record<Aside["reason"], TaskOutcome>> = {
-  attempts: TaskOutcome.dead,
-  invalid: TaskOutcome.invalid,
-  "failed-for-good": TaskOutcome.failedForGood,
-  unknown: TaskOutcome.parked,
-  poison: TaskOutcome.poison,
-  conflict: TaskOutcome.conflict,
-  later: TaskOutcome.postponed,
-  "later-unclear": TaskOutcome.postponedUnclear,
-  hangs: TaskOutcome.hanging,
-};
-
-function outcomeOf({ kind, reason }: Aside, ranBlindly: boolean): TaskOutcome {
-  if (!ranBlindly || kind === "parked" || reason === "hangs") return OUTCOMES[reason];
-  return kind === "dead" ? TaskOutcome.deadUnclear : TaskOutcome.postponedUnclear;
+function outcomeOf({ outcome }: Aside, ranBlindly: boolean): TaskOutcome {
+  if (ranBlindly && letterOf(outcome) === "dead") return TaskOutcome.deadUnclear;
+  return ranBlindly && outcome === TaskOutcome.postponed ? TaskOutcome.postponedUnclear : outcome;
 }

@@ -1,4 +1,5 @@
 /** Starts the handlers and checks that the scheduler chooses, if they are granted and reserved (R9, rule C1). */
+import { TaskOutcome } from "../journal/outcomes.ts";
 import { endsUnknownRuns } from "../protocol/settings.ts";
 import { isFinalPhase } from "../replica/partition-table.ts";
 import type { Doubt } from "./partition/doubt.ts";
@@ -149,13 +150,13 @@ export function decideByPolicy(state: MemberState, window: PartitionWindow, doub
   const runs = onUnknown === "execute";
   if (runs && hasNoAttemptLeft(state, window, offset)) {
     state.settleDoubt(window, offset, "byPolicy");
-    setAside(state, window, offset, { kind: "dead", reason: "attempts" });
+    setAside(state, window, offset, { outcome: TaskOutcome.dead });
     return false;
   }
   if (runs && !startAdopted(state, window, doubt)) return false;
   state.settleDoubt(window, offset, "byPolicy");
   if (runs) window.markBlindRun(offset);
   else if (onUnknown === "drop") state.drop(window, offset, "dropped");
-  else setAside(state, window, offset, { kind: "parked", reason: "unknown" });
+  else setAside(state, window, offset, { outcome: TaskOutcome.parked });
   return runs;
 }

@@ -1,4 +1,5 @@
 /** Applies the leader's answers to claims and doubts (R6). */
+import { TaskOutcome } from "../journal/outcomes.ts";
 import type { PayloadConflict } from "../protocol/effects.ts";
 import { toPartitionId, topicIndexOf } from "../protocol/identity.ts";
 import { firstAt, type FirstRun } from "../journal/rows.ts";
@@ -125,11 +126,11 @@ function applyVerdict(state: MemberState, window: PartitionWindow, answer: Verdi
       state.drop(window, offset, FINISHED[verdict], answer.first);
       return;
     case Verdict.poison:
-      setAside(state, window, offset, { kind: "parked", reason: "poison" });
+      setAside(state, window, offset, { outcome: TaskOutcome.poison });
       return;
     case Verdict.conflict:
       if (answer.first !== null) state.rows.cameFirst(window.partitionId, offset, answer.first);
-      setAside(state, window, offset, { kind: "parked", reason: "conflict", conflict: conflictOf(window, answer) });
+      setAside(state, window, offset, { outcome: TaskOutcome.conflict, conflict: conflictOf(window, answer) });
       return;
     case Verdict.refused:
       if (doubt === undefined) state.doubt(window, offset, { verdictLost: true });
@@ -182,6 +183,6 @@ function adopt(state: MemberState, window: PartitionWindow, { offset, grantNumbe
   const at = window.waits.startsAt.get(offset) ?? 0;
   if (window.waits.earliestStartOf(offset) - state.ctx.now > CLOCKS_DIFFER_MS_MAX && !window.waits.wasTried(offset)) {
     state.settleDoubt(window, offset, "regranted");
-    setAside(state, window, offset, { kind: "later", reason: "later", at });
-  } else if (isFar(state, at)) setAside(state, window, offset, { kind: "later", reason: "later-unclear", at });
+    setAside(state, window, offset, { outcome: TaskOutcome.postponed, at });
+  } else if (isFar(state, at)) setAside(state, window, offset, { outcome: TaskOutcome.postponedUnclear, at });
 }

@@ -2,6 +2,7 @@
  * Looks up one task in everything that this node knows. The search reads whole tables, because an index would cost time
  * for every task.
  */
+import { letterOf, reasonOf } from "../../core/journal/outcomes.ts";
 import { topicIndexOf, type PartitionId } from "../../core/protocol/identity.ts";
 import { OpenRun, Phase, Verdict } from "../../core/protocol/messages.ts";
 import { State } from "../../core/member/partition/task-life.ts";
@@ -133,15 +134,15 @@ function ownView(node: NodeCore, partitionId: PartitionId, offset: number, now: 
     return own(window.states[slot]!, true, window.attempts[slot]!, window.grantNumbers[slot]!, {
       ...waitOf(state, window, offset, now),
       doubt: doubt === undefined ? null : doubtView(doubt, now),
-      reason: window.writes.get(offset)?.reason ?? "",
+      reason: window.writes.has(offset) ? reasonOf(window.writes.get(offset)!.outcome) : "",
     });
   }
   const task = state.revoked.get(partitionId, offset);
   if (task === undefined) return null;
   return own(task.state, false, task.attempts, task.grantNumber, {
-    ...waitOfRevoked(task.state, task.aside?.kind ?? null),
+    ...waitOfRevoked(task.state, task.aside === null ? null : letterOf(task.aside.outcome)!),
     doubt: null,
-    reason: task.aside?.reason ?? "",
+    reason: task.aside === null ? "" : reasonOf(task.aside.outcome),
   });
 }
 

@@ -1,4 +1,5 @@
 /** Fields of the task JSON that repeat `live` and `end` in the form that programs for release 5c06555 read. */
+import { reasonOf, TaskOutcome } from "../../core/journal/outcomes.ts";
 import type { Outcome, TaskEnd } from "./task-end.ts";
 import type { RecordView, OwnView } from "./task-view.ts";
 
@@ -22,14 +23,6 @@ export interface FlatFields extends LiveReport, EndFields {
   /** The state in which each node has the record. */
   readonly views: readonly { readonly nodeId: string; readonly view: string }[];
 }
-
-const REASONS: Partial<Record<TaskEnd["end"], string>> = {
-  invalid: "invalid",
-  failedForGood: "failed-for-good",
-  parked: "unknown",
-  poison: "poison",
-  conflict: "conflict",
-};
 
 const OUTCOMES: Readonly<Record<Outcome, FlatFields["outcome"]>> = {
   executed: "executed",
@@ -64,7 +57,7 @@ export function endFields(end: TaskEnd | null, nowMs: number): EndFields {
   if (end?.outcome !== "dead" && end?.outcome !== "parked") return { setAside: null, settled: null };
   const { outcome: kind, attempts, node: by } = end;
   const ageMs = Math.max(0, nowMs - Date.parse(end.at));
-  return { setAside: { kind, reason: REASONS[end.end] ?? "attempts", attempts, ageMs, by }, settled: null };
+  return { setAside: { kind, reason: reasonOf(TaskOutcome[end.end]), attempts, ageMs, by }, settled: null };
 }
 
 interface NodeView {

@@ -1,3 +1,4 @@
+import { TaskOutcome } from "../../../src/core/journal/outcomes.ts";
 import type { CoreEffect } from "../../../src/core/protocol/effects.ts";
 import { Outcome, type CoreEvent } from "../../../src/core/protocol/events.ts";
 import { nodeIdOf, toPartitionId, type PartitionId } from "../../../src/core/protocol/identity.ts";
@@ -245,8 +246,8 @@ export function endsAreCertain(world: World): Observer {
       if ((outcome !== Outcome.unknown && outcome !== Outcome.threw) || window === undefined) return;
       const state = window.stateOf(offset);
       // The task moves to the topic for later tasks, and is in doubt when it comes back.
-      const reason = window.writes.get(offset)?.reason;
-      if (reason === "later-unclear" || reason === "hangs") return;
+      const written = window.writes.get(offset)?.outcome;
+      if (written === TaskOutcome.postponedUnclear || written === TaskOutcome.hanging) return;
       if (state === State.granted || state === State.writing || state === State.executed)
         violated(
           "R23",

@@ -135,7 +135,7 @@ export const seededBugs: readonly SeededBug[] = [
   {
     id: "r23-later-unclear",
     bug: "a new owner runs a task unchecked, although its last attempt may have had an effect",
-    find: 'const mayHaveRun = aside?.reason === "later-unclear";',
+    find: "const mayHaveRun = aside?.outcome === TaskOutcome.postponedUnclear;",
     replace: "const mayHaveRun = false;",
     overrides: { retryInPlaceMs: 100, faults: ["move"] },
   },

@@ -1,7 +1,7 @@
 import { AssertionError } from "../../assert.ts";
 import type { PayloadConflict } from "../../protocol/effects.ts";
 import type { PartitionId } from "../../protocol/identity.ts";
-import { TaskOutcome, type LetterKind } from "../../journal/outcomes.ts";
+import { TaskOutcome } from "../../journal/outcomes.ts";
 import type { OpenRun } from "../../protocol/messages.ts";
 
 export const State = {
@@ -158,17 +158,7 @@ export interface RevokedTask {
 }
 
 export interface Aside {
-  readonly kind: LetterKind;
-  readonly reason:
-    | "attempts"
-    | "invalid"
-    | "failed-for-good"
-    | "unknown"
-    | "poison"
-    | "conflict"
-    | "later"
-    | "later-unclear"
-    | "hangs";
+  readonly outcome: TaskOutcome; // one that has a letter
   readonly at?: number; // only for `<topic>.later`: when the task is due
   readonly conflict?: PayloadConflict | null;
 }

@@ -64,11 +64,7 @@ export class Hangs {
   #move(window: PartitionWindow, offset: number): void {
     const { ctx } = this.#state;
     window.waits.attemptFailed(offset);
-    setAside(this.#state, window, offset, {
-      kind: "later",
-      reason: "hangs",
-      at: ctx.now + ctx.settings.retryInPlaceMs,
-    });
+    setAside(this.#state, window, offset, { outcome: TaskOutcome.hanging, at: ctx.now + ctx.settings.retryInPlaceMs });
   }
 
   /** The partition has moved, and its new owner waits for this handler. A restart of this process ends the wait. */

@@ -1,4 +1,5 @@
 /** Tasks that run or ran on this node, from partitions that the node does not own now (R8, R13). */
+import { TaskOutcome } from "../../journal/outcomes.ts";
 import type { PartitionId } from "../../protocol/identity.ts";
 import { OpenRun } from "../../protocol/messages.ts";
 import { isFinal, isUnstarted, State, type RevokedTask } from "../partition/task-life.ts";
@@ -58,10 +59,10 @@ function revokedTaskOf(window: PartitionWindow, offset: number, epoch: number): 
   // A failed write to the dead-letter or parked topic is not repeated after the partition has moved away. Then the task
   // counts as not started.
   const refused = window.states[slot] === State.writing && aside?.retryAt !== Infinity;
-  const runs = window.states[slot] === State.hanging || (refused && aside?.reason === "hangs");
+  const runs = window.states[slot] === State.hanging || (refused && aside?.outcome === TaskOutcome.hanging);
   const state = runs ? State.executing : refused ? State.held : window.states[slot]!;
   const attempts = window.attempts[slot]!;
-  const mayHaveRun = aside?.reason === "later-unclear";
+  const mayHaveRun = aside?.outcome === TaskOutcome.postponedUnclear;
   const openRun = window.doubts.get(offset)?.openRun ?? (mayHaveRun ? OpenRun.threw : OpenRun.none);
   const excuses = window.waits.excuses.get(offset);
   const hasFailed = attempts > 0 || excuses !== undefined;
