@@ -20,37 +20,22 @@ export interface DrainProgress {
   readonly settings: CoreSettings;
 }
 
-interface Way {
-  readonly reason: string;
-  readonly when: (at: DrainProgress) => boolean;
+/** Returns "" if the node has not drained. */
+function whyDrained(at: DrainProgress): string {
+  const { heartbeatMs, leaseMs } = at.settings;
+  if (at.wroteLastWatermarks) return "drained";
+  if (!at.finished) return "";
+  if (at.alone && at.leading !== "active" && at.waitedMs >= heartbeatMs) return "drained; no other node is left";
+  if (at.leading !== "no") return "";
+  if (at.stranger && at.link !== "welcomed") return "drained; it was in no cell yet";
+  const hasNoLeader = at.link === "none" && !at.leaderKnown && at.waitedMs >= 2 * leaseMs;
+  return hasNoLeader && !at.unreported ? "drained; no leader to tell" : "";
 }
-
-const WAYS: readonly Way[] = [
-  { reason: "drained", when: ({ wroteLastWatermarks }) => wroteLastWatermarks },
-  {
-    reason: "drained; no other node is left",
-    when: (at) => at.alone && at.finished && at.leading !== "active" && at.waitedMs >= at.settings.heartbeatMs,
-  },
-  {
-    reason: "drained; it was in no cell yet",
-    when: (at) => at.stranger && at.link !== "welcomed" && at.leading === "no" && at.finished,
-  },
-  {
-    reason: "drained; no leader to tell",
-    when: (at) =>
-      at.finished &&
-      at.leading === "no" &&
-      at.link === "none" &&
-      !at.leaderKnown &&
-      at.waitedMs >= 2 * at.settings.leaseMs &&
-      !at.unreported,
-  },
-];
 
 /** Returns null while the node must go on. `clean` means that all work of the node is committed. */
 export function mayStop(at: DrainProgress): { readonly clean: boolean; readonly reason: string } | null {
-  const way = WAYS.find(({ when }) => when(at));
-  if (way !== undefined) return { clean: true, reason: way.reason };
+  const reason = whyDrained(at);
+  if (reason !== "") return { clean: true, reason };
   const { drainTimeoutMs } = at.settings;
   if (at.idleMs < drainTimeoutMs) return null;
   return { clean: at.finished, reason: `drainTimeoutMs (${drainTimeoutMs}) is over` };

@@ -48,11 +48,6 @@ export function nodeIdOf(incarnation: Incarnation): string {
 /** Tables store epochs in 32 bits. */
 export const EPOCH_MAX = 2 ** 31;
 
-/** Used as the task id if the record has none. */
-export function deliveryKeyText(topic: string, topicGeneration: number, partition: number, offset: number): string {
-  return `${topic}@${topicGeneration}:${partition}:${offset}`;
-}
-
 export function compareGrants(epochA: number, sequenceA: number, epochB: number, sequenceB: number): number {
   return epochA === epochB ? sequenceA - sequenceB : epochA - epochB;
 }

@@ -42,11 +42,6 @@ export class NumberList {
     this.values[this.length++] = value;
   }
 
-  dropFirst(count: number): void {
-    this.values.copyWithin(0, count, this.length);
-    this.length -= count;
-  }
-
   clear(): void {
     this.length = 0;
   }
