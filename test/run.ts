@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 import { GATE, type Lane, LONG, type Part } from "./parts.ts";
-import { serverJars } from "./support/servers/jars.ts";
+import { makeClassArchive } from "./support/servers/class-archive.ts";
 
 const LINES_BEFORE_FAILURE = 30;
 const REPEATED_LINES_MAX = 300;
@@ -43,7 +43,7 @@ async function main(argv: readonly string[]): Promise<number> {
   const isWanted = ({ name }: Part): boolean => wanted.length === 0 || wanted.includes(name);
   try {
     // The first download must not count against the time limit of a test.
-    if (parts.some((part) => isWanted(part) && part.needsNoServers !== true)) await serverJars();
+    if (parts.some((part) => isWanted(part) && part.needsNoServers !== true)) await makeClassArchive();
   } catch (error) {
     console.error(error instanceof Error ? error.message : String(error));
     return 2;

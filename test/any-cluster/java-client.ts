@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { serverJars } from "../support/servers/jars.ts";
+import { javaCommand } from "../support/servers/java.ts";
 import { type ChildProcess, startProcess } from "../support/servers/processes.ts";
 
 const LOGGING = ["-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-Dlog4j2.level=ERROR"];
@@ -12,9 +12,8 @@ export interface SeenRecord {
 
 /** Starts `<name>.java` of this folder. */
 export async function startJavaProgram(name: string, args: readonly string[]): Promise<ChildProcess> {
-  const flags = ["-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", ...LOGGING];
   const source = join(import.meta.dir, `${name}.java`);
-  return startProcess(name, ["java", ...flags, "-cp", `${await serverJars()}/*`, source, ...args]);
+  return startProcess(name, [...(await javaCommand({ heapMb: 256 })), ...LOGGING, source, ...args]);
 }
 
 /** Returns what the program printed. */

@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { serverJars } from "./jars.ts";
@@ -30,6 +31,7 @@ export interface JavaProgram {
   readonly folder: TemporaryFolder;
   readonly heapMb: number;
   readonly fullCompiler?: boolean;
+  readonly flags?: readonly string[];
   readonly classPath?: readonly string[];
   readonly command: readonly string[];
   readonly serving: (child: ChildProcess) => Promise<void>;
@@ -65,15 +67,33 @@ export async function startJava(program: JavaProgram): Promise<JavaServer> {
   return server;
 }
 
+/** The file of a class data sharing archive: the classes that a broker loads, parsed and verified. */
+export async function classArchive(): Promise<string> {
+  return `${await serverJars()}.jsa`;
+}
+
+/** `java`, with the servers' jars and with flags that make a short run cheap. */
+export async function javaCommand({
+  heapMb,
+  fullCompiler = false,
+  classPath = [],
+}: Pick<JavaProgram, "heapMb" | "fullCompiler" | "classPath">): Promise<string[]> {
+  const archive = await classArchive();
+  return [
+    ["java", `-Xmx${heapMb}m`, "-XX:+UseSerialGC", "-XX:MetaspaceSize=128m", "-XX:-UsePerfData"],
+    fullCompiler ? [] : ["-XX:TieredStopAtLevel=1"],
+    // Another version of Java ignores the archive.
+    existsSync(archive) ? [`-XX:SharedArchiveFile=${archive}`, "-Xlog:cds*=off"] : [],
+    ["-cp", [`${await serverJars()}/*`, ...classPath].join(":")],
+  ].flat();
+}
+
 async function startOnce(program: JavaProgram): Promise<ChildProcess> {
-  const { name, folder, heapMb, fullCompiler, classPath = [], command, serving } = program;
-  const jars = await serverJars();
+  const { name, folder, flags = [], command, serving } = program;
   const logging = join(folder.path, "log4j2.properties");
   await writeFile(logging, LOG_CONFIGURATION);
-  const flags = [`-Xmx${heapMb}m`, "-XX:+UseSerialGC", "-Xshare:auto"];
-  if (fullCompiler !== true) flags.push("-XX:TieredStopAtLevel=1");
-  const places = [`-Dlog4j2.configurationFile=${logging}`, "-cp", [`${jars}/*`, ...classPath].join(":")];
-  const child = startProcess(name, ["java", ...flags, ...places, ...command], { cwd: folder.path });
+  const java = [...(await javaCommand(program)), ...flags, `-Dlog4j2.configurationFile=${logging}`];
+  const child = startProcess(name, [...java, ...command], { cwd: folder.path });
   try {
     await serving(child);
     return child;

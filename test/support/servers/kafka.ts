@@ -16,6 +16,7 @@ export interface KafkaOptions {
   readonly heapMb?: number;
   /** For benchmarks: compile hot code fully, at the price of a slower start. */
   readonly fullCompiler?: boolean;
+  readonly javaFlags?: readonly string[];
   /** More folders for the broker's Java class path, such as the folder of a policy class that `properties` names. */
   readonly classPath?: readonly string[];
   /** More listeners, by name. A function gets its listener's port, and returns the port to advertise: a proxy's. */
@@ -92,6 +93,7 @@ function startServer(roles: Roles, options: KafkaOptions): Promise<KafkaServer> 
       folder,
       heapMb: options.heapMb ?? 512,
       fullCompiler: options.fullCompiler ?? false,
+      flags: options.javaFlags ?? [],
       classPath: options.classPath ?? [],
       command: ["kafka.Kafka", join(folder.path, "server.properties")],
       serving: (child) => child.waitForOutput(/Kafka Server started/, START_MS),
