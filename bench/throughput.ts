@@ -11,7 +11,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
 import { openKafkaTaskLog } from "../src/task-log/kafka/index.ts";
-import { checkOut } from "../test/cases/version.ts";
+import { checkOut } from "../test/support/check-out.ts";
 import { startKafka } from "../test/support/servers/kafka.ts";
 import { startZooKeeper } from "../test/support/servers/zookeeper.ts";
 import { machine, machineText, median, writeReport } from "./report.ts";

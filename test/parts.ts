@@ -11,6 +11,8 @@ export interface Part {
   readonly argv: readonly string[];
   /** The test files that follow `argv`. Without them, the part is one test: its exit code decides. */
   readonly files?: readonly string[];
+  /** Only the tests whose titles match are run. */
+  readonly titles?: RegExp;
   readonly environment?: Readonly<Record<string, string>>;
   readonly needsNoServers?: boolean;
   /** Ends a part that hangs. */
@@ -28,21 +30,25 @@ function take(pattern: RegExp): string[] {
   return files;
 }
 
-const longCases = take(/^test\/cases\/cases\.long\./);
 const longTests = take(/\.long\.test\.ts$/);
-const cases = take(/^test\/cases\/cases\./);
-const requirements = take(/^test\/requirements\//);
-const servers = take(/^test\/(?!simulation\/).*(kafka|zookeeper|servers|any-cluster\/)/);
+const cases = take(/^test\/e2e\/cases\./);
+const e2e = take(/^test\/e2e\/(requirements|nodes|records|handlers)\//);
+const servers = take(/^test\/(?!simulation\/).*(kafka|zookeeper|servers)/);
 const processes = take(/cli\/(demo|run|cli|bad-|misread)|releases\/|several-processes|slow-member|conformance/);
 const fast = take(/./);
 
-const dependOnBroker = [...requirements, ...servers, ...longTests].filter((file) =>
-  /meddling-(offsets|topics)|misbehaving-(records|side-topics)|s07|s10|task-log-kafka|any-cluster\/java/.test(file),
+const dependOnBroker = [...e2e, ...servers, ...longTests].filter((file) =>
+  /e2e\/kafka\/(offsets|topics|letter-topics|damaged-log|java)|odd-records|s07|s10|task-log-kafka/.test(file),
 );
 
-const judgeSpeed = [...requirements, ...servers, ...processes, ...fast].filter((file) =>
-  readFileSync(file, "utf8").includes("support/speed.ts"),
-);
+function having(text: string): string[] {
+  return [...e2e, ...servers, ...processes, ...fast].filter((file) => readFileSync(file, "utf8").includes(text));
+}
+
+/** `test:long` runs the tests that have this tag in their titles, and the gate runs all others. */
+const TAG = "[long]";
+const TAGGED = /\[long\]/;
+const UNTAGGED = /^(?!.*\[long\])/;
 
 const TEST = ["test", "--timeout=240000"];
 const IN_TWO = [...TEST, "--parallel=2"];
@@ -54,18 +60,16 @@ const SHARING_SERVERS = [...IN_TWO, "--no-isolate"];
  * cores: with a third, nodes are starved for longer than the tests' short leases.
  */
 export const GATE: readonly (readonly Lane[])[] = [
-  [[{ name: "fast", argv: IN_TWO, files: fast, needsNoServers: true, limitMinutes: 10 }]],
+  [[{ ...quick("fast", IN_TWO, fast), needsNoServers: true }]],
   [
-    [
-      { name: "requirements", argv: SHARING_SERVERS, files: requirements, limitMinutes: 20 },
-      { name: "processes", argv: IN_TWO, files: processes, needsNoServers: true, limitMinutes: 10 },
-    ],
-    [
-      { name: "cases", argv: [...TEST, "--max-concurrency=2"], files: cases, limitMinutes: 20 },
-      { name: "servers", argv: SHARING_SERVERS, files: servers, limitMinutes: 20 },
-    ],
+    [quick("e2e", SHARING_SERVERS, e2e), { ...quick("processes", IN_TWO, processes), needsNoServers: true }],
+    [quick("cases", [...TEST, "--max-concurrency=2"], cases), quick("servers", SHARING_SERVERS, servers)],
   ],
 ];
+
+function quick(name: string, argv: readonly string[], files: readonly string[]): Part {
+  return { name, argv, files, titles: UNTAGGED, limitMinutes: 20 };
+}
 
 function script(name: string, limitMinutes: number, ...argv: readonly string[]): Part {
   return { name, argv: ["run", "--silent", ...argv], limitMinutes };
@@ -73,7 +77,7 @@ function script(name: string, limitMinutes: number, ...argv: readonly string[]):
 
 function onKafka(name: string, version: string): Part {
   const environment = { TEST_KAFKA_VERSION: version };
-  return { name, argv: SHARING_SERVERS, files: dependOnBroker, environment, limitMinutes: 20 };
+  return { name, argv: SHARING_SERVERS, files: dependOnBroker, environment, limitMinutes: 30 };
 }
 
 /** Only the lanes of one stage can share two cores: the other parts judge speed, or compute on both. */
@@ -82,20 +86,26 @@ export const LONG: readonly (readonly Lane[])[] = [
     [
       { ...script("mutations", 60, "mutations", "--json"), needsNoServers: true },
       { ...script("seeds", 60, "simulate", "--seeds", "2000", "--json"), needsNoServers: true },
-      script("waiting-cases", 60, "cases", "--only", "waiting", "--at-once", "5"),
+      script("waiting-cases", 75, "cases", "--only", "waiting", "--at-once", "5"),
     ],
   ],
   [
     [{ name: "long-tests", argv: SHARING_SERVERS, files: longTests, limitMinutes: 40 }, onKafka("kafka-3.9", "3.9.1")],
     [
-      { name: "small-cases", argv: [...TEST, "--max-concurrency=2"], files: longCases, limitMinutes: 30 },
+      { name: "tagged-tests", argv: SHARING_SERVERS, files: having(TAG), titles: TAGGED, limitMinutes: 40 },
       onKafka("kafka-4.4", "4.4.0"),
       script("images", 20, "test/image/main.ts"),
     ],
   ],
   [
     [
-      { name: "speed", argv: TEST, files: judgeSpeed, environment: { TEST_SPEED: "true" }, limitMinutes: 10 },
+      {
+        name: "speed",
+        argv: TEST,
+        files: having("support/speed.ts"),
+        environment: { TEST_SPEED: "true" },
+        limitMinutes: 10,
+      },
       script("busy-cases", 60, "cases", "--only", "busy"),
       script("scheduler-cases", 20, "cases", "--only", "scheduler", "--at-once", "6"),
       script("chaos", 20, "chaos", "--minutes", "3", "--seed", "1", "--json"),

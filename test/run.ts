@@ -100,12 +100,18 @@ async function runTests(part: Part, files: readonly string[]): Promise<Count> {
   const folder = await mkdtemp(join(tmpdir(), "vouch-tests-"));
   const report = join(folder, "junit.xml");
   const flags = ["--reporter=junit", `--reporter-outfile=${report}`];
+  if (part.titles !== undefined) flags.push(`--test-name-pattern=${part.titles.source}`);
   const { code } = await runProcess(part, [...part.argv, ...flags, ...files.map((file) => `./${file}`)]);
   const xml = await readFile(report, "utf8").catch(() => "");
   await rm(folder, { recursive: true, force: true });
 
-  const count = (tag: string): number => xml.split(`<${tag}`).length - 1;
-  const [tests, failures, skipped] = [count("testcase"), count("failure"), count("skipped")];
+  // The report has the tests with other titles too, as skipped.
+  const meant = xml
+    .split('<testcase name="')
+    .slice(1)
+    .filter((text) => part.titles?.test(text.split('"')[0]!) ?? true);
+  const count = (tag: string): number => meant.filter((text) => text.includes(`<${tag}`)).length;
+  const [tests, failures, skipped] = [meant.length, count("failure"), count("skipped")];
   // The report leaves out a file that throws when it is imported.
   const missing = files.filter((file) => !xml.includes(`"${file}"`));
   for (const file of missing) complain(part, `not in the report: ${file}`);

@@ -1,7 +1,7 @@
 /** Three brokers, three ZooKeeper servers and the nodes, with the product's default times. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { logEntries } from "../cases/log-lines.ts";
+import { logEntries } from "../e2e/harness/log-lines.ts";
 import { nodeFlags, TestNode } from "../support/cluster-node.ts";
 import { type KafkaCluster, startKafkaCluster } from "../support/servers/kafka.ts";
 import { freePort } from "../support/servers/processes.ts";

@@ -1,68 +1,65 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import type { TaskRecordReport, TaskReport } from "../../src/inspect/task/task-answer.ts";
 import type { LiveReport } from "../../src/inspect/task/flat-fields.ts";
-import { type Cluster, withCluster } from "../support/cluster.ts";
 import { vouch } from "../support/vouch-command.ts";
+import { type LiveCell, withCell } from "../e2e/harness/cell.ts";
 
 setDefaultTimeout(240_000);
 const PARTITIONS = [0, 1, 2, 3];
 
-function whom(cluster: Cluster): string[] {
-  return ["--zookeeper", cluster.servers.zookeeper.address, "--cell", cluster.cell];
+function whom(cell: LiveCell): string[] {
+  return ["--zookeeper", cell.servers.zookeeper.address, "--cell", cell.name];
 }
 
-async function ask(cluster: Cluster, id: string): Promise<TaskReport> {
-  const { code, out, err } = await vouch(["task", id, "--json", ...whom(cluster)]);
+async function ask(cell: LiveCell, id: string): Promise<TaskReport> {
+  const { code, out, err } = await vouch(["task", id, "--json", ...whom(cell)]);
   expect([code, err]).toEqual([0, ""]);
   return JSON.parse(out) as TaskReport;
 }
 
-async function one(cluster: Cluster, id: string): Promise<TaskRecordReport & LiveReport> {
-  const { records } = await ask(cluster, id);
+async function one(cell: LiveCell, id: string): Promise<TaskRecordReport & LiveReport> {
+  const { records } = await ask(cell, id);
   expect(records).toHaveLength(1);
   return { ...records[0]!, ...records[0]!.live! };
 }
 
 test("the `task` command follows a task from its handler across a rebalance to its commit", () =>
-  withCluster({ nodes: 2, partitions: 4, options: { handlerTimeoutMs: 60_000 } }, async (cluster) => {
-    await cluster.produce(PARTITIONS.map((partition) => ({ partition, id: `t${partition}`, work: { gate: "open" } })));
-    await cluster.waitFor("all four run", async () => {
-      const statuses = [...(await cluster.statuses()).values()];
+  withCell({ nodes: 2, partitions: 4, options: { handlerTimeoutMs: 60_000 } }, async (cell) => {
+    await cell.produce(PARTITIONS.map((partition) => ({ partition, id: `t${partition}`, work: { gate: "open" } })));
+    await cell.waitFor("all four run", async () => {
+      const statuses = [...(await cell.cores()).values()];
       return statuses.reduce((sum, { running }) => sum + running, 0) === 4;
     });
     const runners = new Map<number, string>();
     for (const partition of PARTITIONS) {
-      const found = await one(cluster, `t${partition}`);
-      expect(found).toMatchObject({ state: "in-flight", topic: cluster.topic, partition, offset: 0 });
+      const found = await one(cell, `t${partition}`);
+      expect(found).toMatchObject({ state: "in-flight", topic: cell.topic, partition, offset: 0 });
       expect(found.runsOn).toBe(found.owner);
       runners.set(partition, found.runsOn);
     }
 
-    const { name: joiner } = await cluster.addNode();
-    const moved = (await cluster.owners()).get(joiner)![0]!;
-    await cluster.waitFor(
-      "the new owner to wait for it",
-      async () => (await one(cluster, `t${moved}`)).verdict === "wait",
-    );
-    expect(await one(cluster, `t${moved}`)).toMatchObject({
+    const { name: joiner } = await cell.addNode();
+    const moved = (await cell.owners()).get(joiner)![0]!;
+    await cell.waitFor("the new owner to wait for it", async () => (await one(cell, `t${moved}`)).verdict === "wait");
+    expect(await one(cell, `t${moved}`)).toMatchObject({
       state: "in-flight",
       runsOn: runners.get(moved),
       owner: joiner,
       attestation: "running",
       waitsFor: "its handler to end; the partition has moved",
     });
-    const status = await vouch(["status", ...whom(cluster)]);
+    const status = await vouch(["status", ...whom(cell)]);
     expect(status.code).toBe(0);
     expect(status.out.split("\n").filter((line) => line.length > 80)).toEqual([]);
 
-    cluster.openGate("open");
-    await cluster.settled();
+    cell.openGate("open");
+    await cell.settled();
     // Both nodes wrote a row about the task. Only the row of the node that ran it has the details.
     const end = { end: "executed", node: runners.get(moved), attempts: 1 };
-    expect(await one(cluster, `t${moved}`)).toMatchObject({ state: "executed", live: null, end });
-    expect(await one(cluster, `${cluster.topic}:${moved}:0`)).toMatchObject({ taskId: `t${moved}`, end });
-    const history = await vouch(["history", cluster.topic, "--json", ...whom(cluster)]);
+    expect(await one(cell, `t${moved}`)).toMatchObject({ state: "executed", live: null, end });
+    expect(await one(cell, `${cell.topic}:${moved}:0`)).toMatchObject({ taskId: `t${moved}`, end });
+    const history = await vouch(["history", cell.topic, "--json", ...whom(cell)]);
     expect(history.out.trimEnd().split("\n")).toHaveLength(4);
     const stayed = PARTITIONS.find((partition) => partition !== moved && runners.get(partition) !== joiner)!;
-    expect((await ask(cluster, `${cluster.topic}:${stayed}:900`)).text).toContain("there is no such record yet");
+    expect((await ask(cell, `${cell.topic}:${stayed}:900`)).text).toContain("there is no such record yet");
   }));

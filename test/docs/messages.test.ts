@@ -41,7 +41,7 @@ const FROM_OTHER_TESTS: Readonly<Record<string, readonly string[]>> = {
   "test/conformance/coordinator.ts": [
     " is still registered by another session, perhaps of its last run: waiting until that expires",
   ],
-  "test/any-cluster/broker-limits.test.ts": [
+  "test/e2e/kafka/broker-limits.test.ts": [
     "another program uses the group with group.protocol=consumer",
     " has reached its quota (",
   ],
@@ -71,7 +71,7 @@ const FROM_OTHER_TESTS: Readonly<Record<string, readonly string[]>> = {
   "test/runtime/reasons.test.ts": [" is stalled: tasks of "],
   "test/runtime/shortages.test.ts": ["too few nodes: only ", "no node has a handler for topic "],
   "test/runtime/slow-member.test.ts": ["): each waits for the leader and for the slowest"],
-  "test/requirements/bad-input.long.test.ts": [" cannot be opened yet: Kafka ", ": connect ECONNREFUSED "],
+  "test/e2e/nodes/missing-servers.long.test.ts": [" cannot be opened yet: Kafka ", ": connect ECONNREFUSED "],
   "test/task-log/kafka/start.test.ts": [
     " lacks requests that Vouch needs, and that Kafka has since 2.3: ",
     " allows too little commit metadata: ",
@@ -79,13 +79,11 @@ const FROM_OTHER_TESTS: Readonly<Record<string, readonly string[]>> = {
     " cannot be read, so no warning comes if they lose records: ",
     " collides with existing topic: orders_dead; ",
   ],
-  "test/requirements/meddling-cells.test.ts": [
-    "give this cell a group of its own (--kafka-group-id), or stop the other",
-  ],
-  "test/requirements/meddling-zookeeper.test.ts": ["has no records of this cell any more"],
-  "test/requirements/meddling-topics.long.test.ts": ["the log lost its end (", "was deleted and created again ("],
-  "test/requirements/meddling-offsets.long.test.ts": ["were deleted from the log before they were read"],
-  "test/requirements/misbehaving-handlers.test.ts": [
+  "test/e2e/nodes/other-cells.test.ts": ["give this cell a group of its own (--kafka-group-id), or stop the other"],
+  "test/e2e/nodes/zookeeper.test.ts": ["has no records of this cell any more"],
+  "test/e2e/kafka/topics.long.test.ts": ["the log lost its end (", "was deleted and created again ("],
+  "test/e2e/kafka/offsets.long.test.ts": ["were deleted from the log before they were read"],
+  "test/e2e/handlers/misbehaving.test.ts": [
     "nobody stopped the node: ",
     "a promise was rejected and nobody awaited it: ",
     "; its record is in ",

@@ -5,8 +5,7 @@ import { $ } from "bun";
 import { openEmbeddedTaskLog } from "../../src/embedded/task-log/embedded-task-log.ts";
 import { openKafkaTaskLog } from "../../src/task-log/kafka/index.ts";
 import type { GroupOffset, TaskAdmin, TaskLog } from "../../src/task-log/task-log.ts";
-import type { ClusterServers } from "../support/cluster-servers.ts";
-import { TEST_TIMING } from "../support/cluster.ts";
+import { type ClusterServers, TEST_TIMING } from "../support/cluster-servers.ts";
 import {
   type ChildProcess,
   startProcess,

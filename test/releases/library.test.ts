@@ -1,7 +1,7 @@
 /** A program as it was written for a release. The type checker reads it too. */
 import { expect, test } from "bun:test";
 import { defineTasks, type NodeConfig, type NodeEnd, type RunningNode, startNode, type TaskRecord } from "vouch";
-import { TEST_TIMING } from "../support/cluster.ts";
+import { TEST_TIMING } from "../support/cluster-servers.ts";
 import { PaymentCell } from "./cell.ts";
 
 test("a program for 5c06555 compiles and runs: its options, its handler, task() and stop()", async () => {

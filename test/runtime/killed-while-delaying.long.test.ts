@@ -2,13 +2,13 @@ import { expect, test } from "bun:test";
 import { HistoryReader } from "../../src/cli/history-reader.ts";
 import { FIRST_PAGE } from "../../src/inspect/history.ts";
 import type { Outcome } from "../../src/inspect/task/task-end.ts";
-import { ProcessCell } from "../support/process-cell.ts";
+import { LiveCell } from "../e2e/harness/cell.ts";
 
 const TASKS = 3_000;
 const HOUR = 3_600_000;
 
 test("after a node was killed while tasks moved to the topic for later tasks, the history lists none as dead", async () => {
-  await using cell = await ProcessCell.open({ name: "delaying", nodes: 3, partitions: 3 });
+  await using cell = await LiveCell.open({ supervise: "all", embedded: true, nodes: 3, partitions: 3 });
   const owner = await cell.owner(0);
   const headers = { "run-at": String(Date.now() + HOUR) };
   await cell.produce(Array.from({ length: TASKS }, (_, i) => ({ partition: 0, id: `t${i}`, headers })));

@@ -5,8 +5,8 @@ import type { Check } from "../../src/inspect/node-status.ts";
 import type { TaskReport } from "../../src/inspect/task/task-answer.ts";
 import { mergeTask } from "../../src/inspect/task/task-merge.ts";
 import type { RunningNode } from "../../src/runtime/node.ts";
-import { ProcessCell } from "../support/process-cell.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "./embedded-cell.ts";
+import { LiveCell } from "../e2e/harness/cell.ts";
 
 setDefaultTimeout(90_000);
 
@@ -73,7 +73,7 @@ test("three nodes are scaled down to one: status, /readyz, task and an alarm say
 });
 
 test("two of three nodes are killed: the last one blames their absence, not the network", async () => {
-  await using cell = await ProcessCell.open({ name: "killed", nodes: 3, partitions: 3 });
+  await using cell = await LiveCell.open({ supervise: "all", embedded: true, nodes: 3, partitions: 3 });
   const last = await cell.leader();
   await Bun.sleep(1_000); // the alarms are looked at twice a second
   const restarted = cell.restartOnlyAt(0);

@@ -1,10 +1,11 @@
 /** A member of the in-sync set that does not answer delays every verdict. */
 import { expect, test } from "bun:test";
-import { ProcessCell } from "../support/process-cell.ts";
+import { LiveCell } from "../e2e/harness/cell.ts";
 
 test("M10: while a member does not answer, the leader raises an alarm that names it", async () => {
-  await using cell = await ProcessCell.open({
-    name: "slow",
+  await using cell = await LiveCell.open({
+    supervise: "all",
+    embedded: true,
     nodes: 3,
     partitions: 3,
     options: { verdictAlarmMs: 200, inSyncEvictionMs: 2_500 },

@@ -672,6 +672,7 @@ export class Cell {
       case "role":
       case "topic-fails":
       case "hang-blocks":
+      case "stalled":
       case "journal-lacks":
         return;
       default:

@@ -2,6 +2,8 @@
  * All test files of a process share one Kafka and one ZooKeeper, because a start takes seconds. A test that kills a
  * server must start its own pair.
  */
+import { DEMO_TIMING } from "../../src/cli/demo/plan.ts";
+import type { NodeConfig } from "../../src/config/option-table.ts";
 import { type KafkaOptions, type KafkaServer, startKafka } from "./servers/kafka.ts";
 import { startZooKeeper, type ZooKeeperServer } from "./servers/zookeeper.ts";
 
@@ -12,6 +14,9 @@ export interface ClusterServers {
 
 /** ZooKeeper's tickTime. The node option `coordinatorTickMs` must have the same value. */
 export const TICK_MS = 200;
+
+/** Times that are as short as two busy CPU cores allow. */
+export const TEST_TIMING: Partial<NodeConfig> = { ...DEMO_TIMING, coordinatorTickMs: TICK_MS, commitIntervalMs: 50 };
 
 /** On a busy machine a broker's short session can end. Then its partitions have no leader for a while. */
 export const NEVER_KILLED: KafkaOptions = { properties: { "broker.session.timeout.ms": "30000" } };

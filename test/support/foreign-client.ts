@@ -1,8 +1,7 @@
-import { type Admin, type ITopicConfig, Kafka, logLevel } from "kafkajs";
+import { type Admin, ConfigResourceTypes, type ITopicConfig, Kafka, logLevel } from "kafkajs";
 import { connect } from "node:net";
 import { CellPaths } from "../../src/coordinator/zookeeper/connect-string.ts";
 import { valueOf, withClient } from "../conformance/zookeeper-client.ts";
-import type { Cluster } from "./cluster.ts";
 import type { ClusterServers } from "./cluster-servers.ts";
 
 const OFFSET_COMMIT = { key: 8, version: 2 };
@@ -13,10 +12,22 @@ const NO_GENERATION = -1; // the broker accepts this only for a group without me
 const ANSWER_WITHIN_MS = 5_000;
 const KNOWN_WITHIN_MS = 30_000;
 
+/** What these functions need of a cell. `name` is also the name of its consumer group. */
+interface Cell {
+  readonly servers: ClusterServers;
+  readonly name: string;
+  readonly topic: string;
+  readonly partitions: number;
+}
+
 type Servers = Pick<ClusterServers, "kafka">;
 
-export async function adminOf({ kafka }: Servers): Promise<Admin & AsyncDisposable> {
-  const admin = new Kafka({ brokers: [kafka.brokers], logLevel: logLevel.NOTHING }).admin();
+export function clientOf({ kafka }: Servers): Kafka {
+  return new Kafka({ brokers: [kafka.brokers], logLevel: logLevel.NOTHING });
+}
+
+export async function adminOf(servers: Servers): Promise<Admin & AsyncDisposable> {
+  const admin = clientOf(servers).admin();
   await admin.connect();
   return Object.assign(admin, { [Symbol.asyncDispose]: () => admin.disconnect() });
 }
@@ -27,56 +38,69 @@ interface ForeignCommit {
 }
 
 /** Commits in the name of the node `inNameOf`. Without `inNameOf` the group must have no members. */
-export async function foreignCommit(
-  cluster: Cluster,
-  commits: readonly ForeignCommit[],
-  inNameOf?: string,
-): Promise<void> {
-  if (inNameOf === undefined) return accepted(await commitAs(cluster, commits, "", NO_GENERATION));
-  const memberId = await memberOf(cluster, inNameOf);
+export async function foreignCommit(cell: Cell, commits: readonly ForeignCommit[], inNameOf?: string): Promise<void> {
+  if (inNameOf === undefined) return accepted(await commitAs(cell, commits, "", NO_GENERATION));
+  const memberId = await memberOf(cell, inNameOf);
   // The broker does not tell a group's generation. So try all numbers until the broker accepts a commit.
   for (let generation = 1; generation <= GENERATIONS_TRIED; generation++) {
-    const code = await commitAs(cluster, commits, memberId, generation);
+    const code = await commitAs(cell, commits, memberId, generation);
     if (code !== ILLEGAL_GENERATION) return accepted(code);
   }
   throw new Error(`no generation up to ${GENERATIONS_TRIED} is the group's`);
 }
 
+/** Like `kafka-consumer-groups.sh --reset-offsets`, this leaves no metadata in the commits. */
+export async function setOffsets({ servers, name, topic }: Cell, offsets: readonly number[]): Promise<void> {
+  await using admin = await adminOf(servers);
+  const partitions = offsets.map((offset, partition) => ({ partition, offset: String(offset) }));
+  await admin.setOffsets({ groupId: name, topic, partitions });
+}
+
+/** Settings that are not named go back to their defaults. */
+export async function configure(servers: Servers, name: string, settings: object): Promise<void> {
+  await using admin = await adminOf(servers);
+  const configEntries = Object.entries(settings).map(([name, value]) => ({ name, value: String(value) }));
+  await admin.alterConfigs({
+    validateOnly: false,
+    resources: [{ type: ConfigResourceTypes.TOPIC, name, configEntries }],
+  });
+}
+
 /** The node learns of its removal when the broker refuses its next request. */
-export async function evictFromGroup(cluster: Cluster, nodeName: string): Promise<void> {
-  const memberId = await memberOf(cluster, nodeName);
-  const answer = await ask(cluster, LEAVE_GROUP, [text(cluster.group), text(memberId)]);
+export async function evictFromGroup(cell: Cell, nodeName: string): Promise<void> {
+  const memberId = await memberOf(cell, nodeName);
+  const answer = await ask(cell, LEAVE_GROUP, [text(cell.name), text(memberId)]);
   accepted(answer.readInt16BE(12)); // behind size, correlation id and throttle time
 }
 
-async function memberOf(cluster: Cluster, nodeName: string): Promise<string> {
-  const memberId = await memberIdOf(cluster, nodeName);
-  if (memberId === null) throw new Error(`${nodeName} is no member of ${cluster.group}`);
+async function memberOf(cell: Cell, nodeName: string): Promise<string> {
+  const memberId = await memberIdOf(cell, nodeName);
+  if (memberId === null) throw new Error(`${nodeName} is no member of ${cell.name}`);
   return memberId;
 }
 
 /** Returns null if the node is not a member, or while the group rebalances. */
-export async function memberIdOf(cluster: Cluster, nodeName: string): Promise<string | null> {
-  await using admin = await adminOf(cluster.servers);
-  const [group] = (await admin.describeGroups([cluster.group])).groups;
+export async function memberIdOf(cell: Cell, nodeName: string): Promise<string | null> {
+  await using admin = await adminOf(cell.servers);
+  const [group] = (await admin.describeGroups([cell.name])).groups;
   if (group?.state !== "Stable") return null;
   return group.members.find((each) => each.clientId === `vouch-${nodeName}`)?.memberId ?? null;
 }
 
-export async function groupMembers(cluster: Cluster): Promise<{ readonly state: string; readonly members: number }> {
-  await using admin = await adminOf(cluster.servers);
-  const [group] = (await admin.describeGroups([cluster.group])).groups;
+export async function groupMembers(cell: Cell): Promise<{ readonly state: string; readonly members: number }> {
+  await using admin = await adminOf(cell.servers);
+  const [group] = (await admin.describeGroups([cell.name])).groups;
   return { state: group?.state ?? "", members: group?.members.length ?? 0 };
 }
 
 /** Fails while the group has members. */
-export async function deleteGroup({ servers, group }: Cluster): Promise<void> {
+export async function deleteGroup({ servers, name }: Cell): Promise<void> {
   await using admin = await adminOf(servers);
-  await admin.deleteGroups([group]);
+  await admin.deleteGroups([name]);
 }
 
 export async function deleteRecordsBelow(
-  { servers, topic }: Pick<Cluster, "servers" | "topic">,
+  { servers, topic }: Pick<Cell, "servers" | "topic">,
   partition: number,
   offset: number,
 ): Promise<void> {
@@ -85,12 +109,12 @@ export async function deleteRecordsBelow(
   await admin.deleteTopicRecords({ topic, partitions: [{ partition, offset: String(offset) }] });
 }
 
-export async function deleteTopic({ servers, topic }: Pick<Cluster, "servers" | "topic">): Promise<void> {
+export async function deleteTopic({ servers, topic }: Pick<Cell, "servers" | "topic">): Promise<void> {
   await using admin = await adminOf(servers);
   await admin.deleteTopics({ topics: [topic] });
 }
 
-export async function createTopicAgain({ servers, topic, partitions }: Cluster): Promise<void> {
+export async function createTopicAgain({ servers, topic, partitions }: Cell): Promise<void> {
   await using admin = await adminOf(servers);
   await createTopics(admin, [{ topic, numPartitions: partitions }]);
 }
@@ -106,14 +130,14 @@ export async function createTopics(admin: Admin, topics: ITopicConfig[]): Promis
 }
 
 /** `count` is the new total. */
-export async function addPartitions({ servers, topic }: Cluster, count: number): Promise<void> {
+export async function addPartitions({ servers, topic }: Pick<Cell, "servers" | "topic">, count: number): Promise<void> {
   await using admin = await adminOf(servers);
   await admin.createPartitions({ topicPartitions: [{ topic, count }] });
 }
 
 /** Deletes the leader's znode, as ZooKeeper does at the end of a session. Then the nodes elect a leader. */
-export async function removeLeaderNode({ servers, cell }: Cluster): Promise<void> {
-  const path = new CellPaths("", "/vouch", cell).leader;
+export async function removeLeaderNode({ servers, name }: Cell): Promise<void> {
+  const path = new CellPaths("", "/vouch", name).leader;
   await withClient(servers.zookeeper.address, async (client) => {
     valueOf(await client.multi([{ type: "remove", path, version: "any" }]));
   });
@@ -124,18 +148,18 @@ function accepted(code: number): void {
 }
 
 async function commitAs(
-  cluster: Cluster,
+  cell: Cell,
   commits: readonly ForeignCommit[],
   memberId: string,
   generation: number,
 ): Promise<number> {
-  const answer = await ask(cluster, OFFSET_COMMIT, [
-    text(cluster.group),
+  const answer = await ask(cell, OFFSET_COMMIT, [
+    text(cell.name),
     int32(generation),
     text(memberId),
     int64(-1), // retention: the broker's default
     int32(1),
-    text(cluster.topic),
+    text(cell.topic),
     int32(commits.length),
     ...commits.flatMap(({ partition, offset }) => [int32(partition), int64(offset), text("")]),
   ]);
@@ -144,7 +168,7 @@ async function commitAs(
 }
 
 function ask(
-  { servers }: Cluster,
+  { servers }: Cell,
   { key, version }: { readonly key: number; readonly version: number },
   body: readonly Buffer[],
 ): Promise<Buffer> {

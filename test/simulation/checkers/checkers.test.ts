@@ -479,7 +479,7 @@ const scenes: Readonly<Record<string, Scene>> = {
   "X1: more handlers run than allowed": (bench, isBad) => {
     const a = bench.node("a");
     const offsets = Array.from({ length: a.core.ctx.settings.concurrency + (isBad ? 1 : 0) }, (_, offset) => offset);
-    a.core.member.state.slots.handlersBegin(0, offsets, false);
+    a.core.member.state.slots.handlersBegin(0, offsets, "untried");
     bench.tick(a);
   },
   "X2: at rest an entry is left in the table": (bench, isBad) => {

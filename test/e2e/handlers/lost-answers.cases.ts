@@ -1,0 +1,59 @@
+import { defineCase } from "../harness/case.ts";
+import { firstHas, Service, type Trouble } from "../outside/service.ts";
+
+const CLIENTS = ["fetch", "returned", "axios", "undici", "returns"];
+const TROUBLES: readonly Trouble[] = ["late", "breaks", "500", "503", "429", "refuses", ""];
+const TOPICS = CLIENTS.flatMap((client) => [`${client}-check`, `${client}-none`]);
+
+/** Each task of `returns-none` is parked. The 20th would open the circuit breaker, and the rest would take 10 s each. */
+function countOf(topic: string, tasks: number): number {
+  return topic.endsWith("returns-none") ? Math.min(19, tasks) : tasks;
+}
+
+defineCase({
+  name: "lost-answers",
+  title: "a service that books and does not answer, and one that is down",
+  full: { tasks: 210, downMs: 300_000 },
+  small: { tasks: 21, downMs: 10_000 },
+  async run(world, { tasks, downMs }) {
+    await using service = await Service.start({
+      lateMs: 800,
+      failingLookUps: 10,
+      trouble: (thing, reference, before) =>
+        // Only the handler `returns` calls /first. After the answer 429 it waits until it is aborted.
+        thing === "first" && before === 0 ? "429" : firstHas(TROUBLES)(thing, reference, before),
+    });
+    const cell = await world.cell({
+      topics: TOPICS,
+      partitions: 2,
+      modules: ["test/e2e/handlers/lost-answers-module.ts"],
+      environment: { SERVICE_URL: service.url },
+    });
+    for (const topic of cell.topics) await cell.load(countOf(topic, tasks), undefined, topic);
+    await cell.start(2);
+    await cell.committed();
+    for (const topic of cell.topics) await cell.load(countOf(topic, tasks), undefined, topic);
+    await service.down();
+    await Bun.sleep(downMs);
+    await service.up();
+    await cell.committed(180_000);
+    const down = `the bank is down for ${downMs / 1_000} s`;
+    world.did(`up to ${tasks} payments by each of ${TOPICS.length} kinds of handlers; then as many while ${down}`);
+
+    const [dead, parked] = [await cell.letters("dead"), await cell.letters("parked")];
+    for (const kind of ["check", "none"]) {
+      const names = cell.allProduced().filter((name) => name.split("/")[0]!.endsWith(kind));
+      const times = (wanted: (times: number) => boolean): string[] =>
+        names.filter((name) => wanted(service.times("payments", name)));
+      const checked = kind === "check";
+      const title = checked ? "with a check" : "without a check";
+      world.expectEqual(`${title}: booked twice`, times((each) => each > 1).length, 0);
+      if (checked) world.expectEqual(`${title}: booked once`, times((each) => each === 1).length, names.length);
+      const lost = times((each) => each === 0).filter((name) => !parked.has(name) && !dead.has(name));
+      world.expectEqual(`${title}: lost`, lost.length, 0);
+      const set = names.filter((name) => parked.has(name)).length;
+      if (checked) world.expectEqual(`${title}: parked`, set, 0);
+      else world.note(`${title}: parked`, set);
+    }
+  },
+});

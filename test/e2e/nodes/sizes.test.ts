@@ -1,0 +1,36 @@
+/** From 1 to 7 nodes, with fewer partitions than nodes and with many more. */
+import { expect, test } from "bun:test";
+import { withCell } from "../harness/cell.ts";
+
+const ALONE = { singleNode: true, minInSync: 1 };
+const TASKS = 20_000;
+
+for (const partitions of [1, 256]) {
+  for (const nodes of [1, 2, 3, 5, 7]) {
+    test(`${nodes} node(s) run ${TASKS} tasks of ${partitions} partition(s), each once [long]`, async () => {
+      await withCell({ nodes, partitions, options: { concurrency: 200, ...(nodes === 1 && ALONE) } }, async (cell) => {
+        await cell.produceMany("task", TASKS);
+        await cell.settled();
+        const faults = { executedTwice: 0, lost: 0, foreign: 0, withoutStart: 0, tokensFell: 0 };
+        expect(cell.judgement()).toMatchObject({ tasks: TASKS, executed: TASKS, starts: TASKS, ...faults });
+        expect(cell.checks()).toEqual([]);
+        expect([cell.counter("parked"), cell.counter("dead")]).toEqual([0, 0]);
+        expect(new Set(cell.effects().map(({ node }) => node)).size).toBe(Math.min(nodes, partitions));
+      });
+    }, 180_000);
+  }
+}
+
+test("a single node is killed at work and started again, and the check decides about its tasks", async () => {
+  await withCell({ nodes: 1, options: ALONE }, async (cell) => {
+    const task = (_: unknown, index: number) => ({ partition: index % 6, id: `t${index}`, work: { ms: index % 15 } });
+    await cell.produce(Array.from({ length: 1_500 }, task));
+    await cell.waitFor("work under way", () => cell.effects().length > 800);
+    await cell.killAll();
+    await cell.restartAll();
+    await cell.settled();
+    expect(cell.judgement()).toMatchObject({ tasks: 1_500, executed: 1_500, executedTwice: 0, lost: 0 });
+    expect(cell.checks().length).toBeGreaterThan(0);
+    expect(cell.counter("parked")).toBe(0);
+  });
+}, 240_000);

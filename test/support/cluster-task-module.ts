@@ -1,3 +1,0 @@
-import { clusterTasks, readSetting } from "./cluster-tasks.ts";
-
-export default clusterTasks(readSetting());

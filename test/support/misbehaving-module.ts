@@ -1,4 +1,0 @@
-import { readSetting } from "./cluster-tasks.ts";
-import { misbehavingTasks } from "./misbehaving-tasks.ts";
-
-export default misbehavingTasks(readSetting());
