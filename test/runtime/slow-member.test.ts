@@ -13,7 +13,7 @@ test("M10: while a member does not answer, the leader raises an alarm that names
   const leader = await cell.leader();
   const member = cell.nodes.find((node) => node !== leader)!;
   const partition = (await leader.status())!.core.partitions[0]!.pid % 65_536;
-  member.pause();
+  await cell.pauseEmbedded(member);
   try {
     for (let i = 0; i < 20; i++) await cell.produce([{ partition, id: `t${i}` }]);
     await cell.waitFor("the alarm", () => leader.log().includes('"alarm":"verdicts"'));

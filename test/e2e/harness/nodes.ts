@@ -1,11 +1,12 @@
 /** Starts, stops and supervises the node processes of a cell. */
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { Database } from "bun:sqlite";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { NodeConfig } from "../../../src/config/option-table.ts";
 import { nodeFlags, TestNode } from "../../support/cluster-node.ts";
 import { TEST_TIMING } from "../../support/cluster-servers.ts";
 import { PeerProxy } from "../../support/proxy.ts";
-import { freePorts } from "../../support/servers/processes.ts";
+import { freePorts, waitUntil } from "../../support/servers/processes.ts";
 import { slowLink } from "../outside/slow-link.ts";
 import { lastError } from "./log-lines.ts";
 import { CellRecord } from "./record.ts";
@@ -137,11 +138,21 @@ export class CellNodes extends CellRecord {
     return nodes.reduce((sum, node) => sum + this.record.runningIn(node.pid), 0);
   }
 
-  /** Returns how many handlers ran. So does `freeze`. */
+  /** Returns how many handlers ran. */
   async killAll(): Promise<number> {
     const killed = this.alive();
     await Promise.all(killed.map((node) => node.kill()));
     return this.running(killed);
+  }
+
+  /** Pauses an embedded node while it writes nothing. If it held the lock of a file, all other nodes would stand still. */
+  async pauseEmbedded(node: TestNode): Promise<void> {
+    using stack = new DisposableStack();
+    const data = join(this.folder, "data");
+    for (const file of readdirSync(data).filter((name) => name.endsWith(".sqlite")))
+      stack.use(new Database(join(data, file))).run("pragma busy_timeout = 30000; begin immediate");
+    node.pause();
+    await waitUntil("the pause", () => /\) T /.test(readFileSync(`/proc/${node.pid}/stat`, "utf8")), 30_000, 1);
   }
 
   async freeze(node: TestNode, ms: number): Promise<number> {

@@ -24,7 +24,7 @@ test("R12: a stopped node wakes up, and its handlers stop before their effects",
   const asleep = ids.filter((id) => cell.starts(id)[0]?.node === sleeper.name);
   expect(asleep.length).toBeGreaterThanOrEqual(TASKS / 6);
 
-  sleeper.pause();
+  await cell.pauseEmbedded(sleeper);
   cell.openGate("open");
   await cell.waitFor("the others ran its tasks", () => ids.every((id) => cell.effectsOf(id).length === 1), 60_000);
   expect(asleep.map((id) => cell.starts(id).length)).toEqual(asleep.map(() => 2));
