@@ -53,6 +53,8 @@ export function carryOut(effect: CoreEffect, shell: Shell): void {
       return consumption.pause(effect);
     case "resume":
       return consumption.resume(effect);
+    case "must-read":
+      return consumption.mustRead(effect);
     case "seek":
       return consumption.seek(effect);
     case "commit":

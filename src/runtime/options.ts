@@ -1,5 +1,4 @@
 import type { CellTopic, Coordinator, ProcessIdentity, TopicRecord } from "../coordinator/coordinator.ts";
-import type { PartitionId } from "../core/protocol/identity.ts";
 import type { CoreSettings, TopicSettings } from "../core/protocol/settings.ts";
 import type { CoreStatus } from "../inspect/core-status.ts";
 import type { TaskQuery, TaskView } from "../inspect/task/task-view.ts";
@@ -40,8 +39,6 @@ export interface RunningCore extends DrivenCore {
   query(query: TaskQuery, now: number): TaskView;
   waits(): Pick<CoreStatus, "waitingFor" | "leader">;
   verdicts(now: number): HealthSample;
-  /** The offset up to which each partition must be read, because other tasks may wait for its records (R15e). */
-  reservedEnds(): ReadonlyMap<PartitionId, number>;
   readonly ids: Remembered;
   leads(): boolean;
   /** When running handlers must be aborted: the end of the last lease plus `isolationGraceMs` (R12). */

@@ -276,7 +276,6 @@ export class RunningNode implements AsyncDisposable {
     this.#pollsAt = now + POLL_MS;
     const core = this.#core;
     if (core === null || this.#parts === null) return;
-    this.#parts.consumption.mustRead(core.reservedEnds());
     if (!this.#stopping) this.#parts.topics.poll(now);
     const reason = whyRestart(this.#parts.runner, this.#parts.settings);
     if (reason !== "" && !this.#stopping) this.#fail(new VouchError("closed", reason));

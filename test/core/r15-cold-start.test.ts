@@ -506,3 +506,13 @@ test.each(["before", "after"])(
     expect(leader.entry(4)).toMatchObject({ phase: Phase.executing, holder: "", dirty: true, hashHi: 7, hashLo: 8 });
   },
 );
+
+test("R15e: a node has each partition read up to the last task that may have run, by the commit or by the table", () => {
+  const endsOf = (member: OneMember): number[] => member.all("must-read").map(({ end }) => end);
+  expect(endsOf(new OneMember().own())).toEqual([]);
+  const metadata = metadataOf({ position: 0, mayRun: [4, 8] });
+  expect(endsOf(new OneMember().own({ committed: 0, metadata }))).toEqual([8]);
+  const withoutCommit = new OneMember();
+  withoutCommit.core.replica.table.partition(0).write(5, 0, 1, 1, SUSPECT, 0, 0, 0, 0);
+  expect(endsOf(withoutCommit.own())).toEqual([6]);
+});

@@ -41,6 +41,11 @@ export function assign(state: MemberState, generation: number, partitions: reado
   });
   state.slots.own(state.windows.keys());
   state.ctx.emit({ type: "positions", partitions: positions });
+  for (const window of state.windows.values()) if (window.assignment.reservedEnd > 0) mustRead(state, window);
+}
+
+function mustRead({ ctx }: MemberState, { partitionId, assignment }: PartitionWindow): void {
+  ctx.emit({ type: "must-read", partitionId, end: assignment.reservedEnd });
 }
 
 function openWindow(state: MemberState, partition: AssignedEvent): PartitionWindow {
@@ -67,7 +72,7 @@ function openWindow(state: MemberState, partition: AssignedEvent): PartitionWind
 }
 
 /** The group's committed offset is gone. Begin at the watermark: `startAt` could skip tasks that never ran (R15c). */
-export function beginAt(state: MemberState, window: PartitionWindow, position: number): PartitionWindow {
+function beginAt(state: MemberState, window: PartitionWindow, position: number): PartitionWindow {
   state.revoke(window);
   const { partitionId, ownership, generation, fetching, log, letters } = window;
   const begin = { position, logStart: log.start, logEnd: log.end, paused: fetching.paused, idPrefix: letters.idPrefix };
@@ -245,7 +250,7 @@ export function tellWhatWasRead(state: MemberState, window: PartitionWindow): vo
  * The commit is gone or older than the watermark, so the grant table says which tasks may have run. The first commit of
  * this owner must name these tasks (rule C2).
  */
-export function recallFromTable(state: MemberState, window: PartitionWindow): void {
+function recallFromTable(state: MemberState, window: PartitionWindow): void {
   const table = state.table.partition(window.partitionId);
   const unread = new RangeBuilder(MAY_RUN_RANGES_MAX);
   // Offsets below the watermark are done. They are added here so that the next commit can mark them as final.
@@ -353,11 +358,13 @@ export function partitionInfo(state: MemberState, info: PartitionInfo): void {
   const lost = !window.assignment.hadCommit && !window.assignment.anchored && isOutside;
   // Ignore this answer if the partition is stopped: the next commit would skip records that this node has not read.
   if (lost && window.stopped !== "") return;
+  const endBefore = window.assignment.reservedEnd;
   const current = lost ? beginAt(state, window, info.watermark) : window;
   current.assignment.takeInfo(info.from);
   const isOurs =
     window.assignment.ours && window.assignment.readFrom === info.from && window.committed >= info.watermark;
   if (!isOurs && !window.assignment.anchored) recallFromTable(state, current);
+  if (current.assignment.reservedEnd !== endBefore) mustRead(state, current);
   // If earlier owners have read further than this log reaches, ask the log again before reading on.
   const isShort = state.table.partition(info.partitionId).known.readTo > Math.max(window.log.end, window.fetchPosition);
   if (isShort && !lost) readKnownLog(state, window);

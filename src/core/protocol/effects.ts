@@ -93,6 +93,8 @@ export type CoreEffect =
     }
   | { readonly type: "pause"; readonly partitionId: PartitionId }
   | { readonly type: "resume"; readonly partitionId: PartitionId }
+  /** Fetch up to `end` even above the memory limit: other tasks may wait for these records (R15e). Until the next join. */
+  | { readonly type: "must-read"; readonly partitionId: PartitionId; readonly end: number }
   | { readonly type: "seek"; readonly partitionId: PartitionId; readonly position: number; readonly known?: KnownLog }
   | {
       readonly type: "commit";

@@ -58,7 +58,7 @@ export class Consumption {
   readonly #options: ConsumptionOptions;
   readonly #partitions = new Map<PartitionId, DeliveredRecords>();
   readonly #budget: FetchBudget;
-  #mustReadTo: ReadonlyMap<PartitionId, number> = new Map();
+  readonly #mustReadTo = new Map<PartitionId, number>();
   #topics: readonly string[] = [];
   /** True while this node must join the group, but has no topic to read yet. */
   #joinsLater = false;
@@ -102,12 +102,8 @@ export class Consumption {
     return this.#unreadable.texts;
   }
 
-  /**
-   * Fetches these partitions up to these offsets even above the memory limit, because other tasks may wait for the
-   * records (R15e).
-   */
-  mustRead(ends: ReadonlyMap<PartitionId, number>): void {
-    this.#mustReadTo = ends;
+  mustRead({ partitionId, end }: Effect<"must-read">): void {
+    this.#mustReadTo.set(partitionId, end);
     this.#budget.recheck();
   }
 
@@ -150,6 +146,7 @@ export class Consumption {
 
   positions(effect: Effect<"positions">): void {
     this.#partitions.clear();
+    this.#mustReadTo.clear();
     this.#budget.begin(effect.partitions);
     const positions: PartitionPosition[] = effect.partitions.map(
       ({ partitionId, ownership, position, paused, known }) => {

@@ -122,13 +122,6 @@ export function aboutCore(core: NodeCore): Omit<RunningCore, "step"> {
       verdicts: core.ctx.verdictTimes.counts,
       oldestAskMs: core.member.state.pendingClaims.oldestMs(at),
     }),
-    reservedEnds: () =>
-      new Map(
-        [...core.member.state.windows.values()].map(({ partitionId, assignment }) => [
-          partitionId,
-          assignment.reservedEnd,
-        ]),
-      ),
     ids: core.replica.ids,
     leads: () => core.leader !== null,
     isolationDeadline: () => core.member.isolationDeadline,
