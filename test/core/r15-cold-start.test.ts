@@ -494,19 +494,6 @@ test("R15: a node tells each new leader which offsets named by a commit have no 
   expect(gaps()).toEqual([3, 4]);
 });
 
-test.each(["before", "after"])(
-  "R15d: a suspect stays one if a survivor calls it dead %s the commit is read",
-  (when) => {
-    const watermarks = { partitions: [{ partitionId: 0, from: 0, watermark: 0 }] };
-    const leader = new OneLeader({ inSync: ["z/1"], watermarks, ...ONE_PARTITION }).activate("m/1", "s/1");
-    const dead = factsOf(Phase.dead, [4], { hashes: Uint32Array.of(7, 8) });
-    if (when === "before") leader.report("s/1", { finished: [dead] });
-    leader.own("m/1", { ours: true, hadCommit: true, from: 0, logEnd: 20, mayRun: [4, 5] });
-    if (when === "after") leader.report("s/1", { finished: [dead] });
-    expect(leader.entry(4)).toMatchObject({ phase: Phase.executing, holder: "", dirty: true, hashHi: 7, hashLo: 8 });
-  },
-);
-
 test("R15e: a node has each partition read up to the last task that may have run, by the commit or by the table", () => {
   const endsOf = (member: OneMember): number[] => member.all("must-read").map(({ end }) => end);
   expect(endsOf(new OneMember().own())).toEqual([]);
@@ -515,4 +502,36 @@ test("R15e: a node has each partition read up to the last task that may have run
   const withoutCommit = new OneMember();
   withoutCommit.core.replica.table.partition(0).write(5, 0, 1, 1, SUSPECT, 0, 0, 0, 0);
   expect(endsOf(withoutCommit.own())).toEqual([6]);
+});
+
+const UNSUCCESSFUL = ["dead", "parked", "unclear"] as const;
+
+test.each(UNSUCCESSFUL.flatMap((phase) => [[phase, "before"] as const, [phase, "after"] as const]))(
+  "R15d: a suspect stays one, and its duplicate waits, if a survivor calls it %s %s the commit is read",
+  (phase, when) => {
+    const watermarks = { partitions: [{ partitionId: 0, from: 0, watermark: 0 }] };
+    const leader = new OneLeader({ inSync: ["z/1"], watermarks, ...ONE_PARTITION }).activate("m/1", "s/1");
+    const hashes = hashesOf([4], ["pay-1"]);
+    const late = { finished: [factsOf(Phase[phase], [4], { hashes })] };
+    if (when === "before") leader.report("s/1", late);
+    leader.own("m/1", { ours: true, hadCommit: true, from: 0, logEnd: 20, mayRun: Float64Array.of(4, 5) });
+    if (when === "after") leader.report("s/1", late);
+    const entry = leader.entry(4);
+    ask(leader, 4, "pay-1");
+    expect(ask(leader, 9, "pay-1")).toBe("wait");
+    expect(entry).toMatchObject({
+      phase: Phase.executing,
+      holder: "",
+      dirty: true,
+      hashHi: hashes[0],
+      hashLo: hashes[1],
+    });
+  },
+);
+
+test("R15d: a suspect that was parked after the quarantine is final", () => {
+  const leader = unclean();
+  leader.pass(QUARANTINE_MS + SETTLE_MS);
+  leader.report("m/1", { finished: [factsOf(Phase.parked, [4])] });
+  expect(leader.entry(4)).toMatchObject({ phase: Phase.parked });
 });

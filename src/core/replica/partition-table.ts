@@ -34,6 +34,11 @@ export function isFinalPhase(phase: number): boolean {
   return phase >= Phase.executed;
 }
 
+/** Whether the record is finished, but its task is not known to be done. */
+export function isNotDone(phase: number): boolean {
+  return phase === Phase.dead || phase === Phase.parked || phase === Phase.unclear;
+}
+
 /** Entries store an index instead of a name. Index 0 means that no node holds the task. */
 export class HolderNames {
   readonly names: Incarnation[] = [""];

@@ -14,7 +14,7 @@ import {
 } from "../../protocol/messages.ts";
 import { NO_RANGES } from "../../collections/ranges.ts";
 import { isDead, longestQuarantineMs, type EvictionNeeds } from "../replication/evicted.ts";
-import { isFinalPhase, type PartitionTable } from "../../replica/partition-table.ts";
+import { isFinalPhase, isNotDone, type PartitionTable } from "../../replica/partition-table.ts";
 import type { Grants } from "./grants.ts";
 import type { Owner } from "./owner.ts";
 
@@ -118,8 +118,8 @@ export class ColdStart {
       const end = Math.min(mayRun[i + 1]!, table.watermark + slotsMax);
       for (let offset = Math.max(mayRun[i]!, table.watermark); offset < end; offset++) {
         const entry = table.read(offset);
-        // A node that has outlived the last set may call a task dead that the set ran afterwards.
-        if (entry !== null && entry.phase !== Phase.dead) continue;
+        // A node that has outlived the last set may have given up a task that the set ran afterwards.
+        if (entry !== null && !isNotDone(entry.phase)) continue;
         const flags = SUSPECT_FLAGS | (table.hasId(offset) ? HAS_ID_FLAG : 0);
         const [hi, lo] = [entry?.hashHi ?? 0, entry?.hashLo ?? 0];
         grants.change(partitionId, table, offset, "", Phase.executing, flags, 0, 0, hi, lo);

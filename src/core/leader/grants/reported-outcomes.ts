@@ -11,8 +11,9 @@ import {
   type SeenException,
 } from "../../protocol/messages.ts";
 import { offsetAt } from "../../protocol/offsets.ts";
-import { isFinalPhase, type PartitionTable } from "../../replica/partition-table.ts";
+import { isFinalPhase, isNotDone, type PartitionTable } from "../../replica/partition-table.ts";
 import type { LeaderState } from "../leader-state.ts";
+import { isSuspect } from "./cold-start.ts";
 
 /** What a node reports about its own tasks is true in every epoch (R5, R13). */
 export function outcomesReported(leader: LeaderState, peer: Peer, batch: OutcomeBatch): void {
@@ -40,7 +41,7 @@ export function outcomesReported(leader: LeaderState, peer: Peer, batch: Outcome
       // The entry had no hash yet. With the hash, duplicates of the task are recognised.
       if (phase !== current) holder = table.holderOf(offset);
       phase = current as Phase;
-    } else if (mayBeOutdated(table, offset, peer.incarnation, phase)) {
+    } else if (mayBeOutdated(leader, peer, batch, offset)) {
       if (!kept && withHashes) leader.coldStart.name(batch.partitionId, offset, { hi, lo }, true);
       continue;
     } else {
@@ -53,11 +54,16 @@ export function outcomesReported(leader: LeaderState, peer: Peer, batch: Outcome
   }
 }
 
-/** Whether another node may have run the task since the reporting node ended it (R12, R15d). */
-function mayBeOutdated(table: PartitionTable, offset: number, incarnation: Incarnation, phase: Phase): boolean {
+/**
+ * Whether another node may have run the task since the reporting node ended it (R12, R15d). After "parked" or "unclear"
+ * the check decides anyway, so these wait only while that run may still go on.
+ */
+function mayBeOutdated(leader: LeaderState, peer: Peer, { partitionId, phase }: OutcomeBatch, offset: number): boolean {
   if (phase === Phase.executed) return false;
-  if (table.isHeldByAnother(offset, incarnation)) return true;
-  return phase === Phase.dead && table.isFree(offset) && table.isDirty(offset);
+  const table = leader.replica.table.partition(partitionId);
+  if (table.isHeldByAnother(offset, peer.incarnation)) return true;
+  if (phase === Phase.dead) return table.isFree(offset) && table.isDirty(offset);
+  return isNotDone(phase) && isSuspect(table, offset) && !leader.coldStart.mayBeAdopted;
 }
 
 /** A final entry changes only if the task was executed after all, or if a commit now has the dead task (J6). */
