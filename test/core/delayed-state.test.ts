@@ -28,6 +28,9 @@ test("R23: a node says that a task is delayed, in its report and when it is aske
 test("J2: a delayed task that is delivered to its node again gets no row that calls it dead", () => {
   const member = delayed();
   member.lose();
+  const { table } = member.core.replica;
+  table.partition(0).restartAt(0);
+  table.partition(0).write(0, table.holderIndex(member.incarnation), 1, 1, Phase.granted, 0, 0, 1, 1);
   member.own().deliver(0, 1);
   member.tick(200);
   expect(member.stateOf(0)).toBe(State.delayed);

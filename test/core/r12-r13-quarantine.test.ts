@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { State } from "../../src/core/member/partition/task-life.ts";
-import { Phase } from "../../src/core/protocol/messages.ts";
+import { DIRTY_FLAG, FREE_FLAG, Phase } from "../../src/core/protocol/messages.ts";
 import { IN_TWO, OneLeader, QUARANTINE_MS, SETTLE_MS } from "./one-leader.ts";
 import { granted, metadataOf, OneMember } from "./one-member.ts";
 import { claimOf, doubtsOf, factsOf, listOf, runningCell } from "./support.ts";
@@ -83,19 +83,31 @@ test("R12: once a task was given away, a late report of its former holder counts
   expect(told(Phase.dead, false).entry(0)).toMatchObject({ holder: "m/1", phase: Phase.dead });
 });
 
-test("R8, R12: a node that had set a task aside asks for it again if another node was given the task since", () => {
-  const back = (holder: string): number => {
+test("R8, R12: a node that had set a task aside asks for it again if another node may have run the task since", () => {
+  const own = new OneMember().incarnation;
+  const back = (holder: string, phase: number, isTableLost = false): number => {
     const member = granted(1, { topic: { attemptsMax: 1 } });
     member.end(0, "failure");
     member.step({ type: "set-aside-result", partitionId: 0, offset: 0, acknowledged: true });
     member.step({ type: "revoked" });
     const { table } = member.core.replica;
-    table.partition(0).write(0, table.holderIndex(holder), 1, 99, Phase.executing, 0, 0, 1, 1);
+    if (!isTableLost) table.partition(0).restartAt(0);
+    table.partition(0).write(0, table.holderIndex(holder), 1, 99, phase, 0, 0, 1, 1);
     member.own({ committed: 0, metadata: metadataOf({ position: 0 }) }).deliver(0, 1);
     return member.stateOf(0);
   };
-  expect(back("other/1")).toBe(State.asked);
-  expect(back(new OneMember().incarnation)).toBe(State.dead);
+  expect({
+    heldByAnother: back("other/1", Phase.executing),
+    executedByAnother: back("other/1", Phase.executed),
+    suspect: back("", Phase.executing | FREE_FLAG | DIRTY_FLAG),
+    beforeSuspectsAreKnown: back(own, Phase.dead, true),
+  }).toEqual({
+    heldByAnother: State.asked,
+    executedByAnother: State.asked,
+    suspect: State.asked,
+    beforeSuspectsAreKnown: State.asked,
+  });
+  expect([back(own, Phase.executing), back(own, Phase.dead)]).toEqual([State.dead, State.dead]);
 });
 
 test("R12: a node that is cut off aborts its handlers when lease and grace are over, also after an election", () => {

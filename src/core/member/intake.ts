@@ -298,14 +298,7 @@ function settleByBitmap(state: MemberState, window: PartitionWindow, offset: num
 function rejoin(state: MemberState, window: PartitionWindow, offset: number, task: RevokedTask): void {
   state.revoked.forget(window.partitionId, offset);
   if (window.stateOf(offset) !== State.held) return;
-  // If this node was silent for long (R12), another node may hold the task now. Then only the other node may drop the
-  // task or set it aside.
-  const isAside = isFinal(task.state) && task.state !== State.executed;
-  if (
-    isAside &&
-    state.table.partitions.get(window.partitionId)?.isHeldByAnother(offset, state.ctx.incarnation) === true
-  )
-    return;
+  if (mayHaveRunElsewhere(state, window, offset, task)) return;
   const { openRun } = task;
   const mayHaveRun = openRun !== OpenRun.none || task.state === State.executing;
   const isTried = task.attempts > 0 || task.aside !== null;
@@ -325,6 +318,18 @@ function rejoin(state: MemberState, window: PartitionWindow, offset: number, tas
   if (outcome === undefined) return;
   if (window.letters.passedBy.has(offset)) state.rows.ended(window.partitionId, offset, TaskOutcome.passedBy, 0, false);
   else state.rows.ended(window.partitionId, offset, outcome, 0, true);
+}
+
+/**
+ * If this node was silent for long (R12), another node may have run the task since. Then the leader must decide. The
+ * table knows a partition's suspects only when it knows where the cell began (R15d).
+ */
+function mayHaveRunElsewhere(state: MemberState, window: PartitionWindow, offset: number, task: RevokedTask): boolean {
+  if (!isFinal(task.state) || task.state === State.executed) return false;
+  const table = state.table.partition(window.partitionId);
+  const { incarnation } = state.ctx;
+  if (task.state === State.dropped || task.state === State.recorded) return table.isHeldByAnother(offset, incarnation);
+  return table.from < 0 || table.holderOf(offset) !== incarnation;
 }
 
 const OUTCOMES_BEFORE: Partial<Record<number, TaskOutcome>> = {
