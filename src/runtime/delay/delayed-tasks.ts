@@ -1,4 +1,6 @@
 /** When each record of `<topic>.later` is due. A million can wait, so a record takes 16 bytes and some spare room. */
+import { resized } from "../../support/typed-arrays.ts";
+
 const SIZE_MIN = 1_024;
 const SPARE_ROOM = 1.25;
 
@@ -72,12 +74,11 @@ export class DelayedTasks {
   }
 
   #resize(): void {
-    const [offsets, dueAtMs, length] = [this.#offsets, this.#dueAtMs, this.#length];
-    const size = Math.max(SIZE_MIN, Math.ceil(this.count * SPARE_ROOM));
-    this.#offsets = new Float64Array(size);
-    this.#dueAtMs = new Float64Array(size);
-    this.#length = 0;
-    this.#gone = 0;
-    for (let i = 0; i < length; i++) if (dueAtMs[i] !== Infinity) this.add(offsets[i]!, dueAtMs[i]!);
+    const length = this.#length;
+    this.#length = this.#gone = 0;
+    for (let i = 0; i < length; i++) if (this.#dueAtMs[i] !== Infinity) this.add(this.#offsets[i]!, this.#dueAtMs[i]!);
+    const size = Math.max(SIZE_MIN, Math.ceil(this.#length * SPARE_ROOM));
+    this.#offsets = resized(this.#offsets, size);
+    this.#dueAtMs = resized(this.#dueAtMs, size);
   }
 }

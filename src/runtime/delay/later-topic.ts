@@ -47,6 +47,9 @@ const COMMIT_EVERY_MS = 1_000;
 const ROUND_AWAITED_MS = 50;
 const AGAIN_MS = 1_000;
 const REFUSED_AGAIN_MS = 10_000;
+/** A new owner reads all waiting records. With larger reads, or left to itself, Bun keeps 300 MB of their garbage. */
+const READ_BYTES_MAX = 128 * 1024;
+const COLLECT_EVERY_RECORDS = 5_000;
 const RECORDS_MAX = 500;
 const BYTES_MAX = 2 * 1024 * 1024;
 /** With Vouch's headers, hardly any waiting record is smaller. */
@@ -70,6 +73,7 @@ export class LaterTopic {
   /** The last record that was read. While the log has it, the offsets below it mean what they meant. */
   #last: { readonly offset: number; readonly mark: string; readonly leaderEpoch: number | undefined } | null = null;
   #mayBeAnotherLog = false;
+  #uncollected = 0;
   #committed: number | null = null;
   /** By `performance.now`. Infinity while a commit is in flight. */
   #commitAtMs = 0;
@@ -154,7 +158,8 @@ export class LaterTopic {
       }
       this.#position = ends.logStart;
     }
-    const part = await topic.read(this.#position, Math.min(POLL_MS, Math.max(1, this.#waiting.nextMs - nowMs())));
+    const waitMs = Math.min(POLL_MS, Math.max(1, this.#waiting.nextMs - nowMs()));
+    const part = await topic.read(this.#position, waitMs, READ_BYTES_MAX);
     // A new leader may lack records, and may have given their offsets to others.
     const hasNewLeader = part.records.length > 0 && part.leaderEpoch !== this.#last?.leaderEpoch;
     const mustCompare = hasNewLeader || this.#mayBeAnotherLog;
@@ -164,9 +169,17 @@ export class LaterTopic {
       return false;
     }
     this.#take(part);
+    if (part.next < part.logEnd) this.#collectGarbage(part.records.length);
     this.#position = Math.max(part.next, part.logStart);
     for (const offset of copies?.reached(this.#position, part) ?? []) this.#forget(offset);
     return this.#position >= part.logEnd;
+  }
+
+  #collectGarbage(records: number): void {
+    this.#uncollected += records;
+    if (this.#uncollected < COLLECT_EVERY_RECORDS) return;
+    this.#uncollected = 0;
+    Bun.gc(false);
   }
 
   async #isSameLog(): Promise<boolean> {

@@ -1,4 +1,6 @@
 /** The open copies of one topic, by their offset and by the hash of their task id. A copy takes 33 bytes and spare room. */
+import { resized } from "../../../support/typed-arrays.ts";
+
 const SIZE_MIN = 64;
 const SPARE_ROOM = 1.18;
 
@@ -157,20 +159,20 @@ export class CopyTable {
 
   #resize(): void {
     const [offsets, flags, words, length] = [this.#offsets, this.#flags, this.#words, this.#length];
-    const size = SIZE_MIN + Math.ceil(this.size * SPARE_ROOM);
-    this.#offsets = new Float64Array(size);
-    this.#flags = new Uint8Array(size);
-    this.#words = new Uint32Array(WORDS * size);
-    this.#byId = new Uint32Array(Math.ceil(size / 2));
-    this.#byKey = new Uint32Array(Math.ceil(size / 2));
     this.#length = this.#removed = this.#first = 0;
     for (let from = 0; from < length; from++) {
       if (flags[from] === REMOVED) continue;
       const at = this.#length++;
-      this.#offsets[at] = offsets[from]!;
-      this.#flags[at] = flags[from]!;
-      for (let word = 0; word < WORDS; word++) this.#words[WORDS * at + word] = words[WORDS * from + word]!;
-      this.#link(at);
+      offsets[at] = offsets[from]!;
+      flags[at] = flags[from]!;
+      for (let word = 0; word < WORDS; word++) words[WORDS * at + word] = words[WORDS * from + word]!;
     }
+    const size = SIZE_MIN + Math.ceil(this.#length * SPARE_ROOM);
+    this.#offsets = resized(offsets, size);
+    this.#flags = resized(flags, size);
+    this.#words = resized(words, WORDS * size);
+    this.#byId = resized(this.#byId, Math.ceil(size / 2)).fill(0);
+    this.#byKey = resized(this.#byKey, Math.ceil(size / 2)).fill(0);
+    for (let at = 0; at < this.#length; at++) this.#link(at);
   }
 }

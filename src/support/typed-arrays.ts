@@ -1,0 +1,10 @@
+type Column = Float64Array<ArrayBuffer> | Uint32Array<ArrayBuffer> | Uint8Array<ArrayBuffer>;
+
+/**
+ * Returns the array with another length, and frees the old one at once. A copy would leave it to the garbage collector,
+ * and a large table that grows in small steps would leave several times its size.
+ */
+export function resized<T extends Column>(array: T, length: number): T {
+  const Same = array.constructor as new (buffer: ArrayBuffer) => T;
+  return new Same(array.buffer.transfer(length * array.BYTES_PER_ELEMENT));
+}
