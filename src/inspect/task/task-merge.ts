@@ -44,7 +44,8 @@ export function mergeTask(
   const records = [...places].map((place) =>
     recordReport(viewsOf.get(place) ?? [], endsOf.get(place) ?? [], shortages, nowMs),
   );
-  records.sort(byInterest);
+  const outdated = outdatedOf(records);
+  records.sort((a, b) => byInterest(a, b, outdated));
   const leading = answers.filter((answer) => answer.leads).sort((a, b) => b.epoch - a.epoch)[0];
   const [first] = records;
   const named = leading ?? leader;
@@ -71,16 +72,34 @@ function placeOf({ topic, partition, offset }: Pick<NodeRecord, "topic" | "parti
   return `${logPlace(topic, partition)}:${offset}`;
 }
 
-function byInterest(a: TaskRecordReport, b: TaskRecordReport): number {
-  if (a.asked !== b.asked) return a.asked ? -1 : 1;
-  // Of a task's moves to `<topic>.later`, the last one says where it is now.
-  if (hasMoved(a) && hasMoved(b)) return Date.parse(b.end!.at) - Date.parse(a.end!.at);
+function byInterest(a: TaskRecordReport, b: TaskRecordReport, outdated: ReadonlySet<TaskRecordReport>): number {
+  // Who asks about a record that has moved to `<topic>.later` wants to know what became of it there.
+  const leads = (each: TaskRecordReport): boolean => each.asked && !(outdated.has(each) && each.state === "later");
+  if (leads(a) !== leads(b)) return leads(a) ? -1 : 1;
+  if (outdated.has(a) !== outdated.has(b)) return outdated.has(a) ? 1 : -1;
+  if (outdated.has(a)) return Date.parse(b.end!.at) - Date.parse(a.end!.at);
   return TASK_STATES.indexOf(a.state) - TASK_STATES.indexOf(b.state) || a.offset - b.offset;
 }
 
-function hasMoved({ end, live }: TaskRecordReport): boolean {
-  return live === null && end?.outcome === "later";
+/** Returns the dead, parked and delayed records whose task has gone on in another record since. */
+function outdatedOf(records: readonly TaskRecordReport[]): ReadonlySet<TaskRecordReport> {
+  const named = records.filter(({ taskId, end }) => taskId !== null && taskId !== "" && end?.end !== "conflict");
+  // A row from another node is written some time after the end.
+  const timeOf = ({ live, end }: TaskRecordReport): number =>
+    live !== null ? Infinity : end === null || isSecondHand(end) ? -Infinity : Date.parse(end.at);
+  const outdated = new Set<TaskRecordReport>();
+  for (const ofTask of Map.groupBy(named, ({ topic, taskId }) => `${topic} ${taskId}`).values()) {
+    const newest = Math.max(...ofTask.map(timeOf));
+    for (const record of ofTask) {
+      const { live, end } = record;
+      if (live === null && end !== null && SET_ASIDE.has(end.outcome) && Date.parse(end.at) < newest)
+        outdated.add(record);
+    }
+  }
+  return outdated;
 }
+
+const SET_ASIDE: ReadonlySet<string> = new Set(["dead", "parked", "later"]);
 
 function recordReport(
   views: readonly View[],
