@@ -668,6 +668,7 @@ export class Cell {
         this.#sessionOver(node.incarnation);
         if (node.inGroup) this.rebalanceWithout(node.name);
         return;
+      case "must-read":
       case "release-records":
       case "role":
       case "topic-fails":
