@@ -179,6 +179,14 @@ test("R7: a higher dedup epoch is recorded, and a lower one is refused", async (
   ]);
 });
 
+test("a topic that begins at the group's offsets because of a higher dedup epoch gets no warning about its startAt", async () => {
+  const recorded: TopicRecord = { generation: 1, dedupEpoch: 0, startAt: "earliest" };
+  const { open, log } = make({ orders: recorded, payments: recorded }, {});
+  await open(1);
+  await open(1);
+  expect(log.filter((line) => line.includes("begins at"))).toEqual([]);
+});
+
 test("R7: a higher dedup epoch waits until no node leads under the lower one", async () => {
   const recorded: TopicRecord = { generation: 1, dedupEpoch: 2, startAt: "earliest" };
   const { open, records, log, leading } = make({ orders: recorded, payments: recorded }, {});

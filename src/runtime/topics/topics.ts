@@ -108,7 +108,9 @@ async function begin(
 ): Promise<Pick<OpenedTopic, "startAt" | "record" | "waiting">> {
   const asked = start.startAt;
   if (record.startAt !== "wait") {
-    if (asked !== "wait" && asked !== record.startAt)
+    // A higher dedup epoch and a move to another cluster record "committed", whatever the definition says.
+    const isByCure = record.startAt === "committed" && (record.dedupEpoch > 0 || record.generation > FIRST_GENERATION);
+    if (asked !== "wait" && asked !== record.startAt && !isByCure)
       log("warn", `topic ${topic} begins at "${record.startAt}", as this cell recorded it at its first use`, {});
     return { startAt: record.startAt, record, waiting: "" };
   }
