@@ -1,6 +1,6 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import type { TaskDefinition } from "../../src/api/define.ts";
-import { NothingHappened } from "../../src/api/outcome-errors.ts";
+import { FailedForGood, NothingHappened } from "../../src/api/outcome-errors.ts";
 import { FIRST_PAGE } from "../../src/inspect/history.ts";
 import { nameText } from "../../src/inspect/task/task-end.ts";
 import { mergeTask } from "../../src/inspect/task/task-merge.ts";
@@ -65,4 +65,28 @@ test("a task is found by the place that `history` prints, also if its `.later` h
   expect(place).toStartWith("orders.later:");
   for (const name of [place!, place!.replace("orders.later", "waits")])
     expect((await ask(node, name)).state).toBe("executed");
+});
+
+test("a task that waits or is dead is found by its id after the window has forgotten that id", async () => {
+  await using cell = await EmbeddedCell.open();
+  const record = (id: string, more = {}) => ({ value: JSON.stringify(id), headers: { "task-id": id, ...more } });
+  await cell.produce("orders", [record("waits", { "run-at": String(Date.now() + 86_400_000) }), record("dies")]);
+  const execute: TaskDefinition["execute"] = ({ id }) => {
+    if (id === "dies") throw new FailedForGood("never");
+  };
+  const node = await cell.start(tasksOf({ execute }), { remember: 100 });
+  const committed = async (offset: number): Promise<void> => {
+    while ((await cell.offsets("orders"))[0]?.committed !== offset) await Bun.sleep(20);
+  };
+  await committed(2);
+  for (let round = 1; round <= 4; round++) {
+    await cell.produce(
+      "orders",
+      Array.from({ length: 200 }, (_, i) => record(`${round}-${i}`)),
+    );
+    await committed(2 + 200 * round);
+  }
+  while (node.status()!.openLetters?.["orders"]?.dead !== 1) await Bun.sleep(20);
+  const states = await Promise.all(["1-0", "waits", "dies"].map(async (id) => (await ask(node, id)).state));
+  expect(states).toEqual(["unknown", "later", "dead"]);
 });

@@ -29,12 +29,14 @@ import type { PartitionNames } from "../topics/partition-names.ts";
 const POSITION = /^(?<topic>[^:@]+)(@[^:]+)?:(?<partition>\d{1,5}):(?<offset>\d{1,16})$/;
 const PARTITION_MAX = 65_535;
 const JOURNAL_MS = 2_500;
+/** Each open copy costs a search of the journal, and one task id can have very many. */
+const COPIES_MAX = 4;
 
 interface Sources {
   readonly names: PartitionNames;
   readonly hasher: BatchHasher;
   readonly journal: Journal;
-  readonly letters?: Pick<LetterWatch, "isGone">;
+  readonly letters?: Pick<LetterWatch, "isGone" | "originsOf">;
   readonly query: (query: TaskQuery) => TaskView;
   readonly status: () => NodeStatus;
 }
@@ -112,10 +114,10 @@ async function readJournal(query: TaskQuery, view: TaskView, sources: Sources): 
   const others = [...named].filter((id) => id !== null && id !== "" && !query.ids.some((known) => known.id === id));
   const ids = [...query.ids, ...others.map((id) => idIn(hasher, topicIndexOf(record!.partitionId), id!, false))];
   const all = others.length === 0 ? view : sources.query({ ids, record });
-  const found = await search.withIds(
-    all.journal,
-    ids.map(({ topic, id }) => ({ topic: names.topics[topic]!, id })),
-  );
+  const wanted = ids.map(({ topic, id }) => ({ topic: names.topics[topic]!, id }));
+  const remembered = await search.withIds(all.journal, wanted);
+  const forgotten = wanted.filter(({ topic }) => ![...here, ...remembered].some((end) => end.topic === topic));
+  const found = [...remembered, ...(await Promise.all(forgotten.map((each) => endsOfCopies(each, sources)))).flat()];
   const isAsked = ({ taskId }: TaskEnd): boolean => ids.some(({ id, asked }) => asked && id === taskId);
   const ends = [
     ...here.map((end) => ({ ...end, asked: true })),
@@ -123,6 +125,17 @@ async function readJournal(query: TaskQuery, view: TaskView, sources: Sources): 
   ];
   const trouble = unread === 0 ? "" : `has still to read ${unread} records of the journal, and may know more then`;
   return { view: all, journal: { ends: await Promise.all(ends.map((end) => withLoss(end, ends, sources))), trouble } };
+}
+
+/** A task can wait, or be dead or parked, for longer than the window remembers its id. Its open copy names its row. */
+async function endsOfCopies(
+  { topic, id }: { readonly topic: string; readonly id: string },
+  { letters, journal, names }: Sources,
+): Promise<readonly TaskEnd[]> {
+  const origins = ((await letters?.originsOf(topic, id)) ?? []).slice(-COPIES_MAX);
+  const records = origins.flatMap((origin) => recordOf(origin, names) ?? []);
+  const ends = await Promise.all(records.map((record) => journal.search.at(placeOf(record, names))));
+  return ends.flat().filter(({ taskId }) => taskId === id);
 }
 
 /** Only the newest row of a task can stand for a copy that should still wait. */

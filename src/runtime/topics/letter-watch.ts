@@ -60,6 +60,12 @@ export class LetterWatch {
     return !(await copies.find(taskId)).some(({ kind }) => kind === "later");
   }
 
+  /** The places of the records from which the task's open copies were made. Only the owner of the set knows them. */
+  async originsOf(topic: string, taskId: string): Promise<readonly string[]> {
+    const copies = await this.#options.keeper.sets.get(topic)?.find(taskId);
+    return [...new Set(copies?.map(({ origin }) => origin))];
+  }
+
   async #inspect(): Promise<void> {
     const { topics, keeper, withTimeRetention, log } = this.#options;
     const admin = this.#options.admin();
