@@ -7,7 +7,8 @@ import { type CoordinatorService, coordinatorConformance } from "./coordinator.t
 import { ChildNode, TestNode, WAIT_MS, cellOf, codeOf } from "./coordinator-nodes.ts";
 import type { EmbeddedSpec } from "./coordinator-spec.ts";
 
-const SESSION_MS = 900;
+/** On a busy machine, the test with large records blocks its process for about a second. */
+const SESSION_MS = 2_400;
 
 function specIn(directory: string, cell = "c"): EmbeddedSpec {
   return { kind: "embedded", directory, cell, sessionMs: SESSION_MS };
