@@ -37,6 +37,17 @@ defineCase({
     await Bun.sleep(downMs);
     await service.up();
     await cell.committed(180_000);
+    // Some tasks wait in `.later`, so the commits do not tell when all have ended.
+    const haveEnded = async (): Promise<boolean> => {
+      const aside = new Set([...(await cell.letters("dead")).keys(), ...(await cell.letters("parked")).keys()]);
+      return cell.allProduced().every((name) => service.times("payments", name) > 0 || aside.has(name));
+    };
+    const waiting = (await cell.statuses()).flatMap(({ waitingTasks }) => Object.values(waitingTasks));
+    world.note(
+      "tasks that wait in .later",
+      waiting.reduce((sum, count) => sum + count, 0),
+    );
+    world.note("further seconds until all have ended", await cell.secondsUntil(haveEnded, 180_000));
     const down = `the bank is down for ${downMs / 1_000} s`;
     world.did(`up to ${tasks} payments by each of ${TOPICS.length} kinds of handlers; then as many while ${down}`);
 
