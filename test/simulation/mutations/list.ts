@@ -751,7 +751,13 @@ export const seededBugs: readonly SeededBug[] = [
       partitions: 16,
       tasks: 800,
       spanMax: 102,
-      limits: { frameBytesMax: 2_048, inflightBytesMax: 8_192, slotsMax: 256, unsentBytesMax: 65_536 },
+      limits: {
+        frameBytesMax: 2_048,
+        inflightBytesMax: 8_192,
+        slotsMax: 256,
+        unsentBytesMax: 65_536,
+        slowStartSlots: 1,
+      },
     },
   },
   {
