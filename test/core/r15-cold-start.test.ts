@@ -13,10 +13,10 @@ import {
 } from "../../src/core/member/commits/metadata.ts";
 import { NO_ROWS } from "../../src/core/journal/rows.ts";
 import { State } from "../../src/core/member/partition/task-life.ts";
-import { DIRTY_FLAG, FREE_FLAG, Phase } from "../../src/core/protocol/messages.ts";
+import { DIRTY_FLAG, FREE_FLAG, Phase, type StateChunkMessage } from "../../src/core/protocol/messages.ts";
 import { Cell } from "../support/cell.ts";
 import { OneLeader, QUARANTINE_MS, SETTLE_MS } from "./one-leader.ts";
-import { granted, metadataOf, OneMember } from "./one-member.ts";
+import { granted, metadataOf, OneMember, syncChunk } from "./one-member.ts";
 import { claimOf, commitOf, doubtsOf, factsOf, hashesOf, listOf, partitionReportOf, runningCell } from "./support.ts";
 
 const SUSPECT = Phase.executing | FREE_FLAG | DIRTY_FLAG;
@@ -534,4 +534,37 @@ test("R15d: a suspect that was parked after the quarantine is final", () => {
   leader.pass(QUARANTINE_MS + SETTLE_MS);
   leader.report("m/1", { finished: [factsOf(Phase.parked, [4])] });
   expect(leader.entry(4)).toMatchObject({ phase: Phase.parked });
+});
+
+test.each(UNSUCCESSFUL)("R5, R15d: a suspect stays one if the copy of a lagging member still calls it %s", (phase) => {
+  const watermarks = { partitions: [{ partitionId: 0, from: 0, watermark: 0 }] };
+  const leader = new OneLeader({ inSync: ["z/1"], watermarks, ...ONE_PARTITION }).activate("m/1", "s/1");
+  const commit = { ours: true, hadCommit: true, from: 0, logEnd: 20, mayRun: Float64Array.of(4, 5) };
+  const copy = (): StateChunkMessage => {
+    const { replica } = leader.core;
+    const state = { watermarks: replica.watermarkRows(), rows: [replica.table.rows(0)!] };
+    return { ...syncChunk(6, false), purpose: "merge", ...state };
+  };
+  leader.report("s/1", { finished: [factsOf(Phase[phase], [4], { hashes: hashesOf([4], ["pay-1"]) })] });
+  const lagging = copy();
+  leader.own("m/1", commit);
+  const current = copy();
+
+  const next = new OneLeader(ONE_PARTITION);
+  next.step({ type: "leader", leader: null });
+  next.epoch = 6;
+  next.win({ incarnations: ["x/1", "m/1", "s/1"], version: 2 }, watermarks);
+  next.members("m/1", "s/1");
+  for (const name of ["m/1", "s/1"]) next.attach(name, { appliedEpoch: 5 });
+  next.tick();
+  next.say("m/1", current);
+  next.say("s/1", lagging);
+  next.tick();
+  next.acknowledgeAll();
+  next.tick();
+  next.setWritten();
+  next.own("m/1", commit);
+  ask(next, 4, "pay-1");
+  expect(ask(next, 9, "pay-1")).toBe("wait");
+  expect(next.entry(4)).toMatchObject({ phase: Phase.executing, holder: "", dirty: true });
 });

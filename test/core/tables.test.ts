@@ -15,7 +15,7 @@ import {
 } from "../../src/core/protocol/messages.ts";
 import { NumberList, offsetAt, packOffsets } from "../../src/core/protocol/offsets.ts";
 import { GrantTable } from "../../src/core/replica/grant-table.ts";
-import { isFinalPhase, type PartitionTable } from "../../src/core/replica/partition-table.ts";
+import type { PartitionTable } from "../../src/core/replica/partition-table.ts";
 import { listOf } from "./support.ts";
 
 const KEPT = 0x07 | DIRTY_FLAG | FREE_FLAG | HAS_ID_FLAG;
@@ -96,6 +96,8 @@ function expectSame(partition: PartitionTable, model: Model, around: number): vo
   }
 }
 
+const DONE: readonly Phase[] = [Phase.executed, Phase.dropped, Phase.recorded];
+
 type Change = "write" | "advance" | "restart";
 
 function stepOf(weight: number, what: Change, at: fc.Arbitrary<number>) {
@@ -137,7 +139,7 @@ describe("PartitionTable", () => {
     );
   });
 
-  test("a merge keeps the final or else the newest row of each task, in whatever order and however often the rows come", () => {
+  test("a merge keeps the done or else the newest row of each task, in whatever order and however often the rows come", () => {
     const rows = fc.array(fc.record({ offset: fc.nat(5), row }), { maxLength: 12 });
     fc.assert(
       fc.property(fc.array(rows, { minLength: 1, maxLength: 4 }), fc.nat(), (members, seed) => {
@@ -163,11 +165,11 @@ describe("PartitionTable", () => {
             expect(found).toBeNull();
             continue;
           }
-          const finals = all.filter(({ phase }) => isFinalPhase(phase));
-          const candidates = finals.length > 0 ? finals : all;
+          const done = all.filter(({ phase }) => DONE.includes(phase));
+          const candidates = done.length > 0 ? done : all;
           const rank = ({ epoch, grantNumber }: { epoch: number; grantNumber: number }) => epoch * 100 + grantNumber;
           expect(rank(found!)).toBe(Math.max(...candidates.map(rank)));
-          expect(isFinalPhase(found!.phase)).toBe(finals.length > 0);
+          expect(DONE.includes(found!.phase)).toBe(done.length > 0);
           expect(candidates).toContainEqual(found!);
         }
       }),

@@ -6,7 +6,7 @@ import { compareGrants, type Incarnation, type PartitionId } from "../protocol/i
 import { bytesMaxOf } from "../protocol/message-size.ts";
 import { PHASE_MASK, type EntryBatch, type TableRows } from "../protocol/messages.ts";
 import { LIMITS } from "../protocol/settings.ts";
-import { HolderNames, isFinalPhase, KEPT, PartitionTable } from "./partition-table.ts";
+import { HolderNames, isFinalPhase, isNotDone, KEPT, PartitionTable } from "./partition-table.ts";
 
 const ROW_BYTES = 37;
 
@@ -108,7 +108,7 @@ export class GrantTable {
     };
   }
 
-  /** A finished task wins over an unfinished one. Otherwise the higher epoch and grant number win (R5). */
+  /** A task that is done stays done. Otherwise the higher epoch and grant number win (R5). */
   merge(rows: TableRows): void {
     const partition = this.partition(rows.partitionId);
     for (let i = 0; i < rows.offsets.length; i++) {
@@ -131,9 +131,14 @@ export class GrantTable {
   }
 }
 
+/** The other final entries can become suspects again (R15d). */
+function isDone(phase: number): boolean {
+  return isFinalPhase(phase) && !isNotDone(phase);
+}
+
 function wins(rows: TableRows, i: number, partition: PartitionTable, offset: number): boolean {
-  const theirs = isFinalPhase(rows.phases[i]! & PHASE_MASK);
-  const ours = isFinalPhase(partition.phaseOf(offset));
+  const theirs = isDone(rows.phases[i]! & PHASE_MASK);
+  const ours = isDone(partition.phaseOf(offset));
   if (theirs !== ours) return theirs;
   // If the grant numbers are equal, the row wins: it may have a hash that the entry lacks.
   return (
