@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { FREE_FLAG, Phase } from "../../src/core/protocol/messages.ts";
 import { OneLeader } from "./one-leader.ts";
 import { LEADER, OneMember, syncChunk } from "./one-member.ts";
-import { claimOf, deltaOf, doubtsOf, factsOf, hashesOf } from "./support.ts";
+import { claimOf, deltaOf, doubtsOf, factsOf, hashesOf, watermarkOf } from "./support.ts";
 
 const INFORMED = { appliedEpoch: 4, appliedSeq: 3 };
 
@@ -215,4 +215,22 @@ test("R5: a leader that loses its session before it has merged all states does n
   leader.step({ type: "session", state: "lost" });
   expect(leader.core.leader).toBeNull();
   expect(leader.core.replica.appliedEpoch).toBe(0);
+});
+
+test.each([
+  ["drops a part of a state, and reads from the commit what may have run", false, { holder: "", dirty: true }],
+  ["keeps a whole state", true, { holder: "z/1", dirty: false }],
+])("R4: a leader whose last source dies %s", (_, isWhole, entry) => {
+  const watermarks = { partitions: [{ partitionId: 0, from: 0, watermark: 0 }] };
+  const leader = new OneLeader({ inSync: ["y/1", "z/1"], watermarks, topic: { partitions: 1 } });
+  leader.members("y/1", "z/1");
+  leader.attach("z/1", INFORMED);
+  leader.tick();
+  if (isWhole) leader.tellState("z/1", { entries: [[4, Phase.executing, "z/1"]] });
+  else leader.say("z/1", { ...syncChunk(5, false), purpose: "merge", last: false, watermarks: [watermarkOf(0)] });
+  leader.detach("z/1");
+  leader.activate("m/1", "s/1");
+  leader.own("m/1", { ours: true, hadCommit: true, from: 0, logEnd: 20, mayRun: Float64Array.of(4, 5) });
+  expect(leader.claim("m/1", claimOf(1, [4]))).toEqual(["doubtful"]);
+  expect(leader.entry(4)).toMatchObject({ phase: Phase.executing, ...entry });
 });

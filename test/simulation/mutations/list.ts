@@ -212,7 +212,7 @@ export const seededBugs: readonly SeededBug[] = [
     id: "r5-own-state",
     bug: "a winner outside the last set takes its own table and bits for the cell's",
     find: "else leader.replica.clear();",
-    replace: "",
+    replace: "else this.#tookWholeState = true;",
     overrides: { faults: ["M4 the last set dies, another lives"], nodes: 3, minInSync: 2 },
   },
   {

@@ -21,6 +21,8 @@ export class Activation {
   #chosenAt = 0;
   #chosen: Incarnation[] = [];
   #restored = false;
+  /** Stays true when the member that sent its state disconnects. */
+  #tookWholeState = false;
   waitingFor = "";
 
   constructor(leader: LeaderState, { inSync, watermarks, noLeaderSince }: WonElection) {
@@ -54,6 +56,7 @@ export class Activation {
 
   merged(peer: Peer): void {
     peer.tookAll();
+    this.#tookWholeState = true;
     this.#requested.delete(peer.incarnation);
   }
 
@@ -138,6 +141,8 @@ export class Activation {
         "a member of the last in-sync set is registered but cannot be reached: leaving the leadership to it";
       return;
     }
+    // With watermarks but without their entries, tasks that may have run would count as new.
+    if (!this.#tookWholeState) leader.replica.clear();
     leader.coldStart.begin();
     leader.ctx.log(
       "info",
