@@ -4,7 +4,8 @@
  *
  * Covers: J6, J8, and rule C4 in a new dedup epoch.
  *
- * Does not cover: several nodes, letters of other groups, other payloads, lost rows (journal-model).
+ * Does not cover: several nodes, letters of other groups, other payloads, lost rows (journal-model), letters that
+ * wait for each other (circle-model).
  */
 import { defineModel, type Limits, needed, type Turn as ModelTurn } from "./model.ts";
 import { layout, many, one, type StateOf, values } from "./packed.ts";
@@ -26,6 +27,7 @@ const forgotten: Bounds = { others: ["letter"], aborts: 1, forgets: 1 };
 const deleted: Bounds = { others: ["letter"], failures: 1, epochs: 1, cure: "journal" };
 const replayed: Bounds = { ...deleted, cure: "replay" };
 const replaced: Bounds = { ...deleted, cure: "log" };
+const replacedAndDecided: Bounds = { ...replaced, others: ["letter", "decision"] };
 const parkedTwice: Bounds = { others: ["letter", "decision"], aborts: 1, calm: true };
 const decidedAborts: Bounds = { others: ["decision", "letter"], aborts: 2 };
 const decidedTwice: Bounds = { others: ["decision", "again"], aborts: 1, failures: 1, restarts: 1 };
@@ -73,6 +75,12 @@ const RULES = {
     "loss in 14 steps",
     "another task takes ... r1: dropped",
   ),
+  j6NamesItsFirstEpoch: needed(
+    "the first record's dedup epoch in a new letter of an old task",
+    replacedAndDecided,
+    "loss in 19 steps",
+    "another task takes ... r0 is executed ... r1: in doubt ... a person decides ... r2: dropped",
+  ),
   j8WaitsForTheRow: needed("a decision that waits for the row of its parked record", parkedTwice, "broken in 12 steps"),
   j8OverrulesEntries: needed("a decision that overrules entries too", parkedTwice, "broken in 14 steps"),
   j8NewerRowsCount: needed("counting the rows after the parked record's", decidedTwice, "double in 19 steps"),
@@ -93,6 +101,7 @@ const Word = values("none failed unknown executed");
  * - `row`, `rowAt`: the strongest word in the record's rows with the task id, and the end of the row with that word.
  * - `letter`, `letterEpoch`: the word and the dedup epoch of the record's newest letter.
  * - `says`, `epoch`, `decided`: the same of the letter that this record is, and whether it has a decision.
+ * - `hasFirstEpoch`: that letter names an earlier dedup epoch in `vouch-first-epoch`.
  *
  * `world`
  * - `before`: r0 was committed before the present dedup epoch began. `stranger`: r0 is another task now.
@@ -101,7 +110,7 @@ const letterLayout = layout({
   world: one("effects epoch before stranger lost misjudged"),
   budget: one("failures aborts restarts forgets epochs"),
   journal: one("end read"),
-  record: many(3, "phase word dirty named row rowAt letter letterEpoch says epoch decided"),
+  record: many(3, "phase word dirty named row rowAt letter letterEpoch says epoch decided hasFirstEpoch"),
 });
 type State = StateOf<typeof letterLayout>;
 type Turn = ModelTurn<State, keyof typeof RULES, Bounds>;
@@ -122,6 +131,10 @@ export const letterModel = defineModel({
     [deleted, 376],
     [replayed, 156],
     [replaced, 112],
+    [replacedAndDecided, 240],
+    [{ ...replacedAndDecided, cure: "journal" }, 1_095],
+    [{ ...replayed, others: ["letter", "letter"], failures: 3 }, 2_227],
+    [{ ...replaced, others: ["letter", "letter"], failures: 2 }, 586],
     [parkedTwice, 190],
     [decidedAborts, 300],
     [decidedTwice, 16_589],
@@ -151,8 +164,12 @@ export const letterModel = defineModel({
 function arrivalMoves({ rules, bounds, from, moves }: Turn, k: number): void {
   const kind = bounds.others[k - 1];
   const before = from.record(k - 1);
+  const isOfOldTask = kind !== "again" && k > 1 && before.epoch < before.letterEpoch && rules.j6NamesItsFirstEpoch;
+  const hasFirstEpoch = isOfOldTask ? 1 : before.hasFirstEpoch;
   const arrives = (label: string, says: number, epoch: number, decided: number): void =>
-    moves.step(label, (to) => Object.assign(to.record(k), { phase: Phase.waiting, says, epoch, decided }));
+    moves.step(label, (to) =>
+      Object.assign(to.record(k), { phase: Phase.waiting, says, epoch, decided, hasFirstEpoch }),
+    );
   if (kind === "again") {
     if (before.phase !== Phase.absent)
       arrives(`r${k - 1} comes again as r${k}`, before.says, before.epoch, before.decided);
@@ -190,21 +207,22 @@ function verdictMoves(turn: Turn, k: number): void {
 function pastOf(turn: Turn, k: number): number | "wait" {
   const { rules, bounds, from } = turn;
   if (bounds.stripped && !rules.j6OriginNamesTheTask) return Word.none;
-  const { says, epoch, decided } = from.record(k);
+  const { says, epoch, decided, hasFirstEpoch } = from.record(k);
+  const isEarlier = epoch < from.world.epoch;
+  const overrules = decided === 1 && !isEarlier;
   const parked = from.record(sourceOf(bounds, k));
   const isRead = (rowAt: number): boolean => rowAt > 0 && rowAt <= from.journal.read;
-  if (decided && isFinal(parked.phase) && !isRead(parked.rowAt) && rules.j8WaitsForTheRow) return "wait";
+  if (overrules && isFinal(parked.phase) && !isRead(parked.rowAt) && rules.j8WaitsForTheRow) return "wait";
   const isOverruled = (rowAt: number): boolean =>
-    decided === 1 && isRead(parked.rowAt) && isRead(rowAt) && (rowAt <= parked.rowAt || !rules.j8NewerRowsCount);
-  const isEarlier = epoch < from.world.epoch;
+    overrules && isRead(parked.rowAt) && isRead(rowAt) && (rowAt <= parked.rowAt || !rules.j8NewerRowsCount);
   let past = says === Word.unknown && !decided && (isEarlier || rules.j6ParkedStaysInDoubt) ? Word.unknown : Word.none;
   for (const o of recordsOf(bounds)) {
     const { phase, word, dirty, row, rowAt } = from.record(o);
     if (isRead(rowAt) && !isOverruled(rowAt)) past = Math.max(past, row);
-    if (o === k) continue;
+    if (o === k || (o === 0 && hasFirstEpoch && !isEarlier)) continue;
     if (o === 0 ? waitsForFirst(turn) : phase > Phase.waiting && phase < Phase.ended) return "wait";
     if (phase === Phase.waiting && dirty) past = Math.max(past, Word.unknown);
-    const isDecided = decided === 1 && o === sourceOf(bounds, k) && word !== Word.executed;
+    const isDecided = overrules && o === sourceOf(bounds, k) && word !== Word.executed;
     if (!isFinal(phase) || isDecided || (rules.j8OverrulesEntries && isOverruled(rowAt))) continue;
     const isOnlyItsPlace = o === 0 && isEarlier && rules.j6PlaceIsNoEvidence;
     past = Math.max(past, isOnlyItsPlace ? Math.min(word, Word.unknown) : word);

@@ -1,4 +1,5 @@
 import { attemptModel } from "./attempt-model.ts";
+import { circleModel } from "./circle-model.ts";
 import { doubtModel } from "./doubt-model.ts";
 import { entryModel } from "./entry-model.ts";
 import { grantModel } from "./grant-model.ts";
@@ -31,6 +32,7 @@ export const models: readonly Model[] = [
   startModel,
   journalModel,
   letterModel,
+  circleModel,
 ];
 
 export const notModelled: Readonly<Record<string, string>> = {

@@ -1,0 +1,197 @@
+/**
+ * Letters in a log that was lost, where other records have the places that they name. The search first writes every
+ * possible log, and then works it off. No task has an id of its own, and a check tells the truth about the moment.
+ *
+ * Covers: the waits of J6, and how the leader finds a circle among them.
+ *
+ * Does not cover: rows, commits and runs that fail (letter-model), two letters of one task, a log that grows meanwhile.
+ * With `kept` for only some partitions, the search finds a double: see docs/internals/models.md.
+ */
+import { defineModel, type Limits, needed, type Turn as ModelTurn } from "./model.ts";
+import { layout, many, one, type StateOf, values } from "./packed.ts";
+
+type Bounds = Limits<State> & {
+  /** How many records each partition gets. */
+  readonly records: readonly number[];
+  /** How many records a partition reads from its first unfinished one on. */
+  readonly span: number;
+  /** The first partitions, as many as this, have not lost their log: they are replayed. */
+  readonly kept?: number;
+  /** The log also has letters of its own records, which are of the present dedup epoch. */
+  readonly newLetters?: boolean;
+  /** The log was lost, and the dedup epoch has stayed. */
+  readonly sameEpoch?: boolean;
+};
+
+const pair: Bounds = { records: [1, 1], span: 1 };
+const narrow: Bounds = { records: [2, 2], span: 1 };
+const wide: Bounds = { records: [2, 2], span: 2 };
+const mixed: Bounds = { records: [2, 1], span: 2, newLetters: true };
+const large: Bounds = { records: [2, 2, 1], span: 1, newLetters: true };
+const alone: Bounds = { records: [2], span: 2, sameEpoch: true };
+
+const RULES = {
+  j6BreaksCircles: needed(
+    "ending the wait of a letter that closes a circle",
+    pair,
+    "stuck in 2 steps",
+    "0:0 is an old letter of 1:0 ... 1:0 is an old letter of 0:0",
+  ),
+  j6BehindEarlierRecords: needed(
+    "counting a record as behind the earlier ones of its partition",
+    narrow,
+    "stuck in 2 steps",
+    "0:0 is an old letter of 1:0 ... 1:0 is an old letter of 0:1",
+  ),
+  j6FollowsTheFirstLetter: needed(
+    "following the first letter that waits in a partition",
+    wide,
+    "stuck in 6 steps",
+    "0:1 waits ... 1:1 waits",
+  ),
+  j6ForgetsFinishedLetters: needed(
+    "forgetting the wait of a finished letter",
+    large,
+    "stuck in 6 steps",
+    "1:1 is a new letter of 0:1 ... 1:0 waits for 2:0",
+  ),
+  j6NewLetterWaitsOn: needed(
+    "leaving it to a letter of an earlier dedup epoch to end its wait",
+    mixed,
+    "double in 8 steps",
+    "is a new letter ... closes a circle",
+  ),
+  j6NoWaitForALaterRecord: needed(
+    "a letter that never waits for a later record of its partition",
+    alone,
+    "stuck in 2 steps",
+    "0:0 is an old letter of 0:1",
+  ),
+};
+
+const Phase = values("absent waiting running finished");
+const Kind = values("task oldLetter newLetter");
+const PARTITION_SIZE = 3;
+
+/**
+ * A place is `partition * PARTITION_SIZE + offset`.
+ *
+ * - `record`: `names` is the place of a letter's first record. `effects` counts for the task that began in this place.
+ * - `partition`: `first` is the place of the first letter that the leader has seen waiting, if `isKnown`.
+ */
+const circleLayout = layout({
+  budget: one("elections"),
+  record: many(3 * PARTITION_SIZE, "phase kind names effects"),
+  partition: many(3, "isKnown first"),
+});
+type State = StateOf<typeof circleLayout>;
+type Turn = ModelTurn<State, keyof typeof RULES, Bounds>;
+
+const partitionOf = (place: number): number => Math.floor(place / PARTITION_SIZE);
+const nameOf = (place: number): string => `${partitionOf(place)}:${place % PARTITION_SIZE}`;
+const PLACES = Array.from({ length: 3 * PARTITION_SIZE }, (_, place) => place);
+const placesOf = ({ records }: Bounds): readonly number[] =>
+  PLACES.filter((place) => place % PARTITION_SIZE < (records[partitionOf(place)] ?? 0));
+const isKept = ({ kept = 0 }: Bounds, place: number): boolean => partitionOf(place) < kept;
+
+export const circleModel = defineModel({
+  name: "circle",
+  layout: circleLayout,
+  rules: RULES,
+  proofs: [
+    [{ ...narrow, newLetters: true, elections: 1 }, 24_798],
+    [wide, 23_767],
+    [mixed, 1_243],
+    [{ records: [1, 1, 1], span: 1, newLetters: true, elections: 1 }, 3_088],
+    [{ ...wide, newLetters: true, kept: 2 }, 3_349],
+    [{ ...alone, records: [3], newLetters: true }, 609],
+    [large, 489_294],
+  ],
+  moves(turn) {
+    const { bounds, from, moves } = turn;
+    const places = placesOf(bounds);
+    const absent = places.filter((place) => from.record(place).phase === Phase.absent);
+    for (const place of absent)
+      if (place % PARTITION_SIZE === 0 || !absent.includes(place - 1)) writeMoves(turn, place, places);
+    if (absent.length > 0) return;
+    for (const place of places) {
+      const { phase } = from.record(place);
+      if (phase === Phase.waiting && isInSpan(turn, place)) verdictMoves(turn, place);
+      if (phase !== Phase.running) continue;
+      moves.step(`${nameOf(place)} is executed`, (to) => {
+        to.record(place).phase = Phase.finished;
+        to.record(taskOf(turn, place)).effects++;
+      });
+    }
+    moves.fault("elections", "a new leader knows no waits", (to) => {
+      for (const partition of bounds.records.keys()) to.partition(partition).clear();
+    });
+  },
+  violation: ({ record }) => (PLACES.some((place) => record(place).effects > 1) ? "double" : undefined),
+  isSettled: ({ record }, bounds) => placesOf(bounds).every((place) => record(place).phase === Phase.finished),
+});
+
+/** A letter is written after its first record. Only in a lost log can the place that it names be any place. */
+function writeMoves(turn: Turn, place: number, places: readonly number[]): void {
+  const { bounds, from, moves } = turn;
+  const writes = (what: string, kind: number, names: number): void =>
+    moves.step(`${nameOf(place)} is ${what}`, (to) =>
+      Object.assign(to.record(place), { phase: Phase.waiting, kind, names }),
+    );
+  writes("a task", Kind.task, 0);
+  for (const first of places) {
+    if (first === place) continue; // such a letter asks as a task does
+    const { phase, kind } = from.record(first);
+    const hasLetter = places.some((other) => other !== first && taskOf(turn, other) === first);
+    const mayGetLetter = phase !== Phase.absent && kind === Kind.task && !hasLetter;
+    if (mayGetLetter || !isKept(bounds, first)) writes(`an old letter of ${nameOf(first)}`, Kind.oldLetter, first);
+    if (mayGetLetter && bounds.newLetters) writes(`a new letter of ${nameOf(first)}`, Kind.newLetter, first);
+  }
+}
+
+/** The place of the task's first record in the present log. The leader cannot know this. */
+function taskOf({ bounds, from }: Turn, place: number): number {
+  const { kind, names } = from.record(place);
+  return kind === Kind.newLetter || (kind === Kind.oldLetter && isKept(bounds, names)) ? names : place;
+}
+
+function isInSpan({ bounds, from }: Turn, place: number): boolean {
+  for (let before = partitionOf(place) * PARTITION_SIZE; before <= place - bounds.span; before++)
+    if (from.record(before).phase !== Phase.finished) return false;
+  return true;
+}
+
+function verdictMoves(turn: Turn, place: number): void {
+  const { rules, bounds, from, moves } = turn;
+  const { kind, names } = from.record(place);
+  const goesOn = (why: string): void => {
+    const wasExecuted = from.record(taskOf(turn, place)).effects > 0;
+    moves.step(`${nameOf(place)}${why}: ${wasExecuted ? "dropped" : "granted"}`, (to) => {
+      to.record(place).phase = wasExecuted ? Phase.finished : Phase.running;
+    });
+  };
+  const isLater = partitionOf(names) === partitionOf(place) && names > place && rules.j6NoWaitForALaterRecord;
+  if (kind === Kind.task || isLater || from.record(names).phase === Phase.finished) return goesOn("");
+  const mayStop = (kind === Kind.oldLetter && !bounds.sameEpoch) || !rules.j6NewLetterWaitsOn;
+  if (mayStop && rules.j6BreaksCircles && closesCircle(turn, place)) return goesOn(" closes a circle, and is checked");
+  const { isKnown, first } = from.partition(partitionOf(place));
+  const isStale = from.record(first).phase === Phase.finished && rules.j6ForgetsFinishedLetters;
+  if (isKnown && !isStale && !(place < first && rules.j6FollowsTheFirstLetter)) return;
+  moves.step(`${nameOf(place)} waits for ${nameOf(names)}`, (to) =>
+    Object.assign(to.partition(partitionOf(place)), { isKnown: 1, first: place }),
+  );
+}
+
+/** The leader follows the waits that it has seen, also those that have ended since. */
+function closesCircle({ rules, bounds, from }: Turn, letter: number): boolean {
+  const isBehind = (place: number, other: number): boolean =>
+    rules.j6BehindEarlierRecords ? place >= other : place === other;
+  let place = from.record(letter).names;
+  for (let steps = 0; steps <= bounds.records.length; steps++) {
+    if (partitionOf(place) === partitionOf(letter)) return isBehind(place, letter);
+    const { isKnown, first } = from.partition(partitionOf(place));
+    if (!isKnown || !isBehind(place, first)) return false;
+    place = from.record(first).names;
+  }
+  return false;
+}
