@@ -5,7 +5,6 @@
  * Covers: the waits of J6, and how the leader finds a circle among them.
  *
  * Does not cover: rows, commits and runs that fail (letter-model), two letters of one task, a log that grows meanwhile.
- * With `kept` for only some partitions, the search finds a double: see docs/internals/models.md.
  */
 import { defineModel, type Limits, needed, type Turn as ModelTurn } from "./model.ts";
 import { layout, many, one, type StateOf, values } from "./packed.ts";
@@ -28,6 +27,7 @@ const narrow: Bounds = { records: [2, 2], span: 1 };
 const wide: Bounds = { records: [2, 2], span: 2 };
 const mixed: Bounds = { records: [2, 1], span: 2, newLetters: true };
 const large: Bounds = { records: [2, 2, 1], span: 1, newLetters: true };
+const partly: Bounds = { records: [2, 1], span: 2, kept: 1 };
 const alone: Bounds = { records: [2], span: 2, sameEpoch: true };
 
 const RULES = {
@@ -55,11 +55,11 @@ const RULES = {
     "stuck in 6 steps",
     "1:1 is a new letter of 0:1 ... 1:0 waits for 2:0",
   ),
-  j6NewLetterWaitsOn: needed(
-    "leaving it to a letter of an earlier dedup epoch to end its wait",
-    mixed,
+  j6ParksInACircle: needed(
+    "parking a letter that closes a circle, unless another letter has the place that it names",
+    partly,
     "double in 8 steps",
-    "is a new letter ... closes a circle",
+    "closes a circle, and is checked",
   ),
   j6NoWaitForALaterRecord: needed(
     "a letter that never waits for a later record of its partition",
@@ -99,13 +99,14 @@ export const circleModel = defineModel({
   layout: circleLayout,
   rules: RULES,
   proofs: [
-    [{ ...narrow, newLetters: true, elections: 1 }, 24_798],
-    [wide, 23_767],
-    [mixed, 1_243],
+    [{ ...narrow, newLetters: true, elections: 1 }, 24_622],
+    [wide, 24_797],
+    [mixed, 1_252],
+    [partly, 258],
     [{ records: [1, 1, 1], span: 1, newLetters: true, elections: 1 }, 3_088],
     [{ ...wide, newLetters: true, kept: 2 }, 3_349],
     [{ ...alone, records: [3], newLetters: true }, 609],
-    [large, 489_294],
+    [large, 485_514],
   ],
   moves(turn) {
     const { bounds, from, moves } = turn;
@@ -172,8 +173,16 @@ function verdictMoves(turn: Turn, place: number): void {
   };
   const isLater = partitionOf(names) === partitionOf(place) && names > place && rules.j6NoWaitForALaterRecord;
   if (kind === Kind.task || isLater || from.record(names).phase === Phase.finished) return goesOn("");
-  const mayStop = (kind === Kind.oldLetter && !bounds.sameEpoch) || !rules.j6NewLetterWaitsOn;
-  if (mayStop && rules.j6BreaksCircles && closesCircle(turn, place)) return goesOn(" closes a circle, and is checked");
+  const mayStop = kind === Kind.oldLetter && !bounds.sameEpoch;
+  if (mayStop && rules.j6BreaksCircles && closesCircle(turn, place)) {
+    const named = from.partition(partitionOf(names));
+    if ((named.isKnown && named.first === names) || !rules.j6ParksInACircle)
+      return goesOn(" closes a circle, and is checked");
+    return moves.step(
+      `${nameOf(place)} closes a circle, and is parked`,
+      (to) => (to.record(place).phase = Phase.finished),
+    );
+  }
   const { isKnown, first } = from.partition(partitionOf(place));
   const isStale = from.record(first).phase === Phase.finished && rules.j6ForgetsFinishedLetters;
   if (isKnown && !isStale && !(place < first && rules.j6FollowsTheFirstLetter)) return;

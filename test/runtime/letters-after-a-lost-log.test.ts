@@ -17,12 +17,12 @@ function oldLetter(id: string, origin: string): OutgoingRecord {
   return { value: JSON.stringify(id), headers: { ...about, "vouch-task-id": id, "vouch-origin": origin } };
 }
 
-async function firstIn(cell: EmbeddedCell, topic: string): Promise<FoundRecord> {
+async function lettersIn(cell: EmbeddedCell, topic: string): Promise<FoundRecord[]> {
   const log = openEmbeddedTaskLog({ directory: cell.path });
   let found: FoundRecord[] = [];
   await until(async () => (found = await readTopicOf(log, topic)).length > 0);
   await log.close();
-  return found[0]!;
+  return found;
 }
 
 test.concurrent.each([
@@ -48,7 +48,7 @@ test.concurrent.each([
   if (letterTopic === "") await cell.produce("orders", [oldLetter(id, "orders:0:1")]);
   else {
     await cell.produce("orders.later", [copyFor(id, 1, Date.now(), 0)]);
-    const { value, headers } = await firstIn(cell, letterTopic);
+    const { value, headers } = (await lettersIn(cell, letterTopic))[0]!;
     const decision = letterTopic === "orders.parked" && { "vouch-decision": "run" };
     await cell.produce("orders", [{ value, headers: { ...headers, ...decision } }]);
   }
@@ -67,5 +67,40 @@ test.concurrent("old letters that lie in each other's first places do not wait f
   const ran: string[] = [];
   await cell.start(tasksOf({ ...QUICK, check: () => "not-executed", execute: ({ id }) => ran.push(id) }), CURED);
   await until(async () => (await cell.offsets("orders")).every(({ committed, logEnd }) => committed === logEnd));
-  expect(ran.toSorted()).toEqual(["0-0", "0-1", "1-0", "1-1", "2-0", "2-1", "3-0"]);
+  const parked = ran.length < letters.length ? await lettersIn(cell, "orders.parked") : [];
+  const ended = [...ran, ...parked.map(({ headers }) => headers["vouch-task-id"])];
+  expect(ended.toSorted()).toEqual(["0-0", "0-1", "1-0", "1-1", "2-0", "2-1", "3-0"]);
+  // The other two name a place behind a waiting letter, where their first record could be. They may be parked.
+  expect(ran).toEqual(expect.arrayContaining(["0-0", "0-1", "1-1", "2-0", "3-0"]));
 });
+
+test.concurrent(
+  "a letter that closes a circle does not run beside its first record in a partition that was kept",
+  async () => {
+    await using cell = await EmbeddedCell.open();
+    await cell.produce("orders", [{ partition: 1, value: '"before"' }], 2);
+    const done: string[] = [];
+    const isDone = async () =>
+      (await cell.offsets("orders")).every(({ committed, logEnd }) => (committed ?? 0) === logEnd);
+    const tasks = tasksOf({
+      ...QUICK,
+      check: ({ id }) => (done.includes(id) ? "executed" : "not-executed"),
+      async execute({ id, payload }) {
+        if (payload === "first") await Bun.sleep(700);
+        done.push(id);
+      },
+    });
+    const before = await cell.start(tasks);
+    await until(isDone);
+    await before.stop();
+    const idAt = (place: string): string => done[0]!.replace(/1:0$/, place);
+    const letterOf = (place: string, partition: number) => ({
+      ...oldLetter(idAt(place), `orders:${place}`),
+      partition,
+    });
+    await cell.produce("orders", [letterOf("1:1", 0), { partition: 0, value: '"first"' }, letterOf("0:1", 1)], 2);
+    await cell.start(tasks, CURED);
+    await until(isDone);
+    expect(done.filter((id) => id === idAt("0:1"))).toHaveLength(1);
+  },
+);

@@ -128,6 +128,9 @@ function applyVerdict(state: MemberState, window: PartitionWindow, answer: Verdi
     case Verdict.poison:
       setAside(state, window, offset, { outcome: TaskOutcome.poison });
       return;
+    case Verdict.park:
+      setAside(state, window, offset, { outcome: TaskOutcome.parked });
+      return;
     case Verdict.conflict:
       if (answer.first !== null) state.rows.cameFirst(window.partitionId, offset, answer.first);
       setAside(state, window, offset, { outcome: TaskOutcome.conflict, conflict: conflictOf(window, answer) });

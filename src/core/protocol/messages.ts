@@ -39,6 +39,7 @@ export const Verdict = {
   full: 12,
   failed: 13, // this record is finished, and its task never had an effect
   unclear: 14, // this record is finished, and nobody knows whether its task ran
+  park: 15, // the task's first record may still run, and waiting for it could last for ever (J6)
 } as const;
 export type Verdict = (typeof Verdict)[keyof typeof Verdict];
 

@@ -19,6 +19,11 @@ export class LetterWaits {
       this.#first.set(letter.partitionId, { letter, original });
   }
 
+  /** Whether a letter is known to have this place. Then no task's first record has it. */
+  isLetter({ partitionId, offset }: PlaceOf): boolean {
+    return this.#first.get(partitionId)?.letter.offset === offset;
+  }
+
   /** A record counts as behind all earlier ones of its partition, because a partition is read only up to its span. */
   closesCircle(letter: PlaceOf, original: PlaceOf): boolean {
     let place = original;

@@ -47,6 +47,9 @@ interface Question {
 /** `first`: the other record of this task, which was executed. */
 type Answer = Verdict | { readonly verdict: Verdict; readonly first: FirstRun };
 
+/** "park": no check can tell, because the task's first record may still run. */
+type PastOrPark = Past | "park";
+
 export function settleDoubts(leader: LeaderState, asker: Peer, page: DoubtPage): void {
   const { count } = page.offsets;
   const table = leader.replica.table.partition(page.partitionId);
@@ -129,6 +132,10 @@ function decide(question: Question): Answer {
   if (held !== null) return held;
   const past = pastOf(question);
   if (past === "wait") return Verdict.wait;
+  if (past === "park") {
+    keepHash(question, "", Phase.granted, FREE_FLAG);
+    return Verdict.park;
+  }
   return typeof past === "object" ? dropOrPark(question, past.executed) : give(question, past === "unknown");
 }
 
@@ -179,7 +186,7 @@ function waitsFor(
 }
 
 /** J5: what other records with this task id say. The grant table has the newest ones, and the journal all others. */
-function pastOf(question: Question): Past {
+function pastOf(question: Question): PastOrPark {
   const overruled: OverruledRow[] = [];
   const past = pastOfRecords(question, overruled);
   return past !== "nothing" && overruled.length === 0 && isParkedInTable(question) ? "wait" : past;
@@ -202,14 +209,14 @@ function isOverruled(place: PlaceOf, phase: Phase, { decided }: Question, rows: 
   );
 }
 
-function pastOfRecords(question: Question, overruled: OverruledRow[]): Past {
+function pastOfRecords(question: Question, overruled: OverruledRow[]): PastOrPark {
   const { leader, asker, partitionId, offset, hash, id, decided, checkedTo } = question;
   if (id === null) return "nothing";
   let past = leader.dedup.of({ partitionId, hash, id, decided, checkedTo }, asker.incarnation, overruled);
   if (past === "wait" || typeof past === "object") return past;
   if (question.earlier === Earlier.unclear) past = "unknown";
   const before = pastOfOriginal(question, overruled);
-  if (before === "wait" || typeof before === "object") return before;
+  if (before === "wait" || before === "park" || typeof before === "object") return before;
   if (before === "unknown") past = before;
   for (const ref of leader.grants.index.others(hash.hi, hash.lo, partitionId, offset)) {
     const entry = leader.replica.table.partition(ref.partitionId).read(ref.offset);
@@ -225,14 +232,15 @@ function pastOfRecords(question: Question, overruled: OverruledRow[]): Past {
  * A letter or a due copy waits until the first record of its task is finished. If the task has no id of its own, the
  * table knows it only by the place of that record.
  */
-function pastOfOriginal(question: Question, overruled: readonly OverruledRow[]): Past {
+function pastOfOriginal(question: Question, overruled: readonly OverruledRow[]): PastOrPark {
   const { leader, partitionId, offset, original, earlier } = question;
   // A letter is younger than its first record. So a later record of its partition is another task.
   if (original === null || (original.partitionId === partitionId && original.offset > offset)) return "nothing";
   const past = pastOfPlace(question, original, overruled);
   if (past !== "wait") return past;
   const letter = { partitionId, offset };
-  if (earlier !== Earlier.none && leader.letterWaits.closesCircle(letter, original)) return "unknown";
+  if (earlier !== Earlier.none && leader.letterWaits.closesCircle(letter, original))
+    return leader.letterWaits.isLetter(original) ? "unknown" : "park";
   leader.letterWaits.add(letter, original, (place) => isFinished(leader, place));
   return "wait";
 }
@@ -307,22 +315,28 @@ function firstOf({ partitionId, offset, payloadHi, payloadLo }: Omit<KnownId, "t
 
 /** Another record of this task was executed. If both payloads are known and differ, a person must decide (J9). */
 function dropOrPark(question: Question, first: FirstRun): Answer {
-  const { leader, asker, partitionId, offset, table, hash, payload } = question;
+  const { leader, asker, partitionId, offset, payload } = question;
   const { payloadHi, payloadLo } = first;
   const isKnown = payload !== null && (payloadHi !== 0 || payloadLo !== 0);
   const isConflict = isKnown && (payload.hi !== payloadHi || payload.lo !== payloadLo);
   const isParked = isConflict && leader.ctx.topic(partitionId).onConflict === "park";
-  // Add an entry with the task's hash. After an unclean start, new task ids wait until all suspects have one (R15e).
-  if (!table.has(offset)) {
-    const [holder, phase, flags] = isParked
-      ? (["", Phase.granted, FREE_FLAG | HAS_ID_FLAG] as const)
-      : ([asker.incarnation, Phase.dropped, HAS_ID_FLAG] as const);
-    leader.grants.change(partitionId, table, offset, holder, phase, flags, 0, 0, hash.hi, hash.lo);
-  }
+  if (isParked) keepHash(question, "", Phase.granted, FREE_FLAG);
+  else keepHash(question, asker.incarnation, Phase.dropped, 0);
   if (isParked) return { verdict: Verdict.conflict, first };
   // After the loss of all nodes, the row may be about this record itself.
   const isItself = first.partition === partitionOf(partitionId) && first.offset === offset;
   return isItself ? Verdict.executed : { verdict: Verdict.duplicate, first };
+}
+
+/** Adds an entry with the task's hash. After an unclean start, new task ids wait until all suspects have one (R15e). */
+function keepHash(
+  { leader, partitionId, offset, table, hash }: Question,
+  holder: string,
+  phase: Phase,
+  flags: number,
+): void {
+  if (table.has(offset)) return;
+  leader.grants.change(partitionId, table, offset, holder, phase, flags | HAS_ID_FLAG, 0, 0, hash.hi, hash.lo);
 }
 
 function give(
