@@ -42,4 +42,10 @@ export const notModelled: Readonly<Record<string, string>> = {
   R19: "A comparison in the handshake, in one step. It has a test.",
   R21: "A limit only delays. The models contain all runs in which the steps of a partition come late.",
   J1: "It says how the topic is set up. The journal model has one such topic, which loses rows only by a fault (J10).",
+  J12:
+    "It says which task ids are remembered, and the journal model has one topic. The simulation checks it as an " +
+    "invariant, which finds the mutation j12-share.",
+  J13:
+    "No model has the journal offset that a copy names, or the set of open copies. The simulation checks it as an " +
+    "invariant, which finds the mutation j13-window-only.",
 };
