@@ -1,6 +1,6 @@
 import type { CoreEffect } from "../../../src/core/protocol/effects.ts";
 import { isLater, topicIndexOf, type PartitionId } from "../../../src/core/protocol/identity.ts";
-import { parseMetadata } from "../../../src/core/member/commits/metadata.ts";
+import { bitAt, parseMetadata } from "../../../src/core/member/commits/metadata.ts";
 import { State } from "../../../src/core/member/partition/task-life.ts";
 import { covers, NO_RANGES, type Ranges } from "../../../src/core/collections/ranges.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
@@ -55,7 +55,12 @@ export function fewAreReserved(world: World): Observer {
     return Math.max(0, slots - running) + Math.ceil((slots * 2 * timing.commitIntervalMs) / quickestMs);
   };
 
-  const untouched = (node: SimulatedNode, partitionId: PartitionId, named: Ranges): number => {
+  const untouched = (
+    node: SimulatedNode,
+    partitionId: PartitionId,
+    named: Ranges,
+    isFinal: (offset: number) => boolean,
+  ): number => {
     const partition = partitionOf(partitionId);
     const carried = of(node).carried.get(partitionId) ?? NO_RANGES;
     const window = node.core?.member.state.windows.get(partitionId);
@@ -63,6 +68,7 @@ export function fewAreReserved(world: World): Observer {
     for (let i = 0; i < named.length; i += 2)
       for (let offset = named[i]!; offset < named[i + 1]!; offset++) {
         if (world.log[partition]?.[offset]?.isGap !== false || touched.has(keyOf(partition, offset))) continue;
+        if (isFinal(offset)) continue; // a range can span tasks that the commit marks as final, and no crash doubts those
         // A record that the leader calls finished is dropped without an effect, and named until it has its row.
         if (!covers(carried, offset) && window?.stateOf(offset) !== State.dropped) count++;
       }
@@ -73,8 +79,10 @@ export function fewAreReserved(world: World): Observer {
     const counts = new Map<number, number>();
     for (const { partitionId, position, metadata } of commits) {
       if (isLater(partitionId)) continue;
-      const named = parseMetadata(metadata, position)?.mayRun ?? NO_RANGES;
-      const here = untouched(node, partitionId, named);
+      const read = parseMetadata(metadata, position);
+      if (read === null) continue;
+      const named = read.mayRun;
+      const here = untouched(node, partitionId, named, (offset) => bitAt(read.finals, offset - position));
       if (here === 0) continue;
       const count = here + (counts.get(topicIndexOf(partitionId)) ?? 0);
       counts.set(topicIndexOf(partitionId), count);
