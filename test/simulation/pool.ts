@@ -1,5 +1,6 @@
 /** Runs seeds in several processes. When a process crashes or hangs, only its seed fails, and a new process goes on. */
 import { join } from "node:path";
+import { seededBugs } from "./mutations/list.ts";
 import type { SeedResult } from "./seed-result.ts";
 import type { Answer, Job } from "./serve-seeds.ts";
 
@@ -33,6 +34,12 @@ function commandOf({ command, mutation }: PoolOptions): string[] {
   return [process.execPath, ...preload, join(HERE, "worker.ts")];
 }
 
+function changeOf(mutation: string): string {
+  const bug = seededBugs.find(({ id }) => id === mutation);
+  if (bug === undefined) throw new Error(`expected a bug of mutations/list.ts, got ${mutation}`);
+  return JSON.stringify({ find: bug.find, replace: bug.replace });
+}
+
 class Worker {
   isOver = false;
   #seeds = 0;
@@ -44,7 +51,7 @@ class Worker {
     const { mutation } = options;
     this.#seedMsMax = options.seedMsMax;
     this.#child = Bun.spawn(commandOf(options), {
-      env: { ...HEAP, ...process.env, ...(mutation === undefined ? {} : { SIMULATION_MUTATION: mutation }) },
+      env: { ...HEAP, ...process.env, ...(mutation === undefined ? {} : { SIMULATION_MUTATION: changeOf(mutation) }) },
       stdio: ["ignore", "ignore", "pipe"],
       serialization: "json",
       ipc: (answer: Answer) => this.#onAnswer(answer),

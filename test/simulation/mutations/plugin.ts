@@ -1,14 +1,14 @@
-/** Puts the bug that SIMULATION_MUTATION names into the product. A worker of the simulation preloads this module. */
+/**
+ * Puts the change in SIMULATION_MUTATION into the product. A worker of the simulation preloads this module. It must not
+ * import the list of bugs: that loads files of the product before they can be changed.
+ */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { seededBugs } from "./list.ts";
 import { fileWith } from "./sources.ts";
 
 const ROOT = join(import.meta.dir, "..", "..", "..");
 
-const bug = seededBugs.find(({ id }) => id === process.env.SIMULATION_MUTATION);
-if (bug === undefined) throw new Error("SIMULATION_MUTATION names no bug of the list");
-const { find, replace } = bug;
+const { find, replace } = JSON.parse(process.env.SIMULATION_MUTATION!) as { find: string; replace: string };
 const path = join(ROOT, fileWith(find));
 const contents = readFileSync(path, "utf8").split(find).join(replace);
 Bun.plugin({
