@@ -68,7 +68,7 @@ test.concurrent("old letters that lie in each other's first places do not wait f
   await cell.start(tasksOf({ ...QUICK, check: () => "not-executed", execute: ({ id }) => ran.push(id) }), CURED);
   await until(async () => (await cell.offsets("orders")).every(({ committed, logEnd }) => committed === logEnd));
   const parked = ran.length < letters.length ? await lettersIn(cell, "orders.parked") : [];
-  const ended = [...ran, ...parked.map(({ headers }) => headers["vouch-task-id"])];
+  const ended: string[] = [...ran, ...parked.map(({ headers }) => String(headers["vouch-task-id"]))];
   expect(ended.toSorted()).toEqual(["0-0", "0-1", "1-0", "1-1", "2-0", "2-1", "3-0"]);
   // The other two name a place behind a waiting letter, where their first record could be. They may be parked.
   expect(ran).toEqual(expect.arrayContaining(["0-0", "0-1", "1-1", "2-0", "3-0"]));
