@@ -9,7 +9,6 @@ import type {
   PeerMessage,
   RefusedMessage,
   ReportMessage,
-  StateChunkMessage,
   WelcomeMessage,
 } from "../protocol/messages.ts";
 import type { Replica } from "../replica/replica.ts";
@@ -106,32 +105,12 @@ export class Leader {
         if (this.state.mayAct()) this.state.holders.answered(peer, message.items);
         break;
       case "state-chunk":
-        this.#stateChunk(peer, message);
+        if (message.purpose === "merge") this.activation.take(peer, message);
         break;
       default:
         this.#ctx.counters.refusedMessages++;
     }
     peer.heard(now);
-  }
-
-  #stateChunk(peer: Peer, chunk: StateChunkMessage): void {
-    if (chunk.purpose !== "merge" || this.activation.phase === "active") return;
-    // R5: only members of the last in-sync set contribute their state.
-    if (!this.state.inSync.last.includes(peer.incarnation) || peer.stateEpoch === 0) return;
-    if (this.activation.phase !== "merging") return;
-    const refusal = this.state.replica.addChunk(chunk);
-    if (refusal !== "") {
-      this.#ctx.log("warn", `a state chunk of ${peer.incarnation} was refused: ${refusal}`);
-      this.#dismiss(peer.incarnation, "evicted");
-      return;
-    }
-    if (chunk.last) this.activation.merged(peer);
-    else
-      this.state.send(peer.connection, peer.incarnation, {
-        kind: "state-request",
-        epoch: this.state.epoch,
-        taken: peer.tookChunk(),
-      });
   }
 
   /** R17: a report renews the lease of its node. No lease may last longer than this leader's own right to lead. */

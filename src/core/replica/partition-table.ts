@@ -208,6 +208,11 @@ export class PartitionTable {
     if (end > this.lostEnd) this.lostEnd = end;
   }
 
+  /** Every task that may have run has an entry now. Call this only while no other node knows `lostEnd`. */
+  markNoneLost(): void {
+    this.lostEnd = 0;
+  }
+
   /** The log must keep all records below `end` from now on (R7). Returns false if that was known already. */
   relyOn(end: number, logEpoch: number): boolean {
     if (logEpoch < 0 || (end <= this.readTo && logEpoch <= this.logEpoch)) return false;
@@ -243,8 +248,8 @@ export class PartitionTable {
       this.ledger = 0;
       this.watermark = from;
       this.top = from;
+      this.lostEnd = 0;
     }
-    if (from !== this.from) this.lostEnd = 0;
     this.from = from;
   }
 

@@ -19,6 +19,8 @@ import { GrantTable } from "./grant-table.ts";
 interface Sync {
   readonly epoch: number;
   seq: number;
+  /** A complete state stays as it is until the last chunk: the changes wait here (R4). Null if there is no such state. */
+  readonly held: (() => void)[] | null;
 }
 
 export class Replica {
@@ -68,18 +70,18 @@ export class Replica {
   /** Returns the tasks that this node's Bloom filter knew although the leader's filter did not. */
   apply(delta: Delta): SeenException[] {
     const exceptions: SeenException[] = [];
-    for (const row of delta.watermarks) this.setWatermark(row);
-    for (let i = 0; i < delta.entries.length; i++) {
-      const batch = delta.entries[i]!;
-      this.table.apply(batch, delta.epoch);
-      this.#meet(batch, delta.seq, i, exceptions);
-    }
-    if (this.#sync !== null) {
-      this.#sync.seq = delta.seq;
-      return exceptions;
-    }
-    this.markComplete(delta.epoch, delta.seq);
+    for (let i = 0; i < delta.entries.length; i++) this.#meet(delta.entries[i]!, delta.seq, i, exceptions);
+    const sync = this.#sync;
+    if (sync?.held) sync.held.push(() => this.#write(delta));
+    else this.#write(delta);
+    if (sync === null) this.markComplete(delta.epoch, delta.seq);
+    else sync.seq = delta.seq;
     return exceptions;
+  }
+
+  #write({ watermarks, entries, epoch }: Delta): void {
+    for (const row of watermarks) this.setWatermark(row);
+    for (const batch of entries) this.table.apply(batch, epoch);
   }
 
   setWatermark(row: WatermarkRow): void {
@@ -99,22 +101,27 @@ export class Replica {
     }
   }
 
-  /** Returns "", or the reason why the chunk was refused. */
+  /** Takes a part of the leader's state. Returns "", or the reason why the chunk was refused. */
   addChunk(chunk: StateChunkMessage): string {
     const { epoch, seq } = chunk;
-    if (chunk.purpose === "sync") {
-      if (chunk.first) this.#sync = { epoch, seq };
-      else if (this.#sync?.epoch !== epoch || this.#sync.seq !== seq) return "it does not continue what came before it";
-    }
+    if (chunk.first) this.#sync = { epoch, seq, held: this.appliedEpoch > 0 ? [] : null };
+    else if (this.#sync?.epoch !== epoch || this.#sync.seq !== seq) return "it does not continue what came before it";
+    const { held } = this.#sync;
+    if (held === null) this.merge(chunk);
+    else held.push(() => this.merge(chunk));
+    if (!chunk.last) return "";
+    for (const change of held ?? []) change();
+    this.markComplete(epoch, seq);
+    this.#sync = null;
+    return "";
+  }
+
+  merge(chunk: StateChunkMessage): void {
     for (const row of chunk.watermarks) this.#mergeWatermark(row);
     for (const rows of chunk.rows) {
       this.table.merge(rows);
       if (rows.phases.some((phase) => (phase & HAS_ID_FLAG) !== 0)) this.ids.meetMany(rows.hashes);
     }
-    if (chunk.purpose === "merge" || !chunk.last) return "";
-    this.markComplete(epoch, seq);
-    this.#sync = null;
-    return "";
   }
 
   breakSync(): void {

@@ -212,7 +212,7 @@ export const seededBugs: readonly SeededBug[] = [
     id: "r5-own-state",
     bug: "a winner outside the last set takes its own table and bits for the cell's",
     find: "else leader.replica.clear();",
-    replace: "else this.#tookWholeState = true;",
+    replace: "",
     overrides: { faults: ["M4 the last set dies, another lives"], nodes: 3, minInSync: 2 },
   },
   {
@@ -763,8 +763,8 @@ export const seededBugs: readonly SeededBug[] = [
   {
     id: "limits-half-a-state",
     bug: "a node counts as synchronised after the first chunk of a state",
-    find: 'if (chunk.purpose === "merge" || !chunk.last) return "";',
-    replace: 'if (chunk.purpose === "merge") return "";',
+    find: 'if (!chunk.last) return "";',
+    replace: "",
   },
   {
     id: "limits-gap",

@@ -91,6 +91,16 @@ export class ColdStart {
     return { mayRun: drained ? NO_RANGES : [...report.mayRun], wholeLog: false };
   }
 
+  /**
+   * R15d: no node may learn the watermark alone, because a later leader does not mark suspects again. So the same row
+   * says that all tasks up to the last suspect may have run. The commit's marks for finished tasks are no measure for
+   * that end: they can reach beyond the end of the log, and new tasks would wait for records that do not exist.
+   */
+  suspectAll(partitionId: PartitionId, table: PartitionTable, { mayRun }: LostPartition): void {
+    table.markLostBelow(mayRun.at(-1) ?? 0);
+    this.#leader.replication.builder.watermark(partitionId, table);
+  }
+
   /** R15d: offsets that the last commit names and does not mark as finished become suspects. */
   mark(report: PartitionReport, table: PartitionTable, { mayRun, wholeLog }: LostPartition): void {
     const { ctx, grants, replication } = this.#leader;
@@ -101,13 +111,7 @@ export class ColdStart {
     const mayRunEnd = mayRun.at(-1) ?? 0;
     this.#unhashed.set(partitionId, { at: table.watermark, end: Math.max(position + 8 * bits.length, mayRunEnd) });
     const { slotsMax } = ctx.settings.limits;
-    const hasRoom = mayRunEnd <= table.watermark + slotsMax;
-    if (wholeLog || !hasRoom) {
-      // Do not use the end of `bits`, which can lie beyond the end of the log: new tasks would wait for records that do
-      // not exist.
-      table.markLostBelow(mayRunEnd);
-      replication.builder.watermark(partitionId, table);
-    }
+    const { deltas } = replication.builder;
     for (let i = 0; i < bits.length * 8; i++) {
       const offset = position + i;
       if ((bits[i >> 3]! & (1 << (i & 7))) === 0 || !table.fits(offset)) continue;
@@ -125,6 +129,11 @@ export class ColdStart {
         grants.change(partitionId, table, offset, "", Phase.executing, flags, 0, 0, hi, lo);
       }
     }
+    const isWhole = mayRunEnd <= table.watermark + slotsMax && replication.builder.deltas === deltas;
+    if (wholeLog || !isWhole) return;
+    // The row and all marks are in one delta, so the other tasks need not be suspects.
+    table.markNoneLost();
+    replication.builder.watermark(partitionId, table);
   }
 
   /** R15e: the record of a suspect was delivered. Its hash is stored, so that duplicates of the task are recognised. */
@@ -159,7 +168,8 @@ export class ColdStart {
     if (this.#isUnreported(topic)) return true;
     for (const [other, unhashed] of this.#unhashed) {
       if (topicIndexOf(other) !== topic || unhashed.at >= unhashed.end) continue;
-      const { incarnation: owner, logStart } = this.#leader.owners.of(other);
+      const { incarnation: owner, logStart, isStopped } = this.#leader.owners.of(other);
+      if (isStopped) continue; // no node reads the records of these suspects
       if (peers.get(owner)?.rewritten.includes(other) === true) continue; // the records of these suspects are gone
       if (unhashedLeft(replica.table.partition(other), unhashed, logStart)) return true;
     }

@@ -2,14 +2,12 @@
 import type { Incarnation } from "../../protocol/identity.ts";
 import type { PartitionReport } from "../../protocol/messages.ts";
 import type { Ranges } from "../../collections/ranges.ts";
-import type { LostPartition } from "../shared-state.ts";
 
 /** Another program has moved the committed offset ahead (R7). */
 interface Jump {
   readonly to: number;
   readonly peer: Incarnation;
   readonly ownership: number;
-  readonly suspects: { readonly report: PartitionReport; readonly lost: LostPartition } | null;
 }
 
 export interface OwnerState {
@@ -22,6 +20,8 @@ export interface OwnerState {
   logStart: number;
   logEnd: number; // where the log ended when the owner sent its report
   jump: Jump | null;
+  /** The leader has told the owner not to read the partition. */
+  isStopped: boolean;
 }
 
 export type Owner = Readonly<OwnerState>;

@@ -31,6 +31,7 @@ const NOBODY: Owner = {
   logStart: 0,
   logEnd: 0,
   jump: null,
+  isStopped: false,
 };
 
 export class Owners {
@@ -68,7 +69,11 @@ export class Owners {
     const lost = leader.coldStart.restore(report, table);
     owner.mayRun = isLatest && report.ours && report.position >= table.watermark ? [...report.mayRun] : ANYTHING;
     const stop = table.from < 0 ? this.#begin(report, table) : this.#goOn(owner, report, table, lost);
-    if (lost !== null && (stop === null || stop === "")) leader.coldStart.mark(report, table, lost);
+    owner.isStopped = stop !== null && stop !== "";
+    if (lost !== null && table.from >= 0) {
+      leader.coldStart.suspectAll(report.partitionId, table, lost);
+      if (!owner.isStopped) leader.coldStart.mark(report, table, lost);
+    }
     if (report.ours && table.from >= 0) leader.persisted.committed(report.partitionId);
     if (stop === null) return; // `settleJumps` answers when no node holds a task of the partition
     this.#inform(peer.incarnation, report.partitionId, report.ownership, stop);
@@ -157,8 +162,7 @@ export class Owners {
       );
       if (report.position <= table.watermark) return "";
     }
-    const suspects = lost === null ? null : { report, lost };
-    owner.jump = { to: report.position, peer: owner.incarnation, ownership: report.ownership, suspects };
+    owner.jump = { to: report.position, peer: owner.incarnation, ownership: report.ownership };
     return null;
   }
 
@@ -192,7 +196,6 @@ export class Owners {
           partitionId,
           `${leader.ctx.partitionName(partitionId)}: ${skipped} offsets were skipped by a commit that is not this cell's; continues at ${jump.to}`,
         );
-        if (jump.suspects !== null) leader.coldStart.mark(jump.suspects.report, table, jump.suspects.lost);
       }
       this.#inform(jump.peer, partitionId, jump.ownership, "");
     }

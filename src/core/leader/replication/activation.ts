@@ -5,6 +5,7 @@
 import { SELF, type Peer } from "./peer.ts";
 import type { InSyncState, WatermarksState } from "../../protocol/events.ts";
 import { nodeIdOf, type Incarnation } from "../../protocol/identity.ts";
+import type { StateChunkMessage } from "../../protocol/messages.ts";
 import { beginSync } from "./feed.ts";
 import { writeSet } from "./set-changes.ts";
 import { type LeaderState, type WonElection } from "../leader-state.ts";
@@ -21,8 +22,8 @@ export class Activation {
   #chosenAt = 0;
   #chosen: Incarnation[] = [];
   #restored = false;
-  /** Stays true when the member that sent its state disconnects. */
-  #tookWholeState = false;
+  /** The parts of the states that were asked for. A member that connects again is asked again. */
+  readonly #chunks = new WeakMap<Peer, StateChunkMessage[]>();
   waitingFor = "";
 
   constructor(leader: LeaderState, { inSync, watermarks, noLeaderSince }: WonElection) {
@@ -54,13 +55,22 @@ export class Activation {
     return this.#leader.peers.get(this.#leader.ctx.incarnation)?.merged === true;
   }
 
-  merged(peer: Peer): void {
+  /** A state is merged whole or not at all. With a watermark but not its entries, tasks that may have run look new. */
+  take(peer: Peer, chunk: StateChunkMessage): void {
+    const chunks = this.#chunks.get(peer);
+    if (this.phase !== "merging" || chunks === undefined || chunk.first !== (chunks.length === 0)) return;
+    chunks.push(chunk);
+    if (!chunk.last) {
+      this.#request(peer, chunks.length);
+      return;
+    }
+    for (const part of chunks.splice(0)) this.#leader.replica.merge(part);
     peer.tookAll();
-    this.#tookWholeState = true;
-    this.#requested.delete(peer.incarnation);
   }
 
-  readonly #requested = new Set<Incarnation>();
+  #request({ connection, incarnation }: Peer, taken: number): void {
+    this.#leader.send(connection, incarnation, { kind: "state-request", epoch: this.#leader.epoch, taken });
+  }
 
   end(): void {
     this.phase = "active";
@@ -74,11 +84,10 @@ export class Activation {
   #merge(): void {
     const leader = this.#leader;
     for (const peer of leader.peers.values()) {
-      if (peer.connection === SELF || peer.merged || peer.stateEpoch === 0 || this.#requested.has(peer.incarnation))
-        continue;
-      if (!leader.inSync.last.includes(peer.incarnation)) continue;
-      this.#requested.add(peer.incarnation);
-      leader.send(peer.connection, peer.incarnation, { kind: "state-request", epoch: leader.epoch, taken: 0 });
+      if (peer.connection === SELF || peer.stateEpoch === 0 || this.#chunks.has(peer)) continue;
+      if (!leader.inSync.last.includes(peer.incarnation)) continue; // R5
+      this.#chunks.set(peer, []);
+      this.#request(peer, 0);
     }
     if (leader.inSync.last.length === 0 || this.#everyoneMerged()) {
       this.#choose();
@@ -96,7 +105,7 @@ export class Activation {
 
   #isTaking(): boolean {
     for (const peer of this.#leader.peers.values())
-      if (peer.taken > 0 && !peer.merged && !this.#isSilent(peer)) return true;
+      if ((this.#chunks.get(peer)?.length ?? 0) > 0 && !this.#isSilent(peer)) return true;
     return false;
   }
 
@@ -141,8 +150,6 @@ export class Activation {
         "a member of the last in-sync set is registered but cannot be reached: leaving the leadership to it";
       return;
     }
-    // With watermarks but without their entries, tasks that may have run would count as new.
-    if (!this.#tookWholeState) leader.replica.clear();
     leader.coldStart.begin();
     leader.ctx.log(
       "info",
@@ -175,7 +182,7 @@ export class Activation {
     this.#restoreWatermarks();
     this.phase = "pushing";
     this.#chosen = [];
-    for (const peer of this.#leader.peers.values()) peer.forgetChunks();
+    for (const peer of this.#leader.peers.values()) this.#chunks.get(peer)?.splice(0);
     this.#push();
   }
 

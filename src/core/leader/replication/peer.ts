@@ -27,7 +27,6 @@ export class Peer {
   replaces = false;
   syncSeq = Infinity; // the last delta that the state transfer contains; Infinity until the transfer ends
 
-  taken = 0;
   merged = false;
 
   generation = -1;
@@ -105,14 +104,6 @@ export class Peer {
 
   unsynced(): void {
     this.standing = "attached";
-  }
-
-  tookChunk(): number {
-    return ++this.taken;
-  }
-
-  forgetChunks(): void {
-    this.taken = 0;
   }
 
   tookAll(): void {
