@@ -91,6 +91,8 @@ const PATIENT: Partial<NodeConfig> = {
   kafkaSessionMs: 17_000,
   kafkaRebalanceMs: 17_000,
 };
+/** The others must wake, perhaps open new sessions, and send their state before the winner stops waiting. */
+const WAITS_FOR_STATE: Partial<NodeConfig> = { ...PATIENT, syncMaxMs: 11_000 };
 const TASKS = 60;
 
 /**
@@ -138,7 +140,7 @@ async function nothingWasForgotten(cell: LiveCell): Promise<void> {
 }
 
 test("S10: a node without the state wins an election, and leads with the state of the others", async () => {
-  await withCell({ proxies: true, options: PATIENT }, async (cell) => {
+  await withCell({ proxies: true, options: WAITS_FOR_STATE }, async (cell) => {
     const { usurper, informed } = await observerWins(cell);
     expect((await usurper.status())?.core.role).toBe("activating"); // a node in this role grants nothing
     for (const node of informed) node.continue();
