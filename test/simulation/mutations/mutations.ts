@@ -83,7 +83,7 @@ async function tableOf(findings: ReadonlyMap<string, Finding | null>): Promise<s
   return `# Seeded bugs, and what finds them
 
 \`bun run mutations --table\` writes this page; it was made at commit ${await commitOf()}. Each bug is one changed line of the product. The simulation
-runs seed after seed, from 0, until an invariant is violated. "seed" is the one that found the bug.
+runs the seed of this table, and then seed after seed from 0, until an invariant is violated.
 \`bun run simulate --mutation ID --from SEED --seeds 1\` tells the story.
 
 | bug | what is wrong | found by | seed |
@@ -101,7 +101,7 @@ const chosen = seededBugs.filter(({ id }) => {
   const rule = id.slice(0, id.indexOf("-"));
   return positionals.length === 0 || positionals.some((name) => name === id || name.toLowerCase() === rule);
 });
-const hints = values.table ? new Map<string, number>() : await seedsOfTable();
+const hints = await seedsOfTable();
 const findings = new Map<string, Finding | null>();
 const left = [...chosen];
 const work = async (): Promise<void> => {
