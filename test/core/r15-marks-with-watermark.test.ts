@@ -3,9 +3,9 @@ import { expect, test } from "bun:test";
 import { DIRTY_FLAG, FREE_FLAG, Phase } from "../../src/core/protocol/messages.ts";
 import { LIMITS } from "../../src/core/protocol/settings.ts";
 import { Replica } from "../../src/core/replica/replica.ts";
-import { OneLeader } from "./one-leader.ts";
+import { IN_TWO, OneLeader, QUARANTINE_MS, SETTLE_MS } from "./one-leader.ts";
 import { syncChunk } from "./one-member.ts";
-import { claimOf, deltaOf, partitionReportOf, settingsOf, watermarkOf } from "./support.ts";
+import { claimOf, deltaOf, doubtsOf, factsOf, partitionReportOf, settingsOf, watermarkOf } from "./support.ts";
 
 const SUSPECT = Phase.executing | FREE_FLAG | DIRTY_FLAG;
 const STORED = { topic: { partitions: 1 }, watermarks: { partitions: [{ partitionId: 0, from: 0, watermark: 0 }] } };
@@ -107,4 +107,61 @@ test("R15e: under the next leader too, tasks with an id do not wait for the susp
   const leader = new OneLeader({ inSync: ["m/1"], topic: { partitions: 2 } }).takeOver("m/1", { watermarks });
   leader.own("m/1", { hadCommit: true, position: 3, logEnd: 20 }).own("m/1", { ...OUR_COMMIT, partitionId: 1 });
   expect(leader.claim("m/1", claimOf(1, [0], { partitionId: 1, ids: ["a"] }))).toEqual(["granted"]);
+});
+
+const storedAt = (at: number, partitions = 1) => ({
+  topic: { partitions },
+  inSync: ["z/1"],
+  watermarks: {
+    partitions: Array.from({ length: partitions }, (_, i) => ({ partitionId: i, from: at, watermark: at })),
+  },
+});
+const SET_BACK = { hadCommit: true, position: 3, logEnd: 20 };
+const REPAIRED = { ours: false, from: -1, position: 10, logEnd: 20 };
+
+test("R15e: tasks with an id wait again when a stopped partition goes on", () => {
+  const leader = new OneLeader(storedAt(10, 2)).activate("m/1");
+  const claim = (offset: number) =>
+    leader.claim("m/1", claimOf(offset, [offset], { partitionId: 1, ids: [`id-${offset}`], ...IN_TWO }));
+  leader.own("m/1", SET_BACK).moveTo("m/1", 2, { partitionId: 1, from: 10, position: 10 });
+  expect(claim(10)).toEqual(["granted"]);
+  leader.moveTo("m/1", 2, REPAIRED);
+  expect(claim(11)).toEqual(["doubtful"]);
+});
+
+test("R15c: a backlog that a person skipped while all nodes were down gets no entries", () => {
+  const leader = new OneLeader(storedAt(0)).activate("m/1");
+  leader.own("m/1", { hadCommit: true, position: 100_000, logEnd: 100_000 });
+  expect([leader.core.replica.table.partition(0).from, leader.leader.state.grants.grantNumber]).toEqual([100_000, 0]);
+});
+
+test("R15d: if the cell followed a foreign commit after its last stored watermark, only named tasks are suspects", () => {
+  const leader = new OneLeader(storedAt(0)).activate("m/1");
+  const at = 100_000;
+  const mayRun = Float64Array.of(at, at + 1, at + 8, at + 9);
+  leader.own("m/1", { ...OUR_COMMIT, from: at, position: at, logEnd: at + 99, mayRun });
+  expect(leader.claim("m/1", claimOf(1, [at, at + 4, at + 8]))).toEqual(["doubtful", "granted", "doubtful"]);
+});
+
+test.each([
+  ["after it was stopped", 11, [SET_BACK]],
+  ["after a foreign commit far ahead", 100_001, []],
+])('R15d: an old report "dead" about a suspect without an entry changes nothing, %s', (_, offset, reports) => {
+  const leader = new OneLeader(storedAt(10)).activate("m/1");
+  for (const report of reports) leader.own("m/1", report);
+  leader.moveTo("m/1", 2, { ...REPAIRED, position: offset - 1, logEnd: offset + 9 });
+  leader.report("m/1", { finished: [factsOf(Phase.dead, [offset])] });
+  leader.pass(QUARANTINE_MS + SETTLE_MS + 500);
+  expect(leader.doubt("m/1", doubtsOf(1, [offset], IN_TWO))).toEqual(["adopted"]);
+});
+
+test("R15d: the tasks between two suspects are new, however full the marks of other partitions make the delta", () => {
+  const settings = { limits: { ...LIMITS, frameBytesMax: 4_096 } };
+  for (let named = 180; named < 260; named += 2) {
+    const leader = new OneLeader({ ...storedAt(0, 2), settings }).activate("m/1");
+    const first = partitionReportOf({ ...OUR_COMMIT, mayRun: Float64Array.of(0, named) });
+    const second = partitionReportOf({ ...OUR_COMMIT, partitionId: 1, mayRun: Float64Array.of(0, 1, 900, 901) });
+    leader.report("m/1", { partitions: [first, second] });
+    expect(leader.claim("m/1", claimOf(1, [500], { partitionId: 1 }))).toEqual(["granted"]);
+  }
 });

@@ -16,6 +16,10 @@ export function covers(ranges: Ranges, offset: number): boolean {
   return false;
 }
 
+export function sizeOf(ranges: Ranges): number {
+  return ranges.reduce((sum, offset, i) => (i % 2 === 0 ? sum - offset : sum + offset), 0);
+}
+
 export function union(a: Ranges, b: Ranges): Ranges {
   if (a.length === 0 || b.length === 0) return a.length === 0 ? b : a;
   const all = new RangeBuilder(Infinity);

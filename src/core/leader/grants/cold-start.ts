@@ -12,7 +12,7 @@ import {
   type PartitionReport,
   type WatermarkRow,
 } from "../../protocol/messages.ts";
-import { NO_RANGES } from "../../collections/ranges.ts";
+import { NO_RANGES, sizeOf } from "../../collections/ranges.ts";
 import { isDead, longestQuarantineMs, type EvictionNeeds } from "../replication/evicted.ts";
 import { isFinalPhase, isNotDone, type PartitionTable } from "../../replica/partition-table.ts";
 import type { Grants } from "./grants.ts";
@@ -73,67 +73,69 @@ export class ColdStart {
 
   /** Returns null if the table was not lost, or if this cell never worked on the partition. */
   restore(report: PartitionReport, table: PartitionTable): LostPartition | null {
+    const { partitionId } = report;
+    // A partition that was stopped may go on now.
+    if (this.#unhashed.has(partitionId)) this.#hashed.delete(topicIndexOf(partitionId));
     if (table.from >= 0) return null;
-    const stored = this.#stored.get(report.partitionId);
+    const stored = this.#stored.get(partitionId);
     if (stored === undefined && !report.ours) return null;
-    let gone = false;
     if (stored !== undefined) {
-      const { replication } = this.#leader;
-      this.#stored.delete(report.partitionId);
+      this.#stored.delete(partitionId);
       table.restartAt(stored.from);
       table.advance(stored.watermark);
       table.relyOn(stored.readTo, stored.logEpoch);
-      replication.builder.watermark(report.partitionId, table);
-      gone = !report.hadCommit || !report.ours || report.position < stored.watermark;
     }
-    if (gone) return { mayRun: [table.watermark, report.logEnd], wholeLog: true };
+    const wholeLog = stored !== undefined && (!report.hadCommit || !report.ours || report.position < stored.watermark);
+    // The cell has followed a foreign commit since the watermarks were stored (R7).
+    if (stored !== undefined && !wholeLog && report.from > table.watermark) table.restartAt(report.from);
     const drained = this.#allDrained && report.position === table.watermark;
-    return { mayRun: drained ? NO_RANGES : [...report.mayRun], wholeLog: false };
+    const mayRun = wholeLog ? [table.watermark, report.logEnd] : drained ? NO_RANGES : [...report.mayRun];
+    const { builder } = this.#leader.replication;
+    if (!wholeLog) builder.makeRoom(8 * report.finals.length + sizeOf(mayRun));
+    if (stored !== undefined) builder.watermark(partitionId, table);
+    return { mayRun, wholeLog };
   }
 
   /**
-   * R15d: no node may learn the watermark alone, because a later leader does not mark suspects again. So the same row
-   * says that all tasks up to the last suspect may have run. The commit's marks for finished tasks are no measure for
-   * that end: they can reach beyond the end of the log, and new tasks would wait for records that do not exist.
+   * R15d: offsets that the last commit names and does not mark as finished become suspects. The owner reads from
+   * `firstRead` on, so those below it need no new entry.
    */
-  suspectAll(partitionId: PartitionId, table: PartitionTable, { mayRun }: LostPartition): void {
-    table.markLostBelow(mayRun.at(-1) ?? 0);
-    this.#leader.replication.builder.watermark(partitionId, table);
-  }
-
-  /** R15d: offsets that the last commit names and does not mark as finished become suspects. */
-  mark(report: PartitionReport, table: PartitionTable, { mayRun, wholeLog }: LostPartition): void {
-    const { ctx, grants, replication } = this.#leader;
+  mark(report: PartitionReport, table: PartitionTable, { mayRun, wholeLog }: LostPartition, firstRead: number): void {
+    const { ctx, grants } = this.#leader;
+    const { builder } = this.#leader.replication;
     const { partitionId, position } = report;
     this.#isUnclean = true;
     this.#hashed.delete(topicIndexOf(partitionId));
     const bits = report.ours ? report.finals : NO_BITS;
     const mayRunEnd = mayRun.at(-1) ?? 0;
     this.#unhashed.set(partitionId, { at: table.watermark, end: Math.max(position + 8 * bits.length, mayRunEnd) });
-    const { slotsMax } = ctx.settings.limits;
-    const { deltas } = replication.builder;
+    // No node may learn the watermark alone, because a later leader does not mark suspects again. Do not use the end of
+    // `bits`, which can lie beyond the end of the log: new tasks would wait for records that do not exist.
+    table.markLostBelow(mayRunEnd);
+    builder.watermark(partitionId, table);
+    const { deltas } = builder;
     for (let i = 0; i < bits.length * 8; i++) {
       const offset = position + i;
       if ((bits[i >> 3]! & (1 << (i & 7))) === 0 || !table.fits(offset)) continue;
       if (table.has(offset) && isFinalPhase(table.phaseOf(offset))) continue;
       grants.change(partitionId, table, offset, "", Phase.recorded, 0, 0, 0, 0, 0);
     }
+    const tableEnd = table.watermark + ctx.settings.limits.slotsMax;
     for (let i = 0; i < mayRun.length; i += 2) {
-      const end = Math.min(mayRun[i + 1]!, table.watermark + slotsMax);
+      const end = Math.min(mayRun[i + 1]!, tableEnd);
       for (let offset = Math.max(mayRun[i]!, table.watermark); offset < end; offset++) {
         const entry = table.read(offset);
         // A node that has outlived the last set may have given up a task that the set ran afterwards.
-        if (entry !== null && !isNotDone(entry.phase)) continue;
+        if (entry === null ? offset < firstRead : !isNotDone(entry.phase)) continue;
         const flags = SUSPECT_FLAGS | (table.hasId(offset) ? HAS_ID_FLAG : 0);
         const [hi, lo] = [entry?.hashHi ?? 0, entry?.hashLo ?? 0];
         grants.change(partitionId, table, offset, "", Phase.executing, flags, 0, 0, hi, lo);
       }
     }
-    const isWhole = mayRunEnd <= table.watermark + slotsMax && replication.builder.deltas === deltas;
-    if (wholeLog || !isWhole) return;
-    // The row and all marks are in one delta, so the other tasks need not be suspects.
+    if (wholeLog || firstRead > table.watermark || mayRunEnd > tableEnd || builder.deltas > deltas) return;
+    // Each suspect has an entry, in the delta of the watermark. So the tasks between them are new.
     table.markNoneLost();
-    replication.builder.watermark(partitionId, table);
+    builder.watermark(partitionId, table);
   }
 
   /** R15e: the record of a suspect was delivered. Its hash is stored, so that duplicates of the task are recognised. */
@@ -230,7 +232,7 @@ export function isSuspect(table: PartitionTable, offset: number): boolean {
 }
 
 function unhashedLeft(table: PartitionTable, unhashed: Unhashed, logStart: number): boolean {
-  unhashed.at = Math.max(unhashed.at, logStart);
+  unhashed.at = Math.max(unhashed.at, logStart, table.watermark);
   while (unhashed.at < unhashed.end && !isUnhashed(table, unhashed.at) && !table.isLost(unhashed.at)) unhashed.at++;
   return unhashed.at < unhashed.end;
 }

@@ -70,10 +70,8 @@ export class Owners {
     owner.mayRun = isLatest && report.ours && report.position >= table.watermark ? [...report.mayRun] : ANYTHING;
     const stop = table.from < 0 ? this.#begin(report, table) : this.#goOn(owner, report, table, lost);
     owner.isStopped = stop !== null && stop !== "";
-    if (lost !== null && table.from >= 0) {
-      leader.coldStart.suspectAll(report.partitionId, table, lost);
-      if (!owner.isStopped) leader.coldStart.mark(report, table, lost);
-    }
+    const firstRead = owner.isStopped ? Infinity : stop === null ? report.position : table.watermark;
+    if (lost !== null && table.from >= 0) leader.coldStart.mark(report, table, lost, firstRead);
     if (report.ours && table.from >= 0) leader.persisted.committed(report.partitionId);
     if (stop === null) return; // `settleJumps` answers when no node holds a task of the partition
     this.#inform(peer.incarnation, report.partitionId, report.ownership, stop);

@@ -62,8 +62,9 @@ function mayBeOutdated(leader: LeaderState, peer: Peer, { partitionId, phase }: 
   if (phase === Phase.executed) return false;
   const table = leader.replica.table.partition(partitionId);
   if (table.isHeldByAnother(offset, peer.incarnation)) return true;
-  if (phase === Phase.dead) return table.isFree(offset) && table.isDirty(offset);
-  return isNotDone(phase) && isSuspect(table, offset) && !leader.coldStart.mayBeAdopted;
+  const isLost = table.isLost(offset);
+  if (phase === Phase.dead) return isLost || (table.isFree(offset) && table.isDirty(offset));
+  return isNotDone(phase) && (isLost || isSuspect(table, offset)) && !leader.coldStart.mayBeAdopted;
 }
 
 /** A final entry changes only if the task was executed after all, or if a commit now has the dead task (J6). */

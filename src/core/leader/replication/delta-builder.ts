@@ -88,6 +88,13 @@ export class DeltaBuilder {
     this.#watermarks.set(partitionId, table.rowOf(partitionId));
   }
 
+  /** Begins a new delta, unless a watermark and this many entries of one partition fit into the present one. */
+  makeRoom(entries: number): void {
+    const batches = 2 + Math.floor(entries / ENTRIES_PER_BATCH_MAX);
+    const fixedBytes = WATERMARK_BYTES + batches * (BATCH_BYTES + bytesMaxOf(""));
+    if (this.#isCollecting && this.#room.countOf(ENTRY_BYTES + HASH_BYTES, fixedBytes) < entries) this.#cut();
+  }
+
   take(epoch: number, seq: number): Delta {
     if (this.#full.length === 0) this.#cut();
     return { epoch, seq, ...this.#full.shift()! };
