@@ -1,4 +1,5 @@
 /** Runs seeds in several processes. When a process crashes or hangs, only its seed fails, and a new process goes on. */
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { seededBugs } from "./mutations/list.ts";
 import type { SeedResult } from "./seed-result.ts";
@@ -70,15 +71,27 @@ class Worker {
   async run(job: Job): Promise<Outcome> {
     const { promise, resolve } = Promise.withResolvers<Answer>();
     this.#onAnswer = resolve;
-    const timer = setTimeout(() => {
+    const began = this.#clockMs();
+    const timer = setInterval(() => {
+      if (this.#clockMs() - began < this.#seedMsMax) return;
       resolve({ invariant: "hang", message: `no result after ${this.#seedMsMax / 1_000} s` });
       this.end();
-    }, this.#seedMsMax);
+    }, this.#seedMsMax / 4);
     this.#child.send(job);
     const answer = await promise;
-    clearTimeout(timer);
+    clearInterval(timer);
     if (++this.#seeds >= SEEDS_PER_PROCESS_MAX) this.end();
     return "result" in answer ? answer : { failure: { seed: job.seed, ...answer } };
+  }
+
+  /** On Linux this clock stands still while the process waits for a core. So a busy machine makes no seed hang. */
+  #clockMs(): number {
+    try {
+      const waitedNs = Number(readFileSync(`/proc/${this.#child.pid}/schedstat`, "utf8").split(" ")[1]);
+      return performance.now() - waitedNs / 1e6;
+    } catch {
+      return performance.now();
+    }
   }
 
   end(): void {
