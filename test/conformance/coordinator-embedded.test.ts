@@ -3,15 +3,14 @@ import { afterEach, expect, setSystemTime, test } from "bun:test";
 import { join } from "node:path";
 import { openEmbeddedCoordinator } from "../../src/embedded/coordinator/embedded-coordinator.ts";
 import { temporaryFolder, waitUntil } from "../support/servers/processes.ts";
-import { type CoordinatorService, coordinatorConformance } from "./coordinator.ts";
+import { type CoordinatorService, coordinatorConformance, LONG_SESSION_MS } from "./coordinator.ts";
 import { ChildNode, TestNode, WAIT_MS, cellOf, codeOf } from "./coordinator-nodes.ts";
 import type { EmbeddedSpec } from "./coordinator-spec.ts";
 
-/** On a busy machine, the test with large records blocks its process for about a second. */
 const SESSION_MS = 2_400;
 
-function specIn(directory: string, cell = "c"): EmbeddedSpec {
-  return { kind: "embedded", directory, cell, sessionMs: SESSION_MS };
+function specIn(directory: string, sessionMs = LONG_SESSION_MS, cell = "c"): EmbeddedSpec {
+  return { kind: "embedded", directory, cell, sessionMs };
 }
 
 function fileOf(spec: EmbeddedSpec): string {
@@ -24,8 +23,8 @@ async function embeddedService(): Promise<CoordinatorService> {
   const blockers: Database[] = [];
   return {
     sessionMs: SESSION_MS,
-    cell(cell) {
-      const spec = specIn(folder.path, cell);
+    cell(cell, sessionMs) {
+      const spec = specIn(folder.path, sessionMs, cell);
       specs.set(cell, spec);
       return cellOf(spec);
     },
@@ -59,7 +58,7 @@ afterEach(() => {
 
 test("a jump of the wall clock by a day ends no session", async () => {
   await using folder = await temporaryFolder("vouch-coordinator");
-  const spec = specIn(folder.path);
+  const spec = specIn(folder.path, SESSION_MS);
   await using a = await TestNode.start(spec, "a");
   await using child = await ChildNode.start(spec, "b");
   expect(await child.compete(0)).toEqual({ outcome: "won", epoch: 1 });
@@ -99,7 +98,7 @@ test("a database file of another version and an unusable folder are reported as 
 
 test("if the result of an election cannot be written, a warning says why", async () => {
   await using folder = await temporaryFolder("vouch-coordinator");
-  const spec = specIn(folder.path);
+  const spec = specIn(folder.path, SESSION_MS); // a write waits for a sixth of this time
   await using node = await TestNode.start(spec, "a");
   const blocker = new Database(fileOf(spec), { readwrite: true });
   blocker.run("PRAGMA busy_timeout = 2000");
@@ -114,7 +113,7 @@ test("if the result of an election cannot be written, a warning says why", async
 
 test("waiting for the lock of the database file does not block the event loop", async () => {
   await using folder = await temporaryFolder("vouch-coordinator");
-  const spec = { ...specIn(folder.path), sessionMs: 6_000 };
+  const spec = specIn(folder.path);
   await using node = await TestNode.start(spec, "a");
   const blocker = new Database(fileOf(spec), { readwrite: true });
   blocker.run("BEGIN IMMEDIATE");

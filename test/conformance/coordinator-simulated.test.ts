@@ -132,6 +132,7 @@ async function simulatedService(): Promise<CoordinatorService> {
   const world = new World();
   return {
     sessionMs: SESSION_MS,
+    // All sessions are short: in virtual time a node renews its session however long this process stands still.
     cell: (cell): CoordinatorCell => ({
       cell,
       open: () => inProcess(world, world.process(), cell),

@@ -11,8 +11,8 @@ async function zooKeeperService(): Promise<CoordinatorService> {
   const server = await startZooKeeper({ tickMs: 100 });
   return {
     sessionMs: SESSION_MS,
-    cell: (cell) =>
-      cellOf({ kind: "zookeeper", connectString: server.address, root: ROOT, cell, sessionMs: SESSION_MS }),
+    cell: (cell, sessionMs) =>
+      cellOf({ kind: "zookeeper", connectString: server.address, root: ROOT, cell, sessionMs }),
     pause: () => server.kill("SIGSTOP"),
     resume: () => server.kill("SIGCONT"),
     async removeLeader(cell) {

@@ -4,9 +4,13 @@ import type { Coordinator, TopicList, TopicRecord } from "../../src/coordinator/
 import { waitUntil } from "../support/servers/processes.ts";
 import { type CoordinatorCell, TestNode, WAIT_MS, codeOf } from "./coordinator-nodes.ts";
 
+/** For tests in which no session expires. A process that stands still for a few seconds keeps such a session. */
+export const LONG_SESSION_MS = 30_000;
+
 export interface CoordinatorService {
+  /** A short time, for tests that wait for the end of a session. */
   readonly sessionMs: number;
-  cell(name: string): CoordinatorCell;
+  cell(name: string, sessionMs: number): CoordinatorCell;
   pause(): Promise<void>;
   resume(): Promise<void>;
   removeLeader(cell: string): Promise<void>;
@@ -24,7 +28,8 @@ export function coordinatorConformance(name: string, open: () => Promise<Coordin
   setDefaultTimeout(30_000);
   describe(`coordinator: ${name}`, () => {
     let service: CoordinatorService;
-    const freshCell = (): CoordinatorCell => service.cell(`cell-${process.pid}-${++cells}`);
+    const freshCell = (sessionMs = LONG_SESSION_MS): CoordinatorCell =>
+      service.cell(`cell-${process.pid}-${++cells}`, sessionMs);
 
     beforeAll(async () => {
       service = await open();
@@ -34,7 +39,10 @@ export function coordinatorConformance(name: string, open: () => Promise<Coordin
     registration(freshCell);
     elections(freshCell, () => service);
     records(freshCell);
-    failures(freshCell, () => service);
+    failures(
+      () => freshCell(service.sessionMs),
+      () => service,
+    );
   });
 }
 

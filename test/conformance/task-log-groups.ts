@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { codeOf, LONG_TIMEOUTS, type Member, range, type Suite } from "./task-log-member.ts";
+import { codeOf, LONG_TIMEOUTS, type Member, range, SHORT_TIMEOUTS, type Suite } from "./task-log-member.ts";
 
 export function commits({ group }: Suite): void {
   test("the next member continues at the commit and gets its metadata of up to 4,096 bytes", async () => {
@@ -132,13 +132,14 @@ export function fencing({ group }: Suite): void {
     await using g = await group(2);
     const barrier = Promise.withResolvers<void>();
     const hangs = await g.join({
+      options: SHORT_TIMEOUTS,
       onRevoke: async (self) => {
         if (self.assignments.length === 1) await barrier.promise;
       },
     });
     await g.untilOwned([hangs, 2]);
     const old = hangs.generation();
-    const goesOn = await g.join();
+    const goesOn = await g.join({ options: SHORT_TIMEOUTS });
     try {
       await g.untilOwned([goesOn, 2]);
       expect((await hangs.commit(old, 0, 0, "late")).outcome).toBe("refused");

@@ -36,6 +36,8 @@ const WAIT_MS = 20_000;
 export const QUIET_MS = 200;
 /** Longer than a test's time limit. So a test fails if the code under test waits for one of these timeouts. */
 export const LONG_TIMEOUTS = { sessionTimeoutMs: 60_000, rebalanceTimeoutMs: 60_000 };
+/** For a member that the group must give up. Other members outlast a process that stands still for a few seconds. */
+export const SHORT_TIMEOUTS = { sessionTimeoutMs: 1_500, rebalanceTimeoutMs: 2_000 };
 
 export interface Behaviour {
   readonly options?: Partial<ConsumerOptions>;
@@ -219,7 +221,7 @@ export class Group {
   }
 
   async joinChild(position: number): Promise<MemberProcess> {
-    const child = this.#service.startMember({ consumer: this.#options(), position });
+    const child = this.#service.startMember({ consumer: { ...this.#options(), ...SHORT_TIMEOUTS }, position });
     this.#children.push(child);
     await child.waitForOutput(/^assigned \d+ [1-9]/m, WAIT_MS);
     return child;
@@ -267,8 +269,8 @@ export class Group {
     return {
       groupId: this.groupId,
       topics: [this.topic],
-      sessionTimeoutMs: 1_500,
-      rebalanceTimeoutMs: 2_000,
+      sessionTimeoutMs: 10_000,
+      rebalanceTimeoutMs: 10_000,
       heartbeatIntervalMs: 200,
       maxWaitMs: 100,
       maxBytesPerPartition: 1_048_576,

@@ -129,6 +129,7 @@ export class FakeServer {
         if (answer.thenClose) socket.destroy();
       });
     } else if (typeof answer === "object") socket.write(reply(frame.xid, answer.error));
+    else if (frame.opcode === OPCODE.close) socket.end(this.#normal(frame, body));
     else socket.write(this.#normal(frame, body));
   }
 

@@ -11,7 +11,10 @@ import { waitUntil } from "../../support/servers/processes.ts";
 import { startZooKeeper, type ZooKeeperServer } from "../../support/servers/zookeeper.ts";
 import { upstreamOf } from "../../support/zookeeper-relay.ts";
 
-const SESSION_MS = 3_000;
+/** A process that stands still for a few seconds keeps such a session. */
+const SESSION_MS = 30_000;
+/** For tests in which a node connects again, which can take a sixth of the session time. */
+const SHORT_SESSION_MS = 3_000;
 setDefaultTimeout(240_000);
 let server: ZooKeeperServer;
 let cells = 0;
@@ -21,9 +24,9 @@ beforeAll(async () => {
 }, 240_000);
 afterAll(() => server?.stop());
 
-function spec(connectString = server.address): ZooKeeperSpec {
+function spec(connectString = server.address, sessionMs = SESSION_MS): ZooKeeperSpec {
   cells += 1;
-  return { kind: "zookeeper", connectString, root: "vouch", cell: `cell-${cells}`, sessionMs: SESSION_MS };
+  return { kind: "zookeeper", connectString, root: "vouch", cell: `cell-${cells}`, sessionMs };
 }
 
 function opcodes(chunk: Buffer): number[] {
@@ -145,7 +148,7 @@ test("two nodes that start at the same moment both see each other", async () => 
 
 test("if the answer to a won election is lost, the node learns later that it leads, in the same epoch", async () => {
   await using relay = await Relay.start(server.port);
-  const cell = spec(relay.address);
+  const cell = spec(relay.address, SHORT_SESSION_MS);
   await using node = await TestNode.start(cell, "a");
   relay.muteAtMulti();
   const outcome = node.coordinator.compete(0);
@@ -164,7 +167,7 @@ test("if the answer to a won election is lost, the node learns later that it lea
 
 test("R3: the outcome of a write whose answer was lost is unknown until the record is read again", async () => {
   await using relay = await Relay.start(server.port);
-  const cell = spec(relay.address);
+  const cell = spec(relay.address, SHORT_SESSION_MS);
   await using node = await TestNode.start(cell, "a");
   const epoch = await node.win();
   const before = await node.coordinator.readInSync();
@@ -305,7 +308,7 @@ test("start waits for a missing service and warns at each try", async () => {
   await using down = await startZooKeeper({ tickMs: 100 });
   await down.kill("SIGKILL");
   const warnings: string[] = [];
-  const cell = { ...spec(down.address), onWarning: (text: string) => warnings.push(text) };
+  const cell = { ...spec(down.address, SHORT_SESSION_MS), onWarning: (text: string) => warnings.push(text) };
   const looking = openZooKeeperCoordinator({ ...cell, sessionMs: 400 });
   expect(await codeOf(() => looking.observe())).toBe("unavailable");
   expect(warnings.splice(0)[0]).toStartWith(`ZooKeeper ${down.address}: `);

@@ -6,7 +6,10 @@ import { ZooKeeperSession } from "../../../src/coordinator/zookeeper/session.ts"
 import { waitUntil } from "../../support/servers/processes.ts";
 import { type Answer, FakeServer, type Frame, OPCODE, reply } from "./fake-server.ts";
 
-const SESSION_MS = 900;
+/** For tests that wait for a timer of the session. */
+const SHORT_SESSION_MS = 900;
+/** A process that stands still for a few seconds keeps such a session, and its connection. */
+const LONG_SESSION_MS = 60_000;
 const WAIT_MS = 10_000;
 
 interface TestSession {
@@ -19,6 +22,7 @@ interface TestSession {
 
 function openSession(
   servers: readonly FakeServer[],
+  sessionMs: number,
   auth: { scheme: string; credentials: string } | null = null,
 ): TestSession {
   const said: string[] = [];
@@ -26,7 +30,7 @@ function openSession(
   const session = new ZooKeeperSession(
     {
       servers: servers.map((server) => server.address),
-      sessionMs: SESSION_MS,
+      sessionMs,
       auth,
       probePath: "/probe",
       machine: realMachine,
@@ -51,8 +55,8 @@ function openSession(
 const waitFor = (what: string, node: TestSession, wanted: string): Promise<void> =>
   waitUntil(what, () => node.said.includes(wanted), WAIT_MS);
 
-async function connect(server: FakeServer): Promise<TestSession> {
-  const node = openSession([server]);
+async function connect(server: FakeServer, sessionMs = LONG_SESSION_MS): Promise<TestSession> {
+  const node = openSession([server], sessionMs);
   await waitFor("a session", node, "connected 1");
   return node;
 }
@@ -67,7 +71,7 @@ describe("faults that the library alone does not handle", () => {
   test("A: when the server falls silent, the session continues on another connection", async () => {
     const silent = onConnection(1, (frame) => (isConnect(frame) ? "normal" : "silence"));
     await using server = await FakeServer.start(silent);
-    await using node = await connect(server);
+    await using node = await connect(server, SHORT_SESSION_MS);
     const pending = node.create();
     await waitFor("the same session", node, "resumed 1");
     expect(node.said).toEqual(["connected 1", "suspended", "resumed 1"]);
@@ -79,7 +83,7 @@ describe("faults that the library alone does not handle", () => {
     await using server = await FakeServer.start((frame) =>
       frame.connection === 1 && isConnect(frame) ? "normal" : "silence",
     );
-    await using node = await connect(server);
+    await using node = await connect(server, SHORT_SESSION_MS);
     const deadlineMs = node.session.deadlineMs;
     await waitFor("its loss", node, "lost");
     expect(node.session.nowMs()).toBeGreaterThanOrEqual(deadlineMs);
@@ -121,7 +125,7 @@ describe("faults that the library alone does not handle", () => {
   test("D: every client starts although one server accepts connections and never answers", async () => {
     await using deaf = await FakeServer.start(() => "silence");
     await using good = await FakeServer.start();
-    const nodes = Array.from({ length: 20 }, () => openSession([deaf, good]));
+    const nodes = Array.from({ length: 20 }, () => openSession([deaf, good], SHORT_SESSION_MS));
     try {
       const connected = (node: TestSession): boolean => node.said.some((text) => text.startsWith("connected"));
       await waitUntil("all of 20 sessions", () => nodes.every(connected), WAIT_MS);
@@ -132,7 +136,7 @@ describe("faults that the library alone does not handle", () => {
 
   test("E: authentication is sent before the first operation", async () => {
     await using server = await FakeServer.start();
-    await using node = openSession([server], { scheme: "digest", credentials: "user:password" });
+    await using node = openSession([server], LONG_SESSION_MS, { scheme: "digest", credentials: "user:password" });
     expect(await node.create()).toEqual({ kind: "unsent" }); // without a session nothing is queued
     await waitFor("a session", node, "connected 1");
     expect(await node.create()).toEqual({ kind: "ok", value: undefined });
@@ -144,7 +148,7 @@ describe("one connection", () => {
   const connectionTo = ({ address }: FakeServer) => {
     return {
       server: address,
-      sessionMs: SESSION_MS,
+      sessionMs: SHORT_SESSION_MS,
       resume: null,
       zxid: 0n,
       auth: null,
@@ -226,6 +230,14 @@ describe("one connection", () => {
     ]);
   });
 
+  test("close ends although the server does not answer it", async () => {
+    await using server = await FakeServer.start((frame) => (frame.opcode === OPCODE.close ? "silence" : "normal"));
+    const { session } = openSession([server], SHORT_SESSION_MS);
+    await waitUntil("a session", () => session.sessionId !== null, WAIT_MS);
+    await session.close();
+    expect(session.sessionId).toBeNull();
+  });
+
   test("a closed connection sends nothing more and does not reconnect", async () => {
     await using server = await FakeServer.start((frame) => (frame.opcode === OPCODE.create ? "silence" : "normal"));
     const heard: string[] = [];
@@ -243,7 +255,7 @@ describe("one connection", () => {
     expect(await pending).toEqual({ kind: "unknown" });
     expect(await connection.create("/node", "text", "ephemeral")).toEqual({ kind: "unsent" });
     const frames = server.frames.length;
-    await Bun.sleep(1.2 * SESSION_MS);
+    await Bun.sleep(1.2 * SHORT_SESSION_MS);
     expect(server.frames).toHaveLength(frames);
     expect(server.sockets).toHaveLength(1);
     expect(heard).toEqual([]);
