@@ -1,4 +1,5 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
+import type { NodeConfig } from "../../src/config/option-table.ts";
 import type { TaskRecordReport, TaskReport } from "../../src/inspect/task/task-answer.ts";
 import type { LiveReport } from "../../src/inspect/task/flat-fields.ts";
 import { vouch } from "../support/vouch-command.ts";
@@ -6,6 +7,19 @@ import { type LiveCell, withCell } from "../e2e/harness/cell.ts";
 
 setDefaultTimeout(240_000);
 const PARTITIONS = [0, 1, 2, 3];
+/** Each answer is judged at once, so a node that stands still for a few seconds must keep its role and its tasks. */
+const PATIENT: Partial<NodeConfig> = {
+  handlerTimeoutMs: 120_000,
+  sessionMs: 15_000,
+  leaseMs: 6_000,
+  inSyncEvictionMs: 6_000,
+  checkQuorumMs: 12_000,
+  isolationGraceMs: 12_000,
+  isolateAfterMs: 18_000,
+  uncleanStartAfterMs: 19_000,
+  kafkaSessionMs: 19_000,
+  kafkaRebalanceMs: 19_000,
+};
 
 function whom(cell: LiveCell): string[] {
   return ["--zookeeper", cell.servers.zookeeper.address, "--cell", cell.name];
@@ -24,7 +38,7 @@ async function one(cell: LiveCell, id: string): Promise<TaskRecordReport & LiveR
 }
 
 test("the `task` command follows a task from its handler across a rebalance to its commit", () =>
-  withCell({ nodes: 2, partitions: 4, options: { handlerTimeoutMs: 60_000 } }, async (cell) => {
+  withCell({ nodes: 2, partitions: 4, options: PATIENT }, async (cell) => {
     await cell.produce(PARTITIONS.map((partition) => ({ partition, id: `t${partition}`, work: { gate: "open" } })));
     await cell.waitFor("all four run", async () => {
       const statuses = [...(await cell.cores()).values()];

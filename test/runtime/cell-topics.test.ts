@@ -161,18 +161,18 @@ test("a node of an older release can raise effectSettleMs, but not lower it", as
 
 test("a rollout raises effectSettleMs and an old node starts last: no check is asked before its payment is booked", async () => {
   await using cell = await EmbeddedCell.open();
-  const [paid, runners, answered] = [[] as string[], new Set<string>(), new Set<string>()];
+  const [bookedAtMs, runners, answered] = [new Map<string, number>(), new Set<string>(), new Set<string>()];
   const start = (nodeId: string, effectSettleMs: number, bookingMs: number) => {
     const definition: Partial<TaskDefinition> = {
       effectSettleMs,
       attemptsMax: 1,
       execute({ id }) {
         runners.add(nodeId);
-        setTimeout(() => paid.push(id), bookingMs);
+        bookedAtMs.set(id, performance.now() + bookingMs);
         throw new Error("no answer");
       },
       check({ id }) {
-        answered.add(paid.includes(id) ? id : `${id} too early`);
+        answered.add(performance.now() >= bookedAtMs.get(id)! ? id : `${id} too early`);
         return "executed";
       },
     };
@@ -188,7 +188,7 @@ test("a rollout raises effectSettleMs and an old node starts last: no check is a
   );
   while (answered.size < 6) await Bun.sleep(50);
   expect(runners).toContain("b");
-  expect([...answered].toSorted()).toEqual(paid.toSorted());
+  expect([...answered].toSorted()).toEqual([...bookedAtMs.keys()].toSorted());
 }, 120_000);
 
 test("a node with another laterTopic is refused: its tasks would have the same places as those of the other nodes", async () => {

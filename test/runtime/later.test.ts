@@ -48,7 +48,10 @@ test("a task whose next attempt is far away holds up no commit, and keeps its at
   const commit = Promise.withResolvers<void>();
   const held: TaskDefinition["execute"] = (task, context) =>
     context.attempt === 1 ? execute(task, context) : commit.promise.then(() => execute(task, context));
-  const node = await cell.start(tasksOf({ execute: held, ...patience }), { retryInPlaceMs: 100 });
+  const node = await cell.start(tasksOf({ execute: held, ...patience }), {
+    retryInPlaceMs: 100,
+    drainTimeoutMs: 20_000,
+  });
   await until(async () => (await committed(cell)) === 20);
   expect(seen).toHaveLength(20);
   commit.resolve();

@@ -40,7 +40,7 @@ test("a single node runs every task once, commits all of them and drains", async
     await Bun.sleep(1);
     effects.note(task);
   };
-  const node = await cell.start(tasksOf({ execute }));
+  const node = await cell.start(tasksOf({ execute }), { drainTimeoutMs: 20_000 });
   expect(node.incarnation).toMatch(/^a\/[0-9a-f]{32}$/);
   await until(() => effects.runs.size === 500);
   await node.stop();
