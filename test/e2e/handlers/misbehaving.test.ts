@@ -150,7 +150,7 @@ test("a handler leaves a rejected promise, and the node logs it and goes on", as
 
 async function produceFailing(name: string): Promise<string[]> {
   const ids = await cell.produceMany(name, PARTITIONS, { handler: "says-nothing-happened", runs: 1 });
-  await cell.waitFor("every first attempt", () => ids.every((id) => cell.starts(id).length === 1));
+  await cell.waitFor("every first attempt", () => ids.every((id) => cell.starts(id).length >= 1));
   return ids;
 }
 

@@ -93,6 +93,7 @@ defineCase({
     await cell.start(3);
     await cell.started(10);
     await Bun.sleep(runMs);
+    await cell.joined(); // a process that is still loading cannot drain
     const codes = await cell.drainAll();
     const { starts, effects } = cell.record;
     const waiting = [...starts.keys()].filter((task) => !effects.has(task));

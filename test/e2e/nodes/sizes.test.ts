@@ -23,10 +23,13 @@ for (const partitions of [1, 256]) {
 
 test("a single node is killed at work and started again, and the check decides about its tasks", async () => {
   await withCell({ nodes: 1, options: ALONE }, async (cell) => {
-    const task = (_: unknown, index: number) => ({ partition: index % 6, id: `t${index}`, work: { ms: index % 15 } });
+    // The first task still runs at the kill, however late that comes.
+    const work = (index: number) => (index === 0 ? { gate: "killed" } : { ms: index % 15 });
+    const task = (_: unknown, index: number) => ({ partition: index % 6, id: `t${index}`, work: work(index) });
     await cell.produce(Array.from({ length: 1_500 }, task));
-    await cell.waitFor("work under way", () => cell.effects().length > 800);
+    await cell.waitFor("work under way", () => cell.effects().length > 800 && cell.starts("t0").length > 0);
     await cell.killAll();
+    cell.openGate("killed");
     await cell.restartAll();
     await cell.settled();
     expect(cell.judgement()).toMatchObject({ tasks: 1_500, executed: 1_500, executedTwice: 0, lost: 0 });

@@ -70,6 +70,9 @@ test("R12, R17: ZooKeeper ends the sessions of all nodes one by one, and their r
     const { epoch } = (await cell.cores()).get(leader.name)!;
     await newSession(leader, () => relays.get(leader.name)!.expireSession());
     await cell.leader();
+    await cell.waitFor("the former leader in another epoch", async () => {
+      return ((await leader.status())?.core.epoch ?? epoch) !== epoch;
+    });
     expect((await cell.cores()).get(leader.name)!.epoch).toBeGreaterThan(epoch);
 
     // Give the nodes enough time to start the running tasks again by mistake.

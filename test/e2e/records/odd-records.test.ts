@@ -3,6 +3,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import type { FoundRecord } from "../../support/read-topic.ts";
 import { LiveCell } from "../harness/cell.ts";
 import { READS_PAYLOAD } from "../harness/tasks.ts";
+import { STEADY_TIMING } from "../harness/timing.ts";
 import type { NewTask } from "../harness/topics.ts";
 
 const PARTITIONS = 4;
@@ -15,7 +16,7 @@ beforeAll(async () => {
     nodes: 2,
     partitions: PARTITIONS,
     tasks: { needsNoValue: true },
-    options: { attemptsMax: 2, retryBackoffMs: 20 },
+    options: { ...STEADY_TIMING, attemptsMax: 2, retryBackoffMs: 20 },
   });
 }, 240_000);
 
@@ -129,19 +130,20 @@ test("records of a megabyte run once, and a failed one is dead with its whole va
 }, 240_000);
 
 test("R6: a second record with another payload is parked with both hashes, and one with the same payload is dropped", async () => {
-  const [first] = await produce(0, [{ id: "paid", work: { ms: 1_500 } }]);
+  const [first] = await produce(0, [{ id: "paid", work: { gate: "paid" } }]);
   await cell.waitFor("its run", () => cell.starts("paid").length === 1);
-  const [second] = await produce(1, [{ id: "paid", work: { ms: 1_501 } }]);
-  const [third] = await produce(3, [{ id: "paid", work: { ms: 1_502 } }]);
-  await produce(2, [{ id: "paid", work: { ms: 1_500 } }]);
+  const [second] = await produce(1, [{ id: "paid", work: { ms: 1 } }]);
+  const [third] = await produce(3, [{ id: "paid", work: { ms: 2 } }]);
+  await produce(2, [{ id: "paid", work: { gate: "paid" } }]);
   const innocents = await produce(1, [{}, {}]);
   await cell.waitFor("those above the waiting ones", () => effectsOf(innocents).every((count) => count === 1));
   expect(effectsOf(["paid"])).toEqual([0]);
+  cell.openGate("paid");
   await cell.settled();
   expect(cell.starts("paid")).toHaveLength(1);
   expect(effectsOf(["paid"])).toEqual([1]);
   const conflicts = [await found("parked", second), await found("parked", third)];
-  expect(conflicts.map(({ value }) => text(value))).toEqual(['{"ms":1501}', '{"ms":1502}']);
+  expect(conflicts.map(({ value }) => text(value))).toEqual(['{"ms":1}', '{"ms":2}']);
   for (const { headers } of conflicts) {
     expect(headers).toMatchObject({ "task-id": "paid", "vouch-reason": "conflict", "vouch-conflict-origin": first! });
   }

@@ -5,11 +5,13 @@ import { runHere } from "../../cli/run-here.ts";
 import { addPartitions } from "../../support/foreign-client.ts";
 import { withCell } from "../harness/cell.ts";
 import { taskKey } from "../harness/tasks.ts";
+import { STEADY_TIMING } from "../harness/timing.ts";
 
 const TASKS = 5_000;
 
 test("a task id in two topics is two tasks, and both run", async () => {
-  await withCell({ nodes: 0, topics: ["orders", "mails"], partitions: 3, tasks: { check: "none" } }, async (cell) => {
+  const setting = { nodes: 0, topics: ["orders", "mails"], partitions: 3, options: STEADY_TIMING };
+  await withCell({ ...setting, tasks: { check: "none" } }, async (cell) => {
     const [orders, mails] = cell.topics as [string, string];
     await addPartitions({ servers: cell.servers, topic: mails }, 8);
     await cell.waitFor("the new partitions to have leaders", async () => (await cell.offsets(mails)).length === 8);

@@ -8,13 +8,14 @@ import { CellPaths } from "../../../src/coordinator/zookeeper/connect-string.ts"
 import { nodeIdOf } from "../../../src/core/protocol/identity.ts";
 import { connectedSessions, readNode } from "../../conformance/zookeeper-client.ts";
 import { type LiveCell, withCell } from "../harness/cell.ts";
+import { STEADY_TIMING } from "../harness/timing.ts";
 
 const TASKS = 600;
 
 const paths = (cell: LiveCell): CellPaths => new CellPaths("", "/vouch", cell.name);
 
 test("S1: every node runs tasks, and only the leader grants them", async () => {
-  await withCell({ proxies: true }, async (cell) => {
+  await withCell({ proxies: true, options: STEADY_TIMING }, async (cell) => {
     const leader = await cell.leader();
     const speakers = new Set<string>();
     const verdictsFrom = new Set<string>();

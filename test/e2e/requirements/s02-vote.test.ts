@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { nodeIdOf } from "../../../src/core/protocol/identity.ts";
 import { ROOT } from "../../support/cluster-node.ts";
 import { type LiveCell, type TestNode, withCell } from "../harness/cell.ts";
+import { STEADY_TIMING } from "../harness/timing.ts";
 import { BIT_IS_PUT, SEEN_ID_ENVIRONMENT } from "./seen-bit-node.ts";
 
 /** Much longer than the nodes need to answer, and too short for an eviction. */
@@ -56,7 +57,7 @@ test("S2: a task waits for the answer of every node, and the leader disconnects 
 }, 240_000);
 
 test("S2: a task id that only one node's filter knows is looked up in the journal before the task runs", async () => {
-  await withCell({ nodes: 2 }, async (cell) => {
+  await withCell({ nodes: 2, options: STEADY_TIMING }, async (cell) => {
     const leader = await cell.leader();
     const third = await cell.addNode({
       entry: join(ROOT, "test/e2e/requirements/seen-bit-node.ts"),

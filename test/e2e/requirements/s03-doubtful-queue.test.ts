@@ -5,6 +5,7 @@
 import { expect, test } from "bun:test";
 import { isLater } from "../../../src/core/protocol/identity.ts";
 import { type LiveCell, type TestNode, withCell } from "../harness/cell.ts";
+import { STEADY_TIMING } from "../harness/timing.ts";
 
 /** A node that wrongly dropped or ran a held task would do so within this time. */
 const HELD_MS = 1_000;
@@ -19,7 +20,7 @@ async function addNodeAndFindMoved(cell: LiveCell): Promise<{ partition: number;
 }
 
 test("S3: a running task is delivered to a second node, which neither drops, runs nor commits it", async () => {
-  await withCell({ options: { handlerTimeoutMs: 60_000 } }, async (cell) => {
+  await withCell({ options: STEADY_TIMING }, async (cell) => {
     await cell.produceMany("task", 6, { gate: "end" });
     await cell.waitFor("all tasks running", () => cell.effects().length === 6);
     const { partition, from, to } = await addNodeAndFindMoved(cell);
@@ -41,7 +42,7 @@ test("S3: a running task is delivered to a second node, which neither drops, run
 }, 240_000);
 
 test("S3: a second record of a running task waits in doubt, while the tasks behind it go on", async () => {
-  await withCell({ options: { handlerTimeoutMs: 60_000 } }, async (cell) => {
+  await withCell({ options: STEADY_TIMING }, async (cell) => {
     const owners = await cell.owners();
     const [[, [first]], [holder, [second]]] = [...owners] as [[string, [number]], [string, [number]]];
     await cell.produce([{ partition: first, id: "seen", work: { gate: "end" } }]);

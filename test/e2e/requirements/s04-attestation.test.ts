@@ -8,6 +8,7 @@ import { expect, test } from "bun:test";
 import { isLater } from "../../../src/core/protocol/identity.ts";
 import type { Attestation } from "../../../src/core/protocol/messages.ts";
 import { type LiveCell, withCell } from "../harness/cell.ts";
+import { STEADY_TIMING } from "../harness/timing.ts";
 
 const PARTITIONS = 6;
 /** Within this time a node asks about its doubtful tasks several times. */
@@ -15,7 +16,7 @@ const HELD_MS = 700;
 const NO_CHECK_HELPS = {
   tasks: { check: "throws" },
   proxies: true,
-  options: { handlerTimeoutMs: 60_000 },
+  options: STEADY_TIMING,
 } as const;
 
 function attestations(cell: LiveCell): { of(partition: number): Attestation[] } {

@@ -4,12 +4,13 @@
  */
 import { expect, test } from "bun:test";
 import { type TestNode, withCell } from "../harness/cell.ts";
+import { STEADY_TIMING } from "../harness/timing.ts";
 
 const TASKS = 240;
 const PARTITIONS = 6;
 
 test("S6: a node is added: the former owners finish their tasks, the new one commits them, and nothing is checked", async () => {
-  const options = { concurrency: 8, handlerTimeoutMs: 60_000 };
+  const options = { ...STEADY_TIMING, concurrency: 8 };
   await withCell({ tasks: { check: "throws" }, options }, async (cell) => {
     await cell.produce(
       Array.from({ length: TASKS }, (_, index) => ({

@@ -40,6 +40,9 @@ test("S9: a node loses its leader: after its lease it starts nothing, aborts its
       partitions.every((partition) => cell.effectsOf(`quick-${partition}`).length === 1),
     );
 
+    const askedAt = performance.now();
+    const { leaseRemainingMs } = (await lonely.status())!.core;
+    const staysUntil = askedAt + leaseRemainingMs + cell.nodeOptions.isolateAfterMs!;
     const cut = cutOff(leader, lonely);
     await cell.waitFor("the end of its lease", async () => {
       const core = (await lonely.status())?.core;
@@ -54,11 +57,14 @@ test("S9: a node loses its leader: after its lease it starts nothing, aborts its
     // The long handler may run until the isolation grace is over.
     expect(cell.startsAndAborts("long").map((line) => line.what)).toEqual(["start"]);
 
-    await cell.waitFor("the long handler aborted", () =>
-      cell.startsAndAborts("long").some((each) => each.what === "abort"),
-    );
-    // The node stays in the group while its handlers may still run.
-    expect(await groupMembers(cell)).toEqual({ state: "Stable", members: 3 });
+    // The node stays in the group while its handlers may still run, and until `isolateAfterMs` after its lease.
+    const isAborted = (): boolean => cell.startsAndAborts("long").some((each) => each.what === "abort");
+    await cell.waitFor("the long handler aborted", async () => {
+      const wasAborted = isAborted();
+      const group = await groupMembers(cell);
+      if (!isAborted() || performance.now() < staysUntil) expect(group).toEqual({ state: "Stable", members: 3 });
+      return wasAborted;
+    });
     await cell.waitFor("it left the group", async () => (await lonely.status())?.groupJoined === false);
     await cell.waitFor("the group goes on without it", async () => {
       const { state, members } = await groupMembers(cell);

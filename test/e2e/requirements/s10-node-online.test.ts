@@ -8,6 +8,7 @@ import { nodeIdOf } from "../../../src/core/protocol/identity.ts";
 import { groupMembers, removeLeaderNode } from "../../support/foreign-client.ts";
 import type { PassingFrame } from "../../support/proxy.ts";
 import { type LiveCell, type TestNode, withCell } from "../harness/cell.ts";
+import { STEADY_TIMING } from "../harness/timing.ts";
 
 const BATCH = 30;
 
@@ -32,7 +33,7 @@ const fromNode = (peer: string, kind: string) => (frame: PassingFrame) =>
   frame.direction === "from-node" && frame.peer === peer && frame.message?.kind === kind;
 
 test("S10: a new node takes no tasks before it has the leader's state", async () => {
-  await withCell({ proxies: true }, async (cell) => {
+  await withCell({ proxies: true, options: STEADY_TIMING }, async (cell) => {
     const leader = await cell.leader();
     const frames: PassingFrame[] = [];
     leader.proxy.onFrame = (frame) => void (frame.peer === "n4" && frames.push(frame));

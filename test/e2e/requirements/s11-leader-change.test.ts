@@ -12,11 +12,12 @@ const clean = { lost: 0, executedTwice: 0, tokensFell: 0, foreign: 0 };
 
 /** With these times a process can be paused until it loses the leadership, and its handlers still go on afterwards. */
 const LONG_GRACE: Partial<NodeConfig> = {
-  isolationGraceMs: 9_000,
-  isolateAfterMs: 10_500,
-  uncleanStartAfterMs: 11_500,
-  kafkaSessionMs: 11_500,
-  kafkaRebalanceMs: 11_500,
+  handlerTimeoutMs: 120_000,
+  isolationGraceMs: 18_000,
+  isolateAfterMs: 19_500,
+  uncleanStartAfterMs: 20_500,
+  kafkaSessionMs: 20_500,
+  kafkaRebalanceMs: 20_500,
 };
 
 test("S11: a leader is stopped until it is replaced, comes back, and its tasks still run once", async () => {

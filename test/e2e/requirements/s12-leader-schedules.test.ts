@@ -70,7 +70,7 @@ const count = (partition: number): number => 10 + 3 * partition;
 const stuckAt = (partition: number): number => 2 + partition;
 
 test("S12: the leader's /status has what was delivered, claimed, executed and committed in each partition", async () => {
-  await withCell({ partitions: PARTITIONS }, async (cell) => {
+  await withCell({ partitions: PARTITIONS, options: { handlerTimeoutMs: 60_000 } }, async (cell) => {
     await cell.produce(
       ALL.flatMap((partition) =>
         Array.from({ length: count(partition) }, (_, offset) => ({

@@ -65,7 +65,7 @@ function waves(): readonly [Kind[], Kind[]] {
     ...quick.slice(0, 30),
   ];
   const second = [
-    ...named("later", 60, { end: "done", work: { ms: 400 } }),
+    ...named("later", 60, { end: "done", work: { gate: "killed" } }),
     ...quick.slice(0, 60),
     ...slow.slice(0, 30),
     // These records have the ids of quick tasks, but another payload. While the cell still knows the first record, the
@@ -129,13 +129,18 @@ test("S13: every record ends in exactly one state: done, dead or parked", async 
     await ledger.produce(first);
     await cell.waitFor("work under way", () => effects() > 60);
     await cell.addNode();
-    await ledger.produce(second);
-    const [victim] = (await cell.followers()) as [TestNode];
-    await cell.waitFor("what must be dead to be dead, and the victim at work", async () => {
+    await cell.waitFor("what must be dead to be dead", async () => {
       await cell.cores(); // updates the counters
-      return cell.counter("dead") >= DEAD && interruptible(cell, victim).length > 2;
+      return cell.counter("dead") >= DEAD;
+    });
+    const [victim] = (await cell.followers()) as [TestNode];
+    await ledger.produce(second);
+    await cell.waitFor("the victim at work", async () => {
+      await cell.cores(); // the victim's counters are lost when it dies
+      return interruptible(cell, victim).length > 2;
     });
     await victim.kill();
+    cell.openGate("killed");
     const interrupted = interruptible(cell, victim);
     const victims = new Set(cell.effects().flatMap((line) => (line.node === victim.name ? [line.taskId] : [])));
     expect(interrupted.length).toBeGreaterThan(0);
