@@ -110,7 +110,8 @@ async function askAbout<T>(
  * @throws the broker's error, with its explanation as the message
  */
 export async function createTopic(cluster: Cluster, topic: NewTopic, validateOnly = false): Promise<boolean> {
-  await cluster.refreshMetadataIfNecessary();
+  // Without ZooKeeper, Kafka names any broker as the controller. The one that it named last time may have stopped since.
+  await cluster.refreshMetadata();
   const controller = await cluster.findControllerBroker();
   const fields = { topics: [topic], validateOnly, timeout: CREATE_TIMEOUT_MS };
   const { topicErrors } = await request(controller, API_KEY.createTopics, createTopicsRequests, fields);
