@@ -7,6 +7,7 @@
 const url = new URL(process.env["PROVIDER_URL"] ?? "http://127.0.0.1:7600");
 const slowEvery = Number(process.env["SLOW_EVERY"] ?? 333);
 const failEvery = Number(process.env["FAIL_EVERY"] ?? 50);
+const errorEvery = 701;
 const answerLateMs = 3_000;
 
 const bookings = new Map<string, number>(); // reference -> how often it was booked
@@ -37,6 +38,7 @@ async function pay(request: Request): Promise<Response> {
     seen.refused++;
     return new Response("busy: nothing was booked", { status: 503 });
   }
+  if (number % errorEvery === 0) return new Response("internal error", { status: 500 }); // nothing was booked
   const late = number % slowEvery === 0;
   if (late) seen.late++;
   else request.signal.addEventListener("abort", () => seen.unanswered++);
