@@ -22,6 +22,7 @@ import type { BatchHasher } from "./batch-hasher.ts";
 import { commit } from "./commit.ts";
 import { DeliveredRecords } from "./delivered-records.ts";
 import { FetchBudget } from "./fetch-budget.ts";
+import { collectLargeRecords } from "./garbage.ts";
 import type { LaterTopics } from "../delay/later-topics.ts";
 import type { RuntimeLog } from "../options.ts";
 import { defaultIdPrefix } from "../../tasks/task-id.ts";
@@ -332,7 +333,7 @@ export class Consumption {
     if (this.#fetchedBytes < COPY_OUT_EVERY_BYTES) return;
     this.#fetchedBytes = 0;
     for (const each of this.#partitions.values()) each.copyOutOld();
-    if (this.#fetchedLarge) Bun.gc(false); // a few large objects alone do not start the garbage collector
+    if (this.#fetchedLarge) collectLargeRecords();
     this.#fetchedLarge = false;
   }
 

@@ -1,0 +1,18 @@
+/**
+ * Frees large records that are done. A few large objects do not start the garbage collector, and its background runs
+ * keep those that have waited. Only a full collection frees them, but it blocks the event loop.
+ */
+
+/** Full collections get at most 2 % of the time. */
+const REST_PER_PAUSE = 50;
+/** In a larger process, the pause could cost the lease. */
+const RESIDENT_BYTES_MAX = 1024 * 1024 * 1024;
+
+let restUntilMs = 0;
+
+export function collectLargeRecords(): void {
+  const beganMs = performance.now();
+  const isFull = beganMs >= restUntilMs && process.memoryUsage.rss() < RESIDENT_BYTES_MAX;
+  Bun.gc(isFull);
+  if (isFull) restUntilMs = beganMs + REST_PER_PAUSE * (performance.now() - beganMs);
+}
