@@ -9,6 +9,7 @@ import { type TestNode, withCell } from "../harness/cell.ts";
 
 const TASKS = 400;
 const ROUNDS = 2;
+const TRIES_MAX = 6;
 /** Heartbeats are so rare that a refused commit is the first sign of the node's removal from the group. */
 const LATE_HEARTBEAT = { kafkaHeartbeatMs: 1_800, handlerTimeoutMs: 60_000 };
 
@@ -18,27 +19,32 @@ test("S7: a commit is refused after a rebalance, and the task is committed witho
   await withCell(setting, async (cell) => {
     const leader = await cell.leader();
     const [executor] = (await cell.followers()) as [TestNode];
-    const [partition] = (await cell.owners()).get(executor.name) ?? [];
-    let submitted = false;
+    const refused = async (): Promise<number> => (await executor.status())?.core.counters.commitsRefused ?? 0;
+    const submitted = new Set<number>();
     leader.proxy.onFrame = ({ peer, message }) => {
       if (peer !== executor.name || message?.kind !== "report") return;
-      submitted ||= message.finished.some(
-        ({ partitionId, phase }) => partitionId === partition && phase === Phase.executed,
-      );
+      for (const { partitionId, phase } of message.finished) if (phase === Phase.executed) submitted.add(partitionId);
     };
-    await cell.produce([{ partition: partition!, id: "uncommitted", work: { gate: "end" } }]);
-    await cell.waitFor("its run", () => cell.starts("uncommitted").length === 1);
+    // If a heartbeat falls between the eviction and the commit, no commit is refused. Then another task is tried.
+    for (let round = 1, isRefused = false; !isRefused; round++) {
+      expect(round).toBeLessThanOrEqual(TRIES_MAX);
+      await cell.waitFor("its membership", async () => (await memberIdOf(cell, executor.name)) !== null);
+      await cell.ready();
+      const [partition] = (await cell.owners()).get(executor.name) as [number];
+      const id = `uncommitted-${round}`;
+      submitted.clear();
+      await cell.produce([{ partition, id, work: { gate: id } }]);
+      await cell.waitFor("its run", () => cell.starts(id).length === 1);
 
-    await evictFromGroup(cell, executor.name);
-    cell.openGate("end");
-    await cell.waitFor("the refused commit", async () => {
-      return ((await executor.status())?.core.counters.commitsRefused ?? 0) > 0;
-    });
-    await cell.waitFor("its submission to the leader", () => submitted);
-
-    await cell.settled();
-    expect(cell.starts("uncommitted").length).toBe(1);
-    expect(cell.effectsOf("uncommitted").length).toBe(1);
+      const before = await refused();
+      await evictFromGroup(cell, executor.name);
+      cell.openGate(id);
+      await cell.settled();
+      isRefused = (await refused()) > before;
+      if (isRefused) await cell.waitFor("its submission to the leader", () => submitted.has(partition));
+      expect(cell.starts(id).length).toBe(1);
+      expect(cell.effectsOf(id).length).toBe(1);
+    }
     expect(cell.checks()).toEqual([]);
     expect(cell.counter("parked")).toBe(0);
     await cell.waitFor("the watermark above the task", async () => {

@@ -63,7 +63,8 @@ export async function secondsToRun(cell: LiveCell, { count, topic = cell.topic, 
 }
 
 interface Reason {
-  readonly task: string;
+  /** A function names the task anew for each question, if tasks may end meanwhile. */
+  readonly task: string | (() => string);
   readonly topic?: string;
   readonly reason: RegExp;
 }
@@ -75,7 +76,8 @@ export async function expectReason(
   { task, topic = cell.topic, reason }: Reason,
 ): Promise<void> {
   const texts: string[] = [];
-  do texts.push((JSON.parse(await cell.ask("task", task, "--topic", topic, "--json")) as TaskReport).text);
+  const name = typeof task === "string" ? () => task : task;
+  do texts.push((JSON.parse(await cell.ask("task", name(), "--topic", topic, "--json")) as TaskReport).text);
   while (!reason.test(texts.at(-1)!) && texts.length < QUESTIONS_MAX);
   world.expectMatch("vouch task says", texts.at(-1)!, reason);
   for (const text of texts) if (text.includes("commit that names")) world.expectEqual("vouch task blames", text, "");

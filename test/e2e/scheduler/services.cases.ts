@@ -67,10 +67,9 @@ async function sendMails(world: World, size: MailSize, throws: string): Promise<
   const paceMs = (mails / perPeriod) * periodMs;
   const seconds = cell.secondsUntil(() => provider.sent.length >= mails, 3 * paceMs);
   await cell.waitFor("the first mails", () => provider.sent.length >= perPeriod, paceMs);
-  const waiting = Array.from({ length: mails }, (_, index) => `task-${index}`).findLast(
-    (name) => !provider.sent.includes(name),
-  );
-  await expectReason(world, cell, { task: waiting!, reason: SERVICE_IS_DOWN });
+  const names = Array.from({ length: mails }, (_, index) => `task-${index}`);
+  const waiting = (): string => names.findLast((name) => !provider.sent.includes(name)) ?? names[0]!;
+  await expectReason(world, cell, { task: waiting, reason: SERVICE_IS_DOWN });
   world.did(`3 nodes, ${mails} mails; the provider takes ${perPeriod} per ${periodMs} ms, and else answers 429`);
   world.speed.expectAtMost("seconds until all have left", await seconds, (paceMs + 2 * periodMs) / 1_000);
   world.expectEqual(
