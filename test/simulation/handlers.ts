@@ -109,7 +109,7 @@ export class Handlers {
     if (plan.outcome === "hang" || plan.outcome === "deaf") {
       await this.#hang(context.signal, plan.outcome === "deaf");
       this.#end(run, "unknown");
-      throw new Error("aborted");
+      throw new Error("the handler gave up");
     }
     if (plan.beforeMs > 0) await this.#answer(process, run, plan.beforeMs);
     if (plan.outcome === "failure" && plan.trouble !== undefined && plan.trouble !== "error") {
@@ -127,7 +127,7 @@ export class Handlers {
     if (context.signal.aborted) {
       this.#end(run, "unknown");
       if (run.number % 2 === 0) return; // some users write `if (signal.aborted) return`
-      throw new Error("aborted");
+      throw new Error("the handler gave up");
     }
     if (plan.outcome === "lost") {
       this.#request(run, plan.landMs, unheard, unheard);

@@ -337,8 +337,8 @@ export const seededBugs: readonly SeededBug[] = [
     id: "r10-held",
     bug: "a grant of a former epoch or lease stays granted",
     find: "\n          window.hold(at);",
-    replace: "",
-    overrides: { faults: ["session-expiry", "cut-coordinator"], nodes: 3, minInSync: 2 },
+    replace: "window.leaseGenerations[window.slot(at)] = this.leaseGeneration;",
+    overrides: { faults: ["M4 the last set dies, another lives"], nodes: 3, minInSync: 2, concurrency: 1, tasks: 400 },
   },
   {
     id: "r11-release-from-running",
@@ -707,6 +707,7 @@ export const seededBugs: readonly SeededBug[] = [
     bug: "a handler that threw after its time counts as failed",
     find: "attempt.poll() ? ABORTED : ",
     replace: "",
+    overrides: { hasCheck: false },
   },
   {
     id: "shell-return-is-success",
@@ -731,7 +732,16 @@ export const seededBugs: readonly SeededBug[] = [
     bug: "a node whose memory is full does not fetch the tasks that others wait for",
     find: " || this.#fetching.mustFetch(partitionId);",
     replace: ";",
-    overrides: { faults: ["all die"], recordBytes: 100_000, headerIds: 1, duplicateIds: 0.5, partitions: 6 },
+    overrides: {
+      ...CALM,
+      faults: ["all die"],
+      partitions: 6,
+      headerIds: 1,
+      recordBytes: 100_000,
+      recordBytesMax: 4_000_000,
+      attemptsMax: 5,
+      trouble: { scope: "tasks", kind: "error", ms: 2, tasks: 30 },
+    },
   },
   {
     id: "limits-frame",
