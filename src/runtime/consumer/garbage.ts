@@ -3,8 +3,8 @@
  * keep those that have waited. Only a full collection frees them, but it blocks the event loop.
  */
 
-/** Full collections get at most 2 % of the time. */
-const REST_PER_PAUSE = 50;
+/** Full collections get at most a tenth of the time. */
+const REST_PER_PAUSE = 10;
 /** In a larger process, the pause could cost the lease. */
 const RESIDENT_BYTES_MAX = 1024 * 1024 * 1024;
 
