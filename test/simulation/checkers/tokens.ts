@@ -199,7 +199,8 @@ export function startsAreGranted(world: World): Observer {
       violated("I9", `${name}: another ownership`);
     for (const copy of copiesOf(world)) {
       const table = copy.core!.replica.table.partition(partitionId);
-      if (table.holderOf(offset) === node.incarnation && !isFinalPhase(table.phaseOf(offset))) continue;
+      const isHeld = table.holderOf(offset) === node.incarnation && !isFinalPhase(table.phaseOf(offset));
+      if (isHeld && table.epochOf(offset) >= epoch) continue; // R10: a grant of an earlier epoch is void
       if (returnedMeanwhile(world, node, copy, partitionId, offset)) continue;
       const entry = JSON.stringify(table.read(offset));
       violated("I9", `${name} (epoch ${epoch}): at ${copy.name} its entry is ${entry}, watermark ${table.watermark}`);

@@ -338,7 +338,7 @@ export const seededBugs: readonly SeededBug[] = [
     bug: "a grant of a former epoch or lease stays granted",
     find: "\n          window.hold(at);",
     replace: "window.leaseGenerations[window.slot(at)] = this.leaseGeneration;",
-    overrides: { faults: ["M4 the last set dies, another lives"], nodes: 3, minInSync: 2, concurrency: 1, tasks: 400 },
+    overrides: { faults: ["session-expiry", "cut-coordinator"], nodes: 3, minInSync: 2, concurrency: 1 },
   },
   {
     id: "r11-release-from-running",
