@@ -20,11 +20,14 @@ const { values } = parseArgs({
   },
 });
 
-function work(name: string): void {
+async function work(name: string): Promise<void> {
   const end = performance.now() + 60_000 * Number(values.minutes);
   let [seeds, accepted] = [0, 0];
-  do accepted += fuzz(name, Number(values.from) + seeds++, INPUTS_PER_SEED);
-  while (performance.now() < end);
+  do {
+    accepted += fuzz(name, Number(values.from) + seeds++, INPUTS_PER_SEED);
+    // After an error, node:zlib frees its buffers only in the next turn of the event loop.
+    await Bun.sleep(0);
+  } while (performance.now() < end);
   console.log(`${seeds * INPUTS_PER_SEED} inputs, ${accepted} accepted`);
 }
 
@@ -56,5 +59,5 @@ if (!(Number(values.minutes) >= 0 && names[0]! in TARGETS && Number.isInteger(Nu
   console.error(`expected numbers for --minutes and --from, and --only ${Object.keys(TARGETS).join(" | ")}`);
   process.exit(2);
 }
-if (values.worker) work(names[0]!);
+if (values.worker) await work(names[0]!);
 else for (const name of names) if (!(await watch(name, Number(values.minutes) / names.length))) process.exitCode = 1;

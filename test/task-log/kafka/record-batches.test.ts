@@ -304,6 +304,13 @@ test("a fetch answer is decoded into errors, aborted transactions and records; a
   }
 });
 
+test("a fetch answer with a topic name of negative length is refused", () => {
+  const answer = fetchAnswer([{ topic: "t", partition: 0 }]);
+  answer.writeInt32BE(1, 10);
+  answer.writeInt16BE(-6, 14);
+  expect(() => decodeFetchResponse(answer)).toThrow("expected the length of a topic's name, got -6");
+});
+
 test("records whose offsets fall, or lie beyond the end of their batch, are unreadable", () => {
   expect(() => offsetsOf(bytesOf({ baseOffset: 5, deltas: [0, 2, 1] }), 5)).toThrow("it has offset 6, expected 8 to 7");
   expect(() => offsetsOf(bytesOf({ baseOffset: 5, deltas: [0, 9], lastDelta: 1 }), 5)).toThrow("it has offset 14");

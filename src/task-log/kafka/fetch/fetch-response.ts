@@ -50,6 +50,12 @@ export function decodeFetchResponse(buffer: Buffer): FetchResponse {
     if (decoder.offset + length > buffer.length) throw new RangeError("the answer ends inside its records");
     return decoder.readBytes(length);
   };
+  // kafkajs would go backwards at a negative length, and read the same bytes without end.
+  const name = (): string => {
+    const length = buffer.readInt16BE(decoder.offset);
+    if (length < 0) throw new RangeError(`expected the length of a topic's name, got ${length}`);
+    return decoder.readString();
+  };
   // kafkajs would allocate the declared length.
   const list = <T>(readItem: () => T): T[] => {
     const items: T[] = [];
@@ -60,7 +66,7 @@ export function decodeFetchResponse(buffer: Buffer): FetchResponse {
   const errorCode = decoder.readInt16();
   decoder.forward(4);
   const topics = list(() => {
-    const topic = decoder.readString();
+    const topic = name();
     return list((): FetchedPartition => {
       const partition = decoder.readInt32();
       const partitionError = decoder.readInt16();
