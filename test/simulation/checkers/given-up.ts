@@ -5,7 +5,8 @@
  * - (c) a node was lost, and the last commit of an owner names the task as one that may run.
  */
 import { Outcome, type CoreEvent } from "../../../src/core/protocol/events.ts";
-import { LATER_FROM } from "../../../src/core/protocol/identity.ts";
+import type { CommitEntry } from "../../../src/core/protocol/effects.ts";
+import { isLater, LATER_FROM } from "../../../src/core/protocol/identity.ts";
 import { partitionOf } from "../places.ts";
 import { parseMetadata } from "../../../src/core/member/commits/metadata.ts";
 import { covers, NO_RANGES, type Ranges } from "../../../src/core/collections/ranges.ts";
@@ -27,6 +28,8 @@ interface Share {
 
 interface Life {
   readonly shares: Map<number, Share>;
+  /** By partition of a topic for later tasks: the last two commits that were sent. One of them is stored. */
+  readonly laterCommits: Map<number, readonly CommitEntry[]>;
   isCommitting: boolean;
   hasEnded: boolean;
   isLost: boolean;
@@ -45,7 +48,7 @@ class Lives {
   of({ pid }: { readonly pid: number }): Life {
     let life = this.#lives.get(pid);
     if (life === undefined) {
-      life = { shares: new Map(), isCommitting: false, hasEnded: false, isLost: false };
+      life = { shares: new Map(), laterCommits: new Map(), isCommitting: false, hasEnded: false, isLost: false };
       this.#lives.set(pid, life);
     }
     return life;
@@ -66,6 +69,27 @@ class Lives {
     share.mayRun = parseMetadata(event.metadata, event.position)?.mayRun ?? NO_RANGES;
     share.mostStarted = Math.max(share.mostStarted, share.intervals[0].started);
     share.intervals = [newInterval(), share.intervals[0]];
+  }
+
+  commits(process: { readonly pid: number }, entries: readonly CommitEntry[]): void {
+    const life = this.of(process);
+    life.isCommitting = true;
+    for (const entry of entries) {
+      if (!isLater(entry.partitionId)) continue;
+      const partition = partitionOf(entry.partitionId);
+      life.laterCommits.set(partition, [entry, ...(life.laterCommits.get(partition)?.slice(0, 1) ?? [])]);
+    }
+  }
+
+  /** The places of the due copies that the last commits of lost nodes name. */
+  *namedCopies(): Generator<readonly [partition: number, offset: number]> {
+    for (const { laterCommits, isLost } of this.#lives.values())
+      for (const [partition, entries] of isLost ? laterCommits : [])
+        for (const { metadata, position } of entries) {
+          const ranges = parseMetadata(metadata, position)?.mayRun ?? NO_RANGES;
+          for (let i = 0; i < ranges.length; i += 2)
+            for (let offset = ranges[i]!; offset < ranges[i + 1]!; offset++) yield [partition, offset];
+        }
   }
 
   /**
@@ -156,6 +180,7 @@ export function onlyWhatMayHaveRun(world: World): Observer {
         lives.isNamed(place.partition, place.offset) ||
         givenUp.has(keyOf(place.partition, place.offset)),
     );
+    if (!mayHaveRun && lives.namedCopies().some((place) => world.taskIdOf(...place) === taskId)) return;
     if (!mayHaveRun) violated("I26", `${name}, and no last commit of a node named it`);
     givenUp.add(keyOf(partition, offset));
     const { most } = lives;
@@ -198,7 +223,7 @@ export function onlyWhatMayHaveRun(world: World): Observer {
       else if (event.type === "commit-result" && event.outcome === "committed")
         lives.of(node.process).isCommitting = false;
       for (const effect of effects) {
-        if (effect.type === "commit") lives.of(node.process).isCommitting = true;
+        if (effect.type === "commit") lives.commits(node.process, effect.commits);
         if (effect.type === "check") judge(partitionOf(effect.partitionId), effect.offset, "checked");
         if (effect.type !== "execute") continue;
         const partition = partitionOf(effect.partitionId);
