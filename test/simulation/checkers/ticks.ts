@@ -9,6 +9,7 @@ import { doublesOf } from "./doubles.ts";
 
 /** After the last fault, a run waits this long for a tick. */
 const AWAITED_MS = 120_000;
+const CRONS = Object.entries(LASTING).map(([name, text]) => [name, new Cron(text, "UTC")] as const);
 
 class Ticks implements Observer {
   readonly #world: World;
@@ -58,10 +59,10 @@ class Ticks implements Observer {
   /** After any fault only the last tick is owed. Each tick that was sent must end, like every task (I5). */
   #owed(): string[] {
     if (this.#mayEndEarly) return [];
-    return Object.entries(LASTING).flatMap(([name, text]) => {
+    return CRONS.flatMap(([name, cron]) => {
       const sent = this.#sent.get(name);
       if (sent === undefined) return [];
-      const [cron, owed] = [new Cron(text, "UTC"), [] as number[]];
+      const owed: number[] = [];
       for (let ms = BEGINS_AT_MS + Math.min(...sent); ms <= BEGINS_AT_MS + this.#world.now; ms = cron.after(ms))
         owed.push(ms);
       const missing = owed.slice(this.#mayMiss ? -1 : 0).filter((ms) => !sent.has(ms - BEGINS_AT_MS));
