@@ -7,7 +7,6 @@ import type { ChaosOperator } from "./operator.ts";
 import type { TaskRecord } from "./record.ts";
 import { noteTick } from "./ticks.ts";
 
-export const TASKS_PER_SECOND = 200;
 const SEND_EVERY_MS = 100;
 const TRANSACT_EVERY_MS = 500;
 const READ_EVERY_MS = 1_000;
@@ -42,10 +41,10 @@ export class Application {
   }
 
   /** Makes new tasks until `stop` is aborted. Resolves when all of them are sent. */
-  async produce(stop: AbortSignal): Promise<void> {
+  async produce(perSecond: number, stop: AbortSignal): Promise<void> {
     const began = Date.now();
     const make = (): void => {
-      while (this.#tasks < BACKLOG + ((Date.now() - began) / 1_000) * TASKS_PER_SECOND) this.#make();
+      while (this.#tasks < BACKLOG + ((Date.now() - began) / 1_000) * perSecond) this.#make();
     };
     await Promise.all([
       this.#repeat(SEND_EVERY_MS, () => stop.aborted, make),

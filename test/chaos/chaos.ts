@@ -20,6 +20,7 @@ const { values } = parseArgs({
   options: {
     minutes: { type: "string", default: "3" },
     seed: { type: "string", default: "1" },
+    rate: { type: "string", default: "200" }, // tasks per second
     faults: { type: "string" }, // steps instead of the seed's plan: "node-kill,broker-restart+node-pause"
     remember: { type: "string" }, // a small duplicate window, such as 100
     json: { type: "boolean", default: false },
@@ -28,9 +29,11 @@ const { values } = parseArgs({
 });
 const minutes = Number(values.minutes);
 const seed = Number(values.seed);
+const rate = Number(values.rate);
 const given = values.faults?.split(",").map((step) => step.split("+"));
 if (!(minutes > 0 && Number.isFinite(minutes))) refuse(`--minutes: expected a number above 0, got ${values.minutes}`);
 if (!Number.isSafeInteger(seed)) refuse(`--seed: expected a whole number, got ${values.seed}`);
+if (!(rate > 0 && Number.isFinite(rate))) refuse(`--rate: expected a number above 0, got ${values.rate}`);
 const remember = values.remember === undefined ? undefined : Number(values.remember);
 if (remember !== undefined && !(Number.isSafeInteger(remember) && remember > 0))
   refuse(`--remember: expected a whole number above 0, got ${values.remember}`);
@@ -39,7 +42,7 @@ for (const name of given?.flat() ?? [])
 
 const plan = given ?? drawPlan(minutes, new Random(seed).split("plan"));
 const folder = mkdtempSync(join(tmpdir(), "vouch-chaos-"));
-const run = new ChaosRun(folder, seed, remember);
+const run = new ChaosRun(folder, { seed, rate, remember });
 run.say(`files are in ${folder}; the plan is ${plan.map((step) => step.join("+")).join()}`);
 const verdict = await run.carryOut(plan, minutes * 60_000);
 const clean = verdict.clean && run.troubles.length === 0;
@@ -51,6 +54,7 @@ const standstills = Object.fromEntries(
 const report = {
   clean,
   seed,
+  rate,
   remember,
   seconds: Math.round(performance.now() / 1_000),
   acknowledged: verdict.acknowledged,

@@ -2,7 +2,7 @@
 import { appendFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Random } from "../simulation/random.ts";
-import { Application, TASKS_PER_SECOND } from "./application.ts";
+import { Application } from "./application.ts";
 import { ClientSender } from "./client-sender.ts";
 import { ChaosCluster, NODES } from "./cluster.ts";
 import { FAULTS, type Step } from "./faults.ts";
@@ -18,10 +18,18 @@ const PAIR_OFFSET_MAX_MS = 2_500;
 const WORK_BEFORE_FAULT_MS = 3_000;
 const RECOVERY_MS = 180_000;
 /** Long handlers and retries hold commits back for up to 20 s even without faults. */
-const LAG_MAX = 20 * TASKS_PER_SECOND;
+const LAG_SECONDS_MAX = 20;
 const GROUP = "vouch";
 const TOPIC_NAMES = TOPICS.map(({ topic }) => topic);
 const PROMPT_TOPICS = TOPIC_NAMES.filter((topic) => topic !== SLOW_TOPIC);
+
+interface ChaosOptions {
+  readonly seed: number;
+  /** Tasks per second. */
+  readonly rate: number;
+  /** A small duplicate window instead of the default. */
+  readonly remember: number | undefined;
+}
 
 export class ChaosRun {
   readonly record: TaskRecord;
@@ -30,6 +38,7 @@ export class ChaosRun {
   /** What went wrong, apart from what the judge finds. */
   readonly troubles: string[] = [];
   readonly #folder: string;
+  readonly #rate: number;
   readonly #forgets: boolean;
   readonly #random: Random;
   readonly #cluster: ChaosCluster;
@@ -40,8 +49,8 @@ export class ChaosRun {
   readonly #newLeaders: Period[] = [];
   #client!: KafkaClient;
 
-  /** `remember`: a small duplicate window instead of the default. */
-  constructor(folder: string, seed: number, remember?: number) {
+  constructor(folder: string, { seed, rate, remember }: ChaosOptions) {
+    this.#rate = rate;
     this.#forgets = remember !== undefined;
     this.#folder = folder;
     this.#random = new Random(seed);
@@ -79,7 +88,7 @@ export class ChaosRun {
       sender,
     });
     const [load, letters] = [new AbortController(), new AbortController()];
-    const producing = Promise.all([application.produce(load.signal), operator.pause(load.signal)]);
+    const producing = Promise.all([application.produce(this.#rate, load.signal), operator.pause(load.signal)]);
     const reading = Promise.all([application.handleLetters(letters.signal), operator.decide(letters.signal)]);
     this.#load.from = Date.now();
     await this.#noteTrouble(async () => {
@@ -154,7 +163,7 @@ export class ChaosRun {
       const obstacles = await this.#cluster.notReady();
       const [weak, lag] = await Promise.all([this.#client.underReplicated(), this.#client.lag(GROUP, PROMPT_TOPICS)]);
       if (weak > 0) obstacles.push(`${weak} partitions lack a replica`);
-      if (lag > LAG_MAX) obstacles.push(`${lag} offsets are not committed`);
+      if (lag > LAG_SECONDS_MAX * this.#rate) obstacles.push(`${lag} offsets are not committed`);
       return obstacles;
     });
   }
