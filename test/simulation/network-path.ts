@@ -33,6 +33,8 @@ export interface Medium {
   readonly time: VirtualTime;
   readonly random: Random;
   readonly settings: NetworkSettings;
+  /** What all sockets have taken. */
+  readonly sent: { writes: number; bytes: number };
 }
 
 /**

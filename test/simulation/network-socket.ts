@@ -61,11 +61,13 @@ export class SimulatedSocket {
   /** Returns how many bytes were taken, or -1 if the socket is closed. If only a part was taken, `drain` follows. */
   write(bytes: Uint8Array): number {
     if (this.#state !== "open" || this.#saidAll) return -1;
-    const { random, settings } = this.#medium;
+    const { random, settings, sent } = this.#medium;
     const room = Math.max(0, settings.sendBufferBytes + settings.receiveBufferBytes - this.#underWayBytes);
     let taken = Math.min(bytes.length, room);
     if (taken > 1 && random.chance(settings.partialWriteChance)) taken = random.between(1, taken - 1);
     if (taken > 0) this.#send(Buffer.from(bytes.subarray(0, taken)));
+    sent.writes++;
+    sent.bytes += taken;
     this.#midFrame = taken < bytes.length;
     if (this.#midFrame) {
       this.#wantsDrain = true;

@@ -38,6 +38,7 @@ const PORT_MAX = 65_535;
 
 export class SimulatedNetwork {
   readonly settings: NetworkSettings = { ...defaultNetworkSettings };
+  readonly sent: Medium["sent"] = { writes: 0, bytes: 0 };
   readonly #medium: Medium;
   readonly #time: VirtualTime;
   readonly #listeners = new Map<number, Listening>();
@@ -51,7 +52,7 @@ export class SimulatedNetwork {
 
   constructor(time: VirtualTime, random: Random) {
     this.#time = time;
-    this.#medium = { time, random, settings: this.settings };
+    this.#medium = { time, random, settings: this.settings, sent: this.sent };
   }
 
   get sockets(): number {

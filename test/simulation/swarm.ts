@@ -8,7 +8,7 @@ import { BEFORE_NEW } from "./places.ts";
 import type { Random } from "./random.ts";
 import { withTrouble } from "./troubles.ts";
 
-const DEFAULTS = {
+export const DEFAULTS = {
   sessionMs: 6_000,
   coordinatorTickMs: 2_000,
   heartbeatMs: 500,
@@ -119,7 +119,7 @@ const RARE_KINDS = ["fatal-commit", "coordinator-wipe", "replay", "parameter-mis
 const LATER_KINDS = ["leaderless", "broker-restart", "rights-lost", "journal-trouble", "journal-loss"] as const;
 const LATER_SHARE = 0.15;
 
-const REAL_LIMITS: WorldLimits = { ...LIMITS, unsentBytesMax: defaultLinkSettings.unsentBytesMax };
+export const REAL_LIMITS: WorldLimits = { ...LIMITS, unsentBytesMax: defaultLinkSettings.unsentBytesMax };
 
 /** Small cells never reach the real limits, but they often reach these limits. */
 const SMALL_LIMITS: WorldLimits = {

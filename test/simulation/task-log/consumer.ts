@@ -267,6 +267,7 @@ export class SimulatedConsumer implements TaskConsumer, GroupClient {
       const answer = this.#brokers.commit(this, membership.memberId, generation, commits);
       if (answer.isAnswered) link.answer(this.process, () => settle(answer.error), undefined, answer.lateMs);
     };
+    link.requests.commit++;
     link.send(this.process, arrive, undefined, this.#commits);
     return promise;
   }

@@ -97,6 +97,7 @@ export class FetchLoop {
     this.#generation = this.#options.generation();
     this.state = "sent";
     const request = ++this.#request;
+    link.requests.fetch++;
     link.send(
       process,
       () => this.#arrive(request),

@@ -30,6 +30,7 @@ export class SimulatedJournalTopic implements JournalTopic {
     if (this.#isClosed) return this.#closed.promise;
     const { link } = this.#brokers;
     const what = `writing to ${this.#topic}`;
+    link.requests.produce++;
     const copies = values.map((value) => value.slice());
     const appended = this.#lastAppend.then(() =>
       askAndWait<number>(link, this.#process, { what, serve: (answer) => this.#serveAppend(copies, answer) }),
@@ -39,6 +40,7 @@ export class SimulatedJournalTopic implements JournalTopic {
   }
 
   read(position: number, maxWaitMs: number, bytesMax = READ_BYTES_MAX, partition = 0): Promise<JournalPart> {
+    this.#brokers.link.requests.fetch++;
     return this.#ask(maxWaitMs, partition, (log, answer) => {
       if (log.end !== position || maxWaitMs === 0) return answer({ value: this.#partAt(log, position, bytesMax) });
       const { time } = this.#brokers.link;

@@ -16,6 +16,8 @@ export class BrokerLink {
   reaches: (process: SimulatedProcess) => boolean = () => true;
   /** By node: additional time per message, one way. */
   readonly slowMs = new Map<string, number>();
+  /** How many requests the clients have made. A read of the journal is a fetch, and a write is a produce. */
+  readonly requests = { fetch: 0, commit: 0, produce: 0 };
 
   constructor(time: VirtualTime, random: Random, settings: KafkaSettings) {
     this.time = time;

@@ -36,6 +36,7 @@ export class SimulatedProducer implements TaskProducer {
     if (records.length === 0) return;
     const { link } = this.#brokers;
     const what = `writing to ${topic} failed`;
+    link.requests.produce++;
     const sending = ask(link, this.#process, what, () => this.#write(topic, records), this.#channel);
     this.#underWay.add(sending);
     await sending.finally(() => this.#underWay.delete(sending));

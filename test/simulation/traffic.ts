@@ -1,0 +1,200 @@
+/**
+ * Counts what a healthy cell of three sends for a work, in virtual time. The tasks have ids, the topic has six
+ * partitions and no check, and the options are the defaults. Computing takes no time here, and a message 0.1 to 0.5 ms.
+ */
+import { loadKeyHash } from "../../native-ish/key-hash.ts";
+import { nodeConfig } from "../../src/config/node-config.ts";
+import type { Behaviour } from "./handlers.ts";
+import type { SimulationSettings } from "./observer.ts";
+import { Random } from "./random.ts";
+import { Simulation } from "./simulation.ts";
+import { DEFAULTS, REAL_LIMITS } from "./swarm.ts";
+
+export interface Work {
+  readonly tasks: number;
+  /** A handler takes up to a tenth longer, so that the tasks end one by one. */
+  readonly handlerMs: number;
+  /** Of each node. */
+  readonly slots: number;
+  /** Without it, all tasks are sent at once. */
+  readonly perSecond?: number;
+}
+
+export const WORKS = {
+  "no-op": { tasks: 3_000, handlerMs: 0, slots: 100 },
+  "5 ms, 3 x 10 slots": { tasks: 1_500, handlerMs: 5, slots: 10 },
+  "20 ms, 3 x 100 slots": { tasks: 3_000, handlerMs: 20, slots: 100 },
+  "20 per second": { tasks: 25, handlerMs: 0, slots: 100, perSecond: 20 },
+  "2,000 per second": { tasks: 200, handlerMs: 0, slots: 100, perSecond: 2_000 },
+} as const satisfies Record<string, Work>;
+
+export interface Counts {
+  /** Between nodes. Frames that are sent together take one write. */
+  readonly frames: number;
+  readonly socketWrites: number;
+  readonly socketBytes: number;
+  /** Requests to Kafka, for the tasks and for the journal. */
+  readonly fetches: number;
+  readonly commits: number;
+  readonly produces: number;
+  /** Of the journal's records and of the commits' metadata. */
+  readonly kafkaBytes: number;
+}
+
+export interface Traffic {
+  /** Per 1,000 tasks, from the first task's sending until the last task is committed. */
+  readonly counts: Counts;
+  /** From the first task's sending until the last handler has ended. */
+  readonly elapsedMs: number;
+  /** From sending to the start, in rising order. */
+  readonly waitsMs: readonly number[];
+}
+
+const NODES = 3;
+const PARTITIONS = 6;
+const LATENCY_MS = [0.1, 0.5] as const;
+const LIMIT_MS = 120_000;
+
+export function measure(work: Work, seed: number = 1): Traffic {
+  const random = new Random(seed);
+  const behaviour = behaviourOf(work, random.split("handlers"));
+  const cell = new Simulation({ random, settings: settingsOf(work), behaviour, observers: [], withNotes: false });
+  Object.assign(cell.network.settings, { splitChance: 0, partialWriteChance: 0 });
+  Object.assign(cell.kafka.settings, {
+    latencyMs: LATENCY_MS,
+    batchRecords: [5e3, 5e3],
+    brokers: 1,
+    prefetchChance: 0,
+  });
+  const counted = count(cell);
+  return cell.within(() => {
+    for (const name of cell.names) cell.start(name);
+    const isReady = (): boolean =>
+      cell.inSync.length === NODES && new Set(cell.owner).difference(NOBODY).size === NODES;
+    if (!cell.until(isReady, LIMIT_MS)) throw new Error("the cell has not formed");
+    cell.advance(2_000);
+    const [before, beganAt] = [counted(), cell.now];
+    const sentAt = send(cell, work, random.split("tasks"));
+    const isCommitted = (): boolean => cell.log.every(({ length }, partition) => cell.committed[partition] === length);
+    if (!cell.until(isCommitted, LIMIT_MS, 10)) throw new Error("not all tasks were committed");
+    if (cell.runs.length !== work.tasks) throw new Error(`${work.tasks} tasks had ${cell.runs.length} runs`);
+    return {
+      counts: perThousand(before, counted(), work.tasks),
+      elapsedMs: cell.runs.reduce((last, { endedAt }) => Math.max(last, endedAt), 0) - beganAt,
+      waitsMs: cell.runs.map(({ taskId, startedAt }) => startedAt - sentAt.get(taskId)!).sort((a, b) => a - b),
+    };
+  });
+}
+
+const NOBODY = new Set([null]);
+
+/** Returns when each task was sent, by its id. The ids are as long as UUIDs. */
+function send(cell: Simulation, { tasks, perSecond }: Work, random: Random): Map<string, number> {
+  const sentAt = new Map<string, number>();
+  for (let task = 0; task < tasks; task++) {
+    const id = Array.from({ length: 4 }, () => random.uint32().toString(16).padStart(9, "0")).join("");
+    sentAt.set(id, cell.now);
+    if (perSecond === undefined) cell.produce(task % PARTITIONS, id, 1);
+    else {
+      cell.produce(random.below(PARTITIONS), id, 1);
+      cell.advance(1_000 / perSecond);
+    }
+  }
+  return sentAt;
+}
+
+function count(cell: Simulation): () => Counts {
+  let [frames, kafkaBytes] = [0, 0];
+  cell.onMoment = (_node, _event, effects) => (frames += effects.filter(({ type }) => type === "send").length);
+  cell.kafka.brokers.onJournalRecord = (value) => (kafkaBytes += value.length);
+  cell.history.onEvent((event) => {
+    if (event.type === "committed") kafkaBytes += event.metadata.length;
+  });
+  return () => {
+    const { writes: socketWrites, bytes: socketBytes } = cell.network.sent;
+    const { fetch: fetches, commit: commits, produce: produces } = cell.kafka.brokers.link.requests;
+    return { frames, socketWrites, socketBytes, fetches, commits, produces, kafkaBytes };
+  };
+}
+
+function perThousand(before: Counts, after: Counts, tasks: number): Counts {
+  const counts = { ...after };
+  for (const name of Object.keys(counts) as (keyof Counts)[])
+    counts[name] = Math.round(((after[name] - before[name]) * 10_000) / tasks) / 10;
+  return counts;
+}
+
+function behaviourOf({ handlerMs }: Work, random: Random): Behaviour {
+  const plain = { beforeMs: 0, afterMs: 0, outcome: "success", saysMore: false, stoppedMs: 0, blockMs: 0 } as const;
+  return {
+    runPlan: () => ({ ...plain, landMs: handlerMs * (1 + random.next() / 10) }),
+    checkPlan: () => ({ ms: 0, answer: "truth" }),
+  };
+}
+
+function settingsOf({ tasks, slots }: Work): SimulationSettings {
+  const config = nodeConfig({ zookeeper: "simulated:2181", kafkaBrokers: ["simulated:9092"] });
+  const { commitIntervalMs, rowDelayMs, heartbeatMs } = config;
+  return {
+    nodes: NODES,
+    minInSync: 2,
+    partitions: PARTITIONS,
+    newPartitions: 0,
+    startsWithNew: false,
+    tasks,
+    headerIds: 1,
+    duplicateIds: 0,
+    hasCheck: false,
+    checkIsTruthful: true,
+    onUnknown: "park",
+    concurrency: slots,
+    topicConcurrency: slots,
+    timing: { ...DEFAULTS, commitIntervalMs, rowDelayMs, heartbeatMs },
+    attemptsMax: config.attemptsMax,
+    retryInPlaceMs: config.retryInPlaceMs,
+    effectSettleMs: config.effectSettleMs,
+    remember: config.remember,
+    filterFalsePositiveRate: config.filterFalsePositiveRate,
+    checkConcurrency: config.checkConcurrency,
+    claimBatchMax: config.claimBatchMax,
+    spanMax: config.uncommittedSpanMax,
+    deltaLogMax: config.deltaLogMax,
+    recordBytesMax: config.recordBytesMax,
+    outageMaxMs: 3_600_000,
+    limits: REAL_LIMITS,
+    latencyMs: LATENCY_MS,
+    trouble: null,
+    delayed: 0,
+    cancellable: 0,
+    keys: 0,
+    isOrdered: false,
+    perKey: null,
+    hasSchedules: false,
+    cellLimits: [],
+    sinkChecksTokens: false,
+    oneHost: true,
+    faults: [],
+    faultMs: 0,
+    operator: [],
+    recordBytes: 0,
+    gapMax: 0,
+    drifts: false,
+  };
+}
+
+if (import.meta.main) {
+  await loadKeyHash();
+  const rows = Object.entries<Work>(WORKS).map(([name, work]) => {
+    const { counts, elapsedMs, waitsMs } = measure(work);
+    const times = {
+      elapsedMs,
+      p50Ms: waitsMs[Math.floor(work.tasks / 2)]!,
+      p99Ms: waitsMs[Math.floor(0.99 * work.tasks)]!,
+    };
+    return [
+      name,
+      { ...counts, ...Object.fromEntries(Object.entries(times).map(([key, ms]) => [key, +ms.toFixed(1)])) },
+    ];
+  });
+  console.table(Object.fromEntries(rows));
+}
