@@ -1,7 +1,9 @@
 /** `bun run bench NAME [options]`: runs one benchmark. */
+import { UsageError } from "./options.ts";
 
 const benchmarks = {
   bloom: "the Bloom filter alone",
+  compare: "a cell of 3 beside plain kafkajs, kafkajs with a Redis lock, and BullMQ",
   duplicates: "how fast a node drops tasks that are sent again, and how much they slow down new tasks",
   failed: "how long `vouch failed` takes with 100,000 open tasks on real Kafka, and the memory of its index",
   history: "how many bytes `history` and `task` read of a long journal",
@@ -10,7 +12,7 @@ const benchmarks = {
   order: "what order by key costs on real Kafka, and how fast one single key runs",
   pages: "the CPU time that ten open pages cost the nodes of a cell",
   runtime: "what a no-op task costs the node itself, without any broker",
-  throughput: "no-op tasks on real Kafka, next to a plain consumer of the same topic",
+  throughput: "no-op tasks on real Kafka, with one to three nodes",
   waiting: "what tasks cost that wait until they are due: memory, and reads at a rebalance and when they are due",
 } as const;
 
@@ -24,7 +26,8 @@ process.argv.splice(2, process.argv.length - 2, ...rest);
 try {
   await import(`./${name}.ts`);
 } catch (error) {
-  if (!(error instanceof TypeError && "code" in error && String(error.code).startsWith("ERR_PARSE_ARGS"))) throw error;
+  const isUnparsed = error instanceof TypeError && "code" in error && String(error.code).startsWith("ERR_PARSE_ARGS");
+  if (!(isUnparsed || error instanceof UsageError)) throw error;
   process.stderr.write(`${error.message}. The options of this benchmark stand at the top of bench/${name}.ts\n`);
   process.exit(2);
 }

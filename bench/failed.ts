@@ -36,7 +36,7 @@ const kafka = stack.use(await startKafka());
 const zookeeper = stack.use(await startZooKeeper({ tickMs: 2_000 }));
 const taskLog = openKafkaTaskLog({ brokers: [kafka.brokers], clientId: "bench", onWarning: say });
 stack.defer(() => taskLog.close());
-await fillTopic(taskLog, tasks, true);
+await fillTopic(taskLog, tasks, "numbered");
 const { flags, url } = freeListeners();
 const servers = ["--kafka-brokers", kafka.brokers, "--zookeeper", zookeeper.address];
 const node = stack.use(

@@ -11,7 +11,6 @@ import { freeListeners } from "../src/cli/demo/cell.ts";
 import { startKafka } from "../test/support/servers/kafka.ts";
 import { startZooKeeper } from "../test/support/servers/zookeeper.ts";
 import { writeReport } from "./report.ts";
-import type { Servers } from "./throughput/contestants.ts";
 import { BENCH_TOPIC } from "./throughput/topic.ts";
 import { cpuPercents, untilReady, VouchProcesses } from "./vouch-process.ts";
 
@@ -29,6 +28,11 @@ const { values } = parseArgs({
   },
 });
 const say = (text: string): void => void process.stderr.write(`${text}\n`);
+
+interface Servers {
+  readonly brokers: string;
+  readonly zookeeper: string;
+}
 
 interface Idle {
   readonly on: string;

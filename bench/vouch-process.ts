@@ -18,15 +18,16 @@ export async function untilReady(url: string): Promise<void> {
 
 /** The CPU time that each process uses in the next seconds, in percent of one core. */
 export async function cpuPercents(pids: readonly number[], seconds: number): Promise<number[]> {
-  const before = pids.map(cpuMs);
+  const before = pids.map((pid) => cpuMs(pid));
   const began = performance.now();
   await Bun.sleep(seconds * 1_000);
   const wallMs = performance.now() - began;
   return pids.map((pid, index) => (100 * (cpuMs(pid) - before[index]!)) / wallMs);
 }
 
-function cpuMs(pid: number): number {
-  const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
+/** The CPU time of a process so far, or of one of its threads. The main thread has the id of the process. */
+export function cpuMs(pid: number, thread?: number): number {
+  const stat = readFileSync(thread === undefined ? `/proc/${pid}/stat` : `/proc/${pid}/task/${thread}/stat`, "latin1");
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   return ((Number(fields[11]) + Number(fields[12])) * 1_000) / TICKS_A_SECOND;
 }

@@ -2,32 +2,49 @@ import type { OutgoingRecord, TaskLog } from "../../src/task-log/task-log.ts";
 
 export const BENCH_TOPIC = "bench";
 export const BENCH_PARTITIONS = 6;
+export const VALUE_BYTES = 100;
 
-const BATCH_RECORDS = 5_000;
-const VALUE_BYTES = 100;
+/** The records of one partition in one batch of Kafka, however many partitions there are. */
+const BATCH_RECORDS = 166;
+const TEXT_BYTES = VALUE_BYTES - JSON.stringify({ n: 0, text: "" }).length + 1;
 
-interface Keyed {
-  readonly topic: string;
+/** The task ids of the records. */
+type Ids = "none" | "numbered" | "uuid";
+
+interface Backlog {
+  readonly topic?: string;
+  readonly partitions?: number;
   /** The key of each record. */
-  readonly keys: readonly number[];
+  readonly keys?: readonly number[];
 }
 
-export async function fillTopic(log: TaskLog, records: number, named: boolean, keyed?: Keyed): Promise<void> {
-  const topic = keyed?.topic ?? BENCH_TOPIC;
+/** Has `VALUE_BYTES` as JSON. */
+export function payloadOf(n: number): { readonly n: number; readonly text: string } {
+  return { n, text: "x".repeat(TEXT_BYTES - String(n).length) };
+}
+
+export function recordOf(n: number, ids: Ids, { partitions = BENCH_PARTITIONS, keys }: Backlog = {}): OutgoingRecord {
+  return {
+    partition: (keys?.[n] ?? n) % partitions,
+    ...(keys && { key: `key-${keys[n]}` }),
+    value: JSON.stringify(payloadOf(n)),
+    headers: ids === "none" ? {} : { "task-id": ids === "uuid" ? crypto.randomUUID() : `task-${n}` },
+  };
+}
+
+export async function fillTopic(log: TaskLog, records: number, ids: Ids, backlog: Backlog = {}): Promise<void> {
+  const { topic = BENCH_TOPIC, partitions = BENCH_PARTITIONS } = backlog;
   const admin = log.admin();
   const producer = log.producer();
   try {
-    await admin.createTopic(topic, BENCH_PARTITIONS);
+    await admin.createTopic(topic, partitions);
     let sending: Promise<void> = Promise.resolve();
-    for (let first = 0; first < records; first += BATCH_RECORDS) {
-      const batch = Array.from({ length: Math.min(BATCH_RECORDS, records - first) }, (_, index): OutgoingRecord => ({
-        partition: (keyed?.keys[first + index] ?? first + index) % BENCH_PARTITIONS,
-        ...(keyed && { key: `key-${keyed.keys[first + index]}` }),
-        value: JSON.stringify({ n: first + index }).padEnd(VALUE_BYTES, " "),
-        headers: named ? { "task-id": `task-${first + index}` } : {},
-      }));
+    for (let first = 0; first < records; first += BATCH_RECORDS * partitions) {
+      const length = Math.min(BATCH_RECORDS * partitions, records - first);
+      const batches = Array.from({ length }, (_, index) => recordOf(first + index, ids, backlog));
+      batches.sort((left, right) => left.partition! - right.partition!);
       await sending;
-      sending = producer.send(topic, batch);
+      sending = producer.send(topic, batches);
     }
     await sending;
   } finally {

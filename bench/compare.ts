@@ -1,0 +1,128 @@
+/**
+ * `bun run bench compare`: measures a cell of 3 beside three processes each of plain kafkajs, kafkajs with a Redis lock,
+ * and BullMQ. They take turns at the same works. It needs `redis-server` 7 or later.
+ *
+ *     --work NAMES       no-op, 5ms, 20ms, 20/s, 2000/s; default: all
+ *     --only NAMES       plain, lock, bullmq, vouch, vouch-check; default: all but vouch-check
+ *     --against COMMIT   the cell of another commit takes part too; can be repeated
+ *     --rounds N         default: 5
+ *     --tasks N          for each work, instead of its own number
+ *     --quick            one round with a tenth of the tasks: it only shows that the benchmark works
+ *     --profile          each process writes a CPU profile, and is slower
+ *     --json FILE        all samples; written after each round
+ *     --svg FILE         the picture; default: dist/compare.svg
+ *     --from FILE        measures nothing, and prints and draws the samples that `--json` has written
+ */
+import { parseArgs } from "node:util";
+import { chartOf } from "./compare/chart.ts";
+import { type Contestant, PEERS, vouch } from "./compare/contestants.ts";
+import { REDIS_PROGRAM } from "./compare/redis.ts";
+import { type CompareSample, latencyOf, type Row, type WorkResult } from "./compare/results.ts";
+import { sendPaced } from "./compare/sender.ts";
+import { resultsText } from "./compare/tables.ts";
+import { judge } from "./compare/targets.ts";
+import { PROCESSES, type Work, WORKS } from "./compare/works.ts";
+import { measure, takeSample } from "./harness/sample.ts";
+import { openStage, sourcesOf, type Stage } from "./harness/stage.ts";
+import { chosen, UsageError, wholeNumber } from "./options.ts";
+import { machine, machineText, numberText, say, writeReport } from "./report.ts";
+import { BENCH_PARTITIONS, fillTopic, VALUE_BYTES } from "./throughput/topic.ts";
+
+/** BullMQ gets this share of the no-op tasks. All of them would take it a minute. */
+const BULLMQ_NOOP_SHARE = 0.1;
+
+interface Report {
+  readonly machineText: string;
+  readonly rounds: number;
+  readonly results: readonly WorkResult[];
+}
+
+const { values } = parseArgs({
+  options: {
+    work: { type: "string", multiple: true },
+    only: { type: "string", multiple: true, default: ["plain,lock,bullmq,vouch"] },
+    against: { type: "string", multiple: true, default: [] },
+    rounds: { type: "string" },
+    tasks: { type: "string" },
+    quick: { type: "boolean", default: false },
+    profile: { type: "boolean", default: false },
+    json: { type: "string" },
+    svg: { type: "string", default: "dist/compare.svg" },
+    from: { type: "string" },
+  },
+});
+
+const report = values.from === undefined ? await run() : ((await Bun.file(values.from).json()) as Report);
+const caption = `${report.machineText}; the servers on the same machine; rounds: ${report.rounds}`;
+console.log(caption);
+console.log(
+  `${PROCESSES} processes each; tasks of ${VALUE_BYTES} bytes with UUID ids; ${BENCH_PARTITIONS} partitions; ` +
+    "figures: median (least to most)\n",
+);
+console.log(resultsText(report.results));
+await Bun.write(values.svg, chartOf(report.results, caption));
+say(`the picture is in ${values.svg}`);
+
+async function run(): Promise<Report> {
+  const rounds = wholeNumber("rounds", values.rounds, values.quick ? 1 : 5);
+  const works = chosen("work", values.work, WORKS).map((work) => ({
+    ...work,
+    tasks: wholeNumber("tasks", values.tasks, values.quick ? work.tasks / 10 : work.tasks),
+  }));
+  const contestants = await chosenContestants();
+  const results = works.map((work) => ({
+    work,
+    rows: contestants.map(({ name, title, isVouch }): Row => ({ name, title, isVouch, samples: [] })),
+  }));
+
+  await using stage = await openStage(values.profile);
+  // Each sample reads its work's backlog with a new consumer group.
+  for (const { name, tasks, pace } of contestants.some(({ usesKafka }) => usesKafka) ? works : []) {
+    if (pace === undefined) await fillTopic(stage.log, tasks, "uuid", { topic: name });
+  }
+  for (let round = 1; round <= rounds; round++) {
+    for (const { work, rows } of results) {
+      // Every other round runs in reverse order. Otherwise each contestant would always run after the same one.
+      const turns = round % 2 === 1 ? [...contestants.entries()] : [...contestants.entries()].toReversed();
+      for (const [index, contestant] of turns) rows[index]!.samples.push(await take(stage, work, contestant));
+    }
+    await writeReport(values.json, { machine, machineText, rounds: round, results, verdicts: judge(results) });
+  }
+  return { machineText, rounds, results };
+}
+
+async function chosenContestants(): Promise<readonly Contestant[]> {
+  const [unchecked, checked] = [vouch(false), vouch(true)];
+  const own = chosen("only", values.only, [...PEERS, unchecked, checked]);
+  if (own.some(({ usesRedis }) => usesRedis) && Bun.which(REDIS_PROGRAM) === null)
+    throw new UsageError(`${REDIS_PROGRAM} is not in the PATH: install it, or use --only plain,vouch`);
+  const cells = own.filter(({ isVouch }) => isVouch);
+  if (values.against.length > 0 && cells.length === 0)
+    throw new UsageError("--against needs vouch or vouch-check in --only");
+  const others = await Promise.all(values.against.map(async (commit) => ({ commit, root: await sourcesOf(commit) })));
+  return [...own, ...others.flatMap((other) => cells.map((cell) => vouch(cell === checked, other)))];
+}
+
+function take(stage: Stage, work: Work, contestant: Contestant): Promise<CompareSample> {
+  const { slots, handlerMs, pace } = work;
+  const isPaced = pace !== undefined;
+  const tasks = Math.ceil(work.tasks * (contestant.name === "bullmq" && work.name === "no-op" ? BULLMQ_NOOP_SHARE : 1));
+  return takeSample(`${work.name}-${contestant.name}`, async (name) => {
+    await using stack = new AsyncDisposableStack();
+    const job = { name, topic: isPaced ? name : work.name, tasks, slots, handlerMs, isPaced, isTimed: isPaced };
+    const { team, send, traffic } = await contestant.start(stage, job, stack);
+    let sentAt: Float64Array = new Float64Array();
+    const sample = await measure(team, async () => {
+      if (isPaced) sentAt = await sendPaced(tasks, pace.perSecond, send);
+    });
+    const latency = isPaced ? latencyOf(sentAt, team.crew.times("starts")) : undefined;
+    const speed =
+      latency === undefined
+        ? `${numberText(sample.tasksPerSecond)}/s`
+        : `p50 ${numberText(latency.p50Ms)} ms, p99 ${numberText(latency.p99Ms)} ms`;
+    say(
+      `${`${Math.round(performance.now() / 1_000)} s`.padStart(6)}  ${name.padEnd(28)}${speed}, ${numberText(sample.cpuUs)} µs`,
+    );
+    return { ...sample, ...(latency && { latency }), ...(traffic && { traffic: await traffic() }) };
+  });
+}

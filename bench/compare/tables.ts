@@ -1,0 +1,94 @@
+/** The results of `bench compare` as tables in Markdown. */
+import type { Traffic } from "../harness/cell.ts";
+import { median, numberText, spreadText, tableText } from "../report.ts";
+import { type Figure, figuresOf, type Row, WARM_UP, type WorkResult } from "./results.ts";
+import { judge, TARGETS } from "./targets.ts";
+import { PROCESSES, type Work } from "./works.ts";
+
+type Column = readonly [heading: string, cell: (row: Row, work: Work) => string];
+
+const spread = (heading: string, figure: Figure): Column => [heading, (row) => spreadText(figuresOf(row, figure))];
+const middle = (heading: string, figure: Figure): Column => [
+  heading,
+  (row) => numberText(median(figuresOf(row, figure))),
+];
+
+const server = (heading: string, name: string): Column => [
+  heading,
+  ({ samples }) =>
+    name in samples[0]!.serverUs ? numberText(median(samples.map((each) => each.serverUs[name]!))) : "",
+];
+
+const traffic = (heading: string, count: keyof Traffic, perTasks: number): Column => [
+  heading,
+  ({ samples }) => numberText(median(samples.map((each) => (each.traffic![count] * perTasks) / each.tasks))),
+];
+
+const TASKS: Column = ["tasks", ({ samples }) => numberText(samples[0]!.tasks, 0)];
+
+const SHARE: Column = [
+  "of the ideal",
+  (row, { slots, handlerMs }) =>
+    handlerMs === 0
+      ? ""
+      : numberText((median(figuresOf(row, "tasksPerSecond")) * handlerMs) / (PROCESSES * slots * 1_000), 2),
+];
+
+const COSTS: readonly Column[] = [
+  spread("processes", "cpuUs"),
+  middle("their main threads", "mainThreadUs"),
+  server("Kafka", "kafka"),
+  server("Redis", "redis"),
+  server("ZooKeeper", "zookeeper"),
+  spread("all", "withServersUs"),
+  middle("MB", "megabytes"),
+];
+
+const TRAFFIC: readonly Column[] = [
+  traffic("frames per 1,000", "frames", 1_000),
+  traffic("wire bytes per task", "wireBytes", 1),
+  traffic("commits per 1,000", "commits", 1_000),
+  traffic("journal records per 1,000", "journalRecords", 1_000),
+  traffic("journal bytes per task", "journalBytes", 1),
+];
+
+export function resultsText(results: readonly WorkResult[]): string {
+  const backlogs = results.filter(({ work }) => work.pace === undefined);
+  const paced = results.filter(({ work }) => work.pace !== undefined);
+  const cells = results.map(({ work, rows }) => ({ work, rows: rows.filter(({ isVouch }) => isVouch) }));
+  const latencies = [spread("p50", "p50Ms"), spread("p99", "p99Ms"), spread("p99 with the warm-up", "coldP99Ms")];
+  return [
+    section("Backlogs", backlogs, [TASKS, spread("tasks per second", "tasksPerSecond"), SHARE]),
+    section(`From send to start, in ms; the first ${100 * WARM_UP} % of the tasks warm up`, paced, [
+      TASKS,
+      ...latencies,
+    ]),
+    section("CPU per task, in µs, and the peak of resident memory of the largest process", results, COSTS),
+    section("The traffic of a cell", cells, TRAFFIC),
+    targetsText(results),
+  ]
+    .filter((text) => text !== "")
+    .join("\n\n");
+}
+
+function section(title: string, results: readonly WorkResult[], columns: readonly Column[]): string {
+  const lines = results.flatMap(({ work, rows }) =>
+    rows.map((row) => [work.title, row.title, ...columns.map(([, cell]) => cell(row, work))]),
+  );
+  if (lines.length === 0) return "";
+  return `${title}:\n\n${tableText([["work", "contestant", ...columns.map(([heading]) => heading)], ...lines])}`;
+}
+
+function targetsText(results: readonly WorkResult[]): string {
+  const verdicts = judge(results);
+  const contestants = [...new Set(verdicts.map(({ contestant }) => contestant))];
+  const lines = [...Map.groupBy(verdicts, ({ target }) => target)].map(([target, own]) => [
+    target.work,
+    target.what,
+    `${target.relation} ${target.ratio} x ${target.peer}`,
+    ...own.map(({ ratio, isMet }) => `${numberText(ratio, 3)}: ${isMet ? "met" : "missed"}`),
+  ]);
+  if (lines.length === 0) return "";
+  const table = tableText([["work", "figure", "target", ...contestants], ...lines]);
+  return `Targets, as ratios of medians; this run judges ${lines.length} of ${TARGETS.length}:\n\n${table}`;
+}

@@ -1,0 +1,82 @@
+/** A measured cell. */
+import { readdirSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { freeListeners } from "../../src/cli/demo/cell.ts";
+import type { NodeStatus } from "../../src/inspect/node-status.ts";
+import { sum } from "../report.ts";
+import { statusOf } from "../vouch-process.ts";
+import { Crew, ROOT } from "./crew.ts";
+import type { Job } from "./job.ts";
+import { consumerTeam, type Team } from "./sample.ts";
+import type { Stage } from "./stage.ts";
+
+/** The default of `--concurrency`. */
+export const SLOTS = 100;
+
+export interface CellShape {
+  readonly nodes: number;
+  readonly flags?: readonly string[];
+  /** The folder of other sources than these. */
+  readonly root?: string | undefined;
+}
+
+/** Totals since the cell has started. */
+export interface Traffic {
+  /** The place of the leader among the processes. */
+  readonly leader: number;
+  readonly frames: number;
+  readonly wireBytes: number;
+  readonly commits: number;
+  readonly journalRecords: number;
+  /** As the broker stores them. */
+  readonly journalBytes: number;
+}
+
+export interface Cell extends Team {
+  traffic(): Promise<Traffic>;
+}
+
+export function startCell(stage: Stage, job: Job, { nodes, flags = [], root = ROOT }: CellShape): Cell {
+  const { kafka, zookeeper } = stage;
+  const common = [
+    ["--kafka-brokers", kafka.brokers, "--zookeeper", zookeeper.address, "--start-at", "earliest"],
+    ["--kafka-group-id", job.name, "--cell", job.name, "--concurrency", String(job.slots)],
+    nodes === 1 ? ["--single-node"] : [],
+    flags,
+  ].flat();
+  const listeners = Array.from({ length: nodes }, freeListeners);
+  const run = [join(root, "node.ts"), "run", join(import.meta.dir, "tasks.ts")];
+  const commands = listeners.map((own, index) => [...run, "--node-id", `n${index + 1}`, ...own.flags, ...common]);
+  const team = consumerTeam(stage, new Crew(stage, job, commands), { kafka: kafka.pid, zookeeper: zookeeper.pid });
+  const traffic = async (): Promise<Traffic> => {
+    const statuses = await Promise.all(listeners.map(({ url }) => answerOf(url)));
+    return {
+      leader: statuses.findIndex(({ core }) => core.role === "leader"),
+      frames: sum(statuses.map(({ edges }) => edges["framesOut"] ?? 0)),
+      wireBytes: sum(statuses.map(({ edges }) => edges["bytesOut"] ?? 0)),
+      commits: sum(statuses.map(({ core }) => core.counters.commits)),
+      ...(await journalOf(stage, `${job.name}.journal`)),
+    };
+  };
+  return { ...team, traffic };
+}
+
+async function answerOf(url: string): Promise<NodeStatus> {
+  const status = await statusOf(url);
+  if (status === null) throw new Error(`${url}/status does not answer`);
+  return status;
+}
+
+async function journalOf(
+  { kafka, admin }: Stage,
+  topic: string,
+): Promise<Pick<Traffic, "journalRecords" | "journalBytes">> {
+  if ((await admin.describeTopic(topic)) === null) return { journalRecords: 0, journalBytes: 0 }; // an old commit
+  const [partition] = await admin.groupOffsets("none", topic);
+  const folder = join(kafka.dataFolder, `${topic}-0`);
+  const segments = readdirSync(folder).filter((file) => file.endsWith(".log"));
+  return {
+    journalRecords: partition!.logEnd,
+    journalBytes: sum(segments.map((file) => statSync(join(folder, file)).size)),
+  };
+}

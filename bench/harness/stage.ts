@@ -1,0 +1,50 @@
+/** The servers and the folder that all samples of a run share. */
+import { mkdtempSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { type Admin, Kafka, logLevel } from "kafkajs";
+import { openKafkaTaskLog } from "../../src/task-log/kafka/index.ts";
+import type { TaskAdmin, TaskLog } from "../../src/task-log/task-log.ts";
+import { checkOut } from "../../test/support/check-out.ts";
+import { type KafkaServer, startKafka } from "../../test/support/servers/kafka.ts";
+import { temporaryFolder } from "../../test/support/servers/processes.ts";
+import { startZooKeeper, type ZooKeeperServer } from "../../test/support/servers/zookeeper.ts";
+import { say } from "../report.ts";
+import "./calm-kafkajs.ts";
+
+export interface Stage extends AsyncDisposable {
+  readonly kafka: KafkaServer;
+  readonly zookeeper: ZooKeeperServer;
+  readonly log: TaskLog;
+  readonly admin: TaskAdmin;
+  readonly groups: Pick<Admin, "describeGroups">;
+  readonly folder: string;
+  /** Each process writes a CPU profile into the folder, which then stays. */
+  readonly isProfiled: boolean;
+}
+
+/** `joinMs`: how long a new consumer group waits for a further member. */
+export async function openStage(isProfiled: boolean, joinMs = 500): Promise<Stage> {
+  await using stack = new AsyncDisposableStack();
+  const folder = isProfiled
+    ? mkdtempSync(join(tmpdir(), "vouch-bench-"))
+    : stack.use(await temporaryFolder("vouch-bench")).path;
+  if (isProfiled) stack.defer(() => say(`the profiles are in ${folder}`));
+  const properties = { "group.initial.rebalance.delay.ms": String(joinMs) };
+  const kafka = stack.use(await startKafka({ fullCompiler: true, heapMb: 1_024, properties }));
+  const zookeeper = stack.use(await startZooKeeper({ tickMs: 2_000 }));
+  const client = { brokers: [kafka.brokers], clientId: "bench" };
+  const log = stack.adopt(openKafkaTaskLog({ ...client, onWarning: say }), (opened) => opened.close());
+  const groups = stack.adopt(new Kafka({ ...client, logLevel: logLevel.NOTHING }).admin(), (own) => own.disconnect());
+  await groups.connect();
+  await groups.describeGroups(["none"]); // Kafka creates its topic of commits now, and not during a sample
+  const opened = stack.move();
+  const parts = { kafka, zookeeper, log, admin: log.admin(), groups, folder, isProfiled };
+  return { ...parts, [Symbol.asyncDispose]: () => opened.disposeAsync() };
+}
+
+/** Unpacks a commit, and returns its folder. */
+export async function sourcesOf(commit: string): Promise<string> {
+  const { path } = await temporaryFolder("vouch-bench");
+  return dirname(await checkOut(commit, join(path, "sources")));
+}

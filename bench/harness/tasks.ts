@@ -1,0 +1,15 @@
+/** The task module of a measured cell. A node gives it its own library as "vouch", so it serves any commit. */
+import { defineTasks } from "vouch";
+import { ownJob, type Payload } from "./job.ts";
+
+const { job, meter, handler } = ownJob();
+await meter.untilReleased();
+
+export default defineTasks<Payload>({
+  topic: job.topic,
+  // No node fails here, so no run is in doubt. Versions without the journal still ask about a few new task ids.
+  ...(job.hasCheck === true && { check: () => "not-executed" as const }),
+  ...(job.isOrdered === true && { order: "key" as const }),
+  onUnknown: "park",
+  execute: ({ payload }) => handler(payload),
+});

@@ -1,0 +1,43 @@
+import { expect, test } from "bun:test";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { assertEachRanOnce, Meter } from "../../bench/harness/meter.ts";
+import { chosen, wholeNumber } from "../../bench/options.ts";
+import { median, percentile, spreadText } from "../../bench/report.ts";
+import { payloadOf, VALUE_BYTES } from "../../bench/throughput/topic.ts";
+
+test("median and percentile sort by value", () => {
+  expect([median([10, 9, 100]), median([10, 9, 100, 20]), median([])]).toEqual([10, 15, Number.NaN]);
+  const numbers = Array.from({ length: 200 }, (_, index) => 200 - index);
+  expect([50, 99, 100].map((percent) => percentile(numbers, percent))).toEqual([100, 198, 200]);
+  expect([spreadText([1_500, 0.25, 12]), spreadText([7])]).toEqual(["12.0 (0.25 to 1,500)", "7.0"]);
+});
+
+test("a wrong option says what was expected and what came", () => {
+  const all = [{ name: "a" }, { name: "b" }, { name: "c" }];
+  expect(chosen("only", ["c, a", "a"], all)).toEqual([{ name: "a" }, { name: "c" }]);
+  expect(() => chosen("only", ["a,d"], all)).toThrow('--only: expected some of a, b, c; got "d"');
+  expect(() => wholeNumber("tasks", "1.5", 1)).toThrow('--tasks: expected a whole number above 0, got "1.5"');
+});
+
+test("all payloads have the same size", () => {
+  expect([0, 9_999_999].map((n) => JSON.stringify(payloadOf(n)).length)).toEqual([VALUE_BYTES, VALUE_BYTES]);
+});
+
+test("a sample fails if a task has not run, or has run twice", () => {
+  const folder = mkdtempSync(join(tmpdir(), "vouch-meter-"));
+  try {
+    const files = ["a", "b"].map((name) => join(folder, name));
+    const watched = files.map((file) => Meter.create(file, 9, false));
+    const [first, second] = files.map((file) => new Meter(file));
+    for (let task = 0; task < 8; task++) first!.record(task, 1, 2);
+    second!.record(3, 1, 2);
+    expect(() => assertEachRanOnce(watched, 9)).toThrow("task 8 of 9 has not run");
+    second!.record(8, 1, 2);
+    expect(() => assertEachRanOnce(watched, 9)).toThrow("expected 9 runs, one of each task, got 10");
+    assertEachRanOnce(watched.slice(0, 1), 8);
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+});
