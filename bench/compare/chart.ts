@@ -2,12 +2,12 @@
 import { median, numberText, spreadOf } from "../report.ts";
 import { type Figure, figuresOf, type Row, type WorkResult } from "./results.ts";
 
-const WIDTH = 900;
 const MARGIN = 20;
 const LINE = 22;
 const BAR = 14;
 const BAR_WIDTH = 250;
-const [SPEED_X, CPU_X] = [190, 550];
+const PANEL_WIDTH = 355;
+const LETTER_WIDTH = 8.5;
 
 /** The picture has its own background, because a page's theme need not be that of the reader's system. */
 const STYLE = `
@@ -28,9 +28,12 @@ interface Panel {
   readonly part?: Figure;
 }
 
-const CPU: Panel = { x: CPU_X, heading: "CPU per task, µs (less is better)", figure: "withServersUs", part: "cpuUs" };
+const CPU = { heading: "CPU per task, µs (less is better)", figure: "withServersUs", part: "cpuUs" } as const;
 
 export function chartOf(results: readonly WorkResult[], caption: string): string {
+  const titles = results.flatMap(({ work, rows }) => [work, ...rows].map(({ title }) => title.length));
+  const x = MARGIN + Math.ceil(Math.max(...titles) * LETTER_WIDTH);
+  const width = x + 2 * PANEL_WIDTH;
   const shapes: string[] = [];
   let y = MARGIN + LINE / 2;
   for (const { work, rows } of results) {
@@ -39,17 +42,17 @@ export function chartOf(results: readonly WorkResult[], caption: string): string
     const heading = work.pace === undefined ? "tasks per second (more is better)" : latency;
     shapes.push(text(MARGIN, y, work.title, "title"));
     shapes.push(...rows.map(({ title }, index) => text(MARGIN, y + (index + 1) * LINE, title)));
-    shapes.push(...panel({ x: SPEED_X, heading, figure }, rows, y), ...panel(CPU, rows, y));
+    shapes.push(...panel({ x, heading, figure }, rows, y), ...panel({ ...CPU, x: x + PANEL_WIDTH }, rows, y));
     y += (rows.length + 1.75) * LINE;
   }
-  const legend = "Bars: medians. Lines: least to most. The pale part of a CPU bar is the servers'.";
+  const legend = "Bars: medians. Lines: least to most. The faint part of a CPU bar is the servers'.";
   shapes.push(text(MARGIN, y, legend, "note"), text(MARGIN, y + LINE, caption, "note"));
   const height = Math.ceil(y + LINE + MARGIN);
   return [
-    `<svg xmlns="http://www.w3.org/2000/svg" width="${WIDTH}" height="${height}" viewBox="0 0 ${WIDTH} ${height}" role="img">`,
+    `<svg xmlns="http://www.w3.org/2000/svg" width="${width}" height="${height}" viewBox="0 0 ${width} ${height}" role="img">`,
     "<title>Speed and CPU time of Vouch and its peers</title>",
     `<style>${STYLE}\n</style>`,
-    `<rect class="back" width="${WIDTH}" height="${height}" rx="6"/>`,
+    `<rect class="back" width="${width}" height="${height}" rx="6"/>`,
     ...shapes,
     "</svg>\n",
   ].join("\n");

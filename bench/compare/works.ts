@@ -12,8 +12,8 @@ export interface Work {
 export const PROCESSES = 3;
 
 export const WORKS: readonly Work[] = [
-  { name: "no-op", title: "no-op", tasks: 600_000, slots: 100, handlerMs: 0 },
-  { name: "5ms", title: "5 ms, 3 x 10 slots", tasks: 42_000, slots: 10, handlerMs: 5 },
+  { name: "no-op", title: "no-op", tasks: 300_000, slots: 100, handlerMs: 0 },
+  { name: "5ms", title: "5 ms, 3 x 10 slots", tasks: 36_000, slots: 10, handlerMs: 5 },
   { name: "20ms", title: "20 ms, 3 x 100 slots", tasks: 100_000, slots: 100, handlerMs: 20 },
   paced(20, "p50Ms"),
   paced(2_000, "p99Ms"),
