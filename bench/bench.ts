@@ -12,6 +12,7 @@ const benchmarks = {
   order: "what order by key costs on real Kafka, and how fast one single key runs",
   pages: "the CPU time that ten open pages cost the nodes of a cell",
   runtime: "what a no-op task costs the node itself, without any broker",
+  scale: "what a task costs with more partitions, more nodes or a larger window, and the memory along a long run",
   throughput: "no-op tasks on real Kafka, with one to three nodes",
   waiting: "what tasks cost that wait until they are due: memory, and reads at a rebalance and when they are due",
 } as const;

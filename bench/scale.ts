@@ -1,0 +1,78 @@
+/**
+ * `bun run bench scale`: measures what a no-op task with a UUID id costs in cells of different shapes, and computes from
+ * that what one cell can do on larger machines.
+ *
+ *     --only NAMES    nodes x partitions: 3x6, 3x60, 3x600, 1x60, 5x60, 7x60; window: 3x6 with ten times `--remember`
+ *     --memory        instead, follows the resident memory of one cell along 10 million tasks; default: --only 3x6
+ *     --tasks N       for each cell; default: 900,000
+ *     --quick         a twentieth of the tasks: it only shows that the benchmark works
+ *     --profile       each node writes a CPU profile, and is slower
+ *     --json FILE
+ */
+import { parseArgs } from "node:util";
+import { SLOTS, startCell } from "./harness/cell.ts";
+import { measure, takeSample } from "./harness/sample.ts";
+import { openStage, type Stage } from "./harness/stage.ts";
+import { chosen, UsageError, wholeNumber } from "./options.ts";
+import { machine, machineText, numberText, say, writeReport } from "./report.ts";
+import { growthText, measureGrowth, type Shape, SHAPES } from "./scale/growth.ts";
+import { judgeMemory, type MemoryRun, memoryText, type Reading } from "./scale/memory.ts";
+import { BENCH_TOPIC, fillTopic } from "./throughput/topic.ts";
+import { megabytesOf } from "./vouch-process.ts";
+
+/** Seven nodes that start on few cores reach their group far apart. */
+const JOIN_MS = 1_500;
+const READINGS = 1_000;
+
+const { values } = parseArgs({
+  options: {
+    only: { type: "string", multiple: true },
+    memory: { type: "boolean", default: false },
+    tasks: { type: "string" },
+    quick: { type: "boolean", default: false },
+    profile: { type: "boolean", default: false },
+    json: { type: "string" },
+  },
+});
+const tasks = wholeNumber("tasks", values.tasks, (values.memory ? 10_000_000 : 900_000) / (values.quick ? 20 : 1));
+const shapes = chosen("only", values.only ?? (values.memory ? ["3x6"] : undefined), SHAPES);
+if (values.memory && shapes.length > 1)
+  throw new UsageError(`--memory: expected one name in --only, got ${shapes.length}`);
+
+{
+  await using stage = await openStage(values.profile, JOIN_MS);
+  console.log(`${machineText}; the servers on the same machine`);
+  if (values.memory) {
+    const shape = shapes[0]!;
+    const run = await followMemory(stage, shape);
+    console.log(
+      `${numberText(tasks, 0)} no-op tasks with UUID ids; nodes: ${shape.nodes}; ${shape.partitions} partitions; ` +
+        `a window of ${numberText(shape.remember)} ids\n\n${memoryText(run)}`,
+    );
+    await writeReport(values.json, { machine, shape, ...run, verdict: judgeMemory(run) });
+  } else {
+    const growth = await measureGrowth(stage, shapes, tasks);
+    console.log(growthText(growth));
+    await writeReport(values.json, { machine, ...growth });
+  }
+}
+
+async function followMemory(stage: Stage, { nodes, partitions, remember }: Shape): Promise<MemoryRun> {
+  await fillTopic(stage.log, tasks, "uuid", { partitions });
+  say(`the backlog is written after ${Math.round(performance.now() / 1_000)} s`);
+  return takeSample("memory", async (name) => {
+    const job = { name, topic: BENCH_TOPIC, tasks, slots: SLOTS, handlerMs: 0 };
+    await using cell = startCell(stage, job, { nodes, flags: ["--remember", String(remember)] });
+    const { crew } = cell;
+    const readings: Reading[] = [];
+    const read = (): boolean => {
+      const { handled } = crew;
+      const isDue = handled >= Math.min(tasks, (readings.at(-1)?.handled ?? -Infinity) + tasks / READINGS);
+      if (isDue) readings.push({ handled, megabytes: crew.pids.map((pid) => megabytesOf(pid)) });
+      return handled >= tasks;
+    };
+    const { tasksPerSecond } = await measure(cell, () => crew.until("the last handler", read));
+    say(`${numberText(tasksPerSecond)}/s`);
+    return { tasks, leader: (await cell.traffic()).leader, readings };
+  });
+}

@@ -1,0 +1,36 @@
+import { expect, test } from "bun:test";
+import { limitsOf } from "../../bench/scale/limits.ts";
+import { judgeMemory, type MemoryRun, memoryText } from "../../bench/scale/memory.ts";
+
+test("the lowest limit says how many cells a million tasks per second need", () => {
+  const processes = [2, 4, 1].map((mainThreadUs) => ({ cpuUs: 5, mainThreadUs, startMegabytes: 1, peakMegabytes: 1 }));
+  const sample = { tasks: 1_000, tasksPerSecond: 1, cpuUs: 15, serverUs: { kafka: 1.5 }, processes };
+  const speed = { bytesPerSecond: 50e6, writeMs: 10 };
+  const traffic = { leader: 1, journalBytes: 50_000, commits: 1 };
+  expect(limitsOf(sample, traffic, speed)).toEqual({
+    of: { leader: 250_000, member: 500_000, journal: 1_000_000, commits: 300_000 },
+    first: "leader",
+    cells: 4,
+    cores: 17,
+  });
+  expect(limitsOf(sample, traffic, { ...speed, bytesPerSecond: 6e6 })).toMatchObject({ first: "journal", cells: 9 });
+});
+
+function runOf(tasks: number, megabytesAt: (percent: number) => number): MemoryRun {
+  const readingAt = (percent: number) => ({ handled: (tasks * percent) / 100, megabytes: [100, megabytesAt(percent)] });
+  return { tasks, leader: 0, readings: Array.from({ length: 101 }, (_, percent) => readingAt(percent)) };
+}
+
+test("memory is flat if it grows only while the window fills", () => {
+  const run = runOf(10_000_000, (percent) => 200 + 2 * Math.min(percent, 40));
+  expect(judgeMemory(run)).toEqual({ growth: 0, isFlat: true, megabytes: 280, isSmall: true });
+  expect(memoryText(run)).toContain("280 MB: met");
+});
+
+test("one node that keeps growing misses the memory targets", () => {
+  expect(judgeMemory(runOf(10_000_000, (percent) => 200 + percent))).toMatchObject({ isFlat: false, isSmall: false });
+});
+
+test("a short run meets no memory target", () => {
+  expect(memoryText(runOf(1_000, () => 100))).not.toContain("met");
+});
