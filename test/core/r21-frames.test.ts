@@ -12,7 +12,9 @@ import { type OneCore, partitionReportOf, runningCell } from "./support.ts";
 
 const BOOT = "0123456789abcdef0123456789abcdef";
 const encoder = new MessageEncoder();
-const small = { limits: { frameBytesMax: 4_096, inflightBytesMax: 16_384, slotsMax: 512, slowStartSlots: Infinity } };
+const small = {
+  limits: { ...LIMITS, frameBytesMax: 4_096, inflightBytesMax: 16_384, slotsMax: 512, slowStartSlots: Infinity },
+};
 
 function largest(core: OneCore): number {
   return Math.max(...core.all("send").map(({ message }) => encoder.encode(BOOT, message).length));

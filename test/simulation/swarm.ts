@@ -127,6 +127,7 @@ const SMALL_LIMITS: WorldLimits = {
   inflightBytesMax: 16_384,
   slotsMax: 512,
   slowStartSlots: 1,
+  lingerMs: LIMITS.lingerMs,
   unsentBytesMax: 65_536,
 };
 const SMALLEST_LIMITS: WorldLimits = { ...SMALL_LIMITS, frameBytesMax: 2_048, inflightBytesMax: 8_192, slotsMax: 256 };

@@ -148,6 +148,7 @@ export class LeaderState implements SharedState {
   queue(what: Pending): void {
     if (this.persisted.holds(what, ({ peer, connection }) => this.peers.get(peer)?.connection === connection)) return;
     this.replication.wait(what);
+    if (what.kind !== "watermark") this.replication.hurry();
   }
 
   flush(): void {

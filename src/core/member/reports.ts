@@ -101,7 +101,8 @@ export class Reports {
     const free = state.lease.inFlight < settings.reportsInFlightMax || state.unreported.hasNews;
     const heartbeat = now - this.#lastReportAt >= settings.heartbeatMs;
     if (!free && !heartbeat) return;
-    if (!heartbeat && !this.#somethingToSay()) return;
+    const hasNews = heartbeat || this.#hasNews();
+    if (!hasNews && !this.#appliedDirty && this.#seen.length === 0) return;
     if (
       state.lease.inFlight > 0 &&
       !heartbeat &&
@@ -113,15 +114,17 @@ export class Reports {
       if (now < this.#pendingSince + settings.batchDelayMs) return;
     }
     this.#pendingSince = Infinity;
-    do this.#sendReport(free);
+    // Outcomes in each answer to a delta would make the next delta, and so on. But a commit never overtakes them (R13).
+    const withOutcomes = hasNews || state.commitNotes.length > 0 || !this.#finishedLinger();
+    do this.#sendReport(free, withOutcomes);
     while (this.#state.unreported.hasNewsLeft);
   }
 
-  #somethingToSay(): boolean {
+  /** Whether a report is due for more than the acknowledgement of deltas. */
+  #hasNews(): boolean {
     const state = this.#state;
-    if (this.#appliedDirty || this.#seen.length > 0 || state.unreported.hasNews) return true;
-    if (state.leaderActive && (state.commitNotes.length > 0 || state.unreported.isBehind || this.#finishedDue()))
-      return true;
+    if (state.unreported.hasNews) return true;
+    if (state.leaderActive && (state.hasCommitNews || state.unreported.isBehind || this.#finishedDue())) return true;
     if (state.admitted && state.partitionReports.length > 0) return true;
     if (state.scheduler.limits.hasNews) return true;
     if (state.leaderActive && state.drained && !this.#runsNothingSaid) return true;
@@ -139,16 +142,24 @@ export class Reports {
     }
     if (this.#finishedSince === Infinity) this.#finishedSince = now;
     const { claimBatchMax, batchDelayMs } = this.#state.ctx.settings;
-    if (state.slots.running === 0 || state.revoked.partitions.size > 0 || state.draining || count >= claimBatchMax)
-      return true;
+    if (count >= claimBatchMax) return true;
+    if (this.#finishedLinger()) return false;
+    if (state.slots.running === 0 || state.revoked.partitions.size > 0 || state.draining) return true;
     return now - this.#finishedSince >= batchDelayMs;
   }
 
-  #sendReport(free: boolean): void {
+  /** R13: in a backlog they are collected for longer. */
+  #finishedLinger(): boolean {
+    const { ctx, draining, revoked, unreported } = this.#state;
+    if (draining || revoked.partitions.size > 0) return false;
+    return ctx.now < this.#finishedSince + ctx.settings.limits.lingerMs && unreported.areFew;
+  }
+
+  #sendReport(free: boolean, withOutcomes: boolean): void {
     const { now } = this.#state.ctx;
     const state = this.#state;
     const room = new Room(free ? reportBytesMax(this.#state.ctx.settings) : 0);
-    this.#finishedSince = Infinity;
+    if (withOutcomes) this.#finishedSince = Infinity;
     const active = state.leaderActive;
     if (active && this.#progress.length === 0 && now - this.#lastProgressAt >= PROGRESS_INTERVAL_MS) {
       this.#lastProgressAt = now;
@@ -158,9 +169,9 @@ export class Reports {
     const usages = state.scheduler.limits.tell();
     if (usages !== undefined) room.use(bytesMaxOf(usages));
     const seen = room.take(this.#seen);
-    const commits = active ? room.take(state.commitNotes) : [];
+    const commits = active ? state.takeCommitNotes(room) : [];
     const partitions = state.admitted ? room.take(state.partitionReports) : [];
-    const finished = active ? state.unreported.take(room) : [];
+    const finished = active && withOutcomes ? state.unreported.take(room) : [];
     const runsNothing = state.drained && active;
     if (runsNothing) this.#runsNothingSaid = true;
     const report: ReportMessage = {

@@ -93,6 +93,7 @@ export interface Limits {
   readonly inflightBytesMax: number;
   readonly slotsMax: number; // offsets per partition; a power of two
   readonly slowStartSlots: number; // how many handlers a topic may run at first
+  readonly lingerMs: number; // how long outcomes and deltas are collected if no task waits for them (R13)
 }
 
 export const LIMITS: Limits = {
@@ -100,6 +101,7 @@ export const LIMITS: Limits = {
   inflightBytesMax: 2 * 1024 * 1024,
   slotsMax: 65_536,
   slowStartSlots: 4,
+  lingerMs: 20,
 };
 
 export interface FilterSettings {

@@ -9,6 +9,7 @@ const RELEASED_KEPT_MAX = 4_096;
 export class Replication<What> {
   seq = 0;
   released = 0; // the highest delta that the whole in-sync set has acknowledged
+  urgent = 0; // deltas up to this one do not linger
   readonly builder: DeltaBuilder;
   readonly log: DeltaLog;
   readonly #waiting: { readonly seq: number; readonly what: What }[] = [];
@@ -34,6 +35,11 @@ export class Replication<What> {
 
   wait(what: What): void {
     this.#waiting.push({ seq: this.lastChange, what });
+  }
+
+  /** All changes so far are sent in this turn. */
+  hurry(): void {
+    this.urgent = this.lastChange;
   }
 
   makeDeltas(epoch: number): boolean {

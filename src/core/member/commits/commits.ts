@@ -224,11 +224,12 @@ export class Commits {
       state.unreported.ended(window.partitionId, offset, State.recorded);
     }
     endsCommitted(window, ends);
+    const isNews = position > window.committed || !window.assignment.anchored;
     if (anchors) window.assignment.anchor();
     if (position > window.committed)
       state.ctx.emit({ type: "release-records", partitionId: window.partitionId, below: position });
     window.committedTo(position);
-    state.tellCommitted(window);
+    state.tellCommitted(window, isNews);
   }
 }
 

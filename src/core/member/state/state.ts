@@ -5,6 +5,7 @@ import type { PartitionId } from "../../protocol/identity.ts";
 import { TaskOutcome, isElsewhere, letterOf } from "../../journal/outcomes.ts";
 import type { FirstRun } from "../../journal/rows.ts";
 import type { CommitNote, PartitionReport } from "../../protocol/messages.ts";
+import type { Room } from "../../protocol/message-size.ts";
 import { offsetAt } from "../../protocol/offsets.ts";
 import type { GrantTable } from "../../replica/grant-table.ts";
 import type { Replica } from "../../replica/replica.ts";
@@ -50,6 +51,8 @@ export class MemberState implements SharedState {
   readonly rows = new Rows(this);
   readonly hangs = new Hangs(this);
   readonly commitNotes: CommitNote[] = [];
+  /** False if `commitNotes` only repeat what the leader was told. Then they wait for the next report. */
+  hasCommitNews = false;
   readonly partitionReports: PartitionReport[] = [];
   /** Per partition, the highest grant number that this node has refused. Verdicts up to this grant number are ignored (R11). */
   readonly refusedThrough = new Map<PartitionId, number>();
@@ -130,13 +133,21 @@ export class MemberState implements SharedState {
     this.partitionReports.length = 0;
     for (const window of this.windows.values()) {
       window.assignment.endReport();
-      if (window.assignment.anchored) this.tellCommitted(window);
+      if (window.assignment.anchored) this.tellCommitted(window, true);
     }
   }
 
-  tellCommitted({ partitionId, ownership, generation, committed: position, log, commits }: PartitionWindow): void {
+  tellCommitted(window: PartitionWindow, isNews: boolean): void {
+    const { partitionId, ownership, generation, committed: position, log, commits } = window;
+    this.hasCommitNews ||= isNews;
     const { journalEnd: journal } = commits;
     this.commitNotes.push({ partitionId, ownership, generation, position, logEpoch: log.epoch, journal });
+  }
+
+  takeCommitNotes(room: Room): CommitNote[] {
+    const notes = room.take(this.commitNotes);
+    if (this.commitNotes.length === 0) this.hasCommitNews = false;
+    return notes;
   }
 
   /** A higher epoch or a new lease number makes unstarted grants void (R10). */

@@ -31,6 +31,7 @@ export const FINAL_PHASES: readonly (ReportedPhase & { readonly state: State })[
 ];
 
 const OUTCOMES_PER_BATCH_MAX = 4_096;
+const OPEN_PER_UNREPORTED = 8;
 const OUTCOME_BYTES = 12;
 const NO_HASHES = new Uint32Array(0);
 
@@ -71,6 +72,18 @@ export class UnreportedOutcomes {
     let count = 0;
     for (const lists of this.#finished.values()) for (const list of lists) count += list.length;
     return count;
+  }
+
+  /** Whether each partition has few unreported ends beside the tasks that a crash would put in doubt anyway (R13). */
+  get areFew(): boolean {
+    for (const [partitionId, lists] of this.#finished) {
+      let count = 0;
+      for (const list of lists) count += list.length;
+      const window = this.#state.windows.get(partitionId);
+      if (count * OPEN_PER_UNREPORTED > (window === undefined ? 0 : window.running + window.mayRun.reserved))
+        return false;
+    }
+    return true;
   }
 
   get isEmpty(): boolean {

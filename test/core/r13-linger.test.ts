@@ -1,0 +1,126 @@
+import { expect, test } from "bun:test";
+import { Phase } from "../../src/core/protocol/messages.ts";
+import { LIMITS } from "../../src/core/protocol/settings.ts";
+import { OneLeader, SELF } from "./one-leader.ts";
+import { granted, type OneMember } from "./one-member.ts";
+import { claimOf, commitOf, deltaOf, factsOf, listOf, reportOf } from "./support.ts";
+
+const told = ({ finished }: OneMember): number[] => finished.flatMap(({ offsets }) => listOf(offsets));
+
+/** 40 handlers run, and the task at offset 0 has just ended. */
+function busy(): OneMember {
+  const member = granted(40);
+  member.commitAll();
+  member.tick(500); // a heartbeat tells all commits
+  member.acknowledge();
+  member.end(0, "success");
+  return member;
+}
+
+test("R13: beside many open tasks, an outcome is reported after lingerMs", () => {
+  const member = busy();
+  member.tick(LIMITS.lingerMs - 1);
+  expect(told(member)).toEqual([]);
+  member.tick(1);
+  expect(told(member)).toEqual([0]);
+});
+
+test("R13: outcomes do not linger when they are more than an eighth of the open tasks", () => {
+  const member = busy();
+  for (const offset of [1, 2, 3]) member.end(offset, "success");
+  member.tick(2);
+  expect(told(member)).toEqual([]);
+  member.end(4, "success");
+  expect(told(member)).toEqual([0, 1, 2, 3, 4]);
+});
+
+test("R13: an outcome does not linger because another partition has many open tasks", () => {
+  const member = granted(40, { topic: { partitions: 2 } }, { partitionIds: [0, 1] });
+  member.fetched(0, [0], 1, { partitionId: 1 });
+  member.claim();
+  member.answerAll();
+  member.commitAll();
+  member.end(0, "success", 1);
+  member.tick(2);
+  expect(member.finished).toMatchObject([{ partitionId: 1, phase: Phase.executed }]);
+});
+
+test("R13: a node acknowledges a delta at once, and without the outcomes that linger", () => {
+  const member = busy();
+  const reports = member.reports.length;
+  member.say({ kind: "delta", epoch: member.epoch, delta: deltaOf({}) });
+  expect(member.reports.slice(reports)).toMatchObject([{ taken: 1, finished: [] }]);
+  member.acknowledge();
+  member.tick(LIMITS.lingerMs);
+  expect(told(member)).toEqual([0]);
+});
+
+test("R13: a commit does not overtake an outcome that lingers", () => {
+  const member = busy();
+  member.commitAll();
+  member.tick(100);
+  member.acknowledge();
+  member.end(1, "success");
+  member.commitDone();
+  expect(member.report).toMatchObject({ commits: [{ position: 1 }], finished: [{ offsets: { base: 1 } }] });
+});
+
+test("R13: no outcome lingers on a node that drains", () => {
+  const member = busy();
+  member.step({ type: "drain" });
+  expect(told(member)).toEqual([0]);
+});
+
+test("R14: a commit that leaves the position where it was is told with the next report", () => {
+  const member = granted(1);
+  member.commitAll();
+  member.acknowledge();
+  member.fetched(1, [1], 2);
+  member.acknowledge();
+  const reports = member.reports.length;
+  member.commitDone();
+  expect(member.reports).toHaveLength(reports);
+  member.tick(500);
+  expect(member.report.commits).toMatchObject([{ position: 0 }]);
+});
+
+/** The leader has just sent a delta. The function counts the deltas that "n/1" has got since. */
+function leading(deltaLogMax = 1_000): { leader: OneLeader; sent: () => number } {
+  const leader = new OneLeader({ settings: { deltaLogMax } }).activate("m/1", "n/1").own("m/1");
+  leader.claim("m/1", claimOf(1, [0, 1, 2]));
+  const before = leader.messagesTo("n/1", "delta").length;
+  return { leader, sent: () => leader.messagesTo("n/1", "delta").length - before };
+}
+
+const executed = (offset: number) => ({ finished: [factsOf(Phase.executed, [offset])] });
+
+test("R13: deltas with the outcomes and commits of other nodes are sent together after lingerMs", () => {
+  const { leader, sent } = leading();
+  leader.report("m/1", executed(0));
+  leader.report("m/1", commitOf(1));
+  leader.tick(LIMITS.lingerMs - 1);
+  expect(sent()).toBe(0);
+  leader.tick(1);
+  expect(sent()).toBe(2);
+});
+
+test("R13: no delta lingers while a verdict waits for it", () => {
+  const { leader, sent } = leading();
+  leader.report("m/1", executed(0));
+  leader.report("m/1", { claims: [claimOf(2, [3])] });
+  expect(sent()).toBe(2);
+});
+
+test("R13: the outcomes of the leader's own node do not linger a second time", () => {
+  const { leader, sent } = leading();
+  const { connection } = leader.leader.state.peers.get(SELF)!;
+  leader.leader.receive(connection, SELF, reportOf(leader.epoch, 1_000, executed(0)));
+  leader.tick();
+  expect(sent()).toBe(1);
+});
+
+test("R21: deltas that linger do not fill the log of deltas", () => {
+  const { leader, sent } = leading(4);
+  for (const offset of [0, 1]) leader.report("m/1", executed(offset));
+  expect(sent()).toBe(2);
+});
