@@ -50,6 +50,8 @@ const WAIT_MS = 500;
 const AGAIN_MS = 250;
 const CHECK_MS = 10_000;
 const PAUSE_MS = 20;
+/** After a read that gave several records. Commits wait for these reads (J10), so this stays below their interval. */
+const BUSY_PAUSE_MS = 60;
 
 export class Journal {
   readonly search: JournalSearch;
@@ -275,7 +277,7 @@ export class Journal {
         if (this.unread > 0) continue;
         this.#repair.turn();
         // Wait until there are more rows, because an answer with few rows costs as much as one with many.
-        await Bun.sleep(PAUSE_MS);
+        await Bun.sleep(part.records.length > 1 ? BUSY_PAUSE_MS : PAUSE_MS);
       } catch (error) {
         this.#cannotRead(error);
         checkAt = 0;
