@@ -3,7 +3,7 @@ import type { CoreEvent } from "../../../src/core/protocol/events.ts";
 import { partitionOf } from "../places.ts";
 import type { HistoryEvent, HistoryEventOf } from "../history.ts";
 import type { Observer, Run, SimulatedNode, World } from "../observer.ts";
-import { keyOf, shared } from "./checker.ts";
+import { keyOf, recordsOf, shared } from "./checker.ts";
 import { hasForgotten } from "./rows.ts";
 import { zombiesOf } from "./timing.ts";
 
@@ -15,6 +15,9 @@ interface AskedCheck {
 class Doubles implements Observer {
   readonly #world: World;
   readonly #zombies: ReturnType<typeof zombiesOf>;
+  readonly #records: ReturnType<typeof recordsOf>;
+  /** Records that were delivered, and whose id was forgotten, when a person decided about their task. */
+  readonly #forgottenBeforeDecision = new Set<string>();
   readonly #checks = new Map<number, AskedCheck>();
   readonly #lastCheck = new Map<string, AskedCheck>();
   readonly #hashes = new Map<string, readonly [number, number]>();
@@ -31,6 +34,7 @@ class Doubles implements Observer {
   constructor(world: World) {
     this.#world = world;
     this.#zombies = zombiesOf(world);
+    this.#records = recordsOf(world);
   }
 
   onHistory(event: HistoryEvent): void {
@@ -45,6 +49,12 @@ class Doubles implements Observer {
       if (this.#cutAt.length > 0) this.#noteSilent(this.#world.runs[event.run - 1]!);
     } else if (event.type === "committed") {
       if (event.node === "") this.#skipped.push(event);
+    } else if (event.type === "decision") {
+      // The decision's row brings the id back, but a duplicate may have its grant already.
+      for (const { partition, offset } of this.#records.of(event.taskId)) {
+        const key = keyOf(partition, offset);
+        if (this.#isForgotten(this.#hashes.get(key))) this.#forgottenBeforeDecision.add(key);
+      }
     } else if (event.type === "state-lost") {
       this.#lostAt.push(event.at);
     } else if (event.type === "fault") {
@@ -111,10 +121,13 @@ class Doubles implements Observer {
     if (isSame && !second.hasWaited) return null;
     // If the first record has no id of its own, its letter has one.
     const hashOf = ({ partition, offset }: Run) => this.#hashes.get(keyOf(partition, offset));
-    const hash = hashOf(first) ?? hashOf(second);
-    if (hash === undefined) return null;
+    const wasForgotten = !isSame && this.#forgottenBeforeDecision.has(keyOf(second.partition, second.offset));
+    return wasForgotten || this.#isForgotten(hashOf(first) ?? hashOf(second)) ? "forgotten" : null;
+  }
+
+  #isForgotten(hash: readonly [number, number] | undefined): boolean {
     const nodes = [...this.#world.nodes.values()];
-    return nodes.some((node) => node.core !== null && hasForgotten(this.#world, node, hash)) ? "forgotten" : null;
+    return hash !== undefined && nodes.some((node) => node.core !== null && hasForgotten(this.#world, node, hash));
   }
 
   /** R7: when another client's commit skips a record whose handler runs, the cell forgets its task. */
