@@ -4,6 +4,7 @@ import {
   bitAt,
   bitsEnd,
   BITMAP_BYTES_MAX,
+  bitsEnd,
   type FullCommitMetadata,
   formatMetadata,
   MAY_RUN_RANGES_MAX,
@@ -110,7 +111,10 @@ test("R15: a commit's metadata is read as it was written", () => {
     logEpoch: fc.integer({ min: -1, max: 2 ** 31 - 1 }),
     journal: fc.record({ end: counter, atMs: counter }),
     clusterUuid: fc.uuid(),
-    finals: fc.uint8Array({ maxLength: BITMAP_BYTES_MAX - 500 }),
+    finals: fc
+      .uint8Array({ maxLength: BITMAP_BYTES_MAX - 500 })
+      .map((bits) => bits.slice(0, Math.ceil(bitsEnd(bits) / 8))),
+    hasUntoldCopies: fc.constantFrom(true, undefined),
   });
   fc.assert(
     fc.property(others, position, steps, tried, (said, at, named, retries) => {
@@ -124,6 +128,12 @@ test("R15: a commit's metadata is read as it was written", () => {
     }),
     { numRuns: 100 },
   );
+});
+
+test("J6: a commit that has no room for all tasks with letters says that there are more", () => {
+  const attempts = (count: number) => Array.from({ length: count }, (_, offset) => [offset, 1]).flat();
+  const read = (count: number) => parseMetadata(formatMetadata({ ...LONGEST, attempts: attempts(count) }), 0)!;
+  expect([read(1_000).hasUntoldCopies, read(2_000).hasUntoldCopies]).toEqual([undefined, true]);
 });
 
 test("metadata that is damaged or of another program is ignored", () => {

@@ -209,7 +209,7 @@ const OF_OTHERS: Readonly<Record<string, readonly AimedPhase[]>> = {
   ],
 };
 
-/** Only runs with a window of a few ids have this fault (J13). */
+/** Only runs with a window of a few ids (J13) or with limits per key (J6) have this fault. */
 export const LEAVES_A_COPY = "a node dies between a copy and its row";
 const OF_COPIES = { [LEAVES_A_COPY]: at("set-aside-acknowledged", kill("actor")) };
 

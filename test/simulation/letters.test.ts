@@ -10,7 +10,7 @@ import { Workload } from "./workload.ts";
 
 beforeAll(loadKeyHash);
 
-function oneNode(): Simulation {
+function oneNode(own: Partial<SimulationSettings> = {}): Simulation {
   const random = new Random(1);
   const settings: SimulationSettings = {
     ...swarmSettings(random),
@@ -26,6 +26,7 @@ function oneNode(): Simulation {
     topicConcurrency: 4,
     recordBytes: 0,
     retryInPlaceMs: 100,
+    ...own,
   };
   const behaviour = new Workload(random, settings);
   return new Simulation({ random, settings, behaviour, observers: checkers, withNotes: false });
@@ -65,5 +66,36 @@ test("the letter of a delayed task does not wait for a slow task before its firs
     expect(cell.until(() => cell.effects(taskId) === 1, 20_000)).toBe(true);
     expect(cell.runs[0]!.outcome).toBe("running");
     expect(cell.runs[1]!.hasWaited).toBe(true);
+  });
+});
+
+test("a task of a key's backlog runs once if all nodes die before any commit tells of its copy", () => {
+  const cell = oneNode({
+    perKey: { concurrency: 1 },
+    keys: 1,
+    retryInPlaceMs: 3_000,
+    isOrdered: false,
+    cellLimits: [],
+    hasSchedules: false,
+  });
+  const { behaviour } = cell.handlers;
+  // The slow first task makes the copies due long after their first records have run and are committed.
+  cell.handlers.behaviour = {
+    checkPlan: (taskId) => behaviour.checkPlan(taskId),
+    runPlan: (run) => ({ ...behaviour.runPlan(run, false), beforeMs: run.offset < 2 ? 4_000 : 1 }),
+  };
+  const key = { key: "tenant" };
+  cell.within(() => {
+    cell.start("a");
+    cell.produce(0, null, 1, key);
+    cell.produce(0, null, 1, key);
+    expect(cell.until(() => cell.runs.length === 2, 20_000)).toBe(true);
+    cell.advance(1_000);
+    const offsets = Array.from({ length: 12 }, () => cell.produce(0, null, 1, key));
+    expect(cell.until(() => cell.history.events.some(({ type }) => type === "set-aside"), 5_000, 0.05)).toBe(true);
+    cell.kill("a");
+    cell.start("a");
+    cell.advance(45_000);
+    expect(offsets.map((offset) => cell.effects(cell.taskIdOf(0, offset)))).toEqual(offsets.map(() => 1));
   });
 });

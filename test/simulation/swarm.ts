@@ -198,7 +198,9 @@ function withPerKey(random: Random, settings: SimulationSettings): SimulationSet
   const [concurrency, perSecond] = [random.pick([1, 1, 2, 5]), random.pick([4, 10, 50])];
   const limits = [{ concurrency }, { perSecond }, { concurrency, perSecond }];
   const perKey = random.pick(settings.isOrdered ? [{ perSecond }] : limits);
-  return { ...settings, perKey, keys: settings.keys || random.pick([1, 1, 3, 10]) };
+  const keys = settings.keys || random.pick([1, 1, 3, 10]);
+  const faults = random.chance(0.5) ? [...new Set([...settings.faults, LEAVES_A_COPY])] : settings.faults;
+  return { ...settings, perKey, keys, faults };
 }
 
 function withOperator(random: Random): SimulationSettings {

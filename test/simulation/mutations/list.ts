@@ -122,6 +122,13 @@ export const seededBugs: readonly SeededBug[] = [
     overrides: { ...ONE_TENANT, ...CALM, perKey: { perSecond: 4 } },
   },
   {
+    id: "j6-untold-copies",
+    bug: "a new owner runs a task whose copy no commit told of, and its row has no task id",
+    find: " || offset < this.assignment.copiesBelow",
+    replace: "",
+    overrides: { ...ONE_TENANT, headerIds: 0, faults: ["slow-handlers", LEAVES_A_COPY], perKey: { concurrency: 1 } },
+  },
+  {
     id: "j2-commit-first",
     bug: "a commit passes a finished task whose row is not in the journal yet",
     find: "if (this.states[slot] !== State.absent && (this.flags[slot]! & RECORDED) === 0) break;",

@@ -8,13 +8,14 @@ import { covers, NO_RANGES, RangeBuilder, rangesFrom, type Ranges } from "../../
 import { isFinalPhase } from "../../replica/partition-table.ts";
 import { bitAt, BITMAP_BYTES_MAX, bitsEnd, MAY_RUN_RANGES_MAX, OFFSETS_TOLD_MAX, setBit } from "./metadata.ts";
 import type { MemberState } from "../state/state.ts";
-import { isFinal, MAY_HAVE_RUN, RECORDED, State } from "../partition/task-life.ts";
+import { HAS_ID, isFinal, MAY_HAVE_LETTER, MAY_HAVE_RUN, RECORDED, State } from "../partition/task-life.ts";
 import type { PartitionWindow } from "../partition/window.ts";
 
 export interface CommitContent {
   readonly finals: Uint8Array;
   readonly mayRun: Ranges;
   readonly attempts: readonly number[];
+  readonly hasUntoldCopies: boolean;
 }
 
 interface Draft {
@@ -41,16 +42,21 @@ export function contentAbove(
     const slot = window.slot(at);
     const standing = window.states[slot]!;
     if (standing === State.absent) continue;
-    if ((window.flags[slot]! & RECORDED) !== 0) {
+    const flags = window.flags[slot]!;
+    if ((flags & RECORDED) !== 0) {
       setBit(finals, at - position);
       continue;
     }
     const tried = window.attempts[slot]!;
-    // A record that is being written may have its letter already, even if the task was never tried.
-    if (tried > 0 || standing === State.writing) attempts.push(at, tried);
-    // Until the journal has the row of a finished task, the commit says that the task may have run (J2).
-    const mayHaveRun = isFinal(standing) || (window.flags[slot]! & MAY_HAVE_RUN) !== 0;
+    // Until the journal has the row of a finished task, the commit says that the task may have run (J2). A task that
+    // has only moved has not: its copy waits until a commit calls it final (J6).
+    const isMoving = standing === State.writing || (standing === State.delayed && tried === 0);
+    const mayHaveRun = (isFinal(standing) && !isMoving) || (flags & MAY_HAVE_RUN) !== 0;
     const isReserved = mayHaveRun || covers(next, at);
+    // J6. Of a task that still waits for its time, the next owner knows by its header that it may have a letter.
+    const needsItsId =
+      (flags & (HAS_ID | MAY_HAVE_LETTER)) === MAY_HAVE_LETTER && (isReserved || !window.waits.startsAt.has(at));
+    if (tried > 0 || isMoving || needsItsId) attempts.push(at, tried);
     if (isReserved) mayRun.add(at, at + 1, joins);
     joins = isReserved;
   }
@@ -58,14 +64,17 @@ export function contentAbove(
   const fresh = rangesFrom(next, at);
   for (let i = 0; i < fresh.length; i += 2) mayRun.add(fresh[i]!, fresh[i + 1]!, joins && fresh[i] === at);
   keepRead(state, window, { position, finals, mayRun, attempts });
+  // A key's backlog moves without a commit that tells of it (R28).
+  const movesBacklogs = state.ctx.topic(window.partitionId).limits?.perKey !== undefined;
+  const hasUntoldCopies = movesBacklogs || position < window.assignment.copiesBelow;
   const used = Math.ceil(bitsEnd(finals) / 8);
-  return { finals: finals.subarray(0, used), mayRun: mayRun.ranges, attempts };
+  return { finals: finals.subarray(0, used), mayRun: mayRun.ranges, attempts, hasUntoldCopies };
 }
 
 /** Repeats what the former owner's commit says about records that this node has not fetched yet (rule C2). */
 function keepRead(state: MemberState, window: PartitionWindow, { position, finals, mayRun, attempts }: Draft): void {
   const { fetchPosition, partitionId } = window;
-  const { read } = window.assignment;
+  const { read, copiesBelow } = window.assignment;
   if (read === null) return;
   const end = Math.min(read.position + bitsEnd(read.finals), position + OFFSETS_TOLD_MAX);
   for (let at = Math.max(fetchPosition, position); at < end; at++) {
@@ -80,7 +89,7 @@ function keepRead(state: MemberState, window: PartitionWindow, { position, final
   for (let i = 0; i < unread.length; i += 2) {
     const [begin, rangeEnd] = [unread[i]!, unread[i + 1]!];
     for (let at = begin; at < Math.min(rangeEnd, limit); at++) {
-      const ended = endOf(state, partitionId, at);
+      const ended = endOf(state, partitionId, at, tried.has(at) || at < copiesBelow);
       if (ended === null) mayRun.add(at, at + 1, false);
       else if (ended.isFinal) setBit(finals, at - position);
       else if (ended.attempts > 0) tried.set(at, ended.attempts);
@@ -95,10 +104,12 @@ function endOf(
   state: MemberState,
   partitionId: PartitionId,
   offset: number,
+  mayHaveLetter: boolean,
 ): { readonly isFinal: boolean; readonly attempts: number } | null {
   const task = state.revoked.get(partitionId, offset);
   // A commit may call a task with an id final only when the journal has its row (J2). Here that is not certain.
-  if (task !== undefined && isFinal(task.state)) return task.id === null ? { isFinal: true, attempts: 0 } : null;
+  if (task !== undefined && isFinal(task.state))
+    return task.id === null && !mayHaveLetter ? { isFinal: true, attempts: 0 } : null;
   // Only an admitted member with a lease has an up-to-date copy of the table: no grant counts before it has it (R3).
   const isCurrent = state.admitted && state.lease.valid(state.ctx.now);
   const table = isCurrent ? state.table.partitions.get(partitionId) : undefined;
@@ -108,7 +119,7 @@ function endOf(
   if (isFinalPhase(entry.phase)) {
     // Dead and parked tasks always need their rows, because a person can send their letters back (J6).
     const wasDone = entry.phase === Phase.executed || entry.phase === Phase.dropped;
-    const needsNoRow = entry.phase === Phase.recorded || (wasDone && !table!.hasId(offset));
+    const needsNoRow = entry.phase === Phase.recorded || (wasDone && !table!.hasId(offset) && !mayHaveLetter);
     return needsNoRow ? { isFinal: true, attempts: 0 } : null;
   }
   if (entry.dirty) return null;

@@ -145,8 +145,8 @@ export class Commits {
   #describe(window: PartitionWindow, position: number, next: Next): string {
     const { ctx, epoch } = this.#state;
     const { settings } = ctx;
-    const { finals, mayRun, attempts } = contentAbove(this.#state, window, position, next.ranges);
-    window.mayRun.sent(mayRun, next);
+    const content = contentAbove(this.#state, window, position, next.ranges);
+    window.mayRun.sent(content.mayRun, next);
     return formatMetadata({
       position,
       dedupEpoch: settings.dedupEpoch,
@@ -157,9 +157,7 @@ export class Commits {
       readTo: Math.max(window.fetchPosition, window.assignment.read?.readTo ?? 0),
       logEpoch: window.log.epoch,
       journal: window.commits.journalEnd,
-      mayRun,
-      attempts,
-      finals,
+      ...content,
     });
   }
 

@@ -7,6 +7,7 @@
  * - the ranges that may run until the next commit
  * - how many attempts were made of each task that will be tried again
  * - the bitmap of final offsets
+ * - a zero byte, if the commit has untold copies. A release that does not know this reads it as a part of the bitmap.
  */
 import { EPOCH_MAX } from "../../protocol/identity.ts";
 import { NO_ROWS, type RowsEnd } from "../../journal/rows.ts";
@@ -25,11 +26,13 @@ export interface FullCommitMetadata {
   readonly journal: RowsEnd;
   readonly mayRun: Ranges;
   /**
-   * `[offset, attempts, …]`, ascending. A task that does not fit is left out, and its attempts are counted from 0
-   * again.
+   * `[offset, attempts, …]`, ascending: the tasks that were tried, or may have a letter. A task that does not fit is
+   * left out, and its attempts are counted from 0 again.
    */
   readonly attempts: readonly number[];
-  readonly finals: Uint8Array; // bit i: offset position + i is final
+  /** J6: tasks that `attempts` does not list may have a copy in `<topic>.later` too, or get one before the next commit. */
+  readonly hasUntoldCopies?: boolean;
+  readonly finals: Uint8Array; // bit i: offset position + i is final; the last byte is not zero
 }
 
 export type CommitMetadata = Omit<FullCommitMetadata, "dedupEpoch" | "topicGeneration" | "clusterUuid" | "epoch">;
@@ -52,7 +55,7 @@ export function formatMetadata(metadata: FullCommitMetadata): string {
   return `v3|${dedupEpoch}|${topicGeneration}|${clusterUuid}|${epoch}|${from}|${logEpoch}|${journal.end}|${journal.atMs}|${packed}`;
 }
 
-function pack({ position, readTo, mayRun, attempts, finals }: FullCommitMetadata): Uint8Array {
+function pack({ position, readTo, mayRun, attempts, finals, hasUntoldCopies }: FullCommitMetadata): Uint8Array {
   const bytes: number[] = [];
   pushNumber(bytes, readTo - position);
   pushNumber(bytes, mayRun.length / 2);
@@ -63,7 +66,7 @@ function pack({ position, readTo, mayRun, attempts, finals }: FullCommitMetadata
   }
   const bitmap = finals.subarray(0, BITMAP_BYTES_MAX);
   const hints: number[] = [];
-  const room = PACKED_BYTES_MAX - bytes.length - bitmap.length - 2;
+  const room = PACKED_BYTES_MAX - bytes.length - bitmap.length - 3;
   let told = 0;
   at = position;
   for (let i = 0; i < attempts.length && hints.length + 5 <= room; i += 2) {
@@ -73,7 +76,8 @@ function pack({ position, readTo, mayRun, attempts, finals }: FullCommitMetadata
     told++;
   }
   pushNumber(bytes, told);
-  return Uint8Array.from([...bytes, ...hints, ...bitmap]);
+  const mark = hasUntoldCopies === true || 2 * told < attempts.length ? [0] : [];
+  return Uint8Array.from([...bytes, ...hints, ...bitmap, ...mark]);
 }
 
 function pushNumber(bytes: number[], value: number): void {
@@ -127,7 +131,7 @@ function integers<const Texts extends readonly (string | undefined)[]>(
 function unpack(
   bytes: Uint8Array,
   position: number,
-): Pick<FullCommitMetadata, "readTo" | "mayRun" | "attempts" | "finals"> | null {
+): Pick<FullCommitMetadata, "readTo" | "mayRun" | "attempts" | "finals" | "hasUntoldCopies"> | null {
   let at = 0;
   const next = (): number => {
     let value = 0;
@@ -151,7 +155,9 @@ function unpack(
     attempts.push(offset, next());
   }
   const isWhole = [readTo, ranges, told, ...mayRun, ...attempts].every((each) => Number.isSafeInteger(each));
-  return isWhole ? { readTo, mayRun, attempts, finals: bytes.slice(at) } : null;
+  if (!isWhole) return null;
+  if (at === bytes.length || bytes.at(-1) !== 0) return { readTo, mayRun, attempts, finals: bytes.slice(at) };
+  return { readTo, mayRun, attempts, finals: bytes.slice(at, -1), hasUntoldCopies: true };
 }
 
 /**

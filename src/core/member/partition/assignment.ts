@@ -1,5 +1,6 @@
 /** One assignment of a partition: what the last commit before it says, and whether the leader and Kafka confirm it. */
 import { OTHER_CELLS } from "../../protocol/messages.ts";
+import { LIMITS } from "../../protocol/settings.ts";
 import { NO_ROWS } from "../../journal/rows.ts";
 import { NO_RANGES, union, type Ranges } from "../../collections/ranges.ts";
 import { bitsEnd, type CommitMetadata } from "../commits/metadata.ts";
@@ -20,6 +21,9 @@ export interface Assigned {
   readonly isOrdered?: boolean;
 }
 
+/** No node reads further than this above its last commit. */
+const READ_AHEAD_MAX = LIMITS.slotsMax;
+
 interface Needs {
   readonly committed: number;
   readonly fetchPosition: number;
@@ -33,6 +37,8 @@ export class Assignment {
   readonly ours: boolean;
   readonly readFrom: number;
   readonly otherCluster: string;
+  /** J6: a former owner may have written a copy of any record below this offset. */
+  readonly copiesBelow: number;
   read: CommitMetadata | null;
   reservedGaps: readonly number[] = []; // offsets that the commit names although they have no record
 
@@ -56,6 +62,7 @@ export class Assignment {
     this.otherCluster = otherCluster;
     this.ours = commit !== null;
     this.readFrom = commit?.from ?? (otherCluster === "" ? -1 : OTHER_CELLS);
+    this.copiesBelow = commit?.hasUntoldCopies === true ? commit.position + READ_AHEAD_MAX : 0;
     this.read = commit;
   }
 

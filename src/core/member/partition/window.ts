@@ -139,7 +139,9 @@ export class PartitionWindow {
 
   /** Whether the task's row in the journal has a task id. */
   hasId(offset: number): boolean {
-    return (this.flags[offset & this.#mask]! & (HAS_ID | MAY_HAVE_LETTER)) !== 0;
+    return (
+      (this.flags[offset & this.#mask]! & (HAS_ID | MAY_HAVE_LETTER)) !== 0 || offset < this.assignment.copiesBelow
+    );
   }
 
   /** Allocates an object, so only rare paths may call this. */
