@@ -88,6 +88,17 @@ test("rule C3: a crash puts few tasks in doubt that wait for their keys between 
   expect(endsOf(healthy)).toEqual({ executed: healthy.length });
 });
 
+test("a hundred keys fill their topic: another key waits for a part of their backlog, and the topic stays busy", () => {
+  const node = new BusyNode([{ concurrency: 10, limits: { perKey: { concurrency: 2 } } }]);
+  const backlog = node.send(3_000, () => ({ ms: 200 }), { keyOf: (i) => 1 + Math.floor(i / 30) });
+  node.run(5_000);
+  const other = node.send(1, () => ({}), { keyOf: () => 1_000 });
+  node.run(20_000);
+  expect(endsOf(other)).toEqual({ executed: 1 });
+  node.run(39_000);
+  expect(endsOf(backlog)).toEqual({ executed: 3_000 });
+});
+
 test("tasks that cannot move are not searched at each start, and those before them still move", () => {
   const node = nodeWith({ perSecond: 200 }, { hasCheck: true }, 20_000);
   const plain = node.send(1_000, () => ({}), BIG);

@@ -11,8 +11,9 @@ import { DueTimes } from "../../scheduler/due-times.ts";
 import type { SetAsideNeeds } from "../../set-aside.ts";
 import type { SharedState } from "../../state/shared-state.ts";
 import type { PartitionWindow } from "../window.ts";
+import type { KeyPace } from "./backlog.ts";
 import { FormerRuns, type FormerRunsNeeds } from "./former-runs.ts";
-import { KeyUse } from "./key-use.ts";
+import { averageWith, KeyUse } from "./key-use.ts";
 import { moveOverflow } from "./overflow.ts";
 
 export type KeyLimitsNeeds = Pick<SharedState, "slots" | "mayStart"> & SetAsideNeeds & FormerRunsNeeds;
@@ -39,7 +40,13 @@ export class KeyLimits {
   readonly #state: KeyLimitsNeeds;
   readonly #topic: TopicSettings;
   /** What a key can reach, also by the limits of its topic. */
-  readonly #most: { readonly concurrency: number; readonly perSecond: number };
+  readonly #most: Required<Limit>;
+  /** What all keys on this node can reach together. */
+  readonly #together: Required<Limit>;
+  /** The average of the last handlers, whatever their keys. */
+  #handlerMs = 0;
+  /** How many keys had a turn at the last poll, and more tasks behind it. In a topic with free slots these are few. */
+  #queued = 0;
   #seats = new Map<PartitionId, Seat>();
   readonly #uses = new Map<number, KeyUse>();
   /** The keys with tasks that are behind. */
@@ -59,14 +66,11 @@ export class KeyLimits {
     this.#state = state;
     this.#topic = topic;
     this.limit = perKey;
-    const onNode = Math.min(
-      topic.concurrency,
-      state.ctx.settings.concurrency,
-      topic.order === undefined ? Infinity : 1,
-    );
+    const concurrency = Math.min(cell.concurrency ?? Infinity, topic.concurrency, state.ctx.settings.concurrency);
+    this.#together = { concurrency, perSecond: cell.perSecond ?? Infinity };
     this.#most = {
-      concurrency: Math.min(perKey.concurrency ?? Infinity, cell.concurrency ?? Infinity, onNode),
-      perSecond: Math.min(perKey.perSecond ?? Infinity, cell.perSecond ?? Infinity),
+      concurrency: Math.min(perKey.concurrency ?? Infinity, concurrency, topic.order === undefined ? Infinity : 1),
+      perSecond: Math.min(perKey.perSecond ?? Infinity, this.#together.perSecond),
     };
   }
 
@@ -113,7 +117,11 @@ export class KeyLimits {
     for (const key of this.#tokens.take(now)) this.#changed.add(this.#useOf(key));
     if (polls) {
       this.#pollAt = now + POLL_MS;
-      for (const use of this.#waiting) this.#changed.add(use);
+      this.#queued = 0;
+      for (const use of this.#waiting) {
+        this.#changed.add(use);
+        if (turnsOf(use) > 0) this.#queued++;
+      }
       this.#forgetIdle();
     }
     if (this.#changed.size === 0) return;
@@ -134,6 +142,7 @@ export class KeyLimits {
     if (use === undefined) return;
     this.#handlers.delete(partitionId, offset);
     use.ended(runMs, this.#state.ctx.now);
+    this.#handlerMs = averageWith(this.#handlerMs, runMs);
     this.#changed.add(use);
   }
 
@@ -221,9 +230,19 @@ export class KeyLimits {
       if (use.backlog === null && window.keys!.lineOf(use.key)!.waiting <= room) continue;
       // After the resume, all tasks that moved in a pause would be due at once.
       if (!state.mayStart() || window.stopped !== "" || state.slots.paused.has(window.partitionId)) continue;
-      const pace = use.pace(this.#most, state.ctx.now);
+      const pace = this.#paceOf(use);
       moveOverflow(state, window, { use, pace, room, concurrency: this.#most.concurrency, searchesAll });
     }
+  }
+
+  /**
+   * Keys that queue for the slots or the rate of their topic are slower than their own limits say. The guess is half a
+   * round of them: with a whole one, the topic would sometimes run empty.
+   */
+  #paceOf(use: KeyUse): KeyPace {
+    const { concurrency, perSecond } = this.#together;
+    const startEveryMs = Math.max(this.#handlerMs / concurrency, 1_000 / perSecond);
+    return use.pace(this.#most, (this.#queued * startEveryMs) / 2, this.#state.ctx.now);
   }
 
   /**
@@ -266,7 +285,7 @@ export class KeyLimits {
   #forgetIdle(): void {
     const { now } = this.#state.ctx;
     for (const use of this.#idle) {
-      const keptMs = use.backlog === null ? 0 : Math.max(BACKLOG_KEPT_MS, 2 * use.pace(this.#most, now).spacingMs);
+      const keptMs = use.backlog === null ? 0 : Math.max(BACKLOG_KEPT_MS, 2 * this.#paceOf(use).spacingMs);
       if (!use.isRested(now) || now - use.activeAt < keptMs) return;
       this.#idle.delete(use);
       if (!this.#changed.has(use)) this.#uses.delete(use.key);

@@ -12,6 +12,11 @@ const KNOWN_AFTER_MS = 1_000;
 /** If tasks come back too early, they move again. If they come too late, their key is idle. */
 const GUESS_SHARE = 0.9;
 
+/** `averageMs`: 0 before the first handler has ended. */
+export function averageWith(averageMs: number, handlerMs: number): number {
+  return averageMs + (averageMs === 0 ? 1 : NEWEST) * (Math.max(1, handlerMs) - averageMs);
+}
+
 export class KeyUse {
   readonly key: number;
   /** The partitions in which the key has waiting tasks or turns. The first gets the next turn. */
@@ -67,9 +72,7 @@ export class KeyUse {
   ended(handlerMs: number | null, now: number): void {
     this.running--;
     this.activeAt = now;
-    if (handlerMs === null) return;
-    const weight = this.#handlerMs === 0 ? 1 : NEWEST;
-    this.#handlerMs += weight * (Math.max(1, handlerMs) - this.#handlerMs);
+    if (handlerMs !== null) this.#handlerMs = averageWith(this.#handlerMs, handlerMs);
   }
 
   openBacklog(now: number): Backlog {
@@ -80,10 +83,13 @@ export class KeyUse {
     if (this.backlog?.isOver(now) === true) this.backlog = null;
   }
 
-  /** `most`: the limits of the key, or the lower ones of its topic. */
-  pace(most: { readonly concurrency: number; readonly perSecond: number }, now: number): KeyPace {
+  /**
+   * `most`: the limits of the key, or the lower ones of its topic. `queueMs`: how long a task with a turn waits for those
+   * of other keys.
+   */
+  pace(most: Required<Limit>, queueMs: number, now: number): KeyPace {
     const runsMs = this.running > 0 && now - this.activeAt >= KNOWN_AFTER_MS ? now - this.activeAt : 0;
-    const guessMs = (GUESS_SHARE * Math.max(this.#handlerMs, runsMs)) / most.concurrency;
+    const guessMs = GUESS_SHARE * Math.max(Math.max(this.#handlerMs, runsMs) / most.concurrency, queueMs);
     const rateMs = 1_000 / most.perSecond;
     return { spacingMs: Math.max(guessMs, rateMs), isGuess: guessMs > rateMs };
   }
