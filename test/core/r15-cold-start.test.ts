@@ -4,7 +4,6 @@ import {
   bitAt,
   bitsEnd,
   BITMAP_BYTES_MAX,
-  bitsEnd,
   type FullCommitMetadata,
   formatMetadata,
   MAY_RUN_RANGES_MAX,
