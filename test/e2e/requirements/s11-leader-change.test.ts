@@ -117,8 +117,10 @@ test("S11: a leader dies before it sends its verdicts, and the next one grants t
 
     const lost = cell.counter("verdictsLost");
     expect(lost).toBeGreaterThanOrEqual((TASKS * 2) / 3);
-    // Both counters count doubtful tasks that the next leader granted without a check.
-    const grantedAgain = cell.doubtsSettled("regranted") + cell.doubtsSettled("falsePositive");
+    // These count doubtful tasks that the next leader granted without a check. A task counts as having waited if its
+    // node asked before that leader had read the journal (J4).
+    const grantedAgain =
+      cell.doubtsSettled("regranted") + cell.doubtsSettled("falsePositive") + cell.doubtsSettled("waitedForHolder");
     expect(grantedAgain).toBeGreaterThanOrEqual((TASKS * 2) / 3);
     const unchecked = ids.filter((_, index) => ofFollowers.has(index % 6));
     expect(unchecked).toHaveLength((TASKS * 2) / 3);
