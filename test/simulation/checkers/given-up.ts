@@ -170,7 +170,9 @@ export function onlyWhatMayHaveRun(world: World): Observer {
     countEvicted();
     if ((runs.get(taskId) ?? 0) > 0 || foreign.has(partition)) return;
     const places = records.of(taskId);
-    if (new Set(places.map((place) => world.log[place.partition]![place.offset]!.payload)).size > 1) return;
+    // A tick has no record in the log, but its letter can have one.
+    const payloads = places.flatMap((place) => world.log[place.partition]![place.offset]?.payload ?? []);
+    if (new Set(payloads).size > 1) return;
     const name = `${keyOf(partition, offset)} (${taskId}) was ${how} at ${world.now}; it has not run`;
     // If nobody knows whether another record with this task id ran, nobody knows it of this one (J5).
     const mayHaveRun = places.some(
