@@ -95,6 +95,13 @@ export class Deal {
     }
   }
 
+  /** After `dealFree`: deals the rest of the free slots, with the tokens that the node may get within `aheadMs`. */
+  dealTokens(aheadMs: number): void {
+    const rated = [...this.#seats.values()].filter(({ tokens }) => tokens < Infinity);
+    for (const seat of rated) seat.tokens += seat.topic.share!.tokensIn(aheadMs) - seat.topic.share!.tokens;
+    if (rated.length > 0) this.dealFree();
+  }
+
   /** After `dealFree`: deals the slots that become free within `aheadMs`, and those that are used again and again. */
   dealAhead(aheadMs: number): void {
     const reuses = [...this.#seats.values()].map((seat) => {

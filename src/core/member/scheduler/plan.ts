@@ -53,10 +53,6 @@ export class Plan implements Taker {
     return false;
   }
 
-  hasRetry(window: PartitionWindow): boolean {
-    return this.#chosen.get(window)?.others.some((offset) => window.lanes.retries.has(offset)) ?? false;
-  }
-
   /** From now on the slots are those of handlers that will end, so tasks that wait for their keys can have them. */
   lookAhead(): void {
     this.#looksAhead = true;

@@ -12,7 +12,6 @@ import { Claims } from "./claims.ts";
 import { Deal, type Taker } from "./deal.ts";
 import type { Lane } from "./lanes.ts";
 import { LimitedTopics } from "./limits/limited-topics.ts";
-import { withTokensOf } from "./limits/demand.ts";
 import { Plan, untriedInReach } from "./plan.ts";
 import { blameStall } from "./slow-start.ts";
 import { StallWatch } from "./stall-watch.ts";
@@ -119,8 +118,10 @@ export class Scheduler {
     if (!state.mayStart()) return plan;
     const aheadMs = INTERVALS_RESERVED * state.ctx.settings.commitIntervalMs;
     const line = this.#roundRobin.line(state.windows.values(), this.#willHaveWork);
-    const deal = new Deal(state, line, plan, withTokensOf(aheadMs));
+    // What would start now comes first. With more tokens a deal can choose other lanes, and starts would wait for ever.
+    const deal = new Deal(state, line, plan);
     deal.dealFree();
+    deal.dealTokens(aheadMs);
     plan.lookAhead();
     deal.dealAhead(aheadMs);
     this.limits.reserve(plan);

@@ -60,20 +60,6 @@ export class Demand {
     new Deal(this.#state, own, plan, { moreSlots: this.#state.slots.concurrency, allowance: () => one }).dealFree();
   }
 
-  /**
-   * A plan counts on tokens that are still to come, and can then prefer a check. If the tokens that the node has go to a
-   * retry, that check waits for it (R21).
-   */
-  reserveRetry(line: readonly PartitionWindow[], plan: Plan): void {
-    if (this.share.perSecond === Infinity) return;
-    const passed = this.#own(line).filter(({ lanes }) => lanes.retries.size > 0);
-    if (passed.length === 0 || passed.some((window) => plan.hasRetry(window))) return;
-    const counter = new Counter(this.#state);
-    new Deal(this.#state, line, counter).dealFree();
-    const next = passed.find((window) => counter.hasRetry(window));
-    if (next !== undefined) plan.take(next, "retries", 1);
-  }
-
   #own(line: readonly PartitionWindow[]): PartitionWindow[] {
     return line.filter(({ partitionId }) => this.#state.slots.of(partitionId) === this.topic);
   }
@@ -90,14 +76,6 @@ export class Demand {
     if (aheadMs > 0) deal.dealAhead(aheadMs);
     return this.#own(line).reduce((sum, window) => sum + counter.takenFrom(window), 0);
   }
-}
-
-/** For a commit: a node may get the tokens of `aheadMs` before the next commit is answered. */
-export function withTokensOf(aheadMs: number): Supposed {
-  return {
-    moreSlots: 0,
-    allowance: ({ share }) => (share === null ? UNLIMITED : { slots: share.slots, tokens: share.tokensIn(aheadMs) }),
-  };
 }
 
 /** Whether a task that could start now has its grant, and a commit that names it. */
@@ -140,10 +118,6 @@ class Counter implements Taker {
 
   awaited(): number {
     return 0;
-  }
-
-  hasRetry(window: PartitionWindow): boolean {
-    return (this.#taken.get(window)?.retries ?? 0) > 0;
   }
 
   takenFrom(window: PartitionWindow): number {

@@ -67,10 +67,7 @@ export class LimitedTopics {
   reserve(plan: Plan): void {
     if (this.#demands.length === 0) return;
     const line = this.#line();
-    for (const demand of this.#demands) {
-      demand.reserveOne(line, plan);
-      demand.reserveRetry(line, plan);
-    }
+    for (const demand of this.#demands) demand.reserveOne(line, plan);
   }
 
   /** Whether the leader would deal otherwise if it had a report now. */
