@@ -116,9 +116,10 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 3
           # No limit on CPU: a node that is throttled answers late, and all nodes wait for it.
+          # A node that works off a backlog at full speed can take a little more than 1 GB.
           resources:
-            requests: { cpu: 500m, memory: 1Gi }
-            limits: { memory: 1Gi }
+            requests: { cpu: 500m, memory: 2Gi }
+            limits: { memory: 2Gi }
           securityContext:
             readOnlyRootFilesystem: true
             allowPrivilegeEscalation: false
