@@ -120,9 +120,9 @@ export function isUnknownReason(reason: string): boolean {
 export function earlierLetterOf(letter: SentBack | null, cell: Addressee): EarlierLetter | null {
   if (letter === null || hadNoId(letter)) return null;
   const isUnknown = isUnknownReason(letter.reason) && !isDecided(letter, cell);
-  if (isOfEarlierEpoch(letter, cell)) return { origin: letter.origin, isUnknown };
-  if (letter.firstEpoch !== "") return { origin: null, isUnknown, hasLeftItsPlace: true };
-  return isUnknown ? { origin: null, isUnknown, isOfThisEpoch: true } : null;
+  if (isOfEarlierEpoch(letter, cell)) return { origin: letter.origin, isUnknown, older: "letter" };
+  if (letter.firstEpoch !== "") return { origin: null, isUnknown, older: "first-record" };
+  return isUnknown ? { origin: null, isUnknown, older: "nothing" } : null;
 }
 
 /** Says what is wrong with the headers of a letter, and what follows from it. */

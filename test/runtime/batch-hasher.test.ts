@@ -112,14 +112,14 @@ test("in a new dedup epoch, earlier letters say whether their task is in doubt, 
   const second = read(records, { dedupEpoch: 1 });
   expect([...second.decisions!.keys()]).toEqual([7]);
   expect([...second.earlierLetters!]).toEqual([
-    [5, { origin: [0, 1], isUnknown: true }],
-    [6, { origin: [0, 1], isUnknown: false }],
+    [5, { origin: [0, 1], isUnknown: true, older: "letter" }],
+    [6, { origin: [0, 1], isUnknown: false, older: "letter" }],
   ]);
 });
 
 test("J6: a parked letter without a decision is in doubt, also if the cell has forgotten its id", () => {
   const records = [letter(5, OURS), letter(6, { ...OURS, ...RUN }), letter(7, { ...OURS, "vouch-reason": "attempts" })];
-  expect([...read(records).earlierLetters!]).toEqual([[5, { origin: null, isUnknown: true, isOfThisEpoch: true }]]);
+  expect([...read(records).earlierLetters!]).toEqual([[5, { origin: null, isUnknown: true, older: "nothing" }]]);
 });
 
 test("J6: a letter is passed by only in its origin topic, and only if it names another group", () => {

@@ -28,10 +28,8 @@ export type Place = readonly [partition: number, offset: number];
 export interface EarlierLetter {
   readonly origin: Place | null; // the letter's record, which runs again in this epoch; null if unknown
   readonly isUnknown: boolean; // nobody knew whether the task had run
-  /** The task's first record is of an earlier epoch than the letter, so its place can have another task by now. */
-  readonly hasLeftItsPlace?: true;
-  /** The letter and the first record of its task are both of this dedup epoch. */
-  readonly isOfThisEpoch?: true;
+  /** What is of an earlier dedup epoch. If only the task's first record is, its place can have another task by now. */
+  readonly older: "letter" | "first-record" | "nothing";
 }
 
 /** What a record in a due partition of `<topic>.later` says about the other records of its task (J13). */

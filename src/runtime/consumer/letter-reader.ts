@@ -67,7 +67,7 @@ export class LetterReader {
       if (checkedTo !== null && typeof id === "string") return { ...read, copy: { ...copy, decision } };
       // A new dedup epoch begins without decisions. A rerun may have begun in the old one.
       if (!isRerun(decision.action)) return "passed-by";
-      return { ...read, decided: null, earlier: { origin: null, ...earlier, isUnknown: true }, copy };
+      return { ...read, decided: null, earlier: { origin: null, older: "letter", ...earlier, isUnknown: true }, copy };
     }
     if (letter === null) return null;
     if (isPassedBy(letter, cell)) return "passed-by";

@@ -121,7 +121,10 @@ export class DedupLookup {
     this.#answers.clear();
   }
 
-  /** J14: a person can close a task as happened while a node holds another record of it. Compares only the hash. */
+  /**
+   * J14: a person can close a task as happened while a node holds another record of it. Compares only the hash, and is
+   * true until the journal is read.
+   */
   mayBeExecuted(partitionId: PartitionId, hi: number, lo: number): boolean {
     if (!this.isReady) return true;
     const rows = this.#leader.replica.ids.find(hi, lo, topicIndexOf(partitionId));

@@ -162,7 +162,7 @@ export class PendingClaims {
     const { copies, earlier: earlierLetters } = window.letters;
     const originals = placesOf(window, doubts, (offset, i) => {
       const letter = earlierLetters.get(offset);
-      const placeInId = letter?.hasLeftItsPlace === true ? null : window.letters.originalOf(ids[i]!);
+      const placeInId = letter?.older === "first-record" ? null : window.letters.originalOf(ids[i]!);
       return placeInId ?? letter?.origin ?? copies.get(offset)?.origin ?? null;
     });
     const decided = placesOf(window, doubts, (offset) => window.letters.decisions.get(offset) ?? null);
@@ -214,8 +214,8 @@ export class PendingClaims {
 
 function sayOf(letter: EarlierLetter | undefined): Earlier {
   if (letter === undefined) return Earlier.none;
-  if (letter.isUnknown) return letter.isOfThisEpoch === true ? Earlier.unclearInThisEpoch : Earlier.unclear;
-  return letter.hasLeftItsPlace === true ? Earlier.none : Earlier.failed;
+  if (letter.isUnknown) return letter.older === "nothing" ? Earlier.unclearInThisEpoch : Earlier.unclear;
+  return letter.older === "first-record" ? Earlier.none : Earlier.failed;
 }
 
 /** Returns 2 numbers per task: its place, or its own record if the place is null. Empty if all places are null. */
