@@ -10,7 +10,7 @@ const COLUMNS = ["frames", "socketWrites", "socketBytes", "fetches", "commits", 
 /** Per 1,000 tasks, in the order of `COLUMNS`. */
 const BOUNDS: Record<keyof typeof WORKS, readonly number[]> = {
   "no-op": [86, 58, 46_000, 7, 22, 3, 69_000],
-  "5 ms, 3 x 10 slots": [740, 510, 120_000, 25, 26, 28, 78_000],
+  "5 ms, 3 x 10 slots": [290, 205, 67_000, 13, 10, 25, 75_000],
   "20 ms, 3 x 100 slots": [310, 220, 80_000, 13, 16, 13, 76_000],
   "20 per second": [24_000, 20_000, 1_600_000, 4_900, 1_600, 1_200, 370_000],
   "2,000 per second": [12_000, 8_700, 920_000, 1_300, 1_200, 87, 170_000],

@@ -22,7 +22,8 @@ export interface Work {
 
 export const WORKS = {
   "no-op": { tasks: 3_000, handlerMs: 0, slots: 100 },
-  "5 ms, 3 x 10 slots": { tasks: 1_500, handlerMs: 5, slots: 10 },
+  // The other backlogs are so short that their beginning makes most of the traffic.
+  "5 ms, 3 x 10 slots": { tasks: 9_000, handlerMs: 5, slots: 10 },
   "20 ms, 3 x 100 slots": { tasks: 3_000, handlerMs: 20, slots: 100 },
   "20 per second": { tasks: 25, handlerMs: 0, slots: 100, perSecond: 20 },
   "2,000 per second": { tasks: 200, handlerMs: 0, slots: 100, perSecond: 2_000 },
