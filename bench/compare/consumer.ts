@@ -1,6 +1,6 @@
 /**
  * The kafkajs consumer of two contestants. It fetches while its handlers run, fills its slots from all its partitions,
- * and commits only what has finished. It fetches and commits as much at a time as a node does by default.
+ * and commits only whole batches that have finished. It fetches as much at a time as a node does by default.
  */
 import { type Consumer, Kafka, type KafkaMessage, logLevel } from "kafkajs";
 import "../harness/calm-kafkajs.ts";
