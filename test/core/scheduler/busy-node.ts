@@ -80,7 +80,9 @@ export class BusyNode {
       partitionIds,
       logEnd: 0,
     });
+    const before = this.member.effects.length;
     this.member.acknowledge();
+    for (const effect of this.member.effects.splice(before)) this.#carryOut(effect);
     this.#stepAt = this.now;
     const tick = (): void => {
       this.#step({ type: "tick" });
@@ -134,6 +136,17 @@ export class BusyNode {
       each?.();
     }
     this.member.now = Math.max(this.now, until);
+  }
+
+  /** Runs while the first topic gets a token in each 100 ms in which it wants one. */
+  runWithTokens(ms: number): void {
+    const share = this.state.slots.topics[0]!.share!;
+    const { perSecond } = share;
+    for (let passed = 0; passed < ms; passed += 100) {
+      const tokens = share.waitingForTokens > share.tokens ? 1 : 0;
+      share.take({ topic: 0, number: 1, concurrency: 0, perSecond, slots: 0, tokens, isWithheld: false });
+      this.run(100);
+    }
   }
 
   /** The tasks that do not run and have not succeeded, and that a crash of all nodes would put in doubt now. */

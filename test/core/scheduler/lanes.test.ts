@@ -74,25 +74,29 @@ test.each([1, 2, 3, 5])(
 
 test("R21: in a topic with a rate, a commit reserves the retry for which a check waits", () => {
   const node = new BusyNode([{ hasCheck: true, concurrency: 3, outageMaxMs: 0, limits: { perSecond: 10 } }]);
-  const share = node.state.slots.topics[0]!.share!;
-  const run = (ms: number): void => {
-    for (let passed = 0; passed < ms; passed += 100) {
-      const tokens = share.waitingForTokens > share.tokens ? 1 : 0;
-      share.take({ topic: 0, number: 1, concurrency: 0, perSecond: 10, slots: 0, tokens, isWithheld: false });
-      node.run(100);
-    }
-  };
   const [slow] = node.send(1, () => (slow.starts.length === 0 ? { outcome: "failure" } : { ms: HOUR_MS }));
-  run(2_000);
+  node.runWithTokens(2_000);
   node.send(1, undefined, { isSuspect: true });
-  run(2_000);
+  node.runWithTokens(2_000);
   const [retry] = node.send(1, () => ({ outcome: retry.starts.length === 0 ? "failure" : "success" }));
-  while (retry.starts.length === 0) run(100);
+  while (retry.starts.length === 0) node.runWithTokens(100);
   node.pause(0);
   const [suspect] = node.send(1, undefined, { isSuspect: true });
-  run(2_000);
+  node.runWithTokens(2_000);
   expect([slow.isRunning, retry.end]).toEqual([true, ""]);
   node.pause();
-  run(32_000);
+  node.runWithTokens(32_000);
   expect({ ends: endsOf([retry, suspect]), notes: node.notes }).toEqual({ ends: { executed: 2 }, notes: [] });
+});
+
+test("C3: tokens that are still to come keep no free slot from another topic, and cause no commits", () => {
+  const node = new BusyNode([{ limits: { perSecond: 200 } }, {}], { concurrency: 20 });
+  const rated = node.send(1_000, () => ({ ms: 5 }));
+  const slow = node.send(100, () => ({ ms: HOUR_MS }), { topic: 1 });
+  node.runWithTokens(10_000);
+  const [commits, executed] = [node.commits, endsOf(rated).executed!];
+  node.runWithTokens(10_000);
+  expect(slow.filter(({ isRunning }) => isRunning).length).toBe(19);
+  expect(endsOf(rated).executed! - executed).toBe(100);
+  expect(node.commits - commits).toBeLessThanOrEqual(101);
 });
