@@ -52,7 +52,7 @@ const { values } = parseArgs({
   },
 });
 
-const report = values.from === undefined ? await run() : ((await Bun.file(values.from).json()) as Report);
+const report = values.from === undefined ? await run() : await readReport(values.from);
 const caption = `${report.machineText}; the servers on the same machine; rounds: ${report.rounds}`;
 console.log(caption);
 console.log(
@@ -125,4 +125,14 @@ function take(stage: Stage, work: Work, contestant: Contestant): Promise<Compare
     );
     return { ...sample, ...(latency && { latency }), ...(traffic && { traffic: await traffic() }) };
   });
+}
+
+async function readReport(path: string): Promise<Report> {
+  const refusal = (got: string): Error =>
+    new UsageError(`--from: expected a file that --json wrote; ${JSON.stringify(path)} ${got}`);
+  const found = (await Bun.file(path)
+    .json()
+    .catch((error: Error) => Promise.reject(refusal(`cannot be read as JSON: ${error.message}`)))) as Report | null;
+  if (!Array.isArray(found?.results)) throw refusal('has no list "results"');
+  return found;
 }
