@@ -193,8 +193,8 @@ export async function temporaryFolder(prefix: string): Promise<TemporaryFolder> 
   return { path, remove, [Symbol.asyncDispose]: remove };
 }
 
-/** Deletes the folders when the test process ends. `bun test` does not call "exit" handlers. */
-const SWEEPER = 'paths=$(cat); sleep 1; printf "%s" "$paths" | xargs -r -d "\\n" rm -rf';
+/** Deletes the folders when the test process ends. `bun test` does not call "exit" handlers. Ctrl-C reaches this shell too. */
+const SWEEPER = 'trap "" INT HUP TERM; paths=$(cat); sleep 1; printf "%s" "$paths" | xargs -r -d "\\n" rm -rf';
 let sweeper: Bun.Subprocess<"pipe", "ignore", "ignore"> | null = null;
 
 function removeAtTheEnd(path: string): void {
