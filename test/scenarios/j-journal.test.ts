@@ -108,6 +108,37 @@ test("J5: a task comes again in another partition while the first record runs: i
   expect(rowsOf(cell)).toEqual(["0:0 executed", "1:0 duplicate"]);
 });
 
+test("J5: a node dies before the row of a duplicate: the next owner's row does not say that this record ran", () => {
+  const cell = stage();
+  finishes(cell);
+  cell.journalDown = true;
+  cell.produce(0, ID);
+  cell.until("it is dropped", () => entryAt(cell, "leader", 1) === "dropped");
+  crashProven(cell, "owner");
+  cell.journalDown = false;
+  cell.move(0, "other");
+  ended(cell, { runs: 1, checks: 0 });
+  expect(rowsOf(cell)).toEqual(["0:0 executed", "0:1 duplicate"]);
+});
+
+test("J5: a node dies before the commit of a task that its check had found: that record is no duplicate", () => {
+  const cell = stage();
+  hangs(cell);
+  cell.produce(0, ID);
+  untilState(cell, "owner", "executing");
+  hangsNoMore(cell);
+  crashProven(cell, "owner", { effect: true });
+  cell.commitOutcome = () => (cell.checks.length > 0 ? "lost" : "committed");
+  cell.start("owner");
+  cell.move(0, "other");
+  cell.until("it has a row", () => cell.journal.end === 1 && entryAt(cell, "leader").startsWith("dropped"));
+  crashProven(cell, "other");
+  cell.move(0, "leader");
+  cell.commitOutcome = () => "committed";
+  ended(cell, { runs: 1, checks: 1 });
+  expect(rowsOf(cell)).toEqual(["0:0 checked", "0:0 executedElsewhere"]);
+});
+
 test("J2: a node dies between the effect and the row: the next owner writes the row, and a later duplicate is dropped", () => {
   const cell = stage();
   cell.journalDown = true;

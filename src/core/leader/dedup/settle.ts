@@ -99,10 +99,18 @@ function decide(question: Question): Answer {
 }
 
 function answerFinished(question: Question, own: Entry): Answer {
-  // The asker was told to drop the task as a duplicate, and that answer was lost.
-  const wasDuplicate = own.phase === Phase.dropped && own.holder === question.asker.incarnation;
-  const past = wasDuplicate ? pastOf(question) : "nothing";
-  return typeof past === "object" ? dropOrPark(question, past.executed) : FINISHED[own.phase]!;
+  const { leader, asker, partitionId, hash, id, decision } = question;
+  const finished = FINISHED[own.phase]!;
+  if (own.phase !== Phase.dropped || id === null) return finished;
+  if (own.holder === asker.incarnation) {
+    // The asker was told to drop the task as a duplicate, and that answer was lost.
+    const past = pastOf(question);
+    return typeof past === "object" ? dropOrPark(question, past.executed) : finished;
+  }
+  // A former owner dropped the record: as a duplicate, or because it had run. Only the journal tells which.
+  const past = decision === null ? leader.dedup.of({ partitionId, hash, id }, asker.incarnation) : "nothing";
+  if (past === "wait") return Verdict.wait;
+  return typeof past === "object" ? duplicateOf(question, past.executed) : finished;
 }
 
 /** The verdict about a record that is finished already. The node writes the same outcome class into the journal (J2). */
@@ -289,15 +297,18 @@ function firstOf({ partitionId, offset, payloadHi, payloadLo }: Omit<KnownId, "t
 
 /** Another record of this task was executed. If both payloads are known and differ, a person must decide (J9). */
 function dropOrPark(question: Question, first: FirstRun): Answer {
-  const { leader, asker, partitionId, offset, payload } = question;
+  const { leader, asker, partitionId, payload } = question;
   const { payloadHi, payloadLo } = first;
   const isKnown = payload !== null && (payloadHi !== 0 || payloadLo !== 0);
   const isConflict = isKnown && (payload.hi !== payloadHi || payload.lo !== payloadLo);
   const isParked = isConflict && leader.ctx.topic(partitionId).onConflict === "park";
   if (isParked) keepHash(question, "", Phase.granted, FREE_FLAG);
   else keepHash(question, asker.incarnation, Phase.dropped, 0);
-  if (isParked) return { verdict: Verdict.conflict, first };
-  // After the loss of all nodes, the row may be about this record itself.
+  return isParked ? { verdict: Verdict.conflict, first } : duplicateOf(question, first);
+}
+
+/** After a change of the owner, the row may be about this record itself. */
+function duplicateOf({ partitionId, offset }: Question, first: FirstRun): Answer {
   const isItself = first.partition === partitionOf(partitionId) && first.offset === offset;
   return isItself ? Verdict.executed : { verdict: Verdict.duplicate, first };
 }
