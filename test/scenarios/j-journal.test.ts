@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { TaskOutcome } from "../../src/core/journal/outcomes.ts";
 import type { JournalRows } from "../../src/core/journal/rows.ts";
+import { Verdict } from "../../src/core/protocol/messages.ts";
 import { offsetAt } from "../../src/core/protocol/offsets.ts";
 import type { Cell } from "../support/cell.ts";
 import {
@@ -117,6 +118,20 @@ test("J5: a node dies before the row of a duplicate: the next owner's row does n
   crashProven(cell, "owner");
   cell.journalDown = false;
   cell.move(0, "other");
+  ended(cell, { runs: 1, checks: 0 });
+  expect(rowsOf(cell)).toEqual(["0:0 executed", "0:1 duplicate"]);
+});
+
+test("J5: the answer about a duplicate is lost with its leader: the row does not say that this record ran", () => {
+  const cell = stage();
+  finishes(cell);
+  cell.advance(3_000);
+  cell.dropMessage = (_from, _to, message) =>
+    message.kind === "verdicts" && message.batches.some(({ results }) => results.includes(Verdict.duplicate));
+  cell.produce(0, ID);
+  cell.until("it is dropped", () => entryAt(cell, "other", 1) === "dropped");
+  crashProven(cell, "leader");
+  cell.dropMessage = () => false;
   ended(cell, { runs: 1, checks: 0 });
   expect(rowsOf(cell)).toEqual(["0:0 executed", "0:1 duplicate"]);
 });

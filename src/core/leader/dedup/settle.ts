@@ -102,14 +102,11 @@ function answerFinished(question: Question, own: Entry): Answer {
   const { leader, asker, partitionId, hash, id, decision } = question;
   const finished = FINISHED[own.phase]!;
   if (own.phase !== Phase.dropped || id === null) return finished;
-  if (own.holder === asker.incarnation) {
-    // The asker was told to drop the task as a duplicate, and that answer was lost.
-    const past = pastOf(question);
-    return typeof past === "object" ? dropOrPark(question, past.executed) : finished;
-  }
-  // A former owner dropped the record: as a duplicate, or because it had run. Only the journal tells which.
-  const past = decision === null ? leader.dedup.of({ partitionId, hash, id }, asker.incarnation) : "nothing";
-  if (past === "wait") return Verdict.wait;
+  // It was dropped as a duplicate, or because it had run. The table does not tell which.
+  const inJournal = decision === null ? leader.dedup.of({ partitionId, hash, id }, asker.incarnation) : "nothing";
+  if (inJournal === "wait") return Verdict.wait;
+  // If the asker was told to drop it and that answer was lost, the first record may have no row yet.
+  const past = typeof inJournal !== "object" && own.holder === asker.incarnation ? pastOf(question) : inJournal;
   return typeof past === "object" ? duplicateOf(question, past.executed) : finished;
 }
 
