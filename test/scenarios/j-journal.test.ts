@@ -154,6 +154,57 @@ test("J5: a node dies before the commit of a task that its check had found: that
   expect(rowsOf(cell)).toEqual(["0:0 checked", "0:0 executedElsewhere"]);
 });
 
+/** The owner dies in a run of this record. The next owner's check finds the effect, but the journal takes no row. */
+function isCheckedWithoutRow(cell: Cell, offset: number, payload: number): void {
+  hangs(cell);
+  cell.produce(0, ID, payload);
+  untilState(cell, "owner", "executing", offset);
+  hangsNoMore(cell);
+  crashProven(cell, "owner", { effect: true });
+  cell.journalDown = true;
+  cell.move(0, "other");
+  cell.until("it is checked", () => entryAt(cell, "leader", offset) === "dropped");
+}
+
+test("J5: a record that ran is no duplicate of its duplicate, if the rows of both were lost with their node", () => {
+  const cell = stage({ partitions: 2, spares: ["first", "second"] });
+  isCheckedWithoutRow(cell, 0, 1);
+  cell.produce(1, ID, 1);
+  cell.until("it is dropped", () => entryAt(cell, "leader", 0, 1) === "dropped");
+  crashProven(cell, "other");
+  cell.journalDown = false;
+  cell.move(1, "first");
+  cell.move(0, "second");
+  const { ownerships } = cell.node("second");
+  cell.until("it has an owner", () => ownerships.has(0));
+  ownerships.get(0)!.paused = true;
+  cell.advance(1_000);
+  ownerships.get(0)!.paused = false;
+  cell.drain();
+  expect(rowsOf(cell)).toEqual(["1:0 executedElsewhere", "0:0 executedElsewhere"]);
+});
+
+test("J5: a conflict that ran after a person's decision is no duplicate, if its row was lost with its node", () => {
+  const cell = stage({ spares: ["first", "second"] });
+  for (const { core } of cell.nodes.values()) {
+    const step = core.step.bind(core);
+    core.step = (event, now) => {
+      if (event.type !== "delivered" || !event.batch.offsets.includes(2)) return step(event, now);
+      return step({ ...event, batch: { ...event.batch, decisions: new Map([[2, [0, 1]]]) } }, now);
+    };
+  }
+  for (const payload of [1, 2]) {
+    cell.produce(0, ID, payload);
+    cell.drain();
+  }
+  isCheckedWithoutRow(cell, 2, 2);
+  crashProven(cell, "other");
+  cell.journalDown = false;
+  cell.move(0, "first");
+  cell.drain();
+  expect(rowsOf(cell)).toEqual(["0:0 executed", "0:1 conflict", "0:2 executedElsewhere"]);
+});
+
 test("J2: a node dies between the effect and the row: the next owner writes the row, and a later duplicate is dropped", () => {
   const cell = stage();
   cell.journalDown = true;

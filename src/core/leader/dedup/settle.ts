@@ -1,6 +1,6 @@
 /** Settle (R6, J5): decides about one task that may have run before. After the answer "wait" the node asks again. */
 import { isDecisionRow } from "../../journal/decisions.ts";
-import { OutcomeClass } from "../../journal/outcomes.ts";
+import { isElsewhere, OutcomeClass, outcomeClassOf } from "../../journal/outcomes.ts";
 import { addFirst, type FirstRun } from "../../journal/rows.ts";
 import { partitionOf, type PartitionId } from "../../protocol/identity.ts";
 import type { LeaderState } from "../leader-state.ts";
@@ -99,15 +99,24 @@ function decide(question: Question): Answer {
 }
 
 function answerFinished(question: Question, own: Entry): Answer {
-  const { leader, asker, partitionId, hash, id, decision } = question;
+  const { asker, id } = question;
   const finished = FINISHED[own.phase]!;
   if (own.phase !== Phase.dropped || id === null) return finished;
   // It was dropped as a duplicate, or because it had run. The table does not tell which.
-  const inJournal = decision === null ? leader.dedup.of({ partitionId, hash, id }, asker.incarnation) : "nothing";
+  const inJournal = pastOfDropped(question, id);
   if (inJournal === "wait") return Verdict.wait;
   // If the asker was told to drop it and that answer was lost, the first record may have no row yet.
   const past = typeof inJournal !== "object" && own.holder === asker.incarnation ? pastOf(question) : inJournal;
   return typeof past === "object" ? duplicateOf(question, past.executed) : finished;
+}
+
+/** A row without details may be that of a duplicate of this record, and a person's decision overrules rows (J8). */
+function pastOfDropped({ leader, asker, partitionId, hash, decided, decision }: Question, id: string): Past {
+  if (decided !== null || decision !== null) return "nothing";
+  const rows = leader.dedup.rowsOf({ partitionId, hash, id }, asker.incarnation, 0);
+  if (rows === null) return "wait";
+  const hasDetails = rows.some(({ end }) => outcomeClassOf(end) === OutcomeClass.executed && !isElsewhere(end));
+  return hasDetails ? leader.dedup.of({ partitionId, hash, id }, asker.incarnation) : "nothing";
 }
 
 /** The verdict about a record that is finished already. The node writes the same outcome class into the journal (J2). */
