@@ -15,7 +15,7 @@ function program(name: "prometheus" | "promtool"): string {
   const path = Bun.which(name);
   if (path !== null) return path;
   throw new Error(
-    `this test needs "${name}" on the PATH. On Debian or Ubuntu: apt-get install --no-install-recommends prometheus promtool`,
+    `this test needs "${name}" on the PATH. On Debian or Ubuntu: apt-get install --no-install-recommends prometheus (from Debian 13 on also promtool)`,
   );
 }
 
