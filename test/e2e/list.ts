@@ -29,7 +29,7 @@ export const busyCases = named(`kill-all kill-with-backlog large-memory false-po
   large-records mixed-sizes many-partitions full-table slow-links letters-behind-backlog due-at-once computing-handlers`);
 
 /** These need the machine for themselves until they call `world.measured`, and then wait long. */
-export const measuringCases = named("slow-topic");
+export const measuringCases = named("slow-topic cell-concurrency");
 
 /** At full size these take longest in their groups. The longest is first. */
 export const longestCases = named(`deploys pauses troubled-topics long-drain lost-answers outage repeated-pauses

@@ -93,24 +93,32 @@ againAndAgain("repeated-pauses", "a long pause of the same node", 4, async (cell
 
 defineCase({
   name: "quick-restarts",
-  title: "a node is killed and started again after 1 s; then the broker",
-  // Keep `pauseMsMax` below 10 s, because work stops for 10 s if a killed node stays in the consumer group.
-  full: { tasks: 30_000, watchMs: 20_000, pauseMsMax: 5_000 },
-  small: { tasks: 14_000, watchMs: 12_000, pauseMsMax: 9_000 },
-  async run(world, { tasks, watchMs, pauseMsMax }) {
+  title: "a follower is killed and started again after 1 s; then the leader; then the broker",
+  // Keep both bounds below 10 s: work stops for at least that long if a killed node stays in the consumer group.
+  // An election begins when the leader's session of 6 s has expired, which ZooKeeper notices up to 2 s late.
+  full: { tasks: 45_000, watchMs: 20_000, pauseMsMax: 5_000, electionMsMax: 9_000 },
+  small: { tasks: 21_000, watchMs: 12_000, pauseMsMax: 9_000, electionMsMax: 9_900 },
+  async run(world, { tasks, watchMs, pauseMsMax, electionMsMax }) {
     const servers = await world.ownServers();
     const setting = { defaultTiming: true, options: { concurrency: 5 }, tasks: { check: "truth" } } as const;
     const cell = await world.cell({ servers, ...setting });
     await cell.load(tasks, () => ({ ms: 20 }));
-    const [first] = await cell.start(3);
+    await cell.start(3);
     await cell.joined();
     await cell.started(200);
-    world.did("3 nodes at work; one is killed and started again after 1 s, then the broker after 2 s");
-    const pause = longestPause(cell, watchMs);
-    await first!.kill("SIGKILL");
-    await Bun.sleep(1_000);
-    await cell.restart(first!);
-    world.speed.expectAtMost("ms without an effect around the node's restart", await pause, pauseMsMax);
+    world.did("3 nodes at work; a follower, then the leader is killed and started after 1 s, the broker after 2 s");
+    const pauseAround = async (node: TestNode): Promise<number> => {
+      const pause = longestPause(cell, watchMs);
+      await node.kill("SIGKILL");
+      await Bun.sleep(1_000);
+      await cell.restart(node);
+      return pause;
+    };
+    const ofFollower = await pauseAround((await cell.followers())[0]!);
+    world.speed.expectAtMost("ms without an effect around a follower's restart", ofFollower, pauseMsMax);
+    await cell.joined();
+    const ofLeader = await pauseAround(await cell.leader());
+    world.speed.expectAtMost("ms without an effect around the leader's restart", ofLeader, electionMsMax);
     await servers.kafka.kill("SIGKILL");
     await Bun.sleep(2_000);
     await servers.kafka.restart();

@@ -46,6 +46,7 @@ defineCase({
     await cell.started(tasks / 3);
     const calm = cell.spans();
     const killedAt = await killLeader(cell);
+    world.measured();
     world.did(`3 nodes, ${tasks} tasks of ${handlerMs} ms, concurrency: ${concurrency}; kill -9 of the leader`);
     await expectAllRunOnce(world, cell);
     const spans = cell.spans().map((span) => (span.endedAt === Infinity ? { ...span, endedAt: killedAt } : span));
