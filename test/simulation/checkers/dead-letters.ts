@@ -14,6 +14,11 @@ const CARRIED_MS = 500;
 /** Nodes read the pauses every second. */
 const RESUME_MS = 1_100;
 
+/** The run that began first may end last, in a process that was stopped. */
+function firstEndOf(runs: readonly Run[]): number {
+  return Math.min(...runs.map(({ endedAt }) => endedAt));
+}
+
 /**
  * I30: a dead letter needs `attemptsMax` failures without an excuse. A failure has one if it comes within
  * `outageMaxMs` of the task's first failure, and
@@ -27,7 +32,7 @@ export function outagesKillNothing(world: World): Observer {
   let hasClockJumped = false;
   const placeOf = ({ pid, partition }: Run): string => `${pid}|${topicOf(partition, world.settings)}`;
   const isExcused = (run: Run, index: number, runs: readonly Run[]): boolean => {
-    if (run.outcome === "died" || run.endedAt >= runs[0]!.endedAt + DRIFT * world.settings.outageMaxMs) return false;
+    if (run.outcome === "died" || run.endedAt >= firstEndOf(runs) + DRIFT * world.settings.outageMaxMs) return false;
     if (run.trouble === "throttled") return true;
     if (run.trouble !== "refused" && run.trouble !== "timeout" && !endedWhileFailing.has(run)) return false;
     // A node knows the time of an earlier attempt only as exactly as the jitter of the back-off allows.
@@ -39,7 +44,7 @@ export function outagesKillNothing(world: World): Observer {
     const excused = runs.filter(isExcused).length;
     if (excused === 0 || runs.length - excused >= world.settings.attemptsMax) return;
     const attempts = `${excused} of its ${runs.length} attempts failed in an outage`;
-    violated("I30", `${taskId} is dead at ${world.now}, and ${attempts} that began at ${runs[0]!.endedAt}`);
+    violated("I30", `${taskId} is dead at ${world.now}, and ${attempts} that began at ${firstEndOf(runs)}`);
   };
   const ended = (run: Run): void => {
     const place = placeOf(run);

@@ -65,7 +65,7 @@ export function waitsForOne({ log, committed }: World, stopped: ReadonlySet<numb
   const taskId = log[partition]?.[committed[partition] ?? 0]?.taskId ?? "";
   if (taskId === "") return false;
   for (const other of stopped) {
-    const records = log[other]!;
+    const records = log[other] ?? []; // a partition of `<topic>.later` is not in `log`
     for (let offset = committed[other] ?? 0; offset < records.length; offset++)
       if (records[offset]!.taskId === taskId) return true;
   }
