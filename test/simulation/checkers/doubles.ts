@@ -1,6 +1,7 @@
 /** Decides whether a second run of a task is allowed (G2, R6, R15, R20, J5). */
 import type { CoreEvent } from "../../../src/core/protocol/events.ts";
-import { partitionOf } from "../places.ts";
+import { LATER_FROM } from "../../../src/core/protocol/identity.ts";
+import { partitionIdOf, partitionOf } from "../places.ts";
 import type { HistoryEvent, HistoryEventOf } from "../history.ts";
 import type { Observer, Run, SimulatedNode, World } from "../observer.ts";
 import { keyOf, recordsOf, shared } from "./checker.ts";
@@ -16,8 +17,8 @@ class Doubles implements Observer {
   readonly #world: World;
   readonly #zombies: ReturnType<typeof zombiesOf>;
   readonly #records: ReturnType<typeof recordsOf>;
-  /** Records that were delivered, and whose id was forgotten, when a person decided about their task. */
-  readonly #forgottenBeforeDecision = new Set<string>();
+  /** Records whose id was forgotten, until the row of a decision or of another duplicate brought it back. */
+  readonly #forgottenBeforeRow = new Set<string>();
   readonly #checks = new Map<number, AskedCheck>();
   readonly #lastCheck = new Map<string, AskedCheck>();
   readonly #hashes = new Map<string, readonly [number, number]>();
@@ -53,10 +54,12 @@ class Doubles implements Observer {
       if (event.node === "") this.#skipped.push(event);
     } else if (event.type === "decision") {
       // The decision's row brings the id back, but a duplicate may have its grant already.
-      for (const { partition, offset } of this.#records.of(event.taskId)) {
-        const key = keyOf(partition, offset);
-        if (this.#isForgotten(this.#hashes.get(key))) this.#forgottenBeforeDecision.add(key);
-      }
+      for (const { partition, offset } of this.#records.of(event.taskId)) this.#noteForgotten(partition, offset);
+    } else if (event.type === "dropped") {
+      // So does the row of a copy that the leader drops after a search of the journal (J13).
+      if (event.partition < LATER_FROM) return;
+      for (const { partition, offset } of this.#records.of(event.taskId))
+        if (this.#isGranted(partition, offset)) this.#noteForgotten(partition, offset);
     } else if (event.type === "state-lost") {
       this.#lostAt.push(event.at);
     } else if (event.type === "fault") {
@@ -66,6 +69,17 @@ class Doubles implements Observer {
       if (event.what === "started") this.#incarnations.set(event.pid, event.detail);
       else if (event.what === "killed" || event.what === "exited") this.#ended.add(event.pid);
     }
+  }
+
+  #noteForgotten(partition: number, offset: number): void {
+    const key = keyOf(partition, offset);
+    if (this.#isForgotten(this.#hashes.get(key))) this.#forgottenBeforeRow.add(key);
+  }
+
+  #isGranted(partition: number, offset: number): boolean {
+    const partitionId = partitionIdOf(partition, this.#world.settings.newPartitions > 0);
+    const tables = this.#world.nodes.values().flatMap(({ core }) => (core?.leader ? [core.replica.table] : []));
+    return tables.some((table) => table.partitions.get(partitionId)?.isFree(offset) === false);
   }
 
   #noteSilent(run: Run): void {
@@ -128,7 +142,7 @@ class Doubles implements Observer {
     if (isSame && !second.hasWaited) return null;
     // If the first record has no id of its own, its letter has one.
     const hashOf = ({ partition, offset }: Run) => this.#hashes.get(keyOf(partition, offset));
-    const wasForgotten = !isSame && this.#forgottenBeforeDecision.has(keyOf(second.partition, second.offset));
+    const wasForgotten = !isSame && this.#forgottenBeforeRow.has(keyOf(second.partition, second.offset));
     return wasForgotten || this.#isForgotten(hashOf(first) ?? hashOf(second)) ? "forgotten" : null;
   }
 
