@@ -3,6 +3,7 @@ import { TaskOutcome, OutcomeClass, outcomeClassOf } from "../../../src/core/jou
 import type { JournalRows } from "../../../src/core/journal/rows.ts";
 import { bitAt, parseMetadata, type FullCommitMetadata } from "../../../src/core/member/commits/metadata.ts";
 import { offsetAt } from "../../../src/core/protocol/offsets.ts";
+import type { HistoryEvent } from "../history.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
 import { keyOf, violated } from "./checker.ts";
 import { ofGrants } from "./evidence.ts";
@@ -103,6 +104,20 @@ interface ExecutedRow {
   readonly hash: readonly [number, number];
 }
 
+/** J14: a new dedup epoch passes the older closes and cancels by. An older rerun remains a record of its task. */
+function passedByDecisions(): { note(event: HistoryEvent): void; has(partition: number, offset: number): boolean } {
+  const stored: string[] = [];
+  let older = new Set<string>();
+  return {
+    note(event) {
+      if (event.type === "fault" && event.kind === "replay") older = new Set(stored);
+      else if (event.type === "decision" && !event.action.startsWith("rerun"))
+        stored.push(keyOf(event.partition, event.offset));
+    },
+    has: (partition, offset) => older.has(keyOf(partition, offset)),
+  };
+}
+
 /**
  * J3: the leader grants no task whose row in the journal says that it was executed. This is checked only if the leader
  * has read the row and its index still has it.
@@ -112,6 +127,7 @@ export function executedIsExecuted(world: World): Observer {
   const executed = new Map<string, ExecutedRow>();
   const endAtStart = new Map<number, number>();
   const reads = new Map<string, { at: number; readTo: number; before: number }>();
+  const passedBy = passedByDecisions();
   let end = 0;
   const written = (rows: readonly JournalRows[]): void => {
     for (const { partitionId, offsets, ids, ends, hashes } of rows) {
@@ -140,6 +156,9 @@ export function executedIsExecuted(world: World): Observer {
     // A record without an id of its own is not looked up in the journal. If its commit is lost, the check decides.
     const hasOwnId = world.log[partitionOf(partitionId)]?.[offset]?.taskId !== "";
     if (row === undefined || !hasOwnId) return;
+    // A node needs a grant to pass a record by. That grant is for the record's place, not for a task id.
+    const isForTask = node.core!.replica.table.partition(partitionId).hasId(offset);
+    if (!isForTask && passedBy.has(partitionOf(partitionId), offset)) return;
     const newest = Math.max(0, ...endAtStart.keys());
     if ((node.core!.leader?.state.epoch ?? 0) < newest) return; // nodes ignore the grants of a former leader (R1)
     if (row.end > Math.max(endAtStart.get(node.core!.epoch) ?? 0, reads.get(node.incarnation)?.before ?? 0)) return;
@@ -154,6 +173,7 @@ export function executedIsExecuted(world: World): Observer {
     ...grants,
     quietSteps: ["rows-written", "journal-read"],
     onHistory(event) {
+      passedBy.note(event);
       if (event.type === "fault" && event.kind === "journal-loss") forgetLost();
       else if (event.type === "fault" && CLEARING.includes(event.kind)) executed.clear();
       else if (event.type === "leads") endAtStart.set(event.epoch, end);

@@ -2,7 +2,13 @@ import { Outcome, type CoreEvent } from "../../../src/core/protocol/events.ts";
 import { TaskOutcome } from "../../../src/core/journal/outcomes.ts";
 import type { JournalRows } from "../../../src/core/journal/rows.ts";
 import { State } from "../../../src/core/member/partition/task-life.ts";
-import { DIRTY_FLAG, FREE_FLAG, type AnswerItem, type ReportMessage } from "../../../src/core/protocol/messages.ts";
+import {
+  DIRTY_FLAG,
+  FREE_FLAG,
+  HAS_ID_FLAG,
+  type AnswerItem,
+  type ReportMessage,
+} from "../../../src/core/protocol/messages.ts";
 import type { Ranges } from "../../../src/core/collections/ranges.ts";
 import { metadataOf } from "../../core/one-member.ts";
 import { offsetsOf, ONE_ROW } from "../../core/support.ts";
@@ -86,6 +92,28 @@ function startsAfter(bench: Bench, outcome: "committed" | "unknown", later: Rang
 const setAsideFailed: CoreEvent = { type: "set-aside-result", partitionId: 0, offset: 0, acknowledged: false };
 const ack = { kind: "ack", epoch: 1, number: 1, leaseMs: 100 } as const;
 
+/** The leader reads a row of the task "x", and then grants the task's second record. */
+function givenAfterRow(bench: Bench, end: TaskOutcome, flags = 0): void {
+  const [a, b] = bench.cell();
+  bench.produce("x", "x");
+  bench.tick(a, { type: "write-rows", number: 1, rows: [rowOf("x", end)] });
+  bench.step(a, { type: "rows-written", number: 1, rows: { end: 1, atMs: 0 } });
+  a.core.replica.ids.read([], 1);
+  bench.tick(a);
+  bench.pass(10);
+  a.core.replica.table.partition(0).write(1, 1, 1, 8, flags, 0, 0, 1, 1);
+  bench.tick(a, deltaTo(b, 1, [entryOf(1, b, 8)]));
+}
+
+/** The second record of the task "x" is a decision. */
+function decides(bench: Bench, action: string): void {
+  bench.tell({ type: "decision", partition: 0, offset: 1, taskId: "x", action, by: "ann" });
+}
+
+function replays(bench: Bench): void {
+  bench.tell({ type: "fault", kind: "replay", node: "", detail: "dedup epoch 1" });
+}
+
 export const ruleScenes: Readonly<Record<string, Scene>> = {
   "R1: a candidate names a lower epoch than it knows": (bench, isBad) => {
     bench.tick(bench.node("a"), { type: "compete", highestKnownEpoch: isBad ? 0 : 1 });
@@ -101,19 +129,23 @@ export const ruleScenes: Readonly<Record<string, Scene>> = {
     bench.tick(elected(bench), writes(isBad ? 6 : 5));
   },
   "J3: a task is given to a node although the journal says that it was executed": (bench, isBad) => {
-    const [a, b] = bench.cell();
-    bench.produce("x", "x");
-    bench.tick(a, {
-      type: "write-rows",
-      number: 1,
-      rows: [rowOf("x", isBad ? TaskOutcome.executed : TaskOutcome.dead)],
-    });
-    bench.step(a, { type: "rows-written", number: 1, rows: { end: 1, atMs: 0 } });
-    a.core.replica.ids.read([], 1);
-    bench.tick(a);
-    bench.pass(10);
-    a.core.replica.table.partition(0).write(1, 1, 1, 8, 0, 0, 0, 1, 1);
-    bench.tick(a, deltaTo(b, 1, [entryOf(1, b, 8)]));
+    givenAfterRow(bench, isBad ? TaskOutcome.executed : TaskOutcome.dead);
+  },
+  "J3: the close of an executed task is given to a node in its own dedup epoch": (bench, isBad) => {
+    if (isBad) replays(bench);
+    decides(bench, "did-not-happen");
+    if (!isBad) replays(bench);
+    givenAfterRow(bench, TaskOutcome.executed);
+  },
+  "J3: a rerun of an earlier dedup epoch is given to a node although its task was executed": (bench, isBad) => {
+    decides(bench, isBad ? "rerun-did-not-happen" : "cancel");
+    replays(bench);
+    givenAfterRow(bench, TaskOutcome.executed);
+  },
+  "J3: a close of an earlier dedup epoch is given under the id of its executed task": (bench, isBad) => {
+    decides(bench, "happened");
+    replays(bench);
+    givenAfterRow(bench, TaskOutcome.executed, isBad ? HAS_ID_FLAG : 0);
   },
   "J12: a node forgets the only task id of a topic": (bench, isBad) => {
     const a = bench.node("a");
