@@ -7,7 +7,7 @@ import { Faults } from "./faults.ts";
 import { isLater } from "../../src/core/protocol/identity.ts";
 import { partitionOf } from "./places.ts";
 import { Violation, type HistoryEvent } from "./history.ts";
-import { endsOf } from "./checkers/outcome.ts";
+import { endsOf, openRecordsOf } from "./checkers/outcome.ts";
 import { checkers } from "./checkers/index.ts";
 import { namesSuspects, stoppedPartitions as waiting, waitsForOne } from "./checkers/stopped.ts";
 import { ticksOf } from "./checkers/ticks.ts";
@@ -192,15 +192,16 @@ function isAtRest(simulation: Simulation): boolean {
     // If the group's offsets were lost, the owner reads the whole partition again and must finish all its records.
     if (window.committable < window.fetchPosition && !isStopped(simulation, partition)) return false;
   }
-  if (stoppedPartitions(simulation).size === 0 && !waiting(simulation).lacksRows && hasPostponedWork(simulation))
-    return false;
+  if (hasPostponedWork(simulation)) return false;
   const leaders = names.filter((name) => nodes.get(name)?.core?.leader?.state.active === true);
   if (leaders.length !== 1) return false;
   return names.every((name) => nodes.get(name)?.core?.member.state.admitted === true);
 }
 
-/** Whether postponed tasks still have to run. They can wait for a partition that has stopped. */
+/** Whether postponed tasks still have to run. If a partition has stopped, only those count that do not wait for it. */
 function hasPostponedWork(simulation: Simulation): boolean {
+  if (stoppedPartitions(simulation).size > 0 || waiting(simulation).lacksRows)
+    return openRecordsOf(simulation).anyIsPostponed;
   if (endsOf(simulation).anyIsDue) return true;
   for (const { core } of simulation.nodes.values())
     for (const window of core?.member.state.windows.values() ?? [])

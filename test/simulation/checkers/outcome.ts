@@ -201,31 +201,59 @@ export function nothingSkipped(world: World): Observer {
   };
 }
 
+/** The records that must end before the cell is at rest. What waits for a stopped partition is not among them. */
+class OpenRecords implements Observer {
+  readonly #world: World;
+  readonly #ends: Ends;
+  readonly #stopped: ReturnType<typeof stoppedPartitions>;
+  /** Another client's commit has skipped the records below these offsets (R7). */
+  readonly #skipped: number[] = [];
+
+  constructor(world: World) {
+    this.#world = world;
+    this.#ends = endsOf(world);
+    this.#stopped = stoppedPartitions(world);
+  }
+
+  onHistory(event: HistoryEvent): void {
+    if (event.type === "committed" && event.node === "")
+      this.#skipped[event.partition] = Math.max(this.#skipped[event.partition] ?? 0, event.position);
+  }
+
+  get anyIsPostponed(): boolean {
+    return this.list().some(([partition, offset]) => this.#ends.isPostponed(partition, offset));
+  }
+
+  list(): [partition: number, offset: number][] {
+    const [world, ends] = [this.#world, this.#ends];
+    const open: [number, number][] = [];
+    const held = this.#stopped.dueTaskIds();
+    const waits = (partition: number, offset: number): boolean =>
+      ends.isPostponed(partition, offset) && held.has(world.taskIdOf(partition, offset));
+    world.log.forEach((records, partition) => {
+      if (this.#stopped.has(partition)) return;
+      const from = Math.max(world.logStart[partition] ?? 0, this.#skipped[partition] ?? 0);
+      for (let offset = from; offset < records.length; offset++)
+        if (!records[offset]!.isGap && !ends.hasEnded(partition, offset) && !waits(partition, offset))
+          open.push([partition, offset]);
+    });
+    return open;
+  }
+}
+
+export const openRecordsOf = shared((world) => new OpenRecords(world));
+
 export function totalQueue(world: World): Observer {
-  const ends = endsOf(world);
-  const stopped = stoppedPartitions(world);
-  const skipped: number[] = [];
+  const open = openRecordsOf(world);
   const produced = new Set<string>();
   return {
     onHistory(event) {
-      if (event.type === "committed" && event.node === "")
-        skipped[event.partition] = Math.max(skipped[event.partition] ?? 0, event.position);
       if (event.type === "produced") produced.add(event.taskId);
       else if (event.type === "effect" && !produced.has(event.taskId))
         violated("I5", `run ${event.run} had an effect for ${event.taskId}, which nobody produced`);
     },
     atRest() {
-      const lost: string[] = [];
-      const held = stopped.dueTaskIds();
-      const waits = (partition: number, offset: number): boolean =>
-        ends.isPostponed(partition, offset) && held.has(world.taskIdOf(partition, offset));
-      world.log.forEach((records, partition) => {
-        if (stopped.has(partition)) return;
-        const from = Math.max(world.logStart[partition] ?? 0, skipped[partition] ?? 0);
-        for (let offset = from; offset < records.length; offset++)
-          if (!records[offset]!.isGap && !ends.hasEnded(partition, offset) && !waits(partition, offset))
-            lost.push(keyOf(partition, offset));
-      });
+      const lost = open.list().map(([partition, offset]) => keyOf(partition, offset));
       if (lost.length > 0)
         violated("I5", `at rest, and ${lost.length} records have no end: ${lost.slice(0, 20).join(", ")}`);
     },

@@ -1,6 +1,8 @@
 /** Scenes for the invariants about which task starts when. */
+import { PartitionWindow } from "../../../src/core/member/partition/window.ts";
 import type { CoreEffect } from "../../../src/core/protocol/effects.ts";
 import { Outcome } from "../../../src/core/protocol/events.ts";
+import { LATER_FROM } from "../../../src/core/protocol/identity.ts";
 import { metadataOf } from "../../core/one-member.ts";
 import type { Trouble } from "../observer.ts";
 import { BEFORE_NEW } from "../places.ts";
@@ -141,6 +143,18 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     owner(bench);
     bench.produceOne({ runAt: 20_000 });
     bench.pass(isBad ? 20_000 : 10_000);
+    bench.look();
+  },
+  "V6: a task is due in a partition of <topic>.later that has not stopped": (bench, isBad) => {
+    const { name: node, process, core } = owner(bench);
+    const window = new PartitionWindow(LATER_FROM + 1, 1, 1, { position: 0 });
+    if (!isBad) window.stopped = "the task log refuses commits";
+    core.member.state.windows.set(window.partitionId, window);
+    bench.taskIdOf = (_partition, offset) => (offset === 0 ? "delayed" : "");
+    bench.produceOne({ runAt: 20_000 });
+    const task = { taskId: "delayed", partition: 0, offset: 0, dueAt: 20_000 };
+    bench.tell({ type: "set-aside", kind: "later", reason: "later", node, pid: process.pid, ...task });
+    bench.pass(20_000);
     bench.look();
   },
   "V7: a node says that a topic has stalled": (bench, isBad) => {

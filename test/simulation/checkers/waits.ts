@@ -159,8 +159,10 @@ export function healthyTasksStart(world: World): Observer {
     afterEvent() {
       // A node whose memory is full reads on only when tasks end (R21).
       if (world.now < calmFrom || world.lastingFaults > 0 || world.settings.recordBytes > 0) return;
+      const held = stopped.dueTaskIds();
       for (const [taskId, task] of waiting) {
-        task.since = Math.max(task.since, isLimited(task) || lacksHandler(task) ? world.now : calmFrom);
+        const mustWait = isLimited(task) || lacksHandler(task) || (moved.has(taskId) && held.has(taskId));
+        task.since = Math.max(task.since, mustWait ? world.now : calmFrom);
         const waitedMs = world.now - task.since;
         if (waitedMs <= START_MS) continue;
         const boundMs = boundOf(task);
