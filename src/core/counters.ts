@@ -42,7 +42,7 @@ export interface TasksDropped {
   duplicate: number; // another record with the same task id was executed
   checked: number;
   unknown: number;
-  passedBy: number; // the record is a letter of another consumer group
+  passedBy: number; // the record is a letter of another consumer group, or a decision of an earlier dedup epoch
   filtered: number; // the definition's `filter` returned false
 }
 

@@ -9,7 +9,7 @@ export const DROP_REASONS: Readonly<Record<DropReason, string>> = {
   duplicate: "another record with the same task id was executed",
   checked: 'the check answered "executed"',
   unknown: 'an earlier run cannot be ruled out, and onUnknown is "drop"',
-  passedBy: "each is a letter of another consumer group",
+  passedBy: "each is a letter of another consumer group, or a person's decision of an earlier dedup epoch",
   filtered: "the definition's filter returned false",
 };
 

@@ -32,7 +32,8 @@ const OUTCOMES: Readonly<Record<Outcome, string>> = {
   dead: "its record is in `<topic>.dead`",
   duplicate: "another record with its task id was executed",
   later: "it moved to `<topic>.later`",
-  "passed-by": "the filter returned false, or its record is a letter of another consumer group",
+  "passed-by":
+    "the filter returned false, or its record is a letter of another consumer group or a person's decision of an earlier dedup epoch",
   decided: "a person asked for a rerun, a close or a cancel, or did so in vain",
 };
 

@@ -19,7 +19,7 @@ export const TaskOutcome = {
   postponedUnclear: 16, // as 15, and its last attempt may have had an effect
   hanging: 17, // as 15, and its handler still runs on the node that wrote this
   hangEnded: 18, // the handler of 17 has ended, and nobody knows whether it had an effect
-  passedBy: 19, // its record is a letter of another consumer group
+  passedBy: 19, // its record is a letter of another consumer group, or a decision of an earlier dedup epoch
   // The next eight are about a person's decision (J14). Older releases read all of them as unknown.
   decided: 20, // announces a rerun or a close
   happened: 21,
