@@ -16,6 +16,7 @@ import { Random } from "./random.ts";
 import type { SeedOptions, SeedResult } from "./seed-result.ts";
 import { swarmSettings } from "./swarm.ts";
 import { story } from "./trace.ts";
+import { breakerMs } from "./troubles.ts";
 import { Workload } from "./workload.ts";
 import { loadKeyHash } from "../../native-ish/key-hash.ts";
 
@@ -38,7 +39,7 @@ const MEDDLING: readonly string[] = [
   "replay",
 ];
 
-/** The cell must come to rest within this many quarantines after the last fault. */
+/** The cell must come to rest within this many quarantines after the last fault, plus `breakerMs`. */
 const REST_QUARANTINES_MAX = 60;
 
 export function runSeed(seed: number, options: SeedOptions = {}): SeedResult {
@@ -98,24 +99,24 @@ function live(simulation: Simulation, workload: Workload, faults: Faults): void 
   faults.heal();
   workload.calm = true;
   simulation.history.add({ type: "quiet", at: simulation.now });
-  const limitMs = REST_QUARANTINES_MAX * quarantineMs(timing);
+  const quietAt = simulation.now;
+  const limitMs = (): number => REST_QUARANTINES_MAX * quarantineMs(timing) + breakerMs(simulation, quietAt);
   const settledAt = simulation.now + settleMs(simulation, faults);
   // The cell must stay at rest this long, because the last commits and watermarks need time to arrive everywhere.
   const stillMs = 3 * timing.heartbeatMs + timing.commitIntervalMs;
   const hasWorked = watchForWork(simulation);
   let restsSince = Infinity;
-  const rested = simulation.until(
-    () => {
-      faults.restartDead(); // some nodes were draining when the faults ended, and stop only now
-      const worked = hasWorked();
-      if (!operator.finish() || simulation.now < settledAt || !isAtRest(simulation)) restsSince = Infinity;
-      else if (restsSince === Infinity || worked) restsSince = simulation.now;
-      return simulation.now >= restsSince + stillMs;
-    },
-    limitMs + stillMs,
-    200,
-  );
-  if (!rested) throw new Violation("V2", `not at rest ${limitMs} ms after the last fault\n${describe(simulation)}`);
+  const hasRested = (): boolean => {
+    faults.restartDead(); // some nodes were draining when the faults ended, and stop only now
+    const worked = hasWorked();
+    if (!operator.finish() || simulation.now < settledAt || !isAtRest(simulation)) restsSince = Infinity;
+    else if (restsSince === Infinity || worked) restsSince = simulation.now;
+    return simulation.now >= restsSince + stillMs;
+  };
+  const leftMs = (): number => quietAt + limitMs() + stillMs - simulation.now;
+  while (!simulation.until(hasRested, leftMs(), 200))
+    if (leftMs() <= 0)
+      throw new Violation("V2", `not at rest ${limitMs()} ms after the last fault\n${describe(simulation)}`);
   simulation.atRest();
   simulation.atEnd();
 }

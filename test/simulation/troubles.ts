@@ -1,6 +1,7 @@
 /** Worlds in which some tasks fail or are slow for ever. Unlike a fault, such a trouble is never healed. */
+import { PAUSE_MAX_MS } from "../../src/core/member/scheduler/circuit-breaker.ts";
 import { checksMax } from "../../src/core/member/scheduler/slots.ts";
-import type { SimulationSettings, Trouble } from "./observer.ts";
+import type { SimulationSettings, Trouble, World } from "./observer.ts";
 import { BEFORE_NEW } from "./places.ts";
 import type { Random } from "./random.ts";
 
@@ -20,6 +21,22 @@ const BREAKER_TASKS_MAX = 45;
 const CHECKS = 10;
 const FAULTS_SHARE = 0.4;
 
+/** Whether each such failure parks or drops its task. Only these failures open a circuit breaker (R23). */
+function isCostly(kind: Trouble["kind"], { hasCheck, onUnknown }: SimulationSettings): boolean {
+  return kind === "timeout" && !hasCheck && onUnknown !== "execute";
+}
+
+/**
+ * How long circuit breakers may have taken for the troubled tasks that started after `since`: a pause and an attempt
+ * for each (R23). A task counts once, so attempts without end gain no time.
+ */
+export function breakerMs({ settings, runs }: World, since: number): number {
+  const { trouble } = settings;
+  if (trouble === null || !isCostly(trouble.kind, settings)) return 0;
+  const probes = runs.filter((run) => run.trouble === trouble.kind && run.startedAt >= since);
+  return new Set(probes.map(({ taskId }) => taskId)).size * (PAUSE_MAX_MS + trouble.ms);
+}
+
 /** Most of these worlds have no faults, because a fault explains any wait. */
 export function withTrouble(random: Random, settings: SimulationSettings): SimulationSettings {
   const scope = random.pick(["tasks", "key", "key", "topic", "topic", "node"] as const);
@@ -32,8 +49,7 @@ export function withTrouble(random: Random, settings: SimulationSettings): Simul
   const checks = isChecked ? checksMax({ concurrency, checkConcurrency: CHECKS }) : Infinity;
   const slots = Math.min(concurrency, settings.topicConcurrency, checks);
   const taskMs = kind === "slow" ? ms : (settings.attemptsMax + 1) * Math.max(ms, FAILING_PACE_MS);
-  const opensBreaker =
-    scope === "topic" && kind === "timeout" && !settings.hasCheck && settings.onUnknown !== "execute";
+  const opensBreaker = scope === "topic" && isCostly(kind, settings);
   const fitting = Math.min(Math.ceil((WORK_MS * slots) / taskMs), opensBreaker ? BREAKER_TASKS_MAX : Infinity);
   const tasks = Math.min(random.pick([5, 30, 60, 150]), fitting);
   const trouble: Trouble = { scope, kind, ms, tasks };
