@@ -63,7 +63,7 @@ export function shared<T extends Observer>(make: (world: World) => T): (world: W
   };
 }
 
-interface Place {
+export interface Place {
   readonly partition: number;
   readonly offset: number;
 }

@@ -1,3 +1,4 @@
+import { State } from "../../../src/core/member/partition/task-life.ts";
 import { quarantineMs } from "../../../src/core/protocol/settings.ts";
 import type { CoreEffect } from "../../../src/core/protocol/effects.ts";
 import type { CoreEvent } from "../../../src/core/protocol/events.ts";
@@ -5,7 +6,7 @@ import { partitionOf } from "../places.ts";
 import { waitOf } from "../../../src/inspect/task/task-waits.ts";
 import type { HistoryEvent } from "../history.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
-import { isLive, keyOf, violated } from "./checker.ts";
+import { isLive, keyOf, type Place, recordsOf, violated } from "./checker.ts";
 import { stoppedPartitions } from "./stopped.ts";
 
 export function cellIsWhole(world: World): Observer {
@@ -92,6 +93,21 @@ function waitAt(world: World, partition: number, offset: number): string {
   return `${owner.name} waits for ${waitsFor === "" ? "nothing" : waitsFor} (state ${window.stateOf(offset)})`;
 }
 
+/** J5: the task's grant is for another record, which waits for its turn behind an open circuit breaker (R23). */
+function isGrantedBehindBreaker(world: World, records: readonly Place[], partition: number): boolean {
+  return records.some((other) => {
+    const owner = world.nodes.get(world.owner[other.partition] ?? "");
+    if (other.partition === partition || !owner?.core) return false;
+    const partitionId = world.partitionIdOf(other.partition);
+    const { member, replica } = owner.core;
+    return (
+      member.state.windows.get(partitionId)?.stateOf(other.offset) === State.granted &&
+      replica.table.partitions.get(partitionId)?.holderOf(other.offset) === owner.incarnation &&
+      member.state.slots.of(partitionId).health.breaker.isOpen
+    );
+  });
+}
+
 /** V3: tasks end, or the commit advances. An attempt that fails is no progress. */
 export function noStandstill(world: World): Observer {
   const { timing, effectSettleMs, minInSync } = world.settings;
@@ -107,6 +123,7 @@ export function noStandstill(world: World): Observer {
   const progress: number[] = [];
   const reached: number[] = [];
   const stopped = stoppedPartitions(world);
+  const records = recordsOf(world);
   const paused = new Set<string>();
   let disturbedAt = 0;
   const healthy = (): number => {
@@ -142,11 +159,14 @@ export function noStandstill(world: World): Observer {
         const since = Math.max(progress[partition] ?? 0, disturbedAt);
         const from = Math.max(reached[partition] ?? 0, world.logStart[partition] ?? 0);
         const open = world.log[partition]!.findIndex((record, offset) => offset >= from && !record.isGap);
-        if (open < 0 || world.now - since < boundMs || stopped.has(partition)) continue;
-        violated(
-          "V3",
-          `partition ${partition} stands at ${open} since ${since}, now ${world.now} (bound ${boundMs} ms); ${waitAt(world, partition, open)}`,
-        );
+        if (open < 0 || stopped.has(partition)) continue;
+        if (isGrantedBehindBreaker(world, records.of(world.taskIdOf(partition, open)), partition))
+          progress[partition] = world.now;
+        else if (world.now - since >= boundMs)
+          violated(
+            "V3",
+            `partition ${partition} stands at ${open} since ${since}, now ${world.now} (bound ${boundMs} ms); ${waitAt(world, partition, open)}`,
+          );
       }
     },
   };
