@@ -24,6 +24,37 @@ test("slow handlers that follow quick checks stay within the checks' tenth while
   expect(most).toBe(10);
 });
 
+test.each(["the last claim had only a duplicate", "the table is full"])(
+  "R21: checks stay within their tenth while granted tasks wait, also if %s",
+  (why) => {
+    const node = new BusyNode([{ hasCheck: true, concurrency: 10, attemptsMax: 100 }]);
+    let count = 0;
+    const slowMs = (): number => 1_500 + 10 * (count++ % 50);
+    const inDoubt = node.send(15, () => ({ ms: slowMs(), outcome: "threw" }));
+    const healthy = node.send(100, () => ({ ms: slowMs() }));
+    node.run(100);
+    const { claims } = node.state.windows.get(0)!;
+    if (why === "the table is full") claims.holdUntil(node.now + HOUR_MS);
+    else node.send(1, undefined, { isSuspect: true });
+    node.run(12_000);
+    expect(claims.repeats).toBe(why !== "the table is full");
+    expect([healthy, inDoubt].map((tasks) => tasks.filter(({ isRunning }) => isRunning).length)).toEqual([9, 1]);
+  },
+);
+
+test("R21: while the table is full, tasks without a grant keep no slot from checks", () => {
+  const node = new BusyNode([{ hasCheck: true, concurrency: 10 }]);
+  node.send(10, undefined, { inMs: 20_000 });
+  const suspects = node.send(100, () => ({ ms: 500 }), { isSuspect: true });
+  node.run(100);
+  const window = node.state.windows.get(0)!;
+  window.claims.holdUntil(node.now + HOUR_MS);
+  node.send(10);
+  node.run(8_000);
+  expect([window.granted, window.lanes.untried]).toEqual([10, 10]);
+  expect(endsOf(suspects)).toEqual({ executed: 100 });
+});
+
 test.each([
   ["failure", 100],
   ["threw", 100],

@@ -160,8 +160,18 @@ function mayBeNext(window: PartitionWindow, offset: number, onlyGranted: boolean
 
 /** How many untried tasks a plan could take. */
 export function untriedInReach(state: Needs, window: PartitionWindow): number {
-  if (awaitsNoGrants(state, window)) return 0;
+  if (awaitsNoGrants(state, window)) return grantedInReach(state, window);
   return Math.max(0, Math.min(window.lanes.untried, spanEnd(state, window) - window.firstUntried));
+}
+
+/** Counts no further than the node has slots. */
+function grantedInReach(state: Needs, window: PartitionWindow): number {
+  const end = Math.min(window.fetchPosition, spanEnd(state, window));
+  const most = Math.min(window.granted, state.slots.concurrency);
+  let count = 0;
+  for (let at = window.firstUntried; at < end && count < most; at = window.lanes.nextUntried(at + 1, end))
+    if (mayBeNext(window, at, true)) count++;
+  return count;
 }
 
 /** A commit at once would reserve little more than the last one, because of its bystanders. */
