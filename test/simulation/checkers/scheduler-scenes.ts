@@ -1,4 +1,5 @@
 /** Scenes for the invariants about which task starts when. */
+import { State } from "../../../src/core/member/partition/task-life.ts";
 import { PartitionWindow } from "../../../src/core/member/partition/window.ts";
 import type { CoreEffect } from "../../../src/core/protocol/effects.ts";
 import { Outcome } from "../../../src/core/protocol/events.ts";
@@ -30,6 +31,24 @@ function owner(bench: Bench): BenchNode {
 function names(count: number): CoreEffect {
   const metadata = metadataOf({ position: 0, mayRun: [0, count] });
   return { type: "commit", number: 1, generation: 1, commits: [{ partitionId: 0, position: 0, metadata }] };
+}
+
+/** Partition 1 stands at a duplicate. By default, the task's other record has its grant behind an open circuit breaker. */
+function duplicateWaits(
+  bench: Bench,
+  { taskId = "pay", state = State.granted as State, isHolder = true, isOpen = true },
+): void {
+  const [a, b] = bench.cell();
+  bench.produce("pay");
+  bench.log.push([{ taskId, payload: 1, isGap: false }]);
+  bench.tell({ type: "produced", partition: 1, offset: 0, taskId, payload: 1, runAt: 0, isTroubled: false });
+  bench.window(a, 1, state);
+  bench.given(0, isHolder ? a : b);
+  a.core.member.state.slots.of(0).health.breaker.isOpen = isOpen;
+  bench.produce("");
+  bench.pass(1_000_000);
+  bench.setAside(1); // partition 0 does not stand still
+  bench.look();
 }
 
 export const schedulerScenes: Readonly<Record<string, Scene>> = {
@@ -107,6 +126,22 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     bench.pass(1_000_000);
     if (isBad) fails(bench, a, "error", 1);
     else bench.executed(a, 1);
+    bench.look();
+  },
+  "V3: a duplicate waits for a grant on a node whose circuit breaker is closed": (bench, isBad) =>
+    duplicateWaits(bench, { isOpen: !isBad }),
+  "V3: a duplicate waits for a record behind an open circuit breaker that has no grant": (bench, isBad) =>
+    duplicateWaits(bench, { state: isBad ? State.held : State.granted }),
+  "V3: a duplicate waits for a record behind an open circuit breaker, and the table has another holder": (
+    bench,
+    isBad,
+  ) => duplicateWaits(bench, { isHolder: !isBad }),
+  "V3: a task waits, and the grant behind an open circuit breaker is for another task": (bench, isBad) =>
+    duplicateWaits(bench, { taskId: isBad ? "other" : "pay" }),
+  "V3: the partition that has the grant stands still behind its open circuit breaker": (bench, isBad) => {
+    duplicateWaits(bench, {});
+    bench.pass(1_000_000);
+    if (!isBad) bench.setAside(1);
     bench.look();
   },
   "V6: a healthy task waits for the retries of another task": (bench, isBad) => {
