@@ -1,7 +1,18 @@
 /** Section E of docs/internals/failure-matrix.md: the group loses its offsets, or the log loses records. */
 import { expect, test } from "bun:test";
 import type { Cell } from "../support/cell.ts";
-import { ended, hangs, hangsNoMore, onlyRun, rewritesCommit, stage, untilState, watermarkAt } from "./stage.ts";
+import {
+  crashProven,
+  ended,
+  hangs,
+  hangsNoMore,
+  onlyRun,
+  rewritesCommit,
+  stage,
+  untilInSync,
+  untilState,
+  watermarkAt,
+} from "./stage.ts";
 
 function finishes(cell: Cell, count: number): void {
   cell.produceMany(0, count);
@@ -119,6 +130,55 @@ test("E15: Kafka forgets the group, which then counts its group generations from
   rewritesCommit(cell, null);
   for (const partition of [0, 1]) cell.produceMany(partition, 10);
   ended(cell, { runs: 30, checks: 0 });
+});
+
+/**
+ * The owner is cut off, gives up a task and commits it. Kafka loses that commit, so the next owner runs the task after
+ * its check. The task's letter is sent back meanwhile.
+ */
+function runsBehindLostCommit(): Cell {
+  const cell = stage({ partitions: 2, spares: ["spare"], topic: { attemptsMax: 1 } });
+  cell.move(1, "leader");
+  hangs(cell);
+  cell.produce(0, "payment-7");
+  untilState(cell, "owner", "executing");
+  cell.cutPeers("owner");
+  cell.end(onlyRun(cell), "failure");
+  cell.drain();
+  cell.assignment[0] = "other";
+  rewritesCommit(cell, null);
+  untilState(cell, "other", "executing");
+  hangsNoMore(cell);
+  cell.produce(1, "payment-7");
+  untilState(cell, "leader", "doubtful", 0, 1);
+  return cell;
+}
+
+function ownerReturns(cell: Cell): void {
+  cell.healPeers("owner");
+  untilInSync(cell, "owner");
+  cell.advance(2_000);
+}
+
+test("E15: a former owner tells of a lost commit while the next owner runs the task: its letter does not run beside it", () => {
+  const cell = runsBehindLostCommit();
+  ownerReturns(cell);
+  expect(watermarkAt(cell, "leader")).toBe(0);
+  cell.end(cell.runs[1]!, "success");
+  cell.drain();
+  cell.advance(500);
+  expect(cell.runs.map(({ outcome }) => outcome)).toEqual(["failure", "success"]);
+  expect(watermarkAt(cell, "leader")).toBe(1);
+});
+
+test("E15: a former owner tells of a lost commit when the next owner has died in the task: its letter does not run again", () => {
+  const cell = runsBehindLostCommit();
+  crashProven(cell, "other", { effect: true });
+  ownerReturns(cell);
+  cell.drain();
+  cell.advance(500);
+  expect(cell.effects("payment-7")).toBe(1);
+  expect(watermarkAt(cell, "leader")).toBe(1);
 });
 
 /** The log loses all records except the first four. New tasks get the offsets of the lost records. */

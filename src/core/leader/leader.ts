@@ -136,7 +136,7 @@ export class Leader {
     for (const batch of report.finished) outcomesReported(leader, peer, batch);
     // Another node repeats its outcomes to the next leader. Those of this node would be lost with it.
     if (peer.connection === SELF && report.finished.length > 0) leader.replication.hurry();
-    for (const note of report.commits) commitReported(leader, note);
+    for (const note of report.commits) commitReported(leader, peer, note);
     for (const partition of report.partitions) leader.owners.reported(peer, partition);
     if (leader.inSync.members.includes(peer.incarnation)) {
       for (const claim of report.claims) settleClaims(leader, peer, claim);

@@ -47,6 +47,19 @@ function commitOf(position: number, generation = 1): Effect {
   };
 }
 
+/** One node ends a task and commits it. Then another node runs the task, and the watermark passes it. */
+function runsBelowWatermark(bench: Bench, first: "success" | "failure", areOffsetsLost: boolean): void {
+  const [a, b] = bench.cell();
+  bench.produce("");
+  bench.finish(bench.run(b, 0), first);
+  bench.commit(b, 1);
+  if (areOffsetsLost) bench.tell({ type: "fault", kind: "offsets-lost", node: "", detail: "" });
+  bench.window(a, 1, State.granted).set(0, State.executing);
+  bench.run(a, 0);
+  for (const { core } of [a, b]) core.replica.table.partition(0).advance(1);
+  bench.look();
+}
+
 function writesSet(bench: Bench, ...nodes: readonly BenchNode[]): Effect {
   const incarnations = nodes.map(({ incarnation }) => incarnation);
   return { type: "write-in-sync", epoch: 1, incarnations, evicted: [], version: bench.inSyncVersion };
@@ -288,6 +301,10 @@ const scenes: Readonly<Record<string, Scene>> = {
     bench.given(0, isBad ? b : a);
     bench.look();
   },
+  "I16: a lost commit passes a task that runs, and its first run had failed": (bench, isBad) =>
+    runsBelowWatermark(bench, isBad ? "failure" : "success", true),
+  "I16: the watermark passes a task that runs again, and no commit was lost": (bench, isBad) =>
+    runsBelowWatermark(bench, "success", !isBad),
   "I17: a node forgets a task that it executed, and the table does not know of the run yet": (bench, isBad) => {
     const [a] = bench.cell();
     bench.produce("");

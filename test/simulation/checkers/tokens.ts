@@ -4,7 +4,8 @@ import { partitionOf } from "../places.ts";
 import { State } from "../../../src/core/member/partition/task-life.ts";
 import type { PartitionWindow } from "../../../src/core/member/partition/window.ts";
 import { isFinalPhase } from "../../../src/core/replica/partition-table.ts";
-import type { Observer, SimulatedNode, World } from "../observer.ts";
+import type { HistoryEventOf } from "../history.ts";
+import type { Observer, Run, SimulatedNode, World } from "../observer.ts";
 import { copiesOf, isLive, keyOf, recordsOf, violated } from "./checker.ts";
 import { returnedMeanwhile } from "./returned.ts";
 import { zombiesOf } from "./timing.ts";
@@ -233,7 +234,29 @@ export function startsAreGranted(world: World): Observer {
 export function tableNamesHolders(world: World): Observer {
   const isolated = new Map<string, number>();
   let cutAt = -Infinity; // when the brokers last lost their newest commits
+  const commits: HistoryEventOf<"committed">[] = [];
+  let lostAt = -Infinity; // when the group last lost its offsets
   const zombies = zombiesOf(world);
+  /**
+   * Another process executed and committed the record before `run` began, and the group lost that commit. The late
+   * report of that process makes the entry executed (R5), and its commit raises the watermark (R7).
+   */
+  const wasCommitted = (run: Run, runs: readonly Run[]): boolean => {
+    const isLostCommit = ({ pid, endedAt }: Run, commit: HistoryEventOf<"committed">): boolean =>
+      commit.pid === pid &&
+      commit.partition === run.partition &&
+      commit.position > run.offset &&
+      commit.at >= endedAt &&
+      commit.at <= Math.min(lostAt, run.startedAt);
+    return runs.some(
+      (first) =>
+        first.pid !== run.pid &&
+        first.outcome === "success" &&
+        first.partition === run.partition &&
+        first.offset === run.offset &&
+        commits.some((commit) => isLostCommit(first, commit)),
+    );
+  };
   const judge = (
     node: SimulatedNode,
     copies: readonly SimulatedNode[],
@@ -253,14 +276,17 @@ export function tableNamesHolders(world: World): Observer {
     if (runs.some((other) => zombies.has(other.number))) return;
     // If the lost commits named the task, its next owner believes that it never started (rule C5).
     if (cutAt > -Infinity && (runs.length > 1 || runs.some(({ startedAt }) => startedAt <= cutAt))) return;
+    let mayBePassed = false;
     if (state === State.executing) {
       const run = runs.findLast((other) => other.pid === node.process.pid && other.endedAt === Infinity);
       if (run === undefined || run.startedAt <= (isolated.get(node.incarnation) ?? -1)) return;
+      mayBePassed = wasCommitted(run, runs);
     }
     for (const copy of copies) {
       const table = copy.core!.replica.table.partition(window.partitionId);
       if (table.holderOf(offset) === node.incarnation) continue;
       if (returnedMeanwhile(world, node, copy, window.partitionId, offset)) continue;
+      if (mayBePassed && offset < table.watermark) continue;
       const what = state === State.executing ? "runs" : "was granted";
       violated(
         "I16",
@@ -273,6 +299,8 @@ export function tableNamesHolders(world: World): Observer {
     everyMs: 1_000,
     onHistory(event) {
       if (event.type === "fault" && event.kind === "truncation") cutAt = event.at;
+      if (event.type === "fault" && event.kind === "offsets-lost") lostAt = event.at;
+      if (event.type === "committed") commits.push(event);
     },
     afterEvent() {
       const copies = copiesOf(world);

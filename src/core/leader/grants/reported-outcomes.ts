@@ -79,12 +79,26 @@ function isNews(table: PartitionTable, offset: number, incarnation: Incarnation,
   return !isFinalPhase(current) && current !== phase && table.holderOf(offset) === incarnation;
 }
 
-export function commitReported(leader: LeaderState, note: CommitNote): void {
+export function commitReported(leader: LeaderState, peer: Peer, note: CommitNote): void {
   const table = leader.replica.table.partition(note.partitionId);
   if (table.from < 0 || note.position < table.from) return;
   leader.persisted.committed(note.partitionId);
   leader.relyOn(note.partitionId, note.position, note.logEpoch);
+  if (mayBeLost(leader, peer, note)) return;
   leader.raiseWatermark(note.partitionId, note.position, note.journal);
+}
+
+/**
+ * R7: whether Kafka may have lost this commit, and another node may have got one of its tasks since. If Kafka still has
+ * the commit, the owner's report raises the watermark.
+ */
+function mayBeLost(leader: LeaderState, { incarnation }: Peer, note: CommitNote): boolean {
+  const owner = leader.owners.of(note.partitionId);
+  if (owner.incarnation === incarnation && owner.generation === note.generation) return false;
+  const table = leader.replica.table.partition(note.partitionId);
+  for (let offset = table.watermark; offset < Math.min(note.position, table.top); offset++)
+    if (table.has(offset) && table.holderOf(offset) !== incarnation) return true;
+  return false;
 }
 
 /**
