@@ -4,8 +4,11 @@ import type { Cell } from "../support/cell.ts";
 import {
   crashProven,
   ended,
+  entryAt,
   hangs,
   hangsNoMore,
+  loses,
+  losesNothing,
   onlyRun,
   rewritesCommit,
   stage,
@@ -179,6 +182,37 @@ test("E15: a former owner tells of a lost commit when the next owner has died in
   cell.advance(500);
   expect(cell.effects("payment-7")).toBe(1);
   expect(watermarkAt(cell, "leader")).toBe(1);
+});
+
+test("E15: a former owner tells that a lost commit has its dead task, whose next run ended unknown: its letter does not run again", () => {
+  const cell = stage({ partitions: 2, spares: ["spare"], topic: { attemptsMax: 1 } });
+  cell.move(1, "leader");
+  hangs(cell);
+  cell.produce(0, "payment-6");
+  cell.produce(0, "payment-7");
+  untilState(cell, "owner", "executing", 1);
+  cell.cutPeers("owner");
+  cell.end(onlyRun(cell, 1), "failure");
+  untilState(cell, "owner", "recorded", 1);
+  cell.end(onlyRun(cell, 0), "success");
+  cell.drain();
+  cell.assignment[0] = "other";
+  rewritesCommit(cell, null);
+  untilState(cell, "other", "executing", 1);
+  hangsNoMore(cell);
+  cell.move(0, "spare");
+  untilState(cell, "spare", "doubtful", 1);
+  cell.end(cell.runs[2]!, "unknown", true);
+  cell.until("the task is given back", () => entryAt(cell, "leader", 1) === "free dirty");
+  loses(cell, "doubts", { from: "spare" });
+  ownerReturns(cell);
+  cell.produce(1, "payment-7");
+  losesNothing(cell);
+  cell.rebalance(true);
+  cell.drain();
+  cell.advance(500);
+  expect(cell.effects("payment-7")).toBe(1);
+  expect(watermarkAt(cell, "leader")).toBe(2);
 });
 
 /** The log loses all records except the first four. New tasks get the offsets of the lost records. */

@@ -63,7 +63,9 @@ function mayBeOutdated(leader: LeaderState, peer: Peer, { partitionId, phase }: 
   const table = leader.replica.table.partition(partitionId);
   if (table.isHeldByAnother(offset, peer.incarnation)) return true;
   const isLost = table.isLost(offset);
-  if (phase === Phase.dead) return isLost || (table.isFree(offset) && table.isDirty(offset));
+  const mayHaveRun = table.isFree(offset) && table.isDirty(offset);
+  if (phase === Phase.dead) return isLost || mayHaveRun;
+  if (phase === Phase.recorded) return mayHaveRun; // R7: Kafka may have lost the commit
   return isNotDone(phase) && (isLost || isSuspect(table, offset)) && !leader.coldStart.mayBeAdopted;
 }
 
