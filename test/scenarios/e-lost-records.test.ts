@@ -215,6 +215,39 @@ test("E15: a former owner tells that a lost commit has its dead task, whose next
   expect(watermarkAt(cell, "leader")).toBe(2);
 });
 
+test.each(["has died", "is cut off", "has a lower group generation"])(
+  "E15: a node that missed a rebalance has read a lost commit, and the next owner %s: the letter does not run as well",
+  (how) => {
+    const cell = stage({ partitions: 2, spares: ["spare"], topic: { attemptsMax: 1 } });
+    cell.move(1, "leader");
+    hangs(cell);
+    cell.produce(0, "payment-7");
+    untilState(cell, "owner", "executing");
+    cell.cutPeers("owner");
+    cell.end(onlyRun(cell), "failure");
+    cell.drain();
+    cell.advance(12_000); // so that "spare" returns before it gives up its partitions
+    cell.cutPeers("spare");
+    cell.move(0, "spare");
+    cell.advance(100);
+    Object.assign(cell.node("spare"), { deaf: true, inGroup: false });
+    cell.assignment[0] = "other";
+    if (how === "has a lower group generation") cell.groupGeneration = 0;
+    rewritesCommit(cell, null);
+    untilState(cell, "other", "executing");
+    hangsNoMore(cell);
+    cell.produce(1, "payment-7");
+    untilState(cell, "leader", "doubtful", 0, 1);
+    if (how === "has died") crashProven(cell, "other", { effect: true });
+    if (how === "is cut off") cell.cutPeers("other");
+    cell.healPeers("spare");
+    untilInSync(cell, "spare");
+    cell.advance(2_000);
+    expect(cell.runs).toHaveLength(2);
+    expect(watermarkAt(cell, "leader")).toBe(0);
+  },
+);
+
 /** The log loses all records except the first four. New tasks get the offsets of the lost records. */
 function powerCut(cell: Cell): void {
   cell.losesEnd(0, 4);

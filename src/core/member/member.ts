@@ -59,7 +59,10 @@ export class Member {
     state.markLeaderActive();
     if (state.admitted) return;
     state.admit();
-    for (const window of state.windows.values()) this.reports.queuePartition(window);
+    for (const window of state.windows.values()) {
+      window.assignment.doubtOwnership(); // R7: Kafka may have lost the commit that this node read
+      this.reports.queuePartition(window);
+    }
     this.#joinGroup();
   }
 
