@@ -47,8 +47,8 @@ export class Assignment {
   reported = false; // the partition report waits to be sent or answered
   anchored = false; // a commit that contains `from` was acknowledged, so this node may claim tasks
   /**
-   * False after the epoch has risen, until an acknowledged commit proves that this node still owns the partition. Until
-   * then the leader gets no partition report, because the report may be out of date.
+   * False after the epoch has risen or the node was admitted again, until an acknowledged commit proves that it still
+   * owns the partition. Until then the leader gets no partition report, because the report may be out of date.
    */
   confirmed = true;
   commitFatal = false;
