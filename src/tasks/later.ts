@@ -171,7 +171,13 @@ function countIn(headers: TaskRecord["headers"], name: string): number | null {
 export function toDue(record: TaskRecord, partition: number): OutgoingRecord {
   const hasTime = headerOf(record.headers, LetterHeader.timestamp) !== undefined;
   const time: OutgoingHeader[] = hasTime ? [] : [[LetterHeader.timestamp, String(record.timestampMs)]];
-  return { partition, key: record.key, value: record.value, headers: [...headersOf(record), ...time] };
+  const headers: OutgoingHeader[] = [...headersOf(record), ...time, [LetterHeader.ends, String(record.offset)]];
+  return { partition, key: record.key, value: record.value, headers };
+}
+
+/** Returns the offset at which this record of a due partition has waited, or -1. */
+export function movedFrom({ headers, value }: TaskRecord): number {
+  return value === null ? -1 : (countIn(headers, LetterHeader.ends) ?? -1);
 }
 
 /** Returns the record that deletes `key` from the compacted topic. `ends`: the offset of the deleted record. */

@@ -34,7 +34,7 @@ export const LetterHeader = {
   turn: "vouch-turn", // chooses the due partition of a task with excuses; each move adds 1
   checked: "vouch-checked", // dedupEpoch:offset; no row before this offset of the journal speaks against a run (J13)
   cancelling: "vouch-cancelling", // a cancel was announced, so `vouch-checked` must stay before its row (J14)
-  ends: "vouch-ends", // the offset of the record that this one deletes
+  ends: "vouch-ends", // the offset of the record that this one deletes; in a due record, of the waiting one
 } as const;
 
 /** Kafka Connect's names for the same facts. Tools that show dead letters look for these headers. */

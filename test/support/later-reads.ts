@@ -28,10 +28,11 @@ export class LaterReads {
   #counted(topic: JournalTopic): JournalTopic {
     return {
       append: (values) => topic.append(values),
-      ends: () => topic.ends(),
+      ends: (partition) => topic.ends(partition),
       close: () => topic.close(),
-      read: async (position, maxWaitMs, bytesMax) => {
-        const part = await topic.read(position, maxWaitMs, bytesMax);
+      read: async (position, maxWaitMs, bytesMax, partition = 0) => {
+        const part = await topic.read(position, maxWaitMs, bytesMax, partition);
+        if (partition !== 0) return part;
         this.reads++;
         for (const record of part.records) this.#count(record);
         return part;

@@ -33,10 +33,14 @@ export class DelayedTasks {
     this.#next = Math.min(this.#next, dueAtMs);
   }
 
-  delete(offset: number): void {
+  has(offset: number): boolean {
     const at = this.#placeOf(offset);
-    if (this.#offsets[at] !== offset || at >= this.#length || this.#dueAtMs[at] === Infinity) return;
-    this.#dueAtMs[at] = Infinity;
+    return at < this.#length && this.#offsets[at] === offset && this.#dueAtMs[at] !== Infinity;
+  }
+
+  delete(offset: number): void {
+    if (!this.has(offset)) return;
+    this.#dueAtMs[this.#placeOf(offset)] = Infinity;
     if (++this.#gone > Math.max(SIZE_MIN, this.count)) this.#resize();
   }
 

@@ -1,6 +1,6 @@
 /**
  * Moves records of one `<topic>.later` from partition 0 to the other partitions when they are due. The node that owns
- * partition 0 does this. If it dies meanwhile, a record can move twice. Then the second is a duplicate of the first.
+ * partition 0 does this. It writes the due record first, and deletes the waiting one afterwards.
  *
  * What waits follows from the partition's records alone, whoever wrote them. So an owner that gets the partition back
  * reads on where it stopped. A new owner reads from the log's start: the commit is only there for tools that show lag.
@@ -31,6 +31,7 @@ import { collectReadRecords } from "../consumer/garbage.ts";
 import type { OpenCopies } from "./copies/open-copies.ts";
 import type { RuntimeLog } from "../options.ts";
 import { DelayedTasks } from "./delayed-tasks.ts";
+import { UnconfirmedMoves } from "./unconfirmed-moves.ts";
 
 export interface LaterTopicOptions {
   readonly name: string;
@@ -75,6 +76,7 @@ const OFFSETS_PER_DUE_MAX = 3;
 export class LaterTopic {
   readonly #options: LaterTopicOptions;
   readonly #waiting = new DelayedTasks();
+  readonly #unconfirmed: UnconfirmedMoves;
   readonly #running: Promise<void>;
   /** Deletions of records that have moved. They are not written yet. */
   #deletions: OutgoingRecord[] = [];
@@ -96,6 +98,7 @@ export class LaterTopic {
 
   constructor(options: LaterTopicOptions) {
     this.#options = options;
+    this.#unconfirmed = new UnconfirmedMoves(options.topic, (offset) => this.#waiting.has(offset));
     this.#running = this.#run();
   }
 
@@ -111,6 +114,7 @@ export class LaterTopic {
     const before = this.#ownership;
     // A node that missed a generation may have been away for long.
     this.#mayBeAnotherLog ||= before?.generation !== ownership.generation - 1 || before.topicId !== ownership.topicId;
+    this.#unconfirmed.reset();
     this.#ownership = ownership;
     this.#committed = ownership.committed;
     this.#isPaused = false;
@@ -151,6 +155,7 @@ export class LaterTopic {
         if (this.#closed) return;
         if (error instanceof NewerFormatError) return this.#options.onFatal?.(error);
         this.#mayBeAnotherLog = true;
+        this.#unconfirmed.reset();
         this.#tell(`tasks that are due in ${name} must wait: ${describeError(error)}`);
         await Bun.sleep(AGAIN_MS);
       }
@@ -204,6 +209,7 @@ export class LaterTopic {
   #startOver(): void {
     this.#waiting.clear();
     this.#refused.clear();
+    this.#unconfirmed.reset();
     this.#deletions = []; // they name offsets, which other records may have now
     this.#position = -1;
     this.#last = null;
@@ -245,7 +251,8 @@ export class LaterTopic {
     if (offsets.length > 0) {
       const { records, missing } = await this.#read(offsets);
       if (records.some((record) => (dueAtOf(record, group) ?? Infinity) > nowMs)) return this.#startOver();
-      if (records.length > 0 && this.#owns(ownership) && !this.#isHeld()) await this.#move(records);
+      await this.#unconfirmed.search(records.map((record) => this.#partitionOf(record)));
+      if (this.#owns(ownership) && !this.#isHeld()) await this.#move(records);
       for (const offset of missing) this.#forget(offset);
     }
     if (this.#deletions.length === 0) return;
@@ -256,12 +263,14 @@ export class LaterTopic {
   /** One bad record can make Kafka refuse a whole write. Then each record moves alone, and only that one waits. */
   async #move(records: readonly TaskRecord[]): Promise<void> {
     const { name, producer, copies } = this.#options;
-    const due = records.map((record) => {
-      const moved = toDue(record, this.#partitionOf(record));
-      return copies?.vouchFor(record, moved) ?? moved;
-    });
+    const due = records
+      .filter((record) => !this.#unconfirmed.has(record))
+      .map((record) => {
+        const moved = toDue(record, this.#partitionOf(record));
+        return copies?.vouchFor(record, moved) ?? moved;
+      });
     try {
-      await producer.send(name, due);
+      if (due.length > 0) await producer.send(name, due);
     } catch (error) {
       if (!mayBeOneRecord(error) || this.#closed) throw error;
       if (records.length > 1) for (const record of records) await this.#move([record]);

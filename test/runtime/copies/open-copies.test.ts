@@ -108,8 +108,10 @@ class Owner implements AsyncDisposable {
     const real = this.#log.journal(NAME);
     const topic: JournalTopic = {
       append: (values) => real.append(values),
-      ends: async () => ({ ...(await real.ends()), logStart: this.logStart }),
-      read: async (position, waitMs) => {
+      ends: async (partition = 0) =>
+        partition === 0 ? { ...(await real.ends()), logStart: this.logStart } : real.ends(partition),
+      read: async (position, waitMs, bytesMax, partition = 0) => {
+        if (partition !== 0) return real.read(position, waitMs, bytesMax, partition);
         const part = await real.read(Math.max(position, this.logStart), Math.min(5, waitMs));
         await until(() => position < this.readsBelow);
         return { ...part, logStart: this.logStart };

@@ -1,0 +1,67 @@
+/**
+ * Finds waiting records that are in a due partition already: their owner died, or lost Kafka's answer, before it deleted
+ * them. If such a record moves again, its task gets a second series of attempts, which can go on after the task has died.
+ *
+ * The search reads only the end of a partition. What it misses moves twice, and the leader keeps the copies apart (J13).
+ */
+import { movedFrom } from "../../tasks/later.ts";
+import type { JournalTopic, TaskRecord } from "../../task-log/task-log.ts";
+
+const FIRST_STEP = 16;
+/** Twice what one move writes, because the deletions of finished tasks lie in the same partition. */
+const OFFSETS_MAX = 1_000;
+const BYTES_MAX = 4 * 1024 * 1024;
+
+export class UnconfirmedMoves {
+  readonly #topic: Pick<JournalTopic, "ends" | "read">;
+  readonly #waits: (offset: number) => boolean;
+  #searched = new Set<number>();
+  /** The keys of the moved records, by the offset at which they waited. After a loss, another record can have it. */
+  readonly #keys = new Map<number, Uint8Array>();
+
+  constructor(topic: Pick<JournalTopic, "ends" | "read">, waits: (offset: number) => boolean) {
+    this.#topic = topic;
+    this.#waits = waits;
+  }
+
+  /** Call this when records may have moved unnoticed. */
+  reset(): void {
+    this.#searched = new Set();
+    this.#keys.clear();
+  }
+
+  /** Reads each partition once after a reset. One that cannot be read holds up no task, and is read next time. */
+  async search(partitions: Iterable<number>): Promise<void> {
+    const searched = this.#searched;
+    const unread = new Set(partitions).difference(searched);
+    await Promise.allSettled([...unread].map((each) => this.#searchEndOf(each).then(() => searched.add(each))));
+  }
+
+  has({ offset, key }: TaskRecord): boolean {
+    const moved = this.#keys.get(offset);
+    return moved !== undefined && key !== null && Buffer.compare(moved, key) === 0;
+  }
+
+  /** Goes back until it meets a move that was confirmed, because deletions are written in the order of the moves. */
+  async #searchEndOf(partition: number): Promise<void> {
+    const { logStart, logEnd } = await this.#topic.ends(partition);
+    const lowest = Math.max(logStart, logEnd - OFFSETS_MAX);
+    let [bytes, isConfirmed] = [0, false];
+    for (let to = logEnd, step = FIRST_STEP; to > lowest && bytes < BYTES_MAX && !isConfirmed; to -= step, step *= 2)
+      for await (const record of this.#between(partition, Math.max(lowest, to - step), to)) {
+        const offset = movedFrom(record);
+        bytes += record.value?.length ?? 0;
+        if (offset < 0 || record.key === null) continue;
+        if (this.#waits(offset)) this.#keys.set(offset, Uint8Array.from(record.key));
+        else isConfirmed = true;
+      }
+  }
+
+  async *#between(partition: number, from: number, to: number): AsyncGenerator<TaskRecord> {
+    for (let position = from; position < to;) {
+      const { records, next } = await this.#topic.read(position, 0, undefined, partition);
+      yield* records.filter(({ offset }) => offset < to);
+      position = next > position ? next : to;
+    }
+  }
+}
