@@ -246,6 +246,38 @@ test("rule C2: when the last commit is gone, a new owner says that everything be
   expect({ position, finals }).toEqual({ position: 0, finals: Uint8Array.of(0b111111) });
 });
 
+/** The watermark is 6, and the node has fetched `count` records before the leader answers its partition report. */
+function fetchedBeforeAnswer(count: number, partition: Parameters<OneMember["assign"]>[0]): OneMember {
+  const member = new OneMember({ settings: { concurrency: 1 } });
+  member.say(syncChunk(1, true));
+  member.say({ kind: "delta", epoch: 1, delta: deltaOf({}, [watermarkOf(6)]) });
+  member.assign({ logEnd: 100, ...partition });
+  const offsets = Array.from({ length: count }, (_, i) => i);
+  member.fetched(0, offsets, count, { decisions: new Map([[2, [0, 1]]]) }); // a letter is in doubt at once
+  return member;
+}
+
+test.each([
+  ["gone", { committed: null }],
+  ["another program's", { committed: 0 }],
+  ["older than the watermark", { committed: 0, metadata: metadataOf({ position: 0 }) }],
+])("rule C2: when the last commit is %s, the first commit passes what was fetched below the watermark", (_, commit) => {
+  const firstCommit = (count: number): Pick<FullCommitMetadata, "position" | "finals"> => {
+    const member = fetchedBeforeAnswer(count, commit);
+    member.inform({ watermark: 6 });
+    return member.lastCommit;
+  };
+  expect(firstCommit(8)).toMatchObject({ position: 6, finals: new Uint8Array(0) });
+  expect(firstCommit(4)).toMatchObject({ position: 4, finals: Uint8Array.of(0b11) });
+});
+
+test("rule C2: when the last commit is gone, a new owner names fetched tasks that only its table's watermark passes", () => {
+  const member = fetchedBeforeAnswer(6, { committed: null });
+  member.inform({ watermark: 3 });
+  expect(member.lastCommit.position).toBe(3);
+  expect(named(member)).toEqual([3, 4, 5]);
+});
+
 test("rule C2: a node that drains commits how the named tasks ended, also when it fetches nothing more", () => {
   const member = granted(4, { topic: { retryBackoffMs: 60_000 } });
   member.commitAll();

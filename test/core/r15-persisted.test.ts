@@ -105,6 +105,28 @@ test("R15: tasks are checked after the group's offsets and then all nodes were l
   expect(cell.checks).toHaveLength(7);
 });
 
+test("R15: no task runs again if the offsets are lost, and all nodes die right after a new owner's first commit", () => {
+  // With one slot, a commit does not reserve all finished tasks as the next ones to start.
+  const settings = { concurrency: 1, watermarkPersistMs: 600_000 };
+  const cell = runningCell({ partitions: 1, nodes: ["a", "b"], settings });
+  const leader = cell.activeLeader()!.name;
+  cell.move(0, leader);
+  cell.produceMany(0, 5);
+  cell.drain();
+  cell.committed[0] = null;
+  // The new owner fetches before the leader answers its partition report.
+  const { latencyMs } = cell;
+  cell.latencyMs = (from, to, message) => (message.kind === "partitions" ? 100 : latencyMs(from, to, message));
+  cell.move(0, leader === "a" ? "b" : "a");
+  cell.until("the new owner has committed", () => cell.committed[0] !== null);
+  for (const name of ["a", "b"]) cell.crash(name);
+  for (const name of ["c", "d"]) cell.start(name);
+  cell.produce(0);
+  cell.drain();
+  cell.verifyOnce();
+  expect(cell.runs).toHaveLength(6);
+});
+
 test("R15: a cell that dies before its first commit has recorded no partition, and starts as a new one", () => {
   const settings = { watermarkPersistMs: 100 };
   const cell = runningCell({ partitions: 1, nodes: ["a", "b"], hasCheck: false, onUnknown: "drop", settings });

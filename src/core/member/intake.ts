@@ -266,8 +266,14 @@ export function tellWhatWasRead(state: MemberState, window: PartitionWindow): vo
  */
 function recallFromTable(state: MemberState, window: PartitionWindow): void {
   const table = state.table.partition(window.partitionId);
+  // Offsets below the watermark are done. Delivered ones are dropped or named, and the next commit marks the rest final.
+  for (let offset = window.committable; offset < Math.min(table.watermark, window.fetchPosition); offset++) {
+    const here = window.stateOf(offset);
+    const isOpen = here === State.held || here === State.doubtful;
+    if (isOpen && offset < window.watermark) settleBelowWatermark(state, window, offset);
+    else if (here !== State.absent) window.recall(offset, { mayHaveRun: true });
+  }
   const unread = new RangeBuilder(MAY_RUN_RANGES_MAX);
-  // Offsets below the watermark are done. They are added here so that the next commit can mark them as final.
   if (table.watermark > window.fetchPosition) unread.add(window.fetchPosition, table.watermark, false);
   const gaps: number[] = [];
   const lostFrom = Math.max(table.top, window.fetchPosition);
@@ -381,6 +387,7 @@ export function partitionInfo(state: MemberState, info: PartitionInfo): void {
   const endBefore = window.assignment.reservedEnd;
   const current = lost ? beginAt(state, window, info.watermark) : window;
   current.assignment.takeInfo(info.from);
+  state.watermarkAcknowledged(info.partitionId, info.watermark);
   const isOurs =
     window.assignment.ours && window.assignment.readFrom === info.from && window.committed >= info.watermark;
   if (!isOurs && !window.assignment.anchored) recallFromTable(state, current);
@@ -388,6 +395,5 @@ export function partitionInfo(state: MemberState, info: PartitionInfo): void {
   // If earlier owners have read further than this log reaches, ask the log again before reading on.
   const isShort = state.table.partition(info.partitionId).known.readTo > Math.max(window.log.end, window.fetchPosition);
   if (isShort && !lost) readKnownLog(state, window);
-  state.watermarkAcknowledged(info.partitionId, info.watermark);
   tellWhatWasRead(state, current);
 }
