@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
 import { State } from "../../src/core/member/partition/task-life.ts";
 import { OTHER_CELLS, Phase } from "../../src/core/protocol/messages.ts";
-import { IN_TWO, OneLeader } from "./one-leader.ts";
+import { IN_TWO, OneLeader, QUARANTINE_MS, SETTLE_MS } from "./one-leader.ts";
 import { granted, OneMember } from "./one-member.ts";
-import { claimOf, commitOf, factsOf, partitionReportOf, runningCell, watermarkOf } from "./support.ts";
+import { claimOf, commitOf, doubtsOf, factsOf, partitionReportOf, runningCell, watermarkOf } from "./support.ts";
 
 function infoOf(leader: OneLeader, name: string) {
   return leader.messagesTo(name, "partitions").at(-1)?.partitions[0];
@@ -48,6 +48,37 @@ test("R7: another tool moved the offset ahead: when no node holds a task of the 
   expect(leader.last("alarm").message).toContain("50 offsets were skipped");
   expect(leader.entry(60)).toMatchObject({ phase: Phase.executed, holder: "m/1" });
   expect(leader.claim("n/1", claimOf(2, [60], IN_TWO))).toEqual(["doubtful"]);
+});
+
+/** Asks about the letter or copy of the record at `original`. */
+function askAboutCopy(leader: OneLeader, number: number, original: number): string {
+  const copy = { ...IN_TWO, ids: [`tasks@topic:0:${original}`], originals: Float64Array.of(0, original) };
+  return leader.doubt("n/1", doubtsOf(number, [60 + original], copy))[0]!;
+}
+
+test("R7: another tool skips a record that may have run: its copy is in doubt, and other copies are not", () => {
+  const leader = new OneLeader().activate("m/1", "n/1").own("m/1");
+  leader.claim("m/1", claimOf(1, [0, 1, 2, 3]));
+  leader.report("m/1", {
+    finished: [factsOf(Phase.executed, [1]), factsOf(Phase.dead, [2]), factsOf(Phase.recorded, [3])],
+  });
+  leader.own("n/1", { ...IN_TWO, position: 50, hadCommit: true });
+  leader.detach("m/1");
+  leader.pass(QUARANTINE_MS + SETTLE_MS + 1_000, "n/1");
+  expect(infoOf(leader, "n/1")).toMatchObject({ from: 50 });
+  const verdicts = [0, 1, 2, 3, 4].map((original) => askAboutCopy(leader, 1 + original, original));
+  expect(verdicts).toEqual(["adopted", "adopted", "granted", "granted", "granted"]);
+});
+
+test("R7: another tool skips a suspect while all nodes are down: its copy waits for the quarantine, and is in doubt", () => {
+  const watermarks = { partitions: [{ partitionId: 0, from: 0, watermark: 8 }] };
+  const leader = new OneLeader({ inSync: ["y/1", "z/1"], watermarks, topic: { partitions: 1, laterPartitions: 0 } });
+  leader.activate("n/1").own("n/1", { ...IN_TWO, position: 9, hadCommit: true, logEnd: 9 });
+  leader.pass(250);
+  expect(infoOf(leader, "n/1")).toMatchObject({ from: 9 });
+  expect([askAboutCopy(leader, 1, 7), askAboutCopy(leader, 2, 8)]).toEqual(["granted", "wait"]);
+  leader.pass(QUARANTINE_MS + SETTLE_MS + 1_000);
+  expect(askAboutCopy(leader, 3, 8)).toBe("adopted");
 });
 
 test("R7: a position below `from` stops the partition with an alarm", () => {

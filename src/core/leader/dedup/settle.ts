@@ -1,4 +1,5 @@
 /** Settle (R6, J5): decides about one task that may have run before. After the answer "wait" the node asks again. */
+import { covers } from "../../collections/ranges.ts";
 import { isDecisionRow } from "../../journal/decisions.ts";
 import { isElsewhere, OutcomeClass, outcomeClassOf } from "../../journal/outcomes.ts";
 import { addFirst, type FirstRun } from "../../journal/rows.ts";
@@ -231,6 +232,9 @@ function pastOfPlace(question: Question, original: PlaceOf, overruled: readonly 
   const wasThere = partitionOf(original.partitionId) < leader.ctx.topic(partitionId).partitions;
   const untilRead = wasThere || leader.persisted.includes(original.partitionId) ? "wait" : "nothing";
   if (table === undefined) return untilRead;
+  // R7: a skipped record gets no row. If it was a suspect, a node of the old cell may still run it (R15d).
+  if (question.decided === null && covers(leader.owners.of(original.partitionId).skippedRuns, original.offset))
+    return leader.coldStart.isUnclean && !leader.coldStart.mayBeAdopted ? "wait" : "unknown";
   if (table.from >= 0 && original.offset < table.watermark) {
     if (!isEarlier || original.offset < table.from) return "nothing"; // the journal has its row, if any
     // J6: after a new dedup epoch began, the first record of an earlier letter ran again. If it failed again, the

@@ -20,6 +20,8 @@ export interface OwnerState {
   logStart: number;
   logEnd: number | null; // where the log ended when the owner sent its report; null before the first report
   jump: Jump | null;
+  /** The records that jumps have skipped although their tasks may have run. Only this leader knows them (R7). */
+  skippedRuns: Ranges;
   /** The leader has told the owner not to read the partition. */
   isStopped: boolean;
 }

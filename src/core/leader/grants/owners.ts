@@ -1,8 +1,8 @@
 /** Knows which node owns each partition (R24), and decides where the cell begins to read (R7). */
 import type { Peer } from "../replication/peer.ts";
 import type { Incarnation, PartitionId } from "../../protocol/identity.ts";
-import { OTHER_CELLS, type PartitionReport } from "../../protocol/messages.ts";
-import { NO_RANGES, type Ranges } from "../../collections/ranges.ts";
+import { OTHER_CELLS, Phase, type PartitionReport } from "../../protocol/messages.ts";
+import { NO_RANGES, RangeBuilder, type Ranges } from "../../collections/ranges.ts";
 import { isFinalPhase, type PartitionTable } from "../../replica/partition-table.ts";
 import type { LostPartition, SharedState } from "../shared-state.ts";
 import type { OwnerState, Owner } from "./owner.ts";
@@ -22,6 +22,8 @@ type Needs = Pick<
 };
 /** Without the last commit of this cell, any task may have run. */
 const ANYTHING: Ranges = [0, Infinity];
+/** With more ranges the nearest are merged, and the tasks between them are in doubt too. */
+const SKIPPED_RANGES_MAX = 1_024;
 
 const NOBODY: Owner = {
   incarnation: "",
@@ -31,6 +33,7 @@ const NOBODY: Owner = {
   logStart: 0,
   logEnd: null,
   jump: null,
+  skippedRuns: NO_RANGES,
   isStopped: false,
 };
 
@@ -187,6 +190,7 @@ export class Owners {
       // A late report may have raised the watermark above `jump.to`. The watermark never falls.
       if (skipped > 0) {
         leader.ctx.counters.skipped += skipped;
+        owner.skippedRuns = withRunsBelow(owner.skippedRuns, table, jump.to);
         table.restartAt(jump.to);
         leader.replication.builder.watermark(partitionId, table);
         leader.ctx.alarm(
@@ -198,6 +202,24 @@ export class Owners {
       this.#inform(jump.peer, partitionId, jump.ownership, "");
     }
   }
+}
+
+/** Adds the offsets from the watermark up to `end` whose tasks may have had an effect. The journal may not know that. */
+function withRunsBelow(known: Ranges, table: PartitionTable, end: number): Ranges {
+  const runs = new RangeBuilder(SKIPPED_RANGES_MAX);
+  for (let i = 0; i < known.length; i += 2) runs.add(known[i]!, known[i + 1]!, false);
+  const top = Math.max(table.watermark, Math.min(table.top, end));
+  for (let offset = table.watermark; offset < top; offset++)
+    if (mayHaveHadEffect(table, offset)) runs.add(offset, offset + 1, false);
+  const lostEnd = Math.min(table.lostEnd, end);
+  if (lostEnd > top) runs.add(top, lostEnd, false);
+  return runs.ranges;
+}
+
+function mayHaveHadEffect(table: PartitionTable, offset: number): boolean {
+  if (!table.has(offset)) return table.isLost(offset);
+  const phase = table.phaseOf(offset);
+  return isFinalPhase(phase) ? phase !== Phase.dead && phase !== Phase.recorded : table.isDirty(offset);
 }
 
 /** Whether nodes still hold tasks of this partition. The leader tells these nodes to give the tasks back. */
