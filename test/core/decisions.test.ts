@@ -3,10 +3,11 @@ import { expect, test } from "bun:test";
 import { ACTIONS, type Decision, type DecisionAction } from "../../src/core/journal/decisions.ts";
 import { TaskOutcome } from "../../src/core/journal/outcomes.ts";
 import { State } from "../../src/core/member/partition/task-life.ts";
+import { LATER_FROM } from "../../src/core/protocol/identity.ts";
 import { DIRTY_FLAG, FREE_FLAG, HAS_ID_FLAG, Phase, Verdict } from "../../src/core/protocol/messages.ts";
 import { forRevision, refusalOfDecisions } from "../../src/wire/revision.ts";
 import { OneLeader } from "./one-leader.ts";
-import { OneMember } from "./one-member.ts";
+import { metadataOf, OneMember } from "./one-member.ts";
 import { claimOf, doubtsOf, factsOf, hashesOf, type Overrides, settingsOf } from "./support.ts";
 
 const ID = "pay-7";
@@ -259,6 +260,18 @@ test("J14: a node writes each row of a close once, never runs it, and commits it
   expect([member.stateOf(0), member.window.committable]).toEqual([State.doubtful, 0]);
   tell(member, Verdict.committed);
   expect([member.started, member.window.committable]).toEqual([[], 1]);
+});
+
+test("J2: a commit calls a record final and names no row: its task is in doubt only outside the due partitions", () => {
+  const endsIn = (partitionId: number): number[] => {
+    const metadata = metadataOf({ position: 0, finals: Uint8Array.of(0b10) });
+    const member = new OneMember().own({ committed: 0, metadata, partitionIds: [partitionId] });
+    member.fetched(0, [0, 1], 2, { partitionId, ids: [ID, ID] });
+    member.tick(200);
+    return rowsOf(member).flatMap(({ ends }) => [...ends]);
+  };
+  expect(endsIn(LATER_FROM + 1)).toEqual([]);
+  expect(endsIn(0)).toEqual([TaskOutcome.unclearElsewhere]);
 });
 
 test("J2: the acknowledgement of an announcement does not let the rerun be committed", () => {

@@ -1,7 +1,7 @@
 /** Takes the partitions that the consumer group assigns, and the records that the task log delivers (R14). */
 import type { AssignedEvent, DeliveredBatch } from "../protocol/events.ts";
 import { TaskOutcome } from "../journal/outcomes.ts";
-
+import { isLater } from "../protocol/identity.ts";
 import { OpenRun, Phase, type PartitionInfo } from "../protocol/messages.ts";
 import { usesKeys } from "../protocol/settings.ts";
 import { covers, intersect, RangeBuilder } from "../collections/ranges.ts";
@@ -308,8 +308,8 @@ function settleByBitmap(state: MemberState, window: PartitionWindow, offset: num
   const wasExecuted = state.table.partitions.get(window.partitionId)?.phaseOf(offset) === Phase.executed;
   const hasId = window.idOf(offset) !== null;
   if (wasExecuted && !hasId) state.rows.ended(window.partitionId, offset, TaskOutcome.executedElsewhere, 0, false);
-  // An older version without a journal made this commit, so the task has no row yet.
-  if (hasId && window.assignment.read?.journal.end === 0)
+  // A version without a journal may have made this commit, and then the task has no row. It had no `<topic>.later`.
+  if (hasId && window.assignment.read?.journal.end === 0 && !isLater(window.partitionId))
     state.rows.ended(window.partitionId, offset, TaskOutcome.unclearElsewhere, 0, true);
 }
 
