@@ -55,6 +55,27 @@ test("J5: a record that was given back is new when a record with an equal hash r
   }
 });
 
+test.each(["failure", "threw"] as const)("R15a: an attempt ends with %s: the next commit counts it", (outcome) => {
+  const member = granted(1, { topic: { hasCheck: true, retryBackoffMs: 5_000 } });
+  member.tick(500);
+  member.commitAll();
+  member.end(0, outcome);
+  member.barrier();
+  expect(member.lastCommit.attempts).toEqual([0, 1]);
+});
+
+test("R15a: a failing topic gives attempts back: the next commit no longer counts them", () => {
+  const topic = { hasCheck: true, retryBackoffMs: 5_000, outageMaxMs: 60_000 };
+  const member = granted(1, { topic });
+  member.end(0, "failure");
+  member.tick(500);
+  member.commitAll();
+  expect(member.lastCommit.attempts).toEqual([0, 1]);
+  member.window.waits.giveBack(0, 0);
+  member.barrier();
+  expect(member.lastCommit.attempts).toEqual([]);
+});
+
 test("R20: tasks without a check are claimed ahead like all others", () => {
   const claimed = (topic: { hasCheck: boolean; onUnknown: OnUnknown }): number =>
     new OneMember({ topic, settings: { concurrency: 8, claimBatchMax: 24 } }).own().deliver(0, 100).claimed.length;

@@ -3,7 +3,7 @@ import { NO_ROWS, type RowsEnd } from "../../journal/rows.ts";
 
 export class CommitProgress {
   journalEnd = NO_ROWS;
-  /** Tasks have ended since the last commit, or that commit may be lost. */
+  /** Tasks have ended or counts of attempts have changed since the last commit, or that commit may be lost. */
   hasNews = false;
   /** Dead and delayed tasks whose rows are written. Their letters wait until a commit says that they are final (J6). */
   readonly dead: number[] = [];

@@ -1,5 +1,6 @@
 /** When the tasks of a partition may start, and how often they have failed. That decides their lanes. */
 import type { Wait } from "../../protocol/events.ts";
+import type { CommitProgress } from "./commit-progress.ts";
 import { type Excused, FAILED_HERE, isUnstarted, type RevokedTask, State, waitsForStart } from "./task-life.ts";
 import type { KeyQueues } from "./keys/key-queues.ts";
 import type { Lanes } from "../scheduler/lanes.ts";
@@ -7,6 +8,7 @@ import type { Lanes } from "../scheduler/lanes.ts";
 interface Needs {
   readonly lanes: Lanes;
   readonly keys: KeyQueues | null;
+  readonly commits: CommitProgress;
   readonly attempts: Uint8Array;
   readonly flags: Uint8Array;
   slot(offset: number): number;
@@ -100,14 +102,20 @@ export class Waits {
   }
 
   attemptFailed(offset: number): void {
-    this.#window.attempts[this.#window.slot(offset)]!++;
+    this.#setAttempts(offset, this.#window.attempts[this.#window.slot(offset)]! + 1);
   }
 
   /** Gives the task back the attempts that it used up before its whole topic counted as failing. */
   giveBack(offset: number, attemptsBefore: number): void {
     const state = this.#window.stateOf(offset);
     const isOpen = state === State.executing || (isUnstarted(state) && state !== State.absent);
-    if (isOpen) this.#window.attempts[this.#window.slot(offset)] = attemptsBefore;
+    if (isOpen) this.#setAttempts(offset, attemptsBefore);
+  }
+
+  /** After a stop of all nodes, only the last commit has the count (R15a). */
+  #setAttempts(offset: number, attempts: number): void {
+    this.#window.attempts[this.#window.slot(offset)] = attempts;
+    this.#window.commits.setNews(true);
   }
 
   excuse(offset: number, now: number): void {
