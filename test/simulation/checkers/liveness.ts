@@ -108,7 +108,7 @@ function isGrantedBehindBreaker(world: World, records: readonly Place[], partiti
   });
 }
 
-/** V3: tasks end, or the commit advances. An attempt that fails is no progress. */
+/** V3: while a partition has an open record, tasks end, or the commit advances. An attempt that fails is no progress. */
 export function noStandstill(world: World): Observer {
   const { timing, effectSettleMs, minInSync } = world.settings;
   const boundMs =
@@ -121,6 +121,8 @@ export function noStandstill(world: World): Observer {
     6 * timing.checkTimeoutMs +
     10_000;
   const progress: number[] = [];
+  /** By partition and offset. */
+  const producedAt: number[][] = [];
   const reached: number[] = [];
   const stopped = stoppedPartitions(world);
   const records = recordsOf(world);
@@ -141,6 +143,7 @@ export function noStandstill(world: World): Observer {
     if (advances || event.type === "set-aside" || event.type === "dropped") progress[event.partition] = event.at;
     else if (event.type === "handler-end" && event.outcome === "success")
       progress[world.runs[event.run - 1]!.partition] = event.at;
+    else if (event.type === "produced") (producedAt[event.partition] ??= [])[event.offset] = event.at;
     else if (event.type === "fault" || event.type === "heal" || event.type === "process") disturbedAt = event.at;
     else if (event.type === "pause") {
       paused[event.action === "pause" ? "add" : "delete"](event.topic);
@@ -156,10 +159,10 @@ export function noStandstill(world: World): Observer {
     afterEvent() {
       if (world.now - disturbedAt < boundMs || paused.size > 0 || healthy() < minInSync) return;
       for (let partition = 0; partition < world.log.length; partition++) {
-        const since = Math.max(progress[partition] ?? 0, disturbedAt);
         const from = Math.max(reached[partition] ?? 0, world.logStart[partition] ?? 0);
         const open = world.log[partition]!.findIndex((record, offset) => offset >= from && !record.isGap);
         if (open < 0 || stopped.has(partition)) continue;
+        const since = Math.max(progress[partition] ?? 0, disturbedAt, producedAt[partition]?.[open] ?? 0);
         if (isGrantedBehindBreaker(world, records.of(world.taskIdOf(partition, open)), partition))
           progress[partition] = world.now;
         else if (world.now - since >= boundMs)

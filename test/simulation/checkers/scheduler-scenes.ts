@@ -128,6 +128,14 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     else bench.executed(a, 1);
     bench.look();
   },
+  "V3: a partition was empty for long, and then its first record waits": (bench, isBad) => {
+    bench.cell();
+    bench.pass(1_000_000);
+    bench.produce("");
+    bench.pass(isBad ? 1_000_000 : 2_000);
+    bench.produce(""); // a newer record gains the first one no time
+    bench.look();
+  },
   "V3: a duplicate waits for a grant on a node whose circuit breaker is closed": (bench, isBad) =>
     duplicateWaits(bench, { isOpen: !isBad }),
   "V3: a duplicate waits for a record behind an open circuit breaker that has no grant": (bench, isBad) =>
