@@ -22,7 +22,7 @@ function fails(bench: Bench, node: BenchNode, trouble: Trouble["kind"], offset =
 /** Returns the owner of partition 0, when the cell has had the time to start. */
 function owner(bench: Bench): BenchNode {
   bench.configure({ concurrency: 100, topicConcurrency: 3 });
-  const a = bench.node("a");
+  const [a] = bench.cell();
   bench.owner[0] = a.name;
   bench.pass(10_000);
   return a;
@@ -171,6 +171,16 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     bench.produce("");
     bench.tell({ type: "role", role: isBad ? "member" : "draining", epoch: 1, node: name, pid: process.pid });
     bench.pass(5_000);
+    bench.look();
+  },
+  "V6: a healthy task waits long after a node's death, although `minInSync` nodes are left": (bench, isBad) => {
+    owner(bench);
+    if (isBad) bench.node("c");
+    const b = bench.nodes.get("b")!;
+    b.process.state = "dead";
+    bench.process(b, "killed");
+    bench.produce("");
+    bench.pass(1_000_000);
     bench.look();
   },
   "V6: a task of the new topic waits, although a node has a handler for it": (bench, isBad) => {

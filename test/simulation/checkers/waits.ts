@@ -130,6 +130,10 @@ export function healthyTasksStart(world: World): Observer {
   const lacksHandler = ({ record }: Waiting): boolean =>
     topicOf(record.partition, world.settings) > 0 && !world.nodes.values().some(({ knowsNew }) => knowsNew);
 
+  /** A fault can keep nodes down for longer than the cell needs to recover. Without `minInSync` nodes no task starts. */
+  const lacksNodes = (): boolean =>
+    [...world.nodes.values()].filter(({ process }) => process.state !== "dead").length < world.settings.minInSync;
+
   const told = (event: HistoryEvent): void => {
     if (event.type === "produced") {
       // Records with the same task id wait for each other (J5).
@@ -159,6 +163,7 @@ export function healthyTasksStart(world: World): Observer {
     afterEvent() {
       // A node whose memory is full reads on only when tasks end (R21).
       if (world.now < calmFrom || world.lastingFaults > 0 || world.settings.recordBytes > 0) return;
+      if (lacksNodes()) return;
       const held = stopped.dueTaskIds();
       for (const [taskId, task] of waiting) {
         const mustWait = isLimited(task) || lacksHandler(task) || (moved.has(taskId) && held.has(taskId));
