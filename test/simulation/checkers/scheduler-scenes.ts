@@ -51,6 +51,26 @@ function duplicateWaits(
   bench.look();
 }
 
+/** A healthy task waits behind troubled ones. By default, first attempts and checks take turns in a failing topic's one slot. */
+function checksTakeTurns(
+  bench: Bench,
+  { topicConcurrency = 1, isFailing = true, checksPerTurn = 1, hasHandler = false },
+): void {
+  const a = owner(bench);
+  bench.configure({ topicConcurrency });
+  bench.tick(a, { type: "topic-fails", partitionId: 0, offset: 0, isOver: !isFailing });
+  for (let i = 0; i < 21; i++) bench.produceOne({ isTroubled: true });
+  bench.produce("");
+  for (let offset = 0; offset < 20; offset++) {
+    fails(bench, a, "error", offset);
+    for (let i = 0; i < checksPerTurn; i++) {
+      bench.check(a, hasHandler ? offset + 1 : offset, "not-executed");
+      bench.pass(1_000);
+    }
+  }
+  bench.look();
+}
+
 export const schedulerScenes: Readonly<Record<string, Scene>> = {
   "I27: a slot starts many attempts in one second while all tasks fail": (bench, isBad) => {
     const a = bench.node("a");
@@ -159,6 +179,14 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     for (let i = 0; i < 10; i++) fails(bench, a, "error", isBad ? 0 : i);
     bench.look();
   },
+  "V6: a check takes a second of a topic that is not failing": (bench, isBad) =>
+    checksTakeTurns(bench, { isFailing: !isBad }),
+  "V6: a healthy task waits for checks, although they have slots of their own": (bench, isBad) =>
+    checksTakeTurns(bench, { topicConcurrency: isBad ? 3 : 1 }),
+  "V6: checks take more than every second turn of a failing topic": (bench, isBad) =>
+    checksTakeTurns(bench, { checksPerTurn: isBad ? 2 : 1 }),
+  "V6: a check and the handler after it take two turns of a failing topic": (bench, isBad) =>
+    checksTakeTurns(bench, { hasHandler: isBad }),
   "V6: a healthy task waits on an idle node, and no fault explains it": (bench, isBad) => {
     owner(bench);
     bench.produce("");

@@ -6,6 +6,7 @@ import { FIRST_TOPIC, partitionOf, topicOf } from "../places.ts";
 import { FAILING_PACE_MS } from "../troubles.ts";
 import { keyOf, recordsOf, violated } from "./checker.ts";
 import { keyWaitsOf } from "./order.ts";
+import { pacedChecksOf } from "./paced-checks.ts";
 import { busyKeysOf } from "./per-key.ts";
 import { stoppedPartitions } from "./stopped.ts";
 
@@ -52,6 +53,7 @@ export function healthyTasksStart(world: World): Observer {
   const records = recordsOf(world);
   const keys = keyWaitsOf(world);
   const busyKeys = busyKeysOf(world);
+  const pacedChecks = pacedChecksOf(world);
   const waiting = new Map<string, Waiting>();
   /** By the topic's index. A pause explains no wait in the other topic. */
   const pausedUntil = [0, 0];
@@ -93,6 +95,17 @@ export function healthyTasksStart(world: World): Observer {
     return ms;
   };
 
+  /** R21, R23: with so few slots that checks cannot have their own, they take every second start of a failing topic. */
+  const checksMs = ({ record, since }: Waiting): number => {
+    if (slotsOf(world.settings) >= 1) return 0;
+    const isRival = ({ node, partition }: { readonly node: string; readonly partition: number }): boolean =>
+      topicOf(partition, world.settings) === topicOf(record.partition, world.settings) &&
+      (record.runAt > 0 || node === world.owner[record.partition]);
+    const checks = [...pacedChecks.withoutHandler].filter((check) => check.at >= since && isRival(check));
+    const runs = world.runs.filter((run) => run.startedAt >= since && run.startedAt < Infinity && isRival(run));
+    return Math.min(checks.length, runs.length + 1) * FAILING_PACE_MS;
+  };
+
   const boundOf = (task: Waiting): number => {
     const { timing, latencyMs } = world.settings;
     const { partition, runAt } = task.record;
@@ -109,6 +122,7 @@ export function healthyTasksStart(world: World): Observer {
       START_MS +
       (runAt > 0 ? LATER_MS : 0) +
       turnsMs(task, overheadMs) +
+      checksMs(task) +
       longestMs +
       workMs / Math.max(1, slotsOf(world.settings))
     );
