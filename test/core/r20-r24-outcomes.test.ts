@@ -64,6 +64,16 @@ test.each(["failure", "threw"] as const)("R15a: an attempt ends with %s: the nex
   expect(member.lastCommit.attempts).toEqual([0, 1]);
 });
 
+test("R15a: the leader tells of an attempt that threw on a former owner: the next commit counts it", () => {
+  const metadata = metadataOf({ position: 0, mayRun: [0, 1] });
+  const member = new OneMember({ topic: { hasCheck: true } }).own({ committed: 0, metadata }).deliver(0, 1);
+  member.answerClaim(Verdict.doubtful);
+  member.claim();
+  member.answerDoubts(Verdict.adopted, 1);
+  member.barrier();
+  expect(member.lastCommit.attempts).toEqual([0, 1]);
+});
+
 test("R15a: a failing topic gives attempts back: the next commit no longer counts them", () => {
   const topic = { hasCheck: true, retryBackoffMs: 5_000, outageMaxMs: 60_000 };
   const member = granted(1, { topic });

@@ -112,7 +112,10 @@ function applyVerdict(state: MemberState, window: PartitionWindow, answer: Verdi
     state.passBy(window, offset);
     return;
   }
-  if (attempts > window.attemptsOf(offset)) window.recall(offset, { attempts });
+  if (attempts > window.attemptsOf(offset)) {
+    window.recall(offset, { attempts });
+    window.commits.setNews(true); // R15a: the attempt ended after its owner's last commit
+  }
   if (doubt !== undefined && takeDecisionVerdict(state, window, doubt, answer)) return;
   switch (verdict) {
     case Verdict.granted:
