@@ -175,9 +175,10 @@ export function toDue(record: TaskRecord, partition: number): OutgoingRecord {
   return { partition, key: record.key, value: record.value, headers };
 }
 
-/** Returns the offset at which this record of a due partition has waited, or -1. */
-export function movedFrom({ headers, value }: TaskRecord): number {
-  return value === null ? -1 : (countIn(headers, LetterHeader.ends) ?? -1);
+/** Returns the offset at which this record of a due partition has waited, or -1 if this cell has not moved it. */
+export function movedFrom({ headers, value }: TaskRecord, group: string): number {
+  if (value === null || textIn(headers, LetterHeader.group) !== group) return -1;
+  return countIn(headers, LetterHeader.ends) ?? -1;
 }
 
 /** Returns the record that deletes `key` from the compacted topic. `ends`: the offset of the deleted record. */

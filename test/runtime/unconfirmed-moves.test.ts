@@ -1,6 +1,7 @@
 /** A record of `<topic>.later` has moved, and its deletion was not written. It must not move again, and none may be left out. */
 import { expect, test } from "bun:test";
 import { LaterTopic } from "../../src/runtime/delay/later-topic.ts";
+import { VouchError } from "../../src/support/errors.ts";
 import { openEmbeddedTaskLog } from "../../src/task-log/embedded/embedded-task-log.ts";
 import { DueRecord, toDue, toLater, tombstoneOf, WAITING } from "../../src/tasks/later.ts";
 import { letterOf } from "../../src/tasks/letter.ts";
@@ -124,6 +125,34 @@ test("a move fails after one partition has taken its records: only the others ar
   expect(await later.moveAll({ send })).toEqual(upTo(6));
 }, 30_000);
 
+test("Kafka refuses one record after another partition has taken its records: those are not written again", async () => {
+  await using later = await laterTopicWith(upTo(6).map(copyOf));
+  let sends = 0;
+  async function send(records) {
+    if (sends++ > 0) return later.write(records);
+    await later.write(records.filter(({ partition }) => partition === 1));
+    throw new VouchError("task-log", "a record is too large");
+  }
+  expect(await later.moveAll({ send })).toEqual(upTo(6));
+}, 30_000);
+
+test("another group has moved its tasks behind the unconfirmed ones: those do not move again", async () => {
+  await using later = await laterTopicWith(upTo(100).map(copyOf));
+  await later.ownerDiesAfter(1);
+  const headers = (offset) => ({ "vouch-group": "other", "vouch-ends": String(100 + offset) });
+  for (const partition of DUE)
+    await later.write(upTo(50).map((i) => ({ partition, key: `other ${i}`, value: "{}", headers: headers(i) })));
+  expect(await later.moveAll()).toEqual(upTo(100));
+}, 30_000);
+
+test("the last copies of an unconfirmed move were cancelled: the others do not move again", async () => {
+  await using later = await laterTopicWith(upTo(100).map(copyOf));
+  await later.ownerDiesAfter(1);
+  const cancelled = (await later.recordsOf(WAITING)).slice(-2);
+  await later.write(cancelled.map(({ key, offset }) => tombstoneOf(key, WAITING, offset)));
+  expect(await later.moveAll()).toEqual(upTo(100));
+}, 30_000);
+
 test("a task waits again under the key that it had before: it moves again", async () => {
   await using later = await laterTopicWith([copyOf(7), copyOf(8)]);
   await later.moveAll();
@@ -134,7 +163,9 @@ test("a task waits again under the key that it had before: it moves again", asyn
 test("after a loss, another task waits at the offset of a moved one: it moves", async () => {
   await using later = await laterTopicWith([copyOf(7)]);
   const [waiting] = await later.recordsOf(WAITING);
-  await later.write([{ ...toDue(waiting, 1), key: copyOf(8).key, headers: { "vouch-ends": "0" } }]);
+  await later.write([
+    { ...toDue(waiting, 1), key: copyOf(8).key, headers: { "vouch-group": "vouch", "vouch-ends": "0" } },
+  ]);
   expect(await later.moveAll()).toEqual([7]);
 }, 30_000);
 

@@ -98,7 +98,7 @@ export class LaterTopic {
 
   constructor(options: LaterTopicOptions) {
     this.#options = options;
-    this.#unconfirmed = new UnconfirmedMoves(options.topic, (offset) => this.#waiting.has(offset));
+    this.#unconfirmed = new UnconfirmedMoves(options.topic, options.group, (offset) => this.#waiting.has(offset));
     this.#running = this.#run();
   }
 
@@ -273,8 +273,12 @@ export class LaterTopic {
       if (due.length > 0) await producer.send(name, due);
     } catch (error) {
       if (!mayBeOneRecord(error) || this.#closed) throw error;
-      if (records.length > 1) for (const record of records) await this.#move([record]);
-      else {
+      if (records.length > 1) {
+        // Other partitions, and earlier batches, may have taken their records.
+        this.#unconfirmed.reset();
+        await this.#unconfirmed.search(records.map((record) => this.#partitionOf(record)));
+        for (const record of records) await this.#move([record]);
+      } else {
         this.#refused.set(records[0]!.offset, describeError(error));
         this.#waiting.delay(records[0]!.offset, this.#options.nowMs() + REFUSED_AGAIN_MS);
       }

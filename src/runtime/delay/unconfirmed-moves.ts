@@ -14,13 +14,15 @@ const BYTES_MAX = 4 * 1024 * 1024;
 
 export class UnconfirmedMoves {
   readonly #topic: Pick<JournalTopic, "ends" | "read">;
+  readonly #group: string;
   readonly #waits: (offset: number) => boolean;
   #searched = new Set<number>();
   /** The keys of the moved records, by the offset at which they waited. After a loss, another record can have it. */
   readonly #keys = new Map<number, Uint8Array>();
 
-  constructor(topic: Pick<JournalTopic, "ends" | "read">, waits: (offset: number) => boolean) {
+  constructor(topic: Pick<JournalTopic, "ends" | "read">, group: string, waits: (offset: number) => boolean) {
     this.#topic = topic;
+    this.#group = group;
     this.#waits = waits;
   }
 
@@ -42,19 +44,27 @@ export class UnconfirmedMoves {
     return moved !== undefined && key !== null && Buffer.compare(moved, key) === 0;
   }
 
-  /** Goes back until it meets a move that was confirmed, because deletions are written in the order of the moves. */
+  /**
+   * Goes back until a step has only confirmed moves, because deletions are written in the order of the moves. One such
+   * move is not enough: a copy that was cancelled or revised does not wait any more either.
+   */
   async #searchEndOf(partition: number): Promise<void> {
     const { logStart, logEnd } = await this.#topic.ends(partition);
     const lowest = Math.max(logStart, logEnd - OFFSETS_MAX);
     let [bytes, isConfirmed] = [0, false];
-    for (let to = logEnd, step = FIRST_STEP; to > lowest && bytes < BYTES_MAX && !isConfirmed; to -= step, step *= 2)
+    for (let to = logEnd, step = FIRST_STEP; to > lowest && bytes < BYTES_MAX && !isConfirmed; to -= step, step *= 2) {
+      let [hasMoves, hasWaiting] = [false, false];
       for await (const record of this.#between(partition, Math.max(lowest, to - step), to)) {
-        const offset = movedFrom(record);
+        const offset = movedFrom(record, this.#group);
         bytes += record.value?.length ?? 0;
         if (offset < 0 || record.key === null) continue;
-        if (this.#waits(offset)) this.#keys.set(offset, Uint8Array.from(record.key));
-        else isConfirmed = true;
+        hasMoves = true;
+        if (!this.#waits(offset)) continue;
+        hasWaiting = true;
+        this.#keys.set(offset, Uint8Array.from(record.key));
       }
+      isConfirmed = hasMoves && !hasWaiting;
+    }
   }
 
   async *#between(partition: number, from: number, to: number): AsyncGenerator<TaskRecord> {
