@@ -5,6 +5,7 @@ import {
   bitAt,
   type FullCommitMetadata,
   MAY_RUN_RANGES_MAX,
+  OFFSETS_TOLD_MAX,
   parseMetadata,
 } from "../../src/core/member/commits/metadata.ts";
 import { State } from "../../src/core/member/partition/task-life.ts";
@@ -276,6 +277,42 @@ test("rule C2: when the last commit is gone, a new owner names fetched tasks tha
   member.inform({ watermark: 3 });
   expect(member.lastCommit.position).toBe(3);
   expect(named(member)).toEqual([3, 4, 5]);
+});
+
+test("rule C2: when the log seems shorter than what was read, a new owner names fetched tasks and passes none", () => {
+  const member = new OneMember();
+  member.say({ ...syncChunk(1, true), watermarks: [watermarkOf(2_000)] });
+  member.assign({ logEnd: 4 });
+  member.fetched(0, [0, 1, 2, 3], 4);
+  member.inform({ watermark: 2_000 });
+  expect(member.lastCommit.position).toBe(0);
+  expect(named(member)).toEqual([0, 1, 2, 3]);
+});
+
+const FAR = OFFSETS_TOLD_MAX + 100;
+
+/** The watermark is `FAR`, and the node has fetched ten records more before the leader answers. */
+function fetchFar(member: OneMember, partition: Parameters<OneMember["assign"]>[0]): void {
+  member.say({ ...syncChunk(1, true), watermarks: [watermarkOf(FAR)] });
+  member.assign({ logEnd: 2 * FAR, ...partition });
+  member.deliver(0, FAR + 10, [], { claim: false });
+}
+
+test("rule C2: when a running task holds the position down, a commit names the dropped tasks beyond its bitmap", () => {
+  const member = granted(1);
+  member.barrier();
+  member.lose();
+  fetchFar(member, { committed: null });
+  member.inform({ watermark: FAR });
+  expect(member.lastCommit).toMatchObject({ position: 0, mayRun: [0, 1, OFFSETS_TOLD_MAX, FAR] });
+});
+
+test("rule C2: a commit before the leader's answer names the fetched tasks below the watermark beyond its bitmap", () => {
+  const member = new OneMember();
+  fetchFar(member, { committed: 0, metadata: metadataOf({ position: 0 }) });
+  member.followNext();
+  member.tick(10);
+  expect(member.lastCommit).toMatchObject({ position: 0, mayRun: [0, FAR] });
 });
 
 test("rule C2: a node that drains commits how the named tasks ended, also when it fetches nothing more", () => {

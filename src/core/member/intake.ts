@@ -30,7 +30,7 @@ export function assign(state: MemberState, generation: number, partitions: reado
     state.windows.set(partition.partitionId, window);
     // If the commit is older than the watermark, the grant table also says which tasks may have run (rule C2).
     if (window.assignment.ours && state.table.partition(partition.partitionId).watermark > window.committed)
-      recallFromTable(state, window);
+      recallFromTable(state, window, 0);
     if (partition.replaced !== undefined) stopReplaced(state, window, partition.replaced);
     const { partitionId, ownership, fetchPosition: position, fetching, assignment, log } = window;
     return {
@@ -262,15 +262,15 @@ export function tellWhatWasRead(state: MemberState, window: PartitionWindow): vo
 
 /**
  * The commit is gone or older than the watermark, so the grant table says which tasks may have run. The first commit of
- * this owner must name these tasks (rule C2).
+ * this owner must name these tasks (rule C2). Delivered records below `dropEnd` are dropped instead.
  */
-function recallFromTable(state: MemberState, window: PartitionWindow): void {
+function recallFromTable(state: MemberState, window: PartitionWindow, dropEnd: number): void {
   const table = state.table.partition(window.partitionId);
   // Offsets below the watermark are done. Delivered ones are dropped or named, and the next commit marks the rest final.
   for (let offset = window.committable; offset < Math.min(table.watermark, window.fetchPosition); offset++) {
     const here = window.stateOf(offset);
     const isOpen = here === State.held || here === State.doubtful;
-    if (isOpen && offset < window.watermark) settleBelowWatermark(state, window, offset);
+    if (isOpen && offset < dropEnd) settleBelowWatermark(state, window, offset);
     else if (here !== State.absent) window.recall(offset, { mayHaveRun: true });
   }
   const unread = new RangeBuilder(MAY_RUN_RANGES_MAX);
@@ -390,10 +390,10 @@ export function partitionInfo(state: MemberState, info: PartitionInfo): void {
   state.watermarkAcknowledged(info.partitionId, info.watermark);
   const isOurs =
     window.assignment.ours && window.assignment.readFrom === info.from && window.committed >= info.watermark;
-  if (!isOurs && !window.assignment.anchored) recallFromTable(state, current);
-  if (current.assignment.reservedEnd !== endBefore) mustRead(state, current);
-  // If earlier owners have read further than this log reaches, ask the log again before reading on.
+  // If earlier owners have read further than this log reaches, it may have other records (R7). Drop none, and ask it again.
   const isShort = state.table.partition(info.partitionId).known.readTo > Math.max(window.log.end, window.fetchPosition);
+  if (!isOurs && !window.assignment.anchored) recallFromTable(state, current, isShort ? 0 : current.watermark);
+  if (current.assignment.reservedEnd !== endBefore) mustRead(state, current);
   if (isShort && !lost) readKnownLog(state, window);
   tellWhatWasRead(state, current);
 }

@@ -65,6 +65,7 @@ export function contentAbove(
   // All tasks from here on are new.
   const fresh = rangesFrom(next, at);
   for (let i = 0; i < fresh.length; i += 2) mayRun.add(fresh[i]!, fresh[i + 1]!, joins && fresh[i] === at);
+  nameBeyondBitmap(window, end, mayRun);
   keepRead(state, window, { position, finals, mayRun, attempts });
   // A key's backlog moves without a commit that tells of it (R28).
   const { limits, order } = state.ctx.topic(window.partitionId);
@@ -74,6 +75,16 @@ export function contentAbove(
   const hasUntoldCopies = movesBacklogs || namesUnlisted || position < window.assignment.copiesBelow;
   const used = Math.ceil(bitsEnd(finals) / 8);
   return { finals: finals.subarray(0, used), mayRun: mayRun.ranges, attempts, hasUntoldCopies };
+}
+
+/** Rule C2: after lost offsets, tasks can have run that lie too far above the position to be marked as final. */
+function nameBeyondBitmap(window: PartitionWindow, from: number, mayRun: RangeBuilder): void {
+  const end = Math.min(window.fetchPosition, window.freshFrom);
+  for (let at = from; at < end; at++) {
+    const standing = window.stateOf(at);
+    if (standing === State.absent) continue;
+    if (isFinal(standing) || (window.flags[window.slot(at)]! & MAY_HAVE_RUN) !== 0) mayRun.add(at, at + 1, false);
+  }
 }
 
 /** Repeats what the former owner's commit says about records that this node has not fetched yet (rule C2). */
