@@ -2,7 +2,7 @@ import { State } from "../../../src/core/member/partition/task-life.ts";
 import { quarantineMs } from "../../../src/core/protocol/settings.ts";
 import type { CoreEffect } from "../../../src/core/protocol/effects.ts";
 import type { CoreEvent } from "../../../src/core/protocol/events.ts";
-import { partitionOf } from "../places.ts";
+import { partitionOf, topicOf } from "../places.ts";
 import { waitOf } from "../../../src/inspect/task/task-waits.ts";
 import type { HistoryEvent } from "../history.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
@@ -108,6 +108,26 @@ function isGrantedBehindBreaker(world: World, records: readonly Place[], partiti
   });
 }
 
+/**
+ * R21: failing tasks take turns in the slots for retries, so none may end before all have used most of their attempts.
+ * Returns for how long after `since` the topic ran such attempts. Each of a task's `attemptsMax` attempts counts once,
+ * so attempts without end gain no time.
+ */
+function usedAttemptsMs({ runs, settings }: World, partition: number, since: number): number {
+  const counted = new Set<string>();
+  let [ms, busyUntil] = [0, since];
+  for (const run of runs) {
+    const attempt = `${run.attempt} ${run.taskId}`;
+    const isRival = topicOf(run.partition, settings) === topicOf(partition, settings);
+    if (!isRival || run.trouble === null || run.outcome !== "failure") continue;
+    if (run.attempt > settings.attemptsMax || counted.has(attempt)) continue;
+    counted.add(attempt);
+    ms += Math.max(0, run.endedAt - Math.max(run.startedAt, busyUntil));
+    busyUntil = Math.max(busyUntil, run.endedAt);
+  }
+  return ms;
+}
+
 /** V3: while a partition has an open record, tasks end, or the commit advances. An attempt that fails is no progress. */
 export function noStandstill(world: World): Observer {
   const { timing, effectSettleMs, minInSync } = world.settings;
@@ -165,7 +185,7 @@ export function noStandstill(world: World): Observer {
         const since = Math.max(progress[partition] ?? 0, disturbedAt, producedAt[partition]?.[open] ?? 0);
         if (isGrantedBehindBreaker(world, records.of(world.taskIdOf(partition, open)), partition))
           progress[partition] = world.now;
-        else if (world.now - since >= boundMs)
+        else if (world.now - since >= boundMs && world.now - since >= boundMs + usedAttemptsMs(world, partition, since))
           violated(
             "V3",
             `partition ${partition} stands at ${open} since ${since}, now ${world.now} (bound ${boundMs} ms); ${waitAt(world, partition, open)}`,

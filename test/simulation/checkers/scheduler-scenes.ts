@@ -156,6 +156,12 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     bench.produce(""); // a newer record gains the first one no time
     bench.look();
   },
+  "V3: one task fails again and again in the same attempt, and not many tasks once each": (bench, isBad) => {
+    const a = owner(bench);
+    bench.produce(...Array.from({ length: 300 }, () => ""));
+    for (let offset = 0; offset < 300; offset++) fails(bench, a, "error", isBad ? 0 : offset);
+    bench.look();
+  },
   "V3: a duplicate waits for a grant on a node whose circuit breaker is closed": (bench, isBad) =>
     duplicateWaits(bench, { isOpen: !isBad }),
   "V3: a duplicate waits for a record behind an open circuit breaker that has no grant": (bench, isBad) =>
