@@ -114,27 +114,23 @@ test("the moved tasks have ended meanwhile, and their deletions lie behind them:
   expect(await later.moveAll()).toEqual(upTo(200));
 }, 30_000);
 
-test("a move fails after one partition has taken its records: only the others are written again", async () => {
-  await using later = await laterTopicWith(upTo(6).map(copyOf));
-  let sends = 0;
-  async function send(records) {
-    if (sends++ > 0) return later.write(records);
-    await later.write(records.filter(({ partition }) => partition === 1));
-    throw new Error("partition 2 has no leader");
-  }
-  expect(await later.moveAll({ send })).toEqual(upTo(6));
-}, 30_000);
-
-test("Kafka refuses one record after another partition has taken its records: those are not written again", async () => {
-  await using later = await laterTopicWith(upTo(6).map(copyOf));
-  let sends = 0;
-  async function send(records) {
-    if (sends++ > 0) return later.write(records);
-    await later.write(records.filter(({ partition }) => partition === 1));
-    throw new VouchError("task-log", "a record is too large");
-  }
-  expect(await later.moveAll({ send })).toEqual(upTo(6));
-}, 30_000);
+test.each([
+  ["a move fails", new Error("partition 2 has no leader")],
+  ["Kafka refuses one record", new VouchError("task-log", "a record is too large")],
+])(
+  "%s after one partition has taken its records: only the others are written again",
+  async (_, error) => {
+    await using later = await laterTopicWith(upTo(6).map(copyOf));
+    let sends = 0;
+    async function send(records) {
+      if (sends++ > 0) return later.write(records);
+      await later.write(records.filter(({ partition }) => partition === 1));
+      throw error;
+    }
+    expect(await later.moveAll({ send })).toEqual(upTo(6));
+  },
+  30_000,
+);
 
 test("another group has moved its tasks behind the unconfirmed ones: those do not move again", async () => {
   await using later = await laterTopicWith(upTo(100).map(copyOf));

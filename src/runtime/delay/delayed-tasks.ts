@@ -34,13 +34,13 @@ export class DelayedTasks {
   }
 
   has(offset: number): boolean {
-    const at = this.#placeOf(offset);
-    return at < this.#length && this.#offsets[at] === offset && this.#dueAtMs[at] !== Infinity;
+    return this.#waitsAt(this.#placeOf(offset), offset);
   }
 
   delete(offset: number): void {
-    if (!this.has(offset)) return;
-    this.#dueAtMs[this.#placeOf(offset)] = Infinity;
+    const at = this.#placeOf(offset);
+    if (!this.#waitsAt(at, offset)) return;
+    this.#dueAtMs[at] = Infinity;
     if (++this.#gone > Math.max(SIZE_MIN, this.count)) this.#resize();
   }
 
@@ -65,6 +65,10 @@ export class DelayedTasks {
   clear(): void {
     [this.#length, this.#gone, this.#next] = [0, 0, Infinity];
     this.#resize();
+  }
+
+  #waitsAt(at: number, offset: number): boolean {
+    return at < this.#length && this.#offsets[at] === offset && this.#dueAtMs[at] !== Infinity;
   }
 
   #placeOf(offset: number): number {

@@ -1,9 +1,9 @@
 /** Which failures make dead letters: an outage of the handlers' service makes none, a hopeless task makes one (R23). */
-import { topicIndexOf } from "../../../src/core/protocol/identity.ts";
 import type { HistoryEventOf } from "../history.ts";
 import type { Observer, Run, World } from "../observer.ts";
 import { topicOf } from "../places.ts";
 import { violated } from "./checker.ts";
+import { failingTopicsOf } from "./failing.ts";
 
 /** Each clock may be wrong by 1 %. */
 const DRIFT = 0.98;
@@ -27,7 +27,7 @@ function firstEndOf(runs: readonly Run[]): number {
  */
 export function outagesKillNothing(world: World): Observer {
   const successes = new Map<string, number[]>();
-  const failing = new Set<string>();
+  const failing = failingTopicsOf(world);
   const endedWhileFailing = new Set<Run>();
   let hasClockJumped = false;
   const placeOf = ({ pid, partition }: Run): string => `${pid}|${topicOf(partition, world.settings)}`;
@@ -51,15 +51,9 @@ export function outagesKillNothing(world: World): Observer {
     if (run.outcome === "success") {
       if (!successes.has(place)) successes.set(place, []);
       successes.get(place)!.push(run.endedAt);
-    } else if (run.trouble === "error" && failing.has(place)) endedWhileFailing.add(run);
+    } else if (run.trouble === "error" && failing.has(run)) endedWhileFailing.add(run);
   };
   return {
-    quietSteps: [],
-    onStep({ process }, _event, effects) {
-      for (const effect of effects)
-        if (effect.type === "topic-fails")
-          failing[effect.isOver ? "delete" : "add"](`${process.pid}|${topicIndexOf(effect.partitionId)}`);
-    },
     onHistory(event) {
       if (event.type === "fault") hasClockJumped ||= event.kind === "clock-jump";
       else if (event.type === "handler-end") ended(world.runs[event.run - 1]!);

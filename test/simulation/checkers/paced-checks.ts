@@ -1,9 +1,8 @@
 /** R23: in a failing topic, a check takes the place of an attempt, also if no handler follows it. */
-import { topicIndexOf } from "../../../src/core/protocol/identity.ts";
 import type { HistoryEventOf } from "../history.ts";
 import type { Observer, World } from "../observer.ts";
-import { topicOf } from "../places.ts";
 import { shared } from "./checker.ts";
+import { failingTopicsOf } from "./failing.ts";
 
 interface PacedChecks extends Observer {
   /** The checks that began while their topic was failing on their node, and that no handler has followed. */
@@ -12,18 +11,11 @@ interface PacedChecks extends Observer {
 
 export const pacedChecksOf = shared((world: World): PacedChecks => {
   const withoutHandler = new Set<HistoryEventOf<"check-start">>();
-  /** By process and topic. */
-  const failing = new Set<string>();
+  const failing = failingTopicsOf(world);
   /** By process and record. */
   const lastChecks = new Map<string, HistoryEventOf<"check-start">>();
   return {
     withoutHandler,
-    quietSteps: [],
-    onStep({ process }, _event, effects) {
-      for (const effect of effects)
-        if (effect.type === "topic-fails")
-          failing[effect.isOver ? "delete" : "add"](`${process.pid}|${topicIndexOf(effect.partitionId)}`);
-    },
     onHistory(event) {
       if (event.type !== "check-start" && event.type !== "handler-start") return;
       const name = `${event.pid}|${event.partition}:${event.offset}`;
@@ -31,7 +23,7 @@ export const pacedChecksOf = shared((world: World): PacedChecks => {
       lastChecks.delete(name);
       if (event.type === "handler-start") {
         if (last !== undefined) withoutHandler.delete(last);
-      } else if (failing.has(`${event.pid}|${topicOf(event.partition, world.settings)}`)) {
+      } else if (failing.has(event)) {
         lastChecks.set(name, event);
         withoutHandler.add(event);
       }
