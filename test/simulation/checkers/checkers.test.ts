@@ -12,6 +12,7 @@ import { invariants } from "./index.ts";
 import { limitScenes } from "./limit-scenes.ts";
 import { operatorScenes } from "./operator-scenes.ts";
 import { orderScenes } from "./order-scenes.ts";
+import { endsOf } from "./outcome.ts";
 import { perKeyScenes } from "./per-key-scenes.ts";
 import { ruleScenes, type Scene } from "./rule-scenes.ts";
 import { schedulerScenes } from "./scheduler-scenes.ts";
@@ -533,6 +534,19 @@ test.each(all)("%s", (title, scene) => {
   const id = idOf(title);
   expect(() => scene(new Bench(id), true)).toThrow(new RegExp(`^${id}: `));
   scene(new Bench(id), false);
+});
+
+test("a delayed task is due until its copy has run, also if the log has lost its first record", () => {
+  const bench = new Bench("I1");
+  const [a, ends] = [bench.node("a"), endsOf(bench)];
+  bench.produce("t");
+  const task = { partition: 0, offset: 0, taskId: "t", dueAt: 0 };
+  bench.tell({ type: "set-aside", kind: "later", reason: "later", node: "a", pid: a.process.pid, ...task });
+  const run = bench.run(a, 0);
+  bench.log[0].length = 0;
+  expect(ends.anyIsDue).toBe(true);
+  bench.land(run);
+  expect(ends.anyIsDue).toBe(false);
 });
 
 test("every invariant has a scene", () => {

@@ -60,7 +60,8 @@ class Ends implements Observer {
   }
 
   #isOver({ partition, offset, taskId }: HistoryEventOf<"set-aside">): boolean {
-    return this.has(partition, offset) || this.#decidedIds.has(taskId);
+    // The log may have lost the first record, and with it the task's id.
+    return this.has(partition, offset) || this.#wasExecuted(taskId) || this.#decidedIds.has(taskId);
   }
 
   /** Whether the record's task has ended, or waits and is not due soon. */
@@ -70,8 +71,11 @@ class Ends implements Observer {
   }
 
   has(partition: number, offset: number): boolean {
-    const taskId = this.#world.taskIdOf(partition, offset);
-    return this.#world.effects(taskId) > 0 || this.#checked.has(taskId) || this.#decided.has(keyOf(partition, offset));
+    return this.#wasExecuted(this.#world.taskIdOf(partition, offset)) || this.#decided.has(keyOf(partition, offset));
+  }
+
+  #wasExecuted(taskId: string): boolean {
+    return this.#world.effects(taskId) > 0 || this.#checked.has(taskId);
   }
 }
 
