@@ -155,6 +155,18 @@ test("R26: a task that gave way is asked for again only when it has the turn", (
   expect(asked()).toBe(1);
 });
 
+test("R26: a task that is behind gives back a grant of an earlier epoch before it is claimed again", () => {
+  const member = new OneMember(ORDER).own();
+  member.fetched(0, [0, 1], 2, { keys: [7, 7] });
+  expect([member.ask(0, 0, false), member.ask(1, 0, false)]).toEqual(["absent", "refused"]);
+  member.claim();
+  member.answerAll();
+  member.commitAll();
+  member.end(0, "success");
+  member.commitAll();
+  expect(member.started).toEqual([0, 1]);
+});
+
 test("R26: a new owner waits for a rerun of the key that may run on the former one", () => {
   const member = new OneMember(ORDER);
   const partition = { committed: 0, logStart: 0, logEnd: 1 };

@@ -68,15 +68,18 @@ function answerFromWindow(state: MemberState, window: PartitionWindow, item: Que
   if (status !== null) return { ...known, status };
   const isHeld = current === State.granted || current === State.adopted;
   // R26: another record with this task id waits, and this task may wait for that record's key.
-  if (!item.revoke && isHeld && window.keys?.isOrdered === true && window.keys.isBehind(offset)) {
+  const isBehind = window.keys?.isOrdered === true && window.keys.isBehind(offset);
+  if (!item.revoke && isHeld && isBehind) {
     refuse(state, item);
     if (current === State.granted) window.hold(offset);
     state.doubt(window, offset, {});
     window.doubts.get(offset)!.giveWay();
     return { ...known, status: "refused" };
   }
+  // The table can still have a void grant (R10), and the node may not claim that far before the key goes on.
+  const isUnclaimed = isBehind && current === State.held;
   // A stopped partition starts no tasks, so this node gives back unstarted tasks even without a revoke.
-  if (!item.revoke && window.stopped === "") return { ...known, status: isHeld ? "pending" : "absent" };
+  if (!item.revoke && window.stopped === "" && !isUnclaimed) return { ...known, status: isHeld ? "pending" : "absent" };
   refuse(state, item);
   if (current === State.granted) window.hold(offset);
   else if (current === State.adopted) state.doubt(window, offset, {});
