@@ -36,6 +36,19 @@ export const operatorScenes: Record<string, Scene> = {
     decided(bench, 0, isBad ? "cancelled" : "tooLate", "cancel");
     bench.run(bench.node("a"), 0);
   },
+  "I33: a cancelled task starts after the loss of its commit and all nodes, although the journal has its row": (
+    bench,
+    isBad,
+  ) => {
+    const who = { node: "a", pid: 1 };
+    bench.produce("t");
+    decided(bench, 0, "cancelled", "cancel");
+    bench.pass(1);
+    if (!isBad) bench.tell({ type: "alarm", code: "journal", message: "", partition: 0, ...who });
+    bench.tell({ type: "fault", kind: "offsets-lost", node: "", detail: "" });
+    bench.tell({ type: "state-lost", ...who });
+    bench.run(bench.node("a"), 0);
+  },
   "J14: two closes of one parked task count": (bench, isBad) => {
     bench.tell({ type: "row", partition: 0, offset: 0, taskId: "t", end: "parked" });
     for (const offset of [0, 1]) decided(bench, offset, "decided");

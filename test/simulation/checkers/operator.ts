@@ -95,11 +95,13 @@ export function cancelledNeverRuns(world: World): Observer {
   const cancelledAt = new Map<string, number>();
   let isBlind = false;
   let [areOffsetsLost, isTableLost] = [false, false];
+  let rowsLostAt = -Infinity;
   const judge = (run: Run): void => {
     const at = cancelledAt.get(keyOf(run.partition, run.offset));
-    // Only a commit says that a first record without an id has moved (docs/guarantees.md).
-    const isNameless = !run.hasWaited && world.log[run.partition]?.[run.offset]?.taskId === "";
-    if (at !== undefined && !zombies.has(run.number) && !(isNameless && isTableLost))
+    if (at === undefined || zombies.has(run.number)) return;
+    // Without a row under the record's own id, only a commit says that it has moved (docs/guarantees.md).
+    const hasNoRow = world.log[run.partition]?.[run.offset]?.taskId === "" || rowsLostAt > at;
+    if (run.hasWaited || !hasNoRow || !isTableLost)
       violated("I33", `${run.taskId} was cancelled at ${at}, and now, at ${world.now}: ${tellRun(run)}`);
   };
   return {
@@ -107,6 +109,7 @@ export function cancelledNeverRuns(world: World): Observer {
       if (event.type === "fault") isBlind ||= CLEARING.includes(event.kind);
       areOffsetsLost ||= event.type === "fault" && event.kind === "offsets-lost";
       isTableLost ||= areOffsetsLost && event.type === "state-lost";
+      if (event.type === "alarm" && event.code === "journal") rowsLostAt = event.at;
       if (isBlind) return;
       if (event.type === "handler-start" || event.type === "effect") judge(world.runs[event.run - 1]!);
       if (event.type !== "row" || !isFirstResult(event) || event.end !== "cancelled") return;
