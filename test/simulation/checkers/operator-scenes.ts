@@ -49,6 +49,18 @@ export const operatorScenes: Record<string, Scene> = {
     bench.tell({ type: "state-lost", ...who });
     bench.run(bench.node("a"), 0);
   },
+  "I33: a cancelled task without an id starts, although the offsets were lost only after the table was built again": (
+    bench,
+    isBad,
+  ) => {
+    const who = { node: "a", pid: 1 };
+    bench.produce("");
+    decided(bench, 0, "cancelled", "cancel");
+    bench.tell({ type: "state-lost", ...who });
+    if (isBad) bench.tell({ type: "committed", partition: 0, position: 0, before: 0, metadata: "", ...who });
+    bench.tell({ type: "fault", kind: "offsets-lost", node: "", detail: "" });
+    bench.run(bench.node("a"), 0);
+  },
   "J14: two closes of one parked task count": (bench, isBad) => {
     bench.tell({ type: "row", partition: 0, offset: 0, taskId: "t", end: "parked" });
     for (const offset of [0, 1]) decided(bench, offset, "decided");

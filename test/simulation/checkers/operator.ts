@@ -95,6 +95,8 @@ export function cancelledNeverRuns(world: World): Observer {
   const cancelledAt = new Map<string, number>();
   let isBlind = false;
   let [areOffsetsLost, isTableLost] = [false, false];
+  /** The table is lost, and the cell has not yet built it again from the commits. */
+  let needsCommits = false;
   let rowsLostAt = -Infinity;
   const judge = (run: Run): void => {
     const at = cancelledAt.get(keyOf(run.partition, run.offset));
@@ -108,7 +110,8 @@ export function cancelledNeverRuns(world: World): Observer {
     onHistory(event) {
       if (event.type === "fault") isBlind ||= CLEARING.includes(event.kind);
       areOffsetsLost ||= event.type === "fault" && event.kind === "offsets-lost";
-      isTableLost ||= areOffsetsLost && event.type === "state-lost";
+      needsCommits = event.type === "state-lost" || (needsCommits && event.type !== "committed");
+      isTableLost ||= areOffsetsLost && needsCommits;
       if (event.type === "alarm" && event.code === "journal") rowsLostAt = event.at;
       if (isBlind) return;
       if (event.type === "handler-start" || event.type === "effect") judge(world.runs[event.run - 1]!);
