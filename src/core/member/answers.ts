@@ -9,6 +9,7 @@ import {
   type FinalState,
   type QuestionItem,
 } from "../protocol/messages.ts";
+import { NO_KEY } from "../protocol/events.ts";
 import type { MemberState } from "./state/state.ts";
 import { isFinal, State, STATE_NAMES, type RevokedTask } from "./partition/task-life.ts";
 import type { PartitionWindow } from "./partition/window.ts";
@@ -18,13 +19,15 @@ export function answer(state: MemberState, item: QuestionItem): AnswerItem {
   if (window !== undefined && window.stateOf(item.offset) !== State.absent)
     return answerFromWindow(state, window, item);
   const task = state.revoked.get(item.partitionId, item.offset);
-  if (task !== undefined) return answerFromRevoked(state, task, item);
   // The node must still read this record. Perhaps it can do so only after it has committed earlier records, and these
   // may wait for the leader's decision about this task. So the node gives the task back.
   const isUnread = window !== undefined && item.offset >= window.fetchPosition;
-  if (!item.revoke && !isUnread) return { ...blank(item), status: "absent" };
+  const known = task === undefined ? blank(item) : knownOfRevoked(task, item);
+  const status = task === undefined ? null : settledStatus(task.state, task.openRun);
+  if (status !== null) return { ...known, status };
+  if (!item.revoke && !isUnread) return { ...known, status: "absent" };
   refuse(state, item);
-  return { ...blank(item), status: "refused" };
+  return { ...known, status: "refused" };
 }
 
 function blank(item: QuestionItem): AnswerItem {
@@ -68,22 +71,31 @@ function answerFromWindow(state: MemberState, window: PartitionWindow, item: Que
   if (status !== null) return { ...known, status };
   const isHeld = current === State.granted || current === State.adopted;
   // R26: another record with this task id waits, and this task may wait for that record's key.
-  const isBehind = window.keys?.isOrdered === true && window.keys.isBehind(offset);
-  if (!item.revoke && isHeld && isBehind) {
+  if (!item.revoke && isHeld && window.keys?.isOrdered === true && window.keys.isBehind(offset)) {
     refuse(state, item);
     if (current === State.granted) window.hold(offset);
     state.doubt(window, offset, {});
     window.doubts.get(offset)!.giveWay();
     return { ...known, status: "refused" };
   }
-  // The table can still have a void grant (R10), and the node may not claim that far before the key goes on.
-  const isUnclaimed = isBehind && current === State.held;
   // A stopped partition starts no tasks, so this node gives back unstarted tasks even without a revoke.
-  if (!item.revoke && window.stopped === "" && !isUnclaimed) return { ...known, status: isHeld ? "pending" : "absent" };
+  if (!item.revoke && window.stopped === "" && !asksLate(window, offset))
+    return { ...known, status: isHeld ? "pending" : "absent" };
   refuse(state, item);
   if (current === State.granted) window.hold(offset);
   else if (current === State.adopted) state.doubt(window, offset, {});
   return { ...known, status: "refused" };
+}
+
+/**
+ * R26: whether the node may not ask for this task before a key goes on. The table can still name the node: for a grant
+ * that is void (R10), or because a refusal was lost with its connection.
+ */
+function asksLate(window: PartitionWindow, offset: number): boolean {
+  const { keys } = window;
+  if (keys?.isOrdered !== true) return false;
+  if (window.stateOf(offset) === State.held) return keys.isBehind(offset) || keys.keyOf(offset) === NO_KEY;
+  return keys.isBehind(offset) && window.doubts.get(offset)?.gaveWay === true;
 }
 
 /** Kafka can lose the end of a partition. Then another record can have the offset that the leader asks about. */
@@ -94,8 +106,8 @@ function wasReplaced({ table }: MemberState, window: PartitionWindow, offset: nu
   return entry.hashHi !== window.hashes[2 * slot] || entry.hashLo !== window.hashes[2 * slot + 1];
 }
 
-function answerFromRevoked(state: MemberState, task: RevokedTask, item: QuestionItem): AnswerItem {
-  const known = {
+function knownOfRevoked(task: RevokedTask, item: QuestionItem): AnswerItem {
+  return {
     ...blank(item),
     attempts: task.attempts,
     taskId: task.id ?? "",
@@ -103,11 +115,6 @@ function answerFromRevoked(state: MemberState, task: RevokedTask, item: Question
     payloadHi: task.payloadHi,
     payloadLo: task.payloadLo,
   };
-  const status = settledStatus(task.state, task.openRun);
-  if (status !== null) return { ...known, status };
-  if (!item.revoke) return { ...known, status: "absent" };
-  refuse(state, item);
-  return { ...known, status: "refused" };
 }
 
 const OPEN_RUNS = [null, "unknown", "threw"] as const;
