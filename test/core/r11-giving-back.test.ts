@@ -36,7 +36,7 @@ test("R26: a task that gave way refuses again if its answer was lost with the co
   expect(wasLost).toBe(true);
 });
 
-test("R26: after an election, a task without a key that lies beyond the claims gives its id to one with the turn", () => {
+test("R26: after an election, a task with the turn does not wait for ever for a later one without a key", () => {
   const { cell } = ownedByMember({ topic: SLOW_RETRIES, settings: { claimBatchMax: 2, concurrency: 2 } });
   cell.handler = ({ offset, attempt }) => ({
     ms: offset === 0 ? 8_000 : 5,

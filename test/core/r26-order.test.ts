@@ -68,6 +68,25 @@ test("R26: a task that is behind gives its id to the first task of another key",
   expect(cell.runs.map(({ offset }) => offset)).toEqual([0, 2, 3]);
 });
 
+test("R26: after an election, the retry of a task without a key does not wait for a key before it", () => {
+  const topic = { order: "key", retryBackoffMs: 20_000, retryBackoffMaxMs: 20_000, handlerTimeoutMs: 600_000 } as const;
+  const cell = new Cell({ topic, settings: { claimBatchMax: 2, concurrency: 2 } });
+  cell.until("a leader", () => cell.activeLeader() !== null && cell.assignment[0] !== null);
+  const owner = otherThan(cell.leaderName()!);
+  cell.mayLead = (name) => name !== owner;
+  cell.move(0, owner);
+  cell.advance(1_000);
+  cell.handler = ({ offset, attempt }) => ({
+    ms: offset === 0 ? 300_000 : 5,
+    outcome: offset === 20 && attempt === 1 ? "failure" : "success",
+  });
+  for (let i = 0; i <= 20; i++) cell.produce(0, null, 1, i < 20 ? 7 : 0);
+  cell.advance(2_000);
+  cell.expireSession(cell.leaderName()!);
+  cell.advance(60_000);
+  expect(cell.runs.map(({ offset }) => offset)).toEqual([0, 20, 20]);
+});
+
 test("R26: after the loss of all nodes, a key does not wait for ever for the ids of suspects far behind it", () => {
   const cell = new Cell({ ...ORDER, settings: { claimBatchMax: 2, concurrency: 2 } });
   cell.handler = ({ offset }) => ({ ms: offset === 100 ? 60_000 : 5, outcome: offset === 0 ? "failure" : "success" });

@@ -9,7 +9,6 @@ import {
   type FinalState,
   type QuestionItem,
 } from "../protocol/messages.ts";
-import { NO_KEY } from "../protocol/events.ts";
 import type { MemberState } from "./state/state.ts";
 import { isFinal, State, STATE_NAMES, type RevokedTask } from "./partition/task-life.ts";
 import type { PartitionWindow } from "./partition/window.ts";
@@ -71,31 +70,22 @@ function answerFromWindow(state: MemberState, window: PartitionWindow, item: Que
   if (status !== null) return { ...known, status };
   const isHeld = current === State.granted || current === State.adopted;
   // R26: another record with this task id waits, and this task may wait for that record's key.
-  if (!item.revoke && isHeld && window.keys?.isOrdered === true && window.keys.isBehind(offset)) {
+  const isBehind = window.keys?.isOrdered === true && window.keys.isBehind(offset);
+  if (!item.revoke && isHeld && isBehind) {
     refuse(state, item);
     if (current === State.granted) window.hold(offset);
     state.doubt(window, offset, {});
     window.doubts.get(offset)!.giveWay();
     return { ...known, status: "refused" };
   }
+  // The table can still name this node: for a void grant (R10), or because a refusal was lost with its connection.
+  const asksLate = isBehind && (current === State.held || doubt?.gaveWay === true);
   // A stopped partition starts no tasks, so this node gives back unstarted tasks even without a revoke.
-  if (!item.revoke && window.stopped === "" && !asksLate(window, offset))
-    return { ...known, status: isHeld ? "pending" : "absent" };
+  if (!item.revoke && window.stopped === "" && !asksLate) return { ...known, status: isHeld ? "pending" : "absent" };
   refuse(state, item);
   if (current === State.granted) window.hold(offset);
   else if (current === State.adopted) state.doubt(window, offset, {});
   return { ...known, status: "refused" };
-}
-
-/**
- * R26: whether the node may not ask for this task before a key goes on. The table can still name the node: for a grant
- * that is void (R10), or because a refusal was lost with its connection.
- */
-function asksLate(window: PartitionWindow, offset: number): boolean {
-  const { keys } = window;
-  if (keys?.isOrdered !== true) return false;
-  if (window.stateOf(offset) === State.held) return keys.isBehind(offset) || keys.keyOf(offset) === NO_KEY;
-  return keys.isBehind(offset) && window.doubts.get(offset)?.gaveWay === true;
 }
 
 /** Kafka can lose the end of a partition. Then another record can have the offset that the leader asks about. */

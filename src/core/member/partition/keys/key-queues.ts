@@ -30,7 +30,7 @@ export class KeyQueues {
   readonly isOrdered: boolean;
   /** How many tasks are behind. */
   behind = 0;
-  /** The offset after the highest task that got a turn. */
+  /** The offset after the highest task that got a turn, or needs none. */
   turnsEnd = 0;
   lastStartAt = -Infinity;
   readonly #lines = new Map<number, KeyLine>();
@@ -122,6 +122,10 @@ export class KeyQueues {
     this.#standings[slot] = Standing.aside;
     this.#startedAt[slot] = -Infinity;
     if (this.isOrdered) this.#link(offset);
+  }
+
+  needsNoTurn(offset: number): void {
+    if (offset >= this.turnsEnd) this.turnsEnd = offset + 1;
   }
 
   /** Whether the task may enter its lane. Without an order, a task that `isReady` joins the queue of its key. */
