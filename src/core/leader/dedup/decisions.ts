@@ -61,7 +61,7 @@ function settleCancel(
   const past = leader.coldStart.mayKnow(partitionId) ? "wait" : pastOfTask();
   if (past !== "nothing") return past === "wait" ? Verdict.wait : Verdict.tooLate;
   if (isAnnounced) return Verdict.counts;
-  if (!table.has(offset) && leader.grants.roomFor(table) <= 0) return Verdict.full;
+  if (!table.has(offset) && !leader.grants.hasRoomAt(table, offset)) return Verdict.full;
   // Until the leader has read the announcement, this entry holds the copies back. Otherwise one of them could get a
   // successor whose `vouch-checked` lies beyond that row (J13).
   leader.grants.give(asker.incarnation, partitionId, table, offset, hash.hi, hash.lo, HAS_ID_FLAG);

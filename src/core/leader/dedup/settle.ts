@@ -347,7 +347,7 @@ function give(
   const isLast = unknownRuns > 0 && unknownRuns + 1 >= ctx.settings.unknownMax;
   const isSuspicious = isLast || (openRun === OpenRun.none && table.isDirty(offset));
   if (isSuspicious && poisonGuard.mustWait(asker.incarnation, partitionId, offset, isLast)) return Verdict.wait;
-  if (own === null && grants.roomFor(table) <= 0) return Verdict.full;
+  if (own === null && !grants.hasRoomAt(table, offset)) return Verdict.full;
   const idFlag = id === null ? 0 : HAS_ID_FLAG;
   const isFresh = id !== null && !replica.ids.meet(hi, lo) && own === null;
   if (mayHaveRun && !table.isDirty(offset)) {

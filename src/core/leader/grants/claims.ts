@@ -123,7 +123,7 @@ function classify(asked: Asked): number {
       if (grantsAgain(asked, i, offset)) results[i] = Verdict.granted;
       continue;
     }
-    if (!table.fits(offset) || room <= 0) {
+    if (!table.fits(offset) || !grants.hasRoomAt(table, offset, room)) {
       leader.ctx.limit("tableSlotsMax");
       results[i] = Verdict.full;
       continue;

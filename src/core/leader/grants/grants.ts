@@ -115,6 +115,14 @@ export class Grants {
     return Math.max(tableSlotsMax - (partitions.size - 1) * kept - this.#table.entries, kept - entries);
   }
 
+  /**
+   * An offset below the top always has room, because the entries above it leave only after its commit. Its slot exists
+   * already. `room`: what is left of `roomFor` in a batch.
+   */
+  hasRoomAt(table: PartitionTable, offset: number, room = this.roomFor(table)): boolean {
+    return room > 0 || offset < table.top;
+  }
+
   /** The first call starts the wait of `effectSettleMs`. */
   hasSettled(partitionId: PartitionId, offset: number): boolean {
     const { now } = this.#ctx;
