@@ -587,6 +587,16 @@ test("J6: after a new dedup epoch, another task can have the place of a letter's
   expect(leader.doubt("m/1", doubtsOf(3, [10], { ...letter, ids: ["tasks@topic:0:3"] }))).toEqual(["adopted"]);
 });
 
+test("J6: a copy with an id of its own is not dropped for another task that has the place of its first record", () => {
+  const leader = voting();
+  expect(leader.claim("m/1", claimOf(1, [3, 4], { ids: ["pay-1", null] }))).toEqual(["granted", "granted"]);
+  leader.report("m/1", { finished: [factsOf(Phase.executed, [3, 4])] });
+  const ask = (offset: number, id: string, first: number) =>
+    leader.doubt("m/1", doubtsOf(offset, [offset], { ids: [id], originals: Float64Array.of(0, first) }))[0];
+  expect([ask(9, "pay-7", 3), ask(10, "pay-8", 4)]).toEqual(["adopted", "adopted"]);
+  expect([ask(11, "pay-1", 3), ask(12, "tasks@topic:0:4", 4)]).toEqual(["duplicate", "duplicate"]);
+});
+
 test("J6: a letter does not wait for a later record of its own partition", () => {
   const letter = { ids: ["pay-7"], originals: Float64Array.of(0, 9), earlier: Uint8Array.of(Earlier.failed) };
   expect(voting().doubt("m/1", doubtsOf(1, [3], letter))).toEqual(["granted"]);

@@ -226,7 +226,7 @@ function pastOfOriginal(question: Question, overruled: readonly OverruledRow[]):
 }
 
 function pastOfPlace(question: Question, original: PlaceOf, overruled: readonly OverruledRow[]): Past {
-  const { leader, asker, partitionId, hash, isEarlier } = question;
+  const { leader, asker, partitionId, isEarlier } = question;
   const table = leader.replica.table.partitions.get(original.partitionId);
   // The topic may have gained the partition since this node has started.
   const wasThere = partitionOf(original.partitionId) < leader.ctx.topic(partitionId).partitions;
@@ -248,16 +248,24 @@ function pastOfPlace(question: Question, original: PlaceOf, overruled: readonly 
   const entry = table.read(original.offset);
   if (entry === null) return "wait";
   const { phase, holder } = entry;
-  // A new dedup epoch can follow the loss of the log. Then another task has the place of an earlier letter's first record.
-  const isItsTask = !isEarlier || (entry.hashHi === hash.hi && entry.hashLo === hash.lo);
-  const wasDone = isDonePhase(phase);
-  if (isItsTask && wasDone) return { executed: firstOf({ ...original, payloadHi: 0, payloadLo: 0 }) };
+  if (isDonePhase(phase) && isFirstRecord(question, original, entry))
+    return { executed: firstOf({ ...original, payloadHi: 0, payloadLo: 0 }) };
   const saysNothing = phase === Phase.recorded || isOverruled(original, phase, question, overruled);
   // Until a commit says that a dead record is final, it would count as new after the loss of all nodes, and run too.
   if (isFinalPhase(phase) && phase !== Phase.dead) return saysNothing ? "nothing" : "unknown";
   if (leader.connected(holder))
     leader.waiting.waitFor(original.partitionId, original.offset, asker.incarnation, partitionId);
   return "wait";
+}
+
+/**
+ * After the loss of a log, another task can have the place of a letter's first record. The hash shows that, unless the
+ * first record had no id of its own, or the entry has no hash. Then only a new dedup epoch is a sign of such a loss.
+ */
+function isFirstRecord({ hash, id, isEarlier }: Question, original: PlaceOf, { hashHi, hashLo }: Entry): boolean {
+  if (hashHi === hash.hi && hashLo === hash.lo) return true;
+  const hadNoId = id!.endsWith(`:${partitionOf(original.partitionId)}:${original.offset}`);
+  return !isEarlier && (hadNoId || (hashHi === 0 && hashLo === 0));
 }
 
 /** The rows of a person's decisions do not show that a record has run in this dedup epoch. */
