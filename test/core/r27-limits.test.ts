@@ -283,6 +283,17 @@ describe("rate", () => {
       expect(Math.abs(startedAt - runs[i]!.startedAt - 5_000)).toBeLessThan(100);
   });
 
+  test("a leader that has lost the other nodes gives itself no tokens, because they may have a new leader", () => {
+    const cell = cellWith({ perSecond: 20 }, 200);
+    cell.advance(500);
+    const leader = cell.leaderName()!;
+    const startsIn = (ms: number): number => runsIn(cell, ms).filter(({ node }) => node === leader).length;
+    expect(startsIn(500)).toBeGreaterThan(0);
+    cell.cutPeers(leader);
+    cell.advance(50);
+    expect(startsIn(2_000)).toBe(0);
+  });
+
   test("a new leader begins with an empty bucket [long]", () => {
     const cell = cellWith({ perSecond: 0.2 }, 10);
     cell.until("a start", () => cell.runs.length === 1);

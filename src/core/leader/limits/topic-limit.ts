@@ -2,7 +2,7 @@
 import type { Incarnation } from "../../protocol/identity.ts";
 import { quarantineMs } from "../../protocol/settings.ts";
 import { burstOf, type Share, type Usage } from "../../protocol/shares.ts";
-import type { Peer } from "../replication/peer.ts";
+import { type Peer, SELF } from "../replication/peer.ts";
 import { isProvenDead, type QuarantineNeeds } from "../replication/quarantine.ts";
 import type { SharedState } from "../shared-state.ts";
 import { Account } from "./account.ts";
@@ -104,6 +104,15 @@ export class TopicLimit {
     return isMember && account.usage.isActive && this.#isHeard(account);
   }
 
+  /** Otherwise the other nodes may have a new leader, which hands out the whole rate too. */
+  #hearsEnough(): boolean {
+    const { now, settings } = this.#leader.ctx;
+    let heard = 0;
+    for (const { connection, lastFrameAt } of this.#leader.peers.values())
+      if (connection === SELF || now - lastFrameAt <= HEARTBEATS_MISSED * settings.heartbeatMs) heard++;
+    return heard >= settings.minInSync;
+  }
+
   /** The bucket is empty when the leader becomes active: the former leader may have just emptied its own. */
   #handOut(active: readonly Account[], perSecond: number): Map<Account, number> {
     const { ctx, activatedAt } = this.#leader;
@@ -112,6 +121,7 @@ export class TopicLimit {
     const elapsedMs = ctx.now - Math.max(this.#filledAt, activatedAt);
     this.#tokens = Math.min(burstOf(perSecond), this.#tokens + (elapsedMs * perSecond) / 1_000);
     this.#filledAt = ctx.now;
+    if (!this.#hearsEnough()) return handout;
     const asking = active.filter((account) => account.isConfirmed && account.usage.tokensWanted > 0);
     const wanted = sumOf(asking.map(({ usage }) => usage.tokensWanted));
     if (this.#tokens < Math.min(wanted, (perSecond * HANDOUT_MS) / 1_000)) return handout;
