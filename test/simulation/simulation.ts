@@ -15,7 +15,8 @@ import {
 import type { CoreEffect } from "../../src/core/protocol/effects.ts";
 import type { CoreEvent } from "../../src/core/protocol/events.ts";
 import { incarnationOf, LATER_FROM, type PartitionId } from "../../src/core/protocol/identity.ts";
-import { CANCELLABLE_HEADER, RUN_AT } from "../../src/tasks/headers.ts";
+import { CANCELLABLE_HEADER, RUN_AT, textIn } from "../../src/tasks/headers.ts";
+import { LetterHeader } from "../../src/tasks/letter.ts";
 import {
   LATER_BEFORE_NEW,
   laterPlaceOf,
@@ -25,6 +26,7 @@ import {
   partitionOf,
   partitionIdOf,
   placeOf,
+  shortId,
 } from "./places.ts";
 import { describeError } from "../../src/support/errors.ts";
 import { nodeConfig } from "../../src/config/node-config.ts";
@@ -199,7 +201,9 @@ export class Simulation implements World {
         partition,
         offset,
         reason,
-        taskId: this.taskIdOf(partition, offset),
+        taskId: kafka.hadPowerCut
+          ? shortId(textIn(letter.headers, LetterHeader.taskId))
+          : this.taskIdOf(partition, offset),
       });
       if (kind === "dead") this.onDeadLetter?.(partition, letter);
     };

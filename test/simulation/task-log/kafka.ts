@@ -68,6 +68,8 @@ export class SimulatedKafka {
   readonly committed: (number | null)[];
   readonly metadata: string[];
   readonly logStart: number[];
+  /** A power cut may have taken records, and given their places to others. */
+  hadPowerCut = false;
   onCommitted: ((commit: CommittedTruth) => void) | null = null;
   onSetAside: ((record: SetAsideTruth) => void) | null = null;
   /** A node has written into a due partition of `<topic>.later`. */
@@ -212,6 +214,7 @@ export class SimulatedKafka {
    * higher leader epoch. Journals lose nothing, because their records are flushed before they are acknowledged.
    */
   powerCut(): void {
+    this.hadPowerCut = true;
     for (const [partition, log] of this.#logs.entries()) {
       log.losePower();
       this.logStart[partition] = log.start;
