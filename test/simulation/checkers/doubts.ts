@@ -41,6 +41,11 @@ function takenBack(state: MemberState, partitionId: PartitionId, offset: number)
   return window.grantNumberOf(offset) > 0 && window.leaseGenerations[window.slot(offset)] !== state.leaseGeneration;
 }
 
+/** One message can answer a question and a revoke about the same task. The later answer counts. */
+function lastStatus(items: readonly AnswerItem[], partitionId: PartitionId, offset: number): AnswerItem["status"] {
+  return items.findLast((item) => item.partitionId === partitionId && item.offset === offset)!.status;
+}
+
 export function answersAreTrue(world: World): Observer {
   const stampBefore = stampsBefore();
   /** What a leader asked of a node that does not hold the task. While it waits, the entry's holder can be gone. */
@@ -54,6 +59,7 @@ export function answersAreTrue(world: World): Observer {
       const kept = state.revoked.get(partitionId, offset)?.state ?? State.absent;
       if (allowed.includes(here) || allowed.includes(kept)) continue;
       if (status === "pending" && takenBack(state, partitionId, offset)) continue;
+      if (status === "pending" && lastStatus(items, partitionId, offset) === "refused") continue;
       violated(
         "I21",
         `${node.name} says "${status}" of ${keyOf(partitionOf(partitionId), offset)} at ${world.now}, in state ${here}`,
@@ -71,9 +77,7 @@ export function answersAreTrue(world: World): Observer {
     const { epoch, replica } = node.core!.leader!.state;
     for (const { partitionId, offset, status, attempts } of items) {
       if (askedOthers.has(`${epoch}:${number}:${partitionId}:${offset}`)) continue;
-      // One message can answer a question and a revoke about the same task. The later answer counts.
-      if (items.findLast((item) => item.partitionId === partitionId && item.offset === offset)!.status !== status)
-        continue;
+      if (lastStatus(items, partitionId, offset) !== status) continue;
       const table = replica.table.partition(partitionId);
       const entry = table.read(offset);
       if (entry === null || isFinalPhase(entry.phase) || entry.epoch !== epoch || entry.grantNumber <= before) continue;
