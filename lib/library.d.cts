@@ -641,7 +641,7 @@ export interface NodeOptions {
     readonly uncommittedSpanMax?: NodeConfig["uncommittedSpanMax"];
     /** Memory of the records that wait on this node (bytes). Default: 268435456. */
     readonly recordBytesMax?: NodeConfig["recordBytesMax"];
-    /** Entries of the grant table over all partitions (27 bytes each) (slots). Default: 2097152. */
+    /** Entries (27 bytes each) at which the grant table stops growing (slots). Default: 2097152. */
     readonly tableSlotsMax?: NodeConfig["tableSlotsMax"];
     /** Doubts held by this node; at the limit the partition pauses (tasks). Default: 20000. */
     readonly doubtfulMax?: NodeConfig["doubtfulMax"];

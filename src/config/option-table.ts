@@ -275,7 +275,7 @@ export const nodeOptions = {
   reportsInFlightMax: bound(LIMITS, "frames", 4, "reports sent and not acknowledged", 64),
   uncommittedSpanMax: bound(LIMITS, "offsets", SPAN_LIMIT, "how far a partition is read beyond its commit", SPAN_LIMIT),
   recordBytesMax: bound(LIMITS, "bytes", 268_435_456, "memory of the records that wait on this node"),
-  tableSlotsMax: bound(LIMITS, "slots", 2_097_152, "entries of the grant table over all partitions (27 bytes each)"),
+  tableSlotsMax: bound(LIMITS, "slots", 2_097_152, "entries (27 bytes each) at which the grant table stops growing"),
   doubtfulMax: bound(LIMITS, "tasks", 20_000, "doubts held by this node; at the limit the partition pauses"),
   doubtPageMax: bound(LIMITS, "doubts", 1_024, "doubts in one report", 1_024),
   deltaLogMax: bound(LIMITS, "deltas", 10_000, "changes kept for a member that reconnects; else it gets all state"),

@@ -294,6 +294,21 @@ describe("rate", () => {
     expect(startsIn(2_000)).toBe(0);
   });
 
+  test("a leader with a short heartbeat keeps its rate beside idle nodes with long ones", () => {
+    class Mixed extends Cell {
+      override settings(name: string) {
+        return { ...super.settings(name), heartbeatMs: name === "a" ? 100 : 1_000 };
+      }
+    }
+    const cell = new Mixed({ topic: { limits: { perSecond: 2 } } });
+    cell.mayLead = (name) => name === "a";
+    cell.until("a leader", () => cell.activeLeader() !== null && cell.assignment[0] !== null);
+    cell.move(0, "a");
+    cell.advance(1_000);
+    cell.produceMany(0, 40);
+    expect(runsIn(cell, 10_000).length).toBeGreaterThanOrEqual(20);
+  });
+
   test("a new leader begins with an empty bucket [long]", () => {
     const cell = cellWith({ perSecond: 0.2 }, 10);
     cell.until("a start", () => cell.runs.length === 1);

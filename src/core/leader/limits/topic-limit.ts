@@ -107,9 +107,11 @@ export class TopicLimit {
   /** Otherwise the other nodes may have a new leader, which hands out the whole rate too. */
   #hearsEnough(): boolean {
     const { now, settings } = this.#leader.ctx;
+    // Each node has its own heartbeat, of at most a third of the lease.
+    const silentMs = settings.leaseMs / 3 + settings.heartbeatMs;
     let heard = 0;
     for (const { connection, lastFrameAt } of this.#leader.peers.values())
-      if (connection === SELF || now - lastFrameAt <= HEARTBEATS_MISSED * settings.heartbeatMs) heard++;
+      if (connection === SELF || now - lastFrameAt <= silentMs) heard++;
     return heard >= settings.minInSync;
   }
 
