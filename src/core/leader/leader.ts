@@ -1,6 +1,6 @@
 /** The leader of one epoch. A decision is announced only after the whole in-sync set has acknowledged it (R3). */
 import { assert } from "../assert.ts";
-import { Peer, SELF } from "./replication/peer.ts";
+import { countHeard, Peer, SELF } from "./replication/peer.ts";
 import type { Context } from "../context.ts";
 import type { InSyncState, JournalEvent, LeaderEvent } from "../protocol/events.ts";
 import type { Incarnation } from "../protocol/identity.ts";
@@ -323,9 +323,7 @@ export class Leader {
     const { now } = this.#ctx;
     const leader = this.state;
     const { minInSync, checkQuorumMs, leaseMs } = this.#ctx.settings;
-    let live = 0;
-    for (const peer of leader.peers.values()) if (peer.connection === SELF || now - peer.lastFrameAt < leaseMs) live++;
-    if (live >= minInSync) {
+    if (countHeard(leader.peers, now, leaseMs) >= minInSync) {
       this.#quorumSince = now;
       return;
     }

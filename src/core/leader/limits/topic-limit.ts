@@ -2,7 +2,7 @@
 import type { Incarnation } from "../../protocol/identity.ts";
 import { quarantineMs } from "../../protocol/settings.ts";
 import { burstOf, type Share, type Usage } from "../../protocol/shares.ts";
-import { type Peer, SELF } from "../replication/peer.ts";
+import { countHeard, type Peer } from "../replication/peer.ts";
 import { isProvenDead, type QuarantineNeeds } from "../replication/quarantine.ts";
 import type { SharedState } from "../shared-state.ts";
 import { Account } from "./account.ts";
@@ -109,10 +109,7 @@ export class TopicLimit {
     const { now, settings } = this.#leader.ctx;
     // Each node has its own heartbeat, of at most a third of the lease.
     const silentMs = settings.leaseMs / 3 + settings.heartbeatMs;
-    let heard = 0;
-    for (const { connection, lastFrameAt } of this.#leader.peers.values())
-      if (connection === SELF || now - lastFrameAt <= silentMs) heard++;
-    return heard >= settings.minInSync;
+    return countHeard(this.#leader.peers, now, silentMs) >= settings.minInSync;
   }
 
   /** The bucket is empty when the leader becomes active: the former leader may have just emptied its own. */

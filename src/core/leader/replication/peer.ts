@@ -122,3 +122,10 @@ export class Peer {
     this.holdsNothing = released >= this.goesAfter;
   }
 }
+
+/** Counts the leader itself, and the nodes that have sent a frame within the last `ms`. */
+export function countHeard(peers: ReadonlyMap<Incarnation, Peer>, now: number, ms: number): number {
+  let heard = 0;
+  for (const { connection, lastFrameAt } of peers.values()) if (connection === SELF || now - lastFrameAt < ms) heard++;
+  return heard;
+}

@@ -124,7 +124,8 @@ export class KeyQueues {
     if (this.isOrdered) this.#link(offset);
   }
 
-  needsNoTurn(offset: number): void {
+  /** The task has a turn, or needs none. */
+  extendTurnsTo(offset: number): void {
     if (offset >= this.turnsEnd) this.turnsEnd = offset + 1;
   }
 
@@ -179,7 +180,7 @@ export class KeyQueues {
     this.#standings[offset & this.#mask] = Standing.turn;
     line.turns++;
     line.holder = offset;
-    if (offset >= this.turnsEnd) this.turnsEnd = offset + 1;
+    this.extendTurnsTo(offset);
   }
 
   /** The task is final. `needsCommit`: its key goes on only after `committed`. */

@@ -15,7 +15,7 @@ export function queueByKey(window: PartitionWindow, { offsets, keys }: Delivered
     const offset = offsets[i]!;
     const state = window.stateOf(offset);
     const isCommitted = isFinal(state) && read !== null && bitAt(read.finals, offset - read.position);
-    if (keys[i] === NO_KEY) queues.needsNoTurn(offset);
+    if (keys[i] === NO_KEY) queues.extendTurnsTo(offset);
     if (keys[i] === NO_KEY || isCommitted || neverRuns(window, offset)) continue;
     queues.add(offset, keys[i]!);
     if (isFinal(state)) window.endInKey(offset);
