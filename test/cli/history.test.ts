@@ -108,6 +108,10 @@ test("a task with several rows is listed once, with its details if there are any
     ended(2),
     ended(2),
     ended(3, elsewhere),
+    ended(4, elsewhere),
+    ended(5),
+    ended(6),
+    ended(4),
   ]);
   const { out } = await history(node, "--json");
   const lines = out
@@ -116,11 +120,31 @@ test("a task with several rows is listed once, with its details if there are any
     .map((line) => JSON.parse(line) as TaskEnd);
   expect(lines.map(({ offset, end }) => `${offset} ${end}`)).toEqual([
     "0 executed",
-    "1 executedElsewhere",
     "1 executed",
     "2 executed",
     "3 executedElsewhere",
+    "4 executed",
+    "5 executed",
+    "6 executed",
   ]);
+});
+
+test("--limit counts a task once if its row without details comes first", async () => {
+  const tasks = [ended(0), ended(1), ended(2, { end: "executedElsewhere" }), ended(2)];
+  const reader = new HistoryReader(async () => ({ topics: [], tasks, next: null, backwards: true }), 1_000);
+  const question = { topic: "", outcomes: [], sinceMs: 0, untilMs: NOW, page: FIRST_PAGE };
+  expect(await reader.newest(question, 2)).toEqual([ended(1), ended(2)]);
+});
+
+test("a row whose details never come holds back a bounded number of tasks", async () => {
+  let pages = 0;
+  const reader = new HistoryReader(async ({ page: { from } }) => {
+    pages++;
+    const tasks = Array.from({ length: 1_000 }, (_, i) => ended(from + i, i === 0 ? { end: "executedElsewhere" } : {}));
+    return { topics: [], tasks, next: { from: from + 1_000, skip: 0 } };
+  }, 1_000);
+  const { value } = await reader.read({ topic: "", outcomes: [], sinceMs: 0, untilMs: NOW, page: FIRST_PAGE }).next();
+  expect([pages, value.length, value[0].end]).toEqual([20, 20_000, "executedElsewhere"]);
 });
 
 test("--limit keeps the newest tasks of a node that reads only forwards, and looks no further back than necessary", async () => {

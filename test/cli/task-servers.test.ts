@@ -73,7 +73,9 @@ test("the `task` command follows a task from its handler across a rebalance to i
     expect(await one(cell, `t${moved}`)).toMatchObject({ state: "executed", live: null, end });
     expect(await one(cell, `${cell.topic}:${moved}:0`)).toMatchObject({ taskId: `t${moved}`, end });
     const history = await vouch(["history", cell.topic, "--json", ...whom(cell)]);
-    expect(history.out.trimEnd().split("\n")).toHaveLength(4);
+    expect(history.out.trimEnd().split("\n")).toEqual(
+      PARTITIONS.map(() => expect.stringContaining('"end":"executed"')),
+    );
     const stayed = PARTITIONS.find((partition) => partition !== moved && runners.get(partition) !== joiner)!;
     expect((await ask(cell, `${cell.topic}:${stayed}:900`)).text).toContain("there is no such record yet");
   }));

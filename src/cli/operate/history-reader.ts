@@ -12,6 +12,8 @@ import {
 import { isSecondHand, type TaskEnd } from "../../inspect/task/task-end.ts";
 
 const REMEMBERED_MAX = 100_000;
+/** So many rows are read ahead for the details of a second-hand row. They never come if their node has died. */
+const HELD_MAX = 20_000;
 const NEWEST_MS = 60_000;
 
 type PageSource = (question: HistoryQuestion) => Promise<HistoryPage>;
@@ -32,14 +34,15 @@ export class HistoryReader {
     this.#credentials = credentials;
   }
 
-  /** Yields one page at a time, the oldest tasks first. */
+  /** Yields one or more pages at a time, the oldest tasks first. */
   async *read(question: HistoryQuestion): AsyncGenerator<readonly TaskEnd[]> {
     const told = new ToldTasks();
     for (let page: HistoryPlace | null = question.page; page !== null;) {
       const answer = await this.#ask({ ...question, page });
       this.topics = answer.topics;
-      yield answer.tasks.filter((task) => told.add(task));
+      for (const task of answer.tasks) told.add(task);
       page = answer.next;
+      if (page === null || !told.awaitsDetails) yield told.take();
     }
   }
 
@@ -62,7 +65,8 @@ export class HistoryReader {
       page = answer.next;
       if (rows.length < limit && page !== null) continue;
       const told = new ToldTasks();
-      tasks = rows.filter((task) => told.add(task));
+      for (const row of rows) told.add(row);
+      tasks = told.take();
     }
     return tasks.toSorted(byTime).slice(-limit);
   }
@@ -101,18 +105,29 @@ export class HistoryReader {
   }
 }
 
-/** Finds rows that repeat an earlier one. The journal can have several rows about one task. */
+/** The journal can have several rows about one task, in any order. Keeps one of each class, with details if it can. */
 class ToldTasks {
   readonly #hasDetails = new Map<string, boolean>();
+  readonly #held = new Map<string, TaskEnd>();
 
-  /** Returns false if the row tells nothing new. */
-  add(task: TaskEnd): boolean {
+  get awaitsDetails(): boolean {
+    return this.#held.size < HELD_MAX && this.#held.values().some(isSecondHand);
+  }
+
+  add(task: TaskEnd): void {
     const key = `${task.topic}:${task.partition}:${task.offset}:${outcomeClassOf(TaskOutcome[task.end])}`;
     const hasDetails = !isSecondHand(task);
     const known = this.#hasDetails.get(key);
-    if (known === true || known === hasDetails) return false;
+    if (known === true || known === hasDetails) return;
     if (this.#hasDetails.size >= REMEMBERED_MAX) this.#hasDetails.delete(this.#hasDetails.keys().next().value!);
     this.#hasDetails.set(key, hasDetails);
-    return true;
+    this.#held.set(key, task);
+  }
+
+  /** Returns the rows that have told something new since the last call. */
+  take(): readonly TaskEnd[] {
+    const tasks = [...this.#held.values()];
+    this.#held.clear();
+    return tasks;
   }
 }
