@@ -566,6 +566,18 @@ test("J6: after a new dedup epoch, an earlier letter is in doubt, unless its fir
   expect(leader.doubt("m/1", doubtsOf(3, [11], letter(3)))).toEqual(["granted"]);
 });
 
+test("J6: the same holds above the watermark, if only a commit says that the first record is final", () => {
+  const leader = voting();
+  leader.recorded([1], ["tasks@topic:0:1"], { end: TaskOutcome.dead });
+  leader.report("m/1", { finished: [factsOf(Phase.recorded, [1, 2, 3])] });
+  const ask = (first: number, earlier: Earlier) => {
+    const letter = { ids: [`tasks@topic:0:${first}`], originals: Float64Array.of(0, first) };
+    return leader.doubt("m/1", doubtsOf(first, [8 + first], { ...letter, earlier: Uint8Array.of(earlier) }))[0];
+  };
+  const verdicts = [ask(1, Earlier.failed), ask(2, Earlier.failed), ask(3, Earlier.none)];
+  expect(verdicts).toEqual(["granted", "adopted", "granted"]);
+});
+
 test("J6: a letter that was parked in an earlier dedup epoch is still in doubt", () => {
   const leader = voting();
   const letter = { ids: ["pay-7"], earlier: Uint8Array.of(Earlier.unclear) };

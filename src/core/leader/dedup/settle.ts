@@ -226,7 +226,7 @@ function pastOfOriginal(question: Question, overruled: readonly OverruledRow[]):
 }
 
 function pastOfPlace(question: Question, original: PlaceOf, overruled: readonly OverruledRow[]): Past {
-  const { leader, asker, partitionId, isEarlier } = question;
+  const { leader, asker, partitionId } = question;
   const table = leader.replica.table.partitions.get(original.partitionId);
   // The topic may have gained the partition since this node has started.
   const wasThere = partitionOf(original.partitionId) < leader.ctx.topic(partitionId).partitions;
@@ -235,12 +235,8 @@ function pastOfPlace(question: Question, original: PlaceOf, overruled: readonly 
   // R7: a skipped record gets no row. If it was a suspect, a node of the old cell may still run it (R15d).
   if (question.decided === null && covers(leader.owners.of(original.partitionId).skippedRuns, original.offset))
     return leader.coldStart.isUnclean && !leader.coldStart.mayBeAdopted ? "wait" : "unknown";
-  if (table.from >= 0 && original.offset < table.watermark) {
-    if (!isEarlier || original.offset < table.from) return "nothing"; // the journal has its row, if any
-    // J6: after a new dedup epoch began, the first record of an earlier letter ran again. If it failed again, the
-    // journal has a row with the letter's id. Without such a row, the first record may have been executed.
-    return question.decided === null ? pastInThisEpoch(question) : "nothing";
-  }
+  if (table.from >= 0 && original.offset < table.watermark)
+    return original.offset < table.from ? "nothing" : pastOfCommitted(question);
   // Any program can write the header `vouch-task-id`, so it can name a record that does not exist. Only an owner
   // knows where the log ends.
   const { logEnd } = leader.owners.of(original.partitionId);
@@ -250,9 +246,10 @@ function pastOfPlace(question: Question, original: PlaceOf, overruled: readonly 
   const { phase, holder } = entry;
   if (isDonePhase(phase) && isFirstRecord(question, original, entry))
     return { executed: firstOf({ ...original, payloadHi: 0, payloadLo: 0 }) };
-  const saysNothing = phase === Phase.recorded || isOverruled(original, phase, question, overruled);
+  if (phase === Phase.recorded) return pastOfCommitted(question);
   // Until a commit says that a dead record is final, it would count as new after the loss of all nodes, and run too.
-  if (isFinalPhase(phase) && phase !== Phase.dead) return saysNothing ? "nothing" : "unknown";
+  if (isFinalPhase(phase) && phase !== Phase.dead)
+    return isOverruled(original, phase, question, overruled) ? "nothing" : "unknown";
   if (leader.connected(holder))
     leader.waiting.waitFor(original.partitionId, original.offset, asker.incarnation, partitionId);
   return "wait";
@@ -268,8 +265,13 @@ function isFirstRecord({ hash, id, isEarlier }: Question, original: PlaceOf, { h
   return !isEarlier && (hadNoId || (hashHi === 0 && hashLo === 0));
 }
 
-/** The rows of a person's decisions do not show that a record has run in this dedup epoch. */
-function pastInThisEpoch({ leader, asker, partitionId, hash, id }: Question): Past {
+/**
+ * A commit says that the first record is final, so the journal has its row. J6: after a new dedup epoch began, the first
+ * record of an earlier letter ran again. If it failed again, its row has the letter's id. Without such a row it may have
+ * been executed. The rows of a person's decisions do not show that it has run.
+ */
+function pastOfCommitted({ leader, asker, partitionId, hash, id, isEarlier, decided }: Question): Past {
+  if (!isEarlier || decided !== null) return "nothing";
   const rows = leader.dedup.rowsOf({ partitionId, hash, id: id! }, asker.incarnation, 0);
   if (rows === null) return "wait";
   return rows.some(({ end }) => !isDecisionRow(end)) ? "nothing" : "unknown";
