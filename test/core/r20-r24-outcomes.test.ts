@@ -318,6 +318,38 @@ test("R22: a node that drains starts nothing, commits what it finishes, leaves t
   expect(member.report).toMatchObject(DRAINED);
 });
 
+/** The only handler of a draining node has failed for good, and the dead letter is being written. */
+function drainsWithLetter(): OneMember {
+  const member = granted(1);
+  member.step({ type: "drain" });
+  member.end(0, "failedForGood");
+  member.tick(500);
+  member.commitAll();
+  member.tick(1);
+  return member;
+}
+
+test("R22: a node that drains stays in the group until its letter is written, so that it commits the task", () => {
+  const member = drainsWithLetter();
+  expect(member.all("leave-group")).toEqual([]);
+  member.step({ type: "set-aside-result", partitionId: 0, offset: 0, acknowledged: true });
+  member.tick(1);
+  member.commitAll();
+  member.tick(1);
+  expect(member.all("leave-group")).toHaveLength(1);
+  member.barrier();
+  expect(member.last("commit").commits[0].position).toBe(1);
+});
+
+test("R22: a letter that cannot be written does not keep a draining node in the group", () => {
+  const member = drainsWithLetter();
+  member.step({ type: "set-aside-result", partitionId: 0, offset: 0, acknowledged: false });
+  member.tick(5_000);
+  member.commitAll();
+  member.tick(1);
+  expect(member.all("leave-group")).toHaveLength(1);
+});
+
 test("R22: a node that drains repeats its last commit when it gets no answer, so that nothing is in doubt afterwards", () => {
   for (const nodes of [["a"], ALL]) {
     const settings = { concurrency: 50, minInSync: Math.min(2, nodes.length) };

@@ -104,7 +104,7 @@ test.concurrent(
     const task = (id: string, cents: number) => ({ value: JSON.stringify({ cents }), headers: { "task-id": id } });
     await cell.produce("orders", [task("in-doubt", 0)]);
     let [runs, checks] = [0, 0];
-    const options = { checkBackoffMs: 10, doubtIntervalMs: 50, retryInPlaceMs: 1 };
+    const options = { checkBackoffMs: 10, doubtIntervalMs: 50, retryInPlaceMs: 1, drainTimeoutMs: 30_000 };
     const execute = (): void => {
       runs++;
       throw new OutcomeUnknown("no answer");

@@ -13,7 +13,7 @@ import { isFinal, State } from "../partition/task-life.ts";
 
 /** Most handlers end within this time. Then one last commit covers them, and no other node has to wait for them. */
 const LEAVE_AFTER_MS = 1_500;
-/** How long the node waits for a sign of a new owner, and later for the records that its own commit needs. */
+/** How long the node waits for its letters, for a sign of a new owner, and for the records that its own commit needs. */
 const WAIT_MS = 5_000;
 /** To come back takes a rebalance. With a shorter `drainTimeoutMs`, the node stays in the group while handlers run. */
 const DRAIN_TIMEOUT_MS_MIN = 6_000;
@@ -34,6 +34,7 @@ export class HandOver {
   readonly #open = new Map<PartitionId, LeftOpen>();
   #leaveAt = Infinity;
   #readUntil = Infinity;
+  #idleSince = Infinity;
 
   constructor(state: MemberState, commits: Commits, send: (message: PeerMessage) => void) {
     this.#state = state;
@@ -56,7 +57,7 @@ export class HandOver {
     else if (group.isMember && this.#mayLeave()) this.#leave();
   }
 
-  /** Both waits must fit into `drainTimeoutMs`. */
+  /** The wait for a new owner and the one for records must fit into `drainTimeoutMs` together. */
   get #waitMs(): number {
     return Math.min(WAIT_MS, this.#state.ctx.settings.drainTimeoutMs / 3);
   }
@@ -65,7 +66,16 @@ export class HandOver {
     const { ctx, group, handlersToEnd } = this.#state;
     if (group.isBack && !this.#hasRead()) return false;
     if (this.#commits.busy) return false;
-    return handlersToEnd === 0 || (group.othersMayWork && ctx.now >= this.#leaveAt);
+    return handlersToEnd === 0 ? this.#hasWritten() : group.othersMayWork && ctx.now >= this.#leaveAt;
+  }
+
+  /** A commit can pass a dead, parked or delayed task only when its letter is written. */
+  #hasWritten(): boolean {
+    const { ctx, group } = this.#state;
+    if (group.isBack || !this.#state.writesAnything()) return true;
+    this.#idleSince = Math.min(this.#idleSince, ctx.now);
+    const waitMs = Math.min(this.#waitMs, group.othersMayWork ? LEAVE_AFTER_MS : Infinity);
+    return ctx.now >= this.#idleSince + waitMs;
   }
 
   /** A commit can pass only records that this node has read. Without them, it still says which tasks are final. */
