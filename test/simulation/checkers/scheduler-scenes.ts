@@ -89,6 +89,20 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     if (!isBad) outcomes[20] = Outcome.success;
     bench.step(a, { type: "results", partitionId: 0, offsets, outcomes, runMs: new Uint32Array(40), handlerMs: 0 });
   },
+  "I27: many tasks that began later than the last success fail, and the node goes on as before": (bench, isBad) => {
+    const a = bench.node("a");
+    bench.window(a, 41);
+    const end = (offsets: Float64Array, outcome: Outcome): void => {
+      const [outcomes, runMs] = [new Uint8Array(offsets.length).fill(outcome), new Uint32Array(offsets.length)];
+      bench.step(a, { type: "results", partitionId: 0, offsets, outcomes, runMs, handlerMs: 0 });
+    };
+    bench.tick(a, executeOf(40, 7));
+    end(Float64Array.of(40), Outcome.success);
+    if (isBad) bench.pass(2);
+    const offsets = Float64Array.from({ length: 40 }, (_, offset) => offset);
+    for (const offset of offsets) bench.tick(a, executeOf(offset, 7));
+    end(offsets, Outcome.failure);
+  },
   "I29: a task starts before its time": (bench, isBad) => {
     bench.produceOne({ runAt: 1_000 });
     bench.pass(isBad ? 900 : 1_000);

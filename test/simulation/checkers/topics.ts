@@ -24,6 +24,7 @@ interface Topic {
   readonly checked: Set<string>;
   /** When attempts and checks began since the topic is failing. */
   readonly starts: { readonly attempts: number[]; readonly checks: number[] };
+  succeededAt: number;
   failed: number;
   isFailing: boolean;
 }
@@ -36,7 +37,8 @@ export function failingTopicsSlowDown(world: World): Observer {
     let topic = topics.get(name);
     if (topic === undefined) {
       const starts = { attempts: [], checks: [] };
-      topics.set(name, (topic = { firsts: new Set(), checked: new Set(), starts, failed: 0, isFailing: false }));
+      topic = { firsts: new Set(), checked: new Set(), starts, succeededAt: -Infinity, failed: 0, isFailing: false };
+      topics.set(name, topic);
     }
     return topic;
   };
@@ -51,6 +53,7 @@ export function failingTopicsSlowDown(world: World): Observer {
       if (isFirst && FAILURES.has(outcomes[i]!) && node.core!.member.state.windows.has(partitionId)) topic.failed++;
       if (outcomes[i] !== Outcome.success) return;
       topic.firsts.clear();
+      topic.succeededAt = node.process.monotonicMs();
       topic.failed = 0;
     });
   };
@@ -69,10 +72,12 @@ export function failingTopicsSlowDown(world: World): Observer {
 
   const started = (node: SimulatedNode, { partitionId, offsets }: Extract<CoreEffect, { type: "execute" }>): void => {
     const topic = topicOf(node, partitionId);
+    // A node knows run times in whole milliseconds, so it cannot tell which was first within one.
+    const isAfterSuccess = node.process.monotonicMs() >= topic.succeededAt + 1;
     for (const offset of offsets) {
       const key = keyOf(partitionId, offset);
       if (!topic.checked.delete(key)) begins(node, topic, "attempts");
-      if (!tried.has(key) && !isLater(partitionId)) topic.firsts.add(key);
+      if (isAfterSuccess && !tried.has(key) && !isLater(partitionId)) topic.firsts.add(key);
       tried.add(key);
     }
   };
