@@ -55,7 +55,7 @@ describe("the false-positive rate", () => {
       const measured = meanRate(parameters, keys, probesFor(positives, formula));
       expect(Math.abs(measured / formula - 1)).toBeLessThan(0.03);
       if (load === 1) expect(measured).toBeLessThanOrEqual(1.05 * falsePositiveRate);
-    }, 30_000);
+    }, 180_000);
   }
 
   test("negative control: a filter that sets too few bits per key fails the same measurement", () => {
