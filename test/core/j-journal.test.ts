@@ -578,6 +578,24 @@ test("J6: the same holds above the watermark, if only a commit says that the fir
   expect(verdicts).toEqual(["granted", "adopted", "granted"]);
 });
 
+test.each([
+  [true, "granted"],
+  [false, "adopted"],
+])("J6: such a letter waits for the rows that the commit names; if they come (%p), it is %s", (come, verdict) => {
+  const leader = voting();
+  leader.journalAnswers = false;
+  const end = leader.recorded([1], ["tasks@topic:0:1"], { end: TaskOutcome.dead });
+  const journal = { end, atMs: leader.journal.readFrom(end - 1).entries[0].atMs };
+  const commit = { partitionId: 0, ownership: 1, generation: 1, position: 0, logEpoch: 0, journal };
+  leader.report("m/1", { finished: [factsOf(Phase.recorded, [1])], commits: [commit] });
+  const letter = { ids: ["tasks@topic:0:1"], originals: Float64Array.of(0, 1), earlier: Uint8Array.of(Earlier.failed) };
+  expect(leader.doubt("m/1", doubtsOf(1, [9], letter))).toEqual(["wait"]);
+  leader.journalAnswers = come;
+  if (come) leader.step(leader.journal.readFrom(leader.core.replica.ids.readTo));
+  else leader.pass(5_000);
+  expect(leader.doubt("m/1", doubtsOf(2, [9], letter))).toEqual([verdict]);
+});
+
 test("J6: a letter that was parked in an earlier dedup epoch is still in doubt", () => {
   const leader = voting();
   const letter = { ids: ["pay-7"], earlier: Uint8Array.of(Earlier.unclear) };

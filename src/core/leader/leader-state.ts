@@ -118,6 +118,7 @@ export class LeaderState implements SharedState {
 
   /** J4: the watermark passes a task only when this leader's index has the task's row. */
   raiseWatermark(partitionId: PartitionId, watermark: number, rows: RowsEnd): void {
+    this.journalBarrier.named(partitionId, rows);
     if (watermark <= this.replica.table.partition(partitionId).watermark) return;
     if (this.journalBarrier.hasRowsOf(partitionId, watermark, rows)) this.passWatermark(partitionId, watermark);
   }

@@ -30,6 +30,8 @@ export class JournalBarrier {
   readonly #lost = new Map<PartitionId, RowsEnd>();
   /** The newest rows that the commits of each partition named. */
   readonly #newest = new Map<PartitionId, RowsEnd>();
+  /** Where the rows of each partition's commits end, also of commits that do not raise the watermark, and since when. */
+  readonly #named = new Map<PartitionId, { readonly end: number; readonly since: number }>();
   #lostAt = Infinity;
   #isRecorded = false;
   #askAt = Infinity;
@@ -65,6 +67,18 @@ export class JournalBarrier {
     // Keep the earlier commits: the watermark can rise to them before the index has the rows of this one.
     this.#commits.set(partitionId, [...waiting.slice(0, COMMITS_MAX - 1), { position, rows }]);
     return false;
+  }
+
+  named(partitionId: PartitionId, { end }: RowsEnd): void {
+    if (end > (this.#named.get(partitionId)?.end ?? 0))
+      this.#named.set(partitionId, { end, since: this.#leader.ctx.now });
+  }
+
+  /** Whether the index is about to read rows that a commit of this partition names. Lost rows count only for a while. */
+  isBehind(partitionId: PartitionId): boolean {
+    const { ctx, replica } = this.#leader;
+    const named = this.#named.get(partitionId);
+    return named !== undefined && named.end > replica.ids.readTo && ctx.now < named.since + ASK_AFTER_MS;
   }
 
   /** The journal lost records, perhaps also some that the index had read. */

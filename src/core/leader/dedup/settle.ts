@@ -246,7 +246,11 @@ function pastOfPlace(question: Question, original: PlaceOf, overruled: readonly 
   const { phase, holder } = entry;
   if (isDonePhase(phase) && isFirstRecord(question, original, entry))
     return { executed: firstOf({ ...original, payloadHi: 0, payloadLo: 0 }) };
-  if (phase === Phase.recorded) return pastOfCommitted(question);
+  if (phase === Phase.recorded) {
+    // Unlike the watermark, this phase does not wait until the index has the record's row.
+    const past = pastOfCommitted(question);
+    return past === "unknown" && leader.journalBarrier.isBehind(original.partitionId) ? "wait" : past;
+  }
   // Until a commit says that a dead record is final, it would count as new after the loss of all nodes, and run too.
   if (isFinalPhase(phase) && phase !== Phase.dead)
     return isOverruled(original, phase, question, overruled) ? "nothing" : "unknown";
