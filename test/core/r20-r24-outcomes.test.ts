@@ -341,13 +341,15 @@ test("R22: a node that drains stays in the group until its letter is written, so
   expect(member.last("commit").commits[0].position).toBe(1);
 });
 
-test("R22: a letter that cannot be written does not keep a draining node in the group", () => {
-  const member = drainsWithLetter();
-  member.step({ type: "set-aside-result", partitionId: 0, offset: 0, acknowledged: false });
-  member.tick(5_000);
-  member.commitAll();
-  member.tick(1);
-  expect(member.all("leave-group")).toHaveLength(1);
+test("R22: a draining node waits for no write that has failed, and only for a while for one without an answer", () => {
+  const [refused, unanswered] = [drainsWithLetter(), drainsWithLetter()];
+  refused.step({ type: "set-aside-result", partitionId: 0, offset: 0, acknowledged: false });
+  unanswered.tick(5_000);
+  for (const member of [refused, unanswered]) {
+    member.commitAll();
+    member.tick(1);
+    expect(member.all("leave-group")).toHaveLength(1);
+  }
 });
 
 test("R22: a node that drains repeats its last commit when it gets no answer, so that nothing is in doubt afterwards", () => {

@@ -69,10 +69,10 @@ export class HandOver {
     return handlersToEnd === 0 ? this.#hasWritten() : group.othersMayWork && ctx.now >= this.#leaveAt;
   }
 
-  /** A commit can pass a dead, parked or delayed task only when its letter is written. */
+  /** A commit can pass a task only when its letter is written. A write that has not begun is left to the next owner. */
   #hasWritten(): boolean {
-    const { ctx, group } = this.#state;
-    if (group.isBack || !this.#state.writesAnything()) return true;
+    const { ctx, group, windows } = this.#state;
+    if (group.isBack || !windows.values().some(({ writes }) => writes.isUnderWay)) return true;
     this.#idleSince = Math.min(this.#idleSince, ctx.now);
     const waitMs = Math.min(this.#waitMs, group.othersMayWork ? LEAVE_AFTER_MS : Infinity);
     return ctx.now >= this.#idleSince + waitMs;

@@ -10,6 +10,10 @@ interface Write extends Aside {
 export class Writes extends Map<number, Write> {
   readonly due = new DueTimes();
 
+  get isUnderWay(): boolean {
+    return this.values().some(({ retryAt }) => retryAt === Infinity);
+  }
+
   schedule(offset: number, retryAt: number, hasFailed = false): void {
     const write = this.get(offset);
     if (write === undefined) return;
