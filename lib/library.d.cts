@@ -119,6 +119,8 @@ export interface CoreStatus {
     readonly partitions: readonly PartitionStatus[];
     /** `topic` is the place in the node's `topics`. Nodes of older releases lack this field. */
     readonly topicWaits?: readonly TopicWait[];
+    /** True while commits of this node wait for a record that the journal lost (J10). Nodes of older releases lack this field. */
+    readonly lacksRows?: boolean;
     readonly leaderStatus: LeaderStatus | null;
     readonly counters: Readonly<CoreCounters>;
     readonly doubtsSettled: Readonly<DoubtsSettled>;

@@ -5,6 +5,7 @@ import { TaskOutcome } from "../../src/core/journal/outcomes.ts";
 import type { JournalEntry } from "../../src/core/journal/rows.ts";
 import { bitAt } from "../../src/core/member/commits/metadata.ts";
 import { Earlier, OpenRun, Phase, Verdict } from "../../src/core/protocol/messages.ts";
+import { coreStatus } from "../../src/inspect/core-status.ts";
 import { IN_TWO, OneLeader, SETTLE_MS } from "./one-leader.ts";
 import { granted, OneMember } from "./one-member.ts";
 import { claimOf, doubtsOf, factsOf, hashesOf, listOf, partitionReportOf } from "./support.ts";
@@ -352,12 +353,12 @@ test("J10: after the journal lost its newest records, a node still notices that 
   expect(ids.hasRead({ end: 2, atMs: 99 })).toBe(false);
 });
 
-test("J10: a commit names a newer journal record only after the node has found the one that the last commit named", () => {
+/** Two tasks have ended. Their rows are in the journal's records 0 and 1, which the node has not read. */
+function withTwoRowsWritten(): OneMember {
   const member = new OneMember().own().deliver(0, 3, ["pay-7", "pay-8", "pay-9"]);
   member.journalAnswers = false;
   member.answerAll();
   member.commitAll();
-  const committable = (): number => member.window.committable;
   for (const offset of [0, 1]) {
     member.end(offset, "success");
     member.tick(200);
@@ -367,12 +368,32 @@ test("J10: a commit names a newer journal record only after the node has found t
       rows: { end: offset + 1, atMs: 10 + offset },
     });
   }
+  return member;
+}
+
+test("J10: a commit names a newer journal record only after the node has found the one that the last commit named", () => {
+  const member = withTwoRowsWritten();
+  const committable = (): number => member.window.committable;
   expect(committable()).toBe(1);
   // The journal lost the first record, and another one has its offset.
   member.step({ type: "journal-read", entries: [{ offset: 0, atMs: 99, rows: [] }], next: 1 });
   expect(committable()).toBe(1);
   member.step({ type: "journal-read", entries: [{ offset: 1, atMs: 10, rows: [], formerOffset: 0 }], next: 2 });
   expect(committable()).toBe(2);
+});
+
+test("J10: an owner whose commits wait for a lost record raises the alarm itself, and has the loss recorded", () => {
+  const member = withTwoRowsWritten();
+  member.tick(60_000); // an index that is only behind is no loss
+  member.step({ type: "journal-read", entries: [{ offset: 0, atMs: 99, rows: [] }], next: 1 });
+  member.tick(29_000);
+  expect([...member.all("alarm"), ...member.all("journal-lacks")]).toEqual([]);
+  for (let times = 0; times < 3; times++) member.tick(1_000);
+  expect(member.all("alarm")).toMatchObject([{ code: "journal", message: expect.stringContaining("at offset 0") }]);
+  expect(member.all("journal-lacks")).toMatchObject([{ rows: { end: 1, atMs: 10 } }]);
+  expect(coreStatus(member.core, 0).lacksRows).toBe(true);
+  member.step({ type: "journal-read", entries: [{ offset: 1, atMs: 10, rows: [], formerOffset: 0 }], next: 2 });
+  expect(coreStatus(member.core, 0).lacksRows).toBe(false);
 });
 
 test("J8: a parked task runs once after a person's decision, however often the decision is sent", () => {

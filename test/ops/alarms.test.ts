@@ -52,6 +52,7 @@ const lacking = coreStatus({ leaderStatus: { ...healthy.leaderStatus!, lacksRows
 test.each<[AlarmCode, string, CoreStatus, number]>([
   ["truncated", "its partition is stopped", stopped, 2 * EVENT_SHOWN_MS],
   ["journal", "the leader lacks rows", lacking, 2 * EVENT_SHOWN_MS],
+  ["journal", "the node's own commits wait for lost rows", coreStatus({ lacksRows: true }), 2 * EVENT_SHOWN_MS],
   ["foreign-commit", "it is less than ten minutes old", healthy, EVENT_SHOWN_MS - 1],
 ])("the core's alarm %s is raised while %s", (code, _, status, lastsMs) => {
   const { alarms } = logged();

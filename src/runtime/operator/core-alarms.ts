@@ -31,15 +31,15 @@ export class CoreAlarms {
   /** Call this regularly. */
   poll(status: () => CoreStatus, now: number): void {
     if (this.#open.size === 0) return;
-    const { partitions, leaderStatus } = status();
+    const { partitions, leaderStatus, lacksRows } = status();
+    const waitsForRows = lacksRows === true || leaderStatus?.lacksRows === true;
     const stopped = new Set(
       partitions.filter((each) => each.stopped !== "").map(({ pid: partitionId }) => partitionId),
     );
     const overText = ({ code, partitionId, partition, at }: Open): string => {
       if (code === "foreign-commit" || code === "offsets-lost")
         return now - at < EVENT_SHOWN_MS ? "" : `${partition}: no new ${code} for ${ageText(EVENT_SHOWN_MS)}`;
-      if (code === "journal")
-        return leaderStatus?.lacksRows === true ? "" : `${partition}: this node waits for no lost rows any more`;
+      if (code === "journal") return waitsForRows ? "" : `${partition}: this node waits for no lost rows any more`;
       return stopped.has(partitionId) ? "" : `${partition} goes on, or has left this node`;
     };
     for (const [key, open] of this.#open) {

@@ -2,6 +2,7 @@
  * Commits say up to where the journal has the rows of committed tasks. The leader relies on such a commit only when its
  * own index has these rows (J4). If the journal lost them, the leader notices it here (J10).
  */
+import { GONE_AFTER_MS, raiseLostRows } from "../../journal/lost-rows.ts";
 import type { RowsEnd } from "../../journal/rows.ts";
 import { topicIndexOf, type PartitionId } from "../../protocol/identity.ts";
 import type { SharedState } from "../shared-state.ts";
@@ -15,8 +16,6 @@ interface WaitingCommit {
 
 /** At most this many commits of one partition wait for the journal. A further commit replaces the last one. */
 const COMMITS_MAX = 64;
-/** If lost rows are still missing after this time, the leader assumes that no node has them. */
-const GONE_AFTER_MS = 30_000;
 /** An index that is behind for this long may wait for rows that the journal no longer has. */
 const ASK_AFTER_MS = 5_000;
 
@@ -141,16 +140,10 @@ export class JournalBarrier {
       if (!this.#missing.has(rows) || !isLost(rows) || this.#lost.has(partitionId)) continue;
       if (this.#lost.size === 0) this.#lostAt = this.#leader.ctx.now;
       this.#lost.set(partitionId, rows);
-      const { ctx } = this.#leader;
-      const when = new Date(rows.atMs).toISOString();
-      ctx.alarm(
-        "journal",
-        partitionId,
-        `${ctx.partitionName(partitionId)}: the journal lost rows. The last commit names the journal's record at offset ` +
-          `${rows.end - 1}, written at ${when}. The journal ends at ${at} and does not have this record. So tasks with an ` +
-          `id wait, because nobody can tell whether they ran. Restore the journal's topic. Or stop all nodes and start ` +
-          `them with a higher --dedup-epoch: the cell then forgets all task ids`,
-      );
+      const finding =
+        `The journal ends at ${at} and does not have this record. So tasks with an id wait, because nobody can tell ` +
+        `whether they ran.`;
+      raiseLostRows(this.#leader.ctx, partitionId, rows, finding);
     }
   }
 }

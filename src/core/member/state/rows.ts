@@ -2,6 +2,7 @@
 import type { MemberEvent } from "../../protocol/events.ts";
 import type { PartitionId } from "../../protocol/identity.ts";
 import type { Decision } from "../../journal/decisions.ts";
+import { GONE_AFTER_MS, raiseLostRows } from "../../journal/lost-rows.ts";
 import { TaskOutcome } from "../../journal/outcomes.ts";
 import { addFirst, hasFirst, NO_ROWS, type FirstRun, type JournalRows, type RowsEnd } from "../../journal/rows.ts";
 import { NumberList, offsetAt, packAnyOrder } from "../../protocol/offsets.ts";
@@ -80,6 +81,8 @@ function takeWritten(window: PartitionWindow, { offsets, ends, decision }: Journ
 }
 
 export class Rows {
+  /** True while the journal has long lacked a record that a commit of this node's partitions names (J10). */
+  isRecordLost = false;
   readonly #state: Needs;
   readonly #ended = new Map<PartitionId, EndedHere>();
   readonly #firsts = new PlaceMap<FirstRun>();
@@ -91,6 +94,7 @@ export class Rows {
   #next = 1;
   #hasIds = false;
   #writtenAt = -Infinity;
+  #missingSince = Infinity;
 
   constructor(state: Needs) {
     this.#state = state;
@@ -179,14 +183,33 @@ export class Rows {
    */
   #countWritten(): void {
     const { ids } = this.#state;
+    let lacking: PartitionWindow | null = null;
     for (const written of this.#written.splice(0)) {
       const { rows, at, ownership } = written;
       const window = this.#state.windows.get(rows.partitionId);
       if (window?.ownership !== ownership) continue;
       const hasId = rows.ids.length > 0;
-      if (hasId && !ids.hasRead(window.commits.journalEnd)) this.#written.push(written);
-      else takeWritten(window, rows, hasId ? at : NO_ROWS);
+      if (!hasId || ids.hasRead(window.commits.journalEnd)) {
+        takeWritten(window, rows, hasId ? at : NO_ROWS);
+        continue;
+      }
+      this.#written.push(written);
+      if (window.commits.journalEnd.end <= ids.readTo) lacking ??= window;
     }
+    this.#watchLoss(lacking);
+  }
+
+  /** The leader may never notice the loss: it does not read the records that were outside the window at its start. */
+  #watchLoss(window: PartitionWindow | null): void {
+    const { ctx } = this.#state;
+    const wasLost = this.isRecordLost;
+    this.#missingSince = window === null ? Infinity : Math.min(this.#missingSince, ctx.now);
+    this.isRecordLost = ctx.now >= this.#missingSince + GONE_AFTER_MS;
+    if (window === null || wasLost || !this.isRecordLost) return;
+    const rows = window.commits.journalEnd;
+    const finding = "The journal does not have this record. So this partition's commits cannot pass tasks with an id.";
+    raiseLostRows(ctx, window.partitionId, rows, finding);
+    ctx.emit({ type: "journal-lacks", rows });
   }
 
   #take(): JournalRows[] {
