@@ -382,18 +382,45 @@ test("J10: a commit names a newer journal record only after the node has found t
   expect(committable()).toBe(2);
 });
 
-test("J10: an owner whose commits wait for a lost record raises the alarm itself, and has the loss recorded", () => {
+test("J10: an owner whose commits wait for a lost record raises the alarm itself, until it finds the record", () => {
   const member = withTwoRowsWritten();
   member.tick(60_000); // an index that is only behind is no loss
   member.step({ type: "journal-read", entries: [{ offset: 0, atMs: 99, rows: [] }], next: 1 });
   member.tick(29_000);
-  expect([...member.all("alarm"), ...member.all("journal-lacks")]).toEqual([]);
+  expect(member.all("alarm")).toEqual([]);
   for (let times = 0; times < 3; times++) member.tick(1_000);
   expect(member.all("alarm")).toMatchObject([{ code: "journal", message: expect.stringContaining("at offset 0") }]);
-  expect(member.all("journal-lacks")).toMatchObject([{ rows: { end: 1, atMs: 10 } }]);
+  expect(member.all("journal-lacks")).toEqual([]); // a stored loss would outlast the repair
   expect(coreStatus(member.core, 0).lacksRows).toBe(true);
   member.step({ type: "journal-read", entries: [{ offset: 1, atMs: 10, rows: [], formerOffset: 0 }], next: 2 });
   expect(coreStatus(member.core, 0).lacksRows).toBe(false);
+});
+
+test("J10: each partition that waits for a lost record gets its own alarm, after its own wait", () => {
+  const member = new OneMember().own({ partitionIds: [0, 1] });
+  for (const partitionId of [0, 1])
+    member.fetched(0, [0, 1], 2, { partitionId, ids: [`a-${partitionId}`, `b-${partitionId}`] });
+  member.claim();
+  member.journalAnswers = false;
+  member.answerAll();
+  member.commitAll();
+  for (let record = 0; record < 4; record++) {
+    member.end(record >> 1, "success", record % 2);
+    member.tick(200);
+    member.step({
+      type: "rows-written",
+      number: member.last("write-rows").number,
+      rows: { end: record + 1, atMs: 10 },
+    });
+  }
+  for (const offset of [0, 1]) {
+    member.step({ type: "journal-read", entries: [{ offset, atMs: 99, rows: [] }], next: offset + 1 });
+    member.tick(20_000);
+  }
+  const alarmed = () => member.all("alarm").map(({ partitionId }) => partitionId);
+  expect(alarmed()).toEqual([0]);
+  member.tick(11_000);
+  expect(alarmed()).toEqual([0, 1]);
 });
 
 test("J8: a parked task runs once after a person's decision, however often the decision is sent", () => {

@@ -30,11 +30,13 @@ class StoppedPartitions implements Observer {
 
   /**
    * Whether the journal lacks rows that a commit names. If no node has these rows, tasks with an id wait until a person
-   * acts (J10).
+   * acts (J10). The leader or a partition's owner has the alarm.
    */
   get lacksRows(): boolean {
-    const { nodes } = this.#world;
-    return this.#isRecorded || nodes.values().some(({ core }) => core?.leader?.state.journalBarrier.hasLost === true);
+    const hasAlarm = ({ core }: SimulatedNode): boolean =>
+      core !== null &&
+      (core.leader?.state.journalBarrier.hasLost === true || core.member.state.rows.missing.lost.size > 0);
+    return this.#isRecorded || this.#world.nodes.values().some(hasAlarm);
   }
 
   has(partition: number): boolean {

@@ -2,13 +2,13 @@
 import type { MemberEvent } from "../../protocol/events.ts";
 import type { PartitionId } from "../../protocol/identity.ts";
 import type { Decision } from "../../journal/decisions.ts";
-import { GONE_AFTER_MS, raiseLostRows } from "../../journal/lost-rows.ts";
 import { TaskOutcome } from "../../journal/outcomes.ts";
 import { addFirst, hasFirst, NO_ROWS, type FirstRun, type JournalRows, type RowsEnd } from "../../journal/rows.ts";
 import { NumberList, offsetAt, packAnyOrder } from "../../protocol/offsets.ts";
 import { PlaceMap } from "../../collections/place-map.ts";
 import { isDeadOrDelayed, type TaskName } from "../partition/task-life.ts";
 import type { PartitionWindow } from "../partition/window.ts";
+import { MissingRecords } from "./missing-records.ts";
 import type { SharedState } from "./shared-state.ts";
 
 type Needs = Pick<SharedState, "ctx" | "ids" | "group" | "revoked" | "windows" | "draining">;
@@ -81,8 +81,7 @@ function takeWritten(window: PartitionWindow, { offsets, ends, decision }: Journ
 }
 
 export class Rows {
-  /** True while the journal has long lacked a record that a commit of this node's partitions names (J10). */
-  isRecordLost = false;
+  readonly missing = new MissingRecords();
   readonly #state: Needs;
   readonly #ended = new Map<PartitionId, EndedHere>();
   readonly #firsts = new PlaceMap<FirstRun>();
@@ -94,7 +93,6 @@ export class Rows {
   #next = 1;
   #hasIds = false;
   #writtenAt = -Infinity;
-  #missingSince = Infinity;
 
   constructor(state: Needs) {
     this.#state = state;
@@ -182,8 +180,8 @@ export class Rows {
    * in the journal.
    */
   #countWritten(): void {
-    const { ids } = this.#state;
-    let lacking: PartitionWindow | null = null;
+    const { ctx, ids } = this.#state;
+    const lacking: PartitionWindow[] = [];
     for (const written of this.#written.splice(0)) {
       const { rows, at, ownership } = written;
       const window = this.#state.windows.get(rows.partitionId);
@@ -194,22 +192,9 @@ export class Rows {
         continue;
       }
       this.#written.push(written);
-      if (window.commits.journalEnd.end <= ids.readTo) lacking ??= window;
+      if (window.commits.journalEnd.end <= ids.readTo && !lacking.includes(window)) lacking.push(window);
     }
-    this.#watchLoss(lacking);
-  }
-
-  /** The leader may never notice the loss: it does not read the records that were outside the window at its start. */
-  #watchLoss(window: PartitionWindow | null): void {
-    const { ctx } = this.#state;
-    const wasLost = this.isRecordLost;
-    this.#missingSince = window === null ? Infinity : Math.min(this.#missingSince, ctx.now);
-    this.isRecordLost = ctx.now >= this.#missingSince + GONE_AFTER_MS;
-    if (window === null || wasLost || !this.isRecordLost) return;
-    const rows = window.commits.journalEnd;
-    const finding = "The journal does not have this record. So this partition's commits cannot pass tasks with an id.";
-    raiseLostRows(ctx, window.partitionId, rows, finding);
-    ctx.emit({ type: "journal-lacks", rows });
+    this.missing.watch(ctx, lacking);
   }
 
   #take(): JournalRows[] {

@@ -1,0 +1,34 @@
+/**
+ * Raises the alarm for partitions whose commits wait for a record that the journal lost (J10). The leader may never
+ * notice that loss: it does not read the records that were outside the window at its start.
+ *
+ * Only the leader writes a loss to the coordinator. An owner could not withdraw it once the partition has moved.
+ */
+import type { Context } from "../../context.ts";
+import { GONE_AFTER_MS, raiseLostRows } from "../../journal/lost-rows.ts";
+import type { PartitionId } from "../../protocol/identity.ts";
+import type { PartitionWindow } from "../partition/window.ts";
+
+const FINDING = "The journal does not have this record. So this partition's commits cannot pass tasks with an id.";
+
+export class MissingRecords {
+  /** The partitions that have the alarm. */
+  readonly lost = new Set<PartitionId>();
+  readonly #since = new Map<PartitionId, number>();
+
+  /** `lacking`: the index has read past the record that their last commit names, and has not found it. */
+  watch(ctx: Context, lacking: readonly PartitionWindow[]): void {
+    for (const partitionId of this.#since.keys()) {
+      if (lacking.some((window) => window.partitionId === partitionId)) continue;
+      this.#since.delete(partitionId);
+      this.lost.delete(partitionId);
+    }
+    for (const { partitionId, commits } of lacking) {
+      const since = this.#since.get(partitionId) ?? ctx.now;
+      this.#since.set(partitionId, since);
+      if (ctx.now < since + GONE_AFTER_MS || this.lost.has(partitionId)) continue;
+      this.lost.add(partitionId);
+      raiseLostRows(ctx, partitionId, commits.journalEnd, FINDING);
+    }
+  }
+}
