@@ -1,5 +1,5 @@
 /** `bun run bench NAME [options]`: runs one benchmark. */
-import { UsageError } from "./options.ts";
+import { helpOf, refuseFolders, UsageError } from "./options.ts";
 
 const benchmarks = {
   bloom: "the Bloom filter alone",
@@ -23,12 +23,17 @@ if (!Object.hasOwn(benchmarks, name)) {
   process.stderr.write(`usage: bun run bench NAME [options]\n${known.join("\n")}\n`);
   process.exit(2);
 }
+if (rest.includes("--help") || rest.includes("-h")) {
+  console.log(await helpOf(name));
+  process.exit(0);
+}
 process.argv.splice(2, process.argv.length - 2, ...rest);
 try {
+  refuseFolders(rest);
   await import(`./${name}.ts`);
 } catch (error) {
   const isUnparsed = error instanceof TypeError && "code" in error && String(error.code).startsWith("ERR_PARSE_ARGS");
   if (!(isUnparsed || error instanceof UsageError)) throw error;
-  process.stderr.write(`${error.message}. The options of this benchmark stand at the top of bench/${name}.ts\n`);
+  process.stderr.write(`${error.message}. For the options: bun run bench ${name} --help\n`);
   process.exit(2);
 }

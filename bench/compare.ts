@@ -34,6 +34,7 @@ const BULLMQ_NOOP_SHARE = 0.1;
 interface Report {
   readonly machineText: string;
   readonly rounds: number;
+  readonly isQuick?: boolean;
   readonly results: readonly WorkResult[];
 }
 
@@ -53,7 +54,8 @@ const { values } = parseArgs({
 });
 
 const report = values.from === undefined ? await run() : await readReport(values.from);
-const caption = `${report.machineText}; the servers on the same machine; rounds: ${report.rounds}`;
+const length = report.isQuick === true ? "a quick run, too short to judge" : `rounds: ${report.rounds}`;
+const caption = `${report.machineText}; the servers on the same machine; ${length}`;
 console.log(caption);
 console.log(
   `${PROCESSES} processes each; tasks of ${VALUE_BYTES} bytes with UUID ids; ${BENCH_PARTITIONS} partitions; ` +
@@ -67,8 +69,9 @@ async function run(): Promise<Report> {
   const rounds = wholeNumber("rounds", values.rounds, values.quick ? 1 : 5);
   const works = chosen("work", values.work, WORKS).map((work) => ({
     ...work,
-    tasks: wholeNumber("tasks", values.tasks, values.quick ? work.tasks / 10 : work.tasks),
+    tasks: wholeNumber("tasks", values.tasks, values.quick ? work.tasks / 10 : work.tasks, 1),
   }));
+  const isQuick = values.quick;
   const contestants = await chosenContestants();
   const results = works.map((work) => ({
     work,
@@ -86,9 +89,9 @@ async function run(): Promise<Report> {
       const turns = round % 2 === 1 ? [...contestants.entries()] : [...contestants.entries()].toReversed();
       for (const [index, contestant] of turns) rows[index]!.samples.push(await take(stage, work, contestant));
     }
-    await writeReport(values.json, { machine, machineText, rounds: round, results, verdicts: judge(results) });
+    await writeReport(values.json, { machine, machineText, rounds: round, isQuick, results, verdicts: judge(results) });
   }
-  return { machineText, rounds, results };
+  return { machineText, rounds, isQuick, results };
 }
 
 async function chosenContestants(): Promise<readonly Contestant[]> {

@@ -1,12 +1,33 @@
 /** Values of a benchmark's options. */
+import { statSync } from "node:fs";
+import { join } from "node:path";
+import { parseArgs } from "node:util";
 
 /** Ends a benchmark with its message alone. */
 export class UsageError extends Error {}
 
-export function wholeNumber(option: string, text: string | undefined, byDefault: number): number {
+/** A benchmark's help is the comment at the top of its file. */
+export async function helpOf(name: string): Promise<string> {
+  const source = await Bun.file(join(import.meta.dir, `${name}.ts`)).text();
+  const comment = source.slice("/**".length, source.indexOf("*/"));
+  return comment.replaceAll(/^ \* ?/gm, "").trim();
+}
+
+/** The results are written after minutes of measuring. A wrong path must not cost them. */
+export function refuseFolders(args: readonly string[]): void {
+  const file = { type: "string" } as const;
+  const { values } = parseArgs({ args: [...args], options: { json: file, svg: file }, strict: false });
+  for (const option of ["json", "svg"]) {
+    const path = values[option];
+    if (typeof path === "string" && statSync(path, { throwIfNoEntry: false })?.isDirectory() === true)
+      throw new UsageError(`--${option}: expected a file, got the folder ${JSON.stringify(path)}`);
+  }
+}
+
+export function wholeNumber(option: string, text: string | undefined, byDefault: number, above = 0): number {
   const value = Number(text ?? byDefault);
-  if (Number.isSafeInteger(value) && value > 0) return value;
-  throw new UsageError(`--${option}: expected a whole number above 0, got ${JSON.stringify(text)}`);
+  if (Number.isSafeInteger(value) && value > above) return value;
+  throw new UsageError(`--${option}: expected a whole number above ${above}, got ${JSON.stringify(text)}`);
 }
 
 /** The option may be repeated, and may have several names with commas between them. */

@@ -9,6 +9,7 @@ import { checkOut } from "../../test/support/check-out.ts";
 import { type KafkaServer, startKafka } from "../../test/support/servers/kafka.ts";
 import { temporaryFolder } from "../../test/support/servers/processes.ts";
 import { startZooKeeper, type ZooKeeperServer } from "../../test/support/servers/zookeeper.ts";
+import { UsageError } from "../options.ts";
 import { say } from "../report.ts";
 import "./calm-kafkajs.ts";
 
@@ -46,5 +47,8 @@ export async function openStage(isProfiled: boolean, joinMs = 500): Promise<Stag
 /** Unpacks a commit, and returns its folder. */
 export async function sourcesOf(commit: string): Promise<string> {
   const { path } = await temporaryFolder("vouch-bench");
-  return dirname(await checkOut(commit, join(path, "sources")));
+  const entry = await checkOut(commit, join(path, "sources")).catch(() => {
+    throw new UsageError(`--against: expected a commit that this clone has, got ${JSON.stringify(commit)}`);
+  });
+  return dirname(entry);
 }

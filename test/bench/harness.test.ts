@@ -21,6 +21,25 @@ test("a wrong option says what was expected and what came", () => {
   expect(() => wholeNumber("tasks", "1.5", 1)).toThrow('--tasks: expected a whole number above 0, got "1.5"');
 });
 
+test.each([
+  [["compare", "--help"], 0, "\n    --quick  "],
+  [["scale", "-h"], 0, "\n    --memory  "],
+  [["compare", "--json", "docs"], 2, '--json: expected a file, got the folder "docs"'],
+  [["compare", "--svg=docs"], 2, '--svg: expected a file, got the folder "docs"'],
+  [["compare", "--tasks", "1"], 2, '--tasks: expected a whole number above 1, got "1"'],
+  [["compare", "--only", "vouch", "--against", "nosuch"], 2, 'expected a commit that this clone has, got "nosuch"'],
+])(
+  "bench %j answers without measuring",
+  async (args, code, text) => {
+    const cwd = join(import.meta.dir, "../..");
+    const child = Bun.spawn([process.execPath, "bench/bench.ts", ...args], { cwd, stderr: "pipe" });
+    const output = await Promise.all([child.stdout.text(), child.stderr.text()]);
+    expect(output.join("")).toContain(text);
+    expect(await child.exited).toBe(code);
+  },
+  30_000,
+);
+
 test("all payloads have the same size", () => {
   expect([0, 9_999_999].map((n) => JSON.stringify(payloadOf(n)).length)).toEqual([VALUE_BYTES, VALUE_BYTES]);
 });
