@@ -525,7 +525,7 @@ export const seededBugs: readonly SeededBug[] = [
     bug: "the watermark is told before the commit is acknowledged",
     find: "sent.push({\n        partitionId: window.partitionId,\n        ownership: window.ownership,\n        position,\n        anchors,\n        ends: endsInCommit(window),\n        dead: window.commits.dead.length,\n      });",
     replace:
-      "sent.push({ partitionId: window.partitionId, ownership: window.ownership, position, anchors, ends: endsInCommit(window), dead: window.commits.dead.length });\n      state.commitNotes.push({ partitionId: window.partitionId, ownership: window.ownership, generation: 1, position });\n      state.hasCommitNews = true;",
+      "sent.push({ partitionId: window.partitionId, ownership: window.ownership, position, anchors, ends: endsInCommit(window), dead: window.commits.dead.length });\n      state.commitNotes.push({ partitionId: window.partitionId, ownership: window.ownership, generation: 1, position, logEpoch: window.log.epoch, journal: window.commits.journalEnd });\n      state.hasCommitNews = true;",
   },
   {
     id: "r14-unknown",
