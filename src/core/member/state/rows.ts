@@ -98,6 +98,8 @@ export class Rows {
   #number = 0; // of the last write
   #hasIds = false;
   #isLazy = true;
+  /** The sender of a decision waits for one of the rows. */
+  #isAwaited = false;
   #writtenAt = -Infinity;
 
   constructor(state: SharedState) {
@@ -133,9 +135,8 @@ export class Rows {
     }
     tasks.ranges.push({ offset, count: 1, end: outcome, runMs, at: now });
     if (hasId) this.#hasIds = true;
-    // The sender of a reschedule waits for this row.
     if (outcome === TaskOutcome.postponed && this.#state.windows.get(partitionId)?.letters.decisionAt(offset))
-      this.#writtenAt = -Infinity;
+      this.#isAwaited = true;
     this.#isLazy &&= outcome === TaskOutcome.executed && hasLazyRows(this.#state, partitionId);
   }
 
@@ -169,6 +170,7 @@ export class Rows {
     this.#count += all.length;
     this.#hasIds = true;
     this.#isLazy = false;
+    this.#isAwaited ||= decision !== undefined;
   }
 
   /** The row of a duplicate or a conflict names the record that came first. */
@@ -186,7 +188,7 @@ export class Rows {
 
   #isDue(): boolean {
     const { ctx, group, draining } = this.#state;
-    if (group.barrier || draining || this.#others[0]?.decision !== undefined) return true;
+    if (group.barrier || draining || this.#isAwaited) return true;
     const { rowDelayMs, uncommittedSpanMax } = ctx.settings;
     if (this.#count >= uncommittedSpanMax / 2) return true; // a partition pauses at this span if it cannot commit
     if (this.#isLazy && this.#count < LAZY_ROWS_MAX) return ctx.now >= this.#writtenAt + LAZY_LONGER * rowDelayMs;
@@ -244,7 +246,7 @@ export class Rows {
     this.#ended.clear();
     this.#open = null;
     this.#count = 0;
-    this.#hasIds = false;
+    this.#hasIds = this.#isAwaited = false;
     this.#isLazy = true;
     return taken;
   }
