@@ -4,8 +4,9 @@
  */
 import { formatAddress } from "../../support/address.ts";
 import { VouchError } from "../../support/errors.ts";
+import { endsWithin } from "../../support/waiting.ts";
 import type { ServerAddress } from "./connect-string.ts";
-import type { Connection, ConnectionOptions, ZooKeeperMachine } from "./connection-port.ts";
+import type { Connection, ConnectionListener, ConnectionOptions, ZooKeeperMachine } from "./connection-port.ts";
 import type { Reply } from "./requests.ts";
 import {
   type SessionTicket,
@@ -60,11 +61,13 @@ export class ZooKeeperSession {
   readonly #options: SessionOptions;
   readonly #listener: SessionListener;
   readonly #supervisor: SessionSupervisor;
-  #connection: { readonly number: number; readonly link: Connection } | null = null;
+  #connection: { readonly number: number; readonly server: number; readonly link: Connection } | null = null;
+  /** Of the last session, unless it is known to have expired. */
+  #lastTicket: SessionTicket | null = null;
   #zxid = 0n;
   #timer: ReturnType<typeof setTimeout> | null = null;
   #wakeAtMs = 0;
-  #ending: Promise<void> = Promise.resolve();
+  #ending: Promise<unknown> = Promise.resolve();
   readonly #actions: SupervisorAction[] = [];
   #performing = false;
 
@@ -159,12 +162,15 @@ export class ZooKeeperSession {
         this.#drop(action.connection)?.dispose();
         return;
       case "end-session":
-        this.#ending = this.#drop(action.connection)?.endSession(this.timeoutMs / 6) ?? this.#ending;
+        this.#ending = Promise.all([this.#ending, this.#drop(action.connection)?.endSession(this.timeoutMs / 6)]);
         return;
       case "probe":
         this.#probe(action.connection);
         return;
       case "connected":
+        if (!action.resumed && this.#lastTicket !== null)
+          this.#ending = this.#endLost(this.#lastTicket, this.#connection!.server);
+        this.#lastTicket = action.ticket;
         this.#listener.connected(action.ticket, action.resumed);
         return;
       case "suspended":
@@ -181,29 +187,40 @@ export class ZooKeeperSession {
     }
   }
 
-  #connect(number: number, serverIndex: number, resume: SessionTicket | null): void {
-    const { servers, sessionMs, auth, tls, aclOfNewRecords, machine } = this.#options;
+  #connect(number: number, server: number, resume: SessionTicket | null): void {
     // A new session may begin on a server that lacks the newest transactions.
     if (resume === null) this.#zxid = 0n;
-    const link = machine.connect(
-      {
-        server: servers[serverIndex]!,
-        sessionMs,
-        resume,
-        zxid: this.#zxid,
-        auth,
-        tls,
-        aclOfNewRecords,
-        nowMs: machine.nowMs,
+    const link = this.#open(server, resume, {
+      handshake: (ticket) => this.#step({ type: "handshake", connection: number, ticket }),
+      expired: () => {
+        this.#lastTicket = null;
+        this.#step({ type: "expired", connection: number });
       },
-      {
-        handshake: (ticket) => this.#step({ type: "handshake", connection: number, ticket }),
-        expired: () => this.#step({ type: "expired", connection: number }),
-        answered: (sentAtMs) => this.#step({ type: "answered", connection: number, sentAtMs }),
-        ended: (reason) => this.#step({ type: "ended", connection: number, reason }),
-      },
+      answered: (sentAtMs) => this.#step({ type: "answered", connection: number, sentAtMs }),
+      ended: (reason) => this.#step({ type: "ended", connection: number, reason }),
+    });
+    this.#connection = { number, server, link };
+  }
+
+  /**
+   * ZooKeeper keeps a session that was given up (Z3) until it expires, and a late request or a restart of the ensemble
+   * prolongs it. Meanwhile its records would keep this node from registering, and all nodes from electing a leader.
+   */
+  async #endLost(ticket: SessionTicket, server: number): Promise<void> {
+    const answer = Promise.withResolvers<void>();
+    const answered = (): void => answer.resolve();
+    const link = this.#open(server, ticket, { handshake: answered, expired: answered, ended: answered, answered });
+    await endsWithin(answer.promise, ticket.timeoutMs / 6);
+    await link.endSession(ticket.timeoutMs / 6);
+  }
+
+  #open(serverIndex: number, resume: SessionTicket | null, listener: ConnectionListener): Connection {
+    const { servers, sessionMs, auth, tls, aclOfNewRecords, machine } = this.#options;
+    const [server, zxid] = [servers[serverIndex]!, this.#zxid];
+    return machine.connect(
+      { server, sessionMs, resume, zxid, auth, tls, aclOfNewRecords, nowMs: machine.nowMs },
+      listener,
     );
-    this.#connection = { number, link };
   }
 
   #drop(number: number): Connection | null {

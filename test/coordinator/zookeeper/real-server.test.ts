@@ -2,6 +2,8 @@ import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { createServer, type Server, type Socket } from "node:net";
 import { once } from "node:events";
 import zookeeper from "node-zookeeper-client";
+import { realMachine } from "../../../src/coordinator/zookeeper/machine.ts";
+import { withSession } from "../../../src/coordinator/zookeeper/session.ts";
 import { openZooKeeperCoordinator } from "../../../src/coordinator/zookeeper/zookeeper-coordinator.ts";
 import { TestNode, WAIT_MS, codeOf } from "../../conformance/coordinator-nodes.ts";
 import { memberInfo, type ZooKeeperSpec } from "../../conformance/coordinator-spec.ts";
@@ -353,4 +355,26 @@ test("many reads of the pauses set one watch, and a dozen writes at once all suc
   for (let i = 0; i < 3; i++) await coordinator.readPauses(onChange);
   await Promise.all(Array.from({ length: 12 }, write));
   expect(calls).toBe(1);
+});
+
+test("Z3: the records of a session that was given up go before it would expire", async () => {
+  let sleptMs = 0;
+  const machine = { ...realMachine, nowMs: () => performance.now() + sleptMs };
+  const servers = [{ host: "127.0.0.1", port: server.port }];
+  const options = { servers, sessionMs: SESSION_MS, probePath: "/", auth: null, machine };
+  await withSession(
+    options,
+    () => undefined,
+    async (session, first) => {
+      const create = (id) => session.request(id, (connection) => connection.create("/given-up", "", "ephemeral"));
+      expect((await create(first)).kind).toBe("ok");
+      sleptMs = SESSION_MS;
+      await waitUntil(
+        "the record's end",
+        async () => (await create(session.sessionId)).kind === "ok",
+        SESSION_MS * 0.8,
+      );
+      expect([session.sessionId === first, session.timeoutMs]).toEqual([false, SESSION_MS]);
+    },
+  );
 });

@@ -53,6 +53,19 @@ test("R17: a leader whose server is cut off from the ensemble never relies on it
   }
 });
 
+test("a leader that has given up its session ends it when ZooKeeper is back, so that nobody waits for its expiry", () => {
+  inWorld({}, (world) => {
+    const a = TestCoordinator.started(world, "a");
+    world.ask(a.process, () => a.coordinator.compete(0));
+    world.zookeeper.setQuorum(false);
+    world.until(() => a.states().at(-1) === "lost");
+    world.zookeeper.setQuorum(true); // all sessions get their whole time again
+    world.time.advance(SESSION_MS - 1);
+    expect(world.zookeeper.read("/vouch/cell/leader")).toBeNull();
+    expect([a.states().at(-1), world.zookeeper.sessionCount]).toEqual(["connected", 1]);
+  });
+});
+
 function storm(world: TestWorld): string[] {
   const { zookeeper, random } = world;
   const names = ["a", "b", "c"];
