@@ -25,6 +25,8 @@ export interface PartitionReaderOptions {
 }
 
 const TRIES = 10;
+/** Each further try waits so long for records. A new leader hides them until its followers have fetched from it. */
+const RETRY_WAIT_MS = 250;
 const BACKGROUND_BYTES_MAX = 256 * 1024;
 /** A guess, to read little more than is needed. */
 const RECORD_BYTES = 2 * 1024;
@@ -46,7 +48,7 @@ export class PartitionReader {
     const { inBackground = false, mayEndEarly = false } = this.#options;
     for (let tries = 0; tries < TRIES; tries++) {
       if (inBackground) await nextTurn(); // the embedded log answers without leaving the turn
-      const part = await topic.read(position, 0, bytesMax, this.#partition);
+      const part = await topic.read(position, tries === 0 ? 0 : RETRY_WAIT_MS, bytesMax, this.#partition);
       if (inBackground) garbage.scanned(part.records.length);
       const next = Math.max(part.next, part.logStart);
       if (next > position) return { ...part, next };

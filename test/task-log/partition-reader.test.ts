@@ -42,3 +42,12 @@ test("a log that is shorter than the range is an error, unless the range may end
   expect(await offsetsBetween(reader, 3, 20)).toEqual([9]);
   expect((await Array.fromAsync(reader.at([9, 15]))).flat().map(([offset]) => offset)).toEqual([9]);
 });
+
+test("a new leader whose high watermark lags for a second is waited for", async () => {
+  const [lagging, ready] = [logWith([3], Infinity), logWith([3])];
+  let nowMs = 0;
+  const read = (position: number, maxWaitMs: number) =>
+    ((nowMs += 1 + maxWaitMs) < 1_000 ? lagging : ready).topic.read(position, maxWaitMs);
+  const reader = new PartitionReader({ ...ready, topic: { ...ready.topic, read } });
+  expect(await offsetsBetween(reader, 3, 12)).toEqual([3]);
+});
