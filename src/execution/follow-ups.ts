@@ -157,7 +157,8 @@ export class FollowUps {
       const traced = withTrace(task, producerSpanOf(parent.record));
       await Promise.race([this.#outbox.send(topic, [traced], timeoutMs), run.aborted]);
       run.failures.delete(key);
-      this.#options.notes?.sent(attempt, topic, id);
+      const source = task.isIdGenerated && id === task.id ? { parentId: sender.id, name } : undefined;
+      this.#options.notes?.sent(attempt, topic, id, source);
       return { id };
     } catch (cause) {
       attempt.signal.throwIfAborted();

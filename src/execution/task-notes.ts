@@ -3,11 +3,12 @@
  * that has none of these gets no entry.
  */
 import { PlaceMap } from "../core/collections/place-map.ts";
-import type { NotedCall, RowNote, Runs } from "../core/protocol/runs.ts";
+import type { NotedCall, NotedSend, RowNote, Runs } from "../core/protocol/runs.ts";
 import type { PartitionId } from "../core/protocol/identity.ts";
-import { offsetAt, type Offsets } from "../core/protocol/offsets.ts";
+import { offsetAt } from "../core/protocol/offsets.ts";
+import type { JournalRows } from "../core/protocol/rows.ts";
 import { classOf, summarizeError } from "../support/errors.ts";
-import { boundedTaskId, hashedTaskId } from "../tasks/task-id.ts";
+import { boundedTaskId, hashedTaskId, isPositionId } from "../tasks/task-id.ts";
 import type { Attempt } from "./attempt.ts";
 
 /** Of more calls, a note keeps the first and the last half. */
@@ -21,9 +22,17 @@ const MOVED_CALLS_MAX = 40;
 const ENTRIES_MAX = 50_000;
 
 interface Draft extends RowNote {
+  readonly offset: number;
+  parentId?: string;
   calls?: NotedCall[];
-  sent?: [topic: string, id: string][];
+  sent?: NotedSend[];
   sentMore?: true;
+}
+
+/** What `followUpId` has made an id from. */
+interface IdSource {
+  readonly parentId: string;
+  readonly name: string;
 }
 
 type Task = Pick<Attempt, "partitionId" | "offset">;
@@ -49,14 +58,18 @@ export class TaskNotes {
     else this.#added();
   }
 
-  sent(parent: Task, topic: string, sentId: string): void {
+  sent(parent: Task, topic: string, sentId: string, source?: IdSource): void {
     const note = this.#draftOf(parent);
     const id = this.#hashesIds ? hashedTaskId(sentId) : sentId.length <= ID_LENGTH_MAX ? sentId : boundedTaskId(sentId);
     const sent = (note.sent ??= []);
     if (sent.some((known) => known[0] === topic && known[1] === id)) return;
     if (sent.length === SENT_MAX) note.sentMore = true;
     else {
-      sent.push([topic, id]);
+      // A name can be as confidential as an id. The follow-ups of a task without an id depend on its payload.
+      const nameLengthMax = this.#hashesIds ? 0 : id.length;
+      const isDerived = source !== undefined && source.name.length <= nameLengthMax && !isPositionId(source.parentId);
+      if (isDerived) note.parentId = source.parentId;
+      sent.push(isDerived ? [topic, id, source.name] : [topic, id]);
       this.#added();
     }
   }
@@ -69,12 +82,16 @@ export class TaskNotes {
     return this.#notes.get(partitionId, offset);
   }
 
-  /** Returns the notes of these tasks, and forgets them. Null if they have none. */
-  take(partitionId: PartitionId, offsets: Offsets): RowNote[] | null {
-    let taken: RowNote[] | null = null;
+  /** Returns the notes of these tasks by the index of their row, and forgets them. Null if they have none. */
+  take({
+    partitionId,
+    offsets,
+    ids,
+  }: Pick<JournalRows, "partitionId" | "offsets" | "ids">): Map<number, RowNote> | null {
+    let taken: Map<number, RowNote> | null = null;
     for (let i = 0; this.#notes.size > 0 && i < offsets.count; i++) {
-      const note = this.#remove(partitionId, offsetAt(offsets, i));
-      if (note !== undefined) (taken ??= []).push(note);
+      const draft = this.#remove(partitionId, offsetAt(offsets, i));
+      if (draft !== undefined) (taken ??= new Map()).set(i, storedNote(draft, ids[i] === draft.parentId));
     }
     return taken;
   }
@@ -100,7 +117,7 @@ export class TaskNotes {
     }
   }
 
-  #remove(partitionId: PartitionId, offset: number): RowNote | undefined {
+  #remove(partitionId: PartitionId, offset: number): Draft | undefined {
     const note = this.#notes.get(partitionId, offset);
     if (note === undefined) return undefined;
     this.#notes.delete(partitionId, offset);
@@ -108,4 +125,11 @@ export class TaskNotes {
     this.#entries -= (note.calls?.length ?? 0) + (note.sent?.length ?? 0);
     return note;
   }
+}
+
+/** Without the ids that a reader can derive, the notes of tasks that send the same follow-ups are equal. */
+function storedNote({ calls, sent, sentMore }: Draft, rowHasParentId: boolean): RowNote {
+  const stored = ([topic, id, name]: NotedSend): NotedSend =>
+    rowHasParentId && name !== undefined ? [topic, "", name] : [topic, id];
+  return { ...(calls && { calls }), ...(sent && { sent: sent.map(stored) }), ...(sentMore && { sentMore }) };
 }

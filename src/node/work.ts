@@ -88,7 +88,7 @@ export function createWork(
       boundedTaskId(`${defaultIdPrefix(topic, identity.idOf(topic))}${partition}:${offset}`),
     letterTopicOf: (topic, kind, atMs) =>
       names.letterTopicAt(topic, kind, atMs) ?? tasks.find((task) => task.topic === topic)?.[`${kind}Topic`] ?? "",
-    takeNotes: ({ partitionId, offsets }) => notes.take(partitionId, offsets),
+    takeNotes: (rows) => notes.take(rows),
     recordLoss: (loss) =>
       retry(
         { log, signal: options.signal ?? new AbortController().signal },

@@ -8,9 +8,24 @@ import { isCount } from "./stored-value.ts";
 /** The last time that a `Date` can hold. */
 const TIME_MAX = 8.64e15;
 
-/** One line of JSON for each note. It begins with the offset, so a reader parses only the line that it wants. */
-export function packNotes(notes: readonly RowNote[]): Uint8Array {
-  return Buffer.from(notes.map(({ offset, ...note }) => `${JSON.stringify({ offset, ...note })}\n`).join(""));
+interface Line extends RowNote {
+  /** The indexes of the rows that have this note: the first and the last of each range. */
+  readonly rows: [first: number, last: number][];
+}
+
+/** A search can ask for each row of a record. */
+const parsed = new WeakMap<Uint8Array, readonly Line[]>();
+
+/** One line of JSON for all rows with an equal note. `notes` is by the index of the row, which must rise. */
+export function packNotes(notes: ReadonlyMap<number, RowNote>): Uint8Array {
+  const lines = new Map<string, Line>();
+  for (const [row, note] of notes) {
+    const { rows } = lines.getOrInsertComputed(JSON.stringify(note), () => ({ rows: [], ...note }));
+    const range = rows.at(-1);
+    if (range?.[1] === row - 1) range[1] = row;
+    else rows.push([row, row]);
+  }
+  return Buffer.from([...lines.values()].map((line) => `${JSON.stringify(line)}\n`).join(""));
 }
 
 /** The whole notes within the first `bytes`. */
@@ -18,17 +33,22 @@ export function notesWithin(column: Uint8Array, bytes: number): Uint8Array {
   return column.subarray(0, bytes <= 0 ? 0 : column.lastIndexOf("\n".charCodeAt(0), bytes - 1) + 1);
 }
 
-export function noteAt(column: Uint8Array | undefined, offset: number): RowNote | undefined {
+export function noteAt(column: Uint8Array | undefined, row: number): RowNote | undefined {
   if (column === undefined) return undefined;
-  const bytes = Buffer.from(column.buffer, column.byteOffset, column.length);
-  const from = bytes.indexOf(`{"offset":${offset},`);
-  if (from < 0) return undefined;
+  const lines = parsed.getOrInsertComputed(column, () => new TextDecoder().decode(column).split("\n").flatMap(lineIn));
+  return lines.find(({ rows }) => rows.some(([first, last]) => first <= row && row <= last));
+}
+
+function lineIn(text: string): Line[] {
   try {
-    const note = JSON.parse(bytes.toString("utf8", from, bytes.indexOf("\n", from))) as RowNote;
-    const { calls = [], sent = [] } = note;
-    return calls.every(isCall) && sent.every(([topic, id]) => areStrings(topic, id)) ? note : undefined;
+    const line = JSON.parse(text) as Line;
+    const { rows, calls = [], sent = [] } = line;
+    const hasRows = rows.every(([first, last]) => isCount(first) && isCount(last));
+    return hasRows && calls.every(isCall) && sent.every(([to, id, name = ""]) => areStrings(to, id, name))
+      ? [line]
+      : [];
   } catch {
-    return undefined;
+    return [];
   }
 }
 

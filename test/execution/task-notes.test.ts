@@ -1,7 +1,9 @@
 import { expect, test } from "bun:test";
 import { packAnyOrder } from "../../src/core/protocol/offsets.ts";
 import { TaskNotes } from "../../src/execution/task-notes.ts";
+import { noteAt, packNotes } from "../../src/wire/journal-notes.ts";
 
+const rowsAt = (offsets: number[], ids: string[] = []) => ({ partitionId: 0, offsets: packAnyOrder(offsets), ids });
 const task = (offset: number, attempt = 1) => ({ partitionId: 0, offset, attempt });
 
 test("a note keeps the first and the last runs, short errors, and each of the first follow-ups once", () => {
@@ -10,11 +12,11 @@ test("a note keeps the first and the last runs, short errors, and each of the fi
     notes.called(task(7, attempt), 1, "failed", new Error("long ".repeat(10_000)));
     for (const id of ["same", `mail-${attempt}`]) notes.sent(task(7), "mails", id);
   }
-  const { calls, sent, sentMore } = notes.take(0, packAnyOrder([6, 7]))![0]!;
+  const { calls, sent, sentMore } = notes.take(rowsAt([6, 7]))!.get(1)!;
   expect([0, 9, 10, 19, 20].map((i) => calls![i]?.[2])).toEqual([1, 10, 491, 500, undefined]);
   expect(calls![0]![4].length).toBeLessThanOrEqual(200);
   expect([new Set(sent!.map(String)).size, sentMore]).toEqual([20, true]);
-  expect(notes.take(0, packAnyOrder([7]))).toBeNull();
+  expect(notes.take(rowsAt([7]))).toBeNull();
 });
 
 test("a task that moves again and again gets no more notes", () => {
@@ -30,5 +32,25 @@ test("a task that moves again and again gets no more notes", () => {
 test("of too many notes, the oldest are dropped", () => {
   const notes = new TaskNotes(false);
   for (let offset = 0; offset <= 50_000; offset++) notes.called(task(offset), 1, "snoozed");
-  expect([0, 50_000].map((offset) => notes.of(0, offset)?.offset)).toEqual([undefined, 50_000]);
+  expect([0, 50_000].map((offset) => notes.of(0, offset) !== undefined)).toEqual([false, true]);
+});
+
+test("tasks that send the same follow-up share one note, which a task between them does not get", () => {
+  const notes = new TaskNotes(false);
+  const ids = Array.from({ length: 1_000 }, (_, i) => `user-${i}`);
+  for (const [i, parentId] of ids.entries())
+    if (i !== 400) notes.sent(task(i), "mails", `${parentId}~hash`, { parentId, name: "tips" });
+  const column = packNotes(notes.take(rowsAt([...ids.keys()], ids))!);
+  expect(column.length).toBeLessThan(70);
+  expect([399, 400, 401].map((row) => noteAt(column, row)?.sent?.length)).toEqual([1, undefined, 1]);
+});
+
+test.each([
+  ["the parent has no id of its own", false, "orders@x:0:0", "orders@x:0:0"],
+  ["the row lacks the parent's id", false, "user-1", ""],
+  ["its name may be confidential", true, "user-1", "user-1"],
+])("a note has the id of a follow-up if %s", (_, hashesIds, parentId, rowId) => {
+  const notes = new TaskNotes(hashesIds);
+  notes.sent(task(0), "mails", "user-1~hash", { parentId, name: "ines" });
+  expect(notes.take(rowsAt([0], [rowId]))!.get(0)!.sent).toEqual([["mails", expect.stringMatching(/./)]]);
 });

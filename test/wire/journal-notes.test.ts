@@ -14,7 +14,7 @@ const ROWS = {
   firsts: new Float64Array(0),
 };
 
-const noteOf = (offset: number, error: string) => ({ offset, calls: [[5, 1, 1, "failed", error] as const] });
+const noteOf = (offset: number, error: string) => ({ calls: [[offset, 1, 1, "failed", error] as const] });
 
 test("rows without notes have no such column", () => {
   expect(Buffer.from(encodeJournal(HEAD, [ROWS])[0]!).includes("notes")).toBe(false);
@@ -22,20 +22,20 @@ test("rows without notes have no such column", () => {
 
 test("notes that find no room are left out, and the rows stay one record", () => {
   const all = Array.from({ length: 2_000 }, (_, offset) => noteOf(offset, "语".repeat(200)));
-  const rows = { ...ROWS, notes: packNotes(all) };
+  const rows = { ...ROWS, notes: packNotes(new Map(all.entries())) };
   const records = encodeJournal(HEAD, [rows, rows]);
   expect(records.map(({ length }) => length <= 700_000)).toEqual([true]);
   const { notes } = decodeJournal(records[0]!)!.rows[0]!;
-  expect([noteAt(notes, 12), noteAt(notes, 1_999)]).toEqual([all[12], undefined]);
+  expect([noteAt(notes, 12), noteAt(notes, 1_999)]).toMatchObject([all[12], undefined]);
 });
 
 test("an error that looks like a note is none", () => {
-  expect(noteAt(packNotes([noteOf(1, `\n${JSON.stringify(noteOf(2, ""))}\n`)]), 2)).toBeUndefined();
+  expect(noteAt(packNotes(new Map([[1, noteOf(1, '\n{"rows":[[2,2]]}\n')]])), 2)).toBeUndefined();
 });
 
-test.each(['"calls":[[1', '"calls":7}', '"calls":[[9e15,1,1,"",""]]}', '"sent":[["mails",1]]}'])(
+test.each(['"calls":[[1', '"calls":7}', '"rows":[1]}', '"calls":[[9e15,1,1,"",""]]}', '"sent":[["mails",1]]}'])(
   "a damaged note is left out: %s",
   (rest) => {
-    expect(noteAt(Buffer.from(`{"offset":1,${rest}\n`), 1)).toBeUndefined();
+    expect(noteAt(Buffer.from(`{"rows":[[1,1]],${rest}\n`), 1)).toBeUndefined();
   },
 );

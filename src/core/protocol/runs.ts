@@ -32,11 +32,13 @@ export function runsOfRow(column: Uint32Array | undefined, i: number): Runs | un
 /** One call of the handler, or of the check if `attempt` is 0. `error` is "" if there is none. */
 export type NotedCall = readonly [atMs: number, tookMs: number, attempt: number, result: string, error: string];
 
+/** A follow-up. It has a `name` if its id follows from that and its parent's id. Then the journal has "" for `id`. */
+export type NotedSend = readonly [topic: string, id: string, name?: string];
+
 /** The details behind `Runs`, for one row. The shell adds them to the row; the core never sees them. */
 export interface RowNote {
-  readonly offset: number;
   readonly calls?: readonly NotedCall[];
-  readonly sent?: readonly (readonly [topic: string, id: string])[];
+  readonly sent?: readonly NotedSend[];
   /** The task has sent more follow-ups than `sent` has. */
   readonly sentMore?: true;
 }

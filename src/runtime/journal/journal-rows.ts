@@ -7,8 +7,9 @@ import type { DecodedRecord, NamedRows } from "../../wire/journal-record.ts";
 import type { BatchHasher } from "../topics/batch-hasher.ts";
 import { HASHED } from "./journal-topic.ts";
 import type { PartitionNames } from "../topics/partition-names.ts";
-import { packNotes } from "../../wire/journal-notes.ts";
-import type { RowNote } from "../../core/protocol/runs.ts";
+import { followUpId } from "../../tasks/follow-up.ts";
+import { noteAt, packNotes } from "../../wire/journal-notes.ts";
+import type { NotedSend, RowNote } from "../../core/protocol/runs.ts";
 
 export interface RowTranslatorOptions {
   readonly head: { readonly hashing: string };
@@ -16,7 +17,7 @@ export interface RowTranslatorOptions {
   readonly hasher: BatchHasher;
   /** Returns the task id for a dead or parked record that has none of its own. The letter has the same id. */
   readonly idAt: (topic: string, partition: number, offset: number) => string;
-  readonly takeNotes?: (rows: JournalRows) => readonly RowNote[] | null;
+  readonly takeNotes?: (rows: JournalRows) => ReadonlyMap<number, RowNote> | null;
 }
 
 export class RowTranslator {
@@ -79,4 +80,15 @@ export class RowTranslator {
     const hashes = Uint32Array.from(ids.flatMap((id) => [...hasher.taskIdPair(topicIndexOf(partitionId), id)]));
     return [{ ...known, hashes, ids }];
   }
+}
+
+/** The note of a row, with the id of each follow-up. */
+export function noteOf({ group, hashing }: DecodedRecord, rows: NamedRows, i: number): RowNote | undefined {
+  const withId = ([topic, stored, name]: NotedSend): NotedSend => {
+    if (name === undefined) return [topic, stored];
+    const id = followUpId({ topic: rows.topic, id: rows.ids[i] ?? "" }, null, group, name);
+    return [topic, hashing.endsWith(HASHED) ? hashedTaskId(id) : id];
+  };
+  const note = noteAt(rows.notes, i);
+  return note?.sent === undefined ? note : { ...note, sent: note.sent.map(withId) };
 }

@@ -18,7 +18,7 @@ import { bitOf, type EndedWithin, JournalBlocks, PAUSE_BIT, type Place } from ".
 import { JournalReader } from "./journal-reader.ts";
 import { bisect, type Chunk, type Part } from "./journal-times.ts";
 import { detailsOf, type TaskDetails } from "../../inspect/task/task-runs.ts";
-import { noteAt } from "../../wire/journal-notes.ts";
+import { noteOf } from "./journal-rows.ts";
 
 export interface JournalSearchOptions {
   readonly topic: JournalTopic;
@@ -225,14 +225,15 @@ export class JournalSearch {
     }
   }
 
-  #endOf({ node, atMs }: DecodedRecord, rows: NamedRows, i: number, details?: TaskDetails[]): TaskEnd {
+  #endOf(record: DecodedRecord, rows: NamedRows, i: number, details?: TaskDetails[]): TaskEnd {
+    const { node, atMs } = record;
     const { topic, partition, offsets, agoMs, attempts, runMs, ids, decision } = rows;
     const end = rows.ends[i] ?? TaskOutcome.executed;
     const name = endName(end);
     const first = firstOfRow(rows, i);
     const letter = letterOf(end);
     const runs = runsOfRow(rows.runs, i);
-    const note = details && noteAt(rows.notes, offsetAt(offsets, i));
+    const note = details && noteOf(record, rows, i);
     if (note) details.push(detailsOf(note, topic, node));
     return {
       topic,
