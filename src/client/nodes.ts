@@ -1,6 +1,6 @@
 /** Talks with the nodes of a cell. It stays with one node, and takes the next one after a failure. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { fetchFromNode } from "../inspect/ask.ts";
+import { fetchFromNode, splitLogin } from "../inspect/ask.ts";
 import { NO_HANDSHAKE, NodeTrust } from "../inspect/node-trust.ts";
 import { describeError, type ErrorCode, VouchError } from "../support/errors.ts";
 import { TlsFiles } from "../support/files/tls-files.ts";
@@ -84,13 +84,15 @@ export class Nodes {
     const { node } = this.#settings;
     const index = this.#current;
     const url = node[index]!;
+    const { url: base, login } = splitLogin(url.href);
     const request = { token: this.#token(), endsAt: 0, ...(body === undefined ? {} : { body: JSON.stringify(body) }) };
     const controller = new AbortController();
     const timer = setTimeout(() => controller.abort(), timeoutMs);
     this.#underWay.add(controller);
     try {
-      const response = await fetchFromNode(new URL(path, url), {
+      const response = await fetchFromNode(new URL(path, base), {
         ...request,
+        login,
         trust: this.#trust,
         signal: controller.signal,
       });

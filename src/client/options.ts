@@ -142,12 +142,12 @@ function urlsOf(given: unknown): readonly URL[] | undefined {
   return urls.length === list.length ? urls : undefined;
 }
 
-/** A path stays, for a node behind a proxy. */
+/** A path, a user and a password stay, for a node behind a proxy. */
 function urlOf(address = ""): URL | null {
   try {
     const url = new URL(/^[^/]+:\d+$/.test(address) ? `http://${address}` : address);
-    if (!/^https?:$/.test(url.protocol) || url.username + url.password + url.search !== "") return null;
-    return new URL(url.pathname.replace(/\/*$/, "/"), url.origin);
+    if (!/^https?:$/.test(url.protocol) || url.search !== "") return null;
+    return new URL(url.pathname.replace(/\/*$/, "/"), url);
   } catch {
     return null;
   }

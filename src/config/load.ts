@@ -97,7 +97,7 @@ function redacted(entry: Option<unknown>, value: unknown): string {
 }
 
 /** A secret can stand in an object, or before the `@` of an address. */
-function redactedItem(value: unknown): string {
+export function redactedItem(value: unknown): string {
   if (typeof value === "string") return `"${value.replace(/^(\w+:\/\/)?.*@/s, "$1…@")}"`;
   return typeof value === "object" && value !== null ? kindOf(value) : String(value);
 }

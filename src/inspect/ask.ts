@@ -1,4 +1,5 @@
 /** Asks nodes over HTTP. A failure becomes an answer with an `error`, never an exception. */
+import { unescape } from "node:querystring";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { MemberInfo } from "../coordinator/coordinator.ts";
 import { describeError } from "../support/errors.ts";
@@ -19,6 +20,8 @@ export interface NodeReply {
 export interface AskOptions {
   /** The admin token; "" for none. */
   readonly token?: string | undefined;
+  /** `user:password` for a proxy with basic authentication; "" for none. */
+  readonly login?: string | undefined;
   /** For a port with TLS. */
   readonly trust?: NodeTrust | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -36,6 +39,13 @@ export function routeUrl(nodeUrl: string, path: string): URL {
   const base = new URL(nodeUrl);
   base.pathname = base.pathname.replace(/\/*$/, "/");
   return new URL(`.${path}`, base);
+}
+
+/** Takes the user and the password out of a URL, so that no message shows them. */
+export function splitLogin(given: string): { readonly url: string; readonly login: string } {
+  const url = new URL(given);
+  if (url.username + url.password === "") return { url: given, login: "" };
+  return { url: url.origin + url.pathname, login: unescape(`${url.username}:${url.password}`) };
 }
 
 export async function askMembersFor(
@@ -80,6 +90,7 @@ export async function fetchFromNode(
   url: URL,
   {
     token = "",
+    login = "",
     trust,
     signal,
     isDirect = false,
@@ -91,6 +102,11 @@ export async function fetchFromNode(
   if (body !== undefined) headers.set("content-type", "application/json");
   const request: BunFetchRequestInit = { headers, signal: signal ?? null };
   if (body !== undefined) Object.assign(request, { method: "POST", body, redirect: "manual" });
+  if (login !== "") headers.set("authorization", `Basic ${Buffer.from(login).toString("base64")}`);
+  if (login !== "" && token !== "") {
+    headers.set("vouch-token", token);
+    request.redirect = "manual"; // unlike `Authorization`, this header would follow to another host
+  }
   // The proxy in `HTTP_PROXY` would get the token, and could not reach this machine's loopback address.
   if (isDirect || isLoopback(url.hostname.replace(/^\[|\]$/g, ""))) request.proxy = false;
   for (;;) {
@@ -113,6 +129,8 @@ export function failureText(error: unknown, url: string, timeoutMs: number): str
 
 export async function refusalOf(response: Response): Promise<string> {
   const body = (await response.json().catch(() => null)) as { readonly error?: unknown } | null;
+  if (response.status === 401 && /^basic\b/i.test(response.headers.get("www-authenticate") ?? ""))
+    return "answered 401: a proxy expected its user and password, as in https://USER:PASSWORD@HOST";
   const why = typeof body?.error === "string" ? `: ${body.error}` : "";
   return `answered ${response.status}${why}`;
 }

@@ -107,7 +107,7 @@ test("a task is the same after its way to a node, and no later change of its byt
 test.each<[string, unknown]>([
   ["expected kafkaBrokers, node or both, got neither", { node: undefined }],
   ['unknown option "brokers"', { brokers: ["127.0.0.1:1"] }],
-  ['node: expected a URL like http://127.0.0.1:7480, or a list of them, got "http://…@a"', { node: "http://u:pw@a" }],
+  ['node: expected a URL like http://127.0.0.1:7480, or a list of them, got "ftp://…@a"', { node: "ftp://u:pw@a" }],
   ["kafkaSaslPassword: expected a text, got something else", { kafkaBrokers: "a:1", kafkaSaslPassword: 1234 }],
   ["expected kafkaSaslUsername and kafkaSaslPassword", { kafkaBrokers: "a:1", kafkaSaslMechanism: "plain" }],
   ['kafkaTls: expected true or false, got "maybe"', { kafkaBrokers: "a:1", kafkaTls: "maybe" }],

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { type ClientOptions, createClient, type SendError } from "../../src/client/index.ts";
 import { Nodes } from "../../src/client/nodes.ts";
 import type { Task } from "../../src/definitions.ts";
+import { runHere } from "../cli/run-here.ts";
 import { until } from "../runtime/open-tasks/support.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../support/embedded-cell.ts";
 import { runInNode } from "./in-node.ts";
@@ -54,6 +55,32 @@ test("in Node.js, a cancel works right after the send, can be repeated, and is t
     await close();
     return ends.map(({ outcome }) => outcome);`;
   expect(await runInNode(cell.path, "esm", program)).toEqual(["cancelled", "cancelled", "too-late"]);
+});
+
+test("behind basic authentication, the client and the commands take the proxy's password from the URL", async () => {
+  using proxy = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch: ({ url, method, headers, body }) =>
+      headers.get("authorization") === `Basic ${Buffer.from("ops:hush@é%").toBase64()}`
+        ? fetch(url.replace(/^.*?\/vouch/, node), { method, headers, body })
+        : new Response(null, { status: 401, headers: { "www-authenticate": 'Basic realm="ops"' } }),
+  });
+  const urlWith = (password: string): string => `http://ops:${password}@${proxy.url.host}/vouch`;
+  const run = (password: string, ...argv: string[]) =>
+    runHere([...argv, "--admin-token-file", adminTokenFile], { VOUCH_NODE: urlWith(password) });
+  const client = clientWith({ node: urlWith("hush%40é%") });
+  await client.send("orders", 1, { id: "proxied" });
+  await client.close();
+  for (const argv of [
+    ["list", "--state", "finished"],
+    ["status", "--json"],
+    ["resume", "orders"],
+  ]) {
+    const { code, out, err } = await run("hush%40é%", ...argv);
+    expect([code, out + err]).toEqual([0, expect.not.stringContaining("hush")]);
+  }
+  expect((await run("wrong", "list")).err).toStartWith(`${proxy.url.href}vouch: answered 401: a proxy expected`);
 });
 
 test("a lost answer and a node that is gone: the task runs once, under its generated id", async () => {

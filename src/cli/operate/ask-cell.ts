@@ -1,10 +1,10 @@
 /** Whom a command asks: the node of `--node`, the members that the coordinator lists, or the node on this machine. */
-import type { Loaded } from "../../config/load.ts";
+import { type Loaded, redactedItem } from "../../config/load.ts";
 import { flagName, ms, offByDefault, option, type OptionValues } from "../../config/option.ts";
 import { nodeOptions } from "../../config/option-table.ts";
 import { type Address, nodeUrl } from "../../config/option-types.ts";
 import type { Access } from "../../inspect/access.ts";
-import { askMembersFor, type AskOptions, askUrlFor, CLOSED, type NodeReply } from "../../inspect/ask.ts";
+import { askMembersFor, type AskOptions, askUrlFor, CLOSED, type NodeReply, splitLogin } from "../../inspect/ask.ts";
 import type { NodeStatus } from "../../inspect/node-status.ts";
 import { readAdminToken } from "../../admin/http/bearer-token.ts";
 import type { VisitedCell } from "../stored/direct-pause.ts";
@@ -72,7 +72,7 @@ export class AskedCell {
   readonly via: "node" | "coordinator" | "this machine";
   /** "" if the coordinator lists the nodes. */
   readonly url: string;
-  readonly credentials: Pick<AskOptions, "token" | "trust">;
+  readonly credentials: Pick<AskOptions, "token" | "login" | "trust">;
   readonly timeoutMs: number;
   readonly #values: AskValues;
   readonly #namesCell: boolean;
@@ -85,7 +85,8 @@ export class AskedCell {
     const violations = [...loaded.violations, ...more];
     const hasCoordinator = (values.zookeeper !== "" || values.dataDir !== "") && places.get("httpListen") !== "flag";
     this.via = values.node !== "" ? "node" : hasCoordinator ? "coordinator" : "this machine";
-    this.url = values.node;
+    const { url, login } = URL.canParse(values.node) ? splitLogin(values.node) : { url: "", login: "" };
+    this.url = url;
     if (this.via === "this machine") {
       // After `--node "$UNSET"`, the node here is not the one that was meant.
       const empty = (["node", "zookeeper", "dataDir"] as const).find((key) => given.has(key) && values[key] === "");
@@ -95,11 +96,12 @@ export class AskedCell {
         this.url = localUrl(values.httpListen, values.httpCertFile);
       else violations.push(noLocalAddress(values.httpListen));
     }
-    if (values.node !== "" && !URL.canParse(values.node))
-      violations.push(`--node: expected a URL such as http://127.0.0.1:7480, got "${values.node}"`);
+    if (values.node !== "" && url === "")
+      violations.push(`--node: expected a URL such as http://127.0.0.1:7480, got ${redactedItem(values.node)}`);
     if (violations.length > 0) throw new ConfigurationError(violations);
     this.credentials = {
       token: values.adminTokenFile === "" ? "" : readAdminToken(values.adminTokenFile),
+      login,
       trust: commandTrust(values, this.via === "this machine"),
     };
     this.timeoutMs = values.timeoutMs;
