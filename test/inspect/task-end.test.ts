@@ -7,6 +7,7 @@ import { nodeTaskAnswer, type TaskReport } from "../../src/inspect/task/task-ans
 import { endText, historyLine, outcomeOf, type TaskEnd } from "../../src/inspect/task/task-end.ts";
 import { mergeTask } from "../../src/inspect/task/task-merge.ts";
 import { reportText } from "../../src/inspect/task/task-text.ts";
+import { timelineOf } from "../../src/inspect/task/timeline.ts";
 import { nodeStatus } from "./node-fixture.ts";
 
 function ended(end: keyof typeof TaskOutcome, more: Partial<TaskEnd> = {}): TaskEnd {
@@ -102,4 +103,14 @@ test("texts name the real place of a record in the topic for later tasks", () =>
   expect(lostText({ topic: "payments", ...first, state: "unknown" }, { ...place, logEnd: 2 })).toBe(
     "unknown: payments.later/1 ends at 2: there is no such record yet",
   );
+});
+
+test("a reschedule shows no failure in the time line", () => {
+  const decision = { partition: LATER_FROM + 1, by: "Ada", action: "reschedule" } as const;
+  const moved = ended("postponed", { partition: LATER_FROM + 1 });
+  const report = merged(ended("rescheduled", decision), moved, { ...moved, offset: 18 });
+  expect(timelineOf(report, [], 0)).toMatchObject([
+    { kind: "waiting", text: "later: Ada has rescheduled it" },
+    { kind: "failed", text: expect.stringContaining("after 2 failed attempts") },
+  ]);
 });

@@ -53,15 +53,21 @@ export function timelineOf(
 function distinct(ends: readonly TaskEnd[]): TaskEnd[] {
   const ofRecords = Map.groupBy(ends, ({ topic, partition, offset }) => `${topic} ${partition} ${offset}`);
   return [...ofRecords.values()].flatMap((all) => {
+    // The move that belongs to a reschedule would read like one after a failure.
+    const isRescheduled = all.some(({ end }) => end === "rescheduled");
+    const isStep = ({ end, isGone }: TaskEnd): boolean => isRescheduled && isGone !== true && end === "postponed";
     const detailed = all.filter((end) => !isSecondHand(end));
     const others = detailed.some(({ by }) => by === undefined) ? [] : all.filter(isSecondHand).slice(0, 1);
-    const same = Map.groupBy([...detailed, ...others], ({ end }) => end);
+    const same = Map.groupBy(
+      [...detailed, ...others].filter((end) => !isStep(end)),
+      ({ end }) => end,
+    );
     return [...same.values()].map((rows) => rows.find(({ isGone }) => isGone === true) ?? rows[0]!);
   });
 }
 
 function rowEvent(end: TaskEnd): TaskEvent {
-  const hasFailed = end.isGone === true || (end.outcome === "later" && end.attempts > 0);
+  const hasFailed = end.isGone === true || (end.outcome === "later" && end.end !== "rescheduled" && end.attempts > 0);
   return { at: end.at, topic: end.topic, kind: hasFailed ? "failed" : KINDS[end.outcome], text: endText(end) };
 }
 
