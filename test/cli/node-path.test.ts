@@ -5,6 +5,7 @@ test.each([
   "status",
   "task a",
   "history",
+  "list",
   "failed",
   "rerun payments a",
   "cancel payments a",

@@ -70,14 +70,16 @@ async function list(context: CliContext): Promise<ExitCode> {
       const lines = page.tasks.map((task) => `${json ? escapedJson({ state, ...task }) : lineOf(state, task)}\n`);
       if (lines.length > 0) await stream(lines.join(""));
       count += lines.length;
-      for (const trouble of page.troubles) troubles.add(trouble);
+      for (const trouble of page.troubles) {
+        if (!troubles.has(trouble)) err(`${escapeText(trouble)}\n`);
+        troubles.add(trouble);
+      }
       const summary = escapeText(`${state}: ${counted(count, "task")}; searched ${page.searched}`);
       if (page.next === null) err(`${summary}\n`);
       else if (count === limit) err(`${summary}; for more, raise --limit\n`);
       else progress.show(summary);
     }
   }
-  for (const trouble of troubles) err(`${escapeText(trouble)}\n`);
   return troubles.size === 0 ? ExitCode.done : ExitCode.partly;
 }
 
