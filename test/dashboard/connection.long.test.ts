@@ -108,6 +108,37 @@ test("behind a proxy with basic authentication, a person gives the password once
   await tab.press("Trigger it");
   await tab.shows("1 triggered", tab.dialog);
   expect(challenged).toEqual(["/"]);
+
+  await using bookmarked = await openTab(`http://ops:secret@${proxy.url.host}/`);
+  await bookmarked.shows("This node needs its token");
+}, 120_000);
+
+test("after a deploy with a bug, the headline shows the error without a click", async () => {
+  await using cell = await openShop(ONE_NODE);
+  await send(
+    cell,
+    "payments",
+    tasksOf(60, (index) => ({ id: `p-${index}`, error: "no column iban" })),
+  );
+  await using tab = await openTab(cell.nodes[0]!.url);
+  await tab.shows("no column iban", tab.page.locator(".health details[open]"));
+}, 120_000);
+
+test("a task whose node was killed during its run is in doubt, and does not wait", async () => {
+  const options = { effectSettleMs: 60_000 };
+  await using cell = await openShop({ ...ONE_NODE, topics: ["payments"], nodes: 3, options });
+  await send(
+    cell,
+    "payments",
+    tasksOf(3, (index) => ({ id: `p-${index}`, ms: 60_000 })),
+  );
+  await cell.started(3);
+  const [victim] = await cell.followers();
+  await using tab = await openTab((await cell.leader()).url);
+  const [partition] = (await cell.owners()).get(victim!.name)!;
+  await victim!.kill();
+  await tab.go("task", { id: `p-${partition}` });
+  expect(await tab.page.innerText(".summary .badge")).toBe("in doubt");
 }, 120_000);
 
 test("behind a proxy's prefix the page works, says why it may not act, and streams only while visible", async () => {

@@ -224,10 +224,14 @@ test("a delayed task is cancelled, and another one runs now", async () => {
   await tab.shows(/^2$/, row(webhooks).locator("[data-name=Delayed]"));
   await find("reminder");
   await tab.shows("Due in 2 h");
+  await using colleague = await Tab.open(context, tab.page.url());
+  await colleague.press("Run now");
   await tab.press("Cancel task");
   await tab.press("Cancel it");
   await tab.shows("1 cancelled", tab.dialog);
   await tab.press("Done");
+  await colleague.press("Run it now");
+  await colleague.shows("it was cancelled before", colleague.dialog);
   await tab.shows(/cancelled/i, tab.page.locator(".timeline"));
 
   await find("invoice");

@@ -14,7 +14,7 @@ const OUTCOMES: Readonly<Record<ActionOutcome, readonly [words: string, tone: To
   delayed: ["waiting for a retry", "busy"],
   pending: ["still to take effect", "busy"],
   stale: ["decided before", "plain"],
-  "not-open": ["not open", "plain"],
+  "not-open": ["not open", "warning"],
   failed: ["failed again", "error"],
   "too-late": ["too late", "warning"],
   refused: ["refused", "warning"],

@@ -18,7 +18,13 @@ export async function request(path: string, signal: AbortSignal, body?: object):
   headers.set("vouch-token", storedToken.get() || "none");
   if (body !== undefined) headers.set("content-type", "application/json");
   const post = body === undefined ? {} : { method: "POST", body: JSON.stringify(body) };
-  const response = await fetch(path, { headers, signal, cache: "no-store", ...post });
+  // `fetch` refuses a relative path if the address of the page has a password.
+  const response = await fetch(new URL(path, location.origin + location.pathname), {
+    headers,
+    signal,
+    cache: "no-store",
+    ...post,
+  });
   if (response.ok) return response;
   const answer = (await response.json().catch(() => null)) as { readonly error?: unknown } | null;
   const text = typeof answer?.error === "string" ? answer.error : `the answer was HTTP ${response.status}`;

@@ -27,7 +27,7 @@ export function Health(): VNode {
           {!isLive && "Last heard: "}
           <Text of={first?.text ?? sentence} />
         </h1>
-        {first !== undefined && <Advice of={first} />}
+        {first !== undefined && <Advice of={first} isOpen={first.level === "error"} />}
         {others.length > 0 && (
           <ul class="signed">
             {others.map((problem, index) => (
@@ -57,7 +57,13 @@ function openFailures(topics: readonly TopicOverview[], sentence: string): Probl
   return { level: "notice", text, detail: "", advice: sentence.replace("All well", "Nothing else is wrong") };
 }
 
-function Advice({ of: { detail, advice } }: { readonly of: Problem }): VNode {
+function Advice({
+  of: { detail, advice },
+  isOpen = false,
+}: {
+  readonly of: Problem;
+  readonly isOpen?: boolean;
+}): VNode {
   return (
     <>
       {advice !== "" && (
@@ -66,7 +72,7 @@ function Advice({ of: { detail, advice } }: { readonly of: Problem }): VNode {
         </p>
       )}
       {detail !== "" && (
-        <details class="muted">
+        <details class="muted" open={isOpen}>
           <summary>What the node says</summary>
           <Text of={detail} />
         </details>

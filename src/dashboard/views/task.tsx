@@ -162,9 +162,12 @@ function Summary({ story, task: { topic, id }, sent }: SummaryProps): VNode {
       ? "in-flight"
       : (record?.state ?? (open?.kind === "delayed" ? "later" : open?.kind) ?? story.state);
   const isRunning = Boolean(record?.runsOn);
-  const isWaiting = (state === "in-flight" || state === "later") && !isRunning;
+  // Only the node with the grant knows whether the task has started.
+  const isUnheard =
+    Boolean(record?.holder) && !story.nodes.some(({ nodeId, answer }) => nodeId === record?.holder && answer !== null);
+  const isWaiting = (state === "in-flight" || state === "later") && !isRunning && !isUnheard;
   const key = (sent ?? open)?.record?.key;
-  const [words, tone] = STATES[state];
+  const [words, tone] = STATES[isUnheard ? "doubtful" : state];
   return (
     <div class="card padded summary">
       <dl class="facts">
