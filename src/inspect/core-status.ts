@@ -136,7 +136,7 @@ export function coreStatus(node: NodeCore, now: number): CoreStatus {
     filterFalsePositiveRate: falsePositiveRate,
     partitions,
     topicWaits: topicWaits(state, now),
-    lacksRows: state.rows.missing.lost.size > 0,
+    lacksRows: state.rows.lost.size > 0,
     leaderStatus: node.leader === null ? null : leaderStatus(node.leader),
     counters: ctx.totals,
     doubtsSettled: ctx.settled,

@@ -285,8 +285,9 @@ function recallFromTable(state: MemberState, window: PartitionWindow, dropEnd: n
   }
   window.assignment.reserveGaps(gaps);
   if (table.lostEnd > lostFrom) unread.add(lostFrom, table.lostEnd, false);
+  window.assignment.recall(unread.ranges);
   // J6: only the lost commit said which of the table's tasks may have a letter.
-  window.assignment.recall(unread.ranges, table.top > table.watermark ? table.top : 0);
+  if (table.top > table.watermark) window.suspectLettersBelow(table.top);
 }
 
 function settleByBitmap(state: MemberState, window: PartitionWindow, offset: number): void {

@@ -63,8 +63,7 @@ class StoppedPartitions implements Observer {
   get lacksRows(): boolean {
     if (!this.#faults.has("journal-loss")) return false;
     const hasAlarm = ({ core }: SimulatedNode): boolean =>
-      core !== null &&
-      (core.leader?.state.journalBarrier.hasLost === true || core.member.state.rows.missing.lost.size > 0);
+      core !== null && (core.leader?.state.journalBarrier.hasLost === true || core.member.state.rows.lost.size > 0);
     return this.#isRecorded || this.#world.nodes.values().some(hasAlarm);
   }
 

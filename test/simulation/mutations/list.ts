@@ -163,7 +163,7 @@ export const seededBugs: readonly SeededBug[] = [
   {
     id: "j6-untold-copies",
     bug: "a new owner runs a task whose copy no commit told of, and its row has no task id",
-    find: " || this.assignment.mayHaveLetter(offset)",
+    find: " || this.mayHaveUnlistedLetter(offset)",
     replace: "",
     overrides: {
       ...ONE_TENANT,

@@ -2,7 +2,7 @@
  * Commits say up to where the journal has the rows of committed tasks. The leader relies on such a commit only when its
  * own index has these rows (J4). If the journal lost them, the leader notices it here (J10).
  */
-import { GONE_AFTER_MS, raiseLostRows } from "../../journal/lost-rows.ts";
+import { GONE_AFTER_MS, LostRows } from "../../journal/lost-rows.ts";
 import type { RowsEnd } from "../../protocol/rows.ts";
 import { topicIndexOf, type PartitionId } from "../../protocol/identity.ts";
 import type { SharedState } from "../shared-state.ts";
@@ -26,7 +26,7 @@ export class JournalBarrier {
   /** Rows that new owners reported from the last commits. Tasks with an id wait until the index has these rows. */
   readonly #reported = new Map<PartitionId, RowsEnd>();
   /** Rows that commits name and the journal no longer has. Tasks with an id wait until it has them again (J10). */
-  readonly #lost = new Map<PartitionId, RowsEnd>();
+  readonly #lost = new LostRows();
   /** The newest rows that the commits of each partition named. */
   readonly #newest = new Map<PartitionId, RowsEnd>();
   /** Where the rows of each partition's commits end, also of commits that do not raise the watermark, and since when. */
@@ -137,13 +137,12 @@ export class JournalBarrier {
     const { ids } = this.#leader.replica;
     const isLost = (rows: RowsEnd): boolean => rows.end > at || (rows.end <= ids.readTo && !ids.hasRead(rows));
     for (const [partitionId, rows] of this.#waitedFor()) {
-      if (!this.#missing.has(rows) || !isLost(rows) || this.#lost.has(partitionId)) continue;
+      if (!this.#missing.has(rows) || !isLost(rows)) continue;
       if (this.#lost.size === 0) this.#lostAt = this.#leader.ctx.now;
-      this.#lost.set(partitionId, rows);
       const finding =
         `The journal ends at ${at} and does not have this record. So tasks with an id wait, because nobody can tell ` +
         `whether they ran.`;
-      raiseLostRows(this.#leader.ctx, partitionId, rows, finding);
+      this.#lost.raise(this.#leader.ctx, partitionId, rows, finding);
     }
   }
 }

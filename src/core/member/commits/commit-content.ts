@@ -58,7 +58,7 @@ export function contentAbove(
     const mayHaveRun = (isFinal(standing) && !isMoving) || (flags & Flag.mayHaveRun) !== 0;
     const isReserved = mayHaveRun || covers(next, at);
     // J6. Of a task that still waits for its time, the next owner knows by its header that it may have a letter.
-    const mayHaveLetter = (flags & (Flag.hasId | Flag.mayHaveLetter)) === Flag.mayHaveLetter;
+    const mayHaveLetter = window.needsLetterId(at);
     const needsItsId = mayHaveLetter && (isReserved || !window.waits.startsAt.has(at));
     if (tried > 0 || isMoving || needsItsId) attempts.push(at, tried);
     else if (mayHaveLetter) unlisted.push(at);
@@ -79,7 +79,7 @@ export function contentAbove(
   const mayMove = movesBacklogs(state.ctx.topic(window.partitionId));
   // Merged ranges can name such a task, and then it may start on this commit.
   const namesUnlisted = unlisted.some((offset) => covers(mayRun.ranges, offset));
-  const hasUntoldCopies = mayMove || namesUnlisted || window.assignment.mayHaveLetter(position);
+  const hasUntoldCopies = mayMove || namesUnlisted || window.mayHaveUnlistedLetter(position);
   const dueTimes = window.waits.dueAfter(state.ctx.cellMs);
   return { finals: new Uint8Array(finals), mayRun: mayRun.ranges, attempts, dueTimes, hasUntoldCopies };
 }
@@ -102,7 +102,7 @@ function keepRead(state: MemberState, window: PartitionWindow, { position, final
   for (let i = 0; i < unread.length; i += 2) {
     const [begin, rangeEnd] = [unread[i]!, unread[i + 1]!];
     for (let at = begin; at < Math.min(rangeEnd, limit); at++) {
-      const ended = endOf(state, partitionId, at, tried.has(at) || window.assignment.mayHaveLetter(at));
+      const ended = endOf(state, partitionId, at, tried.has(at) || window.mayHaveUnlistedLetter(at));
       if (ended === null) mayRun.add(at, at + 1, false);
       else if (ended === "final") setBit(finals, at - position);
       else tried.set(at, ended || (tried.get(at) ?? 0)); // J6: it may still have a letter

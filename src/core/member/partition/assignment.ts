@@ -1,6 +1,6 @@
 /** One assignment of a partition: what the last commit before it says, and whether the leader and Kafka confirm it. */
 import { OTHER_CELLS, type PartitionInfo } from "../../protocol/messages.ts";
-import { LIMITS, type TopicSettings } from "../../protocol/settings.ts";
+import type { TopicSettings } from "../../protocol/settings.ts";
 import { intersect, union, type Ranges } from "../../collections/ranges.ts";
 import { bitsEnd, emptyCommit, type CommitMetadata } from "./metadata.ts";
 
@@ -18,9 +18,6 @@ export interface Assigned {
   readonly topic?: TopicSettings;
 }
 
-/** No node reads further than this above its last commit. */
-const READ_AHEAD_MAX = LIMITS.slotsMax;
-
 interface Needs {
   readonly committed: number;
   readonly fetchPosition: number;
@@ -35,8 +32,6 @@ export class Assignment {
   readonly ours: boolean;
   readonly readFrom: number;
   readonly otherCluster: string;
-  /** J6: a former owner may have written a copy of any record below this offset. */
-  #copiesBelow: number;
   read: CommitMetadata | null;
   reservedGaps: readonly number[] = []; // offsets that the commit names although they have no record
 
@@ -63,7 +58,6 @@ export class Assignment {
     this.otherCluster = otherCluster;
     this.ours = commit !== null;
     this.readFrom = commit?.from ?? (otherCluster === "" ? -1 : OTHER_CELLS);
-    this.#copiesBelow = commit?.hasUntoldCopies === true ? commit.position + READ_AHEAD_MAX : 0;
     this.read = commit;
   }
 
@@ -78,13 +72,7 @@ export class Assignment {
       this.reservedGaps = [...this.reservedGaps.filter((offset) => offset >= this.#window.committed), ...offsets];
   }
 
-  /** J6: whether the task may have a letter that no commit lists. */
-  mayHaveLetter(offset: number): boolean {
-    return offset < this.#copiesBelow;
-  }
-
-  recall(ranges: Ranges, copiesBelow: number): void {
-    this.#copiesBelow = Math.max(this.#copiesBelow, copiesBelow);
+  recall(ranges: Ranges): void {
     const read = this.read ?? emptyCommit(this.#window.committed, this.from);
     this.read = { ...read, mayRun: union(read.mayRun, ranges) };
   }

@@ -22,7 +22,7 @@ import { Writes } from "./writes.ts";
 import { KeyQueues } from "./key-queues.ts";
 import { Lanes } from "./lanes.ts";
 import { impossible, isFinal, mayFollow, State, waitsForStart, type Aside, type TaskName, Flag } from "./task-life.ts";
-import { usesKeys } from "../../protocol/settings.ts";
+import { LIMITS, usesKeys } from "../../protocol/settings.ts";
 
 const SLOTS_MIN = 1_024;
 const STATES = Object.keys(State).length;
@@ -56,6 +56,7 @@ export class PartitionWindow extends Tracked {
   /** From this offset on every task is held, was never tried, and is not known to have run. */
   freshFrom = 0;
   executedCount = 0;
+  #unlistedBelow = 0; // J6: a former owner may have written a letter of any record below this offset
 
   readonly #counts = new Int32Array(STATES); // of tasks, by state
   #mask = SLOTS_MIN - 1;
@@ -81,6 +82,8 @@ export class PartitionWindow extends Tracked {
     this.letters = new Letters(idPrefix);
     this.keys = topic !== undefined && usesKeys(topic) ? new KeyQueues(SLOTS_MIN, topic.order !== undefined) : null;
     if (commit === null) return;
+    // No node reads further than `slotsMax` above its last commit.
+    if (commit.hasUntoldCopies === true) this.suspectLettersBelow(commit.position + LIMITS.slotsMax);
     this.log.setEpoch(commit.logEpoch);
     this.commits.takeRows(commit.journal);
     this.mayRun.read(commit.mayRun);
@@ -135,7 +138,21 @@ export class PartitionWindow extends Tracked {
 
   /** Whether the task's row in the journal has a task id. */
   hasId(offset: number): boolean {
-    return this.has(offset, Flag.hasId | Flag.mayHaveLetter) || this.assignment.mayHaveLetter(offset);
+    return this.has(offset, Flag.hasId | Flag.mayHaveLetter) || this.mayHaveUnlistedLetter(offset);
+  }
+
+  /** J6: whether this task has no id of its own, but may have a letter, which has one. */
+  needsLetterId(offset: number): boolean {
+    return this.has(offset, Flag.mayHaveLetter) && !this.has(offset, Flag.hasId);
+  }
+
+  /** J6: whether the task may have a letter that no commit lists. The offset can lie outside the window. */
+  mayHaveUnlistedLetter(offset: number): boolean {
+    return offset < this.#unlistedBelow;
+  }
+
+  suspectLettersBelow(end: number): void {
+    this.#unlistedBelow = Math.max(this.#unlistedBelow, end);
   }
 
   /** The offset must lie in the window. */

@@ -10,9 +10,10 @@ import { fillByRange, offsetAt, packAnyOrder, packRanges } from "../../protocol/
 import { PlaceMap } from "../../collections/place-map.ts";
 import { isDeadOrDelayed, type TaskName, State, UNKNOWN_TASK } from "../partition/task-life.ts";
 import type { PartitionWindow } from "../partition/window.ts";
-import { MissingRecords } from "./missing-records.ts";
+import { GONE_AFTER_MS, LostRows } from "../../journal/lost-rows.ts";
 import type { SharedState } from "../shared-state.ts";
 
+const LOST = "The journal does not have this record. So this partition's commits cannot pass tasks with an id.";
 const WRITE_AGAIN_MS = 500;
 const ROWS_MAX = 2_048;
 /** Rows without a task id can wait this many times `rowDelayMs`, because only the next commit needs them. */
@@ -84,7 +85,8 @@ function hasLazyRows({ ctx, windows }: SharedState, partitionId: PartitionId): b
 }
 
 export class Rows {
-  readonly missing = new MissingRecords();
+  readonly lost = new LostRows();
+  readonly #lackingSince = new Map<PartitionId, number>();
   readonly #state: SharedState;
   readonly #ended = new Map<PartitionId, Record<"plain" | "withIds", EndedTasks[]>>();
   /** Where the last task went. */
@@ -236,7 +238,15 @@ export class Rows {
       this.#written.push(written);
       if (window.commits.journalEnd.end <= ids.readTo) lacking.set(rows.partitionId, window.commits.journalEnd);
     }
-    this.missing.watch(ctx, lacking);
+    for (const partitionId of this.#lackingSince.keys()) {
+      if (lacking.has(partitionId)) continue;
+      this.#lackingSince.delete(partitionId);
+      this.lost.delete(partitionId);
+    }
+    for (const [partitionId, journalEnd] of lacking) {
+      const since = this.#lackingSince.getOrInsert(partitionId, ctx.now);
+      if (ctx.now >= since + GONE_AFTER_MS) this.lost.raise(ctx, partitionId, journalEnd, LOST);
+    }
   }
 
   #take(): JournalRows[] {

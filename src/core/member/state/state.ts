@@ -253,9 +253,8 @@ export class MemberState implements SharedState {
   /** Tells the leader and the journal how a task ended. Takes numbers, not an object, because it runs for each task. */
   ended(partitionId: PartitionId, offset: number, outcome: TaskOutcome, runMs: number, hasId: boolean): void {
     const letter = letterOf(outcome);
-    // If the task may have a letter, its row has the task id of that letter.
-    const mayHaveLetter = letter !== undefined || isElsewhere(outcome);
-    this.rows.ended(partitionId, offset, outcome, runMs, hasId || mayHaveLetter);
+    // The row of a task that ends in a letter has the task id of that letter.
+    this.rows.ended(partitionId, offset, outcome, runMs, hasId || letter !== undefined || isElsewhere(outcome));
     if (outcome === TaskOutcome.hanging) this.hangs.told(partitionId, offset);
     else this.unreported.ended(partitionId, offset, stateAfter(outcome));
     const counters = this.ctx.countersOf(partitionId);
