@@ -28,6 +28,7 @@ import type { PauseKeeper } from "../runtime/topics/pause-keeper.ts";
 import type { RuntimeLog } from "../support/log.ts";
 import type { TaskLog, ConsumerOptions } from "../task-log/task-log.ts";
 import type { BearerToken } from "./http/bearer-token.ts";
+import type { AskOptions } from "../inspect/ask.ts";
 
 export interface AdminOptions {
   readonly self: { readonly wallMs: () => number };
@@ -98,3 +99,8 @@ export type NodeWith<Field extends keyof StartedNode, Part extends keyof AdminPa
   StartedNode,
   Field
 > & { readonly parts: Pick<AdminParts, Part> };
+
+/** How this node asks the others. */
+export function askingAs({ adminToken, trust }: AdminOptions, signal: AbortSignal): AskOptions {
+  return { token: adminToken?.current(), trust, signal, isDirect: true };
+}

@@ -1,7 +1,7 @@
 /** Asks nodes over HTTP. A failure becomes an answer with an `error`, never an exception. */
 import { unescape } from "node:querystring";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { MemberInfo } from "../coordinator/coordinator.ts";
+import type { LeaderInfo, MemberInfo } from "../coordinator/coordinator.ts";
 import { describeError } from "../support/errors.ts";
 import { isLoopback } from "../support/address.ts";
 import type { NodeTrust } from "./node-trust.ts";
@@ -48,19 +48,21 @@ export function splitLogin(given: string): { readonly url: string; readonly logi
   return { url: url.origin + url.pathname, login: unescape(`${url.username}:${url.password}`) };
 }
 
-export async function askMembersFor(
-  members: readonly MemberInfo[],
+export interface AskedNodes<Member> {
+  readonly members: readonly Member[];
+  readonly leader: LeaderInfo | null;
+  readonly ask: (member: Member, path: string) => Promise<NodeReply>;
+}
+
+export async function askMember(
+  member: MemberInfo,
   path: string,
-  timeoutMs: number,
-  options: AskOptions = {},
-): Promise<readonly NodeReply[]> {
-  return Promise.all(
-    members.map(async (member) => {
-      const [{ nodeId }, url] = [member, urlOf(member)];
-      if (url === "") return { nodeId, url: "", body: null, error: "this node has no HTTP port" };
-      return { ...(await askUrlFor(url, path, timeoutMs, options)), nodeId };
-    }),
-  );
+  ms: number,
+  options?: AskOptions,
+): Promise<NodeReply> {
+  const [{ nodeId }, url] = [member, urlOf(member)];
+  if (url === "") return { nodeId, url, body: null, error: "this node has no HTTP port" };
+  return { ...(await askUrlFor(url, path, ms, options)), nodeId };
 }
 
 /** If the node asks for a pause and there is time for it, this asks again. */

@@ -2,7 +2,7 @@
  * Shows a cell as tables of at most 80 columns. A member that does not answer is shown too, with what the leader last
  * heard of it.
  */
-import type { LeaderInfo, MemberInfo } from "../coordinator/coordinator.ts";
+import type { LeaderInfo } from "../coordinator/coordinator.ts";
 import {
   isLater,
   LATER_FROM,
@@ -12,7 +12,7 @@ import {
   partitionOf,
   topicIndexOf,
 } from "../core/protocol/identity.ts";
-import { askMembersFor, type AskOptions, askUrlFor, type NodeReply } from "./ask.ts";
+import { type AskedNodes, type AskOptions, askUrlFor, type NodeReply } from "./ask.ts";
 import type { DropReason } from "../core/counters.ts";
 import { DROP_REASONS, droppedTasks } from "./drop-text.ts";
 import { columns, countText, rangesText, table, wrap } from "./layout.ts";
@@ -34,25 +34,24 @@ export interface CellView {
 
 const PATH = "/status";
 
-export async function askMembers(
-  members: readonly MemberInfo[],
-  timeoutMs: number,
-  options?: AskOptions,
-): Promise<readonly MemberAnswer[]> {
-  return (await askMembersFor(members, PATH, timeoutMs, options)).map(answerOf);
+/** For `vouch status`, and for a node that answers for its cell. */
+export async function collectStatus<Member>({ leader, members, ask }: AskedNodes<Member>): Promise<CellView> {
+  return { leader, members: await Promise.all(members.map((member) => ask(member, PATH).then(answerOf))) };
 }
 
 export async function askUrl(url: string, timeoutMs: number, options?: AskOptions): Promise<MemberAnswer> {
   return answerOf(await askUrlFor(url, PATH, timeoutMs, options));
 }
 
+export function isStatus(body: unknown): body is NodeStatus {
+  return (body as Partial<NodeStatus> | null)?.core?.tasksDropped !== undefined;
+}
+
 function answerOf({ nodeId, url, body, error }: NodeReply): MemberAnswer {
   if (error !== "") return { nodeId, url, status: null, error };
-  const { core } = body as Partial<NodeStatus>;
-  if (core?.tasksDropped === undefined)
+  if (!isStatus(body))
     return { nodeId, url, status: null, error: "answered something else than a status: is it of another version?" };
-  const status = body as NodeStatus;
-  return { nodeId: nodeId || status.nodeId, url, status, error: "" };
+  return { nodeId: nodeId || body.nodeId, url, status: body, error: "" };
 }
 
 const PARTITION_ROWS_MAX = 32;

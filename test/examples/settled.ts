@@ -1,7 +1,8 @@
 /** `settled.ts <cell> <tasks>` ends when the cell has committed this number of records and no task is open. */
 import { isLater } from "../../src/core/protocol/identity.ts";
-import { type MemberAnswer, askMembers } from "../../src/inspect/cell-status.ts";
+import { collectStatus, type MemberAnswer } from "../../src/inspect/cell-status.ts";
 import { openEmbeddedCoordinator } from "../../src/coordinator/embedded/embedded-coordinator.ts";
+import { askMember } from "../../src/inspect/ask.ts";
 
 const LIMIT_MS = 60_000;
 const [cell = "default", tasks] = process.argv.slice(2);
@@ -12,7 +13,10 @@ const began = performance.now();
 let seen = "";
 try {
   for (;;) {
-    const members = await askMembers((await coordinator.observe()).members, 1_000);
+    const { members } = await collectStatus({
+      ...(await coordinator.observe()),
+      ask: (member, path) => askMember(member, path, 1_000),
+    });
     if (settled(members)) break;
     if (performance.now() - began > LIMIT_MS) throw new Error(`not settled after ${LIMIT_MS} ms: ${seen}`);
     await Bun.sleep(200);

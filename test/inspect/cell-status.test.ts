@@ -1,11 +1,12 @@
 import { afterEach, expect, test } from "bun:test";
 import { toPartitionId } from "../../src/core/protocol/identity.ts";
 import type { PartitionStatus, PeerProgress } from "../../src/inspect/core-status.ts";
-import { askMembers, askUrl, cellText, type CellView } from "../../src/inspect/cell-status.ts";
+import { askUrl, cellText, type CellView, collectStatus } from "../../src/inspect/cell-status.ts";
 import { table } from "../../src/inspect/layout.ts";
 import type { NodeStatus } from "../../src/inspect/node-status.ts";
 import { memberInfo } from "../conformance/coordinator-spec.ts";
 import { coreStatus, nodeStatus } from "./node-fixture.ts";
+import { askMember } from "../../src/inspect/ask.ts";
 
 const servers: ReturnType<typeof Bun.serve>[] = [];
 afterEach(async () => {
@@ -37,7 +38,8 @@ test("every member is listed, even if it fails, hangs, answers nonsense or has n
   const members = Object.entries(answers).map(([nodeId, answer]) => {
     return { ...memberInfo(nodeId), httpAddress: answer === null ? "" : serve(answer) };
   });
-  const [good, ...others] = await askMembers(members, 150);
+  const view = await collectStatus({ leader: null, members, ask: (member, path) => askMember(member, path, 150) });
+  const [good, ...others] = view.members;
   expect(good).toMatchObject({ nodeId: "good", status: { nodeId: "good" } });
   expect(others.map(({ nodeId }) => nodeId)).toEqual(Object.keys(answers).slice(1));
   for (const { status, error } of others) expect([status, error]).toEqual([null, expect.stringMatching(/./)]);

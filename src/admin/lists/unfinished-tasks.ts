@@ -1,7 +1,7 @@
 /** Merges the shares of all nodes into one page. Only what lies before the first node's stop is known to be complete. */
 import type { MemberInfo } from "../../coordinator/coordinator.ts";
 import { LATER_FROM, toPartitionId } from "../../core/protocol/identity.ts";
-import { askMembersFor } from "../../inspect/ask.ts";
+import { askMember } from "../../inspect/ask.ts";
 import { rangesText } from "../../inspect/layout.ts";
 import { type ListPage, listQuery, type ListQuestion } from "../../inspect/lists/task-list.ts";
 import { describeError } from "../../support/errors.ts";
@@ -9,6 +9,7 @@ import { answerWithin } from "../../support/waiting.ts";
 import { WAITING } from "../../tasks/later.ts";
 import { NodeShare, type Share, type ShareSources } from "./node-share.ts";
 import { compare, cursorText, PAGE_BYTES, PAGE_MS } from "./paging.ts";
+import { askingAs } from "../started-node.ts";
 
 export const SHARE_PATH = "/list/share";
 const ASK_MS = 4_000;
@@ -58,10 +59,8 @@ async function ask(sources: Sources, member: MemberInfo, question: ListQuestion)
     return answerWithin(new NodeShare(sources, question).read(), ASK_MS).catch((error: unknown) =>
       missing(describeError(error)),
     );
-  const asking = { token: options.adminToken?.current(), trust: options.trust, signal, isDirect: true };
-  const { body, error, refusal } = (
-    await askMembersFor([member], `${SHARE_PATH}?${listQuery(question)}`, ASK_MS, asking)
-  )[0]!;
+  const path = `${SHARE_PATH}?${listQuery(question)}`;
+  const { body, error, refusal } = await askMember(member, path, ASK_MS, askingAs(options, signal));
   if (error !== "") return missing(refusal === NOT_FOUND ? "it is of an older release, which has no lists" : error);
   const share = body as Share & { readonly bootId: string };
   return share.bootId === member.bootId ? share : missing("another process answers at its address");

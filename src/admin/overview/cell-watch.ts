@@ -4,14 +4,14 @@
  */
 import type { MemberInfo } from "../../coordinator/coordinator.ts";
 import { type Incarnation, incarnationOf } from "../../core/protocol/identity.ts";
-import { askUrlFor, urlOf } from "../../inspect/ask.ts";
-import { askMembers, type CellView, type MemberAnswer } from "../../inspect/cell-status.ts";
+import { askMember, type NodeReply, urlOf } from "../../inspect/ask.ts";
+import { type CellView, collectStatus, isStatus } from "../../inspect/cell-status.ts";
 import type { CellFacts, NodeHistory, NodeSamples } from "../../inspect/overview/cell-facts.ts";
 import { overviewOf } from "../../inspect/overview/cell-overview.ts";
 import type { Overview } from "../../inspect/overview/overview.ts";
 import { KEPT_MS, readingOf, resumeAt, SAMPLE_MS, SampleRing, withNews } from "../../inspect/overview/samples.ts";
 import { escapedJson } from "../../support/escape.ts";
-import type { NodeWith } from "../started-node.ts";
+import { askingAs, type NodeWith } from "../started-node.ts";
 import { Departures } from "./departures.ts";
 import { OverviewFeed } from "./overview-feed.ts";
 
@@ -21,10 +21,6 @@ const TICK_MS = 1_000;
 const ASK_MS = 2_000;
 /** A timeout that comes this much too late shows that this node stood still, and says nothing about the other. */
 const LATE_MS = 250;
-
-interface Answer extends MemberAnswer {
-  readonly samples: NodeSamples | null;
-}
 
 export interface Look {
   readonly view: CellView;
@@ -91,8 +87,16 @@ export class CellWatch implements Disposable {
     const { leader, members: listed } = parts.coordination.lastView;
     this.#departures.poll(listed, at);
     const lost = this.#departures.lost(at);
-    const answers = await Promise.all(this.members().map((member) => this.#askAndKeep(member, at)));
-    const members = answers.flatMap((answer) => answer ?? []);
+    const stopped = new Set<string>();
+    const ask = async (member: MemberInfo, path: string): Promise<NodeReply> => {
+      let reply = await this.#askAndKeep(member, path, at);
+      if (!isStatus(reply.body) && now() - at > ASK_MS + LATE_MS) reply = await this.#askAndKeep(member, path, at);
+      if (parts.journal.stopped.get(incarnationOf(member.nodeId, member.bootId)) === true) stopped.add(member.nodeId);
+      return reply;
+    };
+    const all = await collectStatus({ leader, members: this.members(), ask });
+    // A node that stops cleanly closes its port a moment before it leaves the list.
+    const members = all.members.filter(({ nodeId, status }) => status !== null || !stopped.has(nodeId));
     const histories = [...this.#known.values()].map(({ history, at: askedAt }) => {
       return { ...history, uptimeMs: history.uptimeMs + at - askedAt };
     });
@@ -105,39 +109,27 @@ export class CellWatch implements Disposable {
     };
   }
 
-  /** null if the node has stopped cleanly: it closes its port a moment before it leaves the list. */
-  async #askAndKeep(member: MemberInfo, at: number): Promise<MemberAnswer | null> {
-    const { parts, now } = this.#node;
+  async #askAndKeep(member: MemberInfo, path: string, at: number): Promise<NodeReply> {
     const incarnation = incarnationOf(member.nodeId, member.bootId);
     const known = this.#known.get(incarnation)?.history;
-    let answer = await this.#ask(member, resumeAt(known));
-    if (answer.status === null && now() - at > ASK_MS + LATE_MS) answer = await this.#ask(member, resumeAt(known));
-    const { samples, ...rest } = answer;
-    const { status } = rest;
-    if (status === null && parts.journal.stopped.get(incarnation) === true) return null;
-    if (status !== null && samples?.incarnation === incarnation)
+    const [reply, samples] = await this.#ask(member, path, resumeAt(known));
+    const status = reply.body;
+    if (isStatus(status) && samples?.incarnation === incarnation)
       this.#known.set(incarnation, { history: { ...withNews(known, samples), status, holdUps: samples.holdUps }, at });
-    return rest;
+    return reply;
   }
 
-  async #ask(member: MemberInfo, fromMs: number): Promise<Answer> {
-    const { options, parts } = this.#node;
-    const url = urlOf(member);
-    if (member === parts.self) {
-      const status = this.#node.status();
-      return { nodeId: member.nodeId, url, status, error: "", samples: this.samples(fromMs, status) };
+  async #ask(member: MemberInfo, path: string, fromMs: number): Promise<[NodeReply, NodeSamples | null]> {
+    if (member === this.#node.parts.self) {
+      const body = this.#node.status();
+      return [{ nodeId: member.nodeId, url: urlOf(member), body, error: "" }, this.samples(fromMs, body)];
     }
-    const asking = {
-      token: options.adminToken?.current(),
-      trust: options.trust,
-      signal: this.#closed.signal,
-      isDirect: true,
-    };
-    const [[answer], samples] = await Promise.all([
-      askMembers([member], ASK_MS, asking),
-      url === "" ? null : askUrlFor(url, `/samples?from=${fromMs}`, ASK_MS, asking),
+    const asking = askingAs(this.#node.options, this.#closed.signal);
+    const [reply, samples] = await Promise.all([
+      askMember(member, path, ASK_MS, asking),
+      askMember(member, `/samples?from=${fromMs}`, ASK_MS, asking),
     ]);
-    return { ...answer!, samples: (samples?.body ?? null) as NodeSamples | null };
+    return [reply, samples.body as NodeSamples | null];
   }
 }
 

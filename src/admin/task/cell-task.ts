@@ -1,9 +1,9 @@
 /** Asks all nodes about one task. */
 import type { MemberInfo } from "../../coordinator/coordinator.ts";
-import { askMembersFor, urlOf } from "../../inspect/ask.ts";
+import { askMember, urlOf } from "../../inspect/ask.ts";
 import type { TaskQuestion, TaskReport } from "../../inspect/task/task-answer.ts";
 import { collectTask } from "../../inspect/task/collect-task.ts";
-import type { NodeWith } from "../started-node.ts";
+import { askingAs, type NodeWith } from "../started-node.ts";
 
 export type AskingNode = NodeWith<"options" | "task", "coordination" | "self">;
 
@@ -16,13 +16,12 @@ export function askCell(
   question: TaskQuestion,
   signal: AbortSignal,
 ): Promise<TaskReport> {
-  const asking = { token: node.options.adminToken?.current(), trust: node.options.trust, signal, isDirect: true };
   return collectTask(question, {
     members,
     leader: node.parts.coordination.lastView.leader,
     ask: async (member, path) =>
       member === node.parts.self
         ? { nodeId: member.nodeId, url: urlOf(member), error: "", body: await node.task(question) }
-        : (await askMembersFor([member], path, ASK_MS, asking))[0]!,
+        : askMember(member, path, ASK_MS, askingAs(node.options, signal)),
   });
 }

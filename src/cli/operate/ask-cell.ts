@@ -4,7 +4,7 @@ import { flagName, ms, offByDefault, option, type OptionValues } from "../../con
 import { nodeOptions } from "../../config/option-table.ts";
 import { type Address, nodeUrl } from "../../config/option-types.ts";
 import type { Access } from "../../inspect/access.ts";
-import { askMembersFor, type AskOptions, askUrlFor, CLOSED, type NodeReply, splitLogin } from "../../inspect/ask.ts";
+import { askMember, type AskOptions, askUrlFor, CLOSED, type NodeReply, splitLogin } from "../../inspect/ask.ts";
 import type { NodeStatus } from "../../inspect/node-status.ts";
 import { readAdminToken } from "../../admin/http/bearer-token.ts";
 import type { VisitedCell } from "../stored/direct-pause.ts";
@@ -147,8 +147,8 @@ export class AskedCell {
     throw new VouchError("unavailable", `${url}: answered something else than ${list}: is it a node of Vouch?`);
   }
 
-  async askMember(member: CellObservation["members"][number], path: string): Promise<NodeReply> {
-    return (await askMembersFor([member], path, this.timeoutMs, this.credentials))[0]!;
+  askMember(member: CellObservation["members"][number], path: string): Promise<NodeReply> {
+    return askMember(member, path, this.timeoutMs, this.credentials);
   }
 
   /** The error to end with, for a reply that has one. */

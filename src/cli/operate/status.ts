@@ -1,6 +1,6 @@
 import { loadOptions } from "../../config/load.ts";
 import { offByDefault } from "../../config/option.ts";
-import { askMembers, askUrl, type CellView, cellText } from "../../inspect/cell-status.ts";
+import { askUrl, cellText, type CellView, collectStatus } from "../../inspect/cell-status.ts";
 import { columns, wrap } from "../../inspect/layout.ts";
 import { summaryOf } from "../../inspect/overview/cell-overview.ts";
 import type { Summary } from "../../inspect/overview/overview.ts";
@@ -57,10 +57,7 @@ type WholeCell = CellView & Summary & { readonly counting?: true };
 
 /** Each member is asked from here, because a node that is cut off, or of an older release, cannot tell of the others. */
 async function askNodes(cell: AskedCell): Promise<CellView> {
-  if (cell.via === "coordinator") {
-    const { leader, members } = await cell.observe();
-    return { leader, members: await askMembers(members, cell.timeoutMs, cell.credentials) };
-  }
+  if (cell.via === "coordinator") return collectStatus({ ...(await cell.observe()), ask: cell.askMember.bind(cell) });
   const answer = await askUrl(cell.via === "node" ? cell.url : await cell.local(), cell.timeoutMs, cell.credentials);
   if (answer.status === null) throw cell.failure(answer);
   return { leader: null, members: [answer] };

@@ -1,18 +1,14 @@
 /** Asks nodes about one task, and merges their answers: for `vouch task`, and for a node that answers for its cell. */
-import type { LeaderInfo } from "../../coordinator/coordinator.ts";
-import type { NodeReply } from "../ask.ts";
+import type { AskedNodes, NodeReply } from "../ask.ts";
 import type { NodeTaskAnswer, TaskMemberAnswer, TaskQuestion, TaskReport } from "./task-answer.ts";
 import { mergeTask } from "./task-merge.ts";
 
-export interface AskedNodes<Member> {
-  readonly members: readonly Member[];
-  readonly leader: LeaderInfo | null;
-  readonly ask: (member: Member, path: string) => Promise<NodeReply>;
+interface Nodes<Member> extends AskedNodes<Member> {
   /** Called as soon as a node has answered. */
   readonly onAnswer?: (url: string) => void;
 }
 
-export async function collectTask<Member>(question: TaskQuestion, nodes: AskedNodes<Member>): Promise<TaskReport> {
+export async function collectTask<Member>(question: TaskQuestion, nodes: Nodes<Member>): Promise<TaskReport> {
   const path = `/task?${new URLSearchParams({ ...question }).toString()}`;
   const answers = nodes.members.map(async (member) => {
     const told = taskAnswerOf(await nodes.ask(member, path));
