@@ -39,7 +39,6 @@ const ROOMS: Readonly<Record<string, readonly string[]>> = {
     "lib",
     "src/api",
     "src/client",
-    "src/config",
     "src/coordinator",
     "src/core",
     "src/execution",

@@ -1,6 +1,5 @@
 /** What a node that has started offers to the features of `admin`. */
 import type { TaskType } from "../api/define.ts";
-import type { Address } from "../config/option-types.ts";
 import type { Coordinator, MemberInfo } from "../coordinator/coordinator.ts";
 import type { Remembered } from "../core/journal/id-memory.ts";
 import type { CoreEvent } from "../core/protocol/events.ts";
@@ -29,6 +28,7 @@ import type { RuntimeLog } from "../support/log.ts";
 import type { TaskLog, ConsumerOptions } from "../task-log/task-log.ts";
 import type { BearerToken } from "./http/bearer-token.ts";
 import type { AskOptions } from "../inspect/ask.ts";
+import type { Address } from "../support/address.ts";
 
 export interface AdminOptions {
   readonly self: { readonly wallMs: () => number };

@@ -1,6 +1,6 @@
 /** The command line: finds the command, shows help, and turns errors into exit codes. */
 import packageJson from "../../package.json" with { type: "json" };
-import { closest } from "../config/flags.ts";
+import { beforeDashes, closest } from "../config/flags.ts";
 import { variableWarnings } from "../config/load.ts";
 import { ConfigurationError, describeError, listed, TaskModuleError, VouchError } from "../support/errors.ts";
 import { columns, wrap } from "../inspect/layout.ts";
@@ -82,7 +82,7 @@ export async function runCli(context: CliContext): Promise<ExitCode> {
     context.err(`"${escapeText(wanted ?? "")}" is no command${hint === "" ? "." : hint}\n\n${overview()}`);
     return ExitCode.usage;
   }
-  const flags = argv.includes("--") ? argv.slice(0, argv.indexOf("--")) : argv;
+  const flags = beforeDashes(argv);
   if (HELP.has(name) || flags.some((argument) => argument === "--help" || argument === "-h")) {
     context.out(commandHelp(command, argv.at(-1) === "all"));
     return ExitCode.done;

@@ -6,8 +6,9 @@ import { prefixed } from "../config/option.ts";
 import type { NodeConfig } from "../config/option-table.ts";
 import { isRunning } from "../runtime/membership/process-identity.ts";
 import { openCoordinator } from "../node/backends.ts";
-import { describeError, VouchError } from "../support/errors.ts";
+import { codeOf, describeError, VouchError } from "../support/errors.ts";
 import type { CliContext, Command } from "./command.ts";
+import { beforeDashes } from "../config/flags.ts";
 
 export const DEV_FOLDER = ".vouch";
 const LOCK_FILE = "dev.lock";
@@ -93,7 +94,7 @@ function devRunsHere(): boolean {
 }
 
 function isLocked(error: unknown): boolean {
-  return (error as { readonly code?: unknown }).code === "SQLITE_BUSY";
+  return codeOf(error) === "SQLITE_BUSY";
 }
 
 /**
@@ -103,7 +104,7 @@ function isLocked(error: unknown): boolean {
 export function withDevFolder(command: Command, context: CliContext): CliContext {
   const { argv, environment, err } = context;
   if (command.name !== "produce" && !("node" in command.options)) return context;
-  const flags = argv.includes("--") ? argv.slice(0, argv.indexOf("--")) : argv;
+  const flags = beforeDashes(argv);
   if (flags.some((flag) => NAMES_A_CELL.test(flag))) return context;
   const named = CELL_VARIABLES.filter((name) => environment[name]);
   const waitsForDev = command.name === "produce" && named.length === 0 && hasDevFolder();

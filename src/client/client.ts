@@ -9,11 +9,12 @@ import { Nodes } from "./nodes.ts";
 import { type ClientOptions, type ClientSettings, clientSettings, TIMEOUT } from "./options.ts";
 import { Outbox } from "./outbox.ts";
 import { checkedId, checkedTopic, type OutgoingTask, outgoingTask, SEND_OPTIONS } from "./outgoing-task.ts";
-import { askForStory, type Cancellation, type Change, Changes, type Rescheduling, type TaskName } from "./questions.ts";
+import { askForStory, type Cancellation, type Change, Changes, type Rescheduling } from "./questions.ts";
 import { badInput, knownFields } from "./send-error.ts";
 import { timeOf } from "./task-fields.ts";
 import { withTrace } from "./trace-headers.ts";
 import { Waits } from "./waits.ts";
+import type { TaskName } from "../tasks/task-id.ts";
 
 export interface NewTask<Payload = unknown> extends SendOptions {
   readonly payload: Payload;

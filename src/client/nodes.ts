@@ -4,7 +4,7 @@ import { fetchFromNode, splitLogin } from "../inspect/ask.ts";
 import { NO_HANDSHAKE, NodeTrust } from "../inspect/node-trust.ts";
 import { describeError, type ErrorCode, VouchError } from "../support/errors.ts";
 import { TlsFiles } from "../support/files/tls-files.ts";
-import { isJsonObject } from "../support/values.ts";
+import { objectIn } from "../support/values.ts";
 import { type ClientSettings, tokenOf } from "./options.ts";
 import { SendError } from "./send-error.ts";
 
@@ -96,7 +96,7 @@ export class Nodes {
         trust: this.#trust,
         signal: controller.signal,
       });
-      const fields = lastObjectOf(await response.text());
+      const fields = objectIn((await response.text()).trimEnd().split("\n").at(-1)!);
       this.#hasLostContact = false;
       const answer = response.ok || takesAnyStatus ? read(fields) : undefined;
       if (answer === undefined) throw refusalOf(url, response.status, fields, node.length > 1);
@@ -128,15 +128,6 @@ export class Nodes {
     }
     if (token !== undefined) return token;
     throw new SendError("configuration", `${name}: expected it to return a text without spaces, got something else`);
-  }
-}
-
-function lastObjectOf(text: string): Readonly<Record<string, unknown>> {
-  try {
-    const value: unknown = JSON.parse(text.trimEnd().split("\n").at(-1)!);
-    return isJsonObject(value) ? value : {};
-  } catch {
-    return {}; // the page of a proxy, or of another program
   }
 }
 

@@ -7,6 +7,7 @@ import type { TaskState } from "../inspect/task/task-answer.ts";
 import type { TaskStory } from "../inspect/task/task-story.ts";
 import { VouchError } from "../support/errors.ts";
 import type { Nodes } from "./nodes.ts";
+import type { TaskName } from "../tasks/task-id.ts";
 
 export interface Cancellation {
   /**
@@ -28,11 +29,6 @@ export interface Rescheduling {
   readonly outcome: "rescheduled" | "too-late" | "not-found";
   /** One sentence for a person. */
   readonly text: string;
-}
-
-export interface TaskName {
-  readonly topic: string;
-  readonly id: string;
 }
 
 export type Change = TaskName &

@@ -1,9 +1,8 @@
 /** The addresses that a node tells the others. Each must lead to the port that it stands for. */
 import { isIP } from "node:net";
 import { hostname, networkInterfaces } from "node:os";
-import { formatAddress, isLoopback } from "../support/address.ts";
+import { type Address, formatAddress, isLoopback } from "../support/address.ts";
 import type { NodeConfig } from "./option-table.ts";
-import type { Address } from "./option-types.ts";
 
 type Ports = Pick<NodeConfig, "advertiseHost" | "peerListen" | "httpListen">;
 

@@ -8,7 +8,7 @@ import { parseEnv } from "node:util";
 import { ConfigurationError, describeError } from "../support/errors.ts";
 import { readSettingsFile } from "../support/files/text-file.ts";
 import { ownBytes } from "./exact-text.ts";
-import { ENV_FILE } from "./flags.ts";
+import { beforeDashes, ENV_FILE } from "./flags.ts";
 
 type Variables = Record<string, string | undefined>;
 
@@ -53,7 +53,7 @@ export function envChanges(argv: readonly string[]): EnvChanges {
 }
 
 function givenPaths(argv: readonly string[]): string[] {
-  const flags = argv.includes("--") ? argv.slice(0, argv.indexOf("--")) : argv;
+  const flags = beforeDashes(argv);
   return flags.flatMap((flag, index) => {
     if (flag.startsWith(`${ENV_FILE}=`)) return flag.slice(ENV_FILE.length + 1);
     return flags[index - 1] === ENV_FILE && !flag.startsWith("--") ? flag : [];

@@ -157,3 +157,8 @@ export function readSecretFile(raw: RawByKey, key: string, source: string, path:
     refuse(error instanceof LineError ? `${path}: ${error.why}` : (withoutPath(path, error) ?? describeError(error)));
   }
 }
+
+/** After `--`, no word is a flag. */
+export function beforeDashes(argv: readonly string[]): readonly string[] {
+  return argv.includes("--") ? argv.slice(0, argv.indexOf("--")) : argv;
+}

@@ -3,7 +3,7 @@
  * returns what it expected instead of throwing, so that all errors can be reported at once.
  */
 import { isIP } from "node:net";
-import { formatAddress } from "../support/address.ts";
+import { type Address, formatAddress } from "../support/address.ts";
 import { parseIsoTime } from "../support/iso-time.ts";
 import { bytesOf, durationMsOf, perSecondOf, wholeNumberOf } from "./quantities.ts";
 
@@ -16,12 +16,6 @@ export interface OptionType<T> {
   readonly range?: string;
   parse(raw: unknown): Parsed<T>;
   format(value: T): string;
-}
-
-/** Port 0 stands for any free port. */
-export interface Address {
-  readonly host: string;
-  readonly port: number;
 }
 
 const accept = <T>(value: T): Parsed<T> => ({ ok: true, value });

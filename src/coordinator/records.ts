@@ -3,7 +3,7 @@
  * whole shape, and returns null if the shape is wrong.
  */
 import { NewerFormatError, VouchError } from "../support/errors.ts";
-import { isObject } from "../support/values.ts";
+import { isObject, objectIn } from "../support/values.ts";
 import type {
   CancelMark,
   CellTopic,
@@ -56,27 +56,15 @@ const orAbsent =
 
 /** Ignores unknown fields: a later version may have written them. */
 function isShaped<T>(checks: { readonly [Name in keyof Required<T>]: Check }): Check {
-  return (value) =>
-    isObject(value) && Object.entries<Check>(checks).every(([name, check]) => check((value as Fields)[name]));
+  return (value) => isObject(value) && Object.entries<Check>(checks).every(([name, check]) => check(value[name]));
 }
-
-type Fields = Readonly<Record<string, unknown>>;
 
 function decoderOf<T>(checks: { readonly [Name in keyof Required<T>]: Check }): (text: string) => T | null {
   const isValid = isShaped<T>(checks);
   return (text) => {
-    const { vouch = RECORD_VERSION, ...value } = fieldsOf(text);
+    const { vouch = RECORD_VERSION, ...value } = objectIn(text);
     return vouch === RECORD_VERSION && isValid(value) ? (value as T) : null;
   };
-}
-
-function fieldsOf(text: string): Fields {
-  try {
-    const value: unknown = JSON.parse(text);
-    return isObject(value) ? (value as Fields) : {};
-  } catch {
-    return {};
-  }
 }
 
 export function encodeRecord(record: object): string {
@@ -114,7 +102,7 @@ export function encodeInSync({ epoch, incarnations, evicted = [] }: InSyncRecord
 export const decodeWatermarks = decoderOf<WatermarksRecord>({
   clean: isOneOf(true, false),
   idleEpoch: orAbsent(isCount),
-  partitions: (value) => isObject(value) && Object.values(value as Fields).every(isWatermark),
+  partitions: (value) => isObject(value) && Object.values(value).every(isWatermark),
 });
 
 function isWatermark(row: unknown): boolean {
@@ -250,7 +238,7 @@ export function decoded<T>(where: string, text: string, decode: (text: string) =
 
 /** Returns null unless a later release wrote this record. */
 export function newerFormatOf(where: string, text: string): NewerFormatError | null {
-  const { vouch } = fieldsOf(text);
+  const { vouch } = objectIn(text);
   return isCount(vouch) && Number(vouch) > RECORD_VERSION
     ? new NewerFormatError(where, Number(vouch), RECORD_VERSION)
     : null;

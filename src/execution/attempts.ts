@@ -7,15 +7,16 @@ import { type Attempt, type AttemptHost, type HangCost, hangCost, type RunnerLog
 import { decodeJson } from "../tasks/decode-json.ts";
 import { guessesFromErrors, type Task, type TaskType } from "../api/define.ts";
 import { ABORTED, ENDS, resultOf, SENT_OWN_ID, troubleAfter } from "./endings.ts";
-import type { FailureLog } from "./failure-log.ts";
-import type { FollowUps } from "./follow-ups.ts";
 import { currentAttempt, type handlerContext } from "./handler-context.ts";
 import { endOf, isNothingHappened, isShared, snoozeMsOf } from "../api/outcome-errors.ts";
-import type { ResultBatcher } from "./result-batcher.ts";
 import { failureOf } from "./returned.ts";
 import { TaskTimes } from "./task-times.ts";
 import { PENDING, valueNow, whenSettled } from "../support/settled.ts";
 import { InvalidRecord, type TaskMaker } from "../tasks/task.ts";
+import { rejectOnAbort } from "../support/waiting.ts";
+import type { FailureLog } from "./failure-log.ts";
+import type { FollowUps } from "./follow-ups.ts";
+import type { ResultBatcher } from "./result-batcher.ts";
 import type { Tracing } from "./tracing/tracing.ts";
 import type { TaskNotes } from "./task-notes.ts";
 
@@ -28,19 +29,23 @@ export interface AttemptCounters {
   timedOut: number;
 }
 
-export interface AttemptsOptions {
-  readonly tasks: ReadonlyMap<number, TaskType>;
+/** What handlers and checks both need. */
+export interface SharedOptions {
   readonly now: () => number;
-  readonly cellMs: () => number;
-  readonly isCutOff: () => boolean;
-  readonly mayStartLate: (partitionId: PartitionId) => boolean;
   readonly call: ReturnType<typeof handlerContext>;
   readonly failures: FailureLog;
   readonly batcher: ResultBatcher;
-  readonly count: AttemptCounters;
   readonly tracing: Tracing;
   readonly notes: TaskNotes;
   readonly followUps: FollowUps;
+}
+
+export interface AttemptsOptions extends SharedOptions {
+  readonly tasks: ReadonlyMap<number, TaskType>;
+  readonly cellMs: () => number;
+  readonly isCutOff: () => boolean;
+  readonly mayStartLate: (partitionId: PartitionId) => boolean;
+  readonly count: AttemptCounters;
   readonly onHang: (partitionId: PartitionId, offset: number) => void;
   readonly log: RunnerLog;
 }
@@ -164,14 +169,10 @@ export class Attempts implements AttemptHost {
   }
 
   #startLater(lane: Lane, attempt: Attempt, decoding: Promise<Task<unknown>>): void {
-    const tooLate = new Promise<never>((_, reject) => {
-      attempt.signal.addEventListener("abort", () => reject(attempt.signal.reason as Error), { once: true });
-    });
-    tooLate.catch(() => undefined);
     const run = async (): Promise<unknown> => {
       let task: Task<unknown>;
       try {
-        task = await Promise.race([decoding, tooLate]);
+        task = await Promise.race([decoding, rejectOnAbort(attempt.signal)]);
       } catch (thrown) {
         return new NotCalled(() => this.#notDecoded(attempt, thrown));
       }

@@ -2,23 +2,22 @@
  * Runs the user's checks. Each check gives exactly one answer: an error, a time-out or an invalid value counts as
  * "none". A check that goes on after its time limit is overdue: it keeps a slot until it ends (R21).
  */
-import type { CoreEffect } from "../core/protocol/effects.ts";
+import type { EffectOf } from "../core/protocol/effects.ts";
 import type { CheckResult } from "../core/protocol/events.ts";
 import { logPlace, partitionOf, type PartitionId } from "../core/protocol/identity.ts";
 import type { TaskRecord } from "../task-log/task-log.ts";
 import { Attempt, type AttemptHost, hangCost } from "./attempt.ts";
-import type { Hanging } from "./attempts.ts";
+import type { Hanging, SharedOptions } from "./attempts.ts";
 import type { Task, TaskType } from "../api/define.ts";
 import type { FailureLog } from "./failure-log.ts";
 import type { FollowUps } from "./follow-ups.ts";
-import type { handlerContext } from "./handler-context.ts";
 import type { ResultBatcher } from "./result-batcher.ts";
 import { mayBePromise, whenSettled } from "../support/settled.ts";
 import { InvalidRecord, type TaskMaker } from "../tasks/task.ts";
 import type { Tracing } from "./tracing/tracing.ts";
 import type { TaskNotes } from "./task-notes.ts";
 
-export type CheckEffect = Extract<CoreEffect, { type: "check" }>;
+export type CheckEffect = EffectOf<"check">;
 
 export interface CheckCounters {
   checks: number;
@@ -32,16 +31,9 @@ interface RunningCheck {
   readonly effect: CheckEffect;
 }
 
-export interface CheckOptions {
-  readonly now: () => number;
-  readonly call: ReturnType<typeof handlerContext>;
+export interface CheckOptions extends SharedOptions {
   readonly host: AttemptHost;
-  readonly failures: FailureLog;
-  readonly batcher: ResultBatcher;
   readonly count: CheckCounters;
-  readonly tracing: Tracing;
-  readonly notes: TaskNotes;
-  readonly followUps: FollowUps;
   /** `change` is 1 when a check becomes overdue, before its answer "none", and -1 when it ends. */
   readonly onOverdueCheck: (partitionId: PartitionId, change: 1 | -1) => void;
 }

@@ -29,6 +29,7 @@ import { followUpId, isToldById } from "../tasks/follow-up.ts";
 import type { Attempt, Parent } from "./attempt.ts";
 import { producerSpanOf } from "./tracing/trace-context.ts";
 import type { TaskNotes } from "./task-notes.ts";
+import { rejectOnAbort } from "../support/waiting.ts";
 
 export interface FollowUpsOptions {
   readonly tasks: ReadonlyMap<number, TaskType>;
@@ -119,10 +120,7 @@ export class FollowUps {
   #runOf(attempt: Attempt): Run {
     const known = this.#runs.get(attempt);
     if (known !== undefined) return known;
-    const { signal } = attempt;
-    const { promise: aborted, reject } = Promise.withResolvers<never>();
-    signal.addEventListener("abort", () => reject(signal.reason), { once: true });
-    aborted.catch(() => undefined);
+    const aborted = rejectOnAbort(attempt.signal);
     const run: Run = { pending: new Set(), taken: new Set(), failures: new Map(), aborted };
     this.#runs.set(attempt, run);
     return run;

@@ -1,5 +1,5 @@
 import type { TaskType } from "../api/define.ts";
-import type { CoreEffect } from "../core/protocol/effects.ts";
+import type { EffectOf } from "../core/protocol/effects.ts";
 import type { Place } from "../core/protocol/events.ts";
 import { isLater, LATER_FROM, partitionOf } from "../core/protocol/identity.ts";
 import type { TaskRecord } from "../task-log/task-log.ts";
@@ -11,7 +11,7 @@ import { type Addressee, decisionOf, sentBackOf } from "../tasks/sent-back.ts";
  * parked record would put the task in doubt again.
  */
 export function parkedOf(
-  { kind, partitionId, offset }: Extract<CoreEffect, { type: "set-aside" }>,
+  { kind, partitionId, offset }: EffectOf<"set-aside">,
   record: TaskRecord,
   type: TaskType,
   cell: Addressee,

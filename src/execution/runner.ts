@@ -8,7 +8,7 @@
  * - A signal reads as aborted as soon as another node may run the task, even if timers are late (R12).
  */
 import { assert } from "../core/assert.ts";
-import type { CoreEffect } from "../core/protocol/effects.ts";
+import type { EffectOf } from "../core/protocol/effects.ts";
 import { logPlace, partitionOf, type PartitionId, topicIndexOf } from "../core/protocol/identity.ts";
 import type { TaskProducer, TaskRecord } from "../task-log/task-log.ts";
 import { Attempt, killTime, type RunnerLog } from "./attempt.ts";
@@ -32,8 +32,8 @@ import type { WorkGuard } from "./watchdog/watchdog.ts";
 import type { TaskNotes } from "./task-notes.ts";
 
 export type { CheckEffect };
-export type ExecuteEffect = Extract<CoreEffect, { type: "execute" }>;
-export type SetAsideEffect = Extract<CoreEffect, { type: "set-aside" }>;
+export type ExecuteEffect = EffectOf<"execute">;
+export type SetAsideEffect = EffectOf<"set-aside">;
 
 export interface RunnerOptions extends ResultHandlers {
   /** By topic number. */

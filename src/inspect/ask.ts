@@ -2,7 +2,7 @@
 import { unescape } from "node:querystring";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { LeaderInfo, MemberInfo } from "../coordinator/coordinator.ts";
-import { describeError } from "../support/errors.ts";
+import { codeOf, describeError } from "../support/errors.ts";
 import { isLoopback } from "../support/address.ts";
 import type { NodeTrust } from "./node-trust.ts";
 
@@ -123,7 +123,7 @@ export async function fetchFromNode(
 /** `fetch` does not name the address of a refused connection, so this text does. */
 export function failureText(error: unknown, url: string, timeoutMs: number): string {
   if (error instanceof DOMException && error.name === "TimeoutError") return `no answer within ${timeoutMs} ms`;
-  const code = typeof error === "object" && error !== null && "code" in error ? String(error.code) : "";
+  const code = codeOf(error);
   if (code === "ConnectionRefused" || code === "ECONNREFUSED") return `no program listens at ${new URL(url).host}`;
   if (/^E(NET|HOST)UNREACH$/.test(code)) return `there is no route to ${new URL(url).host}`;
   return code === "ECONNRESET" ? CLOSED : describeError(error);

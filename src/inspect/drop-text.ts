@@ -1,4 +1,4 @@
-import type { CoreEffect } from "../core/protocol/effects.ts";
+import type { EffectOf } from "../core/protocol/effects.ts";
 import { logPlace, partitionOf, topicIndexOf } from "../core/protocol/identity.ts";
 import type { DropReason } from "../core/counters.ts";
 import type { FirstRun } from "../core/protocol/rows.ts";
@@ -26,7 +26,7 @@ export function droppedTasks(count: number, reason: DropReason, where = ""): str
 const RANGES_MAX = 50;
 
 export function dropText(
-  { partitionId, reason, offsets, firsts }: Extract<CoreEffect, { type: "dropped" }>,
+  { partitionId, reason, offsets, firsts }: EffectOf<"dropped">,
   topics: readonly string[],
 ): { readonly level: "info" | "warn"; readonly message: string; readonly fields: Readonly<Record<string, unknown>> } {
   const topic = topics[topicIndexOf(partitionId)] ?? "?";

@@ -1,13 +1,8 @@
 import { ConfigurationError, VouchError } from "../support/errors.ts";
-import { isLoopback } from "../support/address.ts";
-
-export interface PeerAddress {
-  readonly host: string;
-  readonly port: number; // 0 for any free port
-}
+import { type Address, isLoopback } from "../support/address.ts";
 
 /** Reads `127.0.0.1:7400` or `[::1]:7400`. @throws VouchError "configuration" */
-export function parseAddress(text: string): PeerAddress {
+export function parseAddress(text: string): Address {
   const match = /^(?:\[([^\]]+)\]|([^:\s]+)):(\d{1,5})$/.exec(text);
   const port = Number(match?.[3]);
   const host = match?.[1] ?? match?.[2] ?? "";

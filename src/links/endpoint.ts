@@ -7,7 +7,7 @@
 import type { Socket, TCPSocketListener } from "bun";
 import assert from "node:assert/strict";
 import { formatAddress } from "../support/address.ts";
-import { describeError, listenError, VouchError } from "../support/errors.ts";
+import { codeOf, describeError, listenError, VouchError } from "../support/errors.ts";
 import { Periodic } from "../support/waiting.ts";
 import { incarnationOf } from "../core/protocol/identity.ts";
 import type { PeerMessage } from "../core/protocol/messages.ts";
@@ -335,14 +335,10 @@ const socketHandlers = {
   },
   error(socket: Socket<Connection>, error: Error): void {
     // Bun also reports errors here that our own handlers threw. Such an error is a bug and must end the process.
-    if (/^E[A-Z]+$/.test(errorCode(error))) (socket.data as Connection | undefined)?.destroy(describeError(error));
+    if (/^E[A-Z]+$/.test(codeOf(error))) (socket.data as Connection | undefined)?.destroy(describeError(error));
     else queueMicrotask(() => endProcess(error));
   },
 };
-
-function errorCode(error: Error): string {
-  return "code" in error && typeof error.code === "string" ? error.code : "";
-}
 
 function endProcess(cause: Error): never {
   throw new Error(`a handler of a peer link failed: ${cause.message}`, { cause });

@@ -9,13 +9,7 @@
 import type { Hello, HelloFrame, HelloParameter } from "../wire/hello.ts";
 import { PROTOCOL_VERSION } from "../wire/limits.ts";
 
-export interface PeerIdentity {
-  readonly cell: string;
-  readonly clusterUuid: string;
-  readonly nodeId: string;
-  readonly bootId: string;
-  readonly parameters: readonly HelloParameter[];
-}
+export type PeerIdentity = Omit<Hello, "expectedNodeId" | "expectedBootId">;
 
 export interface ExpectedPeer {
   readonly nodeId: string;

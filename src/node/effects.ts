@@ -1,27 +1,15 @@
-import type { CoreEffect } from "../core/protocol/effects.ts";
-import type { Runner } from "../execution/runner.ts";
-import type { Consumption } from "../runtime/consumer/consumption.ts";
+import type { CoreEffect, EffectOf } from "../core/protocol/effects.ts";
 import type { Coordination } from "../runtime/membership/coordination.ts";
-import type { DeliveryMarks } from "../runtime/open-tasks/delivery-marks.ts";
-import type { LaterTopics } from "../runtime/delay/later-topics.ts";
-import type { Journal } from "../runtime/journal/journal.ts";
 import type { Peers } from "../runtime/membership/peers.ts";
+import type { Work } from "./work.ts";
 
-export interface Shell {
+export interface Shell extends Pick<Work, "consumption" | "journal" | "later" | "marks" | "runner"> {
   readonly peers: Peers;
   readonly coordination: Coordination;
-  readonly consumption: Consumption;
-  readonly journal: Journal;
-  readonly later: LaterTopics;
-  readonly marks: DeliveryMarks;
-  readonly runner: Runner;
   readonly onNote: (
-    effect: Extract<
-      CoreEffect,
-      { type: "role" | "alarm" | "log" | "dropped" | "topic-fails" | "stalled" | "hang-blocks" }
-    >,
+    effect: EffectOf<"role" | "alarm" | "log" | "dropped" | "topic-fails" | "stalled" | "hang-blocks">,
   ) => void;
-  readonly onStopped: (effect: Extract<CoreEffect, { type: "stopped" }>) => void;
+  readonly onStopped: (effect: EffectOf<"stopped">) => void;
 }
 
 export function carryOut(effect: CoreEffect, shell: Shell): void {

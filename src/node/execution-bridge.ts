@@ -1,31 +1,11 @@
 import type { CoreEvent } from "../core/protocol/events.ts";
-import type { PartitionId } from "../core/protocol/identity.ts";
 import type { TaskType } from "../api/define.ts";
-import { Runner } from "../execution/runner.ts";
-import type { Tracing } from "../execution/tracing/tracing.ts";
+import { Runner, type RunnerOptions } from "../execution/runner.ts";
 import type { WorkGuard } from "../execution/watchdog/watchdog.ts";
-import type { RuntimeLog } from "../support/log.ts";
-import type { TaskProducer, TaskRecord } from "../task-log/task-log.ts";
-import type { TaskNotes } from "../execution/task-notes.ts";
 
-export interface ExecutionOptions {
-  readonly tasks: ReadonlyMap<number, TaskType>;
-  readonly now: () => number;
-  readonly cellMs: () => number;
-  readonly isCutOff: () => boolean;
-  readonly isPaused: (partitionId: PartitionId) => boolean;
-  readonly record: (partitionId: PartitionId, offset: number) => TaskRecord | null;
-  readonly journalEndOf: (partitionId: PartitionId, offset: number) => number;
-  readonly producer: TaskProducer;
+interface ExecutionOptions extends Required<Omit<RunnerOptions, `on${string}`>> {
   readonly guard: WorkGuard;
-  readonly identityOf: (topic: string) => string;
-  readonly dedupEpoch: number;
-  readonly group: string;
-  readonly topicsWithTimeRetention: ReadonlySet<string>;
-  readonly tracing: Tracing;
-  readonly notes: TaskNotes;
   readonly post: (event: CoreEvent) => void;
-  readonly log: RuntimeLog;
 }
 
 export function createRunner({ post, ...options }: ExecutionOptions): Runner {

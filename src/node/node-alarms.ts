@@ -1,5 +1,5 @@
 /** Connects each cause of an alarm with the node's `Alarms`. */
-import type { CoreEffect } from "../core/protocol/effects.ts";
+import type { EffectOf } from "../core/protocol/effects.ts";
 import { type Incarnation, nodeIdOf } from "../core/protocol/identity.ts";
 import { endsUnknownRuns } from "../core/protocol/settings.ts";
 import { STALLED_MS } from "../core/member/scheduler/stall-watch.ts";
@@ -21,7 +21,7 @@ import { TwinWatch } from "../runtime/topics/twins.ts";
 import { Shortages } from "../admin/alarms/shortages.ts";
 import type { NodeParts } from "./start-up.ts";
 
-export type AlarmEffect = Extract<CoreEffect, { type: "alarm" | "topic-fails" | "stalled" }>;
+export type AlarmEffect = EffectOf<"alarm" | "topic-fails" | "stalled">;
 
 const LOOK_AT_FILES_MS = 10_000;
 

@@ -16,6 +16,7 @@ import type { RuntimeLog } from "../support/log.ts";
 import type { HelloParameter } from "../wire/hello.ts";
 import type { DrivenCore } from "./driver.ts";
 import type { ProcessState } from "../runtime/membership/process-identity.ts";
+import type { Address } from "../support/address.ts";
 
 export interface RunningCore extends DrivenCore, InspectedCore {
   status(now: number): CoreStatus;
@@ -33,11 +34,6 @@ export interface RunningCore extends DrivenCore, InspectedCore {
   isolationDeadline(): number;
 }
 
-export interface ListenAddress {
-  readonly host: string;
-  readonly port: number;
-}
-
 export interface Self {
   /** 128 random bits as 32 hex digits, never used before. */
   readonly bootId: string;
@@ -51,7 +47,7 @@ export interface Self {
 export interface RuntimeOptions extends AdminOptions {
   readonly self: Self;
   readonly version: string;
-  readonly peerListen: ListenAddress;
+  readonly peerListen: Address;
   readonly cellSecrets?: CellSecrets | undefined;
   /** Peers without a secret are accepted, also on an address that is not loopback. */
   readonly insecure: boolean;
@@ -60,7 +56,7 @@ export interface RuntimeOptions extends AdminOptions {
   readonly httpTls?: TlsFiles;
   /** The certificates and secrets that this node follows. */
   readonly files?: FileWatch;
-  readonly advertise: (opened: ListenAddress) => ListenAddress;
+  readonly advertise: (opened: Address) => Address;
   readonly journalTopic: string;
   readonly remember: number; // how many task ids the journal must keep
   readonly canRemember: (ids: number) => boolean;

@@ -2,7 +2,6 @@
 import type { CoreEvent } from "../core/protocol/events.ts";
 import type { PartitionId } from "../core/protocol/identity.ts";
 import { type CoreSettings, usesKeys } from "../core/protocol/settings.ts";
-import type { Runner } from "../execution/runner.ts";
 import type { OpenedTopic } from "../runtime/topics/opened-topic.ts";
 import { DueRecord } from "../tasks/later.ts";
 import { boundedTaskId, defaultIdPrefix } from "../tasks/task-id.ts";
@@ -25,6 +24,7 @@ import { retry } from "../support/retry.ts";
 import type { TopicIdentity } from "../runtime/topics/topic-identity.ts";
 import { refuseOthersGroup } from "../runtime/topics/group-owner.ts";
 import { TaskNotes } from "../execution/task-notes.ts";
+import type { AdminParts } from "../admin/started-node.ts";
 
 export interface WorkHooks {
   readonly names: PartitionNames;
@@ -38,14 +38,9 @@ export interface WorkHooks {
   readonly fail: (error: Error) => void;
 }
 
-export interface Work {
-  readonly consumption: Consumption;
-  readonly journal: Journal;
-  readonly later: LaterTopics;
-  readonly copies: CopyKeeper;
+export interface Work extends Pick<AdminParts, "consumption" | "journal" | "later" | "copies" | "runner"> {
   readonly letters: LetterWatch;
   readonly marks: DeliveryMarks;
-  readonly runner: Runner;
   readonly notes: TaskNotes;
 }
 

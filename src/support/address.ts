@@ -1,11 +1,17 @@
 import { isIP } from "node:net";
 
+/** Port 0 stands for any free port. */
+export interface Address {
+  readonly host: string;
+  readonly port: number;
+}
+
 /** False for every host name except localhost, because a name may resolve to any address. */
 export function isLoopback(host: string): boolean {
   const plain = host.toLowerCase();
   return plain === "localhost" || plain === "::1" || (isIP(plain) === 4 && plain.startsWith("127."));
 }
 
-export function formatAddress({ host, port }: { readonly host: string; readonly port: number }): string {
+export function formatAddress({ host, port }: Address): string {
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }

@@ -79,8 +79,7 @@ const LISTEN_TROUBLE: Readonly<Record<string, string>> = {
 };
 
 export function listenError(option: string, address: string, thrown: unknown): VouchError {
-  const code = typeof thrown === "object" && thrown !== null && "code" in thrown ? String(thrown.code) : "";
-  const why = LISTEN_TROUBLE[code] ?? describeError(thrown);
+  const why = LISTEN_TROUBLE[codeOf(thrown)] ?? describeError(thrown);
   return new VouchError("configuration", `--${option} ${address} cannot be opened: ${why}`);
 }
 
@@ -238,4 +237,10 @@ export function bunAdvice(thrown: unknown): string {
   if (NEEDS_NODE.test(text)) return `; a node runs on Bun: if this library needs Node.js, ${IN_NODE}`;
   if (!NEEDS_COMPILER.test(text)) return "";
   return `; if this code works after tsc, as entities that refer to each other do, give the compiled module in dist/, or ${IN_NODE}`;
+}
+
+/** Such as "ENOENT"; "" if there is none. */
+export function codeOf(thrown: unknown): string {
+  const { code } = Object(thrown) as { readonly code?: unknown };
+  return typeof code === "string" ? code : "";
 }

@@ -9,7 +9,7 @@
 import { Database } from "bun:sqlite";
 import { type FileHandle, open } from "node:fs/promises";
 
-import { NewerFormatError, toError, VouchError } from "./errors.ts";
+import { codeOf, NewerFormatError, toError, VouchError } from "./errors.ts";
 import { nextTurn } from "./waiting.ts";
 
 const BUSY_JITTER_MAX_MS = 4;
@@ -129,7 +129,7 @@ export class SharedDatabase {
    * "data-dir". Any other error is a bug in our own SQL.
    */
   #classify(thrown: unknown): unknown {
-    const code = sqliteCode(thrown);
+    const code = codeOf(thrown);
     const why = isBusy(thrown) ? "; another process is writing. If that process is stopped, continue or end it" : "";
     const message = `${this.#path}: ${toError(thrown).message}${why}`;
     if (/^SQLITE_(BUSY|LOCKED|PROTOCOL|IOERR|FULL|CANTOPEN|NOMEM|READONLY)/.test(code)) {
@@ -210,9 +210,5 @@ async function retryWhileBusy<T>(giveUpAfterMs: number, action: () => T): Promis
 }
 
 function isBusy(thrown: unknown): boolean {
-  return /^SQLITE_(BUSY|LOCKED|PROTOCOL)/.test(sqliteCode(thrown));
-}
-
-function sqliteCode(thrown: unknown): string {
-  return thrown instanceof Error && "code" in thrown && typeof thrown.code === "string" ? thrown.code : "";
+  return /^SQLITE_(BUSY|LOCKED|PROTOCOL)/.test(codeOf(thrown));
 }

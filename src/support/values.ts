@@ -42,3 +42,12 @@ export function isObject(value: unknown): value is Readonly<Record<string, unkno
 export function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
   return isObject(value) ? value : {};
 }
+
+/** Empty if the text is no JSON object. The parser's error is dropped, because it quotes the text. */
+export function objectIn(text: string): Readonly<Record<string, unknown>> {
+  try {
+    return fieldsOf(JSON.parse(text));
+  } catch {
+    return {};
+  }
+}

@@ -41,6 +41,15 @@ export async function answerWithin<T>(work: Promise<T>, timeoutMs: number): Prom
   throw new Error(`no answer within ${timeoutMs} ms`);
 }
 
+/** For a race. Rejects at an abort that is still to come, and nobody has to handle that. */
+export function rejectOnAbort(signal: AbortSignal): Promise<never> {
+  const aborted = new Promise<never>((_, reject) => {
+    signal.addEventListener("abort", () => reject(signal.reason), { once: true });
+  });
+  aborted.catch(() => undefined);
+  return aborted;
+}
+
 /** Lets the event loop do its other work first. */
 export function nextTurn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));

@@ -77,13 +77,13 @@ export interface RecordBatch {
   readonly copyOutOfResponse?: () => void;
 }
 
-export interface AssignedPartition {
+export interface TopicPartition {
   readonly topic: string;
   readonly partition: number;
-  readonly committed: number | null;
-  readonly metadata: string;
-  readonly logStart: number;
-  readonly logEnd: number;
+}
+
+export interface AssignedPartition extends GroupOffset {
+  readonly topic: string;
   /** A topic that was deleted and created again has another id. Absent if the log has no topic ids. */
   readonly topicId?: string;
 }

@@ -9,6 +9,11 @@ import { LetterHeader } from "./letter.ts";
 import { type OwnRecord, ownRecord } from "../api/own-record.ts";
 import { sentBackOf } from "./sent-back.ts";
 
+export interface TaskName {
+  readonly topic: string;
+  readonly id: string;
+}
+
 /** A longer id is replaced by its SHA-256 digest. */
 const TASK_ID_BYTES_MAX = 256;
 const DEFAULT_HEADER = "task-id";

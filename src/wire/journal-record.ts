@@ -241,36 +241,22 @@ interface PackedRows {
   notes: Uint8Array | undefined;
 }
 
-function pack({
-  topic,
-  partition,
-  offsets,
-  ends,
-  attempts,
-  runMs,
-  agoMs,
-  hashes,
-  payloads,
-  ids,
-  firsts,
-  runs,
-  decision,
-  notes,
-}: NamedRows): PackedRows {
+function pack(rows: NamedRows): PackedRows {
+  const { topic, partition, offsets, ids, decision, notes } = rows;
   return {
     topic,
     partition,
     first: offsets.base,
     count: offsets.count,
     plus: column(offsets.deltas),
-    ends: column(ends),
-    attempts: column(attempts),
-    runMs: column(runMs),
-    agoMs: column(agoMs),
-    hashes: column(hashes),
-    payloads: column(payloads),
-    firsts: column(firsts),
-    runs: column(runs),
+    ends: column(rows.ends),
+    attempts: column(rows.attempts),
+    runMs: column(rows.runMs),
+    agoMs: column(rows.agoMs),
+    hashes: column(rows.hashes),
+    payloads: column(rows.payloads),
+    firsts: column(rows.firsts),
+    runs: column(rows.runs),
     decision,
     notes,
     ids: ids.length === 0 ? undefined : utf8.encode(ids.join(ID_END)),

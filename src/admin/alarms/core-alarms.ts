@@ -1,5 +1,5 @@
 /** The core says when one of its alarms begins. This file decides when it is over. */
-import type { AlarmCode, CoreEffect } from "../../core/protocol/effects.ts";
+import type { AlarmCode, EffectOf } from "../../core/protocol/effects.ts";
 import type { PartitionId } from "../../core/protocol/identity.ts";
 import type { CoreStatus } from "../../inspect/core-status.ts";
 import { ageText } from "../../inspect/words.ts";
@@ -16,7 +16,7 @@ export class CoreAlarms {
     return this.#open.values();
   }
 
-  note(effect: Extract<CoreEffect, { type: "alarm" }>, partition: string, at: number): void {
+  note(effect: EffectOf<"alarm">, partition: string, at: number): void {
     const { code: alarm, partitionId, message } = effect;
     const fields = partition === "" ? {} : { partition };
     const logged = { over: () => overText(alarm, partition), fields, occurrence: effect };

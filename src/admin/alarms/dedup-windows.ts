@@ -2,7 +2,7 @@
 import type { WindowSize } from "../../core/journal/id-index.ts";
 import type { TaskType } from "../../api/define.ts";
 import type { DedupWindow } from "../../inspect/node-status.ts";
-import { ageText } from "../../inspect/words.ts";
+import { ageText, counted } from "../../inspect/words.ts";
 import type { RuntimeLog } from "../../support/log.ts";
 import { type Condition, conditionsOf } from "./alarms.ts";
 import type { TaskAdmin, TopicDurability } from "../../task-log/task-log.ts";
@@ -135,7 +135,7 @@ function limitOf(setting: number | null): number {
 }
 
 function cutText(journal: string, remember: number, { count, of }: Cut): string {
-  const gone = `${count.toLocaleString("en-US")} ${of}${count === 1 ? "" : "s"}`;
+  const gone = counted(count, of);
   return (
     `the journal ${journal} has deleted rows whose task ids the cell should remember, so their duplicates can run ` +
     `again. Gone: ${gone}. Give the topic retention.ms=-1 and retention.bytes=${journalBytesOf(remember)} or more`

@@ -1,6 +1,5 @@
 /** The socket of the HTTP port. With TLS, it follows the files of the certificate. */
-import type { Address } from "../../config/option-types.ts";
-import { formatAddress } from "../../support/address.ts";
+import { type Address, formatAddress } from "../../support/address.ts";
 import { listenError } from "../../support/errors.ts";
 import type { TlsFiles, TlsOptions } from "../../support/files/tls-files.ts";
 

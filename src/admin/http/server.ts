@@ -1,6 +1,5 @@
 /** The node's HTTP port: finds the route, asks the gate, and turns errors into answers. */
 import { isUtf8 } from "node:buffer";
-import type { Address } from "../../config/option-types.ts";
 import { describeError, VouchError } from "../../support/errors.ts";
 import type { TlsFiles } from "../../support/files/tls-files.ts";
 import { CLIENT, Gate, type Tokens } from "./gate.ts";
@@ -9,6 +8,7 @@ import { HttpListener, type Server } from "./listener.ts";
 import { nodeRoutes, type NodeState } from "./node-routes.ts";
 import { HttpError, json, type Route } from "./route.ts";
 import { streamed } from "./stream.ts";
+import type { Address } from "../../support/address.ts";
 
 export interface HttpOptions extends NodeState, Tokens {
   readonly listen: Address;

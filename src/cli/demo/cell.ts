@@ -1,6 +1,5 @@
 import { closeSync, openSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { environmentName } from "../../config/option.ts";
 import { nodeOptions } from "../../config/option-table.ts";
 import type { Incarnation } from "../../core/protocol/identity.ts";
@@ -9,6 +8,7 @@ import type { NodeStatus } from "../../inspect/node-status.ts";
 import { askUrl } from "../../inspect/cell-status.ts";
 import { ownCommand } from "../own-process.ts";
 import { NODE_ENVIRONMENT, RECORD_ENVIRONMENT } from "./tasks.ts";
+import { endsWithin } from "../../support/waiting.ts";
 
 export interface CellFiles {
   readonly dataDir: string;
@@ -122,9 +122,7 @@ export class DemoCell implements AsyncDisposable {
   async drain(timeoutMs: number): Promise<string[]> {
     const draining = this.alive();
     for (const node of draining) node.process.kill("SIGTERM");
-    const late = new AbortController();
-    const all = Promise.all(draining.map((node) => node.process.exited)).finally(() => late.abort());
-    await Promise.race([all, sleep(timeoutMs, undefined, { signal: late.signal }).catch(() => undefined)]);
+    await endsWithin(Promise.all(draining.map((node) => node.process.exited)), timeoutMs);
     return draining.filter((node) => node.process.exitCode !== 0).map((node) => node.name);
   }
 

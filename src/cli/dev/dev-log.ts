@@ -2,6 +2,7 @@
 import type { LogFields, LogLevel } from "../../support/log.ts";
 import { describeError } from "../../support/errors.ts";
 import { escapeText } from "../../support/escape.ts";
+import { numberText } from "../../inspect/words.ts";
 
 const STYLES = { plain: "", strong: "1", dim: "2", good: "32", warning: "33", error: "31" } as const;
 export type Tone = keyof typeof STYLES;
@@ -67,7 +68,7 @@ export class DevLog {
     clearTimeout(this.#timer);
     const counts = [...this.#counts];
     const left = counts.map(([word, count]) => [word, count - this.#shownMax(word)] as const);
-    const texts = left.flatMap(([word, count]) => (count > 0 ? [`${count.toLocaleString("en-US")} more ${word}`] : []));
+    const texts = left.flatMap(([word, count]) => (count > 0 ? [`${numberText(count)} more ${word}`] : []));
     if (texts.length > 0) this.say(`… ${texts.join(", ")}`, "dim");
     this.#floods = new Set(counts.flatMap(([word, count]) => (count > LINES_PER_SECOND ? [word] : [])));
     this.#counts.clear();

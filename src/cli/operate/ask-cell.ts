@@ -2,7 +2,7 @@
 import { type Loaded, redactedItem } from "../../config/load.ts";
 import { flagName, ms, offByDefault, option, type OptionValues } from "../../config/option.ts";
 import { nodeOptions } from "../../config/option-table.ts";
-import { type Address, nodeUrl } from "../../config/option-types.ts";
+import { nodeUrl } from "../../config/option-types.ts";
 import type { Access } from "../../inspect/access.ts";
 import { askMember, type AskOptions, askUrlFor, CLOSED, type NodeReply, splitLogin } from "../../inspect/ask.ts";
 import type { NodeStatus } from "../../inspect/node-status.ts";
@@ -10,12 +10,13 @@ import { readAdminToken } from "../../admin/http/bearer-token.ts";
 import type { VisitedCell } from "../stored/direct-pause.ts";
 import { openStoredCell, type StoredCell } from "../stored/stored-cell.ts";
 import { openCoordinator, warnOfUnusedDataDir } from "../../node/backends.ts";
-import { formatAddress } from "../../support/address.ts";
+import { type Address, formatAddress } from "../../support/address.ts";
 import { ConfigurationError, VouchError } from "../../support/errors.ts";
 import { escapeText } from "../../support/escape.ts";
 import { LogThrottle } from "../../support/log-throttle.ts";
 import { DEV_FOLDER, hasDevFolder } from "../dev-folder.ts";
 import { commandTrust, trustOptions } from "./command-trust.ts";
+import { endsWithin } from "../../support/waiting.ts";
 
 const GROUP = "Whom to ask";
 const { httpListen, adminTokenFile, dataDir, cell, sessionMs, zookeeper, zookeeperRoot, zookeeperAuth } = nodeOptions;
@@ -214,15 +215,12 @@ export class AskedCell {
       warnOfUnusedDataDir(values.dataDir, `--zookeeper (ZOOKEEPER_CONNECT) ${values.zookeeper}`, warn);
     const sessionMs = Math.max(SESSION_MS_MIN, Math.min(values.sessionMs, values.timeoutMs));
     const coordinator = openCoordinator({ ...values, sessionMs }, warn);
-    const timeout = Promise.withResolvers<never>();
-    const timer = setTimeout(() => {
-      const who = values.zookeeper === "" ? `the coordinator in ${values.dataDir}` : `ZooKeeper ${values.zookeeper}`;
-      timeout.reject(new VouchError("unavailable", `${who} did not answer within ${values.timeoutMs} ms`));
-    }, values.timeoutMs);
     try {
-      return await Promise.race([coordinator.observe(), timeout.promise]);
+      const observed = coordinator.observe();
+      if (await endsWithin(observed, values.timeoutMs)) return await observed;
+      const who = values.zookeeper === "" ? `the coordinator in ${values.dataDir}` : `ZooKeeper ${values.zookeeper}`;
+      throw new VouchError("unavailable", `${who} did not answer within ${values.timeoutMs} ms`);
     } finally {
-      clearTimeout(timer);
       await coordinator.close();
     }
   }

@@ -2,7 +2,7 @@
 import type { FailedReport, FailedTask, FailureGroup, OpenTask } from "../../inspect/failures.ts";
 import { columns, wrap } from "../../inspect/layout.ts";
 import { timeText } from "../../inspect/task/task-end.ts";
-import { ageText, counted } from "../../inspect/words.ts";
+import { ageText, counted, numberText } from "../../inspect/words.ts";
 import { escapeText, idText } from "../../support/escape.ts";
 import { flagWith, type NextCommand } from "./next-command.ts";
 
@@ -53,7 +53,7 @@ function groupText(group: FailureGroup, next: NextCommand): string {
   // Whether a task happened is known task by task. So no command decides that for a whole group.
   if (count > 1 && group.rerunNeeds === "nothing") steps.push(["run all again", next("rerun", [topic], inGroup)]);
   else steps.push(...decisions({ ...group, id: exampleId }, next));
-  const head = wrap(`${count.toLocaleString("en-US")} ${kind} in ${topic} (${reason}), ${when}`, columns);
+  const head = wrap(`${numberText(count)} ${kind} in ${topic} (${reason}), ${when}`, columns);
   return [head, ...quoted(error), ...lostErrorLines(group), ...stepLines(steps)].join("\n");
 }
 

@@ -2,6 +2,7 @@
 import { flagName, type OptionTable } from "../../config/option.ts";
 import { escapeText } from "../../support/escape.ts";
 import { askOptions } from "./ask-cell.ts";
+import { beforeDashes } from "../../config/flags.ts";
 
 const WHOM_FLAGS = new Set([
   "--config",
@@ -14,7 +15,7 @@ export type NextCommand = (name: string, positionals: readonly string[], flags?:
 
 /** The commands ask the same cell as the one with the arguments `argv`. */
 export function nextCommands(argv: readonly string[]): NextCommand {
-  const before = argv.includes("--") ? argv.slice(0, argv.indexOf("--")) : argv;
+  const before = beforeDashes(argv);
   const whom = before.filter(
     (word, index) => WHOM_FLAGS.has(word.split("=")[0]!) || WHOM_FLAGS.has(before[index - 1] ?? ""),
   );

@@ -9,6 +9,7 @@ import type { CliContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { AskedCell, askOptions } from "./ask-cell.ts";
 import { type NextCommand, nextCommands } from "./next-command.ts";
+import { numberText } from "../../inspect/words.ts";
 
 const options = {
   ...askOptions,
@@ -87,7 +88,7 @@ function openCounts({ members }: CellView): readonly OpenCount[] {
 function openLines(open: readonly OpenCount[], isCounting: boolean, next: NextCommand): string[] {
   const counts = open.flatMap((count) =>
     (["dead", "parked"] as const).flatMap((kind) =>
-      count[kind] === 0 ? [] : [`${count[kind].toLocaleString("en-US")} ${kind} in ${count.topic}`],
+      count[kind] === 0 ? [] : [`${numberText(count[kind])} ${kind} in ${count.topic}`],
     ),
   );
   return counts.length === 0

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { cellFilesIn, readStoredRecords, type StoredRecords } from "../../coordinator/embedded/stored-records.ts";
 import { parseMetadata } from "../../core/member/partition/metadata.ts";
 import type { HistoryPage, HistoryQuestion } from "../../inspect/history.ts";
-import { describeError, VouchError } from "../../support/errors.ts";
+import { codeOf, describeError, VouchError } from "../../support/errors.ts";
 import { openEmbeddedTaskLog } from "../../task-log/embedded/embedded-task-log.ts";
 import { RECORDS_FILE, storedNames } from "../../task-log/embedded/stored-names.ts";
 import type { JournalTopic, TaskLog } from "../../task-log/task-log.ts";
@@ -66,7 +66,7 @@ function copyDatabase(from: string, to: string, name: string): void {
       chmodSync(join(to, file), 0o600);
     } catch (error) {
       // A write-ahead log comes and goes with the programs that have the file open.
-      if (file === name || (error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
+      if (file === name || codeOf(error) !== "ENOENT") throw error;
     }
   }
 }

@@ -1,15 +1,11 @@
 /** Parses a connect string, `host:port,host:port/chroot`, and builds the paths of a cell in ZooKeeper. */
 import { VouchError } from "../../support/errors.ts";
+import type { Address } from "../../support/address.ts";
 
 const PORT_DEFAULT = 2181;
 
-export interface ServerAddress {
-  readonly host: string;
-  readonly port: number;
-}
-
 export interface ConnectTarget {
-  readonly servers: readonly ServerAddress[];
+  readonly servers: readonly Address[];
   readonly chroot: string;
 }
 
@@ -25,7 +21,7 @@ export function parseConnectString(text: string): ConnectTarget {
   return { servers, chroot: slash === -1 ? "" : normalPath(text.slice(slash)) };
 }
 
-function parseServer(text: string): ServerAddress {
+function parseServer(text: string): Address {
   const match = /^(?:\[([0-9A-Fa-f:.]+)\]|([^:[\]\s]+))(?::(\d{1,5}))?$/.exec(text);
   const host = match?.[1] ?? match?.[2];
   const port = match?.[3] === undefined ? PORT_DEFAULT : Number(match[3]);

@@ -2,10 +2,9 @@
  * Carries out what `session-supervisor.ts` decides, with real connections and a timer. Requests are never queued:
  * without a connection the answer is "unsent" (Z4).
  */
-import { formatAddress } from "../../support/address.ts";
+import { type Address, formatAddress } from "../../support/address.ts";
 import { VouchError } from "../../support/errors.ts";
 import { endsWithin } from "../../support/waiting.ts";
-import type { ServerAddress } from "./connect-string.ts";
 import type { Connection, ConnectionListener, ConnectionOptions, ZooKeeperMachine } from "./connection-port.ts";
 import type { Reply } from "./requests.ts";
 import {
@@ -16,7 +15,7 @@ import {
 } from "./session-supervisor.ts";
 
 export interface SessionOptions extends Pick<ConnectionOptions, "auth" | "tls" | "aclOfNewRecords"> {
-  readonly servers: readonly ServerAddress[];
+  readonly servers: readonly Address[];
   readonly sessionMs: number;
   /** Probes check this ZooKeeper node in a `multi`, which passes the quorum and changes nothing. It need not exist. */
   readonly probePath: string;

@@ -177,3 +177,5 @@ export type CoreEffect =
   | { readonly type: "stalled"; readonly partitionId: PartitionId; readonly isOver: boolean }
   | { readonly type: "log"; readonly level: "info" | "warn"; readonly message: string }
   | { readonly type: "stopped"; readonly clean: boolean; readonly reason: string };
+
+export type EffectOf<Type extends CoreEffect["type"]> = Extract<CoreEffect, { type: Type }>;

@@ -1,12 +1,12 @@
 /** A commit is tried once and has exactly one result (R14). */
-import type { CoreEffect } from "../../core/protocol/effects.ts";
+import type { EffectOf } from "../../core/protocol/effects.ts";
 import type { CoreEvent } from "../../core/protocol/events.ts";
 import { describeError } from "../../support/errors.ts";
 import type { CommitOutcome, TaskConsumer } from "../../task-log/task-log.ts";
 import type { PartitionNames } from "../topics/partition-names.ts";
 
 export async function commit(
-  { number, generation, commits }: Extract<CoreEffect, { type: "commit" }>,
+  { number, generation, commits }: EffectOf<"commit">,
   consumer: TaskConsumer | null,
   { names, post }: { readonly names: PartitionNames; readonly post: (event: CoreEvent) => void },
 ): Promise<void> {

@@ -4,7 +4,7 @@
  * Guarantee: the core gets a batch only if there was no rebalance since the fetch (R14).
  */
 import assert from "node:assert/strict";
-import type { CoreEffect } from "../../core/protocol/effects.ts";
+import type { EffectOf } from "../../core/protocol/effects.ts";
 import type { CoreEvent } from "../../core/protocol/events.ts";
 import { topicIndexOf, type PartitionId } from "../../core/protocol/identity.ts";
 import { describeError, toError } from "../../support/errors.ts";
@@ -45,8 +45,6 @@ export interface ConsumptionOptions {
   readonly isPaused?: (topic: string) => boolean;
   readonly wasTask?: (partitionId: PartitionId, offset: number) => boolean;
 }
-
-type Effect<T extends CoreEffect["type"]> = Extract<CoreEffect, { type: T }>;
 
 const RECORDS_PER_EVENT_MAX = 4_096;
 /**
@@ -114,7 +112,7 @@ export class Consumption {
     return this.#unreadable.texts;
   }
 
-  mustRead({ partitionId, end }: Effect<"must-read">): void {
+  mustRead({ partitionId, end }: EffectOf<"must-read">): void {
     this.#mustReadTo.set(partitionId, end);
     this.#budget.recheck();
   }
@@ -160,7 +158,7 @@ export class Consumption {
     this.#revoked = null;
   }
 
-  positions(effect: Effect<"positions">): void {
+  positions(effect: EffectOf<"positions">): void {
     this.#partitions.clear();
     this.#mustReadTo.clear();
     this.#budget.begin(effect.partitions);
@@ -177,15 +175,15 @@ export class Consumption {
     if (this.#consumer !== null) this.#options.later.own(this.#waiting, this.#generation, this.#consumer);
   }
 
-  pause({ partitionId }: Effect<"pause">): void {
+  pause({ partitionId }: EffectOf<"pause">): void {
     this.#budget.pause(partitionId);
   }
 
-  resume({ partitionId }: Effect<"resume">): void {
+  resume({ partitionId }: EffectOf<"resume">): void {
     this.#budget.resume(partitionId);
   }
 
-  seek({ partitionId, position, known }: Effect<"seek">): void {
+  seek({ partitionId, position, known }: EffectOf<"seek">): void {
     const { topic, partition } = this.#where(partitionId);
     const records = this.#partitions.get(partitionId);
     records?.seek(position);
@@ -193,11 +191,11 @@ export class Consumption {
     this.#budget.setBytes(partitionId, records?.bytes ?? 0);
   }
 
-  commit(effect: Effect<"commit">): void {
+  commit(effect: EffectOf<"commit">): void {
     void commit(effect, this.#consumer, this.#options);
   }
 
-  release({ partitionId, below }: Effect<"release-records">): void {
+  release({ partitionId, below }: EffectOf<"release-records">): void {
     const records = this.#partitions.get(partitionId);
     if (records === undefined) return;
     const released = records.release(below);

@@ -1,7 +1,7 @@
 /** This node's work on `<topic>.later`: it moves due records, restores them, and deletes them when they are done. */
 import { LATER_FROM, partitionOf, type PartitionId } from "../../core/protocol/identity.ts";
 import type { DeliveredBatch, Wait } from "../../core/protocol/events.ts";
-import type { CoreEffect } from "../../core/protocol/effects.ts";
+import type { EffectOf } from "../../core/protocol/effects.ts";
 import { movesBacklogs, usesKeys } from "../../core/protocol/settings.ts";
 import { describeError } from "../../support/errors.ts";
 import type { RuntimeLog } from "../../support/log.ts";
@@ -151,7 +151,7 @@ export class LaterTopics {
     void this.#producer.send(topic, deletions).catch(() => undefined);
   }
 
-  pull({ partitionId, key, count }: Extract<CoreEffect, { type: "pull" }>): void {
+  pull({ partitionId, key, count }: EffectOf<"pull">): void {
     const topic = this.#options.names.topicOf(partitionId);
     if (!this.#pulls.has(topic)) queueMicrotask(() => void this.#writePulls(topic));
     this.#pulls.getOrInsert(topic, new Map()).set(key, count);

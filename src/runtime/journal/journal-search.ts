@@ -19,6 +19,7 @@ import { JournalReader } from "./journal-reader.ts";
 import { bisect, type Chunk, type Part } from "./journal-times.ts";
 import { detailsOf, type TaskDetails } from "../../inspect/task/task-runs.ts";
 import { noteOf } from "./journal-rows.ts";
+import type { TaskName } from "../../tasks/task-id.ts";
 
 export interface JournalSearchOptions {
   readonly topic: JournalTopic;
@@ -27,11 +28,6 @@ export interface JournalSearchOptions {
   readonly oldRecordAt?: (offset: number) => Promise<DecodedRecord | null>;
   /** Returns "" if it is not known. */
   readonly letterTopicOf: (topic: string, kind: LetterKind, atMs: number) => string;
-}
-
-export interface IdInTopic {
-  readonly topic: string;
-  readonly id: string;
 }
 
 interface WantedEnds extends Pick<HistoryQuestion, "topic" | "outcomes"> {
@@ -117,7 +113,7 @@ export class JournalSearch {
   /** `offsets`: the journal records that can have rows of these tasks. */
   async withIds(
     offsets: readonly number[],
-    ids: readonly IdInTopic[],
+    ids: readonly TaskName[],
     details?: TaskDetails[],
   ): Promise<readonly TaskEnd[]> {
     const found: TaskEnd[] = [];

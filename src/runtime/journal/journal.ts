@@ -1,5 +1,5 @@
 /** Connects the core with the journal: writes rows, follows the journal, and reads single records again. */
-import type { CoreEffect } from "../../core/protocol/effects.ts";
+import type { EffectOf } from "../../core/protocol/effects.ts";
 import type { CoreEvent } from "../../core/protocol/events.ts";
 import type { JournalEntry, RowsEnd } from "../../core/protocol/rows.ts";
 import { RecentMap } from "../../core/collections/recent-map.ts";
@@ -45,8 +45,6 @@ export interface JournalOptions extends RowTranslatorOptions {
   readonly onFatal: (error: Error) => void;
   readonly log: RuntimeLog;
 }
-
-type Effect<T extends CoreEffect["type"]> = Extract<CoreEffect, { type: T }>;
 
 const WAIT_MS = 2_000;
 const AGAIN_MS = 250;
@@ -100,24 +98,24 @@ export class Journal {
     return [this.#options.lost, this.#writeTrouble, this.#readTrouble].filter((trouble) => trouble !== "");
   }
 
-  write(effect: Effect<"write-rows">): void {
+  write(effect: EffectOf<"write-rows">): void {
     void this.#write(effect);
   }
 
-  findEnd(effect: Effect<"find-journal-end">): void {
+  findEnd(effect: EffectOf<"find-journal-end">): void {
     void this.#findEnd(effect);
   }
 
-  readAgain(effect: Effect<"read-rows">): void {
+  readAgain(effect: EffectOf<"read-rows">): void {
     void this.#readAgain(effect);
   }
 
-  findRows({ number, ...wanted }: Effect<"search-rows">): void {
+  findRows({ number, ...wanted }: EffectOf<"search-rows">): void {
     const found = this.scan.find(wanted).catch((error: unknown) => (this.#cannotRead(error), null));
     void found.then((rows) => this.#options.post({ type: "rows-searched", number, found: rows }));
   }
 
-  noteLacking({ rows }: Effect<"journal-lacks">): void {
+  noteLacking({ rows }: EffectOf<"journal-lacks">): void {
     this.#lossRecorded = this.#lossRecorded.then(() => this.#options.recordLoss(rows)).catch(() => undefined);
   }
 
@@ -134,7 +132,7 @@ export class Journal {
     await this.#following;
   }
 
-  async #write({ number, rows }: Effect<"write-rows">): Promise<void> {
+  async #write({ number, rows }: EffectOf<"write-rows">): Promise<void> {
     const { topic, post, name } = this.#options;
     try {
       const head = this.#head();
@@ -192,7 +190,7 @@ export class Journal {
   }
 
   /** J4: before a new leader decides about tasks with an id, it reads the journal up to this end. */
-  async #findEnd({ epoch }: Effect<"find-journal-end">): Promise<void> {
+  async #findEnd({ epoch }: EffectOf<"find-journal-end">): Promise<void> {
     const number = ++this.#endAsked;
     // While the core waits, it asks again. Only the newest call continues.
     while (!this.#closed && this.#options.lost === "" && number === this.#endAsked) {
@@ -212,7 +210,7 @@ export class Journal {
     }
   }
 
-  async #readAgain({ offset }: Effect<"read-rows">): Promise<void> {
+  async #readAgain({ offset }: EffectOf<"read-rows">): Promise<void> {
     try {
       const { topic, post } = this.#options;
       const part = await topic.read(Math.max(0, offset), 0);

@@ -10,7 +10,7 @@ import type {
   WatermarksRecord,
   WriteOutcome,
 } from "../../coordinator/coordinator.ts";
-import type { CoreEffect } from "../../core/protocol/effects.ts";
+import type { EffectOf } from "../../core/protocol/effects.ts";
 import type { CoreEvent, InSyncState, WatermarksState } from "../../core/protocol/events.ts";
 import { incarnationOf, type Incarnation, type PartitionId } from "../../core/protocol/identity.ts";
 import { describeError, NewerFormatError, VouchError } from "../../support/errors.ts";
@@ -31,7 +31,6 @@ export interface CoordinationOptions {
   readonly isDeleted: (topic: string) => Promise<boolean>;
 }
 
-type Effect<T extends CoreEffect["type"]> = Extract<CoreEffect, { type: T }>;
 type Rows = WatermarksRecord["partitions"];
 
 /** A smaller change of the deadline is only a rounding difference. */
@@ -121,29 +120,29 @@ export class Coordination {
     return { type: "coordinator-deadline", at };
   }
 
-  compete(effect: Effect<"compete">): void {
+  compete(effect: EffectOf<"compete">): void {
     void this.#compete(effect);
   }
 
-  resign(effect: Effect<"resign">): void {
+  resign(effect: EffectOf<"resign">): void {
     void this.#options.coordinator
       .resign(effect.epoch)
       .catch((error: unknown) => this.#warn("the leader node could not be given up", error));
   }
 
-  readInSync(effect: Effect<"read-in-sync">): void {
+  readInSync(effect: EffectOf<"read-in-sync">): void {
     void this.#readInSync(effect);
   }
 
-  writeInSync(effect: Effect<"write-in-sync">): void {
+  writeInSync(effect: EffectOf<"write-in-sync">): void {
     void this.#writeInSync(effect);
   }
 
-  writeWatermarks(effect: Effect<"write-watermarks">): void {
+  writeWatermarks(effect: EffectOf<"write-watermarks">): void {
     void this.#writeWatermarks(effect);
   }
 
-  async #compete(effect: Effect<"compete">): Promise<void> {
+  async #compete(effect: EffectOf<"compete">): Promise<void> {
     const { beforeElection, coordinator, post } = this.#options;
     try {
       await beforeElection?.();
@@ -178,7 +177,7 @@ export class Coordination {
     }
   }
 
-  async #readInSync(effect: Effect<"read-in-sync">): Promise<void> {
+  async #readInSync(effect: EffectOf<"read-in-sync">): Promise<void> {
     const { coordinator, post } = this.#options;
     let inSync: InSyncState | null = null;
     try {
@@ -191,7 +190,7 @@ export class Coordination {
     post({ type: "in-sync-read", epoch: effect.epoch, inSync });
   }
 
-  async #writeInSync(effect: Effect<"write-in-sync">): Promise<void> {
+  async #writeInSync(effect: EffectOf<"write-in-sync">): Promise<void> {
     const { epoch, incarnations, evicted, version } = effect;
     const outcome = await this.#written("the in-sync set", () =>
       this.#options.coordinator.writeInSync(epoch, { epoch, incarnations, evicted }, version),
@@ -204,7 +203,7 @@ export class Coordination {
     });
   }
 
-  async #writeWatermarks(effect: Effect<"write-watermarks">): Promise<void> {
+  async #writeWatermarks(effect: EffectOf<"write-watermarks">): Promise<void> {
     const { epoch } = effect;
     const { dedupEpoch } = this.#options;
     const rows: Record<string, Rows[string]> = { ...this.#rows };

@@ -1,11 +1,11 @@
 import type { MemberInfo } from "../../coordinator/coordinator.ts";
-import type { CoreEffect } from "../../core/protocol/effects.ts";
+import type { EffectOf } from "../../core/protocol/effects.ts";
 import type { CoreEvent } from "../../core/protocol/events.ts";
 import { incarnationOf, nodeIdOf, type Incarnation } from "../../core/protocol/identity.ts";
 import type { PeerMessage } from "../../core/protocol/messages.ts";
 import type { Usage } from "../../core/protocol/shares.ts";
 import { isLoopback } from "../../support/address.ts";
-import { describeError, VouchError } from "../../support/errors.ts";
+import { codeOf, describeError, VouchError } from "../../support/errors.ts";
 import { parseAddress } from "../../links/address.ts";
 import type { EndpointHandlers, PeerEndpoint } from "../../links/endpoint.ts";
 import type { Link } from "../../links/link.ts";
@@ -27,7 +27,7 @@ export interface PeersOptions {
   readonly log: RuntimeLog;
 }
 
-type Send = Extract<CoreEffect, { type: "send" }>;
+type Send = EffectOf<"send">;
 
 const ASK_CLOCKS_EVERY_MS = 2_000;
 
@@ -178,7 +178,7 @@ export class Peers implements EndpointHandlers {
 /** Bun says "Failed to connect" and ECONNREFUSED also if there is no route. */
 function likelyCause(error: unknown, address: string): string {
   if (!(error instanceof VouchError) || error.code !== "unavailable") return "";
-  const { code = "" } = Object(error.cause) as { readonly code?: string };
+  const code = codeOf(error.cause);
   if (/^(ENOTFOUND|EAI_)/.test(code))
     return "; its name does not resolve here: give it an --advertise-host that does, or its IP address";
   if (isLoopback(parseAddress(address).host))

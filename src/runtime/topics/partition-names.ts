@@ -7,15 +7,11 @@ import {
   type PartitionId,
 } from "../../core/protocol/identity.ts";
 import { WAITING } from "../../tasks/later.ts";
+import type { TopicPartition } from "../../task-log/task-log.ts";
 
 export interface NamedTopic {
   readonly topic: string;
   readonly laterTopic: string;
-}
-
-interface LogPlace {
-  readonly topic: string;
-  readonly partition: number;
 }
 
 /** Translates between partition ids and the topics and partitions of the task log. */
@@ -48,7 +44,7 @@ export class PartitionNames {
   }
 
   /** Returns the partition's place in the task log: in the topic itself, or in its `<topic>.later`. */
-  placeOf(partitionId: PartitionId): LogPlace {
+  placeOf(partitionId: PartitionId): TopicPartition {
     const topic = this.topicOf(partitionId);
     const partition = partitionOf(partitionId);
     if (partition < LATER_FROM) return { topic, partition };
@@ -74,7 +70,7 @@ export class PartitionNames {
   }
 
   /** Whether tasks wait in this partition until they are due. The core does not know such partitions. */
-  isWaiting({ topic, partition }: LogPlace): boolean {
+  isWaiting({ topic, partition }: TopicPartition): boolean {
     return partition === WAITING && this.#laterIndex.has(topic);
   }
 

@@ -9,9 +9,9 @@ import { createErrorFromCode } from "kafkajs/src/protocol/error";
 import createTopicsRequests, { type NewTopic } from "kafkajs/src/protocol/requests/createTopics";
 import describeConfigsRequests, { type ConfigsAnswer } from "kafkajs/src/protocol/requests/describeConfigs";
 import metadataRequests from "kafkajs/src/protocol/requests/metadata";
-import type { PartitionCommit } from "../task-log.ts";
+import type { PartitionCommit, TopicPartition } from "../task-log.ts";
 import { isUnreachable } from "./client/kafka-errors.ts";
-import { byTopic, sendTo, type TopicPartition } from "./client/kafkajs-hooks.ts";
+import { byTopic, sendTo } from "./client/kafkajs-hooks.ts";
 
 /** What these requests need of kafkajs's cluster. */
 export type Brokers = Pick<

@@ -5,13 +5,14 @@ import { endsWithin } from "../../support/waiting.ts";
 import { keyOf } from "../partition-positions.ts";
 import { type Right, rightText } from "../rights.ts";
 import {
-  type GroupOffset,
   type DurableTopic,
+  type GroupOffset,
   type PartitionCommit,
   type TaskAdmin,
   TOPIC_NAME,
   type TopicDescription,
   type TopicDurability,
+  type TopicPartition,
 } from "../task-log.ts";
 import {
   anyBroker,
@@ -34,14 +35,7 @@ import {
 } from "./broker-support.ts";
 import { createClient, type KafkaClient, type KafkaTaskLogOptions } from "./client/client.ts";
 import { createCommand, isBusy, isUnknownTopic, toVouchError, withCode } from "./client/kafka-errors.ts";
-import {
-  committedOffsets,
-  EARLIEST,
-  LATEST,
-  listOffsets,
-  newCluster,
-  type TopicPartition,
-} from "./client/kafkajs-hooks.ts";
+import { committedOffsets, EARLIEST, LATEST, listOffsets, newCluster } from "./client/kafkajs-hooks.ts";
 import { offersEpochEnds } from "./client/metadata-requests.ts";
 import { TopicCreator } from "./durable-topics.ts";
 import { verdictsOf } from "./inspection/granted.ts";

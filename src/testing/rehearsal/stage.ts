@@ -82,11 +82,8 @@ export class Stage implements AsyncDisposable {
   }
 
   async check({ topic }: Sample, task: TrialTask, fault: Fault | null = null): Promise<Checked> {
-    const late = Promise.withResolvers<null>();
-    const timer = setTimeout(() => late.resolve(null), topic.checkTimeoutMs);
     const asked = this.#checker.ask({ type: "check", task, fault, sequence: ++this.#sequence });
-    const reply = await Promise.race([asked, late.promise]);
-    clearTimeout(timer);
+    const reply = (await endsWithin(asked, topic.checkTimeoutMs)) ? await asked : null;
     if (reply === null) return { answer: "none", why: `it took longer than ${topic.checkTimeoutMs} ms`, steps: [] };
     const { end, value, error, steps } = reply;
     return end === "done" ? { ...(value as Answer), steps } : { answer: "none", why: error, steps };

@@ -1,6 +1,6 @@
 import type { ActionOutcome, ActionProgress } from "../../../inspect/actions.ts";
 import { columns, wrap } from "../../../inspect/layout.ts";
-import { counted } from "../../../inspect/words.ts";
+import { counted, numberText } from "../../../inspect/words.ts";
 import { idText } from "../../../support/escape.ts";
 
 const AS_ASKED: Readonly<Record<ActionProgress["action"], readonly ActionOutcome[]>> = {
@@ -26,10 +26,10 @@ export function countNotAsAsked(progress: ActionProgress): number {
 /** "120 of 500 tasks decided: 100 executed, 3 failed" */
 export function outcomesText(progress: ActionProgress): string {
   const { action, total, sent, dryRun } = progress;
-  const done = sent.toLocaleString("en-US");
+  const done = numberText(sent);
   if (action === "pause" || action === "resume") return `${done} of ${counted(total, "node")} confirmed`;
   const head = dryRun ? `dry run with ${counted(total, "task")}` : `${done} of ${counted(total, "task")} decided`;
-  const counts = countsOf(progress).map(([outcome, count]) => `${count.toLocaleString("en-US")} ${outcome}`);
+  const counts = countsOf(progress).map(([outcome, count]) => `${numberText(count)} ${outcome}`);
   return counts.length === 0 ? head : `${head}: ${counts.join(", ")}`;
 }
 

@@ -1,5 +1,5 @@
 /** Says what a failure most likely means. ZooKeeper itself only hangs up, or answers with a number. */
-import { describeError } from "../../../support/errors.ts";
+import { codeOf, describeError } from "../../../support/errors.ts";
 import { clientCertificateCause, tlsCause } from "../../../support/files/tls-cause.ts";
 import { subjectOf, type TlsFiles } from "../../../support/files/tls-files.ts";
 import type { Credentials } from "../connection-port.ts";
@@ -11,7 +11,7 @@ const OTHERWISE = "or the port is not ZooKeeper's (Kafka's?), or the server has 
 export function unansweredCause(error: Error | null, tls: TlsFiles | undefined, wasOpen: boolean): string {
   const cause = tls && error && tlsCause(error, tls);
   if (cause) return cause;
-  if (error !== null && !HUNG_UP.test((error as NodeJS.ErrnoException).code ?? "")) return describeError(error);
+  if (error !== null && !HUNG_UP.test(codeOf(error))) return describeError(error);
   if (tls && !wasOpen)
     return "the server closed the connection during the TLS handshake; it probably does not speak TLS at this port";
   const likely = tls ? clientCertificateCause(tls) : "it expects TLS at this port (--zookeeper-tls)";

@@ -5,7 +5,8 @@ import { describeError, VouchError } from "../../../support/errors.ts";
 import { tlsCause } from "../../../support/files/tls-cause.ts";
 import type { TlsFiles } from "../../../support/files/tls-files.ts";
 import type { FetchToken } from "./token-cache.ts";
-import { objectIn, type Token, tokenOf, withoutSecrets } from "./token.ts";
+import { type Token, tokenOf, withoutSecrets } from "./token.ts";
+import { objectIn } from "../../../support/values.ts";
 
 const ANSWER_BYTES_MAX = 1_048_576;
 const REFUSALS = [400, 401, 403];

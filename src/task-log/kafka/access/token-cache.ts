@@ -1,6 +1,7 @@
 /** One token for all connections. It is renewed in the middle of its life, so a short outage of its source costs nothing. */
 import { describeError, VouchError } from "../../../support/errors.ts";
 import { type Token, type TokenSource, unexpired } from "./token.ts";
+import { rejectOnAbort } from "../../../support/waiting.ts";
 
 /** Throws a VouchError with the code `refused` if trying again cannot help. */
 export type FetchToken = (signal: AbortSignal) => Promise<Token>;
@@ -85,11 +86,8 @@ export class TokenCache implements TokenSource {
     if (this.#isClosed) throw new VouchError("unavailable", CLOSED);
     const limit = (this.#limit = new AbortController());
     const timer = setTimeout(() => limit.abort(new Error(`no answer within ${this.#fetchMsMax} ms`)), this.#fetchMsMax);
-    const late = new Promise<never>((_, reject) => {
-      limit.signal.addEventListener("abort", () => reject(limit.signal.reason));
-    });
     try {
-      return await Promise.race([late, this.#fetch(limit.signal)]);
+      return await Promise.race([rejectOnAbort(limit.signal), this.#fetch(limit.signal)]);
     } catch (thrown) {
       const code = thrown instanceof VouchError && thrown.code === "refused" ? "refused" : "unavailable";
       throw new VouchError(code, `${this.#source} gave no token: ${describeError(thrown)}`);

@@ -1,5 +1,6 @@
 /** A bearer token for SASL/OAUTHBEARER. No message shows it. */
 import { VouchError } from "../../../support/errors.ts";
+import { objectIn } from "../../../support/values.ts";
 
 export interface Token {
   readonly value: string;
@@ -46,15 +47,6 @@ export function claimsInWords({ value }: Token): string {
 
 function claimsOf(value: string): Readonly<Record<string, unknown>> {
   return objectIn(Buffer.from(value.split(".")[1] ?? "", "base64url").toString());
-}
-
-/** Empty if the text is no JSON. The parser's error is dropped, because it quotes the text. */
-export function objectIn(text: string): Readonly<Record<string, unknown>> {
-  try {
-    return Object(JSON.parse(text)) as Record<string, unknown>;
-  } catch {
-    return {};
-  }
 }
 
 /** For what a server says, which can repeat what it got. */

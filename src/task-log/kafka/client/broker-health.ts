@@ -1,4 +1,5 @@
 /** What the clients of one task log learn about its brokers: which exist, fail, refuse them or throttle. */
+import type { Address } from "../../../support/address.ts";
 
 /** A client that waits for its quota is throttled again and again. So a quota counts as reached for this long. */
 const QUOTA_REACHED_MS = 15_000;
@@ -7,12 +8,7 @@ const REFUSED_MS = 30_000;
 
 const QUOTAS: Readonly<Record<string, string>> = { Fetch: "consumer_byte_rate", Produce: "producer_byte_rate" };
 
-interface HostAndPort {
-  readonly host: string;
-  readonly port: number;
-}
-
-export function hostAndPort(address: string): HostAndPort {
+export function hostAndPort(address: string): Address {
   const colon = address.lastIndexOf(":");
   return { host: address.slice(0, colon).replace(/^\[(.*)\]$/, "$1"), port: Number(address.slice(colon + 1)) };
 }

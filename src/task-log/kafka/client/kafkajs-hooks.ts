@@ -7,7 +7,7 @@ import type Cluster from "kafkajs/src/cluster";
 import type ConsumerGroup from "kafkajs/src/consumer/consumerGroup";
 import { KafkaJSNonRetriableError, KafkaJSProtocolError } from "kafkajs/src/errors";
 import { keyOf } from "../../partition-positions.ts";
-import type { AssignedPartition } from "../../task-log.ts";
+import type { AssignedPartition, TopicPartition } from "../../task-log.ts";
 import { hostAndPort } from "./broker-health.ts";
 import { READ_UNCOMMITTED } from "./direct-request.ts";
 
@@ -52,11 +52,6 @@ export function leadersOf(cluster: Cluster): (topic: string, partition: number) 
 
 export const EARLIEST = -2;
 export const LATEST = -1;
-
-export interface TopicPartition {
-  readonly topic: string;
-  readonly partition: number;
-}
 
 export function byTopic<P extends TopicPartition, T>(
   partitions: readonly P[],

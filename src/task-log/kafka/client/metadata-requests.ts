@@ -9,7 +9,7 @@ import Encoder from "kafkajs/src/protocol/encoder";
 import { createErrorFromCode } from "kafkajs/src/protocol/error";
 import type { PartitionLeader } from "../../partition-positions.ts";
 import { readInt64 } from "./direct-request.ts";
-import type { TopicPartition } from "./kafkajs-hooks.ts";
+import type { TopicPartition } from "../../task-log.ts";
 
 export interface TopicMetadata {
   readonly id: string; // 32 hex digits, "" if the cluster has no topic ids

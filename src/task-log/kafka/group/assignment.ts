@@ -8,17 +8,9 @@ import type ConsumerGroup from "kafkajs/src/consumer/consumerGroup";
 import { describeError } from "../../../support/errors.ts";
 import { endsWithin, type WakeUp } from "../../../support/waiting.ts";
 import { keyOf } from "../../partition-positions.ts";
-import type { AssignedPartition, Assignment } from "../../task-log.ts";
+import type { AssignedPartition, Assignment, TopicPartition } from "../../task-log.ts";
 import { isUnreachable } from "../client/kafka-errors.ts";
-import {
-  committedOffsets,
-  EARLIEST,
-  LATEST,
-  leadersOf,
-  listOffsets,
-  NO_LEADER,
-  type TopicPartition,
-} from "../client/kafkajs-hooks.ts";
+import { committedOffsets, EARLIEST, LATEST, leadersOf, listOffsets, NO_LEADER } from "../client/kafkajs-hooks.ts";
 import { requestTopicMetadata } from "../client/metadata-requests.ts";
 
 const RETRY_MS = 100;

@@ -7,6 +7,7 @@ import { AssignerProtocol, type PartitionAssigner } from "kafkajs";
 import type Cluster from "kafkajs/src/cluster";
 import { assignSticky, type GroupMember } from "../../sticky-assignment.ts";
 import type { Assignment, TwinTopics } from "../../task-log.ts";
+import { objectIn } from "../../../support/values.ts";
 
 export interface Ownership {
   readonly generation: number;
@@ -86,15 +87,7 @@ function memberOf({ memberId, memberMetadata }: { memberId: string; memberMetada
 }
 
 export function parseOwnership(bytes: Buffer | null): Ownership {
-  if (bytes === null || bytes.length === 0) return NO_OWNERSHIP;
-  let parsed: unknown;
-  try {
-    parsed = JSON.parse(bytes.toString("utf8"));
-  } catch {
-    return NO_OWNERSHIP;
-  }
-  if (typeof parsed !== "object" || parsed === null) return NO_OWNERSHIP;
-  const { generation, partitions, twins } = parsed as { readonly [field in keyof Ownership]?: unknown };
+  const { generation, partitions, twins } = objectIn(bytes?.toString("utf8") ?? "");
   if (!Number.isSafeInteger(generation) || typeof partitions !== "object" || partitions === null) return NO_OWNERSHIP;
   const valid: [string, number[]][] = Object.entries(partitions).flatMap(([topic, list]) =>
     Array.isArray(list)
