@@ -29,3 +29,15 @@ export function listText(names: readonly string[]): string {
   const shown = all.length > NAMES_MAX ? [...all.slice(0, NAMES_MAX - 1), `${all.length - NAMES_MAX + 1} more`] : all;
   return shown.length < 2 ? shown.join("") : `${shown.slice(0, -1).join(", ")} and ${shown.at(-1)}`;
 }
+
+/** What a person reads instead of "All well" while tasks that failed long ago are open. In JSON, `sentence` stays. */
+export function openFailuresText(
+  sentence: string,
+  sumOf: (kind: "dead" | "parked") => number,
+): { readonly text: string; readonly advice: string } | undefined {
+  const kinds = (["dead", "parked"] as const).filter((kind) => sumOf(kind) > 0);
+  if (kinds.length === 0 || !sentence.startsWith("All well")) return undefined;
+  const tasks = listText(kinds.map((kind) => `${numberText(sumOf(kind))} ${kind}`));
+  const text = `${tasks} ${sumOf("dead") + sumOf("parked") === 1 ? "task waits" : "tasks wait"} for a decision`;
+  return { text, advice: sentence.replace("All well", "Nothing else is wrong") };
+}

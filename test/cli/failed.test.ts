@@ -4,6 +4,7 @@ import { nextCommands } from "../../src/cli/operate/next-command.ts";
 import type { FailedReport, FailureGroup } from "../../src/inspect/failures.ts";
 import { json, type Route } from "../../src/admin/http/route.ts";
 import { ScriptedNode } from "./scripted-node.ts";
+import { nodeStatus } from "../inspect/node-fixture.ts";
 
 function group(more: Partial<FailureGroup> = {}): FailureGroup {
   const [oldestAt, newestAt] = [7_200_000, 180_000].map((ms) => new Date(Date.now() - ms).toISOString()) as [
@@ -153,4 +154,17 @@ test("a node of an older release still tells its status, and says that it has no
   expect([failed.code, failed.err]).toEqual([3, expect.stringContaining("is it a node of an older release?")]);
   const status = await node.run("status");
   expect([status.code, status.out]).toEqual([0, expect.stringMatching(/^Only n1 is shown: .*payments\/2/s)]);
+});
+
+test.each([
+  ["All well: 1 node", 0, 0, "All well: 1 node"],
+  ["All well: 1 node", 1, 0, "1 dead task waits for a decision. Nothing else is wrong: 1 node"],
+  ["All well: 1 node", 20, 1, "20 dead and 1 parked tasks wait for a decision. Nothing else is wrong: 1 node"],
+  ["n2 does not answer", 3, 0, "n2 does not answer"],
+])("the first line of status for %j with %d dead and %d parked tasks", async (sentence, dead, parked, line) => {
+  const status = nodeStatus({ openLetters: { payments: { dead, parked } } });
+  const cell = { leader: null, members: [{ nodeId: "n1", url: "", status, error: "" }], sentence, problems: [] };
+  await using node = reporting([], { path: "/cell", access: "read", answer: () => json(cell) });
+  expect((await node.run("status")).out).toStartWith(`${line}\n`);
+  expect(JSON.parse((await node.run("status", "--json")).out).sentence).toBe(sentence);
 });

@@ -9,7 +9,7 @@ import type { CliContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { AskedCell, askOptions } from "./ask-cell.ts";
 import { type NextCommand, nextCommands } from "./next-command.ts";
-import { numberText } from "../../inspect/words.ts";
+import { numberText, openFailuresText } from "../../inspect/words.ts";
 
 const options = {
   ...askOptions,
@@ -45,7 +45,9 @@ async function status(context: CliContext): Promise<ExitCode> {
   const empty = view.members.length === 0 && view.leader === null;
   if (json) context.out(`${escapedJson({ ...view, sentence, problems, open, counting })}\n`);
   else if (!empty) {
-    const head = [wrap(sentence, columns), ...openLines(open, counting === true, nextCommands(argv))];
+    const failures = openFailuresText(sentence, (kind) => open.reduce((sum, count) => sum + count[kind], 0));
+    const headline = failures === undefined ? sentence : `${failures.text}. ${failures.advice}`;
+    const head = [wrap(headline, columns), ...openLines(open, counting === true, nextCommands(argv))];
     const only = cell.via === "node" ? view.members[0]!.nodeId : undefined;
     context.out(`${head.join("\n")}\n\n${cellText(whole, partitions, only)}`);
   }

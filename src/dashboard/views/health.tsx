@@ -3,10 +3,10 @@ import type { VNode } from "preact";
 import type { Problem, TopicOverview } from "../../inspect/overview/overview.ts";
 import { ActionButton } from "../actions/buttons.tsx";
 import { useCell } from "../cell.ts";
-import { count } from "../format.ts";
 import { linkTo } from "../route.ts";
 import { Sign, type Tone } from "../parts/layout.tsx";
 import { Text } from "../parts/text.tsx";
+import { openFailuresText } from "../../inspect/words.ts";
 
 /** The nodes write for terminals too, so their advice can end with a sentence such as "To go on: vouch resume mails". */
 const COMMAND = /To ([a-z ]+): vouch (failed|resume)(?: ([\w.-]+)|\.)$/;
@@ -48,13 +48,10 @@ export function Health(): VNode {
 
 /** The cell can be well while tasks that failed long ago wait for a person. */
 function openFailures(topics: readonly TopicOverview[], sentence: string): Problem | undefined {
-  const sums = (["dead", "parked"] as const)
-    .map((kind) => ({ kind, sum: topics.reduce((sum, { open }) => sum + (open?.[kind].count ?? 0), 0) }))
-    .filter(({ sum }) => sum > 0);
-  if (sums.length === 0) return undefined;
-  const tasks = sums.map(({ kind, sum }) => `${count(sum)} ${kind}`).join(" and ");
-  const text = `${tasks} ${sums.length === 1 && sums[0]!.sum === 1 ? "task waits" : "tasks wait"} for a decision`;
-  return { level: "notice", text, detail: "", advice: sentence.replace("All well", "Nothing else is wrong") };
+  const said = openFailuresText(sentence, (kind) =>
+    topics.reduce((sum, { open }) => sum + (open?.[kind].count ?? 0), 0),
+  );
+  return said && { level: "notice", detail: "", ...said };
 }
 
 function Advice({
