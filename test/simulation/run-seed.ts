@@ -106,7 +106,9 @@ function live(simulation: Simulation, workload: Workload, faults: Faults): void 
     const worked = hasWorked();
     if (!operator.finish() || simulation.now < settledAt || !isAtRest(simulation)) restsSince = Infinity;
     else if (restsSince === Infinity || worked) restsSince = simulation.now;
-    return simulation.now >= restsSince + stillMs;
+    // The commit that takes back the headroom (rule C3) comes long after the last task. One without an answer fails V2.
+    const isCommitting = simulation.nodes.values().some(({ core }) => core?.member.commits.busy === true);
+    return simulation.now >= restsSince + stillMs && !isCommitting;
   };
   const leftMs = (): number => quietAt + limitMs() + stillMs - simulation.now;
   while (!simulation.until(hasRested, leftMs(), 200))

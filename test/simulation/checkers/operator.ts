@@ -176,12 +176,18 @@ export function decisionsEnd(world: World): Observer {
   /** A rerun that is cancelled gets no row of its own. */
   const cancelled = new Set<string>();
   let mayWait = false;
+  let replayedAt = -Infinity;
   const told = (event: HistoryEvent): void => {
     if (event.type === "decision") open.set(keyOf(event.partition, event.offset), event);
+    else if (event.type === "fault" && event.kind === "replay") replayedAt = event.at;
     else if (event.type === "alarm") mayWait ||= stopped.has(event.partition);
     else if (event.type === "row" && !ANNOUNCEMENTS.includes(event.end)) {
       open.delete(keyOf(event.partition, event.offset));
       if (event.end === "cancelled") cancelled.add(event.taskId);
+      // J14: after a replay, an older reschedule is only a copy of its task, and one row ends all copies.
+      if (event.end === "cancelled" || event.end === "rescheduled")
+        for (const [place, { taskId, action, at }] of open)
+          if (taskId === event.taskId && action === "reschedule" && at < replayedAt) open.delete(place);
     }
   };
   return {
