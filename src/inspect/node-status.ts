@@ -24,6 +24,8 @@ export interface NodeStatus {
   readonly openLetters?: Readonly<Record<string, { readonly dead: number; readonly parked: number }>>;
   /** As `waitingTasks`, but by the name of the topic itself. Older nodes do not say it. */
   readonly delayedTasks?: Readonly<Record<string, number>>;
+  /** Those of `delayedTasks` that are due, and wait for their keys. Older nodes do not say it. */
+  readonly keyBacklogs?: Readonly<Record<string, number>>;
   /** For the topics of `openLetters`: the age of the oldest open task of each kind. Older nodes do not say it. */
   readonly oldestOpenMs?: Readonly<Record<string, OpenAges>>;
   readonly topics: readonly string[];
@@ -131,4 +133,9 @@ function groupText(trouble: string): string {
 
 export function startingText(startingOn: string): string {
   return startingOn === "" ? "starting" : `starting: ${startingOn}`;
+}
+
+/** A topic can be named "constructor". */
+export function entryOf<Value>(byTopic: Readonly<Record<string, Value>> | undefined, topic: string): Value | undefined {
+  return byTopic !== undefined && Object.hasOwn(byTopic, topic) ? byTopic[topic] : undefined;
 }

@@ -151,6 +151,7 @@ export class RunningNode implements AsyncDisposable {
       waitingTasks: this.#parts.later.counts,
       openLetters: this.#parts.copies.openLetters,
       delayedTasks: this.#parts.copies.delayedTasks,
+      keyBacklogs: this.#parts.later.keyBacklogs,
       oldestOpenMs: this.#parts.copies.oldestOpenMs,
       dedupWindows: this.#alarms.dedupWindows(this.#core),
       topics: this.#names.topics,

@@ -1,6 +1,6 @@
 /** What the overview and the view of a topic both say about a topic. */
 import type { VNode } from "preact";
-import type { TopicOverview } from "../../inspect/overview/overview.ts";
+import { dueTasks, type TopicOverview } from "../../inspect/overview/overview.ts";
 import { count, duration, percent } from "../format.ts";
 import { linkTo } from "../route.ts";
 import { Sign } from "./layout.tsx";
@@ -17,16 +17,17 @@ export function None(): VNode {
 }
 
 /** They run, wait or are in doubt. So the link shows all states. */
-export function Left({ of: { left, topic } }: Props): VNode {
-  return <a href={linkTo("list", { topic })}>{count(left)}</a>;
+export function Left({ of }: Props): VNode {
+  return <a href={linkTo("list", { topic: of.topic })}>{count(dueTasks(of))}</a>;
 }
 
 export function PerMinute({ of: { perMinute, topic } }: Props): VNode {
   return <a href={linkTo("list", { topic, state: "finished" })}>{count(perMinute)}</a>;
 }
 
-export function DoneIn({ of: { left, doneInMs, stuck, pause } }: Props): VNode {
-  if (left === 0) return <None />;
+export function DoneIn({ of }: Props): VNode {
+  const { doneInMs, stuck, pause } = of;
+  if (dueTasks(of) === 0) return <None />;
   if (pause !== null) return <span class="warning">paused</span>;
   if (stuck) return <span class="error strong">never</span>;
   if (doneInMs === null) return <span class="muted">not known</span>;

@@ -1,7 +1,7 @@
 /** From the answers of the nodes to the overview. Nodes of older releases lack fields, and count as far as they can. */
 import { type PartitionId, topicIndexOf } from "../../core/protocol/identity.ts";
 import type { CellView } from "../cell-status.ts";
-import type { NodeStatus } from "../node-status.ts";
+import { entryOf, type NodeStatus } from "../node-status.ts";
 import { newestSchedules, schedulesOfNode } from "../schedules.ts";
 import { type CellFacts, type Census, censusOf, historyOf, ownedBy } from "./cell-facts.ts";
 import { nodeOverviews } from "./node-overview.ts";
@@ -56,12 +56,15 @@ function topicOverview(topic: string, facts: CellFacts, census: Census, rates: R
   const sum = (field: "backlog" | "running" | "slots"): number => shares.reduce((all, each) => all + each[field], 0);
   const [oldest = null] = shares.flatMap((share) => share.oldest ?? []).sort((a, b) => b.ageMs - a.ageMs);
   const left = sum("backlog") + uncountedOf(topic, facts, census);
+  const keyBacklog = Math.max(0, ...answered.map(({ keyBacklogs }) => entryOf(keyBacklogs, topic) ?? 0));
+  const due = left + keyBacklog;
   const backlog = { topic, left, running: sum("running"), oldest };
   const pause = answered.map(({ pauses }) => entryOf(pauses, topic)).find((each) => each !== undefined) ?? null;
   const schedules = newestSchedules(schedulesOfNode({ topicStatus: shares }));
   return {
     ...backlog,
-    ...(pause !== null && left > 0 ? { doneInMs: null, stuck: false } : rates.prospect(backlog)),
+    ...(keyBacklog > 0 && { keyBacklog }),
+    ...(pause !== null && due > 0 ? { doneInMs: null, stuck: false } : rates.prospect({ ...backlog, left: due })),
     perMinute: rates.perMinute(topic),
     failingShare: rates.attempts(topic).failingShare,
     slots: Math.min(sum("slots"), ...shares.map(({ cellSlots = Infinity }) => cellSlots)),
@@ -104,9 +107,4 @@ function openOf(topic: string, answered: readonly NodeStatus[]): TopicOverview["
     };
   }
   return null;
-}
-
-/** A topic can be named "constructor". */
-function entryOf<Value>(byTopic: Readonly<Record<string, Value>> | undefined, topic: string): Value | undefined {
-  return byTopic !== undefined && Object.hasOwn(byTopic, topic) ? byTopic[topic] : undefined;
 }

@@ -34,9 +34,11 @@ export interface TopicOverview {
   readonly topic: string;
   /** Tasks left to do, without delayed ones. */
   readonly left: number;
-  /** null if `left` has not fallen lately. */
+  /** Delayed tasks that are due, and wait for their keys. Only if there are some. */
+  readonly keyBacklog?: number;
+  /** null if `dueTasks` has not fallen lately. */
   readonly doneInMs: number | null;
-  /** Tasks have waited for minutes, and `left` has not fallen in that time. */
+  /** Tasks have waited for minutes, and `dueTasks` has not fallen in that time. */
   readonly stuck: boolean;
   /** Tasks that ended in the last minute. */
   readonly perMinute: number;
@@ -72,4 +74,8 @@ export interface NodeOverview {
   /** The longest standstill of the event loop in the last hour, if it was notable. */
   readonly stall: { readonly at: string; readonly ms: number } | null;
   readonly notes: readonly string[];
+}
+
+export function dueTasks({ left, keyBacklog = 0 }: TopicOverview): number {
+  return left + keyBacklog;
 }

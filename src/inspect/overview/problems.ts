@@ -2,7 +2,7 @@
 import { partitionName } from "../node-status.ts";
 import { alarmProblems, type WeighedProblem } from "./alarm-problems.ts";
 import type { CellFacts, Census } from "./cell-facts.ts";
-import type { Problem, TopicOverview } from "./overview.ts";
+import { dueTasks, type Problem, type TopicOverview } from "./overview.ts";
 import type { Rates } from "./rates.ts";
 import { counted, durationText, listText, numberText } from "../words.ts";
 
@@ -22,7 +22,10 @@ export function problemsOf(
   rates: Rates,
 ): { readonly problems: Problem[]; readonly headline: string | undefined } {
   const tasksIn = (names: readonly string[]): number =>
-    topics.reduce((sum, { topic, left }) => sum + (names.includes(topic) ? left + failuresOf(topic, rates) : 0), 0);
+    topics.reduce(
+      (sum, each) => sum + (names.includes(each.topic) ? dueTasks(each) + failuresOf(each.topic, rates) : 0),
+      0,
+    );
   const all: WeighedProblem[] = [
     ...leaderProblems(census),
     ...alarmProblems(census.answered, tasksIn),
@@ -130,7 +133,8 @@ function memberProblems({ cutOff }: CellFacts, census: Census): Problem[] {
 }
 
 function topicProblems(overview: TopicOverview, { answered, unowned }: Census, rates: Rates): WeighedProblem[] {
-  const { topic, pause, stuck, left, open, waits } = overview;
+  const { topic, pause, stuck, keyBacklog = 0, open, waits } = overview;
+  const left = dueTasks(overview);
   const problems: WeighedProblem[] = [];
   const hasAlarm = answered.some(({ raised }) => raised?.some((a) => a.alarm === "topic-fails" && a.subject === topic));
   const { all, failingShare } = rates.attempts(topic);
@@ -152,7 +156,10 @@ function topicProblems(overview: TopicOverview, { answered, unowned }: Census, r
     problems.push({ ...problem("warning", text, advice), tasks: failuresOf(topic, rates) });
   } else if (!hasAlarm && stuck && !unowned.has(topic)) {
     const text = `The backlog of ${topic} does not fall: ${counted(left, "task")} left`;
-    const advice = "If all handlers are busy, raise the concurrency or add nodes.";
+    const advice =
+      keyBacklog > left / 2
+        ? "Most wait for their keys: look at limits.perKey, and whether a key fails."
+        : "If all handlers are busy, raise the concurrency or add nodes.";
     problems.push({ ...problem("warning", text, advice, waits[0]), tasks: left });
   }
   if (!hasAlarm) problems.push(...letterProblems(topic, rates));

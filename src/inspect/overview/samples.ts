@@ -3,7 +3,7 @@
  * restart nor a wrong clock can spoil a sum over several nodes.
  */
 import { topicIndexOf } from "../../core/protocol/identity.ts";
-import type { NodeStatus } from "../node-status.ts";
+import { entryOf, type NodeStatus } from "../node-status.ts";
 
 export const SAMPLE_MS = 5_000;
 export const KEPT_MS = 3_600_000;
@@ -52,12 +52,17 @@ interface TopicReading extends Omit<Required<TopicSample>, "topic" | "fall"> {
   readonly share: string;
 }
 
-export function readingOf({ uptimeMs, topics, topicStatus = [], core }: NodeStatus, cpuMs: number): Reading {
+export function readingOf(
+  { uptimeMs, topics, topicStatus = [], keyBacklogs, core }: NodeStatus,
+  cpuMs: number,
+): Reading {
   const owned = Map.groupBy(core.partitions, ({ pid: partitionId }) => topics[topicIndexOf(partitionId)]);
   const readings = topicStatus.map(({ topic, executed, dropped, dead, parked, failedAttempts, backlog }) => {
     const share = (owned.get(topic) ?? []).map(({ pid: partitionId }) => partitionId).sort((a, b) => a - b);
     const ended = executed + dropped + dead + parked;
-    return [topic, { ended, executed, dead, parked, failed: failedAttempts, backlog, share: share.join() }] as const;
+    const moved = entryOf(keyBacklogs, topic);
+    const due = { backlog: backlog + (moved ?? 0), share: `${share.join()}${moved === undefined ? "" : " later"}` };
+    return [topic, { ended, executed, dead, parked, failed: failedAttempts, ...due }] as const;
   });
   return { atMs: Math.round(uptimeMs), cpuMs, topics: new Map(readings) };
 }

@@ -8,9 +8,15 @@ export class DelayedTasks {
   /** A removed row is due at Infinity, so that `due` scans only one column. */
   readonly #table = new OffsetTable({ dueAtMs: Float64Array });
   #next = Infinity;
+  #keyBacklog = 0;
 
   get count(): number {
     return this.#table.size;
+  }
+
+  /** How many of them wait for their keys. */
+  get keyBacklog(): number {
+    return this.#keyBacklog;
   }
 
   get bytes(): number {
@@ -24,6 +30,7 @@ export class DelayedTasks {
 
   /** Offsets must come in order. */
   add(offset: number, dueAtMs: number): void {
+    if (dueAtMs === WHEN_PULLED) this.#keyBacklog++;
     this.#set(this.#table.add(offset), dueAtMs);
   }
 
@@ -38,12 +45,14 @@ export class DelayedTasks {
   delete(offset: number): void {
     const row = this.#table.rowOf(offset);
     if (row < 0) return;
+    if (this.#table.columns.dueAtMs[row] === WHEN_PULLED) this.#keyBacklog--;
     this.#set(row, Infinity);
     this.#table.remove(row);
   }
 
   /** The record must wait. */
   delay(offset: number, dueAtMs: number): void {
+    if (this.awaitsPull(offset)) this.#keyBacklog--;
     this.#set(this.#table.rowOf(offset), dueAtMs);
   }
 

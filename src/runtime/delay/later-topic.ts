@@ -109,7 +109,7 @@ export class LaterTopic {
     return this.#waiting.count;
   }
 
-  get waiting(): Pick<DelayedTasks, "forEach"> {
+  get waiting(): Pick<DelayedTasks, "forEach" | "keyBacklog"> {
     return this.#waiting;
   }
 

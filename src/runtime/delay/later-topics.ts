@@ -70,6 +70,14 @@ export class LaterTopics {
     );
   }
 
+  /** Those of `counts` that wait for their keys, by the name of the topic itself. */
+  get keyBacklogs(): Readonly<Record<string, number>> {
+    const owned = [...this.#open].filter(([, { isOwned }]) => isOwned);
+    return Object.fromEntries(
+      owned.map(([name, { waiting }]) => [this.#openedAs(name).task.topic, waiting.keyBacklog]),
+    );
+  }
+
   forEachWaiting(laterTopic: string, visit: (offset: number, dueAtMs: number) => void): void {
     this.#open.get(laterTopic)?.waiting.forEach(visit);
   }

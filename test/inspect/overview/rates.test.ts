@@ -120,3 +120,17 @@ describe("done in", () => {
     expect(topicOf([node]).doneInMs).toBeNull();
   });
 });
+
+test("the backlog of a key counts, although it waits in .later and on another node", () => {
+  const owner = Object.assign(new FakeNode("n1"), { backlog: 2_000, oldestMs: 600_000 });
+  const mover = new FakeNode("n2", []);
+  for (let second = 1; second <= 200; second++) {
+    owner.run(1, { executes: 50 });
+    mover.changes = { keyBacklogs: { payments: 28_000 - 50 * second } };
+    mover.run(1);
+  }
+  expect(topicOf([owner, mover])).toMatchObject({ left: 2_000, keyBacklog: 18_000, doneInMs: 400_000, stuck: false });
+  expect(overview([owner.run(200, { executes: 50 }), mover.run(200)]).problems).toMatchObject([
+    { text: expect.stringContaining("20,000 tasks left"), advice: expect.stringContaining("limits.perKey") },
+  ]);
+});

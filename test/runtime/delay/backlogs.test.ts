@@ -26,10 +26,12 @@ test.each([
     await cell.produce("orders", records);
     const node = await start({ limits: { perKey: { perSecond: 0.001 } } });
     await waitUntil("the other key", () => ran.includes(TASKS), 50_000);
+    await waitUntil("the count", () => node.status()!.keyBacklogs!["orders"]! >= 100, 50_000);
     await node.stop();
     expect(ran).toEqual([0, TASKS]);
-    await start(deployed);
+    const next = await start(deployed);
     await waitUntil("the backlog", () => ran.length === records.length, 50_000);
+    await waitUntil("a count of 0", () => next.status()!.keyBacklogs!["orders"] === 0, 50_000);
     expect(new Set(ran).size).toBe(records.length);
     const moved = ran.filter((i) => i < 100);
     if ("limits" in deployed) expect(moved).toEqual(moved.toSorted((a, b) => a - b));
