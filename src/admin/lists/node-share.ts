@@ -204,7 +204,7 @@ export class NodeShare {
     if (error !== "") waitsFor = `a retry, after ${error}`;
     if (isUnknownReason(reason)) waitsFor += "; its last run may have had an effect";
     if (this.#node.parts.pauses.has(topic)) waitsFor += "; the topic is paused";
-    return { topic, id, text: `waits for ${waitsFor}`, at: isoTime(dueAtMs!), attempts };
+    return { topic, id, text: `waits for ${waitsFor}`, at: isoTime(dueAtMs!), attempts, canReschedule: true };
   }
 
   #idAt(partitionId: PartitionId, offset: number): string {

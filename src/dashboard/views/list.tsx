@@ -185,7 +185,7 @@ function Table({ tasks, question }: { readonly tasks: readonly ListedTask[]; rea
         </tr>
       </thead>
       <tbody>
-        {tasks.map(({ topic, id, text, at, outcome }, index) => (
+        {tasks.map(({ topic, id, text, at, outcome, canReschedule = false }, index) => (
           <tr key={hasButtons ? `${topic} ${id}` : index}>
             <th scope="row">
               <TaskLink id={id} topic={topic} />
@@ -205,7 +205,7 @@ function Table({ tasks, question }: { readonly tasks: readonly ListedTask[]; rea
             {hasButtons && (
               <td>
                 <div class="buttons">
-                  <WaitingButtons topic={topic} id={id} isDelayed={state === "delayed" && at !== null} />
+                  <WaitingButtons topic={topic} id={id} isDelayed={canReschedule} />
                 </div>
               </td>
             )}

@@ -27,6 +27,8 @@ export interface ListedTask {
   /** ISO 8601: when it started, was ready to run, is due, came into doubt, or ended. */
   readonly at: string | null;
   readonly attempts: number;
+  /** Only of a task that waits for a time in `<topic>.later`. */
+  readonly canReschedule?: true;
   /** Only of a finished task. */
   readonly outcome?: Outcome;
 }

@@ -165,6 +165,17 @@ test.each(["state=asleep", "state=waiting&topic=mail", "state=waiting&from=x", "
   },
 );
 
+test("only a delayed task that has moved to .later can be rescheduled", async () => {
+  await cell.produce(
+    "mails",
+    recordsOf(["soon"], "{}", () => ({ "run-at": String(Date.now() + 29_000) })),
+  );
+  let delayed: ListedTask[] = [];
+  const isListed = async () => idsOf((delayed = await listed("mails", "delayed"))).includes("soon");
+  await waitUntil("the short delay", isListed, PATIENCE_MS, 100);
+  expect(idsOf(delayed.filter(({ canReschedule }) => !canReschedule))).toEqual(["soon"]);
+});
+
 test("a node that cannot be asked is named, and the command ends with `partly`", async () => {
   await cell.start(tasks, { ...CONFIG, nodeId: "c", httpListen: null });
   let answer = { code: 0, err: "" };
