@@ -35,7 +35,7 @@ function stoppedTexts(topic: string, { answered }: Census): string[] {
   );
 }
 
-function unownedTexts(topic: string, { unowned, absent, gone }: Census): string[] {
+function unownedTexts(topic: string, { answered, unowned, absent, gone }: Census): string[] {
   const partitions = unowned.get(topic)?.map(partitionOf);
   if (partitions === undefined) return [];
   const which =
@@ -43,7 +43,10 @@ function unownedTexts(topic: string, { unowned, absent, gone }: Census): string[
       ? `${topic}/${partitions[0]} waits`
       : `Partitions ${rangesText(partitions).replaceAll(" ", ", ")} of ${topic} wait`;
   const silent = [...absent.filter(({ kind }) => kind === "silent"), ...gone].map(({ nodeId }) => nodeId);
-  const why = silent.length === 0 ? "the consumer group has not assigned one" : `${listText(silent)} fell silent`;
+  const outside = answered.filter(({ groupJoined }) => !groupJoined).map(({ nodeId }) => nodeId);
+  let why = "the consumer group has not assigned one";
+  if (outside.length > 0) why = `${listText(outside)} ${outside.length === 1 ? "is" : "are"} not in the consumer group`;
+  else if (silent.length > 0) why = `${listText(silent)} fell silent`;
   return [`${which} for an owner: ${why}`];
 }
 

@@ -242,3 +242,11 @@ test("a topic without a handler leaves the overview when it is deleted", () => {
   node.changes = { topics: ["payments", "kept", "deleted"], unhandledTopics: ["kept"] };
   expect(overview([node]).topics.map(({ topic }) => topic)).toEqual(["kept", "payments"]);
 });
+
+test("a broker outage is not blamed on a node that died earlier", () => {
+  const nodes = [new FakeNode("n1", []), new FakeNode("n2", [])];
+  for (const node of nodes) node.changes = { partitionCounts: [1], groupJoined: false, groupTrouble: "no broker" };
+  expect(overview(nodes, { lost: [{ nodeId: "n3", url: "", agoMs: 300_000 }] }).topics[0]!.waits).toEqual([
+    "payments/0 waits for an owner: n1 and n2 are not in the consumer group",
+  ]);
+});
