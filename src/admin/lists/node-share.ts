@@ -201,7 +201,7 @@ export class NodeShare {
       return { topic, id, text: "waits for a turn: its key is at its limit", at: null, attempts };
     const error = textIn(headers, LetterHeader.error).slice(0, ERROR_LENGTH_MAX).toWellFormed();
     let waitsFor = isTickOffset(Number(origin.split(":").at(-1))) ? "its time (schedule)" : "its time";
-    if (error !== "") waitsFor = `a retry, after ${error}`;
+    if (error !== "") waitsFor = `${isUnknownReason(reason) ? "a back-off" : "a retry"}, after ${error}`;
     if (isUnknownReason(reason)) waitsFor += "; its last run may have had an effect";
     if (this.#node.parts.pauses.has(topic)) waitsFor += "; the topic is paused";
     return { topic, id, text: `waits for ${waitsFor}`, at: isoTime(dueAtMs!), attempts, canReschedule: true };

@@ -164,6 +164,13 @@ function timeOf({ state, window }: Place, offset: number): string {
     return rateWaitOf(state, window);
   if (!window.waits.wasTried(offset))
     return window.waits.runs.has(offset) ? "the time that its handler has asked for" : "its time (run-at)";
+  if (doubt?.said === Verdict.adopted && !doubt.isClean) {
+    const { hasCheck, onUnknown } = state.ctx.topic(window.partitionId);
+    const why = "its last attempt may have had an effect";
+    if (hasCheck) return `its check, after a back-off: ${why}`;
+    if (onUnknown !== "execute")
+      return `a back-off, and is then ${onUnknown === "drop" ? "dropped" : "parked"}: ${why}`;
+  }
   const attempt = `attempt ${window.attemptsOf(offset) + 1} of ${state.ctx.topic(window.partitionId).attemptsMax}`;
   if (window.waits.excuses.get(offset)?.count === 0) return `${attempt}, after a success of another task: all fail`;
   return `${attempt}, after a back-off${window.waits.excuses.has(offset) ? ": its service is down or busy" : ""}`;

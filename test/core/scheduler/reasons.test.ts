@@ -67,3 +67,15 @@ test("a topic is stalled too if the task that gets no grant comes back from .lat
   node.run(35_000);
   expect(node.notes).toMatchObject([{ type: "stalled", isOver: false }]);
 });
+
+test.each([
+  [{ onUnknown: "park" }, "a back-off, and is then parked: its last attempt may have had an effect"],
+  [{ onUnknown: "drop" }, "a back-off, and is then dropped: its last attempt may have had an effect"],
+  [{ hasCheck: true }, "its check, after a back-off: its last attempt may have had an effect"],
+  [{ onUnknown: "execute" }, "attempt 2 of 5, after a back-off"],
+] as const)("after an unclear end with %j, a task waits for %s", (topic, reason) => {
+  const node = new BusyNode([{ ...topic, retryBackoffMs: 10_000, effectSettleMs: 0 }]);
+  const [task] = node.send(1, () => ({ outcome: "threw" }));
+  node.run(2_000);
+  expect(node.why(task!)).toBe(reason);
+});
