@@ -83,7 +83,7 @@ const MEANINGS: Readonly<Record<AlarmName, Meaning>> = {
   "topic-fails": [
     "error",
     "All tasks of {subjects} fail on {nodes}",
-    "Repair the handler, its service or the producer. To see the tasks that have died: vouch failed.",
+    "Repair the handler, its service or the producer. {errors}",
   ],
   "handler-hangs": [
     "error",
@@ -152,10 +152,11 @@ export interface WeighedProblem extends Problem {
   readonly tasks?: number;
 }
 
-/** `tasksIn` counts the tasks that wait or fail in some topics. */
+/** `tasksIn` counts the tasks that wait or fail in some topics. `errorsOf` says where their errors are, for `{errors}`. */
 export function alarmProblems(
   answered: readonly NodeStatus[],
   tasksIn: (topics: readonly string[]) => number,
+  errorsOf: (topics: readonly string[]) => string,
 ): WeighedProblem[] {
   const all = answered.flatMap(({ nodeId, alarms, raised }) =>
     (raised ?? alarms.map((message) => ({ alarm: UNNAMED, subject: "", message }))).map((each) => ({
@@ -170,9 +171,14 @@ export function alarmProblems(
     const text = template.replace(/\{(nodes|subjects)\}/g, (_, which) =>
       listText(raised.map(({ nodeId, subject }) => (which === "nodes" ? nodeId : subject))),
     );
-    const problem = { level, text, detail: raised[0]!.message, advice };
-    if (OF_TOPICS.has(name))
-      return { ...problem, tasks: tasksIn(raised.map(({ subject }) => subject.replace(/(\.later)?\/\d+$/, ""))) };
+    const topics = raised.map(({ subject }) => subject.replace(/(\.later)?\/\d+$/, ""));
+    const problem = {
+      level,
+      text,
+      detail: raised[0]!.message,
+      advice: advice.replace("{errors}", () => errorsOf(topics)),
+    };
+    if (OF_TOPICS.has(name)) return { ...problem, tasks: tasksIn(topics) };
     return OF_SINGLE_TASKS.has(name) ? { ...problem, tasks: raised.length } : problem;
   });
 }

@@ -26,9 +26,14 @@ export function problemsOf(
       (sum, each) => sum + (names.includes(each.topic) ? dueTasks(each) + failuresOf(each.topic, rates) : 0),
       0,
     );
+  const errorsOf = (names: readonly string[]): string =>
+    errorsAdvice(
+      topics.filter(({ topic }) => names.includes(topic)),
+      rates,
+    );
   const all: WeighedProblem[] = [
     ...leaderProblems(census),
-    ...alarmProblems(census.answered, tasksIn),
+    ...alarmProblems(census.answered, tasksIn, errorsOf),
     ...stoppedProblems(census),
     ...absenceProblems(facts, census),
     ...memberProblems(facts, census),
@@ -148,11 +153,7 @@ function topicProblems(overview: TopicOverview, { answered, unowned }: Census, r
     });
   } else if (!hasAlarm && all >= ATTEMPTS_MIN && failingShare >= FAILING_SHARE) {
     const text = `${Math.round(100 * failingShare)} % of the attempts in ${topic} fail`;
-    const hasNoLetters = open !== null && open.dead.count + open.parked.count + rates.perMinute(topic, "dead") === 0;
-    const errors = hasNoLetters
-      ? "No task is dead yet: the nodes' logs have the errors."
-      : `To see the errors: vouch failed ${topic}`;
-    const advice = `Repair the handler or its service. ${errors}`;
+    const advice = `Repair the handler or its service. ${errorsAdvice([overview], rates)}`;
     problems.push({ ...problem("warning", text, advice), tasks: failuresOf(topic, rates) });
   } else if (!hasAlarm && stuck && !unowned.has(topic)) {
     const text = `The backlog of ${topic} does not fall: ${counted(left, "task")} left`;
@@ -169,6 +170,14 @@ function topicProblems(overview: TopicOverview, { answered, unowned }: Census, r
     problems.push(problem("notice", text, `To see them: vouch failed ${topic}`));
   }
   return problems;
+}
+
+function errorsAdvice(failing: readonly TopicOverview[], rates: Rates): string {
+  const withLetters = failing.filter(
+    ({ topic, open }) => open === null || open.dead.count + open.parked.count + rates.perMinute(topic, "dead") > 0,
+  );
+  if (withLetters.length === 0) return "No task is dead yet: the nodes' logs have the errors.";
+  return `To see the errors: vouch failed${withLetters.length === 1 ? ` ${withLetters[0]!.topic}` : "."}`;
 }
 
 function letterProblems(topic: string, rates: Rates): WeighedProblem[] {

@@ -82,7 +82,7 @@ describe("the sentence", () => {
     node.changes = { raised: [{ alarm, subject: "payments", message: "words" }] };
     const [{ text, advice }] = overview([node]).problems;
     expect(text).toMatch(/^[^{}]{15,80}$/);
-    expect(advice).toEndWith(".");
+    expect(advice).toMatch(/(\.|: vouch failed payments)$/);
   });
 
   test("names a topic in which many attempts fail, a stopped partition, and a cell without a leader", () => {
@@ -249,4 +249,16 @@ test("a broker outage is not blamed on a node that died earlier", () => {
   expect(overview(nodes, { lost: [{ nodeId: "n3", url: "", agoMs: 300_000 }] }).topics[0]!.waits).toEqual([
     "payments/0 waits for an owner: n1 and n2 are not in the consumer group",
   ]);
+});
+
+test.each([
+  [0, "No task is dead yet: the nodes' logs have the errors."],
+  [2, "To see the errors: vouch failed payments"],
+])("the advice for a failing topic with %i dead tasks leads to no other topic", (dead, advice) => {
+  const node = new FakeNode("n1");
+  node.changes = {
+    raised: [{ alarm: "topic-fails", subject: "payments", message: "" }],
+    openLetters: { payments: { dead, parked: 0 }, mails: { dead: 9, parked: 0 } },
+  };
+  expect(overview([node]).problems[0]!.advice).toEndWith(advice);
 });
