@@ -168,3 +168,9 @@ test.each([
   expect((await node.run("status")).out).toStartWith(`${line}\n`);
   expect(JSON.parse((await node.run("status", "--json")).out).sentence).toBe(sentence);
 });
+
+test("a suggested command leaves out the login of --node", () => {
+  const url = "https://ops:p@ss=word@127.0.0.1:1/vouch";
+  expect(nextCommands(["--node", url])("failed", [])).toBe("vouch failed --node https://127.0.0.1:1/vouch");
+  expect(nextCommands([`--node=${url}`])("failed", [])).toBe("vouch failed --node=https://127.0.0.1:1/vouch");
+});

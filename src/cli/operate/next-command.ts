@@ -1,5 +1,6 @@
 /** Commands for a person to paste into a shell. Whatever is in a task id, it stays one argument. */
 import { flagName, type OptionTable } from "../../config/option.ts";
+import { splitLogin } from "../../inspect/ask.ts";
 import { escapeText } from "../../support/escape.ts";
 import { askOptions } from "./ask-cell.ts";
 import { beforeDashes } from "../../config/flags.ts";
@@ -16,15 +17,22 @@ export type NextCommand = (name: string, positionals: readonly string[], flags?:
 /** The commands ask the same cell as the one with the arguments `argv`. */
 export function nextCommands(argv: readonly string[]): NextCommand {
   const before = beforeDashes(argv);
-  const whom = before.filter(
-    (word, index) => WHOM_FLAGS.has(word.split("=")[0]!) || WHOM_FLAGS.has(before[index - 1] ?? ""),
-  );
+  const whom = before
+    .filter((word, index) => WHOM_FLAGS.has(word.split("=")[0]!) || WHOM_FLAGS.has(before[index - 1] ?? ""))
+    .map(withoutLogin);
   return (name, positionals, flags = []) => {
     const words = positionals.some((word) => word.startsWith("-"))
       ? [...flags, ...whom, "--", ...positionals]
       : [...positionals, ...flags, ...whom];
     return ["vouch", name, ...words.map(shellWord)].join(" ");
   };
+}
+
+/** Output ends up in tickets and logs. */
+function withoutLogin(word: string): string {
+  const flag = word.startsWith("--node=") ? "--node=" : "";
+  const value = word.slice(flag.length);
+  return URL.canParse(value) ? flag + splitLogin(value).url : word;
 }
 
 /** A flag and its value as arguments. A value that begins with a dash could be taken for a flag. */
