@@ -91,10 +91,18 @@ export class Tab implements AsyncDisposable {
     const isTooWide = await page.evaluate<boolean>(
       "[document.documentElement, ...document.querySelectorAll('dialog')].some((box) => box.scrollWidth > box.clientWidth)",
     );
+    const clipped = await page.evaluate<
+      string[]
+    >(`[...document.querySelectorAll("input[placeholder]")].filter((input) => {
+      const { font, paddingLeft, paddingRight } = getComputedStyle(input);
+      const { width } = Object.assign(new OffscreenCanvas(1, 1).getContext("2d"), { font }).measureText(input.placeholder);
+      return input.checkVisibility() && width + parseFloat(paddingLeft) + parseFloat(paddingRight) > input.clientWidth;
+    }).map(({ placeholder }) => "clipped on a phone: " + placeholder)`);
     await page.emulateMedia({ colorScheme: "light" });
     await page.setViewportSize(WIDE);
     return [
       ...light,
+      ...clipped,
       ...dark.map((flaw) => `dark and narrow: ${flaw}`),
       ...(isTooWide ? ["too wide for a phone"] : []),
     ];
