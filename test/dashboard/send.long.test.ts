@@ -31,6 +31,9 @@ test("a task from the form runs and shows, also as a duplicate, delayed, dead, a
   await send("order-1", '{\n  "account": 12345678901234567891,\n  "note": "two  words"\n}');
   await tab.shows("executed by dev", timeline);
   expect(project.lines("values")).toEqual(['{"account":12345678901234567891,"note":"two  words"}']);
+  await tab.go("list");
+  await tab.shows("order-1", page.locator(".list"));
+  expect(await tab.flaws()).toEqual([]);
   await tab.follow("Overview");
   await tab.follow("Send a task");
   await tab.press("Send");
