@@ -368,6 +368,16 @@ function isJsonObject(value) {
 function isObject(value) {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
+function fieldsOf(value) {
+  return isObject(value) ? value : {};
+}
+function objectIn(text) {
+  try {
+    return fieldsOf(JSON.parse(text));
+  } catch {
+    return {};
+  }
+}
 var SHOWN_MAX = 80;
 var init_values = __esm(() => {
   init_escape();
@@ -1891,18 +1901,12 @@ function claimsInWords({ value }) {
 function claimsOf(value) {
   return objectIn(Buffer.from(value.split(".")[1] ?? "", "base64url").toString());
 }
-function objectIn(text) {
-  try {
-    return Object(JSON.parse(text));
-  } catch {
-    return {};
-  }
-}
 function withoutSecrets(text, secrets) {
   return secrets.reduce((rest, secret) => rest.replaceAll(secret, "…"), text).slice(0, 500);
 }
 var init_token = __esm(() => {
   init_errors();
+  init_values();
 });
 
 // src/task-log/kafka/access/client-credentials.ts
@@ -1980,6 +1984,7 @@ var init_client_credentials = __esm(() => {
   init_errors();
   init_tls_cause();
   init_token();
+  init_values();
   import_node_http = require("node:http");
   import_node_https = require("node:https");
   REFUSALS = [400, 401, 403];
@@ -2041,6 +2046,50 @@ var SIZE_BYTES = 4;
 var init_logins = __esm(() => {
   init_token();
 });
+
+// src/support/waiting.ts
+class WakeUp {
+  #waiting = new Set;
+  #pending = false;
+  wait(durationMs) {
+    return new Promise((resolve) => {
+      const end = (woken) => {
+        clearTimeout(timer);
+        queueMicrotask(() => this.#waiting.delete(end));
+        resolve(woken);
+      };
+      const timer = setTimeout(() => end(false), durationMs);
+      this.#waiting.add(end);
+      if (this.#pending)
+        end(true);
+      this.#pending = false;
+    });
+  }
+  wake() {
+    this.#pending = this.#waiting.size === 0;
+    for (const end of this.#waiting)
+      end(true);
+  }
+}
+function endsWithin(work, timeoutMs) {
+  return new Promise((resolve) => {
+    const timer = setTimeout(() => resolve(false), timeoutMs);
+    const ended = () => {
+      clearTimeout(timer);
+      resolve(true);
+    };
+    Promise.resolve(work).then(ended, ended);
+  });
+}
+function rejectOnAbort(signal) {
+  const aborted = new Promise((_, reject) => {
+    signal.addEventListener("abort", () => reject(signal.reason), { once: true });
+  });
+  aborted.catch(() => {
+    return;
+  });
+  return aborted;
+}
 
 // src/task-log/kafka/access/token-cache.ts
 class TokenCache {
@@ -2108,11 +2157,8 @@ class TokenCache {
       throw new VouchError("unavailable", CLOSED);
     const limit = this.#limit = new AbortController;
     const timer = setTimeout(() => limit.abort(new Error(`no answer within ${this.#fetchMsMax} ms`)), this.#fetchMsMax);
-    const late = new Promise((_, reject) => {
-      limit.signal.addEventListener("abort", () => reject(limit.signal.reason));
-    });
     try {
-      return await Promise.race([late, this.#fetch(limit.signal)]);
+      return await Promise.race([rejectOnAbort(limit.signal), this.#fetch(limit.signal)]);
     } catch (thrown) {
       const code = thrown instanceof VouchError && thrown.code === "refused" ? "refused" : "unavailable";
       throw new VouchError(code, `${this.#source} gave no token: ${describeError(thrown)}`);
@@ -3301,41 +3347,6 @@ var init_topic_writer = __esm(() => {
   SEQUENCES = 2 ** 31;
 });
 
-// src/support/waiting.ts
-class WakeUp {
-  #waiting = new Set;
-  #pending = false;
-  wait(durationMs) {
-    return new Promise((resolve) => {
-      const end = (woken) => {
-        clearTimeout(timer);
-        queueMicrotask(() => this.#waiting.delete(end));
-        resolve(woken);
-      };
-      const timer = setTimeout(() => end(false), durationMs);
-      this.#waiting.add(end);
-      if (this.#pending)
-        end(true);
-      this.#pending = false;
-    });
-  }
-  wake() {
-    this.#pending = this.#waiting.size === 0;
-    for (const end of this.#waiting)
-      end(true);
-  }
-}
-function endsWithin(work, timeoutMs) {
-  return new Promise((resolve) => {
-    const timer = setTimeout(() => resolve(false), timeoutMs);
-    const ended = () => {
-      clearTimeout(timer);
-      resolve(true);
-    };
-    Promise.resolve(work).then(ended, ended);
-  });
-}
-
 // src/support/address.ts
 function isLoopback(host) {
   const plain = host.toLowerCase();
@@ -3987,8 +3998,15 @@ var init_destinations = __esm(() => {
 });
 
 // src/inspect/ask.ts
+function splitLogin(given) {
+  const url = new URL(given);
+  if (url.username + url.password === "")
+    return { url: given, login: "" };
+  return { url: url.origin + url.pathname, login: import_node_querystring.unescape(`${url.username}:${url.password}`) };
+}
 async function fetchFromNode(url, {
   token = "",
+  login = "",
   trust,
   signal,
   isDirect = false,
@@ -4001,6 +4019,12 @@ async function fetchFromNode(url, {
   const request = { headers, signal: signal ?? null };
   if (body !== undefined)
     Object.assign(request, { method: "POST", body, redirect: "manual" });
+  if (login !== "")
+    headers.set("authorization", `Basic ${Buffer.from(login).toString("base64")}`);
+  if (login !== "" && token !== "") {
+    headers.set("vouch-token", token);
+    request.redirect = "manual";
+  }
   if (isDirect || isLoopback(url.hostname.replace(/^\[|\]$/g, "")))
     request.proxy = false;
   for (;; ) {
@@ -4012,10 +4036,11 @@ async function fetchFromNode(url, {
     await import_promises2.setTimeout(pauseMs, undefined, { signal });
   }
 }
-var import_promises2;
+var import_node_querystring, import_promises2;
 var init_ask = __esm(() => {
   init_errors();
   init_address();
+  import_node_querystring = require("node:querystring");
   import_promises2 = require("node:timers/promises");
 });
 
@@ -4642,9 +4667,9 @@ function urlsOf(given) {
 function urlOf(address = "") {
   try {
     const url = new URL(/^[^/]+:\d+$/.test(address) ? `http://${address}` : address);
-    if (!/^https?:$/.test(url.protocol) || url.username + url.password + url.search !== "")
+    if (!/^https?:$/.test(url.protocol) || url.search !== "")
       return null;
-    return new URL(url.pathname.replace(/\/*$/, "/"), url.origin);
+    return new URL(url.pathname.replace(/\/*$/, "/"), url);
   } catch {
     return null;
   }
@@ -4713,17 +4738,20 @@ class Nodes {
     const { node } = this.#settings;
     const index = this.#current;
     const url = node[index];
+    const { url: base, login } = splitLogin(url.href);
     const request = { token: this.#token(), endsAt: 0, ...body === undefined ? {} : { body: JSON.stringify(body) } };
     const controller = new AbortController;
     const timer = setTimeout(() => controller.abort(), timeoutMs);
     this.#underWay.add(controller);
     try {
-      const response = await fetchFromNode(new URL(path, url), {
+      const response = await fetchFromNode(new URL(path, base), {
         ...request,
+        login,
         trust: this.#trust,
         signal: controller.signal
       });
-      const fields = lastObjectOf(await response.text());
+      const fields = objectIn((await response.text()).trimEnd().split(`
+`).at(-1));
       this.#hasLostContact = false;
       const answer = response.ok || takesAnyStatus ? read(fields) : undefined;
       if (answer === undefined)
@@ -4757,15 +4785,6 @@ class Nodes {
     if (token !== undefined)
       return token;
     throw new SendError("configuration", `${name}: expected it to return a text without spaces, got something else`);
-  }
-}
-function lastObjectOf(text) {
-  try {
-    const value = JSON.parse(text.trimEnd().split(`
-`).at(-1));
-    return isJsonObject(value) ? value : {};
-  } catch {
-    return {};
   }
 }
 function refusalOf2(url, status, fields, hasOthers) {
@@ -5426,7 +5445,7 @@ function schedulesOf(given = {}) {
   return Object.entries(given).map(([name, { cron, timeZone = "UTC", payload, key = null, overlap }]) => {
     return {
       name,
-      cron: fieldsOf(cron).join(" "),
+      cron: fieldsOf2(cron).join(" "),
       timeZone,
       valueBase64: valueOf(payload).toString("base64"),
       key,
@@ -5461,7 +5480,7 @@ function scheduleViolations(given) {
 function isPlain(value) {
   return Object.prototype.toString.call(value) === "[object Object]";
 }
-function fieldsOf(cron) {
+function fieldsOf2(cron) {
   return cron.trim().split(/\s+/);
 }
 function cronViolations(cron) {
@@ -5475,7 +5494,7 @@ function cronViolations(cron) {
   const meant = fromAws(cron);
   if (meant !== null)
     return wrong(`, which ends with a year as in AWS; for these times in every year, write "${meant}"`);
-  const fields = fieldsOf(cron);
+  const fields = fieldsOf2(cron);
   if (fields.length !== 5 && fields.length !== 6 && !/^@\w+$/.test(cron.trim()))
     return wrong("");
   try {

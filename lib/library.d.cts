@@ -1059,6 +1059,8 @@ export declare interface NodeStatus {
     }>>;
     /** As `waitingTasks`, but by the name of the topic itself. Older nodes do not say it. */
     readonly delayedTasks?: Readonly<Record<string, number>>;
+    /** Those of `delayedTasks` that are due, and wait for their keys. Older nodes do not say it. */
+    readonly keyBacklogs?: Readonly<Record<string, number>>;
     /** For the topics of `openLetters`: the age of the oldest open task of each kind. Older nodes do not say it. */
     readonly oldestOpenMs?: Readonly<Record<string, OpenAges>>;
     readonly topics: readonly string[];
