@@ -65,6 +65,17 @@ test.each(TOPICS)("a braked key never stops a full partition: %j", (topic) => {
   expect(endsOf(good)).toEqual({ executed: 500 });
 });
 
+test("a braked key probes and recovers although its partitions always lack memory", () => {
+  const node = nodeWith(PER_KEY);
+  let ending = UNCLEAR;
+  const bad = node.send(60, () => ending, BAD);
+  node.run(500);
+  for (const { fetching } of node.state.windows.values()) fetching.setLacksMemory(true);
+  ending = {};
+  node.run(30_000);
+  expect(endsOf(bad)[""]).toBeUndefined();
+});
+
 test.each([2_000, 50])("with limits per key and a span of %d, Retry-After holds for the whole key", (span) => {
   const node = nodeWith(PER_KEY, span);
   let ending: Ending = { outcome: "failure", trouble: { retryAfterMs: 20_000 } };

@@ -91,6 +91,13 @@ class FreeSlots implements Observer {
     return isInDoubt && touchedAt <= allLostAt && this.#world.now < this.#working.quarantineEnd(allLostAt);
   }
 
+  /** R28: these count towards their key's concurrency. */
+  #suspectsOf(topic: number, key: unknown): number {
+    if (this.#world.now >= this.#working.quarantineEnd(this.#working.allLostAt)) return 0;
+    const isOfKey = (task: OpenTask): boolean => task.topic === topic && task.places.some((place) => place.key === key);
+    return [...this.#tasks.byId.values()].filter((task) => this.#isSuspect(task) && isOfKey(task)).length;
+  }
+
   /** R12: a lost node may have the task, or slots that the task needs. */
   #mayAwaitQuarantine({ topic, hasMoved, holders, touchedAt }: OpenTask): boolean {
     const { cellLimits, perKey } = this.#world.settings;
@@ -116,6 +123,7 @@ class FreeSlots implements Observer {
       if (key === null) return false;
       const ofKey = ofTopic.filter((use) => use.key === key);
       if (this.#tasks.isBraked(task.topic, key, ofKey.length > 0)) return true;
+      if (ofKey.length + this.#suspectsOf(task.topic, key) >= (settings.perKey?.concurrency ?? Infinity)) return true;
       return this.#isReached(settings.perKey, ofKey) || this.#order.isBehind(partition, offset);
     });
   }

@@ -124,10 +124,11 @@ export class KeyBrakes {
     if (this.#engaged.size > 0) for (const window of active.changed) if (this.#isOwn(window)) this.#search(window);
     if (ctx.now < this.#pollAt) return;
     this.#pollAt = ctx.now + POLL_MS;
+    // First, or a partition that stays full would move each task before it could probe, and pull it back for ever.
+    for (const brake of this.#engaged) this.#pass(brake);
     for (const window of this.#searchedTo.keys())
       if (this.#isOwn(window)) this.#makeRoom(window);
       else this.#searchedTo.delete(window);
-    for (const brake of this.#engaged) this.#pass(brake);
     if (ctx.now < this.#forgetAt) return;
     this.#forgetAt = ctx.now + KEPT_MS / 10;
     for (const [key, brake] of this.#brakes) {
