@@ -1,6 +1,6 @@
 /**
  * How long a node pauses at the journal's end: an answer with few rows costs as much as one with many. While tasks
- * succeed at a low, steady rate, nobody waits for their rows, because the leader keeps their entries until it has read
+ * succeed at a steady rate, nobody waits for their rows, because the leader keeps their entries until it has read
  * them (J4). Then the pause is longer. No rule of safety depends on its length.
  */
 import type { JournalEntry, JournalRows } from "../../core/protocol/rows.ts";
@@ -15,7 +15,8 @@ const READS_AFTER_DECISION = 8;
 const CALM_PAUSE_MS = 600;
 const CATCH_UP_MS = 240;
 const CALM_AFTER_READS = 8;
-const CALM_ROWS_MAX = 64;
+/** Beyond this, a long pause would leave too many entries in the grant table. */
+const CALM_ROWS_MAX = 2_048;
 
 export class TailPace {
   /** Where this node's newest record of each partition ends. */

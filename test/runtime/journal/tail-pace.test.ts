@@ -22,7 +22,7 @@ test.concurrent.each([
   ["nothing", []],
   ["a failure", rows({ ends: [TaskOutcome.dead] })],
   ["a decision", rows({ decision: {} })],
-  ["many rows", rows({ offsets: { count: 100 } })],
+  ["many rows", rows({ offsets: { count: 3_000 } })],
 ])("after a read that gives %s, the pause is short again", async (_, some) => {
   const pace = calmPace();
   read(pace, some);
