@@ -16,7 +16,6 @@ import { escapeText } from "../../support/escape.ts";
 import { LogThrottle } from "../../support/log-throttle.ts";
 import { DEV_FOLDER, hasDevFolder } from "../dev-folder.ts";
 import { commandTrust, trustOptions } from "./command-trust.ts";
-import { endsWithin } from "../../support/waiting.ts";
 
 const GROUP = "Whom to ask";
 const { httpListen, adminTokenFile, dataDir, cell, sessionMs, zookeeper, zookeeperRoot, zookeeperAuth } = nodeOptions;
@@ -215,12 +214,16 @@ export class AskedCell {
       warnOfUnusedDataDir(values.dataDir, `--zookeeper (ZOOKEEPER_CONNECT) ${values.zookeeper}`, warn);
     const sessionMs = Math.max(SESSION_MS_MIN, Math.min(values.sessionMs, values.timeoutMs));
     const coordinator = openCoordinator({ ...values, sessionMs }, warn);
-    try {
-      const observed = coordinator.observe();
-      if (await endsWithin(observed, values.timeoutMs)) return await observed;
+    // Set first: the session's own time limit can be as long, and its error names no address.
+    const timeout = Promise.withResolvers<never>();
+    const timer = setTimeout(() => {
       const who = values.zookeeper === "" ? `the coordinator in ${values.dataDir}` : `ZooKeeper ${values.zookeeper}`;
-      throw new VouchError("unavailable", `${who} did not answer within ${values.timeoutMs} ms`);
+      timeout.reject(new VouchError("unavailable", `${who} did not answer within ${values.timeoutMs} ms`));
+    }, values.timeoutMs);
+    try {
+      return await Promise.race([coordinator.observe(), timeout.promise]);
     } finally {
+      clearTimeout(timer);
       await coordinator.close();
     }
   }
