@@ -201,6 +201,19 @@ test.each([
   expect([endsOf(tasks), inOrderOfStarts(tasks)]).toEqual([{ executed: 112 }, true]);
 });
 
+test("after prompt pulls, new tasks wait only briefly for the cancelled rest of a backlog", () => {
+  const node = nodeWith({ perSecond: 10 }, {}, 100);
+  const old = node.send(200, () => ({}), BIG);
+  node.run(8_000);
+  expect(node.backlog.size).toBeGreaterThan(0);
+  node.backlog.clear();
+  const [late] = node.send(1, () => ({}), BIG);
+  node.run(30_000);
+  const starts = [...old, late].flatMap((task) => task.starts).sort((a, b) => a - b);
+  expect(late.starts).toHaveLength(1);
+  expect(Math.max(...starts.slice(1).map((at, i) => at - starts[i]))).toBeLessThan(2_500);
+});
+
 test("new tasks of a key do not overtake its backlog for ever", () => {
   const node = nodeWith({ perSecond: 10 }, {}, 100);
   const old = node.send(200, () => ({}), BIG);

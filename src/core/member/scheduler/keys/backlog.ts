@@ -9,6 +9,8 @@ import type { PartitionWindow } from "../../partition/window.ts";
 export const PULL_MS = 1_000;
 /** How long newer tasks wait for one that this node knows of. It never comes if it was cancelled. */
 const EXPECTED_MS = 4_000;
+/** The same after a prompt answer to a pull, unless more tasks have moved since then. */
+const EXPECTED_SOON_MS = 2_000;
 /** A task that is in doubt for longer waits for something else, and must not hold up its backlog. */
 const VERDICT_MS = 5_000;
 
@@ -19,6 +21,7 @@ export class Backlog {
   #isMoving = false;
   /** How many tasks this node has moved, less those that came back. */
   #away = 0;
+  #expectedMs = EXPECTED_MS;
   #changedAt = -Infinity;
   #pulledAt = -Infinity;
   /** The last task that came back. */
@@ -27,11 +30,14 @@ export class Backlog {
   moved(isWritten: boolean, now: number): void {
     this.#owesPull ||= isWritten;
     this.#isMoving = !isWritten;
+    this.#expectedMs = EXPECTED_MS;
     if (isWritten) this.#away++;
     else this.#changedAt = now;
   }
 
   came(window: PartitionWindow, offset: number, now: number): void {
+    if (this.#pulledAt > -Infinity)
+      this.#expectedMs = now < this.#pulledAt + PULL_MS / 2 ? EXPECTED_SOON_MS : EXPECTED_MS;
     this.#last = { window, offset, at: now };
     this.#away = Math.max(0, this.#away - 1);
     this.#owesPull = true;
@@ -41,8 +47,9 @@ export class Backlog {
 
   /** Whether the newer tasks in the user's topic must wait. */
   goesFirst(now: number): boolean {
-    const expectsTask = this.#isMoving || this.#away > 0 || this.#awaitsVerdict;
-    return now < this.#changedAt + (expectsTask ? EXPECTED_MS : PULL_MS) || this.#waiting > 0;
+    const isOnItsWay = this.#isMoving || this.#awaitsVerdict;
+    const waitMs = isOnItsWay ? EXPECTED_MS : this.#away > 0 ? this.#expectedMs : PULL_MS;
+    return now < this.#changedAt + waitMs || this.#waiting > 0;
   }
 
   /** Whether a task that came back waits for a duplicate with this id. That one must not wait for the backlog in turn. */
