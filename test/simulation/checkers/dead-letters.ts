@@ -74,6 +74,10 @@ export function hopelessTasksDie(world: World): Observer {
   const records = new Map<string, number>();
   /** A person has said that these happened, so their other records are duplicates (J14). */
   const happened = new Set<string>();
+  /** The times to which a person has moved tasks, and those of the tasks' last copies. */
+  const [askedFor, dueAt] = [new Map<string, number[]>(), new Map<string, number>()];
+  const awaitsAskedTime = (id: string): boolean =>
+    (askedFor.get(id) ?? []).some((at) => at > world.now && Math.abs(at - dueAt.get(id)!) <= (1 - DRIFT) * at);
   let isDisturbed = false;
   /** When a topic begins to fail, attempts are given back. So they are repeated without an excuse. */
   let givenBackAt = -Infinity;
@@ -106,6 +110,9 @@ export function hopelessTasksDie(world: World): Observer {
         open.add(event.taskId);
         records.set(event.taskId, (records.get(event.taskId) ?? 0) + 1);
       } else if (event.type === "set-aside" && event.kind === "dead") open.delete(event.taskId);
+      else if (event.type === "set-aside") dueAt.set(event.taskId, event.dueAt);
+      else if (event.type === "action" && event.runAt !== undefined)
+        for (const id of event.ids!) askedFor.getOrInsert(id, []).push(event.runAt);
       else if (event.type === "pause")
         pauses.set(event.topic, event.action === "pause" ? Infinity : event.at + RESUME_MS);
       else if (event.type === "decision") {
@@ -117,7 +124,7 @@ export function hopelessTasksDie(world: World): Observer {
         judge(event.taskId);
     },
     atRest() {
-      const alive = [...open];
+      const alive = [...open].filter((id) => !awaitsAskedTime(id));
       if (alive.length > 0 && isNonRetriable())
         violated("V8", `at rest, ${alive.length} tasks that always fail are not dead: ${alive.slice(0, 5).join(", ")}`);
     },

@@ -308,6 +308,23 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     bench.setAside(0, isBad ? "parked" : "dead");
     bench.rest();
   },
+  "V8: at rest a task that always fails waits for a time that no person has chosen": (bench, isBad) => {
+    bench.configure({ trouble: TROUBLE });
+    bench.produceOne({ taskId: "x", isTroubled: true });
+    const [dueAt, by] = [86_400_000, { node: "a", pid: 100, topic: "tasks", by: "person" }];
+    bench.tell({ type: "action", ...by, action: "reschedule", state: "began", ids: ["x"], runAt: isBad ? 0 : dueAt });
+    bench.tell({
+      type: "set-aside",
+      ...by,
+      kind: "later",
+      reason: "later",
+      dueAt,
+      partition: 0,
+      offset: 0,
+      taskId: "x",
+    });
+    bench.rest();
+  },
   "V8: a letter that was sent back is dropped, and nobody has said that its task happened": (bench, isBad) => {
     bench.configure({ trouble: TROUBLE });
     bench.produceOne({ taskId: "x", isTroubled: true });
