@@ -168,7 +168,7 @@ export class ZooKeeperSession {
         return;
       case "connected":
         if (!action.resumed && this.#lastTicket !== null)
-          this.#ending = this.#endLost(this.#lastTicket, this.#connection!.server);
+          this.#ending = Promise.all([this.#ending, this.#endLost(this.#lastTicket, this.#connection!.server)]);
         this.#lastTicket = action.ticket;
         this.#listener.connected(action.ticket, action.resumed);
         return;
