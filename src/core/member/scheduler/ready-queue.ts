@@ -68,19 +68,25 @@ export class ReadyQueue {
   update(window: PartitionWindow, isWorking: boolean): void {
     if (window.lanes.size + this.waiting + this.#withTicks.size === 0) return;
     this.#untried.setWaiting(window, isWorking ? untriedInReach(this.#state, window) : 0);
-    this.#retries.setWaiting(window, isWorking ? window.lanes.retries.size : 0);
-    if (isWorking && window.lanes.ticks.size > 0) this.#withTicks.add(window);
-    else if (this.#withTicks.size > 0) this.#withTicks.delete(window);
-    this.#checks.setWaiting(window, isWorking ? window.lanes.checks.size : 0);
+    const { size, untried, ticks } = window.lanes;
+    if (size > untried || !this.hasOnlyUntried || ticks.size + this.#withTicks.size > 0)
+      this.#updateRetriesAndChecks(window, isWorking);
     // Duplicates leave their places to tasks that are not claimed.
     const hasRunOut =
       this.#untried.has(window) && window.firstUntried >= Math.max(window.claims.reach, window.nextHeld());
     this.#claimed = hasRunOut ? 0 : Math.min(this.#claimed, this.#untried.length);
-    this.#state.slots.setHasChecks(this.topic, this.#checks.waiting > 0);
     // In the headroom a task needs no commit, so the scheduler has nothing to do before its grant.
     const isNamed = window.headroom.size > 0 && window.mayRun.mayStart(window.fetchPosition);
     if (!(isNamed && isWorking && window.granted === 0 && window.lanes.untried > 0 && this.hasOnlyUntried))
       this.topic.touch();
+  }
+
+  #updateRetriesAndChecks(window: PartitionWindow, isWorking: boolean): void {
+    this.#retries.setWaiting(window, isWorking ? window.lanes.retries.size : 0);
+    if (isWorking && window.lanes.ticks.size > 0) this.#withTicks.add(window);
+    else if (this.#withTicks.size > 0) this.#withTicks.delete(window);
+    this.#checks.setWaiting(window, isWorking ? window.lanes.checks.size : 0);
+    this.#state.slots.setHasChecks(this.topic, this.#checks.waiting > 0);
   }
 
   /**
@@ -93,7 +99,7 @@ export class ReadyQueue {
     this.#offeredAt = this.#state.ctx.now;
     this.#unused = Math.min(count, topic.room);
     this.#unpromised = Math.min(this.#unused, unpromised);
-    for (const queue of this.#lanes) queue.setAwaited(0);
+    if (this.awaited > 0) for (const queue of this.#lanes) queue.setAwaited(0);
     if (this.hasOnlyUntried) return this.#serve(this.#untried, Infinity, start);
     if (this.#withTicks.size > 0 && topic.health.breaker.letsTickGoFirst)
       this.#serve(this.#retries, Math.min(this.#unpromised, this.#withTicks.size), start);
@@ -192,6 +198,9 @@ export class ReadyQueue {
   claim(ms: number): void {
     const queue = this.#untried;
     if (this.waiting === 0) return;
+    // Where a doubt is cheap, claims reach far ahead anyway, and each commit renews the estimate.
+    const isAhead = this.#claimed > Math.max(this.#state.ctx.settings.limits.grantsMin, this.topic.grantsWanted / 2);
+    if (!this.topic.fearsDoubts && isAhead && this.hasOnlyUntried && queue.awaited === 0) return;
     const total = this.#startsIn(ms);
     this.topic.wantGrants(total);
     if (this.#retries.length + this.#checks.length === 0) this.#fillAgain(total);
