@@ -16,8 +16,10 @@ const RESIDENT_BYTES_MIN = 320 * MIB;
 const SPARE_BYTES = 160 * MIB;
 /** In a larger process, the pause could cost the lease. */
 const RESIDENT_BYTES_MAX = 1024 * MIB;
-/** Full collections get at most a tenth of the time. */
-const REST_PER_PAUSE = 10;
+/** Full collections get at most a tenth of a core. On a busy machine their pauses are much longer than their work. */
+const REST_PER_WORK = 10;
+/** By itself, Bun lets young garbage grow with the heap. Memory that is soon used again costs fewer page faults. */
+const YOUNG_BYTES_MAX = 8 * MIB;
 const SCANNED_RECORDS_MAX = 5_000;
 
 export interface Heap {
@@ -27,6 +29,8 @@ export interface Heap {
   /** Exact after a full collection. */
   usedBytes(): number;
   nowMs(): number;
+  /** Of this thread. */
+  cpuMs(): number;
 }
 
 export class GarbageLimit {
@@ -34,7 +38,7 @@ export class GarbageLimit {
   #bytesUntilLook = GARBAGE_BYTES_MIN;
   #residentBytesMax = RESIDENT_BYTES_MIN;
   #restUntilMs = 0;
-  #scanned = 0;
+  #youngBytes = 0;
 
   constructor(heap: Heap) {
     this.#heap = heap;
@@ -42,27 +46,36 @@ export class GarbageLimit {
 
   /** For each part of a long read whose records are dropped at once. */
   scanned(records: number): void {
-    this.#scanned += records;
-    if (this.#scanned < SCANNED_RECORDS_MAX) return;
-    this.#scanned = 0;
-    this.#heap.collect(false);
+    this.#made(YOUNG_BYTES_MAX * (records / SCANNED_RECORDS_MAX));
   }
 
   /** For records that stay for a while. Only a full collection frees them. */
   fetched(records: number, bytes: number): void {
-    this.#bytesUntilLook -= RECORD_GARBAGE_BYTES * records + bytes;
-    if (this.#bytesUntilLook > 0) return;
+    const garbageBytes = RECORD_GARBAGE_BYTES * records + bytes;
+    this.#bytesUntilLook -= garbageBytes;
+    if (this.#bytesUntilLook <= 0) this.#look();
+    this.#made(garbageBytes);
+  }
+
+  #made(garbageBytes: number): void {
+    this.#youngBytes += garbageBytes;
+    if (this.#youngBytes < YOUNG_BYTES_MAX) return;
+    this.#youngBytes = 0;
+    this.#heap.collect(false);
+  }
+
+  #look(): void {
     const heap = this.#heap;
-    const residentBytes = heap.residentBytes();
+    const [beganMs, residentBytes] = [heap.nowMs(), heap.residentBytes()];
     this.#bytesUntilLook = LOOK_EVERY_BYTES;
-    if (residentBytes < this.#residentBytesMax) return;
+    if (beganMs < this.#restUntilMs || residentBytes < this.#residentBytesMax || residentBytes >= RESIDENT_BYTES_MAX)
+      return;
+    const cpuMs = heap.cpuMs();
+    heap.collect(true);
+    this.#youngBytes = 0;
     this.#bytesUntilLook = GARBAGE_BYTES_MIN;
-    const beganMs = heap.nowMs();
-    const isFull = beganMs >= this.#restUntilMs && residentBytes < RESIDENT_BYTES_MAX;
-    heap.collect(isFull);
-    if (!isFull) return;
     this.#residentBytesMax = Math.max(RESIDENT_BYTES_MIN, heap.usedBytes() + SPARE_BYTES);
-    this.#restUntilMs = beganMs + REST_PER_PAUSE * (heap.nowMs() - beganMs);
+    this.#restUntilMs = beganMs + REST_PER_WORK * (heap.cpuMs() - cpuMs);
   }
 }
 
@@ -71,4 +84,8 @@ export const garbage = new GarbageLimit({
   collect: (isFull) => Bun.gc(isFull),
   usedBytes: heapSize,
   nowMs: () => performance.now(),
+  cpuMs() {
+    const { user, system } = process.threadCpuUsage();
+    return (user + system) / 1_000;
+  },
 });

@@ -62,7 +62,7 @@ export class IdSegment {
   readonly #first: number;
   readonly #room: number;
   readonly #slots: number;
-  readonly #words: Int32Array;
+  readonly #words: Int32Array<ArrayBuffer>;
 
   constructor({ ids, rows, first, filter: { bitsPerKey, k, seed } }: SegmentSize, from: JournalPoint) {
     this.capacity = ids;
@@ -78,6 +78,11 @@ export class IdSegment {
   /** If it is not full, it has room for one more task id with all its rows. */
   get isFull(): boolean {
     return this.ids >= this.capacity || this.rows >= this.#room;
+  }
+
+  /** Frees the table at once. It would stay until a full collection, beside that of the next segment. */
+  free(): void {
+    this.#words.buffer.transfer(0);
   }
 
   beginAt(point: JournalPoint): void {

@@ -134,7 +134,10 @@ export class TopicWindow {
    */
   keep(share: number, segmentIds: number): void {
     let spare = this.count - share;
-    while (this.#segments.length > 1 && this.#segments[0]!.ids <= spare) spare -= this.#segments.shift()!.ids;
+    while (this.#segments.length > 1 && this.#segments[0]!.ids <= spare) {
+      spare -= this.#segments[0]!.ids;
+      this.#segments.shift()!.free();
+    }
     this.#segments = this.#segments.map((segment, i) => {
       const needed = segment.ids - (i === 0 ? Math.max(0, spare) : 0);
       return needed > 0 && segment.capacity > 2 * Math.max(segmentIds, needed)
