@@ -333,3 +333,10 @@ test("J14: an older leader refuses decisions, and answers about other copies", (
   expect(refusalOfDecisions(members)).toContain("upgrade b, c first");
   expect(refusalOfDecisions(members.slice(0, 1))).toBeNull();
 });
+
+test("J14: a reschedule whose copy has no row writes it again, unless that copy has run", () => {
+  const move = decisionOf("reschedule");
+  const moved = () =>
+    Cell.after(TaskOutcome.postponed).row(2, TaskOutcome.cancelling, move).row(2, TaskOutcome.rescheduled, move);
+  expect([moved().ask(2, move), moved().row(7, TaskOutcome.executed).ask(2, move)]).toEqual(["granted", "committed"]);
+});

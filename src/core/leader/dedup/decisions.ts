@@ -5,6 +5,7 @@
 import { endsCopies, isAnnouncement, isDecisionRow, isRerun } from "../../protocol/decisions.ts";
 import { OutcomeClass, outcomeClassOf, TaskOutcome } from "../../protocol/outcomes.ts";
 import { HAS_ID_FLAG, Phase, Verdict } from "../../protocol/messages.ts";
+import { isConflict } from "./conflicts.ts";
 import type { Past } from "./dedup-lookup.ts";
 import type { Question } from "./question.ts";
 import { type AskedDecision, cancelsOf, endsTask, isSame, makesStale, type TaskRow } from "./task-rows.ts";
@@ -22,7 +23,7 @@ export function settleDecision(
   const own = rows.filter((row) => isSame(row, question));
   if (own.some(({ end }) => end === TaskOutcome.happened)) revokeOthers(question);
   const result = own.find(({ end }) => isDecisionRow(end) && !isAnnouncement(end));
-  if (result?.end === TaskOutcome.rescheduled && !own.some(({ end }) => end === TaskOutcome.postponed))
+  if (result?.end === TaskOutcome.rescheduled && !rows.some((row) => needsNoCopy(question, row)))
     return !hold(question) ? Verdict.full : table.isDirty(offset) ? Verdict.adopted : Verdict.granted;
   if (result !== undefined) return Verdict.committed;
   leader.dedup.waitForDecision(asker.incarnation, partitionId);
@@ -47,6 +48,12 @@ export function settleDecision(
   if (ends.length === 0 || ends.some(({ end }) => outcomeClassOf(end) === OutcomeClass.executed)) return null;
   // The rerun has had its attempts. But its row can be that of a silent node, and another node may have run it since.
   return table.isDirty(offset) ? Verdict.unclear : Verdict.committed;
+}
+
+/** After a crash between a reschedule's copy and its row, that copy can run before the reschedule is settled. */
+function needsNoCopy(question: Question, row: TaskRow): boolean {
+  if (isSame(row, question)) return row.end === TaskOutcome.postponed;
+  return outcomeClassOf(row.end) === OutcomeClass.executed && !isConflict(question, row);
 }
 
 /** A record that was granted before "happened" can wait for long, for example in a pause. It is a duplicate now. */
