@@ -240,6 +240,15 @@ const scenes: Readonly<Record<string, Scene>> = {
     bench.given(0, isBad ? b : a);
     bench.tick(a, executeOf(0, 7));
   },
+  "I9: a leader has freed the entry of its new check, and still awaits the answer": (bench, isBad) => {
+    const [a] = bench.cell();
+    bench.leads(a, 1);
+    bench.window(a, 1, State.doubtful);
+    bench.given(0, a);
+    a.core.replica.table.partition(0).holderOf = () => "";
+    a.core.member.state.windows.get(0).doubts.set(0, { checking: isBad });
+    bench.tick(a, { type: "check", partitionId: 0, offset: 0, epoch: 1, grantNumber: 7 });
+  },
   "I9: a task starts after the lease has ended": (bench, isBad) => {
     const [a] = bench.cell();
     bench.window(a, 1, State.executing);

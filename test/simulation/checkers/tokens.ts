@@ -203,6 +203,9 @@ export function startsAreGranted(world: World): Observer {
       const isHeld = table.holderOf(offset) === node.incarnation && !isFinalPhase(table.phaseOf(offset));
       if (isHeld && table.epochOf(offset) >= epoch) continue; // R10: a grant of an earlier epoch is void
       if (returnedMeanwhile(world, node, copy, partitionId, offset)) continue;
+      // R11: a leader can revoke its own check in the step that began it. The other copies still show the grant.
+      const isVoid = what === "a check" && window.doubts.get(offset)?.checking === false;
+      if (isVoid && copy === node && node.core!.leader !== null && table.holderOf(offset) === "") continue;
       const entry = JSON.stringify(table.read(offset));
       violated("I9", `${name} (epoch ${epoch}): at ${copy.name} its entry is ${entry}, watermark ${table.watermark}`);
     }
