@@ -1,7 +1,7 @@
 /** Plays each scene twice: with the invariant broken, which the checker must report, and with the invariant kept. */
 import { expect, test } from "bun:test";
 import { Outcome, type CoreEvent } from "../../../src/core/protocol/events.ts";
-import { toPartitionId } from "../../../src/core/protocol/identity.ts";
+import { LATER_FROM, toPartitionId } from "../../../src/core/protocol/identity.ts";
 import { Flag, State } from "../../../src/core/member/partition/task-life.ts";
 import { PartitionWindow } from "../../../src/core/member/partition/window.ts";
 import { DIRTY_FLAG, FREE_FLAG, type AnswerItem } from "../../../src/core/protocol/messages.ts";
@@ -450,6 +450,17 @@ const scenes: Readonly<Record<string, Scene>> = {
     bench.produce("");
     bench.setAside(0, "later", "later");
     if (!isBad) bench.tick(a, executeOf(0, 7));
+    bench.setAside();
+  },
+  "I26: a rerun that never started is parked, and the lost node had not named it": (bench, isBad) => {
+    const a = bench.node("a");
+    const taskId = bench.taskIdOf(LATER_FROM, 0);
+    bench.produce(taskId);
+    bench.tell({ type: "decision", action: "rerun", by: "person", taskId, partition: LATER_FROM, offset: 0 });
+    const metadata = metadataOf({ position: 0, mayRun: isBad ? [1, 2] : [0, 1] });
+    const commits = [{ partitionId: LATER_FROM, position: 0, metadata }];
+    bench.tick(a, { type: "commit", number: 1, generation: 1, commits });
+    bench.process(a, "killed");
     bench.setAside();
   },
   "I26: a policy drops a task that never started": (bench, isBad) => {

@@ -201,7 +201,10 @@ export function onlyWhatMayHaveRun(world: World): Observer {
     );
     const hasCopy = partition >= LATER_FROM || places.some((place) => ends.isPostponed(place.partition, place.offset));
     if (hasCopy && places.some((place) => foreign.has(place.partition))) return;
-    if (!mayHaveRun && !(hasCopy && lives.wasNamed((...place) => world.taskIdOf(...place) === taskId)))
+    // A rerun is a copy too (J14), and its letter has the place of the first record.
+    const fits = (inPartition: number, at: number): boolean =>
+      (hasCopy || inPartition >= LATER_FROM) && world.taskIdOf(inPartition, at) === taskId;
+    if (!mayHaveRun && !((hasCopy || rerun.has(taskId)) && lives.wasNamed(fits)))
       violated("I26", `${name}, and no last commit of a node named it`);
     const first = partition >= LATER_FROM ? places[0] : undefined;
     givenUp.add(keyOf(first?.partition ?? partition, first?.offset ?? offset));

@@ -1,4 +1,5 @@
 /** Scenes for tasks that kill their process. */
+import { metadataOf } from "../../core/one-member.ts";
 import { KILLED_BY } from "../killers.ts";
 import type { Bench } from "./bench.ts";
 import type { Scene } from "./rule-scenes.ts";
@@ -14,7 +15,29 @@ function dieTogether(bench: Bench, deaths: number): void {
   }
 }
 
+/** Each node sends a commit with one of `counts`, and is killed. */
+function dieBeforeRuns(bench: Bench, counts: readonly number[], isAnswered = false): void {
+  bench.produce("healthy");
+  counts.forEach((count, death) => {
+    const node = bench.node(`n${death}`);
+    const metadata = metadataOf({ position: 0, mayRun: [0, 1], unknownRuns: new Map([[0, count]]) });
+    bench.tick(node, {
+      type: "commit",
+      number: 1,
+      generation: 1,
+      commits: [{ partitionId: 0, position: 0, metadata }],
+    });
+    if (isAnswered) bench.step(node, { type: "commit-result", number: 1, outcome: "committed", reason: "" });
+    bench.process(node, "killed");
+  });
+  bench.setAside(0, "parked", "poison");
+}
+
 export const poisonScenes: Record<string, Scene> = {
+  "I34: a task that never began is poison, and kills prevented only two runs": (bench, isBad) =>
+    dieBeforeRuns(bench, [0, 1, 2, isBad ? 2 : 3]),
+  "I34: a task is poison although it only waited after its runs were counted": (bench, isBad) =>
+    dieBeforeRuns(bench, [0, 1, 2, 3], isBad),
   "I34: a task kills a fifth process": (bench, isBad) => dieTogether(bench, isBad ? 5 : 4),
   "I34: a task is parked because it ran beside a killer": (bench, isBad) => {
     dieTogether(bench, 4);
