@@ -490,3 +490,23 @@ test.each(["drained", "crashed"])("a leader does not wait for a node that had %s
   replaceLeader((name) => cell.drainNode(name));
   expect(mostAtOnce(runsIn(cell, 4_000))).toBe(8);
 });
+
+test.each(["drained", "crashed"])("a cell's first limit waits for a quarantine only after a crash: %s", (how) => {
+  class Deployed extends Cell {
+    override settings(name: string) {
+      const settings = super.settings(name);
+      const limits = name === "a" ? {} : { concurrency: 1 };
+      return { ...settings, minInSync: 1, topics: settings.topics.map((each) => ({ ...each, limits })) };
+    }
+  }
+  const cell = new Deployed({ nodes: ["a"] });
+  cell.advance(2_000);
+  if (how === "drained") cell.drainNode("a");
+  else cell.crash("a");
+  cell.advance(2_000);
+  cell.start("b");
+  cell.until("a new leader", () => cell.activeLeader()?.name === "b");
+  cell.advance(1_000);
+  cell.produce(0);
+  expect(runsIn(cell, 2_000).length).toBe(how === "drained" ? 1 : 0);
+});

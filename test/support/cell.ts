@@ -614,7 +614,8 @@ export class Cell {
       case "write-watermarks":
         this.after(LATENCY_MS, () => {
           const isMade = this.#answers(node) && effect.epoch >= this.epoch;
-          if (isMade) this.watermarks = { clean: false, partitions: [...effect.partitions] };
+          const idle = effect.isIdle && { idleEpoch: effect.epoch };
+          if (isMade) this.watermarks = { clean: false, ...idle, partitions: [...effect.partitions] };
           const outcome = isMade ? "written" : this.#answers(node) ? "fenced" : "unknown";
           this.#event(node, { type: "watermarks-written", epoch: effect.epoch, outcome });
         });

@@ -37,10 +37,10 @@ export class CellLimits {
     this.#followsDrain = followsDrain;
   }
 
-  /** Whether the cell has topics with limits, and no node runs or may start anything of them. */
+  /** Whether no node runs or may start anything under a limit. The next deploy can bring the cell's first limit. */
   get areIdle(): boolean {
     const knowsAll = this.#uncertain.size === 0 && (this.#followsDrain || this.#hasHeardAll());
-    return this.#topics.size > 0 && knowsAll && this.#topics.values().every(({ isIdle }) => isIdle);
+    return knowsAll && this.#topics.values().every(({ isIdle }) => isIdle);
   }
 
   /** Call this for each report, also while the leader may not act: the node does not repeat a usage. */
