@@ -87,3 +87,14 @@ test.each([2_000, 50])("with limits per key and a span of %d, Retry-After holds 
   node.run(4_000);
   expect(endsOf(bad)).toEqual({ executed: 100 });
 });
+
+test.each([2, 10])("with %d slots, the new tasks of a braked key pass its retries, and leave them a part", (slots) => {
+  const node = nodeWith({ concurrency: slots, attemptsMax: 100, retryBackoffMs: 50, retryBackoffMaxMs: 50 });
+  const old = node.send(20 * slots, () => REFUSED, BAD);
+  node.run(22_000);
+  const from = node.now;
+  const fresh = node.send(10 * slots, () => REFUSED, BAD);
+  node.run(5_000);
+  expect(startsIn(fresh, from, node.now)).toBeGreaterThanOrEqual(4 * (slots - 1));
+  expect(startsIn(old, from, node.now)).toBeWithin(4, 8);
+});

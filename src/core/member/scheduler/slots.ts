@@ -98,7 +98,7 @@ export class TopicSlots extends Tracked {
   shareOf(lane: Lane, slots: number): number {
     const share = tenthOf(slots) - (this.isCheck(lane) ? this.checking + this.checked : this.retrying - this.checked);
     if (slots >= SLOTS_FOR_ALL_LANES && !this.isPaced) return share;
-    const untriedEach = Math.min(UNTRIED_PER_RETRY, Math.max(1, slots - 1));
+    const untriedEach = untriedPerRetry(slots);
     const starts =
       Math.min(slots - this.used, this.room) + Math.min(this.#untriedAt.untried - this.#untriedAt[lane], untriedEach);
     return Math.min(share, Math.floor(starts / (untriedEach + 1)));
@@ -292,6 +292,11 @@ export class Slots {
     topic.share?.markChanged();
     topic.touch();
   }
+}
+
+/** Where starts are scarce, so many untried tasks start for each retry. */
+export function untriedPerRetry(slots: number): number {
+  return Math.min(UNTRIED_PER_RETRY, Math.max(1, slots - 1));
 }
 
 /** At least one. */

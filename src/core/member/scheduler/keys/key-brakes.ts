@@ -8,7 +8,7 @@ import { pauseAfter, probePlace } from "../../circuit-breaker.ts";
 import { FAILURES_MIN } from "../health.ts";
 import { TokenBucket } from "../limits/token-bucket.ts";
 import { spanEnd, untriedInReach } from "../next-tasks.ts";
-import type { TopicSlots } from "../slots.ts";
+import { type TopicSlots, untriedPerRetry } from "../slots.ts";
 import type { SharedState } from "../../shared-state.ts";
 import { State } from "../../partition/task-life.ts";
 import type { PartitionWindow } from "../../partition/window.ts";
@@ -29,6 +29,8 @@ interface Brake {
   /** 0 unless the failures park or drop their tasks. Then one task at a time probes. */
   pauseMs: number;
   probes: number;
+  /** How many untried tasks have passed since the last retry or check. */
+  untried: number;
   readonly rate: TokenBucket;
   /** It can still have tasks that have left `Lanes.braked`. */
   readonly queue: Task[];
@@ -85,7 +87,7 @@ export class KeyBrakes {
     if (this.#brakes.size >= KEYS_MAX && !this.#brakes.has(key)) return;
     const brake = this.#brakes.getOrInsertComputed(key, () => {
       const rate = new TokenBucket(this.#topic.most);
-      return { failures: 0, failedAt: 0, toldUntil: 0, pauseMs: 0, probes: 0, rate, queue: [], passed: [] };
+      return { failures: 0, failedAt: 0, toldUntil: 0, pauseMs: 0, probes: 0, untried: 0, rate, queue: [], passed: [] };
     });
     const at = indexOf(brake.passed, window, offset);
     if (at >= 0) brake.passed.splice(at, 1);
@@ -190,12 +192,24 @@ export class KeyBrakes {
     if (now < Math.max(brake.toldUntil, brake.failedAt + pauseMs)) return;
     brake.passed = brake.passed.filter((task) => this.#isOwn(task[0]) && isUnderWay(task));
     const most = pauseMs > 0 ? 1 : Math.ceil(this.#topic.most / 2);
+    // R21: untried tasks do not wait for all retries and checks before them.
+    const overtakes = (task: Task): boolean =>
+      isUntried(task) && waits(task) && task[1] < spanEnd(this.#state, task[0]);
+    let mayHaveUntried = true;
+    const nextPlace = (): number => {
+      if (pauseMs > 0) return probePlace(brake.probes++, queue.length);
+      if (!mayHaveUntried || brake.untried >= untriedPerRetry(this.#topic.most)) return 0;
+      const at = queue.findIndex(overtakes);
+      mayHaveUntried = at >= 0;
+      return Math.max(0, at);
+    };
     for (let left = queue.length; left > 0 && brake.passed.length < most && rate.available(now) > 0; left--) {
-      const task = queue.splice(pauseMs > 0 ? probePlace(brake.probes++, queue.length) : 0, 1)[0]!;
+      const task = queue.splice(nextPlace(), 1)[0]!;
       if (!waits(task)) continue;
       if (task[1] >= spanEnd(this.#state, task[0])) queue.push(task);
       else {
         rate.take(1, now);
+        brake.untried = isUntried(task) ? brake.untried + 1 : 0;
         brake.passed.push(task);
         task[0].waits.lineUp(task[1]);
       }
@@ -212,4 +226,8 @@ function isUnderWay([window, offset]: Task): boolean {
   if (state === State.doubtful) return !window.doubts.get(offset)!.waited;
   if (state === State.absent || state > State.adopted) return false;
   return !window.lanes.timed.has(offset) && window.keys?.isBehind(offset) !== true;
+}
+
+function isUntried([window, offset]: Task): boolean {
+  return window.stateOf(offset) !== State.adopted && !window.waits.wasTried(offset);
 }
