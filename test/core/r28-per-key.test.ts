@@ -168,3 +168,20 @@ test("R28: a clean move does not begin the wait after a crash anew", () => {
   member.commitAll();
   expect(member.started).toEqual([0]);
 });
+
+test.each([
+  ["does not take its key's place from an adopted record with its task id", "twice", 1],
+  ["keeps its key's place if another task is adopted", "other", 0],
+])("R28: a suspect %s", (_, id, checks) => {
+  const member = memberWith({ concurrency: 1 }).own(named(0, 2));
+  member.core.member.state.table.partition(0).lostEnd = 2;
+  member.fetched(0, [0, 1], 2, { keys: [7, 7], ids: [id, "twice"] });
+  member.claim();
+  member.answerClaim(Verdict.doubtful);
+  member.claim();
+  const { number, ownership } = member.reports.flatMap(({ doubts }) => doubts).at(-1)!;
+  const results = Uint8Array.of(Verdict.adopted, Verdict.wait);
+  member.decide({ number, ownership, results, grantNumbers: Float64Array.of(1) });
+  member.commitAll();
+  expect(member.all("check")).toHaveLength(checks);
+});

@@ -7,9 +7,13 @@ import { State, Flag } from "../../partition/task-life.ts";
 import type { PartitionWindow } from "../../partition/window.ts";
 import { hasRead, READ_WAIT_MS } from "./key-turns.ts";
 
+/** The partitions whose former runs count together: a twin, and those that have it. */
+type Partners = () => readonly { readonly window: PartitionWindow }[];
+
 export class FormerRuns {
   readonly #state: SharedState;
   readonly #window: PartitionWindow;
+  readonly #partners: Partners;
   readonly #readBy: number;
   /** The offsets of the tasks, by key. */
   readonly #tasks = new Map<number, Set<number>>();
@@ -18,10 +22,13 @@ export class FormerRuns {
   isKnown = false;
   /** Until then, a task can run although the table names no holder: after the loss of all nodes (R15d). */
   #suspectUntil = 0;
+  /** The ids of the adopted tasks in the partners. Each poll collects them at most once. */
+  #adopted: Set<string | null> | null = null;
 
-  constructor(state: SharedState, window: PartitionWindow) {
+  constructor(state: SharedState, window: PartitionWindow, partners: Partners) {
     this.#state = state;
     this.#window = window;
+    this.#partners = partners;
     this.#readBy = state.ctx.now + READ_WAIT_MS;
   }
 
@@ -39,6 +46,7 @@ export class FormerRuns {
   poll(): boolean {
     const { now, settings } = this.#state.ctx;
     const [wasRead, wasKnown] = [this.#isRead, this.isKnown];
+    this.#adopted = null;
     this.#isRead = hasRead(this.#window);
     this.isKnown ||= this.#isRead || now >= this.#readBy;
     let hasRoom = this.isKnown !== wasKnown;
@@ -75,6 +83,19 @@ export class FormerRuns {
     if (state !== State.doubtful) return true;
     // Any other doubt may wait for a record with its task id, and that one for the key.
     const isSuspect = table.isDirty(offset) || table.isLost(offset);
-    return isSuspect && window.doubts.get(offset)!.openRun === OpenRun.none;
+    const { openRun, waited } = window.doubts.get(offset)!;
+    return isSuspect && openRun === OpenRun.none && !(waited && this.#isAdopted(window.idOf(offset)));
+  }
+
+  /** The leader gives a record only when no other one with its task id can run (J5). */
+  #isAdopted(id: string | null): boolean {
+    if (id === null) return false;
+    if (this.#adopted === null) {
+      this.#adopted = new Set();
+      for (const { window } of this.#partners())
+        for (const { offset } of window.doubts.values())
+          if (window.stateOf(offset) === State.adopted) this.#adopted.add(window.idOf(offset));
+    }
+    return this.#adopted.has(id);
   }
 }

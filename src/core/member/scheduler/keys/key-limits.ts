@@ -111,7 +111,7 @@ export class KeyLimits {
       window.keys!.limitBy(this.#topic.order === undefined ? null : (key) => this.#startsAt(window, key));
       const isKept = known !== undefined && known.window.generation >= window.generation - 1;
       const ownedSince = isKept ? known.ownedSince : window.assignment.hadCommit ? this.#state.ctx.now : -Infinity;
-      const former = new FormerRuns(this.#state, window);
+      const former = new FormerRuns(this.#state, window, () => this.#seats.get(window.partitionId)?.partners ?? []);
       const { read, readPosition } = window.assignment;
       const isTold = (isKept && known.isTold) || read?.emptyTimes !== undefined || (read?.readTo ?? 0) <= readPosition;
       return { window, ownedSince, isTold, former, overflow: new Overflow(), roundEnd: 0, roundAt: 0, partners: [] };
