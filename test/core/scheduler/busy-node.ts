@@ -139,6 +139,20 @@ export class BusyNode {
     this.#step({ type: "paused-topics", paused: new Set(topics), resumedAgoMs: new Map(), registeredUntil: Infinity });
   }
 
+  /** J16: a confirmed cancel mark covers these tasks. */
+  cancel(tasks: readonly Task[]): void {
+    const mark = { id: "mark", by: "person", since: 0, isConfirmed: true };
+    const marked = (partitionId: number) =>
+      new Map(tasks.filter((task) => task.partitionId === partitionId).map(({ offset }) => [offset, mark]));
+    this.#step({
+      type: "paused-topics",
+      paused: new Set(),
+      resumedAgoMs: new Map(),
+      registeredUntil: Infinity,
+      marked,
+    });
+  }
+
   /** `each` is called after every event. */
   run(ms: number, each?: () => void): void {
     const until = this.now + ms;

@@ -98,3 +98,21 @@ test.each([2, 10])("with %d slots, the new tasks of a braked key pass its retrie
   expect(startsIn(fresh, from, node.now)).toBeGreaterThanOrEqual(4 * (slots - 1));
   expect(startsIn(old, from, node.now)).toBeWithin(4, 8);
 });
+
+test.each([
+  ["are cancelled", {}, 0],
+  ["are cancelled, with a limit per key", PER_KEY, 0],
+  ["have no attempt left", PER_KEY, 5],
+])("a brake does not slow the end of tasks in doubt that %s", (_, topic, attempts) => {
+  const node = nodeWith({ ...topic, onUnknown: "execute" });
+  node.send(20, () => ({ outcome: "failure" }), BAD);
+  node.send(10, healthy, GOOD);
+  node.run(30_000);
+  const doubts = node.send(100, () => UNCLEAR, { ...BAD, isSuspect: true, attempts });
+  node.run(200);
+  if (attempts === 0) node.cancel(doubts);
+  node.run(3_000);
+  expect(endsOf(doubts.filter(({ starts }) => starts.length === 0))).toContainAllKeys([
+    attempts === 0 ? "unknown" : "attempts",
+  ]);
+});

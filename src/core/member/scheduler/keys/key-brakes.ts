@@ -115,9 +115,16 @@ export class KeyBrakes {
     const brake = this.#engaged.size === 0 ? undefined : this.#brakes.get(brakedKeyOf(window, offset));
     if (brake === undefined || !this.#engaged.has(brake) || indexOf(brake.passed, window, offset) >= 0) return false;
     if (window.letters.decisionAt(offset) !== undefined) return false;
-    if (this.#topic.fearsDoubts && window.stateOf(offset) === State.adopted) return false; // it ends without a start
+    if (window.stateOf(offset) === State.adopted && this.#endsWithoutStart(window, offset)) return false;
     if (!window.lanes.braked.has(offset)) brake.queue.push([window, offset]);
     return true;
+  }
+
+  /** Whether the adopted task gets neither a check nor an attempt. */
+  #endsWithoutStart(window: PartitionWindow, offset: number): boolean {
+    const { hasCheck, attemptsMax } = this.#state.ctx.topic(window.partitionId);
+    if (hasCheck) return false;
+    return this.#topic.fearsDoubts || window.waits.marks.has(offset) || window.attemptsOf(offset) >= attemptsMax;
   }
 
   /** Call this before tasks start. */
