@@ -69,7 +69,11 @@ test("a leader that has sent a tick and cannot record it is replaced, and the fo
     const leader = leaderOf(cell);
     expect(nodeIdOf(recordsOf(cell)[0]!.node)).toBe(leader);
     const sent: string[] = [];
-    cell.onTick = (taskId) => sent.push(taskId) === 1 && cell.setReach(leader, "coordinator", false);
+    cell.onTick = (taskId) => {
+      if (sent.push(taskId) > 1) return;
+      cell.fault("cut-coordinator", leader);
+      cell.setReach(leader, "coordinator", false);
+    };
     for (let i = 0; i < 100; i++) cell.time.after(100 * i, () => cell.produce(0, `other${i}`, 1));
     cell.advance(24_000);
     expect(sent.filter((taskId) => taskId === sent[0])).toHaveLength(2);
