@@ -132,6 +132,7 @@ test.concurrent(
       },
     ]);
     expect([(await lettersIn(cell, "orders.dead")).length, runs, checks]).toEqual([50, 1, 0]);
+    await until(() => cell.logged.some(({ alarm }) => alarm !== undefined));
     expect(cell.logged.flatMap(({ alarm }) => alarm ?? [])).toEqual(["topic-fails"]);
   },
 );
