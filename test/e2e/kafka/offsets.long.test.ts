@@ -30,7 +30,9 @@ function expectOnlyNewChecked(cell: LiveCell): void {
 }
 
 test("R7, R14: another client commits backwards and forwards while the cell works, and nothing runs twice", async () => {
-  await withCell({ ...SETTING, tasks: { check: "throws" }, options: { handlerTimeoutMs: 60_000 } }, async (cell) => {
+  // With "park", the commit that takes the headroom back would overwrite the other client's before any node reads it.
+  const tasks = { check: "throws", onUnknown: "drop" } as const;
+  await withCell({ ...SETTING, tasks, options: { handlerTimeoutMs: 60_000 } }, async (cell) => {
     await produceUnnamed(cell, 20);
     await cell.settled();
     // In partition 2, task 20 runs and tasks 21 to 29 are done. The other client commits offset 25.
