@@ -3,6 +3,7 @@ import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
 import { passwordLogin } from "../../../src/task-log/kafka/access/logins.ts";
 import { openKafkaTaskLog } from "../../../src/task-log/kafka/index.ts";
 import { askOnce, createClient, type KafkaTaskLogOptions } from "../../../src/task-log/kafka/client/client.ts";
+import { adminOf } from "../../support/foreign-client.ts";
 import { type KafkaServer, startKafka } from "../../support/servers/kafka.ts";
 import { waitUntil } from "../../support/servers/processes.ts";
 import { quickOptions, Recorder } from "./recorder.ts";
@@ -188,4 +189,23 @@ test.concurrent("a write that gets no answer does not hold up a write to another
   expect(await Promise.race([stuck, send("free")])).toBe("free");
   producer.abort!();
   expect(await stuck.catch((error: unknown) => error)).toMatchObject({ code: "closed" });
+});
+
+test.concurrent("a consumer that stops while its first join waits for the others leaves the group", async () => {
+  await topicWith("joining");
+  const slow = { heartbeatIntervalMs: 50_000, sessionTimeoutMs: 180_000, rebalanceTimeoutMs: 180_000 };
+  const options = { ...quickOptions("joining", ["joining"]), ...slow, replacesPredecessor: true };
+  await using first = open([kafka.brokers], { clientId: "first" });
+  await using second = open([kafka.brokers], { clientId: "second" });
+  await using admin = await adminOf({ kafka });
+  const members = async () =>
+    (await admin.describeGroups(["joining"])).groups[0].members.map(({ clientId }) => clientId);
+  const recorder = new Recorder();
+  await first.consumer(options).start(recorder);
+  await recorder.until("the first join", () => recorder.assignments.length === 1);
+  const joining = second.consumer(options);
+  const started = Promise.allSettled([joining.start(new Recorder())]);
+  await waitUntil("the second member", async () => (await members()).length === 2);
+  await Promise.all([joining.stop(), started]);
+  expect(await members()).toEqual(["first"]);
 });

@@ -20,7 +20,7 @@ import { FetchLoop } from "../fetch/fetch-loop.ts";
 import { LogWatch } from "../fetch/log-watch.ts";
 import { PartitionFetcher } from "../fetch/partition-fetcher.ts";
 import type { FetchSink } from "../fetch/fetch-sink.ts";
-import { removePredecessor } from "./predecessor.ts";
+import { removeClient } from "./predecessor.ts";
 import { type Ownership, ownershipOf, stickyAssigner } from "./sticky-assigner.ts";
 import { TroubleWatch } from "./trouble-watch.ts";
 
@@ -144,7 +144,7 @@ export class GroupSession implements GroupHooks {
     await this.#consumer.connect();
     const { groupId, replacesPredecessor = false } = this.#options;
     if (replacesPredecessor && this.#pastMemberId === null)
-      await removePredecessor(this.#client.kafka, groupId, this.#clientId);
+      await removeClient(this.#client.kafka, groupId, this.#clientId);
     const missing: string[] = [];
     let cause: unknown = null;
     for (const topic of this.#options.topics) {
@@ -311,11 +311,15 @@ export class GroupSession implements GroupHooks {
     this.#closing.resolve();
     this.#membership = null;
     await endsWithin(this.#consumer.stop(), CLOSE_MS); // `disconnect` would wait for the answer to the last fetch
-    const { memberId } = this.past;
-    if (leave && memberId !== null && memberId !== "") {
-      await endsWithin(leaveGroup(this.#client.kafka, this.#options.groupId, memberId), LEAVE_MS);
-    }
+    if (leave && this.#group !== null) await endsWithin(this.#leave(this.#group), LEAVE_MS);
     this.#client.closeSockets();
+  }
+
+  /** kafkajs keeps the member's id only when its first join is answered. Until then, the client id finds the member. */
+  async #leave({ groupId, memberId }: ConsumerGroup): Promise<void> {
+    if (memberId !== null && memberId !== "") await leaveGroup(this.#client.kafka, groupId, memberId);
+    else if (this.#options.replacesPredecessor === true)
+      await removeClient(this.#client.kafka, groupId, this.#clientId);
   }
 
   async #endIfSuspended(): Promise<void> {

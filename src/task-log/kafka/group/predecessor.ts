@@ -7,7 +7,7 @@ import type { Kafka } from "kafkajs";
 import { askOnce } from "../client/client.ts";
 import { leaveGroup } from "../client/kafkajs-hooks.ts";
 
-export async function removePredecessor(kafka: Kafka, groupId: string, clientId: string): Promise<void> {
+export async function removeClient(kafka: Kafka, groupId: string, clientId: string): Promise<void> {
   try {
     const { groups } = await askOnce(kafka, (admin) => admin.describeGroups([groupId]));
     const killed = groups.flatMap(({ members }) => members).filter((member) => member.clientId === clientId);
