@@ -72,6 +72,14 @@ test("R15: a partition stays stopped when the leader answers a report that was s
   expect([...member.all("seek"), ...member.all("resume"), ...member.all("commit")]).toEqual([]);
 });
 
+test("a new topic that first looked like a cut log is named as the reason, once", () => {
+  const member = new OneMember().own();
+  member.step({ ...STOP, detail: "cut" });
+  for (let i = 0; i < 2; i++) member.step({ ...STOP, problem: "replaced", detail: "another topic" });
+  expect(member.window.stopped).toBe("another topic");
+  expect(member.all("alarm").map(({ message }) => message.split(": ").at(-1))).toEqual(["cut", "another topic"]);
+});
+
 test("R15: after an unclean start tasks with an id do not wait for a partition that is stopped", () => {
   for (const problem of ["truncated", "out-of-range"] as const) {
     const cell = runningCell({ partitions: 2 });

@@ -41,14 +41,14 @@ export function setSuspended(state: MemberState, hasNoLeader: boolean): void {
   if (suspended) for (const window of state.windows.values()) pausePartition(state, window);
 }
 
+type StopCode = "truncated" | "out-of-range" | "position-below-from" | "takeover-refused" | "commit-fatal";
+
 /** Stops a partition until a person acts. No more of its tasks start. */
-export function stopPartition(
-  state: MemberState,
-  window: PartitionWindow,
-  code: "truncated" | "out-of-range" | "position-below-from" | "takeover-refused" | "commit-fatal",
-  why: string,
-): void {
-  if (window.stopped !== "") return;
+export function stopPartition(state: MemberState, window: PartitionWindow, code: StopCode, why: string): void {
+  if (window.stopped === "") stop(state, window, code, why);
+}
+
+function stop(state: MemberState, window: PartitionWindow, code: StopCode, why: string): void {
   window.stop(why);
   // A position below the start of the log only means that old records were deleted. The other records are unchanged.
   const isRewritten = code === "truncated" || (code === "out-of-range" && window.fetchPosition >= window.log.start);
@@ -98,8 +98,9 @@ export function stopsAtOtherRecords(state: MemberState, window: PartitionWindow)
 
 /** The topic was deleted and created again, so the same offsets now belong to other tasks. */
 export function stopReplaced(state: MemberState, window: PartitionWindow, why: string): void {
+  if (window.assignment.replaced) return;
   window.assignment.replace();
-  stopPartition(state, window, "truncated", why);
+  stop(state, window, "truncated", why); // also after another reason: the new topic can look like a log that was cut
 }
 
 /**

@@ -11,6 +11,7 @@ import { quickOptions } from "./recorder.ts";
 const ERROR_CODES = {
   outOfRange: 1,
   corruptMessage: 2,
+  unknownTopic: 3,
   notLeader: 6,
   forbidden: 29,
   fencedLeaderEpoch: 74,
@@ -98,24 +99,29 @@ function setUp(count = 1) {
       },
     },
   } as unknown as ConsumerGroup;
-  const handlers = { onDelivery: (): void => undefined };
+  const handlers = { onDelivery: (): void => undefined, onStale: (): void => undefined };
   const fetch = (nodeId = "1"): Promise<void> => fetcher.fetch(group, nodeId);
   const answerOf = (partitions: readonly Partial<PartitionSpec>[]): Buffer =>
     fetchAnswer(partitions.map((each) => ({ topic: "t", partition: 0, ...each })));
   const answer = (...partitions: readonly Partial<PartitionSpec>[]): void => answered.resolve(answerOf(partitions));
   const answerThrottled = (throttleMs: number): void => answered.resolve(fetchAnswer([], 0, throttleMs));
-  const fetcher = new PartitionFetcher(quickOptions("g", ["t"]), positions, {
-    onBatch: (batch) => {
-      batches.push(batch);
-      handlers.onDelivery();
+  const fetcher = new PartitionFetcher(
+    quickOptions("g", ["t"]),
+    positions,
+    {
+      onBatch: (batch) => {
+        batches.push(batch);
+        handlers.onDelivery();
+      },
+      onProblem: (_, partition, problem, detail = "") => {
+        problems.push(`${partition} ${problem}`);
+        details.push(detail);
+      },
+      onTrouble: (topic, partition, what) => void troubles.push(`${topic}/${partition} ${what}`),
+      onWarning: (message) => warnings.push(message),
     },
-    onProblem: (_, partition, problem, detail = "") => {
-      problems.push(`${partition} ${problem}`);
-      details.push(detail);
-    },
-    onTrouble: (topic, partition, what) => void troubles.push(`${topic}/${partition} ${what}`),
-    onWarning: (message) => warnings.push(message),
-  });
+    () => handlers.onStale(),
+  );
   return {
     positions,
     batches,
@@ -438,6 +444,14 @@ test("when the broker is no longer the leader, the metadata is refreshed", async
   const { batches, problems, positions, read, broker } = setUp();
   await read({ errorCode: ERROR_CODES.notLeader });
   expect([broker.refreshed, batches.length, problems.length, positions.get("t", 0)?.position]).toEqual([1, 0, 0, 0]);
+});
+
+test("E18: after a fetch from a deleted topic, its id is asked for only when the topic is back", async () => {
+  const { read, broker, handlers } = setUp();
+  const refreshes: number[] = [];
+  handlers.onStale = () => void refreshes.push(broker.refreshed);
+  await read({ errorCode: ERROR_CODES.unknownTopic });
+  expect(refreshes).toEqual([1]);
 });
 
 test("a partition that the client has no right to read is reported and left out of the next fetch", async () => {

@@ -52,12 +52,7 @@ export class PartitionFetcher {
   readonly #brokers = new Map<string, BrokerFetches>(); // by node id
   readonly #lastTurns = new WeakMap<ReadPosition, Turn>();
 
-  constructor(
-    options: ConsumerOptions,
-    positions: PartitionPositions,
-    sink: FetchSink,
-    onStale: () => void = () => undefined,
-  ) {
+  constructor(options: ConsumerOptions, positions: PartitionPositions, sink: FetchSink, onStale: () => void) {
     this.#options = options;
     this.#positions = positions;
     this.#sink = sink;
@@ -128,9 +123,9 @@ export class PartitionFetcher {
     for (const read of outOfRange) await this.#reportOutOfRange(broker, read);
     for (const read of tooShort) await this.#reportIfCut(broker, read);
     if (stale) {
-      this.#onStale();
       await Bun.sleep(STALE_METADATA_PAUSE_MS);
       await group.cluster.refreshMetadata();
+      this.#onStale(); // only now: a deleted topic can be created again during the pause
     }
     return answer;
   }
