@@ -11,6 +11,7 @@ import {
   type TaskReport,
 } from "../../src/inspect/task/task-answer.ts";
 import type { LiveReport } from "../../src/inspect/task/flat-fields.ts";
+import { endText } from "../../src/inspect/task/task-end.ts";
 import { mergeTask } from "../../src/inspect/task/task-merge.ts";
 import { reportText } from "../../src/inspect/task/task-text.ts";
 import { type Cell, hashOf } from "../support/cell.ts";
@@ -152,6 +153,7 @@ test("of a task's moves to `.later`, the report begins with the last one, and sa
   expect(report.records.map(({ offset }) => offset)).toEqual([4, 9, 0]);
   expect(report.text).toContain("after a failure on owner that used no attempt (its service is down or busy");
   expect(report.records[2]!.text).toEndWith("later: it was moved to tasks.later, to wait until it is due");
+  expect(endText({ ...move(0, 0, 1_000), attempts: 1 })).toEndWith("its next attempt may wait until one succeeds");
 
   const ends = journal.ends.map((end, i) => (i < 2 ? end : { ...end, isGone: true as const }));
   const members = [answer, { ...answer, journal: { ends, trouble: "" } }].map((each, i) => ({

@@ -157,7 +157,7 @@ function outcomeText(task: TaskEnd): string {
       return `dead, parked, dropped or delayed${ELSEWHERE}`;
     case "postponed":
     case "postponedUnclear":
-      return `later${delayedText(task, tries)}: it was moved to ${letterTopic}, to wait until it is due`;
+      return `later${delayedText(task, tries)}: it was moved to ${letterTopic}, to wait until it is due${attempts > 0 ? SAVES_ATTEMPTS : ""}`;
     case "hanging":
       return `later: its handler on ${node} did not end in its time; its record waits in ${letterTopic} until the handler ends`;
     case "hangEnded":
@@ -208,6 +208,8 @@ function wishText(task: TaskEnd): string {
 }
 
 const ELSEWHERE = " before this time, by a node that left no details";
+/** A row does not say why its task has moved. This reason can hold a task for much longer than its back-off (R23). */
+const SAVES_ATTEMPTS = "; while all tasks of the topic fail, its next attempt may wait until one succeeds";
 
 function delayedText({ attempts, partition, node }: TaskEnd, tries: string): string {
   if (attempts > 0) return `, after ${tries}`;
