@@ -1,7 +1,8 @@
 /** Takes the answers of the user's check (R20). */
 import { TaskOutcome } from "../protocol/outcomes.ts";
 import type { EventOf } from "../protocol/events.ts";
-import { hasNoAttemptLeft, movesUnchecked } from "./retries/retries.ts";
+import { hasNoAttemptLeft } from "./attempts.ts";
+import { movesUnchecked } from "./retries/retries.ts";
 import { setAside } from "./set-aside.ts";
 import { decideByPolicy, startAdopted } from "./starts.ts";
 import type { MemberState } from "./state/state.ts";

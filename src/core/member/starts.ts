@@ -4,7 +4,7 @@ import { endsUnknownRuns } from "../protocol/settings.ts";
 import { isFinalPhase } from "../replica/partition-table.ts";
 import { awaitsRecovery, deferRetry, mayProbe } from "./retries/outage.ts";
 import type { Doubt } from "./partition/doubt.ts";
-import { hasNoAttemptLeft } from "./retries/retries.ts";
+import { hasNoAttemptLeft, policyOf } from "./attempts.ts";
 import type { Lane } from "./partition/lanes.ts";
 import { setAside } from "./set-aside.ts";
 import type { MemberState } from "./state/state.ts";
@@ -174,9 +174,7 @@ export function decideByPolicy(state: MemberState, window: PartitionWindow, doub
   const { offset } = doubt;
   // J14: a rerun has not said that an earlier run did not happen. So the task goes back to the person.
   const isRerun = window.letters.decisionAt(offset) !== undefined && !window.waits.wasTried(offset);
-  const policy = state.ctx.topic(window.partitionId).onUnknown;
-  const isBarred = policy === "execute" && window.waits.marks.has(offset); // J16
-  const onUnknown = isRerun || doubt.mustPark || isBarred ? "park" : policy;
+  const onUnknown = isRerun || doubt.mustPark ? "park" : policyOf(state, window, offset);
   const runs = doubt.isClean || onUnknown === "execute";
   if (runs && hasNoAttemptLeft(state, window, offset)) {
     state.settleDoubt(window, offset, "byPolicy");

@@ -5,6 +5,7 @@ import { NO_KEY, Outcome, type ServiceTrouble } from "../../protocol/events.ts";
 import { isLater } from "../../protocol/identity.ts";
 import { OpenRun } from "../../protocol/messages.ts";
 import { endsUnknownRuns } from "../../protocol/settings.ts";
+import { hasNoAttemptLeft } from "../attempts.ts";
 import { awaitsRecovery, deferRetry, MOVED_WAIT_MS_MIN, outageMsOf } from "./outage.ts";
 import { brakedKeyOf } from "../scheduler/keys/key-brakes.ts";
 import { staysInPlace } from "../partition/order.ts";
@@ -32,10 +33,6 @@ const UNCHECKED_MOVES_MS = 300_000;
 /** The jitter of a back-off is from half of it up to this factor. */
 const JITTER_MAX = 1.5;
 const UNSEEN_FAILURE: Failure = { outcome: Outcome.failure, runMs: 0, trouble: undefined, isGuess: true };
-
-export function hasNoAttemptLeft(state: MemberState, window: PartitionWindow, offset: number): boolean {
-  return window.attemptsOf(offset) >= state.ctx.topic(window.partitionId).attemptsMax;
-}
 
 export function attemptFailed(state: MemberState, window: PartitionWindow, offset: number, failure: Failure): void {
   const { outcome, trouble } = failure;

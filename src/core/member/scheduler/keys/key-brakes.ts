@@ -5,6 +5,7 @@
 import { NO_KEY } from "../../../protocol/events.ts";
 import { topicIndexOf } from "../../../protocol/identity.ts";
 import { pauseAfter, probePlace } from "../../circuit-breaker.ts";
+import { hasNoAttemptLeft, policyOf } from "../../attempts.ts";
 import { FAILURES_MIN } from "../health.ts";
 import { TokenBucket } from "../limits/token-bucket.ts";
 import { spanEnd, untriedInReach } from "../next-tasks.ts";
@@ -122,9 +123,8 @@ export class KeyBrakes {
 
   /** Whether the adopted task gets neither a check nor an attempt. */
   #endsWithoutStart(window: PartitionWindow, offset: number): boolean {
-    const { hasCheck, attemptsMax } = this.#state.ctx.topic(window.partitionId);
-    if (hasCheck) return false;
-    return this.#topic.fearsDoubts || window.waits.marks.has(offset) || window.attemptsOf(offset) >= attemptsMax;
+    if (this.#topic.hasCheck) return false;
+    return policyOf(this.#state, window, offset) !== "execute" || hasNoAttemptLeft(this.#state, window, offset);
   }
 
   /** Call this before tasks start. */
