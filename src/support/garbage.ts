@@ -66,10 +66,11 @@ export class GarbageLimit {
 
   #look(): void {
     const heap = this.#heap;
-    const [beganMs, residentBytes] = [heap.nowMs(), heap.residentBytes()];
+    const beganMs = heap.nowMs();
     this.#bytesUntilLook = LOOK_EVERY_BYTES;
-    if (beganMs < this.#restUntilMs || residentBytes < this.#residentBytesMax || residentBytes >= RESIDENT_BYTES_MAX)
-      return;
+    if (beganMs < this.#restUntilMs) return;
+    const residentBytes = heap.residentBytes();
+    if (residentBytes < this.#residentBytesMax || residentBytes >= RESIDENT_BYTES_MAX) return;
     const cpuMs = heap.cpuMs();
     heap.collect(true);
     this.#youngBytes = 0;
