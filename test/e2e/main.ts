@@ -55,10 +55,6 @@ async function main(): Promise<number> {
     process.stdout.write(`${USAGE}\n`);
     return 0;
   }
-  if (values.list) {
-    process.stdout.write(cases.map(({ name, title }) => `${name.padEnd(NAME_WIDTH)}${title}\n`).join(""));
-    return 0;
-  }
   const unknown = positionals.filter((name) => !cases.some((one) => one.name === name));
   if (unknown.length > 0) {
     process.stderr.write(
@@ -78,6 +74,10 @@ async function main(): Promise<number> {
   const chosen = cases
     .filter((one) => positionals.length === 0 || positionals.includes(one.name))
     .filter((one) => only === undefined || GROUPS[only]!.includes(one));
+  if (values.list) {
+    process.stdout.write(chosen.map(({ name, title }) => `${name.padEnd(NAME_WIDTH)}${title}\n`).join(""));
+    return 0;
+  }
   const results = await runAll(chosen, Number(values["at-once"]));
   if (values.json) process.stdout.write(`${JSON.stringify(results)}\n`);
   else process.stdout.write(`\n${table(results)}\n`);
