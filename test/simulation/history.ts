@@ -105,7 +105,7 @@ export type HistoryEvent = At &
         readonly type: "set-aside";
         readonly kind: "dead" | "parked" | "later";
         readonly dueAt: number; // when a later task is due; otherwise 0
-        readonly isRescheduled?: true; // the copy or letter descends from a reschedule
+        readonly reschedule?: number; // the offset of the reschedule from which the copy or letter descends
         readonly reason: string;
         readonly taskId: string;
       } & Where &

@@ -199,6 +199,7 @@ export class Simulation implements World {
       this.onTick?.(taskId, process.name);
     };
     kafka.onSetAside = ({ process, kind, partition, offset, reason, letter }) => {
+      const rescheduled = textIn(letter.headers, LetterHeader.rescheduled);
       history.add({
         type: "set-aside",
         at: this.now,
@@ -206,7 +207,7 @@ export class Simulation implements World {
         pid: process.pid,
         kind,
         dueAt: kind === "later" ? this.now + kafka.dueInMs(letter) : 0,
-        ...(textIn(letter.headers, LetterHeader.rescheduled) !== "" && { isRescheduled: true }),
+        ...(rescheduled !== "" && { reschedule: Number(rescheduled.split(":").at(-1)) }),
         partition,
         offset,
         reason,

@@ -585,6 +585,19 @@ test("a delayed task is due until its copy has run, also if the log has lost its
   expect(ends.anyIsDue).toBe(false);
 });
 
+test.each([
+  [0, 1e9, true],
+  [1e9, 0, false],
+])("the newest reschedule (to %d) holds, also if an older one (to %d) is copied again", (newest, older, isDue) => {
+  const bench = new Bench("I1");
+  const [a, ends] = [bench.node("a"), endsOf(bench)];
+  bench.produce("t");
+  const task = { partition: 0, offset: 0, taskId: "t", node: "a", pid: a.process.pid };
+  bench.tell({ type: "set-aside", kind: "later", reason: "later", ...task, reschedule: 10, dueAt: newest });
+  bench.tell({ type: "set-aside", kind: "later", reason: "later", ...task, reschedule: 6, dueAt: older });
+  expect(ends.anyIsDue).toBe(isDue);
+});
+
 test("every invariant has a scene", () => {
   const shown = new Set(all.map(([title]) => idOf(title)));
   expect(invariants.map(([id]) => id)).toEqual([...new Set(invariants.map(([id]) => id))]);

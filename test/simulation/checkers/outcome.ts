@@ -30,8 +30,8 @@ class Ends implements Observer {
       this.#setBackMs += Math.max(0, -Number.parseInt(event.detail));
     if (event.type === "set-aside" && event.kind === "later") {
       const key = keyOf(event.partition, event.offset);
-      // After a crash, a copy with the old time can be written again. Only the new time holds (J14).
-      if (this.#postponed.get(key)?.isRescheduled && !event.isRescheduled) return;
+      // After a crash, a copy with an older time can be written again. Only the newest time holds (J14).
+      if ((this.#postponed.get(key)?.reschedule ?? -1) > (event.reschedule ?? -1)) return;
       this.#postponed.set(key, event);
       this.#decidedIds.delete(event.taskId); // a letter of the task was sent back
     } else if (event.type === "set-aside" || (event.type === "dropped" && event.reason === "unknown"))
