@@ -213,9 +213,12 @@ defineCase({
     const starts = cell.record.allStarts;
     await cell.restartAll();
     await cell.started(starts + 1, 90_000);
+    await cell.ready(); // the first node can begin alone, and then stops for the rebalance
     const after = await perSecond();
     world.note("tasks per second before", before);
     world.speed.expectAtLeast("tasks per second after", after, before * NEARLY_FULL);
+    await cell.waitFor("the first check", () => cell.checks().length > 0, 90_000);
+    world.speed.expectAtLeast("tasks per second beside the checks", await perSecond(), before * NEARLY_FULL);
     await expectAllDone(world, cell, { limitMs: 600_000 });
   },
 });
