@@ -58,6 +58,8 @@ export interface AdminParts {
   readonly self: MemberInfo;
   readonly coordination: Coordination;
   readonly topics: CellTopics;
+  /** For each topic that waits for its `startAt`: what a person must do. */
+  readonly waitingTopics: ReadonlyMap<string, string>;
   readonly pauses: PauseKeeper;
   readonly schedules: ScheduleKeeper;
   readonly hasher: BatchHasher;

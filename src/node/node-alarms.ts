@@ -155,7 +155,7 @@ export class NodeAlarms {
       messages.flatMap((message) => (message === "" ? [] : { alarm, subject: "", message }));
     return [
       ...raised("file", this.#options.files?.troubles()),
-      ...raised("start-at", parts.waitingTopics),
+      ...raised("start-at", [...parts.waitingTopics.values()]),
       ...raised("partition-unavailable", parts.consumption.troubles),
       ...raised("journal", parts.journal.troubles),
       ...raised("kafka-login", this.#options.taskLog.loginTroubles),

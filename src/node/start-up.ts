@@ -51,8 +51,6 @@ export interface NodeParts extends Work, AdminParts {
   /** Each tick runs those that are nearly due, so they rarely wake the process. */
   readonly timers: readonly Periodic[];
   readonly rights: RightsWatch;
-  /** For each topic that waits for its `startAt`: what a person must do. */
-  readonly waitingTopics: readonly string[];
   readonly watchdog: Watchdog;
   readonly peers: Peers;
   readonly deaths: DeathDetector;
@@ -228,7 +226,9 @@ export async function openParts(
     identityOf,
     rights,
     schedules,
-    waitingTopics: own.flatMap(({ waiting }) => (waiting === "" ? [] : [waiting])),
+    waitingTopics: new Map(
+      own.flatMap(({ task, waiting }) => (waiting === "" ? [] : [[task.topic, waiting] as const])),
+    ),
     settings,
     self,
     watchdog,

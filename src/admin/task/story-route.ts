@@ -15,7 +15,7 @@ import { sentRecords, type WantedRecord } from "./sent-records.ts";
 import { placeIn } from "../../tasks/sent-back.ts";
 
 interface Needs {
-  readonly node: AskingNode & NodeWith<"names">;
+  readonly node: AskingNode & NodeWith<"names", "waitingTopics">;
   readonly watch: CellWatch;
   readonly failed: FailedTasks;
   readonly decisions: Decisions;
@@ -63,7 +63,7 @@ export const taskStoryRoute: Route<Needs> = {
       notes.push(report.state === "cancelled" ? NOT_SEARCHED : MAY_WAIT);
     return json({
       ...report,
-      ...withBacklog(report, unread),
+      ...withBacklog(report, unread, node.parts.waitingTopics),
       ...detailsIn(report),
       sent,
       timeline: timelineOf(report, open, self.wallMs()),
@@ -80,7 +80,11 @@ function wantedOf({ place, cancelledBy }: BacklogRecord): WantedRecord {
 }
 
 /** A cancel frees the id. So "cancelled" is outdated by a record that no node knows yet, unless that is cancelled too. */
-function withBacklog({ state }: TaskReport, unread: readonly BacklogRecord[]): Partial<TaskReport> {
+function withBacklog(
+  { state }: TaskReport,
+  unread: readonly BacklogRecord[],
+  waitingTopics: ReadonlyMap<string, string>,
+): Partial<TaskReport> {
   const { place, cancelledBy = null } = unread.find((each) => each.cancelledBy === null) ?? unread[0] ?? {};
   if (cancelledBy !== null)
     return {
@@ -88,6 +92,8 @@ function withBacklog({ state }: TaskReport, unread: readonly BacklogRecord[]): P
       text: `cancelled by ${idText(cancelledBy)}: it gets its row when a node reads its record at ${place}`,
     };
   if (place === undefined) return {};
-  if (state === "unknown") return { text: `waiting: no node has read its record at ${place} yet` };
+  const why = waitingTopics.get(place.split(":")[0]!);
+  if (state === "unknown")
+    return { text: `waiting: no node has read its record at ${place} yet${why ? `; ${why}` : ""}` };
   return { state: "unknown", text: `sent again: no node has read its record at ${place} yet, and that one may run` };
 }

@@ -15,7 +15,7 @@ import {
 import type { OpenedTopic } from "./opened-topic.ts";
 import { fewTwinsText } from "./twins.ts";
 import { retry } from "../../support/retry.ts";
-import { numberText } from "../../inspect/words.ts";
+import { counted } from "../../inspect/words.ts";
 
 export interface TopicsOptions {
   readonly coordinator: Coordinator;
@@ -130,7 +130,7 @@ async function begin(
   );
   if (records > 0 && !hasBegun) {
     const waiting =
-      `topic ${topic} waits: it has ${numberText(records)} records from before this cell, and perhaps ` +
+      `topic ${topic} waits: it has ${counted(records, "record")} from before this cell, and perhaps ` +
       `another program has done these tasks; set startAt in its definition: "earliest" runs them all, "latest" none ` +
       `of them, "committed" those after the committed offsets of group ${groupId}`;
     log("error", waiting, { alarm: "start-at" });

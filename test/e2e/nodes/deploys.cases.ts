@@ -18,6 +18,8 @@ defineCase({
     const number = old.toLocaleString("en-US");
     const named = alarms.filter((text) => text.includes(`${payments} waits: it has ${number} records`));
     world.expectEqual("nodes that name the number of old records", named.length, nodes.length);
+    const told = await cell.ask("task", "task-0", "--topic", payments, "--json");
+    world.expectMatch("vouch task says", JSON.parse(told).text, /set startAt in its definition/);
     world.expectEqual("old tasks that ran", cell.effectsIn(payments), 0);
     for (const node of nodes) {
       await node.drain();
