@@ -446,12 +446,12 @@ test("when the broker is no longer the leader, the metadata is refreshed", async
   expect([broker.refreshed, batches.length, problems.length, positions.get("t", 0)?.position]).toEqual([1, 0, 0, 0]);
 });
 
-test("E18: after a fetch from a deleted topic, its id is asked for only when the topic is back", async () => {
+test("E18: after a fetch from a deleted topic, its id is asked for at once, and again when it is back", async () => {
   const { read, broker, handlers } = setUp();
   const refreshes: number[] = [];
   handlers.onStale = () => void refreshes.push(broker.refreshed);
   await read({ errorCode: ERROR_CODES.unknownTopic });
-  expect(refreshes).toEqual([1]);
+  expect(refreshes).toEqual([0, 1]);
 });
 
 test("a partition that the client has no right to read is reported and left out of the next fetch", async () => {

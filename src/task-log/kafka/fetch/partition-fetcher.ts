@@ -123,9 +123,10 @@ export class PartitionFetcher {
     for (const read of outOfRange) await this.#reportOutOfRange(broker, read);
     for (const read of tooShort) await this.#reportIfCut(broker, read);
     if (stale) {
+      this.#onStale();
       await Bun.sleep(STALE_METADATA_PAUSE_MS);
       await group.cluster.refreshMetadata();
-      this.#onStale(); // only now: a deleted topic can be created again during the pause
+      this.#onStale(); // again: a deleted topic can come back during the pause
     }
     return answer;
   }
