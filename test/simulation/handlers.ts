@@ -129,9 +129,10 @@ export class Handlers {
       throw new Snooze(plan.snoozeMs);
     }
     if (plan.outcome === "failure" && plan.trouble !== undefined && plan.trouble !== "error") {
+      const mustSay = this.#settings.onError === "unknown" && plan.trouble !== "timeout";
+      run.needsCheck = this.#settings.hasCheck && !mustSay;
       this.#end(run, plan.trouble === "timeout" || context.signal.aborted ? "unknown" : "failure");
       const cause = errorOf(plan.trouble, run.retryAfterMs);
-      const mustSay = this.#settings.onError === "unknown" && plan.trouble !== "timeout";
       throw mustSay ? new NothingHappened("not sent", { cause }) : cause;
     }
     if (plan.outcome === "failure" || plan.outcome === "failed-for-good") {

@@ -34,6 +34,7 @@ export interface Run {
   effectAt: number;
   outcome: "running" | "success" | "failure" | "unknown" | "died";
   retryAfterMs?: number; // the pause that it has asked for
+  needsCheck?: boolean; // it had no effect, but its error does not say so, and the topic has a check
   isGuessed?: boolean; // it failed, and only the guess about an ordinary error says that it had no effect
   trouble: Trouble["kind"] | null; // null: the run has none of these troubles, but can fail for another reason
 }

@@ -7,6 +7,7 @@ import { Faults } from "./faults.ts";
 import { isLater } from "../../src/core/protocol/identity.ts";
 import { partitionOf } from "./places.ts";
 import { Violation, type HistoryEvent } from "./history.ts";
+import { clocksOf } from "./checkers/clocks.ts";
 import { endsOf, openRecordsOf } from "./checkers/outcome.ts";
 import { freeSlotsOf } from "./checkers/free-slots.ts";
 import { checkers } from "./checkers/index.ts";
@@ -95,7 +96,10 @@ function live(simulation: Simulation, workload: Workload, faults: Faults): void 
   workload.calm = true;
   simulation.history.add({ type: "quiet", at: simulation.now });
   const quietAt = simulation.now;
-  const limitMs = (): number => REST_QUARANTINES_MAX * quarantineMs(timing) + breakerMs(simulation, quietAt);
+  const limitMs = (): number =>
+    REST_QUARANTINES_MAX * quarantineMs(timing) +
+    breakerMs(simulation, quietAt) +
+    clocksOf(simulation).latenessMs(simulation.runsByTask.keys());
   const settledAt = simulation.now + settleMs(simulation, faults);
   // The cell must stay at rest this long, because the last commits and watermarks need time to arrive everywhere.
   const stillMs = 3 * timing.heartbeatMs + timing.commitIntervalMs;

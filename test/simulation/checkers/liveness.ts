@@ -7,6 +7,7 @@ import { waitOf } from "../../../src/inspect/task/task-waits.ts";
 import type { HistoryEvent } from "../history.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
 import { isLive, keyOf, type Place, recordsOf, violated } from "./checker.ts";
+import { clocksOf } from "./clocks.ts";
 import { stoppedPartitions } from "./stopped.ts";
 
 export function cellIsWhole(world: World): Observer {
@@ -146,6 +147,7 @@ export function noStandstill(world: World): Observer {
   const reached: number[] = [];
   const stopped = stoppedPartitions(world);
   const records = recordsOf(world);
+  const clocks = clocksOf(world);
   const paused = new Set<string>();
   let disturbedAt = 0;
   const healthy = (): number => {
@@ -183,9 +185,10 @@ export function noStandstill(world: World): Observer {
         const open = world.log[partition]!.findIndex((record, offset) => offset >= from && !record.isGap);
         if (open < 0 || stopped.has(partition)) continue;
         const since = Math.max(progress[partition] ?? 0, disturbedAt, producedAt[partition]?.[open] ?? 0);
-        if (isGrantedBehindBreaker(world, records.of(world.taskIdOf(partition, open)), partition))
-          progress[partition] = world.now;
-        else if (world.now - since >= boundMs && world.now - since >= boundMs + usedAttemptsMs(world, partition, since))
+        const taskId = world.taskIdOf(partition, open);
+        const overMs = world.now - since - boundMs - clocks.latenessMs([taskId]);
+        if (isGrantedBehindBreaker(world, records.of(taskId), partition)) progress[partition] = world.now;
+        else if (overMs >= 0 && overMs >= usedAttemptsMs(world, partition, since))
           violated(
             "V3",
             `partition ${partition} stands at ${open} since ${since}, now ${world.now} (bound ${boundMs} ms); ${waitAt(world, partition, open)}`,

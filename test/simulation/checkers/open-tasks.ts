@@ -173,7 +173,8 @@ export class OpenTasks {
     if (this.#failures.get(where)! >= OUTAGE_FAILURES) this.#hadOutage.add(use.topic);
     this.#free(use);
     if (task === undefined) return;
-    task.isInDoubt = run.outcome !== "failure" || (task.isInDoubt && this.#world.owner[run.partition] !== run.node);
+    const isClear = run.outcome === "failure" && run.needsCheck !== true;
+    task.isInDoubt = !isClear || (task.isInDoubt && this.#world.owner[run.partition] !== run.node);
     const hasHung = now >= run.startedAt + settings.timing.handlerTimeoutMs + settings.timing.abortGraceMs / 2;
     const pauseMs = Math.max(
       run.retryAfterMs ?? run.snoozeMs ?? 0,
