@@ -25,3 +25,12 @@ test("ticks leave most probes of an open circuit breaker to the other tasks", ()
   node.run(100_000);
   expect(startsIn(ticks, since, Infinity)).toBeWithin(1, startsIn(others, since, Infinity));
 });
+
+test("a tick takes a slot that slow retries leave to untried tasks", () => {
+  const node = new BusyNode([{}], { concurrency: 10 });
+  node.send(20, () => ({ ms: 600_000 }), { isDue: true, attempts: 1 });
+  node.run(5_000);
+  const [tick] = node.send(1, () => ({}), { isDue: true, isTick: true });
+  node.run(1_000);
+  expect([tick!.end, node.state.slots.running]).toEqual(["executed", 9]);
+});

@@ -104,6 +104,13 @@ export class Lanes {
     for (const offset of all) this.retries.add(offset);
   }
 
+  moveTicksToUntried(): void {
+    for (const tick of this.ticks) {
+      this.remove(tick);
+      this.add(tick, "untried");
+    }
+  }
+
   /** The task leaves its lane until `at`. */
   delay(offset: number, at: number): void {
     this.remove(offset);

@@ -100,6 +100,7 @@ export class ReadyQueue {
     this.#unused = Math.min(count, topic.room);
     this.#unpromised = Math.min(this.#unused, unpromised);
     if (this.awaited > 0) for (const queue of this.#lanes) queue.setAwaited(0);
+    if (this.#withTicks.size > 0) this.#freeTicks();
     if (this.hasOnlyUntried) return this.#serve(this.#untried, Infinity, start);
     if (this.#withTicks.size > 0 && topic.health.breaker.letsTickGoFirst)
       this.#serve(this.#retries, Math.min(this.#unpromised, this.#withTicks.size), start);
@@ -108,6 +109,16 @@ export class ReadyQueue {
     this.#serve(this.#untried, Infinity, start);
     // Tasks in doubt are always reserved. They must not take the slots of tasks that wait for a commit.
     for (const queue of again) this.#serve(queue, this.#unpromised, start);
+  }
+
+  /** If retries have all their slots and no untried task wants the others, ticks start sooner as untried tasks. */
+  #freeTicks(): void {
+    if (this.#untried.waiting > 0 || this.#state.slots.roomIn(this.topic, "retries") > 0) return;
+    for (const window of this.#withTicks) {
+      window.lanes.moveTicksToUntried();
+      window.touch();
+      this.update(window, true);
+    }
   }
 
   /** `rival` comes after this topic, and takes each slot for which no task is ready here. */
