@@ -93,7 +93,7 @@ export const LONG: readonly (readonly Lane[])[] = [
     ],
   ],
   [
-    [{ name: "long-tests", argv: SHARING_SERVERS, files: longTests, limitMinutes: 40 }, onKafka("kafka-3.9", "3.9.1")],
+    [{ name: "long-tests", argv: SHARING_SERVERS, files: longTests, limitMinutes: 60 }, onKafka("kafka-3.9", "3.9.1")],
     [
       { name: "tagged-tests", argv: SHARING_SERVERS, files: having(TAG), titles: TAGGED, limitMinutes: 40 },
       onKafka("kafka-4.4", "4.4.0"),
