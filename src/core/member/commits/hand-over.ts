@@ -53,7 +53,11 @@ export class HandOver {
     const hasTime = ctx.settings.drainTimeoutMs >= DRAIN_TIMEOUT_MS_MIN;
     if (this.#leaveAt === Infinity && hasTime) this.#leaveAt = ctx.now + LEAVE_AFTER_MS;
     if (group.standing === "away") this.#watchOpenTasks();
-    else if (group.isMember && this.#mayLeave()) this.#leave();
+    else if (group.isMember && this.#mayLeave()) {
+      // The last node has stayed in the group, and has not read what it got at the rebalances since its drain began.
+      if (!group.isBack && !group.othersMayWork && this.#lacksRecords) group.readAgain();
+      else this.#leave();
+    }
   }
 
   /** The wait for a new owner and the one for records must fit into `drainTimeoutMs` together. */
@@ -79,13 +83,16 @@ export class HandOver {
 
   /** A commit can pass only records that this node has read. Without them, it still says which tasks are final. */
   #hasRead(): boolean {
-    const { ctx, group, windows } = this.#state;
+    const { ctx, group } = this.#state;
     if (group.standing !== "in" || group.barrier) return false;
     if (this.#readUntil === Infinity) this.#readUntil = ctx.now + this.#waitMs;
-    if (ctx.now >= this.#readUntil) return true;
-    for (const { stopped, fetchPosition, assignment, log } of windows.values())
-      if (stopped === "" && fetchPosition < Math.min(assignment.reservedEnd, log.end)) return false;
-    return true;
+    return ctx.now >= this.#readUntil || !this.#lacksRecords;
+  }
+
+  get #lacksRecords(): boolean {
+    for (const { stopped, fetchPosition, assignment, log } of this.#state.windows.values())
+      if (stopped === "" && fetchPosition < Math.min(assignment.reservedEnd, log.end)) return true;
+    return false;
   }
 
   #leave(): void {

@@ -14,7 +14,7 @@ export class Group {
   ownership = 0;
   /** False if it is certain that no other node would work on this node's partitions. */
   othersMayWork = false;
-  /** A draining node has joined again, to commit. */
+  /** A draining node has joined again, or is the last one, and reads for its commit. */
   isBack = false;
   #mayComeBack = false;
 
@@ -30,6 +30,10 @@ export class Group {
   comeBack(epoch: number): void {
     this.isBack = true;
     this.join(epoch);
+  }
+
+  readAgain(): void {
+    this.isBack = true;
   }
 
   setMayComeBack(may: boolean): void {
