@@ -294,23 +294,35 @@ test("M19: one of two long handlers ends, and no other node works: it is committ
   expect([returns(cell), isNamed(cell, 0), isNamed(cell, 1)]).toEqual([1, true, false]);
 });
 
-test("M19: all nodes drain, and the leader's handler ends last: it reads the partitions that it has got meanwhile", () => {
-  // With limits per key, a commit cannot call a task final that it has not read (J6).
-  const cell = stage({ partitions: 3, hasCheck: false, topic: { limits: { perKey: { concurrency: 5 } } } });
-  for (const [partition, name] of ["owner", "other", "leader"].entries()) cell.move(partition, name);
-  hangs(cell);
-  for (const partition of [0, 1, 2]) cell.produce(partition);
-  cell.until("the exports run", () => cell.runs.length === 3);
-  hangsNoMore(cell);
-  for (const name of cell.nodes.keys()) cell.drainNode(name);
-  for (const partition of [0, 1, 2]) {
-    cell.advance(8_000);
-    cell.end(
-      cell.runs.find((run) => run.partition === partition)!,
-      "success",
-    );
-  }
-  restartAll(cell);
-  expect(cell.setAside).toEqual([]);
-  ended(cell, { runs: 3, checks: 0 });
-});
+const LAST_TO_END = ORDERS.flatMap((order) =>
+  [30_000, 5_000].flatMap((ms) => [8_000, 300].map((gapMs) => [order, gapMs, ms] as const)),
+);
+
+test.each(LAST_TO_END)(
+  "M19: all nodes drain, and the handlers of %j end %d ms apart: none is parked (drainTimeoutMs %d)",
+  (order, gapMs, drainTimeoutMs) => {
+    // With limits per key, a commit cannot call a task final that it has not read (J6).
+    const cell = stage({
+      partitions: 3,
+      hasCheck: false,
+      settings: { drainTimeoutMs },
+      topic: { limits: { perKey: { concurrency: 5 } } },
+    });
+    for (const [partition, name] of order.entries()) cell.move(partition, name);
+    hangs(cell);
+    for (const partition of [0, 1, 2]) cell.produce(partition);
+    cell.until("the exports run", () => cell.runs.length === 3);
+    hangsNoMore(cell);
+    for (const name of cell.nodes.keys()) cell.drainNode(name);
+    for (const partition of [0, 1, 2]) {
+      cell.advance(gapMs);
+      cell.end(
+        cell.runs.find((run) => run.partition === partition)!,
+        "success",
+      );
+    }
+    restartAll(cell);
+    expect(cell.setAside).toEqual([]);
+    ended(cell, { runs: 3, checks: 0 });
+  },
+);

@@ -67,7 +67,7 @@ function openWindow(state: MemberState, partition: AssignedEvent): PartitionWind
     position: committed ?? (atEnd ? latest : logStart),
     logStart,
     logEnd,
-    paused: state.paused || (state.draining && !group.isBack),
+    paused: state.paused || (state.draining && !group.readsToCommit),
     hadCommit: committed !== null,
     commit: !ours ? null : isCurrent ? commit : doubtsOf(commit, logEnd),
     otherCluster: isOtherCluster ? commit.clusterUuid : "",

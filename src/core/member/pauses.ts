@@ -12,7 +12,7 @@ export function pausePartition(state: MemberState, window: PartitionWindow): voi
 }
 
 export function mayFetch(state: MemberState): boolean {
-  return !state.paused && (!state.draining || state.group.isBack) && !state.group.barrier;
+  return !state.paused && (!state.draining || state.group.readsToCommit) && !state.group.barrier;
 }
 
 export function isFullOfDoubts(state: MemberState): boolean {
@@ -34,8 +34,8 @@ export function resumePartition(state: MemberState, window: PartitionWindow): vo
 }
 
 export function setSuspended(state: MemberState, hasNoLeader: boolean): void {
-  // A draining node that has come back starts nothing, and must read for its commit also without a leader (R22).
-  const suspended = hasNoLeader && !state.group.isBack;
+  // A draining node starts nothing, and must read for its commit also without a leader (R22).
+  const suspended = hasNoLeader && !state.group.readsToCommit;
   if (state.paused === suspended) return;
   state.suspend(suspended);
   if (suspended) for (const window of state.windows.values()) pausePartition(state, window);

@@ -115,7 +115,7 @@ export function idleWithoutALease(world: World): Observer {
           if (effect.type === "execute" || effect.type === "check")
             violated("R16", `${node.name} drains, and begins another ${effect.type} at ${world.now}`);
       // A draining node that has joined again reads for its last commit, also without a leader (R22).
-      if (event.type !== "tick" || state.group.isBack) return;
+      if (event.type !== "tick" || state.group.readsToCommit) return;
       const fetches =
         !state.lease.valid(now) &&
         [...state.windows.values()].some(({ fetching, stopped }) => !fetching.paused && stopped === "");

@@ -156,8 +156,8 @@ export class Commits {
       const { partitionId, assignment } = window;
       const headroom = headrooms?.get(window) ?? 0;
       if (window.mayRun.cutAt !== null) this.#lastAt = state.ctx.now; // a cut is too costly for every turn
-      // A node that came back during its drain must say what its handlers have done (R22).
-      const isOwed = last && state.group.isBack && assignment.ours && window.stopped === "";
+      // A node that read again during its drain must say what its handlers have done (R22).
+      const isOwed = last && state.group.readsToCommit && assignment.ours && window.stopped === "";
       if (last && state.scheduler.keyLimitsOf(partitionId)?.handsOnRates(window) === true) window.commits.setNews(true);
       if (!isOwed && !worthCommitting(window, next, headroom, last)) continue;
       window.headroom.sent(headroom, state.ctx.topic(partitionId).hasCheck);

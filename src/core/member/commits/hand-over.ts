@@ -54,8 +54,8 @@ export class HandOver {
     if (this.#leaveAt === Infinity && hasTime) this.#leaveAt = ctx.now + LEAVE_AFTER_MS;
     if (group.standing === "away") this.#watchOpenTasks();
     else if (group.isMember && this.#mayLeave()) {
-      // The last node has stayed in the group, and has not read what it got at the rebalances since its drain began.
-      if (!group.isBack && !group.othersMayWork && this.#lacksRecords) group.readAgain();
+      // The node has not read what it got at the rebalances since its drain began, and it may be the last to commit.
+      if (!group.readsToCommit && this.#state.handlersToEnd === 0 && this.#lacksRecords) group.readAgain();
       else this.#leave();
     }
   }
@@ -67,7 +67,7 @@ export class HandOver {
 
   #mayLeave(): boolean {
     const { ctx, group, handlersToEnd } = this.#state;
-    if (group.isBack && !this.#hasRead()) return false;
+    if (group.readsToCommit && !this.#hasRead()) return false;
     if (this.#commits.busy) return false;
     return handlersToEnd === 0 ? this.#hasWritten() : group.othersMayWork && ctx.now >= this.#leaveAt;
   }
@@ -75,7 +75,7 @@ export class HandOver {
   /** A commit can pass a task only when its letter is written. A write that has not begun is left to the next owner. */
   #hasWritten(): boolean {
     const { ctx, group, windows } = this.#state;
-    if (group.isBack || !windows.values().some(({ writes }) => writes.isUnderWay)) return true;
+    if (group.readsToCommit || !windows.values().some(({ writes }) => writes.isUnderWay)) return true;
     this.#idleSince = Math.min(this.#idleSince, ctx.now);
     const waitMs = Math.min(this.#waitMs, group.othersMayWork ? LEAVE_AFTER_MS : Infinity);
     return ctx.now >= this.#idleSince + waitMs;
@@ -101,7 +101,7 @@ export class HandOver {
     takeEndsFromTable(state);
     this.#open.clear();
     if (handlersToEnd > 0) this.#noteOpenTasks();
-    if (handlersToEnd > 0 && !group.isBack)
+    if (handlersToEnd > 0 && !group.readsToCommit)
       ctx.log(
         "info",
         `leaving the consumer group, so that other nodes go on; handlers that still run: ${handlersToEnd}`,

@@ -14,8 +14,8 @@ export class Group {
   ownership = 0;
   /** False if it is certain that no other node would work on this node's partitions. */
   othersMayWork = false;
-  /** A draining node has joined again, or is the last one, and reads for its commit. */
-  isBack = false;
+  /** A draining node reads the records that its last commit needs. It starts nothing. */
+  readsToCommit = false;
   #mayComeBack = false;
 
   get isMember(): boolean {
@@ -28,12 +28,12 @@ export class Group {
   }
 
   comeBack(epoch: number): void {
-    this.isBack = true;
+    this.readsToCommit = true;
     this.join(epoch);
   }
 
   readAgain(): void {
-    this.isBack = true;
+    this.readsToCommit = true;
   }
 
   setMayComeBack(may: boolean): void {
