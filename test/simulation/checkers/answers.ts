@@ -4,6 +4,7 @@ import type { HistoryEventOf } from "../history.ts";
 import type { Observer, Run, World } from "../observer.ts";
 import { placeOf } from "../places.ts";
 import { keyOf, tellRun, violated } from "./checker.ts";
+import { clocksOf } from "./clocks.ts";
 import { CLEARING } from "./operator.ts";
 import { DRIFT } from "./run-at.ts";
 import { zombiesOf } from "./timing.ts";
@@ -25,7 +26,8 @@ export function cancelsAreTrue(world: World): Observer {
   const requests = new Map<string, Request>();
   const barred = new Map<string, Request>();
   const [rerun, rescheduled] = [new Set<string>(), new Set<string>()];
-  let [isBlind, areOffsetsLost, isTableLost, clocksMs] = [false, false, false, 1];
+  let [isBlind, areOffsetsLost, isTableLost] = [false, false, false];
+  const clocks = clocksOf(world);
   /** `side`: -1 for the records that it must cover, 1 for those that it may. */
   const covers = ({ action, topic, ids, key, at, endedAt }: Request, record: Sent, side: -1 | 1): boolean => {
     const until = side < 0 ? at : Math.min(endedAt, world.now);
@@ -36,7 +38,7 @@ export function cancelsAreTrue(world: World): Observer {
     if (isTickOffset(record.offset) || (key !== undefined && key !== Buffer.from(own ?? "").toString())) return false;
     return rescheduled.has(record.taskId)
       ? side > 0
-      : record.runAt <= Math.max(0, until + side * (clocksMs + DRIFT * until));
+      : record.runAt <= Math.max(0, until + side * (1 + clocks.jumpsMs + DRIFT * until));
   };
   const judge = (run: Run): void => {
     const request = barred.get(keyOf(run.partition, run.offset));
@@ -63,7 +65,6 @@ export function cancelsAreTrue(world: World): Observer {
       if (event.type === "fault") {
         isBlind ||= LOSSES.includes(event.kind);
         areOffsetsLost ||= event.kind === "offsets-lost";
-        if (event.kind === "clock-jump") clocksMs += Math.abs(Number.parseInt(event.detail));
       }
       isTableLost ||= event.type === "state-lost";
       if (isBlind) return;
@@ -96,8 +97,9 @@ export function newTimeHolds(world: World): Observer {
   const answers = new Map<string, Request>();
   const sentAt = new Map<string, number>();
   const copies = new Map<string, number[]>();
-  let [isBlind, clocksMs] = [false, 1];
-  const marginMs = (at: number): number => clocksMs + (world.settings.drifts ? DRIFT * at : 0);
+  let isBlind = false;
+  const clocks = clocksOf(world);
+  const marginMs = (at: number): number => 1 + clocks.jumpsMs + (world.settings.drifts ? DRIFT * at : 0);
   const answered = (request: Request, id: string): void => {
     answers.set(id, request);
     const latest = Math.max(request.runAt!, world.now);
@@ -113,10 +115,7 @@ export function newTimeHolds(world: World): Observer {
   };
   return {
     onHistory(event) {
-      if (event.type === "fault") {
-        isBlind ||= CLEARING.includes(event.kind) || event.kind === "offsets-lost";
-        if (event.kind === "clock-jump") clocksMs += Math.abs(Number.parseInt(event.detail));
-      }
+      if (event.type === "fault") isBlind ||= CLEARING.includes(event.kind) || event.kind === "offsets-lost";
       if (isBlind) return;
       if (event.type === "produced" || (event.type === "decision" && event.action.startsWith("rerun")))
         sentAt.set(
