@@ -85,14 +85,15 @@ function withBacklog(
   unread: readonly BacklogRecord[],
   waitingTopics: ReadonlyMap<string, string>,
 ): Partial<TaskReport> {
-  const { place, cancelledBy = null } = unread.find((each) => each.cancelledBy === null) ?? unread[0] ?? {};
+  const record = unread.find((each) => each.cancelledBy === null) ?? unread[0];
+  if (record === undefined) return {};
+  const { place, cancelledBy } = record;
   if (cancelledBy !== null)
     return {
       state: "cancelled",
       text: `cancelled by ${idText(cancelledBy)}: it gets its row when a node reads its record at ${place}`,
     };
-  if (place === undefined) return {};
-  const why = waitingTopics.get(place.split(":")[0]!);
+  const why = waitingTopics.get(wantedOf(record).topic);
   if (state === "unknown")
     return { text: `waiting: no node has read its record at ${place} yet${why ? `; ${why}` : ""}` };
   return { state: "unknown", text: `sent again: no node has read its record at ${place} yet, and that one may run` };
