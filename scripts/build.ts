@@ -24,6 +24,9 @@ export async function buildExecutable(outfile: string, entry: string = join(ROOT
     root: ROOT,
     naming: { entry: "[name].[ext]", asset: "[name].[ext]" },
     minify: true,
+    // Each command and each health probe would otherwise parse the whole program.
+    bytecode: true,
+    format: "esm",
     sourcemap: "linked",
     define: { VOUCH_COMMIT: JSON.stringify(commit) },
     compile: {
