@@ -4,6 +4,7 @@
  */
 import { Glob } from "bun";
 import { readFileSync } from "node:fs";
+import { join } from "node:path";
 
 export interface Part {
   readonly name: string;
@@ -52,17 +53,19 @@ const TAG = "[long]";
 const TAGGED = /\[long\]/;
 const UNTAGGED = /^(?!.*\[long\])/;
 
+export const EXECUTABLE = join(import.meta.dir, "../.cache/executable/vouch");
+
 const TEST = ["test", "--timeout=240000"];
 const IN_TWO = [...TEST, "--parallel=2"];
 /** Each of the two processes starts its servers once for all its files. */
 const SHARING_SERVERS = [...IN_TWO, "--no-isolate"];
 
 /**
- * `fast` computes, so it runs alone. The others often wait for sessions and leases to end. Two lanes of them fill two
- * cores: with a third, nodes are starved for longer than the tests' short leases.
+ * `fast` computes, so it runs alone; its third process fills the gaps. The others often wait for sessions and leases to
+ * end. Two lanes of them fill two cores: with a third, nodes are starved for longer than the tests' leases.
  */
 export const GATE: readonly (readonly Lane[])[] = [
-  [[{ ...quick("fast", IN_TWO, fast), needsNoServers: true }]],
+  [[{ ...quick("fast", [...TEST, "--parallel=3"], fast), needsNoServers: true }]],
   [
     [quick("e2e", SHARING_SERVERS, e2e), { ...quick("processes", IN_TWO, processes), needsNoServers: true }],
     [quick("cases", [...TEST, "--max-concurrency=2"], cases), quick("servers", SHARING_SERVERS, servers)],
@@ -70,7 +73,7 @@ export const GATE: readonly (readonly Lane[])[] = [
 ];
 
 function quick(name: string, argv: readonly string[], files: readonly string[]): Part {
-  return { name, argv, files, titles: UNTAGGED, limitMinutes: 20 };
+  return { name, argv, files, titles: UNTAGGED, environment: { TEST_EXECUTABLE: EXECUTABLE }, limitMinutes: 20 };
 }
 
 function script(name: string, limitMinutes: number, ...argv: readonly string[]): Part {

@@ -7,7 +7,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
-import { GATE, type Lane, LONG, type Part } from "./parts.ts";
+import { buildExecutable } from "../scripts/build.ts";
+import { EXECUTABLE, GATE, type Lane, LONG, type Part } from "./parts.ts";
 import { makeClassArchive } from "./support/servers/class-archive.ts";
 
 const LINES_BEFORE_FAILURE = 30;
@@ -42,8 +43,11 @@ async function main(argv: readonly string[]): Promise<number> {
   }
   const isWanted = ({ name }: Part): boolean => wanted.length === 0 || wanted.includes(name);
   try {
-    // The first download must not count against the time limit of a test.
-    if (parts.some((part) => isWanted(part) && part.needsNoServers !== true)) await makeClassArchive();
+    await Promise.all([
+      // The first download must not count against the time limit of a test.
+      parts.some((part) => isWanted(part) && part.needsNoServers !== true) && makeClassArchive(),
+      stages === GATE && buildExecutable(EXECUTABLE),
+    ]);
   } catch (error) {
     console.error(error instanceof Error ? error.message : String(error));
     return 2;

@@ -1,6 +1,5 @@
 import { expect, test } from "bun:test";
 import { hostname } from "node:os";
-import { join } from "node:path";
 import { runCli } from "../../src/cli/cli.ts";
 import { openEmbeddedCoordinator } from "../../src/coordinator/embedded/embedded-coordinator.ts";
 import type { ActionOutcome, ActionProgress } from "../../src/inspect/actions.ts";
@@ -13,8 +12,8 @@ import { until } from "../admin/http/port.ts";
 import { temporaryFolder } from "../support/servers/processes.ts";
 import { runHere } from "./run-here.ts";
 import { ScriptedNode } from "./scripted-node.ts";
+import { VOUCH } from "../support/program.ts";
 
-const PROGRAM = join(import.meta.dir, "../../node.ts");
 const UNDER_WAY = { total: 500, sent: 120, outcomes: { executed: 100 }, state: "running", text: "120 of 500" } as const;
 
 function answering(...lines: readonly Partial<ActionProgress>[]): ScriptedNode {
@@ -185,7 +184,7 @@ test("Ctrl-C ends the action, says what was done, and ends the process by its si
     }
   });
   using proxy = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response(String(++proxied)) });
-  await using child = Bun.spawn([process.execPath, PROGRAM, "rerun", "payments", "--all"], {
+  await using child = Bun.spawn([...VOUCH, "rerun", "payments", "--all"], {
     env: { VOUCH_HTTP_LISTEN: node.address, HTTP_PROXY: proxy.url.origin },
     stderr: "pipe",
   });

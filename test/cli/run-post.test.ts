@@ -11,6 +11,7 @@ import { postOptions } from "../../src/config/post-options.ts";
 import { rawService, reply } from "../api/raw-service.ts";
 import { temporaryFolder } from "../support/servers/processes.ts";
 import { runHere } from "./run-here.ts";
+import { VOUCH } from "../support/program.ts";
 
 const ROOT = join(import.meta.dir, "../..");
 const SECRET = "s3cret-s3cret";
@@ -36,7 +37,7 @@ function startNode(dataDir: string, flags: readonly string[]) {
   const http = `127.0.0.1:${freePorts(1)[0]}`;
   const own = ["--data-dir", dataDir, "--single-node", "--peer-listen", "127.0.0.1:0", "--http-listen", http];
   const tasks = ["--topic", "payments", "--on-unknown", "park", "--start-at", "earliest"];
-  const argv = [process.execPath, join(ROOT, "node.ts"), "run", ...own, ...tasks, ...flags];
+  const argv = [...VOUCH, "run", ...own, ...tasks, ...flags];
   const child = Bun.spawn(argv, { env: childEnvironment({}), stderr: "pipe" });
   return {
     log: child.stderr.text(),

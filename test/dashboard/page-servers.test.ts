@@ -214,7 +214,7 @@ test("a schedule is triggered, and the dialog leads to its tick", async () => {
   await cell.waitFor("the tick", () => runsOf(id)[1] === 1);
 }, 120_000);
 
-test("a delayed task is cancelled, and another one runs now", async () => {
+test("a delayed task is cancelled, and another one runs now [long]", async () => {
   await send(
     cell,
     webhooks,

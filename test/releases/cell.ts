@@ -14,6 +14,7 @@ import {
   waitUntil,
 } from "../support/servers/processes.ts";
 import type { Payment, Stage } from "./payments.ts";
+import { VOUCH } from "../support/program.ts";
 
 export const RELEASES = ["5c06555", "b037386", "d1532716"] as const;
 export type Release = (typeof RELEASES)[number];
@@ -26,6 +27,10 @@ export function hasFeatures(release: Release): boolean {
 export const TODAY = join(import.meta.dir, "../..");
 export const PARTITIONS = 2;
 const WAIT_MS = 90_000;
+
+export function vouchIn(root: string): string[] {
+  return root === TODAY ? VOUCH : [process.execPath, join(root, "node.ts")];
+}
 
 export interface NewPayment extends Payment {
   readonly id?: string;
@@ -126,9 +131,7 @@ export class PaymentCell implements AsyncDisposable {
     const names = { nodeId, cell: name, kafkaGroupId: name };
     writeFileSync(config, JSON.stringify({ ...times, ...place, ...ports, ...names, ...options }));
     const command = [
-      process.execPath,
-      "run",
-      "node.ts",
+      ...vouchIn(root),
       "run",
       join(import.meta.dir, "payments.ts"),
       ...(this.hasFeatures ? [join(import.meta.dir, "features.ts")] : []),
@@ -173,7 +176,7 @@ export class PaymentCell implements AsyncDisposable {
   /** Runs a command of the sources in `root` against the node that started last. */
   command(argv: readonly string[], root = TODAY): $.ShellPromise {
     const node = `http://${addressOf(this.nodes.at(-1)!)}`;
-    return $`${process.execPath} node.ts ${argv} --by operator --node ${node} --timeout-ms 30000`.cwd(root).quiet();
+    return $`${vouchIn(root)} ${argv} --by operator --node ${node} --timeout-ms 30000`.cwd(root).quiet();
   }
 
   async send(payments: readonly NewPayment[], topic = this.name): Promise<void> {

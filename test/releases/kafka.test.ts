@@ -15,7 +15,7 @@ for (const fixture of FIXTURES) {
 }
 
 test.concurrent(
-  "each record in ZooKeeper has a version, and a newer record or commit keeps a node from changing anything",
+  "each record in ZooKeeper has a version, and a newer record or commit keeps a node from changing anything [long]",
   async () => {
     const servers = await sharedServers();
     await using cell = await PaymentCell.open("newer-data", servers);

@@ -6,7 +6,7 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { $ } from "bun";
 import { readTopicOf } from "../support/read-topic.ts";
-import { PARTITIONS, PaymentCell } from "./cell.ts";
+import { PARTITIONS, PaymentCell, vouchIn } from "./cell.ts";
 import { FINISHED, IN_FLIGHT } from "./stored.ts";
 
 export const SURFACE_FILE = join(import.meta.dir, "surface.txt");
@@ -132,7 +132,7 @@ async function nodeSurface(root: string): Promise<string[]> {
   if (paths.includes("/history")) commands.push(["history", "--limit", "1"]);
   if (paths.includes("/failed")) commands.push(["failed"]);
   for (const argv of commands) {
-    const json: unknown = await $`${process.execPath} node.ts ${argv} --json --data-dir ${cell.dataDir}`
+    const json: unknown = await $`${vouchIn(root)} ${argv} --json --data-dir ${cell.dataDir}`
       .cwd(root)
       .env({ VOUCH_CELL: cell.name })
       .json();

@@ -4,6 +4,7 @@ import type { NodeStatus } from "../../src/inspect/node-status.ts";
 import { askUrl } from "../../src/inspect/cell-status.ts";
 import type { PeerProxy } from "./proxy.ts";
 import { type ChildProcess, startProcess } from "./servers/processes.ts";
+import { VOUCH } from "./program.ts";
 
 export const ROOT = join(import.meta.dir, "../..");
 
@@ -156,7 +157,8 @@ export class TestNode {
     const { name, argv, environment, logFile } = this.spec;
     // `bun test` sets NODE_ENV to "test", but the node must run as it does for users.
     const env = { ...environment, NODE_ENV: "production" };
-    return startProcess(`node ${name}`, [process.execPath, "run", ...argv], {
+    const command = argv[0] === "node.ts" ? [...VOUCH, ...argv.slice(1)] : [process.execPath, "run", ...argv];
+    return startProcess(`node ${name}`, command, {
       cwd: ROOT,
       env,
       ...(logFile === undefined ? {} : { logFile }),

@@ -1,4 +1,5 @@
 import { ROOT } from "./cluster-node.ts";
+import { VOUCH } from "./program.ts";
 
 const COMMAND_MS = 30_000;
 
@@ -9,7 +10,7 @@ export interface CommandResult {
 }
 
 export async function vouch(argv: readonly string[], input = ""): Promise<CommandResult> {
-  const child = Bun.spawn([process.execPath, "run", "node.ts", ...argv], {
+  const child = Bun.spawn([...VOUCH, ...argv], {
     cwd: ROOT,
     env: { ...process.env, NODE_ENV: "production" },
     stdin: new TextEncoder().encode(input),

@@ -5,8 +5,7 @@ import { judge } from "../../../src/cli/demo/proof.ts";
 import { parseLine } from "../../../src/cli/demo/effect-record.ts";
 import type { DemoResult } from "../../../src/cli/demo/report.ts";
 import { temporaryFolder } from "../../support/servers/processes.ts";
-
-const ENTRY = join(import.meta.dir, "../../../node.ts");
+import { VOUCH } from "../../support/program.ts";
 
 const { path: folder } = await temporaryFolder("vouch-demo-test");
 
@@ -19,7 +18,7 @@ interface Finished {
 
 function start(name: string, ...argv: string[]): { child: Bun.Subprocess<"ignore", "pipe", "pipe">; dataDir: string } {
   const dataDir = join(folder, name);
-  const command = [process.execPath, ENTRY, "demo", "--json", "--data-dir", dataDir, ...argv];
+  const command = [...VOUCH, "demo", "--json", "--data-dir", dataDir, ...argv];
   // The demo's nodes must ignore these settings of the user.
   const env = { ...process.env, KAFKA_BROKERS: "127.0.0.1:1", VOUCH_CELL: "mine" };
   return { child: Bun.spawn(command, { stdio: ["ignore", "pipe", "pipe"], env }), dataDir };
@@ -83,7 +82,7 @@ test("the demo fails if no task was running when a node was killed [long]", asyn
   expect(err).toContain("THE PROOF FAILS");
 }, 60_000);
 
-test("the demo refuses a used folder and too few partitions, and a signal ends all its nodes", async () => {
+test("the demo refuses a used folder and too few partitions, and a signal ends all its nodes [long]", async () => {
   const { child, dataDir } = start("twice", "--tasks", "100000", "--no-faults");
   while (processesOf(dataDir).length < 3 && child.exitCode === null) await Bun.sleep(50);
   const again = start("twice", "--tasks", "10");

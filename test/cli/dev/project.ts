@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { freePorts } from "../../../src/cli/demo/cell.ts";
 import type { CommandResult } from "../../support/vouch-command.ts";
+import { VOUCH } from "../../support/program.ts";
 
-const FROM_SOURCES = [process.execPath, join(import.meta.dir, "../../../node.ts")];
 const WAIT_MS = 60_000;
 
 export const PAYMENTS = `import { existsSync, appendFileSync } from "node:fs";
@@ -53,7 +53,7 @@ export class Project implements AsyncDisposable {
   readonly #program: readonly string[];
   readonly #started: Dev[] = [];
 
-  constructor(program: readonly string[] = FROM_SOURCES) {
+  constructor(program: readonly string[] = VOUCH) {
     this.#program = program;
     mkdirSync(this.path("node_modules")); // without it, Bun would ask a registry for a missing package
     this.write("payments.ts", PAYMENTS);

@@ -3,7 +3,13 @@ import { appendFileSync, existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { EffectReader, EffectWriter } from "../../../src/cli/demo/effect-record.ts";
 import type { CheckAnswer } from "../../../src/core/protocol/events.ts";
-import { defineTasks, FailedForGood, NothingHappened, type Task, type TaskDefinition } from "../../../src/index.ts";
+import {
+  defineTasks,
+  FailedForGood,
+  NothingHappened,
+  type Task,
+  type TaskDefinition,
+} from "../../../src/definitions.ts";
 import { decodeJson } from "../../../src/tasks/decode-json.ts";
 import { blockFor, CHECK_TRICKS, type CheckTrick, HANDLER_TRICKS, type HandlerTrick, sendCourier } from "./tricks.ts";
 

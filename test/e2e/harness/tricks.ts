@@ -1,7 +1,7 @@
 /** How handlers and checks misbehave. */
 import { EventEmitter } from "node:events";
 import { type EffectLine, formatLine } from "../../../src/cli/demo/effect-record.ts";
-import { NothingHappened, OutcomeUnknown } from "../../../src/index.ts";
+import { NothingHappened, OutcomeUnknown } from "../../../src/definitions.ts";
 
 export type HandlerTrick = keyof typeof HANDLER_TRICKS;
 export type CheckTrick = keyof typeof CHECK_TRICKS;

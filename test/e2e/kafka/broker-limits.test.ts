@@ -26,7 +26,7 @@ beforeAll(async () => {
 }, 240_000);
 afterAll(() => Promise.all([servers.kafka.stop(), servers.zookeeper.stop()]), 60_000);
 
-test("on a random log with transactions, compaction and every codec, Vouch reads what the Java consumer reads", () =>
+test("on a random log with transactions, compaction and every codec, Vouch reads what the Java consumer reads [long]", () =>
   expectSameAsJava(servers.kafka.brokers, 1, 150));
 
 test.concurrent(

@@ -38,7 +38,7 @@ test("S1: every node runs tasks, and only the leader grants them", async () => {
   });
 }, 240_000);
 
-test("S1: the leader dies, and its followers know everything that it decided", async () => {
+test("S1: the leader dies, and its followers know everything that it decided [long]", async () => {
   await withCell({}, async (cell) => {
     const { zookeeper } = cell.servers;
     const first = await cell.leader();

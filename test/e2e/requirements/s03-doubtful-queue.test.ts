@@ -19,7 +19,7 @@ async function addNodeAndFindMoved(cell: LiveCell): Promise<{ partition: number;
   return { partition, from, to: added };
 }
 
-test("S3: a running task is delivered to a second node, which neither drops, runs nor commits it", async () => {
+test("S3: a running task is delivered to a second node, which neither drops, runs nor commits it [long]", async () => {
   await withCell({ options: STEADY_TIMING }, async (cell) => {
     await cell.produceMany("task", 6, { gate: "end" });
     await cell.waitFor("all tasks running", () => cell.effects().length === 6);

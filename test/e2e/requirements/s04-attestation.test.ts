@@ -73,7 +73,7 @@ test("S4: a node waits while another runs its doubtful task, then drops and comm
   });
 }, 240_000);
 
-test("S4: a partition moves, and the new owner runs the tasks that the old one had not started", async () => {
+test("S4: a partition moves, and the new owner runs the tasks that the old one had not started [long]", async () => {
   const options = { ...NO_CHECK_HELPS.options, concurrency: 2 };
   await withCell({ ...NO_CHECK_HELPS, options }, async (cell) => {
     await cell.produceMany("running", PARTITIONS, { gate: "end" });

@@ -21,3 +21,5 @@ export async function makeClassArchive(): Promise<void> {
   await server.kill("SIGTERM");
   if (existsSync(partial)) await rename(partial, archive); // not every build of Java can write one
 }
+
+if (import.meta.main) await makeClassArchive();

@@ -159,7 +159,7 @@ test.concurrent(
   },
 );
 
-test.concurrent("200 topics that were written to and are read keep three sockets", async () => {
+test.concurrent("200 topics that were written to and are read keep three sockets [long]", async () => {
   const relay = relays["MANY"]!;
   const topics = Array.from({ length: 200 }, (_, i) => `many-${i}`);
   const { kafka: direct } = createClient({ brokers: [kafka.brokers], clientId: "test" }, () => undefined);

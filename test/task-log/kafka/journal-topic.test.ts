@@ -57,7 +57,7 @@ async function untilItWorks(call: () => Promise<unknown>): Promise<VouchError[]>
   }
 }
 
-test("a transaction of another program hides no record", async () => {
+test("a transaction of another program hides no record [long]", async () => {
   const journal = await create("transaction", 1);
   await journal.append([bytes("before")]);
   const foreign = new Kafka({ brokers: [kafka.brokers], logLevel: logLevel.NOTHING });

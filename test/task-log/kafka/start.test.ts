@@ -10,6 +10,7 @@ import { type KafkaServer, startKafka } from "../../support/servers/kafka.ts";
 import { startProcess, temporaryFolder, waitUntil } from "../../support/servers/processes.ts";
 import { startZooKeeper } from "../../support/servers/zookeeper.ts";
 import { olderBroker } from "./older-broker.ts";
+import { VOUCH } from "../../support/program.ts";
 
 setDefaultTimeout(240_000);
 const WAIT_MS = 60_000;
@@ -53,7 +54,7 @@ async function start(
     "http-listen": "127.0.0.1:0",
   };
   const argv = Object.entries(flags).flatMap(([name, value]) => [`--${name}`, value]);
-  await using node = startProcess(topic, [process.execPath, "run", "node.ts", "run", module, ...argv], { cwd: ROOT });
+  await using node = startProcess(topic, [...VOUCH, "run", module, ...argv], { cwd: ROOT });
   await waitUntil("the end of the start", () => !node.alive() || node.output().includes("waiting for 1 more"), WAIT_MS);
   const hasEnded = !node.alive();
   if (!hasEnded) node.kill("SIGKILL");

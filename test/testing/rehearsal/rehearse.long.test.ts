@@ -6,7 +6,8 @@ import type { RehearsalReport } from "../../../src/cli/rehearse/report.ts";
 import { blocks } from "../../docs/markdown.ts";
 import { temporaryFolder } from "../../support/servers/processes.ts";
 import { Provider } from "./provider.ts";
-import { CHECKS, PAYLOAD, QUICK, rehearse, ROOT, type Surroundings, verdictOf, VOUCH } from "./rehearse.ts";
+import { CHECKS, PAYLOAD, QUICK, rehearse, ROOT, type Surroundings, verdictOf } from "./rehearse.ts";
+import { VOUCH } from "../../support/program.ts";
 
 const RIGHT = [
   "right",

@@ -1,10 +1,10 @@
 import { join } from "node:path";
 import type { RehearsalReport } from "../../../src/cli/rehearse/report.ts";
+import { VOUCH } from "../../support/program.ts";
 import { temporaryFolder } from "../../support/servers/processes.ts";
 import { Provider } from "./provider.ts";
 
 export const ROOT = join(import.meta.dir, "..", "..", "..");
-export const VOUCH = [process.execPath, join(ROOT, "node.ts")];
 export const CHECKS = join(import.meta.dir, "checks.ts");
 export const PAYLOAD = ["--payload", '{"account":"anna"}'];
 export const QUICK = ["--effect-settle-ms", "500", "--later-ms", "200"];
