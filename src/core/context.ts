@@ -1,21 +1,17 @@
 import type { AlarmCode, CoreEffect } from "./protocol/effects.ts";
-import type { Incarnation, PartitionId } from "./protocol/identity.ts";
+import { type Incarnation, type PartitionId, incarnationOf } from "./protocol/identity.ts";
 import type { FirstRun } from "./protocol/rows.ts";
 import { inFrames } from "./protocol/message-size.ts";
 import type { PeerMessage } from "./protocol/messages.ts";
 import { logPlace, partitionOf, topicIndexOf } from "./protocol/identity.ts";
 import type { CoreSettings, TopicSettings } from "./protocol/settings.ts";
 import {
-  newCounters,
-  newSettled,
-  newTopicCounters,
-  totalsOf,
   type CoreCounters,
-  type NodeCounters,
-  type TopicCounters,
-  type DoubtsSettled,
+  DoubtsSettled,
   type DropReason,
-  type TasksDropped,
+  NodeCounters,
+  TasksDropped,
+  TopicCounters,
 } from "./counters.ts";
 import { Histogram, VERDICT_BOUNDS_MS } from "./histogram.ts";
 
@@ -25,19 +21,11 @@ export class Context {
   readonly topics: TopicSettings[];
   readonly incarnation: string;
   readonly random: () => number;
-  readonly counters: NodeCounters = newCounters();
+  readonly counters = new NodeCounters();
   /** By topic number. A topic that another node adds later has no handler here, and no entry. */
   readonly topicCounters: readonly TopicCounters[];
-  readonly settled: DoubtsSettled = newSettled();
-  readonly tasksDropped: TasksDropped = {
-    redelivered: 0,
-    duplicate: 0,
-    checked: 0,
-    unknown: 0,
-    passedBy: 0,
-    filtered: 0,
-    cancelled: 0,
-  };
+  readonly settled = new DoubtsSettled();
+  readonly tasksDropped = new TasksDropped();
   readonly verdictTimes = new Histogram(VERDICT_BOUNDS_MS);
   effects: CoreEffect[] = [];
   /** The time of the current event, in milliseconds of the monotonic clock. */
@@ -47,14 +35,17 @@ export class Context {
   constructor(settings: CoreSettings, random: () => number, now: number) {
     this.settings = settings;
     this.topics = [...settings.topics];
-    this.topicCounters = settings.topics.map(newTopicCounters);
-    this.incarnation = `${settings.nodeId}/${settings.bootId}`;
+    this.topicCounters = settings.topics.map(() => new TopicCounters());
+    this.incarnation = incarnationOf(settings.nodeId, settings.bootId);
     this.random = random;
     this.now = now;
   }
 
   get totals(): CoreCounters {
-    return totalsOf(this.counters, this.topicCounters);
+    const sums = new TopicCounters();
+    for (const topic of this.topicCounters)
+      for (const name of Object.keys(sums) as (keyof TopicCounters)[]) sums[name] += topic[name];
+    return Object.assign({}, this.counters, sums);
   }
 
   countersOf(partitionId: PartitionId): TopicCounters {
