@@ -1,5 +1,5 @@
 /** The handlers of which the journal says that they hang, and not yet that they have ended (R23). */
-import { type Incarnation, type PartitionId, topicIndexOf } from "../protocol/identity.ts";
+import { type Incarnation, topicIndexOf, type PlaceOf } from "../protocol/identity.ts";
 import { offsetAt } from "../protocol/offsets.ts";
 import { TaskOutcome } from "../protocol/outcomes.ts";
 import type { JournalEntry, JournalRows } from "../protocol/rows.ts";
@@ -9,9 +9,7 @@ export const HANG_KEPT_MS = 86_400_000;
 const SWEEP_MS = HANG_KEPT_MS / 24;
 
 /** The newest row about one handler. */
-interface Told {
-  readonly partitionId: PartitionId;
-  readonly offset: number;
+interface Told extends PlaceOf {
   readonly id: string | null;
   readonly hi: number;
   /** null if the handler has ended. The end is kept, because a repaired journal can have the hang after it (J10). */

@@ -1,6 +1,6 @@
 /** What the parts of a leader share. Each part picks what it needs, and names the other parts that it calls. */
 import type { Incarnation, PartitionId } from "../protocol/identity.ts";
-import type { PartitionInfo, WatermarkRow, PeerMessage } from "../protocol/messages.ts";
+import type { PartitionInfo, WatermarkRow, PeerMessage, VerdictBatch } from "../protocol/messages.ts";
 import type { Offsets } from "../protocol/offsets.ts";
 import type { Ranges } from "../collections/ranges.ts";
 import type { Context } from "../context.ts";
@@ -13,18 +13,11 @@ import type { Waiting } from "./grants/waiting.ts";
 import type { RowsEnd } from "../protocol/rows.ts";
 
 /** These verdicts are sent after the whole in-sync set has acknowledged the grants. */
-export interface PendingVerdicts {
+export interface PendingVerdicts extends VerdictBatch {
   readonly kind: "verdicts";
   readonly peer: Incarnation;
   readonly connection: number;
-  readonly number: number;
-  readonly partitionId: PartitionId;
-  readonly ownership: number;
   readonly offsets: Offsets;
-  readonly results: Uint8Array;
-  readonly grantNumbers: Float64Array;
-  readonly attempts: Uint8Array;
-  readonly firsts: Float64Array;
 }
 
 export type Pending =

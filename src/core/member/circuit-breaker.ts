@@ -2,7 +2,7 @@
  * Slows a failing topic to one task at a time if each failure parks or drops its task (R23). Such a task is the probe.
  * Probes spread over the untried tasks, because perhaps only one kind of task fails.
  */
-import type { PartitionId } from "../protocol/identity.ts";
+import type { PartitionId, PlaceOf } from "../protocol/identity.ts";
 
 /** The breaker opens when this many more failures were costly than harmless, and closes when they are even again. */
 export const COSTLY_MAX = 20;
@@ -26,7 +26,7 @@ export function probePlace(number: number, count: number): number {
 export class Probes {
   #nextAt = 0;
   #pauseMs = 0;
-  #running: { readonly partitionId: PartitionId; readonly offset: number } | null = null;
+  #running: PlaceOf | null = null;
 
   allows(time: number): boolean {
     return this.#running === null && time >= this.#nextAt;

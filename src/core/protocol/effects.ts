@@ -1,7 +1,7 @@
 /** The core does no I/O. It returns effects, which the caller carries out in order. Results come back as events. */
 import type { Runs } from "./runs.ts";
 import type { Excuses } from "./events.ts";
-import type { Incarnation, PartitionId } from "./identity.ts";
+import type { Incarnation, PartitionId, PlaceOf } from "./identity.ts";
 import type { LetterKind } from "./outcomes.ts";
 import type { FirstRun, JournalRows, RowsEnd } from "./rows.ts";
 import type { PeerMessage } from "./messages.ts";
@@ -45,9 +45,7 @@ export interface KnownLog {
 }
 
 /** Two records have the same task id but different payloads. `partitionId` and `offset` name the record that was executed. */
-export interface PayloadConflict {
-  readonly partitionId: PartitionId;
-  readonly offset: number;
+export interface PayloadConflict extends PlaceOf {
   readonly payloadHi: number;
   readonly payloadLo: number;
   /** The payload hash of the other record. */

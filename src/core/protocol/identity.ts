@@ -41,6 +41,23 @@ export function partitionOf(partitionId: PartitionId): number {
   return partitionId % 65_536;
 }
 
+/** Where a record is. */
+export interface PlaceOf {
+  readonly partitionId: PartitionId;
+  readonly offset: number;
+}
+
+/** For maps that no task meets on its usual way. `PlaceMap` is faster. */
+export function placeKey(partitionId: PartitionId, offset: number): string {
+  return `${partitionId}:${offset}`;
+}
+
+/** The halves of a 64-bit hash. */
+export interface Hash {
+  readonly hi: number;
+  readonly lo: number;
+}
+
 /** `nodeId/bootId`. A node gets a new boot id with every start. */
 export type Incarnation = string;
 

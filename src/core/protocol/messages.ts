@@ -1,5 +1,5 @@
 /** Every message carries the epoch of its sender (R1). The receiver's incarnation is in the frame header (R2). */
-import type { Incarnation, PartitionId } from "./identity.ts";
+import type { Incarnation, PartitionId, PlaceOf } from "./identity.ts";
 import type { RowsEnd } from "./rows.ts";
 import type { Offsets } from "./offsets.ts";
 import type { SharesMessage, Usage } from "./shares.ts";
@@ -83,15 +83,7 @@ export const Earlier = {
 export type Earlier = (typeof Earlier)[keyof typeof Earlier];
 
 /** The node asks what to do with tasks that may have run before. */
-export interface DoubtPage {
-  readonly number: number;
-  readonly partitionId: PartitionId;
-  readonly ownership: number;
-  readonly generation: number;
-  readonly offsets: Offsets;
-  readonly logEpoch: number;
-  readonly hashes: Uint32Array;
-  readonly idIsKey: Uint8Array;
+export interface DoubtPage extends ClaimBatch {
   readonly ids: readonly string[]; // "" for a task without an id of its own
   readonly payloads: Uint32Array; // payload hashes, 2 words per task; empty if unknown
   readonly openRuns: Uint8Array;
@@ -275,9 +267,7 @@ export interface PartitionsMessage {
   readonly partitions: readonly PartitionInfo[];
 }
 
-export interface QuestionItem {
-  readonly partitionId: PartitionId;
-  readonly offset: number;
+export interface QuestionItem extends PlaceOf {
   readonly grantNumber: number;
   /** True: the holder gives the task back, unless the task runs. False: the holder only tells the status. */
   readonly revoke: boolean;
@@ -295,9 +285,7 @@ export type FinalState = Exclude<keyof typeof Phase, "granted" | "executing"> | 
 
 export type Attestation = FinalState | "pending" | "running" | "unknown" | "threw" | "refused" | "absent";
 
-export interface AnswerItem {
-  readonly partitionId: PartitionId;
-  readonly offset: number;
+export interface AnswerItem extends PlaceOf {
   readonly grantNumber: number;
   readonly status: Attestation;
   readonly attempts: number;

@@ -1,11 +1,11 @@
-const NONE = new Uint32Array(0);
+import { NO_WORDS } from "./empty-columns.ts";
 
 /** `list` must be ascending, and `end` is exclusive. */
 export function packOffsets(list: ArrayLike<number>, begin: number, end: number): Offsets {
   const count = end - begin;
-  if (count === 0) return { base: 0, count: 0, deltas: NONE };
+  if (count === 0) return { base: 0, count: 0, deltas: NO_WORDS };
   const base = list[begin]!;
-  if (list[end - 1]! - base === count - 1) return { base, count, deltas: NONE };
+  if (list[end - 1]! - base === count - 1) return { base, count, deltas: NO_WORDS };
   const deltas = new Uint32Array(count);
   for (let i = 0; i < count; i++) deltas[i] = list[begin + i]! - base;
   return { base, count, deltas };
@@ -19,7 +19,7 @@ export function packAnyOrder(list: ArrayLike<number>): Offsets {
     if (list[i]! < base) base = list[i]!;
     if (list[i] !== list[0]! + i) isRange = false;
   }
-  if (isRange) return { base: list[0] ?? 0, count: list.length, deltas: NONE };
+  if (isRange) return { base: list[0] ?? 0, count: list.length, deltas: NO_WORDS };
   const deltas = new Uint32Array(list.length);
   for (let i = 0; i < list.length; i++) deltas[i] = list[i]! - base;
   return { base, count: list.length, deltas };
@@ -39,7 +39,7 @@ export function packRanges(ranges: readonly OffsetRange[]): Offsets {
     isOneRange &&= range.offset === ranges[0]!.offset + count;
     count += range.count;
   }
-  if (isOneRange) return { base, count, deltas: NONE };
+  if (isOneRange) return { base, count, deltas: NO_WORDS };
   const deltas = new Uint32Array(count);
   let at = 0;
   for (const range of ranges) for (let i = 0; i < range.count; i++) deltas[at++] = range.offset - base + i;

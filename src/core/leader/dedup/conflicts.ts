@@ -1,9 +1,9 @@
 /** J9: finds the record with the same task id and another payload. */
 import { isDecisionRow } from "../../protocol/decisions.ts";
+import type { PlaceOf } from "../../protocol/identity.ts";
 import { isElsewhere, TaskOutcome } from "../../protocol/outcomes.ts";
 import { OpenRun, Phase } from "../../protocol/messages.ts";
 import { isFinalPhase } from "../../replica/partition-table.ts";
-import type { PlaceOf } from "./letter-waits.ts";
 import type { Question } from "./question.ts";
 import { isDenied, isSame, isUnknown, type TaskRow } from "./task-rows.ts";
 

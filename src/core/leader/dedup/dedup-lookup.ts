@@ -7,11 +7,17 @@ import { OutcomeClass, outcomeClassAt, TaskOutcome } from "../../protocol/outcom
 import type { IndexedRow } from "../../journal/id-index.ts";
 import type { Hang } from "../../journal/open-hangs.ts";
 import { firstOfRow, type FirstRun, type JournalEntry, type JournalRows } from "../../protocol/rows.ts";
-import { partitionOf, topicIndexOf, type PartitionId } from "../../protocol/identity.ts";
+import {
+  partitionOf,
+  topicIndexOf,
+  type PartitionId,
+  type PlaceOf,
+  type Hash,
+  placeKey,
+} from "../../protocol/identity.ts";
 import { offsetAt } from "../../protocol/offsets.ts";
 import { RecentMap } from "../../collections/recent-map.ts";
 import { isFinalPhase } from "../../replica/partition-table.ts";
-import type { PlaceOf } from "./letter-waits.ts";
 import { cancelsOf, isCancelOf, isDenied, isUnknown, type TaskRow } from "./task-rows.ts";
 import { CachedRecord, JournalRecordCache } from "./journal-record-cache.ts";
 import { LookBack } from "./look-back.ts";
@@ -40,10 +46,10 @@ const DECISIONS: PartitionId = -3;
 
 export interface AskedId {
   readonly partitionId: PartitionId;
-  readonly hash: { readonly hi: number; readonly lo: number };
+  readonly hash: Hash;
   readonly id: string;
   /** J8: a person has decided about this parked record, so its row and older ones no longer count. */
-  readonly decided?: { readonly partitionId: PartitionId; readonly offset: number } | null;
+  readonly decided?: PlaceOf | null;
   /** J13: the rows from this offset of the journal on count, even if the window has forgotten them. */
   readonly checkedTo?: number;
   /** J14: the record whose cancel ends this one. */
@@ -55,9 +61,7 @@ export interface AskedId {
 }
 
 /** A row that a decision overrules (J8). */
-export interface OverruledRow {
-  readonly partitionId: PartitionId;
-  readonly offset: number;
+export interface OverruledRow extends PlaceOf {
   readonly outcomeClass: OutcomeClass;
 }
 
@@ -222,20 +226,20 @@ export class DedupLookup {
   }
 
   /** A cancel revokes a grant. Its holder asks again at once, and must not get the task back before the cancel has asked. */
-  keepForCancel(hash: AskedId["hash"]): void {
+  keepForCancel(hash: Hash): void {
     const { now, settings } = this.#leader.ctx;
     this.#keptUntil.set(hash.lo, now + settings.doubtIntervalMs + KEPT_FOR_CANCEL_MS);
   }
 
   noteCancel({ partitionId, offset }: PlaceOf): void {
-    this.#cancels.set(`${partitionId}:${offset}`, true);
+    this.#cancels.set(placeKey(partitionId, offset), true);
   }
 
   isCancelAt({ partitionId, offset }: PlaceOf): boolean {
-    return this.#cancels.get(`${partitionId}:${offset}`) === true;
+    return this.#cancels.get(placeKey(partitionId, offset)) === true;
   }
 
-  isKeptForCancel(hash: AskedId["hash"]): boolean {
+  isKeptForCancel(hash: Hash): boolean {
     return this.#leader.ctx.now < (this.#keptUntil.get(hash.lo) ?? 0);
   }
 

@@ -2,12 +2,7 @@
  * Which letters wait for the first record of their task (J6). A letter is younger than that record, so these waits form
  * no circle. After the loss of a log they can: other records, and so other letters, have the places that letters name.
  */
-import type { PartitionId } from "../../protocol/identity.ts";
-
-export interface PlaceOf {
-  readonly partitionId: PartitionId;
-  readonly offset: number;
-}
+import type { PartitionId, PlaceOf } from "../../protocol/identity.ts";
 
 export class LetterWaits {
   /** The first letter that waits in each partition. If any letters wait for ever, some of these form a circle. */

@@ -3,7 +3,7 @@
  * nobody has looked for rows of its task. If the window begins later, the leader searches the journal from there.
  */
 import type { JournalEvent } from "../../protocol/events.ts";
-import { type PartitionId, topicIndexOf } from "../../protocol/identity.ts";
+import { type PartitionId, topicIndexOf, type Hash } from "../../protocol/identity.ts";
 import { outcomeClassAt } from "../../protocol/outcomes.ts";
 import type { IndexedRow } from "../../journal/id-index.ts";
 import { SAME_MAX } from "../../journal/id-segment.ts";
@@ -58,12 +58,7 @@ export class LookBack {
   }
 
   /** Returns at least those rows from offset `since` on that the index lacks, or null if `asker` must wait. */
-  of(
-    partitionId: PartitionId,
-    hash: { readonly hi: number; readonly lo: number },
-    since: number,
-    asker: string,
-  ): Found | null {
+  of(partitionId: PartitionId, hash: Hash, since: number, asker: string): Found | null {
     if (since === Infinity || this.#windowFrom(topicIndexOf(partitionId)) <= since) return NOTHING;
     const task = this.#searchedFor(partitionId, hash, since, asker);
     return task && { rows: task.rows.filter(({ offset }) => offset >= since), isCut: since < task.logStart };
@@ -73,12 +68,7 @@ export class LookBack {
    * Returns at least all rows from offset `since` on, or null if `asker` must wait. The index keeps only a few rows of a
    * task, and a decision needs each (J14). So the task is watched from the first question on, which spares most searches.
    */
-  all(
-    partitionId: PartitionId,
-    hash: { readonly hi: number; readonly lo: number },
-    since: number,
-    asker: string,
-  ): readonly IndexedRow[] | null {
+  all(partitionId: PartitionId, hash: Hash, since: number, asker: string): readonly IndexedRow[] | null {
     const topic = topicIndexOf(partitionId);
     const task = this.#watch(hash.hi, hash.lo);
     const indexed = this.#leader.replica.ids.find(hash.hi, hash.lo, topic);
@@ -92,12 +82,7 @@ export class LookBack {
     return this.#searchedFor(partitionId, hash, since, asker)?.rows ?? null;
   }
 
-  #searchedFor(
-    partitionId: PartitionId,
-    hash: { readonly hi: number; readonly lo: number },
-    since: number,
-    asker: string,
-  ): Watched | null {
+  #searchedFor(partitionId: PartitionId, hash: Hash, since: number, asker: string): Watched | null {
     const { ctx, waiting } = this.#leader;
     const task = this.#watch(hash.hi, hash.lo);
     task.askedAt = ctx.now;

@@ -1,12 +1,19 @@
 /** What a node asks about one task in doubt (R6). */
 import { ACTIONS } from "../../protocol/decisions.ts";
-import { isLater, toPartitionId, partitionOf, topicIndexOf, type PartitionId } from "../../protocol/identity.ts";
+import {
+  isLater,
+  toPartitionId,
+  partitionOf,
+  topicIndexOf,
+  type PartitionId,
+  type PlaceOf,
+  type Hash,
+} from "../../protocol/identity.ts";
 import { Earlier, OpenRun, type DoubtPage } from "../../protocol/messages.ts";
 import { offsetAt } from "../../protocol/offsets.ts";
 import type { PartitionTable } from "../../replica/partition-table.ts";
 import type { LeaderState } from "../leader-state.ts";
 import type { Peer } from "../replication/peer.ts";
-import type { PlaceOf } from "./letter-waits.ts";
 import type { AskedDecision } from "./task-rows.ts";
 
 export interface Question {
@@ -15,10 +22,10 @@ export interface Question {
   readonly partitionId: PartitionId;
   readonly offset: number;
   readonly table: PartitionTable;
-  readonly hash: { readonly hi: number; readonly lo: number };
+  readonly hash: Hash;
   /** Null if the task has no id of its own. */
   readonly id: string | null;
-  readonly payload: { readonly hi: number; readonly lo: number } | null;
+  readonly payload: Hash | null;
   readonly openRun: OpenRun;
   /** R23: the unknown runs that the commits count. After the loss of all nodes, the table has none. */
   readonly committedRuns: number;

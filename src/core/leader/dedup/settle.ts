@@ -3,7 +3,7 @@ import { covers } from "../../collections/ranges.ts";
 import { endsCopies, isDecisionRow } from "../../protocol/decisions.ts";
 import { isElsewhere, OutcomeClass, outcomeClassOf } from "../../protocol/outcomes.ts";
 import { addFirst, type FirstRun } from "../../protocol/rows.ts";
-import { partitionOf, type PartitionId } from "../../protocol/identity.ts";
+import { partitionOf, type PartitionId, type PlaceOf } from "../../protocol/identity.ts";
 import type { LeaderState } from "../leader-state.ts";
 import {
   DIRTY_FLAG,
@@ -23,7 +23,6 @@ import { isSuspect } from "../grants/cold-start.ts";
 import { conflictInDoubt, type HashedRecord, isConflict } from "./conflicts.ts";
 import type { OverruledRow, Past } from "./dedup-lookup.ts";
 import { settleDecision } from "./decisions.ts";
-import type { PlaceOf } from "./letter-waits.ts";
 import { keepCommittedRuns, unknownRunsOfOthers } from "./poison.ts";
 import { type Question, questionOf } from "./question.ts";
 import { isSame } from "./task-rows.ts";

@@ -1,8 +1,7 @@
 /** What the rows of one task say about a person's decisions (J14). All lists of rows have the order of the journal. */
 import { answersOf, type Decision, endsCopies, isAnnouncement, isDecisionRow } from "../../protocol/decisions.ts";
 import { isDeadOrParked, OutcomeClass, outcomeClassOf, TaskOutcome } from "../../protocol/outcomes.ts";
-import { partitionOf } from "../../protocol/identity.ts";
-import type { PlaceOf } from "./letter-waits.ts";
+import { partitionOf, type PlaceOf } from "../../protocol/identity.ts";
 
 /** `partitionId` and `offset` name the record that the row is about. */
 export interface TaskRow extends PlaceOf {

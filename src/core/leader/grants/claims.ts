@@ -3,9 +3,17 @@
  * with the full task id (`settle.ts`).
  */
 import { assert } from "../../assert.ts";
+import { NO_BYTES, NO_NUMBERS } from "../../protocol/empty-columns.ts";
 import { topicIndexOf } from "../../protocol/identity.ts";
 import type { LeaderState } from "../leader-state.ts";
-import { FRESH_FLAG, HAS_ID_FLAG, Phase, Verdict, type ClaimBatch, type DoubtPage } from "../../protocol/messages.ts";
+import {
+  FRESH_FLAG,
+  HAS_ID_FLAG,
+  Phase,
+  Verdict,
+  type ClaimBatch,
+  type VerdictBatch,
+} from "../../protocol/messages.ts";
 import { offsetAt } from "../../protocol/offsets.ts";
 import { isFinalPhase, type PartitionTable } from "../../replica/partition-table.ts";
 import type { Peer } from "../replication/peer.ts";
@@ -26,9 +34,6 @@ function reserveScratch(count: number): void {
   freshSeen = new Uint8Array(count);
   newEntries = new Uint8Array(count);
 }
-
-const NO_BYTES = new Uint8Array(0);
-const NO_WORDS = new Float64Array(0);
 
 interface Asked {
   readonly leader: LeaderState;
@@ -65,11 +70,11 @@ export function settleClaims(leader: LeaderState, peer: Peer, claim: ClaimBatch)
     results,
     grantNumbers: given === count ? grantNumbers : grantNumbers.slice(0, given),
     attempts: anyAttempts ? attempts.subarray(0, given) : NO_BYTES,
-    firsts: NO_WORDS,
+    firsts: NO_NUMBERS,
   });
 }
 
-export function isRefused({ owners, replica }: LeaderState, peer: Peer, claim: ClaimBatch | DoubtPage): boolean {
+export function isRefused({ owners, replica }: LeaderState, peer: Peer, claim: ClaimBatch): boolean {
   const owner = owners.of(claim.partitionId);
   return (
     claim.generation < owner.generation ||
@@ -78,18 +83,13 @@ export function isRefused({ owners, replica }: LeaderState, peer: Peer, claim: C
   );
 }
 
-export function readUpTo(leader: LeaderState, { partitionId, offsets, logEpoch }: ClaimBatch | DoubtPage): void {
+export function readUpTo(leader: LeaderState, { partitionId, offsets, logEpoch }: ClaimBatch): void {
   if (offsets.count > 0) leader.relyOn(partitionId, offsetAt(offsets, offsets.count - 1) + 1, logEpoch);
 }
 
-interface Answers {
-  readonly results: Uint8Array;
-  readonly grantNumbers: Float64Array;
-  readonly attempts: Uint8Array;
-  readonly firsts: Float64Array;
-}
+type Answers = Pick<VerdictBatch, "results" | "grantNumbers" | "attempts" | "firsts">;
 
-export function answer(leader: LeaderState, peer: Peer, claim: ClaimBatch | DoubtPage, answers: Answers): void {
+export function answer(leader: LeaderState, peer: Peer, claim: ClaimBatch, answers: Answers): void {
   const { number, partitionId, ownership, offsets } = claim;
   const { incarnation, connection } = peer;
   assert(leader.mayAct(), "only an active leader decides, and only before its deadline (R17)");

@@ -2,7 +2,8 @@
  * R15: when all nodes were down, the grant table is lost. The last commits name the tasks that may have run: the
  * suspects. Each suspect is checked before it may run again.
  */
-import { LATER_FROM, toPartitionId, topicIndexOf, type PartitionId } from "../../protocol/identity.ts";
+import { NO_BYTES } from "../../protocol/empty-columns.ts";
+import { LATER_FROM, toPartitionId, topicIndexOf, type PartitionId, type Hash } from "../../protocol/identity.ts";
 import type { LostPartition, SharedState } from "../shared-state.ts";
 import {
   DIRTY_FLAG,
@@ -24,7 +25,6 @@ type Needs = Pick<SharedState, "replica" | "replication" | "connected"> &
 const SUSPECT_FLAGS = FREE_FLAG | DIRTY_FLAG;
 /** In this time, the owners have usually read their suspects and asked about them. */
 const COUNTS_WAIT_MS = 2_000;
-const NO_BITS = new Uint8Array(0);
 
 /** The suspects from `at` up to `end` may have no hash yet. */
 interface Unhashed {
@@ -112,7 +112,7 @@ export class ColdStart {
     this.#isUnclean = true;
     this.#hashed.delete(topicIndexOf(partitionId));
     this.#markedAt = ctx.now;
-    const bits = report.ours ? report.finals : NO_BITS;
+    const bits = report.ours ? report.finals : NO_BYTES;
     const mayRunEnd = mayRun.at(-1) ?? 0;
     this.#unhashed.set(partitionId, { at: table.watermark, end: Math.max(position + 8 * bits.length, mayRunEnd) });
     // No node may learn the watermark alone, because a later leader does not mark suspects again. Do not use the end of
@@ -145,12 +145,7 @@ export class ColdStart {
   }
 
   /** R15e: the record of a suspect was delivered. Its hash is stored, so that duplicates of the task are recognised. */
-  name(
-    partitionId: PartitionId,
-    offset: number,
-    { hi, lo }: { readonly hi: number; readonly lo: number },
-    hasId: boolean,
-  ): void {
+  name(partitionId: PartitionId, offset: number, { hi, lo }: Hash, hasId: boolean): void {
     const { grants, replica } = this.#leader;
     const table = replica.table.partition(partitionId);
     const slot = table.slot(offset);

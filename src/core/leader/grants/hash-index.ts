@@ -3,7 +3,7 @@
  * before any task is dropped. It is a hash table with chains. Links are never deleted: a lookup skips a link if its
  * entry is gone. When the links are used up, the index is built again. The halves of a hash may be signed.
  */
-import { topicIndexOf, type PartitionId } from "../../protocol/identity.ts";
+import { topicIndexOf, type PartitionId, type PlaceOf } from "../../protocol/identity.ts";
 import type { GrantTable } from "../../replica/grant-table.ts";
 import type { OffsetRange } from "../../protocol/offsets.ts";
 import type { PartitionTable } from "../../replica/partition-table.ts";
@@ -15,11 +15,6 @@ const [NEXT, LO, OFFSET, PARTITION, LINK_WORDS] = [0, 1, 2, 3, 4];
 /** A bucket begins like a link. `TAGS` has one of 32 bits for each hash in its chain, so few lookups follow the chain. */
 const [LAST, TAGS, BUCKET_WORDS] = [1, 2, 3];
 const LINKS_PER_BUCKET = 2;
-
-export interface EntryRef {
-  readonly partitionId: PartitionId;
-  readonly offset: number;
-}
 
 export class HashIndex {
   readonly #table: GrantTable;
@@ -53,7 +48,7 @@ export class HashIndex {
    * Thousands of records may have one task id. So this yields one entry at a time, and the caller can stop early.
    * An entry can come twice. The caller may change the table meanwhile, even if that rebuilds the index.
    */
-  *others(hi: number, lo: number, partitionId: PartitionId, offset: number): Generator<EntryRef> {
+  *others(hi: number, lo: number, partitionId: PartitionId, offset: number): Generator<PlaceOf> {
     const words = this.#words;
     for (let link = words[this.#bucketOf(hi, lo) + NEXT]!; link !== 0; link = words[link + NEXT]!) {
       const other = words[link + PARTITION]! >>> 0;

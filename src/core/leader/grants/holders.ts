@@ -2,7 +2,7 @@
  * R11: only the holder can give a task back. So the leader asks the holder, or waits until a silent holder has
  * certainly stopped (R12).
  */
-import { type Incarnation, type PartitionId } from "../../protocol/identity.ts";
+import { type Incarnation, type PartitionId, placeKey, type PlaceOf } from "../../protocol/identity.ts";
 import { DELAYED_FLAG, Phase, type AnswerItem, type Attestation, type QuestionItem } from "../../protocol/messages.ts";
 import { PlaceMap } from "../../collections/place-map.ts";
 import { RecentMap } from "../../collections/recent-map.ts";
@@ -26,9 +26,7 @@ const IDS_MAX = 65_536;
 const ITEMS_PER_QUESTION_MAX = 1_024;
 const UNCHANGED: ReadonlySet<Attestation> = new Set(["unknown", "threw", "running", "pending", "absent"]);
 
-export interface KnownId {
-  readonly partitionId: PartitionId;
-  readonly offset: number;
+export interface KnownId extends PlaceOf {
   readonly taskId: string;
   readonly payloadHi: number;
   readonly payloadLo: number;
@@ -61,11 +59,13 @@ export class Holders {
   /** R23: the holder of this doubt has just died. Its new owner is about to tell how many runs the last commit counts. */
   awaitsCount(partitionId: PartitionId, offset: number): boolean {
     const { now, settings } = this.#leader.ctx;
-    return now < (this.#diedAt.get(keyOf(partitionId, offset)) ?? -Infinity) + settings.doubtIntervalMs + ASK_AGAIN_MS;
+    return (
+      now < (this.#diedAt.get(placeKey(partitionId, offset)) ?? -Infinity) + settings.doubtIntervalMs + ASK_AGAIN_MS
+    );
   }
 
   lastAttestation(partitionId: PartitionId, offset: number): Attestation | "" {
-    return this.#asked.get(keyOf(partitionId, offset))?.said ?? "";
+    return this.#asked.get(placeKey(partitionId, offset))?.said ?? "";
   }
 
   /**
@@ -77,7 +77,7 @@ export class Holders {
     const { now } = leader.ctx;
     const table = leader.replica.table.partition(partitionId);
     const holder = table.holderOf(offset);
-    const key = keyOf(partitionId, offset);
+    const key = placeKey(partitionId, offset);
     const known = this.#asked.get(key);
     if (known !== undefined && known.holder === holder && (known.revoke || !revoke) && now < known.until) return;
     if (this.#asked.size >= this.#tidyAt) this.#tidy();
@@ -87,9 +87,7 @@ export class Holders {
     const asked = isHere ? holder : leader.owners.of(partitionId).incarnation;
     if (!leader.connected(asked)) return;
     const item = { partitionId, offset, grantNumber: this.#grantNumberHere(table, offset), revoke: revoke && isHere };
-    const items = this.#outgoing.get(asked);
-    if (items === undefined) this.#outgoing.set(asked, [item]);
-    else items.push(item);
+    this.#outgoing.getOrInsert(asked, []).push(item);
   }
 
   /** Grant numbers start again in each epoch. An old one would make the holder ignore new grants, so 0 is sent instead. */
@@ -120,7 +118,7 @@ export class Holders {
 
   answered(peer: Peer, items: readonly AnswerItem[]): void {
     for (const item of items) {
-      const key = keyOf(item.partitionId, item.offset);
+      const key = placeKey(item.partitionId, item.offset);
       const known = this.#asked.get(key);
       if (known?.holder === peer.incarnation && UNCHANGED.has(item.status)) {
         known.until = this.#leader.ctx.now + PAUSE_MS;
@@ -182,7 +180,7 @@ export class Holders {
       return true;
     }
     if (!this.isGone(holder, partitionId)) return false;
-    if (table.isDirty(offset)) this.#diedAt.set(keyOf(partitionId, offset), leader.ctx.now);
+    if (table.isDirty(offset)) this.#diedAt.set(placeKey(partitionId, offset), leader.ctx.now);
     // The death of a holder counts as an unknown run only if the holder had reported that it worked on the task (R23).
     leader.grants.free(partitionId, table, offset, {
       dirty: true,
@@ -214,8 +212,4 @@ export class Holders {
     leader.gone.add(incarnation);
     return true;
   }
-}
-
-function keyOf(partitionId: PartitionId, offset: number): string {
-  return `${partitionId}:${offset}`;
 }

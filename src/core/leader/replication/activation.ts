@@ -2,6 +2,7 @@
  * R4: a new leader merges the state of the last in-sync set, sends the merged state to a new set, and writes that set
  * to the coordinator. Only then may the leader decide anything.
  */
+import { sameSet } from "./in-sync-set.ts";
 import { SELF, type Peer } from "./peer.ts";
 import type { InSyncState, WatermarksState } from "../../protocol/events.ts";
 import { nodeIdOf, type Incarnation } from "../../protocol/identity.ts";
@@ -124,9 +125,9 @@ export class Activation {
   }
 
   #isTaking(): boolean {
-    for (const peer of this.#leader.peers.values())
-      if ((this.#chunks.get(peer)?.length ?? 0) > 0 && !this.#isSilent(peer)) return true;
-    return false;
+    return this.#leader.peers
+      .values()
+      .some((peer) => (this.#chunks.get(peer)?.length ?? 0) > 0 && !this.#isSilent(peer));
   }
 
   #isSilent(peer: Peer): boolean {
@@ -136,8 +137,7 @@ export class Activation {
   }
 
   #anyMerged(): boolean {
-    for (const peer of this.#leader.peers.values()) if (peer.merged) return true;
-    return false;
+    return this.#leader.peers.values().some(({ merged }) => merged);
   }
 
   /** Whether a member of the last set has a complete state, which this leader's empty state must not replace. */
@@ -217,13 +217,12 @@ export class Activation {
     this.#makeWay();
     const { minInSync, inSyncEvictionMs } = leader.ctx.settings;
     // Skip nodes that are connected but silent. Otherwise the leader would wait for them until the link times out.
-    const silent = (peer: Peer): boolean => this.#isSilent(peer);
     const lost = this.#chosen.some((incarnation) => {
       const peer = leader.peers.get(incarnation);
-      return peer === undefined || (peer.standing !== "synced" && silent(peer));
+      return peer === undefined || (peer.standing !== "synced" && this.#isSilent(peer));
     });
     if (this.#chosen.length === 0 || lost) {
-      const staying = [...leader.peers.values()].filter((peer) => !peer.draining && !silent(peer));
+      const staying = [...leader.peers.values()].filter((peer) => !peer.draining && !this.#isSilent(peer));
       const reachable = staying.length >= minInSync ? staying : [...leader.peers.values()];
       const allHere = [...leader.registered].every((incarnation) => leader.peers.has(incarnation));
       const patient = !allHere && now - this.#began < leader.ctx.settings.syncMaxMs;
@@ -268,14 +267,7 @@ export class Activation {
 
   read(inSync: InSyncState): "written" | "again" {
     const leader = this.#leader;
-    const chosen = this.#chosen;
-    if (
-      inSync.incarnations.length === chosen.length &&
-      chosen.every((incarnation) => inSync.incarnations.includes(incarnation)) &&
-      inSync.version > leader.inSync.version
-    ) {
-      return "written";
-    }
+    if (sameSet(this.#chosen, inSync.incarnations) && inSync.version > leader.inSync.version) return "written";
     leader.inSync.tookRecord(inSync);
     this.phase = "merging";
     // The merged state may still change, so acknowledgements of the earlier push must not count.

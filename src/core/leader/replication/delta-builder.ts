@@ -1,4 +1,5 @@
 /** Collects changes in deltas that fit into a frame. Consecutive changes of one partition and holder share a batch. */
+import { NO_BYTES } from "../../protocol/empty-columns.ts";
 import type { PartitionId } from "../../protocol/identity.ts";
 import { bytesMaxOf, Room } from "../../protocol/message-size.ts";
 import type { Delta, EntryBatch, WatermarkRow } from "../../protocol/messages.ts";
@@ -103,8 +104,6 @@ export class DeltaBuilder {
   }
 }
 
-const EMPTY_BYTES = new Uint8Array(0);
-
 function continues({ ranges, count, firstGrantNumber }: OpenBatch, next: EntryRange, grantNumber: number): boolean {
   const last = ranges.at(-1)!;
   return (
@@ -126,8 +125,8 @@ function batchOf({ partitionId, firstGrantNumber, ranges, count }: OpenBatch): E
     holder: ranges[0]!.holder,
     firstGrantNumber,
     phases: column("phaseByte"),
-    unknownRuns: hasCounts ? column("unknownRuns") : EMPTY_BYTES,
-    attempts: hasCounts ? column("attempts") : EMPTY_BYTES,
+    unknownRuns: hasCounts ? column("unknownRuns") : NO_BYTES,
+    attempts: hasCounts ? column("attempts") : NO_BYTES,
     hashes: hashesOf(ranges, count),
   };
 }

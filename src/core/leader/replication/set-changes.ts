@@ -12,20 +12,20 @@ export function changeInSync(leader: LeaderState, disconnectedAt: ReadonlyMap<In
   if (!leader.mayAct() || leader.inSync.pending !== null) return;
   const { minInSync } = leader.ctx.settings;
   const stay = leader.inSync.members.filter((incarnation) => !mustLeave(leader, disconnectedAt, incarnation));
-  let next: Incarnation[] = stay;
-  for (const peer of leader.peers.values()) {
-    if (joins(leader, peer) && !next.includes(peer.incarnation)) next = withMember(next, peer.incarnation);
-  }
-  if (next.length < minInSync) {
-    // Too few members would be left, so no member is removed. Only a restarted node replaces its former incarnation.
-    next = [...leader.inSync.members];
-    for (const peer of leader.peers.values())
-      if (joins(leader, peer) && !next.includes(peer.incarnation)) next = withMember(next, peer.incarnation);
-  }
+  let next = withJoiners(leader, stay);
+  // If too few members would be left, no member is removed. Only a restarted node replaces its former incarnation.
+  if (next.length < minInSync) next = withJoiners(leader, [...leader.inSync.members]);
   // The next leader would wait a whole quarantine for each name in `evicted` (R15d).
   const { members, evicted } = leader.inSync;
   if (sameSet(next, members) && (evicted.length === 0 || evictedBeside(leader, next).length >= evicted.length)) return;
   writeSet(leader, next);
+}
+
+function withJoiners(leader: LeaderState, members: readonly Incarnation[]): readonly Incarnation[] {
+  let next = members;
+  for (const peer of leader.peers.values())
+    if (joins(leader, peer) && !next.includes(peer.incarnation)) next = withMember(next, peer.incarnation);
+  return next;
 }
 
 export function writeSet(leader: LeaderState, next: readonly Incarnation[]): void {

@@ -1,7 +1,7 @@
 import type { Runs } from "../../protocol/runs.ts";
 import { AssertionError } from "../../assert.ts";
 import type { PayloadConflict } from "../../protocol/effects.ts";
-import type { PartitionId } from "../../protocol/identity.ts";
+import type { PartitionId, PlaceOf } from "../../protocol/identity.ts";
 import { TaskOutcome } from "../../protocol/outcomes.ts";
 import type { OpenRun } from "../../protocol/messages.ts";
 
@@ -149,4 +149,4 @@ export interface Aside {
   readonly conflict?: PayloadConflict | null;
 }
 
-export type TaskName = TaskFacts & { readonly partitionId: PartitionId; readonly offset: number };
+export type TaskName = TaskFacts & PlaceOf;

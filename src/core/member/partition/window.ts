@@ -3,6 +3,7 @@
  * begins with a new window. Always: base <= committable <= fetchPosition, and committed <= committable.
  */
 import { assert } from "../../assert.ts";
+import { NO_WORDS } from "../../protocol/empty-columns.ts";
 import type { PartitionId } from "../../protocol/identity.ts";
 import { type Offsets, offsetAt } from "../../protocol/offsets.ts";
 import { NO_ROWS, type RowsEnd } from "../../protocol/rows.ts";
@@ -26,7 +27,6 @@ import { LIMITS, usesKeys } from "../../protocol/settings.ts";
 
 const SLOTS_MIN = 1_024;
 const STATES = Object.keys(State).length;
-const NO_DELTAS = new Uint32Array(0);
 
 export class PartitionWindow extends Tracked {
   readonly partitionId: PartitionId;
@@ -334,7 +334,7 @@ export class PartitionWindow extends Tracked {
     this.set(offset, state);
     if (this.writes.size > 0 && this.writes.delete(offset)) this.writes.due.delete(offset);
     if (state === State.executed) this.executedCount++;
-    if (state === State.recorded) this.recorded({ base: offset, count: 1, deltas: NO_DELTAS }, NO_ROWS);
+    if (state === State.recorded) this.recorded({ base: offset, count: 1, deltas: NO_WORDS }, NO_ROWS);
   }
 
   /** J2: the journal has these tasks' rows, so they can be committed. `rows`: `NO_ROWS` for tasks without an id. */

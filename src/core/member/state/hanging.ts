@@ -2,7 +2,7 @@
  * Handlers that still run, although their time is over and their signal is aborted (R23). Their records move to
  * `<topic>.later`, so that commits can pass them. The journal says that the handlers run, and then that they ended.
  */
-import type { PartitionId } from "../../protocol/identity.ts";
+import { type PartitionId, placeKey } from "../../protocol/identity.ts";
 import { TaskOutcome } from "../../protocol/outcomes.ts";
 import { OpenRun } from "../../protocol/messages.ts";
 import { staysInPlace } from "../partition/order.ts";
@@ -46,7 +46,7 @@ export class Hangs {
     const isHere = window?.stateOf(offset) === State.executing;
     const facts = isHere ? window.taskAt(offset) : (revoked.get(partitionId, offset) ?? { ...UNKNOWN_TASK, id: null });
     const task = { ...facts, partitionId, offset, toldAt: Infinity, overAt: Infinity, since: ctx.now, stays: false };
-    this.#tasks.set(`${partitionId}:${offset}`, task);
+    this.#tasks.set(placeKey(partitionId, offset), task);
     if (!isHere) return;
     if (!staysInPlace(window, offset)) window.waits.addToRuns(offset, "count");
     this.move(window, offset);
@@ -55,7 +55,7 @@ export class Hangs {
   /** Moves the record of a running task, if it hangs. Call this too when its partition has moved away and back. */
   move(window: PartitionWindow, offset: number): void {
     const { ctx } = this.#state;
-    const task = this.#tasks.get(`${window.partitionId}:${offset}`);
+    const task = this.#tasks.get(placeKey(window.partitionId, offset));
     if (task === undefined) return;
     task.stays = staysInPlace(window, offset);
     if (task.stays) return;
@@ -65,7 +65,7 @@ export class Hangs {
 
   /** The partition has moved, and its new owner waits for this handler. A restart of this process ends the wait. */
   noteRevoke(partitionId: PartitionId, offset: number): void {
-    const task = this.#tasks.get(`${partitionId}:${offset}`);
+    const task = this.#tasks.get(placeKey(partitionId, offset));
     const { ctx } = this.#state;
     if (task?.overAt !== Infinity || this.#isWanted) return;
     if (ctx.now < task.since + ctx.settings.retryInPlaceMs) return; // it may still end by itself
@@ -74,15 +74,15 @@ export class Hangs {
   }
 
   told(partitionId: PartitionId, offset: number): void {
-    const task = this.#tasks.get(`${partitionId}:${offset}`);
+    const task = this.#tasks.get(placeKey(partitionId, offset));
     if (task !== undefined) task.toldAt = this.#state.ctx.now;
   }
 
   ended(partitionId: PartitionId, offset: number): void {
-    const task = this.#tasks.get(`${partitionId}:${offset}`);
+    const task = this.#tasks.get(placeKey(partitionId, offset));
     if (task === undefined) return;
     this.running--;
-    if (task.stays) this.#tasks.delete(`${partitionId}:${offset}`);
+    if (task.stays) this.#tasks.delete(placeKey(partitionId, offset));
     task.overAt = this.#state.ctx.now + this.#state.ctx.topic(partitionId).effectSettleMs;
   }
 

@@ -2,6 +2,7 @@
  * What a node asks its leader. A claim asks for new tasks and contains their hashes. A question about a task in doubt,
  * which may have run before, contains the full task id.
  */
+import { NO_BYTES, NO_NUMBERS } from "../../protocol/empty-columns.ts";
 import type { EarlierLetter, Place } from "../../protocol/events.ts";
 import { ACTIONS } from "../../protocol/decisions.ts";
 import { partitionOf, type PartitionId } from "../../protocol/identity.ts";
@@ -26,8 +27,6 @@ export interface PendingClaim {
 
 /** No journal reaches this offset. */
 const BEYOND = 2 ** 47;
-const NO_BYTES = new Uint8Array(0);
-const NO_NUMBERS = new Float64Array(0);
 
 export class PendingClaims {
   readonly #state: Needs;

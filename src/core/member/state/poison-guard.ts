@@ -5,7 +5,7 @@
  * commit counts it as unknown. When the run ends, the next commit takes that back.
  */
 import { covers } from "../../collections/ranges.ts";
-import type { PartitionId } from "../../protocol/identity.ts";
+import { placeKey } from "../../protocol/identity.ts";
 import { OpenRun, Phase } from "../../protocol/messages.ts";
 import { State, Flag } from "../partition/task-life.ts";
 import type { PartitionWindow } from "../partition/window.ts";
@@ -69,7 +69,7 @@ export class PoisonGuard {
     const before = window.commits.unknownRuns.get(offset);
     if (before === undefined) return true;
     const { now } = this.#state.ctx;
-    const run = this.#runs.get(keyOf(window.partitionId, offset)) ?? this.#add(window, offset, before + 1);
+    const run = this.#runs.get(placeKey(window.partitionId, offset)) ?? this.#add(window, offset, before + 1);
     if (run === null) {
       window.lanes.delay(offset, now + TRY_AGAIN_MS);
       window.touch();
@@ -84,7 +84,7 @@ export class PoisonGuard {
   /** Whether the task cannot begin because other suspicious tasks run. */
   holdsBack({ commits, partitionId }: PartitionWindow, offset: number): boolean {
     const before = commits.unknownRuns.get(offset);
-    return before !== undefined && !this.#runs.has(keyOf(partitionId, offset)) && !this.#hasRoom(before + 1);
+    return before !== undefined && !this.#runs.has(placeKey(partitionId, offset)) && !this.#hasRoom(before + 1);
   }
 
   /** After a single crash all tasks run at once. The last run before poison is alone. */
@@ -96,7 +96,7 @@ export class PoisonGuard {
   #add(window: PartitionWindow, offset: number, unknownRuns: number): Run | null {
     if (!this.#hasRoom(unknownRuns)) return null;
     const run: Run = { window, offset, unknownRuns, stage: "wanted", offeredAt: 0 };
-    this.#runs.set(keyOf(window.partitionId, offset), run);
+    this.#runs.set(placeKey(window.partitionId, offset), run);
     this.#highest = Math.max(this.#highest, unknownRuns);
     window.commits.setNews(true);
     return run;
@@ -154,8 +154,4 @@ export class PoisonGuard {
     for (const run of this.#runs.values())
       if (run.window === window && run.stage === "sent") run.stage = isCommitted ? "counted" : "wanted";
   }
-}
-
-function keyOf(partitionId: PartitionId, offset: number): string {
-  return `${partitionId}:${offset}`;
 }

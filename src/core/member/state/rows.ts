@@ -1,4 +1,5 @@
 /** Writes the rows of finished tasks. A task is committed only when the journal has its row (J2). */
+import { NO_BYTES, NO_NUMBERS, NO_WORDS } from "../../protocol/empty-columns.ts";
 import type { EventOf } from "../../protocol/events.ts";
 import { isLater, type PartitionId } from "../../protocol/identity.ts";
 import { allowsHeadroom } from "../../protocol/settings.ts";
@@ -24,9 +25,6 @@ const LAZY_ROWS_MAX = 512;
 /** If all tasks ended this shortly before their journal record was written, the record's time is exact enough. */
 const SHORTLY_MS = 100;
 
-const NO_BYTES = new Uint8Array(0);
-const NO_WORDS = new Uint32Array(0);
-const NO_FIRSTS = new Float64Array(0);
 const NOT_KNOWN: FirstRun = { partition: 0, offset: 0, atMs: 0, payloadHi: 0, payloadLo: 0 };
 
 /** Tasks side by side that ended alike, at the same time. */
@@ -165,7 +163,7 @@ export class Rows {
         hashes: Uint32Array.from(tasks.flatMap(({ hashHi, hashLo }) => [hashHi, hashLo])),
         payloads: new Uint32Array(2 * tasks.length),
         ids: tasks.map(({ id }) => id),
-        firsts: NO_FIRSTS,
+        firsts: NO_NUMBERS,
         ...(decision && { decision }),
       });
     }
@@ -278,7 +276,7 @@ export class Rows {
       hashes: hasId ? new Uint32Array(2 * count) : NO_WORDS,
       payloads: hasId ? new Uint32Array(2 * count) : NO_WORDS,
       ids: [],
-      firsts: NO_FIRSTS,
+      firsts: NO_NUMBERS,
     };
     this.#addTasks(rows);
     if (this.#firsts.size > 0) rows.firsts = this.#takeFirsts(rows);

@@ -1,5 +1,6 @@
 /** What a node must still tell its leader: how tasks ended (R13), and which tasks in doubt the node works on (R23). */
 
+import { NO_WORDS } from "../../protocol/empty-columns.ts";
 import type { PartitionId } from "../../protocol/identity.ts";
 import { Phase, type OutcomeBatch } from "../../protocol/messages.ts";
 import type { Room } from "../../protocol/message-size.ts";
@@ -35,7 +36,6 @@ const OUTCOMES_PER_BATCH_MAX = 4_096;
 const OPEN_PER_UNREPORTED = 8;
 const OUTCOME_BYTES = 12;
 const ascending = (a: number, b: number): number => a - b;
-const NO_HASHES = new Uint32Array(0);
 
 export class UnreportedOutcomes {
   readonly #state: SharedState;
@@ -142,7 +142,7 @@ export class UnreportedOutcomes {
     const batches = isNews ? this.#newsLeft : this.#queue;
     for (let begin = 0; begin < all.count; begin += most) {
       const offsets = sliceOffsets(all, begin, Math.min(all.count, begin + most));
-      const hashes = hashOf === undefined ? NO_HASHES : new Uint32Array(2 * offsets.count);
+      const hashes = hashOf === undefined ? NO_WORDS : new Uint32Array(2 * offsets.count);
       if (hashOf !== undefined) for (let i = 0; i < offsets.count; i++) hashes.set(hashOf(offsetAt(offsets, i)), 2 * i);
       const batch = { partitionId, phase, offsets, hashes };
       batches.push(delayed === undefined ? batch : { ...batch, delayed });
