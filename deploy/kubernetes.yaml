@@ -118,7 +118,7 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 3
           # No limit on CPU: a node that is throttled answers late, and all nodes wait for it.
-          # A node that works off a backlog at full speed can take a little more than 1 GB.
+          # 1 GiB is enough for small records and light handlers: see docs/operate/sizing.md.
           resources:
             requests: { cpu: 500m, memory: 2Gi }
             limits: { memory: 2Gi }

@@ -227,7 +227,7 @@ Ctrl-C, SIGTERM and SIGHUP stop an action. The command says how far it got, and 
 It is safe to repeat a command, but each \`trigger\` makes a tick, and each \`cancel --waiting\` takes what waits then. A task that was decided the first time is then \`not-open\` or \`stale\`, unless it has failed again.
 If a task ran after \`--did-not-happen\` and may have had its effect again, a second \`--did-not-happen\` [needs \`--as-of\`](../operate/dead-letters.md).
 
-The exit code is 0 if every chosen task has one of the first four outcomes, also if no task was chosen, and otherwise 4:
+The exit code is 0 if every chosen task has an outcome that the action asks for (one of the first six, or \`pending\` in a dry run), also if no task was chosen, and otherwise 4:
 
 ${markdownTable(["outcome", "meaning"], Object.entries(ACTION_OUTCOMES).map(named))}
 
