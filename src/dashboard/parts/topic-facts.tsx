@@ -12,12 +12,29 @@ interface Props {
 
 const FAILING_SHARE_NOTABLE = 0.05;
 
+interface TopicFact {
+  readonly name: string;
+  readonly Value: (props: Props) => VNode;
+  /** Of its column in the overview. */
+  readonly layout?: "number" | "wide";
+}
+
+export const TOPIC_FACTS: readonly TopicFact[] = [
+  { name: "Left", Value: Left, layout: "number" },
+  { name: "Done in", Value: DoneIn },
+  { name: "Per minute", Value: PerMinute, layout: "number" },
+  { name: "Failing", Value: Failing, layout: "number" },
+  { name: "Running", Value: Running, layout: "number" },
+  { name: "Delayed", Value: Delayed, layout: "number" },
+  { name: "Oldest unfinished", Value: Oldest, layout: "wide" },
+];
+
 export function None(): VNode {
   return <span class="muted">–</span>;
 }
 
 /** They run, wait or are in doubt. So the link shows all states. */
-export function Left({ of }: Props): VNode {
+function Left({ of }: Props): VNode {
   return <a href={linkTo("list", { topic: of.topic })}>{count(dueTasks(of))}</a>;
 }
 
@@ -25,7 +42,7 @@ export function PerMinute({ of: { perMinute, topic } }: Props): VNode {
   return <a href={linkTo("list", { topic, state: "finished" })}>{count(perMinute)}</a>;
 }
 
-export function DoneIn({ of }: Props): VNode {
+function DoneIn({ of }: Props): VNode {
   const { doneInMs, stuck, pause } = of;
   if (dueTasks(of) === 0) return <None />;
   if (pause !== null) return <span class="warning">paused</span>;
@@ -34,7 +51,7 @@ export function DoneIn({ of }: Props): VNode {
   return <>{doneInMs < 1_000 ? "a moment" : `about ${duration(Math.round(doneInMs / 1_000) * 1_000)}`}</>;
 }
 
-export function Failing({ of: { failingShare, topic } }: Props): VNode {
+function Failing({ of: { failingShare, topic } }: Props): VNode {
   if (failingShare === 0) return <None />;
   return (
     <a href={linkTo("list", { topic })}>
@@ -43,7 +60,7 @@ export function Failing({ of: { failingShare, topic } }: Props): VNode {
   );
 }
 
-export function Running({ of: { running, slots, topic } }: Props): VNode {
+function Running({ of: { running, slots, topic } }: Props): VNode {
   return (
     <a href={linkTo("list", { topic, state: "running" })}>
       {count(running)} <span class="muted">of {count(slots)}</span>
@@ -51,7 +68,7 @@ export function Running({ of: { running, slots, topic } }: Props): VNode {
   );
 }
 
-export function Delayed({ of: { open, topic } }: Props): VNode {
+function Delayed({ of: { open, topic } }: Props): VNode {
   if (open === null) return <span class="muted">unknown</span>;
   return open.delayed.count === 0 ? (
     <None />
@@ -60,7 +77,7 @@ export function Delayed({ of: { open, topic } }: Props): VNode {
   );
 }
 
-export function Oldest({ of: { oldest, topic } }: Props): VNode {
+function Oldest({ of: { oldest, topic } }: Props): VNode {
   if (oldest === null) return <None />;
   return (
     <span class="oldest">

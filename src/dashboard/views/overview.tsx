@@ -9,17 +9,7 @@ import { Sparkline } from "../parts/curves.tsx";
 import { Health } from "./health.tsx";
 import { Badge, Empty, Section, Sign, useTitle } from "../parts/layout.tsx";
 import { Clock, Text, TopicLink } from "../parts/text.tsx";
-import {
-  Delayed,
-  DoneIn,
-  Failing,
-  holdUps,
-  Left,
-  Oldest,
-  openLetters,
-  PerMinute,
-  Running,
-} from "../parts/topic-facts.tsx";
+import { holdUps, openLetters, PerMinute, TOPIC_FACTS } from "../parts/topic-facts.tsx";
 import { linkTo } from "../route.ts";
 
 /** For each topic. The view of the topic has all. */
@@ -85,13 +75,11 @@ function Topics({ topics }: { readonly topics: readonly TopicOverview[] }): VNod
       <thead>
         <tr>
           <th>Topic</th>
-          <th class="number">Left</th>
-          <th>Done in</th>
-          <th class="number">Per minute</th>
-          <th class="number">Failing</th>
-          <th class="number">Running</th>
-          <th class="number">Delayed</th>
-          <th>Oldest unfinished</th>
+          {TOPIC_FACTS.map(({ name, layout }) => (
+            <th key={name} class={layout}>
+              {name}
+            </th>
+          ))}
           <th>
             <span class="unseen">Action</span>
           </th>
@@ -103,30 +91,11 @@ function Topics({ topics }: { readonly topics: readonly TopicOverview[] }): VNod
             <th scope="row">
               <TopicLink topic={topic.topic} /> {topic.pause !== null && <Badge tone="warning">paused</Badge>}
             </th>
-            <td class="number" data-name="Left">
-              <Left of={topic} />
-            </td>
-            <td data-name="Done in">
-              <DoneIn of={topic} />
-            </td>
-            <td class="number" data-name="Per minute">
-              <span class="speed">
-                <PerMinute of={topic} />
-                <Sparkline curve={topic.curve} />
-              </span>
-            </td>
-            <td class="number" data-name="Failing">
-              <Failing of={topic} />
-            </td>
-            <td class="number" data-name="Running">
-              <Running of={topic} />
-            </td>
-            <td class="number" data-name="Delayed">
-              <Delayed of={topic} />
-            </td>
-            <td class="wide" data-name="Oldest unfinished">
-              <Oldest of={topic} />
-            </td>
+            {TOPIC_FACTS.map(({ name, Value, layout }) => (
+              <td key={name} class={layout} data-name={name}>
+                {Value === PerMinute ? <Speed of={topic} /> : <Value of={topic} />}
+              </td>
+            ))}
             <td class="action">
               <PauseButton of={topic} />
             </td>
@@ -137,11 +106,17 @@ function Topics({ topics }: { readonly topics: readonly TopicOverview[] }): VNod
   );
 }
 
-function Node({
-  of: { nodeId, role, version, busyShare, running, stall, notes },
-}: {
-  readonly of: NodeOverview;
-}): VNode {
+function Speed({ of }: { readonly of: TopicOverview }): VNode {
+  return (
+    <span class="speed">
+      <PerMinute of={of} />
+      <Sparkline curve={of.curve} />
+    </span>
+  );
+}
+
+function Node({ of }: { readonly of: NodeOverview }): VNode {
+  const { nodeId, role, version, busyShare, running, stall, notes } = of;
   return (
     <li class="card node">
       <p class="node-head">

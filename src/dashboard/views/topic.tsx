@@ -5,17 +5,7 @@ import { useCell } from "../cell.ts";
 import { Chart } from "../parts/curves.tsx";
 import { Badge, Empty, Fact, Head, Section, Sign, useTitle } from "../parts/layout.tsx";
 import { Ago, Clock, TaskLink, Text } from "../parts/text.tsx";
-import {
-  Delayed,
-  DoneIn,
-  Failing,
-  holdUps,
-  Left,
-  Oldest,
-  openLetters,
-  PerMinute,
-  Running,
-} from "../parts/topic-facts.tsx";
+import { holdUps, openLetters, TOPIC_FACTS } from "../parts/topic-facts.tsx";
 import { linkTo, type ViewProps } from "../route.ts";
 
 /** A node learns of another node's tick after a few seconds. */
@@ -45,27 +35,11 @@ export function TopicView({ query }: ViewProps): VNode {
         <Text of={name} /> {topic.pause !== null && <Badge tone="warning">paused</Badge>}
       </Head>
       <dl class="card facts large">
-        <Fact name="Left">
-          <Left of={topic} />
-        </Fact>
-        <Fact name="Done in">
-          <DoneIn of={topic} />
-        </Fact>
-        <Fact name="Per minute">
-          <PerMinute of={topic} />
-        </Fact>
-        <Fact name="Failing">
-          <Failing of={topic} />
-        </Fact>
-        <Fact name="Running">
-          <Running of={topic} />
-        </Fact>
-        <Fact name="Delayed">
-          <Delayed of={topic} />
-        </Fact>
-        <Fact name="Oldest unfinished">
-          <Oldest of={topic} />
-        </Fact>
+        {TOPIC_FACTS.map(({ name, Value }) => (
+          <Fact key={name} name={name}>
+            <Value of={topic} />
+          </Fact>
+        ))}
       </dl>
       <Section
         title="What holds it up"
