@@ -4,7 +4,7 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { type ActionProgress, type ActionRequest, REPEATS } from "../../inspect/actions.ts";
 import { linesOf, Refused, request } from "../node/request.ts";
 import { storedName } from "../node/stored.ts";
-import { Notice } from "../parts/layout.tsx";
+import { Troubles } from "../parts/layout.tsx";
 import { Text } from "../parts/text.tsx";
 import { confirmationOf, fieldOf } from "./confirmations.tsx";
 import { Progress } from "./progress.tsx";
@@ -87,11 +87,7 @@ export function ActionDialog({ proposal, onEnded, onClosed }: Props): VNode {
         {isRunning && progress === null && <progress aria-label="Progress" />}
         {progress !== null && trouble === "" && <Progress of={progress} />}
         {isRunning && <p class="muted">Keep this page open. If you stop, what was sent still takes effect.</p>}
-        {trouble !== "" && (
-          <Notice tone="error">
-            <Text of={trouble} />
-          </Notice>
-        )}
+        <Troubles tone="error" of={[trouble]} />
         <div class="buttons">
           {/* The second click of a double click may land here, when the dialog has changed. */}
           <button type="button" ref={leave} onClick={({ detail }) => detail < 2 && dialog.current!.close()}>

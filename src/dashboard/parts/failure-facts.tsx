@@ -4,8 +4,7 @@ import type { FailedReport, FailureGroup, OpenTask } from "../../inspect/failure
 import type { Letters } from "../proposal.ts";
 import { type Asked, useAnswer } from "../node/answer.ts";
 import { withQuery } from "../route.ts";
-import { Asking, Badge, Notice } from "./layout.tsx";
-import { Text } from "./text.tsx";
+import { Asking, Badge, Notice, Troubles } from "./layout.tsx";
 
 const REASONS: Readonly<Record<string, string>> = {
   attempts: "All attempts failed",
@@ -41,11 +40,7 @@ export function ReportNotices({ asked }: { readonly asked: Asked<FailedReport> }
       {asked.answer?.counting && (
         <Notice tone="busy">The cell is still counting: the newest failures are missing.</Notice>
       )}
-      {asked.answer?.troubles.map((trouble, index) => (
-        <Notice key={index} tone="warning">
-          <Text of={trouble} />
-        </Notice>
-      ))}
+      <Troubles tone="warning" of={asked.answer?.troubles ?? []} />
     </>
   );
 }

@@ -85,6 +85,17 @@ export function Notice({ tone, children }: Parent & { readonly tone: Tone }): VN
   );
 }
 
+/** A notice for each text that is not empty. */
+export function Troubles({ tone, of }: { readonly tone: Tone; readonly of: readonly string[] }): VNode[] {
+  return of
+    .filter((text) => text !== "")
+    .map((text, index) => (
+      <Notice key={index} tone={tone}>
+        <Text of={text} />
+      </Notice>
+    ));
+}
+
 export function Empty({ children }: Parent): VNode {
   return <p class="card empty">{children}</p>;
 }
@@ -102,9 +113,5 @@ export function Fact({ name, children }: Parent & { readonly name: string }): VN
 /** Says that an answer is still missing, or why the last request failed. */
 export function Asking({ asked: { answer, trouble } }: { readonly asked: Asked<unknown> }): VNode | null {
   if (trouble === "") return answer === null ? <Empty>Asking the node…</Empty> : null;
-  return (
-    <Notice tone="error">
-      <Text of={`${answer === null ? "No answer" : "This may be out of date"}: ${trouble}`} />
-    </Notice>
-  );
+  return <Troubles tone="error" of={[`${answer === null ? "No answer" : "This may be out of date"}: ${trouble}`]} />;
 }

@@ -15,7 +15,7 @@ import { useCell } from "../cell.ts";
 import { typedId } from "../format.ts";
 import { useAnswer } from "../node/answer.ts";
 import { requestJson } from "../node/request.ts";
-import { Asking, Empty, Head, Notice, Section, Sign, type Tone, useTitle } from "../parts/layout.tsx";
+import { Asking, Empty, Head, Section, Sign, type Tone, Troubles, useTitle } from "../parts/layout.tsx";
 import { Ago, Clock, TaskLink, Text, TopicLink } from "../parts/text.tsx";
 import { None } from "../parts/topic-facts.tsx";
 import { linkTo, type ViewProps } from "../route.ts";
@@ -144,11 +144,7 @@ function Tasks(question: ListQuestion): VNode {
   return (
     <>
       <Asking asked={asked} />
-      {troubles.map((trouble) => (
-        <Notice key={trouble} tone="warning">
-          <Text of={trouble} />
-        </Notice>
-      ))}
+      <Troubles tone="warning" of={troubles} />
       {tasks.length === 0 ? (
         <Empty>
           {next === null && troubles.length === 0 && prefix + from === "" ? "None." : "None found."} {reach}

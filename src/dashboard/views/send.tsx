@@ -5,8 +5,8 @@ import { fieldOf } from "../actions/confirmations.tsx";
 import { useCell } from "../cell.ts";
 import { compactJson } from "../format.ts";
 import { Refused, request, troubleOf } from "../node/request.ts";
-import { Empty, Head, Notice, useTitle } from "../parts/layout.tsx";
-import { Id, Text } from "../parts/text.tsx";
+import { Empty, Head, Notice, Troubles, useTitle } from "../parts/layout.tsx";
+import { Id } from "../parts/text.tsx";
 import { linkTo } from "../route.ts";
 import { Story } from "./task.tsx";
 
@@ -106,11 +106,7 @@ export function SendView(): VNode {
           Payload, as JSON
           <textarea name="payload" value={draft.payload} rows={5} required autocapitalize="off" spellcheck={false} />
         </label>
-        {trouble !== "" && (
-          <Notice tone="error">
-            <Text of={trouble} />
-          </Notice>
-        )}
+        <Troubles tone="error" of={[trouble]} />
         <div class="buttons">
           <button type="submit" class="main" disabled={!mayAct || !isLive}>
             Send

@@ -9,7 +9,19 @@ import { useCell } from "../cell.ts";
 import { count, indentJson } from "../format.ts";
 import { useAnswer } from "../node/answer.ts";
 import { Kind, reasonText } from "../parts/failure-facts.tsx";
-import { Asking, Badge, Empty, Fact, Head, Notice, Section, Sign, type Tone, useTitle } from "../parts/layout.tsx";
+import {
+  Asking,
+  Badge,
+  Empty,
+  Fact,
+  Head,
+  Notice,
+  Section,
+  Sign,
+  type Tone,
+  Troubles,
+  useTitle,
+} from "../parts/layout.tsx";
 import { Ago, Clock, Id, Lines, TaskLink, Text, TopicLink } from "../parts/text.tsx";
 import { linkTo, type ViewProps, withQuery } from "../route.ts";
 import { eventsOf, mainRecords, missingRunsText, type StoryEvent } from "../../inspect/task/story-events.ts";
@@ -102,11 +114,7 @@ function Told({ story, id }: { readonly story: TaskStory; readonly id: string })
           This may not be all: a node did not answer, none leads, or the journal is not read yet.
         </Notice>
       )}
-      {troubles.map((trouble, index) => (
-        <Notice key={index} tone="warning">
-          <Text of={trouble} />
-        </Notice>
-      ))}
+      <Troubles tone="warning" of={troubles} />
       {followUps.length > 0 && (
         <Section title={story.hasMoreFollowUps === true ? `The first ${followUps.length} follow-ups` : "Follow-ups"}>
           <ul class="card follow-ups">
