@@ -1,8 +1,8 @@
 /** What stands around every view, or in its place. */
 import type { VNode } from "preact";
 import type { Overview } from "../inspect/overview/overview.ts";
-import { fieldOf } from "./actions/confirmations.tsx";
 import { count, typedId } from "./format.ts";
+import { fieldOf, submitTo, VERBATIM } from "./forms.ts";
 import { storedToken } from "./node/stored.ts";
 import { Notice } from "./parts/layout.tsx";
 import { Clock, Text } from "./parts/text.tsx";
@@ -44,24 +44,13 @@ export function TopBar({ overview, route }: { readonly overview: Overview | null
 }
 
 function Search(): VNode {
+  const find = (form: FormData): void => {
+    const id = typedId(fieldOf(form, "id"));
+    if (id !== "") location.hash = linkTo("task", { id });
+  };
   return (
-    <form
-      role="search"
-      onSubmit={(event) => {
-        event.preventDefault();
-        const id = typedId(fieldOf(new FormData(event.currentTarget), "id"));
-        if (id !== "") location.hash = linkTo("task", { id });
-      }}
-    >
-      <input
-        type="search"
-        name="id"
-        aria-label="Find a task id"
-        placeholder="Find a task id"
-        autocomplete="off"
-        autocapitalize="off"
-        spellcheck={false}
-      />
+    <form role="search" onSubmit={submitTo(find)}>
+      <input type="search" name="id" aria-label="Find a task id" placeholder="Find a task id" {...VERBATIM} />
     </form>
   );
 }
@@ -98,15 +87,12 @@ export function NodeLost({ overview: { nodeId, nodes, at }, trouble, route }: Lo
 }
 
 export function TokenForm({ onGiven }: { readonly onGiven: () => void }): VNode {
+  const give = (form: FormData): void => {
+    storedToken.set(fieldOf(form, "token"));
+    onGiven();
+  };
   return (
-    <form
-      class="card stack padded token"
-      onSubmit={(event) => {
-        event.preventDefault();
-        storedToken.set(fieldOf(new FormData(event.currentTarget), "token"));
-        onGiven();
-      }}
-    >
+    <form class="card stack padded token" onSubmit={submitTo(give)}>
       <h1>This node needs its token</h1>
       <p class="muted">
         It is in the file that <code>--admin-token-file</code> names. This tab keeps it until you close the tab.

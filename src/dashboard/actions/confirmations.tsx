@@ -3,6 +3,7 @@ import type { ComponentChildren, VNode } from "preact";
 import type { Action } from "../../inspect/actions.ts";
 import { counted } from "../../inspect/words.ts";
 import { count } from "../format.ts";
+import { fieldOf } from "../forms.ts";
 import { Id, Text } from "../parts/text.tsx";
 import type { Letters, Proposal } from "../proposal.ts";
 
@@ -31,11 +32,6 @@ export function confirmationOf(proposal: Proposal): Confirmation {
     case "resume":
       return resume();
   }
-}
-
-export function fieldOf(form: FormData, name: string): string {
-  const value = form.get(name);
-  return typeof value === "string" ? value.trim() : "";
 }
 
 function Subject({ of: { selection, error } }: { readonly of: Letters }): VNode | null {

@@ -2,11 +2,12 @@
 import type { VNode } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { type ActionProgress, type ActionRequest, REPEATS } from "../../inspect/actions.ts";
+import { fieldOf, submitTo } from "../forms.ts";
 import { linesOf, Refused, request } from "../node/request.ts";
 import { storedName } from "../node/stored.ts";
 import { Troubles } from "../parts/layout.tsx";
 import { Text } from "../parts/text.tsx";
-import { confirmationOf, fieldOf } from "./confirmations.tsx";
+import { confirmationOf } from "./confirmations.tsx";
 import { Progress } from "./progress.tsx";
 import type { Proposal } from "../proposal.ts";
 
@@ -68,12 +69,7 @@ export function ActionDialog({ proposal, onEnded, onClosed }: Props): VNode {
       onCancel={(event) => isRunning && event.preventDefault()}
       onClick={({ target }) => (target as Element).closest("a") && dialog.current!.close()}
     >
-      <form
-        onSubmit={(event) => {
-          event.preventDefault();
-          if (isAsking) void confirm(new FormData(event.currentTarget));
-        }}
-      >
+      <form class="stack" onSubmit={submitTo((form) => isAsking && confirm(form))}>
         <div>
           <p class="above">
             <Text of={proposal.topic} />

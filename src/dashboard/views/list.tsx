@@ -10,9 +10,9 @@ import {
   type ListState,
 } from "../../inspect/lists/task-list.ts";
 import { WaitingButtons } from "../actions/buttons.tsx";
-import { fieldOf } from "../actions/confirmations.tsx";
 import { useCell } from "../cell.ts";
 import { typedId } from "../format.ts";
+import { fieldOf, submitTo, VERBATIM } from "../forms.ts";
 import { useAnswer } from "../node/answer.ts";
 import { requestJson } from "../node/request.ts";
 import { Asking, Empty, Head, Section, Sign, type Tone, Troubles, useTitle } from "../parts/layout.tsx";
@@ -48,6 +48,9 @@ export function ListView({ query }: ViewProps): VNode {
   const state = LIST_STATES.find((each) => each === query.get("state"));
   const { topics } = useCell().overview;
   useTitle(`${state === undefined ? "Tasks" : WORDS[state].name}${topic && ` in ${topic}`}`);
+  const narrow = (form: FormData): void => {
+    location.hash = linkTo("list", { topic: fieldOf(form, "topic"), state, prefix: typedId(fieldOf(form, "prefix")) });
+  };
   return (
     <>
       <Head>Tasks{topic !== "" && <> of {<TopicLink topic={topic} />}</>}</Head>
@@ -63,17 +66,7 @@ export function ListView({ query }: ViewProps): VNode {
             </a>
           ))}
         </nav>
-        <form
-          onSubmit={(event) => {
-            event.preventDefault();
-            const form = new FormData(event.currentTarget);
-            location.hash = linkTo("list", {
-              topic: fieldOf(form, "topic"),
-              state,
-              prefix: typedId(fieldOf(form, "prefix")),
-            });
-          }}
-        >
+        <form onSubmit={submitTo(narrow)}>
           <select
             name="topic"
             aria-label="Topic"
@@ -90,9 +83,7 @@ export function ListView({ query }: ViewProps): VNode {
             aria-label="Id begins with"
             placeholder="Id begins with"
             defaultValue={prefix}
-            autocomplete="off"
-            autocapitalize="off"
-            spellcheck={false}
+            {...VERBATIM}
           />
           <button type="submit">Search</button>
         </form>

@@ -1,9 +1,9 @@
 /** Sends a task by hand, and shows what becomes of it. Only the node of `vouch dev` offers this. */
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { fieldOf } from "../actions/confirmations.tsx";
 import { useCell } from "../cell.ts";
 import { compactJson } from "../format.ts";
+import { fieldOf, submitTo, VERBATIM } from "../forms.ts";
 import { Refused, request, troubleOf } from "../node/request.ts";
 import { Empty, Head, Notice, Troubles, useTitle } from "../parts/layout.tsx";
 import { Id } from "../parts/text.tsx";
@@ -51,7 +51,8 @@ export function SendView(): VNode {
     );
   }
 
-  const submit = async (): Promise<void> => {
+  const submit = async (form: FormData): Promise<void> => {
+    lastDraft = draftOf(form);
     if (isSending) return;
     setSending(true);
     setTrouble("");
@@ -69,12 +70,8 @@ export function SendView(): VNode {
       <Head>Send a task</Head>
       <form
         class="card stack padded send"
-        onInput={({ currentTarget }) => setDraft((lastDraft = draftOf(currentTarget)))}
-        onSubmit={(event) => {
-          event.preventDefault();
-          lastDraft = draftOf(event.currentTarget);
-          void submit();
-        }}
+        onInput={({ currentTarget }) => setDraft((lastDraft = draftOf(new FormData(currentTarget))))}
+        onSubmit={submitTo(submit)}
       >
         <div class="fields">
           <label class="field">
@@ -87,15 +84,7 @@ export function SendView(): VNode {
           </label>
           <label class="field">
             Task id
-            <input
-              type="text"
-              name="id"
-              value={draft.id}
-              placeholder="a new one"
-              autocomplete="off"
-              autocapitalize="off"
-              spellcheck={false}
-            />
+            <input type="text" name="id" value={draft.id} placeholder="a new one" {...VERBATIM} />
           </label>
           <label class="field">
             Delay in seconds
@@ -126,8 +115,7 @@ export function SendView(): VNode {
   );
 }
 
-function draftOf(form: HTMLFormElement): Draft {
-  const data = new FormData(form);
+function draftOf(data: FormData): Draft {
   const [id, payload] = [data.get("id") as string, data.get("payload") as string];
   return { topic: fieldOf(data, "topic"), id, payload, delay: fieldOf(data, "delay") };
 }

@@ -1,0 +1,17 @@
+/** What the page's forms share. */
+
+/** For an input that takes a task id, which a browser must not complete or correct. */
+export const VERBATIM = { autocomplete: "off", autocapitalize: "off", spellcheck: false } as const;
+
+/** For `onSubmit`: the page handles the form, and the browser sends nothing. */
+export function submitTo(handle: (form: FormData) => unknown): (event: Event) => void {
+  return (event) => {
+    event.preventDefault();
+    handle(new FormData(event.currentTarget as HTMLFormElement));
+  };
+}
+
+export function fieldOf(form: FormData, name: string): string {
+  const value = form.get(name);
+  return typeof value === "string" ? value.trim() : "";
+}
