@@ -6,11 +6,9 @@ import type { Operator } from "./operator.ts";
 import { actionsRoute } from "./actions/route.ts";
 import { failedRoute, failedTasksRoute } from "./failed/routes.ts";
 import { listRoute, shareRoute } from "./lists/routes.ts";
-import { historyRoute } from "./task/history-route.ts";
 import { cellRoute, eventsRoute, overviewRoute, samplesRoute } from "./overview/routes.ts";
-import { taskResultsRoute } from "./task/results-route.ts";
 import { taskStoryRoute } from "./task/story-route.ts";
-import { taskRoute } from "./task/task-route.ts";
+import { historyRoute, taskResultsRoute, taskRoute } from "./task/routes.ts";
 import { tasksRoute } from "./send/route.ts";
 
 /** `operator` returns null while the node is starting. */
@@ -27,14 +25,7 @@ export function operatorRoutes(operator: () => Operator | null, startingOn: () =
     // A route that needs no started node is listed without `whenStarted`.
     ...PAGE_ROUTES,
     ...[overviewRoute, eventsRoute, cellRoute, samplesRoute].map(whenStarted),
-    whenStarted(taskRoute),
-    whenStarted(taskStoryRoute),
-    whenStarted(historyRoute),
-    ...[listRoute, shareRoute].map(whenStarted),
-    whenStarted(failedRoute),
-    whenStarted(failedTasksRoute),
-    whenStarted(actionsRoute),
-    whenStarted(tasksRoute),
-    whenStarted(taskResultsRoute),
+    ...[taskRoute, taskStoryRoute, historyRoute, listRoute, shareRoute].map(whenStarted),
+    ...[failedRoute, failedTasksRoute, actionsRoute, tasksRoute, taskResultsRoute].map(whenStarted),
   ];
 }

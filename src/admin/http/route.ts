@@ -53,6 +53,10 @@ export function json(body: unknown, status = 200): Response {
   return new Response(escapedJson(body), { status, headers: { "content-type": "application/json;charset=utf-8" } });
 }
 
+export function requireTopic(topic: string, topics: readonly string[]): void {
+  if (!topics.includes(topic)) throw new HttpError(404, `no topic ${topic} in this cell (it has ${topics.join(", ")})`);
+}
+
 export function numberIn(
   query: URLSearchParams,
   name: string,

@@ -5,7 +5,7 @@ import { idByRule } from "../../client/rule-id.ts";
 import { knownFields, SendError } from "../../client/send-error.ts";
 import { requestedTasks } from "../../client/tasks-request.ts";
 import { parseObject } from "../http/action-request.ts";
-import { HttpError, json, type Route } from "../http/route.ts";
+import { json, requireTopic, type Route } from "../http/route.ts";
 import { TopicRefusedError } from "../../support/errors.ts";
 import type { NodeWith } from "../started-node.ts";
 
@@ -30,9 +30,7 @@ export const tasksRoute: Route<Needs> = {
     const body = parseObject(bytes, BODY_BYTES_MAX);
     try {
       const topic = checkedTopic(knownFields("the body", body, ["topic", "tasks"])["topic"]);
-      const { topics } = node.names;
-      if (!topics.includes(topic))
-        throw new HttpError(404, `no topic ${topic} in this cell (it has ${topics.join(", ")})`);
+      requireTopic(topic, node.names.topics);
       const tasks = requestedTasks(body["tasks"], bytes);
       const type = node.options.tasks.find((each) => each.topic === topic);
       const ids = tasks.map((task) => idByRule(task, type));

@@ -10,7 +10,7 @@ import type { BacklogRecord, Decisions } from "../actions/decisions.ts";
 import type { CellWatch } from "../overview/cell-watch.ts";
 import type { NodeWith } from "../started-node.ts";
 import { askCell, type AskingNode } from "./cell-task.ts";
-import { taskQuestionOf } from "./task-route.ts";
+import { taskQuestionOf } from "./routes.ts";
 import { sentRecords, type WantedRecord } from "./sent-records.ts";
 import { placeIn } from "../../tasks/sent-back.ts";
 

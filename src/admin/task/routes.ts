@@ -1,0 +1,55 @@
+/** The routes about tasks that this node answers alone. */
+import { parseHistoryPath } from "../../inspect/history.ts";
+import type { TaskQuestion } from "../../inspect/task/task-answer.ts";
+import { readResultsRequest } from "../http/action-request.ts";
+import { HttpError, json, requireTopic, type Route } from "../http/route.ts";
+import type { NodeWith } from "../started-node.ts";
+import type { ResultSearch } from "./result-search.ts";
+
+interface Needs {
+  readonly node: NodeWith<"task" | "history" | "names">;
+  readonly results: ResultSearch;
+}
+
+export const taskRoute: Route<Needs> = {
+  path: "/task",
+  usage: "/task?id=…",
+  access: "read",
+  forClients: true,
+  unlimited: true,
+  answer: async ({ query }, { node }) => json(await node.task(taskQuestionOf(query))),
+};
+
+export const historyRoute: Route<Needs> = {
+  path: "/history",
+  usage: "/history",
+  access: "read",
+  unlimited: true,
+  async answer({ query }, { node }) {
+    const question = parseHistoryPath(query, Date.now());
+    if (typeof question === "string") throw new HttpError(400, question);
+    return json(await node.history(question));
+  },
+};
+
+export const taskResultsRoute: Route<Needs> = {
+  path: "/tasks/results",
+  usage: "/tasks/results",
+  access: "act",
+  forClients: true,
+  // Clients poll it, and must not use up the rate of their cancels.
+  unlimited: true,
+  async answer({ request }, { node, results }) {
+    const { topic, ids } = readResultsRequest(await request.bytes());
+    requireTopic(topic, node.names.topics);
+    const found = await results.find(topic, ids);
+    return json({ results: ids.map((id) => found.get(id) ?? null) });
+  },
+};
+
+export function taskQuestionOf(query: URLSearchParams): TaskQuestion {
+  const id = query.get("id") ?? "";
+  if (id !== "") return { id, topic: query.get("topic") ?? "" };
+  const expected = "/task?id=<task id, or topic:partition:offset>, and &topic=<name> to look in one topic only";
+  throw new HttpError(400, `which task? expected ${expected}`);
+}
