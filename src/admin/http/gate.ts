@@ -14,36 +14,29 @@ export interface Tokens {
   readonly clientToken?: BearerToken | undefined;
 }
 
-export class Gate {
-  readonly #listenHost: string;
-  readonly #scheme: Scheme;
-  readonly #tokens: Tokens;
+export interface Gate extends Tokens {
+  readonly listenHost: string;
+  readonly scheme: Scheme;
+}
 
-  constructor(listenHost: string, scheme: Scheme, tokens: Tokens) {
-    this.#listenHost = listenHost;
-    this.#scheme = scheme;
-    this.#tokens = tokens;
+/** @throws HttpError if the caller may not call the route. */
+export function admit(gate: Gate, route: Route, headers: Headers): Access {
+  if (route.access === "open") return UNCHECKED;
+  const { adminToken, clientToken } = gate;
+  const access = adminToken === undefined ? byPlace(gate, headers) : byToken(adminToken, clientToken, headers);
+  if (access === CLIENT && route.forClients !== true)
+    throw new HttpError(403, `${route.path}: expected the admin token, got the client token`);
+  if (route.access === "act") {
+    if (!access.mayAct) throw new HttpError(403, access.why);
+    requireJson(headers);
   }
+  return access;
+}
 
-  /** @throws HttpError if the caller may not call the route. */
-  admit(route: Route, headers: Headers): Access {
-    if (route.access === "open") return UNCHECKED;
-    const { adminToken, clientToken } = this.#tokens;
-    const access = adminToken === undefined ? this.#byPlace(headers) : byToken(adminToken, clientToken, headers);
-    if (access === CLIENT && route.forClients !== true)
-      throw new HttpError(403, `${route.path}: expected the admin token, got the client token`);
-    if (route.access === "act") {
-      if (!access.mayAct) throw new HttpError(403, access.why);
-      requireJson(headers);
-    }
-    return access;
-  }
-
-  #byPlace(headers: Headers): Access {
-    const notLocal = whyNotLocal(this.#listenHost, headers, this.#scheme);
-    const why = `without --admin-token-file, actions and payloads are only for callers on the node's machine: ${notLocal}`;
-    return { needsToken: false, mayAct: notLocal === "", why: notLocal === "" ? "" : why };
-  }
+function byPlace({ listenHost, scheme }: Gate, headers: Headers): Access {
+  const notLocal = whyNotLocal(listenHost, headers, scheme);
+  const why = `without --admin-token-file, actions and payloads are only for callers on the node's machine: ${notLocal}`;
+  return { needsToken: false, mayAct: notLocal === "", why: notLocal === "" ? "" : why };
 }
 
 /** A browser never adds a token by itself, so `Host` and `Origin` do not matter. Either header can have it. */

@@ -49,8 +49,9 @@ export class HttpError extends Error {
   }
 }
 
-export function json(body: unknown, status = 200): Response {
-  return new Response(escapedJson(body), { status, headers: { "content-type": "application/json;charset=utf-8" } });
+export function json(body: unknown, status = 200, more: HttpError["headers"] = {}): Response {
+  const headers = { "content-type": "application/json;charset=utf-8", ...more };
+  return new Response(escapedJson(body), { status, headers });
 }
 
 export function requireTopic(topic: string, topics: readonly string[]): void {

@@ -2,7 +2,7 @@
 import { isUtf8 } from "node:buffer";
 import { describeError, VouchError } from "../../support/errors.ts";
 import type { TlsFiles } from "../../support/files/tls-files.ts";
-import { CLIENT, Gate, type Tokens } from "./gate.ts";
+import { admit, CLIENT, type Gate, type Tokens } from "./gate.ts";
 import { Limits } from "./limits.ts";
 import { HttpListener, type Server } from "./listener.ts";
 import { nodeRoutes, type NodeState } from "./node-routes.ts";
@@ -47,7 +47,7 @@ const SECURITY_HEADERS = Object.entries({
 export function openHttp(options: HttpOptions): HttpServer {
   const routes = [...nodeRoutes(options), ...(options.routes ?? [])];
   const tls = options.tls?.certificate ? options.tls : undefined;
-  const gate = new Gate(options.listen.host, tls === undefined ? "http" : "https", options);
+  const gate: Gate = { ...options, listenHost: options.listen.host, scheme: tls === undefined ? "http" : "https" };
   const limits = new Limits(() => performance.now());
   const respond = async (request: Request, server: Server): Promise<Response> =>
     secured(await answer(request, { routes, gate, limits, server }).catch(errorAnswer));
@@ -62,7 +62,7 @@ async function answer(request: Request, { routes, gate, limits, server }: Port):
   const methods = route.access === "act" ? ["POST"] : ["GET", "HEAD"];
   if (!methods.includes(request.method)) throw new HttpError(405, `only ${methods[0]}`, { allow: methods.join(", ") });
   const { signal, headers } = request;
-  const access = gate.admit(route, headers);
+  const access = admit(gate, route, headers);
   const address = server.requestIP(request)?.address ?? "";
   const isClient = access === CLIENT;
   const caller = { address, isClient, mayAct: access.mayAct, acts: route.access === "act" };
@@ -79,7 +79,7 @@ async function answer(request: Request, { routes, gate, limits, server }: Port):
       const onEnd = limits.openStream(caller);
       server.timeout(request, STREAM_IDLE_SECONDS);
       // A stream does not outlive the token that opened it.
-      return streamed(contentType, chunks, { signal, onEnd, beforeChunk: () => void gate.admit(route, headers) });
+      return streamed(contentType, chunks, { signal, onEnd, beforeChunk: () => void admit(gate, route, headers) });
     },
   });
 }
@@ -96,10 +96,7 @@ const STATUS_OF_CODE: Readonly<Record<string, number>> = { usage: 400, unavailab
 function errorAnswer(error: unknown): Response {
   const body = { error: describeError(error) };
   if (error instanceof VouchError) return json(body, STATUS_OF_CODE[error.code] ?? 500);
-  if (!(error instanceof HttpError)) return json(body, 500);
-  const response = json(body, error.status);
-  for (const [name, value] of Object.entries(error.headers)) response.headers.set(name, value);
-  return response;
+  return error instanceof HttpError ? json(body, error.status, error.headers) : json(body, 500);
 }
 
 function secured(response: Response): Response {
