@@ -50,7 +50,7 @@ const RAN_AGAIN = "it was run again after an earlier --did-not-happen, and may h
 export class Choice {
   readonly #options: ChoiceOptions;
   #stored: CopiesRecord | null = null;
-  #version = -1;
+  #version: number | null = null;
   /** One number for all refusals of the action, so that one command can answer them. */
   #asOf = 0;
 
@@ -72,11 +72,8 @@ export class Choice {
     signal.throwIfAborted();
     this.#stored = await stored();
     await lazy.update();
-    const { lacksEntries, troubles, version } = lazy.index;
-    if (lacksEntries) throw new VouchError("unavailable", troubles.join("; "));
-    if (this.#version >= 0 && this.#version !== version)
-      throw new VouchError("unavailable", `${lazy.later.name} has a new leader, or was replaced`);
-    this.#version = version;
+    lazy.index.requireEntries();
+    lazy.index.requireVersion((this.#version ??= lazy.index.version));
   }
 
   async *#failed(request: Selecting): AsyncGenerator<Chosen> {
@@ -84,7 +81,7 @@ export class Choice {
     const named = request.ids === undefined ? null : await this.#named(request, request.ids);
     const entries = named === null ? await this.#matching(request) : [...named.keys()];
     if (request.action === "rerun" && request.didNotHappen === true && request.asOf === undefined)
-      this.#asOf = Math.max(0, ...(await lazy.index.summary()).groups.map(({ asOf }) => asOf));
+      this.#asOf = Math.max(0, ...(await lazy.index.groups()).map(({ asOf }) => asOf));
     tally.total += entries.length;
     tally.doing = "";
     for (let from = 0; from < entries.length; from += LOADED_MAX) {
@@ -191,7 +188,7 @@ export class Choice {
     const letters = new UnansweredLetters({
       scan: journal.scan,
       topicIndex,
-      ids: new Map(ids.flatMap((id) => lazy.index.storedIdsOf(id).map((stored) => [stored, id]))),
+      ids: lazy.index.byStoredId(ids),
       from: this.#stored!.listedTo,
     });
     for (;;) {

@@ -83,7 +83,7 @@ export class Decisions {
       using _ = records.lazy.hold();
       // In this order, no task of a confirmed mark starts after the commit.
       const [marks, commits] = [records.node.parts.pauses.marksOf(topic), await records.commits()];
-      const asked = records.byStoredId(ids);
+      const asked = records.lazy.index.byStoredId(ids);
       const found = await records.inBacklog(new Set(asked.keys()), commits, stop.signal);
       return found.map(({ id, partition, record }) => {
         const [mark, standing] = [marks.of(record, partition), records.standingOf([partition, record.offset], commits)];

@@ -52,7 +52,7 @@ export class NamedTasks {
 
   constructor(options: NamedTasksOptions) {
     const { request, records } = (this.#options = options);
-    this.#asked = records.byStoredId(request.ids);
+    this.#asked = records.lazy.index.byStoredId(request.ids);
     this.#ids = new Set(this.#asked.keys());
     this.#left = new Set(request.ids);
   }

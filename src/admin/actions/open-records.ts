@@ -7,7 +7,6 @@ import type { Place } from "../../core/protocol/events.ts";
 import { LATER_FROM, type PartitionId, toPartitionId, topicIndexOf } from "../../core/protocol/identity.ts";
 import { offsetAt } from "../../core/protocol/offsets.ts";
 import { isDonePhase } from "../../core/replica/partition-table.ts";
-import { VouchError } from "../../support/errors.ts";
 import { backgroundReader } from "../../task-log/partition-reader.ts";
 import type { TaskLog, TaskRecord } from "../../task-log/task-log.ts";
 import { textIn } from "../../tasks/headers.ts";
@@ -88,11 +87,6 @@ export class OpenRecords {
     );
   }
 
-  /** The ids that a person gives, by what the journal can have for them. */
-  byStoredId(ids: readonly string[]): Map<string, string> {
-    return new Map(ids.flatMap((id) => this.lazy.index.storedIdsOf(id).map((stored) => [stored, id])));
-  }
-
   partitionIdOf(partition: number): PartitionId {
     return toPartitionId(this.node.names.topics.indexOf(this.topic), partition);
   }
@@ -150,14 +144,13 @@ export class OpenRecords {
     // J13: what the owner has stored is true for the entries that are still open after it was read.
     const stored = await this.node.parts.copies.stored(topic);
     await lazy.update();
-    if (index.lacksEntries) throw new VouchError("unavailable", index.troubles.join("; "));
+    index.requireEntries();
     const { version } = index;
-    const entries = ids === null ? index.delayed(0, Infinity) : [...new Set([...ids].flatMap((id) => index.find(id)))];
+    const entries = ids === null ? index.delayed() : [...new Set([...ids].flatMap((id) => index.find(id)))];
     for (let from = 0; from < entries.length; from += LOADED_MAX)
       for await (const copy of index.entries(entries.slice(from, from + LOADED_MAX))) {
         signal.throwIfAborted();
-        if (index.version !== version)
-          throw new VouchError("unavailable", `${lazy.later.name} has a new leader, or was replaced`);
+        index.requireVersion(version);
         if (!isWanted(copy.record)) continue;
         const checkedTo = index.has(copy.record.offset) ? vouchedTo(copy, stored) : copy.checkedTo;
         yield { copy: { ...copy, checkedTo }, task: DueRecord.of(copy.record, topic, cell.group), due: null };

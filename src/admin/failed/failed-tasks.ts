@@ -79,14 +79,9 @@ export class FailedTasks {
     );
     const groups: FailureGroup[] = [];
     for (const [name, { index }] of indexes) {
-      const summary = await index.summary();
-      for (const { oldestMs, newestMs, ...group } of summary.groups)
-        groups.push({
-          ...group,
-          oldestAt: new Date(oldestMs).toISOString(),
-          newestAt: new Date(newestMs).toISOString(),
-        });
-      if (!this.handles(name) && summary.groups.length > 0)
+      const own = await index.groups();
+      groups.push(...own);
+      if (!this.handles(name) && own.length > 0)
         troubles.push(`this node has no handler for ${name}, so it knows no check: ask a node that has the handler`);
     }
     return {
@@ -103,7 +98,7 @@ export class FailedTasks {
     const { index, updatedAtMs } = this.indexOf(topic);
     if (updatedAtMs < 0)
       throw new VouchError("unavailable", `the node still reads the failures of ${topic}: ask again`);
-    if (index.lacksEntries) throw new VouchError("unavailable", index.troubles.join("; "));
+    index.requireEntries();
     const entries = index.list(from, limit + 1, ({ key }) => group === undefined || key === group);
     const found = new Map<number, FailedTask>();
     for await (const loaded of index.load(entries.slice(0, limit)))

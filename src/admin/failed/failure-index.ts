@@ -2,11 +2,12 @@
  * The open copies of one topic on any node, and for each dead or parked one its group and the place of its letter. It
  * reads only when `update` is called, and keeps neither ids nor payloads.
  */
-import { describeError } from "../../support/errors.ts";
+import type { FailureGroup } from "../../inspect/failures.ts";
+import { describeError, VouchError } from "../../support/errors.ts";
 import { OffsetTable } from "../../support/offset-table.ts";
 import { nextTurn } from "../../support/waiting.ts";
 import { PartitionFollower } from "../../task-log/partition-follower.ts";
-import { backgroundReader, type NamedLog } from "../../task-log/partition-reader.ts";
+import { backgroundReader, type NamedLog, type PartitionReader } from "../../task-log/partition-reader.ts";
 import { textIn } from "../../tasks/headers.ts";
 import { endedBy, WAITING } from "../../tasks/later.ts";
 import { LetterHeader } from "../../tasks/letter.ts";
@@ -41,8 +42,7 @@ export interface LoadedCopy {
   readonly group: GroupName | null;
 }
 
-export interface GroupCount {
-  readonly number: number;
+interface GroupCount {
   count: number;
   readonly firstEntry: number;
   oldestMs: number;
@@ -69,6 +69,8 @@ const COLUMNS = {
 
 export class FailureIndex {
   readonly #options: FailureIndexOptions;
+  readonly #failuresMax: number;
+  readonly #reader: PartitionReader;
   #copies = new CopyTable();
   #failures = new OffsetTable(COLUMNS);
   #groups: FailureGroups;
@@ -84,15 +86,16 @@ export class FailureIndex {
   #updatedBelow = Infinity;
   /** The table was full when this entry came, so it lacks the failures from there on. */
   #leftOutFrom = Infinity;
+  #lacksEntries = false;
   /** What went wrong in the last update. */
   troubles: readonly string[] = [];
-  /** The last update could not read the entries. */
-  lacksEntries = false;
   /** Rises when the index starts over. Then an offset can mean another entry than before. */
   version = 0;
 
   constructor(options: FailureIndexOptions) {
     this.#options = options;
+    this.#failuresMax = options.failuresMax ?? FAILURES_MAX;
+    this.#reader = backgroundReader(options.later, WAITING);
     this.#follower = new PartitionFollower(options.later.topic, 0);
     this.#groups = new FailureGroups(options.topic, options.hasCheck);
   }
@@ -111,12 +114,22 @@ export class FailureIndex {
     const troubles: string[] = [];
     const note = (error: unknown): void => void troubles.push(describeError(error));
     await this.#readEntries().catch(note);
-    this.lacksEntries = troubles.length > 0;
+    this.#lacksEntries = troubles.length > 0;
     for (const kind of ["dead", "parked"] as const) await this.#findLetters(kind).catch(note);
-    const { topic, failuresMax = FAILURES_MAX } = this.#options;
     if (this.#leftOutFrom < Infinity)
-      troubles.push(`${topic} has more than ${failuresMax} open failures: the newest are left out`);
+      troubles.push(`${this.#options.topic} has more than ${this.#failuresMax} open failures: the newest are left out`);
     [this.#updatedBelow, this.troubles] = [this.#follower.position, [...new Set(troubles)]];
+  }
+
+  /** @throws VouchError if the last update could not read the entries */
+  requireEntries(): void {
+    if (this.#lacksEntries) throw new VouchError("unavailable", this.troubles.join("; "));
+  }
+
+  /** @throws VouchError if the index has started over since it had this version */
+  requireVersion(version: number): void {
+    if (version !== this.version)
+      throw new VouchError("unavailable", `${this.#options.later.name} has a new leader, or was replaced`);
   }
 
   has(entry: number): boolean {
@@ -152,6 +165,11 @@ export class FailureIndex {
     return [...new Set(taskIdsOf(id).map(this.#options.storedId))];
   }
 
+  /** The ids that a person gives, by what the journal can have for them. */
+  byStoredId(ids: readonly string[]): Map<string, string> {
+    return new Map(ids.flatMap((id) => this.storedIdsOf(id).map((stored) => [stored, id])));
+  }
+
   /** Returns the entries of up to `limit` failures from entry `from` on. */
   list(from: number, limit: number, isWanted: (group: GroupName, row: number) => boolean): number[] {
     const [table, end, entries] = [this.#failures, this.end, [] as number[]];
@@ -163,41 +181,39 @@ export class FailureIndex {
     return entries;
   }
 
-  /** The entries of up to `limit` delayed tasks from entry `from` on. */
-  delayed(from: number, limit: number): number[] {
-    return this.#copies.list("later", from, limit);
+  /** The entries of all delayed tasks. */
+  delayed(): number[] {
+    return this.#copies.list("later", 0, Infinity);
   }
 
-  async summary(): Promise<{
-    readonly groups: readonly (GroupName & Omit<GroupCount, "number" | "firstEntry"> & { exampleId: string })[];
-  }> {
+  async groups(): Promise<FailureGroup[]> {
     const [table, end, counts] = [this.#failures, this.end, [] as GroupCount[]];
     for (let i = table.from(0); i >= 0 && table.offsetAt(i) < end; i = table.after(i)) {
       const [number, atMs] = [table.columns.group[i]!, table.columns.atMs[i]!];
       if (number < 0) continue;
       const firstEntry = table.offsetAt(i);
-      const each = (counts[number] ??= { number, count: 0, firstEntry, oldestMs: atMs, newestMs: atMs, asOf: 0 });
+      const each = (counts[number] ??= { count: 0, firstEntry, oldestMs: atMs, newestMs: atMs, asOf: 0 });
       each.count++;
       each.oldestMs = Math.min(each.oldestMs, atMs);
       each.newestMs = Math.max(each.newestMs, atMs);
       each.asOf = Math.max(each.asOf, table.columns.row[i]!);
     }
-    const found = counts.flat().map(({ number, ...each }) => ({ ...each, group: this.#groups.at(number) }));
+    const found = counts.flatMap((each, number) => ({ ...each, group: this.#groups.at(number) }));
     const lacking = found.filter(({ group }) => group.example === null || !this.has(group.example.entry));
     const byEntry = new Map(lacking.map(({ firstEntry, group }) => [firstEntry, group]));
-    if (!this.lacksEntries)
+    if (!this.#lacksEntries)
       for (const { taskId: id, record } of await Array.fromAsync(this.entries([...byEntry.keys()])))
         byEntry.get(record.offset)!.example = { entry: record.offset, id };
-    const groups = found.map(({ group, count, oldestMs, newestMs, asOf }) => {
-      return { ...group.name, count, oldestMs, newestMs, asOf, exampleId: group.example?.id ?? "" };
+    return found.map(({ group, count, oldestMs, newestMs, asOf }) => {
+      const [oldestAt, newestAt] = [new Date(oldestMs).toISOString(), new Date(newestMs).toISOString()];
+      return { ...group.name, count, asOf, exampleId: group.example?.id ?? "", oldestAt, newestAt };
     });
-    return { groups };
   }
 
   /** Reads entries again, the oldest first. Leaves out those that are deleted. */
   entries(offsets: readonly number[]): AsyncGenerator<OpenCopy> {
     const rising = offsets.toSorted((a, b) => a - b);
-    return copiesAt(backgroundReader(this.#options.later, WAITING), rising, this.#options);
+    return copiesAt(this.#reader, rising, this.#options);
   }
 
   /** Reads entries and their letters, in any order. Leaves out those that are closed. */
@@ -239,30 +255,25 @@ export class FailureIndex {
   }
 
   async #readEntries(): Promise<void> {
-    const { later, failuresMax = FAILURES_MAX } = this.#options;
-    const { logStart, logEnd, topicId } = await later.topic.ends();
+    const { logStart, logEnd, topicId } = await this.#options.later.topic.ends();
     if (this.#log === null || this.#log.topicId !== topicId || logEnd < this.#follower.position)
       this.#startOver(topicId);
     while (this.#copies.firstOffset < logStart) this.forget(this.#copies.firstOffset);
     const from = Math.max(this.#follower.position, logStart);
-    for await (const part of backgroundReader(later, WAITING).between(from, logEnd)) {
+    for await (const part of this.#reader.between(from, logEnd)) {
       if (await this.#follower.advance(part, (record) => this.#take(record))) continue;
       this.#log = null;
       return this.#readEntries();
     }
-    if (this.#leftOutFrom < Infinity && this.#failures.size < failuresMax / 2) await this.#takeLeftOut();
+    if (this.#leftOutFrom < Infinity && this.#failures.size < this.#failuresMax / 2) await this.#takeLeftOut();
   }
 
   async #takeLeftOut(): Promise<void> {
-    const { later, failuresMax = FAILURES_MAX } = this.#options;
     const { dead, parked } = this.#searchedBelow;
     this.#searchedBelow = { dead: Math.min(dead, this.#leftOutFrom), parked: Math.min(parked, this.#leftOutFrom) };
-    for await (const { records } of backgroundReader(later, WAITING).between(
-      this.#leftOutFrom,
-      this.#follower.position,
-    ))
+    for await (const { records } of this.#reader.between(this.#leftOutFrom, this.#follower.position))
       for (const record of records) {
-        if (this.#failures.size >= failuresMax) return;
+        if (this.#failures.size >= this.#failuresMax) return;
         if ((this.#copies.at(record.offset)?.kind ?? "later") !== "later") this.#add(copyOf(record, this.#options)!);
         this.#leftOutFrom = record.offset + 1;
       }
@@ -280,16 +291,15 @@ export class FailureIndex {
   }
 
   #take(record: TaskRecord): void {
-    const { storedId, failuresMax = FAILURES_MAX } = this.#options;
     const { offset, key } = record;
     const copy = copyOf(record, this.#options);
     if (copy === null) return this.forget(endedBy(record));
-    const [hi, lo] = hashOf(storedId(copy.taskId));
+    const [hi, lo] = hashOf(this.storedId(copy.taskId));
     const keyHash = Bun.hash.xxHash32(key ?? String(offset));
     const replaced = this.#copies.add({ offset, kind: copy.kind, flags: 0, hi, lo, keyHash });
     if (replaced >= 0) this.forget(replaced);
     if (copy.kind === "later") return;
-    if (this.#failures.size >= failuresMax) this.#leftOutFrom = Math.min(this.#leftOutFrom, offset);
+    if (this.#failures.size >= this.#failuresMax) this.#leftOutFrom = Math.min(this.#leftOutFrom, offset);
     if (this.#leftOutFrom === Infinity) this.#add(copy);
   }
 
