@@ -1,11 +1,10 @@
 /** Finds the tasks of a rerun or a close, and makes the decision for each. A task that gets none is counted, with the reason. */
 import type { CopiesRecord } from "../../coordinator/coordinator.ts";
 import { VouchError } from "../../support/errors.ts";
-import { closeRecord, type DecisionRecord, mayHaveRun, rerunRecord, type Sender } from "../../tasks/decision.ts";
+import { closeRecord, type DecisionRecord, mayHaveRun, rerunRecord } from "../../tasks/decision.ts";
 import { textIn } from "../../tasks/headers.ts";
 import { LetterHeader, wasOverruled } from "../../tasks/letter.ts";
 import type { Addressee } from "../../tasks/sent-back.ts";
-import type { OpenCopy } from "../../runtime/open-tasks/copy-records.ts";
 import type { JournalScan } from "../../runtime/journal/journal-scan.ts";
 import { vouchedTo } from "../../runtime/open-tasks/vouched.ts";
 import { hasPlaceholder } from "../failed/error-pattern.ts";
@@ -60,24 +59,9 @@ export class Choice {
 
   /** Reads only as far as it is asked. Tasks that fail after its start are never chosen. */
   async *tasks(): AsyncGenerator<Chosen> {
-    const { request, tally } = this.#options;
+    const { request, tally, lazy } = this.#options;
     tally.doing = `reading the open tasks of ${request.topic}`;
     await this.#catchUp();
-    yield* this.#failed(request);
-  }
-
-  /** J13: what the owner has stored is true for the entries that are still open after it was read. */
-  async #catchUp(): Promise<void> {
-    const { lazy, stored, signal } = this.#options;
-    signal.throwIfAborted();
-    this.#stored = await stored();
-    await lazy.update();
-    lazy.index.requireEntries();
-    lazy.index.requireVersion((this.#version ??= lazy.index.version));
-  }
-
-  async *#failed(request: Selecting): AsyncGenerator<Chosen> {
-    const { tally, lazy } = this.#options;
     const named = request.ids === undefined ? null : await this.#named(request, request.ids);
     const entries = named === null ? await this.#matching(request) : [...named.keys()];
     if (request.action === "rerun" && request.didNotHappen === true && request.asOf === undefined)
@@ -96,6 +80,16 @@ export class Choice {
       }
       for (const entry of left) tally.count(named?.get(entry) ?? "", "stale");
     }
+  }
+
+  /** J13: what the owner has stored is true for the entries that are still open after it was read. */
+  async #catchUp(): Promise<void> {
+    const { lazy, stored, signal } = this.#options;
+    signal.throwIfAborted();
+    this.#stored = await stored();
+    await lazy.update();
+    lazy.index.requireEntries();
+    lazy.index.requireVersion((this.#version ??= lazy.index.version));
   }
 
   async #matching(request: Selecting): Promise<number[]> {
@@ -231,19 +225,12 @@ export class Choice {
   }
 
   #decide(request: Selecting, { copy, letter }: LoadedCopy): Chosen["decide"] {
-    const entry = this.#vouched(copy);
+    const { group, dedupEpoch } = this.#options;
+    const entry = { ...copy, checkedTo: vouchedTo(copy, this.#stored!) };
+    const sender = { group, dedupEpoch, topic: request.topic, by: request.by };
     return (partition) =>
       request.action === "close"
-        ? closeRecord(entry, { ...this.#sender(partition), happened: request.happened })
-        : rerunRecord(entry, letter!, { ...this.#sender(partition), didNotHappen: request.didNotHappen === true });
-  }
-
-  #vouched(copy: OpenCopy): OpenCopy {
-    return { ...copy, checkedTo: vouchedTo(copy, this.#stored!) };
-  }
-
-  #sender(partition: number): Sender {
-    const { group, dedupEpoch, request } = this.#options;
-    return { group, dedupEpoch, topic: request.topic, by: request.by, partition };
+        ? closeRecord(entry, { ...sender, partition, happened: request.happened })
+        : rerunRecord(entry, letter!, { ...sender, partition, didNotHappen: request.didNotHappen === true });
   }
 }

@@ -13,7 +13,7 @@ import { Choice } from "./choice.ts";
 import { DecisionRun } from "./decision-run.ts";
 import type { Acting } from "./marking.ts";
 import { NamedTasks } from "./named-tasks.ts";
-import { OpenRecords, type ActingNode } from "./open-records.ts";
+import { isUntouched, OpenRecords, type ActingNode } from "./open-records.ts";
 import { type DecisionRequest, Tally } from "./tally.ts";
 import { WaitingTasks } from "./waiting-tasks.ts";
 
@@ -87,7 +87,7 @@ export class Decisions {
       const found = await records.inBacklog(new Set(asked.keys()), commits, stop.signal);
       return found.map(({ id, partition, record }) => {
         const [mark, standing] = [marks.of(record, partition), records.standingOf([partition, record.offset], commits)];
-        const isCancelled = mark?.isConfirmed === true && (standing === "unread" || standing === "unclaimed");
+        const isCancelled = mark?.isConfirmed === true && isUntouched(standing);
         return {
           id: asked.get(id)!,
           place: `${topic}:${partition}:${record.offset}`,

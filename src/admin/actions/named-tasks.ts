@@ -15,7 +15,7 @@ import { isTickOffset } from "../../tasks/records/tick.ts";
 import type { FoundRecord } from "./backlog-index.ts";
 import type { Chosen } from "./choice.ts";
 import { type Acting, newMark, PATIENCE_MS, pauseSince, readCancels, storeMark } from "./marking.ts";
-import type { Commits, FoundCopy, Standing } from "./open-records.ts";
+import { type Commits, type FoundCopy, isUntouched } from "./open-records.ts";
 import type { DecisionRequest } from "./tally.ts";
 
 export interface NamedTasksOptions extends Acting {
@@ -84,23 +84,15 @@ export class NamedTasks {
       await this.#takeUnmoved(unmoved(), commits);
       if (!found.every((each) => this.#rowed.has(placeOf(each).join())))
         [copies] = await Promise.all([readCopies(), this.#catchUp()]);
-      await decide(
-        await this.#choose(
-          copies.filter((each) => !decided.has(originOf(each))),
-          commits,
-        ),
-        tally,
-      );
+      const undecided = copies.filter((each) => !decided.has(originOf(each)));
+      await decide(await this.#choose(undecided, commits), tally);
     }
     await this.#countLeft(copies);
   }
 
   async #takeUnmoved(found: readonly FoundRecord[], commits: Commits): Promise<void> {
     const { records, request, tally, refusal } = this.#options;
-    const rows = await this.#rows(
-      found.map(({ id }) => id),
-      OutcomeClass.unknown,
-    );
+    const rows = await this.#rows(found.map(({ id }) => id));
     const running = await this.#running(
       found.map((each) => [each.id, placeOf(each)]),
       commits,
@@ -158,7 +150,7 @@ export class NamedTasks {
     }
     await this.#catchUp(position);
     // Another record with the id can have run meanwhile.
-    const rows = await this.#rows(cancelled, OutcomeClass.unknown);
+    const rows = await this.#rows(cancelled);
     for (const id of cancelled) tally.count(this.#answer(id), mayHaveRun(rows.get(id)!) ? "too-late" : "cancelled");
     for (const { id } of open.values())
       tally.count(this.#answer(id), "pending", "it does not start any more, but it may have begun");
@@ -168,10 +160,7 @@ export class NamedTasks {
   async #choose(copies: readonly FoundCopy[], commits: Commits): Promise<Chosen[]> {
     const { records, request, tally } = this.#options;
     const { node, topic, cell, lazy } = records;
-    const rows = await this.#rows(
-      copies.map(({ copy }) => lazy.index.storedId(copy.taskId)),
-      OutcomeClass.unknown,
-    );
+    const rows = await this.#rows(copies.map(({ copy }) => lazy.index.storedId(copy.taskId)));
     const marks = node.parts.pauses.marksOf(topic);
     const asked = request.action === "cancel" || request.runAt === "now" ? 0 : parseZonedTime(request.runAt);
     // With an earlier time, a mark that has left the task would cover it.
@@ -227,10 +216,7 @@ export class NamedTasks {
     const { index } = records.lazy;
     if (this.#left.size > 0) await this.#catchUp();
     const failed = new Set(copies.flatMap(({ copy, task }) => (task === null ? index.storedId(copy.taskId) : [])));
-    const rows = await this.#rows(
-      [...this.#left].flatMap((id) => index.storedIdsOf(id)),
-      OutcomeClass.failed,
-    );
+    const rows = await records.rowsOf(new Set([...this.#left].flatMap((id) => index.storedIdsOf(id))));
     for (const id of this.#left) {
       const stored = index.storedIdsOf(id);
       const was = pastOf(stored.flatMap((each) => rows.get(each)!));
@@ -252,8 +238,9 @@ export class NamedTasks {
     return new Set((await Promise.all(asking)).flat());
   }
 
-  #rows(ids: readonly string[], lowest: OutcomeClass): Promise<Map<string, TaskRow[]>> {
-    return this.#options.records.rowsOf(new Set(ids), lowest);
+  /** The rows that tell whether a task may have run, or is cancelled. */
+  #rows(ids: readonly string[]): Promise<Map<string, TaskRow[]>> {
+    return this.#options.records.rowsOf(new Set(ids), OutcomeClass.unknown);
   }
 
   /** Waits until this node has read the journal up to `end`. By default, that is where it ends now. */
@@ -284,10 +271,6 @@ export class NamedTasks {
 
 function placeOf({ partition, record }: FoundRecord): Place {
   return [partition, record.offset];
-}
-
-function isUntouched(standing: Standing | null): boolean {
-  return standing === "unread" || standing === "unclaimed";
 }
 
 function originOf({ task }: FoundCopy): string {

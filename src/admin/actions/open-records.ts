@@ -38,6 +38,10 @@ export interface Commits {
  */
 export type Standing = "final" | "may-run" | "claimed" | "unclaimed" | "unread";
 
+export function isUntouched(standing: Standing | null): boolean {
+  return standing === "unread" || standing === "unclaimed";
+}
+
 export interface FoundCopy {
   readonly copy: OpenCopy;
   /** Null for the entry of a dead or parked task. */

@@ -3,7 +3,7 @@ import type { TaskType } from "../../api/define.ts";
 import { LATER_FROM, toPartitionId } from "../../core/protocol/identity.ts";
 import type { FailedPage, FailedReport, FailedTask, FailureGroup, OpenTask } from "../../inspect/failures.ts";
 import { describeError, VouchError } from "../../support/errors.ts";
-import { endsWithin } from "../../support/waiting.ts";
+import { answerWithin, endsWithin } from "../../support/waiting.ts";
 import type { Addressee } from "../../tasks/sent-back.ts";
 import { hashedTaskId } from "../../tasks/task-id.ts";
 import type { TaskAdmin, TaskLog } from "../../task-log/task-log.ts";
@@ -218,7 +218,6 @@ export class FailedTasks {
 }
 
 /** A server that is away must not keep a person from the rest of the answer. */
-async function answerOr<Answer>(otherwise: Answer, asked: Promise<Answer>): Promise<Answer> {
-  const answer = asked.catch(() => otherwise);
-  return (await endsWithin(answer, READ_WITHIN_MS)) ? answer : otherwise;
+function answerOr<Answer>(otherwise: Answer, asked: Promise<Answer>): Promise<Answer> {
+  return answerWithin(asked, READ_WITHIN_MS).catch(() => otherwise);
 }

@@ -6,7 +6,7 @@ import {
   toPartitionId,
   topicIndexOf,
 } from "../../core/protocol/identity.ts";
-import { describeError, VouchError } from "../../support/errors.ts";
+import { describeError } from "../../support/errors.ts";
 import type { Runner } from "../../execution/runner.ts";
 import { taskIdsOf } from "../../tasks/task-id.ts";
 import type { NodeStatus } from "../../inspect/node-status.ts";
@@ -18,7 +18,7 @@ import {
 } from "../../inspect/task/task-answer.ts";
 import type { TaskEnd } from "../../inspect/task/task-end.ts";
 import type { IdInTopic, TaskQuery, TaskView } from "../../inspect/task/task-view.ts";
-import { endsWithin } from "../../support/waiting.ts";
+import { answerWithin } from "../../support/waiting.ts";
 import type { BatchHasher } from "../../runtime/topics/batch-hasher.ts";
 import type { LetterWatch } from "../alarms/letter-watch.ts";
 import type { Journal } from "../../runtime/journal/journal.ts";
@@ -38,8 +38,8 @@ interface Sources {
   readonly names: PartitionNames;
   readonly hasher: BatchHasher;
   readonly journal: Journal;
-  readonly notes?: Pick<TaskNotes, "of">;
-  readonly letters?: Pick<LetterWatch, "isGone" | "originsOf">;
+  readonly notes: Pick<TaskNotes, "of">;
+  readonly letters: Pick<LetterWatch, "isGone" | "originsOf">;
   readonly query: (query: TaskQuery) => TaskView;
   readonly status: () => NodeStatus;
 }
@@ -54,7 +54,7 @@ export async function answerTask(question: TaskQuestion, sources: Sources): Prom
   const answer = nodeTaskAnswer(question, sources.status(), found, new Date());
   // A former owner of the partition keeps its notes, because another node writes the row.
   for (const { topic, partition, offset } of [...answer.records, ...answer.journal.ends]) {
-    const note = sources.notes?.of(toPartitionId(sources.names.topics.indexOf(topic), partition), offset);
+    const note = sources.notes.of(toPartitionId(sources.names.topics.indexOf(topic), partition), offset);
     if (note !== undefined) details.push(detailsOf(note, topic, answer.nodeId));
   }
   return details.length === 0 ? answer : { ...answer, details: mergeDetails(details) };
@@ -71,10 +71,8 @@ export function answerAtOnce(id: string, sources: Sources): InstantAnswer {
 async function findTask(question: TaskQuestion, sources: Sources, details: TaskDetails[]): Promise<NodeKnowledge> {
   const query = taskQuery(question, sources);
   const view = sources.query(query);
-  const reading = readJournal(query, view, sources, details);
   try {
-    if (await endsWithin(reading, JOURNAL_MS)) return await reading;
-    throw new VouchError("unavailable", `no answer within ${JOURNAL_MS} ms`);
+    return await answerWithin(readJournal(query, view, sources, details), JOURNAL_MS);
   } catch (error) {
     return { view, journal: { ends: [], trouble: `the journal cannot be read: ${describeError(error)}` } };
   }
@@ -152,7 +150,7 @@ async function endsOfCopies(
   { letters, journal, names }: Sources,
   details: TaskDetails[],
 ): Promise<readonly TaskEnd[]> {
-  const origins = ((await letters?.originsOf(topic, id)) ?? []).slice(-COPIES_MAX);
+  const origins = (await letters.originsOf(topic, id)).slice(-COPIES_MAX);
   const records = origins.flatMap((origin) => recordOf(origin, names) ?? []);
   const ends = await Promise.all(records.map((record) => journal.search.at(placeOf(record, names), true, details)));
   return ends.flat().filter(({ taskId }) => taskId === id);
@@ -163,7 +161,7 @@ async function withLoss<End extends TaskEnd>(end: End, all: readonly End[], { le
   const { topic, taskId, outcome, at } = end;
   if (outcome !== "later" || taskId === null) return end;
   if (all.some((other) => other.topic === topic && other.taskId === taskId && other.at > at)) return end;
-  return (await letters?.isGone(topic, taskId, Date.parse(at))) === true ? { ...end, isGone: true } : end;
+  return (await letters.isGone(topic, taskId, Date.parse(at))) ? { ...end, isGone: true } : end;
 }
 
 function placeOf({ partitionId, offset }: NonNullable<TaskQuery["record"]>, names: PartitionNames): Place {
