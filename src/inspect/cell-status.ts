@@ -16,7 +16,14 @@ import { type AskedNodes, type AskOptions, askUrlFor, type NodeReply } from "./a
 import type { DropReason } from "../core/counters.ts";
 import { DROP_REASONS, droppedTasks } from "./drop-text.ts";
 import { columns, countText, rangesText, table, wrap } from "./layout.ts";
-import { dedupWindowTexts, type NodeStatus, partitionName, pauseTexts, topicWaitTexts } from "./node-status.ts";
+import {
+  dedupWindowTexts,
+  type NodeStatus,
+  partitionName,
+  pauseTexts,
+  stoppedPartitions,
+  topicWaitTexts,
+} from "./node-status.ts";
 import { newestSchedules, schedulesOfNode, scheduleText } from "./schedules.ts";
 import { ageText } from "./words.ts";
 
@@ -166,15 +173,12 @@ function sharedAlarmNotes({ members }: CellView): string[] {
 }
 
 /** A stopped partition has a note of its own, so its alarm is left out. */
-function alarmNotes({ alarms, raised, topics, core }: NodeStatus): readonly string[] {
-  if (raised === undefined) return alarms;
-  const reasons = new Map(
-    core.partitions.map(({ pid: partitionId, stopped }) => [partitionName(topics, partitionId), stopped]),
+function alarmNotes(status: NodeStatus): readonly string[] {
+  if (status.raised === undefined) return status.alarms;
+  const stopped = stoppedPartitions(status);
+  const shown = status.raised.filter(
+    ({ subject, message }) => !stopped.some(({ name, why }) => name === subject && message.endsWith(why)),
   );
-  const shown = raised.filter(({ subject, message }) => {
-    const reason = reasons.get(subject) ?? "";
-    return reason === "" || !message.endsWith(reason);
-  });
   return [...Map.groupBy(shown, ({ alarm }) => alarm)].flatMap(([alarm, all]) => [
     ...all.slice(0, NOTES_MAX).map(({ message }) => message),
     ...(all.length > NOTES_MAX ? [`and ${all.length - NOTES_MAX} more alarms ${alarm}; --json has them all`] : []),
@@ -252,10 +256,10 @@ function shareTable(rows: readonly PartitionRow[]): string {
     const { partitionId: first, topics, owner } = share[0]!;
     const known = share.flatMap(({ lag }) => (lag === null ? [] : [lag]));
     const unknown = known.length < share.length;
-    const count = (state: PartitionRow["state"]): string => {
+    const states = (["stopped", "paused", "held back", "no answer"] as const).flatMap((state) => {
       const found = share.filter((row) => row.state === state).length;
-      return found === 0 ? "" : `${found} ${state}`;
-    };
+      return found === 0 ? [] : `${found} ${state}`;
+    });
     const [topic = ""] = partitionName(topics, first).split("/");
     return [
       topic,
@@ -264,9 +268,7 @@ function shareTable(rows: readonly PartitionRow[]): string {
       rangesText(share.map(({ partitionId }) => partitionOf(partitionId) % LATER_FROM)),
       unknown ? "?" : countText(known.reduce((sum, lag) => sum + lag, 0)),
       unknown ? "?" : countText(Math.max(...known)),
-      [count("stopped"), count("paused"), count("held back"), count("no answer")]
-        .filter((text) => text !== "")
-        .join(", "),
+      states.join(", "),
     ];
   });
   return `${table(SHARE_HEADINGS, lines, columns)}\n(--partitions lists each)`;

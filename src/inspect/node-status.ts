@@ -68,17 +68,19 @@ export function partitionName(topics: readonly string[], partitionId: PartitionI
   return logPlace(topics[topicIndexOf(partitionId)] ?? "?", partitionOf(partitionId), "/");
 }
 
+export function stoppedPartitions({ topics, core }: NodeStatus): { topic: string; name: string; why: string }[] {
+  return core.partitions.flatMap(({ pid, stopped: why }) =>
+    why === "" ? [] : { topic: topics[topicIndexOf(pid)]!, name: partitionName(topics, pid), why },
+  );
+}
+
 export function readiness(node: NodeStatus | null, startingOn = ""): readonly Check[] {
   if (node === null) return [{ name: "started", ok: false, detail: startingText(startingOn) }];
   const { core } = node;
   const check = (name: string, ok: boolean, detail: string): Check => ({ name, ok, detail: ok ? "" : detail });
   const serving = core.role === "leader" || core.role === "member";
   const waiting = core.waitingFor === "" ? `${core.role}, not a member` : core.waitingFor;
-  const stopped = core.partitions.filter((partition) => partition.stopped !== "");
-  const troubles = [
-    ...stopped.map(({ pid: partitionId, stopped: why }) => `${partitionName(node.topics, partitionId)}: ${why}`),
-    ...node.unreadable,
-  ];
+  const troubles = [...stoppedPartitions(node).map(({ name, why }) => `${name}: ${why}`), ...node.unreadable];
   const withoutAlarm = (name: string, alarm: AlarmName): Check => {
     const messages = messagesOf(node, alarm);
     return check(name, messages.length === 0, messages.join("; "));

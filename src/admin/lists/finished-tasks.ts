@@ -1,8 +1,7 @@
 /** Lists finished tasks from the journal, the newest first. A cursor is a journal offset and a row of that record. */
-import { logPlace } from "../../core/protocol/identity.ts";
 import { byTime } from "../../inspect/history.ts";
 import type { ListedTask, ListPage, ListQuestion } from "../../inspect/lists/task-list.ts";
-import { endText, isSecondHand, type Outcome, type TaskEnd, timeText } from "../../inspect/task/task-end.ts";
+import { endText, isSecondHand, type Outcome, placeOf, type TaskEnd, timeText } from "../../inspect/task/task-end.ts";
 import type { JournalSearch } from "../../runtime/journal/journal-search.ts";
 import { type Cursor, cursorText, idMatcher, PAGE_BYTES, PAGE_MS, parseCursor } from "./paging.ts";
 
@@ -44,10 +43,6 @@ export async function finishedTasks(search: JournalSearch, question: ListQuestio
     if (search.bytesRead >= bytesMax || performance.now() >= endsAt) return page([chunk.from, 0]);
   }
   return page(null);
-}
-
-function placeOf({ topic, partition, offset }: TaskEnd): string {
-  return `${logPlace(topic, partition)}:${offset}`;
 }
 
 function listed(end: TaskEnd): ListedTask {

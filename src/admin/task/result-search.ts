@@ -1,6 +1,6 @@
 /** Finds the ends of many tasks at once, from this node's index of the journal. It asks no other node. */
 import { RecentMap } from "../../core/collections/recent-map.ts";
-import { placeOf } from "../../inspect/task/task-merge.ts";
+import { placeOf } from "../../inspect/task/task-end.ts";
 import { resultOf, type TaskResult } from "../../inspect/task/task-result.ts";
 import { taskIdsOf } from "../../tasks/task-id.ts";
 import type { Decisions } from "../actions/decisions.ts";

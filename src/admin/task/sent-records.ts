@@ -2,7 +2,7 @@
 import type { TaskType } from "../../api/define.ts";
 import { LATER_FROM } from "../../core/protocol/identity.ts";
 import type { TaskRecordReport } from "../../inspect/task/task-answer.ts";
-import { placeOf } from "../../inspect/task/task-merge.ts";
+import { placeOf } from "../../inspect/task/task-end.ts";
 import type { SentRecord } from "../../inspect/task/task-story.ts";
 import { describeError } from "../../support/errors.ts";
 import { endsWithin } from "../../support/waiting.ts";

@@ -1,6 +1,6 @@
 /** Asks all nodes about one task, and adds its time line, its runs, its records and its open copies. */
 import type { TaskQuestion, TaskReport } from "../../inspect/task/task-answer.ts";
-import { placeOf } from "../../inspect/task/task-merge.ts";
+import { placeOf } from "../../inspect/task/task-end.ts";
 import type { TaskStory } from "../../inspect/task/task-story.ts";
 import { detailsIn, timelineOf } from "../../inspect/task/timeline.ts";
 import type { FailedTasks } from "../failed/failed-tasks.ts";

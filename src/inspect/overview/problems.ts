@@ -1,5 +1,5 @@
 /** Finds what is wrong with a cell. Within a level, a cause comes before what it leads to. */
-import { partitionName } from "../node-status.ts";
+import { stoppedPartitions } from "../node-status.ts";
 import { alarmProblems, type WeighedProblem } from "./alarm-problems.ts";
 import type { CellFacts, Census } from "./cell-facts.ts";
 import { dueTasks, type Problem, type TopicOverview } from "./overview.ts";
@@ -21,16 +21,10 @@ export function problemsOf(
   topics: readonly TopicOverview[],
   rates: Rates,
 ): { readonly problems: Problem[]; readonly headline: string | undefined } {
+  const topicsIn = (names: readonly string[]): TopicOverview[] => topics.filter(({ topic }) => names.includes(topic));
   const tasksIn = (names: readonly string[]): number =>
-    topics.reduce(
-      (sum, each) => sum + (names.includes(each.topic) ? dueTasks(each) + failuresOf(each.topic, rates) : 0),
-      0,
-    );
-  const errorsOf = (names: readonly string[]): string =>
-    errorsAdvice(
-      topics.filter(({ topic }) => names.includes(topic)),
-      rates,
-    );
+    topicsIn(names).reduce((sum, each) => sum + dueTasks(each) + failuresOf(each.topic, rates), 0);
+  const errorsOf = (names: readonly string[]): string => errorsAdvice(topicsIn(names), rates);
   const all: WeighedProblem[] = [
     ...leaderProblems(census),
     ...alarmProblems(census.answered, tasksIn, errorsOf),
@@ -85,11 +79,8 @@ function leaderProblems(census: Census): Problem[] {
 
 /** Those without an alarm, as on a node of an older release. */
 function stoppedProblems({ answered }: Census): Problem[] {
-  const stopped = answered.flatMap(({ topics, core, raised = [] }) =>
-    core.partitions
-      .filter((partition) => partition.stopped !== "")
-      .map(({ pid: partitionId, stopped: why }) => ({ name: partitionName(topics, partitionId), why }))
-      .filter(({ name }) => !raised.some(({ subject }) => subject === name)),
+  const stopped = answered.flatMap((node) =>
+    stoppedPartitions(node).filter(({ name }) => !node.raised?.some(({ subject }) => subject === name)),
   );
   if (stopped.length === 0) return [];
   const text = `${listText(stopped.map(({ name }) => name))} stopped`;

@@ -2,7 +2,7 @@
 import { partitionOf, topicIndexOf } from "../../core/protocol/identity.ts";
 import { idText } from "../../support/escape.ts";
 import { rangesText } from "../layout.ts";
-import { partitionName } from "../node-status.ts";
+import { partitionName, stoppedPartitions } from "../node-status.ts";
 import { type CellFacts, type Census, historyOf } from "./cell-facts.ts";
 import { counted, durationText, listText } from "../words.ts";
 
@@ -28,11 +28,8 @@ function shortened(texts: readonly string[], state: string): readonly string[] {
 }
 
 function stoppedTexts(topic: string, { answered }: Census): string[] {
-  return answered.flatMap(({ topics, core }) =>
-    core.partitions
-      .filter(({ pid: partitionId, stopped }) => stopped !== "" && topics[topicIndexOf(partitionId)] === topic)
-      .map(({ pid: partitionId, stopped }) => `${partitionName(topics, partitionId)} is stopped: ${stopped}`),
-  );
+  const stopped = answered.flatMap(stoppedPartitions).filter((each) => each.topic === topic);
+  return stopped.map(({ name, why }) => `${name} is stopped: ${why}`);
 }
 
 function unownedTexts(topic: string, { answered, unowned, absent, gone }: Census): string[] {

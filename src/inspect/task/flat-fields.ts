@@ -68,18 +68,20 @@ interface NodeView {
   readonly record: Omit<RecordView, "partitionId">;
 }
 
+export function isCommitted({ place, offset }: NodeView["record"]): boolean {
+  return place.from >= 0 && offset >= place.from && offset < place.watermark;
+}
+
 export function flatFields(
   { live, end }: { readonly live: LiveReport | null; readonly end: TaskEnd | null },
   views: readonly NodeView[],
   nowMs: number,
 ): FlatFields {
-  const isBelowWatermark = ({ record: { place, offset } }: NodeView): boolean =>
-    place.from >= 0 && offset >= place.from && offset < place.watermark;
   return {
     ...(live ?? { ...NOT_LIVE, attempts: end?.attempts ?? 0 }),
     ...endFields(end, nowMs),
     // Nodes keep each record until it is committed.
-    committed: views.length === 0 || views.some(isBelowWatermark),
+    committed: views.length === 0 || views.some(({ record }) => isCommitted(record)),
     outcome: live !== null || end === null ? "" : OUTCOMES[end.outcome],
     views: views.map(({ nodeId, record: { own, entry } }) => ({ nodeId, view: own?.state ?? entry?.phase ?? "" })),
   };

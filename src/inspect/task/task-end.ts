@@ -227,7 +227,7 @@ function tookText({ tookMs }: TaskEnd): string {
 function firstText({ topic, first }: TaskEnd): string {
   if (first === null) return "another record was executed";
   const at = first.at === null ? "" : ` at ${timeText(first.at)}`;
-  return `${logPlace(topic, first.partition)}:${first.offset} was executed${at}`;
+  return `${placeOf({ topic, ...first })} was executed${at}`;
 }
 
 /** `at` is a text in ISO 8601, or milliseconds since 1970. */
@@ -240,14 +240,16 @@ export function historyLine(end: TaskEnd): string {
   return escapeText(`${timeText(end.at)}  ${nameText(end)}  ${endText(end)}`);
 }
 
+type RecordPlace = Pick<TaskEnd, "topic" | "partition" | "offset">;
+
+export function placeOf({ topic, partition, offset }: RecordPlace): string {
+  return `${logPlace(topic, partition)}:${offset}`;
+}
+
 /** Returns the record's place, and its task id if the record has an id of its own. */
-export function nameText({
-  topic,
-  partition,
-  offset,
-  taskId,
-}: Pick<TaskEnd, "topic" | "partition" | "offset" | "taskId">): string {
-  const place = `${logPlace(topic, partition)}:${offset}`;
+export function nameText(record: RecordPlace & Pick<TaskEnd, "taskId">): string {
+  const { topic, partition, offset, taskId } = record;
+  const place = placeOf(record);
   const isDefault = taskId?.startsWith(`${topic}@`) === true && taskId.endsWith(`:${partition}:${offset}`);
   return taskId === null || taskId === "" || isDefault ? place : `${place} (task ${idText(taskId)})`;
 }

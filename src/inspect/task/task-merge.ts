@@ -3,9 +3,9 @@
  * journal about finished tasks.
  */
 import type { LeaderInfo } from "../../coordinator/coordinator.ts";
-import { logPlace, nodeIdOf } from "../../core/protocol/identity.ts";
+import { nodeIdOf } from "../../core/protocol/identity.ts";
 import type { RaisedAlarm } from "../alarm-names.ts";
-import { flatFields, type LiveReport } from "./flat-fields.ts";
+import { flatFields, isCommitted, type LiveReport } from "./flat-fields.ts";
 import {
   type AskedEnd,
   type NodeRecord,
@@ -17,7 +17,7 @@ import {
   type TaskReport,
   type TaskState,
 } from "./task-answer.ts";
-import { isSecondHand, OUTCOMES, type TaskEnd } from "./task-end.ts";
+import { isSecondHand, OUTCOMES, placeOf, type TaskEnd } from "./task-end.ts";
 import { endedText, liveText, lostText, unknownText } from "./task-text.ts";
 import type { EntryView, LeaderView, OwnState } from "./task-view.ts";
 import type { Wait } from "./task-waits.ts";
@@ -41,11 +41,9 @@ export function mergeTask(
   const places = new Set([...viewsOf.keys(), ...endsOf.keys()]);
   const nowMs = Math.max(...answers.map(({ at }) => Date.parse(at)));
   const shortages = answers.flatMap((answer) => answer.shortages ?? []);
-  const records = [...places].map((place) =>
-    recordReport(viewsOf.get(place) ?? [], endsOf.get(place) ?? [], shortages, nowMs),
+  const records = sortedByInterest(
+    [...places].map((place) => recordReport(viewsOf.get(place) ?? [], endsOf.get(place) ?? [], shortages, nowMs)),
   );
-  const outdated = outdatedOf(records);
-  records.sort((a, b) => byInterest(a, b, outdated));
   const leading = answers.filter((answer) => answer.leads).sort((a, b) => b.epoch - a.epoch)[0];
   const [first] = records;
   const named = leading ?? leader;
@@ -64,9 +62,7 @@ export function mergeTask(
 
 /** For the journal alone, without a node. The most telling record is first. */
 export function reportsOfEnds(ends: readonly AskedEnd[], nowMs: number): TaskRecordReport[] {
-  const records = [...Map.groupBy(ends, placeOf).values()].map((some) => recordReport([], some, [], nowMs));
-  const outdated = outdatedOf(records);
-  return records.sort((a, b) => byInterest(a, b, outdated));
+  return sortedByInterest([...Map.groupBy(ends, placeOf).values()].map((some) => recordReport([], some, [], nowMs)));
 }
 
 /** What keeps the tasks of this topic from starting, or those of any topic if `topic` is "". */
@@ -75,17 +71,16 @@ function shortageText(shortages: readonly RaisedAlarm[], topic: string): string 
   return [...new Map(concerning.map(({ subject, message }) => [subject, message])).values()].join("; ");
 }
 
-export function placeOf({ topic, partition, offset }: Pick<NodeRecord, "topic" | "partition" | "offset">): string {
-  return `${logPlace(topic, partition)}:${offset}`;
-}
-
-function byInterest(a: TaskRecordReport, b: TaskRecordReport, outdated: ReadonlySet<TaskRecordReport>): number {
+function sortedByInterest(records: readonly TaskRecordReport[]): TaskRecordReport[] {
+  const outdated = outdatedOf(records);
   // Who asks about a record that has moved to `<topic>.later` wants to know what became of it there.
   const leads = (each: TaskRecordReport): boolean => each.asked && !(outdated.has(each) && each.state === "later");
-  if (leads(a) !== leads(b)) return leads(a) ? -1 : 1;
-  if (outdated.has(a) !== outdated.has(b)) return outdated.has(a) ? 1 : -1;
-  if (outdated.has(a)) return Date.parse(b.end!.at) - Date.parse(a.end!.at);
-  return TASK_STATES.indexOf(a.state) - TASK_STATES.indexOf(b.state) || a.offset - b.offset;
+  return records.toSorted((a, b) => {
+    if (leads(a) !== leads(b)) return leads(a) ? -1 : 1;
+    if (outdated.has(a) !== outdated.has(b)) return outdated.has(a) ? 1 : -1;
+    if (outdated.has(a)) return Date.parse(b.end!.at) - Date.parse(a.end!.at);
+    return TASK_STATES.indexOf(a.state) - TASK_STATES.indexOf(b.state) || a.offset - b.offset;
+  });
 }
 
 /** Returns the records without an effect whose task has gone on in another record since. */
@@ -220,8 +215,7 @@ function stateOf({ record, running, owner, keeper, entry, leader }: Sources): Ta
     if (isFinal(entry.phase)) return "finished";
     return entry.holder === "" && (entry.dirty || leader?.suspect === true) ? "doubtful" : "in-flight";
   }
-  const { place, offset } = record;
-  if (place.from >= 0 && offset >= place.from && offset < place.watermark) return "finished";
+  if (isCommitted(record)) return "finished";
   const kept = keeper?.record.own?.state;
   return kept === undefined ? "unknown" : (LIVE_STATES[kept] ?? "finished");
 }
