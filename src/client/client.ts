@@ -146,9 +146,9 @@ class Sender {
   }
 
   wait(topic: unknown, id: unknown, given: unknown = this.#timeoutMs): Promise<TaskResult> {
-    const timeoutMs = TIMEOUT.parse(given);
-    if (timeoutMs === undefined) throw badInput("timeoutMs", String(TIMEOUT.expected), shown(given));
-    return this.#ask("wait", () => this.#waits!.wait(checkedTopic(topic), checkedId(id, "id"), timeoutMs));
+    const timeout = TIMEOUT.type.parse(given);
+    if (!timeout.ok) throw badInput("timeoutMs", timeout.expected, shown(given));
+    return this.#ask("wait", () => this.#waits!.wait(checkedTopic(topic), checkedId(id, "id"), timeout.value));
   }
 
   async close(): Promise<void> {

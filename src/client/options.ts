@@ -1,8 +1,7 @@
 /** The options of `createClient`. */
 import { type KafkaConfig, kafkaOptions, kafkaViolations } from "../config/kafka-options.ts";
 import type { NodeOptions } from "../config/node-options.ts";
-import type { OptionTable } from "../config/option.ts";
-import { hostName } from "../config/option-types.ts";
+import { hostName, type OptionType } from "../config/option-types.ts";
 import { ConfigurationError } from "../support/errors.ts";
 import { isJsonObject, shown } from "../support/values.ts";
 import { QUEUE_BYTES_MAX } from "./outbox.ts";
@@ -37,35 +36,34 @@ export interface ClientSettings extends KafkaConfig {
   readonly queueBytesMax: number;
 }
 
+/** The part of a node's option that a client needs. */
 interface Option<T> {
   readonly default: T;
-  readonly expected: string | ((given: unknown) => string);
-  /** Returns undefined for a wrong value. */
-  readonly parse: (given: unknown) => T | undefined;
+  readonly type: Pick<OptionType<T>, "parse">;
   /** The value can contain a secret, so no message shows it. */
-  readonly isSecret?: boolean;
+  readonly secret?: boolean;
 }
 
 export const TIMEOUT: Option<number> = wholeNumber(30_000, 86_400_000);
 
 const TOKEN: Option<string | (() => string)> = {
-  default: "",
-  expected: "a text without spaces, or a function that returns it",
-  parse: (given) => (typeof given === "function" ? (given as () => string) : tokenOf(given)),
-  isSecret: true,
+  ...option("", "a text without spaces, or a function that returns it", (given) =>
+    typeof given === "function" ? (given as () => string) : tokenOf(given),
+  ),
+  secret: true,
 };
 
 const OWN: { readonly [Name in Exclude<keyof ClientSettings, keyof KafkaConfig>]: Option<ClientSettings[Name]> } = {
-  node: { default: [], expected: "a URL like http://127.0.0.1:7480, or a list of them", parse: urlsOf },
+  node: option([], "a URL like http://127.0.0.1:7480, or a list of them", urlsOf),
   adminToken: TOKEN,
   clientToken: TOKEN,
-  httpCaFile: { default: "", expected: "the path of a file", parse: textOf },
-  httpServerName: { default: "", expected: "a host name", parse: hostOf },
+  httpCaFile: option("", "the path of a file", textOf),
+  httpServerName: option("", "a host name", hostOf),
   timeoutMs: TIMEOUT,
   queueBytesMax: wholeNumber(QUEUE_BYTES_MAX, Number.MAX_SAFE_INTEGER),
 };
 
-const OPTIONS: Readonly<Record<string, Option<unknown>>> = { ...optionsOf(kafkaOptions), ...OWN };
+const OPTIONS: Readonly<Record<string, Option<unknown>>> = { ...kafkaOptions, ...OWN };
 
 /** @throws ConfigurationError with every violation */
 export function clientSettings(options: unknown): ClientSettings {
@@ -74,13 +72,13 @@ export function clientSettings(options: unknown): ClientSettings {
   const violations = Object.keys(options)
     .filter((name) => !Object.hasOwn(OPTIONS, name))
     .map((name) => `unknown option ${shown(name)}; known are ${Object.keys(OPTIONS).join(", ")}`);
-  const entries = Object.entries(OPTIONS).map(([name, option]) => {
+  const entries = Object.entries(OPTIONS).map(([name, { type, default: fallback, secret }]) => {
     const given = options[name];
-    const value = given === undefined ? option.default : option.parse(given);
-    const got = (): string => (option.isSecret ? "something else" : safelyShown(given));
-    const expected = (): string => (typeof option.expected === "string" ? option.expected : option.expected(given));
-    if (value === undefined) violations.push(`${name}: expected ${expected()}, got ${got()}`);
-    return [name, value];
+    if (given === undefined || given === fallback) return [name, fallback];
+    const parsed = type.parse(given);
+    if (parsed.ok) return [name, parsed.value];
+    violations.push(`${name}: expected ${parsed.expected}, got ${secret ? "something else" : safelyShown(given)}`);
+    return [name, fallback];
   });
   const settings = Object.fromEntries(entries) as ClientSettings;
   if (violations.length === 0) violations.push(...relationViolations(settings, options));
@@ -96,17 +94,13 @@ function relationViolations(settings: ClientSettings, options: Readonly<Record<s
   return kafkaViolations(settings, new Set(Object.keys(options).filter((key) => options[key] !== undefined)), String);
 }
 
-function optionsOf(table: OptionTable): Record<string, Option<unknown>> {
-  const entries = Object.entries(table).map(([name, { type, default: fallback, secret = false }]) => {
-    const option: Option<unknown> = {
-      default: fallback,
-      expected: (given) => (type.parse(given) as { readonly expected: string }).expected,
-      parse: (given) => (given === fallback ? given : (type.parse(given) as { readonly value?: unknown }).value),
-      isSecret: secret,
-    };
-    return [name, option] as const;
-  });
-  return Object.fromEntries(entries);
+/** `read` returns undefined for a wrong value. */
+function option<T>(fallback: NoInfer<T>, expected: string, read: (given: unknown) => T | undefined): Option<T> {
+  const parse: OptionType<T>["parse"] = (given) => {
+    const value = read(given);
+    return value === undefined ? { ok: false, expected } : { ok: true, value };
+  };
+  return { default: fallback, type: { parse } };
 }
 
 /** A token that was read from its file ends with a line break. */
@@ -128,7 +122,7 @@ function safelyShown(given: unknown): string {
 function wholeNumber(byDefault: number, max: number): Option<number> {
   const fits = (given: unknown): given is number =>
     Number.isInteger(given) && Number(given) >= 1 && Number(given) <= max;
-  return { default: byDefault, expected: `a whole number from 1 to ${max}`, parse: (n) => (fits(n) ? n : undefined) };
+  return option(byDefault, `a whole number from 1 to ${max}`, (given) => (fits(given) ? given : undefined));
 }
 
 function hostOf(given: unknown): string | undefined {

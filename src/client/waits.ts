@@ -4,11 +4,11 @@ import { askedId } from "../inspect/task/asked-id.ts";
 import type { TaskResult } from "../inspect/task/task-result.ts";
 import { VouchError } from "../support/errors.ts";
 import { WakeUp } from "../support/waiting.ts";
+import { split } from "../task-log/split.ts";
 import type { Nodes } from "./nodes.ts";
 
 /** With these, a request stays below a node's limit of 1 MiB. */
-const IDS_MAX = 2_000;
-const BYTES_MAX = 900_000;
+const REQUEST_LIMITS = { countMax: 2_000, bytesMax: 900_000 };
 const PAUSE_MIN_MS = 25;
 const PAUSE_MAX_MS = 1_000;
 
@@ -49,12 +49,8 @@ export class Waits {
       };
       const timer = setTimeout(() => {
         const why = own.trouble === "" ? "" : ` (the last request: ${own.trouble})`;
-        end(
-          new VouchError(
-            "unavailable",
-            `no end of the task is known after ${timeoutMs} ms, and it may still run${why}`,
-          ),
-        );
+        const message = `no end of the task is known after ${timeoutMs} ms, and it may still run${why}`;
+        end(new VouchError("unavailable", message));
       }, timeoutMs);
       const wait = { id: askedId(id), sinceMs: performance.now(), end };
       own.waits.add(wait);
@@ -73,7 +69,8 @@ export class Waits {
     this.#topics.set(topic, own);
     for (await sleep(0); own.waits.size > 0; await sleep(PAUSE_MIN_MS)) {
       const waits = [...own.waits];
-      for (const some of requestsOf(waits)) if (own.waits.size > 0) own.trouble = await this.#ask(topic, some);
+      for (const some of split(waits, bytesOf, REQUEST_LIMITS))
+        if (own.waits.size > 0) own.trouble = await this.#ask(topic, some);
       await own.wakeUp.wait(Math.min(PAUSE_MAX_MS, (performance.now() - waits.at(-1)!.sinceMs) / 10));
     }
     this.#topics.delete(topic);
@@ -98,10 +95,6 @@ export class Waits {
   }
 }
 
-function* requestsOf(waits: readonly Wait[]): Generator<readonly Wait[]> {
-  for (let from = 0, to = 0; from < waits.length; from = to) {
-    for (let bytes = 0; to < waits.length && to - from < IDS_MAX && bytes < BYTES_MAX; to++)
-      bytes += Buffer.byteLength(JSON.stringify(waits[to]!.id));
-    yield waits.slice(from, to);
-  }
+function bytesOf({ id }: Wait): number {
+  return Buffer.byteLength(JSON.stringify(id));
 }
