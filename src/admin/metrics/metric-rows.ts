@@ -12,8 +12,9 @@ export interface MetricRow {
 
 type Labels = MetricRow["labels"];
 
-export function gauge(name: string, help: string, value: number, labels: Labels = {}): MetricRow {
-  return { kind: "gauge", name, help, value, labels };
+/** True is 1. */
+export function gauge(name: string, help: string, value: number | boolean, labels: Labels = {}): MetricRow {
+  return { kind: "gauge", name, help, value: Number(value), labels };
 }
 
 export function counter(name: string, help: string, value: number, labels: Labels = {}): MetricRow {
@@ -22,45 +23,40 @@ export function counter(name: string, help: string, value: number, labels: Label
 
 type CounterName = Exclude<keyof CoreCounters, "limitHits">;
 
-const COUNTERS: Readonly<Record<CounterName, readonly [name: string, help: string, labels: Labels]>> = {
-  executed: ["vouch_tasks_total", "Tasks by outcome", { outcome: "executed" }],
-  dropped: ["vouch_tasks_total", "Tasks by outcome", { outcome: "dropped" }],
-  dead: ["vouch_tasks_total", "Tasks by outcome", { outcome: "dead" }],
-  parked: ["vouch_tasks_total", "Tasks by outcome", { outcome: "parked" }],
-  later: ["vouch_tasks_later_total", "How often a task was moved to <topic>.later, to run when it is due", {}],
-  failedAttempts: ["vouch_attempts_ended_badly_total", "Attempts that failed or ended unknown", { end: "failed" }],
-  unknownEnds: ["vouch_attempts_ended_badly_total", "Attempts that failed or ended unknown", { end: "unknown" }],
-  commits: ["vouch_commits_total", "Commits sent", {}],
-  commitsRefused: [
-    "vouch_commits_failed_total",
-    "Commits that were refused (a rebalance), or whose outcome is unknown",
-    { outcome: "refused" },
-  ],
-  commitsUnknown: [
-    "vouch_commits_failed_total",
-    "Commits that were refused (a rebalance), or whose outcome is unknown",
-    { outcome: "unknown" },
-  ],
-  delivered: ["vouch_delivered_total", "Records delivered", {}],
-  discardedBatches: ["vouch_discarded_batches_total", "Batches discarded: an old ownership, or not continuous", {}],
-  claimed: ["vouch_claimed_total", "Tasks asked for", {}],
-  granted: ["vouch_granted_total", "Tasks granted to this node", {}],
-  started: ["vouch_started_total", "Handler starts, attempts included", {}],
-  doubts: ["vouch_doubts_total", "Tasks that entered the doubtful queue", {}],
-  verdictsLost: ["vouch_verdicts_lost_total", "Verdicts that were outstanding when the leader changed", {}],
-  staleVerdicts: ["vouch_stale_verdicts_total", "Verdicts refused: an old epoch, ownership or revoke", {}],
-  heldAgain: ["vouch_held_again_total", "Granted, unstarted tasks put back by a new epoch or lease", {}],
-  checks: ["vouch_checks_total", "Checks asked", {}],
-  ledgerEntries: [
-    "vouch_ledger_entries_total",
-    "Executed tasks recorded by the leader after their partition moved",
-    {},
-  ],
-  elections: ["vouch_elections_won_total", "Elections won by this node", {}],
-  syncs: ["vouch_syncs_total", "State transfers received", {}],
-  skipped: ["vouch_skipped_offsets_total", "Offsets skipped by a commit that is not this cell's", {}],
-  unexpectedSeen: ["vouch_unexpected_seen_total", "Tasks new to the leader and known to a member's filter", {}],
-  refusedMessages: ["vouch_refused_messages_total", "Messages refused: an old epoch or another incarnation", {}],
+const TASKS = ["vouch_tasks_total", "Tasks by outcome"] as const;
+const BAD_ENDS = ["vouch_attempts_ended_badly_total", "Attempts that failed or ended unknown"] as const;
+const FAILED_COMMITS = [
+  "vouch_commits_failed_total",
+  "Commits that were refused (a rebalance), or whose outcome is unknown",
+] as const;
+
+const COUNTERS: Readonly<Record<CounterName, readonly [name: string, help: string, labels?: Labels]>> = {
+  executed: [...TASKS, { outcome: "executed" }],
+  dropped: [...TASKS, { outcome: "dropped" }],
+  dead: [...TASKS, { outcome: "dead" }],
+  parked: [...TASKS, { outcome: "parked" }],
+  later: ["vouch_tasks_later_total", "How often a task was moved to <topic>.later, to run when it is due"],
+  failedAttempts: [...BAD_ENDS, { end: "failed" }],
+  unknownEnds: [...BAD_ENDS, { end: "unknown" }],
+  commits: ["vouch_commits_total", "Commits sent"],
+  commitsRefused: [...FAILED_COMMITS, { outcome: "refused" }],
+  commitsUnknown: [...FAILED_COMMITS, { outcome: "unknown" }],
+  delivered: ["vouch_delivered_total", "Records delivered"],
+  discardedBatches: ["vouch_discarded_batches_total", "Batches discarded: an old ownership, or not continuous"],
+  claimed: ["vouch_claimed_total", "Tasks asked for"],
+  granted: ["vouch_granted_total", "Tasks granted to this node"],
+  started: ["vouch_started_total", "Handler starts, attempts included"],
+  doubts: ["vouch_doubts_total", "Tasks that entered the doubtful queue"],
+  verdictsLost: ["vouch_verdicts_lost_total", "Verdicts that were outstanding when the leader changed"],
+  staleVerdicts: ["vouch_stale_verdicts_total", "Verdicts refused: an old epoch, ownership or revoke"],
+  heldAgain: ["vouch_held_again_total", "Granted, unstarted tasks put back by a new epoch or lease"],
+  checks: ["vouch_checks_total", "Checks asked"],
+  ledgerEntries: ["vouch_ledger_entries_total", "Executed tasks recorded by the leader after their partition moved"],
+  elections: ["vouch_elections_won_total", "Elections won by this node"],
+  syncs: ["vouch_syncs_total", "State transfers received"],
+  skipped: ["vouch_skipped_offsets_total", "Offsets skipped by a commit that is not this cell's"],
+  unexpectedSeen: ["vouch_unexpected_seen_total", "Tasks new to the leader and known to a member's filter"],
+  refusedMessages: ["vouch_refused_messages_total", "Messages refused: an old epoch or another incarnation"],
 };
 
 const SETTLED: Readonly<Record<keyof DoubtsSettled, string>> = {
@@ -110,7 +106,7 @@ export function metricRows(node: NodeStatus): MetricRow[] {
       version: node.version,
     }),
     gauge("vouch_epoch", "Epoch that this node accepted", core.epoch),
-    gauge("vouch_member", "1 while this node is in the in-sync set", core.member ? 1 : 0),
+    gauge("vouch_member", "1 while this node is in the in-sync set", core.member),
     gauge(
       "vouch_lease_remaining_seconds",
       "How long this node may still start handlers",
@@ -154,10 +150,10 @@ export function metricRows(node: NodeStatus): MetricRow[] {
     rows.push(gauge("vouch_dedup_window_seconds", "How far back a topic remembers task ids", ageMs / 1_000, { topic }));
   for (const topic of node.topics) {
     const isPaused = Object.hasOwn(node.pauses ?? {}, topic);
-    rows.push(gauge("vouch_topic_paused", "1 while a person has paused the topic", isPaused ? 1 : 0, { topic }));
+    rows.push(gauge("vouch_topic_paused", "1 while a person has paused the topic", isPaused, { topic }));
   }
   for (const role of keysOf(ROLES))
-    rows.push(gauge("vouch_role", "1 for the present role", core.role === role ? 1 : 0, { role }));
+    rows.push(gauge("vouch_role", "1 for the present role", core.role === role, { role }));
   for (const key of keysOf(COUNTERS)) {
     const [name, help, labels] = COUNTERS[key];
     rows.push(counter(name, help, core.counters[key], labels));

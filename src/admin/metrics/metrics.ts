@@ -36,19 +36,14 @@ export class NodeMetrics {
     return `${(await this.#registry.metrics()).trimEnd()}\n\n${histograms.join("\n")}`;
   }
 
-  #write(row: MetricRow): void {
-    let metric = this.#metrics.get(row.name);
+  #write({ kind, name, help, labels, value }: MetricRow): void {
+    let metric = this.#metrics.get(name);
     if (metric === undefined) {
-      const configuration = {
-        name: row.name,
-        help: row.help,
-        labelNames: Object.keys(row.labels),
-        registers: [this.#registry],
-      };
-      metric = row.kind === "counter" ? new Counter(configuration) : new Gauge(configuration);
-      this.#metrics.set(row.name, metric);
+      const configuration = { name, help, labelNames: Object.keys(labels), registers: [this.#registry] };
+      metric = kind === "counter" ? new Counter(configuration) : new Gauge(configuration);
+      this.#metrics.set(name, metric);
     }
-    metric.inc(row.labels, row.value);
+    metric.inc(labels, value);
   }
 
   #processRows(): MetricRow[] {
@@ -76,12 +71,9 @@ export class NodeMetrics {
         health.verdictP99Ms / 1_000,
       ),
       ...ALARM_NAMES.map((alarm) =>
-        gauge(
-          "vouch_alarm",
-          "1 while this alarm is raised; the log and /status say what to do",
-          raised.has(alarm) ? 1 : 0,
-          { alarm },
-        ),
+        gauge("vouch_alarm", "1 while this alarm is raised; the log and /status say what to do", raised.has(alarm), {
+          alarm,
+        }),
       ),
     ];
   }
@@ -108,13 +100,8 @@ function partitionRows(node: NodeStatus): MetricRow[] {
         labels,
       ),
       gauge("vouch_watermark", "Every offset below it is committed by the cell", partition.watermark, labels),
-      gauge("vouch_partition_paused", "1 while the partition is paused by a limit", partition.paused ? 1 : 0, labels),
-      gauge(
-        "vouch_partition_stopped",
-        "1 when an alarm stopped the partition",
-        partition.stopped === "" ? 0 : 1,
-        labels,
-      ),
+      gauge("vouch_partition_paused", "1 while the partition is paused by a limit", partition.paused, labels),
+      gauge("vouch_partition_stopped", "1 when an alarm stopped the partition", partition.stopped !== "", labels),
     ];
   });
 }
