@@ -1,14 +1,12 @@
 /** How to reach Kafka. Nodes, commands and the client share these options. */
 import { flagName, type Option, type OptionValues } from "./option.ts";
-import { addressList, choice, name, type OptionType, text, toggle } from "./option-types.ts";
+import { addressList, choice, filePath, name, type OptionType, text, toggle } from "./option-types.ts";
 
 /** `expiresAt` is a date, or milliseconds since 1970. Without it, a JWT says itself when it expires. */
 export type KafkaToken = string | { readonly token: string; readonly expiresAt?: Date | number | undefined };
 
 /** Vouch keeps the result, and calls again before it expires. `signal` is aborted when Vouch stops waiting. */
 export type KafkaTokenProvider = (signal: AbortSignal) => KafkaToken | Promise<KafkaToken>;
-
-const path: OptionType<string> = text("FILE", /\S/, "the path of a file");
 
 const secret: OptionType<string | { readonly file: string }> = {
   placeholder: "TEXT",
@@ -23,7 +21,7 @@ const secret: OptionType<string | { readonly file: string }> = {
 const provider: OptionType<string | KafkaTokenProvider> = {
   placeholder: "MODULE",
   parse: (raw) =>
-    typeof raw === "function" || path.parse(raw).ok
+    typeof raw === "function" || filePath.parse(raw).ok
       ? { ok: true, value: raw as string | KafkaTokenProvider }
       : { ok: false, expected: "the path of a module, or in code a function" },
   format: (value) => (typeof value === "string" ? value : "a function"),
@@ -71,12 +69,17 @@ export const kafkaOptions = {
   },
   kafkaTls: entry("TLS", toggle, false, "speak TLS with the brokers; naming a CA or a certificate does so too"),
   kafkaCaFile: {
-    ...entry("CA_FILE", path, "", "PEM file with the CAs that sign the brokers' certificates"),
+    ...entry("CA_FILE", filePath, "", "PEM file with the CAs that sign the brokers' certificates"),
     defaultText: "the system's CAs",
   },
-  kafkaCertFile: entry("CERT_FILE", path, "", "PEM file with the client certificate for the brokers, and its chain"),
+  kafkaCertFile: entry(
+    "CERT_FILE",
+    filePath,
+    "",
+    "PEM file with the client certificate for the brokers, and its chain",
+  ),
   kafkaKeyFile: {
-    ...entry("KEY_FILE", path, "", "PEM file with the key of that certificate"),
+    ...entry("KEY_FILE", filePath, "", "PEM file with the key of that certificate"),
     defaultText: "the certificate's file",
   },
   kafkaKeyPassword: entry("KEY_PASSWORD", secret, "", "password of that key, if it is encrypted"),
@@ -94,10 +97,10 @@ export const kafkaOptions = {
   kafkaOauthScope: entry("OAUTH_SCOPE", text("TEXT"), "", "scopes to ask the token service for, with spaces between"),
   kafkaOauthAudience: entry("OAUTH_AUDIENCE", text("TEXT"), "", "audience to ask the token service for"),
   kafkaOauthCaFile: {
-    ...entry("OAUTH_CA_FILE", path, "", "PEM file with the CAs that sign the token service's certificate"),
+    ...entry("OAUTH_CA_FILE", filePath, "", "PEM file with the CAs that sign the token service's certificate"),
     defaultText: "the system's CAs",
   },
-  kafkaOauthTokenFile: entry("OAUTH_TOKEN_FILE", path, "", "file with a token, which another program renews"),
+  kafkaOauthTokenFile: entry("OAUTH_TOKEN_FILE", filePath, "", "file with a token, which another program renews"),
   kafkaOauthProvider: entry(
     "OAUTH_PROVIDER",
     provider,

@@ -4,6 +4,7 @@ import { bound, ms, offByDefault, type OptionValues, option, retired } from "./o
 import {
   choice,
   connectString,
+  filePath,
   fraction,
   hostName,
   integer,
@@ -34,6 +35,66 @@ const TIMING = "Timing of the cell";
 const LIMITS = "Limits";
 const MEMORY = "Memory of finished tasks";
 
+/** Nodes and commands share these options. */
+export const zookeeperOptions = {
+  zookeeper: option({
+    type: connectString,
+    default: "",
+    defaultText: "none: the embedded coordinator",
+    group: SERVERS,
+    environment: "ZOOKEEPER_CONNECT",
+    description: "ZooKeeper servers; needs --kafka-brokers",
+  }),
+  zookeeperRoot: option({
+    type: name("PATH", /^(\/[A-Za-z0-9._-]+)+$/, "a path such as /vouch"),
+    default: "/vouch",
+    group: SERVERS,
+    environment: "ZOOKEEPER_ROOT",
+    description: "path, below the one of --zookeeper, under which the cells keep their records",
+  }),
+  zookeeperAuth: option({
+    type: text("USER:PASSWORD", /^$|^[^:]+:.+(\r?\n[^:\n]+:.+)?$/, "user:password, on one line or two"),
+    default: "",
+    group: SERVERS,
+    environment: "ZOOKEEPER_AUTH",
+    secret: true,
+    description: "digest credentials at ZooKeeper, as user:password; a second line while they are replaced",
+  }),
+  zookeeperTls: {
+    ...offByDefault(SERVERS, "speak TLS with ZooKeeper; any of its TLS files implies this"),
+    environment: "ZOOKEEPER_TLS",
+  },
+  zookeeperCaFile: option({
+    type: filePath,
+    default: "",
+    group: SERVERS,
+    environment: "ZOOKEEPER_CA_FILE",
+    description: "CAs that sign ZooKeeper's certificates (PEM), instead of the system's",
+  }),
+  zookeeperCertFile: option({
+    type: filePath,
+    default: "",
+    group: SERVERS,
+    environment: "ZOOKEEPER_CERT_FILE",
+    description: "client certificate for ZooKeeper (PEM); its subject owns the cell's records",
+  }),
+  zookeeperKeyFile: option({
+    type: filePath,
+    default: "",
+    group: SERVERS,
+    environment: "ZOOKEEPER_KEY_FILE",
+    description: "key of --zookeeper-cert-file (PEM), unless that file has it",
+  }),
+  zookeeperKeyPassword: option({
+    type: text("TEXT"),
+    default: "",
+    group: SERVERS,
+    environment: "ZOOKEEPER_KEY_PASSWORD",
+    secret: true,
+    description: "password of the key for ZooKeeper, if it is encrypted",
+  }),
+};
+
 export const nodeOptions = {
   nodeId: option({
     type: name("NAME", NAME, NAME_EXPECTED),
@@ -61,7 +122,7 @@ export const nodeOptions = {
     description: "where other nodes reach this one; port 0 takes a free one",
   }),
   cellSecretFile: option({
-    type: text("FILE", /\S/, "the path of a file"),
+    type: filePath,
     default: "",
     group: IDENTITY,
     description: "file with the secret that the nodes prove to each other, and seal their links with",
@@ -74,13 +135,13 @@ export const nodeOptions = {
     description: "where the node answers probes, commands and browsers; port 0 takes a free one",
   }),
   adminTokenFile: option({
-    type: text("FILE", /\S/, "the path of a file"),
+    type: filePath,
     default: "",
     group: IDENTITY,
     description: "file with the token that HTTP requests must have, except those for the probes and the metrics",
   }),
   clientTokenFile: option({
-    type: text("FILE", /\S/, "the path of a file"),
+    type: filePath,
     default: "",
     group: IDENTITY,
     description:
@@ -135,62 +196,7 @@ export const nodeOptions = {
     environment: "KAFKA_GROUP_ID",
     description: "consumer group of the cell",
   }),
-  zookeeper: option({
-    type: connectString,
-    default: "",
-    defaultText: "none: the embedded coordinator",
-    group: SERVERS,
-    environment: "ZOOKEEPER_CONNECT",
-    description: "ZooKeeper servers; needs --kafka-brokers",
-  }),
-  zookeeperRoot: option({
-    type: name("PATH", /^(\/[A-Za-z0-9._-]+)+$/, "a path such as /vouch"),
-    default: "/vouch",
-    group: SERVERS,
-    environment: "ZOOKEEPER_ROOT",
-    description: "path, below the one of --zookeeper, under which the cells keep their records",
-  }),
-  zookeeperAuth: option({
-    type: text("USER:PASSWORD", /^$|^[^:]+:.+(\r?\n[^:\n]+:.+)?$/, "user:password, on one line or two"),
-    default: "",
-    group: SERVERS,
-    environment: "ZOOKEEPER_AUTH",
-    secret: true,
-    description: "digest credentials at ZooKeeper, as user:password; a second line while they are replaced",
-  }),
-  zookeeperTls: {
-    ...offByDefault(SERVERS, "speak TLS with ZooKeeper; any of its TLS files implies this"),
-    environment: "ZOOKEEPER_TLS",
-  },
-  zookeeperCaFile: option({
-    type: text("FILE", /\S/, "the path of a file"),
-    default: "",
-    group: SERVERS,
-    environment: "ZOOKEEPER_CA_FILE",
-    description: "CAs that sign ZooKeeper's certificates (PEM), instead of the system's",
-  }),
-  zookeeperCertFile: option({
-    type: text("FILE", /\S/, "the path of a file"),
-    default: "",
-    group: SERVERS,
-    environment: "ZOOKEEPER_CERT_FILE",
-    description: "client certificate for ZooKeeper (PEM); its subject owns the cell's records",
-  }),
-  zookeeperKeyFile: option({
-    type: text("FILE", /\S/, "the path of a file"),
-    default: "",
-    group: SERVERS,
-    environment: "ZOOKEEPER_KEY_FILE",
-    description: "key of --zookeeper-cert-file (PEM), unless that file has it",
-  }),
-  zookeeperKeyPassword: option({
-    type: text("TEXT"),
-    default: "",
-    group: SERVERS,
-    environment: "ZOOKEEPER_KEY_PASSWORD",
-    secret: true,
-    description: "password of the key for ZooKeeper, if it is encrypted",
-  }),
+  ...zookeeperOptions,
   kafkaSessionMs: ms(SERVERS, 18_000, "a member of the consumer group that is silent this long loses its partitions"),
   kafkaRebalanceMs: ms(SERVERS, 60_000, "how long a rebalance waits for the members of the group"),
   kafkaHeartbeatMs: ms(SERVERS, 2_000, "time between two heartbeats to the consumer group"),

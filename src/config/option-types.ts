@@ -116,6 +116,8 @@ export function text(placeholder: string, pattern: RegExp = /^/, expected: strin
   };
 }
 
+export const filePath: OptionType<string> = text("FILE", /\S/, "the path of a file");
+
 /** A text whose pattern has no room for spaces or quotes, so that those around it cannot be meant. */
 export function name(placeholder: string, pattern: RegExp, expected: string): OptionType<string> {
   const type = text(placeholder, pattern, expected);

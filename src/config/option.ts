@@ -54,6 +54,10 @@ export function offByDefault(group: string, description: string): Option<boolean
   return { type: toggle, default: false, description, group };
 }
 
+export function switchFlag(group: string, description: string): Option<boolean> {
+  return { ...offByDefault(group, description), flagOnly: true };
+}
+
 export function retired(successor: string): Option<number> {
   const description = `has no effect; use ${successor}`;
   return { type: integer(1, INTEGER_MAX), default: 0, defaultText: "none", description, group: "Retired", successor };

@@ -1,5 +1,5 @@
 import { loadOptions } from "../../config/load.ts";
-import { ms, offByDefault, option } from "../../config/option.ts";
+import { ms, offByDefault, option, switchFlag } from "../../config/option.ts";
 import { name } from "../../config/option-types.ts";
 import { byHand } from "./by-hand.ts";
 import { diagnose } from "./diagnose.ts";
@@ -17,10 +17,7 @@ const GROUP = "Doctor";
 const TOPICS = name("TOPIC,…", /\S/, "names of topics, with commas between them");
 
 const doctorOptions = {
-  print: {
-    ...offByDefault(GROUP, "print a script that creates the topics and ACLs, instead of checking"),
-    flagOnly: true,
-  },
+  print: switchFlag(GROUP, "print a script that creates the topics and ACLs, instead of checking"),
   sendsTo: option({
     type: TOPICS,
     default: "",

@@ -1,12 +1,12 @@
 /** The commands that act on a cell. */
-import { option } from "../../config/option.ts";
+import { option, switchFlag } from "../../config/option.ts";
 import { perSecond } from "../../config/option-types.ts";
 import { RATE_MAX } from "../../admin/http/action-request.ts";
 import { escapedJson } from "../../support/escape.ts";
 import { parseTime } from "../../tasks/later.ts";
 import type { Command } from "../command.ts";
 import { actionCommand } from "./act/act.ts";
-import { ACTION, selectionOf, selectionOptions, switchFlag, textFlag, WHICH } from "./act/options.ts";
+import { ACTION, selectionOf, selectionOptions, textFlag, WHICH } from "./act/options.ts";
 
 export const rerunCommand: Command = actionCommand({
   name: "rerun",

@@ -1,7 +1,7 @@
 /** Whom a command asks: the node of `--node`, the members that the coordinator lists, or the node on this machine. */
 import { type Loaded, redactedItem } from "../../config/load.ts";
 import { flagName, ms, offByDefault, option, type OptionValues } from "../../config/option.ts";
-import { nodeOptions } from "../../config/option-table.ts";
+import { nodeOptions, zookeeperOptions } from "../../config/option-table.ts";
 import { nodeUrl } from "../../config/option-types.ts";
 import type { Access } from "../../inspect/access.ts";
 import { askMember, type AskOptions, askUrlFor, CLOSED, type NodeReply, splitLogin } from "../../inspect/ask.ts";
@@ -18,8 +18,7 @@ import { DEV_FOLDER, hasDevFolder } from "../dev-folder.ts";
 import { commandTrust, trustOptions } from "./command-trust.ts";
 
 const GROUP = "Whom to ask";
-const { httpListen, adminTokenFile, dataDir, cell, sessionMs, zookeeper, zookeeperRoot, zookeeperAuth } = nodeOptions;
-const { zookeeperTls, zookeeperCaFile, zookeeperCertFile, zookeeperKeyFile, zookeeperKeyPassword } = nodeOptions;
+const { httpListen, adminTokenFile, dataDir, cell, sessionMs } = nodeOptions;
 
 export const askOptions = {
   node: option({
@@ -37,14 +36,7 @@ export const askOptions = {
   dataDir,
   cell,
   sessionMs,
-  zookeeper,
-  zookeeperRoot,
-  zookeeperAuth,
-  zookeeperTls,
-  zookeeperCaFile,
-  zookeeperCertFile,
-  zookeeperKeyFile,
-  zookeeperKeyPassword,
+  ...zookeeperOptions,
 };
 
 type AskValues = OptionValues<typeof askOptions>;

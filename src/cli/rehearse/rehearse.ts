@@ -2,7 +2,7 @@
 import { createInterface } from "node:readline";
 import type { TaskDefaults } from "../../api/define.ts";
 import { loadOptions } from "../../config/load.ts";
-import { bound, ms, offByDefault, option } from "../../config/option.ts";
+import { bound, ms, offByDefault, option, switchFlag } from "../../config/option.ts";
 import { nodeOptions } from "../../config/option-table.ts";
 import { text } from "../../config/option-types.ts";
 import { postOptions } from "../../config/post-options.ts";
@@ -40,7 +40,7 @@ const options = {
   },
   laterMs: { ...ms(GROUP, 10_000, "time between the first question to the check and the second"), flagOnly: true },
   harmless: textFlag("TEXT,…", "calls that may be repeated or left out, by a part of their name, such as /oauth/token"),
-  yes: { ...offByDefault(GROUP, "run the real effects without asking"), flagOnly: true },
+  yes: switchFlag(GROUP, "run the real effects without asking"),
   json: offByDefault(GROUP, "print one JSON object; progress goes to standard error"),
   effectSettleMs: nodeOptions.effectSettleMs,
   handlerTimeoutMs: nodeOptions.handlerTimeoutMs,

@@ -1,6 +1,6 @@
 /** The options of the commands that act. A decision never comes from a variable or a file that somebody forgot. */
 import { hostname, userInfo } from "node:os";
-import { offByDefault, type Option, option, type OptionValues } from "../../../config/option.ts";
+import { type Option, option, type OptionValues, switchFlag } from "../../../config/option.ts";
 import { integer, text } from "../../../config/option-types.ts";
 import type { Selection } from "../../../inspect/actions.ts";
 import { BY_LENGTH_MAX, TEXT_LENGTH_MAX } from "../../../admin/http/action-request.ts";
@@ -8,10 +8,6 @@ import { askOptions } from "../ask-cell.ts";
 
 export const ACTION = "Action";
 export const WHICH = "Which tasks";
-
-export function switchFlag(group: string, description: string): Option<boolean> {
-  return { ...offByDefault(group, description), flagOnly: true };
-}
 
 export function textFlag(group: string, description: string, lengthMax: number = TEXT_LENGTH_MAX): Option<string> {
   const pattern = new RegExp(`^(?=.*\\S).{1,${lengthMax}}$`, "s");
