@@ -6,8 +6,6 @@ import { isUtf8 } from "node:buffer";
 import { readFileSync } from "node:fs";
 import { REPLACEMENT } from "../support/utf8.ts";
 
-export const NOT_UTF8 = "expected UTF-8, got other bytes (Windows-1252 or Latin-1?)";
-
 export function isExactArgument(argument: string): boolean {
   if (!argument.includes(REPLACEMENT)) return true;
   const bytes = ownBytes("cmdline");

@@ -1,8 +1,8 @@
 import { statSync } from "node:fs";
 import { describeError } from "../support/errors.ts";
 import { isContent, NOT_A_PATH, withoutPath } from "../support/files/followed-file.ts";
-import { LineError, readSettingsFile } from "../support/files/text-file.ts";
-import { isExactArgument, NOT_UTF8 } from "./exact-text.ts";
+import { LineError, NOT_UTF8, readSettingsFile } from "../support/files/text-file.ts";
+import { isExactArgument } from "./exact-text.ts";
 import { environmentName, flagName, type OptionTable } from "./option.ts";
 
 export interface Raw {
@@ -23,10 +23,10 @@ export interface Flags {
 interface Target {
   readonly key: string;
   readonly takesValue: boolean;
-  readonly secret: boolean;
-  readonly negated: boolean;
-  /** The error message for a flag that is never accepted, such as a password in plain text. "" for all other flags. */
-  readonly refusal: string;
+  readonly secret?: boolean | undefined;
+  readonly negated?: true;
+  /** The error message for a flag that is never accepted, such as a password in plain text. */
+  readonly refusal?: string;
 }
 
 /** No option can have this key, because the names of options have no dashes. */
@@ -81,23 +81,22 @@ export function readFlags(
 
 function flagTargets(table: OptionTable): Map<string, Target> {
   const targets = new Map<string, Target>();
-  for (const key of [CONFIG, ENV_FILE])
-    targets.set(key, { key, takesValue: true, secret: false, negated: false, refusal: "" });
+  for (const key of [CONFIG, ENV_FILE]) targets.set(key, { key, takesValue: true });
   for (const [key, entry] of Object.entries(table)) {
     const flag = flagName(key, entry);
     const takesValue = entry.type.placeholder !== "";
-    targets.set(`--${flag}`, { key, takesValue, secret: entry.secret === true, negated: false, refusal: "" });
+    targets.set(`--${flag}`, { key, takesValue, secret: entry.secret });
     if (entry.secret === true) {
       const refusal = `a secret does not belong on the command line: expected --${flag} or ${environmentName(key, entry)}`;
-      targets.set(`--${flag.slice(0, -"-file".length)}`, { key, takesValue, secret: true, negated: false, refusal });
+      targets.set(`--${flag.slice(0, -"-file".length)}`, { key, takesValue, refusal });
     }
-    if (!takesValue) targets.set(`--no-${flag}`, { key, takesValue, secret: false, negated: true, refusal: "" });
+    if (!takesValue) targets.set(`--no-${flag}`, { key, takesValue, negated: true });
   }
   return targets;
 }
 
 function takeFlag(raw: RawByKey, target: Target, flag: string, value: string | undefined, violations: string[]): void {
-  if (target.refusal !== "") violations.push(`${flag}: ${target.refusal}`);
+  if (target.refusal !== undefined) violations.push(`${flag}: ${target.refusal}`);
   else if (raw.has(target.key) && flag !== ENV_FILE) violations.push(`${flag}: given more than once`);
   else if (target.takesValue && value === undefined) violations.push(`${flag}: expected a value, got none`);
   else if (target.negated && value !== undefined) violations.push(`${flag}: expected no value, got "${value}"`);

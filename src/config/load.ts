@@ -4,8 +4,8 @@
  */
 import { describeError } from "../support/errors.ts";
 import { JsonScanner } from "../support/json-scanner.ts";
-import { LineError, readSettingsFile } from "../support/files/text-file.ts";
-import { isExactVariable, NOT_UTF8 } from "./exact-text.ts";
+import { LineError, NOT_UTF8, readSettingsFile } from "../support/files/text-file.ts";
+import { isExactVariable } from "./exact-text.ts";
 import { closest, type Raw, type RawByKey, readFlags, readSecretFile, REFUSED } from "./flags.ts";
 import { type Option, type OptionTable, type OptionValues, environmentName, flagName, prefixed } from "./option.ts";
 import { nodeOptions } from "./option-table.ts";

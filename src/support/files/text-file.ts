@@ -3,6 +3,8 @@ import { isUtf8 } from "node:buffer";
 import { closeSync, openSync, readSync } from "node:fs";
 import { REPLACEMENT, utf8Length } from "../utf8.ts";
 
+export const NOT_UTF8 = "expected UTF-8, got other bytes (Windows-1252 or Latin-1?)";
+
 /** What is wrong at a line of a text. */
 export class LineError extends Error {
   readonly line: number;
@@ -20,7 +22,7 @@ export class NotUtf8Error extends LineError {
   readonly got: string;
 
   constructor(line: number, got: string) {
-    super(line, "expected UTF-8, got other bytes (Windows-1252 or Latin-1?)");
+    super(line, NOT_UTF8);
     this.got = got;
   }
 }
