@@ -50,18 +50,28 @@ async function run(context: CliContext): Promise<ExitCode> {
   restartIfNeeded(config.concurrency + config.checkConcurrency);
   const logger = standardLogger(config.logLevel);
   const tasks = await tasksOf(source, config, environment);
+  return runStoppable(logger, stopMsMax(config, tasks), (signal, exit) =>
+    runNode(config, tasks, { logger, signal }, exit),
+  );
+}
 
+/** Runs `work`, which starts a node and waits for its end. A signal to the process aborts `stopping`. */
+export async function runStoppable(
+  logger: Logger,
+  stopMsMax: number,
+  work: (stopping: AbortSignal, exit: UnexpectedExit) => Promise<ExitCode>,
+): Promise<ExitCode> {
   const stopping = new AbortController();
   const exit = new UnexpectedExit(logger);
   using signals = new StopSignals({
     logger,
-    stopMsMax: stopMsMax(config, tasks),
+    stopMsMax,
     stop: () => stopping.abort(),
     beforeExit: () => exit[Symbol.dispose](),
   });
   let code: ExitCode = ExitCode.gaveUp;
   try {
-    code = await runNode(config, tasks, { logger, signal: stopping.signal }, exit);
+    code = await work(stopping.signal, exit);
   } finally {
     exit[Symbol.dispose]();
     await signals.passOn(code);
@@ -110,7 +120,7 @@ async function tasksOf(
  * After `process.exit(0)` in a handler, a supervisor would not restart the node. This class logs such an end, and makes
  * the exit code nonzero.
  */
-export class UnexpectedExit implements Disposable {
+class UnexpectedExit implements Disposable {
   node: RunningNode | null = null;
   readonly #logger: Logger;
   /**

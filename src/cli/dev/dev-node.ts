@@ -7,8 +7,7 @@ import { type RunningNode, runtimeOptions, startWithApps } from "../../node/node
 import { describeError, TaskModuleError } from "../../support/errors.ts";
 import { ExitCode } from "../exit-code.ts";
 import { localUrl } from "../operate/ask-cell.ts";
-import { UnexpectedExit } from "../run.ts";
-import { StopSignals } from "../stop-signals.ts";
+import { runStoppable } from "../run.ts";
 import { loadTasks, type TaskSource } from "../task-source.ts";
 import type { DevLog } from "./dev-log.ts";
 import { deadNodes } from "../dev-folder.ts";
@@ -56,50 +55,39 @@ export async function runDevNode(log: DevLog): Promise<never> {
   process.exit(code);
 }
 
-async function work(
-  { config, isRestart }: DevPlan & { readonly isRestart: boolean },
+function work(
+  { config, isRestart }: Extract<ToNode, { vouch: "plan" }>,
   tasks: readonly TaskType[],
   supervisor: SupervisorLink,
   log: DevLog,
 ): Promise<ExitCode> {
   const lines = new TaskLines(tasks, log);
   const logger = loggerTo("info", (level, message, fields) => log.ofNode(level, message, fields));
-  const stopping = new AbortController();
-  const exit = new UnexpectedExit(logger);
-  using signals = new StopSignals({
-    logger,
-    stopMsMax: 0,
-    stop: () => stopping.abort(),
-    beforeExit: () => exit[Symbol.dispose](),
+  return runStoppable(logger, 0, async (stopping, exit) => {
+    supervisor.drainsFromNowOn();
+    try {
+      const options = runtimeOptions(config, tasks, { logger, signal: stopping });
+      const dead = deadNodes(config.dataDir);
+      const admin = options.taskLog.admin();
+      for (const { topic } of tasks) await admin.createTopic(topic, 1);
+      const node = await startWithApps(config, lines.watching({ ...options, isDev: true }), ({ node: started }) => {
+        lines.attach(started);
+        for (const incarnation of dead) started.post({ type: "death-proven", incarnation });
+      });
+      exit.node = node;
+      stopping.addEventListener("abort", () => setTimeout(() => sayWhatRuns(node, log), SLOW_MS));
+      log.say(`working on ${tasks.map(({ topic }) => topic).join(", ")}`, "strong");
+      if (!isRestart) sayWhere(config, log);
+      if (dead.length > 0) setTimeout(() => sayWhyIdle(node, config, log), JOIN_MS);
+      supervisor.tell({ vouch: "working", incarnation: node.incarnation });
+      const { clean, reason, error } = await node.ended;
+      if (!clean && error === null) log.say(`stopped, not drained: ${reason}`, "error");
+      return clean ? ExitCode.done : ExitCode.gaveUp;
+    } catch (error) {
+      if (!stopping.aborted) throw error;
+      return ExitCode.done;
+    }
   });
-  supervisor.drainsFromNowOn();
-  let code: ExitCode = ExitCode.gaveUp;
-  try {
-    const options = runtimeOptions(config, tasks, { logger, signal: stopping.signal });
-    const dead = deadNodes(config.dataDir);
-    const admin = options.taskLog.admin();
-    for (const { topic } of tasks) await admin.createTopic(topic, 1);
-    const node = await startWithApps(config, lines.watching({ ...options, isDev: true }), ({ node: started }) => {
-      lines.attach(started);
-      for (const incarnation of dead) started.post({ type: "death-proven", incarnation });
-    });
-    exit.node = node;
-    stopping.signal.addEventListener("abort", () => setTimeout(() => sayWhatRuns(node, log), SLOW_MS));
-    log.say(`working on ${tasks.map(({ topic }) => topic).join(", ")}`, "strong");
-    if (!isRestart) sayWhere(config, log);
-    if (dead.length > 0) setTimeout(() => sayWhyIdle(node, config, log), JOIN_MS);
-    supervisor.tell({ vouch: "working", incarnation: node.incarnation });
-    const { clean, reason, error } = await node.ended;
-    if (clean) code = ExitCode.done;
-    else if (error === null) log.say(`stopped, not drained: ${reason}`, "error");
-  } catch (error) {
-    if (!stopping.signal.aborted) throw error;
-    code = ExitCode.done;
-  } finally {
-    exit[Symbol.dispose]();
-    await signals.passOn(code);
-  }
-  return code;
 }
 
 function sayWhere({ httpListen, dataDir }: NodeConfig, log: DevLog): void {
