@@ -1,13 +1,13 @@
 /** Writes tasks in batches. However it ends, it says how many are written. */
 import { constants } from "node:os";
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { type Identified, Outbox } from "../../client/outbox.ts";
 import { ID_HEADER } from "../../client/outgoing-task.ts";
 import type { SendError } from "../../client/send-error.ts";
 import { VouchError } from "../../support/errors.ts";
-import { endsWithin } from "../../support/waiting.ts";
+import { endsWithin, nextTurn } from "../../support/waiting.ts";
 import { bytesOf } from "../../task-log/split.ts";
 import { headerListOf, type OutgoingRecord, type TaskLog } from "../../task-log/task-log.ts";
+import { onFirstSignal } from "../on-signal.ts";
 
 export interface SendOptions {
   readonly topic: string;
@@ -36,10 +36,20 @@ export async function send(log: TaskLog, source: AsyncIterable<OutgoingRecord>, 
     (unclear === 0
       ? ""
       : `; any of the next ${unclear} may be written too, and runs twice if it is sent again without an id`);
-  using interruption = new Interruption(async (signal) => {
+  let dying: Promise<never> | undefined;
+  const dieOf = async (signal: (typeof SIGNALS)[number]): Promise<never> => {
     await endsWithin(Promise.allSettled([inFlight]), LAST_BATCH_MS);
     say(`stopped by ${signal} (${progress()})`);
-  });
+    process.kill(process.pid, signal); // so that a shell stops its script
+    // The first process of a container does not die of it.
+    process.exit(128 + constants.signals[signal]);
+  };
+  using _signals = onFirstSignal(SIGNALS, (signal) => void (dying = dieOf(signal)));
+  // Does not return after a signal. The embedded log never waits, so only this turn of the event loop lets one in.
+  const checkSignals = async (): Promise<void> => {
+    await nextTurn();
+    await dying;
+  };
   const write = async (): Promise<void> => {
     unclear = waiting.length;
     const bytes = waiting.reduce((sum, record) => sum + bytesOf(record), 0);
@@ -50,7 +60,7 @@ export async function send(log: TaskLog, source: AsyncIterable<OutgoingRecord>, 
     [sent, unclear, waiting] = [sent + waiting.length, 0, []];
   };
   const flush = async (): Promise<void> => {
-    await interruption.check();
+    await checkSignals();
     await (inFlight = write());
   };
   try {
@@ -64,7 +74,7 @@ export async function send(log: TaskLog, source: AsyncIterable<OutgoingRecord>, 
       throw new VouchError(error.code, `${error.message} (${progress()})`, { cause: error.cause });
     throw new VouchError("task-log", `cannot write tasks (${progress()})`, { cause: error });
   } finally {
-    await interruption.check();
+    await checkSignals();
     await outbox.close();
   }
   return sent;
@@ -74,32 +84,4 @@ export async function send(log: TaskLog, source: AsyncIterable<OutgoingRecord>, 
 function identified(record: OutgoingRecord): Identified {
   const id = headerListOf(record.headers).find(([name]) => name === ID_HEADER)?.[1];
   return { ...record, id: typeof id === "string" ? id : null, needsKeyPartition: true };
-}
-
-/** After `lastWords`, the process dies of the signal, so that a shell stops its script. A second signal does not wait. */
-class Interruption implements Disposable {
-  #ending: Promise<never> | null = null;
-  readonly #onSignal: (signal: (typeof SIGNALS)[number]) => void;
-
-  constructor(lastWords: (signal: string) => Promise<void>) {
-    this.#onSignal = (signal) => {
-      this[Symbol.dispose]();
-      this.#ending = lastWords(signal).then(() => {
-        process.kill(process.pid, signal);
-        // The first process of a container does not die of it.
-        process.exit(128 + constants.signals[signal]);
-      });
-    };
-    for (const signal of SIGNALS) process.on(signal, this.#onSignal);
-  }
-
-  /** Does not return after a signal. The embedded log never waits, so only this turn of the event loop lets one in. */
-  async check(): Promise<void> {
-    await nextTurn();
-    await this.#ending;
-  }
-
-  [Symbol.dispose](): void {
-    for (const signal of SIGNALS) process.off(signal, this.#onSignal);
-  }
 }

@@ -7,6 +7,7 @@ import { describeError } from "../../../support/errors.ts";
 import { escapedJson, escapeText } from "../../../support/escape.ts";
 import type { CliContext, Command } from "../../command.ts";
 import { ExitCode } from "../../exit-code.ts";
+import { onFirstSignal } from "../../on-signal.ts";
 import { AskedCell, NoNodeAnswers } from "../ask-cell.ts";
 import { ProgressLine } from "../progress-line.ts";
 import { actOptions, personAtThisMachine } from "./options.ts";
@@ -91,7 +92,12 @@ async function follow(
   run: (signal: AbortSignal) => AsyncIterable<ActionProgress>,
   context: CliContext,
 ): Promise<ActionProgress> {
-  using interrupt = new Interrupt();
+  const interrupt = new AbortController();
+  // A signal waits until the command has said what was done. The process then ends by it, so a shell's loop ends too.
+  using _signals = onFirstSignal(SIGNALS, (name) => {
+    process.once("exit", () => process.kill(process.pid, name));
+    interrupt.abort(name);
+  });
   using line = new ProgressLine(context);
   const { action, topic, dryRun = false } = request;
   let last: ActionProgress | null = null;
@@ -104,24 +110,5 @@ async function follow(
       ? `Interrupted by ${interrupt.signal.reason}. What the node has stored still takes effect.`
       : `The action broke off: ${describeError(error)}`;
     return { action, topic, dryRun, total: 0, sent: 0, outcomes: {}, tasks: [], ...last, state: "failed", text };
-  }
-}
-
-/** Delays a signal until the command has said what was done. The process then ends by it, so a shell's loop ends too. */
-class Interrupt implements Disposable {
-  readonly #controller = new AbortController();
-  readonly signal = this.#controller.signal;
-  readonly #onSignal = (name: NodeJS.Signals): void => {
-    this[Symbol.dispose]();
-    process.once("exit", () => process.kill(process.pid, name));
-    this.#controller.abort(name);
-  };
-
-  constructor() {
-    for (const name of SIGNALS) process.on(name, this.#onSignal);
-  }
-
-  [Symbol.dispose](): void {
-    for (const name of SIGNALS) process.off(name, this.#onSignal);
   }
 }
