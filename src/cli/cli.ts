@@ -11,15 +11,7 @@ import { devCommand } from "./dev/dev.ts";
 import { withDevFolder } from "./dev-folder.ts";
 import { doctorCommand } from "./doctor/doctor.ts";
 import { ExitCode } from "./exit-code.ts";
-import {
-  cancelCommand,
-  closeCommand,
-  pauseCommand,
-  rerunCommand,
-  rescheduleCommand,
-  resumeCommand,
-  triggerCommand,
-} from "./operate/actions.ts";
+import { actionCommands } from "./operate/actions.ts";
 import { failedCommand } from "./operate/failed.ts";
 import { healthCommand } from "./operate/health.ts";
 import { optionHelp } from "./help.ts";
@@ -44,13 +36,7 @@ export const COMMANDS: readonly Command[] = [
   listCommand,
   historyCommand,
   failedCommand,
-  rerunCommand,
-  closeCommand,
-  cancelCommand,
-  rescheduleCommand,
-  triggerCommand,
-  pauseCommand,
-  resumeCommand,
+  ...actionCommands,
   healthCommand,
 ];
 

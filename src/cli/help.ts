@@ -33,9 +33,7 @@ export function optionHelp(table: OptionTable, only?: readonly string[]): string
   const groups = new Map<string, string[]>();
   for (const [key, entry] of Object.entries(table)) {
     if (only !== undefined && !only.includes(key)) continue;
-    const lines = groups.get(entry.group) ?? [`${entry.group}:`];
-    lines.push(entryLines(flagColumn(key, entry), describe(key, entry)));
-    groups.set(entry.group, lines);
+    groups.getOrInsert(entry.group, [`${entry.group}:`]).push(entryLines(flagColumn(key, entry), describe(key, entry)));
   }
   const file = entryLines("--config FILE", "JSON object with option names as keys (leaseMs, …) [VOUCH_CONFIG]");
   const variables = entryLines("--env-file FILE", "file with variables, in place of .env; may be repeated");

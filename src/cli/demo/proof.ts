@@ -37,8 +37,7 @@ export function judge(lines: Iterable<EffectLine>, producedIds: Iterable<string>
   const tokensFell: string[] = [];
   let starts = 0;
   for (const { kind, taskId, pid, token } of lines) {
-    const task = seen.get(taskId) ?? { effects: 0, highestToken: "", startedBy: new Set() };
-    seen.set(taskId, task);
+    const task = seen.getOrInsert(taskId, { effects: 0, highestToken: "", startedBy: new Set() });
     if (kind === "start") {
       starts++;
       task.startedBy.add(pid);
@@ -71,8 +70,7 @@ export class OpenStarts {
 
   take(lines: Iterable<EffectLine>): void {
     for (const { kind, taskId, pid } of lines) {
-      let open = this.#byPid.get(pid);
-      if (open === undefined) this.#byPid.set(pid, (open = new Set()));
+      const open = this.#byPid.getOrInsertComputed(pid, () => new Set());
       if (kind === "start") open.add(taskId);
       else open.delete(taskId);
     }

@@ -83,8 +83,7 @@ export class Script implements Disposable {
   async #until(condition: () => boolean): Promise<boolean> {
     for (; this.#isPatient(); await sleep(SAMPLE_EVERY_MS)) {
       this.#assertNoneFailed();
-      this.#sampled = await this.#options.cell.sample();
-      this.#show();
+      await this.#sample();
       if (condition()) return true;
     }
     return false;
@@ -101,12 +100,11 @@ export class Script implements Disposable {
   }
 
   async #killLeader(): Promise<void> {
-    const { cell, plan, progress } = this.#options;
+    const { plan, progress } = this.#options;
     let sampleAt = 0;
     while (this.#isPatient() && this.#done.size < plan.tasks.length) {
       if (performance.now() >= sampleAt) {
-        this.#sampled = await cell.sample();
-        this.#show();
+        await this.#sample();
         sampleAt = performance.now() + SAMPLE_EVERY_MS;
       }
       const leader = this.#leader();
@@ -127,10 +125,8 @@ export class Script implements Disposable {
   }
 
   #leader(): DemoNode | null {
-    for (const node of this.#options.cell.alive()) {
-      if (this.#sampled.get(node.name)?.core.leaderStatus?.active === true) return node;
-    }
-    return null;
+    const leads = ({ name }: DemoNode): boolean => this.#sampled.get(name)?.core.leaderStatus?.active === true;
+    return this.#options.cell.alive().find(leads) ?? null;
   }
 
   #isSettled(): boolean {
@@ -155,7 +151,8 @@ export class Script implements Disposable {
     if (this.#done.size > doneBefore) this.#progressAt = performance.now();
   }
 
-  #show(): void {
+  async #sample(): Promise<void> {
+    this.#sampled = await this.#options.cell.sample();
     const leader = this.#leader();
     const statuses = [...this.#sampled.values()];
     this.#options.progress.show({

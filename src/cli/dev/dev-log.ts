@@ -20,7 +20,12 @@ const DETAILS_LENGTH_MAX = 700;
 /** The `info` lines of a node that a person at a single node cares about. */
 const WORTH_TELLING = /^(waiting for |Vouch guesses |topic \S+ is (paused|resumed))/;
 const PART_OF_A_STOP = /no longer leads epoch \d+: drained$/;
-const TONES: Readonly<Record<LogLevel, Tone>> = { debug: "dim", info: "plain", warn: "warning", error: "error" };
+export const LEVEL_TONES: Readonly<Record<LogLevel, Tone>> = {
+  debug: "dim",
+  info: "plain",
+  warn: "warning",
+  error: "error",
+};
 
 export class DevLog {
   readonly #write: (text: string) => void;
@@ -60,7 +65,7 @@ export class DevLog {
   ofNode(level: LogLevel, message: string, all: LogFields): void {
     const { node: _, ...fields } = all;
     if (level === "info" && fields["over"] !== true && !WORTH_TELLING.test(message)) return;
-    if (!PART_OF_A_STOP.test(message)) this.say(`${message}${fieldsText(fields)}`, TONES[level]);
+    if (!PART_OF_A_STOP.test(message)) this.say(`${message}${fieldsText(fields)}`, LEVEL_TONES[level]);
   }
 
   /** Ends the second, and sums up the lines that were left out. */
@@ -94,10 +99,6 @@ export class DevLog {
   #line(text: string): void {
     this.#write(`${this.#styled(clockText(Date.now()), "dim")}  ${text}\n`);
   }
-}
-
-export function toneOf(level: LogLevel): Tone {
-  return TONES[level];
 }
 
 /** The local time, with the date unless it is today's. */

@@ -31,6 +31,8 @@ const OF_A_NODE = [
   "effectSettleMs",
 ] as const;
 
+type OfANode = (typeof OF_A_NODE)[number];
+
 /** A lone node need not leave the election to others. A handler may block the event loop for as long as in production. */
 const TIMING = {
   electionBackoffMs: 1,
@@ -88,10 +90,8 @@ async function dev({ argv, environment, err, live }: CliContext): Promise<ExitCo
   return new Supervisor({ config, source }, log, lock).run();
 }
 
-function pick<From extends Record<(typeof OF_A_NODE)[number], unknown>>(
-  from: From,
-): Pick<From, (typeof OF_A_NODE)[number]> {
-  return Object.fromEntries(OF_A_NODE.map((key) => [key, from[key]])) as Pick<From, (typeof OF_A_NODE)[number]>;
+function pick<From extends Record<OfANode, unknown>>(from: From): Pick<From, OfANode> {
+  return Object.fromEntries(OF_A_NODE.map((key) => [key, from[key]])) as Pick<From, OfANode>;
 }
 
 /** Port 0 becomes a number here, so that the page keeps its address over restarts. */

@@ -16,7 +16,7 @@ import type { RuntimeOptions } from "../../node/options.ts";
 import { idText } from "../../support/escape.ts";
 import type { RuntimeLog } from "../../support/log.ts";
 import { isPositionId } from "../../tasks/task-id.ts";
-import { clockText, type DevLog, fieldsText, placeText, type Tone, toneOf } from "./dev-log.ts";
+import { clockText, type DevLog, fieldsText, LEVEL_TONES, placeText, type Tone } from "./dev-log.ts";
 
 /** The node's own lines about these steps name no task id, and leave out repeats. */
 const TOLD_HERE = /^(an attempt (failed|ended unknown)|a task is (dead|parked): |a payload cannot be decoded yet)/;
@@ -188,9 +188,12 @@ export class TaskLines {
     const [index, shift] = topics.includes(log)
       ? [topics.indexOf(log), 0]
       : [topics.indexOf(log.slice(0, -".later".length)), LATER_FROM];
-    if (index < 0) return this.#log.say(message + fieldsText(all), toneOf(level));
+    if (index < 0) return this.#log.say(message + fieldsText(all), LEVEL_TONES[level]);
     const name = this.#name(toPartitionId(index, shift + Number(partition)), Number(offset));
-    this.#log.ofTask(level, level === "info" ? "dim" : toneOf(level), { name, details: message + fieldsText(fields) });
+    this.#log.ofTask(level, level === "info" ? "dim" : LEVEL_TONES[level], {
+      name,
+      details: message + fieldsText(fields),
+    });
   }
 
   #typeOf(partitionId: PartitionId): TaskType | undefined {

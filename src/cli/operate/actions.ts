@@ -8,7 +8,7 @@ import type { Command } from "../command.ts";
 import { actionCommand } from "./act/act.ts";
 import { ACTION, selectionOf, selectionOptions, textFlag, WHICH } from "./act/options.ts";
 
-export const rerunCommand: Command = actionCommand({
+const rerun = actionCommand({
   name: "rerun",
   summary: "runs dead and parked tasks again",
   details: "If the topic has a check, it is asked first. The command ends when the tasks have ended.",
@@ -34,7 +34,7 @@ export const rerunCommand: Command = actionCommand({
   }),
 });
 
-export const closeCommand: Command = actionCommand({
+const close = actionCommand({
   name: "close",
   summary: "ends dead and parked tasks without running them",
   details: "Say whether their effect happened.",
@@ -51,7 +51,7 @@ export const closeCommand: Command = actionCommand({
   },
 });
 
-export const cancelCommand: Command = actionCommand({
+const cancel = actionCommand({
   name: "cancel",
   summary: "ends tasks that have not started",
   details: "For a task that may have run, it is too late.",
@@ -72,7 +72,7 @@ export const cancelCommand: Command = actionCommand({
   },
 });
 
-export const rescheduleCommand: Command = actionCommand({
+const reschedule = actionCommand({
   name: "reschedule",
   summary: "gives delayed tasks another time",
   details: "Each runs once: at the old time or the new one, and at the new one if the command says so.",
@@ -92,7 +92,7 @@ export const rescheduleCommand: Command = actionCommand({
   },
 });
 
-export const triggerCommand: Command = actionCommand({
+const trigger = actionCommand({
   name: "trigger",
   summary: "runs a tick of a schedule now",
   details: "The schedule's own ticks stay as they are. The command ends when the tick is stored, and prints its id.",
@@ -101,7 +101,7 @@ export const triggerCommand: Command = actionCommand({
   action: (_values, [schedule = ""]) => ({ action: "trigger", schedule }),
 });
 
-export const pauseCommand: Command = actionCommand({
+const pause = actionCommand({
   name: "pause",
   summary: "stops the start of a topic's tasks on all nodes",
   details:
@@ -116,10 +116,12 @@ export const pauseCommand: Command = actionCommand({
   },
 });
 
-export const resumeCommand: Command = actionCommand({
+const resume = actionCommand({
   name: "resume",
   summary: "ends the pause of a topic",
   positionals: ["<topic>"],
   options: {},
   action: () => ({ action: "resume" }),
 });
+
+export const actionCommands: readonly Command[] = [rerun, close, cancel, reschedule, trigger, pause, resume];

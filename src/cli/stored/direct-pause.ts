@@ -6,8 +6,6 @@ import type { ActionProgress } from "../../inspect/actions.ts";
 import { type PauseActionOptions, type PauseRequest, runPause } from "../../admin/actions/pause-action.ts";
 import { VouchError } from "../../support/errors.ts";
 
-export type { VisitedCell };
-
 /** No node has this incarnation, so the first node that starts writes the journal's entry. */
 const MAKER = "command/0";
 
