@@ -8,6 +8,7 @@ import { shownField } from "../support/values.ts";
 import { clockedController } from "./clocked-signal.ts";
 import type { AppContext, ContextFor, SendingContext, Task, TaskContext } from "./define.ts";
 import { endOf, NothingHappened, OutcomeUnknown, sharedFailure, snoozeMsOf, troubleOf } from "./outcome-errors.ts";
+import { integerViolations } from "./violations.ts";
 
 /** An error counts as if the task's own handler had thrown it. `undefined`: nobody knows. */
 export type BatchOutcome = "executed" | Error | undefined;
@@ -187,8 +188,6 @@ function violationsOf(handler: unknown, options: unknown): string[] {
   if (typeof options !== "object" || options === null) return [`expected { size, waitMs }, got ${shownField(options)}`];
   return Object.entries(options).flatMap(([key, value]) => {
     if (!Object.hasOwn(RANGES, key)) return [`expected the options size and waitMs, got ${shownField(key)}`];
-    const [least, most] = RANGES[key]!;
-    const fits = value === undefined || (Number.isInteger(value) && value >= least && value <= most);
-    return fits ? [] : [`${key}: expected a whole number from ${least} to ${most}, got ${shownField(value)}`];
+    return integerViolations(key, value, ...RANGES[key]!);
   });
 }

@@ -1,6 +1,7 @@
 /** Checks the keys `order` and `limits` of a definition. */
 import type { Limit, TopicLimits } from "../core/protocol/settings.ts";
 import { isObject, shownField } from "../support/values.ts";
+import { choiceViolations, integerViolations, isBetween } from "./violations.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -11,8 +12,7 @@ const PER_SECOND_MAX = 1_000_000;
 const LIMIT_KEYS = ["concurrency", "perSecond", "burst"];
 
 export function policyViolations({ order, limits, taskId }: Fields): string[] {
-  const found: string[] = [];
-  if (order !== undefined && order !== "key") found.push(`order: expected "key", got ${shownField(order)}`);
+  const found = choiceViolations("order", order, ["key"]);
   if (limits !== undefined) found.push(...limitViolations("limits", limits, [...LIMIT_KEYS, "perKey"]));
   const perKey = isObject(limits) ? limits["perKey"] : undefined;
   if (perKey !== undefined) found.push(...limitViolations("limits.perKey", perKey, LIMIT_KEYS));
@@ -44,8 +44,7 @@ function limitViolations(name: string, given: unknown, keys: readonly string[]):
   if (found.length === 0 && keys.every((key) => given[key] === undefined)) return [`${expected}, got none of them`];
   const { concurrency, perSecond, burst } = given;
   for (const [key, count] of Object.entries({ concurrency, burst }))
-    if (count !== undefined && !(Number.isInteger(count) && isBetween(count, 1, COUNT_MAX)))
-      found.push(`${name}.${key}: expected a whole number from 1 to ${COUNT_MAX}, got ${shownField(count)}`);
+    found.push(...integerViolations(`${name}.${key}`, count, 1, COUNT_MAX));
   if (burst !== undefined && perSecond === undefined)
     found.push(`${name}.burst: expected perSecond beside it, got none`);
   if (perSecond !== undefined && !isBetween(perSecond, PER_SECOND_MIN, PER_SECOND_MAX))
@@ -53,8 +52,4 @@ function limitViolations(name: string, given: unknown, keys: readonly string[]):
       `${name}.perSecond: expected a number from ${PER_SECOND_MIN} to ${PER_SECOND_MAX}, got ${shownField(perSecond)}`,
     );
   return found;
-}
-
-function isBetween(value: unknown, min: number, max: number): boolean {
-  return typeof value === "number" && value >= min && value <= max;
 }

@@ -5,6 +5,7 @@ import type { TaskDefaults, TaskDefinition, TaskType } from "../api/define.ts";
 import type { OwnRecord } from "../api/own-record.ts";
 import { limitsOf, policyViolations } from "../api/policies.ts";
 import { schedulesOf, scheduleViolations } from "../api/schedules/schedules.ts";
+import { choiceViolations, integerViolations } from "../api/violations.ts";
 import { filterOf } from "./records/filter.ts";
 import { isStandardSchema, withSchema } from "./records/schema.ts";
 import { undecodableTicks } from "./records/tick.ts";
@@ -36,7 +37,11 @@ const DEDUP_WINDOW_MAX_MS = 3_650 * DURATION_MAX_MS;
 const ATTEMPTS_MAX = 255; // messages have one byte for the number of attempts
 const CONCURRENCY_MAX = 100_000;
 const ON_UNKNOWN = ["execute", "drop", "park"];
-const START_AT = ["earliest", "latest", "committed"];
+const CHOICES = {
+  onError: ["retry", "unknown"],
+  onConflict: ["park", "drop"],
+  startAt: ["earliest", "latest", "committed"],
+};
 const FUNCTIONS = { execute: true, check: false, decode: false, filter: false, setup: false, close: false };
 const NUMBERS: Readonly<Record<keyof TaskDefaults | "dedupWindowMs", readonly [min: number, max: number]>> = {
   concurrency: [1, CONCURRENCY_MAX],
@@ -54,9 +59,7 @@ const KEYS = new Set([
   "topic",
   "taskId",
   "onUnknown",
-  "onError",
-  "onConflict",
-  "startAt",
+  ...Object.keys(CHOICES),
   "order",
   "limits",
   "schedules",
@@ -157,12 +160,7 @@ function violationsOf(value: unknown, defaults: TaskDefaults): string[] {
         "it says what happens to a task of which nobody knows whether it ran, and has no default",
     );
   }
-  if (!["retry", "unknown", undefined].includes(definition["onError"] as string | undefined))
-    found.push(`onError: expected "retry" or "unknown", got ${shownField(definition["onError"])}`);
-  if (!["park", "drop", undefined].includes(definition["onConflict"] as string | undefined))
-    found.push(`onConflict: expected "park" or "drop", got ${shownField(definition["onConflict"])}`);
-  if (![...START_AT, undefined].includes(definition["startAt"] as string | undefined))
-    found.push(`startAt: expected "earliest", "latest" or "committed", got ${shownField(definition["startAt"])}`);
+  for (const [key, words] of Object.entries(CHOICES)) found.push(...choiceViolations(key, definition[key], words));
   const { schema } = definition;
   if (schema !== undefined && !isStandardSchema(schema))
     found.push(
@@ -208,14 +206,7 @@ function taskIdViolations(rule: unknown): string[] {
 }
 
 function numberViolations(definition: Record<string, unknown>, defaults: TaskDefaults): string[] {
-  const found: string[] = [];
-  for (const [key, [min, max]] of Object.entries(NUMBERS)) {
-    const value = definition[key];
-    if (value === undefined) continue;
-    if (typeof value !== "number" || !Number.isInteger(value) || value < min || value > max) {
-      found.push(`${key}: expected a whole number from ${min} to ${max}, got ${shownField(value)}`);
-    }
-  }
+  const found = Object.entries(NUMBERS).flatMap(([key, range]) => integerViolations(key, definition[key], ...range));
   if (found.length > 0) return found;
   const back = (definition["retryBackoffMs"] as number | undefined) ?? defaults.retryBackoffMs;
   const most = (definition["retryBackoffMaxMs"] as number | undefined) ?? Math.max(back, defaults.retryBackoffMaxMs);

@@ -1,5 +1,6 @@
 /** The headers of a request to a service. */
 import { createHash } from "node:crypto";
+import { kindOf } from "../../support/values.ts";
 import type { GroupContext, Task, TaskContext, TaskDefinition } from "../define.ts";
 import { activeSpan, spanIn, TRACE_HEADER_LENGTH_MAX, traceHeadersOf } from "../trace-context.ts";
 
@@ -35,8 +36,7 @@ export function idempotencyKeyOf(reference: string): string {
 
 /** Never quotes a value, nor an invalid name: either can be a secret. */
 export function headerViolations(where: string, given: unknown): string[] {
-  if (Object.prototype.toString.call(given) !== "[object Object]")
-    return [`${where}: expected a plain object such as { authorization: "Bearer …" }`];
+  if (kindOf(given) !== "Object") return [`${where}: expected a plain object such as { authorization: "Bearer …" }`];
   return Object.entries(given as object).flatMap(([name, value]: [string, unknown]) => {
     if (!NAME.test(name)) return [`${where}: expected names of letters, digits and dashes, got another`];
     if (RESERVED.has(name.toLowerCase())) return [`${where}: ${name} cannot be set, because Vouch sets it`];

@@ -1,7 +1,8 @@
 /** The key `schedules` of a definition, and its checks. */
 import { isUint8Array } from "node:util/types";
 import { describeError } from "../../support/errors.ts";
-import { shownField } from "../../support/values.ts";
+import { kindOf, shownField } from "../../support/values.ts";
+import { choiceViolations } from "../violations.ts";
 import { Cron } from "./cron.ts";
 import { fromAws } from "./dialects.ts";
 
@@ -69,13 +70,13 @@ export function scheduleViolations(given: unknown): string[] {
       ...zoneViolations(schedule["timeZone"]),
       ...payloadViolations(schedule["payload"]),
       ...keyViolations(schedule["key"]),
-      ...overlapViolations(schedule["overlap"]),
+      ...choiceViolations(".overlap", schedule["overlap"], ["allow", "skip"]),
     ].map((violation) => `schedules.${name}${violation}`);
   });
 }
 
 function isPlain(value: unknown): value is Readonly<Record<string, unknown>> {
-  return Object.prototype.toString.call(value) === "[object Object]";
+  return kindOf(value) === "Object";
 }
 
 function fieldsOf(cron: string): readonly string[] {
@@ -119,11 +120,6 @@ function keyViolations(key: unknown): string[] {
   return [`.key: expected a text of at most ${KEY_LENGTH_MAX} characters, got ${shownField(key)}`];
 }
 
-function overlapViolations(overlap: unknown): string[] {
-  if (overlap === undefined || overlap === "allow" || overlap === "skip") return [];
-  return [`.overlap: expected "allow" or "skip", got ${shownField(overlap)}`];
-}
-
 function payloadViolations(payload: unknown): string[] {
   try {
     const { length } = valueOf(payload);
@@ -144,7 +140,7 @@ function valueOf(payload: unknown = null): Buffer {
       const isJson = value === null ? given === null : ["string", "boolean"].includes(typeof value) || isLeftOut;
       const isNested = (Array.isArray(value) || isPlain(value)) && !ArrayBuffer.isView(given);
       if (isJson || isNested || Number.isFinite(value)) return value;
-      const kind = typeof given === "number" ? given : Object.prototype.toString.call(given).slice(8, -1);
+      const kind = typeof given === "number" ? given : kindOf(given);
       throw new Error(`${name === "" ? "it" : JSON.stringify(name)} is ${kind}`);
     }),
   );
