@@ -75,17 +75,7 @@ export class SharedDatabase {
     action: (database: Database) => T,
     { giveUpAfterMs = GIVE_UP_AFTER_MS, durable = false }: WriteOptions = {},
   ): Promise<T> {
-    const written = await this.#attempt(giveUpAfterMs, () => {
-      this.#writer.run("BEGIN IMMEDIATE");
-      try {
-        const result = action(this.#writer);
-        this.#writer.run("COMMIT");
-        return result;
-      } finally {
-        // After some errors SQLite has already rolled back.
-        if (this.#writer.inTransaction) this.#writer.run("ROLLBACK");
-      }
-    });
+    const written = await this.#attempt(giveUpAfterMs, () => inTransaction(this.#writer, action));
     if (durable) await this.#sync();
     return written;
   }
@@ -180,8 +170,7 @@ function prepareFile(database: Database, { schema, version }: Layout): void {
   database.run("PRAGMA busy_timeout = 0");
   database.run("PRAGMA journal_mode = WAL");
   database.run("PRAGMA foreign_keys = ON");
-  database.run("BEGIN IMMEDIATE");
-  try {
+  inTransaction(database, () => {
     const found = get<{ user_version: number }>(database, "PRAGMA user_version")!.user_version;
     if (found === 0) {
       database.run(schema);
@@ -191,8 +180,17 @@ function prepareFile(database: Database, { schema, version }: Layout): void {
     } else if (found !== version) {
       throw new VouchError("data-dir", `${database.filename} has schema version ${found}, expected ${version}`);
     }
+  });
+}
+
+function inTransaction<T>(database: Database, action: (database: Database) => T): T {
+  database.run("BEGIN IMMEDIATE");
+  try {
+    const result = action(database);
     database.run("COMMIT");
+    return result;
   } finally {
+    // After some errors SQLite has already rolled back.
     if (database.inTransaction) database.run("ROLLBACK");
   }
 }

@@ -4,6 +4,7 @@
  */
 import { type Decision, decisionIn } from "../core/protocol/decisions.ts";
 import { readableTextOf } from "../support/utf8.ts";
+import { objectIn } from "../support/values.ts";
 
 const END = "}".charCodeAt(0);
 
@@ -15,9 +16,5 @@ export function decisionKey(decision: Decision, group: string): string {
 export function decisionInKey(key: Uint8Array | null, group: string): Decision | null {
   if (key?.at(-1) !== END) return null;
   const [text, start] = [readableTextOf(key), `${group} decision `];
-  try {
-    return text.startsWith(start) ? decisionIn(JSON.parse(text.slice(start.length))) : null;
-  } catch {
-    return null;
-  }
+  return text.startsWith(start) ? decisionIn(objectIn(text.slice(start.length))) : null;
 }
