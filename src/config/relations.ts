@@ -4,6 +4,7 @@ import { idIndexBytes, SEGMENTS_FULL } from "../core/journal/id-index.ts";
 import { filterBounds } from "../core/protocol/filter-size.ts";
 import { type FilterSettings, quarantineMs } from "../core/protocol/settings.ts";
 import { kafkaViolations } from "./kafka-options.ts";
+import { flagName } from "./option.ts";
 import { type NodeConfig, nodeOptions } from "./option-table.ts";
 
 /** The clocks of two nodes may differ by this share of the time that has passed. */
@@ -28,8 +29,18 @@ const atLeast = (words: string, left: number, right: number, more: Partial<Relat
   return { words, left, comparison: "at least", right, unit: " ms", ...more };
 };
 
+function flagOf(key: NumberKey): string {
+  return `--${flagName(key, nodeOptions[key])}`;
+}
+
 function timeAndSizeRelations(c: NodeConfig): Relation[] {
   const guarded = c.leaseMs + c.isolationGraceMs;
+  /** `larger` must be at least `factor` times `smaller`. */
+  const ordered = (why: string, larger: NumberKey, smaller: NumberKey, factor = 1): Relation => {
+    const words = `${why}: ${flagOf(larger)} must be at least ${factor === 1 ? "" : `${factor} * `}${flagOf(smaller)}`;
+    const unit = larger.endsWith("Ms") ? " ms" : "";
+    return atLeast(words, c[larger], factor * c[smaller], { raise: larger, lower: smaller, factor, unit });
+  };
   return [
     atLeast(
       "a leader's death must not abort running handlers: the smaller of --lease-ms and a third of --session-ms, plus " +
@@ -69,66 +80,16 @@ function timeAndSizeRelations(c: NodeConfig): Relation[] {
       raise: "kafkaSessionMs",
       lower: "leaseMs",
     },
-    atLeast(
-      "a lease must survive a lost report: --lease-ms must be at least 3 * --heartbeat-ms",
-      c.leaseMs,
-      3 * c.heartbeatMs,
-      { raise: "leaseMs", lower: "heartbeatMs", factor: 3 },
-    ),
-    atLeast(
-      "an eviction must not come before the lease is over: --in-sync-eviction-ms must be at least --lease-ms",
-      c.inSyncEvictionMs,
-      c.leaseMs,
-      { raise: "inSyncEvictionMs", lower: "leaseMs" },
-    ),
-    atLeast(
-      "a leader must give members a lease's time to come back: --check-quorum-ms must be at least --lease-ms",
-      c.checkQuorumMs,
-      c.leaseMs,
-      { raise: "checkQuorumMs", lower: "leaseMs" },
-    ),
-    atLeast(
-      "the coordinator is asked every third of a session: --session-ms must be at least 3 * --heartbeat-ms",
-      c.sessionMs,
-      3 * c.heartbeatMs,
-      { raise: "sessionMs", lower: "heartbeatMs", factor: 3 },
-    ),
-    atLeast(
-      "the group session must survive two lost heartbeats: --kafka-session-ms must be at least 3 * --kafka-heartbeat-ms",
-      c.kafkaSessionMs,
-      3 * c.kafkaHeartbeatMs,
-      { raise: "kafkaSessionMs", lower: "kafkaHeartbeatMs", factor: 3 },
-    ),
-    atLeast(
-      "a rebalance must wait for a slow member: --kafka-rebalance-ms must be at least --kafka-session-ms",
-      c.kafkaRebalanceMs,
-      c.kafkaSessionMs,
-      { raise: "kafkaRebalanceMs", lower: "kafkaSessionMs" },
-    ),
-    atLeast(
-      "back-off only grows: --retry-backoff-max-ms must be at least --retry-backoff-ms",
-      c.retryBackoffMaxMs,
-      c.retryBackoffMs,
-      { raise: "retryBackoffMaxMs", lower: "retryBackoffMs" },
-    ),
-    atLeast(
-      "the table must hold one partition's span: --table-slots-max must be at least --uncommitted-span-max",
-      c.tableSlotsMax,
-      c.uncommittedSpanMax,
-      { raise: "tableSlotsMax", lower: "uncommittedSpanMax", unit: "" },
-    ),
-    atLeast(
-      "a claim must fit into the span: --uncommitted-span-max must be at least --claim-batch-max",
-      c.uncommittedSpanMax,
-      c.claimBatchMax,
-      { lower: "claimBatchMax", unit: "" },
-    ),
-    atLeast(
-      "one page of doubts must fit into the queue: --doubtful-max must be at least --doubt-page-max",
-      c.doubtfulMax,
-      c.doubtPageMax,
-      { lower: "doubtPageMax", unit: "" },
-    ),
+    ordered("a lease must survive a lost report", "leaseMs", "heartbeatMs", 3),
+    ordered("an eviction must not come before the lease is over", "inSyncEvictionMs", "leaseMs"),
+    ordered("a leader must give members a lease's time to come back", "checkQuorumMs", "leaseMs"),
+    ordered("the coordinator is asked every third of a session", "sessionMs", "heartbeatMs", 3),
+    ordered("the group session must survive two lost heartbeats", "kafkaSessionMs", "kafkaHeartbeatMs", 3),
+    ordered("a rebalance must wait for a slow member", "kafkaRebalanceMs", "kafkaSessionMs"),
+    ordered("back-off only grows", "retryBackoffMaxMs", "retryBackoffMs"),
+    ordered("the table must hold one partition's span", "tableSlotsMax", "uncommittedSpanMax"),
+    { ...ordered("a claim must fit into the span", "uncommittedSpanMax", "claimBatchMax"), raise: undefined },
+    { ...ordered("one page of doubts must fit into the queue", "doubtfulMax", "doubtPageMax"), raise: undefined },
   ];
 }
 
