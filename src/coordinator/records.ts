@@ -43,8 +43,13 @@ type Check = (value: unknown) => boolean;
 const isText: Check = (value) => typeof value === "string";
 const isName: Check = (value) => isText(value) && value !== "";
 const isCount: Check = (value) => Number.isSafeInteger(value) && Number(value) >= 0;
-const areCounts: Check = (value) => Array.isArray(value) && value.every(isCount);
-const isTexts: Check = (value) => Array.isArray(value) && value.every(isText);
+const listOf =
+  (check: Check): Check =>
+  (value) =>
+    Array.isArray(value) && value.every(check);
+const areCounts = listOf(isCount);
+const areTexts = listOf(isText);
+const namedRows = (check: Check): Check => listOf((row) => Array.isArray(row) && isName(row[0]) && check(row[1]));
 const isOneOf =
   (...words: readonly unknown[]): Check =>
   (value) =>
@@ -53,6 +58,7 @@ const orAbsent =
   (check: Check): Check =>
   (value) =>
     value === undefined || check(value);
+const isStartAt = isOneOf("earliest", "latest", "committed", "wait");
 
 /** Ignores unknown fields: a later version may have written them. */
 function isShaped<T>(checks: { readonly [Name in keyof Required<T>]: Check }): Check {
@@ -91,8 +97,8 @@ export const decodeLeader = decoderOf<LeaderInfo>({
 
 export const decodeInSync = decoderOf<InSyncRecord>({
   epoch: isCount,
-  incarnations: isTexts,
-  evicted: orAbsent(isTexts),
+  incarnations: areTexts,
+  evicted: orAbsent(areTexts),
 });
 
 export function encodeInSync({ epoch, incarnations, evicted = [] }: InSyncRecord): string {
@@ -122,7 +128,7 @@ const isCopies = isShaped<CopiesRecord>({
   checkedBelow: isCount,
   checkedTo: isCount,
   unchecked: orAbsent((value) => Array.isArray(value) && value.length === 3 && value.every(isCount)),
-  refused: orAbsent((value) => Array.isArray(value) && value.every(isCount)),
+  refused: orAbsent(areCounts),
   listedTo: isCount,
   gone: orAbsent(isShaped<NonNullable<CopiesRecord["gone"]>>({ count: isCount, atMs: isCount })),
 });
@@ -130,8 +136,8 @@ const isCopies = isShaped<CopiesRecord>({
 export const decodeTopic = decoderOf<TopicRecord>({
   generation: isCount,
   dedupEpoch: isCount,
-  startAt: isOneOf("earliest", "latest", "committed", "wait"),
-  startOffsets: orAbsent((value) => Array.isArray(value) && value.every(isCount)),
+  startAt: isStartAt,
+  startOffsets: orAbsent(areCounts),
   topicId: orAbsent(isText),
   partitions: orAbsent(isCount),
   closedAtMs: orAbsent(isCount),
@@ -144,7 +150,7 @@ const isCellTopic = isShaped<CellTopic>({
   laterTopic: isName,
   generation: isCount,
   laterGeneration: isCount,
-  startAt: isOneOf("earliest", "latest", "committed", "wait"),
+  startAt: isStartAt,
   version: isCount,
   partitions: isCount,
   laterPartitions: isCount,
@@ -153,7 +159,7 @@ const isCellTopic = isShaped<CellTopic>({
 });
 
 const isOldIds = isShaped<OldIds>({
-  below: (value) => Array.isArray(value) && value.every(isCount),
+  below: areCounts,
   epoch: isCount,
   dedupEpoch: isCount,
   generation: isCount,
@@ -168,20 +174,18 @@ const isSchedule = isShaped<ScheduleRecord>({
   node: isName,
   throughMs: isCount,
   lastMs: orAbsent(isCount),
-  triggeredMs: orAbsent((value) => Array.isArray(value) && value.every(isCount)),
+  triggeredMs: orAbsent(areCounts),
   sending: orAbsent(isShaped<NonNullable<ScheduleRecord["sending"]>>({ dedupEpoch: isCount, end: isCount })),
 });
 
 const isLetterTopic = isShaped<LetterTopicRecord>({ topic: isName, kind: isName, name: isName, sinceMs: isCount });
 
 export const decodeTopicList = decoderOf<TopicList>({
-  letterTopics: orAbsent((value) => Array.isArray(value) && value.every(isLetterTopic)),
-  schedules: orAbsent((value) => Array.isArray(value) && value.every(isSchedule)),
-  oldIds: orAbsent(
-    (value) => Array.isArray(value) && value.every((row) => Array.isArray(row) && isName(row[0]) && isOldIds(row[1])),
-  ),
-  topics: (value) => Array.isArray(value) && value.every(isCellTopic),
-  known: (value) => Array.isArray(value) && value.every(isKnownRow),
+  letterTopics: orAbsent(listOf(isLetterTopic)),
+  schedules: orAbsent(listOf(isSchedule)),
+  oldIds: orAbsent(namedRows(isOldIds)),
+  topics: listOf(isCellTopic),
+  known: listOf(isKnownRow),
 });
 
 function isKnownRow(row: unknown): boolean {
@@ -199,11 +203,6 @@ const isPauseChange = isShaped<PauseChange>({
   number: isCount,
 });
 
-const areRowsOfNodes =
-  (check: Check): Check =>
-  (value) =>
-    Array.isArray(value) && value.every((row) => Array.isArray(row) && isName(row[0]) && check(row[1]));
-
 const isMark = isShaped<CancelMark>({
   id: isName,
   topic: isName,
@@ -215,14 +214,14 @@ const isMark = isShaped<CancelMark>({
   below: orAbsent(areCounts),
   key: orAbsent(isText),
   places: orAbsent((value) => Array.isArray(value) && value.every((place) => areCounts(place) && place.length === 2)),
-  obeyedBy: orAbsent(isTexts),
+  obeyedBy: orAbsent(areTexts),
 });
 
 export const decodePauses = decoderOf<PausesRecord>({
-  topics: (value) => Array.isArray(value) && value.every(isPauseChange),
-  unwritten: areRowsOfNodes(isPauseChange),
-  confirmed: areRowsOfNodes(isCount),
-  marks: orAbsent((value) => Array.isArray(value) && value.every(isMark)),
+  topics: listOf(isPauseChange),
+  unwritten: namedRows(isPauseChange),
+  confirmed: namedRows(isCount),
+  marks: orAbsent(listOf(isMark)),
 });
 
 /** The epoch is stored as a plain number, so that a person can edit it. The other records have the version. */
