@@ -11,7 +11,7 @@
  */
 import { connect, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
-import zookeeper, { type Acl as LibraryAcl, type Client, type ErrorOnly, type Stat } from "node-zookeeper-client";
+import zookeeper, { type Acl as LibraryAcl, type Client, type ErrorOnly } from "node-zookeeper-client";
 import { describeError } from "../../support/errors.ts";
 import { endsWithin } from "../../support/waiting.ts";
 import {
@@ -223,30 +223,25 @@ export class ZooKeeperConnection implements Connection {
 
   exists(path: string, watcher?: () => void): Promise<Reply<boolean>> {
     return this.#request((settle) => {
-      const answer = (error: ErrorOnly, stat?: Stat | null): void => settle(error, () => (stat ?? null) !== null);
-      if (watcher === undefined) this.#client.exists(path, answer);
-      else this.#client.exists(path, watcher, answer);
+      this.#client.exists(path, watcher, (error, stat) => settle(error, () => (stat ?? null) !== null));
     });
   }
 
   getData(path: string, watcher?: () => void): Promise<Reply<NodeData>> {
     return this.#request((settle) => {
-      const answer = (error: ErrorOnly, data?: Buffer, stat?: Stat): void =>
+      this.#client.getData(path, watcher, (error, data, stat) =>
         settle(error, () => ({
           text: data?.toString("utf8") ?? "",
           version: stat?.version ?? 0,
           owner: ownerOf(stat),
-        }));
-      if (watcher === undefined) this.#client.getData(path, answer);
-      else this.#client.getData(path, watcher, answer);
+        })),
+      );
     });
   }
 
   getChildren(path: string, watcher?: () => void): Promise<Reply<readonly string[]>> {
     return this.#request((settle) => {
-      const answer = (error: ErrorOnly, names?: readonly string[]): void => settle(error, () => names ?? []);
-      if (watcher === undefined) this.#client.getChildren(path, answer);
-      else this.#client.getChildren(path, watcher, answer);
+      this.#client.getChildren(path, watcher, (error, names) => settle(error, () => names ?? []));
     });
   }
 

@@ -6,7 +6,6 @@ declare module "node-zookeeper-client" {
   import type { Socket } from "node:net";
 
   interface ZooKeeperError extends Error {
-    readonly name: string;
     getCode(): number;
   }
 
@@ -16,9 +15,9 @@ declare module "node-zookeeper-client" {
   }
 
   type ErrorOnly = ZooKeeperError | null | undefined;
+  type Watcher = (() => void) | undefined;
 
   interface TransactionResult {
-    readonly type: number;
     readonly err?: number;
     readonly stat?: Stat;
   }
@@ -61,23 +60,10 @@ declare module "node-zookeeper-client" {
     getSessionId(): Buffer;
     getSessionPassword(): Buffer;
     getSessionTimeout(): number;
-    create(
-      path: string,
-      data: Buffer,
-      acls: readonly unknown[],
-      mode: number,
-      callback: (error: ErrorOnly, path?: string) => void,
-    ): void;
-    exists(path: string, callback: (error: ErrorOnly, stat?: Stat | null) => void): void;
-    exists(path: string, watcher: () => void, callback: (error: ErrorOnly, stat?: Stat | null) => void): void;
-    getData(path: string, watcher: () => void, callback: (error: ErrorOnly, data?: Buffer, stat?: Stat) => void): void;
-    getData(path: string, callback: (error: ErrorOnly, data?: Buffer, stat?: Stat) => void): void;
-    getChildren(
-      path: string,
-      watcher: () => void,
-      callback: (error: ErrorOnly, children?: readonly string[]) => void,
-    ): void;
-    getChildren(path: string, callback: (error: ErrorOnly, children?: readonly string[]) => void): void;
+    create(path: string, data: Buffer, acls: readonly Acl[], mode: number, callback: (error: ErrorOnly) => void): void;
+    exists(path: string, watcher: Watcher, callback: (error: ErrorOnly, stat?: Stat | null) => void): void;
+    getData(path: string, watcher: Watcher, callback: (error: ErrorOnly, data?: Buffer, stat?: Stat) => void): void;
+    getChildren(path: string, watcher: Watcher, callback: (error: ErrorOnly, names?: readonly string[]) => void): void;
     setData(path: string, data: Buffer, version: number, callback: (error: ErrorOnly, stat?: Stat) => void): void;
     getACL(path: string, callback: (error: ErrorOnly, acls?: readonly Acl[]) => void): void;
     setACL(path: string, acls: readonly Acl[], version: number, callback: (error: ErrorOnly) => void): void;
@@ -99,5 +85,5 @@ declare module "node-zookeeper-client" {
     readonly CreateMode: { readonly PERSISTENT: number; readonly EPHEMERAL: number };
   };
   export default zookeeper;
-  export type { Acl, Client, ErrorOnly, Stat, Transaction, TransactionResult, ZooKeeperError };
+  export type { Acl, Client, ErrorOnly, Stat, ZooKeeperError };
 }
