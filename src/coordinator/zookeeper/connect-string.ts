@@ -43,9 +43,29 @@ function normalPath(text: string): string {
 
 export class CellPaths {
   readonly base: string;
+  readonly uuid: string;
+  readonly epoch: string;
+  readonly leader: string;
+  readonly inSync: string;
+  readonly watermarks: string;
+  readonly members: string;
+  readonly topics: string;
+  readonly topicList: string;
+  readonly pauses: string;
+  readonly pausesGuard: string;
 
   constructor(chroot: string, root: string, cell: string) {
     this.base = `${chroot}${normalPath(root)}${normalPath(cell)}`;
+    this.uuid = `${this.base}/uuid`;
+    this.epoch = `${this.base}/epoch`;
+    this.leader = `${this.base}/leader`;
+    this.inSync = `${this.base}/in-sync`;
+    this.watermarks = `${this.base}/watermarks`;
+    this.members = `${this.base}/members`;
+    this.topics = `${this.base}/topics`;
+    this.topicList = `${this.base}/topic-list`;
+    this.pauses = `${this.base}/pauses`;
+    this.pausesGuard = `${this.base}/pauses-guard`;
   }
 
   ancestors(): string[] {
@@ -53,40 +73,8 @@ export class CellPaths {
     return parts.map((_, index) => `/${parts.slice(0, index + 1).join("/")}`);
   }
 
-  get uuid(): string {
-    return `${this.base}/uuid`;
-  }
-  get epoch(): string {
-    return `${this.base}/epoch`;
-  }
-  get leader(): string {
-    return `${this.base}/leader`;
-  }
-  get inSync(): string {
-    return `${this.base}/in-sync`;
-  }
-  get watermarks(): string {
-    return `${this.base}/watermarks`;
-  }
   watermarkPage(set: "a" | "b", number: number): string {
     return `${this.watermarks}-${set}${number}`;
-  }
-  get members(): string {
-    return `${this.base}/members`;
-  }
-  get topics(): string {
-    return `${this.base}/topics`;
-  }
-
-  get topicList(): string {
-    return `${this.base}/topic-list`;
-  }
-
-  get pauses(): string {
-    return `${this.base}/pauses`;
-  }
-  get pausesGuard(): string {
-    return `${this.base}/pauses-guard`;
   }
 
   member(nodeId: string): string {
