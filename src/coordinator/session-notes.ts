@@ -1,31 +1,74 @@
-/**
- * Warns if another session holds this node's id, and warns again after two session times. By then, the session of an
- * earlier run would have expired.
- */
+/** What the sessions of both coordinators tell their node. After `close` they tell nothing. */
+import { VouchError } from "../support/errors.ts";
+import type { CoordinatorEvent } from "./coordinator.ts";
 
-export class TakenNodeId {
+export class SessionNotes {
+  readonly started = Promise.withResolvers<void>();
   readonly #nodeId: string;
   readonly #sessionMs: number;
-  #sinceMs: number | null = null;
-  #alarmed = false;
+  readonly #onEvent: (event: CoordinatorEvent) => void;
+  #emitted = { members: "", leader: "" };
+  #taken: { readonly sinceMs: number; alarmed: boolean } | null = null;
+  #isClosed = false;
 
-  constructor(nodeId: string, sessionMs: number) {
+  constructor(nodeId: string, sessionMs: number, onEvent: (event: CoordinatorEvent) => void) {
     this.#nodeId = nodeId;
     this.#sessionMs = sessionMs;
+    this.#onEvent = onEvent;
   }
 
-  refused(nowMs: number): string | null {
-    if (this.#sinceMs === null) {
-      this.#sinceMs = nowMs;
-      return `node id ${this.#nodeId} is still registered by another session, perhaps of its last run: waiting until that expires`;
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  emit(event: CoordinatorEvent): void {
+    if (!this.#isClosed) this.#onEvent(event);
+  }
+
+  warn(message: string): void {
+    this.emit({ type: "warning", message });
+  }
+
+  /** After "connected", members and leader count as changed. */
+  session(state: "connected" | "suspended" | "lost"): void {
+    if (state === "connected") this.#emitted = { members: "", leader: "" };
+    this.emit({ type: "session", state });
+  }
+
+  /** Returns true if the event was emitted. */
+  emitIfChanged(event: Extract<CoordinatorEvent, { type: "members" | "leader" }>): boolean {
+    const text = JSON.stringify(event);
+    if (text === this.#emitted[event.type]) return false;
+    this.#emitted[event.type] = text;
+    this.emit(event);
+    return true;
+  }
+
+  /**
+   * Warns that another session holds this node's id, and warns again after two session times. By then, the session of
+   * an earlier run would have expired.
+   */
+  idIsTaken(nowMs: number): void {
+    if (this.#taken === null) {
+      this.#taken = { sinceMs: nowMs, alarmed: false };
+      this.warn(
+        `node id ${this.#nodeId} is still registered by another session, perhaps of its last run: waiting until that expires`,
+      );
+    } else if (!this.#taken.alarmed && nowMs - this.#taken.sinceMs >= 2 * this.#sessionMs) {
+      this.#taken.alarmed = true;
+      this.warn(
+        `node id ${this.#nodeId} is registered by another session that does not expire: does a second process use this node id?`,
+      );
     }
-    if (this.#alarmed || nowMs - this.#sinceMs < 2 * this.#sessionMs) return null;
-    this.#alarmed = true;
-    return `node id ${this.#nodeId} is registered by another session that does not expire: does a second process use this node id?`;
   }
 
   registered(): void {
-    this.#sinceMs = null;
-    this.#alarmed = false;
+    this.#taken = null;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.started.reject(new VouchError("closed", "the coordinator was closed"));
+    this.started.promise.catch(() => undefined); // an unhandled rejection would end the process
   }
 }

@@ -8,7 +8,7 @@ import { VouchError, describeError } from "../../support/errors.ts";
 import { BootClock } from "../../support/boot-clock.ts";
 import type { CoordinatorEvent, MemberInfo } from "../coordinator.ts";
 import type { Cell, CellSession } from "../session-coordinator.ts";
-import { TakenNodeId } from "../session-notes.ts";
+import { SessionNotes } from "../session-notes.ts";
 import { WakeUp } from "../../support/waiting.ts";
 import { SharedDatabase } from "../../support/sqlite.ts";
 import { CellTables, LAYOUT, newSessionId } from "./tables.ts";
@@ -28,12 +28,10 @@ export class EmbeddedSession implements CellSession {
   readonly #file: string;
   readonly #sessionMs: number;
   readonly #self: MemberInfo;
-  readonly #onEvent: (event: CoordinatorEvent) => void;
   readonly #pollMaxMs: number;
   readonly #requestMs: number; // how long a transaction may wait for the lock; also the time between renewals
   readonly #clock = new BootClock();
-  readonly #started = Promise.withResolvers<void>();
-  readonly #taken: TakenNodeId;
+  readonly #notes: SessionNotes;
   readonly #loop: Promise<void>;
   #database: SharedDatabase | null = null;
   #clusterUuid: string | null = null;
@@ -42,11 +40,9 @@ export class EmbeddedSession implements CellSession {
   #deadlineMs = 0;
   #seenVersion = -1;
   #nextExpiryMs = 0;
-  #emitted = { members: "", leader: "" };
   #pollMs = POLL_MIN_MS;
   readonly #wakeUp = new WakeUp();
   #lastWarning = { text: "", atMs: 0 };
-  #closed = false;
 
   constructor(
     options: { readonly file: string; readonly sessionMs: number },
@@ -56,15 +52,14 @@ export class EmbeddedSession implements CellSession {
     this.#file = options.file;
     this.#sessionMs = options.sessionMs;
     this.#self = self;
-    this.#onEvent = onEvent;
     this.#pollMaxMs = Math.max(POLL_MIN_MS, Math.min(POLL_MAX_MS, options.sessionMs / 20));
     this.#requestMs = options.sessionMs / 6;
-    this.#taken = new TakenNodeId(self.nodeId, options.sessionMs);
+    this.#notes = new SessionNotes(self.nodeId, options.sessionMs, onEvent);
     this.#loop = this.#run();
   }
 
   started(): Promise<void> {
-    return this.#started.promise;
+    return this.#notes.started.promise;
   }
 
   clusterUuid(): string | null {
@@ -76,7 +71,7 @@ export class EmbeddedSession implements CellSession {
   }
 
   sessionId(): string | null {
-    return this.#session?.registered === true && !this.#closed ? this.#session.id : null;
+    return this.#session?.registered === true && !this.#notes.isClosed ? this.#session.id : null;
   }
 
   cell(): Cell | null {
@@ -139,13 +134,11 @@ export class EmbeddedSession implements CellSession {
     const nowMs = this.#clock.nowMs();
     if (text === this.#lastWarning.text && nowMs - this.#lastWarning.atMs < this.#sessionMs) return;
     this.#lastWarning = { text, atMs: nowMs };
-    this.#emit({ type: "warning", message: text });
+    this.#notes.warn(text);
   }
 
   async close(): Promise<void> {
-    this.#closed = true;
-    this.#started.reject(new VouchError("closed", "the coordinator was closed"));
-    this.#started.promise.catch(() => undefined); // an unhandled rejection would end the process
+    this.#notes.close();
     this.#wakeUp.wake();
     await this.#loop;
     const shared = this.#database;
@@ -165,18 +158,18 @@ export class EmbeddedSession implements CellSession {
   }
 
   async #run(): Promise<void> {
-    while (!this.#closed) {
+    while (!this.#notes.isClosed) {
       try {
         await this.#turn();
       } catch (error) {
         if (error instanceof VouchError && error.code === "data-dir" && this.#database === null) {
-          this.#started.reject(error);
+          this.#notes.started.reject(error);
           return;
         }
         if (!(error instanceof VouchError)) throw error;
         this.warn(`the embedded coordinator cannot use ${this.#file}: ${describeError(error)}`);
       }
-      if (!this.#closed) await this.#wakeUp.wait(this.#pollMs);
+      if (!this.#notes.isClosed) await this.#wakeUp.wait(this.#pollMs);
     }
   }
 
@@ -197,7 +190,7 @@ export class EmbeddedSession implements CellSession {
     if (silentMs >= this.#trustedMs()) this.#lose(session);
     else if (silentMs >= this.#sessionMs / 3 && session.announced) {
       session.announced = false;
-      this.#emit({ type: "session", state: "suspended" });
+      this.#notes.session("suspended");
     }
   }
 
@@ -209,7 +202,7 @@ export class EmbeddedSession implements CellSession {
   #lose(session: Session): void {
     this.#endedSession = session.id;
     this.#session = null;
-    if (session.registered) this.#emit({ type: "session", state: "lost" });
+    if (session.registered) this.#notes.session("lost");
   }
 
   async #open(): Promise<SharedDatabase> {
@@ -252,24 +245,20 @@ export class EmbeddedSession implements CellSession {
   async #register(shared: SharedDatabase, session: Session): Promise<void> {
     const outcome = await this.#write(shared, (tables) => tables.register(session.id, this.#self));
     if (outcome === "lost") this.#lose(session);
-    if (outcome === "taken") {
-      const warning = this.#taken.refused(this.#clock.nowMs());
-      if (warning !== null) this.#emit({ type: "warning", message: warning });
-    }
+    if (outcome === "taken") this.#notes.idIsTaken(this.#clock.nowMs());
     if (outcome !== "registered") return;
-    this.#taken.registered();
+    this.#notes.registered();
     session.registered = true;
     this.#announce(session);
-    this.#started.resolve();
+    this.#notes.started.resolve();
   }
 
   #announce(session: Session): void {
     this.#deadlineMs = session.renewedAtMs + this.#trustedMs();
     if (session.announced) return;
     session.announced = true;
-    this.#emitted = { members: "", leader: "" };
     this.#poll();
-    this.#emit({ type: "session", state: "connected" });
+    this.#notes.session("connected");
   }
 
   async #report(shared: SharedDatabase): Promise<void> {
@@ -282,16 +271,8 @@ export class EmbeddedSession implements CellSession {
       this.#nextExpiryMs = tables.nextExpiryMs();
       return tables.observe();
     });
-    const members = JSON.stringify(view.members);
-    const leader = JSON.stringify(view.leader);
-    const before = this.#emitted;
-    this.#emitted = { members, leader };
-    if (members !== before.members) this.#emit({ type: "members", members: view.members });
-    if (leader !== before.leader) this.#emit({ type: "leader", leader: view.leader });
-    if (members !== before.members || leader !== before.leader) this.#pollMs = POLL_MIN_MS;
-  }
-
-  #emit(event: CoordinatorEvent): void {
-    if (!this.#closed) this.#onEvent(event);
+    const hasOtherMembers = this.#notes.emitIfChanged({ type: "members", members: view.members });
+    const hasOtherLeader = this.#notes.emitIfChanged({ type: "leader", leader: view.leader });
+    if (hasOtherMembers || hasOtherLeader) this.#pollMs = POLL_MIN_MS;
   }
 }

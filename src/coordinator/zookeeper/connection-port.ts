@@ -1,4 +1,5 @@
 /** The interface to one connection to one ZooKeeper server. The simulation has its own implementation. */
+import type { Address } from "../../support/address.ts";
 import type { TlsFiles } from "../../support/files/tls-files.ts";
 import type { NodeData, Operation, Reply } from "./requests.ts";
 import type { Acl } from "./security/acl.ts";
@@ -27,7 +28,7 @@ export function hasCredentials({ auth, tls }: Credentials): boolean {
 export type CreateMode = "persistent" | "ephemeral" | "shared";
 
 export interface ConnectionOptions extends Credentials {
-  readonly server: { readonly host: string; readonly port: number };
+  readonly server: Address;
   readonly sessionMs: number;
   readonly resume: SessionTicket | null;
   /** The newest transaction that this session has seen. A server that lacks this transaction refuses the connection. */
@@ -62,6 +63,9 @@ export interface Connection {
    */
   multi(operations: readonly Operation[]): Promise<Reply<readonly number[]>>;
 }
+
+/** Sends a request within one session. */
+export type Ask = <T>(send: (connection: Connection) => Promise<Reply<T>>) => Promise<Reply<T>>;
 
 /** The listener is called only after this function has returned. */
 export type ConnectionFactory = (options: ConnectionOptions, listener: ConnectionListener) => Connection;

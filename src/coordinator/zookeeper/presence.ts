@@ -8,10 +8,10 @@ import { formatAddress } from "../../support/address.ts";
 import { VouchError, describeError } from "../../support/errors.ts";
 import type { CoordinatorEvent, LeaderInfo, MemberInfo } from "../coordinator.ts";
 import type { CellSession } from "../session-coordinator.ts";
-import { TakenNodeId } from "../session-notes.ts";
+import { SessionNotes } from "../session-notes.ts";
 import type { CellPaths } from "./connect-string.ts";
 import { hasCredentials } from "./connection-port.ts";
-import { type Ask, RecordProtection } from "./security/protection.ts";
+import { RecordProtection } from "./security/protection.ts";
 import { type SessionOptions, ZooKeeperSession } from "./session.ts";
 import type { SessionTicket } from "./session-supervisor.ts";
 import { type QueryResult, ZooKeeperCell } from "./zookeeper-cell.ts";
@@ -26,8 +26,7 @@ export interface PresenceOptions {
 export class ZooKeeperPresence implements CellSession {
   readonly #options: PresenceOptions;
   readonly #session: ZooKeeperSession;
-  readonly #started = Promise.withResolvers<void>();
-  readonly #taken: TakenNodeId;
+  readonly #notes: SessionNotes;
   /** null without credentials. */
   readonly #protection: RecordProtection | null;
   #clusterUuid: string | null = null;
@@ -38,14 +37,12 @@ export class ZooKeeperPresence implements CellSession {
   #lostAtMs = 0;
   #stale = { members: false, leader: false };
   #refreshing: ZooKeeperCell | null = null;
-  #emitted = { members: "", leader: "" };
   #retry: ReturnType<typeof setTimeout> | null = null;
   #warnedTimeoutMs = 0;
-  #closed = false;
 
   constructor(options: PresenceOptions) {
     this.#options = options;
-    this.#taken = new TakenNodeId(options.self.nodeId, options.session.sessionMs);
+    this.#notes = new SessionNotes(options.self.nodeId, options.session.sessionMs, options.onEvent);
     const protection = new RecordProtection(options.paths, options.self.nodeId, (message) => this.warn(message));
     this.#protection = hasCredentials(options.session) ? protection : null;
     const session = { ...options.session, aclOfNewRecords: () => protection.aclOfNewRecords };
@@ -58,7 +55,7 @@ export class ZooKeeperPresence implements CellSession {
   }
 
   started(): Promise<void> {
-    return this.#started.promise;
+    return this.#notes.started.promise;
   }
 
   clusterUuid(): string | null {
@@ -81,13 +78,11 @@ export class ZooKeeperPresence implements CellSession {
   }
 
   async close(): Promise<void> {
-    this.#closed = true;
+    this.#notes.close();
     this.#arrival = null;
     this.#phase = "away";
     this.#lostAtMs = 0;
     if (this.#retry !== null) clearTimeout(this.#retry);
-    this.#started.reject(new VouchError("closed", "the coordinator was closed"));
-    this.#started.promise.catch(() => undefined); // an unhandled rejection would end the process
     await this.#session.close();
   }
 
@@ -104,7 +99,7 @@ export class ZooKeeperPresence implements CellSession {
     this.#arrival = null;
     if (this.#phase !== "connected") return;
     this.#phase = "suspended";
-    this.#emit({ type: "session", state: "suspended" });
+    this.#notes.session("suspended");
   }
 
   #onLost(): void {
@@ -112,7 +107,7 @@ export class ZooKeeperPresence implements CellSession {
     if (this.#phase === "away") return;
     this.#phase = "away";
     this.#lostAtMs = this.#session.nowMs();
-    this.#emit({ type: "session", state: "lost" });
+    this.#notes.session("lost");
   }
 
   #startArrival(session: string): void {
@@ -128,41 +123,35 @@ export class ZooKeeperPresence implements CellSession {
       if (arrival !== this.#arrival) return;
       if (found !== this.#clusterUuid) return this.#fail(this.#clusterUuid, found);
     }
-    if (this.#protection !== null) await this.#protection.learn(this.#askIn(arrival));
+    if (this.#protection !== null) await this.#protection.learn(arrival.ask);
     const uuid = await arrival.prepare();
     if (arrival !== this.#arrival) return;
     this.#takeUuid(uuid);
     const outcome = await arrival.register(this.#options.self);
     if (arrival !== this.#arrival) return;
     if (outcome === "taken") {
-      const warning = this.#taken.refused(this.#session.nowMs());
-      if (warning !== null) this.warn(warning);
+      this.#notes.idIsTaken(this.#session.nowMs());
       this.#retryLater(arrival);
       return;
     }
-    this.#taken.registered();
+    this.#notes.registered();
     const members = await arrival.readMembers(() => this.#onWatch(arrival, "members"));
     const leader = await arrival.readLeader(() => this.#onWatch(arrival, "leader"));
     if (this.#protection !== null) await this.#protect(arrival, members.value);
     if (arrival !== this.#arrival) return;
     this.#phase = "connected";
-    this.#emitted = { members: "", leader: "" };
-    this.#emit({ type: "session", state: "connected" });
+    this.#notes.session("connected");
     this.#reportMembers(members);
     this.#reportLeader(leader);
-    this.#started.resolve();
+    this.#notes.started.resolve();
     this.#arrived = arrival;
     // Members or leader may have changed while they were read.
     if (this.#stale.members || this.#stale.leader) void this.#refresh(arrival);
   }
 
-  #askIn({ session }: ZooKeeperCell): Ask {
-    return (send) => this.#session.request(session, send);
-  }
-
   async #protect(arrival: ZooKeeperCell, members: readonly MemberInfo[]): Promise<void> {
     const nodeIds = members.map(({ nodeId }) => nodeId);
-    await this.#protection?.apply(this.#askIn(arrival), arrival.session, nodeIds);
+    await this.#protection?.apply(arrival.ask, arrival.session, nodeIds);
   }
 
   #takeUuid(uuid: string): void {
@@ -182,7 +171,7 @@ export class ZooKeeperPresence implements CellSession {
       found === null
         ? `${paths.uuid} is gone: its data was wiped, or set up again`
         : `${paths.uuid} is ${found}, and this node knows ${known}: its data was set up again, or it is another ensemble`;
-    this.#emit({
+    this.#notes.emit({
       type: "failed",
       message:
         `ZooKeeper ${servers} has no records of this cell any more (${what}). Stop all nodes of the cell and restore ` +
@@ -196,7 +185,7 @@ export class ZooKeeperPresence implements CellSession {
     if (!(error instanceof VouchError)) throw error;
     if (arrival !== this.#arrival) return;
     if (error.code === "refused" && this.#clusterUuid === null) {
-      this.#started.reject(new VouchError("configuration", describeError(error), { cause: error }));
+      this.#notes.started.reject(new VouchError("configuration", describeError(error), { cause: error }));
     }
     this.warn(describeError(error));
     // A connection keeps the certificate that it began with, also if a person has put a better one into the file.
@@ -251,27 +240,17 @@ export class ZooKeeperPresence implements CellSession {
 
   #reportMembers(result: QueryResult<readonly MemberInfo[]>): void {
     for (const warning of result.unreadable) this.warn(warning);
-    const text = JSON.stringify(result.value);
-    if (text === this.#emitted.members) return;
-    this.#emitted.members = text;
-    this.#emit({ type: "members", members: result.value });
+    this.#notes.emitIfChanged({ type: "members", members: result.value });
   }
 
   #reportLeader(result: QueryResult<LeaderInfo | null>): void {
     for (const warning of result.unreadable) this.warn(warning);
-    const text = JSON.stringify(result.value);
-    if (text === this.#emitted.leader) return;
-    this.#emitted.leader = text;
     this.#highestEpoch = Math.max(this.#highestEpoch, result.value?.epoch ?? 0);
-    this.#emit({ type: "leader", leader: result.value });
+    this.#notes.emitIfChanged({ type: "leader", leader: result.value });
   }
 
   warn(message: string): void {
-    this.#emit({ type: "warning", message });
-  }
-
-  #emit(event: CoordinatorEvent): void {
-    if (!this.#closed) this.#options.onEvent(event);
+    this.#notes.warn(message);
   }
 }
 

@@ -34,8 +34,8 @@ import {
 } from "../records.ts";
 import type { Cell, Leadership } from "../session-coordinator.ts";
 import type { CellPaths } from "./connect-string.ts";
-import type { Connection, CreateMode } from "./connection-port.ts";
-import { type NodeData, type Operation, type Reply, unless, valueOf } from "./requests.ts";
+import type { Ask, CreateMode } from "./connection-port.ts";
+import { type NodeData, type Operation, unless, valueOf } from "./requests.ts";
 import type { ZooKeeperSession } from "./session.ts";
 import { readWatermarks, writeWatermarks } from "./watermark-pages.ts";
 
@@ -60,25 +60,23 @@ function whyUnreadable(path: string, text: string, otherwise: string): string {
 export class ZooKeeperCell implements Cell {
   readonly session: string;
   readonly paths: CellPaths;
+  readonly ask: Ask;
   readonly #sessions: ZooKeeperSession;
 
   constructor(sessions: ZooKeeperSession, session: string, paths: CellPaths) {
     this.#sessions = sessions;
     this.session = session;
     this.paths = paths;
-  }
-
-  #ask<T>(send: (connection: Connection) => Promise<Reply<T>>): Promise<Reply<T>> {
-    return this.#sessions.request(this.session, send);
+    this.ask = (send) => sessions.request(session, send);
   }
 
   async #create(path: string, text: string, mode: CreateMode = "persistent"): Promise<boolean> {
-    const reply = await this.#ask((connection) => connection.create(path, text, mode));
+    const reply = await this.ask((connection) => connection.create(path, text, mode));
     return unless(reply, `create ${path}`, "node-exists") !== null;
   }
 
   async #read(path: string, watcher?: () => void): Promise<NodeData | null> {
-    return unless(await this.#ask((connection) => connection.getData(path, watcher)), `read ${path}`, "no-node");
+    return unless(await this.ask((connection) => connection.getData(path, watcher)), `read ${path}`, "no-node");
   }
 
   async readRequired(path: string): Promise<NodeData> {
@@ -95,7 +93,7 @@ export class ZooKeeperCell implements Cell {
     const { paths } = this;
     // Look before creating: without write permission, ZooKeeper refuses to create a node even if the node exists.
     const folders = [...paths.ancestors(), paths.members, paths.topics];
-    const replies = await Promise.all(folders.map((path) => this.#ask((connection) => connection.exists(path))));
+    const replies = await Promise.all(folders.map((path) => this.ask((connection) => connection.exists(path))));
     // Only a node that exists can refuse to be read. The folders below it have rights of their own.
     const there = replies.map((reply, index) => unless(reply, `look for ${folders[index]}`, "no-auth") ?? true);
     for (const path of folders.filter((_, index) => !there[index]))
@@ -122,7 +120,7 @@ export class ZooKeeperCell implements Cell {
       } else if (node.version >= 1) {
         return;
       } else {
-        const reply = await this.#ask((connection) => connection.setData(path, node.text, 0));
+        const reply = await this.ask((connection) => connection.setData(path, node.text, 0));
         unless(reply, `set ${path}`, "bad-version", "no-node");
       }
     }
@@ -150,7 +148,7 @@ export class ZooKeeperCell implements Cell {
       } else if (node.owner !== this.session) {
         return "taken";
       } else {
-        const reply = await this.#ask((connection) => connection.setData(path, text, node.version));
+        const reply = await this.ask((connection) => connection.setData(path, text, node.version));
         if (unless(reply, `set ${path}`, "no-node", "bad-version") !== null) return "registered";
       }
     }
@@ -171,7 +169,7 @@ export class ZooKeeperCell implements Cell {
         continue; // the leader changed between the two reads
       }
       const epoch = Math.max(recorded, highestKnownEpoch) + 1;
-      const reply = await this.#ask((connection) =>
+      const reply = await this.ask((connection) =>
         connection.multi([
           { type: "create-ephemeral", path: paths.leader, text: encodeRecord({ nodeId, bootId, epoch }) },
           { type: "set", path: paths.epoch, text: String(epoch), version: node.version },
@@ -188,7 +186,7 @@ export class ZooKeeperCell implements Cell {
     const { session, paths } = this;
     const isNewest: Operation = { type: "check", path: paths.epoch, version: guard };
     const write = async (path: string, text: string, version: number | "any"): Promise<WriteOutcome> => {
-      const reply = await this.#ask((connection) => connection.multi([isNewest, { type: "set", path, text, version }]));
+      const reply = await this.ask((connection) => connection.multi([isNewest, { type: "set", path, text, version }]));
       if (reply.kind === "refused" && reply.refusal === "bad-version") {
         return { outcome: "refused", reason: reply.operation === 0 ? "fenced" : "conflict" };
       }
@@ -202,12 +200,8 @@ export class ZooKeeperCell implements Cell {
       resign: async () => {
         // If the check of the epoch passes, the leader record belongs to this node.
         const remove: Operation = { type: "remove", path: paths.leader, version: "any" };
-        unless(
-          await this.#ask((connection) => connection.multi([isNewest, remove])),
-          "resign",
-          "no-node",
-          "bad-version",
-        );
+        const reply = await this.ask((connection) => connection.multi([isNewest, remove]));
+        unless(reply, "resign", "no-node", "bad-version");
       },
     };
   }
@@ -233,7 +227,7 @@ export class ZooKeeperCell implements Cell {
     const path = this.paths.topic(topic);
     const text = encodeRecord(record);
     for (let attempt = 0; attempt < TRIES_MAX; attempt++) {
-      const reply = await this.#ask((connection) => connection.setData(path, text, "any"));
+      const reply = await this.ask((connection) => connection.setData(path, text, "any"));
       if (unless(reply, `set ${path}`, "no-node") !== null) return;
       if (await this.#create(path, text)) return;
     }
@@ -252,7 +246,7 @@ export class ZooKeeperCell implements Cell {
       const list = change(decodedNode(path, text, decodeTopicList));
       const changed = encodeRecord(list);
       if (changed === text) return list;
-      const reply = await this.#ask((connection) => connection.setData(path, changed, version));
+      const reply = await this.ask((connection) => connection.setData(path, changed, version));
       if (unless(reply, `set ${path}`, "bad-version") !== null) return list;
     }
     throw new VouchError("unavailable", `ZooKeeper node ${path} changes too often to be written`);
@@ -279,7 +273,7 @@ export class ZooKeeperCell implements Cell {
         continue;
       }
       const record = change(decodedNode(path, node.text, decodePauses));
-      const reply = await this.#ask((connection) =>
+      const reply = await this.ask((connection) =>
         connection.multi([
           { type: "set", path: guard, text: "", version },
           { type: "set", path, text: encodeRecord(record), version: "any" },
@@ -297,7 +291,7 @@ export class ZooKeeperCell implements Cell {
 
   async readMembers(watcher?: () => void): Promise<QueryResult<readonly MemberInfo[]>> {
     const { members } = this.paths;
-    const reply = await this.#ask((connection) => connection.getChildren(members, watcher));
+    const reply = await this.ask((connection) => connection.getChildren(members, watcher));
     const names = unless(reply, "list the members", "no-node") ?? [];
     const paths = names.toSorted().map((name) => `${members}/${name}`);
     const nodes = await Promise.all(paths.map((path) => this.#read(path)));
@@ -316,7 +310,7 @@ export class ZooKeeperCell implements Cell {
   async readLeader(watcher?: () => void): Promise<QueryResult<LeaderInfo | null>> {
     const path = this.paths.leader;
     if (watcher !== undefined) {
-      const there = valueOf(await this.#ask((connection) => connection.exists(path, watcher)), "look for the leader");
+      const there = valueOf(await this.ask((connection) => connection.exists(path, watcher)), "look for the leader");
       if (!there) return { value: null, unreadable: [] };
     }
     const node = await this.#read(path);

@@ -40,7 +40,7 @@ export function openZooKeeperCoordinator(options: ZooKeeperCoordinatorOptions): 
       return withSession(visitor, failed, async (opened, id) => {
         const cell = new ZooKeeperCell(opened, id, paths);
         if ((await cell.readUuid()) === null) return null;
-        if (hasCredentials(session)) await protection.learn((send) => opened.request(id, send));
+        if (hasCredentials(session)) await protection.learn(cell.ask);
         return use(cell);
       });
     },

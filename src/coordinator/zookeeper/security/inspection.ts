@@ -1,11 +1,11 @@
 /** Finds out what a node with these options could do in ZooKeeper. It changes no record. */
 import { describeError } from "../../../support/errors.ts";
 import type { CellPaths } from "../connect-string.ts";
-import { hasCredentials } from "../connection-port.ts";
+import { type Ask, hasCredentials } from "../connection-port.ts";
 import { type Operation, type Reply, unless, valueOf } from "../requests.ts";
 import { type SessionOptions, withSession } from "../session.ts";
 import { isOpen, isReadableByAll } from "./acl.ts";
-import { type Ask, pathsBelow } from "./protection.ts";
+import { pathsBelow } from "./protection.ts";
 
 export interface MissingRight {
   readonly right: "read" | "write" | "create";

@@ -6,12 +6,9 @@
  * open, so that a rolling restart can bring credentials to a cell.
  */
 import type { CellPaths } from "../connect-string.ts";
-import type { Connection } from "../connection-port.ts";
-import { type Reply, unless, valueOf } from "../requests.ts";
+import type { Ask } from "../connection-port.ts";
+import { unless, valueOf } from "../requests.ts";
 import { type Acl, NOT_YET_PROTECTED, PROTECTED, handedOver, has, isOpen, ownersIn } from "./acl.ts";
-
-/** Sends a request within one session. */
-export type Ask = <T>(send: (connection: Connection) => Promise<Reply<T>>) => Promise<Reply<T>>;
 
 const NAMES_SHOWN_MAX = 5;
 /** A cell can have thousands of records, and the session's probes wait behind these requests. */
