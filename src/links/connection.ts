@@ -22,10 +22,9 @@ import { SealedStream } from "./sealed-stream.ts";
 import { type Flushed, WriteQueue } from "./write-queue.ts";
 
 export interface ConnectionOwner {
-  /** The first three throw VouchError to refuse a frame. Then the connection closes. */
+  /** The first two throw VouchError to refuse a frame. Then the connection closes. */
   onHello(connection: Connection, body: Uint8Array): void;
-  onMessage(connection: Connection, body: Uint8Array): void;
-  onClock(connection: Connection, body: Uint8Array): void;
+  onFrame(connection: Connection, kind: number, body: Uint8Array): void;
   onClosed(connection: Connection, reason: string): void;
   /** The last call for a connection: its socket is gone. */
   onEnded(connection: Connection): void;
@@ -111,7 +110,7 @@ export class Connection {
 
   /** The frame is sent at the end of this turn of the event loop. The caller may reuse `body` at once. */
   send(body: Uint8Array): void {
-    if (this.#state !== "hello" && this.#state !== "open") return;
+    if (!this.#isInUse) return;
     if (body.length > this.#settings.frameBytesMax)
       assert.fail(`a message of ${body.length} bytes: its sender must split it`);
     if (!this.#queue.push(body)) {
@@ -132,7 +131,7 @@ export class Connection {
 
   /** Sends the queued frames, then closes the socket. */
   close(reason: string): void {
-    if (this.#state === "closing" || this.#state === "closed") return;
+    if (!this.#isInUse) return;
     // Before the proof nothing may be sent, so there is nothing to wait for.
     if (this.#isUnproved) return this.destroy(reason);
     this.#state = "closing";
@@ -167,7 +166,7 @@ export class Connection {
   }
 
   received(chunk: Uint8Array): void {
-    if (this.#state !== "hello" && this.#state !== "open") return;
+    if (!this.#isInUse) return;
     this.#counters.bytesIn += chunk.length;
     this.#receivedAt = performance.now();
     const wasMidFrame = this.#midFrame;
@@ -198,11 +197,15 @@ export class Connection {
   }
 
   ended(error: Error | undefined): void {
-    const told = this.#state === "closing" || this.#state === "closed";
+    const told = !this.#isInUse;
     this.#state = "closed";
     const reason = error === undefined ? "the other end closed" : describeError(error);
     if (!told) this.#owner.onClosed(this, this.#sealed?.isOffered === true ? PROOF_NOT_ANSWERED : reason);
     this.#owner.onEnded(this);
+  }
+
+  get #isInUse(): boolean {
+    return this.#state === "hello" || this.#state === "open";
   }
 
   /** True while the other end may still have to prove a secret. */
@@ -229,15 +232,14 @@ export class Connection {
 
   readonly #parse = (plain: Uint8Array): boolean => {
     this.#parser.push(plain, this.#take);
-    return this.#state === "hello" || this.#state === "open";
+    return this.#isInUse;
   };
 
   readonly #take = (kind: number, body: Uint8Array): boolean => {
     this.#counters.framesIn++;
     if (this.#state === "hello") this.#owner.onHello(this, body);
-    else if (clockBytesMax(kind) > 0) this.#owner.onClock(this, body);
-    else this.#owner.onMessage(this, body);
-    return this.#state === "hello" || this.#state === "open";
+    else this.#owner.onFrame(this, kind, body);
+    return this.#isInUse;
   };
 
   #limitOf(kind: number): number {

@@ -11,7 +11,7 @@ import { codeOf, describeError, listenError, VouchError } from "../support/error
 import { Periodic } from "../support/waiting.ts";
 import { incarnationOf } from "../core/protocol/identity.ts";
 import type { PeerMessage } from "../core/protocol/messages.ts";
-import { type ClockFrame, decodeClock } from "../wire/clock-frame.ts";
+import { clockBytesMax, type ClockFrame, decodeClock } from "../wire/clock-frame.ts";
 import { decodeMessage } from "../wire/codec.ts";
 import { decodeHello, encodeHello, encodeRefusal } from "../wire/hello.ts";
 import { parseAddress, requireSafeBind } from "./address.ts";
@@ -19,7 +19,7 @@ import type { CellSecrets } from "./cell-secrets.ts";
 import { Connection, type ConnectionContext, type ConnectionOwner, type Origin } from "./connection.ts";
 import { helloTo, judgeHello, type ExpectedPeer, type Judgement, type PeerIdentity } from "./handshake.ts";
 import { Link } from "./link.ts";
-import { newLinkCounters, type LinkCounters, type LinkSettings } from "./link-settings.ts";
+import { LinkCounters, type LinkSettings } from "./link-settings.ts";
 
 const SWEEP_INTERVAL_MS = 210; // a little more than two ticks of an idle node
 const READ_SECRETS_EVERY_MS = 1_000;
@@ -52,7 +52,7 @@ export interface EndpointOptions {
 }
 
 export class PeerEndpoint {
-  readonly counters: LinkCounters = newLinkCounters();
+  readonly counters: LinkCounters = new LinkCounters();
   readonly #settings: LinkSettings;
   readonly #handlers: EndpointHandlers;
   readonly #listener: TCPSocketListener<Connection>;
@@ -83,8 +83,7 @@ export class PeerEndpoint {
     this.#handlers = options.handlers;
     const owner: ConnectionOwner = {
       onHello: (connection, body) => this.#onHello(connection, body),
-      onMessage: (connection, body) => this.#onMessage(connection, body),
-      onClock: (connection, body) => this.#onClock(connection, body),
+      onFrame: (connection, kind, body) => this.#onFrame(connection, kind, body),
       onClosed: (connection, reason) => this.#onClosed(connection, reason),
       onEnded: (connection) => this.#onEnded(connection),
     };
@@ -234,18 +233,16 @@ export class PeerEndpoint {
     dial?.resolve(link);
   }
 
-  #onMessage(connection: Connection, body: Uint8Array): void {
+  #onFrame(connection: Connection, kind: number, body: Uint8Array): void {
     const link = this.#links.get(connection);
     assert(link !== undefined);
-    const { receiverBootId, message } = decodeMessage(body);
-    this.#handlers.onMessage(link, receiverBootId, message);
-  }
-
-  #onClock(connection: Connection, body: Uint8Array): void {
-    const link = this.#links.get(connection);
-    assert(link !== undefined);
-    const frame = decodeClock(body);
-    this.#handlers.onClock?.(link, frame);
+    if (clockBytesMax(kind) > 0) {
+      const frame = decodeClock(body);
+      this.#handlers.onClock?.(link, frame);
+    } else {
+      const { receiverBootId, message } = decodeMessage(body);
+      this.#handlers.onMessage(link, receiverBootId, message);
+    }
   }
 
   #onClosed(connection: Connection, reason: string): void {
