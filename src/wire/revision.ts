@@ -1,6 +1,7 @@
 import { ACTIONS } from "../core/protocol/decisions.ts";
 import { type DoubtPage, Earlier, type PeerMessage } from "../core/protocol/messages.ts";
 import type { Usage } from "../core/protocol/shares.ts";
+import { PROTOCOL_REVISION } from "./limits.ts";
 
 const DECISIONS_FROM = 2;
 const LIMITS_FROM = 3;
@@ -38,23 +39,23 @@ export function allKnowHeadroom(members: Members): boolean {
   return members.every(({ protocolRevision = 0 }) => protocolRevision >= HEADROOM_FROM);
 }
 
-/** Returns the message as a node of this revision can read it. */
-export function forRevision(sent: PeerMessage, revision: number): PeerMessage {
-  const newest =
-    revision < MARKS_FROM && sent.kind === "report" ? { ...sent, doubts: sent.doubts.map(withoutReschedules) } : sent;
-  if (revision < BURSTS_FROM && newest.kind === "report" && newest.usages?.some(({ burst }) => burst !== undefined))
-    return forRevision({ ...newest, usages: newest.usages.map((usage) => ({ ...usage, burst: undefined })) }, revision);
-  if (revision < HEADROOM_FROM && newest.kind === "partitions")
-    return { ...newest, partitions: newest.partitions.map((info) => ({ ...info, grantedEnd: undefined })) };
-  if (revision >= UNKNOWN_RUNS_FROM) return newest;
-  const given = newest.kind === "report" ? { ...newest, doubts: newest.doubts.map(withoutUnknownRuns) } : newest;
-  if (revision >= LETTER_EPOCHS_FROM) return given;
-  const plain = given.kind === "report" ? { ...given, doubts: given.doubts.map(withoutLetterEpochs) } : given;
-  if (revision >= LIMITS_FROM) return plain;
-  const message = withoutUsages(plain);
-  if (revision >= DECISIONS_FROM) return message;
-  const known = message.kind === "report" ? { ...message, doubts: message.doubts.map(withoutDecisions) } : message;
-  return revision === 0 ? forRevisionZero(known) : known;
+/** Returns the message as a node of this revision can read it. To a node of revision 0, a delayed task is dead. */
+export function forRevision(message: PeerMessage, revision: number): PeerMessage {
+  if (revision >= PROTOCOL_REVISION) return message;
+  if (message.kind === "report") {
+    const doubts = message.doubts.map((page) => doubtsFor(page, revision));
+    const finished =
+      revision === 0 ? message.finished.map((each) => ({ ...each, delayed: undefined })) : message.finished;
+    return { ...message, doubts, finished, usages: usagesFor(message.usages, revision) };
+  }
+  if (message.kind === "partitions" && revision < HEADROOM_FROM)
+    return { ...message, partitions: message.partitions.map((info) => ({ ...info, grantedEnd: undefined })) };
+  if (message.kind === "answer" && revision === 0)
+    return {
+      ...message,
+      items: message.items.map((item) => (item.status === "delayed" ? { ...item, status: "dead" } : item)),
+    };
+  return message;
 }
 
 /**
@@ -67,47 +68,24 @@ export function withAllUsages(message: PeerMessage, revision: number, sent: Map<
   return sent.size === 0 ? message : { ...message, usages: [...sent.values()] };
 }
 
-function withoutUnknownRuns(page: DoubtPage): DoubtPage {
-  return page.unknownRuns === undefined ? page : { ...page, unknownRuns: undefined };
+function usagesFor(usages: readonly Usage[] | undefined, revision: number): readonly Usage[] | undefined {
+  // Such a leader sends no shares, so topics with limits for the cell wait for another one.
+  if (revision < LIMITS_FROM) return undefined;
+  return revision < BURSTS_FROM ? usages?.map((usage) => ({ ...usage, burst: undefined })) : usages;
 }
 
-function withoutLetterEpochs(page: DoubtPage): DoubtPage {
-  return { ...page, earlier: page.earlier.map((each) => Math.min(each, Earlier.unclear)) };
-}
-
-/** Such a leader sends no shares, so topics with limits for the cell wait for another one. */
-function withoutUsages(message: PeerMessage): PeerMessage {
-  return message.kind === "report" && message.usages !== undefined ? { ...message, usages: undefined } : message;
+function doubtsFor(newest: DoubtPage, revision: number): DoubtPage {
+  let page = newest;
+  if (revision < MARKS_FROM && page.copies?.actions.includes(ACTIONS.indexOf("reschedule")) === true)
+    page = withoutDecisions(page);
+  if (revision < UNKNOWN_RUNS_FROM) page = { ...page, unknownRuns: undefined };
+  if (revision < LETTER_EPOCHS_FROM)
+    page = { ...page, earlier: page.earlier.map((each) => Math.min(each, Earlier.unclear)) };
+  if (revision < DECISIONS_FROM) page = withoutDecisions(page);
+  return revision === 0 ? { ...page, checkedTo: undefined } : page;
 }
 
 /** A leader refuses a question of generation -1. So decisions wait for a leader that knows them. */
 function withoutDecisions({ copies, ...page }: DoubtPage): DoubtPage {
   return (copies?.actions.length ?? 0) > 0 ? { ...page, generation: -1 } : page;
-}
-
-function withoutReschedules(page: DoubtPage): DoubtPage {
-  return page.copies?.actions.includes(ACTIONS.indexOf("reschedule")) === true ? withoutDecisions(page) : page;
-}
-
-/** To a node of revision 0, a delayed task is dead. */
-function forRevisionZero(message: PeerMessage): PeerMessage {
-  if (message.kind === "report")
-    return {
-      ...message,
-      doubts: message.doubts.map(withoutCopies),
-      finished: message.finished.map(({ partitionId, phase, offsets, hashes }) => ({
-        partitionId,
-        phase,
-        offsets,
-        hashes,
-      })),
-    };
-  if (message.kind !== "answer") return message;
-  const items = message.items.map((item) => (item.status === "delayed" ? { ...item, status: "dead" as const } : item));
-  return { ...message, items };
-}
-
-function withoutCopies(page: DoubtPage): DoubtPage {
-  const { checkedTo, ...known } = page;
-  return checkedTo === undefined ? page : known;
 }
