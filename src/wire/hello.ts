@@ -31,8 +31,7 @@ export interface Hello {
 
 export type HelloFrame =
   // `hello` is null if the peer has another version.
-  | { readonly type: "hello"; readonly version: number; readonly hello: Hello | null }
-  | { readonly type: "accepted"; readonly version: number; readonly hello: Hello | null }
+  | { readonly type: "hello" | "accepted"; readonly version: number; readonly hello: Hello | null }
   | { readonly type: "refused"; readonly reason: string };
 
 export function helloBytesMax(kind: number): number {

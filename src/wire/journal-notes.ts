@@ -3,10 +3,7 @@
  * decoded only when a person asks, and a note that is damaged or finds no room is left out.
  */
 import type { NotedCall, RowNote } from "../core/protocol/runs.ts";
-import { isCount } from "./stored-value.ts";
-
-/** The last time that a `Date` can hold. */
-const TIME_MAX = 8.64e15;
+import { isCount, TIME_MAX } from "./stored-value.ts";
 
 interface Line extends RowNote {
   /** The indexes of the rows that have this note: the first and the last of each range. */

@@ -1,4 +1,5 @@
 /** The journal's entry about a pause or a resume of a topic (R25). */
+import { TIME_MAX } from "./stored-value.ts";
 
 export interface JournalPause {
   readonly topic: string;
@@ -9,9 +10,6 @@ export interface JournalPause {
   /** Counts the pauses and resumes of the cell. An entry that is written again has the same number and time. */
   readonly number: number;
 }
-
-/** The last millisecond that a `Date` can hold. */
-const TIME_MAX = 8.64e15;
 
 /** Returns null if this is no such entry. */
 export function pauseIn(value: unknown): JournalPause | null {

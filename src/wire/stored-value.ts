@@ -47,6 +47,9 @@ function hasWhatItDeclares(bytes: Uint8Array): boolean {
   return toCome === 0 && at === bytes.length;
 }
 
+/** The last millisecond that a `Date` can hold. */
+export const TIME_MAX = 8.64e15;
+
 export function isCount(value: unknown): value is number {
   return Number.isSafeInteger(value) && (value as number) >= 0;
 }
