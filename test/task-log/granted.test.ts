@@ -1,7 +1,7 @@
 /** Which requests the question for rights sends. test/e2e/kafka/rights.long.test.ts has the answers of a real broker. */
 import { expect, test } from "bun:test";
 import type Broker from "kafkajs/src/broker";
-import { API_KEY, ERROR } from "../../src/task-log/kafka/admin-requests.ts";
+import { API_KEY, ERROR } from "../../src/task-log/kafka/client/kafkajs-hooks.ts";
 import { verdictsOf } from "../../src/task-log/kafka/inspection/granted.ts";
 import type { Right } from "../../src/task-log/rights.ts";
 

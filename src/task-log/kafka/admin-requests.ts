@@ -3,15 +3,14 @@
  * refused question into `null`, reports only the first error of several topics, and drops the broker's explanation.
  */
 import type Broker from "kafkajs/src/broker";
-import type { MetadataAnswer, RequestDefinition } from "kafkajs/src/broker";
+import type { MetadataAnswer } from "kafkajs/src/broker";
 import type Cluster from "kafkajs/src/cluster";
 import { createErrorFromCode } from "kafkajs/src/protocol/error";
 import createTopicsRequests, { type NewTopic } from "kafkajs/src/protocol/requests/createTopics";
 import describeConfigsRequests, { type ConfigsAnswer } from "kafkajs/src/protocol/requests/describeConfigs";
 import metadataRequests from "kafkajs/src/protocol/requests/metadata";
-import type { PartitionCommit, TopicPartition } from "../task-log.ts";
 import { isUnreachable } from "./client/kafka-errors.ts";
-import { byTopic, sendTo } from "./client/kafkajs-hooks.ts";
+import { API_KEY, ERROR, request } from "./client/kafkajs-hooks.ts";
 
 /** What these requests need of kafkajs's cluster. */
 export type Brokers = Pick<
@@ -25,18 +24,9 @@ export type Configs = ConfigsAnswer["resources"][number]["configEntries"];
 /** What the brokers say about one topic. */
 export type Answer<T> = { readonly errorCode: number; readonly value: T };
 
-export const API_KEY = { metadata: 3, createTopics: 19, describeConfigs: 32 } as const;
-export const ERROR = { none: 0, unknownTopic: 3, noLeader: 5, topicForbidden: 29, topicExists: 36 } as const;
 export const RESOURCE = { topic: 2, broker: 4 } as const;
 const GROUP_COORDINATOR = 0;
 const CREATE_TIMEOUT_MS = 5_000;
-
-/** Returns the broker's answer with its error codes. */
-function request<A, T>(broker: Broker, apiKey: number, definition: RequestDefinition<A, T>, fields: A): Promise<T> {
-  const protocol = broker.lookupRequest(apiKey, definition)(fields);
-  const decode = protocol.response.decode.bind(protocol.response);
-  return sendTo(broker, { ...protocol, response: { decode, parse: async (answer) => answer } });
-}
 
 export function anyBroker(cluster: Brokers): Promise<Broker> {
   return cluster.brokerPool.findConnectedBroker();
@@ -52,26 +42,6 @@ export async function coordinatorOf(cluster: Brokers, groupId: string): Promise<
   const broker = await anyBroker(cluster);
   const { coordinator } = await broker.findGroupCoordinator({ groupId, coordinatorType: GROUP_COORDINATOR });
   return brokerOf(cluster, coordinator.nodeId);
-}
-
-/** The group's commits in these partitions. Without any: in all topics that this user may see. */
-export async function commitsAt(
-  coordinator: Broker,
-  groupId: string,
-  asked: readonly TopicPartition[] = [],
-): Promise<readonly PartitionCommit[]> {
-  const topics = byTopic(asked, ({ partition }) => ({ partition }));
-  const { responses } = await coordinator.offsetFetch({ groupId, topics });
-  return responses.flatMap(({ topic, partitions }) =>
-    partitions
-      .map(({ partition, offset, metadata }) => ({
-        topic,
-        partition,
-        position: Number(offset),
-        metadata: metadata ?? "",
-      }))
-      .filter(({ position }) => position >= 0),
-  );
 }
 
 export function metadataOf(broker: Broker, topics: readonly string[]): Promise<MetadataAnswer> {

@@ -14,16 +14,7 @@ import {
   type TopicDurability,
   type TopicPartition,
 } from "../task-log.ts";
-import {
-  anyBroker,
-  brokerOf,
-  commitsAt,
-  coordinatorOf,
-  createTopic,
-  ERROR,
-  type Partitions,
-  partitionsOf,
-} from "./admin-requests.ts";
+import { anyBroker, brokerOf, coordinatorOf, createTopic, type Partitions, partitionsOf } from "./admin-requests.ts";
 import {
   commitMetadataLack,
   lacksTopicIds,
@@ -35,7 +26,15 @@ import {
 } from "./broker-support.ts";
 import { createClient, type KafkaClient, type KafkaTaskLogOptions } from "./client/client.ts";
 import { createCommand, isBusy, isUnknownTopic, toVouchError, withCode } from "./client/kafka-errors.ts";
-import { committedOffsets, EARLIEST, LATEST, listOffsets, newCluster } from "./client/kafkajs-hooks.ts";
+import {
+  commitsAt,
+  committedOffsets,
+  EARLIEST,
+  ERROR,
+  LATEST,
+  listOffsets,
+  newCluster,
+} from "./client/kafkajs-hooks.ts";
 import { offersEpochEnds } from "./client/metadata-requests.ts";
 import { TopicCreator } from "./durable-topics.ts";
 import { verdictsOf } from "./inspection/granted.ts";

@@ -1,8 +1,9 @@
 /** Finds out at the start what a cluster lacks. Services that only speak Kafka's protocol often lack something. */
 import { AclOperationTypes, AclPermissionTypes, AclResourceTypes, ResourcePatternTypes } from "kafkajs";
 import type Broker from "kafkajs/src/broker";
-import { anyBroker, API_KEY, type Brokers, configsOf, coordinatorOf, RESOURCE } from "./admin-requests.ts";
+import { anyBroker, type Brokers, configsOf, coordinatorOf, RESOURCE } from "./admin-requests.ts";
 import { withCode } from "./client/kafka-errors.ts";
+import { API_KEY } from "./client/kafkajs-hooks.ts";
 import { requestTopicMetadata } from "./client/metadata-requests.ts";
 
 /** The broker must offer a version from `lowest` to `highest`. kafkajs knows no higher ones. */

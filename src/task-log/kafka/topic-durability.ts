@@ -1,17 +1,9 @@
 /** Says how durable existing topics are. */
 import { createErrorFromCode } from "kafkajs/src/protocol/error";
 import type { TopicDurability } from "../task-log.ts";
-import {
-  type Answer,
-  anyBroker,
-  API_KEY,
-  type Brokers,
-  type Configs,
-  ERROR,
-  partitionsOf,
-  topicConfigsOf,
-} from "./admin-requests.ts";
+import { type Answer, anyBroker, type Brokers, type Configs, partitionsOf, topicConfigsOf } from "./admin-requests.ts";
 import { isNonRetriable, isRefused } from "./client/kafka-errors.ts";
+import { API_KEY, ERROR } from "./client/kafkajs-hooks.ts";
 
 export const SETTING = {
   minInSync: "min.insync.replicas",

@@ -2,14 +2,52 @@
 
 import { type Kafka, PartitionAssigners } from "kafkajs";
 import type Broker from "kafkajs/src/broker";
-import type { Protocol } from "kafkajs/src/broker";
+import type { Protocol, RequestDefinition } from "kafkajs/src/broker";
 import type Cluster from "kafkajs/src/cluster";
 import type ConsumerGroup from "kafkajs/src/consumer/consumerGroup";
 import { KafkaJSNonRetriableError, KafkaJSProtocolError } from "kafkajs/src/errors";
+import type Encoder from "kafkajs/src/protocol/encoder";
 import { keyOf } from "../../partition-positions.ts";
-import type { AssignedPartition, TopicPartition } from "../../task-log.ts";
+import type { AssignedPartition, PartitionCommit, TopicPartition } from "../../task-log.ts";
 import { hostAndPort } from "./broker-health.ts";
-import { READ_UNCOMMITTED } from "./direct-request.ts";
+import { READ_UNCOMMITTED, type Throttled } from "./direct-request.ts";
+
+export const API_KEY = { metadata: 3, createTopics: 19, describeConfigs: 32 } as const;
+export const ERROR = { none: 0, unknownTopic: 3, noLeader: 5, topicForbidden: 29, topicExists: 36 } as const;
+const OWN_REQUEST_TIMEOUT_MS = 5_000;
+
+export interface Api {
+  readonly apiKey: number;
+  readonly apiVersion: number;
+  readonly apiName: string;
+}
+
+export function offers({ versions }: Pick<Broker, "versions">, { apiKey, apiVersion }: Api): boolean {
+  const offered = versions?.[apiKey];
+  return offered !== undefined && offered.minVersion <= apiVersion && offered.maxVersion >= apiVersion;
+}
+
+/** A request, or a version of one, that kafkajs lacks. */
+export function ownProtocol<T>(api: Api, body: Encoder, decode: (payload: Buffer) => T & Throttled): Protocol<T> {
+  return {
+    request: { ...api, encode: async () => body },
+    response: { decode: async (payload) => decode(payload), parse: async (answer) => answer },
+    requestTimeout: OWN_REQUEST_TIMEOUT_MS,
+  };
+}
+
+/** Sends a request of kafkajs, but leaves the error codes of the answer to `parse`, or else to the caller. */
+export function request<A, T>(
+  broker: Broker,
+  apiKey: number,
+  definition: RequestDefinition<A, T>,
+  fields: A,
+  parse: (answer: T) => T = (answer) => answer,
+): Promise<T> {
+  const protocol = broker.lookupRequest(apiKey, definition)(fields);
+  const decode = protocol.response.decode.bind(protocol.response);
+  return sendTo(broker, { ...protocol, response: { decode, parse: async (answer) => parse(answer) } });
+}
 
 export function sendTo<T>(broker: Broker, protocol: Protocol<T>): Promise<T> {
   return broker.connectionPool.send(protocol).catch((error: unknown) => failAt(broker, error));
@@ -53,7 +91,7 @@ export function leadersOf(cluster: Cluster): (topic: string, partition: number) 
 export const EARLIEST = -2;
 export const LATEST = -1;
 
-export function byTopic<P extends TopicPartition, T>(
+function byTopic<P extends TopicPartition, T>(
   partitions: readonly P[],
   entryOf: (partition: P) => T,
 ): { readonly topic: string; readonly partitions: readonly T[] }[] {
@@ -76,21 +114,38 @@ export async function listOffsets(
   return offsets;
 }
 
+/** The group's commits in these partitions. Without any: in all topics that this user may see. */
+export async function commitsAt(
+  coordinator: Broker,
+  groupId: string,
+  asked: readonly TopicPartition[] = [],
+): Promise<readonly PartitionCommit[]> {
+  const topics = byTopic(asked, ({ partition }) => ({ partition }));
+  const { responses } = await coordinator.offsetFetch({ groupId, topics });
+  return responses.flatMap(({ topic, partitions }) =>
+    partitions
+      .map(({ partition, offset, metadata }) => ({
+        topic,
+        partition,
+        position: Number(offset),
+        metadata: metadata ?? "",
+      }))
+      .filter(({ position }) => position >= 0),
+  );
+}
+
 export async function committedOffsets(
   { coordinator, groupId }: Pick<ConsumerGroup, "coordinator" | "groupId">,
   asked: readonly TopicPartition[],
 ): Promise<ReadonlyMap<string, Pick<AssignedPartition, "committed" | "metadata">>> {
-  const found = new Map<string, { committed: number; metadata: string }>();
-  if (asked.length === 0) return found; // an empty list would ask for every topic of the group
-  const topics = byTopic(asked, ({ partition }) => ({ partition }));
-  const { responses } = await coordinator.offsetFetch({ groupId, topics });
-  for (const { topic, partitions } of responses) {
-    for (const { partition, offset, metadata } of partitions) {
-      const committed = Number(offset);
-      if (committed >= 0) found.set(keyOf(topic, partition), { committed, metadata: metadata ?? "" });
-    }
-  }
-  return found;
+  if (asked.length === 0) return new Map(); // an empty list would ask for every topic of the group
+  const commits = await commitsAt(coordinator, groupId, asked);
+  return new Map(
+    commits.map(({ topic, partition, position, metadata }) => [
+      keyOf(topic, partition),
+      { committed: position, metadata },
+    ]),
+  );
 }
 
 /** kafkajs shows a `Cluster` only to the assigners of a consumer. So this makes a consumer that never starts. */

@@ -99,10 +99,6 @@ declare module "kafkajs/src/broker" {
     protocol(version: { version: number }): (options: A) => Protocol<T>;
   }
 
-  export interface Connection {
-    send<T>(protocol: Protocol<T>): Promise<T>;
-  }
-
   export interface MetadataAnswer {
     readonly brokers: readonly { readonly nodeId: number; readonly host: string; readonly port: number }[];
     readonly clusterId?: string | null;
@@ -111,7 +107,6 @@ declare module "kafkajs/src/broker" {
       readonly topicErrorCode: number;
       readonly topic: string;
       readonly partitionMetadata: readonly {
-        readonly partitionErrorCode: number;
         readonly partitionId: number;
         readonly leader: number;
         readonly replicas: readonly number[];
@@ -121,7 +116,6 @@ declare module "kafkajs/src/broker" {
 
   export default class Broker {
     readonly nodeId: number | string | null;
-    readonly brokerAddress: string; // host:port
     readonly allowAutoTopicCreation: boolean;
     connect: (this: Broker) => Promise<void>;
     metadata: (this: Broker, topics?: readonly string[]) => Promise<MetadataAnswer>;
@@ -134,7 +128,8 @@ declare module "kafkajs/src/broker" {
       readonly host: string;
       readonly port: number;
       readonly pool: readonly import("kafkajs/src/network/connection").default[];
-    } & Connection;
+      send<T>(protocol: Protocol<T>): Promise<T>;
+    };
     readonly versions: Readonly<Record<number, { readonly minVersion: number; readonly maxVersion: number }>> | null;
     disconnect(): Promise<void>;
     initProducerId(request: {
@@ -226,13 +221,9 @@ declare module "kafkajs/src/protocol/decoder" {
 }
 
 declare module "kafkajs/src/protocol/requests/metadata" {
-  import type { MetadataAnswer, Protocol } from "kafkajs/src/broker";
+  import type { MetadataAnswer, RequestDefinition } from "kafkajs/src/broker";
 
-  const definition: {
-    protocol(version: {
-      version: number;
-    }): (options: { topics: readonly string[]; allowAutoTopicCreation: boolean }) => Protocol<MetadataAnswer>;
-  };
+  const definition: RequestDefinition<{ topics: readonly string[]; allowAutoTopicCreation: boolean }, MetadataAnswer>;
   export default definition;
 }
 

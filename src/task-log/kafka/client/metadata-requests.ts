@@ -8,7 +8,8 @@ import Decoder from "kafkajs/src/protocol/decoder";
 import Encoder from "kafkajs/src/protocol/encoder";
 import { createErrorFromCode } from "kafkajs/src/protocol/error";
 import type { PartitionLeader } from "../../partition-positions.ts";
-import { readInt64 } from "./direct-request.ts";
+import { readInt64, type Throttled } from "./direct-request.ts";
+import { API_KEY, offers, ownProtocol } from "./kafkajs-hooks.ts";
 import type { TopicPartition } from "../../task-log.ts";
 
 export interface TopicMetadata {
@@ -16,9 +17,8 @@ export interface TopicMetadata {
   readonly leaders: ReadonlyMap<number, PartitionLeader>;
 }
 
-const METADATA = { apiKey: 3, apiVersion: 10, apiName: "Metadata" };
+const METADATA = { apiKey: API_KEY.metadata, apiVersion: 10, apiName: "Metadata" };
 const OFFSET_FOR_LEADER_EPOCH = { apiKey: 23, apiVersion: 3, apiName: "OffsetForLeaderEpoch" };
-const REQUEST_TIMEOUT_MS = 5_000;
 const ID_BYTES = 16;
 const NO_ID = "0".repeat(2 * ID_BYTES);
 
@@ -32,18 +32,12 @@ export async function requestTopicMetadata(
   const request = new Encoder().writeInt8(0).writeUVarInt(topics.length + 1);
   for (const topic of topics) request.writeBuffer(Buffer.alloc(ID_BYTES)).writeUVarIntString(topic).writeInt8(0);
   request.writeInt32(0);
-  const { byTopic } = await broker.connectionPool.send<{ readonly byTopic: ReadonlyMap<string, TopicMetadata> }>({
-    request: { ...METADATA, encode: async () => request },
-    response: { decode: async (payload) => decodeMetadata(new Decoder(payload)), parse: async (answer) => answer },
-    requestTimeout: REQUEST_TIMEOUT_MS,
-  });
+  const { byTopic } = await broker.connectionPool.send(ownProtocol(METADATA, request, decodeMetadata));
   return byTopic;
 }
 
-export function offersEpochEnds({ versions }: Pick<Broker, "versions">): boolean {
-  const { apiKey, apiVersion } = OFFSET_FOR_LEADER_EPOCH;
-  const offered = versions?.[apiKey];
-  return offered !== undefined && offered.minVersion <= apiVersion && offered.maxVersion >= apiVersion;
+export function offersEpochEnds(broker: Pick<Broker, "versions">): boolean {
+  return offers(broker, OFFSET_FOR_LEADER_EPOCH);
 }
 
 /**
@@ -59,19 +53,11 @@ export async function epochEnd(
   const replica = -1;
   const request = new Encoder().writeInt32(replica).writeInt32(1).writeString(topic).writeInt32(1);
   request.writeInt32(partition).writeInt32(currentEpoch).writeInt32(leaderEpoch);
-  const { endOffset } = await broker.connectionPool.send<{ readonly endOffset: number }>({
-    request: { ...OFFSET_FOR_LEADER_EPOCH, encode: async () => request },
-    response: { decode: async (payload) => decodeEpochEnd(payload), parse: async (answer) => answer },
-    requestTimeout: REQUEST_TIMEOUT_MS,
-  });
+  const { endOffset } = await broker.connectionPool.send(ownProtocol(OFFSET_FOR_LEADER_EPOCH, request, decodeEpochEnd));
   return endOffset;
 }
 
-interface Answer {
-  readonly clientSideThrottleTime: number;
-}
-
-function decodeEpochEnd(payload: Buffer): { readonly endOffset: number } & Answer {
+function decodeEpochEnd(payload: Buffer): { readonly endOffset: number } & Throttled {
   const nameBytes = payload.readInt16BE(8);
   const at = 10 + nameBytes + 4;
   const errorCode = payload.readInt16BE(at);
@@ -79,7 +65,8 @@ function decodeEpochEnd(payload: Buffer): { readonly endOffset: number } & Answe
   return { clientSideThrottleTime: payload.readInt32BE(0), endOffset: readInt64(payload, at + 10) };
 }
 
-function decodeMetadata(decoder: Decoder): { readonly byTopic: ReadonlyMap<string, TopicMetadata> } & Answer {
+function decodeMetadata(payload: Buffer): { readonly byTopic: ReadonlyMap<string, TopicMetadata> } & Throttled {
+  const decoder = new Decoder(payload);
   skipTags(decoder);
   const clientSideThrottleTime = decoder.readInt32();
   decoder.readUVarIntArray(() => {

@@ -6,16 +6,15 @@ import type Broker from "kafkajs/src/broker";
 import Decoder from "kafkajs/src/protocol/decoder";
 import Encoder from "kafkajs/src/protocol/encoder";
 import type { Operation, Right } from "../../rights.ts";
-import { API_KEY, configsOf, ERROR, RESOURCE } from "../admin-requests.ts";
+import { configsOf, RESOURCE } from "../admin-requests.ts";
 import { isBusy, withCode } from "../client/kafka-errors.ts";
-import { sendTo } from "../client/kafkajs-hooks.ts";
+import { API_KEY, ERROR, offers, ownProtocol, sendTo } from "../client/kafkajs-hooks.ts";
 import { SETTING } from "../topic-durability.ts";
 
 /** "unknown": the broker does not say. */
 export type Verdict = "granted" | "denied" | "unknown";
 
 const METADATA = { apiKey: API_KEY.metadata, apiVersion: 8, apiName: "Metadata" };
-const REQUEST_TIMEOUT_MS = 5_000;
 /** The bits of a topic's authorized operations. */
 const BITS: Partial<Record<Operation, number>> = { Read: 1 << 3, Write: 1 << 4, DescribeConfigs: 1 << 10 };
 const DESCRIBE_BIT = 1 << 8;
@@ -43,17 +42,12 @@ export async function verdictsOf(broker: Broker, rights: readonly Right[]): Prom
 
 /** Kafka also answers for a topic that does not exist. A topic about which the broker does not say is left out. */
 async function operationsOn(broker: Broker, topics: readonly string[]): Promise<ReadonlyMap<string, number>> {
-  const { minVersion = 0, maxVersion = 0 } = broker.versions?.[METADATA.apiKey] ?? {};
-  if (minVersion > METADATA.apiVersion || maxVersion < METADATA.apiVersion) return new Map();
+  if (!offers(broker, METADATA)) return new Map();
   const request = new Encoder().writeInt32(topics.length);
   for (const topic of topics) request.writeString(topic);
   const [createsTopics, ofCluster, ofTopics] = [0, 0, 1];
   request.writeInt8(createsTopics).writeInt8(ofCluster).writeInt8(ofTopics);
-  const { byTopic } = await sendTo<Operations>(broker, {
-    request: { ...METADATA, encode: async () => request },
-    response: { decode: async (payload) => decodeOperations(payload), parse: async (answer) => answer },
-    requestTimeout: REQUEST_TIMEOUT_MS,
-  });
+  const { byTopic } = await sendTo(broker, ownProtocol(METADATA, request, decodeOperations));
   return byTopic;
 }
 

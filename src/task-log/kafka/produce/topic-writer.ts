@@ -18,13 +18,12 @@ import { bytesOf, split } from "../../split.ts";
 import type { OutgoingRecord } from "../../task-log.ts";
 import { exchange } from "../client/direct-request.ts";
 import { isTimedOut, isTooLarge, isTransient, isUnknownTopic, toWriteError } from "../client/kafka-errors.ts";
-import { NO_LEADER } from "../client/kafkajs-hooks.ts";
+import { ERROR, NO_LEADER } from "../client/kafkajs-hooks.ts";
 import { recordsByPartition } from "./outgoing-records.ts";
 import { compressed, type ProduceBatch, produceRequest, type ProducerId } from "./produce-request.ts";
 import type { WritePool } from "./write-pool.ts";
 
 const REQUEST_LIMITS = { countMax: 1_000, bytesMax: 512 * 1024 }; // a broker takes 1 MB per batch by default
-const LEADER_NOT_AVAILABLE = 5;
 const NETWORK_EXCEPTION = 13;
 const SEQUENCES = 2 ** 31;
 const METADATA_MAX_AGE_MS = 300_000;
@@ -146,7 +145,7 @@ export class TopicWriter {
 
   #begin(all: readonly OutgoingRecord[]): Write {
     const { partitions, nextSequences } = this.#session;
-    if (partitions.length === 0) throw createErrorFromCode(LEADER_NOT_AVAILABLE);
+    if (partitions.length === 0) throw createErrorFromCode(ERROR.noLeader);
     const unacknowledged = new Map<number, readonly ProduceBatch[]>();
     for (const [partition, records] of recordsByPartition(this.#topic, all, partitions)) {
       const firstSequence = nextSequences.get(partition) ?? 0;
@@ -163,7 +162,7 @@ export class TopicWriter {
     const byLeader = groupBy(firsts, ({ partition }) => session.leaders.get(partition) ?? NO_LEADER);
     const answers = await Promise.allSettled(
       [...byLeader].map(async ([nodeId, batches]) => {
-        if (nodeId === NO_LEADER) throw createErrorFromCode(LEADER_NOT_AVAILABLE);
+        if (nodeId === NO_LEADER) throw createErrorFromCode(ERROR.noLeader);
         const leader = await cluster.findBroker({ nodeId: String(nodeId) });
         await this.#produce(leader, await producerIdOf(session, leader), batches, write);
       }),
