@@ -57,9 +57,7 @@ export const NO_HEADERS: Readonly<Record<string, Buffer>> = Object.freeze({});
  * Covers the offsets [fetchedFrom, nextPosition), including offsets without a record. An empty range only reports the
  * new end of the log, and can come while the partition is paused.
  */
-export interface RecordBatch {
-  readonly topic: string;
-  readonly partition: number;
+export interface RecordBatch extends TopicPartition {
   readonly generation: number;
   readonly fetchedFrom: number;
   readonly nextPosition: number;
@@ -102,17 +100,13 @@ export interface KnownLog {
 
 export const NOTHING_READ: KnownLog = { readTo: 0, logEpoch: -1 };
 
-export interface PartitionPosition {
-  readonly topic: string;
-  readonly partition: number;
+export interface PartitionPosition extends TopicPartition {
   readonly position: number;
   readonly paused: boolean;
   readonly known?: KnownLog;
 }
 
-export interface PartitionCommit {
-  readonly topic: string;
-  readonly partition: number;
+export interface PartitionCommit extends TopicPartition {
   readonly position: number; // the next offset to read, as in Kafka
   readonly metadata: string; // at most 4,096 bytes
 }
@@ -311,10 +305,7 @@ export interface TaskAdmin {
    * The group's commits in all topics. Unlike `groupOffsets`, this needs no leader of their partitions.
    * @param needed the answer may leave out all other partitions
    */
-  groupCommits(
-    groupId: string,
-    needed?: readonly Pick<PartitionCommit, "topic" | "partition">[],
-  ): Promise<readonly PartitionCommit[]>;
+  groupCommits(groupId: string, needed?: readonly TopicPartition[]): Promise<readonly PartitionCommit[]>;
   close(): Promise<void>;
 }
 

@@ -33,6 +33,7 @@ const isUnexplained = withCode("UNKNOWN");
 
 export class KafkaConsumer implements TaskConsumer {
   readonly #connection: KafkaConnection;
+  readonly #name: string;
   #options: ConsumerOptions;
   readonly #onEnded: () => void;
   readonly #stopRequested = Promise.withResolvers<void>();
@@ -49,6 +50,7 @@ export class KafkaConsumer implements TaskConsumer {
 
   constructor(connection: KafkaConnection, options: ConsumerOptions, onEnded: () => void) {
     this.#connection = connection;
+    this.#name = `Kafka ${connection.brokers.join(",")}`;
     this.#options = options;
     this.#onEnded = onEnded;
   }
@@ -204,13 +206,10 @@ export class KafkaConsumer implements TaskConsumer {
     if (error instanceof OtherTopics) return;
     if (error instanceof MissingTopics && error.topics.length > 0) this.#reportMissing(handlers, error.topics);
     if (isBusy(error) && failures < BUSY_TRIES_UNSAID) return;
-    if (isOthersGroup(error))
-      return handlers.onWarning(
-        `Kafka ${this.#connection.brokers.join(",")}: ${othersGroupText(this.#options.groupId)}`,
-      );
+    if (isOthersGroup(error)) return handlers.onWarning(`${this.#name}: ${othersGroupText(this.#options.groupId)}`);
     const cause = isUnexplained(error) ? `; ${OTHER_PROTOCOL}` : "";
     handlers.onWarning(
-      `Kafka ${this.#connection.brokers.join(",")}: group ${this.#options.groupId} cannot be read: ` +
+      `${this.#name}: group ${this.#options.groupId} cannot be read: ` +
         `${describeError(error)}${cause} (try ${failures + 1}; trying again)`,
     );
   }
@@ -221,7 +220,7 @@ export class KafkaConsumer implements TaskConsumer {
     for (const topic of topics) {
       if (known.has(topic)) continue;
       handlers.onProblem(topic, -1, "missing-topic");
-      handlers.onWarning(`Kafka ${this.#connection.brokers.join(",")}: topic ${topic} does not exist`);
+      handlers.onWarning(`${this.#name}: topic ${topic} does not exist`);
     }
   }
 

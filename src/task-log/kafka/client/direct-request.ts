@@ -141,6 +141,10 @@ export function readByPartition(payload: Buffer, from: number, entryBytes: numbe
   return at;
 }
 
+export function asBuffer(bytes: Uint8Array): Buffer {
+  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+}
+
 const MAX_HIGH_WORD = 0x1fffff;
 
 export function readInt64(buffer: Buffer, at: number): number {

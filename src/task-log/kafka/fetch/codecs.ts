@@ -6,6 +6,7 @@ import { gunzipSync, zstdDecompressSync } from "node:zlib";
 import { decompressBlock } from "lz4js";
 import { uncompress } from "snappyjs";
 import { describeError } from "../../../support/errors.ts";
+import { asBuffer } from "../client/direct-request.ts";
 
 /** Limits the memory that a decompression bomb can take. By Kafka's default a record has at most 1 MiB. */
 export const DECOMPRESSED_BYTES_MAX = 128 * 1024 * 1024;
@@ -108,8 +109,4 @@ function lz4Blocks(bytes: Buffer): { readonly blocks: readonly Lz4Block[]; reado
     blocks.push({ begin, end, stored });
     at = end + checksumBytes;
   }
-}
-
-function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 }

@@ -1,6 +1,7 @@
 /** A Fetch request, version 11 (Kafka's protocol guide, "Fetch API"). */
 
 import { createErrorFromCode } from "kafkajs/src/protocol/error";
+import type { TopicPartition } from "../../task-log.ts";
 import { type DirectRequest, READ_UNCOMMITTED } from "../client/direct-request.ts";
 import { decodeFetchResponse, type FetchResponse } from "./fetch-response.ts";
 
@@ -19,7 +20,7 @@ const NO_SESSION: SessionStep = { id: 0, epoch: NONE, forgotten: [] };
 export interface SessionStep {
   readonly id: number;
   readonly epoch: number;
-  readonly forgotten: readonly Pick<WantedPartition, "topic" | "partition">[];
+  readonly forgotten: readonly TopicPartition[];
 }
 
 export interface FetchOptions {
@@ -29,9 +30,7 @@ export interface FetchOptions {
   readonly session?: SessionStep | undefined;
 }
 
-export interface WantedPartition {
-  readonly topic: string;
-  readonly partition: number;
+export interface WantedPartition extends TopicPartition {
   readonly position: number;
   readonly bytesMax: number;
 }

@@ -269,7 +269,7 @@ export class PartitionFetcher {
    * records can be missing. Returns false if this broker does not lead the partition.
    */
   async #askLeader(broker: Broker, read: ReadPosition): Promise<boolean> {
-    const { topic, partition, position, toAsk } = read;
+    const { position, toAsk } = read;
     const { readTo, logEpoch } = reliedUpon(read);
     const ask = (currentEpoch: number): Promise<number | null> =>
       epochEnd(broker, read, logEpoch, currentEpoch).catch((error: unknown) => {
@@ -285,10 +285,7 @@ export class PartitionFetcher {
     read.toAsk = -1;
     // `endOffset` is -1 if the leader has no records of `logEpoch`. Then the records that were read are lost, unless
     // Kafka deleted them by age: in that case the log begins at `readTo` or later.
-    const lost =
-      endOffset >= 0
-        ? endOffset < readTo
-        : readTo > ((await listOffsets(broker, [read], EARLIEST)).get(keyOf(topic, partition)) ?? 0);
+    const lost = endOffset >= 0 ? endOffset < readTo : readTo > (await offsetOf(broker, read, EARLIEST));
     if (!lost) read.keptUntil = toAsk;
     else {
       const kept = endOffset < 0 ? "none of them" : `them up to ${endOffset} only`;
@@ -305,9 +302,8 @@ export class PartitionFetcher {
    * reporting a loss.
    */
   async #reportIfCut(broker: Broker, read: ReadPosition): Promise<void> {
-    const { topic, partition, position, known } = read;
-    const ends = await listOffsets(broker, [read], LATEST);
-    const end = ends.get(keyOf(topic, partition)) ?? 0;
+    const { position, known } = read;
+    const end = await offsetOf(broker, read, LATEST);
     if (end >= known.readTo || !this.#positions.stillWants(read, position)) return;
     this.#reportTruncated(read, `it ends at ${end}, and was read up to ${known.readTo}`);
   }
@@ -325,16 +321,10 @@ export class PartitionFetcher {
   /** Pauses the partition only after both requests have succeeded. Otherwise the next fetch tries again. */
   async #reportOutOfRange(broker: Broker, read: ReadPosition): Promise<void> {
     const { topic, partition, position } = read;
-    const key = keyOf(topic, partition);
-    const [starts, ends] = await Promise.all([
-      listOffsets(broker, [read], EARLIEST),
-      listOffsets(broker, [read], LATEST),
-    ]);
+    const [start, end] = await Promise.all([offsetOf(broker, read, EARLIEST), offsetOf(broker, read, LATEST)]);
     if (!this.#positions.stillWants(read, position)) return;
     read.paused = true;
-    const end = ends.get(key) ?? 0;
     if (position > end) return this.#reportTruncated(read, `it ends at ${end}, and was read up to ${position}`);
-    const start = starts.get(key) ?? 0;
     const detail =
       `offsets ${position} to ${start - 1} were deleted from the log before they were read, and the log begins at ${start} now. ` +
       `To go on behind them, ${this.#setOffsetText(topic, partition, `to ${start}`)}, and start the nodes again`;
@@ -347,4 +337,8 @@ export class PartitionFetcher {
       `${this.#options.groupId} --topic ${topic}:${partition})`
     );
   }
+}
+
+async function offsetOf(leader: Broker, read: ReadPosition, which: typeof EARLIEST | typeof LATEST): Promise<number> {
+  return (await listOffsets(leader, [read], which)).get(keyOf(read.topic, read.partition)) ?? 0;
 }

@@ -93,12 +93,10 @@ export class GroupSession implements GroupHooks {
     this.#ownership = past.ownership;
     this.#pastMemberId = past.memberId;
     const sink: FetchSink = {
+      ...handlers,
       onBatch: (batch) => this.#callNow(() => handlers.onBatch(batch)),
-      roomOf: (topic, partition) => handlers.roomOf?.(topic, partition) ?? Infinity,
       onProblem: (topic, partition, problem, detail) =>
         this.#callNow(() => handlers.onProblem(topic, partition, problem, detail)),
-      onTrouble: (topic, partition, what) => handlers.onTrouble(topic, partition, what),
-      onWarning: (message) => handlers.onWarning(message),
     };
     this.#fetcher = new PartitionFetcher(options, this.#positions, sink, () => this.#watch.soon());
     this.#watch = new LogWatch(options.topics, this.#positions, sink);

@@ -3,6 +3,7 @@
 import { type PartitionMetadata, Partitioners } from "kafkajs";
 import { groupBy } from "../../../support/group-by.ts";
 import type { OutgoingRecord } from "../../task-log.ts";
+import { asBuffer } from "../client/direct-request.ts";
 import { NO_LEADER } from "../client/kafkajs-hooks.ts";
 import { murmur2 } from "../client/murmur2.ts";
 
@@ -11,7 +12,7 @@ const roundRobin = Partitioners.DefaultPartitioner();
 
 /** The partition that the Java client chooses. */
 export function partitionOfKey(key: Uint8Array | string, partitions: number): number {
-  return (murmur2(bufferOf(key)) & 0x7fffffff) % partitions;
+  return (murmur2(typeof key === "string" ? Buffer.from(key) : asBuffer(key)) & 0x7fffffff) % partitions;
 }
 
 /** Keeps the order of the records in each partition. Throws if a record names a partition that does not exist. */
@@ -40,9 +41,4 @@ export function recordsByPartition(
     if (!existing.has(partition)) throw new Error(`${topic} has no partition ${partition}`);
     return partition;
   });
-}
-
-function bufferOf(bytes: Uint8Array | string): Buffer {
-  if (typeof bytes === "string") return Buffer.from(bytes);
-  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
