@@ -1,5 +1,5 @@
 /** Calls handlers and turns the end of each call into an outcome (R23). */
-import { Outcome } from "../core/protocol/events.ts";
+import { type CoreEvent, Outcome } from "../core/protocol/events.ts";
 import { type PartitionId, logPlace, partitionOf, topicIndexOf } from "../core/protocol/identity.ts";
 import { summarizeError, stackOf } from "../support/errors.ts";
 import type { TaskRecord } from "../task-log/task-log.ts";
@@ -38,6 +38,7 @@ export interface SharedOptions {
   readonly tracing: Tracing;
   readonly notes: TaskNotes;
   readonly followUps: FollowUps;
+  readonly post: (event: CoreEvent) => void;
 }
 
 export interface AttemptsOptions extends SharedOptions {
@@ -46,7 +47,6 @@ export interface AttemptsOptions extends SharedOptions {
   readonly isCutOff: () => boolean;
   readonly mayStartLate: (partitionId: PartitionId) => boolean;
   readonly count: AttemptCounters;
-  readonly onHang: (partitionId: PartitionId, offset: number) => void;
   readonly log: RunnerLog;
 }
 
@@ -211,7 +211,7 @@ export class Attempts implements AttemptHost {
     lane.running.delete(attempt);
     lane.hanging.add(attempt);
     this.#options.tracing.end(attempt, "hangs");
-    this.#options.onHang(attempt.partitionId, attempt.offset);
+    this.#options.post({ type: "handler-hangs", partitionId: attempt.partitionId, offset: attempt.offset });
     const task = this.#name(attempt);
     const message = "a handler neither ended in its time nor obeyed its abort signal; the node goes on without it";
     this.log("error", message, { task, attempt: attempt.attempt, alarm: "handler-hangs" });

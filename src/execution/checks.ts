@@ -4,18 +4,13 @@
  */
 import type { EffectOf } from "../core/protocol/effects.ts";
 import type { CheckResult } from "../core/protocol/events.ts";
-import { logPlace, partitionOf, type PartitionId } from "../core/protocol/identity.ts";
+import { logPlace, partitionOf } from "../core/protocol/identity.ts";
 import type { TaskRecord } from "../task-log/task-log.ts";
 import { Attempt, type AttemptHost, hangCost } from "./attempt.ts";
 import type { Hanging, SharedOptions } from "./attempts.ts";
 import type { Task, TaskType } from "../api/define.ts";
-import type { FailureLog } from "./failure-log.ts";
-import type { FollowUps } from "./follow-ups.ts";
-import type { ResultBatcher } from "./result-batcher.ts";
 import { mayBePromise, whenSettled } from "../support/settled.ts";
 import { InvalidRecord, type TaskMaker } from "../tasks/task.ts";
-import type { Tracing } from "./tracing/tracing.ts";
-import type { TaskNotes } from "./task-notes.ts";
 
 export type CheckEffect = EffectOf<"check">;
 
@@ -34,8 +29,6 @@ interface RunningCheck {
 export interface CheckOptions extends SharedOptions {
   readonly host: AttemptHost;
   readonly count: CheckCounters;
-  /** `change` is 1 when a check becomes overdue, before its answer "none", and -1 when it ends. */
-  readonly onOverdueCheck: (partitionId: PartitionId, change: 1 | -1) => void;
 }
 
 const NO_TASK = {} as Task<unknown>;
@@ -45,31 +38,13 @@ const NO_FOLLOW_UPS =
   "its context.send, that follow-up is lost: send it from the check too";
 
 export class Checks {
-  readonly #now: () => number;
-  readonly #host: AttemptHost;
-  readonly #failures: FailureLog;
-  readonly #batcher: ResultBatcher;
-  readonly #count: CheckCounters;
-  readonly #tracing: Tracing;
-  readonly #notes: TaskNotes;
-  readonly #followUps: FollowUps;
-  readonly #callUser: CheckOptions["call"];
-  readonly #onOverdue: CheckOptions["onOverdueCheck"];
+  readonly #options: CheckOptions;
   /** Checks whose answer is awaited. */
   readonly #running = new Set<RunningCheck>();
   readonly #overdue = new Set<RunningCheck>();
 
-  constructor({ now, call, host, failures, batcher, count, tracing, notes, followUps, onOverdueCheck }: CheckOptions) {
-    this.#onOverdue = onOverdueCheck;
-    this.#now = now;
-    this.#callUser = call;
-    this.#host = host;
-    this.#failures = failures;
-    this.#batcher = batcher;
-    this.#count = count;
-    this.#tracing = tracing;
-    this.#notes = notes;
-    this.#followUps = followUps;
+  constructor(options: CheckOptions) {
+    this.#options = options;
   }
 
   get size(): number {
@@ -78,7 +53,7 @@ export class Checks {
 
   /** The overdue checks that have had `abortGraceMs` to obey their signal. */
   hanging(): Hanging[] {
-    const now = this.#now();
+    const now = this.#options.now();
     const overdue = [...this.#overdue];
     return overdue
       .map((check) => ({
@@ -92,11 +67,12 @@ export class Checks {
 
   ask(maker: TaskMaker, effect: CheckEffect, record: TaskRecord | null): void {
     const { type } = maker;
-    const deadlineMs = this.#now() + type.checkTimeoutMs;
+    const { now, host, count, tracing, call } = this.#options;
+    const deadlineMs = now() + type.checkTimeoutMs;
     const { partitionId, offset, epoch, grantNumber } = effect;
     // A check whose promise never settles cannot make a task run twice, so it is no reason to kill the process.
     const killAtMs = Number.POSITIVE_INFINITY;
-    const attempt = new Attempt(type, partitionId, offset, epoch, grantNumber, 0, deadlineMs, killAtMs, this.#host);
+    const attempt = new Attempt(type, partitionId, offset, epoch, grantNumber, 0, deadlineMs, killAtMs, host);
     const running = { type, attempt, effect };
     this.#running.add(running);
     if (type.check === null) {
@@ -107,14 +83,14 @@ export class Checks {
       this.#end(running, "none", "its record is not kept any more");
       return;
     }
-    this.#count.checks++;
-    this.#tracing.findSdk();
-    this.#tracing.start(attempt, maker, record);
+    count.checks++;
+    tracing.findSdk();
+    tracing.start(attempt, maker, record);
     attempt.setParent(maker, record);
     let task: Task<unknown> | Promise<Task<unknown>>;
     try {
       // `decode` and `schema` run in the check's async context, so that an uncaught error can be traced to its task.
-      task = this.#callUser(() => maker.make(record), NO_TASK, attempt) as typeof task;
+      task = call(() => maker.make(record), NO_TASK, attempt) as typeof task;
     } catch (thrown) {
       this.#threw(running, thrown);
       return;
@@ -133,7 +109,7 @@ export class Checks {
     if (check === null || this.#isTooLate(running)) return;
     let answer: unknown;
     try {
-      answer = this.#callUser(check, task, running.attempt);
+      answer = this.#options.call(check, task, running.attempt);
     } catch (thrown) {
       this.#threw(running, thrown);
       return;
@@ -152,15 +128,16 @@ export class Checks {
   /** An answer counts only when the check's follow-ups are stored. */
   #returned(running: RunningCheck, answer: unknown): void {
     const { attempt, type } = running;
-    if (this.#followUps.has(attempt)) {
-      this.#followUps.finish(attempt, answer).then(
+    const { followUps, failures } = this.#options;
+    if (followUps.has(attempt)) {
+      followUps.finish(attempt, answer).then(
         () => this.#answered(running, answer),
         (thrown: unknown) => this.#threw(running, thrown),
       );
       return;
     }
-    if (answer === "executed" && type.sendsBeforeEffect !== true && this.#followUps.areSentBy(type))
-      this.#failures.note(NO_FOLLOW_UPS, type.topic, { task: nameOf(running) }, undefined);
+    if (answer === "executed" && type.sendsBeforeEffect !== true && followUps.areSentBy(type))
+      failures.note(NO_FOLLOW_UPS, type.topic, { task: nameOf(running) });
     this.#answered(running, answer);
   }
 
@@ -168,7 +145,7 @@ export class Checks {
     for (const running of this.#running) {
       if (running.attempt.deadlineMs > now) continue;
       this.#overdue.add(running);
-      this.#onOverdue(running.effect.partitionId, 1);
+      this.#tellOverdue(running, 1);
       running.attempt.poll();
       this.#late(running);
     }
@@ -181,14 +158,19 @@ export class Checks {
   /** Call this when user code has ended. Returns true, and ends the check, if the check's answer does not count. */
   #isTooLate(running: RunningCheck): boolean {
     if (!running.attempt.poll()) return false;
-    if (this.#overdue.delete(running)) this.#onOverdue(running.effect.partitionId, -1);
+    if (this.#overdue.delete(running)) this.#tellOverdue(running, -1);
     else this.#late(running);
     return true;
   }
 
+  /** `change` is 1 when a check becomes overdue, before its answer "none", and -1 when it ends. */
+  #tellOverdue({ effect }: RunningCheck, change: 1 | -1): void {
+    this.#options.post({ type: "overdue-checks", partitionId: effect.partitionId, change });
+  }
+
   #late(running: RunningCheck): void {
-    const isOverTime = this.#now() >= running.attempt.deadlineMs;
-    if (isOverTime) this.#count.checksTimedOut++;
+    const isOverTime = this.#options.now() >= running.attempt.deadlineMs;
+    if (isOverTime) this.#options.count.checksTimedOut++;
     const problem = isOverTime
       ? `it ran longer than ${running.type.checkTimeoutMs} ms (--check-timeout-ms). If it waits for a pooled connection, lower --check-concurrency`
       : "its signal was aborted before it answered";
@@ -201,39 +183,40 @@ export class Checks {
       this.#end(running, answer, "");
       return;
     }
-    this.#count.checksUseless++;
+    this.#options.count.checksUseless++;
     const shown = typeof answer === "string" ? JSON.stringify(answer.slice(0, 60)) : typeof answer;
     const problem = `it answered ${shown}, expected "executed", "not-executed" or "unknown"`;
-    this.#tracing.recordError(running.attempt, new TypeError(problem));
+    this.#options.tracing.recordError(running.attempt, new TypeError(problem));
     this.#end(running, "none", problem);
   }
 
   #threw(running: RunningCheck, thrown: unknown): void {
     if (this.#isTooLate(running)) return;
-    this.#failures.remember(running.effect.partitionId, running.effect.offset, thrown);
+    this.#options.failures.remember(running.effect.partitionId, running.effect.offset, thrown);
     if (isInvalidRecord(thrown)) {
       this.#end(running, thrown.mayHaveRun ? "unknown" : "invalid", "", thrown);
       return;
     }
-    this.#count.checksUseless++;
+    this.#options.count.checksUseless++;
     this.#end(running, "none", "it threw", thrown);
   }
 
   #end(running: RunningCheck, answer: CheckResult, problem: string, thrown?: unknown): void {
+    const { type, attempt, effect } = running;
+    const { now, tracing, followUps, notes, failures, batcher } = this.#options;
     this.#running.delete(running);
-    this.#tracing.end(running.attempt, answer, thrown);
-    this.#followUps.end(running.attempt);
-    const { partitionId, offset, epoch, grantNumber } = running.effect;
-    if (running.type.check !== null) {
-      const tookMs = this.#now() - running.attempt.deadlineMs + running.type.checkTimeoutMs;
-      this.#notes.called(running.attempt, tookMs, answer, thrown ?? (problem || undefined));
+    tracing.end(attempt, answer, thrown);
+    followUps.end(attempt);
+    if (type.check !== null) {
+      const tookMs = now() - attempt.deadlineMs + type.checkTimeoutMs;
+      notes.called(attempt, tookMs, answer, thrown ?? (problem || undefined));
     }
     if (problem !== "") {
-      const { topic } = running.type;
       const task = nameOf(running);
-      this.#failures.note(`a check gave no answer and is asked again: ${problem}`, topic, { task }, thrown);
+      failures.note(`a check gave no answer and is asked again: ${problem}`, type.topic, { task }, thrown);
     }
-    this.#batcher.check({ partitionId, offset, epoch, grantNumber, answer });
+    const { partitionId, offset, epoch, grantNumber } = effect;
+    batcher.check({ type: "check-result", partitionId, offset, epoch, grantNumber, answer });
   }
 }
 

@@ -1,4 +1,4 @@
-import type { CheckResult, EventOf, Outcome, ServiceTrouble } from "../core/protocol/events.ts";
+import type { CoreEvent, EventOf, Outcome, ServiceTrouble } from "../core/protocol/events.ts";
 import type { PartitionId } from "../core/protocol/identity.ts";
 
 /** How handlers of one partition ended. The arrays have one entry per task. */
@@ -65,47 +65,21 @@ class PartitionResults {
   }
 }
 
-export interface ResultHandlers {
-  readonly onResults: (results: HandlerResults) => void;
-  readonly onCheckResult: (
-    partitionId: PartitionId,
-    offset: number,
-    grantNumber: number,
-    answer: CheckResult,
-    epoch: number,
-  ) => void;
-  readonly onSetAside: (partitionId: PartitionId, offset: number, acknowledged: boolean) => void;
-}
-
-interface AnsweredCheck {
-  readonly partitionId: PartitionId;
-  readonly offset: number;
-  readonly epoch: number;
-  readonly grantNumber: number;
-  readonly answer: CheckResult;
-}
-
-interface SetAsideResult {
-  readonly partitionId: PartitionId;
-  readonly offset: number;
-  readonly acknowledged: boolean;
-}
-
 /**
  * Collects results and hands them over once per turn of the event loop, as one event per partition. So no result
- * handler is called from inside a call of the runner.
+ * is posted from inside a call of the runner.
  */
 export class ResultBatcher {
-  readonly #handlers: ResultHandlers;
+  readonly #post: (event: CoreEvent) => void;
   readonly #onFlushed: () => void;
   readonly #partitions = new Map<PartitionId, PartitionResults>();
   readonly #filled: PartitionResults[] = [];
-  #checks: AnsweredCheck[] = [];
-  #setAsides: SetAsideResult[] = [];
+  readonly #checks: EventOf<"check-result">[] = [];
+  readonly #setAsides: EventOf<"set-aside-result">[] = [];
   #scheduled: ReturnType<typeof setImmediate> | null = null;
 
-  constructor(handlers: ResultHandlers, onFlushed: () => void) {
-    this.#handlers = handlers;
+  constructor(post: (event: CoreEvent) => void, onFlushed: () => void) {
+    this.#post = post;
     this.#onFlushed = onFlushed;
   }
 
@@ -119,13 +93,13 @@ export class ResultBatcher {
     return results;
   }
 
-  check(result: AnsweredCheck): void {
+  check(result: EventOf<"check-result">): void {
     this.#checks.push(result);
     this.schedule();
   }
 
-  setAside(result: SetAsideResult): void {
-    this.#setAsides.push(result);
+  setAside(partitionId: PartitionId, offset: number, acknowledged: boolean): void {
+    this.#setAsides.push({ type: "set-aside-result", partitionId, offset, acknowledged });
     this.schedule();
   }
 
@@ -139,15 +113,9 @@ export class ResultBatcher {
 
   #flush(): void {
     this.#scheduled = null;
-    for (const results of this.#filled.splice(0)) this.#handlers.onResults(results.take());
-    const checks = this.#checks;
-    const setAsides = this.#setAsides;
-    this.#checks = [];
-    this.#setAsides = [];
-    for (const result of checks) {
-      this.#handlers.onCheckResult(result.partitionId, result.offset, result.grantNumber, result.answer, result.epoch);
-    }
-    for (const result of setAsides) this.#handlers.onSetAside(result.partitionId, result.offset, result.acknowledged);
+    for (const results of this.#filled.splice(0)) this.#post(results.take());
+    for (const result of this.#checks.splice(0)) this.#post(result);
+    for (const result of this.#setAsides.splice(0)) this.#post(result);
     this.#onFlushed();
   }
 }

@@ -9,12 +9,13 @@
  */
 import { assert } from "../core/assert.ts";
 import type { EffectOf } from "../core/protocol/effects.ts";
+import type { CoreEvent } from "../core/protocol/events.ts";
 import { logPlace, partitionOf, type PartitionId, topicIndexOf } from "../core/protocol/identity.ts";
 import type { TaskProducer, TaskRecord } from "../task-log/task-log.ts";
 import { Attempt, killTime, type RunnerLog } from "./attempt.ts";
 import { type AttemptCounters, Attempts, type Hanging } from "./attempts.ts";
 import { checkedHeader } from "../tasks/checked.ts";
-import { type CheckCounters, type CheckEffect, type CheckOptions, Checks } from "./checks.ts";
+import { type CheckCounters, type CheckEffect, Checks } from "./checks.ts";
 import type { TaskType } from "../api/define.ts";
 import { FailureLog, type Refusals } from "./failure-log.ts";
 import { FollowUps } from "./follow-ups.ts";
@@ -22,7 +23,7 @@ import { handlerContext } from "./handler-context.ts";
 import { DueRecord, waitingOf } from "../tasks/later.ts";
 import type { TaskError } from "../tasks/letter.ts";
 import { parkedOf } from "./parked-place.ts";
-import { ResultBatcher, type ResultHandlers } from "./result-batcher.ts";
+import { ResultBatcher } from "./result-batcher.ts";
 import { firstEpochOf } from "../tasks/sent-back.ts";
 import { conflictHeaders, describeSetAside, type SetAsideRequest, SetAsideWriter } from "./set-aside.ts";
 import { TaskMakers } from "../tasks/task.ts";
@@ -35,7 +36,7 @@ export type { CheckEffect };
 export type ExecuteEffect = EffectOf<"execute">;
 export type SetAsideEffect = EffectOf<"set-aside">;
 
-export interface RunnerOptions extends ResultHandlers {
+export interface RunnerOptions {
   /** By topic number. */
   readonly tasks: ReadonlyMap<number, TaskType>;
   /** The monotonic clock that the core and the watchdog use too, in milliseconds. */
@@ -48,10 +49,10 @@ export interface RunnerOptions extends ResultHandlers {
    */
   readonly isCutOff: () => boolean;
   /** True if a person has paused the topic. A handler that waits for its turn or for `decode` then does not start. */
-  readonly isPaused?: (partitionId: PartitionId) => boolean;
+  readonly isPaused: (partitionId: PartitionId) => boolean;
   readonly record: (partitionId: PartitionId, offset: number) => TaskRecord | null;
   /** J13: where the journal ended when this record came; -1 if that is not known. */
-  readonly journalEndOf?: (partitionId: PartitionId, offset: number) => number;
+  readonly journalEndOf: (partitionId: PartitionId, offset: number) => number;
   readonly producer: TaskProducer;
   /** null only in tests and simulations. Without a guard, nothing kills a process whose handlers hang. */
   readonly guard: WorkGuard | null;
@@ -63,16 +64,10 @@ export interface RunnerOptions extends ResultHandlers {
    * record it could be deleted at once.
    */
   readonly topicsWithTimeRetention: ReadonlySet<string>;
-  readonly onHang: (partitionId: PartitionId, offset: number) => void;
-  readonly onOverdueCheck: CheckOptions["onOverdueCheck"];
+  readonly post: (event: CoreEvent) => void;
   readonly tracing: Tracing;
   readonly notes: TaskNotes;
   readonly log: RunnerLog;
-}
-
-export interface RunnerCounters extends AttemptCounters, CheckCounters {
-  setAside: number;
-  setAsideFailed: number;
 }
 
 const PUBLISH_INTERVAL_MS = 20;
@@ -80,8 +75,17 @@ const SWEEP_MS_MIN = 5;
 const SWEEP_MS_MAX = 100;
 
 export class Runner implements AsyncDisposable {
-  readonly counters: Readonly<RunnerCounters>;
-  readonly #count: RunnerCounters;
+  readonly counters: AttemptCounters & CheckCounters = {
+    started: 0,
+    succeeded: 0,
+    failed: 0,
+    unknown: 0,
+    notStarted: 0,
+    timedOut: 0,
+    checks: 0,
+    checksTimedOut: 0,
+    checksUseless: 0,
+  };
   readonly #options: RunnerOptions;
   readonly #makers: TaskMakers;
   readonly #attempts: Attempts;
@@ -99,42 +103,19 @@ export class Runner implements AsyncDisposable {
   constructor(options: RunnerOptions) {
     this.#options = options;
     this.#failures = new FailureLog(options.log, options.now);
-    this.#batcher = new ResultBatcher(options, () => this.#flushed());
-    this.#count = {
-      started: 0,
-      succeeded: 0,
-      failed: 0,
-      unknown: 0,
-      notStarted: 0,
-      timedOut: 0,
-      checks: 0,
-      checksTimedOut: 0,
-      checksUseless: 0,
-      setAside: 0,
-      setAsideFailed: 0,
-    };
+    this.#batcher = new ResultBatcher(options.post, () => this.#flushed());
     this.#makers = new TaskMakers(options.tasks, options.identityOf);
     this.#followUps = new FollowUps(options);
     const shared = {
+      ...options,
       followUps: this.#followUps,
-      now: options.now,
       call: handlerContext(options.tracing),
-      tracing: options.tracing,
-      notes: options.notes,
       failures: this.#failures,
       batcher: this.#batcher,
-      count: this.#count,
+      count: this.counters,
     };
-    this.#attempts = new Attempts({
-      ...shared,
-      tasks: options.tasks,
-      cellMs: options.cellMs,
-      isCutOff: options.isCutOff,
-      mayStartLate: (partitionId) => this.#mayStartLate(partitionId),
-      onHang: options.onHang,
-      log: options.log,
-    });
-    this.#checks = new Checks({ ...shared, host: this.#attempts, onOverdueCheck: options.onOverdueCheck });
+    this.#attempts = new Attempts({ ...shared, mayStartLate: (partitionId) => this.#mayStartLate(partitionId) });
+    this.#checks = new Checks({ ...shared, host: this.#attempts });
     this.#writer = new SetAsideWriter(
       options.producer,
       options.log,
@@ -145,7 +126,6 @@ export class Runner implements AsyncDisposable {
       ...options.tasks.values().map((type) => Math.min(type.handlerTimeoutMs, type.checkTimeoutMs)),
     );
     this.#sweepMs = Math.max(SWEEP_MS_MIN, Math.min(SWEEP_MS_MAX, shortest / 4));
-    this.counters = this.#count;
   }
 
   execute(effect: ExecuteEffect): void {
@@ -222,15 +202,14 @@ export class Runner implements AsyncDisposable {
         pid: partitionId,
         offset,
       });
-      this.#count.setAsideFailed++;
-      this.#batcher.setAside({ partitionId, offset, acknowledged: false });
+      this.#batcher.setAside(partitionId, offset, false);
       return;
     }
     const maker = this.#makers.of(partitionId);
     const { topic } = maker.type;
     const target = maker.type[`${kind}Topic`];
     const taskId = maker.idOf(record);
-    const journalEnd = kind === "later" ? (this.#options.journalEndOf?.(partitionId, offset) ?? -1) : -1;
+    const journalEnd = kind === "later" ? this.#options.journalEndOf(partitionId, offset) : -1;
     if (kind === "later" && effect.runs !== undefined) this.#options.notes.moves(effect, effect.runs);
     this.#writer.add({
       ...(journalEnd >= 0 && { checked: checkedHeader(this.#options.dedupEpoch, journalEnd) }),
@@ -324,18 +303,17 @@ export class Runner implements AsyncDisposable {
   }
 
   #startsUntil(partitionId: PartitionId, validUntil: number): number {
-    if (this.#closed || this.#options.isPaused?.(partitionId) === true) return Number.NEGATIVE_INFINITY;
+    if (this.#closed || this.#options.isPaused(partitionId)) return Number.NEGATIVE_INFINITY;
     return this.#options.guard === null ? validUntil : Math.min(validUntil, this.#options.guard.healthyUntil());
   }
 
   #wasSetAside(request: SetAsideRequest, acknowledged: boolean): void {
     const { partitionId, record } = request;
     if (acknowledged) {
-      this.#count.setAside++;
       if (request.waiting === null) this.#tellSetAside(request);
       this.#failures.forget(partitionId, record.offset);
-    } else this.#count.setAsideFailed++;
-    this.#batcher.setAside({ partitionId, offset: record.offset, acknowledged });
+    }
+    this.#batcher.setAside(partitionId, record.offset, acknowledged);
   }
 
   #tellSetAside(request: SetAsideRequest): void {

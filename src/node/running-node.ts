@@ -23,7 +23,7 @@ import { NodeClock } from "./clock.ts";
 import { Driver } from "./driver.ts";
 import { carryOut, type Shell } from "./effects.ts";
 import { hangTexts, whyRestart } from "./hanging-handlers.ts";
-import { killDelayMs } from "./execution-bridge.ts";
+import { killDelayMs } from "./kill-delay.ts";
 import { senseLoopStalls } from "./loop-stalls.ts";
 import { NodeAlarms } from "./node-alarms.ts";
 import { Operator } from "../admin/operator.ts";

@@ -14,7 +14,7 @@ import { Consumption } from "../runtime/consumer/consumption.ts";
 import { CopyKeeper } from "../runtime/open-tasks/copy-keeper.ts";
 import { DeliveryMarks } from "../runtime/open-tasks/delivery-marks.ts";
 import { LetterWatch } from "../admin/alarms/letter-watch.ts";
-import { createRunner } from "./execution-bridge.ts";
+import { Runner } from "../execution/runner.ts";
 import { HASHED, recordLoss } from "../runtime/journal/journal-topic.ts";
 import { Journal } from "../runtime/journal/journal.ts";
 import { LaterTopics } from "../runtime/delay/later-topics.ts";
@@ -151,7 +151,7 @@ export function createWork(
   stack.defer(() => consumption.close());
   const record = consumption.record.bind(consumption);
   const { nodeId, version } = options;
-  const runner = createRunner({
+  const runner = new Runner({
     tasks: new Map(tasks.map((task) => [names.topics.indexOf(task.topic), task])),
     now,
     cellMs: () => clock.nowMs(),

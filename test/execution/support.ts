@@ -1,9 +1,10 @@
 /** A runner with fake records, a fake producer and a fake log. */
-import type { CheckResult } from "../../src/core/protocol/events.ts";
+import type { CheckResult, CoreEvent } from "../../src/core/protocol/events.ts";
 import { toPartitionId } from "../../src/core/protocol/identity.ts";
 import type { TaskDefinition } from "../../src/api/define.ts";
 import { resolveTasks } from "../../src/tasks/resolve.ts";
 import { type ExecuteEffect, Runner, type RunnerOptions } from "../../src/execution/runner.ts";
+import type { HandlerResults } from "../../src/execution/result-batcher.ts";
 import { Tracing, type TracingOptions } from "../../src/execution/tracing/tracing.ts";
 import { headerListOf, type OutgoingRecord, type TaskProducer, type TaskRecord } from "../../src/task-log/task-log.ts";
 import { TaskNotes } from "../../src/execution/task-notes.ts";
@@ -76,6 +77,11 @@ export interface ResultBatch {
   readonly outcomes: readonly number[];
 }
 
+interface BenchOptions extends Partial<RunnerOptions> {
+  /** Gets the results instead of `batches`. */
+  readonly onResults?: (results: HandlerResults) => void;
+}
+
 export class Bench implements AsyncDisposable {
   readonly batches: ResultBatch[] = [];
   readonly checks: { offset: number; grantNumber: number; answer: CheckResult }[] = [];
@@ -90,7 +96,7 @@ export class Bench implements AsyncDisposable {
     await this.runner.close();
   }
 
-  constructor(definition: Partial<TaskDefinition> | TaskDefinition[], more: Partial<RunnerOptions> = {}) {
+  constructor(definition: Partial<TaskDefinition> | TaskDefinition[], { onResults, ...more }: BenchOptions = {}) {
     const exported = Array.isArray(definition)
       ? definition
       : { topic: "payments", execute: () => undefined, onUnknown: "park", ...definition };
@@ -100,6 +106,8 @@ export class Bench implements AsyncDisposable {
       now: () => performance.now(),
       cellMs: () => Date.now(),
       isCutOff: () => false,
+      isPaused: () => false,
+      journalEndOf: () => -1,
       record: (_pid, offset) => record(offset),
       producer: this.producer,
       guard: null,
@@ -107,16 +115,22 @@ export class Bench implements AsyncDisposable {
       identityOf: () => "one",
       dedupEpoch: 0,
       group: "vouch",
-      onHang: (_pid, offset) => void this.hangs.push(offset),
-      onOverdueCheck: (_pid, change) => void this.overdue.push(change),
       topicsWithTimeRetention: new Set(),
       log: (level, message, fields) => this.lines.push({ level, message, fields }),
-      onResults: ({ partitionId, offsets, outcomes }) =>
-        this.batches.push({ partitionId, offsets: Array.from(offsets), outcomes: Array.from(outcomes) }),
-      onCheckResult: (_pid, offset, grantNumber, answer) => this.checks.push({ offset, grantNumber, answer }),
-      onSetAside: (_pid, offset, acknowledged) => this.setAsides.push({ offset, acknowledged }),
+      post: (event) => (event.type === "results" && onResults !== undefined ? onResults(event) : this.#take(event)),
       ...more,
     });
+  }
+
+  #take(event: CoreEvent): void {
+    if (event.type === "handler-hangs") this.hangs.push(event.offset);
+    else if (event.type === "overdue-checks") this.overdue.push(event.change);
+    else if (event.type === "set-aside-result")
+      this.setAsides.push({ offset: event.offset, acknowledged: event.acknowledged });
+    else if (event.type === "check-result")
+      this.checks.push({ offset: event.offset, grantNumber: event.grantNumber, answer: event.answer });
+    else if (event.type === "results")
+      this.batches.push({ partitionId: event.partitionId, offsets: [...event.offsets], outcomes: [...event.outcomes] });
   }
 
   async outcomes(offsets: readonly number[], more: Partial<ExecuteEffect> = {}): Promise<number[]> {

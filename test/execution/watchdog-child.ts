@@ -49,17 +49,15 @@ const runner = new Runner({
   identityOf: () => "one",
   dedupEpoch: 0,
   group: "vouch",
-  onHang: () => undefined,
+  isPaused: () => false,
+  journalEndOf: () => -1,
   topicsWithTimeRetention: new Set(),
   record: (_pid, offset) => record(offset),
   producer: new FakeProducer(),
   guard: watchdog,
   tracing: tracingOf(),
   log: () => undefined,
-  onResults: ({ outcomes }) => console.log(`outcomes ${outcomes.join(",")}`),
-  onOverdueCheck: () => undefined,
-  onCheckResult: () => undefined,
-  onSetAside: () => undefined,
+  post: (event) => event.type === "results" && console.log(`outcomes ${event.outcomes.join(",")}`),
 });
 
 watchdog.lease(
