@@ -1,15 +1,13 @@
-import { logPlace, partitionOf } from "../core/protocol/identity.ts";
+import { logPlace, type PartitionId, partitionOf } from "../core/protocol/identity.ts";
 import { CUT_OFF } from "../core/protocol/effects.ts";
 import { summarizeError, stackOf } from "../support/errors.ts";
+import type { LogFields, RuntimeLog } from "../support/log.ts";
 import { clockedController, type Clocked } from "../api/clocked-signal.ts";
 import type { AppContext, TaskLogger, TaskType } from "../api/define.ts";
 import { FencingToken } from "../api/fencing-token.ts";
 import type { SendFollowUp, Sent } from "../api/send.ts";
 import type { TaskRecord } from "../task-log/task-log.ts";
 import type { TaskMaker } from "../tasks/task.ts";
-
-export type LogFields = Readonly<Record<string, unknown>>;
-export type RunnerLog = (level: "info" | "warn" | "error", message: string, fields: LogFields) => void;
 
 /**
  * How long this thread has to notice that a handler hangs. Then the node goes on without the handler. If this thread is
@@ -35,12 +33,17 @@ export function killTime({ deadlineMs, killAtMs }: Attempt): number {
   return killAtMs < deadlineMs ? killAtMs : killAtMs + NOTICE_MS;
 }
 
+/** For log lines and headers, such as `payments:3:17`. */
+export function taskPlace(topic: string, partitionId: PartitionId, offset: number): string {
+  return `${logPlace(topic, partitionOf(partitionId))}:${offset}`;
+}
+
 function detailsOf(more: unknown): LogFields {
   return more instanceof Error ? { error: summarizeError(more), stack: stackOf(more) } : { ...(more as LogFields) };
 }
 
 export interface AttemptHost {
-  readonly log: RunnerLog;
+  readonly log: RuntimeLog;
   /** Aborts the attempt if its time is over. Must be fast: every read of a signal calls `judge`. */
   judge(attempt: Attempt): void;
   send(attempt: Attempt, topic: unknown, payload: unknown, options: unknown): Promise<Sent>;
@@ -135,10 +138,7 @@ export class Attempt implements AppContext, Clocked {
   }
 
   get log(): TaskLogger {
-    const fields = {
-      task: `${logPlace(this.#type.topic, partitionOf(this.partitionId))}:${this.offset}`,
-      attempt: this.attempt,
-    };
+    const fields = { task: taskPlace(this.#type.topic, this.partitionId, this.offset), attempt: this.attempt };
     const at =
       (level: "info" | "warn" | "error"): TaskLogger["info"] =>
       (message, more) =>

@@ -1,9 +1,10 @@
 /** Calls handlers and turns the end of each call into an outcome (R23). */
 import { type CoreEvent, Outcome } from "../core/protocol/events.ts";
-import { type PartitionId, logPlace, partitionOf, topicIndexOf } from "../core/protocol/identity.ts";
+import { type PartitionId, topicIndexOf } from "../core/protocol/identity.ts";
 import { summarizeError, stackOf } from "../support/errors.ts";
+import type { RuntimeLog } from "../support/log.ts";
 import type { TaskRecord } from "../task-log/task-log.ts";
-import { type Attempt, type AttemptHost, type HangCost, hangCost, type RunnerLog } from "./attempt.ts";
+import { type Attempt, type AttemptHost, type HangCost, hangCost, taskPlace } from "./attempt.ts";
 import { decodeJson } from "../tasks/decode-json.ts";
 import { guessesFromErrors, type Task, type TaskType } from "../api/define.ts";
 import { ABORTED, ENDS, resultOf, SENT_OWN_ID, troubleAfter } from "./endings.ts";
@@ -47,7 +48,7 @@ export interface AttemptsOptions extends SharedOptions {
   readonly isCutOff: () => boolean;
   readonly mayStartLate: (partitionId: PartitionId) => boolean;
   readonly count: AttemptCounters;
-  readonly log: RunnerLog;
+  readonly log: RuntimeLog;
 }
 
 const LEFT_BEHIND = new DOMException("its attempt has failed", "AbortError");
@@ -81,7 +82,7 @@ export interface Hanging extends HangCost {
 }
 
 export class Attempts implements AttemptHost {
-  readonly log: RunnerLog;
+  readonly log: RuntimeLog;
   readonly send: AttemptHost["send"];
   readonly #options: AttemptsOptions;
   /** By topic number. */
@@ -386,6 +387,6 @@ export class Attempts implements AttemptHost {
   }
 
   #name({ partitionId, offset }: Attempt): string {
-    return `${logPlace(this.typeOf(partitionId).topic, partitionOf(partitionId))}:${offset}`;
+    return taskPlace(this.typeOf(partitionId).topic, partitionId, offset);
   }
 }

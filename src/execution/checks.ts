@@ -4,9 +4,8 @@
  */
 import type { EffectOf } from "../core/protocol/effects.ts";
 import type { CheckResult } from "../core/protocol/events.ts";
-import { logPlace, partitionOf } from "../core/protocol/identity.ts";
 import type { TaskRecord } from "../task-log/task-log.ts";
-import { Attempt, type AttemptHost, hangCost } from "./attempt.ts";
+import { Attempt, type AttemptHost, hangCost, taskPlace } from "./attempt.ts";
 import type { Hanging, SharedOptions } from "./attempts.ts";
 import type { Task, TaskType } from "../api/define.ts";
 import { mayBePromise, whenSettled } from "../support/settled.ts";
@@ -229,5 +228,5 @@ function isInvalidRecord(thrown: unknown): thrown is InvalidRecord {
 }
 
 function nameOf({ type, effect }: RunningCheck): string {
-  return `${logPlace(type.topic, partitionOf(effect.partitionId))}:${effect.offset}`;
+  return taskPlace(type.topic, effect.partitionId, effect.offset);
 }

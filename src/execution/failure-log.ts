@@ -6,7 +6,8 @@ import { Outcome } from "../core/protocol/events.ts";
 import { type PartitionId, topicIndexOf } from "../core/protocol/identity.ts";
 import { bunAdvice, classOf, rootCauseOf, stackOf, summarizeError, toError } from "../support/errors.ts";
 import { LogThrottle } from "../support/log-throttle.ts";
-import type { Attempt, LogFields, RunnerLog } from "./attempt.ts";
+import type { LogFields, RuntimeLog } from "../support/log.ts";
+import type { Attempt } from "./attempt.ts";
 import type { TaskError } from "../tasks/letter.ts";
 
 const REMEMBERED_MAX = 2_000;
@@ -20,11 +21,11 @@ export interface Refusals {
 export class FailureLog {
   /** By topic number. */
   readonly refusals = new Map<number, Refusals>();
-  readonly #log: RunnerLog;
+  readonly #log: RuntimeLog;
   readonly #throttle: LogThrottle;
   readonly #lastErrors = new Map<string, TaskError>();
 
-  constructor(log: RunnerLog, now: () => number) {
+  constructor(log: RuntimeLog, now: () => number) {
     this.#log = log;
     this.#throttle = new LogThrottle(now);
   }
@@ -52,11 +53,7 @@ export class FailureLog {
       cause: rootCauseOf(own),
       stack: stackOf(thrown),
     });
-    if (this.#lastErrors.size <= REMEMBERED_MAX) return;
-    for (const oldest of this.#lastErrors.keys()) {
-      this.#lastErrors.delete(oldest);
-      break;
-    }
+    if (this.#lastErrors.size > REMEMBERED_MAX) this.#lastErrors.delete(this.#lastErrors.keys().next().value!);
   }
 
   /** Call this at the end of each attempt, after `remember`. */

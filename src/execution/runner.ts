@@ -10,9 +10,10 @@
 import { assert } from "../core/assert.ts";
 import type { EffectOf } from "../core/protocol/effects.ts";
 import type { CoreEvent } from "../core/protocol/events.ts";
-import { logPlace, partitionOf, type PartitionId, topicIndexOf } from "../core/protocol/identity.ts";
+import { partitionOf, type PartitionId, topicIndexOf } from "../core/protocol/identity.ts";
+import type { RuntimeLog } from "../support/log.ts";
 import type { TaskProducer, TaskRecord } from "../task-log/task-log.ts";
-import { Attempt, killTime, type RunnerLog } from "./attempt.ts";
+import { Attempt, killTime, taskPlace } from "./attempt.ts";
 import { type AttemptCounters, Attempts, type Hanging } from "./attempts.ts";
 import { checkedHeader } from "../tasks/checked.ts";
 import { type CheckCounters, type CheckEffect, Checks } from "./checks.ts";
@@ -67,7 +68,7 @@ export interface RunnerOptions {
   readonly post: (event: CoreEvent) => void;
   readonly tracing: Tracing;
   readonly notes: TaskNotes;
-  readonly log: RunnerLog;
+  readonly log: RuntimeLog;
 }
 
 const PUBLISH_INTERVAL_MS = 20;
@@ -317,8 +318,8 @@ export class Runner implements AsyncDisposable {
   }
 
   #tellSetAside(request: SetAsideRequest): void {
-    const { topic, partition, record, reason, attempts, error } = request;
-    const task = `${logPlace(topic, partition)}:${record.offset}`;
+    const { topic, partitionId, record, reason, attempts, error } = request;
+    const task = taskPlace(topic, partitionId, record.offset);
     const fields = { task, reason, attempts, ...(error === null ? {} : { error: error.message }) };
     this.#options.log("warn", describeSetAside(request), fields);
   }

@@ -4,10 +4,11 @@
  */
 import type { PayloadConflict } from "../core/protocol/effects.ts";
 import type { LetterKind } from "../core/protocol/outcomes.ts";
-import { type PartitionId, logPlace, partitionOf } from "../core/protocol/identity.ts";
+import type { PartitionId } from "../core/protocol/identity.ts";
 import { describeError, mayBeOneRecord } from "../support/errors.ts";
 import type { OutgoingRecord, TaskProducer } from "../task-log/task-log.ts";
-import type { RunnerLog } from "./attempt.ts";
+import type { RuntimeLog } from "../support/log.ts";
+import { taskPlace } from "./attempt.ts";
 import { batchesByDueTime, toLater, type Waiting } from "../tasks/later.ts";
 import { type LetterConflict, type LetterContent, letterOf } from "../tasks/letter.ts";
 
@@ -18,7 +19,7 @@ export function conflictHeaders(topic: string, conflict: PayloadConflict): Lette
   const { partitionId, offset, payloadHi, payloadLo, ownHi, ownLo } = conflict;
   const hex = (...words: number[]): string => words.map((word) => word.toString(16).padStart(8, "0")).join("");
   return {
-    origin: `${logPlace(topic, partitionOf(partitionId))}:${offset}`,
+    origin: taskPlace(topic, partitionId, offset),
     payloadHash: hex(payloadHi, payloadLo),
     ownPayloadHash: hex(ownHi, ownLo),
   };
@@ -69,7 +70,7 @@ function recordOf(request: SetAsideRequest): OutgoingRecord {
 
 export class SetAsideWriter {
   readonly #producer: TaskProducer;
-  readonly #log: RunnerLog;
+  readonly #log: RuntimeLog;
   readonly #onDone: (request: SetAsideRequest, acknowledged: boolean) => void;
   readonly #now: () => number;
   readonly #waiting = new Map<string, SetAsideRequest[]>();
@@ -79,7 +80,7 @@ export class SetAsideWriter {
 
   constructor(
     producer: TaskProducer,
-    log: RunnerLog,
+    log: RuntimeLog,
     onDone: (request: SetAsideRequest, acknowledged: boolean) => void,
     now: () => number = () => performance.now(),
   ) {

@@ -2,7 +2,7 @@
 import { ProxyTracerProvider, trace, type TracerProvider } from "@opentelemetry/api";
 import { describeError } from "../../support/errors.ts";
 import { endsWithin } from "../../support/waiting.ts";
-import type { RunnerLog } from "../attempt.ts";
+import type { RuntimeLog } from "../../support/log.ts";
 
 const FLUSH_MS = 3_000;
 /** All copies of the API keep what is registered under this key of `globalThis`. */
@@ -43,7 +43,7 @@ export function tooOldApi(): string | null {
 }
 
 /** Makes the SDK export the spans that it still holds. Leaves the SDK running, because it is the user's. Never rejects. */
-export async function flushSpans(log: RunnerLog): Promise<void> {
+export async function flushSpans(log: RuntimeLog): Promise<void> {
   const warn = (why: string): void => log("warn", `the last spans may be lost: ${why}`, {});
   const flush = async (sdk: Sdk): Promise<void> => {
     try {

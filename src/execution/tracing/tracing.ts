@@ -19,7 +19,8 @@ import { describeError } from "../../support/errors.ts";
 import { LogThrottle } from "../../support/log-throttle.ts";
 import type { TaskRecord } from "../../task-log/task-log.ts";
 import type { TaskMaker } from "../../tasks/task.ts";
-import type { Attempt, RunnerLog } from "../attempt.ts";
+import type { RuntimeLog } from "../../support/log.ts";
+import type { Attempt } from "../attempt.ts";
 import { registeredSdk, tooOldApi } from "./sdk.ts";
 import { attributesOf, exceptionOf, operationOf, type SpanException, type SpanSource } from "./span-fields.ts";
 import { producerSpanOf } from "./trace-context.ts";
@@ -27,7 +28,7 @@ import { producerSpanOf } from "./trace-context.ts";
 export interface TracingOptions extends SpanSource {
   readonly version: string;
   readonly now: () => number;
-  readonly log: RunnerLog;
+  readonly log: RuntimeLog;
 }
 
 /** `Outcome` is how an attempt ends, and `CheckResult` how a check ends. */
