@@ -16,21 +16,21 @@ export function carryOut(effect: CoreEffect, shell: Shell): void {
   const { peers, coordination, consumption, journal, runner } = shell;
   switch (effect.type) {
     case "dial":
-      return peers.dial(effect.peer);
+      return void peers.dial(effect.peer);
     case "send":
       return peers.send(effect);
     case "disconnect":
       return peers.disconnect(effect.connection, effect.reason);
     case "compete":
-      return coordination.compete(effect);
+      return void coordination.compete(effect);
     case "resign":
       return coordination.resign(effect);
     case "write-in-sync":
-      return coordination.writeInSync(effect);
+      return void coordination.writeInSync(effect);
     case "read-in-sync":
-      return coordination.readInSync(effect);
+      return void coordination.readInSync(effect);
     case "write-watermarks":
-      return coordination.writeWatermarks(effect);
+      return void coordination.writeWatermarks(effect);
     case "join-group":
       return consumption.join();
     case "leave-group":
@@ -54,13 +54,13 @@ export function carryOut(effect: CoreEffect, shell: Shell): void {
       shell.marks.release(effect.partitionId, effect.below);
       return consumption.release(effect);
     case "write-rows":
-      return journal.write(effect);
+      return void journal.write(effect);
     case "journal-lacks":
       return journal.noteLacking(effect);
     case "find-journal-end":
-      return journal.findEnd(effect);
+      return void journal.findEnd(effect);
     case "read-rows":
-      return journal.readAgain(effect);
+      return void journal.readAgain(effect);
     case "search-rows":
       return journal.findRows(effect);
     case "execute":

@@ -98,18 +98,6 @@ export class Journal {
     return [this.#options.lost, this.#writeTrouble, this.#readTrouble].filter((trouble) => trouble !== "");
   }
 
-  write(effect: EffectOf<"write-rows">): void {
-    void this.#write(effect);
-  }
-
-  findEnd(effect: EffectOf<"find-journal-end">): void {
-    void this.#findEnd(effect);
-  }
-
-  readAgain(effect: EffectOf<"read-rows">): void {
-    void this.#readAgain(effect);
-  }
-
   findRows({ number, ...wanted }: EffectOf<"search-rows">): void {
     const found = this.scan.find(wanted).catch((error: unknown) => (this.#cannotRead(error), null));
     void found.then((rows) => this.#options.post({ type: "rows-searched", number, found: rows }));
@@ -132,7 +120,7 @@ export class Journal {
     await this.#following;
   }
 
-  async #write({ number, rows }: EffectOf<"write-rows">): Promise<void> {
+  async write({ number, rows }: EffectOf<"write-rows">): Promise<void> {
     const { topic, post, name } = this.#options;
     try {
       const head = this.#head();
@@ -190,7 +178,7 @@ export class Journal {
   }
 
   /** J4: before a new leader decides about tasks with an id, it reads the journal up to this end. */
-  async #findEnd({ epoch }: EffectOf<"find-journal-end">): Promise<void> {
+  async findEnd({ epoch }: EffectOf<"find-journal-end">): Promise<void> {
     const number = ++this.#endAsked;
     // While the core waits, it asks again. Only the newest call continues.
     while (!this.#closed && this.#options.lost === "" && number === this.#endAsked) {
@@ -210,7 +198,7 @@ export class Journal {
     }
   }
 
-  async #readAgain({ offset }: EffectOf<"read-rows">): Promise<void> {
+  async readAgain({ offset }: EffectOf<"read-rows">): Promise<void> {
     try {
       const { topic, post } = this.#options;
       const part = await topic.read(Math.max(0, offset), 0);

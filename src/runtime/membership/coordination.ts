@@ -120,29 +120,13 @@ export class Coordination {
     return { type: "coordinator-deadline", at };
   }
 
-  compete(effect: EffectOf<"compete">): void {
-    void this.#compete(effect);
-  }
-
   resign(effect: EffectOf<"resign">): void {
     void this.#options.coordinator
       .resign(effect.epoch)
       .catch((error: unknown) => this.#warn("the leader node could not be given up", error));
   }
 
-  readInSync(effect: EffectOf<"read-in-sync">): void {
-    void this.#readInSync(effect);
-  }
-
-  writeInSync(effect: EffectOf<"write-in-sync">): void {
-    void this.#writeInSync(effect);
-  }
-
-  writeWatermarks(effect: EffectOf<"write-watermarks">): void {
-    void this.#writeWatermarks(effect);
-  }
-
-  async #compete(effect: EffectOf<"compete">): Promise<void> {
+  async compete(effect: EffectOf<"compete">): Promise<void> {
     const { beforeElection, coordinator, post } = this.#options;
     try {
       await beforeElection?.();
@@ -177,7 +161,7 @@ export class Coordination {
     }
   }
 
-  async #readInSync(effect: EffectOf<"read-in-sync">): Promise<void> {
+  async readInSync(effect: EffectOf<"read-in-sync">): Promise<void> {
     const { coordinator, post } = this.#options;
     let inSync: InSyncState | null = null;
     try {
@@ -190,7 +174,7 @@ export class Coordination {
     post({ type: "in-sync-read", epoch: effect.epoch, inSync });
   }
 
-  async #writeInSync(effect: EffectOf<"write-in-sync">): Promise<void> {
+  async writeInSync(effect: EffectOf<"write-in-sync">): Promise<void> {
     const { epoch, incarnations, evicted, version } = effect;
     const outcome = await this.#written("the in-sync set", () =>
       this.#options.coordinator.writeInSync(epoch, { epoch, incarnations, evicted }, version),
@@ -203,7 +187,7 @@ export class Coordination {
     });
   }
 
-  async #writeWatermarks(effect: EffectOf<"write-watermarks">): Promise<void> {
+  async writeWatermarks(effect: EffectOf<"write-watermarks">): Promise<void> {
     const { epoch } = effect;
     const { dedupEpoch } = this.#options;
     const rows: Record<string, Rows[string]> = { ...this.#rows };

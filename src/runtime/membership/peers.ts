@@ -64,10 +64,6 @@ export class Peers implements EndpointHandlers {
     return this.#lastFailure.get(peer) ?? "";
   }
 
-  dial(peer: Incarnation): void {
-    void this.#dial(peer);
-  }
-
   send({ connection, to, message }: Send): void {
     const link = this.#links.get(connection);
     if (link === undefined) return;
@@ -140,7 +136,7 @@ export class Peers implements EndpointHandlers {
     this.#options.log("warn", `a connection to the peer port was not accepted: ${what}`, { remoteAddress, ...detail });
   }
 
-  async #dial(peer: Incarnation): Promise<void> {
+  async dial(peer: Incarnation): Promise<void> {
     const address = this.#options.addressOf(peer);
     if (address !== null) this.#dialledRevisions.set(peer, this.#options.revisionOf(peer));
     const seals = this.#options.sealsOf(peer);

@@ -89,7 +89,7 @@ class Node {
       firsts: Float64Array.from(firsts),
       ids,
     };
-    await this.#ask(() => this.journal.write({ type: "write-rows", number: 0, rows: [rows] }));
+    await this.#ask(() => void this.journal.write({ type: "write-rows", number: 0, rows: [rows] }));
     await this.readAll();
   }
 
@@ -115,7 +115,7 @@ class Node {
     const records: JournalEntry[] = [];
     const offsets = this.ids.find(...hashOf(topic, id)).map(({ offset }) => offset);
     for (const offset of offsets.sort((a, b) => a - b)) {
-      const event = await this.#ask(() => this.journal.readAgain({ type: "read-rows", offset }));
+      const event = await this.#ask(() => void this.journal.readAgain({ type: "read-rows", offset }));
       if (event.type === "rows-found") records.push(...event.entries.filter((entry) => entry.offset === offset));
     }
     return records;

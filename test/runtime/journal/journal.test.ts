@@ -129,7 +129,7 @@ test("every node reads the rows that one node wrote, and can look up their recor
   const [writer, reader] = [embedded.node(), embedded.node({ node: "n2" })];
   const ends = Uint8Array.of(TaskOutcome.executed, TaskOutcome.parked);
   const rows = rowsOf(["a", "b"], { ends });
-  writer.journal.write({ type: "write-rows", number: 7, rows: [rows] });
+  void writer.journal.write({ type: "write-rows", number: 7, rows: [rows] });
   expect(await writer.event("rows-written")).toEqual({
     type: "rows-written",
     number: 7,
@@ -137,17 +137,17 @@ test("every node reads the rows that one node wrote, and can look up their recor
   });
 
   for (const node of [writer, reader]) expect(await node.read(1)).toEqual([rows]);
-  reader.journal.readAgain({ type: "read-rows", offset: 0 });
+  void reader.journal.readAgain({ type: "read-rows", offset: 0 });
   const { offset, entries } = await reader.event("rows-found");
   expect([offset, rowsIn(entries)]).toEqual([0, [rows]]);
-  reader.journal.findEnd({ type: "find-journal-end", epoch: 4 });
+  void reader.journal.findEnd({ type: "find-journal-end", epoch: 4 });
   expect(await reader.event("journal-end")).toEqual({ type: "journal-end", epoch: 4, end: 1 });
 });
 
 test("J6: the row of a task without an id of its own has the id that its letter has", async () => {
   await using embedded = await EmbeddedJournal.open();
   const node = embedded.node();
-  node.journal.write({ type: "write-rows", number: 1, rows: [rowsOf(["a", null])] });
+  void node.journal.write({ type: "write-rows", number: 1, rows: [rowsOf(["a", null])] });
   const [rows] = await node.read(1);
   expect(rows!.ids).toEqual(["a", "orders:3:11"]);
   expect(rows!.hashes).toEqual(hashesOf("a", "orders:3:11"));
@@ -157,7 +157,7 @@ test("J1: rows of another group, of another dedup epoch, of unknown topics and o
   await using embedded = await EmbeddedJournal.open();
   const [group, epoch, own] = [embedded.node({ group: "other" }), embedded.node({ dedupEpoch: 1 }), embedded.node()];
   for (const node of [group, epoch, own]) {
-    node.journal.write({ type: "write-rows", number: 1, rows: [rowsOf([node === own ? "ours" : "theirs"])] });
+    void node.journal.write({ type: "write-rows", number: 1, rows: [rowsOf([node === own ? "ours" : "theirs"])] });
     await node.event("rows-written");
   }
   const { partitionId: _, ids: __, ...columns } = rowsOf(["a"]);
@@ -175,7 +175,7 @@ test("rows whose hashes were made in another way get new hashes from their ids",
   await using embedded = await EmbeddedJournal.open();
   const [former, node] = [embedded.node({ hashing: "seed 9" }), embedded.node()];
   const hashes = new Uint32Array(4).fill(9);
-  former.journal.write({ type: "write-rows", number: 1, rows: [rowsOf(["a", "b"], { hashes })] });
+  void former.journal.write({ type: "write-rows", number: 1, rows: [rowsOf(["a", "b"], { hashes })] });
   expect((await former.read(1))[0]!.hashes).toEqual(hashes);
   expect((await node.read(1))[0]!.hashes).toEqual(hashesOf("a", "b"));
 });
@@ -205,7 +205,7 @@ async function withOneRow(embedded: EmbeddedJournal) {
   const topic = new UnreliableTopic(embedded.topic());
   topic.isDown = false;
   const node = embedded.node({}, topic);
-  node.journal.write({ type: "write-rows", number: 1, rows: [rowsOf(["a"])] });
+  void node.journal.write({ type: "write-rows", number: 1, rows: [rowsOf(["a"])] });
   await node.read(1);
   return { topic, node };
 }
@@ -216,9 +216,9 @@ test("J10: while the journal does not work, each failure is answered, and one al
   const { journal, events, logged } = embedded.node({}, topic);
   const rows = [rowsOf(["a"])];
   const answers = () => events.filter((event) => event.type === "rows-written").map(({ rows }) => rows?.end ?? null);
-  journal.findEnd({ type: "find-journal-end", epoch: 1 });
+  void journal.findEnd({ type: "find-journal-end", epoch: 1 });
   for (const number of [1, 2]) {
-    journal.write({ type: "write-rows", number, rows });
+    void journal.write({ type: "write-rows", number, rows });
     await until(() => answers().length === number);
   }
   const troubles = [
@@ -229,7 +229,7 @@ test("J10: while the journal does not work, each failure is answered, and one al
   expect(logged.toSorted()).toEqual(troubles.map((trouble) => `error: ${trouble}`).toSorted());
 
   topic.isDown = false;
-  journal.write({ type: "write-rows", number: 3, rows });
+  void journal.write({ type: "write-rows", number: 3, rows });
   await until(() => journal.troubles.length === 0 && events.some(({ type }) => type === "journal-end"));
   expect(answers()).toEqual([null, null, 1]);
   expect(logged.slice(2).toSorted()).toEqual([
@@ -243,11 +243,11 @@ test("J10: a journal that was created again is read from its beginning", async (
   const topic = new UnreliableTopic(embedded.topic());
   topic.isDown = false;
   const node = embedded.node({}, topic);
-  for (const number of [1, 2]) node.journal.write({ type: "write-rows", number, rows: [rowsOf(["old"])] });
+  for (const number of [1, 2]) void node.journal.write({ type: "write-rows", number, rows: [rowsOf(["old"])] });
   await node.read(2);
 
   topic.topic = await embedded.otherTopic();
-  node.journal.write({ type: "write-rows", number: 3, rows: [rowsOf(["new"])] });
+  void node.journal.write({ type: "write-rows", number: 3, rows: [rowsOf(["new"])] });
   const wasLost = (event: CoreEvent) => event.type === "journal-read" && event.again === true;
   await until(() => node.events.some(wasLost));
   node.events.splice(0, node.events.findIndex(wasLost) + 1);
@@ -262,7 +262,7 @@ test("J10: if the journal loses its newest records, a node that has them writes 
   const node = embedded.node({}, topic);
   const written = () => node.events.filter((event) => event.type === "rows-written");
   for (const [index, id] of ["a", "b", "c"].entries()) {
-    node.journal.write({ type: "write-rows", number: index, rows: [rowsOf([id])] });
+    void node.journal.write({ type: "write-rows", number: index, rows: [rowsOf([id])] });
     await until(() => written().length === index + 1);
   }
   await node.read(3);
@@ -279,7 +279,7 @@ test("J10: if the journal loses its newest records, a node that has them writes 
   };
   const wasLost = (event: CoreEvent) => event.type === "journal-read" && event.again === true;
   await until(() => node.events.some(wasLost));
-  node.journal.findEnd({ type: "find-journal-end", epoch: 1 });
+  void node.journal.findEnd({ type: "find-journal-end", epoch: 1 });
   const [lost, ...since] = node.events.slice(node.events.findIndex(wasLost));
   expect(lost).toMatchObject({ next: 1 });
   expect(since.some(({ type }) => type === "journal-end")).toBe(false); // the leader does not decide about task ids yet
@@ -303,7 +303,7 @@ test("J10: a node writes its own record again if the journal lost it before any 
   const { topic, node } = await withOneRow(embedded);
   const { append } = topic;
   topic.append = async (values) => (values.length === 0 ? 0 : 2); // the broker loses it right after its answer
-  node.journal.write({ type: "write-rows", number: 2, rows: [rowsOf(["b"])] });
+  void node.journal.write({ type: "write-rows", number: 2, rows: [rowsOf(["b"])] });
   await until(() => node.events.filter(({ type }) => type === "rows-written").length === 2);
   topic.append = append;
   topic.isDown = true; // after an error, the node checks whether the journal lost records
@@ -324,7 +324,7 @@ test("J10: a node notices that the journal was created again, even if the old on
   const node = embedded.node({}, topic);
   await node.read(7);
   topic.read = read;
-  node.journal.write({ type: "write-rows", number: 1, rows: [rowsOf(["new"])] });
+  void node.journal.write({ type: "write-rows", number: 1, rows: [rowsOf(["new"])] });
   expect((await node.read(1)).map(({ ids }) => ids)).toEqual([["new"]]);
 });
 
@@ -333,7 +333,7 @@ test("a node begins to read near the end, if the journal has far more task ids t
   const writer = embedded.node();
   for (let number = 1; number <= 40; number++) {
     const ids = Array.from({ length: 10 }, (_, i) => `${number}-${i}`);
-    writer.journal.write({
+    void writer.journal.write({
       type: "write-rows",
       number,
       rows: [rowsOf(ids, { offsets: { base: 10 * number, count: 10, deltas: new Uint32Array(0) } })],
@@ -355,7 +355,7 @@ test("a node begins early enough, although many rows are about duplicates", asyn
   const ends = new Uint8Array(10).fill(TaskOutcome.duplicate);
   for (let number = 1; number <= 40; number++) {
     const ids = Array.from({ length: 10 }, (_, i) => `${number <= 10 ? number : 10}-${i}`);
-    writer.journal.write({ type: "write-rows", number, rows: [rowsOf(ids, number <= 10 ? {} : { ends })] });
+    void writer.journal.write({ type: "write-rows", number, rows: [rowsOf(ids, number <= 10 ? {} : { ends })] });
     await writer.read(number);
   }
   const ids = (await embedded.node({}, embedded.topic(), 100).read(40)).flatMap((rows) => rows.ids);
@@ -378,7 +378,7 @@ test("the core asks for the journal's end again and again: only one question goe
   await using embedded = await EmbeddedJournal.open();
   const topic = new UnreliableTopic(embedded.topic());
   const { journal, events } = embedded.node({}, topic);
-  for (let i = 0; i < 10; i++) journal.findEnd({ type: "find-journal-end", epoch: 1 });
+  for (let i = 0; i < 10; i++) void journal.findEnd({ type: "find-journal-end", epoch: 1 });
   await Bun.sleep(10);
   topic.isDown = false;
   const ends = () => events.filter(({ type }) => type === "journal-end").length;
@@ -394,7 +394,7 @@ test("J10: an answer without records is no loss", async () => {
   const { read } = topic;
   let empty = 0;
   const node = embedded.node({}, topic);
-  node.journal.write({ type: "write-rows", number: 1, rows: [rowsOf(["a"])] });
+  void node.journal.write({ type: "write-rows", number: 1, rows: [rowsOf(["a"])] });
   await node.read(1);
   topic.read = async (position, maxWaitMs) => {
     const part = await read(position, maxWaitMs);
@@ -405,7 +405,7 @@ test("J10: an answer without records is no loss", async () => {
   topic.isDown = true; // after an error, the node checks whether the journal lost records
   await until(() => node.logged.length > 0);
   topic.isDown = false;
-  node.journal.write({ type: "write-rows", number: 2, rows: [rowsOf(["b"])] });
+  void node.journal.write({ type: "write-rows", number: 2, rows: [rowsOf(["b"])] });
   expect((await node.read(2)).map(({ ids }) => ids)).toEqual([["a"], ["b"]]);
   expect(empty).toBeGreaterThan(0);
 });
@@ -418,7 +418,7 @@ test("J10: a new leader of the journal does not show its newest record yet: it i
     const part = await read(position, maxWaitMs);
     return maxWaitMs > 0 ? part : { ...part, records: [], next: position, logEnd: position };
   };
-  node.journal.readAgain({ type: "read-rows", offset: 0 });
+  void node.journal.readAgain({ type: "read-rows", offset: 0 });
   await Bun.sleep(50);
   expect(node.events.filter(({ type }) => type === "rows-found")).toEqual([]);
 });

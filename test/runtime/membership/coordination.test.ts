@@ -126,7 +126,7 @@ describe("coordination", () => {
       clean: true,
       partitions: { "payments#1": [5, 90, 0, 2], "gone#0": [0, 3], odd: [0, 0] },
     };
-    expect(await eventOf(() => coordination.compete({ type: "compete", highestKnownEpoch: 6 }))).toEqual({
+    expect(await eventOf(() => void coordination.compete({ type: "compete", highestKnownEpoch: 6 }))).toEqual({
       type: "election",
       outcome: "won",
       epoch: 7,
@@ -139,7 +139,7 @@ describe("coordination", () => {
   test("R4: after a lost election no records are read, and an election whose call failed counts as unknown", async () => {
     const { coordinator, coordination, eventOf } = make();
     coordinator.election = { outcome: "lost" };
-    const compete = (): void => coordination.compete({ type: "compete", highestKnownEpoch: 1 });
+    const compete = (): void => void coordination.compete({ type: "compete", highestKnownEpoch: 1 });
     expect(await eventOf(compete)).toEqual({ type: "election", outcome: "lost" });
     expect(coordinator.calls).toEqual(["compete 1"]);
     coordinator.failing = true;
@@ -151,7 +151,7 @@ describe("coordination", () => {
     const record = { epoch: 7, incarnations: ["a/1", "c/3"], evicted: ["b/2"], version: 3 };
     const write = (outcome: WriteOutcome): Promise<CoreEvent> => {
       coordinator.write = outcome;
-      return eventOf(() => coordination.writeInSync({ type: "write-in-sync", ...record }));
+      return eventOf(() => void coordination.writeInSync({ type: "write-in-sync", ...record }));
     };
     const event = { type: "in-sync-written", epoch: 7 };
     expect(await write({ outcome: "written", version: 4 })).toMatchObject({ ...event, outcome: "written", version: 4 });
@@ -170,10 +170,10 @@ describe("coordination", () => {
       clean: false,
       partitions: { "other#0": [0, 3], "deleted#0": [0, 3], "payments#1": [5, 90] },
     };
-    await eventOf(() => coordination.compete({ type: "compete", highestKnownEpoch: 0 }));
+    await eventOf(() => void coordination.compete({ type: "compete", highestKnownEpoch: 0 }));
     await Bun.sleep(1);
     const partitions = [{ partitionId: P1, from: 5, watermark: 120, logEpoch: 2 }];
-    const write = (): void => coordination.writeWatermarks({ type: "write-watermarks", epoch: 7, partitions });
+    const write = (): void => void coordination.writeWatermarks({ type: "write-watermarks", epoch: 7, partitions });
     expect(await eventOf(write)).toEqual({ type: "watermarks-written", epoch: 7, outcome: "written" });
     expect(coordinator.watermarksWritten).toEqual([
       { clean: false, partitions: { "other#0": [0, 3], "payments#1": [5, 120, 0, 2] } },
@@ -185,12 +185,12 @@ describe("coordination", () => {
   test("if the in-sync set cannot be read, the core gets null after a pause", async () => {
     const { coordinator, coordination, events, eventOf } = make();
     coordinator.failing = true;
-    const failed = eventOf(() => coordination.readInSync({ type: "read-in-sync", epoch: 0 }));
+    const failed = eventOf(() => void coordination.readInSync({ type: "read-in-sync", epoch: 0 }));
     await Bun.sleep(1);
     expect(events).toEqual([]);
     expect(await failed).toEqual({ type: "in-sync-read", epoch: 0, inSync: null });
     coordinator.failing = false;
-    expect(await eventOf(() => coordination.readInSync({ type: "read-in-sync", epoch: 5 }))).toEqual({
+    expect(await eventOf(() => void coordination.readInSync({ type: "read-in-sync", epoch: 5 }))).toEqual({
       type: "in-sync-read",
       epoch: 5,
       inSync: { incarnations: ["a/1", "b/2"], evicted: ["c/2"], version: 3 },

@@ -52,7 +52,7 @@ test("one core dials, sends a message and disconnects, and the other core is tol
   await using a = new PeerNode("a");
   await using b = new PeerNode("b");
   a.addresses.set(b.incarnation, b.endpoint.address);
-  a.peers.dial(b.incarnation);
+  void a.peers.dial(b.incarnation);
   await until(() => a.has("connected") && b.has("connected"));
   expect(a.events[0]).toMatchObject({ type: "connected", peer: b.incarnation, outgoing: true });
   expect(b.events[0]).toMatchObject({ type: "connected", peer: a.incarnation, outgoing: false });
@@ -70,7 +70,7 @@ test("R2: the core learns for which incarnation a message is meant", async () =>
   await using a = new PeerNode("a");
   await using b = new PeerNode("b");
   a.addresses.set(b.incarnation, b.endpoint.address);
-  a.peers.dial(b.incarnation);
+  void a.peers.dial(b.incarnation);
   await until(() => a.has("connected"));
   const other = `b/${"e".repeat(32)}`;
   a.peers.send({ type: "send", connection: 1, to: other, message: { kind: "admitted", epoch: 4 } });
@@ -81,8 +81,8 @@ test("R2: the core learns for which incarnation a message is meant", async () =>
 test("every failed dial is reported to the core, but only one is logged", async () => {
   await using a = new PeerNode("a");
   const unknown = `x/${"0".repeat(32)}`;
-  a.peers.dial(unknown);
-  a.peers.dial(unknown);
+  void a.peers.dial(unknown);
+  void a.peers.dial(unknown);
   await until(() => a.events.length === 2);
   expect(a.events).toEqual([
     { type: "dial-failed", peer: unknown },
@@ -98,7 +98,7 @@ test("both nodes learn the other's clock, also if only the one that dials has se
   await using b = new PeerNode("b");
   a.addresses.set(b.incarnation, b.endpoint.address);
   a.revisions.set(b.incarnation, 1);
-  a.peers.dial(b.incarnation);
+  void a.peers.dial(b.incarnation);
   await until(() => a.clock.poll().size > 0 && b.clock.poll().size > 0);
   expect([...a.clock.poll().keys(), ...b.clock.poll().keys()]).toEqual(["a", "a"]);
 });
@@ -107,7 +107,7 @@ test("a node whose registration has no revision gets no frame about clocks", asy
   await using a = new PeerNode("a");
   await using b = new PeerNode("b");
   a.addresses.set(b.incarnation, b.endpoint.address);
-  a.peers.dial(b.incarnation);
+  void a.peers.dial(b.incarnation);
   await until(() => a.has("connected"));
   const { connection } = a.events[0] as Extract<CoreEvent, { type: "connected" }>;
   a.peers.send({ type: "send", connection, to: b.incarnation, message: { kind: "admitted", epoch: 4 } });
@@ -123,7 +123,7 @@ test.each([
   await using b = new PeerNode("b");
   a.addresses.set(b.incarnation, b.endpoint.address);
   a.revisions.set(b.incarnation, revision);
-  a.peers.dial(b.incarnation);
+  void a.peers.dial(b.incarnation);
   await until(() => a.has("connected"));
   const { connection } = a.events[0] as Extract<CoreEvent, { type: "connected" }>;
   const dead = factsOf(Phase.dead, [7]);

@@ -24,7 +24,7 @@ test.each([
     cause: Object.assign(new Error("Failed to connect"), { code }),
   });
   peers.attach({ dial: () => Promise.reject(failure) } as unknown as PeerEndpoint);
-  peers.dial("n2/boot");
+  void peers.dial("n2/boot");
   expect(await logged.promise).toStartWith(`n2 at ${address} cannot be reached: `);
   expect(await logged.promise).toContain(cause);
 });
