@@ -71,9 +71,7 @@ export async function openParts(
   const peers = new Peers({
     ...hooks,
     nodeId: options.nodeId,
-    addressOf: (incarnation) => coordination.addressOf(incarnation),
-    revisionOf: (incarnation) => coordination.revisionOf(incarnation),
-    sealsOf: (incarnation) => coordination.sealsOf(incarnation),
+    memberOf: (incarnation) => coordination.memberOf(incarnation),
     log,
   });
   const endpoint = openEndpoint(options, peers, stack);

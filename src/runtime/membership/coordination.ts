@@ -63,16 +63,8 @@ export class Coordination {
     return { members: [...this.#members.values()], leader: this.#leader };
   }
 
-  addressOf(incarnation: Incarnation): string | null {
-    return this.#members.get(incarnation)?.peerAddress ?? null;
-  }
-
-  revisionOf(incarnation: Incarnation): number {
-    return this.#members.get(incarnation)?.protocolRevision ?? 0;
-  }
-
-  sealsOf(incarnation: Incarnation): MemberInfo["seals"] {
-    return this.#members.get(incarnation)?.seals;
+  memberOf(incarnation: Incarnation): MemberInfo | undefined {
+    return this.#members.get(incarnation);
   }
 
   onEvent(event: CoordinatorEvent): void {

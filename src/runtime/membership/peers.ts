@@ -17,11 +17,8 @@ import type { CellClock } from "./cell-clock.ts";
 export interface PeersOptions {
   readonly nodeId: string;
   readonly post: (event: CoreEvent) => void;
-  readonly addressOf: (incarnation: Incarnation) => string | null;
-  /** The revision of the protocol in this node's registration; 0 if it has none. */
-  readonly revisionOf: (incarnation: Incarnation) => number;
-  /** What this node's registration says about its links. */
-  readonly sealsOf: (incarnation: Incarnation) => MemberInfo["seals"];
+  /** A node's registration with the coordinator. */
+  readonly memberOf: (node: Incarnation) => Pick<MemberInfo, "peerAddress" | "protocolRevision" | "seals"> | undefined;
   readonly clock: CellClock;
   readonly now: () => number;
   readonly log: RuntimeLog;
@@ -31,23 +28,22 @@ type Send = EffectOf<"send">;
 
 const ASK_CLOCKS_EVERY_MS = 2_000;
 
-interface ClockQuestion {
-  readonly askedAt: number;
-  readonly isAnswered: boolean;
+interface OpenLink {
+  readonly link: Link;
+  /** Of its peer, whose registration can come late and go early. */
+  revision: number;
+  /** By topic. */
+  readonly usages: Map<number, Usage>;
+  /** The last question about clocks. Only links to nodes with revision 1 or more have one. */
+  question: { readonly askedAt: number; isAnswered: boolean } | null;
 }
 
 export class Peers implements EndpointHandlers {
   readonly #options: PeersOptions;
-  readonly #links = new Map<number, Link>();
+  readonly #links = new Map<number, OpenLink>();
   readonly #lastFailure = new Map<Incarnation, string>();
-  /** By link: the last question. Only links to nodes with revision 1 or more have one. */
-  readonly #clockQuestions = new Map<number, ClockQuestion>();
-  /** By link: the revision of its peer, whose registration can come late and go early. */
-  readonly #revisions = new Map<number, number>();
   /** A leader that took this node for one without limits would give its slots away (R27). So the revision must be right. */
   readonly #dialledRevisions = new Map<Incarnation, number>();
-  /** By link, and then by topic. */
-  readonly #usages = new Map<number, Map<number, Usage>>();
   #endpoint: PeerEndpoint | null = null;
   /** Of the last message. A new string for each would have to be joined and compared. */
   #receiver = { bootId: "", to: "" };
@@ -65,29 +61,28 @@ export class Peers implements EndpointHandlers {
   }
 
   send({ connection, to, message }: Send): void {
-    const link = this.#links.get(connection);
-    if (link === undefined) return;
-    const known = this.#revisions.get(connection) ?? 0;
-    const revision = Math.max(known, this.#options.revisionOf(link.peer), Number(this.#clockQuestions.has(connection)));
-    if (revision > known) this.#revisions.set(connection, revision);
-    link.send(bootIdOf(to), forRevision(withAllUsages(message, revision, this.#usages.get(connection)!), revision));
+    const open = this.#links.get(connection);
+    if (open === undefined) return;
+    const { link, usages, question } = open;
+    open.revision = Math.max(open.revision, this.#revisionOf(link.peer), Number(question !== null));
+    link.send(bootIdOf(to), forRevision(withAllUsages(message, open.revision, usages), open.revision));
   }
 
   disconnect(connection: number, reason: string): void {
-    this.#links.get(connection)?.close(reason);
+    this.#links.get(connection)?.link.close(reason);
   }
 
   onLink(link: Link): void {
-    this.#links.set(link.number, link);
-    this.#usages.set(link.number, new Map());
+    const revision = this.#dialledRevisions.get(link.peer) ?? 0;
+    const open: OpenLink = { link, revision, usages: new Map(), question: null };
+    this.#links.set(link.number, open);
     this.#lastFailure.delete(link.peer);
-    this.#revisions.set(link.number, this.#dialledRevisions.get(link.peer) ?? 0);
     if (!link.isSealed && this.#endpoint?.hasSecret === true) {
       const message = "a link is not sealed, because its peer has no cell secret and this node has --insecure";
       this.#options.log("warn", message, { peer: link.peer, remoteAddress: link.remoteAddress });
     }
     // Ask before the core sends anything. So both nodes know the clocks before they get tasks.
-    if (this.#options.revisionOf(link.peer) > 0) this.#askClocks(link);
+    if (this.#revisionOf(link.peer) > 0) this.#askClocks(open);
     this.#options.post({ type: "connected", connection: link.number, peer: link.peer, outgoing: link.outgoing });
   }
 
@@ -97,33 +92,36 @@ export class Peers implements EndpointHandlers {
     const { to } = this.#receiver;
     this.#options.post({ type: "message", connection: link.number, to, message });
     // No timer asks, because its frames would keep a link open that the cores no longer use.
-    const last = this.#clockQuestions.get(link.number);
-    if (last?.isAnswered === true && this.#options.now() >= last.askedAt + ASK_CLOCKS_EVERY_MS) this.#askClocks(link);
+    const open = this.#links.get(link.number)!;
+    const last = open.question;
+    if (last?.isAnswered === true && this.#options.now() >= last.askedAt + ASK_CLOCKS_EVERY_MS) this.#askClocks(open);
   }
 
   onClock(link: Link, frame: ClockFrame): void {
     const { clock } = this.#options;
-    const last = this.#clockQuestions.get(link.number);
+    const open = this.#links.get(link.number)!;
+    const last = open.question;
     if (frame.type === "ask") {
       link.sendClock({ type: "answer", readings: clock.readings() });
       // This node may not have seen the registration of the other one yet.
-      if (last === undefined) this.#askClocks(link);
+      if (last === null) this.#askClocks(open);
     } else if (last?.isAnswered === false) {
       clock.answered(nodeIdOf(link.peer), frame.readings, last.askedAt);
-      this.#clockQuestions.set(link.number, { ...last, isAnswered: true });
+      last.isAnswered = true;
     }
   }
 
-  #askClocks(link: Link): void {
-    this.#clockQuestions.set(link.number, { askedAt: this.#options.now(), isAnswered: false });
-    link.sendClock({ type: "ask" });
+  #askClocks(open: OpenLink): void {
+    open.question = { askedAt: this.#options.now(), isAnswered: false };
+    open.link.sendClock({ type: "ask" });
+  }
+
+  #revisionOf(peer: Incarnation): number {
+    return this.#options.memberOf(peer)?.protocolRevision ?? 0;
   }
 
   onClosed(link: Link, reason: string): void {
     this.#links.delete(link.number);
-    this.#clockQuestions.delete(link.number);
-    this.#usages.delete(link.number);
-    this.#revisions.delete(link.number);
     this.#options.log("info", `the link to ${nodeIdOf(link.peer)} closed: ${reason}`, { peer: link.peer });
     this.#options.post({ type: "disconnected", connection: link.number });
   }
@@ -137,9 +135,8 @@ export class Peers implements EndpointHandlers {
   }
 
   async dial(peer: Incarnation): Promise<void> {
-    const address = this.#options.addressOf(peer);
-    if (address !== null) this.#dialledRevisions.set(peer, this.#options.revisionOf(peer));
-    const seals = this.#options.sealsOf(peer);
+    const { peerAddress: address = null, seals } = this.#options.memberOf(peer) ?? {};
+    if (address !== null) this.#dialledRevisions.set(peer, this.#revisionOf(peer));
     try {
       if (address === null || this.#endpoint === null) throw new Error("it is not registered with the coordinator");
       await this.#endpoint.dial(address, { nodeId: nodeIdOf(peer), bootId: bootIdOf(peer) }, seals !== undefined);

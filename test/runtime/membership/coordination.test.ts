@@ -104,9 +104,9 @@ describe("coordination", () => {
       { type: "leader", leader: null },
     ]);
     expect(members).toEqual([[member]]);
-    expect(coordination.addressOf("b/2")).toBe("127.0.0.1:7");
+    expect(coordination.memberOf("b/2")?.peerAddress).toBe("127.0.0.1:7");
     coordination.onEvent({ type: "members", members: [] });
-    expect(coordination.addressOf("b/2")).toBeNull();
+    expect(coordination.memberOf("b/2")).toBeUndefined();
   });
 
   test("R17: the core is told when the deadline moves, and never gets a later deadline than the real one", () => {

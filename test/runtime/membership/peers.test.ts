@@ -26,9 +26,10 @@ class PeerNode implements AsyncDisposable {
     this.peers = new Peers({
       nodeId,
       post: (event) => this.events.push(event),
-      addressOf: (incarnation) => this.addresses.get(incarnation) ?? null,
-      revisionOf: (incarnation) => this.revisions.get(incarnation) ?? 0,
-      sealsOf: () => undefined,
+      memberOf: (node) => {
+        const peerAddress = this.addresses.get(node);
+        return peerAddress === undefined ? undefined : { peerAddress, protocolRevision: this.revisions.get(node) ?? 0 };
+      },
       clock: this.clock,
       now,
       log: (level, message) => level === "warn" && this.warnings.push(message),

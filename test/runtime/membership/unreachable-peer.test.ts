@@ -14,9 +14,7 @@ test.each([
   const logged = Promise.withResolvers<string>();
   const log: PeersOptions["log"] = (_level, message) => logged.resolve(message);
   const peers = new Peers({
-    addressOf: () => address,
-    sealsOf: () => undefined,
-    revisionOf: () => 0,
+    memberOf: () => ({ peerAddress: address }),
     post() {},
     log,
   } as unknown as PeersOptions);
