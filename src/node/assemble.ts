@@ -29,7 +29,8 @@ export function assemble(
   log: RuntimeLog,
   surroundings: Surroundings,
 ): RuntimeOptions {
-  for (const warning of scheduleWarnings(tasks, surroundings.self.wallMs())) log("warn", warning, {});
+  const warn = (message: string): void => log("warn", message, {});
+  for (const warning of scheduleWarnings(tasks, surroundings.self.wallMs())) warn(warning);
   return {
     ...surroundings,
     nodeId: config.nodeId,
@@ -58,8 +59,8 @@ export function assemble(
     // Without Kafka, only Vouch can read the topics. So no other program can have done the tasks.
     startAt: config.startAt === "wait" && config.kafkaBrokers.length === 0 ? "earliest" : config.startAt,
     tasks: tasks
-      .map((task) => withHints(task, (message) => log("warn", message, {})))
-      .map((task) => withIdWarnings(task, (message) => log("warn", message, {})))
+      .map((task) => withHints(task, warn))
+      .map((task) => withIdWarnings(task, warn))
       .map((task) => (config.journalIds === "hashed" ? withHashedIds(task) : task)),
     settings: (clusterUuid, bootId, topics, own) => {
       const opened = new Map(own.map((each) => [each.task.topic, each]));
@@ -77,6 +78,7 @@ export function assemble(
     health: { loopLagMs: config.loopLagAlarmMs, verdictMs: config.verdictAlarmMs, leaseMs: config.leaseMs },
     log,
     workLog: log,
+    signal: new AbortController().signal,
   };
 }
 

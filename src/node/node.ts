@@ -90,7 +90,7 @@ export function runtimeOptions(
     taskLog: openTaskLog({ ...config, taskTopics: tasks.map(({ topic }) => topic) }, config.nodeId, warn, files),
   });
   const workLog: RuntimeLog = (level, message, fields) => own.log(level, message, fields);
-  return { ...options, ...http, workLog, files, ...tokens, cellSecrets, ...(signal === undefined ? {} : { signal }) };
+  return { ...options, ...http, workLog, files, ...tokens, cellSecrets, signal: signal ?? options.signal };
 }
 
 /** Each reads the files of some options, as a start does. The files for the servers are read where these are opened. */

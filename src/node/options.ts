@@ -81,5 +81,6 @@ export interface RuntimeOptions extends AdminOptions {
   readonly health: HealthLimits;
   /** Gets the lines about single tasks. No repeat may be left out. */
   readonly workLog: RuntimeLog;
-  readonly signal?: AbortSignal;
+  /** Stops the node, also while it starts. */
+  readonly signal: AbortSignal;
 }

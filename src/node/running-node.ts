@@ -57,7 +57,6 @@ export async function startRuntime(
   const operator = await node.start();
   onOperator?.(operator);
   const { signal } = options;
-  if (signal === undefined) return node;
   const stop = (): void => void node.stop();
   signal.addEventListener("abort", stop, { once: true });
   if (signal.aborted) stop();
@@ -230,7 +229,7 @@ export class RunningNode implements AsyncDisposable {
       },
       stack,
     ).catch((error: unknown) => {
-      if (this.#options.signal?.aborted !== true) throw error;
+      if (!this.#options.signal.aborted) throw error;
       const waited = this.#startingOn === "" ? "" : `; it waited: ${this.#startingOn}`;
       throw new VouchError("closed", `the node was stopped while it was starting${waited}`);
     });

@@ -76,6 +76,7 @@ export async function openParts(
   });
   const endpoint = openEndpoint(options, peers, stack);
   const self = memberInfo(options, formatAddress(options.advertise(parseAddress(endpoint.address))), httpAddress);
+  const incarnation = incarnationOf(self.nodeId, self.bootId);
   log("info", "listening", { peerAddress: self.peerAddress, httpAddress: self.httpAddress });
   logGuessingTopics(options);
   const deaths = new DeathDetector(
@@ -93,7 +94,7 @@ export async function openParts(
     dedupEpoch: options.dedupEpoch,
     beforeElection: async () => void (await topics.learn()),
     isDeleted: async (topic) => {
-      const admin = options.taskLog.admin();
+      const admin = taskLog.admin();
       try {
         return (await admin.describeTopic(topic)) === null;
       } finally {
@@ -104,7 +105,7 @@ export async function openParts(
   // It begins before the topics are opened: a pause waits for this node as soon as it is registered.
   const pauses = new PauseKeeper({
     coordinator,
-    incarnation: incarnationOf(self.nodeId, self.bootId),
+    incarnation,
     topics: hooks.names.topics,
     now: hooks.now,
     cellMs: () => hooks.clock.nowMs(),
@@ -124,18 +125,14 @@ export async function openParts(
   };
   const topics = new CellTopics({
     coordinator,
-    incarnation: incarnationOf(self.nodeId, self.bootId),
+    incarnation,
     own,
     learn: (news) => {
       const skipped = [...news.values()].filter(({ topic }) => journal.hasSkipped(topic));
       if (skipped.length > 0) {
         const names = skipped.map(({ topic }) => topic).join(", ");
-        hooks.fail(
-          new VouchError(
-            "closed",
-            `the journal has rows of ${names}, which this node did not know when it read them: this process must be restarted`,
-          ),
-        );
+        const what = `the journal has rows of ${names}, which this node did not know when it read them`;
+        hooks.fail(new VouchError("closed", `${what}: this process must be restarted`));
         throw new VouchError("closed", "this node stops");
       }
       for (const [number, topic] of news) if (number >= hooks.names.topics.length) hasher.add(hashedTopic(topic));
@@ -153,9 +150,9 @@ export async function openParts(
     },
     log,
   });
-  const all = await retry({ log, signal: options.signal ?? NEVER }, "the cell's topics", () => topics.open());
+  const all = await retry(options, "the cell's topics", () => topics.open());
   know(all);
-  const keptIds = await retry({ log, signal: options.signal ?? NEVER }, "the cell's topics", () =>
+  const keptIds = await retry(options, "the cell's topics", () =>
     keepOldIds(coordinator, oldIds, own, options.journalIds),
   );
   const settings = options.settings(coordinator.clusterUuid(), self.bootId, all, own);
@@ -196,7 +193,6 @@ export async function openParts(
       dedupEpoch === settings.dedupEpoch && generation === coordination.generations.get(topic),
     record: (partitionId, offset) => consumption.record(partitionId, offset),
   });
-  const incarnation = incarnationOf(self.nodeId, self.bootId);
   const schedules: ScheduleKeeper = new ScheduleKeeper({
     ...cell,
     coordinator,
@@ -275,8 +271,7 @@ async function register(
   coordination: Coordination,
   rights: RightsWatch,
 ): Promise<Pick<Prepared, "topics" | "journalTopic" | "lost"> & { readonly oldIds: ReadonlyMap<string, OldIds> }> {
-  const { coordinator, taskLog, tasks, dedupEpoch, startAt, consumer, log } = options;
-  const signal = options.signal ?? NEVER;
+  const { coordinator, taskLog, tasks, consumer, log, signal } = options;
   if (signal.aborted) throw new VouchError("closed", "the node was stopped while it was starting");
   const admin = taskLog.admin();
   const giveUp = (): void => void coordinator.close();
@@ -285,41 +280,22 @@ async function register(
     await coordinator.start(self, (event) => coordination.onEvent(event));
     log("info", "registered", { incarnation: incarnationOf(self.nodeId, self.bootId), peerAddress: self.peerAddress });
     const { groupId } = consumer;
-    await retry({ log, signal }, "the task log", async () => admin.checkVersions?.());
+    await retry(options, "the task log", async () => admin.checkVersions?.());
     await rights.begin(admin);
-    const oldIds = await retry({ log, signal }, "the cell's stored data", () =>
+    const oldIds = await retry(options, "the cell's stored data", () =>
       inspectStoredData({ coordinator, admin, groupId, tasks }),
     );
     const journalTopic = taskLog.journal(options.journalTopic);
     const taskTopics = tasks.map((task) => task.topic);
-    const { lost, moved } = await retry({ log, signal }, `the journal ${options.journalTopic}`, () =>
-      openJournalTopic({
-        ...options,
-        admin,
-        topic: journalTopic,
-        name: options.journalTopic,
-        group: options.consumer.groupId,
-        taskTopics,
-      }),
+    const name = options.journalTopic;
+    const { lost, moved } = await retry(options, `the journal ${name}`, () =>
+      openJournalTopic({ ...options, admin, topic: journalTopic, name, group: groupId, taskTopics }),
     );
-    await retry({ log, signal }, "the task log", async () =>
-      admin.warnOfLimits?.(groupId, options.journalTopic, METADATA_BYTES_MAX),
-    );
+    await retry(options, "the task log", async () => admin.warnOfLimits?.(groupId, name, METADATA_BYTES_MAX));
     const hasMoved = moved !== null;
-    const journal = { name: options.journalTopic, sources: taskTopics, bytesMin: journalBytesOf(options.remember) };
-    const topics = await openTopics({
-      coordinator,
-      admin,
-      tasks,
-      groupId,
-      dedupEpoch,
-      startAt,
-      journal,
-      hasMoved,
-      log,
-      signal,
-    });
-    if (hasMoved) await retry({ log, signal }, "the move", () => recordMove(coordinator, moved));
+    const journal = { name, sources: taskTopics, bytesMin: journalBytesOf(options.remember) };
+    const topics = await openTopics({ ...options, admin, groupId, journal, hasMoved });
+    if (hasMoved) await retry(options, "the move", () => recordMove(coordinator, moved));
     // An abort closes the coordinator. A node that still went on starting would wait for the coordinator forever.
     if (signal.aborted) throw new VouchError("closed", "the node was stopped while it was starting");
     return { topics, journalTopic, lost, oldIds };
@@ -328,8 +304,6 @@ async function register(
     await admin.close();
   }
 }
-
-const NEVER = new AbortController().signal;
 
 function identify(endpoint: PeerEndpoint, { cell, parameters }: RuntimeOptions, settings: CoreSettings): void {
   const { clusterUuid, nodeId, bootId } = settings;

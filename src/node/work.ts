@@ -56,11 +56,13 @@ export interface Prepared {
 }
 
 export function createWork(
-  { taskLog, tasks, log, workLog, consumer, coordinator, recordBytesMax, ...options }: RuntimeOptions,
+  options: RuntimeOptions,
   { names, now, clock, isCutOff, wasTask, post, fail }: WorkHooks,
   stack: AsyncDisposableStack,
   { settings, hasher, identity, watchdog: guard, topics, journalTopic, lost, isPaused }: Prepared,
 ): Work {
+  const { taskLog, tasks, log, workLog, consumer, coordinator, recordBytesMax, dedupEpoch, nodeId, version } = options;
+  const group = consumer.groupId;
   const producer = taskLog.producer();
   stack.defer(() => producer.close());
   const hashesIds = options.journalIds === "hashed";
@@ -71,11 +73,11 @@ export function createWork(
     lost,
     remember: options.remember,
     head: {
-      group: consumer.groupId,
-      dedupEpoch: options.dedupEpoch,
-      node: options.nodeId,
+      group,
+      dedupEpoch,
+      node: nodeId,
       boot: settings.bootId,
-      hashing: `${KEY_FORMAT}:${settings.filter.seed}${options.journalIds === "hashed" ? HASHED : ""}`,
+      hashing: `${KEY_FORMAT}:${settings.filter.seed}${hashesIds ? HASHED : ""}`,
     },
     names,
     hasher,
@@ -85,26 +87,13 @@ export function createWork(
       names.letterTopicAt(topic, kind, atMs) ?? tasks.find((task) => task.topic === topic)?.[`${kind}Topic`] ?? "",
     takeNotes: (rows) => notes.take(rows),
     recordLoss: (loss) =>
-      retry(
-        { log, signal: options.signal ?? new AbortController().signal },
-        "the coordinator's record of the journal",
-        () => recordLoss(coordinator, loss),
-      ),
+      retry(options, "the coordinator's record of the journal", () => recordLoss(coordinator, loss)),
     post,
     onFatal: fail,
     log,
   });
   stack.defer(() => journal.close());
-  const copies = new CopyKeeper({
-    coordinator,
-    journal,
-    names,
-    hasher,
-    group: consumer.groupId,
-    dedupEpoch: options.dedupEpoch,
-    hashesIds,
-    log,
-  });
+  const copies = new CopyKeeper({ coordinator, journal, names, hasher, group, dedupEpoch, hashesIds, log });
   const withTimeRetention = new Set(topics.flatMap(({ topicsWithTimeRetention }) => topicsWithTimeRetention));
   const letters = new LetterWatch({ topics, keeper: copies, admin: () => taskLog.admin(), withTimeRetention, log });
   const later = new LaterTopics({
@@ -114,7 +103,7 @@ export function createWork(
     clock,
     copies,
     hashKey: (key) => hasher.hashKey(key),
-    group: consumer.groupId,
+    group,
     isPaused,
     onFatal: fail,
     log,
@@ -125,7 +114,7 @@ export function createWork(
   const checkOwner = async (): Promise<void> => {
     const admin = taskLog.admin();
     try {
-      refuseOthersGroup(await admin.groupCommits(consumer.groupId), consumer.groupId, coordinator.clusterUuid());
+      refuseOthersGroup(await admin.groupCommits(group), group, coordinator.clusterUuid());
     } finally {
       await admin.close();
     }
@@ -135,7 +124,7 @@ export function createWork(
       taskLog.consumer({ ...consumer, topics: read, twins, checkOwner, clusterUuid: coordinator.clusterUuid() }),
     later,
     identity,
-    groupId: consumer.groupId,
+    groupId: group,
     names,
     hasher,
     post: (event) => {
@@ -150,7 +139,6 @@ export function createWork(
   });
   stack.defer(() => consumption.close());
   const record = consumption.record.bind(consumption);
-  const { nodeId, version } = options;
   const runner = new Runner({
     tasks: new Map(tasks.map((task) => [names.topics.indexOf(task.topic), task])),
     now,
@@ -169,10 +157,10 @@ export function createWork(
     notes,
     post,
     identityOf: (topic) => identity.idOf(topic),
-    dedupEpoch: options.dedupEpoch,
-    group: consumer.groupId,
+    dedupEpoch,
+    group,
     topicsWithTimeRetention: withTimeRetention,
-    tracing: new Tracing({ nodeId, version, group: consumer.groupId, hashesIds, now, log: workLog }),
+    tracing: new Tracing({ nodeId, version, group, hashesIds, now, log: workLog }),
     log: workLog,
   });
   stack.defer(async () => {
