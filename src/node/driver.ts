@@ -48,7 +48,7 @@ export class Driver {
   #stepping = false;
   #together = 0;
   #running = false;
-  #timer: ReturnType<typeof setTimeout> | null = null;
+  #timer: ReturnType<typeof setTimeout> | undefined;
   #timerMs = 0;
   #busy = false;
 
@@ -65,8 +65,7 @@ export class Driver {
 
   stop(): void {
     this.#running = false;
-    if (this.#timer !== null) clearTimeout(this.#timer);
-    this.#timer = null;
+    clearTimeout(this.#timer);
     this.#queue = [];
     this.#head = 0;
   }
@@ -141,7 +140,7 @@ export class Driver {
   }
 
   #arm(delayMs: number): void {
-    if (this.#timer !== null) clearTimeout(this.#timer);
+    clearTimeout(this.#timer);
     this.#timerMs = delayMs;
     this.#timer = setTimeout(() => this.#tick(), delayMs);
   }

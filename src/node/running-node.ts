@@ -17,7 +17,6 @@ import type { HistoryPage, HistoryQuestion } from "../inspect/history.ts";
 import { partitionName, type NodeStatus } from "../inspect/node-status.ts";
 import type { NodeTaskAnswer, TaskQuestion } from "../inspect/task/task-answer.ts";
 import type { TaskQuery, TaskView } from "../inspect/task/task-view.ts";
-import type { TopicStatus } from "../inspect/topic-status.ts";
 import { CellClock } from "../runtime/membership/cell-clock.ts";
 import { NodeClock } from "./clock.ts";
 import { Driver } from "./driver.ts";
@@ -158,7 +157,7 @@ export class RunningNode implements AsyncDisposable {
         this.#parts!.topics.begun.includes(this.#names.topics[number]!) ? count : 0,
       ),
       pauses: this.#parts.pauses.all,
-      topicStatus: this.#topicStatus(),
+      topicStatus: this.#sampler.sample(this.#core.topics(), this.#parts, this.#clock.now()),
       core: { ...core, waitingFor: waitText(core, this.#parts.peers) },
       records: this.#parts.consumption.memory,
       edges: this.#parts.edges(),
@@ -235,18 +234,19 @@ export class RunningNode implements AsyncDisposable {
     });
     this.#parts = parts;
     this.#alarms.watch(parts);
-    this.#run({ ...parts, timers: [...parts.timers, lag.timer] }, stack);
-    this.#operator = stack.use(this.#openOperator(parts));
+    const core = this.#options.core(parts.settings, Math.random, this.#clock.sync());
+    this.#run(core, { ...parts, timers: [...parts.timers, lag.timer] }, stack);
+    this.#operator = stack.use(this.#openOperator(core, parts));
     parts.acceptPeers();
     this.#stack = stack.move();
     return this.#operator;
   }
 
-  #openOperator(parts: NodeParts): Operator {
+  #openOperator(core: RunningCore, parts: NodeParts): Operator {
     return new Operator({
       options: this.#options,
       parts,
-      core: this.#core!,
+      core,
       names: this.#names,
       cellClock: this.#cellClock,
       now: () => this.#clock.sync(),
@@ -257,9 +257,8 @@ export class RunningNode implements AsyncDisposable {
     });
   }
 
-  #run(parts: NodeParts, stack: AsyncDisposableStack): void {
+  #run(core: RunningCore, parts: NodeParts, stack: AsyncDisposableStack): void {
     const { settings, watchdog, coordination, deaths } = parts;
-    const core = this.#options.core(settings, Math.random, this.#clock.sync());
     const delayMs = killDelayMs(this.#options.tasks, settings);
     const shell: Shell = {
       ...parts,
@@ -284,7 +283,7 @@ export class RunningNode implements AsyncDisposable {
         watchdog.healthyUntil();
         for (const timer of parts.timers) timer.runIfNearlyDue();
         deaths.tick(now);
-        this.#poll(now);
+        this.#poll(core, parts, now);
       },
       onFault: (error) => this.#break(error),
     });
@@ -293,11 +292,6 @@ export class RunningNode implements AsyncDisposable {
     this.#driver = driver;
     for (const event of this.#early.splice(0)) driver.post(event);
     driver.start();
-  }
-
-  #topicStatus(): readonly TopicStatus[] {
-    if (this.#core === null || this.#parts === null) return [];
-    return this.#sampler.sample(this.#core.topics(), this.#parts, this.#clock.now());
   }
 
   /** Reads the clock, because events and timers may be late (R12). */
@@ -321,17 +315,16 @@ export class RunningNode implements AsyncDisposable {
     this.#operator?.watch.lagged(lagMs);
   }
 
-  #poll(now: number): void {
+  #poll(core: RunningCore, parts: NodeParts, now: number): void {
     if (now < this.#pollsAt) return;
     this.#pollsAt = now + POLL_MS;
-    if (this.#core === null || this.#parts === null) return;
-    if (!this.#stopping) this.#parts.topics.poll(now);
-    const reason = whyRestart(this.#parts.runner, this.#parts.settings);
+    if (!this.#stopping) parts.topics.poll(now);
+    const reason = whyRestart(parts.runner, parts.settings);
     if (reason !== "" && !this.#stopping) this.#fail(new VouchError("closed", reason));
-    if (!this.#stopping) this.#alarms.pollCell(this.#parts, this.incarnation, now);
-    this.#alarms.poll(this.#core, this.#parts, now);
+    if (!this.#stopping) this.#alarms.pollCell(parts, this.incarnation, now);
+    this.#alarms.poll(core, parts, now);
     this.#operator?.watch.poll(now);
-    const text = this.#waits.poll(waitText(this.#core.waits(), this.#parts.peers), now);
+    const text = this.#waits.poll(waitText(core.waits(), parts.peers), now);
     if (text !== "") this.#log("info", text, {});
   }
 
