@@ -9,7 +9,7 @@ import { incarnationOf, nodeIdOf, type Incarnation } from "../../core/protocol/i
 import { ConfigurationError, describeError } from "../../support/errors.ts";
 import type { RuntimeLog } from "../../support/log.ts";
 import type { OpenedTopic } from "./opened-topic.ts";
-import { type SettleCoordinator, SettleTimes } from "./settle-times.ts";
+import { type SettleCoordinator, SettleTimes, versionOf } from "./settle-times.ts";
 
 export interface CellTopicsOptions {
   readonly coordinator: SettleCoordinator;
@@ -146,10 +146,6 @@ export class CellTopics {
     if (text.join() !== this.#unknownTo) for (const line of text) this.#options.log("info", line, {});
     this.#unknownTo = text.join();
   }
-}
-
-function versionOf(topics: readonly CellTopic[]): number {
-  return Math.max(0, ...topics.map(({ version }) => version));
 }
 
 /** A topic that is already in the list keeps its place. Its entry is replaced if this node has other values. */

@@ -5,7 +5,6 @@
 import type { TaskType } from "../../api/define.ts";
 import { PARTITIONS_PER_TOPIC_MAX } from "../../core/protocol/identity.ts";
 import { usesKeys } from "../../core/protocol/settings.ts";
-import type { RuntimeLog } from "../../support/log.ts";
 import type { DurableTopic, TaskAdmin, TopicDurability } from "../../task-log/task-log.ts";
 import type { OpenedTopic } from "./opened-topic.ts";
 
@@ -31,17 +30,13 @@ const JOURNAL_RECORD_BYTES = 800_000;
 
 export function letterTopicsOf(opened: readonly Pick<OpenedTopic, "task" | "partitions">[]): readonly LetterTopic[] {
   const names = new Set(opened.flatMap(({ task }) => [task.deadTopic, task.parkedTopic]));
-  const later = opened.map(({ task, partitions }) => {
-    const { topic, laterTopic } = task;
-    const namedBy = `laterTopic in the definition of ${topic}`;
-    return {
-      name: laterTopic,
-      namedBy,
-      sources: [topic],
-      partitions: laterPartitionsFor(task, partitions),
-      isCompacted: true,
-    };
-  });
+  const later = opened.map(({ task, partitions }) => ({
+    name: task.laterTopic,
+    namedBy: `laterTopic in the definition of ${task.topic}`,
+    sources: [task.topic],
+    partitions: laterPartitionsFor(task, partitions),
+    isCompacted: true,
+  }));
   const others = [...names].map((name) => {
     const sources = opened.filter(({ task }) => letterNamesOf(task).includes(name));
     const { task: first } = sources[0]!;
@@ -84,19 +79,10 @@ export function laterPartitionsFor(task: TaskType, partitions: number): number {
   return Math.min(PARTITIONS_PER_TOPIC_MAX, 1 + Math.max(DUE_PARTITIONS, usesKeys(task) ? partitions + 1 : 0));
 }
 
-/** Warns about topics that can lose tasks, letters or rows. Returns those whose retention is limited or unknown. */
-export async function inspectLetterTopics(
-  letterTopics: readonly LetterTopic[],
-  journal: JournalNeeds,
-  admin: TaskAdmin,
-  log: RuntimeLog,
-): Promise<ReadonlySet<string>> {
-  const found = await weaknessesOf([...letterTopics, journal], admin);
-  for (const { warning } of found) if (warning !== "") log("warn", warning, {});
-  return new Set(found.flatMap(({ name, hasTimeRetention }) => (hasTimeRetention ? [name] : [])));
-}
-
-/** The topics in their order, and then their sources. `warning` is "" for a topic whose settings are good. */
+/**
+ * The topics in their order, and then their sources. `warning` is "" for a topic whose settings are good.
+ * `hasTimeRetention`: its retention is limited or unknown.
+ */
 export async function weaknessesOf(
   topics: readonly (JournalNeeds | LetterTopic)[],
   admin: Pick<TaskAdmin, "describeDurability">,
@@ -106,16 +92,8 @@ export async function weaknessesOf(
   const ofOwn = topics.map((topic) => {
     const { name, sources } = topic;
     const own = known.get(name)!;
-    const weakness = weaknessOf(
-      name,
-      own,
-      sources.map((source) => known.get(source)!),
-      {
-        replicasMin: "bytesMin" in topic ? REPLICAS_MIN : 1,
-        bytes: "bytesMin" in topic ? topic.bytesMin : NO_LIMIT,
-        cleanup: "isCompacted" in topic && topic.isCompacted === true ? "compact" : "delete",
-      },
-    );
+    const like = sources.map((source) => known.get(source)!);
+    const weakness = weaknessOf(name, own, like, needsOf(topic));
     const warning = weakness === "" ? "" : `topic ${name} can lose or refuse records: ${weakness}`;
     return { name, warning, hasTimeRetention: own.retentionMs !== NO_LIMIT };
   });
@@ -152,6 +130,11 @@ interface Needs {
   readonly cleanup: "compact" | "delete";
 }
 
+function needsOf(topic: JournalNeeds | LetterTopic): Needs {
+  if ("bytesMin" in topic) return { replicasMin: REPLICAS_MIN, bytes: topic.bytesMin, cleanup: "delete" };
+  return { replicasMin: 1, bytes: NO_LIMIT, cleanup: topic.isCompacted === true ? "compact" : "delete" };
+}
+
 function weaknessOf(name: string, own: TopicDurability, sources: readonly TopicDurability[], needs: Needs): string {
   const most = (of: (source: TopicDurability) => number | null): number =>
     Math.max(0, ...sources.map((source) => of(source) ?? 0));
@@ -159,14 +142,9 @@ function weaknessOf(name: string, own: TopicDurability, sources: readonly TopicD
   // A topic with fewer replicas than wanted must still take writes while one broker is away.
   const isShort = own.replicas !== null && own.replicas < Math.max(replicas, needs.replicasMin);
   const minInSyncMax = Math.max(1, (own.replicas ?? replicas) - (isShort ? 1 : 0));
-  const weak = weakSettings(own, {
-    minInSync: Math.min(
-      most((source) => source.minInSyncReplicas),
-      minInSyncMax,
-    ),
-    recordBytes: needs.bytes === NO_LIMIT ? most((source) => source.recordBytesMax) : JOURNAL_RECORD_BYTES,
-    ...needs,
-  });
+  const minInSyncOfSources = most((source) => source.minInSyncReplicas);
+  const recordBytes = needs.bytes === NO_LIMIT ? most((source) => source.recordBytesMax) : JOURNAL_RECORD_BYTES;
+  const weak = weakSettings(own, { ...needs, minInSync: Math.min(minInSyncOfSources, minInSyncMax), recordBytes });
   const texts = weak.map(({ setting, is, wanted }) => `${setting} is ${is}, should be ${wanted}`);
   if (weak.length > 0) {
     const changes = weak.map(({ setting, wanted }) => `${setting}=${wanted}`).join(",");
@@ -175,11 +153,11 @@ function weaknessOf(name: string, own: TopicDurability, sources: readonly TopicD
   if (own.replicas !== null && own.replicas < replicas) {
     const reassign = "to do: a reassignment (kafka-reassign-partitions.sh)";
     texts.push(`the replication factor is ${own.replicas}, should be ${replicas}; ${reassign}`);
+    if (Number(own.minInSyncReplicas) > minInSyncMax)
+      texts.push(
+        `until then it refuses writes while one broker is away (min.insync.replicas is ${own.minInSyncReplicas})`,
+      );
   }
-  if (own.replicas !== null && own.replicas < replicas && Number(own.minInSyncReplicas) > minInSyncMax)
-    texts.push(
-      `until then it refuses writes while one broker is away (min.insync.replicas is ${own.minInSyncReplicas})`,
-    );
   return texts.join("; ");
 }
 

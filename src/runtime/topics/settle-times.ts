@@ -2,7 +2,7 @@
  * A topic's `effectSettleMs` in the cell's list is the largest value that one of its nodes needs (R19). It rises at once.
  * It falls only after the nodes that needed more are gone and their effects have settled.
  */
-import type { Coordinator, TopicList } from "../../coordinator/coordinator.ts";
+import type { CellTopic, Coordinator, TopicList } from "../../coordinator/coordinator.ts";
 import { incarnationOf, type Incarnation } from "../../core/protocol/identity.ts";
 import type { OpenedTopic } from "./opened-topic.ts";
 
@@ -80,8 +80,12 @@ function stateOf({ topics, known }: TopicList, values: readonly number[]): strin
   return JSON.stringify([topics, known.map(([node]) => node).toSorted(), values]);
 }
 
+export function versionOf(topics: readonly CellTopic[]): number {
+  return Math.max(0, ...topics.map(({ version }) => version));
+}
+
 function withValues(list: TopicList, values: readonly number[]): TopicList {
-  const version = Math.max(0, ...list.topics.map((topic) => topic.version)) + 1;
+  const version = versionOf(list.topics) + 1;
   const topics = list.topics.map((topic, at) =>
     topic.effectSettleMs === values[at] ? topic : { ...topic, effectSettleMs: values[at]!, version },
   );

@@ -5,13 +5,7 @@ import { ConfigurationError, VouchError } from "../../support/errors.ts";
 import type { TaskType } from "../../api/define.ts";
 import type { RuntimeLog } from "../../support/log.ts";
 import type { TaskAdmin } from "../../task-log/task-log.ts";
-import {
-  createLetterTopic,
-  inspectLetterTopics,
-  letterNamesOf,
-  letterTopicsOf,
-  type JournalNeeds,
-} from "./letter-topics.ts";
+import { createLetterTopic, type JournalNeeds, letterNamesOf, letterTopicsOf, weaknessesOf } from "./letter-topics.ts";
 import type { OpenedTopic } from "./opened-topic.ts";
 import { fewTwinsText } from "./twins.ts";
 import { retry } from "../../support/retry.ts";
@@ -66,9 +60,11 @@ export async function openTopics(options: TopicsOptions): Promise<readonly Opene
   }
   const small = opened.flatMap(({ task }) => laterViolations(task.laterTopic, found.get(task.laterTopic)!.partitions));
   if (small.length > 0) throw new ConfigurationError(small);
-  const withTimeRetention = await retry(options, "the topics for letters and the journal", () =>
-    inspectLetterTopics(letterTopics, options.journal, options.admin, options.log),
+  const weaknesses = await retry(options, "the topics for letters and the journal", () =>
+    weaknessesOf([...letterTopics, options.journal], options.admin),
   );
+  for (const { warning } of weaknesses) if (warning !== "") options.log("warn", warning, {});
+  const withTimeRetention = new Set(weaknesses.filter((each) => each.hasTimeRetention).map(({ name }) => name));
   const topics = opened.map((topic) => ({
     ...topic,
     laterPartitions: found.get(topic.task.laterTopic)!.partitions - 1,
@@ -144,12 +140,11 @@ async function begin(
 async function recordOf(task: TaskType, start: Start, options: TopicsOptions): Promise<TopicRecord> {
   const { coordinator, dedupEpoch, hasMoved, log } = options;
   const { topic } = task;
-  const { startAt } = start;
   const record = await coordinator.ensureTopic(topic, { generation: FIRST_GENERATION, dedupEpoch, ...start });
   if (hasMoved && record.topicId !== undefined && (await coordinator.observe()).leader === null)
-    return afterMove(topic, record, coordinator, log);
+    return afterMove(topic, record, options);
   if (record.dedupEpoch > dedupEpoch) return record;
-  if (record.dedupEpoch === dedupEpoch) return takenOver(topic, record, coordinator, startAt, log);
+  if (record.dedupEpoch === dedupEpoch) return takenOver(topic, record, start, options);
   // Do not raise the recorded dedup epoch while the cell runs with the lower one. Its nodes could not be restarted,
   // because a node refuses to start below the recorded dedup epoch.
   const { leader } = await coordinator.observe();
@@ -175,8 +170,7 @@ async function recordOf(task: TaskType, start: Start, options: TopicsOptions): P
 async function afterMove(
   topic: string,
   before: TopicRecord,
-  coordinator: Coordinator,
-  log: RuntimeLog,
+  { coordinator, log }: TopicsOptions,
 ): Promise<TopicRecord> {
   const { topicId: _, ...kept } = before;
   const record = { ...kept, generation: kept.generation + 1, startAt: "committed" as const };
@@ -197,9 +191,8 @@ async function afterMove(
 async function takenOver(
   topic: string,
   record: TopicRecord,
-  coordinator: Coordinator,
-  startAt: TopicsOptions["startAt"],
-  log: RuntimeLog,
+  { startAt }: Start,
+  { coordinator, log }: TopicsOptions,
 ): Promise<TopicRecord> {
   if (record.startAt !== "earliest" || startAt !== "committed") return record;
   const { leader } = await coordinator.observe();
