@@ -77,10 +77,9 @@ class IdCollector {
       this.#rows = new Uint32Array(IDS_MAX);
       this.#topicOf = new Uint16Array(IDS_MAX);
     }
-    if (!this.#topics.has(topic)) this.#topics.set(topic, this.#topics.size);
-    this.#topicOf.fill(this.#topics.get(topic)!, this.#count, this.#count + hashes.length / 2);
     const first = this.#count;
     this.#count += hashes.length / 2;
+    this.#topicOf.fill(this.#topics.getOrInsert(topic, this.#topics.size), first, this.#count);
     if (this.#count > IDS_MAX) return; // so large a record needs no list
     const place = 4 * (offset - this.#from);
     this.#hashes.set(hashes, 2 * first);

@@ -72,21 +72,16 @@ export class JournalBlocks {
 
   /** Call this for every journal record, in order. */
   add(offset: number, record: DecodedRecord): void {
-    const { atMs, rows } = record;
+    const { atMs, rows, pause } = record;
     const firstMs = earliestOf(record);
     this.#next = offset + 1;
     this.times.followed(firstMs, atMs);
     const block = this.#openBlock(offset);
-    if (record.pause !== undefined) {
-      block.ends |= PAUSE_BIT;
-      block.firstMs = Math.min(block.firstMs, record.pause.at);
-      block.lastMs = Math.max(block.lastMs, record.pause.at, atMs);
-    }
+    if (pause !== undefined) cover(block, PAUSE_BIT, pause.at, Math.max(pause.at, atMs));
     for (const some of rows) {
       const { ends } = some;
-      block.ends |= ends.length === 0 ? bitOf(TaskOutcome.executed) : ends.reduce((bits, end) => bits | bitOf(end), 0);
-      block.firstMs = Math.min(block.firstMs, firstMs);
-      block.lastMs = Math.max(block.lastMs, atMs);
+      const bits = ends.length === 0 ? bitOf(TaskOutcome.executed) : ends.reduce((all, end) => all | bitOf(end), 0);
+      cover(block, bits, firstMs, atMs);
       this.#addOffsets(some);
     }
   }
@@ -108,10 +103,7 @@ export class JournalBlocks {
 
   /** Call this instead of `add` for records that this node skips because it read a list of their task ids. */
   addPart(from: number, to: number, { ends, firstMs, lastMs, offsets }: Contents): void {
-    const block = this.#openBlock(from);
-    block.ends |= ends;
-    block.firstMs = Math.min(block.firstMs, firstMs);
-    block.lastMs = Math.max(block.lastMs, lastMs);
+    cover(this.#openBlock(from), ends, firstMs, lastMs);
     for (const [partition, lowest, highest] of offsets) this.#widen(partition, lowest, highest);
     this.#next = to;
   }
@@ -139,9 +131,9 @@ export class JournalBlocks {
     const half = BLOCKS_MAX / 2;
     this.#recordsPerBlock *= 2;
     this.#blocks = Array.from({ length: half }, (_, i) => {
-      const [a, b] = [this.#blocks[2 * i]!, this.#blocks[2 * i + 1]!];
-      const [firstMs, lastMs] = [Math.min(a.firstMs, b.firstMs), Math.max(a.lastMs, b.lastMs)];
-      return { from: a.from, ends: a.ends | b.ends, firstMs, lastMs };
+      const [first, second] = [this.#blocks[2 * i]!, this.#blocks[2 * i + 1]!];
+      cover(first, second.ends, second.firstMs, second.lastMs);
+      return first;
     });
     for (const [key, old] of this.#offsets) {
       const merged = noOffsets();
@@ -189,6 +181,12 @@ export class JournalBlocks {
   #endOf(block: number): number {
     return this.#blocks[block + 1]?.from ?? this.#next;
   }
+}
+
+function cover(block: Block, ends: number, firstMs: number, lastMs: number): void {
+  block.ends |= ends;
+  block.firstMs = Math.min(block.firstMs, firstMs);
+  block.lastMs = Math.max(block.lastMs, lastMs);
 }
 
 function noOffsets(): Float64Array {

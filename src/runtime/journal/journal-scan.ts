@@ -1,4 +1,5 @@
 /** Reads a part of the journal again, for rows that the duplicate window may have forgotten (J13). */
+import type { EffectOf } from "../../core/protocol/effects.ts";
 import { outcomeClassAt } from "../../core/protocol/outcomes.ts";
 import type { JournalEntry, SearchedRows } from "../../core/protocol/rows.ts";
 import type { JournalEnds, JournalTopic } from "../../task-log/task-log.ts";
@@ -25,11 +26,7 @@ export class JournalScan {
     for await (const { offset, record } of this.#records.between(from, to)) yield this.#rows.entryOf(offset, record);
   }
 
-  async find(wanted: {
-    readonly lows: Uint32Array;
-    readonly from: number;
-    readonly to: number;
-  }): Promise<SearchedRows> {
+  async find(wanted: Pick<EffectOf<"search-rows">, "lows" | "from" | "to">): Promise<SearchedRows> {
     const lows = new Set(wanted.lows);
     const rows: SearchedRows["rows"][] = [];
     for await (const entry of this.between(wanted.from, wanted.to)) {

@@ -7,6 +7,8 @@ import type { DurableTopic, JournalEnds, JournalTopic, TaskAdmin } from "../../t
 import { type ShutdownMarker, readJournalRecord, type DecodedRecord } from "../../wire/journal-record.ts";
 import { REPLICAS_MIN } from "../topics/letter-topics.ts";
 
+type RecordStore = Pick<Coordinator, "ensureTopic" | "replaceTopic">;
+
 export interface JournalTopicOptions {
   readonly coordinator: Pick<Coordinator, "ensureTopic" | "replaceTopic" | "observe">;
   readonly admin: Pick<TaskAdmin, "describeTopic" | "createTopic">;
@@ -57,12 +59,7 @@ export async function openJournalTopic(options: JournalTopicOptions): Promise<Jo
   if ((await admin.describeTopic(name)) === null) await admin.createTopic(name, 1, durableJournal(like, remember));
   const { ends, tail } = await refuseForeignJournal(options);
   const { topicId } = ends;
-  const record = {
-    generation: 1,
-    dedupEpoch,
-    startAt: "earliest" as const,
-    ...(topicId === undefined ? {} : { topicId }),
-  };
+  const record = { ...FIRST_RECORD, dedupEpoch, ...(topicId === undefined ? {} : { topicId }) };
   const { lacks, ...known } = await coordinator.ensureTopic(RECORD_NAME, record);
   if (known.dedupEpoch < dedupEpoch) {
     // A new dedup epoch begins only when all nodes are stopped, as in `openTopics`.
@@ -116,10 +113,7 @@ async function isMissing(journal: NamedLog, lacks: RowsEnd, { logStart, logEnd }
  * J10: tells the coordinator which record the journal lacks, so that nodes that start later know it. null: the journal has
  * it again.
  */
-export async function recordLoss(
-  coordinator: Pick<Coordinator, "ensureTopic" | "replaceTopic">,
-  lacks: RowsEnd | null,
-): Promise<void> {
+export async function recordLoss(coordinator: RecordStore, lacks: RowsEnd | null): Promise<void> {
   const { lacks: _, ...record } = await coordinator.ensureTopic(RECORD_NAME, FIRST_RECORD);
   await coordinator.replaceTopic(RECORD_NAME, lacks === null ? record : { ...record, lacks });
 }
@@ -130,10 +124,7 @@ export async function recordMove(coordinator: Pick<Coordinator, "replaceTopic">,
 }
 
 /** J11: records when this node wrote its shutdown marker. A later copy of the journal must have this row. */
-export async function recordShutdown(
-  coordinator: Pick<Coordinator, "ensureTopic" | "replaceTopic">,
-  closedAtMs: number,
-): Promise<void> {
+export async function recordShutdown(coordinator: RecordStore, closedAtMs: number): Promise<void> {
   const record = await coordinator.ensureTopic(RECORD_NAME, FIRST_RECORD);
   await coordinator.replaceTopic(RECORD_NAME, { ...record, closedAtMs });
 }
@@ -160,10 +151,9 @@ export async function refuseForeignJournal(
 
 function refuseForeign(tail: readonly TailRecord[], { name, group, dedupEpoch, journalIds }: Owner): void {
   if (tail.length === 0) return;
-  const groups = new Set(tail.map((record) => record?.group));
   const own = tail.findLast((record) => record?.group === group);
   if (own == null) {
-    const [other] = [...groups].filter((found) => found !== undefined);
+    const other = tail.find((record) => record !== null)?.group;
     const what = other === undefined ? "other records" : `the journal of consumer group ${other}`;
     throw new ConfigurationError([
       `journal-topic: ${name} has ${what}, expected an empty topic or the journal of ${group}: each cell needs its own`,
