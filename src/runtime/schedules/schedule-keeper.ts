@@ -17,15 +17,7 @@ import type { TaskLog, TaskProducer } from "../../task-log/task-log.ts";
 import { checkedHeader } from "../../tasks/checked.ts";
 import { tickId, tickRecord } from "../../tasks/records/tick.ts";
 import type { Addressee } from "../../tasks/sent-back.ts";
-import {
-  hasTicksOf,
-  MISSED_AFTER_MS,
-  type OwnSchedule,
-  type Situation,
-  stageOf,
-  step,
-  wasTick,
-} from "./schedule-step.ts";
+import { hasTicksOf, MISSED_AFTER_MS, type OwnSchedule, type Situation, stageOf, step } from "./schedule-step.ts";
 
 export interface ScheduleKeeperOptions extends Addressee {
   readonly coordinator: Pick<Coordinator, "changeTopicList">;
@@ -103,7 +95,7 @@ export class ScheduleKeeper {
           .slice(0, 16);
         const definition = { topic, name, cron, timeZone, content };
         const idle = { due: null, sentMs: undefined, isSending: false, sendsAt: 0, error: "" };
-        const own = { definition, ticks: new Cron(cron, timeZone), wasTick, schedule, laterTopic };
+        const own = { definition, ticks: new Cron(cron, timeZone), schedule, laterTopic };
         this.#own.set(keyOf(definition), { ...own, ...idle, closedAt: options.now() });
       }
     }

@@ -28,8 +28,6 @@ export interface Situation {
 export interface OwnSchedule {
   readonly definition: Definition;
   readonly ticks: Cron;
-  /** Whether this is a tick of another definition. */
-  readonly wasTick: (record: ScheduleRecord, tickMs: number) => boolean;
 }
 
 export function hasTicksOf(record: Definition | undefined, { cron, timeZone }: Definition): boolean {
@@ -64,7 +62,7 @@ function withSender(stored: ScheduleRecord, own: OwnSchedule, situation: Situati
   if (hasSameTicks) return { ...stored, ...definition, node };
   // A changed schedule has missed nothing, unless the old one has missed the same tick.
   const dueMs = ticks.newest(stored.throughMs, nowMs);
-  const throughMs = dueMs !== null && own.wasTick(stored, dueMs) ? dueMs - 1 : Math.max(stored.throughMs, nowMs);
+  const throughMs = dueMs !== null && wasTick(stored, dueMs) ? dueMs - 1 : Math.max(stored.throughMs, nowMs);
   return { ...stored, ...definition, node, throughMs };
 }
 
@@ -73,8 +71,8 @@ export function stageOf({ throughMs, triggeredMs }: ScheduleRecord): string {
   return `${throughMs} ${triggeredMs?.at(-1)}`;
 }
 
-/** A node of a later release may have written a text that this one cannot read. */
-export function wasTick({ cron, timeZone }: ScheduleRecord, tickMs: number): boolean {
+/** Whether this is a tick of another definition. A later release may have written a text that this one cannot read. */
+function wasTick({ cron, timeZone }: ScheduleRecord, tickMs: number): boolean {
   try {
     return new Cron(cron, timeZone).has(tickMs);
   } catch {
