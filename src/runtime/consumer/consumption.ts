@@ -86,11 +86,11 @@ export class Consumption {
     this.#unreadable = new UnreadablePartitions(options.log);
     this.#budget = new FetchBudget(options.recordBytesMax, {
       pause: (partitionId) => {
-        const { topic, partition } = this.#where(partitionId);
+        const { topic, partition } = options.names.placeOf(partitionId);
         this.#consumer?.pause(topic, partition);
       },
       resume: (partitionId) => {
-        const { topic, partition } = this.#where(partitionId);
+        const { topic, partition } = options.names.placeOf(partitionId);
         this.#consumer?.resume(topic, partition);
       },
       onFull: (partitionId, isFull) => options.post({ type: "memory-share", partitionId, isFull }),
@@ -162,12 +162,11 @@ export class Consumption {
     this.#partitions.clear();
     this.#mustReadTo.clear();
     this.#budget.begin(effect.partitions);
-    const positions: PartitionPosition[] = effect.partitions.map(
-      ({ partitionId, ownership, position, paused, known }) => {
-        this.#partitions.set(partitionId, new DeliveredRecords(ownership, position));
-        return { ...this.#where(partitionId), position, paused, known };
-      },
-    );
+    const positions: PartitionPosition[] = [];
+    for (const { partitionId, ownership, position, paused, known } of effect.partitions) {
+      this.#partitions.set(partitionId, new DeliveredRecords(ownership, position));
+      positions.push({ ...this.#options.names.placeOf(partitionId), position, paused, known });
+    }
     for (const { topic, partition, logStart } of this.#waiting)
       positions.push({ topic, partition, position: logStart, paused: true });
     this.#assigned?.resolve(positions);
@@ -184,7 +183,7 @@ export class Consumption {
   }
 
   seek({ partitionId, position, known }: EffectOf<"seek">): void {
-    const { topic, partition } = this.#where(partitionId);
+    const { topic, partition } = this.#options.names.placeOf(partitionId);
     const records = this.#partitions.get(partitionId);
     records?.seek(position);
     this.#consumer?.seek(topic, partition, position, known);
@@ -356,17 +355,17 @@ export class Consumption {
   }
 
   async #leave(): Promise<void> {
-    const consumer = this.#consumer;
-    if (consumer === null || this.#leaving !== null) return this.#leaving ?? undefined;
-    this.#leaving = (async () => {
-      try {
-        await consumer.stop();
-      } catch (error) {
-        this.#options.log("warn", `the consumer group could not be left in order: ${describeError(error)}`, {});
-      }
-      this.#left(consumer);
-    })();
-    return this.#leaving;
+    if (this.#consumer !== null) this.#leaving ??= this.#stopConsumer(this.#consumer);
+    await this.#leaving;
+  }
+
+  async #stopConsumer(consumer: TaskConsumer): Promise<void> {
+    try {
+      await consumer.stop();
+    } catch (error) {
+      this.#options.log("warn", `the consumer group could not be left in order: ${describeError(error)}`, {});
+    }
+    this.#left(consumer);
   }
 
   #left(consumer: TaskConsumer): void {
@@ -382,9 +381,5 @@ export class Consumption {
     if (this.#consumer !== consumer) return;
     this.#left(consumer);
     this.#options.onFatal(error);
-  }
-
-  #where(partitionId: PartitionId): { topic: string; partition: number } {
-    return this.#options.names.placeOf(partitionId);
   }
 }

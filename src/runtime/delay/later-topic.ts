@@ -312,10 +312,8 @@ export class LaterTopic {
     const missing: number[] = [];
     let bytes = 0;
     const bytesFrom = (index: number): number => spanFrom(offsets, index) * RECORD_BYTES_MIN;
-    for await (const found of new PartitionReader(this.#options, WAITING, { mayEndEarly: true }).at(
-      offsets,
-      bytesFrom,
-    )) {
+    const reader = new PartitionReader(this.#options, WAITING, { mayEndEarly: true });
+    for await (const found of reader.at(offsets, bytesFrom)) {
       for (const [offset, record] of found) {
         if (record === null) missing.push(offset);
         else records.push(record);

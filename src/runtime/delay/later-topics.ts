@@ -7,13 +7,13 @@ import { describeError } from "../../support/errors.ts";
 import type { RuntimeLog } from "../../support/log.ts";
 import { CANCELLABLE_HEADER, isOrdinary, textIn } from "../../tasks/headers.ts";
 import { tombstoneOf, DueRecord, isInBacklog, runAtOf } from "../../tasks/later.ts";
-import {
-  type AssignedPartition,
-  type CommitOutcome,
-  type TaskConsumer,
-  type TaskLog,
-  type TaskProducer,
-  type TaskRecord,
+import type {
+  AssignedPartition,
+  CommitOutcome,
+  TaskConsumer,
+  TaskLog,
+  TaskProducer,
+  TaskRecord,
 } from "../../task-log/task-log.ts";
 import type { OpenedTopic } from "../topics/opened-topic.ts";
 import { type HashKey, pullOf } from "./backlogs.ts";
@@ -60,22 +60,23 @@ export class LaterTopics {
   }
 
   get troubles(): readonly string[] {
-    return [...this.#open.values()].flatMap(({ isOwned, trouble }) => (isOwned && trouble !== "" ? [trouble] : []));
+    return this.#owned().flatMap(([, { trouble }]) => (trouble === "" ? [] : trouble));
   }
 
   /** How many tasks wait in each `<topic>.later` whose records this node moves. */
   get counts(): Readonly<Record<string, number>> {
-    return Object.fromEntries(
-      [...this.#open].flatMap(([name, { isOwned, count }]) => (isOwned ? [[name, count]] : [])),
-    );
+    return Object.fromEntries(this.#owned().map(([name, { count }]) => [name, count]));
   }
 
   /** Those of `counts` that wait for their keys, by the name of the topic itself. */
   get keyBacklogs(): Readonly<Record<string, number>> {
-    const owned = [...this.#open].filter(([, { isOwned }]) => isOwned);
     return Object.fromEntries(
-      owned.map(([name, { waiting }]) => [this.#openedAs(name).task.topic, waiting.keyBacklog]),
+      this.#owned().map(([name, { waiting }]) => [this.#openedAs(name).task.topic, waiting.keyBacklog]),
     );
+  }
+
+  #owned(): (readonly [name: string, LaterTopic])[] {
+    return [...this.#open].filter(([, { isOwned }]) => isOwned);
   }
 
   forEachWaiting(laterTopic: string, visit: (offset: number, dueAtMs: number) => void): void {

@@ -1,6 +1,7 @@
 /** Identifies a process, so that other nodes on the same machine can tell whether it lives (R12). */
 import { readFileSync, readlinkSync } from "node:fs";
 import { bootClockId } from "../../support/boot-clock.ts";
+import { codeOf } from "../../support/errors.ts";
 import type { ProcessIdentity } from "../../coordinator/coordinator.ts";
 
 /** null: there is no such process. "unreadable": nothing is known. */
@@ -29,7 +30,7 @@ export function readProcess(pid: number): ProcessState {
     text = readFileSync(`/proc/${pid}/stat`, "latin1");
   } catch (error) {
     // ESRCH: the process ended during the read. Other errors prove nothing.
-    const code = (error as NodeJS.ErrnoException).code;
+    const code = codeOf(error);
     return code === "ENOENT" || code === "ESRCH" ? null : "unreadable";
   }
   return parseStat(text);
@@ -40,7 +41,7 @@ export function ownIdentity(): ProcessIdentity {
   const own = readProcess(process.pid);
   return {
     kernelBootId: bootClockId(),
-    pidNamespace: textOr("", () => readlinkSync("/proc/self/ns/pid")),
+    pidNamespace: pidNamespace(),
     pid: process.pid,
     startTime: own === null || own === "unreadable" ? "" : own.startTime,
   };
@@ -54,11 +55,11 @@ export function isRunning(other: ProcessIdentity): boolean | null {
   return state === "unreadable" ? null : state !== null && !state.zombie && state.startTime === other.startTime;
 }
 
-function textOr(fallback: string, read: () => string): string {
+function pidNamespace(): string {
   try {
-    return read();
+    return readlinkSync("/proc/self/ns/pid");
   } catch (error) {
-    if (typeof (error as NodeJS.ErrnoException).code === "string") return fallback;
+    if (codeOf(error) !== "") return "";
     throw error;
   }
 }

@@ -26,7 +26,7 @@ export class CancelMarks {
       if (mark.below !== undefined)
         this.#ranges.unshift({ mark, key: mark.key === undefined ? null : Buffer.from(mark.key) });
       for (const [partition, offset] of mark.places ?? [])
-        this.#places.set(partition, (this.#places.get(partition) ?? new Map<number, ReadMark>()).set(offset, mark));
+        this.#places.getOrInsertComputed(partition, () => new Map()).set(offset, mark);
     }
   }
 

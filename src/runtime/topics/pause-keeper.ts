@@ -96,11 +96,8 @@ export class PauseKeeper {
   }
 
   marksOf(topic: string): CancelMarks {
-    const marks =
-      this.#marksByTopic.get(topic) ??
-      new CancelMarks(this.#marks.filter((mark) => mark.topic === topic && this.#work!.isCurrent(mark)));
-    this.#marksByTopic.set(topic, marks);
-    return marks;
+    const counts = (mark: CancelMark): boolean => mark.topic === topic && this.#work!.isCurrent(mark);
+    return this.#marksByTopic.getOrInsertComputed(topic, () => new CancelMarks(this.#marks.filter(counts)));
   }
 
   /** Resolves when this node next sees a mark added, confirmed or removed. */

@@ -55,9 +55,7 @@ export class TwinWatch {
         this.#apartSince.delete(topic);
         continue;
       }
-      const since = this.#apartSince.get(topic) ?? now;
-      this.#apartSince.set(topic, since);
-      if (now - since < APART_MS) continue;
+      if (now - this.#apartSince.getOrInsert(topic, now) < APART_MS) continue;
       messages.set(
         topic,
         `this node owns ${topic}:${alone}, but not its twin ${laterTopic}:${twinOf(alone, laterPartitions)}. So tasks ` +
