@@ -19,15 +19,15 @@ function elapsedMs(from: Moment, to: Moment): number {
 class Countdown {
   readonly #memory: Int32Array;
   readonly #counterField: number;
-  readonly #encodeDuration: number;
+  readonly #durationField: number;
   #counter = 0;
   #durationMs: number = NO_LIMIT;
   #from: Moment;
 
-  constructor(memory: Int32Array, counterField: number, encodeDuration: number, at: Moment) {
+  constructor(memory: Int32Array, counterField: number, durationField: number, at: Moment) {
     this.#memory = memory;
     this.#counterField = counterField;
-    this.#encodeDuration = encodeDuration;
+    this.#durationField = durationField;
     this.#from = at;
   }
 
@@ -39,7 +39,7 @@ class Countdown {
     const counter = Atomics.load(this.#memory, this.#counterField);
     if (counter !== this.#counter) {
       this.#counter = counter;
-      this.#durationMs = Atomics.load(this.#memory, this.#encodeDuration);
+      this.#durationMs = Atomics.load(this.#memory, this.#durationField);
       this.#from = previous;
     }
     return this.#durationMs !== NO_LIMIT && elapsedMs(this.#from, at) >= this.#durationMs;
