@@ -761,6 +761,25 @@ var init_outcome_errors = __esm(() => {
   OUTAGE = { retryAfterMs: null };
 });
 
+// src/api/violations.ts
+function choiceViolations(name, given, words) {
+  if (given === undefined || words.includes(given))
+    return [];
+  const expected = words.map((word) => `"${word}"`).join(", ");
+  return [`${name}: expected ${expected.replace(/, (?=[^,]*$)/, " or ")}, got ${shownField(given)}`];
+}
+function integerViolations(name, given, min, max) {
+  if (given === undefined || Number.isInteger(given) && isBetween(given, min, max))
+    return [];
+  return [`${name}: expected a whole number from ${min} to ${max}, got ${shownField(given)}`];
+}
+function isBetween(value, min, max) {
+  return typeof value === "number" && value >= min && value <= max;
+}
+var init_violations = __esm(() => {
+  init_values();
+});
+
 // src/api/batched.ts
 function batched(handler, options = {}) {
   const violations = violationsOf(handler, options);
@@ -887,9 +906,7 @@ function violationsOf(handler, options) {
   return Object.entries(options).flatMap(([key, value]) => {
     if (!Object.hasOwn(RANGES, key))
       return [`expected the options size and waitMs, got ${shownField(key)}`];
-    const [least, most] = RANGES[key];
-    const fits = value === undefined || Number.isInteger(value) && value >= least && value <= most;
-    return fits ? [] : [`${key}: expected a whole number from ${least} to ${most}, got ${shownField(value)}`];
+    return integerViolations(key, value, ...RANGES[key]);
   });
 }
 var RANGES, SUSPECTS_MAX = 200000, ONE_ATTEMPT = "batched: a task's last attempt runs alone, so attemptsMax 1 allows no batches; set it to 2 or more";
@@ -898,6 +915,7 @@ var init_batched = __esm(() => {
   init_values();
   init_clocked_signal();
   init_outcome_errors();
+  init_violations();
   RANGES = { size: [1, 1e5], waitMs: [0, 3600000] };
 });
 
@@ -938,7 +956,7 @@ function idempotencyKeyOf(reference) {
   return `sha256:${import_node_crypto.createHash("sha256").update(reference, "utf16le").digest("hex")}`;
 }
 function headerViolations(where, given) {
-  if (Object.prototype.toString.call(given) !== "[object Object]")
+  if (kindOf(given) !== "Object")
     return [`${where}: expected a plain object such as { authorization: "Bearer …" }`];
   return Object.entries(given).flatMap(([name, value]) => {
     if (!NAME.test(name))
@@ -987,6 +1005,7 @@ function recordHeader(task, name) {
 }
 var import_node_crypto, KEY_LENGTH_MAX = 255, NODE_KEYS, HALF_PAIR, NAME, VALUE, RESERVED;
 var init_headers = __esm(() => {
+  init_values();
   init_trace_context();
   import_node_crypto = require("node:crypto");
   NODE_KEYS = ["filter", "taskId", "order", "limits", "schedules"];
@@ -1551,7 +1570,7 @@ function readSettingsFile(path) {
   const decoder = new TextFileDecoder;
   return [...decoder.decode(bytes.subarray(0, length)), ...decoder.decode(null)].join("").replace(/^\ufeff+/, "");
 }
-var import_node_buffer2, import_node_fs, LineError, NotUtf8Error, HEAD_BYTES = 4, SETTINGS_BYTES_MAX = 1048576, NO_TEXT2;
+var import_node_buffer2, import_node_fs, NOT_UTF8 = "expected UTF-8, got other bytes (Windows-1252 or Latin-1?)", LineError, NotUtf8Error, HEAD_BYTES = 4, SETTINGS_BYTES_MAX = 1048576, NO_TEXT2;
 var init_text_file = __esm(() => {
   init_utf8();
   import_node_buffer2 = require("node:buffer");
@@ -1568,7 +1587,7 @@ var init_text_file = __esm(() => {
   NotUtf8Error = class NotUtf8Error extends LineError {
     got;
     constructor(line, got) {
-      super(line, "expected UTF-8, got other bytes (Windows-1252 or Latin-1?)");
+      super(line, NOT_UTF8);
       this.got = got;
     }
   };
@@ -2643,80 +2662,6 @@ function groupBy(items, keyOf) {
   return groups;
 }
 
-// src/task-log/partition-positions.ts
-var init_partition_positions = __esm(() => {
-  init_task_log();
-});
-
-// src/task-log/kafka/client/broker-health.ts
-function hostAndPort(address) {
-  const colon = address.lastIndexOf(":");
-  return { host: address.slice(0, colon).replace(/^\[(.*)\]$/, "$1"), port: Number(address.slice(colon + 1)) };
-}
-
-class BrokerHealth {
-  #configured;
-  #advertised = [];
-  #failedAtMs = new Map;
-  #reachedUntilMs = new Map;
-  #admittedBy = new Set;
-  #refusals = new Map;
-  #firstHungUpAtMs = new Map;
-  #hasWorked = false;
-  constructor(configured) {
-    this.#configured = configured;
-  }
-  get bootstrapList() {
-    const failedAtMs = (address) => this.#failedAtMs.get(address) ?? 0;
-    return [...new Set([...this.#configured, ...this.#advertised])].sort((a, b) => failedAtMs(a) - failedAtMs(b));
-  }
-  get quotasReached() {
-    const nowMs = performance.now();
-    return [...this.#reachedUntilMs].filter(([, untilMs]) => nowMs < untilMs).map(([quota]) => quota);
-  }
-  get hasWorked() {
-    return this.#hasWorked;
-  }
-  get refusals() {
-    const recent = [...this.#refusals].filter(([, { atMs }]) => performance.now() - atMs < REFUSED_MS);
-    return recent.map(([address, { cause }]) => `Kafka ${address}: ${cause}`);
-  }
-  isOnlyAdvertised(address) {
-    return !this.#configured.includes(address) && !this.#admittedBy.has(address);
-  }
-  advertised(addresses) {
-    this.#advertised = addresses;
-    for (const known of [this.#failedAtMs, this.#admittedBy, this.#refusals, this.#firstHungUpAtMs])
-      for (const address of known.keys())
-        if (!addresses.includes(address) && !this.#configured.includes(address))
-          known.delete(address);
-  }
-  admitted(address) {
-    this.#hasWorked = true;
-    this.#admittedBy.add(address);
-    this.#refusals.delete(address);
-    this.#firstHungUpAtMs.delete(address);
-  }
-  hungUp(address, beganAtMs) {
-    const firstAtMs = this.#firstHungUpAtMs.get(address) ?? performance.now();
-    this.#firstHungUpAtMs.set(address, firstAtMs);
-    return firstAtMs < beganAtMs;
-  }
-  refused(address, cause) {
-    this.#refusals.set(address, { cause, atMs: performance.now() });
-  }
-  failed(address) {
-    this.#failedAtMs.set(address, performance.now());
-  }
-  throttled(apiName, throttleMs) {
-    this.#reachedUntilMs.set(QUOTAS[apiName] ?? "request_percentage", performance.now() + throttleMs + QUOTA_REACHED_MS);
-  }
-}
-var QUOTA_REACHED_MS = 15000, REFUSED_MS = 30000, QUOTAS;
-var init_broker_health = __esm(() => {
-  QUOTAS = { Fetch: "consumer_byte_rate", Produce: "producer_byte_rate" };
-});
-
 // src/task-log/kafka/client/direct-request.ts
 function exchange2(broker, request) {
   const connection = broker.connectionPool.pool[request.waitsForRecords === true ? 1 : 0];
@@ -2813,6 +2758,9 @@ function readByPartition(payload, from, entryBytes, read) {
   }
   return at;
 }
+function asBuffer(bytes) {
+  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+}
 function readInt64(buffer, at) {
   const high = buffer.readInt32BE(at);
   if (high > MAX_HIGH_WORD || high < -MAX_HIGH_WORD)
@@ -2825,7 +2773,86 @@ var init_direct_request = __esm(() => {
   SMALL = 2 ** 30;
 });
 
+// src/task-log/partition-positions.ts
+var init_partition_positions = __esm(() => {
+  init_task_log();
+});
+
+// src/task-log/kafka/client/broker-health.ts
+function hostAndPort(address) {
+  const colon = address.lastIndexOf(":");
+  return { host: address.slice(0, colon).replace(/^\[(.*)\]$/, "$1"), port: Number(address.slice(colon + 1)) };
+}
+
+class BrokerHealth {
+  #configured;
+  #advertised = [];
+  #failedAtMs = new Map;
+  #reachedUntilMs = new Map;
+  #admittedBy = new Set;
+  #refusals = new Map;
+  #firstHungUpAtMs = new Map;
+  #hasWorked = false;
+  constructor(configured) {
+    this.#configured = configured;
+  }
+  get bootstrapList() {
+    const failedAtMs = (address) => this.#failedAtMs.get(address) ?? 0;
+    return [...new Set([...this.#configured, ...this.#advertised])].sort((a, b) => failedAtMs(a) - failedAtMs(b));
+  }
+  get quotasReached() {
+    const nowMs = performance.now();
+    return [...this.#reachedUntilMs].filter(([, untilMs]) => nowMs < untilMs).map(([quota]) => quota);
+  }
+  get hasWorked() {
+    return this.#hasWorked;
+  }
+  get refusals() {
+    const recent = [...this.#refusals].filter(([, { atMs }]) => performance.now() - atMs < REFUSED_MS);
+    return recent.map(([address, { cause }]) => `Kafka ${address}: ${cause}`);
+  }
+  isOnlyAdvertised(address) {
+    return !this.#configured.includes(address) && !this.#admittedBy.has(address);
+  }
+  advertised(addresses) {
+    this.#advertised = addresses;
+    for (const known of [this.#failedAtMs, this.#admittedBy, this.#refusals, this.#firstHungUpAtMs])
+      for (const address of known.keys())
+        if (!addresses.includes(address) && !this.#configured.includes(address))
+          known.delete(address);
+  }
+  admitted(address) {
+    this.#hasWorked = true;
+    this.#admittedBy.add(address);
+    this.#refusals.delete(address);
+    this.#firstHungUpAtMs.delete(address);
+  }
+  hungUp(address, beganAtMs) {
+    const firstAtMs = this.#firstHungUpAtMs.get(address) ?? performance.now();
+    this.#firstHungUpAtMs.set(address, firstAtMs);
+    return firstAtMs < beganAtMs;
+  }
+  refused(address, cause) {
+    this.#refusals.set(address, { cause, atMs: performance.now() });
+  }
+  failed(address) {
+    this.#failedAtMs.set(address, performance.now());
+  }
+  throttled(apiName, throttleMs) {
+    this.#reachedUntilMs.set(QUOTAS[apiName] ?? "request_percentage", performance.now() + throttleMs + QUOTA_REACHED_MS);
+  }
+}
+var QUOTA_REACHED_MS = 15000, REFUSED_MS = 30000, QUOTAS;
+var init_broker_health = __esm(() => {
+  QUOTAS = { Fetch: "consumer_byte_rate", Produce: "producer_byte_rate" };
+});
+
 // src/task-log/kafka/client/kafkajs-hooks.ts
+function request(broker, apiKey, definition, fields, parse = (answer) => answer) {
+  const protocol = broker.lookupRequest(apiKey, definition)(fields);
+  const decode = protocol.response.decode.bind(protocol.response);
+  return sendTo(broker, { ...protocol, response: { decode, parse: async (answer) => parse(answer) } });
+}
 function sendTo(broker, protocol) {
   return broker.connectionPool.send(protocol).catch((error) => failAt(broker, error));
 }
@@ -2848,13 +2875,15 @@ function newCluster(kafka) {
     });
   });
 }
-var import_kafkajs, import_errors15, NO_LEADER = -1;
+var import_kafkajs, import_errors15, API_KEY, ERROR, NO_LEADER = -1;
 var init_kafkajs_hooks = __esm(() => {
   init_partition_positions();
   init_broker_health();
   init_direct_request();
   import_kafkajs = require("kafkajs");
   import_errors15 = require("kafkajs/src/errors");
+  API_KEY = { metadata: 3, createTopics: 19, describeConfigs: 32 };
+  ERROR = { none: 0, unknownTopic: 3, noLeader: 5, topicForbidden: 29, topicExists: 36 };
 });
 
 // src/task-log/kafka/client/murmur2.ts
@@ -2875,7 +2904,7 @@ var SEED = 2538058380, FACTOR = 1540483477;
 
 // src/task-log/kafka/produce/outgoing-records.ts
 function partitionOfKey(key, partitions) {
-  return (murmur2(bufferOf(key)) & 2147483647) % partitions;
+  return (murmur2(typeof key === "string" ? Buffer.from(key) : asBuffer(key)) & 2147483647) % partitions;
 }
 function recordsByPartition(topic, records, partitionMetadata) {
   const existing = new Set(partitionMetadata.map(({ partitionId }) => partitionId));
@@ -2896,13 +2925,9 @@ function recordsByPartition(topic, records, partitionMetadata) {
     return partition;
   });
 }
-function bufferOf(bytes) {
-  if (typeof bytes === "string")
-    return Buffer.from(bytes);
-  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-}
 var import_kafkajs2, roundRobin;
 var init_outgoing_records = __esm(() => {
+  init_direct_request();
   init_kafkajs_hooks();
   import_kafkajs2 = require("kafkajs");
   roundRobin = import_kafkajs2.Partitioners.DefaultPartitioner();
@@ -3263,7 +3288,7 @@ class TopicWriter {
   #begin(all) {
     const { partitions, nextSequences } = this.#session;
     if (partitions.length === 0)
-      throw import_error.createErrorFromCode(LEADER_NOT_AVAILABLE);
+      throw import_error.createErrorFromCode(ERROR.noLeader);
     const unacknowledged = new Map;
     for (const [partition, records] of recordsByPartition(this.#topic, all, partitions)) {
       const firstSequence = nextSequences.get(partition) ?? 0;
@@ -3278,7 +3303,7 @@ class TopicWriter {
     const byLeader = groupBy(firsts, ({ partition }) => session.leaders.get(partition) ?? NO_LEADER);
     const answers = await Promise.allSettled([...byLeader].map(async ([nodeId, batches]) => {
       if (nodeId === NO_LEADER)
-        throw import_error.createErrorFromCode(LEADER_NOT_AVAILABLE);
+        throw import_error.createErrorFromCode(ERROR.noLeader);
       const leader = await cluster.findBroker({ nodeId: String(nodeId) });
       await this.#produce(leader, await producerIdOf(session, leader), batches, write);
     }));
@@ -3332,7 +3357,7 @@ function producerIdOf(session, broker) {
     throw error;
   });
 }
-var import_promises, import_error, REQUEST_LIMITS, LEADER_NOT_AVAILABLE = 5, NETWORK_EXCEPTION = 13, SEQUENCES, METADATA_MAX_AGE_MS = 300000, RETRY_FOR_MS = 12000, NEW_TOPIC_MS = 4000, BACKOFF_MIN_MS = 50, BACKOFF_MAX_MS = 1000;
+var import_promises, import_error, REQUEST_LIMITS, NETWORK_EXCEPTION = 13, SEQUENCES, METADATA_MAX_AGE_MS = 300000, RETRY_FOR_MS = 12000, NEW_TOPIC_MS = 4000, BACKOFF_MIN_MS = 50, BACKOFF_MAX_MS = 1000;
 var init_topic_writer = __esm(() => {
   init_errors();
   init_split();
@@ -3530,20 +3555,14 @@ var init_kafkajs_login = __esm(() => {
 // src/task-log/kafka/client/patient-metadata.ts
 async function patientMetadata(broker, topics, health) {
   const { allowAutoTopicCreation } = broker;
-  const protocol = broker.lookupRequest(METADATA_KEY, import_metadata.default)({ topics, allowAutoTopicCreation });
-  const decode = protocol.response.decode.bind(protocol.response);
-  const patient = {
-    ...protocol,
-    response: { decode, parse: async (answer) => usable(answer) }
-  };
-  const answer = await sendTo(broker, patient);
+  const answer = await request(broker, API_KEY.metadata, import_metadata.default, { topics, allowAutoTopicCreation }, usable);
   health.advertised(answer.brokers.map(formatAddress));
   return answer;
 }
 function usable(answer) {
   const topicMetadata = answer.topicMetadata.map((topic) => {
     const { topicErrorCode } = topic;
-    if (topicErrorCode === TOPIC_AUTHORIZATION_FAILED && answer.topicMetadata.length > 1)
+    if (topicErrorCode === ERROR.topicForbidden && answer.topicMetadata.length > 1)
       return { ...topic, topicErrorCode: 0, partitionMetadata: [] };
     if (topicErrorCode !== 0)
       throw import_error2.createErrorFromCode(topicErrorCode);
@@ -3551,7 +3570,7 @@ function usable(answer) {
   });
   return { ...answer, topicMetadata };
 }
-var import_error2, import_metadata, METADATA_KEY = 3, TOPIC_AUTHORIZATION_FAILED = 29;
+var import_error2, import_metadata;
 var init_patient_metadata = __esm(() => {
   init_address();
   init_kafkajs_hooks();
@@ -4229,12 +4248,13 @@ function parseAddress(value) {
 function isServer(address) {
   return (parseAddress(address)?.port ?? 0) > 0;
 }
-var import_node_net4, accept = (value) => ({ ok: true, value }), reject = (expected) => ({ ok: false, expected }), toggle, SPAN_MS_MAX = 100000000000000, moment, futureMoment, hostName, SERVERS = "host:port, with more of them after commas", HOST_ALONE, KAFKA_PORT = 9092, addressList;
+var import_node_net4, accept = (value) => ({ ok: true, value }), reject = (expected) => ({ ok: false, expected }), filePath, toggle, SPAN_MS_MAX = 100000000000000, moment, futureMoment, hostName, SERVERS = "host:port, with more of them after commas", HOST_ALONE, KAFKA_PORT = 9092, addressList;
 var init_option_types = __esm(() => {
   init_address();
   init_iso_time();
   init_quantities();
   import_node_net4 = require("node:net");
+  filePath = text("FILE", /\S/, "the path of a file");
   toggle = {
     placeholder: "",
     parse(raw) {
@@ -4341,11 +4361,10 @@ function isUrl(address) {
     return false;
   }
 }
-var path, secret, provider, url, extensions, kafkaOptions, PASSWORD, CLIENT, OF_SERVICE2, TOKEN_SOURCES;
+var secret, provider, url, extensions, kafkaOptions, PASSWORD, CLIENT, OF_SERVICE2, TOKEN_SOURCES;
 var init_kafka_options = __esm(() => {
   init_option();
   init_option_types();
-  path = text("FILE", /\S/, "the path of a file");
   secret = {
     placeholder: "TEXT",
     parse(raw) {
@@ -4358,7 +4377,7 @@ var init_kafka_options = __esm(() => {
   };
   provider = {
     placeholder: "MODULE",
-    parse: (raw) => typeof raw === "function" || path.parse(raw).ok ? { ok: true, value: raw } : { ok: false, expected: "the path of a module, or in code a function" },
+    parse: (raw) => typeof raw === "function" || filePath.parse(raw).ok ? { ok: true, value: raw } : { ok: false, expected: "the path of a module, or in code a function" },
     format: (value) => typeof value === "string" ? value : "a function"
   };
   url = {
@@ -4386,12 +4405,12 @@ var init_kafka_options = __esm(() => {
     },
     kafkaTls: entry("TLS", toggle, false, "speak TLS with the brokers; naming a CA or a certificate does so too"),
     kafkaCaFile: {
-      ...entry("CA_FILE", path, "", "PEM file with the CAs that sign the brokers' certificates"),
+      ...entry("CA_FILE", filePath, "", "PEM file with the CAs that sign the brokers' certificates"),
       defaultText: "the system's CAs"
     },
-    kafkaCertFile: entry("CERT_FILE", path, "", "PEM file with the client certificate for the brokers, and its chain"),
+    kafkaCertFile: entry("CERT_FILE", filePath, "", "PEM file with the client certificate for the brokers, and its chain"),
     kafkaKeyFile: {
-      ...entry("KEY_FILE", path, "", "PEM file with the key of that certificate"),
+      ...entry("KEY_FILE", filePath, "", "PEM file with the key of that certificate"),
       defaultText: "the certificate's file"
     },
     kafkaKeyPassword: entry("KEY_PASSWORD", secret, "", "password of that key, if it is encrypted"),
@@ -4404,10 +4423,10 @@ var init_kafka_options = __esm(() => {
     kafkaOauthScope: entry("OAUTH_SCOPE", text("TEXT"), "", "scopes to ask the token service for, with spaces between"),
     kafkaOauthAudience: entry("OAUTH_AUDIENCE", text("TEXT"), "", "audience to ask the token service for"),
     kafkaOauthCaFile: {
-      ...entry("OAUTH_CA_FILE", path, "", "PEM file with the CAs that sign the token service's certificate"),
+      ...entry("OAUTH_CA_FILE", filePath, "", "PEM file with the CAs that sign the token service's certificate"),
       defaultText: "the system's CAs"
     },
-    kafkaOauthTokenFile: entry("OAUTH_TOKEN_FILE", path, "", "file with a token, which another program renews"),
+    kafkaOauthTokenFile: entry("OAUTH_TOKEN_FILE", filePath, "", "file with a token, which another program renews"),
     kafkaOauthProvider: entry("OAUTH_PROVIDER", provider, "", "module whose default export is a function that returns a token; in code also the function itself"),
     kafkaOauthExtensions: entry("OAUTH_EXTENSIONS", extensions, {}, "SASL extensions to send with each token")
   };
@@ -4603,14 +4622,15 @@ function clientSettings(options) {
   if (!isJsonObject(options))
     throw new ConfigurationError([`createClient: expected { kafkaBrokers } or { node }, got ${safelyShown(options)}`]);
   const violations = Object.keys(options).filter((name) => !Object.hasOwn(OPTIONS, name)).map((name) => `unknown option ${shown(name)}; known are ${Object.keys(OPTIONS).join(", ")}`);
-  const entries = Object.entries(OPTIONS).map(([name, option]) => {
+  const entries = Object.entries(OPTIONS).map(([name, { type, default: fallback, secret }]) => {
     const given = options[name];
-    const value = given === undefined ? option.default : option.parse(given);
-    const got = () => option.isSecret ? "something else" : safelyShown(given);
-    const expected = () => typeof option.expected === "string" ? option.expected : option.expected(given);
-    if (value === undefined)
-      violations.push(`${name}: expected ${expected()}, got ${got()}`);
-    return [name, value];
+    if (given === undefined || given === fallback)
+      return [name, fallback];
+    const parsed = type.parse(given);
+    if (parsed.ok)
+      return [name, parsed.value];
+    violations.push(`${name}: expected ${parsed.expected}, got ${secret ? "something else" : safelyShown(given)}`);
+    return [name, fallback];
   });
   const settings = Object.fromEntries(entries);
   if (violations.length === 0)
@@ -4626,17 +4646,12 @@ function relationViolations(settings, options) {
     return ["expected adminToken or clientToken, got both"];
   return kafkaViolations(settings, new Set(Object.keys(options).filter((key) => options[key] !== undefined)), String);
 }
-function optionsOf(table) {
-  const entries = Object.entries(table).map(([name, { type, default: fallback, secret = false }]) => {
-    const option = {
-      default: fallback,
-      expected: (given) => type.parse(given).expected,
-      parse: (given) => given === fallback ? given : type.parse(given).value,
-      isSecret: secret
-    };
-    return [name, option];
-  });
-  return Object.fromEntries(entries);
+function option(fallback, expected, read) {
+  const parse = (given) => {
+    const value = read(given);
+    return value === undefined ? { ok: false, expected } : { ok: true, value };
+  };
+  return { default: fallback, type: { parse } };
 }
 function tokenOf2(given) {
   const token = textOf6(given)?.trim();
@@ -4653,7 +4668,7 @@ function safelyShown(given) {
 }
 function wholeNumber(byDefault, max) {
   const fits = (given) => Number.isInteger(given) && Number(given) >= 1 && Number(given) <= max;
-  return { default: byDefault, expected: `a whole number from 1 to ${max}`, parse: (n) => fits(n) ? n : undefined };
+  return option(byDefault, `a whole number from 1 to ${max}`, (given) => fits(given) ? given : undefined);
 }
 function hostOf(given) {
   const parsed = hostName.parse(given);
@@ -4683,21 +4698,19 @@ var init_options = __esm(() => {
   init_outbox();
   TIMEOUT = wholeNumber(30000, 86400000);
   TOKEN = {
-    default: "",
-    expected: "a text without spaces, or a function that returns it",
-    parse: (given) => typeof given === "function" ? given : tokenOf2(given),
-    isSecret: true
+    ...option("", "a text without spaces, or a function that returns it", (given) => typeof given === "function" ? given : tokenOf2(given)),
+    secret: true
   };
   OWN2 = {
-    node: { default: [], expected: "a URL like http://127.0.0.1:7480, or a list of them", parse: urlsOf },
+    node: option([], "a URL like http://127.0.0.1:7480, or a list of them", urlsOf),
     adminToken: TOKEN,
     clientToken: TOKEN,
-    httpCaFile: { default: "", expected: "the path of a file", parse: textOf6 },
-    httpServerName: { default: "", expected: "a host name", parse: hostOf },
+    httpCaFile: option("", "the path of a file", textOf6),
+    httpServerName: option("", "a host name", hostOf),
     timeoutMs: TIMEOUT,
     queueBytesMax: wholeNumber(QUEUE_BYTES_MAX, Number.MAX_SAFE_INTEGER)
   };
-  OPTIONS = { ...optionsOf(kafkaOptions), ...OWN2 };
+  OPTIONS = { ...kafkaOptions, ...OWN2 };
 });
 
 // src/client/nodes.ts
@@ -5005,7 +5018,8 @@ class Waits {
       };
       const timer = setTimeout(() => {
         const why = own.trouble === "" ? "" : ` (the last request: ${own.trouble})`;
-        end(new VouchError("unavailable", `no end of the task is known after ${timeoutMs} ms, and it may still run${why}`));
+        const message = `no end of the task is known after ${timeoutMs} ms, and it may still run${why}`;
+        end(new VouchError("unavailable", message));
       }, timeoutMs);
       const wait = { id: askedId(id), sinceMs: performance.now(), end };
       own.waits.add(wait);
@@ -5023,7 +5037,7 @@ class Waits {
     this.#topics.set(topic, own);
     for (await import_promises6.setTimeout(0);own.waits.size > 0; await import_promises6.setTimeout(PAUSE_MIN_MS2)) {
       const waits = [...own.waits];
-      for (const some of requestsOf(waits))
+      for (const some of split(waits, bytesOf4, REQUEST_LIMITS2))
         if (own.waits.size > 0)
           own.trouble = await this.#ask(topic, some);
       await own.wakeUp.wait(Math.min(PAUSE_MAX_MS3, (performance.now() - waits.at(-1).sinceMs) / 10));
@@ -5050,17 +5064,15 @@ class Waits {
     }
   }
 }
-function* requestsOf(waits) {
-  for (let from = 0, to = 0;from < waits.length; from = to) {
-    for (let bytes = 0;to < waits.length && to - from < IDS_MAX2 && bytes < BYTES_MAX; to++)
-      bytes += Buffer.byteLength(JSON.stringify(waits[to].id));
-    yield waits.slice(from, to);
-  }
+function bytesOf4({ id }) {
+  return Buffer.byteLength(JSON.stringify(id));
 }
-var import_promises6, IDS_MAX2 = 2000, BYTES_MAX = 900000, PAUSE_MIN_MS2 = 25, PAUSE_MAX_MS3 = 1000;
+var import_promises6, REQUEST_LIMITS2, PAUSE_MIN_MS2 = 25, PAUSE_MAX_MS3 = 1000;
 var init_waits = __esm(() => {
   init_errors();
+  init_split();
   import_promises6 = require("node:timers/promises");
+  REQUEST_LIMITS2 = { countMax: 2000, bytesMax: 900000 };
 });
 
 // src/client/client.ts
@@ -5128,10 +5140,10 @@ class Sender {
     return this.#ask(change.action, (nodes, deadlineMs) => (this.#changes ??= new Changes(nodes)).make(change, isStored, deadlineMs));
   }
   wait(topic, id, given = this.#timeoutMs) {
-    const timeoutMs = TIMEOUT.parse(given);
-    if (timeoutMs === undefined)
-      throw badInput("timeoutMs", String(TIMEOUT.expected), shown(given));
-    return this.#ask("wait", () => this.#waits.wait(checkedTopic(topic), checkedId(id, "id"), timeoutMs));
+    const timeout = TIMEOUT.type.parse(given);
+    if (!timeout.ok)
+      throw badInput("timeoutMs", timeout.expected, shown(given));
+    return this.#ask("wait", () => this.#waits.wait(checkedTopic(topic), checkedId(id, "id"), timeout.value));
   }
   async close() {
     this.#waits?.close();
@@ -5292,9 +5304,7 @@ var init_decode_json = __esm(() => {
 
 // src/api/policies.ts
 function policyViolations({ order, limits, taskId }) {
-  const found = [];
-  if (order !== undefined && order !== "key")
-    found.push(`order: expected "key", got ${shownField(order)}`);
+  const found = choiceViolations("order", order, ["key"]);
   if (limits !== undefined)
     found.push(...limitViolations("limits", limits, [...LIMIT_KEYS, "perKey"]));
   const perKey = isObject(limits) ? limits["perKey"] : undefined;
@@ -5321,20 +5331,17 @@ function limitViolations(name, given, keys) {
     return [`${expected}, got none of them`];
   const { concurrency, perSecond, burst } = given;
   for (const [key, count] of Object.entries({ concurrency, burst }))
-    if (count !== undefined && !(Number.isInteger(count) && isBetween(count, 1, COUNT_MAX)))
-      found.push(`${name}.${key}: expected a whole number from 1 to ${COUNT_MAX}, got ${shownField(count)}`);
+    found.push(...integerViolations(`${name}.${key}`, count, 1, COUNT_MAX));
   if (burst !== undefined && perSecond === undefined)
     found.push(`${name}.burst: expected perSecond beside it, got none`);
   if (perSecond !== undefined && !isBetween(perSecond, PER_SECOND_MIN, PER_SECOND_MAX))
     found.push(`${name}.perSecond: expected a number from ${PER_SECOND_MIN} to ${PER_SECOND_MAX}, got ${shownField(perSecond)}`);
   return found;
 }
-function isBetween(value, min, max) {
-  return typeof value === "number" && value >= min && value <= max;
-}
 var COUNT_MAX = 1e6, PER_SECOND_MIN = 0.00001, PER_SECOND_MAX = 1e6, LIMIT_KEYS;
 var init_policies = __esm(() => {
   init_values();
+  init_violations();
   LIMIT_KEYS = ["concurrency", "perSecond", "burst"];
 });
 
@@ -5473,12 +5480,12 @@ function scheduleViolations(given) {
       ...zoneViolations(schedule["timeZone"]),
       ...payloadViolations(schedule["payload"]),
       ...keyViolations(schedule["key"]),
-      ...overlapViolations(schedule["overlap"])
+      ...choiceViolations(".overlap", schedule["overlap"], ["allow", "skip"])
     ].map((violation) => `schedules.${name}${violation}`);
   });
 }
 function isPlain(value) {
-  return Object.prototype.toString.call(value) === "[object Object]";
+  return kindOf(value) === "Object";
 }
 function fieldsOf2(cron) {
   return cron.trim().split(/\s+/);
@@ -5521,11 +5528,6 @@ function keyViolations(key) {
     return [];
   return [`.key: expected a text of at most ${KEY_LENGTH_MAX2} characters, got ${shownField(key)}`];
 }
-function overlapViolations(overlap) {
-  if (overlap === undefined || overlap === "allow" || overlap === "skip")
-    return [];
-  return [`.overlap: expected "allow" or "skip", got ${shownField(overlap)}`];
-}
 function payloadViolations(payload) {
   try {
     const { length } = valueOf(payload);
@@ -5545,7 +5547,7 @@ function valueOf(payload = null) {
     const isNested = (Array.isArray(value) || isPlain(value)) && !ArrayBuffer.isView(given);
     if (isJson || isNested || Number.isFinite(value))
       return value;
-    const kind = typeof given === "number" ? given : Object.prototype.toString.call(given).slice(8, -1);
+    const kind = typeof given === "number" ? given : kindOf(given);
     throw new Error(`${name === "" ? "it" : JSON.stringify(name)} is ${kind}`);
   }));
 }
@@ -5553,6 +5555,7 @@ var import_types3, KEYS, NAME3, SCHEDULES_MAX = 100, CRON_LENGTH_MAX = 200, KEY_
 var init_schedules = __esm(() => {
   init_errors();
   init_values();
+  init_violations();
   init_cron();
   init_dialects();
   import_types3 = require("node:util/types");
@@ -5843,16 +5846,13 @@ function decisionInKey(key, group) {
   if (key?.at(-1) !== END)
     return null;
   const [text, start] = [readableTextOf(key), `${group} decision `];
-  try {
-    return text.startsWith(start) ? decisionIn(JSON.parse(text.slice(start.length))) : null;
-  } catch {
-    return null;
-  }
+  return text.startsWith(start) ? decisionIn(objectIn(text.slice(start.length))) : null;
 }
 var END = 125;
 var init_decision_key = __esm(() => {
   init_decisions();
   init_utf8();
+  init_values();
 });
 
 // src/tasks/later.ts
@@ -6360,12 +6360,8 @@ function violationsOf2(value, defaults) {
   if (!ON_UNKNOWN.includes(definition["onUnknown"])) {
     found.push(`onUnknown: expected "execute", "drop" or "park", got ${shownField(definition["onUnknown"])}; ` + "it says what happens to a task of which nobody knows whether it ran, and has no default");
   }
-  if (!["retry", "unknown", undefined].includes(definition["onError"]))
-    found.push(`onError: expected "retry" or "unknown", got ${shownField(definition["onError"])}`);
-  if (!["park", "drop", undefined].includes(definition["onConflict"]))
-    found.push(`onConflict: expected "park" or "drop", got ${shownField(definition["onConflict"])}`);
-  if (![...START_AT, undefined].includes(definition["startAt"]))
-    found.push(`startAt: expected "earliest", "latest" or "committed", got ${shownField(definition["startAt"])}`);
+  for (const [key, words] of Object.entries(CHOICES))
+    found.push(...choiceViolations(key, definition[key], words));
   const { schema } = definition;
   if (schema !== undefined && !isStandardSchema(schema))
     found.push(`schema: expected a Standard Schema of version 1, such as z.object({ … }) of zod 3.24 or later, got ${shownField(schema)}`);
@@ -6408,15 +6404,7 @@ function taskIdViolations(rule) {
   return [`taskId: expected "key", { header: "name" } or a function, got ${shownField(rule)}`];
 }
 function numberViolations(definition, defaults) {
-  const found = [];
-  for (const [key, [min, max]] of Object.entries(NUMBERS)) {
-    const value = definition[key];
-    if (value === undefined)
-      continue;
-    if (typeof value !== "number" || !Number.isInteger(value) || value < min || value > max) {
-      found.push(`${key}: expected a whole number from ${min} to ${max}, got ${shownField(value)}`);
-    }
-  }
+  const found = Object.entries(NUMBERS).flatMap(([key, range]) => integerViolations(key, definition[key], ...range));
   if (found.length > 0)
     return found;
   const back = definition["retryBackoffMs"] ?? defaults.retryBackoffMs;
@@ -6463,13 +6451,14 @@ function typeOf(definition, defaults, rank) {
     effectSettleMs: definition.effectSettleMs ?? defaults.effectSettleMs
   };
 }
-var SENDS_BEFORE_EFFECT, TASK_DEFAULTS, TOPIC_LENGTH_MAX = 242, LETTER_TOPIC_LENGTH_MAX = 249, LETTER_TOPICS, DURATION_MAX_MS = 86400000, OUTAGE_MAX_MS, DEDUP_WINDOW_MAX_MS, ATTEMPTS_MAX = 255, CONCURRENCY_MAX = 1e5, ON_UNKNOWN, START_AT, FUNCTIONS, NUMBERS, KEYS2;
+var SENDS_BEFORE_EFFECT, TASK_DEFAULTS, TOPIC_LENGTH_MAX = 242, LETTER_TOPIC_LENGTH_MAX = 249, LETTER_TOPICS, DURATION_MAX_MS = 86400000, OUTAGE_MAX_MS, DEDUP_WINDOW_MAX_MS, ATTEMPTS_MAX = 255, CONCURRENCY_MAX = 1e5, ON_UNKNOWN, CHOICES, FUNCTIONS, NUMBERS, KEYS2;
 var init_resolve = __esm(() => {
   init_errors();
   init_values();
   init_decode_json();
   init_policies();
   init_schedules();
+  init_violations();
   init_filter();
   init_schema();
   init_tick();
@@ -6490,7 +6479,11 @@ var init_resolve = __esm(() => {
   OUTAGE_MAX_MS = 2 ** 31 - 1;
   DEDUP_WINDOW_MAX_MS = 3650 * DURATION_MAX_MS;
   ON_UNKNOWN = ["execute", "drop", "park"];
-  START_AT = ["earliest", "latest", "committed"];
+  CHOICES = {
+    onError: ["retry", "unknown"],
+    onConflict: ["park", "drop"],
+    startAt: ["earliest", "latest", "committed"]
+  };
   FUNCTIONS = { execute: true, check: false, decode: false, filter: false, setup: false, close: false };
   NUMBERS = {
     concurrency: [1, CONCURRENCY_MAX],
@@ -6508,9 +6501,7 @@ var init_resolve = __esm(() => {
     "topic",
     "taskId",
     "onUnknown",
-    "onError",
-    "onConflict",
-    "startAt",
+    ...Object.keys(CHOICES),
     "order",
     "limits",
     "schedules",

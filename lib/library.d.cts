@@ -223,7 +223,7 @@ export declare function defineTasks<T = unknown, Topic extends string = string, 
 export declare type DefinitionOf<Tasks> = Tasks extends readonly (infer Definition)[] ? Definition : Tasks;
 
 /** How the doubts of this node ended. A doubt is a task that may have run before. */
-export declare interface DoubtsSettled {
+export declare class DoubtsSettled {
     attestedExecuted: number;
     waitedForHolder: number;
     checkedExecuted: number;
@@ -623,7 +623,7 @@ export declare interface NewTask<Payload = unknown> extends SendOptions {
 
 export declare type NodeConfig = OptionValues<typeof nodeOptions>;
 
-export declare interface NodeCounters {
+export declare class NodeCounters {
     delivered: number;
     discardedBatches: number;
     claimed: number;
@@ -933,22 +933,6 @@ export declare const nodeOptions: {
     kafkaOauthTokenFile: Option<string>;
     kafkaOauthProvider: Option<string | KafkaTokenProvider>;
     kafkaOauthExtensions: Option<Readonly<Record<string, string>>>;
-    nodeId: Option<string>;
-    cell: Option<string>;
-    dataDir: Option<string>;
-    peerListen: Option<Address>;
-    cellSecretFile: Option<string>;
-    insecure: Option<boolean>;
-    httpListen: Option<Address | null>;
-    adminTokenFile: Option<string>;
-    clientTokenFile: Option<string>;
-    httpCertFile: Option<string>;
-    httpKeyFile: Option<string>;
-    httpCaFile: Option<string>;
-    httpServerName: Option<string>;
-    advertiseHost: Option<string>;
-    logLevel: Option<"debug" | "error" | "info" | "warn">;
-    kafkaGroupId: Option<string>;
     zookeeper: Option<string>;
     zookeeperRoot: Option<string>;
     zookeeperAuth: Option<string>;
@@ -969,6 +953,22 @@ export declare const nodeOptions: {
     zookeeperCertFile: Option<string>;
     zookeeperKeyFile: Option<string>;
     zookeeperKeyPassword: Option<string>;
+    nodeId: Option<string>;
+    cell: Option<string>;
+    dataDir: Option<string>;
+    peerListen: Option<Address>;
+    cellSecretFile: Option<string>;
+    insecure: Option<boolean>;
+    httpListen: Option<Address | null>;
+    adminTokenFile: Option<string>;
+    clientTokenFile: Option<string>;
+    httpCertFile: Option<string>;
+    httpKeyFile: Option<string>;
+    httpCaFile: Option<string>;
+    httpServerName: Option<string>;
+    advertiseHost: Option<string>;
+    logLevel: Option<"debug" | "error" | "info" | "warn">;
+    kafkaGroupId: Option<string>;
     kafkaSessionMs: Option<number>;
     kafkaRebalanceMs: Option<number>;
     kafkaHeartbeatMs: Option<number>;
@@ -1994,7 +1994,7 @@ export declare interface TaskRun {
 export declare type Tasks = TaskDefinition | readonly TaskDefinition[];
 
 /** How many tasks were committed without running them again, by reason. */
-export declare interface TasksDropped {
+export declare class TasksDropped {
     redelivered: number;
     duplicate: number;
     checked: number;
@@ -2057,7 +2057,7 @@ export declare type TextOrInteger = string | number | bigint;
 
 /** Counters of one node since it started. They only rise. */
 /** These are counted for each topic. The node's numbers are their sums. */
-export declare interface TopicCounters {
+export declare class TopicCounters {
     started: number;
     executed: number;
     failedAttempts: number;
