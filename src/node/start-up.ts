@@ -150,7 +150,8 @@ export async function openParts(
     },
     log,
   });
-  const all = await retry(options, "the cell's topics", () => topics.open());
+  const { topics: all, letterTopics = [] } = await retry(options, "the cell's topics", () => topics.open());
+  hooks.names.letterTopics = letterTopics;
   know(all);
   const keptIds = await retry(options, "the cell's topics", () =>
     keepOldIds(coordinator, oldIds, own, options.journalIds),

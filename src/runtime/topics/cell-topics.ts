@@ -67,13 +67,13 @@ export class CellTopics {
    * Adds this node's topics to the list, and returns the whole list.
    * @throws ConfigurationError if a topic has another `laterTopic` than on the other nodes
    */
-  async open(): Promise<readonly CellTopic[]> {
+  async open(): Promise<TopicList> {
     const { coordinator, own } = this.#options;
-    const { topics } = await coordinator.changeTopicList((list) =>
+    const opened = await coordinator.changeTopicList((list) =>
       this.#withSelf(this.#settleTimes.raised(withLetterTopics(withTopics(list, own), own))),
     );
-    this.#version = versionOf(topics);
-    return topics;
+    this.#version = versionOf(opened.topics);
+    return opened;
   }
 
   /** Call this regularly. */
