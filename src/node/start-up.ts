@@ -232,7 +232,11 @@ export async function openParts(
     ...work,
     hasher,
     deaths,
-    edges: () => ({ ...endpoint.counters, staleBatches: consumption.staleBatches, timedOut: runner.counters.timedOut }),
+    edges: () =>
+      Object.assign({}, endpoint.counters, {
+        staleBatches: consumption.staleBatches,
+        timedOut: runner.counters.timedOut,
+      }),
     timers: [endpoint.sweeper, watchdog.timer],
     acceptPeers: () => identify(endpoint, options, settings),
   };

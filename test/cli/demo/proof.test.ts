@@ -1,6 +1,5 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import type { DoubtsSettled } from "../../../src/core/counters.ts";
 import { formatLine, parseLine, type EffectLine } from "../../../src/cli/demo/effect-record.ts";
 import {
   complaints,
@@ -103,7 +102,7 @@ describe("the judge", () => {
 
 describe("complaints about faults", () => {
   const faults: FaultCounts = { nodesAdded: 1, nodesKilled: 1, executingAtKill: 3 };
-  const doubts: DoubtsSettled = {
+  const doubts = {
     attestedExecuted: 1,
     waitedForHolder: 0,
     checkedExecuted: 0,
