@@ -1,10 +1,9 @@
 /** The services that answer a person and act for one. They are closed before the parts of the node. */
 import { Outbox } from "../client/outbox.ts";
 import type { OutgoingTask } from "../client/outgoing-task.ts";
-import { pauseOptions, type PauseRequest, runPause } from "./actions/pause-action.ts";
+import { pauseOptions, runPause } from "./actions/pause-action.ts";
 import { Decisions } from "./actions/decisions.ts";
-import type { ActionRunners } from "./actions/route.ts";
-import type { DecisionRequest } from "./actions/tally.ts";
+import type { ActionRunner } from "./actions/route.ts";
 import { FailedTasks } from "./failed/failed-tasks.ts";
 import { listingOf } from "./failed/listing-lag.ts";
 import { askCell } from "./task/cell-task.ts";
@@ -20,7 +19,10 @@ export class Operator implements AsyncDisposable {
   readonly watch: CellWatch;
   /** Takes the tasks that applications send through this node. */
   readonly outbox: Outbox<OutgoingTask>;
-  readonly runners: ActionRunners = {};
+  readonly act: ActionRunner = (request, signal) =>
+    request.action === "pause" || request.action === "resume"
+      ? runPause(pauseOptions(this.node), request, signal)
+      : this.decisions.run(request, signal);
   readonly #stack = new AsyncDisposableStack();
 
   constructor(node: StartedNode) {
@@ -36,15 +38,10 @@ export class Operator implements AsyncDisposable {
     });
     node.parts.schedules.attach((topic, ids) => this.decisions.hasOpenTick(topic, ids));
     this.#stack.defer(() => this.decisions.close());
-    const decide = (request: DecisionRequest, signal: AbortSignal) => this.decisions.run(request, signal);
-    this.runners.rerun = this.runners.close = this.runners.cancel = decide;
-    this.runners.reschedule = this.runners["cancel-waiting"] = this.runners.trigger = decide;
     this.results = new ResultSearch(node, this.decisions);
     this.outbox = new Outbox<OutgoingTask>(taskLog.producer());
     this.#stack.defer(() => this.outbox.abort("the node stops"));
     this.watch = this.#stack.use(new CellWatch(node));
-    this.runners.pause = this.runners.resume = (request: PauseRequest, signal: AbortSignal) =>
-      runPause(pauseOptions(node), request, signal);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

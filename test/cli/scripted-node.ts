@@ -23,8 +23,7 @@ export class ScriptedNode implements AsyncDisposable {
       const plain = { action, topic, dryRun, total: 0, sent: 0, outcomes: {}, tasks: [], state: "done", text: "Done." };
       for await (const line of script?.(request, signal) ?? [{}]) yield { ...plain, ...line } as ActionProgress;
     }
-    const runners = { rerun: run, close: run, cancel: run, trigger: run, pause: run, resume: run };
-    const operator = { node: { names: { topics: ["payments"] } }, runners } as unknown as Operator;
+    const operator = { node: { names: { topics: ["payments"] } }, act: run } as unknown as Operator;
     const actions: Route = { ...actionsRoute, answer: (call: Call) => actionsRoute.answer(call, operator) };
     this.#server = openHttp({
       listen: { host: "127.0.0.1", port: 0 },

@@ -1,7 +1,6 @@
 /** J14 and J16, with whole nodes in virtual time. Each run also has all invariants. */
 import { beforeAll, expect, test } from "bun:test";
 import { loadKeyHash } from "../../native-ish/key-hash.ts";
-import type { ActionRunner } from "../../src/admin/actions/route.ts";
 import { TaskOutcome } from "../../src/core/protocol/outcomes.ts";
 import { nodeIdOf } from "../../src/core/protocol/identity.ts";
 import type { Action, ActionProgress } from "../../src/inspect/actions.ts";
@@ -39,10 +38,11 @@ function inCell(nodes: number, body: (cell: Simulation) => void, timing = SHORT)
 /** Returns a function that waits for the last line. */
 function act(cell: Simulation, name: string, action: Action): () => ActionProgress {
   const { process, operator } = cell.nodes.get(name)!;
-  const run = operator!.runners[action.action] as ActionRunner<Action["action"]>;
   let lines: ActionProgress[] = [];
   const request = { ...action, topic: FIRST_TOPIC, by: `ann at ${cell.now}` };
-  process.enter(() => void (async () => (lines = await Array.fromAsync(run(request, new AbortController().signal))))());
+  process.enter(
+    () => void (async () => (lines = await Array.fromAsync(operator!.act(request, new AbortController().signal))))(),
+  );
   return () => (cell.until(() => lines.length > 0, 60_000), lines.at(-1)!);
 }
 

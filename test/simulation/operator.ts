@@ -4,7 +4,6 @@
  * nodes at once, acts on what a page showed seconds ago, and leaves in the middle. But the person never lies: the
  * words "happened" and "did not happen" were true at the last look.
  */
-import type { ActionRunner } from "../../src/admin/actions/route.ts";
 import type { Action, ActionProgress, ActionRequest } from "../../src/inspect/actions.ts";
 import type { FailedTask } from "../../src/inspect/failures.ts";
 import type { Operator } from "../../src/admin/operator.ts";
@@ -191,9 +190,8 @@ export class SimulatedOperator {
     const runAt = action === "reschedule" && { runAt: Date.parse(request.runAt) - BEGINS_AT_MS || 0 };
     const key = action === "cancel-waiting" && { key: request.key };
     history.add({ type: "action", at: time.now, ...who, state: "began", message: "", ids, ...runAt, ...key });
-    const run = (node.operator as Operator).runners[action] as ActionRunner<typeof action>;
     let last!: ActionProgress;
-    for await (last of run(request, stop.signal));
+    for await (last of (node.operator as Operator).act(request, stop.signal));
     const asAsked = [...Map.groupBy(last.tasks, ({ id }) => shortId(id))].flatMap(([id, results]) =>
       results.every(({ outcome }) => outcome === "cancelled" || outcome === "rescheduled") ? id : [],
     );

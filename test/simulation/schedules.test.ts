@@ -169,11 +169,11 @@ test("a paused topic gets no ticks, and the newest one after its resume", () => 
   inCell(1, { a: { cron: "*/10 * * * * *" } }, (cell) => {
     const { operator, process } = cell.nodes.get("a")!;
     const [request, { signal }] = [{ topic: "tasks", by: "ann", why: "repairs" }, new AbortController()];
-    process.enter(() => void Array.fromAsync(operator!.runners.pause!({ ...request, action: "pause" }, signal)));
+    process.enter(() => void Array.fromAsync(operator!.act({ ...request, action: "pause" }, signal)));
     cell.advance(36_000);
     expect(cell.nodes.get("a")!.running!.status()!.alarms).toEqual([]);
     const resume = { ...request, action: "resume", by: "bob" } as const;
-    process.enter(() => void Array.fromAsync(operator!.runners.resume!(resume, signal)));
+    process.enter(() => void Array.fromAsync(operator!.act(resume, signal)));
     cell.advance(10_000);
     expect(ran(cell)).toEqual([40, 50]);
   });

@@ -7,19 +7,14 @@ import type { NodeWith } from "../started-node.ts";
 
 interface Needs {
   readonly node: NodeWith<"names">;
-  readonly runners: ActionRunners;
+  readonly act: ActionRunner;
 }
 
 /**
  * Gets a valid request about a topic of the cell. Yields at least every two seconds, and ends when `signal` is aborted.
  * An error before the first line becomes the status of the answer, and a later one its last line.
  */
-export type ActionRunner<Name extends ActionRequest["action"]> = (
-  request: ActionRequest & { readonly action: Name },
-  signal: AbortSignal,
-) => AsyncIterable<ActionProgress>;
-
-export type ActionRunners = { [Name in ActionRequest["action"]]?: ActionRunner<Name> };
+export type ActionRunner = (request: ActionRequest, signal: AbortSignal) => AsyncIterable<ActionProgress>;
 
 /** These name each of their tasks. */
 const CLIENT_ACTIONS: readonly string[] = ["cancel", "reschedule"];
@@ -29,16 +24,14 @@ export const actionsRoute: Route<Needs> = {
   usage: "/actions",
   access: "act",
   forClients: true,
-  async answer(call, { node, runners }) {
+  async answer(call, { node, act }) {
     const request = readActionRequest(await call.request.bytes());
     if (call.isClient && !CLIENT_ACTIONS.includes(request.action))
       throw new HttpError(403, `${request.action}: expected the admin token, got the client token`);
     const { topics } = node.names;
     if (!topics.includes(request.topic))
       throw new HttpError(400, `no topic ${escapedJson(request.topic)} in this cell (it has ${topics.join(", ")})`);
-    const run = runners[request.action] as ActionRunner<ActionRequest["action"]> | undefined;
-    if (run === undefined) throw new HttpError(501, `this node cannot ${request.action}`);
-    return call.stream("application/x-ndjson", lines(run(request, call.signal)));
+    return call.stream("application/x-ndjson", lines(act(request, call.signal)));
   },
 };
 
