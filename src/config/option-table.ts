@@ -311,7 +311,7 @@ export const nodeOptions = {
     type: choice(["readable", "hashed"]),
     default: "readable",
     group: MEMORY,
-    description: "hashed: every task id is replaced by its SHA-256, also in logs and letters",
+    description: "hashed: every task id is replaced by its SHA-256, also in logs and dead letters",
   }),
   filterFalsePositiveRate: option({
     type: fraction(0, 0.5),

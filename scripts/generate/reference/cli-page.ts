@@ -109,10 +109,10 @@ const ROUTES: readonly (readonly [path: string, answer: string])[] = [
     "/history",
     "a page of tasks that ended. Takes `topic`, `outcome`, `since` and `until` (ISO 8601), and `newest` (a count)",
   ],
-  ["/task/story?id=…", "what all nodes know of a task, its time line, and its open records with their errors"],
+  ["/task/story?id=…", "what all nodes know of a task, its time line, and its unresolved records with their errors"],
   [
     "/failed",
-    "the groups of open dead and parked tasks. Takes `topic`. While `complete` is false, ask again. `counting`: the newest failures are missing",
+    "the groups of unresolved dead and parked tasks. Takes `topic`. While `complete` is false, ask again. `counting`: the newest failures are missing",
   ],
   ["/failed/tasks?topic=…", "a page of these tasks. Takes `group`, `limit`, and as `from` the last page's `next`"],
   [

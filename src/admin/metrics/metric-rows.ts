@@ -46,7 +46,7 @@ const COUNTERS: Readonly<Record<CounterName, readonly [name: string, help: strin
   claimed: ["vouch_claimed_total", "Tasks asked for"],
   granted: ["vouch_granted_total", "Tasks granted to this node"],
   started: ["vouch_started_total", "Handler starts, attempts included"],
-  doubts: ["vouch_doubts_total", "Tasks that entered the doubtful queue"],
+  doubts: ["vouch_doubts_total", "Tasks that came into doubt"],
   verdictsLost: ["vouch_verdicts_lost_total", "Verdicts that were outstanding when the leader changed"],
   staleVerdicts: ["vouch_stale_verdicts_total", "Verdicts refused: an old epoch, ownership or revoke"],
   heldAgain: ["vouch_held_again_total", "Granted, unstarted tasks put back by a new epoch or lease"],
@@ -131,8 +131,8 @@ export function metricRows(node: NodeStatus): MetricRow[] {
       "Partitions that cannot be read at the moment: no leader, no right, an open transaction",
       node.unreadable.length,
     ),
-    gauge("vouch_doubtful", "Tasks in the doubtful queue", core.doubtful),
-    gauge("vouch_checks_waiting", "Doubts whose check waits for a free handler slot", core.checksWaiting),
+    gauge("vouch_doubtful", "Tasks in doubt", core.doubtful),
+    gauge("vouch_checks_waiting", "Tasks in doubt whose check waits for a free handler slot", core.checksWaiting),
     gauge("vouch_oldest_doubt_seconds", "Age of the oldest doubt", core.oldestDoubtMs / 1_000),
     gauge("vouch_filter_fill", "Share of bits set in the open filter generation", core.filterFill),
     gauge(
@@ -160,7 +160,7 @@ export function metricRows(node: NodeStatus): MetricRow[] {
   }
   for (const key of keysOf(SETTLED)) {
     rows.push(
-      counter("vouch_doubts_settled_total", "Doubts by how they were settled", core.doubtsSettled[key], {
+      counter("vouch_doubts_settled_total", "Tasks in doubt, by how they were settled", core.doubtsSettled[key], {
         how: SETTLED[key],
       }),
     );
@@ -174,7 +174,9 @@ export function metricRows(node: NodeStatus): MetricRow[] {
   }
   for (const [event, count] of Object.entries(node.edges)) {
     rows.push(
-      counter("vouch_edge_events_total", "Links, limits and late handlers at the node's edges", count, { event }),
+      counter("vouch_edge_events_total", "Events of peer connections, discarded fetches and handler timeouts", count, {
+        event,
+      }),
     );
   }
   const leader = core.leaderStatus;

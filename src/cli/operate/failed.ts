@@ -24,7 +24,7 @@ const options = {
 
 export const failedCommand: Command = {
   name: "failed",
-  summary: "shows the dead and parked tasks that are open",
+  summary: "shows the unresolved dead and parked tasks",
   details: "It groups them by reason and error, and prints the commands that repair each group.",
   positionals: ["[topic]"],
   options,

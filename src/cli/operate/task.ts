@@ -30,7 +30,7 @@ export const taskCommand: Command = {
   name: "task",
   summary: "says what became of one task, and why",
   details:
-    "Name the task by its task id, or by its place in Kafka: topic:partition:offset. It shows the key, the payload, the runs and checks with their errors, the parent and the follow-ups. For a task that is dead, parked or delayed, it also shows the stack and the due time.",
+    "Name the task by its task id, or by its position in Kafka: topic:partition:offset. It shows the key, the payload, the runs and checks with their errors, the parent and the follow-ups. For a task that is dead, parked or delayed, it also shows the stack and the due time.",
   positionals: ["<task id>"],
   options,
   run: task,

@@ -58,7 +58,7 @@ const options = {
     type: text("FIELD,…", /./, "the names of columns"),
     default: "",
     group: GROUP,
-    description: "the columns of CSV that are sent as numbers; the others are texts",
+    description: "the columns of CSV that are sent as numbers; the others are strings",
     flagOnly: true,
   }),
   encoding: option({

@@ -21,7 +21,7 @@ export const actOptions = {
 };
 
 export const selectionOptions = {
-  all: switchFlag(WHICH, "all open dead and parked tasks of the topic"),
+  all: switchFlag(WHICH, "all unresolved dead and parked tasks of the topic"),
   error: textFlag(WHICH, "only those whose error contains this text"),
   group: textFlag(WHICH, "only those of this group of `vouch failed`"),
   asOf: option({
