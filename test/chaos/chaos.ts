@@ -65,6 +65,7 @@ const report = {
   longestStandstillFaults: standstills[HEALTHY_TOPIC]?.faults,
   standstills,
   drainsWithLongHandlers: verdict.drainsWithLongHandlers,
+  earlyAfterKill: verdict.earlyAfterKill,
   examples: Object.fromEntries(
     violations.flatMap(([name, tasks]) => (tasks.length > 0 ? [[name, tasks.slice(0, EXAMPLES)]] : [])),
   ),

@@ -183,6 +183,17 @@ test("a drain meets a long handler only if the handler runs on its node, from be
   expect(await drains(19_000, { type: "start", node: "node3", place: "0:0" }, 30_000, effect)).toBe(0);
 });
 
+test("an early retry is allowed, and counted, only if its node was killed right after an earlier pause of that task", async () => {
+  const story = (node: string, at: number): Story => [
+    ...throttledTask.slice(0, -1),
+    at,
+    { ...throttled, node } as Happening,
+    ...[60_000, start, throttled, 60_100, start, effect],
+  ];
+  const verdict = await verdictOn([story("node2", 49_500), story("node1", 49_500), story("node2", 47_000)]);
+  expect(verdict).toMatchObject({ earlyAfterKill: 1, violations: { impatient: [1, 2] } });
+});
+
 test("a record without tasks is not clean", async () => {
   expect((await verdictOn([])).clean).toBe(false);
 });

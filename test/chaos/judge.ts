@@ -8,6 +8,8 @@ const LANDING_MS = 3_300;
 const UNKNOWN_MAX = 3;
 /** Timers and the times in records are whole milliseconds. */
 const ROUNDING_MS = 10;
+/** A task that must wait is written to `<topic>.later`, and a commit says so, within this time. */
+const MOVE_MS = 2_000;
 /** A draining node hands its partitions on before a handler of this length ends. */
 const LONG_HANDLER_MS = 5_000;
 export const STANDSTILL_MAX_MS = 120_000;
@@ -138,11 +140,27 @@ function faultsDuring({ from, to }: Period, run: Circumstances): FaultPeriod[] {
   return run.faults.filter((fault) => fault.from <= to && fault.to >= from);
 }
 
-/** Only its node knows of a short pause. So a fault, which can move the partition, may end the pause. */
-function ignoresRetryAfter(task: History): boolean {
+/** The pauses that ended early. Only its node knows of a short one, so a fault, which can move the partition, may end it. */
+function pausesCutShort(task: History): Period[] {
   const isShort = ({ from, to }: Period): boolean => to - from < task.sent.retryAfterMs! - ROUNDING_MS;
-  return [...task.periods("throttled", "start"), ...task.periods("snoozed", "start")].some(
+  return [...task.periods("throttled", "start"), ...task.periods("snoozed", "start")].filter(
     (pause) => isShort(pause) && faultsDuring(pause, task.run).length === 0,
+  );
+}
+
+/**
+ * Whether the task's node was killed before `at`, right after the task had asked for a pause. That can leave two copies,
+ * each with its own wait (docs/concepts/guarantees.md, "Exact counts and waits").
+ */
+function mayHaveTwoCopies(task: History, at: number): boolean {
+  return [...task.all("throttled"), ...task.all("snoozed")].some((pause) =>
+    task.run.faults.some(
+      ({ name, hit, from }) =>
+        name.endsWith("kill") &&
+        hit.includes(pause.node) &&
+        from >= pause.at &&
+        from < Math.min(at, pause.at + MOVE_MS),
+    ),
   );
 }
 
@@ -161,7 +179,7 @@ const VIOLATIONS = {
   startedAgain: (task) =>
     task.repeats("start", (event) => reportsFailure(event) || checkSaysNo(event) || event.type === "rerun"),
   early: (task) => [...task.all("start"), ...task.all("check")].some(({ at }) => at < (task.sent.runAt ?? 0)),
-  impatient: ignoresRetryAfter,
+  impatient: (task) => pausesCutShort(task).some(({ from }) => !mayHaveTwoCopies(task, from)),
   abortedRan: (task) => task.has("aborted") && task.events.some(({ type }) => type !== "sent" && type !== "aborted"),
   deadWithEffect: (task) => task.has("dead") && task.has("effect") && !task.has("sent-back") && !task.has("rerun"),
   startedInPause: (task) =>
@@ -228,6 +246,8 @@ export interface Verdict {
   readonly standstills: Readonly<Record<string, Standstill>>;
   readonly stalls: readonly string[];
   readonly drainsWithLongHandlers: number;
+  /** How many tasks came before their `Retry-After` was over, after a kill during their move. */
+  readonly earlyAfterKill: number;
 }
 
 export async function judge(histories: AsyncIterable<readonly TaskEvent[]>, run: Circumstances): Promise<Verdict> {
@@ -240,6 +260,7 @@ export async function judge(histories: AsyncIterable<readonly TaskEvent[]>, run:
   const drains = new Set<FaultPeriod>();
   const policies = run.policies && new PolicyJudge(run.policies);
   let acknowledged = 0;
+  let earlyAfterKill = 0;
   for await (const events of histories) {
     const task = new History(events, run);
     policies?.add(events);
@@ -250,6 +271,7 @@ export async function judge(histories: AsyncIterable<readonly TaskEvent[]>, run:
     for (const name of names) if (VIOLATIONS[name](task)) violations[name].push(task.sent.task);
     (effectTimes[task.sent.topic] ??= []).push(...task.all("effect").map(({ at }) => at));
     for (const drain of drainsHeldUpBy(task)) drains.add(drain);
+    if (pausesCutShort(task).some(({ from }) => mayHaveTwoCopies(task, from))) earlyAfterKill++;
   }
   for (const name of names) violations[name].sort((a, b) => a - b);
   Object.assign(violations, policies?.violations());
@@ -273,6 +295,7 @@ export async function judge(histories: AsyncIterable<readonly TaskEvent[]>, run:
     standstills,
     stalls,
     drainsWithLongHandlers: drains.size,
+    earlyAfterKill,
   };
 }
 
