@@ -71,7 +71,7 @@ test("a new topic begins when each registered node knows it, also a node without
   await old.look();
   expect(old.begun).toEqual([["orders"]]);
   const one = cell.node("new", { topic: "mails" }, { topic: "orders" });
-  expect((await one.topics.open()).map(({ topic }) => topic)).toEqual(["orders", "mails"]);
+  expect((await one.topics.open()).topics.map(({ topic }) => topic)).toEqual(["orders", "mails"]);
   await one.look();
   expect(one.begun).toEqual([["orders"]]);
   await old.look();
@@ -105,7 +105,7 @@ async function afterRestartOfOldNode() {
   const cell = new Cell();
   await cell.node("new", { effectSettleMs: 60_000 }).topics.open();
   const old = cell.node("old", { effectSettleMs: 2_000 });
-  expect(await old.topics.open()).toMatchObject([{ effectSettleMs: 60_000 }]);
+  expect((await old.topics.open()).topics).toMatchObject([{ effectSettleMs: 60_000 }]);
   return { cell, old };
 }
 
@@ -214,4 +214,12 @@ test("a topic has a handler while a node with one is registered, or a node of an
   expect(unhandled("a/1", "b/1")).toEqual([]);
   expect(unhandled("a/1")).toEqual(["mails"]);
   expect(unhandled("a/1", "old/1")).toEqual([]);
+});
+
+test("a node knows at its start, before any poll, where an earlier deploy wrote dead letters", async () => {
+  const cell = new Cell();
+  await cell.node("old", { deadTopic: "old-letters" }).topics.open();
+  const { letterTopics = [] } = await cell.node("new", { deadTopic: "new-letters" }).topics.open();
+  const dead = letterTopics.filter(({ kind }) => kind === "dead");
+  expect(dead.map(({ name }) => name)).toEqual(["old-letters", "new-letters"]);
 });
