@@ -848,7 +848,7 @@ export declare interface NodeOptions {
     readonly remember?: NodeConfig["remember"];
     /** Topic that says how each task ended; created when it does not exist. Default: the name of the consumer group and .journal. */
     readonly journalTopic?: NodeConfig["journalTopic"];
-    /** Hashed: every task id is replaced by its SHA-256, also in logs and letters. Default: readable. */
+    /** Hashed: every task id is replaced by its SHA-256, also in logs and dead letters. Default: readable. */
     readonly journalIds?: NodeConfig["journalIds"];
     /** Share of new task ids that the filter takes for known ones; the journal then says that they are new. Default: 0.001. */
     readonly filterFalsePositiveRate?: NodeConfig["filterFalsePositiveRate"];
