@@ -2,10 +2,10 @@
 import { describe, expect, test } from "bun:test";
 import { Glob } from "bun";
 import { dirname, join, relative } from "node:path";
-import { NodeCounters, TopicCounters } from "../src/core/counters.ts";
+import { newCounters, newTopicCounters } from "../src/core/counters.ts";
 
 const ROOT = join(import.meta.dir, "..");
-const COUNTERS = new Set([new NodeCounters(), new TopicCounters()].flatMap(Object.keys));
+const COUNTERS = new Set(Object.keys({ ...newCounters(), ...newTopicCounters() }));
 
 /**
  * What each folder or file may import. If several entries match a file, the longest path counts. All but the core

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import packageJson from "../package.json" with { type: "json" };
 import { proofText } from "../src/cli/demo/report.ts";
-import { DoubtsSettled } from "../src/core/counters.ts";
+import { newSettled } from "../src/core/counters.ts";
 import { blocks, commandLines } from "./docs/markdown.ts";
 
 setDefaultTimeout(60_000);
@@ -62,7 +62,7 @@ test("the demo prints the output that README shows", () => {
     nodesAdded: 1,
     nodesKilled: 1,
     executingAtKill: 12,
-    doubts: new DoubtsSettled(),
+    doubts: newSettled(),
     complaints: [],
     notes: [],
   };

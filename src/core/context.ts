@@ -1,17 +1,22 @@
 import type { AlarmCode, CoreEffect } from "./protocol/effects.ts";
-import { type Incarnation, type PartitionId, incarnationOf } from "./protocol/identity.ts";
+import type { Incarnation, PartitionId } from "./protocol/identity.ts";
 import type { FirstRun } from "./protocol/rows.ts";
 import { inFrames } from "./protocol/message-size.ts";
 import type { PeerMessage } from "./protocol/messages.ts";
 import { logPlace, partitionOf, topicIndexOf } from "./protocol/identity.ts";
 import type { CoreSettings, TopicSettings } from "./protocol/settings.ts";
 import {
+  newCounters,
+  newDropped,
+  newSettled,
+  newTopicCounters,
+  totalsOf,
   type CoreCounters,
-  DoubtsSettled,
+  type NodeCounters,
+  type TopicCounters,
+  type DoubtsSettled,
   type DropReason,
-  NodeCounters,
-  TasksDropped,
-  TopicCounters,
+  type TasksDropped,
 } from "./counters.ts";
 import { Histogram, VERDICT_BOUNDS_MS } from "./histogram.ts";
 
@@ -21,11 +26,11 @@ export class Context {
   readonly topics: TopicSettings[];
   readonly incarnation: string;
   readonly random: () => number;
-  readonly counters = new NodeCounters();
+  readonly counters: NodeCounters = newCounters();
   /** By topic number. A topic that another node adds later has no handler here, and no entry. */
   readonly topicCounters: readonly TopicCounters[];
-  readonly settled = new DoubtsSettled();
-  readonly tasksDropped = new TasksDropped();
+  readonly settled: DoubtsSettled = newSettled();
+  readonly tasksDropped: TasksDropped = newDropped();
   readonly verdictTimes = new Histogram(VERDICT_BOUNDS_MS);
   effects: CoreEffect[] = [];
   /** The time of the current event, in milliseconds of the monotonic clock. */
@@ -35,17 +40,14 @@ export class Context {
   constructor(settings: CoreSettings, random: () => number, now: number) {
     this.settings = settings;
     this.topics = [...settings.topics];
-    this.topicCounters = settings.topics.map(() => new TopicCounters());
-    this.incarnation = incarnationOf(settings.nodeId, settings.bootId);
+    this.topicCounters = settings.topics.map(newTopicCounters);
+    this.incarnation = `${settings.nodeId}/${settings.bootId}`;
     this.random = random;
     this.now = now;
   }
 
   get totals(): CoreCounters {
-    const sums = new TopicCounters();
-    for (const topic of this.topicCounters)
-      for (const name of Object.keys(sums) as (keyof TopicCounters)[]) sums[name] += topic[name];
-    return Object.assign({}, this.counters, sums);
+    return totalsOf(this.counters, this.topicCounters);
   }
 
   countersOf(partitionId: PartitionId): TopicCounters {

@@ -19,7 +19,7 @@ import type { CellSecrets } from "./cell-secrets.ts";
 import { Connection, type ConnectionContext, type ConnectionOwner, type Origin } from "./connection.ts";
 import { helloTo, judgeHello, type ExpectedPeer, type Judgement, type PeerIdentity } from "./handshake.ts";
 import { Link } from "./link.ts";
-import { LinkCounters, type LinkSettings } from "./link-settings.ts";
+import { type LinkCounters, type LinkSettings, newLinkCounters } from "./link-settings.ts";
 
 const SWEEP_INTERVAL_MS = 210; // a little more than two ticks of an idle node
 const READ_SECRETS_EVERY_MS = 1_000;
@@ -52,7 +52,7 @@ export interface EndpointOptions {
 }
 
 export class PeerEndpoint {
-  readonly counters: LinkCounters = new LinkCounters();
+  readonly counters: LinkCounters = newLinkCounters();
   readonly #settings: LinkSettings;
   readonly #handlers: EndpointHandlers;
   readonly #listener: TCPSocketListener<Connection>;

@@ -24,20 +24,25 @@ export const defaultLinkSettings: LinkSettings = {
   closeFlushMs: 1_000,
 };
 
-export class LinkCounters {
-  accepted: number = 0;
-  dialled: number = 0;
-  handshakesRefused: number = 0; // connections that closed before their handshake was complete, for any reason
-  handshakeTimeouts: number = 0;
-  unauthenticatedRejected: number = 0;
-  proofsRefused: number = 0; // the other end had no secret of this node, or none at all
-  unsealedLinks: number = 0; // links that opened without a secret
-  protocolErrors: number = 0;
-  unsentOverflows: number = 0;
-  frameTimeouts: number = 0;
-  idleCloses: number = 0;
-  framesIn: number = 0;
-  framesOut: number = 0;
-  bytesIn: number = 0;
-  bytesOut: number = 0;
+const LINK_COUNTERS = {
+  accepted: 0,
+  dialled: 0,
+  handshakesRefused: 0, // connections that closed before their handshake was complete, for any reason
+  handshakeTimeouts: 0,
+  unauthenticatedRejected: 0,
+  proofsRefused: 0, // the other end had no secret of this node, or none at all
+  unsealedLinks: 0, // links that opened without a secret
+  protocolErrors: 0,
+  unsentOverflows: 0,
+  frameTimeouts: 0,
+  idleCloses: 0,
+  framesIn: 0,
+  framesOut: 0,
+  bytesIn: 0,
+  bytesOut: 0,
+};
+export type LinkCounters = typeof LINK_COUNTERS;
+
+export function newLinkCounters(): LinkCounters {
+  return { ...LINK_COUNTERS };
 }

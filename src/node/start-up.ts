@@ -232,11 +232,7 @@ export async function openParts(
     ...work,
     hasher,
     deaths,
-    edges: () =>
-      Object.assign({}, endpoint.counters, {
-        staleBatches: consumption.staleBatches,
-        timedOut: runner.counters.timedOut,
-      }),
+    edges: () => ({ ...endpoint.counters, staleBatches: consumption.staleBatches, timedOut: runner.counters.timedOut }),
     timers: [endpoint.sweeper, watchdog.timer],
     acceptPeers: () => identify(endpoint, options, settings),
   };

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { environmentName } from "../../config/option.ts";
 import { nodeOptions } from "../../config/option-table.ts";
 import type { Incarnation } from "../../core/protocol/identity.ts";
-import { DoubtsSettled } from "../../core/counters.ts";
+import { type DoubtsSettled, newSettled } from "../../core/counters.ts";
 import type { NodeStatus } from "../../inspect/node-status.ts";
 import { askUrl } from "../../inspect/cell-status.ts";
 import { ownCommand } from "../own-process.ts";
@@ -111,7 +111,7 @@ export class DemoCell implements AsyncDisposable {
   }
 
   doubts(): DoubtsSettled {
-    const sum = new DoubtsSettled();
+    const sum = newSettled();
     for (const { core } of this.#samples.values()) {
       for (const key of Object.keys(sum) as (keyof DoubtsSettled)[]) sum[key] += core.doubtsSettled[key];
     }

@@ -96,8 +96,11 @@ export class PauseKeeper {
   }
 
   marksOf(topic: string): CancelMarks {
-    const counts = (mark: CancelMark): boolean => mark.topic === topic && this.#work!.isCurrent(mark);
-    return this.#marksByTopic.getOrInsertComputed(topic, () => new CancelMarks(this.#marks.filter(counts)));
+    const marks =
+      this.#marksByTopic.get(topic) ??
+      new CancelMarks(this.#marks.filter((mark) => mark.topic === topic && this.#work!.isCurrent(mark)));
+    this.#marksByTopic.set(topic, marks);
+    return marks;
   }
 
   /** Resolves when this node next sees a mark added, confirmed or removed. */

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { NodeCounters, TopicCounters } from "../../../src/core/counters.ts";
+import { newCounters, totalsOf } from "../../../src/core/counters.ts";
 import { Histogram, RUN_BOUNDS_MS } from "../../../src/core/histogram.ts";
 import { NodeMetrics } from "../../../src/admin/metrics/metrics.ts";
 import { coreStatus, nodeStatus, topicStatus, vitals } from "../../inspect/node-fixture.ts";
@@ -66,9 +66,7 @@ describe("metrics", () => {
   });
 
   test("limits that were never reached are exported with the value 0", async () => {
-    const found = samples(
-      await metrics().scrape(nodeStatus({}, { counters: Object.assign(new NodeCounters(), new TopicCounters()) })),
-    );
+    const found = samples(await metrics().scrape(nodeStatus({}, { counters: totalsOf(newCounters(), []) })));
     for (const limit of [
       "deltaLogMax",
       "doubtfulMax",

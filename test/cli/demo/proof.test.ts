@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
+import type { DoubtsSettled } from "../../../src/core/counters.ts";
 import { formatLine, parseLine, type EffectLine } from "../../../src/cli/demo/effect-record.ts";
 import {
   complaints,
@@ -102,7 +103,7 @@ describe("the judge", () => {
 
 describe("complaints about faults", () => {
   const faults: FaultCounts = { nodesAdded: 1, nodesKilled: 1, executingAtKill: 3 };
-  const doubts = {
+  const doubts: DoubtsSettled = {
     attestedExecuted: 1,
     waitedForHolder: 0,
     checkedExecuted: 0,

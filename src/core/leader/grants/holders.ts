@@ -87,7 +87,9 @@ export class Holders {
     const asked = isHere ? holder : leader.owners.of(partitionId).incarnation;
     if (!leader.connected(asked)) return;
     const item = { partitionId, offset, grantNumber: this.#grantNumberHere(table, offset), revoke: revoke && isHere };
-    this.#outgoing.getOrInsert(asked, []).push(item);
+    const items = this.#outgoing.get(asked);
+    if (items === undefined) this.#outgoing.set(asked, [item]);
+    else items.push(item);
   }
 
   /** Grant numbers start again in each epoch. An old one would make the holder ignore new grants, so 0 is sent instead. */

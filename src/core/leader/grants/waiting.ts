@@ -23,7 +23,9 @@ export class Waiting {
       byNode = new Map();
       this.#nodes.set(partitionId, offset, byNode);
     }
-    byNode.getOrInsert(asker, new Set()).add(askerPartitionId);
+    const partitionIds = byNode.get(asker);
+    if (partitionIds === undefined) byNode.set(asker, new Set([askerPartitionId]));
+    else partitionIds.add(askerPartitionId);
   }
 
   wake(partitionId: PartitionId, offset: number): void {
@@ -38,8 +40,9 @@ export class Waiting {
   }
 
   nudge(node: Incarnation, partitionIds: Iterable<PartitionId>): void {
-    const known = this.#nudges.getOrInsert(node, new Set());
+    const known = this.#nudges.get(node) ?? new Set<PartitionId>();
     for (const partitionId of partitionIds) known.add(partitionId);
+    this.#nudges.set(node, known);
   }
 
   takeNudges(): ReadonlyMap<Incarnation, ReadonlySet<PartitionId>> {
