@@ -223,7 +223,7 @@ export declare function defineTasks<T = unknown, Topic extends string = string, 
 export declare type DefinitionOf<Tasks> = Tasks extends readonly (infer Definition)[] ? Definition : Tasks;
 
 /** How the doubts of this node ended. A doubt is a task that may have run before. */
-export declare class DoubtsSettled {
+export declare const DOUBTS_SETTLED: {
     attestedExecuted: number;
     waitedForHolder: number;
     checkedExecuted: number;
@@ -232,7 +232,9 @@ export declare class DoubtsSettled {
     committed: number;
     regranted: number;
     byPolicy: number;
-}
+};
+
+export declare type DoubtsSettled = typeof DOUBTS_SETTLED;
 
 export declare interface DoubtView {
     readonly ageMs: number;
@@ -621,9 +623,7 @@ export declare interface NewTask<Payload = unknown> extends SendOptions {
     readonly payload: Payload;
 }
 
-export declare type NodeConfig = OptionValues<typeof nodeOptions>;
-
-export declare class NodeCounters {
+export declare const NODE_COUNTERS: {
     delivered: number;
     discardedBatches: number;
     claimed: number;
@@ -643,7 +643,11 @@ export declare class NodeCounters {
     unexpectedSeen: number;
     refusedMessages: number;
     limitHits: Record<string, number>;
-}
+};
+
+export declare type NodeConfig = OptionValues<typeof nodeOptions>;
+
+export declare type NodeCounters = typeof NODE_COUNTERS;
 
 export declare interface NodeEnd {
     /** True if the node's handlers ended, the node committed, and it left the group. */
@@ -1994,7 +1998,7 @@ export declare interface TaskRun {
 export declare type Tasks = TaskDefinition | readonly TaskDefinition[];
 
 /** How many tasks were committed without running them again, by reason. */
-export declare class TasksDropped {
+export declare const TASKS_DROPPED: {
     redelivered: number;
     duplicate: number;
     checked: number;
@@ -2002,7 +2006,9 @@ export declare class TasksDropped {
     passedBy: number;
     filtered: number;
     cancelled: number;
-}
+};
+
+export declare type TasksDropped = typeof TASKS_DROPPED;
 
 export declare type TaskState = (typeof TASK_STATES)[number];
 
@@ -2055,9 +2061,8 @@ export declare interface TestSendOptions extends SendOptions {
 /** A whole number stands for its digits: 17 and "17" are the same. */
 export declare type TextOrInteger = string | number | bigint;
 
-/** Counters of one node since it started. They only rise. */
 /** These are counted for each topic. The node's numbers are their sums. */
-export declare class TopicCounters {
+export declare const TOPIC_COUNTERS: {
     started: number;
     executed: number;
     failedAttempts: number;
@@ -2066,7 +2071,9 @@ export declare class TopicCounters {
     dead: number;
     parked: number;
     later: number;
-}
+};
+
+export declare type TopicCounters = typeof TOPIC_COUNTERS;
 
 /** `concurrency` and `perSecond` hold for the topic in the whole cell. */
 export declare interface TopicLimits extends Limit {
