@@ -38,6 +38,7 @@ const servers = take(/^test\/(?!simulation\/).*(kafka|zookeeper|servers)/);
 const processes = take(
   /cli\/(application|demo|dev|run|cli|bun-variables|bad-|misread)|releases\/|several-processes|slow-member|conformance/,
 );
+const pure = take(/^test\/(core|scenarios|model|wire|native-ish|inspect)\//);
 const fast = take(/./);
 
 const dependOnBroker = [...e2e, ...servers, ...longTests].filter((file) =>
@@ -45,7 +46,9 @@ const dependOnBroker = [...e2e, ...servers, ...longTests].filter((file) =>
 );
 
 function having(text: string): string[] {
-  return [...e2e, ...servers, ...processes, ...fast].filter((file) => readFileSync(file, "utf8").includes(text));
+  return [...e2e, ...servers, ...processes, ...pure, ...fast].filter((file) =>
+    readFileSync(file, "utf8").includes(text),
+  );
 }
 
 /** `test:long` runs the tests that have this tag in their titles, and the gate runs all others. */
@@ -57,18 +60,24 @@ export const EXECUTABLE = join(import.meta.dir, "../.cache/executable/vouch");
 
 const TEST = ["test", "--timeout=240000"];
 const IN_TWO = [...TEST, "--parallel=2"];
-/** Each of the two processes starts its servers once for all its files. */
-const SHARING_SERVERS = [...IN_TWO, "--no-isolate"];
+/** Each of the two processes loads and compiles the source, and starts its servers, once for all its files. */
+const SHARING = [...IN_TWO, "--no-isolate"];
 
 /**
- * `fast` computes, so it runs alone; its third process fills the gaps. The others often wait for sessions and leases to
- * end. Two lanes of them fill two cores: with a third, nodes are starved for longer than the tests' leases.
+ * `pure` and `fast` compute, so each runs alone. A third process fills the gaps of `fast`. The others often wait for
+ * sessions and leases to end. Two lanes of them fill two cores: with a third, nodes are starved for longer than the
+ * tests' leases.
  */
 export const GATE: readonly (readonly Lane[])[] = [
-  [[{ ...quick("fast", [...TEST, "--parallel=3"], fast), needsNoServers: true }]],
   [
-    [quick("e2e", SHARING_SERVERS, e2e), { ...quick("processes", IN_TWO, processes), needsNoServers: true }],
-    [quick("cases", [...TEST, "--max-concurrency=2"], cases), quick("servers", SHARING_SERVERS, servers)],
+    [
+      { ...quick("pure", SHARING, pure), needsNoServers: true },
+      { ...quick("fast", [...TEST, "--parallel=3"], fast), needsNoServers: true },
+    ],
+  ],
+  [
+    [quick("e2e", SHARING, e2e), { ...quick("processes", IN_TWO, processes), needsNoServers: true }],
+    [quick("cases", [...TEST, "--max-concurrency=2"], cases), quick("servers", SHARING, servers)],
   ],
 ];
 
@@ -82,7 +91,7 @@ function script(name: string, limitMinutes: number, ...argv: readonly string[]):
 
 function onKafka(name: string, version: string): Part {
   const environment = { TEST_KAFKA_VERSION: version };
-  return { name, argv: SHARING_SERVERS, files: dependOnBroker, environment, limitMinutes: 30 };
+  return { name, argv: SHARING, files: dependOnBroker, environment, limitMinutes: 30 };
 }
 
 /** Only the lanes of one stage can share two cores: the other parts judge speed, or compute on both. */
@@ -96,9 +105,9 @@ export const LONG: readonly (readonly Lane[])[] = [
     ],
   ],
   [
-    [{ name: "long-tests", argv: SHARING_SERVERS, files: longTests, limitMinutes: 60 }, onKafka("kafka-3.9", "3.9.1")],
+    [{ name: "long-tests", argv: SHARING, files: longTests, limitMinutes: 60 }, onKafka("kafka-3.9", "3.9.1")],
     [
-      { name: "tagged-tests", argv: SHARING_SERVERS, files: having(TAG), titles: TAGGED, limitMinutes: 40 },
+      { name: "tagged-tests", argv: SHARING, files: having(TAG), titles: TAGGED, limitMinutes: 40 },
       onKafka("kafka-4.4", "4.4.0"),
       script("images", 20, "test/image/main.ts"),
     ],
