@@ -188,7 +188,12 @@ test("an early retry is allowed, and counted, only if its node was killed right 
     ...throttledTask.slice(0, -1),
     at,
     { ...throttled, node } as Happening,
-    ...[60_000, start, throttled, 60_100, start, effect],
+    60_000,
+    start,
+    throttled,
+    60_100,
+    start,
+    effect,
   ];
   const verdict = await verdictOn([story("node2", 49_500), story("node1", 49_500), story("node2", 47_000)]);
   expect(verdict).toMatchObject({ earlyAfterKill: 1, violations: { impatient: [1, 2] } });
