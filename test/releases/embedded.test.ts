@@ -1,13 +1,13 @@
 import { describe, expect, test } from "bun:test";
 import { readTopicOf } from "../support/read-topic.ts";
-import { type PaymentCell, RELEASES } from "./cell.ts";
+import type { PaymentCell } from "./cell.ts";
 import { expectOpensWhole, expectPaidOnce, FIXTURES, lettersIn, namesToPay } from "./opens-whole.ts";
 import { type Fixture, nameOf, restore } from "./stored.ts";
 
 const TEST_MS = 180_000;
 
 for (const fixture of FIXTURES) {
-  const mark = fixture.end === "drained" && fixture.release !== RELEASES.at(-1) ? " [long]" : "";
+  const mark = fixture.end === "drained" ? " [long]" : "";
   test.concurrent(
     `the embedded files of ${nameOf(fixture)} open whole: each task is paid once, and the letters stay${mark}`,
     () => expectOpensWhole(fixture, null),

@@ -50,7 +50,7 @@ test.concurrent.each([
   expect((await journal.read(0, 0)).records.map(({ value }) => String(value))).toEqual(["first", "second"]);
 });
 
-test.concurrent("a write fails for some seconds, and then gets no answer: it is still tried again", async () => {
+test.concurrent("a write fails for some seconds, and then gets no answer: it is still tried again [long]", async () => {
   const relay = relays["BOTH"]!;
   await topicWith("both", "first");
   await using log = open([relay.brokers]);

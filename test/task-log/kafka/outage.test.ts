@@ -146,7 +146,7 @@ test("the consumer continues by itself after the broker was killed and restarted
   for (const partition of [0, 1]) expect(contiguous(recorder, partition)).toBe(true);
 });
 
-test("while the broker is silent a commit ends as unknown, and a record that is sent again is written once", async () => {
+test("while the broker is silent a commit ends as unknown, and a record that is sent again is written once [long]", async () => {
   await using log = closing(open());
   await log.admin().createTopic("silent", 1);
   const producer = log.producer();
