@@ -8,12 +8,11 @@ import type {
   TaskLog,
   TaskProducer,
 } from "../../../src/task-log/task-log.ts";
-import { type KafkaServer, startKafka } from "../../support/servers/kafka.ts";
+import { sharedServers } from "../../support/cluster-servers.ts";
 import { quickOptions, Recorder } from "./recorder.ts";
 
 setDefaultTimeout(240_000);
 
-let kafka: KafkaServer;
 let log: TaskLog;
 let admin: TaskAdmin;
 let producer: TaskProducer;
@@ -22,7 +21,7 @@ let started: TaskConsumer[] = [];
 let topicNumber = 0;
 
 beforeAll(async () => {
-  kafka = await startKafka();
+  const { kafka } = await sharedServers();
   log = openKafkaTaskLog({ brokers: [kafka.brokers], clientId: "test", onWarning: () => undefined });
   admin = log.admin();
   producer = log.producer();
@@ -38,7 +37,6 @@ afterEach(async () => {
 afterAll(async () => {
   await plain.disconnect();
   await log.close();
-  await kafka.stop();
 }, 30_000);
 
 async function newTopic(partitions: number): Promise<string> {

@@ -6,9 +6,9 @@ import { runHere } from "../../cli/run-here.ts";
 import { ROOT } from "../../support/cluster-node.ts";
 import { createTopics } from "../../support/foreign-client.ts";
 import { AUTHORIZER, forbid } from "../../support/rights.ts";
+import { sharedServers } from "../../support/cluster-servers.ts";
 import { type KafkaServer, startKafka } from "../../support/servers/kafka.ts";
 import { startProcess, temporaryFolder, waitUntil } from "../../support/servers/processes.ts";
-import { startZooKeeper } from "../../support/servers/zookeeper.ts";
 import { olderBroker } from "./older-broker.ts";
 import { VOUCH } from "../../support/program.ts";
 
@@ -24,7 +24,7 @@ let company: Admin;
 beforeAll(async () => {
   const properties = { ...AUTHORIZER, "offset.metadata.max.bytes": "1024", "unclean.leader.election.enable": "true" };
   kafka = stack.use(await startKafka({ properties }));
-  zookeeper = stack.use(await startZooKeeper()).address;
+  zookeeper = (await sharedServers()).zookeeper.address;
   folder = stack.use(await temporaryFolder("vouch-start")).path;
   company = new Kafka({ brokers: [kafka.brokers], logLevel: logLevel.NOTHING }).admin();
   await company.connect();
