@@ -24,9 +24,9 @@ export type Lane = readonly Part[];
 
 const untaken = new Set([...new Glob("test/**/*.test.ts").scanSync(".")].sort());
 
-/** A file belongs to the first call that matches it. */
-function take(pattern: RegExp): string[] {
-  const files = [...untaken].filter((file) => pattern.test(file));
+/** A file belongs to the first call that matches its path, or else its text. */
+function take(path: RegExp, text?: RegExp): string[] {
+  const files = [...untaken].filter((file) => path.test(file) || text?.test(readFileSync(file, "utf8")));
   for (const file of files) untaken.delete(file);
   return files;
 }
@@ -38,7 +38,8 @@ const servers = take(/^test\/(?!simulation\/).*(kafka|zookeeper|servers)/);
 const processes = take(
   /cli\/(application|demo|dev|run|cli|bun-variables|bad-|misread)|releases\/|several-processes|slow-member|conformance/,
 );
-const pure = take(/^test\/(core|scenarios|model|wire|native-ish|inspect)\//);
+/** These replace clocks, timers or other global state. */
+const isolated = take(/^test\/simulation\//, /useFakeTimers|setSystemTime|spyOn|otel-sdk|process\.env\[.*\] = /);
 const fast = take(/./);
 
 const dependOnBroker = [...e2e, ...servers, ...longTests].filter((file) =>
@@ -46,7 +47,7 @@ const dependOnBroker = [...e2e, ...servers, ...longTests].filter((file) =>
 );
 
 function having(text: string): string[] {
-  return [...e2e, ...servers, ...processes, ...pure, ...fast].filter((file) =>
+  return [...e2e, ...servers, ...processes, ...isolated, ...fast].filter((file) =>
     readFileSync(file, "utf8").includes(text),
   );
 }
@@ -56,33 +57,53 @@ const TAG = "[long]";
 const TAGGED = /\[long\]/;
 const UNTAGGED = /^(?!.*\[long\])/;
 
+/** These files take about half a minute or more. They start first, so that no process is left alone with one. */
+export const SLOW = /\/(models|checkpoints|traffic|misbehaving|releases\/embedded|broker-limits|page-servers)\.test/;
+
 export const EXECUTABLE = join(import.meta.dir, "../.cache/executable/vouch");
 
 const TEST = ["test", "--timeout=240000"];
 const IN_TWO = [...TEST, "--parallel=2"];
+const IN_THREE = [...TEST, "--parallel=3"];
 /** Each of the two processes loads and compiles the source, and starts its servers, once for all its files. */
 const SHARING = [...IN_TWO, "--no-isolate"];
 
 /**
- * `pure` and `fast` compute, so each runs alone. A third process fills the gaps of `fast`. The others often wait for
+ * A node of the gate lives for seconds, too short to profit from the optimizing compilers. So they wait ten times as
+ * long as by default, which saves a sixth of a node's processor time. `test:long` keeps the defaults.
+ */
+const LATE_COMPILERS = {
+  BUN_JSC_thresholdForOptimizeAfterWarmUp: "10000",
+  BUN_JSC_thresholdForOptimizeAfterLongWarmUp: "10000",
+  BUN_JSC_thresholdForOptimizeSoon: "10000",
+  BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "640000",
+};
+
+/**
+ * `fast` and `isolated` compute, so each runs alone, and a third process fills its gaps. The others often wait for
  * sessions and leases to end. Two lanes of them fill two cores: with a third, nodes are starved for longer than the
  * tests' leases.
  */
 export const GATE: readonly (readonly Lane[])[] = [
   [
     [
-      { ...quick("pure", SHARING, pure), needsNoServers: true },
-      { ...quick("fast", [...TEST, "--parallel=3"], fast), needsNoServers: true },
+      { ...quick("fast", [...IN_THREE, "--no-isolate"], fast), needsNoServers: true },
+      { ...quick("isolated", IN_THREE, isolated), needsNoServers: true },
     ],
   ],
   [
-    [quick("e2e", SHARING, e2e), { ...quick("processes", IN_TWO, processes), needsNoServers: true }],
-    [quick("cases", [...TEST, "--max-concurrency=2"], cases), quick("servers", SHARING, servers)],
+    [{ ...withNodes("processes", IN_TWO, processes), needsNoServers: true }, withNodes("e2e", SHARING, e2e)],
+    [withNodes("cases", [...TEST, "--max-concurrency=2"], cases), withNodes("servers", SHARING, servers)],
   ],
 ];
 
 function quick(name: string, argv: readonly string[], files: readonly string[]): Part {
   return { name, argv, files, titles: UNTAGGED, environment: { TEST_EXECUTABLE: EXECUTABLE }, limitMinutes: 20 };
+}
+
+function withNodes(name: string, argv: readonly string[], files: readonly string[]): Part {
+  const part = quick(name, argv, files);
+  return { ...part, environment: { ...part.environment, ...LATE_COMPILERS } };
 }
 
 function script(name: string, limitMinutes: number, ...argv: readonly string[]): Part {

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 import { buildExecutable } from "../scripts/build.ts";
-import { EXECUTABLE, GATE, type Lane, LONG, type Part } from "./parts.ts";
+import { EXECUTABLE, GATE, type Lane, LONG, type Part, SLOW } from "./parts.ts";
 import { makeClassArchive } from "./support/servers/class-archive.ts";
 
 const LINES_BEFORE_FAILURE = 30;
@@ -103,7 +103,11 @@ async function runScript(part: Part): Promise<Count> {
 async function runTests(part: Part, files: readonly string[]): Promise<Count> {
   const folder = await mkdtemp(join(tmpdir(), "vouch-tests-"));
   const report = join(folder, "junit.xml");
-  const flags = ["--reporter=junit", `--reporter-outfile=${report}`];
+  // Bun shares the files out by these weights, and starts the heaviest first.
+  const timings = join(folder, "timings.json");
+  const weights = Object.fromEntries(files.map((file) => [file, SLOW.test(file) ? 30_000 : 3_000]));
+  await Bun.write(timings, JSON.stringify({ version: 1, files: weights }));
+  const flags = ["--reporter=junit", `--reporter-outfile=${report}`, `--timings=${timings}`];
   if (part.titles !== undefined) flags.push(`--test-name-pattern=${part.titles.source}`);
   const { code } = await runProcess(part, [...part.argv, ...flags, ...files.map((file) => `./${file}`)]);
   const xml = await readFile(report, "utf8").catch(() => "");
