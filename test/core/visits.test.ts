@@ -10,7 +10,7 @@ const BACKLOG = { tasks: 600, spread: 6 };
 test.each<[string, Work]>([
   ["200 limited topics, at a steady rate", { ...STEADY, topics: 200, topic: { limits } }],
   ["200 limited topics, with a backlog in six partitions [long]", { ...BACKLOG, topics: 200, topic: { limits } }],
-  ["2 ordered topics, at a steady rate", { ...STEADY, topics: 2, topic: { order: "key" } }],
+  ["2 ordered topics, at a steady rate [long]", { ...STEADY, topics: 2, topic: { order: "key" } }],
 ])(
   "a task costs at most 1.5 times the visits of 6 partitions of 2 topics in 600 partitions of %s",
   async (_, work) => {

@@ -33,7 +33,7 @@ test.concurrent(
 );
 
 test.concurrent(
-  "the letters of b037386 name no group: sent back twice, with a decision if they are parked, each runs once",
+  "the letters of b037386 name no group: sent back twice, with a decision if they are parked, each runs once [long]",
   async () => {
     const fixture: Fixture = { release: "b037386", end: "drained" };
     await using cell = await restore(fixture, null);

@@ -91,7 +91,7 @@ const EXECUTE = { hasCheck: false, onUnknown: "execute" } as const;
 
 const cases: Record<string, Case> = {
   "on a single node, at once": killers(0),
-  "after 8 s, beside tasks of 20 s": { ...killers(8_000), healthyMs: 20_000 },
+  "after 8 s, beside tasks of 20 s [long]": { ...killers(8_000), healthyMs: 20_000 },
   "on three nodes that die together": { ...THREE, ...killers(1_000, { tasks: 3 }) },
   "and was sent four times": { ...killers(0), partitions: 3, duplicates: 3 },
   "and was sent to each of three nodes [long]": { ...THREE, ...killers(1_000), duplicates: 2 },

@@ -38,7 +38,8 @@ async function serverOf(session: string): Promise<ZooKeeperServer> {
 }
 
 for (const signal of ["SIGKILL", "SIGSTOP"] as const) {
-  test(`after ${signal} to its server, a node keeps session and epoch on another server`, async () => {
+  const mark = signal === "SIGSTOP" ? " [long]" : "";
+  test(`after ${signal} to its server, a node keeps session and epoch on another server${mark}`, async () => {
     const cell = `cell-${signal}`;
     const servers = await candidates(signal);
     expect(servers.length).toBeGreaterThanOrEqual(2);

@@ -37,7 +37,7 @@ async function copyOf(address: string, paths: CellPaths): Promise<ReadonlyMap<st
   return copy;
 }
 
-test("R12, R17: ZooKeeper ends the sessions of all nodes one by one, and their running tasks are not started again", async () => {
+test("R12, R17: ZooKeeper ends the sessions of all nodes one by one, and their running tasks are not started again [long]", async () => {
   const { zookeeper: shared } = await sharedServers();
   const relays = new Map<string, ZooKeeperRelay>();
   await using stack = new AsyncDisposableStack();

@@ -18,7 +18,7 @@ const clockAlarmsOf = (node: RunningNode): string =>
 
 test.each([
   ["the leader of two is an hour ahead", [HOUR, 0]],
-  ["the leader of three is days behind", [-72 * HOUR, 0, 0]],
+  ["the leader of three is days behind [long]", [-72 * HOUR, 0, 0]],
 ])(
   "if %s, all nodes name it, and tasks start at their time",
   async (_, errorsMs) => {
