@@ -34,7 +34,12 @@ const BOUNDS: Record<keyof typeof WORKS, readonly number[]> = {
 const measured: Partial<Record<keyof typeof WORKS, Counts>> = {};
 const countsOf = (name: keyof typeof WORKS): Counts => (measured[name] ??= measure(WORKS[name]).counts);
 
-test.each(Object.keys(WORKS) as (keyof typeof WORKS)[])("%s: a cell of 3 does no more than its bounds", (name) => {
+const SECOND_FORMS = ["20 ms, 3 x 100 slots", "2,000 per second"];
+const titled = (Object.keys(WORKS) as (keyof typeof WORKS)[]).map(
+  (name) => [SECOND_FORMS.includes(name) ? `${name} [long]` : name, name] as const,
+);
+
+test.each(titled)("%s: a cell of 3 does no more than its bounds", (_, name) => {
   const counts = countsOf(name);
   const isWithin = (column: keyof Counts, i: number): boolean =>
     (counts[column] > 0 || name === "idle") && counts[column] <= BOUNDS[name][i]!;
