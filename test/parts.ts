@@ -65,12 +65,12 @@ export const EXECUTABLE = join(import.meta.dir, "../.cache/executable/vouch");
 const TEST = ["test", "--timeout=240000"];
 const IN_TWO = [...TEST, "--parallel=2"];
 const IN_THREE = [...TEST, "--parallel=3"];
-/** Each of the two processes loads and compiles the source, and starts its servers, once for all its files. */
+/** Each of the two processes loads and compiles the source once for all its files. */
 const SHARING = [...IN_TWO, "--no-isolate"];
 
 /**
- * A node of the gate lives for seconds, too short to profit from the optimizing compilers. So they wait ten times as
- * long as by default, which saves a sixth of a node's processor time. `test:long` keeps the defaults.
+ * Most code of the gate runs for seconds, too short to pay for Bun's optimizing compilers. So they wait ten times as
+ * long as by default. `test:long` keeps the defaults.
  */
 const LATE_COMPILERS = {
   BUN_JSC_thresholdForOptimizeAfterWarmUp: "10000",
@@ -92,18 +92,14 @@ export const GATE: readonly (readonly Lane[])[] = [
     ],
   ],
   [
-    [{ ...withNodes("processes", IN_TWO, processes), needsNoServers: true }, withNodes("e2e", SHARING, e2e)],
-    [withNodes("cases", [...TEST, "--max-concurrency=2"], cases), withNodes("servers", SHARING, servers)],
+    [{ ...quick("processes", IN_TWO, processes), needsNoServers: true }, quick("e2e", SHARING, e2e)],
+    [quick("cases", [...TEST, "--max-concurrency=2"], cases), quick("servers", SHARING, servers)],
   ],
 ];
 
 function quick(name: string, argv: readonly string[], files: readonly string[]): Part {
-  return { name, argv, files, titles: UNTAGGED, environment: { TEST_EXECUTABLE: EXECUTABLE }, limitMinutes: 20 };
-}
-
-function withNodes(name: string, argv: readonly string[], files: readonly string[]): Part {
-  const part = quick(name, argv, files);
-  return { ...part, environment: { ...part.environment, ...LATE_COMPILERS } };
+  const environment = { TEST_EXECUTABLE: EXECUTABLE, ...LATE_COMPILERS };
+  return { name, argv, files, titles: UNTAGGED, environment, limitMinutes: 20 };
 }
 
 function script(name: string, limitMinutes: number, ...argv: readonly string[]): Part {

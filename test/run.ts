@@ -9,6 +9,7 @@ import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 import { buildExecutable } from "../scripts/build.ts";
 import { EXECUTABLE, GATE, type Lane, LONG, type Part, SLOW } from "./parts.ts";
+import { sharedServers } from "./support/cluster-servers.ts";
 import { makeClassArchive } from "./support/servers/class-archive.ts";
 
 const LINES_BEFORE_FAILURE = 30;
@@ -55,7 +56,11 @@ async function main(argv: readonly string[]): Promise<number> {
 
   const results: Result[] = [];
   const runLane = async (lane: Lane): Promise<void> => {
-    for (const part of lane.filter(isWanted)) results.push(await runPart(part));
+    for (const part of lane.filter(isWanted)) {
+      if (stages === GATE && part.needsNoServers !== true)
+        process.env["TEST_SERVERS"] ??= JSON.stringify(await sharedServers());
+      results.push(await runPart(part));
+    }
   };
   for (const stage of stages) {
     const lanes = stage.filter((lane) => lane.some(isWanted));

@@ -1,6 +1,6 @@
 /**
- * All test files of a process share one Kafka and one ZooKeeper, because a start takes seconds. A test that kills a
- * server must start its own pair.
+ * Test files share one Kafka and one ZooKeeper, because a start takes seconds: all files of `npm test`, and elsewhere
+ * the files of a process. A test that kills a server must start its own pair.
  */
 import { DEMO_TIMING } from "../../src/cli/demo/plan.ts";
 import type { NodeConfig } from "../../src/config/option-table.ts";
@@ -25,9 +25,17 @@ export const NEVER_KILLED: KafkaOptions = { properties: { "broker.session.timeou
 const SHARED = Symbol.for("vouch.test.servers");
 type Shared = { [SHARED]?: Promise<ClusterServers> };
 
+const SHARED_KAFKA: KafkaOptions = {
+  users: { vouch: "secret" },
+  heapMb: 1_024,
+  properties: { ...NEVER_KILLED.properties, "num.io.threads": "4" },
+};
+
+/** `TEST_SERVERS` has the servers of the parent process as JSON: their addresses and folders, but no methods. */
 export function sharedServers(): Promise<ClusterServers> {
+  const given = process.env["TEST_SERVERS"];
   const shared = globalThis as Shared;
-  shared[SHARED] ??= startServers(TICK_MS, NEVER_KILLED);
+  shared[SHARED] ??= given === undefined ? startServers(TICK_MS, SHARED_KAFKA) : Promise.resolve(JSON.parse(given));
   return shared[SHARED];
 }
 

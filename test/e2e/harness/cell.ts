@@ -24,7 +24,7 @@ export interface CellOptions extends NodesOptions {
   /** So many nodes are ready when the cell is open. Default: 3. */
   readonly nodes?: number;
   readonly embedded?: boolean;
-  /** Default: the servers that all tests of this process share. */
+  /** Default: the shared servers. */
   readonly servers?: ClusterServers;
   /** A folder that outlives the cell. */
   readonly folder?: string;

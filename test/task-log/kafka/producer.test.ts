@@ -5,7 +5,8 @@ import { passwordLogin } from "../../../src/task-log/kafka/access/logins.ts";
 import { openKafkaTaskLog } from "../../../src/task-log/kafka/index.ts";
 import type { TaskAdmin, TaskLog, TaskProducer } from "../../../src/task-log/task-log.ts";
 import { runHere } from "../../cli/run-here.ts";
-import { type KafkaServer, startKafka } from "../../support/servers/kafka.ts";
+import { sharedServers } from "../../support/cluster-servers.ts";
+import type { KafkaServer } from "../../support/servers/kafka.ts";
 import { temporaryFolder } from "../../support/servers/processes.ts";
 import { quickOptions, Recorder } from "./recorder.ts";
 
@@ -17,16 +18,13 @@ let admin: TaskAdmin;
 let producer: TaskProducer;
 
 beforeAll(async () => {
-  kafka = await startKafka({ users: { vouch: "secret" } });
+  ({ kafka } = await sharedServers());
   log = openKafkaTaskLog({ brokers: [kafka.brokers], clientId: "test", onWarning: () => undefined });
   admin = log.admin();
   producer = log.producer();
 }, 240_000);
 
-afterAll(async () => {
-  await log.close();
-  await kafka.stop();
-}, 30_000);
+afterAll(() => log.close(), 30_000);
 
 async function read(topic: string, count: number): Promise<Recorder> {
   const recorder = new Recorder();
