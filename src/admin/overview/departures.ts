@@ -9,7 +9,7 @@ export const SHOWN_MS = 600_000;
 export class Departures {
   readonly #hasStopped: (incarnation: Incarnation) => boolean;
   #listed = new Map<Incarnation, MemberInfo>();
-  readonly #left = new Map<Incarnation, { readonly member: MemberInfo; readonly at: number }>();
+  readonly #left = new Map<Incarnation, { readonly member: MemberInfo; readonly at: number; hasReturned: boolean }>();
 
   /** `hasStopped`: whether the journal has the node's shutdown marker. It may be read after the node has left. */
   constructor(hasStopped: (incarnation: Incarnation) => boolean) {
@@ -20,19 +20,20 @@ export class Departures {
   poll(members: readonly MemberInfo[], now: number): void {
     const listed = new Map(members.map((member) => [incarnationOf(member.nodeId, member.bootId), member]));
     for (const [incarnation, member] of this.#listed) {
-      if (!listed.has(incarnation)) this.#left.set(incarnation, { member, at: now });
+      if (!listed.has(incarnation)) this.#left.set(incarnation, { member, at: now, hasReturned: false });
     }
     this.#listed = listed;
-    for (const [incarnation, { at }] of this.#left) {
-      if (listed.has(incarnation) || this.#hasStopped(incarnation) || now - at >= SHOWN_MS)
+    for (const [incarnation, left] of this.#left) {
+      left.hasReturned ||= members.some(({ nodeId }) => nodeId === left.member.nodeId);
+      if (listed.has(incarnation) || this.#hasStopped(incarnation) || now - left.at >= SHOWN_MS)
         this.#left.delete(incarnation);
     }
   }
 
   /** As of the last `poll`, the newest first. */
   lost(now: number): LostNode[] {
-    return [...this.#left.values()].reverse().map(({ member, at }) => {
-      return { nodeId: member.nodeId, url: urlOf(member), agoMs: now - at };
+    return [...this.#left.values()].reverse().map(({ member, at, hasReturned }) => {
+      return { nodeId: member.nodeId, url: urlOf(member), agoMs: now - at, hasReturned };
     });
   }
 }

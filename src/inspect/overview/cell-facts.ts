@@ -22,11 +22,13 @@ export interface LostNode {
   readonly nodeId: string;
   readonly url: string;
   readonly agoMs: number;
+  /** A later life of the node has been a member since. It may have stopped cleanly. */
+  readonly hasReturned: boolean;
 }
 
 export interface CellFacts extends CellView {
   readonly histories: readonly NodeHistory[];
-  /** The newest first. A node may have come back since. */
+  /** The newest first. */
   readonly lost: readonly LostNode[];
   /** The node that collected the facts, if it cannot reach the coordinator; else "". */
   readonly cutOff: string;
@@ -57,7 +59,8 @@ export function censusOf({ members, lost }: CellFacts): Census {
     const isAlive = url === "" || error.startsWith("answered ") || isHeard(nodeId, answered);
     return [{ nodeId, url, kind: isAlive ? "hidden" : "silent", error }];
   });
-  const isBack = ({ nodeId }: LostNode): boolean => members.some((member) => member.nodeId === nodeId);
+  const isBack = ({ nodeId, hasReturned }: LostNode): boolean =>
+    hasReturned || members.some((member) => member.nodeId === nodeId);
   const gone = [...Map.groupBy(lost, ({ nodeId }) => nodeId).values()].map(([last]) => last!).filter((n) => !isBack(n));
   const unowned = absent.some(({ kind }) => kind === "hidden") ? new Map() : unownedOf(answered);
   return { answered, absent, gone, unowned };

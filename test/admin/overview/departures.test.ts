@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import type { MemberInfo } from "../../../src/coordinator/coordinator.ts";
 import { Departures, SHOWN_MS } from "../../../src/admin/overview/departures.ts";
+import { censusOf } from "../../../src/inspect/overview/cell-facts.ts";
 
 const member = (nodeId: string, bootId = "1") => ({ nodeId, bootId, httpAddress: `${nodeId}:80` }) as MemberInfo;
 
@@ -8,9 +9,22 @@ test("a node without a shutdown marker stays lost for ten minutes, also after it
   const departures = new Departures(() => false);
   departures.poll([member("a"), member("b")], 0);
   departures.poll([member("a"), member("b", "2")], 1_000);
-  expect(departures.lost(3_000)).toEqual([{ nodeId: "b", url: "http://b:80", agoMs: 2_000 }]);
+  expect(departures.lost(3_000)).toEqual([{ nodeId: "b", url: "http://b:80", agoMs: 2_000, hasReturned: true }]);
   departures.poll([member("a"), member("b", "2")], 1_000 + SHOWN_MS);
   expect(departures.lost(1_000 + SHOWN_MS)).toEqual([]);
+});
+
+test("a node that came back after a crash is gone if it crashes again, but not if it stops cleanly", () => {
+  const departures = new Departures((incarnation) => incarnation === "a/2");
+  const goneAfter = (members: MemberInfo[], now: number): string[] => {
+    departures.poll(members, now);
+    const facts = { leader: null, members: [], histories: [], cutOff: "", lost: departures.lost(now) };
+    return censusOf(facts).gone.map(({ nodeId, agoMs }) => `${nodeId} ${agoMs}`);
+  };
+  departures.poll([member("a"), member("b")], 0);
+  expect(goneAfter([], 1)).toEqual(["b 0", "a 0"]);
+  departures.poll([member("a", "2"), member("b", "2")], 2);
+  expect(goneAfter([], 3)).toEqual(["b 0"]);
 });
 
 test("a node is not lost if its marker is read late, or if only its session had ended", () => {
