@@ -22,7 +22,7 @@ const rerun = actionCommand({
       defaultText: "no limit",
       unit: "tasks",
       group: ACTION,
-      description: "at most this many per second",
+      description: "at most this many per second: a whole number, or one with a unit such as 30/min",
       flagOnly: true,
     }),
   },
