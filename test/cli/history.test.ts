@@ -136,6 +136,21 @@ test("--limit counts a task once if its row without details comes first", async 
   expect(await reader.newest(question, 2)).toEqual([ended(1), ended(2)]);
 });
 
+test.each([
+  ["cancelling", "cancelled"],
+  ["cancelling", "rescheduled"],
+  ["decided", "dead"],
+  ["decided", "dismissed"],
+] as const)(
+  "the request %s does not hide its result %s, and a repeated row is listed once",
+  async (request, result) => {
+    const rows = [ended(0, { end: request }), ended(0, { end: result })];
+    const reader = new HistoryReader(async () => ({ topics: [], tasks: [...rows, ...rows], next: null }), 1_000);
+    const { value } = await reader.read({ topic: "", outcomes: [], sinceMs: 0, untilMs: NOW, page: FIRST_PAGE }).next();
+    expect(value).toEqual(rows);
+  },
+);
+
 test("a row whose details never come holds back a bounded number of tasks", async () => {
   let pages = 0;
   const reader = new HistoryReader(async ({ page: { from } }) => {

@@ -115,7 +115,10 @@ class ToldTasks {
   }
 
   add(task: TaskEnd): void {
-    const key = `${task.topic}:${task.partition}:${task.offset}:${outcomeClassOf(TaskOutcome[task.end])}`;
+    // A person's request has the position of its result, and often its class.
+    const isRequest = task.end === "decided" || task.end === "cancelling";
+    const kind = isRequest ? task.end : outcomeClassOf(TaskOutcome[task.end]);
+    const key = `${task.topic}:${task.partition}:${task.offset}:${kind}`;
     const hasDetails = !isSecondHand(task);
     const known = this.#hasDetails.get(key);
     if (known === true || known === hasDetails) return;
