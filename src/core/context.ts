@@ -1,9 +1,15 @@
 import type { AlarmCode, CoreEffect } from "./protocol/effects.ts";
-import type { Incarnation, PartitionId } from "./protocol/identity.ts";
+import {
+  type Incarnation,
+  incarnationOf,
+  logPlace,
+  type PartitionId,
+  partitionOf,
+  topicIndexOf,
+} from "./protocol/identity.ts";
 import type { FirstRun } from "./protocol/rows.ts";
 import { inFrames } from "./protocol/message-size.ts";
 import type { PeerMessage } from "./protocol/messages.ts";
-import { logPlace, partitionOf, topicIndexOf } from "./protocol/identity.ts";
 import type { CoreSettings, TopicSettings } from "./protocol/settings.ts";
 import {
   newCounters,
@@ -41,7 +47,7 @@ export class Context {
     this.settings = settings;
     this.topics = [...settings.topics];
     this.topicCounters = settings.topics.map(newTopicCounters);
-    this.incarnation = `${settings.nodeId}/${settings.bootId}`;
+    this.incarnation = incarnationOf(settings.nodeId, settings.bootId);
     this.random = random;
     this.now = now;
   }

@@ -96,9 +96,9 @@ export class PauseKeeper {
   }
 
   marksOf(topic: string): CancelMarks {
-    const marks =
-      this.#marksByTopic.get(topic) ??
-      new CancelMarks(this.#marks.filter((mark) => mark.topic === topic && this.#work!.isCurrent(mark)));
+    const known = this.#marksByTopic.get(topic);
+    if (known !== undefined) return known;
+    const marks = new CancelMarks(this.#marks.filter((mark) => mark.topic === topic && this.#work!.isCurrent(mark)));
     this.#marksByTopic.set(topic, marks);
     return marks;
   }
