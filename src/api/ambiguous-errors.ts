@@ -2,7 +2,7 @@
  * Recognises errors which mean that a request was sent but its answer got lost: the service may have done the work.
  * Without a check, such a run ends unknown (R23). An error that can mean both counts as a lost answer.
  */
-import { retryAfterIn } from "./retry-after.ts";
+import { pauseOf, retryAfterIn } from "./retry-after.ts";
 
 /** The operating system's codes for a connection that broke. With the system call `connect`, nothing was sent. */
 const SOCKET_CODES = [
@@ -126,6 +126,12 @@ const PARAMETERS = /\nparams: .*/s;
 
 const NO_NUMBER = /\bBigInt\b|\.to(?:Fixed|Precision|Exponential) is not a function/;
 
+/** Twilio's errors keep nothing of the response but its status and its body. */
+const ANSWERED = anyOf(/RestException|TwilioServiceException/);
+
+/** Slack's client turns a 429 into this code, and `Retry-After` into the seconds of `retryAfter`. */
+const SLACK_RATE_LIMITED = "slack_webapi_rate_limited_error";
+
 /** A response, or an error that has the fields of its response. */
 interface Answer {
   readonly status?: unknown;
@@ -157,6 +163,7 @@ interface Fields extends Answer {
   readonly details?: unknown;
   readonly responseCode?: unknown;
   readonly httpStatus?: unknown;
+  readonly retryAfter?: unknown;
   readonly response?: Answer | null;
   readonly $response?: Answer;
   readonly $metadata?: { readonly httpStatusCode?: unknown };
@@ -182,7 +189,7 @@ export function losesAnswer(
   if (isRejected) return isBroken(error);
   const message = typeof error.message === "string" ? error.message : "";
   const own = error.cause === undefined ? message : message.replace(PARAMETERS, "");
-  const text = refusal === null ? own : own.replace(REFUSAL_IN_WORDS[refusal.status], "");
+  const text = refusal === null ? own : withoutQuotedRefusal(own, chain).replace(REFUSAL_IN_WORDS[refusal.status], "");
   const rest = text.replace(UNREACHED_IN_WORDS, "");
   if (SOCKET_CODE_IN_WORDS.test(rest)) return true;
   if (rest !== text || labels.some((label) => UNREACHED.test(label))) return false;
@@ -193,7 +200,34 @@ export function losesAnswer(
   if (error.name === "TypeError" && text.includes(".json()")) return true;
   // The payload had a bigint where the handler expects a number. That can show after the effect, and at every attempt.
   if (error.name === "TypeError" && NO_NUMBER.test(text)) return true;
-  return [text, ...labels].map(asWords).some((words) => LOST_IN_WORDS.some((pattern) => pattern.test(words)));
+  return [text, ...labels].some(soundsLost);
+}
+
+function soundsLost(text: string): boolean {
+  const words = asWords(text);
+  return LOST_IN_WORDS.some((pattern) => pattern.test(words));
+}
+
+/** In "charge failed: 429 timed out in the queue", the wrapper only repeats the body of the refusal that it wraps. */
+function withoutQuotedRefusal(text: string, chain: readonly Fields[]): string {
+  const quote = chain.find((other) => refusalOf(other) !== null)?.message;
+  return typeof quote === "string" && soundsLost(quote) ? text.replace(quote, "") : text;
+}
+
+/**
+ * True if `inner`, which `error` holds, is only the body of a response with a definite status. openai keeps the parsed
+ * body in `error`, and gaxios in `cause`. An `Error` in such a place is no body: it can be that of an earlier request.
+ */
+export function isBodyOfDefiniteAnswer(error: Fields, inner: unknown): boolean {
+  const isData = typeof inner === "string" || isPlainObject(inner);
+  return isData && hasResponse(error) && (isHttpRejection(error) || refusalOf(error) !== null);
+}
+
+/** Also true for an object of another realm, such as Jest's. */
+function isPlainObject(value: unknown): boolean {
+  if (typeof value !== "object" || value === null) return false;
+  const prototype: unknown = Object.getPrototypeOf(value);
+  return prototype === null || Object.getPrototypeOf(prototype) === null;
 }
 
 /** True if a code says that the server got the request and did not carry it out. Reads no message. */
@@ -204,12 +238,20 @@ export function isRejection(error: Fields): boolean {
   if (name === "MongoServerError") return MONGO_REJECTED.has(code);
   if (code === "EENVELOPE" || code === "EMESSAGE" || code === "EAUTH") return Number(responseCode) >= 400; // nodemailer
   if (isGrpc(error)) return GRPC_REJECTED.has(code);
-  // An application gives its own exceptions a status too, for its callers. Those have no trace of a response.
+  return hasResponse(error) && isHttpRejection(error);
+}
+
+/** An application gives its own exceptions a status too, for its callers. Those have no trace of a response. */
+function hasResponse(error: Fields): boolean {
   const { response, headers, $metadata } = error;
-  if ((response?.status ?? response?.headers ?? headers ?? $metadata) === undefined) return false;
+  if ((response?.status ?? response?.headers ?? headers ?? $metadata) !== undefined) return true;
+  return labelsOf(error).some((label) => ANSWERED.test(label));
+}
+
+function isHttpRejection(error: Fields): boolean {
   // 409 can mean that the same request is under way. From 424 on, a status can be about a service behind this one.
   const status = statusOf(error) ?? 0;
-  return status >= 400 && status < 424 && status !== 408 && status !== 409 && !wasRedirected(response ?? error);
+  return status >= 400 && status < 424 && status !== 408 && status !== 409 && !wasRedirected(error.response ?? error);
 }
 
 /** Reads no message, because a decoder's message often quotes its record. */
@@ -234,7 +276,10 @@ export function refusalOf(error: Fields): Refusal | null {
   if (status !== 429 && status !== 503) return null;
   const answer = error.response ?? error.$response ?? error;
   if (wasRedirected(answer)) return null;
-  const retryAfterMs = retryAfterIn(answer.headers ?? error.headers);
+  const retryAfterMs =
+    error.code === SLACK_RATE_LIMITED
+      ? pauseOf(Number(error.retryAfter) * 1_000)
+      : retryAfterIn(answer.headers ?? error.headers);
   return status === 503 && retryAfterMs === null ? null : { status, retryAfterMs: retryAfterMs ?? 0 };
 }
 
@@ -244,10 +289,18 @@ function wasRedirected({ redirected, redirectUrls, request }: Answer): boolean {
   );
 }
 
-export function statusOf({ status, statusCode, httpStatus, response, $metadata }: Fields): number | null {
+export function statusOf(error: Fields): number | null {
+  const { status, statusCode, httpStatus, response, $metadata } = error;
   const found = [response?.status, response?.statusCode, $metadata?.httpStatusCode, status, statusCode, httpStatus];
   const code = found.find((each) => Number.isInteger(each) || (typeof each === "string" && /^\d{3}$/.test(each)));
-  return code === undefined ? null : Number(code);
+  return code === undefined ? statusInCode(error) : Number(code);
+}
+
+/** SendGrid has the status only in `code`. Without a response beside it, such a number can mean anything. */
+function statusInCode({ code, response }: Fields): number | null {
+  if (code === SLACK_RATE_LIMITED) return 429;
+  if (typeof response !== "object" || response === null) return null;
+  return typeof code === "number" && code >= 300 && code < 600 ? code : null;
 }
 
 /** A wrapper often copies the code of its cause, but not the system call. */
@@ -265,8 +318,9 @@ function isBroken(error: Fields): boolean {
   return (isGrpc(error) && GRPC_CODES.has(error.code)) || labelsOf(error).some((label) => BROKEN.test(label));
 }
 
+/** gRPC's codes end at 16. Twilio's errors have a larger number and `details` too. */
 function isGrpc({ code, metadata, details }: Fields): boolean {
-  return typeof code === "number" && (metadata !== undefined || details !== undefined);
+  return typeof code === "number" && code <= 16 && (metadata !== undefined || details !== undefined);
 }
 
 /** Clients differ in where they say what kind of error it is. Some say it only by the error's class. */

@@ -3,7 +3,15 @@
  * task module may have loaded another copy of this package than the node.
  */
 import type { ServiceTrouble } from "../core/protocol/events.ts";
-import { isOutage, isRejection, isServerTrouble, losesAnswer, type Refusal, refusalOf } from "./ambiguous-errors.ts";
+import {
+  isBodyOfDefiniteAnswer,
+  isOutage,
+  isRejection,
+  isServerTrouble,
+  losesAnswer,
+  type Refusal,
+  refusalOf,
+} from "./ambiguous-errors.ts";
 import { pauseOf } from "./retry-after.ts";
 
 const MARK = Symbol.for("vouch.outcome");
@@ -210,8 +218,9 @@ function errorsIn(thrown: unknown): readonly object[] {
       found.push(error);
       const fields = error as Readonly<Record<string, unknown>>;
       const { errors } = fields;
-      left.push(...CAUSES.map((name) => fields[name]));
-      if (Array.isArray(errors)) left.push(...errors.slice(0, ERRORS_MAX));
+      const inner = CAUSES.map((name) => fields[name]);
+      if (Array.isArray(errors)) inner.push(...errors.slice(0, ERRORS_MAX));
+      left.push(...inner.filter((each) => orNull(() => isBodyOfDefiniteAnswer(error, each)) !== true));
     }
   } catch {
     // The error is a proxy, or has a getter that throws.

@@ -154,6 +154,63 @@ test.each<[string, unknown, ...End]>([
   expect(await throwing(thrown)).toEqual(end);
 });
 
+class RestException extends Error {}
+
+/** What each client throws for a response with this status and `Retry-After: 2`, whose JSON body has this message. */
+const SDK_ERRORS: Record<string, (status: number, message: string) => Error> = {
+  "@sendgrid/client": (code, message) => withFields({ code, response: { headers, body: { errors: [{ message }] } } }),
+  gaxios: (status, message) =>
+    Object.assign(new Error(message, { cause: { message, code: status, errors: [{ message }] } }), {
+      code: status,
+      status,
+      response: new Response("", { status, headers }),
+    }),
+  openai: (status, message) =>
+    withFields({ status, headers: new Headers(headers), error: { message, code: "invalid_timeout" } }, message),
+  "openai, with a text as the error": (status, error) => withFields({ status, headers, error }, error),
+  "the AWS SDK": (httpStatusCode, message) =>
+    withFields({ $metadata: { httpStatusCode }, $response: { headers }, errors: [{ message }] }, message),
+};
+
+describe.each(Object.entries(SDK_ERRORS))("an error of %s:", (_, errorFor) => {
+  test.each<[status: number, body: string, ...End]>([
+    [429, "slow down", Outcome.failure, 2_000],
+    [429, "timed out in the queue", Outcome.failure, 2_000],
+    [503, "timed out in the queue", Outcome.failure, 2_000],
+    [400, "timeout must be positive", Outcome.failure, "no trouble"],
+    [422, "connection closed is no state", Outcome.failure, "no trouble"],
+    [500, "no", Outcome.threw, "no trouble"],
+    [504, "no", Outcome.threw, null],
+  ])("status %d with the body %p, also in a wrapper that quotes it", async (status, body, ...end) => {
+    const cause = errorFor(status, body);
+    expect(await throwing(cause)).toEqual(end);
+    expect(await throwing(new Error(`no mail: ${cause.message}`, { cause }))).toEqual(end);
+  });
+
+  test("a definite status does not overrule another error", async () => {
+    for (const status of [400, 429]) {
+      const earlier = Object.assign(errorFor(status, "no"), { cause: new Error("timeout") });
+      const around = new AggregateError([errorFor(status, "timeout"), { message: "timeout" }]);
+      for (const thrown of [earlier, around]) expect((await throwing(thrown))[0]).toBe(Outcome.threw);
+    }
+  });
+});
+
+const slackLimit = { code: "slack_webapi_rate_limited_error", retryAfter: 2 };
+const twilio = Object.assign(new RestException("Invalid timeout"), { status: 400, code: 21_200, details: {} });
+
+test.each<[string, unknown, ...End]>([
+  ["Slack's rate limit", withFields(slackLimit), Outcome.failure, 2_000],
+  ["the same without a time", withFields({ ...slackLimit, retryAfter: undefined }), Outcome.failure, 0],
+  ["retryAfter in an unknown unit", withFields({ retryAfter: 2 }), Outcome.failure, "no trouble"],
+  ["Twilio's 400", twilio, Outcome.failure, "no trouble"],
+  ["a code without a response", withFields({ code: 429 }, "Too Many Requests"), Outcome.threw, "no trouble"],
+  ["the body of a 409", SDK_ERRORS["openai"]!(409, "timeout"), Outcome.threw, "no trouble"],
+  ["an application's own 400", withFields({ status: 400, error: "timeout" }), Outcome.threw, "no trouble"],
+])("the end after %s", async (_, thrown, ...end) => {
+  expect(await throwing(thrown)).toEqual(end);
+});
+
 test.each<[unknown, End[1]]>([
   [1_234.2, 1_235],
   [0, 0],
