@@ -29,6 +29,7 @@ const TOPICS: Readonly<Record<string, Partial<TaskDefinition>>> = {
   plain: {},
   snoozing: { attemptsMax: 1 },
   crowded: {},
+  reminders: {},
   drained: {},
   ticks: { schedules: NEVER },
   triggered: { schedules: { brisk: { cron: "* * * * * *", overlap: "skip" } } },
@@ -160,6 +161,24 @@ test("a cancel takes the delayed record of an id, and the one in the middle of 3
   await waitUntil("the rows", async () => (await rows()) === 3, 10_000, 200);
   expect((await own.task("undo")).open).toEqual([]);
 }, 400_000);
+
+test.concurrent("--waiting names the delayed tasks that it leaves, and the command that cancels them", async () => {
+  const waiting = async (...argv: string[]) => (await act("cancel", "reminders", "--waiting", ...argv)).text;
+  const runAt = Date.now() + HOUR_MS;
+  await client.send("reminders", 1, { id: "moved", key: "acme", runAt });
+  await client.send("reminders", 1, { id: "other", key: "globex", runAt });
+  await becomes("reminders", "moved", "later");
+  await pause("reminders");
+  await client.send("reminders", 1, { id: "unread", key: "acme", runAt });
+  const advice = "2 delayed tasks are left, because run-at lies ahead: moved, unread. Cancel by id: vouch cancel";
+  for (const flags of [["--dry-run"], []])
+    expect(await waiting("--key", "acme", ...flags)).toStartWith(`no waiting task of reminders matches; ${advice}`);
+  expect(await waiting("--key", "nobody")).toBe("no waiting task of reminders matches");
+  await client.send("reminders", 1, { id: "now" });
+  expect(await waiting()).toMatch(/^1 cancelled; .*3 delayed tasks are left/);
+  expect((await act("cancel", "reminders", "moved", "unread")).outcomes).toEqual({ cancelled: 2 });
+  await waitUntil("no advice", async () => !(await waiting("--key", "acme")).includes("delayed"), 60_000, 200);
+});
 
 test.concurrent("--waiting takes unread tasks and retries, and leaves ticks, future tasks and later ones", async () => {
   await client.send("bulk", "fail", { id: "retry" });

@@ -53,6 +53,8 @@ export class Tally {
   mayHaveStored = false;
   /** What the action does or waits for, if the counts do not say it. */
   doing = "";
+  /** What a finished action has left alone although the operator may expect otherwise, and what to do about it. */
+  advice = "";
   readonly #request: DecisionRequest;
   readonly #outcomes: Partial<Record<ActionOutcome, number>> = {};
   readonly #others: TaskActionResult[] = [];
@@ -89,8 +91,8 @@ export class Tally {
   done(): ActionProgress {
     const { topic, action } = this.#request;
     const kind = action === "cancel-waiting" ? "waiting" : "dead or parked";
-    if (this.total === 0) return this.#progress("done", [`no ${kind} task of ${topic} matches`]);
-    return this.#progress("done", [this.#counts(), this.doing]);
+    if (this.total === 0) return this.#progress("done", [`no ${kind} task of ${topic} matches`, this.advice]);
+    return this.#progress("done", [this.#counts(), this.doing, this.advice]);
   }
 
   failed(why: string): ActionProgress {

@@ -7,6 +7,8 @@ import { TaskOutcome } from "../../core/protocol/outcomes.ts";
 import type { Place } from "../../core/protocol/events.ts";
 import { LATER_FROM, logPlace } from "../../core/protocol/identity.ts";
 import type { ActionOutcome } from "../../inspect/actions.ts";
+import { counted, numberText } from "../../inspect/words.ts";
+import { idText } from "../../support/escape.ts";
 import type { TaskRecord } from "../../task-log/task-log.ts";
 import { cancelRecord } from "../../tasks/decision.ts";
 import { isUnknownReason } from "../../tasks/sent-back.ts";
@@ -20,6 +22,7 @@ type Request = Extract<DecisionRequest, { action: "cancel-waiting" }>;
 
 const LOOK_MS = 100;
 const QUIET_MS = 500;
+const DELAYED_IDS_MAX = 20;
 /** The answer for a task without a row, once no row has come for so long. */
 const WITHOUT_ROW: Readonly<Record<Standing, readonly [outcome: ActionOutcome, quietMs: number]>> = {
   final: ["too-late", 0],
@@ -80,10 +83,19 @@ export class WaitingTasks {
   async #list(mark: CancelMark, older: readonly CancelMark[], commits: Commits): Promise<Set<string>> {
     const { records, tally, signal } = this.#acting;
     const [own, others, used] = [new CancelMarks([mark]), new CancelMarks(older), new Set<string>()];
+    // The same mark without a limit on `run-at` also covers the delayed tasks, which the real one leaves.
+    const withDelayed = new CancelMarks([{ ...mark, atMs: Infinity }]);
+    const delayed = new Places();
+    const delayedIds: string[] = [];
     const take = (record: TaskRecord, first: Place, id: () => string): void => {
       const other = others.of(record, first[0]);
       if (other !== undefined) used.add(other.id);
-      if (own.of(record, first[0]) === undefined || !this.#open.add(first)) return;
+      if (own.of(record, first[0]) === undefined) {
+        const isDelayed = withDelayed.of(record, first[0]) !== undefined;
+        if (isDelayed && delayed.add(first) && delayedIds.length < DELAYED_IDS_MAX) delayedIds.push(id());
+        return;
+      }
+      if (!this.#open.add(first)) return;
       // The task can have its row already, if this action is a repeat.
       this.#position = Math.min(this.#position, other?.since ?? Infinity);
       tally.total++;
@@ -91,6 +103,7 @@ export class WaitingTasks {
       else tally.sent++;
     };
     await records.forEachOpen(commits, signal, take);
+    if (delayed.size > 0) tally.advice = delayedAdvice(mark.topic, delayed.size, delayedIds);
     return used;
   }
 
@@ -151,6 +164,13 @@ export class WaitingTasks {
       outcome,
     );
   }
+}
+
+function delayedAdvice(topic: string, count: number, ids: readonly string[]): string {
+  const tasks = `${counted(count, "delayed task")} ${count === 1 ? "is" : "are"} left, because run-at lies ahead`;
+  const more = count > ids.length ? `, and ${numberText(count - ids.length)} more, which --dry-run names next` : "";
+  const names = ids.toSorted().map((id) => idText(id));
+  return `${tasks}: ${names.join(", ")}${more}. Cancel by id: vouch cancel ${topic} ID…`;
 }
 
 const PAGE = 1_024;
