@@ -1,17 +1,40 @@
 import type { TaskType } from "../api/define.ts";
+import { IDLE_TICK_MS } from "./driver.ts";
 
 const WATCHDOG_LATE_MS = 100;
+/** The watchdog counts a new time limit from its previous look. */
+const WATCHDOG_EARLY_MS = 50;
 const CLOCK_DRIFT = 0.01;
+/** However small the margin is, an aborted handler gets this much of its grace. */
+const GRACE_MIN_MS = 100;
+
+interface Times {
+  readonly leaseMs: number;
+  readonly isolationGraceMs: number;
+  readonly quarantineMarginMs: number;
+}
+
+function longestGraceMs(tasks: readonly TaskType[]): number {
+  return Math.max(0, ...tasks.map((task) => task.abortGraceMs));
+}
 
 /**
- * How long aborted handlers may run before the watchdog kills the process. The kill must come before another node may
- * run their tasks (R12).
+ * How long after the isolation deadline the watchdog kills the process, if handlers still run. The kill must come before
+ * another node may run their tasks (R12).
  */
-export function killDelayMs(
-  tasks: readonly TaskType[],
-  times: { readonly leaseMs: number; readonly isolationGraceMs: number; readonly quarantineMarginMs: number },
-): number {
-  const grace = Math.max(0, ...tasks.map((task) => task.abortGraceMs));
+export function killDelayMs(tasks: readonly TaskType[], times: Times): number {
+  const grace = longestGraceMs(tasks);
   const guarded = times.leaseMs + times.isolationGraceMs;
   return Math.max(0, Math.min(grace, times.quarantineMarginMs - guarded * CLOCK_DRIFT - WATCHDOG_LATE_MS));
+}
+
+/**
+ * How long before the isolation deadline handlers are aborted; 0 with the default times. The abort waits for a tick,
+ * and the watchdog can be early. So with a short kill delay, an abort at the deadline would come after the kill. The
+ * other nodes rely on the time of the kill, so it is the abort that moves: with a grace of 100 ms and a kill delay of 0,
+ * by 250 ms. It never comes before the end of the lease.
+ */
+export function abortLeadMs(tasks: readonly TaskType[], times: Times): number {
+  const neededMs = IDLE_TICK_MS + Math.min(longestGraceMs(tasks), GRACE_MIN_MS) + WATCHDOG_EARLY_MS;
+  return Math.min(times.isolationGraceMs, Math.max(0, neededMs - killDelayMs(tasks, times)));
 }

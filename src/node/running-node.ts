@@ -4,6 +4,7 @@
  * Guarantees: everything that was opened is closed again, also if the start fails. The watchdog guards as long as any
  * handler may run (R12). Nothing of the node runs when `ended` resolves, so the next node may start in this process.
  */
+import { CUT_OFF } from "../core/protocol/effects.ts";
 import type { CoreEvent } from "../core/protocol/events.ts";
 import { incarnationOf, type Incarnation } from "../core/protocol/identity.ts";
 import type { CoreStatus } from "../inspect/core-status.ts";
@@ -22,7 +23,7 @@ import { NodeClock } from "./clock.ts";
 import { Driver } from "./driver.ts";
 import { carryOut, type Shell } from "./effects.ts";
 import { hangTexts, whyRestart } from "./hanging-handlers.ts";
-import { killDelayMs } from "./kill-delay.ts";
+import { abortLeadMs, killDelayMs } from "./kill-delay.ts";
 import { senseLoopStalls } from "./loop-stalls.ts";
 import { NodeAlarms } from "./node-alarms.ts";
 import { Operator } from "../admin/operator.ts";
@@ -88,6 +89,7 @@ export class RunningNode implements AsyncDisposable {
   readonly #sampler = new TopicSampler(() => this.#cellClock.nowMs());
   readonly #alarms: NodeAlarms;
   #pollsAt = 0;
+  #abortLeadMs = 0;
 
   /** @internal Call `startNode` instead. */
   constructor(options: RuntimeOptions) {
@@ -260,6 +262,7 @@ export class RunningNode implements AsyncDisposable {
   #run(core: RunningCore, parts: NodeParts, stack: AsyncDisposableStack): void {
     const { settings, watchdog, coordination, deaths } = parts;
     const delayMs = killDelayMs(this.#options.tasks, settings);
+    this.#abortLeadMs = abortLeadMs(this.#options.tasks, settings);
     const shell: Shell = {
       ...parts,
       onNote: (effect) => this.#note(effect),
@@ -279,6 +282,8 @@ export class RunningNode implements AsyncDisposable {
       onTick: () => {
         const now = this.#clock.sync();
         watchdog.lease(core.isolationDeadline() + delayMs - now);
+        // The core aborts only at the deadline itself.
+        if (this.#abortLeadMs > 0 && this.#isCutOff()) parts.runner.abortAll(CUT_OFF);
         // This call takes the watchdog's answer and posts it as an event.
         watchdog.healthyUntil();
         for (const timer of parts.timers) timer.runIfNearlyDue();
@@ -296,7 +301,7 @@ export class RunningNode implements AsyncDisposable {
 
   /** Reads the clock, because events and timers may be late (R12). */
   #isCutOff(): boolean {
-    return this.#core !== null && this.#clock.sync() >= this.#core.isolationDeadline();
+    return this.#core !== null && this.#clock.sync() >= this.#core.isolationDeadline() - this.#abortLeadMs;
   }
 
   #post(event: CoreEvent): void {
