@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { parseMetadata } from "../../src/core/member/partition/metadata.ts";
 import { allKnowHeadroom, forRevision } from "../../src/wire/revision.ts";
 import { metadataOf, OneMember } from "./one-member.ts";
 
@@ -58,3 +59,19 @@ test("a node of release d1532716 rules out headroom, and is not told where grant
   const message = { kind: "partitions", epoch: 1, partitions: [{ ...info, grantedEnd: 7 }] } as const;
   expect(forRevision(message, 4)).toEqual({ ...message, partitions: [info] });
 });
+
+test("R20: in a commit of release 0.3.0, the headroom is what it names beyond the records that were read", () => {
+  const stored = "v3|1|1|cell|1|0|0|0|0|AgEACgA=";
+  expect(parseMetadata(stored, 10)).toMatchObject({ readTo: 12, mayRun: [10, 20], headroom: [12, 20], attempts: [] });
+  expect(metadataOf({ position: 10, readTo: 12, mayRun: [10, 20], headroom: [12, 20] })).toBe(stored);
+});
+
+test.each([[[11, 15]], [[10, 20]], [undefined]])(
+  "R20: a commit keeps the headroom %j beside its attempts",
+  (headroom) => {
+    const content = { readTo: 16, mayRun: [10, 20], attempts: [10, 0, 11, 2, 17, 1] };
+    const read = parseMetadata(metadataOf({ position: 10, ...content, ...(headroom && { headroom }) }), 10)!;
+    expect(read).toMatchObject(content);
+    expect(read.headroom).toEqual(headroom);
+  },
+);

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { parseMetadata } from "../../src/core/member/partition/metadata.ts";
 import type { Cell } from "../support/cell.ts";
 import {
   crashProven,
@@ -10,6 +11,7 @@ import {
   losesNothing,
   stage,
   type StageOptions,
+  stateAt,
   untilState,
 } from "./stage.ts";
 
@@ -158,4 +160,75 @@ test("rule J2: with a check, the rows of a backlog share records, and a crash of
   restartAll(cell);
   cell.until("all are committed", () => cell.committed[0] === tasks);
   for (let i = 0; i < tasks; i++) expect(cell.runsOf(0, i)).toHaveLength(1);
+});
+
+const SENT_AFTER_THE_CRASH = 5;
+
+/** All nodes die, tasks are sent, and the nodes start again with `onUnknown: "drop"`. */
+function returnsWithDrop(cell: Cell, hasCheck = false): void {
+  for (const name of cell.nodes.keys()) crashProven(cell, name);
+  cell.produceMany(0, SENT_AFTER_THE_CRASH);
+  expect(isNamed(cell, cell.log[0]!.length - 1)).toBe(true);
+  const settings = cell.settings.bind(cell);
+  cell.settings = (name) => {
+    const before = settings(name);
+    return { ...before, topics: before.topics.map((topic) => ({ ...topic, hasCheck, onUnknown: "drop" as const })) };
+  };
+  for (const name of cell.nodes.keys()) cell.start(name);
+}
+
+function untilCarriedOn(cell: Cell): void {
+  const hasRead = (): boolean => parseMetadata(cell.metadata[0]!, cell.committed[0]!)!.readTo === cell.log[0]!.length;
+  cell.until("a new owner has committed what it read", hasRead);
+}
+
+const parkedOffsets = (cell: Cell): number[] =>
+  cell.setAside.flatMap(({ kind, offset }) => (kind === "parked" ? [offset] : []));
+
+test.each([false, true])(
+  'R20: the cell returns with "drop", check %p: a task that only the headroom named is parked',
+  (hasCheck) => {
+    const cell = steady();
+    cell.check = () => "unknown";
+    returnsWithDrop(cell, hasCheck);
+    cell.drain();
+    expect(parkedOffsets(cell).toSorted((a, b) => a - b)).toEqual([10, 11, 12, 13, 14]);
+  },
+);
+
+test("R20: it is parked also if all nodes die again, after a new owner has read its record", () => {
+  const cell = steady();
+  returnsWithDrop(cell);
+  loses(cell, "doubts");
+  cell.until("it is in doubt", () => cell.nodes.keys().some((name) => stateAt(cell, name, END) === "doubtful"));
+  cell.rebalance(true);
+  untilCarriedOn(cell);
+  restartAll(cell);
+  losesNothing(cell);
+  cell.drain();
+  expect(parkedOffsets(cell)).toHaveLength(SENT_AFTER_THE_CRASH);
+});
+
+test("R20: a task that ran before the last commit is dropped beside those of the headroom", () => {
+  const cell = steady();
+  hangs(cell, END);
+  cell.produce(0, "ran");
+  for (let i = 0; i < 15; i++) {
+    cell.produce(0, `refund-${i}`);
+    cell.advance(50);
+  }
+  cell.advance(600);
+  returnsWithDrop(cell);
+  cell.drain();
+  expect(parkedOffsets(cell).toSorted((a, b) => a - b)).toEqual([26, 27, 28, 29, 30]);
+  expect(cell.runsOf(0, END)).toHaveLength(1);
+});
+
+test("R20: a task of the headroom that runs after its check, and ends unknown, is dropped", () => {
+  const cell = steady();
+  cell.handler = () => ({ ms: 5, outcome: "unknown" });
+  cell.check = () => (cell.runs.length > END + SENT_AFTER_THE_CRASH - 1 ? "unknown" : "not-executed");
+  returnsWithDrop(cell, true);
+  cell.drain();
+  expect(parkedOffsets(cell)).toEqual([]);
 });

@@ -47,6 +47,11 @@ export function intersect(a: Ranges, b: Ranges): Ranges {
   return both;
 }
 
+/** The smallest single range that contains all of `ranges`. */
+export function hull(ranges: Ranges): Ranges {
+  return ranges.length <= 2 ? ranges : [ranges[0]!, ranges.at(-1)!];
+}
+
 export function rangesFrom(ranges: Ranges, offset: number): Ranges {
   return ranges.length === 0 || ranges[0]! >= offset ? ranges : intersect(ranges, [offset, Infinity]);
 }

@@ -5,6 +5,7 @@ import { toPartitionId, topicIndexOf } from "../protocol/identity.ts";
 import { firstAt, type FirstRun } from "../protocol/rows.ts";
 import { gives, Verdict, type VerdictBatch } from "../protocol/messages.ts";
 import { offsetAt } from "../protocol/offsets.ts";
+import { isSparedFromDrop } from "./attempts.ts";
 import { cancelsConflict, takeDecisionVerdict } from "./decisions.ts";
 import { staysInPlace } from "./partition/order.ts";
 import { isFar, waitIfEarly } from "./retries/retries.ts";
@@ -200,5 +201,7 @@ function adopt(state: MemberState, window: PartitionWindow, doubt: Doubt, grantN
     if (window.waits.marks.has(offset)) window.grant(offset, grantNumber, state.leaseGeneration);
     else setAside(state, window, offset, { outcome: TaskOutcome.postponed, at });
   } else if (window.waits.marks.has(offset)) window.waits.startAt(offset, 0);
-  else if (isFar(state, at)) setAside(state, window, offset, { outcome: TaskOutcome.postponedUnclear, at });
+  // A record in `<topic>.later` could not say that its doubt comes from the headroom, so such a task waits in place.
+  else if (isFar(state, at) && !isSparedFromDrop(state, window, offset))
+    setAside(state, window, offset, { outcome: TaskOutcome.postponedUnclear, at });
 }

@@ -195,6 +195,7 @@ export class Commits {
       epoch,
       from: window.assignment.from >= 0 ? window.assignment.from : (window.assignment.read?.from ?? -1),
       readTo: Math.max(window.fetchPosition, window.assignment.read?.readTo ?? 0),
+      headroom: union(window.assignment.inheritedHeadroom, ahead),
       logEpoch: window.log.epoch,
       journal: window.commits.journalEnd,
       unknownRuns: this.#state.poisonGuard.sent(window, last),

@@ -1,7 +1,7 @@
 /** One assignment of a partition: what the last commit before it says, and whether the leader and Kafka confirm it. */
 import { OTHER_CELLS, type PartitionInfo } from "../../protocol/messages.ts";
 import type { TopicSettings } from "../../protocol/settings.ts";
-import { intersect, union, type Ranges } from "../../collections/ranges.ts";
+import { intersect, NO_RANGES, union, type Ranges } from "../../collections/ranges.ts";
 import { bitsEnd, emptyCommit, type CommitMetadata } from "./metadata.ts";
 
 export interface Assigned {
@@ -75,6 +75,11 @@ export class Assignment {
   recall(ranges: Ranges): void {
     const read = this.read ?? emptyCommit(this.#window.committed, this.from);
     this.read = { ...read, mayRun: union(read.mayRun, ranges) };
+  }
+
+  /** The offsets that the last commit names only because they were headroom. */
+  get inheritedHeadroom(): Ranges {
+    return this.read?.headroom === undefined ? NO_RANGES : intersect(this.read.mayRun, this.read.headroom);
   }
 
   get reservesUnread(): boolean {

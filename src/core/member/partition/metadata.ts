@@ -7,13 +7,15 @@
  * - the ranges that may run until the next commit
  * - how many attempts were made of each task that will be tried again, plus 256 for each of its unknown runs, plus 65,536
  *   for each second from 1970 to its due time, if it has one. A release that does not know those keeps only the lowest byte.
+ *   Two more entries give the bounds of the headroom, unless it is just what may run beyond the records that were read.
+ *   Their count is a zero that takes two bytes. A release that does not know them reads tasks without an attempt.
  * - the bitmap of final offsets
  * - a zero byte, if the commit has untold copies. A release that does not know this reads it as a part of the bitmap.
  * - a second zero byte, if the times are `emptyTimes`, and not due times
  */
 import { EPOCH_MAX } from "../../protocol/identity.ts";
 import { NO_ROWS, type RowsEnd } from "../../protocol/rows.ts";
-import { intersect, NO_RANGES, RangeBuilder, type Ranges, union } from "../../collections/ranges.ts";
+import { hull, intersect, NO_RANGES, RangeBuilder, type Ranges, rangesFrom, union } from "../../collections/ranges.ts";
 import type { AssignedEvent } from "../../protocol/events.ts";
 
 export interface FullCommitMetadata {
@@ -28,6 +30,8 @@ export interface FullCommitMetadata {
   readonly logEpoch: number;
   readonly journal: RowsEnd;
   readonly mayRun: Ranges;
+  /** R20: one range, in which `mayRun` names offsets only because they are headroom, or were that for a former owner. */
+  readonly headroom?: Ranges;
   /**
    * `[offset, attempts, …]`, ascending: the tasks that were tried, or may have a letter. A task that does not fit is
    * left out, and its attempts are counted from 0 again.
@@ -70,6 +74,10 @@ const DUE_SECOND = 65_536;
 /** With this time, in the year 2242, a hint still fits into `DUE_HINT_BYTES_MAX`. */
 const DUE_SECONDS_MAX = 2 ** 33 - 1;
 const DUE_HINT_BYTES_MAX = 10;
+/** Marks a hint as a bound of the headroom. `pushNumber` writes no zero like this. */
+const HEADROOM_BOUND = [0x80, 0];
+/** Each bound has at most eight bytes for its offset. */
+const HEADROOM_BYTES_MAX = 2 * (8 + HEADROOM_BOUND.length);
 
 export function formatMetadata(metadata: FullCommitMetadata): string {
   const { dedupEpoch, topicGeneration, clusterUuid, epoch, from, logEpoch, journal } = metadata;
@@ -89,9 +97,19 @@ function pack(metadata: FullCommitMetadata): Uint8Array {
   }
   const bitmap = finals.slice(0, BITMAP_BYTES_MAX);
   const hints: number[] = [];
-  const room = PACKED_BYTES_MAX - bytes.length - bitmap.length - 3;
+  const free = PACKED_BYTES_MAX - bytes.length - bitmap.length - 3;
+  const bounds = free >= HEADROOM_BYTES_MAX ? headroomBounds(metadata) : [];
+  const boundCount = bounds.length;
+  const room = boundCount > 0 ? free - HEADROOM_BYTES_MAX : free;
   let told = 0;
   at = position;
+  const pushBoundsUpTo = (offset: number): void => {
+    while (bounds.length > 0 && bounds[0]! <= offset) {
+      pushNumber(hints, bounds[0]! - at);
+      hints.push(...HEADROOM_BOUND);
+      at = bounds.shift()!;
+    }
+  };
   const { attempts: counts, counted } = withUnknownRuns(metadata, Math.floor(room / (HINT_BYTES_MAX + 1)));
   const timesRoom = room - (counts.length / 2) * (HINT_BYTES_MAX + 1);
   const tellsRates =
@@ -100,14 +118,29 @@ function pack(metadata: FullCommitMetadata): Uint8Array {
   for (let i = 0, left = counted; i < attempts.length; i += 2) {
     if (attempts[i + 1]! % DUE_SECOND >= UNKNOWN_RUN) left--;
     else if (hints.length + HINT_BYTES_MAX + left * (HINT_BYTES_MAX + 1) > room) continue;
+    pushBoundsUpTo(attempts[i]!); // an older release keeps the last hint of an offset, so the bound comes first
     pushNumber(hints, attempts[i]! - at);
     pushNumber(hints, attempts[i + 1]!);
     at = attempts[i]!;
     told++;
   }
-  pushNumber(bytes, told);
+  pushBoundsUpTo(Infinity);
+  pushNumber(bytes, told + boundCount);
   const mark = hasUntoldCopies === true || 2 * told < attempts.length ? [0] : [];
   return new Uint8Array(bytes.concat(hints, Array.from(bitmap), mark, tellsRates ? [0] : []));
+}
+
+/** What a commit without bounds means. So the headroom of a release that wrote none is known too. */
+function impliedHeadroom(mayRun: Ranges, readTo: number): Ranges {
+  return hull(rangesFrom(mayRun, readTo));
+}
+
+/** Returns no bounds if the headroom is the implied one, and two equal ones if there is no headroom. */
+function headroomBounds({ position, readTo, mayRun, headroom = NO_RANGES }: FullCommitMetadata): number[] {
+  const named = hull(intersect(mayRun, headroom));
+  const implied = impliedHeadroom(mayRun, readTo);
+  if (named[0] === implied[0] && named[1] === implied[1]) return [];
+  return named.length > 0 ? [...named] : [position, position];
 }
 
 /** Adds the `most` highest counts of unknown runs to the attempts. */
@@ -187,6 +220,7 @@ function unpack(bytes: Uint8Array, position: number): Packed | null {
   };
   const mayRun: number[] = [];
   const attempts: number[] = [];
+  const bounds: number[] = [];
   const unknownRuns = new Map<number, number>();
   const dueTimes = new Map<number, number>();
   const readTo = position + next();
@@ -197,18 +231,25 @@ function unpack(bytes: Uint8Array, position: number): Packed | null {
   offset = position;
   for (let i = 0; i < told && i < bytes.length; i++) {
     offset += next();
+    const isBound = bytes[at] === HEADROOM_BOUND[0] && bytes[at + 1] === HEADROOM_BOUND[1];
     const hint = next();
+    if (isBound) {
+      bounds.push(offset);
+      continue;
+    }
     const counts = hint % DUE_SECOND;
     if (hint > counts) dueTimes.set(offset, 1_000 * Math.min(Math.floor(hint / DUE_SECOND), DUE_SECONDS_MAX));
     attempts.push(offset, counts % UNKNOWN_RUN);
     if (counts >= UNKNOWN_RUN) unknownRuns.set(offset, Math.floor(counts / UNKNOWN_RUN));
   }
-  const isWhole = [readTo, ranges, told, ...mayRun, ...attempts].every((each) => Number.isSafeInteger(each));
+  const isWhole = [readTo, ranges, told, ...mayRun, ...attempts, ...bounds].every((each) => Number.isSafeInteger(each));
   if (!isWhole) return null;
   const tellsRates = at + 2 <= bytes.length && bytes.at(-1) === 0 && bytes.at(-2) === 0;
+  const headroom = bounds.length === 2 ? hull(intersect(mayRun, bounds)) : impliedHeadroom(mayRun, readTo);
   const lists = {
     readTo,
     mayRun,
+    ...(headroom.length > 0 && { headroom }),
     attempts,
     ...(unknownRuns.size > 0 && { unknownRuns }),
     ...(tellsRates ? { emptyTimes: dueTimes } : dueTimes.size > 0 && { dueTimes }),
@@ -221,10 +262,12 @@ function unpack(bytes: Uint8Array, position: number): Packed | null {
  * Rule C4: what counts of a commit from another dedup epoch or topic generation. Its rows are forgotten, and other
  * records can have its offsets now. So its final tasks are in doubt too.
  */
-export function doubtsOf({ position, mayRun, finals }: CommitMetadata, logEnd: number): CommitMetadata {
+export function doubtsOf(commit: CommitMetadata, logEnd: number): CommitMetadata {
+  const { position, finals, headroom } = commit;
   const ended = new RangeBuilder(Infinity);
   for (let i = 0; i < 8 * finals.length; i++) if (bitAt(finals, i)) ended.add(position + i, position + i + 1, false);
-  return { ...emptyCommit(position, position), mayRun: intersect(union(mayRun, ended.ranges), [position, logEnd]) };
+  const mayRun = intersect(union(commit.mayRun, ended.ranges), [position, logEnd]);
+  return { ...emptyCommit(position, position), mayRun, ...(headroom && { headroom }) };
 }
 
 export function emptyCommit(position: number, from: number): CommitMetadata {
