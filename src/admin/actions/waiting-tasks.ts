@@ -168,7 +168,10 @@ export class WaitingTasks {
 
 function delayedAdvice(topic: string, count: number, ids: readonly string[]): string {
   const tasks = `${counted(count, "delayed task")} ${count === 1 ? "is" : "are"} left, because run-at lies ahead`;
-  const more = count > ids.length ? `, and ${numberText(count - ids.length)} more, which --dry-run names next` : "";
+  const more =
+    count > ids.length
+      ? `, and ${numberText(count - ids.length)} more (--dry-run names the next ones once these are cancelled)`
+      : "";
   const names = ids.toSorted().map((id) => idText(id));
   return `${tasks}: ${names.join(", ")}${more}. Cancel by id: vouch cancel ${topic} ID…`;
 }
