@@ -102,6 +102,19 @@ export function readinessNotes(node: NodeStatus | null): readonly string[] {
   return node === null ? [] : [...messagesOf(node, "no-handler"), ...topicWaitTexts(node)];
 }
 
+/**
+ * The topics whose dead and parked tasks none of these nodes has counted yet, as after a crash or a hand-over. A topic
+ * without a handler, or one that waits for its `startAt`, is left out: no node is going to count it.
+ */
+export function uncountedTopics(nodes: readonly NodeStatus[]): string[] {
+  const handled = new Set(nodes.flatMap(({ topicStatus = [] }) => topicStatus.map(({ topic }) => topic)));
+  const needsNoCount = (topic: string, { openLetters, topics, partitionCounts, raised = [] }: NodeStatus): boolean =>
+    openLetters === undefined || // an older release does not say what it has counted
+    Object.hasOwn(openLetters, topic) ||
+    (partitionCounts[topics.indexOf(topic)] === 0 && raised.some(({ alarm }) => alarm === "start-at"));
+  return [...handled].filter((topic) => !nodes.some((node) => needsNoCount(topic, node))).sort();
+}
+
 export function pauseTexts({ pauses = {} }: NodeStatus): readonly string[] {
   return Object.entries(pauses).map(([topic, { by, why, at }]) =>
     escapeText(`${topic}: paused by ${by} at ${at.slice(0, 19)}Z: ${why}`),

@@ -30,14 +30,24 @@ export function listText(names: readonly string[]): string {
   return shown.length < 2 ? shown.join("") : `${shown.slice(0, -1).join(", ")} and ${shown.at(-1)}`;
 }
 
-/** What a person reads instead of "All well" while tasks that failed long ago are open. In JSON, `sentence` stays. */
+export function countingText(topics: readonly string[]): string {
+  return `Still counting the dead and parked tasks of ${listText(topics)}`;
+}
+
+/**
+ * What an operator reads instead of "All well" while tasks that failed long ago are open, or may be: those of the
+ * `uncounted` topics are not known yet. In JSON, `sentence` stays.
+ */
 export function openFailuresText(
   sentence: string,
   sumOf: (kind: "dead" | "parked") => number,
+  uncounted: readonly string[],
 ): { readonly text: string; readonly advice: string } | undefined {
   const kinds = (["dead", "parked"] as const).filter((kind) => sumOf(kind) > 0);
-  if (kinds.length === 0 || !sentence.startsWith("All well")) return undefined;
+  if (kinds.length + uncounted.length === 0 || !sentence.startsWith("All well")) return undefined;
+  const advice = sentence.replace("All well", "Nothing else is wrong");
+  if (kinds.length === 0) return { text: countingText(uncounted), advice };
   const tasks = listText(kinds.map((kind) => `${numberText(sumOf(kind))} ${kind}`));
   const text = `${tasks} ${sumOf("dead") + sumOf("parked") === 1 ? "task waits" : "tasks wait"} for a decision`;
-  return { text, advice: sentence.replace("All well", "Nothing else is wrong") };
+  return { text: uncounted.length === 0 ? text : `At least ${text}`, advice };
 }

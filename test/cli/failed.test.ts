@@ -4,6 +4,7 @@ import { nextCommands } from "../../src/cli/operate/next-command.ts";
 import type { FailedReport, FailureGroup } from "../../src/inspect/failures.ts";
 import { json, type Route } from "../../src/admin/http/route.ts";
 import { ScriptedNode } from "./scripted-node.ts";
+import { FakeNode } from "../inspect/overview/cell-fixture.ts";
 import { nodeStatus } from "../inspect/node-fixture.ts";
 
 function group(more: Partial<FailureGroup> = {}): FailureGroup {
@@ -167,6 +168,21 @@ test.each([
   await using node = reporting([], { path: "/cell", access: "read", answer: () => json(cell) });
   expect((await node.run("status")).out).toStartWith(`${line}\n`);
   expect(JSON.parse((await node.run("status", "--json")).out).sentence).toBe(sentence);
+});
+
+test.each([
+  ["All well: 1 node", {}, "Still counting the dead and parked tasks of payments. Nothing else is wrong: 1 node"],
+  ["n2 does not answer", {}, "n2 does not answer Still counting the dead and parked tasks of payments"],
+  ["All well: 1 node", { mails: { dead: 2, parked: 0 } }, "At least 2 dead tasks wait for a decision. Nothing else"],
+])("status says that it is counting while no node knows the dead tasks of a topic: %j, %j", async (...given) => {
+  const [sentence, openLetters, beginning] = given;
+  const status = { ...new FakeNode("n1").status(), openLetters };
+  const cell = { leader: null, members: [{ nodeId: "n1", url: "", status, error: "" }], sentence, problems: [] };
+  await using node = reporting([], { path: "/cell", access: "read", answer: () => json(cell) });
+  const text = (await node.run("status")).out.replaceAll(/\s+/g, " ");
+  expect(text).toStartWith(beginning);
+  expect(text.match(/Still counting the dead and parked tasks of payments/g)).toHaveLength(1);
+  expect(JSON.parse((await node.run("status", "--json")).out)).toMatchObject({ sentence, counting: true });
 });
 
 test("a suggested command leaves out the login of --node", () => {

@@ -2,6 +2,7 @@
 import type { FailedTasks } from "../failed/failed-tasks.ts";
 import { HttpError, json, type Route } from "../http/route.ts";
 import { escapedJson } from "../../support/escape.ts";
+import { uncountedTopics } from "../../inspect/node-status.ts";
 import type { CellWatch } from "./cell-watch.ts";
 
 interface Needs {
@@ -30,7 +31,8 @@ export const cellRoute: Route<Needs> = {
   async answer(_, { watch, failed }) {
     const { view, overview } = await watch.look();
     const withLetters = overview.topics.filter(({ open }) => open !== null && open.dead.count + open.parked.count > 0);
-    const counting = await failed.isCounting(withLetters.map(({ topic }) => topic));
+    const uncounted = uncountedTopics(view.members.flatMap(({ status }) => status ?? []));
+    const counting = uncounted.length > 0 || (await failed.isCounting(withLetters.map(({ topic }) => topic)));
     return json({ ...view, sentence: overview.sentence, problems: overview.problems, ...(counting && { counting }) });
   },
 };

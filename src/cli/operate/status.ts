@@ -9,7 +9,8 @@ import type { CliContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { AskedCell, askOptions } from "./ask-cell.ts";
 import { type NextCommand, nextCommands } from "./next-command.ts";
-import { numberText, openFailuresText } from "../../inspect/words.ts";
+import { uncountedTopics } from "../../inspect/node-status.ts";
+import { countingText, numberText, openFailuresText } from "../../inspect/words.ts";
 
 const options = {
   ...askOptions,
@@ -40,14 +41,19 @@ async function status(context: CliContext): Promise<ExitCode> {
   const asked = await askNodes(cell);
   const whole = await askWholeCell(cell, asked);
   const view = cell.via === "node" ? asked : { leader: whole.leader, members: whole.members };
-  const { sentence, problems, counting } = whole;
+  const { sentence, problems, isPartial } = whole;
+  const uncounted = isPartial ? [] : uncountedTopics(whole.members.flatMap(({ status }) => status ?? []));
+  const counting = uncounted.length > 0 ? true : whole.counting;
   const open = openCounts(whole);
   const empty = view.members.length === 0 && view.leader === null;
   if (json) context.out(`${escapedJson({ ...view, sentence, problems, open, counting })}\n`);
   else if (!empty) {
-    const failures = openFailuresText(sentence, (kind) => open.reduce((sum, count) => sum + count[kind], 0));
+    const total = (kind: "dead" | "parked"): number => open.reduce((sum, count) => sum + count[kind], 0);
+    const failures = openFailuresText(sentence, total, uncounted);
     const headline = failures === undefined ? sentence : `${failures.text}. ${failures.advice}`;
     const head = [wrap(headline, columns), ...openLines(open, counting === true, nextCommands(argv))];
+    if (uncounted.length > 0 && failures?.text !== countingText(uncounted))
+      head.push(wrap(countingText(uncounted), columns));
     const only = cell.via === "node" ? view.members[0]!.nodeId : undefined;
     context.out(`${head.join("\n")}\n\n${cellText(whole, partitions, only)}`);
   }
@@ -56,7 +62,8 @@ async function status(context: CliContext): Promise<ExitCode> {
   return view.members.some((member) => member.status !== null) ? ExitCode.done : ExitCode.gaveUp;
 }
 
-type WholeCell = CellView & Summary & { readonly counting?: true };
+/** `isPartial`: `members` has only the node that was asked. */
+type WholeCell = CellView & Summary & { readonly counting?: true; readonly isPartial?: true };
 
 /** Each member is asked from here, because a node that is cut off, or of an older release, cannot tell of the others. */
 async function askNodes(cell: AskedCell): Promise<CellView> {
@@ -77,7 +84,7 @@ async function askWholeCell(cell: AskedCell, asked: CellView): Promise<WholeCell
   const isOlder = error === "" || refusal === 404;
   const why = isOlder ? "its release does not tell of the others" : `asked for the others: ${error}`;
   const sentence = `Only ${first.nodeId} is shown: ${why}. With --zookeeper or --data-dir, all nodes are asked`;
-  return told ?? { ...asked, sentence, problems: [] };
+  return told ?? { ...asked, sentence, problems: [], isPartial: true };
 }
 
 /** While a partition moves, two nodes may count one topic. */

@@ -48,9 +48,11 @@ export function Health(): VNode {
 
 /** The cell can be well while tasks that failed long ago wait for a person. */
 function openFailures(topics: readonly TopicOverview[], sentence: string): Problem | undefined {
-  const said = openFailuresText(sentence, (kind) =>
-    topics.reduce((sum, { open }) => sum + (open?.[kind].count ?? 0), 0),
-  );
+  const total = (kind: "dead" | "parked"): number =>
+    topics.reduce((sum, { open }) => sum + (open?.[kind].count ?? 0), 0);
+  // A topic without slots has no handler, so no node is going to count it.
+  const uncounted = topics.flatMap(({ topic, open, slots }) => (open === null && slots > 0 ? topic : []));
+  const said = openFailuresText(sentence, total, uncounted);
   return said && { level: "notice", detail: "", ...said };
 }
 

@@ -32,6 +32,8 @@ interface Kept {
   readonly isOwned: () => boolean;
   saved: CopiesRecord | null;
   savedAt: number;
+  /** Tasks that died just before this node took the set over get their entries from its first round. */
+  firstRound: "due" | "written" | "read";
 }
 
 /** What a round has read of the journal, and how long that took without the writes. */
@@ -74,7 +76,7 @@ export class CopyKeeper {
 
   get openLetters(): Readonly<Record<string, { readonly dead: number; readonly parked: number }>> {
     return Object.fromEntries(
-      [...this.sets].map(([topic, set]) => [topic, { dead: set.count("dead"), parked: set.count("parked") }]),
+      this.#counted().map(([topic, set]) => [topic, { dead: set.count("dead"), parked: set.count("parked") }]),
     );
   }
 
@@ -84,8 +86,17 @@ export class CopyKeeper {
 
   get oldestOpenMs(): Readonly<Record<string, OpenAges>> {
     return Object.fromEntries(
-      [...this.sets.keys()].map((topic) => [topic, this.#kept.get(topic)!.oldest.agesAt(Date.now())]),
+      this.#counted().map(([topic]) => [topic, this.#kept.get(topic)!.oldest.agesAt(Date.now())]),
     );
+  }
+
+  /** The sets that have all dead and parked tasks from before this node took them over. */
+  #counted(): (readonly [topic: string, set: OpenCopies])[] {
+    return [...this.sets].filter(([topic, set]) => {
+      const kept = this.#kept.get(topic)!;
+      if (kept.firstRound === "written" && !set.hasUnread) kept.firstRound = "read";
+      return kept.firstRound === "read";
+    });
   }
 
   open(topic: string, where: CopiesOf, isOwned: () => boolean): OpenCopies {
@@ -102,7 +113,7 @@ export class CopyKeeper {
       onRead: () => this.#wakeUp.wake(),
     });
     const oldest = new OldestCopies(copies);
-    this.#kept.set(topic, { copies, oldest, isOwned, saved: null, savedAt: 0 });
+    this.#kept.set(topic, { copies, oldest, isOwned, saved: null, savedAt: 0, firstRound: "due" });
     if (!this.#isRunning) void this.#run();
     return copies;
   }
@@ -137,7 +148,9 @@ export class CopyKeeper {
     this.#isRunning = true;
     while (this.#kept.size > 0) {
       const reading: Reading = { entries: 0, repeated: 0, ms: 0 };
+      const compared = [...this.sets.keys()].map((topic) => this.#kept.get(topic)!);
       await this.#compare(reading).catch((error: unknown) => this.#warn("compared with the journal", error));
+      for (const kept of compared) if (kept.firstRound === "due") kept.firstRound = "written";
       const pauseMs = Math.min(PAUSE_MS_MAX, (PAUSE_FACTOR * reading.ms * reading.repeated) / (reading.entries || 1));
       await this.#save().catch((error: unknown) => this.#warn("counted in the coordinator", error));
       await this.#date().catch((error: unknown) => this.#warn("dated", error));

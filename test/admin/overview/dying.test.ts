@@ -41,6 +41,21 @@ test("a schema or a handler refuses all tasks: they die at once, and the metric,
   expect(await problems()).toContain("600 tasks of orders died in the last minute");
 });
 
+test("after a restart, the cell counts until it has all dead tasks, also those that died just before", async () => {
+  await using cell = await EmbeddedCell.open();
+  await cell.produce("orders", Array(20).fill({ value: "{}" }));
+  const tasks = tasksOf({ execute: () => Promise.reject(new FailedForGood("no")) });
+  const first = await cell.start(tasks);
+  while (first.status()!.core.counters.dead < 20) await Bun.sleep(1);
+  await first.stop();
+
+  const node = await cell.start(tasks, { httpListen: LOCAL });
+  const { members, counting } = await (await get(node, "/cell")).json();
+  if (members[0].status.openLetters.orders === undefined) expect(counting).toBe(true);
+  while (node.status()!.openLetters!["orders"] === undefined) await Bun.sleep(1);
+  expect(node.status()!.openLetters).toEqual({ orders: { dead: 20, parked: 0 } });
+});
+
 test("retries that wait for the end of an outage are still an alarm after a restart, until a task succeeds [long]", async () => {
   await using cell = await EmbeddedCell.open();
   await cell.produce("orders", Array(40).fill({ value: "{}" }));
