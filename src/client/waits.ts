@@ -1,4 +1,8 @@
-/** Waits for tasks to end. All waits of a topic share one series of requests. */
+/**
+ * Waits for tasks to end, by polling. Most tasks end soon, so a wait is polled less often as it gets older. The waits of
+ * a topic that have about the same age form a group, and share one series of requests. Each group has its own pace: a
+ * new wait neither makes the client ask for the old ones again, nor stands in line behind them.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { askedId } from "../inspect/task/asked-id.ts";
 import type { TaskResult } from "../inspect/task/task-result.ts";
@@ -9,26 +13,36 @@ import type { Nodes } from "./nodes.ts";
 
 /** With these, a request stays below a node's limit of 1 MiB. */
 const REQUEST_LIMITS = { countMax: 2_000, bytesMax: 900_000 };
-const PAUSE_MIN_MS = 25;
-const PAUSE_MAX_MS = 1_000;
+/** A wait begins in the first group, and moves to the next when it is older than `ageMaxMs`. */
+const PACES = [
+  { pauseMs: 25, ageMaxMs: 300 },
+  { pauseMs: 75, ageMaxMs: 1_500 },
+  { pauseMs: 300, ageMaxMs: 7_500 },
+  { pauseMs: 1_000, ageMaxMs: Infinity },
+] as const;
 
 interface Wait {
   readonly id: string;
   readonly sinceMs: number;
   readonly end: (how: TaskResult | Error) => void;
+  group: Group;
+  /** What went wrong with its last request; "" if nothing did. */
+  trouble: string;
 }
 
-interface TopicWaits {
-  /** The oldest first. */
+interface Group {
+  readonly topic: string;
+  /** An index of `PACES`. */
+  readonly pace: number;
   readonly waits: Set<Wait>;
+  /** Ends the pause of a group that has become empty, whose timer would keep the process alive. */
   readonly wakeUp: WakeUp;
-  /** What went wrong with the last request; "" if nothing did. */
-  trouble: string;
 }
 
 export class Waits {
   readonly #nodes: Nodes;
-  readonly #topics = new Map<string, TopicWaits>();
+  /** The groups that poll, by pace and topic. */
+  readonly #groups = new Map<string, Group>();
 
   constructor(nodes: Nodes) {
     this.#nodes = nodes;
@@ -36,44 +50,68 @@ export class Waits {
 
   /** @throws VouchError */
   wait(topic: string, id: string, timeoutMs: number): Promise<TaskResult> {
-    const known = this.#topics.get(topic);
-    const own = known ?? { waits: new Set(), wakeUp: new WakeUp(), trouble: "no answer yet" };
-    if (known === undefined) void this.#poll(topic, own);
     return new Promise((resolve, reject) => {
       const end = (how: TaskResult | Error): void => {
         clearTimeout(timer);
-        own.waits.delete(wait);
-        if (own.waits.size === 0) own.wakeUp.wake();
+        const { waits, wakeUp } = wait.group;
+        if (waits.delete(wait) && waits.size === 0) wakeUp.wake();
         if (how instanceof Error) reject(how);
         else resolve(how);
       };
       const timer = setTimeout(() => {
-        const why = own.trouble === "" ? "" : ` (the last request: ${own.trouble})`;
+        const why = wait.trouble === "" ? "" : ` (the last request: ${wait.trouble})`;
         const message = `no end of the task is known after ${timeoutMs} ms, and it may still run${why}`;
         end(new VouchError("unavailable", message));
       }, timeoutMs);
-      const wait = { id: askedId(id), sinceMs: performance.now(), end };
-      own.waits.add(wait);
-      own.wakeUp.wake();
+      const group = this.#groupFor(topic, 0);
+      const wait: Wait = { id: askedId(id), sinceMs: performance.now(), end, group, trouble: "no answer yet" };
+      group.waits.add(wait);
     });
   }
 
   close(): void {
     const error = new VouchError("closed", "the client was closed before the task had ended");
-    for (const { waits } of this.#topics.values()) for (const { end } of waits) end(error);
+    for (const { waits } of this.#groups.values()) for (const { end } of waits) end(error);
     this.#nodes.abort();
   }
 
+  /** The caller must add a wait in the same turn, or a new group ends again. */
+  #groupFor(topic: string, pace: number): Group {
+    const key = `${pace} ${topic}`;
+    const known = this.#groups.get(key);
+    if (known !== undefined) return known;
+    const group: Group = { topic, pace, waits: new Set(), wakeUp: new WakeUp() };
+    this.#groups.set(key, group);
+    void this.#poll(key, group);
+    return group;
+  }
+
   /** Never rejects. */
-  async #poll(topic: string, own: TopicWaits): Promise<void> {
-    this.#topics.set(topic, own);
-    for (await sleep(0); own.waits.size > 0; await sleep(PAUSE_MIN_MS)) {
-      const waits = [...own.waits];
-      for (const some of split(waits, bytesOf, REQUEST_LIMITS))
-        if (own.waits.size > 0) own.trouble = await this.#ask(topic, some);
-      await own.wakeUp.wait(Math.min(PAUSE_MAX_MS, (performance.now() - waits.at(-1)!.sinceMs) / 10));
+  async #poll(key: string, group: Group): Promise<void> {
+    const { topic, pace, waits, wakeUp } = group;
+    const { pauseMs } = PACES[pace]!;
+    // A wait that comes from a faster group has just been asked about.
+    await (pace === 0 ? sleep(0) : wakeUp.wait(pauseMs));
+    while (waits.size > 0) {
+      for (const some of split([...waits], bytesOf, REQUEST_LIMITS)) {
+        if (waits.size === 0) break;
+        const trouble = await this.#ask(topic, some);
+        for (const wait of some) wait.trouble = trouble;
+        this.#moveOld(group, some);
+      }
+      if (waits.size > 0) await wakeUp.wait(pauseMs);
     }
-    this.#topics.delete(topic);
+    this.#groups.delete(key);
+  }
+
+  #moveOld({ topic, pace, waits }: Group, asked: readonly Wait[]): void {
+    const oldBeforeMs = performance.now() - PACES[pace]!.ageMaxMs;
+    for (const wait of asked) {
+      // A wait that has ended is no longer in its group.
+      if (wait.sinceMs >= oldBeforeMs || !waits.delete(wait)) continue;
+      wait.group = this.#groupFor(topic, pace + 1);
+      wait.group.waits.add(wait);
+    }
   }
 
   /** Returns what went wrong, or "". */
