@@ -1,5 +1,5 @@
 /**
- * Finds task ids among the records of a task topic that are not committed. It reads each record once, and keeps four
+ * Finds task ids among the records of a topic that are not committed. It reads each record once, and keeps four
  * bytes of it. So only the first search of a long backlog is slow.
  */
 import { backgroundReader, type NamedLog } from "../../task-log/partition-reader.ts";

@@ -66,6 +66,7 @@ export class OpenRecords {
   answeredMarks = new Set<string>();
   readonly #admin: Admin;
   readonly #backlog: BacklogIndex;
+  #due: { readonly version: number; readonly backlog: BacklogIndex } | null = null;
   /** How many partitions the topic and `<topic>.later` had at the last look. */
   readonly #partitions = new Map<string, number>();
 
@@ -143,8 +144,6 @@ export class OpenRecords {
   async *copies(ids: ReadonlySet<string> | null, commits: Commits, signal: AbortSignal): AsyncGenerator<FoundCopy> {
     const { lazy, topic, cell } = this;
     const { index } = lazy;
-    const isWanted = ({ headers }: TaskRecord): boolean =>
-      ids?.has(index.storedId(textIn(headers, LetterHeader.taskId))) ?? true;
     // J13: what the owner has stored is true for the entries that are still open after it was read.
     const stored = await this.node.parts.copies.stored(topic);
     await lazy.update();
@@ -155,25 +154,40 @@ export class OpenRecords {
       for await (const copy of index.entries(entries.slice(from, from + LOADED_MAX))) {
         signal.throwIfAborted();
         index.requireVersion(version);
-        if (!isWanted(copy.record)) continue;
+        if (ids !== null && !ids.has(this.#idOfCopy(copy.record))) continue;
         const checkedTo = index.has(copy.record.offset) ? vouchedTo(copy, stored) : copy.checkedTo;
         yield { copy: { ...copy, checkedTo }, task: DueRecord.of(copy.record, topic, cell.group), due: null };
       }
-    for (const each of await this.#endsOf(lazy.later.name)) {
-      if (each.partition === WAITING) continue;
-      const partition = LATER_FROM + each.partition;
-      const committed = commits.all.get(partition)?.committed ?? null;
-      for await (const { records } of backgroundReader(lazy.later, each.partition).between(
-        ...uncommitted({ ...each, committed }),
-      )) {
-        signal.throwIfAborted();
-        for (const record of records.filter(isWanted)) {
-          const [copy, due] = [copyOf(record, cell), [partition, record.offset] as const];
-          if (copy !== null && this.standingOf(due, commits) !== "final")
-            yield { copy, task: DueRecord.of(record, topic, cell.group, partition), due };
-        }
+    const spans = (await this.#endsOf(lazy.later.name))
+      .filter(({ partition }) => partition !== WAITING)
+      .map((each) => ({ ...each, committed: commits.all.get(LATER_FROM + each.partition)?.committed ?? null }));
+    const parts = ids === null ? this.#readDue(spans, signal) : [await this.#dueIndex().find(ids, spans, signal)];
+    for await (const part of parts)
+      for (const { partition, record } of part) {
+        const [copy, due] = [copyOf(record, cell), [LATER_FROM + partition, record.offset] as const];
+        if (copy !== null && this.standingOf(due, commits) !== "final")
+          yield { copy, task: DueRecord.of(record, topic, cell.group, due[0]), due };
       }
-    }
+  }
+
+  async *#readDue(spans: readonly Span[], signal: AbortSignal): AsyncGenerator<Omit<FoundRecord, "id">[]> {
+    for (const span of spans)
+      for await (const { records } of backgroundReader(this.lazy.later, span.partition).between(...uncommitted(span))) {
+        signal.throwIfAborted();
+        yield records.map((record) => ({ partition: span.partition, record }));
+      }
+  }
+
+  /** Behind a rate limit, the due partitions hold a backlog too. In a topic that was replaced, its offsets mean nothing. */
+  #dueIndex(): BacklogIndex {
+    const { index, later } = this.lazy;
+    if (this.#due?.version !== index.version)
+      this.#due = { version: index.version, backlog: new BacklogIndex(later, (record) => this.#idOfCopy(record)) };
+    return this.#due.backlog;
+  }
+
+  #idOfCopy({ headers }: TaskRecord): string {
+    return this.lazy.index.storedId(textIn(headers, LetterHeader.taskId));
   }
 
   /** Reads all records of the topic that are not final, and all copies. `first`: the task's first record. */
