@@ -47,11 +47,15 @@ async function timed(work: () => Promise<unknown>): Promise<number> {
   return performance.now() - beganMs;
 }
 
-async function measure(call: string, tasks: string, make: (id: string) => Promise<unknown>): Promise<void> {
+async function measure(
+  call: string,
+  tasks: string,
+  make: (id: string, index: number) => Promise<unknown>,
+): Promise<void> {
   await Bun.sleep(SETTLE_MS);
   const ids = Array.from({ length: calls + AT_ONCE }, (_, n) => `${tasks}-${n}`);
   const times: number[] = [];
-  for (const id of ids.slice(0, calls)) times.push(await timed(() => make(id)));
+  for (const [index, id] of ids.slice(0, calls).entries()) times.push(await timed(() => make(id, index)));
   const atOnceMs = await timed(() => Promise.all(ids.slice(calls).map(make)));
   const [medianMs, p90Ms] = [median(times), times.toSorted((a, b) => a - b)[Math.floor(0.9 * calls)]!];
   results.push({ call, tasks, medianMs, p90Ms, atOnceMs });
@@ -64,10 +68,13 @@ async function expectOutcome(expected: string, answer: Promise<{ readonly outcom
 }
 
 const cancel = (id: string): Promise<void> => expectOutcome("cancelled", client.cancel(BENCH_TOPIC, id));
-const [runAt, later] = [new Date(Date.now() + HOUR_MS), new Date(Date.now() + 2 * HOUR_MS)];
+const runAt = new Date(Date.now() + HOUR_MS);
+/** Each task gets a time of its own, as in an application. */
+const reschedule = (id: string, index: number): Promise<void> =>
+  expectOutcome("rescheduled", client.reschedule(BENCH_TOPIC, id, runAt.getTime() + HOUR_MS + 1_000 * index));
 say(machineText);
 await measure("send", "delayed", (id) => client.send(BENCH_TOPIC, {}, { id, runAt }));
-await measure("reschedule", "delayed", (id) => expectOutcome("rescheduled", client.reschedule(BENCH_TOPIC, id, later)));
+await measure("reschedule", "delayed", reschedule);
 await measure("cancel", "delayed", cancel);
 await measure("send and cancel", "fresh", (id) => client.send(BENCH_TOPIC, {}, { id, runAt }).then(() => cancel(id)));
 await vouch.run(["pause", BENCH_TOPIC, "--why", "a benchmark", "--node", urls[0]!]);

@@ -36,8 +36,10 @@ export type Change = TaskName &
 type Answer = Cancellation | Rescheduling;
 
 interface Batch {
-  readonly ids: Set<string>;
-  readonly answer: Promise<ActionProgress>;
+  /** The new time of each id. A cancel has none. */
+  readonly times: Map<string, string | undefined>;
+  /** Null if the node takes only one time in a request. Nothing was changed then. */
+  readonly answer: Promise<ActionProgress | null>;
   deadlineMs: number;
 }
 
@@ -48,6 +50,10 @@ const LOOK_MAX_MS = 1_000;
 /** An answer lists 100 records, and a repeated send makes two for one id. */
 const IDS_MAX = 50;
 const REQUESTS_MAX = 8;
+/** A node of release 0.3.0 answers this to a list of times. */
+const LIST_REFUSED = "answered 400: runAt: expected";
+/** After this time, that node may have been upgraded. */
+const ONE_TIME_FOR_MS = 60_000;
 const OPEN: ReadonlySet<TaskState> = new Set(["in-flight", "adopted", "doubtful", "finished", "later", "decided"]);
 const NOT_KNOWN = {
   cancel: "the task is not known to be cancelled, and may still run",
@@ -62,13 +68,15 @@ export function askForStory(nodes: Nodes, { topic, id }: TaskName, deadlineMs: n
   );
 }
 
-/** Cancels and reschedules tasks. Calls that differ only in the id share a request. */
+/** Cancels and reschedules tasks. Calls with the same action and topic share a request. */
 export class Changes {
   readonly #nodes: Nodes;
   /** The batches that still take ids, by the rest of their request. */
   readonly #filling = new Map<string, Batch>();
   readonly #waiting: (() => void)[] = [];
   #requests = 0;
+  /** Until then, only reschedules to the same time share a request. */
+  #oneTimeUntilMs = 0;
 
   constructor(nodes: Nodes) {
     this.#nodes = nodes;
@@ -125,23 +133,44 @@ export class Changes {
     };
   }
 
-  #ask({ id, ...shared }: Change, deadlineMs: number): Promise<ActionProgress> {
-    const key = JSON.stringify(shared);
-    const send = async (): Promise<ActionProgress> => {
+  async #ask(change: Change, deadlineMs: number): Promise<ActionProgress> {
+    const { action, topic, id } = change;
+    const runAt = action === "reschedule" ? change.runAt : undefined;
+    const key = JSON.stringify([action, topic, this.#takesOneTime ? runAt : null]);
+    const send = (): Promise<ActionProgress | null> => {
       if (this.#filling.get(key) === batch) this.#filling.delete(key);
-      const body = { ...shared, ids: [...batch.ids], by: `a client on ${hostname()}`.slice(0, 200) };
-      const read = (last: Readonly<Record<string, unknown>>): ActionProgress | undefined =>
-        Array.isArray(last["tasks"]) ? (last as unknown as ActionProgress) : undefined;
-      return this.#nodes.ask({ path: "actions", body, read }, batch.deadlineMs);
+      return this.#send({ action, topic }, batch);
     };
-    const batch: Batch = this.#filling.get(key) ?? { ids: new Set(), deadlineMs, answer: this.#inTurn(send) };
+    const batch: Batch = this.#filling.get(key) ?? { times: new Map(), deadlineMs, answer: this.#inTurn(send) };
     batch.deadlineMs = Math.max(batch.deadlineMs, deadlineMs);
-    if (batch.ids.add(id).size < IDS_MAX) this.#filling.set(key, batch);
+    // A second time for an id replaces the first, as if the two calls had been made one after the other.
+    if (batch.times.set(id, runAt).size < IDS_MAX) this.#filling.set(key, batch);
     else this.#filling.delete(key);
-    return batch.answer;
+    return (await batch.answer) ?? this.#ask(change, deadlineMs);
   }
 
-  async #inTurn(send: () => Promise<ActionProgress>): Promise<ActionProgress> {
+  get #takesOneTime(): boolean {
+    return performance.now() < this.#oneTimeUntilMs;
+  }
+
+  async #send(shared: Pick<Change, "action" | "topic">, { times, deadlineMs }: Batch): Promise<ActionProgress | null> {
+    const runAts = [...times.values()];
+    const needsList = new Set(runAts).size > 1;
+    if (needsList && this.#takesOneTime) return null;
+    const by = `a client on ${hostname()}`.slice(0, 200);
+    const body = { ...shared, ids: [...times.keys()], runAt: needsList ? runAts : runAts[0], by };
+    const read = (last: Readonly<Record<string, unknown>>): ActionProgress | undefined =>
+      Array.isArray(last["tasks"]) ? (last as unknown as ActionProgress) : undefined;
+    try {
+      return await this.#nodes.ask({ path: "actions", body, read }, deadlineMs);
+    } catch (error) {
+      if (!(needsList && error instanceof VouchError && error.message.includes(LIST_REFUSED))) throw error;
+      this.#oneTimeUntilMs = performance.now() + ONE_TIME_FOR_MS;
+      return null;
+    }
+  }
+
+  async #inTurn(send: () => Batch["answer"]): Batch["answer"] {
     await (++this.#requests <= REQUESTS_MAX ? nextTurn() : new Promise<void>((resolve) => this.#waiting.push(resolve)));
     try {
       return await send();

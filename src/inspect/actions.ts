@@ -23,8 +23,8 @@ export type Action =
     })
   | (Selection & { readonly action: "close"; readonly happened: boolean })
   | { readonly action: "cancel"; readonly ids: readonly string[] }
-  /** `runAt`: ISO 8601 with a zone, or "now". */
-  | { readonly action: "reschedule"; readonly ids: readonly string[]; readonly runAt: string }
+  /** `runAt`: ISO 8601 with a zone, or "now". A list has one for each id. */
+  | { readonly action: "reschedule"; readonly ids: readonly string[]; readonly runAt: string | readonly string[] }
   /** All tasks that wait in the topic now, or those with this key. */
   | { readonly action: "cancel-waiting"; readonly key?: string }
   | { readonly action: "trigger"; readonly schedule: string }

@@ -187,7 +187,7 @@ export class SimulatedOperator {
     const { action, topic, by } = request;
     const who = { node: node.name, pid: node.process.pid, action, topic, by };
     const ids = "ids" in request ? (request.ids ?? []).map(shortId) : [];
-    const runAt = action === "reschedule" && { runAt: Date.parse(request.runAt) - BEGINS_AT_MS || 0 };
+    const runAt = action === "reschedule" && { runAt: Date.parse(String(request.runAt)) - BEGINS_AT_MS || 0 };
     const key = action === "cancel-waiting" && { key: request.key };
     history.add({ type: "action", at: time.now, ...who, state: "began", message: "", ids, ...runAt, ...key });
     let last!: ActionProgress;

@@ -162,9 +162,9 @@ export class NamedTasks {
     const { node, topic, cell, lazy } = records;
     const rows = await this.#rows(copies.map(({ copy }) => lazy.index.storedId(copy.taskId)));
     const marks = node.parts.pauses.marksOf(topic);
-    const asked = request.action === "cancel" || request.runAt === "now" ? 0 : parseZonedTime(request.runAt);
+    const newTimes = newTimesById(request);
     // With an earlier time, a mark that has left the task would cover it.
-    const runAtMs = Math.max(asked, Math.floor(node.cellClock.nowMs()), ...marks.all.map(({ atMs }) => atMs + 1));
+    const earliestMs = Math.max(Math.floor(node.cellClock.nowMs()), ...marks.all.map(({ atMs }) => atMs + 1));
     const running = await this.#running(
       copies.flatMap(({ copy, due }) => (due === null ? [] : [[lazy.index.storedId(copy.taskId), due] as const])),
       commits,
@@ -200,6 +200,7 @@ export class NamedTasks {
         continue;
       }
       const recordOf = request.action === "cancel" ? cancelRecord : rescheduleRecord;
+      const runAtMs = Math.max(earliestMs, newTimes.get(this.#asked.get(id)!) ?? 0);
       const sender = { ...cell, topic, by: request.by, runAtMs };
       const entry = due === null ? copy.record.offset : -1;
       chosen.set(name, {
@@ -267,6 +268,18 @@ export class NamedTasks {
     if (!this.#left.delete(id)) this.#options.tally.total++;
     return id;
   }
+}
+
+/** In milliseconds, with 0 for "now". Of an id that is named twice, the last time counts. */
+function newTimesById(request: NamedTasksOptions["request"]): ReadonlyMap<string, number> {
+  if (request.action === "cancel") return new Map();
+  const { ids, runAt } = request;
+  return new Map(
+    ids.map((id, index) => {
+      const time = typeof runAt === "string" ? runAt : runAt[index]!;
+      return [id, time === "now" ? 0 : parseZonedTime(time)];
+    }),
+  );
 }
 
 function placeOf({ partition, record }: FoundRecord): Place {

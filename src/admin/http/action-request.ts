@@ -27,9 +27,9 @@ const rate: Field = {
   expected: `tasks per second, more than 0 and at most ${RATE_MAX}`,
   accepts: (value) => typeof value === "number" && value > 0 && value <= RATE_MAX,
 };
-const time: Field = {
-  expected: '"now" or a time like 2027-01-31T08:00:00Z',
-  accepts: (value) => value === "now" || (typeof value === "string" && parseZonedTime(value) < Date.UTC(10_000, 0)),
+const times: Field = {
+  expected: '"now" or a time like 2027-01-31T08:00:00Z, or a list with one for each id',
+  accepts: (value) => (Array.isArray(value) ? value.every(isTime) : isTime(value)),
 };
 const asOf: Field = { expected: "the asOf of a group or task, an integer", accepts: Number.isSafeInteger };
 
@@ -39,7 +39,7 @@ const FIELDS: Readonly<Record<ActionRequest["action"], Readonly<Record<string, F
   rerun: { ...COMMON, ...SELECTION, didNotHappen: flag, rate },
   close: { ...COMMON, ...SELECTION, happened: required(flag) },
   cancel: { ...COMMON, ids: required(ids) },
-  reschedule: { ...COMMON, ids: required(ids), runAt: required(time) },
+  reschedule: { ...COMMON, ids: required(ids), runAt: required(times) },
   "cancel-waiting": { ...COMMON, key: text(TEXT_LENGTH_MAX) },
   trigger: { ...COMMON, schedule: required(text(64)) },
   pause: { ...COMMON, why: required(text(TEXT_LENGTH_MAX)) },
@@ -59,7 +59,7 @@ export function readResultsRequest(bytes: Uint8Array): { readonly topic: string;
   const body = parseObject(bytes, BODY_BYTES_MAX);
   for (const [name, { expected, accepts }] of Object.entries({ topic: COMMON.topic, ids }))
     if (!accepts(body[name]))
-      throw new HttpError(400, `${name}: expected ${expected}, got ${shownWithBadId(body[name])}`);
+      throw new HttpError(400, `${name}: expected ${expected}, got ${shownWithBadItem(body[name])}`);
   return body as ReturnType<typeof readResultsRequest>;
 }
 
@@ -75,25 +75,30 @@ export function parseObject(bytes: Uint8Array, bytesMax: number): Readonly<Recor
     throw new HttpError(400, `the body: expected a JSON object, got something else (${describeError(error)})`);
   }
   if (isObject(body)) return body;
-  throw new HttpError(400, `the body: expected a JSON object, got ${shownWithBadId(body)}`);
+  throw new HttpError(400, `the body: expected a JSON object, got ${shownWithBadItem(body)}`);
 }
 
 function violationsOf({ action, ...given }: Readonly<Record<string, unknown>>): readonly string[] {
   if (typeof action !== "string" || !Object.hasOwn(FIELDS, action))
-    return [`action: expected one of ${Object.keys(FIELDS).join(", ")}, got ${shownWithBadId(action)}`];
+    return [`action: expected one of ${Object.keys(FIELDS).join(", ")}, got ${shownWithBadItem(action)}`];
   const fields = FIELDS[action as ActionRequest["action"]];
   const violations: string[] = [];
   for (const [name, { expected, accepts, required }] of Object.entries(fields)) {
     const value = given[name];
     if (value === undefined ? required === true : !accepts(value))
-      violations.push(`${name}: expected ${expected}, got ${shownWithBadId(value)}`);
+      violations.push(
+        `${name}: expected ${expected}, got ${shownWithBadItem(value, name === "runAt" ? isTime : isId)}`,
+      );
   }
+  const { ids: named, runAt } = given;
+  if ("runAt" in fields && Array.isArray(runAt) && Array.isArray(named) && runAt.length !== named.length)
+    violations.push(`runAt: expected as many times as ids (${named.length}), got ${runAt.length}`);
   if ("all" in fields && (given["ids"] === undefined) !== (given["all"] === true))
     violations.push(`expected either ids or all: true, got ${given["all"] === true ? "both" : "neither"}`);
   for (const name of Object.keys(given))
     if (!Object.hasOwn(fields, name))
       violations.push(
-        `expected the fields of ${action} (${Object.keys(fields).join(", ")}), got ${shownWithBadId(name)}`,
+        `expected the fields of ${action} (${Object.keys(fields).join(", ")}), got ${shownWithBadItem(name)}`,
       );
   return violations;
 }
@@ -114,8 +119,12 @@ function isId(value: unknown): value is string {
   return typeof value === "string" && value !== "" && value.isWellFormed();
 }
 
-function shownWithBadId(value: unknown): string {
+function isTime(value: unknown): boolean {
+  return value === "now" || (typeof value === "string" && parseZonedTime(value) < Date.UTC(10_000, 0));
+}
+
+function shownWithBadItem(value: unknown, isGood: (item: unknown) => boolean = isId): string {
   if (!Array.isArray(value)) return shownField(value);
-  const bad = value.findIndex((each) => !isId(each));
+  const bad = value.findIndex((each) => !isGood(each));
   return `${shownField(value)}${bad < 0 ? "" : `, with ${shown(value[bad])} at index ${bad}`}`;
 }
