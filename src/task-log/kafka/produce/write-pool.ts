@@ -1,15 +1,26 @@
 /**
  * The clients over which some topics are written. A broker answers the requests of a connection in order, and a write can
- * wait seconds for replicas. So a send borrows a client for itself, and opens another if none comes back soon.
+ * wait seconds for replicas. So a send borrows a client for itself.
+ *
+ * A burst of sends queues for a few clients, because a new connection costs more than the wait. Only stuck sends make
+ * the pool grow further. If 19 topics are stuck, it has 3 clients, 9 after a second, and 20 after two: then a write to
+ * a healthy topic passes.
  */
 
 import type Cluster from "kafkajs/src/cluster";
 import { createClient, type KafkaClient, type KafkaTaskLogOptions } from "../client/client.ts";
 import { newCluster } from "../client/kafkajs-hooks.ts";
 
-const WAIT_MS = 20;
+/** While sends wait, one client is opened in this time, up to the limit. */
+const GROW_EVERY_MS = 20;
+const CLIENTS_USUAL = 3;
+/** A send that has kept its client for this long raises the limit by `CLIENTS_PER_STUCK_SEND`. */
+const STUCK_MS = 1_000;
+const CLIENTS_PER_STUCK_SEND = 2;
 /** A client that nobody has needed for this long is closed, unless it is the last idle one. */
-const IDLE_MS = 5_000;
+const IDLE_MS = 300_000;
+/** The same for the clients beyond `CLIENTS_USUAL`. */
+const EXTRA_IDLE_MS = 5_000;
 
 export interface PooledClient extends KafkaClient {
   readonly cluster: Cluster;
@@ -21,7 +32,10 @@ export class WritePool {
   readonly #all = new Set<KafkaClient>();
   /** The longest idle first. */
   readonly #idle: PooledClient[] = [];
-  readonly #waiting = new Set<(client: PooledClient) => void>();
+  readonly #borrowedAtMs = new Map<KafkaClient, number>();
+  /** The longest waiting first. */
+  readonly #waiting: ((client: PooledClient | Promise<PooledClient>) => void)[] = [];
+  #growing: ReturnType<typeof setTimeout> | undefined;
   #trimming: ReturnType<typeof setTimeout> | undefined;
 
   constructor(options: KafkaTaskLogOptions) {
@@ -30,12 +44,19 @@ export class WritePool {
 
   /** Call `giveBack` or `discard` afterwards. */
   borrow(): PooledClient | Promise<PooledClient> {
-    return this.#idle.pop() ?? (this.#all.size === 0 ? this.#open() : this.#wait());
+    const idle = this.#idle.pop();
+    if (idle !== undefined) return this.#lend(idle);
+    if (this.#all.size === 0 && this.#waiting.length === 0) return this.#open();
+    return new Promise((resolve) => {
+      this.#waiting.push(resolve);
+      this.#growLater();
+    });
   }
 
   giveBack(client: PooledClient): void {
-    const [next] = this.#waiting;
-    if (next !== undefined) return next(client);
+    const next = this.#waiting.shift();
+    if (next !== undefined) return next(this.#lend(client));
+    this.#borrowedAtMs.delete(client);
     client.idleSinceMs = performance.now();
     this.#idle.push(client);
     this.#trimLater();
@@ -43,6 +64,7 @@ export class WritePool {
 
   discard(client: KafkaClient): void {
     this.#all.delete(client);
+    this.#borrowedAtMs.delete(client);
     client.closeSockets();
   }
 
@@ -51,34 +73,51 @@ export class WritePool {
     clearTimeout(this.#trimming);
     this.#idle.length = 0;
     for (const client of this.#all) this.discard(client);
+    // These sends were aborted, and end before they connect. They need not wait for their turn.
+    for (const next of this.#waiting.splice(0)) next(this.#open());
   }
 
-  #wait(): Promise<PooledClient> {
-    return new Promise((resolve) => {
-      const take = (client: PooledClient | Promise<PooledClient>): void => {
-        clearTimeout(timer);
-        this.#waiting.delete(take);
-        resolve(client);
-      };
-      const timer = setTimeout(() => take(this.#open()), WAIT_MS);
-      this.#waiting.add(take);
-    });
+  #lend<Client extends KafkaClient>(client: Client): Client {
+    this.#borrowedAtMs.set(client, performance.now());
+    return client;
+  }
+
+  #growLater(): void {
+    if (this.#waiting.length === 0 || this.#growing !== undefined) return;
+    this.#growing = setTimeout(() => {
+      this.#growing = undefined;
+      if (this.#all.size < this.#clientsMax) this.#waiting.shift()?.(this.#open());
+      this.#growLater();
+    }, GROW_EVERY_MS);
+  }
+
+  get #clientsMax(): number {
+    const stuckBeforeMs = performance.now() - STUCK_MS;
+    const stuck = [...this.#borrowedAtMs.values()].filter((atMs) => atMs <= stuckBeforeMs);
+    return CLIENTS_USUAL + CLIENTS_PER_STUCK_SEND * stuck.length;
   }
 
   async #open(): Promise<PooledClient> {
     const client = createClient(this.#options, this.#options.onWarning);
     this.#all.add(client);
+    this.#lend(client);
     return Object.assign(client, { cluster: await newCluster(client.kafka), idleSinceMs: 0 });
   }
 
   #trimLater(): void {
     if (this.#idle.length < 2 || this.#trimming !== undefined) return;
-    const { idleSinceMs } = this.#idle[0]!;
-    const trim = (): void => {
+    this.#trimming = setTimeout(() => {
       this.#trimming = undefined;
-      if (this.#idle.length > 1 && this.#idle[0]!.idleSinceMs === idleSinceMs) this.discard(this.#idle.shift()!);
+      this.#trim();
       this.#trimLater();
-    };
-    this.#trimming = setTimeout(trim, Math.max(0, idleSinceMs + IDLE_MS - performance.now()));
+    }, EXTRA_IDLE_MS).unref();
+  }
+
+  #trim(): void {
+    while (this.#idle.length > 1) {
+      const idleMsMax = this.#idle.length > CLIENTS_USUAL ? EXTRA_IDLE_MS : IDLE_MS;
+      if (performance.now() - this.#idle[0]!.idleSinceMs < idleMsMax) return;
+      this.discard(this.#idle.shift()!);
+    }
   }
 }
