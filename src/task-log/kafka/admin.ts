@@ -14,7 +14,7 @@ import {
   type TopicDurability,
   type TopicPartition,
 } from "../task-log.ts";
-import { anyBroker, brokerOf, coordinatorOf, createTopic, type Partitions, partitionsOf } from "./admin-requests.ts";
+import { anyBroker, brokerOf, coordinatorOf, type Partitions, partitionsOf } from "./admin-requests.ts";
 import {
   commitMetadataLack,
   lacksTopicIds,
@@ -36,7 +36,7 @@ import {
   newCluster,
 } from "./client/kafkajs-hooks.ts";
 import { offersEpochEnds } from "./client/metadata-requests.ts";
-import { TopicCreator } from "./durable-topics.ts";
+import { createPlainTopic, TopicCreator } from "./durable-topics.ts";
 import { verdictsOf } from "./inspection/granted.ts";
 import { describeTopics } from "./topic-durability.ts";
 
@@ -130,7 +130,7 @@ export class KafkaAdmin implements TaskAdmin {
     const wanted = { topic, numPartitions: partitions };
     await this.#ask(`creating ${topic} failed`, async (cluster) => {
       try {
-        if (durable === undefined) return void (await createTopic(cluster, wanted));
+        if (durable === undefined) return await createPlainTopic(cluster, wanted);
         const warning = await this.#creator.create(cluster, wanted, durable);
         if (warning !== "") this.#options.onWarning(warning);
       } catch (thrown) {

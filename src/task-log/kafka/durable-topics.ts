@@ -119,6 +119,21 @@ export class TopicCreator {
   }
 }
 
+/** With the cluster's defaults. Before Kafka 2.4, a request cannot ask for the default number of replicas. */
+export async function createPlainTopic(cluster: Brokers, topic: Topic): Promise<void> {
+  let firstRefusal: unknown;
+  for (const replicas of replicaCountsFor(null)) {
+    try {
+      await createTopic(cluster, { ...topic, replicationFactor: replicas ?? -1 });
+      return;
+    } catch (thrown) {
+      if (!isTooManyReplicas(thrown)) throw thrown;
+      firstRefusal ??= thrown;
+    }
+  }
+  throw firstRefusal;
+}
+
 /** What a node would try first in a cluster of this size. Unless the sources are known, replicas are left to the person. */
 export function settingsByHand(
   durable: DurableTopic,

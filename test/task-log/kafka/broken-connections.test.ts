@@ -11,7 +11,20 @@ import { API, KafkaRelay } from "./relay.ts";
 
 setDefaultTimeout(240_000);
 
-const NAMES = ["CLOSED", "UNANSWERED", "BOTH", "HALFWAY", "HEARTBEAT", "WIDE", "MANY", "STUCK"] as const;
+const NAMES = [
+  "CLOSED",
+  "UNANSWERED",
+  "BOTH",
+  "HALFWAY",
+  "HEARTBEAT",
+  "WIDE",
+  "MANY",
+  "STUCK",
+
+  "OLD",
+  "NEW_GROUP",
+] as const;
+const GROUP_ID_NOT_FOUND = 69;
 const relays = Object.fromEntries(NAMES.map((name) => [name, new KafkaRelay()]));
 
 let kafka: KafkaServer;
@@ -159,7 +172,7 @@ test.concurrent(
   },
 );
 
-test.concurrent("200 topics that were written to and are read keep three sockets [long]", async () => {
+test.concurrent("200 topics that were written to and are read keep a few sockets [long]", async () => {
   const relay = relays["MANY"]!;
   const topics = Array.from({ length: 200 }, (_, i) => `many-${i}`);
   const { kafka: direct } = createClient({ brokers: [kafka.brokers], clientId: "test" }, () => undefined);
@@ -173,7 +186,34 @@ test.concurrent("200 topics that were written to and are read keep three sockets
   for (const topic of topics.slice(10)) await send(topic);
   const parts = await Promise.all(topics.map((topic) => log.journal(topic, "many").read(0, 1_000)));
   expect(parts.map(({ records }) => records.map(({ value }) => String(value)).join())).toEqual(topics);
-  await waitUntil("three sockets", () => relay.connections === 3, 100_000);
+  await waitUntil("two sockets for reads, and three for writes", () => relay.connections <= 5, 100_000);
+});
+
+test.concurrent("a broker has no default for the replicas, as Kafka 2.3: a task topic is created", async () => {
+  const relay = relays["OLD"]!;
+  relay.onRequest = (request) => {
+    if (request.readInt16BE(4) !== API.createTopics) return;
+    // The number of replicas follows the name and the number of partitions. Every Kafka refuses 0.
+    const at = request.indexOf("no-default") + "no-default".length + 4;
+    if (request.readInt16BE(at) === -1) request.writeInt16BE(0, at);
+  };
+  await using log = open([relay.brokers]);
+  await log.admin().createTopic("no-default", 2);
+  expect(await log.admin().describeTopic("no-default")).toEqual({ topic: "no-default", partitions: 2 });
+});
+
+test.concurrent("a broker answers GROUP_ID_NOT_FOUND for a new group: it has no commits, and reads", async () => {
+  const relay = relays["NEW_GROUP"]!;
+  relay.onAnswer = (request, answer) => {
+    if (request.readInt16BE(4) === API.offsetFetch) answer.writeInt16BE(GROUP_ID_NOT_FOUND, answer.length - 2);
+  };
+  await topicWith("new-group", "hello");
+  await using log = open([relay.brokers]);
+  expect(await log.admin().groupOffsets("new-group", "new-group")).toMatchObject([{ committed: null, logEnd: 1 }]);
+  expect(await log.admin().groupCommits!("new-group")).toEqual([]);
+  const recorder = new Recorder();
+  await log.consumer(quickOptions("new-group", ["new-group"])).start(recorder);
+  await recorder.until("the record", () => recorder.recordCount === 1);
 });
 
 test.concurrent("a write that gets no answer does not hold up a write to another topic", async () => {

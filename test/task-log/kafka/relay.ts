@@ -1,7 +1,16 @@
 import { connect, createServer, type Socket } from "node:net";
 import { freePort } from "../../support/servers/processes.ts";
 
-export const API = { produce: 0, fetch: 1, heartbeat: 12, apiVersions: 18, saslAuthenticate: 36 };
+export const API = {
+  produce: 0,
+  fetch: 1,
+  listOffsets: 2,
+  offsetFetch: 9,
+  heartbeat: 12,
+  apiVersions: 18,
+  createTopics: 19,
+  saslAuthenticate: 36,
+};
 
 /** What happens to an answer. "silence": the connection stays open, and never passes anything again. */
 type Fault = "close" | "close halfway" | "silence";

@@ -106,6 +106,9 @@ export const isTooLarge = withCode("MESSAGE_TOO_LARGE", "RECORD_LIST_TOO_LARGE")
 
 export const isUnknownTopic = withCode("UNKNOWN_TOPIC_OR_PARTITION");
 
+/** Apache Kafka describes a group that has never existed as an empty one. Some other brokers answer with this error. */
+export const isUnknownGroup = withCode("GROUP_ID_NOT_FOUND");
+
 export function createCommand(topic: string): string {
   return `kafka-topics.sh --bootstrap-server BROKER --create --topic ${topic} --partitions N`;
 }

@@ -7,12 +7,14 @@ import type Cluster from "kafkajs/src/cluster";
 import type ConsumerGroup from "kafkajs/src/consumer/consumerGroup";
 import { KafkaJSNonRetriableError, KafkaJSProtocolError } from "kafkajs/src/errors";
 import type Encoder from "kafkajs/src/protocol/encoder";
+import listOffsetsRequests from "kafkajs/src/protocol/requests/listOffsets";
 import { keyOf } from "../../partition-positions.ts";
 import type { AssignedPartition, PartitionCommit, TopicPartition } from "../../task-log.ts";
 import { hostAndPort } from "./broker-health.ts";
 import { READ_UNCOMMITTED, type Throttled } from "./direct-request.ts";
+import { isUnknownGroup } from "./kafka-errors.ts";
 
-export const API_KEY = { metadata: 3, createTopics: 19, describeConfigs: 32 } as const;
+export const API_KEY = { listOffsets: 2, metadata: 3, createTopics: 19, describeConfigs: 32 } as const;
 export const ERROR = { none: 0, unknownTopic: 3, noLeader: 5, topicForbidden: 29, topicExists: 36 } as const;
 const OWN_REQUEST_TIMEOUT_MS = 5_000;
 
@@ -99,7 +101,10 @@ function byTopic<P extends TopicPartition, T>(
   return [...topics].map(([topic, own]) => ({ topic, partitions: own.map(entryOf) }));
 }
 
-/** Returns the offsets by `topic#partition`. LATEST gives the high watermark, even while a transaction is open. */
+/**
+ * Returns the offsets by `topic#partition`. LATEST gives the high watermark, even while a transaction is open. A
+ * follower refuses this request, and the error of one partition fails the whole call.
+ */
 export async function listOffsets(
   leader: Broker,
   asked: readonly TopicPartition[],
@@ -114,6 +119,26 @@ export async function listOffsets(
   return offsets;
 }
 
+export interface ListedEnd extends TopicPartition {
+  readonly errorCode: number;
+  readonly highWatermark: number;
+}
+
+/** Like `listOffsets` with LATEST, but each partition has its own error. */
+export async function listEnds(leader: Broker, asked: readonly TopicPartition[]): Promise<readonly ListedEnd[]> {
+  const topics = byTopic(asked, ({ partition }) => ({ partition, timestamp: LATEST }));
+  const fields = { isolationLevel: READ_UNCOMMITTED, topics };
+  const { responses } = await request(leader, API_KEY.listOffsets, listOffsetsRequests, fields);
+  return responses.flatMap(({ topic, partitions }) =>
+    partitions.map(({ partition, errorCode, offset }) => ({
+      topic,
+      partition,
+      errorCode,
+      highWatermark: Number(offset),
+    })),
+  );
+}
+
 /** The group's commits in these partitions. Without any: in all topics that this user may see. */
 export async function commitsAt(
   coordinator: Broker,
@@ -121,7 +146,10 @@ export async function commitsAt(
   asked: readonly TopicPartition[] = [],
 ): Promise<readonly PartitionCommit[]> {
   const topics = byTopic(asked, ({ partition }) => ({ partition }));
-  const { responses } = await coordinator.offsetFetch({ groupId, topics });
+  const { responses } = await coordinator.offsetFetch({ groupId, topics }).catch((thrown: unknown) => {
+    if (isUnknownGroup(thrown)) return { responses: [] };
+    throw thrown;
+  });
   return responses.flatMap(({ topic, partitions }) =>
     partitions
       .map(({ partition, offset, metadata }) => ({

@@ -227,6 +227,21 @@ declare module "kafkajs/src/protocol/requests/metadata" {
   export default definition;
 }
 
+declare module "kafkajs/src/protocol/requests/listOffsets" {
+  import type { RequestDefinition } from "kafkajs/src/broker";
+
+  type ByTopic<T> = readonly {
+    readonly topic: string;
+    readonly partitions: readonly (T & { readonly partition: number })[];
+  }[];
+
+  const definition: RequestDefinition<
+    { isolationLevel: number; topics: ByTopic<{ readonly timestamp: number }> },
+    { readonly responses: ByTopic<{ readonly errorCode: number; readonly offset: string }> }
+  >;
+  export default definition;
+}
+
 declare module "kafkajs/src/protocol/requests/createTopics" {
   import type { RequestDefinition } from "kafkajs/src/broker";
 

@@ -11,7 +11,7 @@ import { creationAdvice } from "../admin.ts";
 import { type Brokers, partitionsOf } from "../admin-requests.ts";
 import { configuredMetadataLack, lacksAcls, lacksTopicIds, missingRequests } from "../broker-support.ts";
 import type { KafkaConnection } from "../client/client.ts";
-import { isBusy, isNonRetriable, isRefused, toVouchError } from "../client/kafka-errors.ts";
+import { isBusy, isNonRetriable, isRefused, isUnknownGroup, toVouchError } from "../client/kafka-errors.ts";
 import { commitsAt, ERROR } from "../client/kafkajs-hooks.ts";
 import { offersEpochEnds } from "../client/metadata-requests.ts";
 import { type AllowedSettings, TopicCreator } from "../durable-topics.ts";
@@ -136,8 +136,7 @@ export class KafkaInspection implements Disposable {
     const askAt = async (broker: Broker, nodeId: number | undefined): Promise<GroupReport | null> => {
       try {
         const commits = await commitsAt(broker, groupId);
-        const [group] = (await broker.describeGroups({ groupIds: [groupId] })).groups;
-        const assigner = group !== undefined && group.members.length > 0 ? group.protocol : "";
+        const assigner = await assignerInUse(broker, groupId);
         const metadataLack = nodeId === undefined ? null : await configuredMetadataLack(broker, nodeId, metadataBytes);
         return { commits, assigner, metadataLack };
       } catch (thrown) {
@@ -164,6 +163,17 @@ const STATES: Readonly<Record<number, TopicReport["state"]>> = {
   [ERROR.unknownTopic]: "missing",
   [ERROR.topicForbidden]: "hidden",
 };
+
+/** Returns "" if the group has no members. */
+async function assignerInUse(coordinator: Broker, groupId: string): Promise<string> {
+  try {
+    const [group] = (await coordinator.describeGroups({ groupIds: [groupId] })).groups;
+    return group !== undefined && group.members.length > 0 ? group.protocol : "";
+  } catch (thrown) {
+    if (isUnknownGroup(thrown)) return "";
+    throw thrown;
+  }
+}
 
 /** undefined for an address that the cluster does not advertise. */
 function nodeIdOf({ address, metadata }: Reached): number | undefined {
