@@ -1,7 +1,7 @@
 /** The users' side: it sends tasks at a steady rate, reads the letters, and sends some of them back. */
 import type { Random } from "../simulation/random.ts";
 import type { ClientSender } from "./client-sender.ts";
-import { BACKLOG, type ChaosTask, drawTask, TOPICS } from "./features.ts";
+import { BACKLOG, type ChaosTask, drawTask, HEALTHY_TOPIC, PARTITIONS, TOPICS } from "./features.ts";
 import type { KafkaClient, KafkaRecord } from "./kafka-client.ts";
 import type { ChaosOperator } from "./operator.ts";
 import type { TaskRecord } from "./record.ts";
@@ -10,6 +10,8 @@ import { noteTick } from "./ticks.ts";
 const SEND_EVERY_MS = 100;
 const TRANSACT_EVERY_MS = 500;
 const READ_EVERY_MS = 1_000;
+/** Longer than a task waits in place, so it goes through `<topic>.later`. */
+const PROBE_DELAY_MS = 10_000;
 const LETTER_TOPICS = TOPICS.flatMap(({ topic }) => [`${topic}.dead`, `${topic}.parked`]);
 
 interface Others {
@@ -51,6 +53,23 @@ export class Application {
       this.#repeat(SEND_EVERY_MS, () => stop.aborted && this.#due.length === 0, this.#send),
       this.#repeat(TRANSACT_EVERY_MS, () => stop.aborted && this.#transactional.length === 0, this.#transact),
     ]);
+  }
+
+  /** Sends a delayed task to each partition of the healthy topic. Returns their numbers. */
+  sendDelayedProbes(): number[] {
+    const probe = {
+      feature: "delayed",
+      topic: HEALTHY_TOPIC,
+      hasId: true,
+      workMs: 0,
+      runAt: Date.now() + PROBE_DELAY_MS,
+    };
+    return Array.from({ length: PARTITIONS }, (_, partition) => {
+      const task = { ...probe, task: this.#tasks++, partition };
+      this.#noteSent(task);
+      this.#due.push({ at: 0, task });
+      return task.task;
+    });
   }
 
   handleLetters(stop: AbortSignal): Promise<void> {

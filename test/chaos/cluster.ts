@@ -67,7 +67,10 @@ export class ChaosCluster implements AsyncDisposable {
     // Each node has a listener of its own on each broker, so that the brokers name only that node's proxies to it.
     const listeners = ALL_NODES.map((node) => [node.toUpperCase(), (port: number) => this.#proxy("kafka", node, port)]);
     const properties = { "num.network.threads": "1", "replica.lag.time.max.ms": "10000" };
-    const proxied = Object.fromEntries(listeners);
+    const proxied = {
+      ...Object.fromEntries(listeners),
+      REPLICATION: (port: number) => this.network.proxyReplication(port),
+    };
     this.kafka = this.#stack.use(await startKafkaCluster({ brokers: 3, properties, proxied }));
   }
 

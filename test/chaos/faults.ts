@@ -16,6 +16,8 @@ export interface Scene {
   readonly node: TestNode;
   /** Writes what was hit into the timeline, and waits for as long as the fault lasts. */
   readonly hold: (what: string) => Promise<void>;
+  /** Once the other fault of a pair is over, sends a delayed task to each partition. Throws unless they all run. */
+  readonly expectDelayedTasksToRun: () => Promise<void>;
 }
 
 interface Fault {
@@ -32,6 +34,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   "broker-kill": { target: "brokers", doubts: false, run: (scene) => stopBroker(scene, "SIGKILL") },
   "broker-pause": { target: "brokers", doubts: false, run: (scene) => stopBroker(scene, "SIGSTOP") },
   "leaders-moved": { target: "brokers", doubts: false, run: moveLeaders },
+  "former-leader-lags": { target: "brokers", doubts: false, run: stallFormerLeader },
   "zookeeper-kill": { target: "zookeeper", doubts: false, run: (scene) => killZooKeepers(scene, 1) },
   "zookeeper-quorum-lost": { target: "zookeeper", doubts: true, run: (scene) => killZooKeepers(scene, 2) },
   "node-kill": { target: "nodes", doubts: true, run: (scene) => stopNodes(scene, [scene.node], "SIGKILL") },
@@ -60,6 +63,18 @@ async function stopBroker({ cluster, random, hold }: Scene, signal: NodeJS.Signa
 async function moveLeaders({ client, hold }: Scene): Promise<void> {
   await client.moveLeaders();
   await hold("all partitions");
+}
+
+/**
+ * A reader that stays with the former leader gets no error, and no new record. It would catch up unnoticed after the
+ * repair, so the cell must show its progress while the fault lasts.
+ */
+async function stallFormerLeader({ cluster, client, random, hold, expectDelayedTasksToRun }: Scene): Promise<void> {
+  const { nodeId } = random.pick(cluster.kafka.servers);
+  await client.moveLeaders();
+  using _stalled = cluster.network.stallFollower(nodeId);
+  await hold(`broker ${nodeId}`);
+  await expectDelayedTasksToRun();
 }
 
 async function killZooKeepers({ cluster, random, hold }: Scene, count: number): Promise<void> {

@@ -1,8 +1,9 @@
-/** Proxies for all links of the nodes. They pass bytes, hold them back, or break the connections. */
+/** Proxies for all links of the nodes, and for those between brokers. They pass bytes, hold them back, or break the connections. */
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
+import { freePort } from "../support/servers/processes.ts";
 
-export type Service = "peers" | "kafka" | "zookeeper";
+export type Service = "peers" | "kafka" | "zookeeper" | "replication";
 
 /** "cut" breaks and refuses connections. The others hold bytes back: all, those from the node, or those to it. */
 export type Impairment = "cut" | "stalled" | "mute" | "deaf";
@@ -13,8 +14,11 @@ export interface Route {
   readonly port: number;
   /** The port of the real server, at 127.0.0.1. */
   readonly target: number;
-  /** Names the nodes at the two ends of a connection, given the port from which the client connects. */
-  readonly ends: (clientPort: number) => { readonly client?: string | undefined; readonly server?: string };
+  /** Names the nodes at the two ends of a connection, given the port from which the client connects, and its first bytes. */
+  readonly ends: (
+    clientPort: number,
+    first: Buffer,
+  ) => { readonly client?: string | undefined; readonly server?: string };
 }
 
 interface Rule {
@@ -47,6 +51,22 @@ export class Network implements Disposable {
     await once(server.listen(route.port, route.host), "listening");
   }
 
+  /** For a broker's listener REPLICATION. Returns the port to advertise. */
+  async proxyReplication(target: number): Promise<number> {
+    const port = await freePort();
+    // Each request carries the client id, which for a follower is like "broker-2-fetcher-0".
+    const ends: Route["ends"] = (_, first) => ({
+      client: /broker-\d+(?=-fetcher)/.exec(first.toString("latin1"))?.[0],
+    });
+    await this.proxy({ service: "replication", host: "127.0.0.1", port, target, ends });
+    return port;
+  }
+
+  /** The broker falls behind in all partitions that it follows. It still answers clients, and leads its own partitions. */
+  stallFollower(brokerId: number): Disposable {
+    return this.impair({ service: "replication", node: `broker-${brokerId}`, how: "stalled" });
+  }
+
   /** Lasts until the result is disposed. Then the bytes that were held back arrive. */
   impair(rule: Rule): Disposable {
     this.#rules.add(rule);
@@ -65,7 +85,7 @@ export class Network implements Disposable {
   }
 
   #connect({ service, target, ends }: Route, near: Socket, first: Buffer): void {
-    const { client, server } = ends(near.remotePort!);
+    const { client, server } = ends(near.remotePort!, first);
     const far = connect({ host: "127.0.0.1", port: target }).on("error", () => undefined);
     this.#pump(far, { service, sender: server, receiver: client, to: near, held: [] });
     this.#pump(near, { service, sender: client, receiver: server, to: far, held: [first] });

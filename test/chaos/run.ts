@@ -94,7 +94,7 @@ export class ChaosRun {
     await this.#noteTrouble(async () => {
       for (const [index, step] of plan.entries()) {
         await Bun.sleep(WORK_BEFORE_FAULT_MS);
-        await this.#cause(step, this.#random.split(`step ${index}`));
+        await this.#cause(step, this.#random.split(`step ${index}`), application);
         await Bun.sleep(Math.max(0, this.#load.from + (ms * (index + 1)) / plan.length - Date.now()));
       }
     });
@@ -112,14 +112,15 @@ export class ChaosRun {
     return await this.#judge();
   }
 
-  async #cause(step: Step, random: Random): Promise<void> {
+  async #cause(step: Step, random: Random, application: Application): Promise<void> {
     const cluster = this.#cluster;
     const from = Date.now();
     const leader = await cluster.leader();
     const processes = cluster.nodes.map(({ pid }) => pid);
     this.say(`step ${this.met.length + 1}: ${step.join("+")}; ${leader?.name ?? "no node"} leads`);
     const begun: Omit<FaultPeriod, "to">[] = [];
-    const faults = step.map(async (name, index) => {
+    const doubts = step.some((name) => FAULTS[name]!.doubts);
+    const faults: Promise<void>[] = step.map(async (name, index) => {
       const own = random.split(name);
       const any = own.pick(cluster.nodes);
       const node = own.chance(0.5) ? (leader ?? any) : any;
@@ -131,10 +132,13 @@ export class ChaosRun {
         this.say(`  ${name} for ${holdMs / 1_000} s: ${what}`);
         return Bun.sleep(holdMs);
       };
-      await FAULTS[name]!.run({ cluster, client: this.#client, random: own, node, hold });
+      const expectDelayedTasksToRun = async (): Promise<void> => {
+        await Promise.allSettled(faults.toSpliced(index, 1));
+        await this.#expectToRun(application.sendDelayedProbes(), doubts);
+      };
+      await FAULTS[name]!.run({ cluster, client: this.#client, random: own, node, hold, expectDelayedTasksToRun });
       this.say(`  ${name} is over`);
     });
-    const doubts = step.some((name) => FAULTS[name]!.doubts);
     try {
       await Promise.allSettled(faults);
       await Promise.all(faults);
@@ -152,14 +156,26 @@ export class ChaosRun {
   }
 
   /** Starts nodes that have ended, as a supervisor does. `mayEnd`: the watchdog had a reason to end one. */
+  async #restartEnded(mayEnd: boolean): Promise<void> {
+    for (const node of this.#cluster.nodes.filter((each) => each.endedByItself)) {
+      const message = `${node.name} ended by itself with code ${await node.exited}`;
+      this.say(`  ${message}`);
+      if (!mayEnd) this.troubles.push(message);
+      await node.restart();
+    }
+  }
+
+  async #expectToRun(tasks: readonly number[], mayEnd: boolean): Promise<void> {
+    await this.#until("a new delayed task has run in each partition", async () => {
+      await this.#restartEnded(mayEnd);
+      const waiting = tasks.filter((task) => !this.record.historyOf(task).some(({ type }) => type === "start"));
+      return waiting.map((task) => `task ${task} has not started`);
+    });
+  }
+
   async #recover(mayEnd: boolean): Promise<void> {
     await this.#until("the nodes are ready and have caught up, and all replicas are in sync", async () => {
-      for (const node of this.#cluster.nodes.filter((each) => each.endedByItself)) {
-        const message = `${node.name} ended by itself with code ${await node.exited}`;
-        this.say(`  ${message}`);
-        if (!mayEnd) this.troubles.push(message);
-        await node.restart();
-      }
+      await this.#restartEnded(mayEnd);
       const obstacles = await this.#cluster.notReady();
       const [weak, lag] = await Promise.all([this.#client.underReplicated(), this.#client.lag(GROUP, PROMPT_TOPICS)]);
       if (weak > 0) obstacles.push(`${weak} partitions lack a replica`);

@@ -9,7 +9,7 @@ import { requestTopicMetadata } from "./client/metadata-requests.ts";
 /** The broker must offer a version from `lowest` to `highest`. kafkajs knows no higher ones. */
 const NEEDED: readonly (readonly [name: string, apiKey: number, lowest: number, highest: number])[] = [
   ["Produce", 0, 3, 7],
-  ["Fetch", 1, 11, 11],
+  ["Fetch", 1, 11, 11], // Vouch sends version 10. Version 11 marks Kafka 2.3, the oldest that it supports.
   ["ListOffsets", 2, 2, 3],
   ["Metadata", 3, 4, 6],
   ["OffsetCommit", 8, 2, 5],

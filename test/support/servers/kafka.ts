@@ -19,7 +19,10 @@ export interface KafkaOptions {
   readonly javaFlags?: readonly string[];
   /** More folders for the broker's Java class path, such as the folder of a policy class that `properties` names. */
   readonly classPath?: readonly string[];
-  /** More listeners, by name. A function gets its listener's port, and returns the port to advertise: a proxy's. */
+  /**
+   * More listeners, by name. A function gets its listener's port, and returns the port to advertise: a proxy's.
+   * The brokers reach each other through the one that is named REPLICATION, if there is one.
+   */
   readonly proxied?: Readonly<Record<string, (port: number) => Promise<number>>>;
   /** More listeners, by name. `properties` has their settings. */
   readonly listeners?: Readonly<Record<string, Listener>>;
@@ -147,7 +150,7 @@ async function listenerProperties(
     listeners: (roles === "broker" ? bound : [...bound, controller]).join(),
     "advertised.listeners": listeners.map(([name, each]) => `${name}://${each.advertised ?? addressOf(each)}`).join(),
     "listener.security.protocol.map": [...protocols, "CONTROLLER:PLAINTEXT"].join(),
-    "inter.broker.listener.name": "PLAINTEXT",
+    "inter.broker.listener.name": "REPLICATION" in byName ? "REPLICATION" : "PLAINTEXT",
     ...(users === undefined ? {} : saslProperties(users)),
   };
 }

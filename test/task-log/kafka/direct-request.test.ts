@@ -33,7 +33,7 @@ test("a Fetch request has the bytes that kafkajs writes", async () => {
     topic,
     partitions: [{ partition, fetchOffset: String(position), maxBytes: 9 }],
   }));
-  const { request } = theirs("fetch", 11, { replicaId: -1, maxWaitTime: 200, minBytes: 1, maxBytes: 77, topics });
+  const { request } = theirs("fetch", 10, { replicaId: -1, maxWaitTime: 200, minBytes: 1, maxBytes: 77, topics });
   expect(bodyOf(fetchRequest(wanted, { maxWaitMs: 200, maxBytes: 77 }))).toEqual((await request.encode()).buffer);
 });
 

@@ -138,7 +138,7 @@ export interface PartitionSpec {
   readonly records?: Buffer;
 }
 
-/** Encodes a Fetch response of version 11. */
+/** Encodes a Fetch response of version 10. */
 export function fetchAnswer(partitions: readonly PartitionSpec[], errorCode = 0, throttleMs = 0): Buffer {
   const head = Buffer.alloc(14);
   head.writeInt32BE(throttleMs, 0);
@@ -167,9 +167,8 @@ function partitionBytes(spec: PartitionSpec): Buffer {
     bytes.writeBigInt64BE(BigInt(firstOffset), 8);
     return bytes;
   });
-  const tail = Buffer.alloc(8);
-  tail.writeInt32BE(-1, 0); // no preferred replica
-  tail.writeInt32BE(records.length, 4);
+  const tail = Buffer.alloc(4);
+  tail.writeInt32BE(records.length);
   return Buffer.concat([head, ...transactions, tail, records]);
 }
 

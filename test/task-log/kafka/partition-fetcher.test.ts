@@ -545,7 +545,7 @@ async function leaderEpochIn(request: { encode(): Promise<unknown> }): Promise<n
   return buffer.readInt32BE(4 + 4 + 2 + 1 + 4 + 4);
 }
 
-/** Expects a Fetch request of version 11 with one topic entry per partition. */
+/** Expects a Fetch request of version 10 with one topic entry per partition. */
 function askedPartitions(request: unknown): number[] {
   const buffer = bodyOf(request);
   const count = buffer.readInt32BE(25);

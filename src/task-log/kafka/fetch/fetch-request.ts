@@ -1,4 +1,10 @@
-/** A Fetch request, version 11 (Kafka's protocol guide, "Fetch API"). */
+/**
+ * A Fetch request, version 10 (Kafka's protocol guide, "Fetch API"). All readers send this one request.
+ *
+ * Do not raise the version: 10 is the last one that only a partition's leader answers. From 11 on, a follower answers
+ * too (KIP-392), unless the request names an outdated leader epoch. After an election, a reader would then stay with
+ * the former leader, and would wait without an error once that broker falls behind.
+ */
 
 import { createErrorFromCode } from "kafkajs/src/protocol/error";
 import type { TopicPartition } from "../../task-log.ts";
@@ -8,7 +14,7 @@ import { decodeFetchResponse, type FetchResponse } from "./fetch-response.ts";
 const READ_COMMITTED = 1;
 
 const NONE = -1;
-const REQUEST_BYTES = 35;
+const REQUEST_BYTES = 33;
 /** Without the topic's name. */
 const PARTITION_BYTES = 34;
 const NETWORK_DELAY_MS = 5_000;
@@ -43,7 +49,7 @@ export function fetchRequest(
   return {
     apiName: "Fetch",
     apiKey: 1,
-    apiVersion: 11,
+    apiVersion: 10,
     waitsForRecords: maxWaitMs > 0,
     timeoutMs: maxWaitMs + NETWORK_DELAY_MS,
     expectedBytes: wanted.reduce((sum, { topic }) => sum + PARTITION_BYTES + topic.length, REQUEST_BYTES),
@@ -56,7 +62,6 @@ export function fetchRequest(
       }
       writer.int32(session.forgotten.length);
       for (const { topic, partition } of session.forgotten) writer.string(topic).int32(1).int32(partition);
-      writer.int16(0); // no rack
     },
     read(payload) {
       const answer = decodeFetchResponse(payload);

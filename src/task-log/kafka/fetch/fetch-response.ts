@@ -1,4 +1,4 @@
-/** Decodes a Fetch answer, version 11 (Kafka's protocol guide, "Fetch API"). Truncated input throws RangeError. */
+/** Decodes a Fetch answer, version 10 (Kafka's protocol guide, "Fetch API"). Truncated input throws RangeError. */
 import { readInt64 } from "../client/direct-request.ts";
 
 export interface AbortedTransaction {
@@ -54,7 +54,7 @@ function decodePartition(buffer: Buffer, from: number, topic: string, into: Fetc
   let at = from + 34;
   for (let left = buffer.readInt32BE(at - 4); left > 0; left--, at += 16)
     aborted.push({ producerId: buffer.readBigInt64BE(at), firstOffset: readInt64(buffer, at + 8) });
-  at += 8; // the preferred replica, and the length of the records
+  at += 4; // the length of the records
   const end = at + Math.max(0, buffer.readInt32BE(at - 4));
   if (end > buffer.length) throw new RangeError("the answer ends inside its records");
   into.push({

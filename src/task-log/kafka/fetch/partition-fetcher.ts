@@ -21,7 +21,7 @@ import type { Asked, FetchPlan } from "./fetch-session.ts";
 import { FetchTroubles } from "./fetch-troubles.ts";
 import { exchange } from "../client/direct-request.ts";
 import { isStaleMetadata, withCode } from "../client/kafka-errors.ts";
-import { EARLIEST, LATEST, listOffsets } from "../client/kafkajs-hooks.ts";
+import { EARLIEST, LATEST, listEnds, listOffsets } from "../client/kafkajs-hooks.ts";
 import { epochEnd, offersEpochEnds } from "../client/metadata-requests.ts";
 import { decodeRecordBatches, type RecordRun, UnreadableBatch } from "./record-batches.ts";
 import type { FetchSink } from "./fetch-sink.ts";
@@ -89,7 +89,7 @@ export class PartitionFetcher {
     const broker = await group.cluster.findBroker({ nodeId });
     let stale = false;
     for (const { read } of named) {
-      if (read.toAsk >= 0 && !(await this.#askLeader(broker, read))) stale = true;
+      if (read.toAsk >= 0 && !(await isAnsweredAsLeader(this.#askLeader(broker, read)))) stale = true;
     }
     const answer = await exchange(broker, fetchRequest(named, options));
     const askedBytes = Math.min(options.maxBytes, asked.size * this.#options.maxBytesPerPartition);
@@ -120,15 +120,17 @@ export class PartitionFetcher {
         stale = true;
       } else this.#troubles.refused(request.read, error.type);
     }
-    for (const read of outOfRange) await this.#reportOutOfRange(broker, read);
-    for (const read of tooShort) await this.#reportIfCut(broker, read);
-    if (stale) {
-      this.#onStale();
-      await Bun.sleep(STALE_METADATA_PAUSE_MS);
-      await group.cluster.refreshMetadata();
-      this.#onStale(); // again: a deleted topic can come back during the pause
-    }
+    for (const read of outOfRange) if (!(await isAnsweredAsLeader(this.#reportOutOfRange(broker, read)))) stale = true;
+    for (const read of tooShort) if (!(await isAnsweredAsLeader(this.#reportIfCut(broker, read)))) stale = true;
+    if (stale) await this.#renewMetadata(group);
     return answer;
+  }
+
+  async #renewMetadata({ cluster }: ConsumerGroup): Promise<void> {
+    this.#onStale();
+    await Bun.sleep(STALE_METADATA_PAUSE_MS);
+    await cluster.refreshMetadata();
+    this.#onStale(); // again: a deleted topic can come back during the pause
   }
 
   #fetchBytesOf(read: ReadPosition): number {
@@ -187,12 +189,17 @@ export class PartitionFetcher {
     broker.endsToldMs = nowMs;
     const paused = broker.led(group).filter((read) => read.paused);
     if (paused.length === 0) return;
-    const ends = await listOffsets(await group.cluster.findBroker({ nodeId }), paused, LATEST);
-    for (const read of paused) {
-      const end = ends.get(keyOf(read.topic, read.partition));
-      const isCurrent = this.#positions.get(read.topic, read.partition) === read;
-      if (end !== undefined && isCurrent) this.#tellEnd(read, end);
+    const asked = new Set(paused);
+    const ends = await listEnds(await group.cluster.findBroker({ nodeId }), paused);
+    let stale = false;
+    for (const { topic, partition, errorCode, highWatermark } of ends) {
+      const read = this.#positions.get(topic, partition);
+      if (read === undefined || !asked.has(read)) continue;
+      // Any other error is left to the fetch, which reports it when the partition resumes.
+      if (errorCode === 0) this.#tellEnd(read, highWatermark);
+      else if (isStaleMetadata(createErrorFromCode(errorCode))) stale = true;
     }
+    if (stale) await this.#renewMetadata(group);
   }
 
   #handOn(read: ReadPosition, fetched: FetchedPartition, nodeId: string): void {
@@ -266,26 +273,24 @@ export class PartitionFetcher {
 
   /**
    * Asks a new leader whether it still has all records that were read (KIP-320). After an unclean election, some
-   * records can be missing. Returns false if this broker does not lead the partition.
+   * records can be missing.
    */
-  async #askLeader(broker: Broker, read: ReadPosition): Promise<boolean> {
+  async #askLeader(broker: Broker, read: ReadPosition): Promise<void> {
     const { position, toAsk } = read;
     const { readTo, logEpoch } = reliedUpon(read);
-    const ask = (currentEpoch: number): Promise<number | null> =>
+    const ask = (currentEpoch: number): Promise<number> =>
       epochEnd(broker, read, logEpoch, currentEpoch).catch((error: unknown) => {
         if (isFenced(error) && currentEpoch >= 0) return ask(-1);
-        if (isStaleMetadata(error)) return null;
         throw error;
       });
     // The request names the current epoch, so that a former leader refuses to answer. A broker without the
     // request is trusted, and the start has warned of that.
     const endOffset = offersEpochEnds(broker) ? await ask(toAsk) : readTo;
-    if (endOffset === null) return false;
-    if (!this.#positions.stillWants(read, position)) return true;
-    read.toAsk = -1;
+    if (!this.#positions.stillWants(read, position)) return;
     // `endOffset` is -1 if the leader has no records of `logEpoch`. Then the records that were read are lost, unless
     // Kafka deleted them by age: in that case the log begins at `readTo` or later.
     const lost = endOffset >= 0 ? endOffset < readTo : readTo > (await offsetOf(broker, read, EARLIEST));
+    read.toAsk = -1; // only now: the broker can lose the partition between the two requests
     if (!lost) read.keptUntil = toAsk;
     else {
       const kept = endOffset < 0 ? "none of them" : `them up to ${endOffset} only`;
@@ -294,7 +299,6 @@ export class PartitionFetcher {
         `offsets up to ${readTo} were read in leader epoch ${logEpoch}, and its leader of epoch ${toAsk} has ${kept}`,
       );
     }
-    return true;
   }
 
   /**
@@ -336,6 +340,20 @@ export class PartitionFetcher {
       `stop all nodes, set the group's offset ${where} (kafka-consumer-groups.sh --reset-offsets --group ` +
       `${this.#options.groupId} --topic ${topic}:${partition})`
     );
+  }
+}
+
+/**
+ * Returns false if the broker does not lead the partition. Such an error must not reach kafkajs, which would join the
+ * group again, and so make all members rebalance.
+ */
+async function isAnsweredAsLeader(question: Promise<void>): Promise<boolean> {
+  try {
+    await question;
+    return true;
+  } catch (error) {
+    if (isStaleMetadata(error)) return false;
+    throw error;
   }
 }
 
