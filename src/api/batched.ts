@@ -6,8 +6,19 @@ import { RecentMap } from "../core/collections/recent-map.ts";
 import { describeError, TaskModuleError } from "../support/errors.ts";
 import { shownField } from "../support/values.ts";
 import { clockedController } from "./clocked-signal.ts";
-import type { AppContext, ContextFor, SendingContext, Task, TaskContext } from "./define.ts";
-import { endOf, NothingHappened, OutcomeUnknown, sharedFailure, snoozeMsOf, troubleOf } from "./outcome-errors.ts";
+import type { AppContext, BatchingContext, ContextFor, SendingContext, Task, TaskContext } from "./define.ts";
+import {
+  endOf,
+  NothingHappened,
+  notStarted,
+  OutcomeUnknown,
+  refusedInDoubt,
+  sharedFailure,
+  snoozedInDoubt,
+  snoozeMsOf,
+  troubleOf,
+} from "./outcome-errors.ts";
+import { RefusedBatches } from "./refused-batches.ts";
 import { integerViolations } from "./violations.ts";
 
 /** An error counts as if the task's own handler had thrown it. `undefined`: nobody knows. */
@@ -27,7 +38,7 @@ export interface BatchOptions {
   readonly waitMs?: number | undefined;
 }
 
-type Returned = void | readonly BatchOutcome[];
+type Returned = void | readonly BatchOutcome[] | readonly PromiseSettledResult<unknown>[];
 type BatchHandler<T, App = unknown> = (
   tasks: readonly Task<T>[],
   context: BatchContext & { readonly app: App },
@@ -37,11 +48,21 @@ const RANGES: Readonly<Record<string, readonly [number, number]>> = { size: [1, 
 const SUSPECTS_MAX = 200_000;
 const ONE_ATTEMPT =
   "batched: a task's last attempt runs alone, so attemptsMax 1 allows no batches; set it to 2 or more";
+const USE_SNOOZE =
+  "batched: the service has refused a batch. Without a check, each of its tasks now runs alone, because the error may " +
+  "be one task's. If no task of the call had an effect, throw Snooze, which keeps a batch together";
+/**
+ * Tasks that come back from their checks arrive a few at a time. With a wait of 10 ms, a batch of 100 would come back
+ * as ten calls, to a service that is overloaded already. So they wait this long, or a tenth of their time limit.
+ */
+const REGROUP_MS = 250;
+
+let batchCount = 0;
 
 /**
  * Returns an `execute` that gives `handler` the tasks of a topic in batches. `handler` returns nothing if all are done,
- * or one outcome for each task. If it throws, half the work may be done, so all tasks end unknown. After
- * `NothingHappened` or `FailedForGood`, each is tried alone.
+ * or one outcome for each task, or the result of `Promise.allSettled`. If it throws, half the work may be done, so all
+ * tasks end unknown. Only without a check are `NothingHappened`, `FailedForGood` and `Snooze` believed of a whole batch.
  *
  * @throws VouchError "task-module" if an argument is not usable
  */
@@ -52,7 +73,7 @@ export function batched<T = unknown, App = unknown>(
 export function batched<T>(
   handler: BatchHandler<T>,
   options: BatchOptions = {},
-): (task: Task<T>, context: TaskContext) => Promise<void> {
+): (task: Task<T>, context: TaskContext) => Promise<unknown> {
   const violations = violationsOf(handler, options);
   if (violations.length > 0) throw new TaskModuleError(violations.map((violation) => `batched: ${violation}`));
   const batchers = new Map<string, Batcher<T>>();
@@ -65,59 +86,125 @@ export function batched<T>(
 
 interface Run<T> {
   readonly task: Task<T>;
-  readonly context: AppContext;
+  readonly context: AppContext & BatchingContext;
   readonly signal: AbortSignal;
-  readonly resolve: () => void;
+  /** The node judges `returned` like any handler's return value. */
+  readonly resolve: (returned?: unknown) => void;
   readonly reject: (error: unknown) => void;
   /** Of the last call of the handler that got this task. */
   controller?: AbortController;
+}
+
+/** Tasks that wait for their call. The wait begins with the first of them. */
+class Queue<T> {
+  readonly #runs = new Set<Run<T>>();
+  readonly #onDue: () => void;
+  #timer: ReturnType<typeof setTimeout> | undefined;
+
+  constructor(onDue: () => void) {
+    this.#onDue = onDue;
+  }
+
+  get size(): number {
+    return this.#runs.size;
+  }
+
+  add(run: Run<T>, waitMs: number): void {
+    this.#runs.add(run);
+    this.#timer ??= setTimeout(this.#onDue, waitMs);
+  }
+
+  delete(run: Run<T>): boolean {
+    if (!this.#runs.delete(run)) return false;
+    if (this.#runs.size === 0) this.take();
+    return true;
+  }
+
+  take(): Run<T>[] {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    const runs = [...this.#runs];
+    this.#runs.clear();
+    return runs;
+  }
 }
 
 class Batcher<T> {
   readonly #handler: BatchHandler<T>;
   readonly #size: number;
   readonly #waitMs: number;
-  readonly #waiting = new Set<Run<T>>();
+  readonly #new = new Queue<T>(() => this.#callNew());
+  /** Tasks whose call was refused or has snoozed. They do not join new tasks, because one of them may be the cause. */
+  readonly #returning = new Queue<T>(() => this.#callReturning());
   /** The ids in batches that have failed. In an outage, the number of their next attempt is 1 again. */
   readonly #suspects = new RecentMap<string, true>(SUSPECTS_MAX);
-  #timer: ReturnType<typeof setTimeout> | undefined;
-  #hasWarned = false;
+  readonly #refused: RefusedBatches;
+  /** Set from a refusal until the node knows of it. Runs that it starts meanwhile get this error. */
+  #pauseError: Error | null = null;
+  readonly #warnings = new Set<string>();
 
   constructor(handler: BatchHandler<T>, { size = 100, waitMs = 10 }: BatchOptions) {
     this.#handler = handler;
     this.#size = size;
     this.#waitMs = waitMs;
+    this.#refused = new RefusedBatches(size);
   }
 
   add(run: Run<T>): void {
-    const { signal } = run;
-    const { attempt, isLastAttempt } = run.context;
+    if (this.#pauseError !== null) return run.reject(this.#pauseError);
+    const { signal, task } = run;
+    const { attempt, isLastAttempt, hasCheck } = run.context;
+    if (signal.aborted) return leaveOut(run);
     signal.addEventListener("abort", () => this.#aborted(run), { once: true });
-    if (attempt === 1 && isLastAttempt && !this.#hasWarned) {
-      this.#hasWarned = true;
-      run.context.log.warn(ONE_ATTEMPT);
-    }
-    // A bad task must cost its neighbours one attempt at most, and never their last.
-    const isAlone = attempt > 1 || isLastAttempt || this.#suspects.get(run.task.id) === true;
-    if (isAlone || signal.aborted) return void this.#call([run]);
-    this.#waiting.add(run);
-    if (this.#waiting.size >= this.#size) this.#flush();
-    else this.#timer ??= setTimeout(() => this.#flush(), this.#waitMs);
+    if (attempt === 1 && isLastAttempt) this.#warnOnce(run, ONE_ATTEMPT);
+    const isAlone = this.#mustRunAlone(run);
+    if (this.#refused.has(task.id) && (hasCheck === true || isAlone)) return this.#addReturning(run);
+    if (isAlone) return void this.#call([run]);
+    this.#new.add(run, this.#waitMs);
+    if (this.#new.size >= this.#size) this.#callNew();
+  }
+
+  /** A bad task must cost its neighbours one attempt at most, and never their last. */
+  #mustRunAlone({ task, context }: Run<T>): boolean {
+    return context.attempt > 1 || context.isLastAttempt || this.#suspects.get(task.id) === true;
+  }
+
+  #sizeMaxFor(run: Run<T>): number {
+    return this.#mustRunAlone(run) ? 1 : this.#refused.nextSize(run.task.id);
+  }
+
+  /**
+   * After a pause, new tasks go first. Otherwise a bad task could be refused, and pause the topic again, each time before
+   * their batch has begun.
+   */
+  #addReturning(run: Run<T>): void {
+    const mayGoFirst = !this.#refused.wasLastCallRefused;
+    if (mayGoFirst && this.#sizeMaxFor(run) === 1) return void this.#call([run]);
+    const { handlerTimeoutMs = Infinity } = run.context;
+    this.#returning.add(run, Math.max(this.#waitMs, Math.min(REGROUP_MS, handlerTimeoutMs / 10)));
+    if (mayGoFirst && this.#returning.size >= this.#size) this.#callReturning();
   }
 
   /** A task that the handler has got ends only with the handler. Otherwise it could run elsewhere meanwhile. */
   #aborted(run: Run<T>): void {
-    if (!this.#waiting.delete(run)) return run.controller?.abort(run.signal.reason);
-    leaveOut(run);
-    if (this.#waiting.size === 0) this.#flush();
+    if (this.#new.delete(run) || this.#returning.delete(run)) leaveOut(run);
+    else run.controller?.abort(run.signal.reason);
   }
 
-  #flush(): void {
-    clearTimeout(this.#timer);
-    this.#timer = undefined;
-    const runs = [...this.#waiting];
-    this.#waiting.clear();
-    void this.#call(runs);
+  #callNew(): void {
+    void this.#call(this.#new.take());
+  }
+
+  #callReturning(): void {
+    if (this.#refused.wasLastCallRefused) this.#callNew();
+    const all = this.#returning.take();
+    const sizes = all.map((run) => this.#sizeMaxFor(run));
+    for (const size of new Set(sizes)) {
+      const runs = all.filter((_, index) => sizes[index] === size);
+      const probe = this.#refused.probeAmong(runs.length);
+      if (probe !== null) void this.#call(runs.splice(probe, 1));
+      for (let from = 0; from < runs.length; from += size) void this.#call(runs.slice(from, from + size));
+    }
   }
 
   /** Never rejects. */
@@ -127,9 +214,12 @@ class Batcher<T> {
     const controller = clockedController({ poll: () => runs.some(({ signal }) => signal.aborted) });
     for (const run of given) {
       if (run.signal.aborted) leaveOut(run);
+      else if (this.#pauseError !== null) run.reject(this.#pauseError);
       else runs.push(Object.assign(run, { controller }));
     }
     if (runs.length === 0) return;
+    batchCount++;
+    for (const { context } of runs) context.joinBatch?.(batchCount);
     const { signal } = controller;
     // After a sort in place, the outcomes would go to the wrong tasks.
     const tasks = Object.freeze(runs.map(({ task }) => task));
@@ -141,6 +231,7 @@ class Batcher<T> {
       });
       signal.throwIfAborted(); // the handler may have stopped half-way
       settle(runs, returned);
+      this.#refused.callReturned(tasks);
     } catch (thrown) {
       controller.abort(); // cancels requests that the handler left open
       this.#failed(runs, thrown);
@@ -148,21 +239,77 @@ class Batcher<T> {
   }
 
   #failed(runs: readonly Run<T>[], thrown: unknown): void {
-    if (runs.length === 1) return runs[0]!.reject(thrown);
-    if (snoozeMsOf(thrown) !== null) return runs.forEach((run) => run.reject(thrown));
-    const mayHaveActed = endOf(thrown, true) === "threw";
-    // The node waits for a pause, because here it would count against the time limit.
-    const retryAfterMs = troubleOf(thrown)?.retryAfterMs ?? 0;
-    for (const run of runs) this.#suspects.set(run.task.id, true);
-    if (!mayHaveActed && retryAfterMs === 0) return runs.forEach((run) => void this.#call([run]));
-    const message = `its batch has failed: ${describeError(thrown)}`;
-    const newError = (): Error =>
-      mayHaveActed
-        ? new OutcomeUnknown(message, { cause: thrown })
-        : new NothingHappened(message, { cause: thrown, retryAfterMs });
-    const shared = sharedFailure(newError());
-    for (const run of runs) run.reject(run === runs[0] ? newError() : shared);
+    const first = runs[0]!;
+    const retryAfterMs = refusalPause(thrown);
+    if (retryAfterMs !== null && this.#refused.callRefused(idsIn(runs))) void this.#pause(first, thrown, retryAfterMs);
+    if (runs.length === 1) first.reject(thrown);
+    else if (first.context.hasCheck === true) this.#leaveToChecks(runs, thrown, retryAfterMs);
+    else this.#believe(runs, thrown, retryAfterMs);
   }
+
+  /** What `Promise.all` throws is true of one task, while others have had their effect. So no error is believed. */
+  #leaveToChecks(runs: readonly Run<T>[], thrown: unknown, retryAfterMs: number | null): void {
+    const snoozeMs = snoozeMsOf(thrown);
+    const unknown = (): OutcomeUnknown => new OutcomeUnknown(batchFailed(thrown), { cause: thrown });
+    if (snoozeMs !== null) {
+      this.#refused.callSnoozed(idsIn(runs));
+      rejectAll(runs, () => snoozedInDoubt(unknown(), snoozeMs));
+    } else if (retryAfterMs !== null) rejectAll(runs, () => refusedInDoubt(unknown(), retryAfterMs));
+    else {
+      for (const { task } of runs) this.#suspects.set(task.id, true);
+      rejectAll(runs, unknown);
+    }
+  }
+
+  /** Without a check, there is only the error to go by. */
+  #believe(runs: readonly Run<T>[], thrown: unknown, retryAfterMs: number | null): void {
+    if (snoozeMsOf(thrown) !== null) return runs.forEach((run) => run.reject(thrown));
+    for (const { task } of runs) this.#suspects.set(task.id, true);
+    if (endOf(thrown, true) === "threw")
+      rejectAll(runs, () => new OutcomeUnknown(batchFailed(thrown), { cause: thrown }));
+    else if (retryAfterMs === null) for (const run of runs) void this.#call([run]);
+    else {
+      this.#warnOnce(runs[0]!, USE_SNOOZE);
+      rejectAll(runs, () => new NothingHappened(batchFailed(thrown), { cause: thrown, retryAfterMs }));
+    }
+  }
+
+  /** The node waits for the pause, because here it would count against the time limits. It gets all waiting tasks back. */
+  async #pause({ context }: Run<T>, cause: unknown, retryAfterMs: number): Promise<void> {
+    const error = notStarted(new NothingHappened("the service has refused another batch", { cause, retryAfterMs }));
+    this.#pauseError = error;
+    const paused = context.callRefused?.(retryAfterMs);
+    for (const run of [...this.#new.take(), ...this.#returning.take()]) run.reject(error);
+    await paused;
+    if (this.#pauseError === error) this.#pauseError = null;
+  }
+
+  #warnOnce({ context }: Run<T>, message: string): void {
+    if (this.#warnings.has(message)) return;
+    this.#warnings.add(message);
+    context.log?.warn(message); // a test's own context may have no log
+  }
+}
+
+/** Returns null unless the service did not take the call: it is overloaded, or unreachable. 0 if it names no pause. */
+function refusalPause(thrown: unknown): number | null {
+  const trouble = troubleOf(thrown);
+  if (trouble === null || snoozeMsOf(thrown) !== null || endOf(thrown, false) !== "failed") return null;
+  return trouble.retryAfterMs ?? 0;
+}
+
+function idsIn<T>(runs: readonly Run<T>[]): string[] {
+  return runs.map(({ task }) => task.id);
+}
+
+function batchFailed(thrown: unknown): string {
+  return `its batch has failed: ${describeError(thrown)}`;
+}
+
+/** Only the first task's failure counts as a failed call in the topic's health. */
+function rejectAll<T>(runs: readonly Run<T>[], newError: () => Error): void {
+  const shared = sharedFailure(newError());
+  for (const run of runs) run.reject(run === runs[0] ? newError() : shared);
 }
 
 function leaveOut<T>({ reject, signal }: Run<T>): void {
@@ -175,12 +322,27 @@ function settle<T>(runs: readonly Run<T>[], returned: unknown): void {
     throw new OutcomeUnknown(
       `batched: expected nothing or a list of ${runs.length} outcomes, got ${shownField(returned)}`,
     );
+  // The function has left out some tasks, or has grouped them, so no result can be matched with its task.
+  if (outcomes.length < runs.length && outcomes.some(isSettledResult))
+    throw new OutcomeUnknown(
+      `batched: expected a result of Promise.allSettled for each of ${runs.length} tasks, got ${outcomes.length}`,
+    );
   for (const [index, { resolve, reject }] of runs.entries()) {
     const outcome: unknown = outcomes[index];
     if (outcome === "executed") resolve();
     else if (outcome instanceof Error) reject(outcome);
-    else reject(new OutcomeUnknown(`batched: expected the outcome "executed" or an error, got ${shownField(outcome)}`));
+    else if (!isSettledResult(outcome))
+      reject(new OutcomeUnknown(`batched: expected the outcome "executed" or an error, got ${shownField(outcome)}`));
+    else if (outcome.status === "fulfilled") resolve(outcome.value);
+    else reject(outcome.reason);
   }
+}
+
+/** Strict, because the rows of a query or the items of an API can have a `status` "fulfilled" or "rejected" too. */
+function isSettledResult(outcome: unknown): outcome is PromiseSettledResult<unknown> {
+  if (typeof outcome !== "object" || outcome === null || !("status" in outcome)) return false;
+  if (Object.keys(outcome).length !== 2) return false;
+  return outcome.status === "fulfilled" ? "value" in outcome : outcome.status === "rejected" && "reason" in outcome;
 }
 
 function violationsOf(handler: unknown, options: unknown): string[] {

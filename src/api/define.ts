@@ -64,6 +64,16 @@ export interface GroupContext extends TaskContext {
   readonly group?: string | null | undefined;
 }
 
+/** Not public: what `batched` needs of its node. A context that a test has made has none of it. */
+export interface BatchingContext extends TaskContext {
+  readonly hasCheck?: boolean;
+  readonly handlerTimeoutMs?: number;
+  /** The runs of a topic that name the same number share one call of the user's function. */
+  joinBatch?(batch: number): void;
+  /** Pauses the topic on this node; with 0, for a back-off. When it has resolved, no further run of the topic begins. */
+  callRefused?(retryAfterMs: number): void | Promise<void>;
+}
+
 /** The context that a node gives. `TaskContext` lacks `send`, so that a test's own context need not have it. */
 export interface SendingContext extends TaskContext {
   /**

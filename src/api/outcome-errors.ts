@@ -17,6 +17,8 @@ import { pauseOf } from "./retry-after.ts";
 const MARK = Symbol.for("vouch.outcome");
 const SNOOZE = Symbol.for("vouch.snooze");
 const SHARED = Symbol.for("vouch.shared");
+const NOT_STARTED = Symbol.for("vouch.not-started");
+const RETRY_AFTER = Symbol.for("vouch.retry-after");
 const OF_SERVICE = Symbol.for("vouch.of-service");
 
 /** Throw this error when you know that the effect did not happen. The next attempt then needs no check. */
@@ -88,6 +90,21 @@ export function sharedFailure(error: Error): Error {
   return Object.assign(error, { [SHARED]: true });
 }
 
+/** The task's batch was never called. The node starts the task again, as if this run had not been. */
+export function notStarted(error: NothingHappened): Error {
+  return Object.assign(error, { [NOT_STARTED]: true });
+}
+
+/** The task waits as after `Snooze`, and then its check is asked. */
+export function snoozedInDoubt(error: OutcomeUnknown, ms: number): Error {
+  return Object.assign(error, { [SNOOZE]: true, ms });
+}
+
+/** The task waits as after a refusal, which uses no attempt, and then its check is asked. */
+export function refusedInDoubt(error: OutcomeUnknown, retryAfterMs: number): Error {
+  return Object.assign(error, { [RETRY_AFTER]: retryAfterMs });
+}
+
 /** The task is dead at once, but the cause may lie with the service: many in a row slow the topic. */
 export function failedAtService(message: string): FailedForGood {
   return Object.assign(new FailedForGood(message), { [OF_SERVICE]: true });
@@ -107,6 +124,7 @@ export interface Judgement {
   readonly canPass: boolean;
   readonly isNothingHappened: boolean;
   readonly isShared: boolean;
+  readonly isNotStarted: boolean;
   readonly snoozeMs: number | null;
 }
 
@@ -119,6 +137,7 @@ export function judgementOf(thrown: unknown, mayHaveActed: boolean): Judgement {
     canPass: canPass(thrown),
     isNothingHappened: isNothingHappened(thrown),
     isShared: isShared(thrown),
+    isNotStarted: isNotStarted(thrown),
     snoozeMs: snoozeMsOf(thrown),
   };
 }
@@ -157,6 +176,8 @@ export function troubleOf(thrown: unknown): ServiceTrouble | null {
   if (judged !== undefined) return judged.trouble;
   const own = markOf(thrown);
   if (own === "failed-for-good") return OF_SERVICE in (thrown as object) ? OUTAGE : null;
+  const retryAfterMs = orNull(() => (thrown as { readonly [RETRY_AFTER]?: number })[RETRY_AFTER]);
+  if (own === "unknown" && retryAfterMs !== null) return { retryAfterMs };
   const found = errorsIn(thrown);
   const refusal = refusalIn(found);
   const asked = own === "failed" ? orNull(() => (thrown as NothingHappened).retryAfterMs) : null;
@@ -172,6 +193,10 @@ export function isNothingHappened(thrown: unknown): boolean {
 
 export function isShared(thrown: unknown): boolean {
   return JUDGED.get(thrown as object)?.isShared ?? orNull(() => SHARED in Object(thrown)) === true;
+}
+
+export function isNotStarted(thrown: unknown): boolean {
+  return JUDGED.get(thrown as object)?.isNotStarted ?? orNull(() => NOT_STARTED in Object(thrown)) === true;
 }
 
 export function isFailedForGood(thrown: unknown): boolean {

@@ -3,7 +3,7 @@ import { CUT_OFF } from "../core/protocol/effects.ts";
 import { summarizeError, stackOf } from "../support/errors.ts";
 import type { LogFields, RuntimeLog } from "../support/log.ts";
 import { clockedController, type Clocked } from "../api/clocked-signal.ts";
-import type { AppContext, TaskLogger, TaskType } from "../api/define.ts";
+import type { AppContext, BatchingContext, TaskLogger, TaskType } from "../api/define.ts";
 import { FencingToken } from "../api/fencing-token.ts";
 import type { SendFollowUp, Sent } from "../api/send.ts";
 import type { TaskRecord } from "../task-log/task-log.ts";
@@ -47,6 +47,7 @@ export interface AttemptHost {
   /** Aborts the attempt if its time is over. Must be fast: every read of a signal calls `judge`. */
   judge(attempt: Attempt): void;
   send(attempt: Attempt, topic: unknown, payload: unknown, options: unknown): Promise<Sent>;
+  callRefused?(attempt: Attempt, retryAfterMs: number): void;
 }
 
 /** The task that sends a follow-up. */
@@ -56,7 +57,7 @@ export interface Parent {
 }
 
 /** One call of a handler or a check. User code gets this object as its second argument. */
-export class Attempt implements AppContext, Clocked {
+export class Attempt implements AppContext, BatchingContext, Clocked {
   readonly partitionId: number;
   readonly offset: number;
   readonly attempt: number;
@@ -66,6 +67,8 @@ export class Attempt implements AppContext, Clocked {
   /** May be out of date: `poll()` compares the clock first. */
   aborted = false;
   ranMs = 0;
+  /** Which call of a `batched` function has this task; 0 if none has. */
+  batch = 0;
   readonly #type: TaskType;
   readonly #epoch: number;
   readonly #sequence: number;
@@ -131,6 +134,22 @@ export class Attempt implements AppContext, Clocked {
 
   get group(): string | undefined {
     return this.#type.group;
+  }
+
+  get hasCheck(): boolean {
+    return this.#type.check !== null;
+  }
+
+  get handlerTimeoutMs(): number {
+    return this.#type.handlerTimeoutMs;
+  }
+
+  joinBatch(batch: number): void {
+    this.batch = batch;
+  }
+
+  callRefused(retryAfterMs: number): void {
+    this.#host.callRefused?.(this, retryAfterMs);
   }
 
   get token(): FencingToken {

@@ -9,7 +9,7 @@ import { decodeJson } from "../tasks/decode-json.ts";
 import { guessesFromErrors, type Task, type TaskType } from "../api/define.ts";
 import { ABORTED, ENDS, resultOf, SENT_OWN_ID, troubleAfter } from "./endings.ts";
 import { currentAttempt, type handlerContext } from "./handler-context.ts";
-import { endOf, isNothingHappened, isShared, snoozeMsOf } from "../api/outcome-errors.ts";
+import { endOf, isNothingHappened, isNotStarted, isShared, snoozeMsOf } from "../api/outcome-errors.ts";
 import { failureOf } from "./returned.ts";
 import { TaskTimes } from "./task-times.ts";
 import { PENDING, valueNow, whenSettled } from "../support/settled.ts";
@@ -77,6 +77,8 @@ interface Lane {
 
 export interface Hanging extends HangCost {
   readonly task: string;
+  /** Each task of a batch keeps its slot. Otherwise 1. */
+  readonly slots: number;
   readonly ageMs: number;
   readonly hangsForMs: number;
 }
@@ -108,15 +110,16 @@ export class Attempts implements AttemptHost {
     return this.#size;
   }
 
-  /** The handlers that hang: the names of their tasks, and how long each has run. */
+  /** The calls that hang. A batch is one call, and has the name of its first task. */
   hanging(): Hanging[] {
     const now = this.#options.now();
     return [...this.#lanes.values()].flatMap(({ hanging, type }) =>
-      [...hanging].map((attempt) => ({
-        task: this.#name(attempt),
+      [...Map.groupBy(hanging, (attempt) => attempt.batch || attempt).values()].map((attempts) => ({
+        task: this.#name(attempts[0]!),
+        slots: attempts.length,
         ...hangCost(type, hanging.size),
-        ageMs: now - attempt.startedAtMs,
-        hangsForMs: now - attempt.killAtMs,
+        ageMs: now - attempts[0]!.startedAtMs,
+        hangsForMs: now - attempts[0]!.killAtMs,
       })),
     );
   }
@@ -192,6 +195,10 @@ export class Attempts implements AttemptHost {
     this.#options.batcher.partition(partitionId).add(offset, Outcome.notStarted);
   }
 
+  callRefused({ partitionId }: Attempt, retryAfterMs: number): void {
+    this.#options.post({ type: "call-refused", partitionId, retryAfterMs });
+  }
+
   abortAll(reason: DOMException, now: number): void {
     for (const { type, running } of this.#busy)
       for (const attempt of running) attempt.abort(reason, now + type.abortGraceMs);
@@ -209,10 +216,12 @@ export class Attempts implements AttemptHost {
 
   /** R23: the node goes on without this handler. Only a node that is cut off must kill its process (R12). */
   #hangs(lane: Lane, attempt: Attempt): void {
+    const isLogged = attempt.batch !== 0 && lane.hanging.values().some(({ batch }) => batch === attempt.batch);
     lane.running.delete(attempt);
     lane.hanging.add(attempt);
     this.#options.tracing.end(attempt, "hangs");
     this.#options.post({ type: "handler-hangs", partitionId: attempt.partitionId, offset: attempt.offset });
+    if (isLogged) return;
     const task = this.#name(attempt);
     const message = "a handler neither ended in its time nor obeyed its abort signal; the node goes on without it";
     this.log("error", message, { task, attempt: attempt.attempt, alarm: "handler-hangs" });
@@ -336,9 +345,15 @@ export class Attempts implements AttemptHost {
   }
 
   #threw(type: TaskType, attempt: Attempt, thrown: unknown): void {
+    if (isNotStarted(thrown) && !attempt.poll()) {
+      this.#options.tracing.end(attempt, Outcome.notStarted);
+      this.#options.followUps.end(attempt);
+      this.notStarted(attempt.partitionId, attempt.offset);
+      return;
+    }
     const retryAfterMs = snoozeMsOf(thrown);
     if (retryAfterMs !== null && !attempt.poll()) {
-      this.#end(attempt, Outcome.snoozed);
+      this.#end(attempt, isNothingHappened(thrown) ? Outcome.snoozed : Outcome.snoozedInDoubt);
       this.#options.batcher.partition(attempt.partitionId).addTrouble(attempt.offset, { retryAfterMs });
       attempt.abort(LEFT_BEHIND, attempt.killAtMs);
       return;

@@ -57,6 +57,7 @@ export class Checks {
     return overdue
       .map((check) => ({
         task: nameOf(check),
+        slots: 1,
         ...hangCost(check.type, overdue.filter(({ type }) => type === check.type).length),
         ageMs: now - check.attempt.deadlineMs + check.type.checkTimeoutMs,
         hangsForMs: now - check.attempt.deadlineMs - check.type.abortGraceMs,

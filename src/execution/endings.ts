@@ -27,7 +27,7 @@ export function troubleAfter(attempt: Attempt, { check }: TaskType, thrown: unkn
 
 /** The `result` of a run in a task's story. */
 export function resultOf(outcome: Outcome): "snoozed" | "unknown" | "failed" {
-  if (outcome === Outcome.snoozed) return "snoozed";
+  if (outcome === Outcome.snoozed || outcome === Outcome.snoozedInDoubt) return "snoozed";
   return outcome === Outcome.unknown || outcome === Outcome.threw || outcome === Outcome.threwForGood
     ? "unknown"
     : "failed";

@@ -331,7 +331,7 @@ export class Runner implements AsyncDisposable {
 
   #isIdle(): boolean {
     const { size } = this.#attempts;
-    const isDone = size === 0 || size === this.#attempts.hanging().length;
+    const isDone = size === 0 || size === this.hanging().reduce((sum, { slots }) => sum + slots, 0);
     return isDone && this.#checks.size === 0 && this.#writer.idle() && this.#batcher.empty();
   }
 

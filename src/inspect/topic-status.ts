@@ -58,14 +58,14 @@ const OPEN_STATES = Object.values(State).filter((state) => state !== State.absen
 export function coreTopics({ ctx, member: { state } }: NodeCore): CoreTopic[] {
   const owned = Map.groupBy(state.windows.values(), ({ partitionId }) => topicIndexOf(partitionId));
   return ctx.topicCounters.map(({ started, failedAttempts, unknownEnds, executed, dropped, dead, parked }, number) => {
-    const { running, used, most, health, share } = state.slots.topics[number]!;
+    const { running, used, most, health, share, backsOff } = state.slots.topics[number]!;
     const windows = owned.get(number) ?? [];
     const isAtLimit = share !== null && (share.lacksSlots(used) || share.lacksTokens);
     let [backlog, runnable] = [0, 0];
     for (const window of windows) {
       const count = backlogOf(window);
       backlog += count;
-      const isHeld = window.stopped !== "" || state.slots.paused.has(window.partitionId);
+      const isHeld = backsOff || window.stopped !== "" || state.slots.paused.has(window.partitionId);
       if (!health.isSlowed && !isHeld && !isAtLimit) runnable += count - (window.keys?.behind ?? 0);
     }
     return {

@@ -1,5 +1,12 @@
 /** Runs a definition's functions in the test's process when the node asks, and notes what they do. */
-import { type AppContext, guessesFromErrors, type Task, type TaskLogger, type TaskType } from "../api/define.ts";
+import {
+  type AppContext,
+  type BatchingContext,
+  guessesFromErrors,
+  type Task,
+  type TaskLogger,
+  type TaskType,
+} from "../api/define.ts";
 import { FencingToken } from "../api/fencing-token.ts";
 import { parseJson } from "../api/json.ts";
 import { judgementOf, OutcomeUnknown } from "../api/outcome-errors.ts";
@@ -13,6 +20,7 @@ import { classOf, describeError, summarizeError } from "../support/errors.ts";
 import { decodeJson } from "../tasks/decode-json.ts";
 import { RUN_AT } from "../tasks/headers.ts";
 import { TaskMaker } from "../tasks/task.ts";
+import type { Channel } from "./channel.ts";
 import {
   ANSWER_LOST,
   type CallData,
@@ -44,17 +52,17 @@ const ANSWERS = ["executed", "not-executed", "unknown"] as const;
 export class Handlers implements TestCalls, UrgentCalls {
   readonly #types: ReadonlyMap<string, TaskType>;
   readonly #logger: TaskLogger;
-  readonly #followUp: NodeCalls["followUp"];
+  readonly #node: Pick<Channel<NodeCalls>, "call">;
   readonly #notes = new Map<string, Notes>();
   readonly #running = new Map<number, AbortController>();
   readonly #payloads = new Map<number, unknown>();
   #decoded = 0;
   #onIdle: (() => void) | undefined;
 
-  constructor(types: readonly TaskType[], logger: TaskLogger, followUp: NodeCalls["followUp"]) {
+  constructor(types: readonly TaskType[], logger: TaskLogger, node: Pick<Channel<NodeCalls>, "call">) {
     this.#types = new Map(types.map((type) => [type.topic, type]));
     this.#logger = logger;
-    this.#followUp = followUp;
+    this.#node = node;
   }
 
   get typeData(): readonly TypeData[] {
@@ -147,7 +155,7 @@ export class Handlers implements TestCalls, UrgentCalls {
     return maker.make({ ...recordOf(record), knownId: id });
   }
 
-  #contextOf(call: CallData, signal: AbortSignal, failures: SendFailures): AppContext {
+  #contextOf(call: CallData, signal: AbortSignal, failures: SendFailures): AppContext & BatchingContext {
     const send = (topic: string, payload: unknown, options: FollowUpOptions = {}): Promise<Sent> => {
       const key = [topic, options?.name, options?.id].map(String).join(" ");
       const sent = this.#send(call, { topic, payload, options });
@@ -159,8 +167,21 @@ export class Handlers implements TestCalls, UrgentCalls {
       return sent;
     };
     const { attempt, isLastAttempt, token } = call;
-    const app = this.#types.get(call.topic)!.app?.value;
-    return { app, signal, attempt, isLastAttempt, token: FencingToken.parse(token)!, log: this.#logger, send };
+    const { app, check, handlerTimeoutMs } = this.#types.get(call.topic)!;
+    return {
+      app: app?.value,
+      signal,
+      attempt,
+      isLastAttempt,
+      token: FencingToken.parse(token)!,
+      log: this.#logger,
+      send,
+      hasCheck: check !== null,
+      handlerTimeoutMs,
+      // These calls fail only when the cell is closed.
+      joinBatch: (batch) => void this.#node.call("joinBatch", call.number, batch).catch(() => undefined),
+      callRefused: (ms) => this.#node.call("callRefused", call.number, ms).catch(() => undefined),
+    };
   }
 
   async #send(
@@ -180,7 +201,7 @@ export class Handlers implements TestCalls, UrgentCalls {
         ...("name" in options && { name: nameOf(name, "name") }),
         ...(!task.isIdGenerated && { id: task.id }),
       };
-      sending = this.#followUp(call.number, topic, recordData(task, task.headers), names);
+      sending = this.#node.call("followUp", call.number, topic, recordData(task, task.headers), names);
     } catch (cause) {
       throw new OutcomeUnknown(`context.send failed: ${describeError(cause)}`, { cause });
     }

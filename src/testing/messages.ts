@@ -80,6 +80,8 @@ export interface NodeCalls {
   send(topic: string, tasks: readonly NewTaskData[]): Promise<number>;
   /** Returns the id. */
   followUp(call: number, topic: string, record: RecordData, options: object): Promise<string>;
+  joinBatch(call: number, batch: number): Promise<void>;
+  callRefused(call: number, retryAfterMs: number): Promise<void>;
   endOf(topic: string, offset: number): Promise<End>;
   settle(): Promise<readonly End[]>;
   skip(ms: number): Promise<readonly End[]>;

@@ -84,7 +84,7 @@ export async function startTestCell<const Tasks extends AnyTasks>(
   if ((["info", "warn", "error"] as const).some((level) => typeof logger?.[level] !== "function"))
     throw badInput("logger", "an object with the functions info, warn and error", shown(logger));
   const types = resolveTasks([{ name: "startTestCell(tasks)", exported: tasks }]);
-  const handlers = new Handlers(types, logger, (...given) => cell.call("followUp", ...given));
+  const handlers = new Handlers(types, logger, { call: (name, ...given) => cell.call(name, ...given) });
   const cell: CellProcess = new CellProcess(handlers);
   const closeErrors: Error[] = [];
   let closeApps: CloseApps | undefined;

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import type { BatchingContext } from "../../src/api/define.ts";
 import { Outcome } from "../../src/core/protocol/events.ts";
 import {
   batched,
@@ -24,7 +25,7 @@ function caller(handler: Parameters<typeof batched>[0], size: number, waitMs: nu
     },
     { size, waitMs },
   );
-  const start = (id: string, more: Partial<TaskContext> = {}, topic: string = "rows") => {
+  const start = (id: string, more: Partial<BatchingContext> = {}, topic: string = "rows") => {
     const controller = new AbortController();
     const context = { signal: controller.signal, attempt: 1, isLastAttempt: false, ...more } as TaskContext;
     const end = execute({ id, topic } as Task<unknown>, context).then(
@@ -47,6 +48,36 @@ test("a full batch begins at once, and the rest after the wait, each topic on it
 test("each task gets its outcome, and a missing or foreign one is unknown", async () => {
   const { run } = caller(() => ["executed", new FailedForGood(), undefined, false as never], 5);
   expect(await run("abcde")).toEqual(["done", "FailedForGood", ...Array(3).fill("OutcomeUnknown")]);
+});
+
+test("each result of Promise.allSettled is judged like the end of a handler", async () => {
+  const ends: (() => unknown)[] = [
+    () => undefined,
+    () => new Response("", { status: 201 }),
+    () => new Response("", { status: 500 }),
+    () => new Response("", { status: 429 }),
+    () => Promise.reject(new FailedForGood()),
+    () => Promise.reject(new Error("the connection was lost")),
+    () => Promise.reject(undefined),
+  ];
+  const execute = batched((tasks) => Promise.allSettled(tasks.map(({ offset }) => ends[offset]!())));
+  await using node = new Bench({ execute });
+  const { success, threw, failure, failedForGood } = Outcome;
+  expect(await node.outcomes([...ends.keys()])).toEqual([
+    success,
+    success,
+    threw,
+    failure,
+    failedForGood,
+    threw,
+    failure,
+  ]);
+});
+
+test("too few results of Promise.allSettled, or rows that only look like them, make no task done", async () => {
+  const row = { status: "fulfilled", value: 5, order: 7 };
+  for (const value of [await Promise.allSettled([Promise.resolve()]), [row, { status: "fulfilled" }]])
+    expect(await caller(() => value as never, 2).run("ab")).toEqual(["OutcomeUnknown", "OutcomeUnknown"]);
 });
 
 test("a handler cannot reorder its tasks, and so mix up their outcomes", async () => {
@@ -82,6 +113,59 @@ test.each([new NothingHappened(), new FailedForGood()])(
     expect(calls).toEqual(["abc", "a", "b", "c"]);
   },
 );
+
+const BUSY = new NothingHappened("busy", { retryAfterMs: 1_000 });
+
+/** Starts the tasks that are not done again and again, as a node with a check does. Returns who has paused the topic. */
+async function retried({ start }: ReturnType<typeof caller>, ids: string, rounds: number) {
+  const pausesInRound: number[] = [];
+  let open = ids.split("");
+  while (pausesInRound.length < rounds && open.length > 0) {
+    let pauses = 0;
+    const context = { hasCheck: true, handlerTimeoutMs: 10, callRefused: () => void pauses++ };
+    const ends = await Promise.all(open.map((id) => start(id, context).end));
+    open = open.filter((_, index) => ends[index] !== "done");
+    pausesInRound.push(pauses);
+  }
+  return { open: open.join(""), pausesInRound };
+}
+
+test.each(["c", "aeimq"])(
+  "the tasks %s, for which each call is refused, end up apart, and pause nothing",
+  async (bad) => {
+    const calling = caller(
+      async (tasks) => {
+        if (tasks.some(({ id }) => bad.includes(id))) throw BUSY;
+      },
+      20,
+      0,
+    );
+    const { open } = await retried(calling, "abcdefghijklmnopqrst", 30);
+    expect(open).toBe(bad);
+    for (const other of "ABCDEFGHIJ") await retried(calling, bad + other, 1);
+    expect((await retried(calling, bad, 1)).pausesInRound).toEqual([0]);
+  },
+);
+
+test("a long outage pauses the topic each time, and splits no batch", async () => {
+  let isDown = true;
+  const calling = caller(async () => (isDown ? Promise.reject(BUSY) : undefined), 10, 0);
+  expect((await retried(calling, "abcdefghij", 20)).pausesInRound).not.toContain(0);
+  isDown = false;
+  calling.calls.length = 0;
+  await retried(calling, "abcdefghij", 1);
+  expect(calling.calls.map(({ length }) => length)).toEqual([1, 9]);
+});
+
+test("tasks that wait for their batch when another is refused go back to the node, at no cost", async () => {
+  await using node = new Bench({ execute: batched(() => Promise.reject(BUSY), { size: 2, waitMs: 30_000 }) });
+  expect(await node.outcomes([0, 1, 2])).toEqual([Outcome.failure, Outcome.failure, Outcome.notStarted]);
+});
+
+test("without a check, a plain error with the status 429 leaves all tasks unknown", async () => {
+  const error = new Error("busy", { cause: new Response(null, { status: 429 }) });
+  expect(await caller(() => Promise.reject(error), 2).run("ab")).toEqual(["OutcomeUnknown", "OutcomeUnknown"]);
+});
 
 test("later and last attempts run alone, and a single attempt is warned of once", () => {
   const { calls, start } = caller(() => undefined, 2);

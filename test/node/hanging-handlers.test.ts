@@ -7,6 +7,7 @@ const LIMITS = { concurrency: 100, checkConcurrency: 10, hangMaxMs: 60_000 };
 const hanging = (count: number, hangsForMs: number, topicSlots = 9) =>
   Array.from({ length: count }, (_, i) => ({
     task: `payments:0:${i}`,
+    slots: 1,
     ageMs: 90_000 - i,
     hangsForMs: hangsForMs - i,
     topicSlots,
@@ -24,6 +25,20 @@ test("a node is restarted when handlers that hang take a quarter of its slots, o
   expect(forHandlers(hanging(1, 60_000), LIMITS)).not.toBe("");
   expect(forHandlers(hanging(1, 1), { ...LIMITS, concurrency: 4 })).not.toBe("");
   expect(forHandlers(hanging(1, 1, 0), LIMITS)).not.toBe("");
+});
+
+test("a batch that hangs is one hang, and restarts a node only when it has blocked its topic or the node for a minute", () => {
+  const forBatches = (count: number, slots: number, hangsForMs: number, topicSlots = 9) =>
+    forHandlers(
+      hanging(count, hangsForMs, topicSlots).map((each) => ({ ...each, slots })),
+      { ...LIMITS, hangMaxMs: 1_800_000 },
+    );
+  expect(forBatches(1, 50, 1_799_999)).toBe("");
+  expect(forBatches(1, 50, 1_800_000)).toStartWith(
+    "50 of 100 handler slots are taken by handlers that hang (the handler of payments:0:0 and 49 more in its batch hangs: ",
+  );
+  expect([forBatches(1, 50, 59_999, 0), forBatches(2, 50, 59_999)]).toEqual(["", ""]);
+  expect([forBatches(1, 50, 60_000, 0), forBatches(2, 50, 61_000), forBatches(25, 2, 100)]).not.toContain("");
 });
 
 test("a node is restarted when checks that hang have taken all their slots for a minute, or one hangs for too long", () => {

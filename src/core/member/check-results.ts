@@ -7,6 +7,7 @@ import { setAside } from "./set-aside.ts";
 import { decideByPolicy, startAdopted } from "./starts.ts";
 import type { MemberState } from "./state/state.ts";
 import { Flag, State } from "./partition/task-life.ts";
+import type { PartitionWindow } from "./partition/window.ts";
 
 export function takeCheckResult(state: MemberState, result: EventOf<"check-result">): void {
   const { partitionId, offset, epoch, grantNumber, answer } = result;
@@ -21,6 +22,7 @@ export function takeCheckResult(state: MemberState, result: EventOf<"check-resul
   if (window.stateOf(offset) !== State.adopted || window.grantNumberOf(offset) !== grantNumber) return;
   doubt.checkEnded(answer);
   if (answer === "executed") {
+    countEffectOfFailedBatch(state, window, offset);
     state.settleDoubt(window, offset, "checkedExecuted");
     state.drop(window, offset, "checked");
     return;
@@ -59,4 +61,15 @@ export function takeCheckResult(state: MemberState, result: EventOf<"check-resul
   const delayMs = pauses > 0 ? checkBackoffMs * pauses * (0.5 + state.ctx.random()) : checkBackoffMs;
   window.lanes.delay(offset, now + delayMs);
   if (pauses === 0) decideByPolicy(state, window, doubt);
+}
+
+/**
+ * One bad task in each batch makes every call throw, although the service does all other tasks. Only their checks show
+ * that. Unless those count as successes, the topic and its keys are throttled as in an outage.
+ */
+function countEffectOfFailedBatch(state: MemberState, window: PartitionWindow, offset: number): void {
+  const { health } = state.slots.of(window.partitionId);
+  if (!health.hasFailedBatches || !window.waits.wasTried(offset)) return;
+  health.succeeded(window.partitionId);
+  state.scheduler.keyBrakesOf(window.partitionId)?.succeeded(window, offset);
 }

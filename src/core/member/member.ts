@@ -131,6 +131,9 @@ export class Member {
       case "handler-hangs":
         state.hangs.add(event.partitionId, event.offset);
         return;
+      case "call-refused":
+        state.slots.of(event.partitionId).callRefused(event.retryAfterMs);
+        return;
       case "results":
         takeResults(state, event);
         return;

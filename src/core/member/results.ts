@@ -4,7 +4,7 @@ import { TaskOutcome } from "../protocol/outcomes.ts";
 import { NO_RUNS } from "../protocol/runs.ts";
 import { OpenRun } from "../protocol/messages.ts";
 import { endsUnknownRuns } from "../protocol/settings.ts";
-import { attemptFailed, type Failure, snooze } from "./retries/retries.ts";
+import { attemptFailed, type Failure, snooze, snoozeInDoubt } from "./retries/retries.ts";
 import { setAside } from "./set-aside.ts";
 import type { MemberState } from "./state/state.ts";
 import { State } from "./partition/task-life.ts";
@@ -30,7 +30,7 @@ export function takeResults(state: MemberState, results: EventOf<"results">): vo
     if (brakes !== undefined && !lastFailed && window?.stateOf(offset) === State.executing)
       brakes.succeeded(window, offset);
     if (outcome === Outcome.unknown) counters.unknownEnds++;
-    else if (lastFailed && outcome !== Outcome.notStarted && outcome !== Outcome.snoozed) counters.failedAttempts++;
+    else if (lastFailed && outcome !== Outcome.notStarted && !isSnooze(outcome)) counters.failedAttempts++;
     if (state.hangs.running > 0) state.hangs.ended(partitionId, offset);
     if (window?.stateOf(offset) !== State.executing) endElsewhere(state, results, i);
     else if (outcome === Outcome.success) state.finish(window, offset, TaskOutcome.executed, runMs[i]);
@@ -53,6 +53,7 @@ type Ending = Omit<Failure, "outcome"> & { readonly outcome: Exclude<Outcome, ty
 function endHere(state: MemberState, window: PartitionWindow, offset: number, ending: Ending): void {
   const { outcome } = ending;
   if (outcome === Outcome.snoozed) return snooze(state, window, offset, ending.trouble!.retryAfterMs!);
+  if (outcome === Outcome.snoozedInDoubt) return snoozeInDoubt(state, window, offset, ending.trouble!.retryAfterMs!);
   if (isUnstarted(outcome) || isFailure(outcome)) window.markNotRun(offset);
   if (!isUnstarted(outcome)) window.waits.addToRuns(offset, "count");
   if (outcome === Outcome.notStarted) {
@@ -63,6 +64,10 @@ function endHere(state: MemberState, window: PartitionWindow, offset: number, en
     window.waits.attemptFailed(offset);
     state.doubt(window, offset, { openRun: OpenRun.threw, mustPark: true });
   } else attemptFailed(state, window, offset, { ...ending, outcome });
+}
+
+function isSnooze(outcome: Outcome): boolean {
+  return outcome === Outcome.snoozed || outcome === Outcome.snoozedInDoubt;
 }
 
 function isUnstarted(outcome: Outcome): boolean {
@@ -93,12 +98,13 @@ function endElsewhere(state: MemberState, results: EventOf<"results">, i: number
   const isOutage = trouble !== undefined || state.slots.of(partitionId).health.isFailing;
   const isExcused = isOutage && !isGuess && state.ctx.topic(partitionId).outageMaxMs > 0;
   const openRun = outcome === Outcome.unknown ? OpenRun.unknown : OpenRun.threw;
+  const isInDoubt = outcome === Outcome.unknown || outcome === Outcome.threw || outcome === Outcome.snoozedInDoubt;
   const toldMs = trouble?.retryAfterMs ?? 0;
   state.revoked.change(partitionId, offset, {
     state: State.held,
     startsAt: toldMs > 0 ? state.ctx.now + toldMs : 0,
     runs: toldMs > 0 ? (task.runs ?? NO_RUNS) : task.runs,
     attempts: task.attempts + (hasFailed && !isExcused ? 1 : 0),
-    openRun: outcome === Outcome.unknown || outcome === Outcome.threw ? openRun : task.openRun,
+    openRun: isInDoubt ? openRun : task.openRun,
   });
 }

@@ -157,6 +157,7 @@ function ask(state: MemberState, window: PartitionWindow, doubt: Doubt): void {
 export function startAdopted(state: MemberState, window: PartitionWindow, doubt: Doubt): boolean {
   const { offset } = doubt;
   if (state.slots.paused.has(window.partitionId)) return false; // the pause began during the check
+  if (state.slots.of(window.partitionId).backsOff) return false; // a call was refused during the check
   if (!state.mayStart() || window.stopped !== "" || !window.mayRun.mayStart(offset)) return false;
   // R27: a check that goes on after its time limit still has the slot.
   const { overdue, used, share } = state.slots.of(window.partitionId);

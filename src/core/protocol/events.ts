@@ -17,6 +17,7 @@ export const Outcome = {
   notYet: 8, // the record cannot be decoded now, but perhaps later
   threwForGood: 9, // the attempt may have had an effect, and each further one would end alike: the task is parked
   snoozed: 10, // the task is not ready, and had no effect; its `retryAfterMs` says when it runs again
+  snoozedInDoubt: 11, // its batch has snoozed, perhaps after this task's effect, so the check is asked before the next run
 } as const;
 export type Outcome = (typeof Outcome)[keyof typeof Outcome];
 
@@ -218,6 +219,8 @@ export type MemberEvent =
   | { readonly type: "group-left" }
   /** The handler still runs, although its time is over and its signal is aborted. Its result may still come. */
   | { readonly type: "handler-hangs"; readonly partitionId: PartitionId; readonly offset: number }
+  /** The service has refused a call of a `batched` function. `retryAfterMs` is 0 if it has named no pause. */
+  | { readonly type: "call-refused"; readonly partitionId: PartitionId; readonly retryAfterMs: number }
   /** 1: a check goes on after its time limit. -1: such a check has ended. */
   | { readonly type: "overdue-checks"; readonly partitionId: PartitionId; readonly change: 1 | -1 }
   | {

@@ -150,7 +150,14 @@ class TaskServer {
     const timeOut = (): void => controller.abort(new DOMException(`it ran longer than ${limitMs} ms`, "TimeoutError"));
     const timer = limitMs === undefined ? undefined : setTimeout(timeOut, limitMs);
     try {
-      const context = { ...call.context, signal, app: type.app?.value, log: this.#log, send: refuseToSend };
+      const context = {
+        ...call.context,
+        signal,
+        app: type.app?.value,
+        log: this.#log,
+        send: refuseToSend,
+        hasCheck: type.check !== null,
+      };
       const answer = await (call.isCheck ? check : execute)(type, call, context);
       signal.throwIfAborted();
       return answer;

@@ -45,11 +45,13 @@ const OUTCOME_NAMES: Readonly<Record<Outcome, string>> = {
   [Outcome.notYet]: "not-decoded",
   [Outcome.notStarted]: "not-started",
   [Outcome.snoozed]: "snoozed",
+  [Outcome.snoozedInDoubt]: "snoozed",
 };
 const NO_ERRORS: ReadonlySet<End> = new Set([
   Outcome.success,
   Outcome.notStarted,
   Outcome.snoozed,
+  Outcome.snoozedInDoubt,
   "executed",
   "not-executed",
   "unknown",

@@ -41,6 +41,7 @@ const REASONS: Readonly<Record<Reason, (place: Place) => string>> = {
   watchdog: () => "this node's watchdog: it has not answered lately",
   "pauses-unknown": () => "the coordinator: this node must read which topics are paused",
   paused: () => "a person to resume the topic: it is paused",
+  "call-refused": () => "the end of a pause: the service has refused a call of the topic's batched function",
   stopped: ({ window }) => `a person: the partition stands still (${window.stopped})`,
   "partition-unknown": () => "what the leader knows about the partition",
   span: ({ window }) => `the task at offset ${window.committable}: commits cannot pass it (--uncommitted-span-max)`,
@@ -89,6 +90,8 @@ export function waitOf(state: MemberState, window: PartitionWindow, offset: numb
   const dueAt = current === State.doubtful ? doubt!.askAt : window.lanes.timed.get(offset);
   if (dueAt !== undefined) return wait(timeOf(place, offset), dueAt, now);
   const reason = offset >= state.claimsEnd(window) ? "span" : whyLaneWaits(state, window, lane, now);
+  if (place.topic.backsOff && (reason === "call-refused" || reason === "span"))
+    return wait(REASONS["call-refused"](place), place.topic.backsOffUntil, now);
   // The leader's view may know more about a late verdict.
   if (current === State.asked && (reason === null || reason === "leader-silent"))
     return { ...wait("the leader's verdict"), awaitsLeader: true };

@@ -1,6 +1,13 @@
 /** Task types whose functions run in the test's process. */
 import { readSync, writeFileSync } from "node:fs";
-import { type SendingContext, type Task, type TaskContext, TaskIdProblem, type TaskType } from "../../api/define.ts";
+import {
+  type BatchingContext,
+  type SendingContext,
+  type Task,
+  type TaskContext,
+  TaskIdProblem,
+  type TaskType,
+} from "../../api/define.ts";
 import { judgedError, OutcomeUnknown } from "../../api/outcome-errors.ts";
 import { ID_HEADER } from "../../client/outgoing-task.ts";
 import type { TaskRecord } from "../../task-log/task-log.ts";
@@ -49,6 +56,10 @@ export class RemoteTasks {
       execute: call,
       check: hasCheck ? call : null,
     };
+  }
+
+  contextOf(call: number): BatchingContext {
+    return this.#contexts.get(call)!;
   }
 
   async followUp(call: number, topic: string, record: Omit<TaskRecord, "offset">, names: object): Promise<string> {

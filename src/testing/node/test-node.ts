@@ -117,6 +117,14 @@ export class TestNode implements NodeCalls {
     return this.#tasks.followUp(call, topic, this.#shifted(record), names);
   }
 
+  async joinBatch(call: number, batch: number): Promise<void> {
+    this.#tasks.contextOf(call).joinBatch?.(batch);
+  }
+
+  async callRefused(call: number, retryAfterMs: number): Promise<void> {
+    await this.#tasks.contextOf(call).callRefused?.(retryAfterMs);
+  }
+
   async endOf(topic: string, offset: number): Promise<End> {
     const entry = this.#ledger.at(topic, 0, offset)!;
     await this.#until(() => entry.end !== null, this.#settings.skipWaits);

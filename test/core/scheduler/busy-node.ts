@@ -28,6 +28,10 @@ export interface Ending {
   readonly outcome?: keyof typeof Outcome;
   readonly trouble?: ServiceTrouble;
   readonly isGuess?: boolean;
+  /** Another task of the same batch stands for the failure. */
+  readonly isShared?: boolean;
+  /** It is the call of a `batched` function that meets the `trouble`. */
+  readonly isRefusedCall?: boolean;
 }
 
 export interface Task {
@@ -278,7 +282,7 @@ export class BusyNode {
 
   #execute(partitionId: number, offset: number): void {
     const task = this.#logs.get(partitionId)![offset]!;
-    const { ms = 1, computeMs = 0, outcome = "success", trouble, isGuess } = task.handler();
+    const { ms = 1, computeMs = 0, outcome = "success", trouble, isGuess, isShared, isRefusedCall } = task.handler();
     task.starts.push(this.now);
     task.isRunning = true;
     this.#after(ms, () => {
@@ -291,6 +295,7 @@ export class BusyNode {
         const ends = { offsets: Float64Array.of(offset), outcomes: Uint8Array.of(Outcome[outcome]) };
         const troubles = new Map(trouble === undefined ? [] : [[offset, trouble]]);
         const guesses = new Set(isGuess ? [offset] : []);
+        if (isRefusedCall) this.#step({ type: "call-refused", partitionId, retryAfterMs: trouble?.retryAfterMs ?? 0 });
         this.#step({
           type: "results",
           partitionId,
@@ -299,6 +304,7 @@ export class BusyNode {
           handlerMs,
           troubles,
           guesses,
+          shared: new Set(isShared ? [offset] : []),
         });
       });
     });

@@ -73,13 +73,31 @@ export function attemptFailed(state: MemberState, window: PartitionWindow, offse
 
 /** Even a short snooze moves its task: in place, a row of them would hold up the partition's commits without a limit. */
 export function snooze(state: MemberState, window: PartitionWindow, offset: number, ms: number): void {
-  const at = state.ctx.now + ms;
   window.markNotRun(offset);
+  const at = beginSnooze(state, window, offset, ms);
+  if (staysInPlace(window, offset)) window.waits.retry(offset, at);
+  else setAside(state, window, offset, { outcome: TaskOutcome.postponed, at });
+}
+
+/**
+ * A batch has thrown `Snooze`, which may be true of only one of its tasks. Each task waits as after a snooze, at no
+ * cost, and its check then decides whether it runs again.
+ */
+export function snoozeInDoubt(state: MemberState, window: PartitionWindow, offset: number, ms: number): void {
+  const at = beginSnooze(state, window, offset, ms);
+  window.waits.startAt(offset, at);
+  const from = state.ctx.now + state.ctx.topic(window.partitionId).effectSettleMs;
+  if (staysInPlace(window, offset)) state.doubt(window, offset, { openRun: OpenRun.threw });
+  else setAside(state, window, offset, { outcome: TaskOutcome.postponedUnclear, at: movedTime(state, at), from });
+}
+
+/** Returns when the snooze ends. */
+function beginSnooze(state: MemberState, window: PartitionWindow, offset: number, ms: number): number {
+  const at = state.ctx.now + ms;
   window.waits.runs.getOrInsert(offset, NO_RUNS);
   window.waits.excuses.delete(offset);
   handOnPause(state, window, offset, at);
-  if (staysInPlace(window, offset)) window.waits.retry(offset, at);
-  else setAside(state, window, offset, { outcome: TaskOutcome.postponed, at });
+  return at;
 }
 
 /** A task with an order has no record in `<topic>.later`, so the commits keep the pause that it was told. */

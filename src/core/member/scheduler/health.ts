@@ -26,6 +26,8 @@ export class Health {
   succeededAt = -Infinity;
   /** The last check gave no answer. */
   checksAreSilent = false;
+  /** Several tasks have failed in one call, at any time. */
+  hasFailedBatches = false;
   readonly breaker = new CircuitBreaker();
   /** Among the retries that wait for the end of an outage. */
   readonly probes = new Probes();
@@ -55,7 +57,8 @@ export class Health {
 
   /** Call this for each failure, after `firstAttemptFailed`. */
   failed(window: PartitionWindow, offset: number, isShared: boolean): void {
-    if (!isShared) this.#failedCalls++;
+    if (isShared) this.hasFailedBatches = true;
+    else this.#failedCalls++;
     if (this.#failures.length < FAILURES_MIN || this.#failedCalls < FAILED_CALLS_MIN) return;
     const failures = this.#failures.splice(0);
     if (this.#ctx.topic(window.partitionId).outageMaxMs > 0)

@@ -13,6 +13,7 @@ export type Reason =
   | "watchdog"
   | "pauses-unknown"
   | "paused"
+  | "call-refused"
   | "stopped"
   | "partition-unknown"
   | "span"
@@ -53,6 +54,7 @@ export function whyLaneWaits(state: SharedState, window: PartitionWindow, lane: 
   if (state.slots.paused.has(window.partitionId)) return "paused";
   const node = whyNodeWaits(state, now);
   if (node !== null) return node;
+  if (state.slots.of(window.partitionId).backsOff) return "call-refused";
   if (!window.assignment.infoKnown) return "partition-unknown";
   if (lane === "untried" && window.lanes.untried > 0 && window.firstUntried >= spanEnd(state, window)) return "span";
   if (window.lanes.sizeOf(lane) === 0 && window.lanes.braked.size > 0) return "key-brake";

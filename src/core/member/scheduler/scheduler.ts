@@ -22,7 +22,7 @@ import type { SharedState } from "../shared-state.ts";
 /** Where a doubt parks or drops its task, a node holds the grants for this time, or for a few votes. */
 const GRANTS_MS = 16;
 const GRANTS_VOTES = 4;
-/** A failing topic gets its starts by the clock. */
+/** A topic that fails or backs off gets its starts by the clock. */
 const SLOWED_POLL_MS = 20;
 
 export class Scheduler {
@@ -141,6 +141,7 @@ export class Scheduler {
     for (const window of changed.size === 0 ? [] : windows.values()) {
       if (!changed.has(topicIndexOf(window.partitionId))) continue;
       window.touch();
+      slots.of(window.partitionId).endBackoff(); // an operator's way out of a pause that a service has set too long
       // The next commit takes back what was reserved.
       if (slots.paused.has(window.partitionId)) window.commits.setNews(true);
       else
@@ -217,7 +218,8 @@ export class Scheduler {
     queue.claim(topic.fearsDoubts ? Math.min(horizonMs, Math.max(GRANTS_MS, GRANTS_VOTES * this.#voteMs)) : horizonMs);
     // The next free slot counts too. Otherwise topics without limits would take each slot of a full node first.
     if (topic.share !== null) queue.measureDemand(slots.freeFor(topic, topic.used <= this.#open.lowest ? -1 : 0));
-    const pollMs = topic.health.isSlowed ? SLOWED_POLL_MS : topic.share === null ? Infinity : READY_MS / 2;
+    const isTimed = topic.health.isSlowed || topic.backsOff;
+    const pollMs = isTimed ? SLOWED_POLL_MS : topic.share === null ? Infinity : READY_MS / 2;
     this.#deadlines.set(topic, Math.min(topic.slowStart.doubleAt, queue.waiting > 0 ? ctx.now + pollMs : Infinity));
   }
 

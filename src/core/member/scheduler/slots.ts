@@ -42,6 +42,10 @@ export class TopicSlots extends Tracked {
   startedAt = -Infinity;
   /** How many grants the ready queue wants. */
   grantsWanted = 0;
+  /** The service has refused a call of a `batched` function. No handler or check of the topic starts before this time. */
+  backsOffUntil = -Infinity;
+  /** How long the topic backs off if the service names no pause. */
+  #backoffMs = 0;
   #lastTurn = 0;
   /** How many untried tasks had started at the last start from each lane. */
   readonly #untriedAt = { untried: 0, retries: -Infinity, checks: -Infinity };
@@ -118,9 +122,33 @@ export class TopicSlots extends Tracked {
     return lane === "checks" && this.hasCheck;
   }
 
+  get backsOff(): boolean {
+    return this.#ctx.now < this.backsOffUntil;
+  }
+
+  /** `retryAfterMs`: 0 if the service has named no pause. The topic's back-off then doubles until a task succeeds. */
+  callRefused(retryAfterMs: number): void {
+    const { now, settings } = this.#ctx;
+    const { retryBackoffMs, retryBackoffMaxMs } = settings.topics[this.number]!;
+    // Calls that were under way together are refused together, and count once.
+    if (!this.backsOff) {
+      const isRepeated = this.health.succeededAt < this.backsOffUntil;
+      this.#backoffMs = Math.min(retryBackoffMaxMs, isRepeated ? 2 * this.#backoffMs : retryBackoffMs);
+    }
+    this.backsOffUntil = Math.max(this.backsOffUntil, now + (retryAfterMs || this.#backoffMs));
+    this.touch();
+  }
+
+  endBackoff(): void {
+    if (!this.backsOff) return;
+    this.backsOffUntil = -Infinity;
+    this.touch();
+  }
+
   /** How many attempts the topic's health lets start from now until `aheadMs` later. */
   attemptsAllowed(aheadMs: number): number {
     const { now } = this.#ctx;
+    if (now + aheadMs < this.backsOffUntil) return 0;
     if (!this.health.isSlowed) return Infinity;
     return Math.min(this.#attemptTokens.available(now, aheadMs), this.health.breaker.allows(now + aheadMs));
   }

@@ -1,0 +1,167 @@
+/** What is true of one call is not charged to each of its tasks, nor the other way round. On a real node. */
+import { expect, test } from "bun:test";
+import {
+  batched,
+  defineTasks,
+  FailedForGood,
+  NothingHappened,
+  Snooze,
+  type TaskDefinition,
+} from "../../src/definitions.ts";
+import { startTestCell } from "../../src/testing/index.ts";
+import { EmbeddedCell, tasksOf } from "../support/embedded-cell.ts";
+import { waitUntil } from "../support/servers/processes.ts";
+
+const QUICK = { effectSettleMs: 50, retryBackoffMs: 20 };
+
+function tooManyRequests(seconds: number): Error {
+  const cause = new Response(null, { status: 429, headers: { "retry-after": String(seconds) } });
+  return new NothingHappened("the service is busy", { cause });
+}
+
+/** The effects of tasks whose payloads are their numbers, and a truthful check. */
+class Sink {
+  readonly effects: number[] = [];
+  checks = 0;
+
+  readonly check = ({ payload }: { payload: unknown }): "executed" | "not-executed" => {
+    this.checks++;
+    return this.effects.includes(payload as number) ? "executed" : "not-executed";
+  };
+
+  get sorted(): number[] {
+    return this.effects.toSorted((a, b) => a - b);
+  }
+}
+
+function numbers(count: number): number[] {
+  return [...Array(count).keys()];
+}
+
+async function cellWith(count: number, definition: Partial<TaskDefinition>) {
+  const cell = await EmbeddedCell.open();
+  const records = numbers(count).map((n) => ({ key: `k${n}`, value: String(n), headers: { "task-id": `t${n}` } }));
+  await cell.produce("orders", records);
+  await cell.start(tasksOf({ ...QUICK, startAt: "earliest", ...definition }));
+  const logged = (text: string): number => cell.logged.filter((line) => JSON.stringify(line).includes(text)).length;
+  return { logged, [Symbol.asyncDispose]: () => cell[Symbol.asyncDispose]() };
+}
+
+/** Takes two calls, refuses the third, and then is to be left alone for `pauseMs`. */
+function bulkApi(sink: Sink, pauseMs: number, refusal: () => Error) {
+  const seen = { calls: 0, callsInPauses: 0 };
+  let [taken, pausedUntil] = [0, 0];
+  const execute = batched<number>((tasks) => {
+    seen.calls++;
+    if (performance.now() < pausedUntil) seen.callsInPauses++;
+    else if (taken++ < 2) return void sink.effects.push(...tasks.map(({ payload }) => payload));
+    else [taken, pausedUntil] = [0, performance.now() + pauseMs];
+    throw refusal();
+  });
+  return { seen, execute };
+}
+
+const UNREACHED = Object.assign(new Error("Unable to connect"), { code: "ECONNREFUSED" });
+
+test.each([
+  ["429", 400, 100, () => tooManyRequests(0.1)],
+  ["no connection", 400, 20, () => UNREACHED],
+  ["429 [long]", 2_000, 1_000, () => tooManyRequests(1)],
+])(
+  "with a check, a refused call pauses its topic, and its tasks are batched again: %s",
+  async (_, count, pauseMs, refusal) => {
+    const sink = new Sink();
+    const { seen, execute } = bulkApi(sink, pauseMs, refusal);
+    await using cell = await cellWith(count, { execute, check: sink.check });
+    await waitUntil("all effects", () => sink.effects.length >= count, 100_000, 50);
+    expect(sink.sorted).toEqual(numbers(count));
+    expect(seen.callsInPauses).toBe(0);
+    expect(seen.calls).toBeLessThan(count / 5);
+    expect(cell.logged("Snooze")).toBe(0);
+  },
+  120_000,
+);
+
+test("without a check, a refused call pauses its topic, its tasks run alone, and the log names Snooze once", async () => {
+  const sink = new Sink();
+  const { seen, execute } = bulkApi(sink, 30, () => tooManyRequests(0.03));
+  await using cell = await cellWith(40, { execute, concurrency: 4 });
+  await waitUntil("all effects", () => sink.effects.length >= 40, 100_000, 50);
+  expect(sink.sorted).toEqual(numbers(40));
+  expect(seen.callsInPauses).toBe(0);
+  expect(cell.logged("Snooze, which keeps a batch together")).toBe(1);
+}, 120_000);
+
+test.each([
+  ["FailedForGood", () => new FailedForGood("no such account"), {}],
+  ["NothingHappened", () => new NothingHappened("locked"), {}],
+  ["Snooze", () => new Snooze(100), {}],
+  ["Snooze, with an order", () => new Snooze(100), { order: "key" }],
+  ["a 429", () => tooManyRequests(0.05), {}],
+] as const)(
+  "when one task in Promise.all always throws %s, the check keeps the others from running twice",
+  async (_, error, more) => {
+    const sink = new Sink();
+    const healthy = numbers(100).filter((n) => n !== 70);
+    let throws = 0;
+    const one = async ({ payload }: { payload: number }): Promise<void> => {
+      if (payload !== 70) return void sink.effects.push(payload);
+      throws++;
+      throw error();
+    };
+    const execute = batched<number>(async (tasks) => void (await Promise.all(tasks.map(one))), { size: 50 });
+    await using _cell = await cellWith(100, { execute, check: sink.check, ...more });
+    await waitUntil("a further run of the bad task", () => throws >= 2 && sink.effects.length >= 99, 100_000, 50);
+    expect(sink.sorted).toEqual(healthy);
+    expect(sink.checks).toBeGreaterThan(1);
+  },
+  120_000,
+);
+
+test("a snooze of a batch with a check uses no attempt, however often it happens", async () => {
+  const [sink, attempts] = [new Sink(), new Set<number>()];
+  let snoozes = 0;
+  const execute = batched<number>(
+    (tasks, { contexts }) => {
+      for (const { attempt } of contexts) attempts.add(attempt);
+      if (snoozes++ < 3) throw new Snooze(7_200_000);
+      sink.effects.push(...tasks.map(({ payload }) => payload));
+    },
+    { size: 3, waitMs: 1_000 },
+  );
+  const strict = { onUnknown: "park", attemptsMax: 2, outageMaxMs: 0 } as const;
+  const definition = defineTasks<number>({ topic: "rows", ...strict, execute, check: sink.check });
+  await using cell = await startTestCell(definition, { timeoutMs: 100_000 });
+  await cell.sendMany(
+    "rows",
+    numbers(3).map((payload) => ({ payload })),
+  );
+  const ends = await cell.settle();
+  expect(ends.map(({ result }) => result)).toEqual(Array(3).fill("executed"));
+  for (const { elapsedMs } of ends) expect(elapsedMs).toBeGreaterThanOrEqual(7_200_000);
+  expect([sink.sorted, [...attempts]]).toEqual([numbers(3), [1]]);
+  expect(sink.checks).toBeGreaterThanOrEqual(3);
+}, 120_000);
+
+test("a batch that outlasts its time limit is one hang, and its node goes on", async () => {
+  const sink = new Sink();
+  const lock = Promise.withResolvers<void>();
+  let hanging = 0;
+  const execute = batched<number>(
+    async (tasks) => {
+      if (hanging === 0 && tasks.length >= 25) {
+        hanging = tasks.length;
+        await lock.promise;
+      }
+      sink.effects.push(...tasks.map(({ payload }) => payload));
+    },
+    { size: 50, waitMs: 100 },
+  );
+  const limits = { handlerTimeoutMs: 2_000, abortGraceMs: 100 };
+  await using cell = await cellWith(300, { execute, check: sink.check, ...limits });
+  await waitUntil("the hang", () => cell.logged("neither ended in its time") > 0, 100_000, 50);
+  await Bun.sleep(1_500); // the node looks at its hangs once a second
+  lock.resolve();
+  expect(cell.logged("must be restarted")).toBe(0);
+  expect(cell.logged("neither ended in its time")).toBe(1);
+}, 120_000);
