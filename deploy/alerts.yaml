@@ -28,6 +28,19 @@ groups:
           action: "Read the end of its log, and start it again. With fewer nodes than --min-in-sync, no task starts."
           docs: "docs/operate/troubleshooting.md#a-node-ends"
 
+      # One loss of three nodes does not fire. `max_over_time` bridges the moments in which all nodes are down.
+      - alert: VouchNodesCrashing
+        expr: |
+          max by (cell) (
+            max_over_time(vouch_recent_crashes[2m]) * on (job, instance) group_left (cell) max by (cell, job, instance) (max_over_time(vouch_node_info[2m]))
+          ) > 3
+        labels:
+          severity: warning
+        annotations:
+          summary: "The nodes of the cell {{ $labels.cell }} have crashed {{ $value }} times in 10 minutes."
+          action: "Read the end of their logs, and look at the memory limit. A task may kill its process."
+          docs: "docs/operate/troubleshooting.md#a-node-ends"
+
       # With the alarms that are only warnings, tasks still run.
       - alert: VouchAlarm
         expr: |

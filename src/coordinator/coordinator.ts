@@ -135,6 +135,15 @@ export interface TopicList {
   readonly schedules?: readonly ScheduleRecord[];
   /** The oldest first. */
   readonly letterTopics?: readonly LetterTopicRecord[];
+  /** In the order of their starts. Releases before 0.4.0 keep the field, but do not enter themselves. */
+  readonly processes?: readonly ProcessRecord[];
+}
+
+/** A node's process that has started, and has not stopped cleanly. */
+export interface ProcessRecord {
+  readonly incarnation: string;
+  /** By the cell's clock: when a node found that the process is no longer registered. */
+  readonly lostAtMs?: number;
 }
 
 /** From `sinceMs` on, a node wrote the dead or parked letters of `topic` to `name`. They stay there when a deploy names another topic. */

@@ -16,6 +16,7 @@ import type {
   PauseChange,
   PausesRecord,
   ProcessIdentity,
+  ProcessRecord,
   ScheduleRecord,
   TopicList,
   TopicRecord,
@@ -182,6 +183,7 @@ const isLetterTopic = isShaped<LetterTopicRecord>({ topic: isName, kind: isName,
 
 export const decodeTopicList = decoderOf<TopicList>({
   letterTopics: orAbsent(listOf(isLetterTopic)),
+  processes: orAbsent(listOf(isShaped<ProcessRecord>({ incarnation: isName, lostAtMs: orAbsent(isCount) }))),
   schedules: orAbsent(listOf(isSchedule)),
   oldIds: orAbsent(namedRows(isOldIds)),
   topics: listOf(isCellTopic),

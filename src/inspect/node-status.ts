@@ -47,6 +47,17 @@ export interface NodeStatus {
   readonly dedupWindows?: readonly DedupWindow[];
   /** The topics that a person has paused. Each node knows all. Nodes of older releases lack this field. */
   readonly pauses?: Readonly<Record<string, Pause>>;
+  /** The crashes of all nodes of the cell within `CRASH_SHOWN_MS`, the newest first. Nodes of older releases lack this field. */
+  readonly crashes?: readonly Crash[];
+}
+
+export const CRASH_SHOWN_MS = 600_000;
+
+/** A process that has left the cell without a clean stop. */
+export interface Crash {
+  readonly nodeId: string;
+  /** Since a node has noticed it. If no node ran, that was at the next start. */
+  readonly agoMs: number;
 }
 
 /** How far back a topic recognises duplicates. */

@@ -159,6 +159,7 @@ export class RunningNode implements AsyncDisposable {
         this.#parts!.topics.begun.includes(this.#names.topics[number]!) ? count : 0,
       ),
       pauses: this.#parts.pauses.all,
+      crashes: this.#parts.crashes.recent,
       topicStatus: this.#sampler.sample(this.#core.topics(), this.#parts, this.#clock.now()),
       core: { ...core, waitingFor: waitText(core, this.#parts.peers) },
       records: this.#parts.consumption.memory,
@@ -378,7 +379,8 @@ export class RunningNode implements AsyncDisposable {
   async #end(clean: boolean, reason: string): Promise<void> {
     this.#driver?.stop();
     try {
-      if (clean && this.#parts !== null) await endsWithin(this.#writeShutdownMarker(this.#parts), CLOSING_MS);
+      if (clean && this.#parts !== null)
+        await endsWithin(Promise.all([this.#writeShutdownMarker(this.#parts), this.#parts.crashes.stop()]), CLOSING_MS);
       await this.#stack.disposeAsync();
     } catch (error) {
       this.#error ??= toError(error);

@@ -22,6 +22,7 @@ import { NodeMetrics, type Vitals } from "../admin/metrics/metrics.ts";
 import type { NodeStatus } from "../inspect/node-status.ts";
 import { CODEC_NAME } from "../wire/codec.ts";
 import { BatchHasher, hashedTopic, KEY_FORMAT } from "../runtime/topics/batch-hasher.ts";
+import { CrashLog } from "../runtime/membership/crash-log.ts";
 import { ScheduleKeeper } from "../runtime/schedules/schedule-keeper.ts";
 import { CellTopics } from "../runtime/topics/cell-topics.ts";
 import { Coordination } from "../runtime/membership/coordination.ts";
@@ -54,6 +55,7 @@ export interface NodeParts extends Work, AdminParts {
   readonly watchdog: Watchdog;
   readonly peers: Peers;
   readonly deaths: DeathDetector;
+  readonly crashes: CrashLog;
   readonly edges: () => Readonly<Record<string, number>>;
   readonly acceptPeers: () => void;
 }
@@ -147,6 +149,7 @@ export async function openParts(
     onList: (list) => {
       hooks.names.letterTopics = list.letterTopics ?? [];
       schedules.take(list);
+      crashes.take(list);
     },
     log,
   });
@@ -215,7 +218,16 @@ export async function openParts(
     cellMs: () => hooks.clock.nowMs(),
   });
   stack.defer(() => schedules.close());
+  const crashes = new CrashLog({
+    coordinator,
+    incarnation,
+    registered: () => coordination.registered,
+    cellMs: () => hooks.clock.nowMs(),
+    log,
+  });
+  await retry(options, "the cell's topics", () => crashes.start());
   return {
+    crashes,
     topics,
     pauses,
     identityOf,

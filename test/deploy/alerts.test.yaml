@@ -208,3 +208,23 @@ tests:
               summary: "mails in the cell shop has been paused for 12 hours or more."
               action: "`vouch status` says who paused it, and why. Resume it before Kafka's retention deletes its records."
               docs: "docs/operate/pausing.md#during-a-pause"
+
+  - name: a series of crashes fires, also while no node answers; one loss of all nodes does not
+    interval: 1m
+    input_series:
+      - series: 'vouch_node_info{job="vouch", instance="a", cell="shop", node="a"}'
+        values: 1x9 stale
+      - series: 'vouch_recent_crashes{job="vouch", instance="a"}'
+        values: 3x5 55x3 stale
+    alert_rule_test:
+      - alertname: VouchNodesCrashing
+        eval_time: 5m
+        exp_alerts: []
+      - alertname: VouchNodesCrashing
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: warning, cell: shop }
+            exp_annotations:
+              summary: "The nodes of the cell shop have crashed 55 times in 10 minutes."
+              action: "Read the end of their logs, and look at the memory limit. A task may kill its process."
+              docs: "docs/operate/troubleshooting.md#a-node-ends"

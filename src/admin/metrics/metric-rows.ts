@@ -112,6 +112,11 @@ export function metricRows(node: NodeStatus): MetricRow[] {
       "How long this node may still start handlers",
       core.leaseRemainingMs / 1_000,
     ),
+    gauge(
+      "vouch_recent_crashes",
+      "Crashes of all nodes of the cell in the last 10 minutes; the same on each node",
+      node.crashes?.length ?? 0,
+    ),
     gauge("vouch_running", "Handlers that run", core.running),
     gauge("vouch_in_flight", "Tasks delivered and not final", core.inFlight),
     gauge("vouch_oldest_unfinished_seconds", "Age of the oldest unfinished task", core.oldestUnfinishedMs / 1_000),

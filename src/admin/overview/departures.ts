@@ -2,9 +2,8 @@
 import type { MemberInfo } from "../../coordinator/coordinator.ts";
 import { type Incarnation, incarnationOf } from "../../core/protocol/identity.ts";
 import { urlOf } from "../../inspect/ask.ts";
+import { CRASH_SHOWN_MS } from "../../inspect/node-status.ts";
 import type { LostNode } from "../../inspect/overview/cell-facts.ts";
-
-export const SHOWN_MS = 600_000;
 
 export class Departures {
   readonly #hasStopped: (incarnation: Incarnation) => boolean;
@@ -25,7 +24,7 @@ export class Departures {
     this.#listed = listed;
     for (const [incarnation, left] of this.#left) {
       left.hasReturned ||= members.some(({ nodeId }) => nodeId === left.member.nodeId);
-      if (listed.has(incarnation) || this.#hasStopped(incarnation) || now - left.at >= SHOWN_MS)
+      if (listed.has(incarnation) || this.#hasStopped(incarnation) || now - left.at >= CRASH_SHOWN_MS)
         this.#left.delete(incarnation);
     }
   }

@@ -16,7 +16,10 @@ export function Health(): VNode {
   const { sentence, topics } = overview;
   // The notices are under "For you".
   const problems = overview.problems.filter(({ level }) => level !== "notice");
-  const first = problems.find(({ text }) => text === sentence) ?? openFailures(topics, sentence);
+  const first =
+    problems.find(({ text }) => text === sentence) ??
+    problems.find(({ text }) => sentence.startsWith(`${text}. `)) ??
+    openFailures(topics, sentence);
   const others = problems.filter((problem) => problem !== first);
   const toneOf = ({ level }: Problem): Tone => (level === "error" ? "error" : "warning");
   return (

@@ -3,7 +3,7 @@ import type { ScheduleStatus } from "../schedules.ts";
 import type { Pause } from "../topic-status.ts";
 
 export interface Summary {
-  /** "All well: 3 nodes, 12,480 tasks per minute", or the `text` of the problem that costs most tasks. */
+  /** "All well: 3 nodes, 12,480 tasks per minute", or the `text` of the problem that costs most tasks. Repeated crashes go before it. */
   readonly sentence: string;
   /** The worst first. */
   readonly problems: readonly Problem[];

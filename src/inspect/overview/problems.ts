@@ -1,5 +1,5 @@
 /** Finds what is wrong with a cell. Within a level, a cause comes before what it leads to. */
-import { stoppedPartitions } from "../node-status.ts";
+import { type Crash, stoppedPartitions } from "../node-status.ts";
 import { alarmProblems, type WeighedProblem } from "./alarm-problems.ts";
 import type { CellFacts, Census } from "./cell-facts.ts";
 import { dueTasks, type Problem, type TopicOverview } from "./overview.ts";
@@ -14,6 +14,7 @@ const ATTEMPTS_MIN = 10;
 const PARKED_MIN = 10;
 /** One crash, after which the node is back, is only noted at the node. */
 const CRASHES_MIN = 2;
+const USUAL_CELL_SIZE = 3;
 
 export function problemsOf(
   facts: CellFacts,
@@ -25,21 +26,27 @@ export function problemsOf(
   const tasksIn = (names: readonly string[]): number =>
     topicsIn(names).reduce((sum, each) => sum + dueTasks(each) + failuresOf(each.topic, rates), 0);
   const errorsOf = (names: readonly string[]): string => errorsAdvice(topicsIn(names), rates);
+  const crashes = crashProblem(facts, census);
   const all: WeighedProblem[] = [
     ...leaderProblems(census),
     ...alarmProblems(census.answered, tasksIn, errorsOf),
     ...stoppedProblems(census),
-    ...absenceProblems(facts, census),
+    ...absenceProblems(census),
+    ...(crashes === undefined ? [] : [crashes]),
     ...memberProblems(facts, census),
     ...topics.flatMap((topic) => topicProblems(topic, census, rates)),
     ...unownedProblems(census),
     ...hiddenProblems(census),
   ];
   all.sort((a, b) => LEVELS.indexOf(a.level) - LEVELS.indexOf(b.level));
-  const [costliest] = all.filter(({ level }) => level !== "notice").sort((a, b) => costOf(b) - costOf(a));
+  const [costliest] = all
+    .filter((each) => each.level !== "notice" && each !== crashes)
+    .sort((a, b) => costOf(b) - costOf(a));
+  // Crashes cause most other problems, which come and go with each one. But they must not hide a worse problem.
+  const headlines = [crashes, costliest].flatMap((each) => each?.text ?? []);
   return {
     problems: all.map(({ level, text, advice, detail }) => problem(level, text, advice, detail)),
-    headline: costliest?.text,
+    headline: headlines.length === 0 ? undefined : headlines.join(". "),
   };
 }
 
@@ -87,7 +94,7 @@ function stoppedProblems({ answered }: Census): Problem[] {
   return [problem("error", text, "See the node's log, and docs/operate/troubleshooting.md.", stopped[0]!.why)];
 }
 
-function absenceProblems({ lost }: CellFacts, { absent, gone }: Census): Problem[] {
+function absenceProblems({ absent, gone }: Census): Problem[] {
   const silent = absent.filter(({ kind }) => kind === "silent");
   const problems: Problem[] = [];
   const advice = "Look at the process and its log. The other nodes take over its tasks.";
@@ -99,12 +106,24 @@ function absenceProblems({ lost }: CellFacts, { absent, gone }: Census): Problem
     const text = `${idsText(gone)} left without a clean stop, ${durationText(gone[0]!.agoMs)} ago`;
     problems.push(problem("warning", text, `It was killed, has crashed, or is cut off. ${advice}`));
   }
-  for (const [nodeId, losses] of Map.groupBy(lost, (each) => each.nodeId)) {
-    if (losses.length < CRASHES_MIN) continue;
-    const text = `${nodeId} has died ${losses.length} times in the last ${durationText(losses.at(-1)!.agoMs)}`;
-    problems.push(problem("warning", text, "Look at the end of its log, and at its memory limit."));
-  }
   return problems;
+}
+
+function crashProblem({ lost, members }: CellFacts, { answered }: Census): Problem | undefined {
+  // Each source can lack crashes: `lost` has only what this node has seen, and `crashes` no node of an older release.
+  const byNode = new Map<string, readonly Crash[]>();
+  for (const source of [lost, ...answered.map(({ crashes = [] }) => crashes)])
+    for (const [nodeId, own] of Map.groupBy<string, Crash>(source, (each) => each.nodeId))
+      if (own.length > (byNode.get(nodeId)?.length ?? 0)) byNode.set(nodeId, own);
+  const all = [...byNode.values()].flat();
+  const isRepeated = byNode.values().some((own) => own.length >= CRASHES_MIN);
+  // Nodes can come back under new names. One loss of all nodes is no series, also while they return one by one.
+  if (!isRepeated && all.length <= Math.max(members.length, USUAL_CELL_SIZE)) return undefined;
+  const who = byNode.size === 1 ? `${all[0]!.nodeId} has died` : "The nodes have crashed";
+  const spanMs = Math.max(1_000, ...all.map(({ agoMs }) => agoMs));
+  const text = `${who} ${numberText(all.length)} times in the last ${durationText(spanMs)}`;
+  const advice = `Look at the end of the log of ${listText([...byNode.keys()].sort())}, and at the memory limit. A task may kill its process.`;
+  return problem("warning", text, advice);
 }
 
 function memberProblems({ cutOff }: CellFacts, census: Census): Problem[] {

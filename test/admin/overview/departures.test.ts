@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import type { MemberInfo } from "../../../src/coordinator/coordinator.ts";
-import { Departures, SHOWN_MS } from "../../../src/admin/overview/departures.ts";
+import { Departures } from "../../../src/admin/overview/departures.ts";
+import { CRASH_SHOWN_MS } from "../../../src/inspect/node-status.ts";
 import { censusOf } from "../../../src/inspect/overview/cell-facts.ts";
 
 const member = (nodeId: string, bootId = "1") => ({ nodeId, bootId, httpAddress: `${nodeId}:80` }) as MemberInfo;
@@ -10,8 +11,8 @@ test("a node without a shutdown marker stays lost for ten minutes, also after it
   departures.poll([member("a"), member("b")], 0);
   departures.poll([member("a"), member("b", "2")], 1_000);
   expect(departures.lost(3_000)).toEqual([{ nodeId: "b", url: "http://b:80", agoMs: 2_000, hasReturned: true }]);
-  departures.poll([member("a"), member("b", "2")], 1_000 + SHOWN_MS);
-  expect(departures.lost(1_000 + SHOWN_MS)).toEqual([]);
+  departures.poll([member("a"), member("b", "2")], 1_000 + CRASH_SHOWN_MS);
+  expect(departures.lost(1_000 + CRASH_SHOWN_MS)).toEqual([]);
 });
 
 test("a node that came back after a crash is gone if it crashes again, but not if it stops cleanly", () => {

@@ -152,6 +152,25 @@ describe("nodes that do not answer", () => {
     ]);
   });
 
+  test("the first line begins with repeated crashes, whoever has seen them, and keeps the worst other problem", () => {
+    const nodes = cell();
+    const remember = (count: number, nameOf: (i: number) => string): void => {
+      const crashes = Array.from({ length: count }, (_, i) => ({ nodeId: nameOf(i), agoMs: 10_000 * (i + 1) }));
+      for (const node of nodes) node.changes = { crashes };
+    };
+    const text = "The nodes have crashed 55 times in the last 9 min";
+    remember(55, (i) => `n${(i % 3) + 1}`);
+    expect(overview(nodes, { lost: [{ nodeId: "n2", url: "", agoMs: 20_000, hasReturned: true }] }).sentence).toBe(
+      text,
+    );
+    expect(overview(nodes, { members: [silent("n4")] }).sentence).toBe(`${text}. n4 does not answer`);
+    expect(summaryOf({ leader: null, members: nodes.map((node) => node.answer()) }).sentence).toBe(text);
+    remember(55, (i) => `pod-${i}`);
+    expect(overview(nodes).sentence).toBe(text);
+    remember(3, (i) => `n${i + 1}`);
+    expect(overview(nodes).sentence).toStartWith("All well");
+  });
+
   test("with every node on loopback, the node at another's address counts once", () => {
     const [n1] = cell();
     n1.backlog = 10;

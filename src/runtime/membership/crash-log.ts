@@ -1,0 +1,106 @@
+/**
+ * Counts the crashes of the cell's nodes. A node's memory cannot do that: when all nodes crash again and again, none has
+ * seen more than the last few. So each process enters itself in the coordinator's list of topics when it starts, and
+ * removes itself when it stops cleanly. An entry whose process is no longer registered is a crash.
+ *
+ * Only `status`, the dashboard and the metrics read this. No rule depends on it.
+ */
+import type { Coordinator, ProcessRecord, TopicList } from "../../coordinator/coordinator.ts";
+import { type Incarnation, nodeIdOf } from "../../core/protocol/identity.ts";
+import { type Crash, CRASH_SHOWN_MS } from "../../inspect/node-status.ts";
+import { describeError } from "../../support/errors.ts";
+import type { RuntimeLog } from "../../support/log.ts";
+
+export interface CrashLogOptions {
+  readonly coordinator: Pick<Coordinator, "changeTopicList">;
+  readonly incarnation: Incarnation;
+  /** Null while it is not known. */
+  readonly registered: () => readonly Incarnation[] | null;
+  readonly cellMs: () => number;
+  readonly log: RuntimeLog;
+}
+
+/** The list must fit into one node of ZooKeeper. */
+const PROCESSES_MAX = 1_000;
+
+export class CrashLog {
+  readonly #options: CrashLogOptions;
+  #processes: readonly ProcessRecord[] = [];
+  #isWriting = false;
+
+  constructor(options: CrashLogOptions) {
+    this.#options = options;
+  }
+
+  /** The newest first. */
+  get recent(): readonly Crash[] {
+    const nowMs = this.#options.cellMs();
+    return this.#processes
+      .filter((record) => isRecentCrash(record, nowMs))
+      .map(({ incarnation, lostAtMs }) => ({
+        nodeId: nodeIdOf(incarnation),
+        agoMs: Math.max(0, Math.round(nowMs - lostAtMs!)),
+      }))
+      .sort((a, b) => a.agoMs - b.agoMs);
+  }
+
+  /** Call this before the node runs a task, because the first task may kill the process. */
+  async start(): Promise<void> {
+    await this.#write((records) => [...this.#others(records), { incarnation: this.#options.incarnation }]);
+  }
+
+  /** Call this with each list that the node reads. */
+  take({ processes = [] }: TopicList): void {
+    this.#processes = processes;
+    if (this.#isWriting || this.#withLosses(processes) === processes) return;
+    this.#isWriting = true;
+    // After an error, the next list shows the same losses.
+    void this.#write((records) => records)
+      .catch(() => undefined)
+      .finally(() => (this.#isWriting = false));
+  }
+
+  /** Call this after a clean stop, while the node is still registered. */
+  async stop(): Promise<void> {
+    await this.#write((records) => this.#others(records)).catch((error: unknown) =>
+      this.#options.log("warn", `this clean stop will be counted as a crash: ${describeError(error)}`, {}),
+    );
+  }
+
+  #others(records: readonly ProcessRecord[]): readonly ProcessRecord[] {
+    return records.filter(({ incarnation }) => incarnation !== this.#options.incarnation);
+  }
+
+  async #write(change: (records: readonly ProcessRecord[]) => readonly ProcessRecord[]): Promise<void> {
+    const { coordinator, cellMs } = this.#options;
+    const written = await coordinator.changeTopicList((list) => {
+      const { processes: before = [] } = list;
+      const after = change(this.#withLosses(before));
+      if (after === before) return list;
+      const kept = after.filter((record) => record.lostAtMs === undefined || isRecentCrash(record, cellMs()));
+      return { ...list, processes: kept.slice(-PROCESSES_MAX) };
+    });
+    this.#processes = written.processes ?? [];
+  }
+
+  /** Returns `records` itself if there is nothing to write. */
+  #withLosses(records: readonly ProcessRecord[]): readonly ProcessRecord[] {
+    const registered = this.#options.registered();
+    // A list of members that lacks this node is out of date.
+    if (registered?.includes(this.#options.incarnation) !== true) return records;
+    const lostAtMs = Math.floor(this.#options.cellMs());
+    const updated = records.map((record): ProcessRecord => {
+      const { incarnation } = record;
+      const isLost = !registered.includes(incarnation);
+      if (isLost === (record.lostAtMs !== undefined)) return record;
+      // A process that is registered again had only lost its session.
+      return isLost ? { incarnation, lostAtMs } : { incarnation };
+    });
+    return updated.every((record, at) => record === records[at]) ? records : updated;
+  }
+}
+
+/** A time that lies far ahead is from a wrong clock. */
+function isRecentCrash({ lostAtMs }: ProcessRecord, nowMs: number): boolean {
+  return lostAtMs !== undefined && Math.abs(nowMs - lostAtMs) < CRASH_SHOWN_MS;
+}

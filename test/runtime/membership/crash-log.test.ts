@@ -1,0 +1,63 @@
+import { expect, test } from "bun:test";
+import type { TopicList } from "../../../src/coordinator/coordinator.ts";
+import { decodeTopicList, encodeRecord, INITIAL_TOPIC_LIST } from "../../../src/coordinator/records.ts";
+import { CRASH_SHOWN_MS } from "../../../src/inspect/node-status.ts";
+import { CrashLog } from "../../../src/runtime/membership/crash-log.ts";
+
+class Cell {
+  list: TopicList = INITIAL_TOPIC_LIST;
+  registered: string[] = [];
+  nowMs = 1_000_000;
+  writes = 0;
+
+  async start(incarnation: string, others: readonly string[] = []): Promise<CrashLog> {
+    this.registered = [...others, incarnation];
+    const log = new CrashLog({
+      coordinator: {
+        changeTopicList: async (change) => {
+          const changed = change(this.list);
+          if (changed !== this.list) this.writes++;
+          return (this.list = decodeTopicList(encodeRecord(changed))!);
+        },
+      },
+      incarnation,
+      registered: () => this.registered,
+      cellMs: () => this.nowMs,
+      log() {},
+    });
+    await log.start();
+    return log;
+  }
+
+  async poll(log: CrashLog): Promise<string[]> {
+    log.take(this.list);
+    await Bun.sleep(0);
+    return log.recent.map(({ nodeId }) => nodeId);
+  }
+}
+
+test("crashes that no node has seen are counted for ten minutes, and clean stops are not", async () => {
+  const cell = new Cell();
+  for (let life = 0; life < 55; life++, cell.nowMs += 10_000) await cell.start(`a/${life}`);
+  await (await cell.start("a/clean")).stop();
+  const last = await cell.start("a/last");
+  expect(last.recent).toHaveLength(55);
+  expect([last.recent[0], last.recent[54]!.agoMs]).toEqual([{ nodeId: "a", agoMs: 0 }, 540_000]);
+  cell.nowMs += CRASH_SHOWN_MS;
+  expect(last.recent).toEqual([]);
+  await last.stop();
+  expect(cell.list.processes).toEqual([]);
+});
+
+test("a node that has only lost its session is no crash once it is back, and a calm cell writes nothing", async () => {
+  const cell = new Cell();
+  const a = await cell.start("a/1");
+  await cell.start("b/1", ["a/1"]);
+  cell.registered = [];
+  expect([await cell.poll(a), cell.writes]).toEqual([[], 2]);
+  cell.registered = ["a/1"];
+  expect(await cell.poll(a)).toEqual(["b"]);
+  cell.registered = ["a/1", "b/1"];
+  expect(await cell.poll(a)).toEqual([]);
+  expect([await cell.poll(a), cell.writes]).toEqual([[], 4]);
+});
