@@ -28,7 +28,8 @@ type Shared = { [SHARED]?: Promise<ClusterServers> };
 const SHARED_KAFKA: KafkaOptions = {
   users: { vouch: "secret" },
   heapMb: 1_024,
-  properties: { ...NEVER_KILLED.properties, "num.io.threads": "4" },
+  // The records of the releases' fixtures keep their old timestamps, so retention must not run.
+  properties: { ...NEVER_KILLED.properties, "num.io.threads": "4", "log.initial.task.delay.ms": "86400000" },
 };
 
 /** `TEST_SERVERS` has the servers of the parent process as JSON: their addresses and folders, but no methods. */
