@@ -1,6 +1,7 @@
 /** Debian's Chromium, and tabs that note all that a page must not do. */
 import axe from "axe-core";
 import { type Browser, type BrowserContext, chromium, type Locator, type Page } from "playwright-core";
+import { findChromium } from "../../scripts/setup/programs.ts";
 
 const WAIT_MS = 60_000;
 
@@ -8,8 +9,8 @@ export const WIDE = { width: 1_280, height: 720 };
 export const NARROW = { width: 360, height: 720 };
 
 export function openBrowser(flags: readonly string[] = []): Promise<Browser> {
-  const executablePath = Bun.which("chromium") ?? Bun.which("chromium-browser");
-  if (executablePath === null) throw new Error("expected `chromium` in PATH; on Debian: apt-get install chromium");
+  const executablePath = findChromium();
+  if (executablePath === null) throw new Error("expected Chromium in PATH; `npm run setup` installs it");
   // The browser can reach nothing but loopback, whatever it or a page tries.
   const args = [
     "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",

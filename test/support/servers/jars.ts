@@ -22,12 +22,12 @@ export function serverJars(): Promise<string> {
 }
 
 async function findOrFetch(): Promise<string> {
-  needs("javac", "a JDK (17 or newer)", "openjdk-17-jdk-headless");
+  needs("javac", "a JDK (17 or newer)");
   const hash = Bun.hash(await readFile(POM)).toString(16);
   const target = join(CACHE, `servers-kafka-${KAFKA_VERSION}-${hash}`);
   if (existsSync(target)) return target;
 
-  needs("mvn", "Maven", "maven");
+  needs("mvn", "Maven");
   await mkdir(CACHE, { recursive: true });
   const lock = `${target}.lock`;
   const startedMs = performance.now();
@@ -44,9 +44,9 @@ async function findOrFetch(): Promise<string> {
   }
 }
 
-function needs(command: string, name: string, debianPackage: string): void {
+function needs(command: string, name: string): void {
   if (Bun.which(command) !== null) return;
-  throw new Error(`The tests with Kafka need ${name}. On Debian or Ubuntu: sudo apt-get install ${debianPackage}`);
+  throw new Error(`The tests with Kafka need ${name}. "npm run setup" installs it.`);
 }
 
 async function takeLock(lock: string): Promise<boolean> {

@@ -1,16 +1,16 @@
-/** Debian's PostgreSQL, empty, on loopback. */
-import { chownSync, existsSync, readdirSync } from "node:fs";
+/** The machine's PostgreSQL, empty, on loopback. */
+import { chownSync } from "node:fs";
 import { join } from "node:path";
+import { findPostgres } from "../../../scripts/setup/programs.ts";
 import { freePort, startProcess, temporaryFolder } from "./processes.ts";
 
-const VERSIONS = "/usr/lib/postgresql";
 const NOBODY = 65_534;
 const START_MS = 60_000;
 
 /** The server ends with `stack`. Returns its URL. */
 export async function startPostgres(stack: AsyncDisposableStack): Promise<string> {
-  if (!existsSync(VERSIONS)) throw new Error(`expected PostgreSQL in ${VERSIONS}: apt-get install postgresql`);
-  const programs = join(VERSIONS, readdirSync(VERSIONS).toSorted().at(-1)!, "bin");
+  const programs = findPostgres();
+  if (programs === null) throw new Error("expected a PostgreSQL server on this machine; `npm run setup` installs it");
   const { path } = stack.use(await temporaryFolder("vouch-postgres"));
   // PostgreSQL refuses to run as root.
   const isRoot = process.getuid?.() === 0;
