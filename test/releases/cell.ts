@@ -2,10 +2,12 @@
 import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { $ } from "bun";
+import pg from "pg";
 import { openEmbeddedTaskLog } from "../../src/task-log/embedded/embedded-task-log.ts";
 import { openKafkaTaskLog } from "../../src/task-log/kafka/index.ts";
 import type { GroupOffset, TaskAdmin, TaskLog } from "../../src/task-log/task-log.ts";
 import { type ClusterServers, TEST_TIMING } from "../support/cluster-servers.ts";
+import { startPostgres } from "../support/servers/postgres.ts";
 import {
   type ChildProcess,
   startProcess,
@@ -16,12 +18,17 @@ import {
 import type { Payment, Stage } from "./payments.ts";
 import { VOUCH } from "../support/program.ts";
 
-export const RELEASES = ["5c06555", "b037386", "d1532716"] as const;
+export const RELEASES = ["5c06555", "b037386", "d1532716", "61f8ac31"] as const;
 export type Release = (typeof RELEASES)[number];
 
 /** Whether the release can run `features.ts`. */
 export function hasFeatures(release: Release): boolean {
   return RELEASES.indexOf(release) >= RELEASES.indexOf("d1532716");
+}
+
+/** Whether the release can run `format-4-tasks.ts`. */
+export function hasFormat4(release: Release): boolean {
+  return RELEASES.indexOf(release) >= RELEASES.indexOf("61f8ac31");
 }
 
 export const TODAY = join(import.meta.dir, "../..");
@@ -79,7 +86,10 @@ export class PaymentCell implements AsyncDisposable {
   nodes: ChildProcess[] = [];
   /** The nodes also run `features.ts`. */
   hasFeatures = false;
+  /** The URL of PostgreSQL. With one, the nodes also run `format-4-tasks.ts`. */
+  database: string | null = null;
   readonly #folder: TemporaryFolder;
+  readonly #resources = new AsyncDisposableStack();
   #log: TaskLog | null = null;
   #admin: TaskAdmin | null = null;
 
@@ -114,9 +124,21 @@ export class PaymentCell implements AsyncDisposable {
     const root = join(this.folder, release);
     if (existsSync(root)) return root;
     mkdirSync(root);
-    await $`git -C ${TODAY} archive ${release} node.ts package.json native-ish src | tar -x -C ${root}`;
+    const paths = ["node.ts", "package.json", "native-ish", "src", ...(hasFormat4(release) ? ["lib"] : [])];
+    await $`git -C ${TODAY} archive ${release} ${paths} | tar -x -C ${root}`;
     symlinkSync(join(TODAY, "node_modules"), join(root, "node_modules"));
     return root;
+  }
+
+  async startDatabase(sql: string): Promise<void> {
+    this.database = await startPostgres(this.#resources);
+    await this.query(sql);
+  }
+
+  async query(sql: string): Promise<Record<string, unknown>[]> {
+    const client = new pg.Client({ connectionString: this.database! });
+    await client.connect();
+    return (await client.query(sql).finally(() => client.end())).rows;
   }
 
   start(nodeId: string, { stage = "working", root = TODAY, options }: NodeSetting = {}): ChildProcess {
@@ -135,10 +157,17 @@ export class PaymentCell implements AsyncDisposable {
       "run",
       join(import.meta.dir, "payments.ts"),
       ...(this.hasFeatures ? [join(import.meta.dir, "features.ts")] : []),
+      ...(this.database === null ? [] : [join(import.meta.dir, "format-4-tasks.ts")]),
       "--config",
       config,
     ];
-    const env = { NODE_ENV: "production", LEDGER: this.ledger, STAGE: stage, TOPIC: name };
+    const env = {
+      NODE_ENV: "production",
+      LEDGER: this.ledger,
+      STAGE: stage,
+      TOPIC: name,
+      DATABASE_URL: this.database ?? "",
+    };
     const node = startProcess(nodeId, command, { cwd: root, env });
     this.nodes.push(node);
     return node;
@@ -171,6 +200,11 @@ export class PaymentCell implements AsyncDisposable {
   async metrics(name: string): Promise<string[]> {
     const pages = await Promise.all(this.nodes.map(async (node) => (await get(node, "/metrics"))?.text() ?? ""));
     return pages.flatMap((page) => page.split("\n").filter((line) => line.startsWith(name)));
+  }
+
+  /** The JSON of a route of the node that started last. */
+  async ask(route: string): Promise<unknown> {
+    return (await get(this.nodes.at(-1)!, route))?.json();
   }
 
   /** Runs a command of the sources in `root` against the node that started last. */
@@ -228,6 +262,7 @@ export class PaymentCell implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.stop("SIGKILL");
     await this.closeLog();
+    await this.#resources.disposeAsync();
     await this.#folder.remove();
   }
 }

@@ -7,6 +7,7 @@ import type { NodeStatus } from "../../src/inspect/node-status.ts";
 import { type ClusterServers, startServers } from "../support/cluster-servers.ts";
 import {
   hasFeatures,
+  hasFormat4,
   headersOf,
   namesOf,
   type NewPayment,
@@ -21,16 +22,26 @@ import {
   DECIDED,
   DELAYED,
   FINISHED,
+  DEPOSITS,
+  DEPOSITS_IN_FLIGHT,
   type Fixture,
+  IMPORTED,
   IN_FLIGHT,
   LIMITED,
   nameOf,
   ORDERED,
   PAUSED,
   save,
+  STEADY,
+  STEADY_BACKLOG,
+  STEADY_IN_FLIGHT,
+  WAITING,
 } from "./stored.ts";
 
 const DELAY_MS = 180_000;
+const FAR_OFF = "2100-01-01T00:00:00Z";
+/** A short read-ahead makes cancel marks last, and key backlogs move. Rare commits keep the headroom until the kill. */
+const FORMAT_4_OPTIONS = { uncommittedSpanMax: 16, claimBatchMax: 16, commitIntervalMs: 1_000 };
 
 /** Today's code must not open the embedded files, so the release writes the tasks, and says how far it is. */
 interface OldCell {
@@ -49,18 +60,28 @@ async function make({ release, end }: Fixture, servers: ClusterServers | null): 
     await produce(old, [...DECIDED, delayed(CANCELLED)], "-paused");
   }
   if (release !== "5c06555") await produce(old, DELAYED.map(delayed));
-  cell.startTwo({ root: old.root, stage: "release", options: { startAt: "earliest" } });
+  if (hasFormat4(release)) await cell.startDatabase("CREATE TABLE deposits (name text)");
+  const options = { startAt: "earliest", ...(hasFormat4(release) ? FORMAT_4_OPTIONS : {}) };
+  if (hasFormat4(release)) await produceFormat4(old);
+  cell.startTwo({ root: old.root, stage: "release", options });
   await committed(cell, "", FINISHED.length + (release === "5c06555" ? 0 : DELAYED.length));
   if (cell.hasFeatures) await useFeatures(old);
+  if (hasFormat4(release)) await useFormat4(old);
   if (end === "killed") {
     await produce(old, IN_FLIGHT);
     if (cell.hasFeatures) await produce(old, ORDERED.slice(2), "-ordered");
     const hanging = cell.hasFeatures ? [...IN_FLIGHT, ORDERED[2]!] : IN_FLIGHT;
-    await cell.waitFor("the handlers", () => hanging.every(({ name }) => cell.output().includes(`hangs: ${name}`)));
+    await waitForHanging(cell, hanging);
+    if (hasFormat4(release)) {
+      await produce(old, DEPOSITS_IN_FLIGHT, "-postgres");
+      await produce(old, STEADY_IN_FLIGHT, "-steady");
+      await waitForHanging(cell, [...DEPOSITS_IN_FLIGHT, ...STEADY_IN_FLIGHT]);
+    }
   }
   await cell.stop(end === "killed" ? "SIGKILL" : "SIGTERM");
   await produce(old, BACKLOG);
   if (cell.hasFeatures && end === "drained") await produce(old, ORDERED.slice(2), "-ordered");
+  if (hasFormat4(release)) await produce(old, STEADY_BACKLOG, "-steady");
   await save(cell);
   console.log(
     `saved ${cell.name} ${servers === null ? "embedded" : "on servers"}; paid: ${namesOf(cell.paid()).join(" ")}`,
@@ -82,7 +103,37 @@ async function useFeatures(old: OldCell): Promise<void> {
   console.log(await cell.command(["rerun", topic, "rerun"], root).nothrow().text());
   await produce(old, PAUSED, "-paused");
   await produce(old, LIMITED.slice(1), "-limited");
-  await committed(cell, "-limited", LIMITED.length);
+  // Since format 4, the end of a key's backlog stays in the read-ahead.
+  await committed(
+    cell,
+    "-limited",
+    LIMITED.length - (cell.database === null ? 0 : FORMAT_4_OPTIONS.uncommittedSpanMax),
+  );
+}
+
+async function produceFormat4(old: OldCell): Promise<void> {
+  const [snoozed, noted, sooner, postponed] = WAITING;
+  await produce(old, [snoozed!, noted!, { ...sooner!, runAt: Date.parse(FAR_OFF) }, delayed(postponed!)], "-waiting");
+  await produce(old, STEADY.slice(0, 1), "-steady");
+  await produce(old, DEPOSITS, "-postgres");
+}
+
+async function useFormat4(old: OldCell): Promise<void> {
+  const { cell, root } = old;
+  const [waiting, paused] = [`${cell.name}-waiting`, `${cell.name}-paused`];
+  await committed(cell, "-waiting", WAITING.length);
+  await committed(cell, "-postgres", DEPOSITS.length);
+  await cell.command(["reschedule", waiting, "sooner", "--run-at", String(Date.now() + DELAY_MS)], root);
+  await cell.command(["reschedule", waiting, "postponed", "--run-at", FAR_OFF], root);
+  await produce(old, IMPORTED, "-paused");
+  await cell.command(["cancel", paused, "marked"], root);
+  await cell.command(["cancel", paused, "--waiting", "--key", "import"], root);
+  await produce(old, STEADY.slice(1), "-steady");
+  await cell.waitForPayments([...STEADY, { name: "follow-up" }]);
+}
+
+function waitForHanging(cell: PaymentCell, payments: readonly NewPayment[]): Promise<void> {
+  return cell.waitFor("the handlers", () => payments.every(({ name }) => cell.output().includes(`hangs: ${name}`)));
 }
 
 async function produce({ cell, root }: OldCell, payments: readonly NewPayment[], suffix = ""): Promise<void> {
@@ -106,7 +157,7 @@ function committed(cell: PaymentCell, suffix: string, count: number): Promise<vo
     const own = (answers as Partial<NodeStatus>[]).flatMap(({ core, topics }) =>
       (core?.partitions ?? []).filter(({ pid }) => !isLater(pid) && topics?.[topicIndexOf(pid)] === cell.name + suffix),
     );
-    return own.reduce((sum, { position }) => sum + position, 0) === count;
+    return own.reduce((sum, { position }) => sum + position, 0) >= count;
   });
 }
 

@@ -1,12 +1,15 @@
 /** What must be true after today's code has worked on a fixture. */
 import { expect } from "bun:test";
+import { parseMetadata } from "../../src/core/member/partition/metadata.ts";
 import type { ClusterServers } from "../support/cluster-servers.ts";
 import { readTopicOf } from "../support/read-topic.ts";
-import { namesOf, type PaymentCell, RELEASES } from "./cell.ts";
+import { hasFormat4, namesOf, type PaymentCell, RELEASES } from "./cell.ts";
 import {
   BACKLOG,
   DECIDED,
   DELAYED,
+  DEPOSITS,
+  DEPOSITS_IN_FLIGHT,
   FINISHED,
   type Fixture,
   IN_FLIGHT,
@@ -14,6 +17,10 @@ import {
   ORDERED,
   PAUSED,
   restore,
+  STEADY,
+  STEADY_BACKLOG,
+  STEADY_IN_FLIGHT,
+  WAITING,
 } from "./stored.ts";
 
 export const FIXTURES: readonly Fixture[] = RELEASES.flatMap((release) => [
@@ -67,8 +74,43 @@ async function expectFeaturesGoOn(cell: PaymentCell): Promise<string[]> {
   return namesOf([...ORDERED, ...LIMITED, ...toRun]);
 }
 
+/** The fixture has the headroom and the key's backlog that it was made for. */
+async function expectFormat4IsStored(cell: PaymentCell, { end }: Fixture): Promise<void> {
+  const moved = await readTopicOf(cell.log, `${cell.name}-limited.later`);
+  expect(moved.filter(({ headers }) => "vouch-backlog" in headers).length).toBeGreaterThan(10);
+  const reservesBeyondEnd = (await cell.offsets(`${cell.name}-steady`)).map(
+    ({ metadata, committed, logEnd }) => (parseMetadata(metadata, committed!)!.mayRun.at(-1) ?? 0) > logEnd,
+  );
+  expect(reservesBeyondEnd.includes(true)).toBe(end === "killed");
+}
+
+/** Returns the names that the topics of `format-4-tasks.ts` must have paid, and the one import that was not cancelled. */
+async function expectFormat4GoesOn(cell: PaymentCell, { end }: Fixture): Promise<string[]> {
+  const [waiting, postgres] = [`${cell.name}-waiting`, `${cell.name}-postgres`];
+  const steady = [...STEADY, ...(end === "killed" ? STEADY_IN_FLIGHT : []), ...STEADY_BACKLOG];
+  await cell.waitForPayments([...steady, { name: "snoozed" }, { name: "sooner" }]);
+  expect(namesOf(cell.paid())).not.toContain("postponed");
+  await cell.command(["reschedule", waiting, "postponed", "--now"]);
+  await cell.waitForPayments(WAITING);
+
+  expect(await cell.ask(`/task/story?id=noted&topic=${waiting}`)).toMatchObject({
+    runs: expect.arrayContaining([
+      expect.objectContaining({ attempt: 1, error: expect.stringContaining("is closed") }),
+    ]),
+    followUps: [{ topic: `${cell.name}-steady`, id: "follow-up" }],
+  });
+
+  await cell.send([{ name: "deposit-new" }], postgres);
+  await cell.settled([], postgres);
+  const deposits = namesOf([...DEPOSITS, ...(end === "killed" ? DEPOSITS_IN_FLIGHT : []), { name: "deposit-new" }]);
+  const rows = await cell.query(`SELECT name FROM deposits ORDER BY name COLLATE "C"`);
+  expect(rows.map(({ name }) => name)).toEqual(deposits.toSorted());
+  return [...namesOf([...steady, ...WAITING]), "follow-up", "kept"];
+}
+
 export async function expectOpensWhole(fixture: Fixture, servers: ClusterServers | null): Promise<void> {
   await using cell = await restore(fixture, servers);
+  if (hasFormat4(fixture.release)) await expectFormat4IsStored(cell, fixture);
   // Only a release with a journal remembers its task ids beyond a full stop.
   if (fixture.release !== "5c06555") await cell.send([{ name: "paid-3", id: "invoice-3" }]);
   await cell.send([{ name: "new" }]);
@@ -77,6 +119,7 @@ export async function expectOpensWhole(fixture: Fixture, servers: ClusterServers
   const names = [...namesToPay(fixture), "new"];
   await cell.settled(names);
   if (cell.hasFeatures) names.push(...(await expectFeaturesGoOn(cell)));
+  if (hasFormat4(fixture.release)) names.push(...(await expectFormat4GoesOn(cell, fixture)));
   // The set of open copies is built from the journal.
   if (fixture.release !== "5c06555")
     await cell.waitFor("two dead and two parked tasks are open", async () => {

@@ -1,16 +1,18 @@
 /**
  * Saves what a cell has stored as a fixture, and puts a fixture back. A fixture of the embedded log is an archive of
- * its files. A fixture of Kafka and ZooKeeper is JSON, with one character for each byte of a record.
+ * its files. A fixture of Kafka and ZooKeeper is JSON, with one character for each byte of a record. A database is
+ * a file of SQL beside it.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { $ } from "bun";
+import { findPostgres } from "../../scripts/setup/programs.ts";
 import type { ZooKeeperConnection } from "../../src/coordinator/zookeeper/connection.ts";
 import type { PartitionCommit } from "../../src/task-log/task-log.ts";
 import { valueOf, withClient } from "../conformance/zookeeper-client.ts";
 import type { ClusterServers } from "../support/cluster-servers.ts";
 import { readTopicOf } from "../support/read-topic.ts";
-import { hasFeatures, type NewPayment, PaymentCell, type Release } from "./cell.ts";
+import { hasFeatures, hasFormat4, type NewPayment, PaymentCell, type Release } from "./cell.ts";
 
 export interface Fixture {
   readonly release: Release;
@@ -66,6 +68,35 @@ export const LIMITED: readonly NewPayment[] = Array.from({ length: 40 }, (_, ind
   ...(index % 2 === 0 ? { id: `limited-${index}` } : {}),
 }));
 
+/** The same for `format-4-tasks.ts`. */
+const FORMAT_4_SUFFIXES = ["-steady", "-waiting", "-postgres"] as const;
+/** In the paused topic, and longer than the read-ahead. So only cancel marks say that its end must not run. */
+export const IMPORTED: readonly NewPayment[] = [
+  ...Array.from({ length: 40 }, (_, index) => ({ name: `imported-${index}`, key: "import" })),
+  { name: "marked", id: "marked", key: "other" },
+  { name: "kept", key: "other" },
+];
+/** "sooner" was rescheduled from the year 2100, and "postponed" to it. "noted" failed once, and sent "follow-up". */
+export const WAITING: readonly NewPayment[] = ["snoozed", "noted", "sooner", "postponed"].map((id) => ({
+  name: id,
+  id,
+}));
+/** The release finished these tasks, and so earned headroom. */
+export const STEADY: readonly NewPayment[] = Array.from({ length: 12 }, (_, index) => ({ name: `steady-${index}` }));
+/** These tasks began in the headroom, and ran when the nodes were killed. */
+export const STEADY_IN_FLIGHT: readonly NewPayment[] = [
+  { name: "steady-sent", fault: "hangs-after" },
+  { name: "steady-unsent", fault: "hangs-before" },
+];
+/** These tasks came after the nodes had ended. If they were killed, the last commits reserve their offsets. */
+export const STEADY_BACKLOG: readonly NewPayment[] = [{ name: "steady-next-1" }, { name: "steady-next-2", id: "next" }];
+export const DEPOSITS: readonly NewPayment[] = [{ name: "deposit-1" }, { name: "deposit-2", id: "deposit-2" }];
+/** When the nodes were killed, PostgreSQL had committed the first of these. */
+export const DEPOSITS_IN_FLIGHT: readonly NewPayment[] = [
+  { name: "deposit-committed", fault: "hangs-after" },
+  { name: "deposit-open", fault: "hangs-before" },
+];
+
 interface DumpedRecord {
   readonly partition: number;
   readonly key: string | null;
@@ -96,7 +127,18 @@ function pathOf({ name, servers }: PaymentCell): string {
   return join(import.meta.dir, "fixtures", `${name}.${servers === null ? "tar.gz" : "json"}`);
 }
 
+function databasePathOf(cell: PaymentCell): string {
+  return join(import.meta.dir, "fixtures", `${cell.name}-${cell.servers === null ? "embedded" : "kafka"}.sql`);
+}
+
+/** Plain statements, without comments and the commands of psql. */
+async function dumpDatabase(url: string): Promise<string> {
+  const dump = await $`${join(findPostgres()!, "pg_dump")} --inserts --no-owner ${url}`.text();
+  return dump.replace(/^(--.*|\\.*|SET .*|SELECT pg_catalog.*|)\n/gm, "");
+}
+
 export async function save(cell: PaymentCell): Promise<void> {
+  if (cell.database !== null) writeFileSync(databasePathOf(cell), await dumpDatabase(cell.database));
   if (cell.servers === null) {
     await $`tar -czf ${pathOf(cell)} -C ${cell.folder} --owner=0 --group=0 data ledger.jsonl`;
     return;
@@ -106,7 +148,8 @@ export async function save(cell: PaymentCell): Promise<void> {
 }
 
 export async function dumpServers(cell: PaymentCell, { zookeeper }: ClusterServers): Promise<Omit<Dump, "ledger">> {
-  const names = ["", ...(cell.hasFeatures ? FEATURE_SUFFIXES : [])].flatMap((topic) =>
+  const more = [...(cell.hasFeatures ? FEATURE_SUFFIXES : []), ...(cell.database === null ? [] : FORMAT_4_SUFFIXES)];
+  const names = ["", ...more].flatMap((topic) =>
     ["", ".dead", ".parked", ".later", ".journal"].map((suffix) => cell.name + topic + suffix),
   );
   const topics = (await Promise.all(names.map((name) => dumpTopic(cell, name)))).filter((topic) => topic !== null);
@@ -152,18 +195,22 @@ export async function restore(fixture: Fixture, servers: ClusterServers | null):
   const cell = await PaymentCell.open(nameOf(fixture), servers);
   cell.hasFeatures = hasFeatures(fixture.release);
   if (servers === null) await $`tar -xzf ${pathOf(cell)} -C ${cell.folder} --no-same-owner`;
-  else await restoreServers(cell, servers);
+  const withNewIds = servers === null ? (text: string) => text : await restoreServers(cell, servers);
+  if (hasFormat4(fixture.release)) await cell.startDatabase(withNewIds(readFileSync(databasePathOf(cell), "utf8")));
   return cell;
 }
 
-async function restoreServers(cell: PaymentCell, servers: ClusterServers): Promise<void> {
-  let text = readFileSync(pathOf(cell), "utf8");
+/** Returns a function that replaces the old topic ids in a text. */
+async function restoreServers(cell: PaymentCell, servers: ClusterServers): Promise<(text: string) => string> {
+  const text = readFileSync(pathOf(cell), "utf8");
+  const ids: [old: string, now: string][] = [];
+  const withNewIds = (old: string): string => ids.reduce((each, [id, newId]) => each.replaceAll(id, newId), old);
   // Kafka draws the id of a new topic. So the dump gets the new ids, which have the length of the old ones.
   for (const { name, id, partitions } of (JSON.parse(text) as Dump).topics) {
     await cell.admin.createTopic(name, partitions, { like: [], isCompacted: name.endsWith(".later") });
-    text = text.replaceAll(id, await topicIdOf(cell, name));
+    ids.push([id, await topicIdOf(cell, name)]);
   }
-  const { ledger, topics, zookeeper } = JSON.parse(text) as Dump;
+  const { ledger, topics, zookeeper } = JSON.parse(withNewIds(text)) as Dump;
   writeFileSync(cell.ledger, ledger);
   const bytes = (each: string | null): Uint8Array | null => (each === null ? null : Buffer.from(each, "latin1"));
   const producer = cell.log.producer();
@@ -185,6 +232,7 @@ async function restoreServers(cell: PaymentCell, servers: ClusterServers): Promi
     await client.create("/vouch", "", "persistent"); // another cell may have created it
     for (const [path, value] of Object.entries(zookeeper)) valueOf(await client.create(path, value, "persistent"));
   });
+  return withNewIds;
 }
 
 /** Commits in the cell's group, of which no node may be a member. */

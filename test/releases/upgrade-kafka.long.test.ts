@@ -33,7 +33,7 @@ function sendSteadily(cell: PaymentCell): () => Promise<string[]> {
   };
 }
 
-test.each(["b037386", "d1532716"] as const)(
+test.each(["b037386", "d1532716", "61f8ac31"] as const)(
   "a cell of %s is upgraded node by node under load, and old nodes read what new ones stored",
   async (release) => {
     await using cell = await PaymentCell.open(`rolling-${release}`, await sharedServers());
