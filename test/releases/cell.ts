@@ -138,7 +138,11 @@ export class PaymentCell implements AsyncDisposable {
   async query(sql: string): Promise<Record<string, unknown>[]> {
     const client = new pg.Client({ connectionString: this.database! });
     await client.connect();
-    return (await client.query(sql).finally(() => client.end())).rows;
+    try {
+      return (await client.query(sql)).rows;
+    } finally {
+      await client.end();
+    }
   }
 
   start(nodeId: string, { stage = "working", root = TODAY, options }: NodeSetting = {}): ChildProcess {
