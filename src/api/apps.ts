@@ -1,6 +1,6 @@
 /** Runs `setup` and `close` of the definitions. */
 import type { AppSlot, TaskType } from "./define.ts";
-import { bunAdvice, describeError, placeOf, VouchError } from "../support/errors.ts";
+import { bunAdvice, describeError, placeOf, TaskModuleError, VouchError } from "../support/errors.ts";
 import { endsWithin } from "../support/waiting.ts";
 
 export interface AppsOptions {
@@ -43,11 +43,18 @@ export async function openApps(types: readonly TaskType[], options: AppsOptions)
       await waitForSetup(sharing, options);
       opened.push(...sharing);
     }
+    const violations = types.flatMap(appViolations);
+    if (violations.length > 0) throw new TaskModuleError(violations);
   } catch (error) {
     await close();
     throw error;
   }
   return close;
+}
+
+function appViolations({ topic, app, appViolation }: TaskType): string[] {
+  const violation = appViolation?.(app?.value) ?? null;
+  return violation === null ? [] : [`topic ${topic}: ${violation}`];
 }
 
 function waitForSetup(sharing: readonly WithApp[], options: AppsOptions): Promise<void> {

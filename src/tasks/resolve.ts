@@ -13,6 +13,8 @@ import { taskIdReader } from "./task-id.ts";
 
 /** A definition's key for `TaskType.sendsBeforeEffect`. It is the same in each copy of this package. */
 export const SENDS_BEFORE_EFFECT: symbol = Symbol.for("vouch.sends-before-effect");
+/** A definition's key for `TaskType.appViolation`. */
+export const APP_VIOLATION: symbol = Symbol.for("vouch.app-violation");
 
 export const TASK_DEFAULTS: TaskDefaults = {
   concurrency: 100,
@@ -246,6 +248,7 @@ function typeOf(
     decodedBy: decode !== decodeJson ? "decode" : schema === undefined ? "json" : "schema",
     app: hasApp ? { definition, rank, value: undefined } : undefined,
     ...(!hasApp && definition.setup !== undefined && { ignoresSetup: true }),
+    appViolation: Reflect.get(definition, APP_VIOLATION) as TaskType["appViolation"],
     execute: (task, context) => definition.execute(task, context),
     check: definition.check === undefined ? null : (task, context) => definition.check?.(task, context),
     sendsBeforeEffect: SENDS_BEFORE_EFFECT in definition,

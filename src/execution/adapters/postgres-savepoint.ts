@@ -7,27 +7,49 @@ const NESTED: readonly (readonly [RegExp, string])[] = [
   [/^(?:rollback|abort)(?: work| transaction)?$/i, "ROLLBACK TO vouch; RELEASE vouch"],
 ];
 const CONTROL = /(?:^|;)\s*(?:begin|start|commit|end|abort|prepare\s+transaction|rollback(?!(?:\s+\w+)?\s+to\b))\b/i;
+/** A quoted text or name, a line comment, or the start of a block comment. A name can contain `$`, and end in `e`. */
 const COMMENT_OR_QUOTE =
-  /--[^\r\n]*|\/\*.*?\*\/|\b[eE]'[^'\\]*(?:(?:\\.|'')[^'\\]*)*'|'[^']*'|"[^"]*"|\B(\$(?!\d)\w*\$).*?\1/gs;
+  /--[^\r\n]*|\/\*|'[^']*'|"[^"]*"|(?<![\w$\x80-\uffff])(?:[eE]'[^'\\]*(?:(?:\\.|'')[^'\\]*)*'|(\$(?!\d)[\w\x80-\uffff]*\$).*?\1)/gs;
+const COMMENT_MARK = /\/\*|\*\//g;
+
+/** The object that `query` of pg takes in place of a text. With `submit`, it is a `Query`, which sends itself. */
+export interface QueryConfig {
+  readonly text?: unknown;
+  readonly callback?: unknown;
+  readonly submit?: unknown;
+}
 
 export class Savepoint {
+  /** An inner BEGIN may name the isolation level that the transaction has anyway. */
+  readonly #ownLevel: string;
   #isOpen = false;
   #refusal: Error | null = null;
 
+  constructor(isolation: string | undefined) {
+    this.#ownLevel = isolation === undefined ? "" : ` isolation level ${isolation}`;
+  }
+
   /** Returns what to send in place of `statement`. @throws if it could end the task's transaction */
-  translate(statement: unknown): unknown {
-    const text = typeof statement === "string" ? statement : (statement as { readonly text?: unknown } | null)?.text;
+  translate(statement: string | QueryConfig): string | QueryConfig {
+    const text = typeof statement === "string" ? statement : statement?.text;
     if (typeof text !== "string") return statement;
-    const code = text.replace(COMMENT_OR_QUOTE, (found) => (/^[-/]/.test(found) ? " " : "?"));
+    const code = withoutCommentsAndQuotes(text);
     if (!CONTROL.test(code)) return statement;
     const words = code.replace(/[\s;]+/g, " ").trim();
-    const nested = NESTED.find(([pattern]) => pattern.test(words))?.[1];
-    if (nested === undefined)
-      this.#refuse(`a plain BEGIN, COMMIT or ROLLBACK in its own query, got ${JSON.stringify(words.slice(0, 60))}`);
+    const plain = words.toLowerCase().replace(this.#ownLevel, "");
+    const nested = NESTED.find(([pattern]) => pattern.test(plain))?.[1];
+    if (nested === undefined) {
+      const advice = plain.includes("isolation level") ? "; for its isolation level, set the key isolation" : "";
+      const got = JSON.stringify(words.slice(0, 60));
+      this.#refuse(`a plain BEGIN, COMMIT or ROLLBACK in its own query, got ${got}${advice}`);
+    }
     // They would share their locks, and the rollback of one would undo the writes of the other.
     if (nested === SAVEPOINT && this.#isOpen) this.#refuse("one inner transaction at a time, got two that overlapped");
     this.#isOpen = nested === SAVEPOINT;
-    return nested;
+    if (typeof statement === "string") return nested;
+    // A rollback becomes two statements, and those cannot be prepared.
+    const unprepared = { text: nested, name: undefined, queryMode: undefined };
+    return Object.assign(typeof statement.submit === "function" ? statement : { ...statement }, unprepared);
   }
 
   /** @throws if a part of the handler's work is missing, also if the handler has caught the refusal */
@@ -40,4 +62,27 @@ export class Savepoint {
     this.#refusal ??= new Error(`tx is in a transaction already: expected ${expected}`);
     throw this.#refusal;
   }
+}
+
+/** Replaces each comment by a space, and each quoted text or name by `?`. */
+function withoutCommentsAndQuotes(text: string): string {
+  let code = "";
+  for (let at = 0; ;) {
+    COMMENT_OR_QUOTE.lastIndex = at;
+    const found = COMMENT_OR_QUOTE.exec(text);
+    if (found === null) return code + text.slice(at);
+    code += text.slice(at, found.index) + (/^[-/]/.test(found[0]) ? " " : "?");
+    at = found[0] === "/*" ? blockCommentEnd(text, found.index) : found.index + found[0].length;
+  }
+}
+
+/** In PostgreSQL, block comments nest: each start needs an end of its own. */
+function blockCommentEnd(text: string, start: number): number {
+  COMMENT_MARK.lastIndex = start;
+  let depth = 0;
+  for (let mark = COMMENT_MARK.exec(text); mark !== null; mark = COMMENT_MARK.exec(text)) {
+    depth += mark[0] === "/*" ? 1 : -1;
+    if (depth === 0) return COMMENT_MARK.lastIndex;
+  }
+  return text.length;
 }

@@ -1,6 +1,7 @@
 /** One transaction on a connection of the user's pool. */
 import { NothingHappened } from "../../api/outcome-errors.ts";
-import { Savepoint } from "./postgres-savepoint.ts";
+import { hasSqlState, runError, SQLSTATE } from "./postgres-errors.ts";
+import { type QueryConfig, Savepoint } from "./postgres-savepoint.ts";
 
 /** The part of pg's `PoolClient` that Vouch needs. */
 export interface PostgresClient {
@@ -20,8 +21,6 @@ export interface PostgresPool {
   connect(): Promise<PostgresClient>;
   connect(callback: (error: unknown, client?: PostgresClient) => void): void;
 }
-
-const IN_FAILED_TRANSACTION = "25P02";
 
 /** `work` must end its transaction, unless it throws. An abort closes the connection, so that no query hangs. */
 export async function withConnection<T>(
@@ -43,6 +42,9 @@ export async function withConnection<T>(
     signal.throwIfAborted();
     return await work(client);
   } catch (thrown) {
+    // After a failover, a connection can lead to a standby for good, and the retries would keep it from ever being idle.
+    // It is closed within its transaction, because only then does PgBouncer close its own connection to the server.
+    if (hasSqlState(thrown, SQLSTATE.readOnly)) destroy();
     if (!isReleased) await client.query("ROLLBACK").catch(destroy);
     throw thrown;
   } finally {
@@ -82,36 +84,51 @@ function connect(pool: PostgresPool, signal: AbortSignal, waitMs: number): Promi
 
 function ignore(): void {}
 
-/** Lends the open transaction to `work`, and commits it. */
+/** Lends the open transaction to `work`, and commits it. `isolation` is its level, if the definition names one. */
 export async function commitAfter(
   client: PostgresClient,
   signal: AbortSignal,
+  isolation: string | undefined,
   work: (tx: PostgresClient) => Promise<void>,
 ): Promise<void> {
-  const savepoint = new Savepoint();
+  const savepoint = new Savepoint(isolation);
   let isOpen = true;
   let cause: unknown;
-  const remember = (error: { readonly code?: unknown }): void => {
-    if (error.code !== IN_FAILED_TRANSACTION) cause = error;
+  const remember = (error: unknown): void => {
+    if (!hasSqlState(error, SQLSTATE.inFailedTransaction)) cause = error;
   };
-  const query = (statement: unknown, ...rest: []): unknown => {
+  const send = (statement: string | QueryConfig, rest: readonly unknown[]): unknown => {
     // A late query would commit by itself, or with the next task on this connection.
     if (!isOpen) throw new Error("tx was used after the end of its handler: await each query");
-    const result = client.query(savepoint.translate(statement) as string, ...rest);
+    const result = client.query(savepoint.translate(statement) as string, ...(rest as []));
     void result?.catch?.(remember); // a callback or a cursor makes no promise
     return result;
+  };
+  const query = (statement: string | QueryConfig, ...rest: unknown[]): unknown => {
+    const callback = [...rest, (statement as QueryConfig | null)?.callback].find((each) => typeof each === "function");
+    if (callback === undefined) return send(statement, rest);
+    try {
+      return send(statement, rest);
+    } catch (refusal) {
+      // The caller may be another callback, where nobody would catch it.
+      return queueMicrotask(() => callback(refusal));
+    }
   };
   const tx = new Proxy(client, {
     get: (_, name) => (name === "query" ? query : name === "release" ? ignore : Reflect.get(client, name)),
   });
   try {
-    await work(tx);
-  } finally {
-    isOpen = false;
+    try {
+      await work(tx);
+    } finally {
+      isOpen = false;
+    }
+    signal.throwIfAborted();
+    savepoint.assertComplete();
+    const { command } = await client.query("COMMIT");
+    if (command !== "COMMIT")
+      throw new NothingHappened(`COMMIT was answered with ${command}: the handler went on after an error`, { cause });
+  } catch (thrown) {
+    throw runError(thrown, cause);
   }
-  signal.throwIfAborted();
-  savepoint.assertComplete();
-  const { command } = await client.query("COMMIT");
-  if (command !== "COMMIT")
-    throw new NothingHappened(`COMMIT was answered with ${command}: the handler went on after an error`, { cause });
 }

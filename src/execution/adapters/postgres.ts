@@ -4,16 +4,21 @@ import { NothingHappened } from "../../api/outcome-errors.ts";
 import type { OwnRecord } from "../../api/own-record.ts";
 import type { SendFollowUp } from "../../api/send.ts";
 import type { OutputOf, StandardSchema } from "../../api/standard-schema.ts";
+import { choiceViolations } from "../../api/violations.ts";
 import type { OnUnknown } from "../../core/protocol/settings.ts";
 import { ConfigurationError, TaskModuleError } from "../../support/errors.ts";
 import { shown } from "../../support/values.ts";
-import { SENDS_BEFORE_EFFECT, TASK_DEFAULTS } from "../../tasks/resolve.ts";
+import { APP_VIOLATION, SENDS_BEFORE_EFFECT, TASK_DEFAULTS } from "../../tasks/resolve.ts";
 import { failureOf } from "../returned.ts";
+import { ConflictQueue } from "./postgres-conflict-queue.ts";
+import { conflictError, isConflict, SQLSTATE } from "./postgres-errors.ts";
+import { describePool, isPool, isPoolFunction, poolFunctionViolation } from "./postgres-pool.ts";
 import { commitAfter, type PostgresClient, type PostgresPool, withConnection } from "./postgres-transaction.ts";
 
 export type { PostgresClient, PostgresPool } from "./postgres-transaction.ts";
 
 const TABLE = "vouch_tasks";
+const ISOLATION_LEVELS = ["read committed", "repeatable read", "serializable"] as const;
 
 /** Creates the table, unless it exists. Several processes may run it at once. */
 export const TABLE_SQL: string = `DO $$ BEGIN
@@ -43,10 +48,9 @@ const PRUNE = `DELETE FROM ${TABLE} WHERE (service, reference) IN (SELECT servic
   LIMIT ${PRUNE_ROWS})`;
 const CHECK_LOCK_MS = 1_000;
 const NO_GROUP = "postgresTasks: expected the header Vouch-Run, got none: upgrade the node to 0.3.0, or set service";
-/** By SQLSTATE. */
 const REASONS: Readonly<Record<string, string>> = {
-  "42P01": `the table ${TABLE} is missing; create it with TABLE_SQL of "vouch/postgres"`,
-  "55P03": "another run of the task may still have an open transaction",
+  [SQLSTATE.undefinedTable]: `the table ${TABLE} is missing; create it with TABLE_SQL of "vouch/postgres"`,
+  [SQLSTATE.lockNotAvailable]: "another run of the task may still have an open transaction",
 };
 
 /** `connect` of pg has a second form, with a callback. */
@@ -64,6 +68,8 @@ export interface PostgresTaskDefinition<
   readonly pool: Pool | ((app: App) => Pool);
   /** Tells apart services that run the same task in one database. Default: the cell's consumer group. */
   readonly service?: string | undefined;
+  /** The isolation level of each run's transaction. Default: that of the connection. */
+  readonly isolation?: "read committed" | "repeatable read" | "serializable" | undefined;
   /** What it writes through `tx` is committed when it returns, and rolled back when it throws. */
   execute(task: Task<T>, tx: ClientOf<Pool>, context: AppContext<App>): unknown;
   /** Default: `"execute"`, because a second run finds the row. */
@@ -101,11 +107,12 @@ export function postgresTasks<
 export function postgresTasks(definition: PostgresTaskDefinition): TaskDefinition {
   const violations = violationsOf(definition ?? {});
   if (violations.length > 0) throw new TaskModuleError(violations.map((violation) => `postgresTasks: ${violation}`));
-  const { pool, service, ...rest } = definition;
+  const { pool, service, isolation, ...rest } = definition;
   const poolOf = (context: TaskContext): PostgresPool => {
     const found = typeof pool === "function" ? pool((context as AppContext).app) : pool;
     if (isPool(found)) return found;
-    throw new NothingHappened(`postgresTasks: pool: expected it to return a Pool of pg, got ${kindOf(found)}`);
+    const message = `postgresTasks: pool: expected it to return a Pool of pg, got ${describePool(found)}`;
+    throw new NothingHappened(message, { retryAfterMs: 0 });
   };
   const rowOf = ({ reference }: Task<unknown>, { group = "vouch" }: GroupContext) => {
     const name = service ?? group;
@@ -115,25 +122,30 @@ export function postgresTasks(definition: PostgresTaskDefinition): TaskDefinitio
   };
   // Otherwise a frozen process would keep its locks, and hold up other tasks.
   const idleMs = rest.handlerTimeoutMs ?? TASK_DEFAULTS.handlerTimeoutMs;
-  const begin = `BEGIN; SET LOCAL idle_in_transaction_session_timeout = ${idleMs}; ${WATCH_CLIENT}`;
+  const settings = `SET LOCAL idle_in_transaction_session_timeout = ${idleMs}; ${WATCH_CLIENT}`;
+  const begin = `BEGIN${isolation === undefined ? "" : ` ISOLATION LEVEL ${isolation}`}; ${settings}`;
+  // At a higher level, a row that is committed while the check waits for it would be an error, and no answer.
+  const beginCheck = `BEGIN ISOLATION LEVEL READ COMMITTED; ${settings}; SET LOCAL lock_timeout = ${CHECK_LOCK_MS}`;
   // Otherwise, behind a full pool, each run gets its connection just before its time is over, and none succeeds.
   const waitMs = Math.ceil(idleMs / 4);
+  const queue = new ConflictQueue(waitMs);
+  const transact = (task: Task<unknown>, context: GroupContext): Promise<void> =>
+    withConnection(poolOf(context), context.signal, waitMs, async (client) => {
+      if (await insertRow(client, begin, rowOf(task, context)))
+        return commitAfter(client, context.signal, isolation, (tx) => run(definition, task, tx, context as AppContext));
+      await client.query("ROLLBACK");
+      context.log.info(`the handler is not called, because ${TABLE} says that the task was executed`);
+    });
   return {
     ...rest,
     [SENDS_BEFORE_EFFECT]: true,
+    ...(isPoolFunction(pool) && { [APP_VIOLATION]: (app: unknown) => poolFunctionViolation(pool, app) }),
     onUnknown: rest.onUnknown ?? "execute",
     effectSettleMs: rest.effectSettleMs ?? 0,
-    execute: (task, context) =>
-      withConnection(poolOf(context), context.signal, waitMs, async (client) => {
-        if (await insertRow(client, begin, rowOf(task, context)))
-          return commitAfter(client, context.signal, (tx) => run(definition, task, tx, context as AppContext));
-        await client.query("ROLLBACK");
-        context.log.info(`the handler is not called, because ${TABLE} says that the task was executed`);
-      }),
+    execute: (task, context) => queue.run(task.reference, context.signal, () => transact(task, context)),
     // A SELECT would answer "not-executed" while a COMMIT is on its way. After a last attempt, that makes a dead letter.
     check: (task, context) =>
       withConnection(poolOf(context), context.signal, waitMs, async (client) => {
-        const beginCheck = `${begin}; SET LOCAL lock_timeout = ${CHECK_LOCK_MS}`;
         const isNew = await insertRow(client, beginCheck, rowOf(task, context));
         await client.query("ROLLBACK");
         return isNew ? "not-executed" : "executed";
@@ -147,6 +159,7 @@ async function insertRow(client: PostgresClient, begin: string, row: string[]): 
     await client.query(begin);
     return (await client.query(INSERT, row)).rowCount !== 0;
   } catch (cause) {
+    if (isConflict(cause)) throw conflictError(cause);
     const reason = REASONS[String((cause as { readonly code?: unknown }).code)];
     throw new NothingHappened(reason ?? `no row could be written to ${TABLE}`, { cause, retryAfterMs: 0 });
   }
@@ -189,23 +202,13 @@ export async function pruneTasks(pool: Pick<PostgresClient, "query">, options: P
 }
 
 function violationsOf(definition: object): string[] {
-  const { pool, execute, check, service } = definition as Readonly<Record<string, unknown>>;
-  const found: string[] = [];
-  if (typeof pool !== "function" && !isPool(pool))
-    found.push(`pool: expected a Pool of pg, or a function that returns one, got ${kindOf(pool)}`);
+  const { pool, execute, check, service, isolation } = definition as Readonly<Record<string, unknown>>;
+  const found = choiceViolations("isolation", isolation, ISOLATION_LEVELS);
+  if (!isPoolFunction(pool) && !isPool(pool))
+    found.push(`pool: expected a Pool of pg, or a function that returns one, got ${describePool(pool)}`);
   if (typeof execute !== "function") found.push(`execute: expected a function, got ${shown(execute)}`);
   if (check !== undefined) found.push("check: expected none, because the task's row is the check");
   if (service !== undefined && !(typeof service === "string" && /^[^\0]{1,255}$/.test(service)))
     found.push(`service: expected a name of 1 to 255 characters, got ${shown(service)}`);
   return found;
-}
-
-/** A single `Client` of pg has `connect` too. */
-function isPool(given: unknown): given is PostgresPool {
-  return typeof given === "object" && given !== null && "connect" in given && !("connectionParameters" in given);
-}
-
-/** Never quotes, because a URL can hold a password. */
-function kindOf(given: unknown): string {
-  return given === undefined || given === null ? "nothing" : `a value of class ${given.constructor?.name}`;
 }

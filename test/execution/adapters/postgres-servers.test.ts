@@ -2,9 +2,12 @@ import { afterAll, beforeEach, expect, test } from "bun:test";
 import { createServer } from "node:http";
 import { connect, Server } from "node:net";
 import { buffer } from "node:stream/consumers";
+import { SQL } from "bun";
 import { drizzle } from "drizzle-orm/node-postgres";
 import { pgTable, text } from "drizzle-orm/pg-core";
-import { Client, Pool, type PoolClient } from "pg";
+import { Client, Pool, type PoolClient, Query } from "pg";
+import { judgementOf } from "../../../src/api/outcome-errors.ts";
+import { FailedForGood } from "../../../src/definitions.ts";
 import { createHandler } from "../../../src/execution/adapters/http.ts";
 import {
   type PostgresTaskDefinition,
@@ -65,6 +68,12 @@ test.each<[string, Definition["execute"]]>([
   ["in a transaction already", (_, tx) => tx.query("SELECT ';'; COMMIT")],
   ["in a transaction already", (_, tx) => tx.query("SELECT 1 AS a$b$; -- it's over\nROLLBACK; SELECT 'x' AS c$b$")],
   ["savepoint .* does not exist", (_, tx) => tx.query("/* app='shop' */ ROLLBACK")],
+  ["savepoint .* does not exist", (_, tx) => tx.query("/* a /* b */ c */ COMMIT")],
+  ["in a transaction already", (_, tx) => tx.query("SELECT 1 /* /* */ ' */; COMMIT -- '")],
+  ["in a transaction already", (_, tx) => tx.query("SELECT $ä$'$ä$; COMMIT -- '")],
+  ["in a transaction already", (_, tx) => new Promise((end) => setTimeout(() => tx.query("END AND CHAIN", end)))],
+  ["set the key isolation", (_, tx) => tx.query("SET TRANSACTION ISOLATION LEVEL SERIALIZABLE")],
+  ["set the key isolation", (_, tx) => tx.query("BEGIN ISOLATION LEVEL SERIALIZABLE")],
   ["still open", (_, tx) => tx.query("BEGIN")],
   [
     "overlapped",
@@ -106,9 +115,102 @@ test("drizzle works on tx, with transactions of its own, and not after the handl
 test.each([
   "SELECT 'it''s; commit', E'\\'; end', 1 AS \"; abort\" -- ; rollback",
   "DO $body$ BEGIN PERFORM $$;end$$; END $body$; /* ; commit */ SELECT CASE WHEN true THEN 1\nEND",
+  "/* /* */ ; COMMIT */ SELECT '/*'",
   'SAVEPOINT "a"; ROLLBACK TO "a"',
 ])("tx passes on a query that only seems to end the transaction: %#", async (sql) => {
   expect([await run(tasksOf((_, tx) => tx.query(sql))), await effects()]).toEqual([null, ["t-1"]]);
+});
+
+test.each<[string, (tx: PoolClient, text: string, callback: (error?: Error) => void) => unknown]>([
+  ["in its object", (tx, text, callback) => tx.query({ text, callback } as never)],
+  ["beside a named statement", (tx, text, callback) => tx.query({ text, name: text }, callback)],
+  ["in a Query", (tx, text, callback) => tx.query(new Query(text, callback))],
+])("an inner transaction calls a callback %s", async (_, send) => {
+  const tasks = tasksOf(async (__, tx) => {
+    for (const text of ["BEGIN", "INSERT INTO effects VALUES ('undone')", "ROLLBACK", "BEGIN", "/* /**/ */ COMMIT"])
+      await new Promise((resolve, reject) => send(tx, text, (error) => (error ? reject(error) : resolve(null))));
+  });
+  expect([await run(tasks), await effects()]).toEqual([null, ["t-1"]]);
+});
+
+test.each(["read committed", "repeatable read", "serializable"] as const)(
+  "isolation sets the level %s, which an inner transaction may name again",
+  async (isolation) => {
+    const level = (tx: PoolClient) => tx.query("INSERT INTO effects SELECT current_setting('transaction_isolation')");
+    const tasks = tasksOf((_, tx) => drizzle(tx).transaction(() => level(tx), { isolationLevel: isolation }), {
+      isolation,
+    });
+    expect([await run(tasks), await effects()]).toEqual([null, [isolation, "t-1"]]);
+    expect(() => tasksOf(undefined, { isolation: "snapshot" as never })).toThrow(/isolation: expected .*"snapshot"/);
+  },
+);
+
+const raise = (code: string) => `DO $$ BEGIN RAISE SQLSTATE '${code}'; END $$`;
+
+test.each<[string, Definition["execute"]]>([
+  ["a deadlock", (_, tx) => tx.query(raise("40P01"))],
+  ["a conflict that drizzle wraps", (_, tx) => drizzle(tx).execute(raise("40001"))],
+  ["a conflict that is caught", (_, tx) => tx.query(raise("40001")).catch(() => {})],
+  ["a conflict that another error hides", (_, tx) => tx.query(raise("40001")).catch(() => tx.query("SELECT 1"))],
+])("%s uses no attempt, and needs no check", async (_, next) => {
+  const { end, trouble } = judgementOf(await run(tasksOf(next)), true);
+  expect([end, trouble?.retryAfterMs, await effects()]).toEqual(["failed", expect.any(Number), []]);
+});
+
+test("a handler can give up after a conflict", async () => {
+  const tasks = tasksOf((_, tx) =>
+    tx.query(raise("40001")).catch((cause) => Promise.reject(new FailedForGood("", { cause }))),
+  );
+  expect(await run(tasks)).toBeInstanceOf(FailedForGood);
+});
+
+test("a conflict at the COMMIT uses no attempt", async () => {
+  const readAll = (tx: PoolClient) => tx.query("SELECT count(*) FROM effects");
+  const more = { isolation: "serializable" } as const;
+  const other = tasksOf((_, tx) => readAll(tx), more);
+  const tasks = tasksOf((_, tx) => readAll(tx).then(() => run(other, { id: "t-2" })), more);
+  const { end, trouble } = judgementOf(await run(tasks), true);
+  expect([end, trouble?.retryAfterMs, await effects()]).toEqual(["failed", expect.any(Number), ["t-2"]]);
+});
+
+test.each([
+  ["6", 6],
+  ["600 [long]", 600],
+])(
+  "in a node, serializable deposits on one account are all booked with one attempt each: %s",
+  async (_, count) => {
+    await pool.query("DROP TABLE IF EXISTS account; CREATE TABLE account AS SELECT 0 AS cents");
+    const deposit: Definition["execute"] = (__, tx) => tx.query("UPDATE account SET cents = cents + 1");
+    const exported = tasksOf(deposit, { isolation: "serializable", concurrency: 8, attemptsMax: 1 });
+    await using cell = await EmbeddedCell.open();
+    await cell.produce("orders", Array(count).fill({ value: "1" }));
+    await cell.start(resolveTasks([{ name: "test", exported }]));
+    await waitUntil("all deposits", async () => (await effects()).length === count, 120_000);
+    expect((await pool.query("SELECT cents FROM account")).rows).toEqual([{ cents: count }]);
+  },
+  180_000,
+);
+
+test.each([
+  ["a run", run],
+  ["a check", ask],
+])("%s closes a connection that has stayed read-only after a failover", async (_, call) => {
+  const single = stack.adopt(new Pool({ connectionString, max: 1 }), (each) => each.end());
+  await single.query("SET default_transaction_read_only = on");
+  const tasks = tasksOf(undefined, { pool: single });
+  expect(String(await call(tasks))).toStartWith("NothingHappened");
+  expect([await run(tasks), await effects()]).toEqual([null, ["t-1"]]);
+});
+
+test("SET LOCAL in an inner transaction lasts beyond its COMMIT, but not beyond the task", async () => {
+  const single = stack.adopt(new Pool({ connectionString, max: 1 }), (each) => each.end());
+  const note = "INSERT INTO effects SELECT 'tenant ' || current_setting('app.tenant')";
+  const next: Definition["execute"] = async (_, tx) => {
+    for (const sql of ["BEGIN", "SET LOCAL app.tenant = 'a'", "COMMIT", note]) await tx.query(sql);
+  };
+  await run(tasksOf(next, { pool: single }));
+  await single.query(note);
+  expect(await effects()).toEqual(["t-1", "tenant ", "tenant a"]);
 });
 
 test("a node that does not name its group has no second effect under another name", async () => {
@@ -231,4 +333,39 @@ test("a missing table and a wrong pool are named", async () => {
   await other.end();
   for (const wrong of [undefined, connectionString, new Client({ connectionString })])
     expect(() => tasksOf(undefined, { pool: wrong as never })).toThrow("pool: expected a Pool of pg");
+});
+
+test("the sql of another client is refused at the start, also if a function returns it", async () => {
+  await using sql = new SQL(connectionString);
+  expect(() => tasksOf(undefined, { pool: sql as never })).toThrow("got the sql of postgres.js or Bun");
+  await using cell = await EmbeddedCell.open();
+  let closes = 0;
+  const start = (find: (app: { sql: unknown; typo?: unknown }) => unknown) => {
+    const exported = tasksOf(undefined, { setup: () => ({ sql }), close: () => closes++, pool: find as never });
+    return cell.start(resolveTasks([{ name: "test", exported }])).catch(String);
+  };
+  expect(await start((app) => app.sql)).toMatch(/topic orders: pool: expected .* got the sql of postgres.js/);
+  expect(await start(() => sql)).toContain("got the sql of postgres.js");
+  expect(await start((app) => app.typo)).toContain("got nothing");
+  expect(closes).toBe(3);
+});
+
+test("a pool that the program sets after the start is accepted, and tasks wait for it", async () => {
+  const tasks = tasksOf(undefined, { pool: () => undefined as never });
+  await createHandler(tasks, { secret: "s", logger: SILENT }).ready;
+  expect(await run(tasks)).toMatchObject({ name: "NothingHappened", retryAfterMs: 0 });
+});
+
+test("tasks that have lost two conflicts take turns", async () => {
+  const ids = ["a", "b", "c"];
+  let conflicts = 2 * ids.length;
+  const events: string[] = [];
+  const tasks = tasksOf(async ({ id }, tx) => {
+    if (conflicts-- > 0) await tx.query(raise("40001"));
+    events.push(id);
+    await tx.query("SELECT pg_sleep(0.01)");
+    events.push(id);
+  });
+  for (let round = 0; round < 3; round++) await Promise.all(ids.map((id) => run(tasks, { id })));
+  expect(events.join("")).toBe("aabbcc");
 });

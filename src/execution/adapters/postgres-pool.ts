@@ -1,0 +1,45 @@
+/** Tells a `Pool` of pg from what is often given in its place. */
+import type { PostgresPool } from "./postgres-transaction.ts";
+
+/** Other clients, by a property that a `Pool` lacks. They are functions or have `connect`, so they would pass for one. */
+const OTHER_CLIENTS: Readonly<Record<string, string>> = {
+  connectionParameters: "a single Client of pg",
+  unsafe: "the sql of postgres.js or Bun",
+  queryBuilder: "an instance of Knex",
+  $pool: "a database of pg-promise, whose pool is in $pool",
+  createQueryRunner: "a DataSource of TypeORM",
+  oneFirst: "a pool of Slonik",
+};
+
+/** A wrapper around a pool needs only `connect`. */
+export function isPool(given: unknown): given is PostgresPool {
+  return typeof given === "object" && given !== null && "connect" in given && otherClient(given) === undefined;
+}
+
+export function isPoolFunction(given: unknown): given is (app: unknown) => unknown {
+  return typeof given === "function" && otherClient(given) === undefined;
+}
+
+/** Never quotes, because a URL can hold a password. */
+export function describePool(given: unknown): string {
+  if (given === undefined || given === null) return "nothing";
+  return otherClient(Object(given)) ?? `a value of class ${given.constructor?.name}`;
+}
+
+function otherClient(given: object): string | undefined {
+  for (const property in OTHER_CLIENTS) if (property in given) return OTHER_CLIENTS[property];
+  return undefined;
+}
+
+/** Calls the function `pool` at the start. Returns what is wrong with its result, or null. */
+export function poolFunctionViolation(pool: (app: unknown) => unknown, app: unknown): string | null {
+  // `() => pool` can read a variable that the program sets after the start.
+  const mayComeLater = pool.length === 0;
+  try {
+    const found = pool(app);
+    if (isPool(found) || (mayComeLater && (found === undefined || found === null))) return null;
+    return `pool: expected it to return a Pool of pg, got ${describePool(found)}`;
+  } catch (error) {
+    return mayComeLater ? null : `pool: expected it to return a Pool of pg, but it threw ${String(error)}`;
+  }
+}
