@@ -96,8 +96,9 @@ describe("the answer to a POST", () => {
         ...(waits
           ? { "nothing happened, 7000 ms": [401, 403, 421, 425, 429, 503] }
           : { "nothing happened, 0 ms": [401, 403, 421, 425, 429] }),
+        "unknown, 0 ms": [409],
         dead: [400, 402, 404, 405, 407, 410, 413, 422, 451, 499],
-        unknown: [300, 301, 302, 303, 304, 307, 308, 408, 409, 500, 501, 502, ...(waits ? [] : [503]), 504, 599],
+        unknown: [300, 301, 302, 303, 304, 307, 308, 408, 500, 501, 502, ...(waits ? [] : [503]), 504, 599],
       });
     }
     expect(service.requests).toHaveLength(2 * statuses.length);
@@ -385,6 +386,62 @@ describe("the check", () => {
     ];
     for (const text of useless) expect(await answerTo(text)).toStartWith("no answer: GET ");
   });
+});
+
+describe("behind round robin", () => {
+  /** Runs the task as a node does, with a check after each POST. Returns the requests; only instance 0 is broken. */
+  async function requestsUntilDone(instances: number, brokenCheck: string | null): Promise<string> {
+    const seen: string[] = [];
+    using service = await rawService(({ method }) => {
+      const instance = seen.length % instances;
+      seen.push(`${method} ${instance}`);
+      if (instance > 0) return reply(200, "not-executed");
+      return method === "POST" ? reply(500) : brokenCheck;
+    });
+    const tasks = tasksAt(service.url, { check: service.url });
+    for (let posts = 0; posts < 5 && (await attempt(tasks)).end !== "done"; posts++) {
+      const answer = await check(tasks);
+      if (answer !== "not-executed") return `${seen.join(", ")}: ${answer}`;
+    }
+    return seen.join(", ");
+  }
+
+  test.each([
+    ["agrees", reply(200, "not-executed")],
+    ["fails", reply(502)],
+    ["is silent", null],
+  ])("the third POST reaches the other instance, if the second check %s", async (_, answer) => {
+    expect(await requestsUntilDone(2, answer)).toBe("POST 0, GET 1, POST 0, GET 1, GET 0, POST 1");
+  });
+
+  test("with three instances, the second POST does", async () => {
+    expect(await requestsUntilDone(3, null)).toBe("POST 0, GET 1, POST 2");
+  });
+
+  test("a second check that knows better overrules the first", async () => {
+    expect(await requestsUntilDone(2, reply(200, "executed"))).toEndWith("GET 1, GET 0: executed");
+    expect(await requestsUntilDone(2, reply(409))).toMatch(/GET 1, GET 0: no answer: .* got 409$/);
+  });
+
+  test("a closing instance does not get each POST while the open one gets each probe", async () => {
+    const closing = reply(503, "", ["Retry-After: 1", "Vouch-Closing: a"]);
+    let count = 0;
+    using service = await rawService(() => (count++ % 2 === 0 ? closing : reply(200)));
+    const tasks = tasksAt(service.url);
+    for (let i = 0; i < 3; i++) await attempt(tasks);
+    expect(service.requests.map(({ method }) => method)).toEqual(["POST", "GET", "POST", "POST"]);
+  });
+});
+
+test("after a closing handler has answered, only probes are sent until an open one answers", async () => {
+  const closing = (status: number) => reply(status, "", ["Vouch-Closing: a"]);
+  const answers = [closing(200), closing(400), null, reply(502), reply(400), reply(200), reply(200)];
+  using service = await rawService((_, socket) => answers.shift() ?? socket.resetAndDestroy());
+  const tasks = tasksAt(service.url);
+  const ends: string[] = [];
+  while (answers.length > 0) ends.push((await attempt(tasks)).end);
+  expect(ends).toEqual(["done", ...Array(3).fill("nothing happened"), "done", "done"]);
+  expect(service.requests.map(({ method }) => method).join(" ")).toBe("POST GET GET GET GET POST POST");
 });
 
 test("examples/python speaks the protocol, and refuses a request that comes after a newer check", async () => {

@@ -10,6 +10,7 @@ import {
   isNothingHappened,
   NothingHappened,
   OutcomeUnknown,
+  refusedInDoubt,
   Snooze,
   snoozeMsOf,
   troubleOf,
@@ -76,7 +77,9 @@ export function errorOfAnswer(response: Response, message: string): Error {
   if (PASSING_STATUSES.has(status))
     return new NothingHappened(message, { retryAfterMs: retryAfterIn(response.headers) ?? 0 });
   if (ROUTE_STATUSES.has(status)) return failedAtService(message);
-  if (status >= 400 && status < 500 && status !== 408 && status !== 409) return new FailedForGood(message);
+  // An earlier request may still be at work. That is no fault of this attempt, but only the check can tell how it ends.
+  if (status === 409) return refusedInDoubt(Object.assign(new OutcomeUnknown(message), { status }), 0);
+  if (status >= 400 && status < 500 && status !== 408) return new FailedForGood(message);
   return Object.assign(new OutcomeUnknown(message), { status }); // the status tells an outage
 }
 

@@ -9,6 +9,9 @@ export type HeaderValues = Readonly<Record<string, string>>;
 export type HttpHeaders<T = unknown> =
   HeaderValues | ((task: Task<T>, context: TaskContext) => HeaderValues | PromiseLike<HeaderValues>);
 
+/** A `createHandler` that is closing sets this header of each answer to a random id of its own. */
+export const CLOSING_HEADER = "vouch-closing";
+
 /** A column of 255 characters is common. If it cut a longer key, two tasks could share one. */
 const KEY_LENGTH_MAX = 255;
 const NODE_KEYS = ["filter", "taskId", "order", "limits", "schedules"] as const;

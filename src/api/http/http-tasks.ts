@@ -51,7 +51,11 @@ export function httpTasks(definition: HttpTaskDefinition): TaskDefinition {
 
   // A service can close an idle connection just when a request is sent. That attempt ends unknown, which costs little
   // only if there is a check.
-  const service = new Service(headers, { reusesConnections: check !== undefined, nodeKeys: nodeKeysOf(rest) });
+  const service = new Service(headers, {
+    reusesConnections: check !== undefined,
+    nodeKeys: nodeKeysOf(rest),
+    checkTimeoutMs: rest.checkTimeoutMs,
+  });
   const executeUrl = new URL(execute);
   const checkUrl = check === undefined ? null : new URL(check);
   const needsPayload = rest.decode !== undefined || rest.schema !== undefined; // else the value can have any format

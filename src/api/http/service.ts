@@ -1,9 +1,10 @@
-/** Sends the two requests. Each call sends one request: nothing is repeated here, and no redirect is followed. */
+/** Sends the requests to a service. No POST is repeated here, and no redirect is followed. */
 import { randomUUID } from "node:crypto";
 import type { CheckAnswer } from "../../core/protocol/events.ts";
 import type { Task, TaskContext } from "../define.ts";
-import { isFailedForGood, NothingHappened } from "../outcome-errors.ts";
+import { isFailedForGood, isNothingHappened, NothingHappened } from "../outcome-errors.ts";
 import { type Body, bodyOf, checkAnswerOf, errorOfAnswer, errorOfRequest, quoteOf } from "./answers.ts";
+import { ClosingWatch } from "./closing-watch.ts";
 import {
   contentTypeOf,
   headerViolations,
@@ -13,9 +14,13 @@ import {
   runHeaderOf,
   sharedHeaders,
 } from "./headers.ts";
+import { Lockstep } from "./lockstep.ts";
 
 /** How long the body of an attempt's answer may take. The status has decided by then. */
 const BODY_MS = 1_000;
+/** How long a second check may take: it can reach an instance that answers nothing. */
+const SECOND_CHECK_MS = 1_000;
+const CLOSED_PAUSE_MS = 1_000;
 const NO_SECRETS = /^(?:accept|content-type|user-agent)$/i;
 
 interface Outgoing {
@@ -28,27 +33,62 @@ interface Outgoing {
 interface ServiceOptions {
   readonly reusesConnections: boolean;
   readonly nodeKeys: readonly string[];
+  readonly checkTimeoutMs: number | undefined;
+}
+
+interface CheckResponse {
+  readonly status: number;
+  /** An error if the response is no answer. */
+  readonly answer: CheckAnswer | Error;
 }
 
 export class Service<T> {
   readonly #headers: HttpHeaders<T>;
   readonly #reusesConnections: boolean;
   readonly #nodeKeys: readonly string[];
+  readonly #secondCheckMs: number;
+  readonly #closing = new ClosingWatch();
+  readonly #lockstep = new Lockstep();
 
-  constructor(headers: HttpHeaders<T>, { reusesConnections, nodeKeys }: ServiceOptions) {
+  constructor(headers: HttpHeaders<T>, { reusesConnections, nodeKeys, checkTimeoutMs = Infinity }: ServiceOptions) {
+    this.#secondCheckMs = Math.min(SECOND_CHECK_MS, Math.ceil(checkTimeoutMs / 4));
     this.#nodeKeys = nodeKeys;
     this.#headers = headers;
     this.#reusesConnections = reusesConnections;
   }
 
   async execute(url: URL, task: Task<T>, context: TaskContext): Promise<void> {
-    const own = await this.#ownHeaders(task, context);
+    try {
+      await this.#post(url, task, context);
+      this.#lockstep.forget(task.reference);
+    } catch (thrown) {
+      if (!isNothingHappened(thrown)) this.#lockstep.postEndedInDoubt(task.reference);
+      throw thrown;
+    }
+  }
+
+  async check(url: URL, task: Task<T>, context: TaskContext): Promise<CheckAnswer> {
+    let { answer } = await this.#ask(url, task, context, context.signal);
+    if (answer === "not-executed" && this.#lockstep.needsSecondCheck(task.reference))
+      answer = await this.#askAgain(url, task, context);
+    if (answer instanceof Error) throw answer;
+    if (answer === "executed") this.#lockstep.forget(task.reference);
+    return answer;
+  }
+
+  async #post(url: URL, task: Task<T>, context: TaskContext): Promise<void> {
+    let own = await this.#ownHeaders(task, context);
+    if (this.#closing.needsProbe) {
+      await this.#probe(url, own, context.signal);
+      own = await this.#ownHeaders(task, context);
+    }
     const headers = sharedHeaders(task, context, own);
     headers.set("vouch-run", runHeaderOf(task, context, this.#nodeKeys));
     headers.set("idempotency-key", idempotencyKeyOf(task.reference));
     if (!headers.has("content-type")) headers.set("content-type", contentTypeOf(task));
     // Bun repeats a PUT by itself when a reused connection breaks, but never a POST.
     const response = await this.#send(url, { method: "POST", headers, body: task.value, signal: context.signal });
+    this.#closing.notice(response);
     if (response.ok) {
       // The task is done, whatever becomes of the body. Reading it frees the connection.
       if (response.headers.get("content-length") !== "0") void bodyOf(response, BODY_MS);
@@ -58,8 +98,41 @@ export class Service<T> {
     throw errorOfAnswer(response, `${requestText("POST", url)} answered ${answer}`);
   }
 
+  /** A GET without a key, which `createHandler` refuses. @throws NothingHappened unless the service is open again */
+  async #probe(url: URL, own: HeaderValues, signal: AbortSignal): Promise<void> {
+    const send = async (): Promise<Response> => {
+      const headers = new Headers(own);
+      headers.set("cache-control", "no-store, no-cache");
+      const response = await this.#send(url, { method: "GET", headers, body: null, signal });
+      void bodyOf(response, BODY_MS);
+      return response;
+    };
+    if (await this.#closing.probe(send).catch(() => false)) return;
+    const message = `${requestText("POST", url)} was not sent: its handler was closed, and no new one has answered`;
+    throw new NothingHappened(message, { retryAfterMs: CLOSED_PAUSE_MS });
+  }
+
+  /**
+   * The first check has said "not-executed". This one may reach the instance that had the POST, so it counts if it knows
+   * better: with another answer, or with a 409 while the task still runs there. If it merely fails, the first one stands.
+   */
+  async #askAgain(url: URL, task: Task<T>, context: TaskContext): Promise<CheckAnswer | Error> {
+    const controller = new AbortController();
+    const abort = (): void => controller.abort();
+    const timer = setTimeout(abort, this.#secondCheckMs);
+    context.signal.addEventListener("abort", abort);
+    const second = await this.#ask(url, task, context, controller.signal).catch(() => null);
+    clearTimeout(timer);
+    context.signal.removeEventListener("abort", abort);
+    // Otherwise a check whose time limit is too short for both requests would never answer.
+    if (context.signal.aborted) this.#lockstep.forget(task.reference);
+    context.signal.throwIfAborted();
+    if (second === null || (second.answer instanceof Error && second.status !== 409)) return "not-executed";
+    return second.answer;
+  }
+
   /** The key is no header here: a layer that replays answers by `Idempotency-Key` would mix up the two requests. */
-  async check(url: URL, task: Task<T>, context: TaskContext): Promise<CheckAnswer> {
+  async #ask(url: URL, task: Task<T>, context: TaskContext, signal: AbortSignal): Promise<CheckResponse> {
     const own = await this.#ownHeaders(task, context);
     const headers = sharedHeaders(task, context, own);
     headers.set("vouch-run", runHeaderOf(task, context, this.#nodeKeys));
@@ -67,12 +140,14 @@ export class Service<T> {
     const asked = new URL(url);
     asked.searchParams.set("idempotency_key", idempotencyKeyOf(task.reference));
     asked.searchParams.set("nonce", randomUUID()); // an old "not-executed" from a cache would run the task twice
-    const response = await this.#send(asked, { method: "GET", headers, body: null, signal: context.signal });
-    const body = await bodyOf(response, response.status === 200 ? null : BODY_MS);
-    const answer = checkAnswerOf(response.status, body);
-    if (answer !== null) return answer;
+    const response = await this.#send(asked, { method: "GET", headers, body: null, signal });
+    const { status } = response;
+    const body = await bodyOf(response, status === 200 ? null : BODY_MS);
+    const answer = checkAnswerOf(status, body);
+    if (answer !== null) return { status, answer };
     const came = answerText(response, body, secretsOf(url, own));
-    throw new Error(`${requestText("GET", url)}: expected 200 with executed, not-executed or unknown, got ${came}`);
+    const message = `${requestText("GET", url)}: expected 200 with executed, not-executed or unknown, got ${came}`;
+    return { status, answer: new Error(message) };
   }
 
   async #ownHeaders(task: Task<T>, context: TaskContext): Promise<HeaderValues> {

@@ -1,12 +1,14 @@
 /** The exports of "vouch/http": the service's side of `httpTasks`. They use nothing that Node.js 18 lacks. */
-import { createHash, timingSafeEqual } from "node:crypto";
+import { createHash, randomUUID, timingSafeEqual } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { setTimeout as sleep } from "node:timers/promises";
 import { type CloseApps, openApps } from "../../api/apps.ts";
 import type { SendingContext, TaskDefinition, TaskLogger, Tasks, TaskType } from "../../api/define.ts";
 import { type Answer, answerOfError } from "../../api/http/answers.ts";
-import { nodeKeysOf } from "../../api/http/headers.ts";
+import { CLOSING_HEADER, nodeKeysOf } from "../../api/http/headers.ts";
 import { ConfigurationError, summarizeError } from "../../support/errors.ts";
-import { resolveTasks } from "../../tasks/resolve.ts";
+import { nextTurn } from "../../support/waiting.ts";
+import { resolveTasks, SENDS_BEFORE_EFFECT } from "../../tasks/resolve.ts";
 import { failureOf } from "../returned.ts";
 import { type Call, callOf, checkedTask, postedTask } from "./http-request.ts";
 
@@ -22,7 +24,7 @@ export interface Handler {
   (request: object, response: object): Promise<void>;
   /** Resolves when each `setup` has run, or rejects with its error. Requests wait for it. */
   readonly ready: Promise<void>;
-  /** Refuses new requests, waits for those that have begun, and calls each `close`. */
+  /** Refuses new requests, waits for those that have begun and for the nodes to stop sending, and calls each `close`. */
   readonly close: () => Promise<void>;
 }
 
@@ -38,6 +40,23 @@ const NOT_OPEN: Answer = {
   text: "the handler is closed, or its setup has failed",
   headers: { "retry-after": "1" },
 };
+/** The keys of a definition that a handler applies itself, and `onUnknown`, which no definition can leave out. */
+const OWN_KEYS: ReadonlySet<string> = new Set([
+  "topic",
+  "setup",
+  "close",
+  "decode",
+  "schema",
+  "execute",
+  "check",
+  "handlerTimeoutMs",
+  "checkTimeoutMs",
+  "onUnknown",
+]);
+/** After this time without a POST, none is on its way: each busy node has learnt that the handler closes. */
+const QUIET_MS = 500;
+/** A node before 0.4.0 keeps sending. */
+const QUIET_WAIT_MAX_MS = 3_000;
 const NO_SEND = "context.send needs a node; under createHandler, use a client and an id made from task.reference";
 
 /** The POSTs and checks that run in this process, under any handler, by their task's reference. */
@@ -62,7 +81,9 @@ class TaskServer {
   readonly #secretHash: Buffer;
   readonly #log: TaskLogger;
   readonly #underWay = new Set<Promise<void>>();
+  readonly #id = randomUUID();
   #isClosed = false;
+  #lastPostAt = -Infinity;
 
   constructor(tasks: Tasks, { secret, logger = console }: Partial<HandlerOptions> = {}) {
     if (typeof secret !== "string" || !/^[!-~]+$/.test(secret.trim())) {
@@ -73,6 +94,7 @@ class TaskServer {
     this.#definitions = [tasks].flat();
     this.#secretHash = sha256(secret.trim());
     this.#log = logger;
+    for (const definition of this.#definitions) warnOfIgnoredKeys(definition, logger);
     this.opened = openApps(this.#types, {
       warn: (message) => logger.warn(message),
       onCloseError: (error) => logger.error(error.message, error),
@@ -92,6 +114,18 @@ class TaskServer {
       (closeApps) => closeApps(),
       () => undefined,
     );
+    await this.#waitForQuiet();
+  }
+
+  /** The process may end right after `close`, which would reset a POST that has just arrived. See `ClosingWatch`. */
+  async #waitForQuiet(): Promise<void> {
+    const endAt = performance.now() + QUIET_WAIT_MAX_MS;
+    for (;;) {
+      const waitMs = Math.min(this.#lastPostAt + QUIET_MS, endAt) - performance.now();
+      if (waitMs <= 0) return;
+      await sleep(waitMs);
+      await nextTurn(); // reads the requests that came while the process stood still
+    }
   }
 
   async #handle(given: Wrapper<IncomingMessage>, reply: Wrapper<ServerResponse>): Promise<void> {
@@ -105,11 +139,13 @@ class TaskServer {
     const call = this.#refusalOf(request) ?? callOf(request, given);
     const { status, text, headers } = "status" in call ? call : await this.#answer(call, controller);
     response.off("close", hangUp);
+    if (request.method === "POST") this.#lastPostAt = performance.now();
     if (response.headersSent) return; // by the framework's own time-out
     response.writeHead(status, {
       "content-type": "text/plain; charset=utf-8",
       "content-length": Buffer.byteLength(text),
       "cache-control": "no-store",
+      ...(this.#isClosed && { [CLOSING_HEADER]: this.#id }),
       ...headers,
     });
     response.end(text);
@@ -172,6 +208,20 @@ class TaskServer {
       if (calls.size === 0) running.delete(call.reference);
     }
   }
+}
+
+function warnOfIgnoredKeys(definition: TaskDefinition, log: TaskLogger): void {
+  // `postgresTasks` adds this default itself.
+  const isDefault = (key: string, value: unknown): boolean =>
+    key === "effectSettleMs" && value === 0 && SENDS_BEFORE_EFFECT in definition;
+  const keys = Object.entries(definition)
+    .filter(([key, value]) => value !== undefined && !OWN_KEYS.has(key) && !isDefault(key, value))
+    .map(([key]) => key);
+  if (keys.length === 0) return;
+  log.warn(
+    `createHandler: topic ${definition.topic}: ${keys.join(", ")} ${keys.length === 1 ? "has" : "have"} no effect here: ` +
+      "only the node's httpTasks and its flags count",
+  );
 }
 
 function mayShareCell({ context: one }: Call, { context: other }: Call): boolean {

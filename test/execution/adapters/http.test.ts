@@ -6,7 +6,11 @@ import { judgementOf } from "../../../src/api/outcome-errors.ts";
 import { FailedForGood, httpTasks, NothingHappened, OutcomeUnknown, Snooze } from "../../../src/definitions.ts";
 import type { AppContext, TaskDefinition } from "../../../src/definitions.ts";
 import { createHandler } from "../../../src/execution/adapters/http.ts";
-import { startProcess, waitUntil } from "../../support/servers/processes.ts";
+import { postgresTasks } from "../../../src/execution/adapters/postgres.ts";
+import { resolveTasks } from "../../../src/tasks/resolve.ts";
+import { rawService, reply } from "../../api/raw-service.ts";
+import { EmbeddedCell } from "../../support/embedded-cell.ts";
+import { freePort, startProcess, waitUntil } from "../../support/servers/processes.ts";
 import { ask, callOf, type Given, listen, postAsRelease, run, SILENT } from "./support.ts";
 
 const secret = "a-secret-of-this-test";
@@ -174,4 +178,57 @@ test("Express and Fastify serve it in Node.js, before and behind their body pars
     hangUp.abort();
     await waitUntil("the abort", async () => (await ask(node, { id: url })) === "executed", 30_000, 5);
   }
+}, 120_000);
+
+test("a warning names each key that only a node applies", () => {
+  const warningsOf = (tasks: TaskDefinition): string[] => {
+    const warnings: string[] = [];
+    createHandler(tasks, { secret, logger: { ...SILENT, warn: (message) => void warnings.push(message) } });
+    return warnings;
+  };
+  expect(warningsOf({ ...base, concurrency: 5, attemptsMax: 2, deadTopic: "dead", handlerTimeoutMs: 9 })).toEqual([
+    expect.stringMatching(/topic orders: concurrency, attemptsMax, deadTopic have no effect here/),
+  ]);
+  expect(warningsOf({ ...base, checkTimeoutMs: 9, setup() {}, concurrency: undefined })).toEqual([]);
+  const inPostgres = { ...base, pool: () => undefined as never };
+  expect(warningsOf(postgresTasks(inPostgres))).toEqual([]);
+  expect(warningsOf(postgresTasks({ ...inPostgres, effectSettleMs: 9 }))[0]).toContain("effectSettleMs has no effect");
+});
+
+test("in a node, a 409 uses no attempt, and the check is asked before each POST", async () => {
+  const seen: string[] = [];
+  using service = await rawService(({ method }) => {
+    seen.push(method);
+    return method === "GET" ? reply(200, "not-executed") : reply(seen.length < 4 ? 409 : 200);
+  });
+  await using cell = await EmbeddedCell.open();
+  await cell.produce("orders", [{ value: "1", headers: [["task-id", "o-1"]] }]);
+  const exported = nodeSide(service.url, { attemptsMax: 1, effectSettleMs: 0, retryBackoffMs: 1 });
+  const node = await cell.start(resolveTasks([{ name: "test", exported }]));
+  const end = async () => (await node.task("o-1")).journal.ends[0]?.outcome;
+  await waitUntil("its end", async () => (await end()) !== undefined, 30_000);
+  expect([await end(), seen.join(" ")]).toEqual(["executed", "POST GET POST GET GET POST"]);
+}, 60_000);
+
+test("a clean restart of the service under a backlog parks no task", async () => {
+  const port = await freePort();
+  const command = [process.execPath, `${import.meta.dir}/closing-service.mjs`, secret, String(port)];
+  await using cell = await EmbeddedCell.open();
+  await cell.produce("orders", Array(5_000).fill({ value: "1" }));
+  const { execute, ...rest } = nodeSide(`http://127.0.0.1:${port}`, { check: undefined, concurrency: 20 });
+  const ends = new Set<string>();
+  const watched: TaskDefinition["execute"] = async (...call) => {
+    try {
+      await execute(...call);
+    } catch (thrown) {
+      ends.add((thrown as Error).name);
+      throw thrown;
+    }
+  };
+  await cell.start(resolveTasks([{ name: "test", exported: { ...rest, execute: watched } }]));
+  for (let round = 0; round < 2; round++) {
+    await using service = startProcess("service", command);
+    expect(await service.exited).toBe(0);
+  }
+  expect(ends).toEqual(new Set(["NothingHappened"]));
 }, 120_000);
