@@ -35,6 +35,8 @@ export class Context {
   readonly counters: NodeCounters = newCounters();
   /** By topic number. A topic that another node adds later has no handler here, and no entry. */
   readonly topicCounters: readonly TopicCounters[];
+  /** By topic number: the part of `dropped` that had ended before, and that Kafka has delivered again. */
+  readonly redelivered: number[];
   readonly settled: DoubtsSettled = newSettled();
   readonly tasksDropped: TasksDropped = newDropped();
   readonly verdictTimes = new Histogram(VERDICT_BOUNDS_MS);
@@ -47,6 +49,7 @@ export class Context {
     this.settings = settings;
     this.topics = [...settings.topics];
     this.topicCounters = settings.topics.map(newTopicCounters);
+    this.redelivered = settings.topics.map(() => 0);
     this.incarnation = incarnationOf(settings.nodeId, settings.bootId);
     this.random = random;
     this.now = now;
@@ -106,6 +109,7 @@ export class Context {
 
   dropped(partitionId: PartitionId, offset: number, reason: DropReason, first: FirstRun | null = null): void {
     this.tasksDropped[reason]++;
+    if (reason === "redelivered") this.redelivered[topicIndexOf(partitionId)]!++;
     if (reason === "redelivered" || reason === "filtered" || reason === "cancelled") return; // no news for the log
     const last = this.effects.at(-1);
     if (last?.type === "dropped" && last.partitionId === partitionId && last.reason === reason) {

@@ -14,6 +14,8 @@ export interface TopicStatus {
   readonly failedAttempts: number;
   readonly executed: number;
   readonly dropped: number;
+  /** The part of `dropped` that had ended before, and that Kafka has delivered again. Nodes of older releases lack it. */
+  readonly redelivered?: number;
   readonly dead: number;
   readonly parked: number;
   readonly running: number;
@@ -74,6 +76,7 @@ export function coreTopics({ ctx, member: { state } }: NodeCore): CoreTopic[] {
       failedAttempts: failedAttempts + unknownEnds,
       executed,
       dropped,
+      redelivered: ctx.redelivered[number]!,
       dead,
       parked,
       running,

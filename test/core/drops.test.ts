@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { Phase, Verdict } from "../../src/core/protocol/messages.ts";
 import type { TopicSettings } from "../../src/core/protocol/settings.ts";
 import { dropText } from "../../src/inspect/drop-text.ts";
+import { coreTopics } from "../../src/inspect/topic-status.ts";
 import { OneLeader } from "./one-leader.ts";
 import { metadataOf, OneMember } from "./one-member.ts";
 import { claimOf, doubtsOf, factsOf } from "./support.ts";
@@ -39,6 +40,7 @@ test("duplicates of executed tasks are dropped, logged and counted", () => {
   const member = doubted(Verdict.duplicate);
   expect(told(member)).toEqual([[0, "duplicate", [0, 1, 2]]]);
   expect(member.core.ctx.tasksDropped.duplicate).toBe(3);
+  expect(coreTopics(member.core)).toMatchObject([{ dropped: 3, redelivered: 0 }]);
 });
 
 test("a task whose check says that it was executed is dropped, logged and counted", () => {
@@ -53,6 +55,7 @@ test("a finished record that Kafka delivers again is counted, and not logged", (
   for (const verdict of [Verdict.executed, Verdict.committed]) {
     const member = doubted(verdict);
     expect([told(member), member.core.ctx.tasksDropped.redelivered]).toEqual([[], 3]);
+    expect(coreTopics(member.core)).toMatchObject([{ dropped: 3, redelivered: 3 }]);
   }
   const bitmap = new OneMember()
     .own({ committed: 10, metadata: metadataOf({ position: 10, finals: Uint8Array.of(0b110) }) })

@@ -15,6 +15,12 @@ export function topicRows(node: NodeStatus): MetricRow[] {
       ...OUTCOMES.map((outcome) =>
         counter("vouch_topic_tasks_total", "Tasks by topic and outcome", status[outcome], { topic, outcome }),
       ),
+      counter(
+        "vouch_topic_redelivered_total",
+        "Finished records that Kafka delivered again. They count as dropped: subtract them from a throughput",
+        status.redelivered ?? 0,
+        labels,
+      ),
       counter("vouch_topic_attempts_total", "Attempts that started", status.started, labels),
       counter(
         "vouch_topic_attempts_failed_total",

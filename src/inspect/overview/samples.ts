@@ -10,7 +10,7 @@ export const KEPT_MS = 3_600_000;
 
 export interface TopicSample {
   readonly topic: string;
-  /** Tasks that were executed or dropped, or are dead or parked. */
+  /** Tasks that were executed or dropped, or are dead or parked. A redelivered record has counted before. */
   readonly ended: number;
   readonly executed: number;
   /** A node of an older release tells neither. */
@@ -47,6 +47,7 @@ export interface Reading {
 }
 
 interface TopicReading extends Omit<Required<TopicSample>, "topic" | "fall"> {
+  /** With the redelivered records that have left it: their leaving is no progress. */
   readonly backlog: number;
   /** Changes when the node gets or loses a partition of the topic. */
   readonly share: string;
@@ -57,11 +58,13 @@ export function readingOf(
   cpuMs: number,
 ): Reading {
   const owned = Map.groupBy(core.partitions, ({ pid: partitionId }) => topics[topicIndexOf(partitionId)]);
-  const readings = topicStatus.map(({ topic, executed, dropped, dead, parked, failedAttempts, backlog }) => {
+  const readings = topicStatus.map((status) => {
+    const { topic, executed, dropped, redelivered = 0, dead, parked, failedAttempts } = status;
     const share = (owned.get(topic) ?? []).map(({ pid: partitionId }) => partitionId).sort((a, b) => a - b);
-    const ended = executed + dropped + dead + parked;
+    const ended = executed + dropped - redelivered + dead + parked;
     const moved = entryOf(keyBacklogs, topic);
-    const due = { backlog: backlog + (moved ?? 0), share: `${share.join()}${moved === undefined ? "" : " later"}` };
+    const backlog = status.backlog + (moved ?? 0) + redelivered;
+    const due = { backlog, share: `${share.join()}${moved === undefined ? "" : " later"}` };
     return [topic, { ended, executed, dead, parked, failed: failedAttempts, ...due }] as const;
   });
   return { atMs: Math.round(uptimeMs), cpuMs, topics: new Map(readings) };

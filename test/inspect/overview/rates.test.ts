@@ -134,3 +134,14 @@ test("the backlog of a key counts, although it waits in .later and on another no
     { text: expect.stringContaining("20,000 tasks left"), advice: expect.stringContaining("limits.perKey") },
   ]);
 });
+
+test("redelivered records are no throughput, and their leaving promises no end of the backlog", () => {
+  const node = new FakeNode("n1");
+  node.backlog = 3_500;
+  node.run(20);
+  node.backlog = 500;
+  node.topic = { dropped: 3_002, redelivered: 3_000 };
+  const { sentence, topics } = overview([node.run(20)]);
+  expect(sentence).toBe("All well: 1 node, 2 tasks per minute");
+  expect(topics).toMatchObject([{ perMinute: 2, doneInMs: null, curve: { ended: [0, 0, 12, 0] } }]);
+});
