@@ -211,7 +211,10 @@ export class Runner implements AsyncDisposable {
     const target = maker.type[`${kind}Topic`];
     const taskId = maker.idOf(record);
     const journalEnd = kind === "later" ? this.#options.journalEndOf(partitionId, offset) : -1;
-    if (kind === "later" && effect.runs !== undefined) this.#options.notes.moves(effect, effect.runs);
+    const waiting = kind === "later" ? waitingOf(record, effect, this.#options.cellMs()) : null;
+    const isReschedule = record instanceof DueRecord && record.decision?.action === "reschedule";
+    const why = waiting && this.#options.notes.moves({ ...effect, dueAtMs: waiting.dueAtMs, isReschedule });
+    const error = this.#failures.errorOf(partitionId, offset) ?? (record instanceof DueRecord ? record.error : null);
     this.#writer.add({
       ...(journalEnd >= 0 && { checked: checkedHeader(this.#options.dedupEpoch, journalEnd) }),
       kind,
@@ -223,14 +226,15 @@ export class Runner implements AsyncDisposable {
       taskId: typeof taskId === "string" ? taskId : null,
       reason,
       attempts,
-      error: this.#failures.errorOf(partitionId, offset) ?? (record instanceof DueRecord ? record.error : null),
+      // The error of an earlier attempt would pass for the reason why a snoozed task waits.
+      error: why === "snooze" ? null : error,
       conflict: conflict === null ? null : conflictHeaders(this.#attempts.typeOf(conflict.partitionId).topic, conflict),
       dedupEpoch: kind === "later" && record instanceof DueRecord ? record.dedupEpoch : this.#options.dedupEpoch,
       firstEpoch: firstEpochOf(record, topic, this.#options),
       group: this.#options.group,
       parked: parkedOf(effect, record, maker.type, this.#options),
       keepsTime: !this.#options.topicsWithTimeRetention.has(target),
-      waiting: kind === "later" ? waitingOf(record, effect, this.#options.cellMs()) : null,
+      waiting,
     });
   }
 

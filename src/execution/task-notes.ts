@@ -1,9 +1,17 @@
 /**
- * Keeps the failed runs, the checks and the follow-ups of tasks until the journal takes them with their rows. A task
- * that has none of these gets no entry.
+ * Keeps the failed runs, the checks, the follow-ups and the reasons for moves of tasks until the journal takes them with
+ * their rows. A task that has none of these gets no entry.
  */
 import { PlaceMap } from "../core/collections/place-map.ts";
-import type { NotedCall, NotedSend, RowNote, Runs } from "../core/protocol/runs.ts";
+import type { EffectOf } from "../core/protocol/effects.ts";
+import {
+  type MoveReason,
+  NO_RUNS,
+  type NotedCall,
+  type NotedMove,
+  type NotedSend,
+  type RowNote,
+} from "../core/protocol/runs.ts";
 import type { PartitionId } from "../core/protocol/identity.ts";
 import { offsetAt } from "../core/protocol/offsets.ts";
 import type { JournalRows } from "../core/protocol/rows.ts";
@@ -16,9 +24,9 @@ const CALLS_MAX = 20;
 const SENT_MAX = 20;
 const ID_LENGTH_MAX = 256;
 const ERROR_LENGTH_MAX = 200;
-/** A task can move to `<topic>.later` any number of times. After so many calls, only its last row gets a note. */
+/** A task can move to `<topic>.later` any number of times. After so many calls, only its last row gets them. */
 const MOVED_CALLS_MAX = 40;
-/** Calls and follow-ups of all tasks. Beyond this, the oldest notes are dropped. */
+/** Calls, follow-ups and moves of all tasks. Beyond this, the oldest notes are dropped. */
 const ENTRIES_MAX = 50_000;
 
 interface Draft extends RowNote {
@@ -27,6 +35,7 @@ interface Draft extends RowNote {
   calls?: NotedCall[];
   sent?: NotedSend[];
   sentMore?: true;
+  moved?: NotedMove;
 }
 
 /** What `followUpId` has made an id from. */
@@ -36,6 +45,11 @@ interface IdSource {
 }
 
 type Task = Pick<Attempt, "partitionId" | "offset">;
+
+export interface Move extends Task, Pick<EffectOf<"set-aside">, "attempts" | "excuses" | "isBacklog" | "runs"> {
+  readonly dueAtMs: number;
+  readonly isReschedule: boolean;
+}
 
 export class TaskNotes {
   readonly #hashesIds: boolean;
@@ -74,8 +88,20 @@ export class TaskNotes {
     }
   }
 
-  moves({ partitionId, offset }: Task, { count, checkedNotExecuted, checkedUnknown }: Runs): void {
+  /** Notes why the task moves to `<topic>.later`, and returns that reason. */
+  moves(move: Move): MoveReason | undefined {
+    const { partitionId, offset, dueAtMs } = move;
+    const { count, checkedNotExecuted, checkedUnknown } = move.runs ?? NO_RUNS;
+    const { calls, moved } = this.of(partitionId, offset) ?? {};
+    // A failed write is repeated, and then the calls may be gone.
+    const reason = (calls === undefined ? moved?.[0] : undefined) ?? moveReason(move, calls?.at(-1));
     if (count + checkedNotExecuted + checkedUnknown > MOVED_CALLS_MAX) this.#remove(partitionId, offset);
+    if (reason === undefined) return undefined;
+    const note = this.#draftOf(move);
+    const isNew = note.moved === undefined;
+    note.moved = reason === "key" ? [reason] : [reason, Math.ceil(dueAtMs)];
+    if (isNew) this.#added();
+    return reason;
   }
 
   of(partitionId: PartitionId, offset: number): RowNote | undefined {
@@ -122,14 +148,32 @@ export class TaskNotes {
     if (note === undefined) return undefined;
     this.#notes.delete(partitionId, offset);
     this.#oldestFirst.delete(note);
-    this.#entries -= (note.calls?.length ?? 0) + (note.sent?.length ?? 0);
+    this.#entries -= (note.calls?.length ?? 0) + (note.sent?.length ?? 0) + (note.moved === undefined ? 0 : 1);
     return note;
   }
 }
 
+/** `last`: the last call since this node got the record. */
+function moveReason({ attempts, excuses, isBacklog, isReschedule }: Move, last?: NotedCall): MoveReason | undefined {
+  if (isBacklog === true) return "key";
+  if (last === undefined && isReschedule) return "reschedule";
+  if (excuses?.count === 0) return "outage";
+  if (last === undefined) return undefined;
+  const [, , attempt, result] = last;
+  if (result === "snoozed") return "snooze";
+  if (attempt === 0) return result === "none" || result === "unknown" ? "no-check-answer" : undefined;
+  // A run has the number of the attempt that it would use.
+  return attempt > attempts ? "uncounted-failure" : "failure";
+}
+
 /** Without the ids that a reader can derive, the notes of tasks that send the same follow-ups are equal. */
-function storedNote({ calls, sent, sentMore }: Draft, rowHasParentId: boolean): RowNote {
+function storedNote({ calls, sent, sentMore, moved }: Draft, rowHasParentId: boolean): RowNote {
   const stored = ([topic, id, name]: NotedSend): NotedSend =>
     rowHasParentId && name !== undefined ? [topic, "", name] : [topic, id];
-  return { ...(calls && { calls }), ...(sent && { sent: sent.map(stored) }), ...(sentMore && { sentMore }) };
+  return {
+    ...(calls && { calls }),
+    ...(sent && { sent: sent.map(stored) }),
+    ...(sentMore && { sentMore }),
+    ...(moved && { moved }),
+  };
 }

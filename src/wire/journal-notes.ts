@@ -2,7 +2,7 @@
  * The column `notes` of the journal: what a row's numbers cannot say about its task. No rule depends on it, so it is
  * decoded only when a person asks, and a note that is damaged or finds no room is left out.
  */
-import type { NotedCall, RowNote } from "../core/protocol/runs.ts";
+import { MOVE_REASONS, type NotedCall, type NotedMove, type RowNote } from "../core/protocol/runs.ts";
 import { isCount, TIME_MAX } from "./stored-value.ts";
 
 interface Line extends RowNote {
@@ -38,7 +38,9 @@ export function noteAt(column: Uint8Array | undefined, row: number): RowNote | u
 
 function lineIn(text: string): Line[] {
   try {
-    const line = JSON.parse(text) as Line;
+    const { moved, ...rest } = JSON.parse(text) as Line;
+    // A later release may have a reason that this one does not know.
+    const line: Line = isMove(moved) ? { ...rest, moved } : rest;
     const { rows, calls = [], sent = [] } = line;
     const hasRows = rows.every(([first, last]) => isCount(first) && isCount(last));
     return hasRows && calls.every(isCall) && sent.every(([to, id, name = ""]) => areStrings(to, id, name))
@@ -51,6 +53,12 @@ function lineIn(text: string): Line[] {
 
 function isCall([atMs, tookMs, attempt, result, error]: NotedCall): boolean {
   return [atMs, tookMs, attempt].every(isCount) && atMs <= TIME_MAX && areStrings(result, error);
+}
+
+function isMove(moved: NotedMove | undefined): moved is NotedMove {
+  if (!Array.isArray(moved)) return false;
+  const [reason, dueAtMs = 0] = moved as NotedMove;
+  return MOVE_REASONS.includes(reason) && isCount(dueAtMs) && dueAtMs <= TIME_MAX;
 }
 
 function areStrings(...values: readonly unknown[]): boolean {

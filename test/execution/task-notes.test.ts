@@ -19,14 +19,34 @@ test("a note keeps the first and the last runs, short errors, and each of the fi
   expect(notes.take(rowsAt([7]))).toBeNull();
 });
 
-test("a task that moves again and again gets no more notes", () => {
+const move = (count: number) => {
+  const runs = { count, checkedNotExecuted: 0, checkedUnknown: 0 };
+  return { ...task(count), attempts: 0, runs, dueAtMs: 5_000, isReschedule: false };
+};
+
+test("a task that moves again and again keeps only the reason for its move, also if the write is repeated", () => {
   const notes = new TaskNotes(false);
-  const isKept = (count: number): boolean => {
+  const hasCalls = (count: number): boolean => {
     notes.called(task(count), 1, "snoozed");
-    notes.moves(task(count), { count, checkedNotExecuted: 0, checkedUnknown: 0 });
-    return notes.of(0, count) !== undefined;
+    for (let write = 0; write < 2; write++) notes.moves(move(count));
+    return notes.of(0, count)!.calls !== undefined;
   };
-  expect([40, 41].map(isKept)).toEqual([true, false]);
+  expect([40, 41].map(hasCalls)).toEqual([true, false]);
+  expect(noteAt(packNotes(notes.take(rowsAt([41]))!), 0)).toEqual({
+    rows: [[0, 0]],
+    moved: ["snooze", 5_000],
+  } as never);
+});
+
+test.each([
+  [{}, undefined],
+  [{ isBacklog: true }, ["key"]],
+  [{ isReschedule: true }, ["reschedule", 5_000]],
+  [{ excuses: { count: 0, agoMs: 0 } }, ["outage", 5_000]],
+] as const)("a move without a run, with %j, has the reason %j", (more, moved) => {
+  const notes = new TaskNotes(false);
+  notes.moves({ ...move(1), ...more });
+  expect(notes.of(0, 1)?.moved).toEqual(moved);
 });
 
 test("of too many notes, the oldest are dropped", () => {

@@ -151,7 +151,7 @@ test("of a task's moves to `.later`, the report begins with the last one, and sa
   const answer = { ...answerOf(stage(), "owner", "order-1", null), journal };
   const report = mergeTask({ id: "order-1", topic: "" }, [{ nodeId: "owner", url: "", error: "", answer }], null);
   expect(report.records.map(({ offset }) => offset)).toEqual([4, 9, 0]);
-  expect(report.text).toContain("after a failure on owner that used no attempt (its service is down or busy");
+  expect(report.text).toEndWith("later: it was moved to tasks.later, to wait until it is due");
   expect(report.records[2]!.text).toEndWith("later: it was moved to tasks.later, to wait until it is due");
   expect(endText({ ...move(0, 0, 1_000), attempts: 1 })).toEndWith("its next attempt may wait until one succeeds");
 

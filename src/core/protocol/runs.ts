@@ -35,10 +35,25 @@ export type NotedCall = readonly [atMs: number, tookMs: number, attempt: number,
 /** A follow-up. It has a `name` if its id follows from that and its parent's id. Then the journal has "" for `id`. */
 export type NotedSend = readonly [topic: string, id: string, name?: string];
 
+/** Why a task has moved to `<topic>.later`. A task that only waits for its `run-at` has no reason. */
+export const MOVE_REASONS = [
+  "snooze",
+  "failure", // its last run has failed, and has used an attempt
+  "uncounted-failure", // its last run has failed, and has used none
+  "outage", // all tasks of its topic fail, so it saves its attempts
+  "no-check-answer",
+  "key", // it waits in the backlog of its key, and has no due time
+  "reschedule",
+] as const;
+export type MoveReason = (typeof MOVE_REASONS)[number];
+
+export type NotedMove = readonly [reason: MoveReason, dueAtMs?: number];
+
 /** The details behind `Runs`, for one row. The shell adds them to the row; the core never sees them. */
 export interface RowNote {
   readonly calls?: readonly NotedCall[];
   readonly sent?: readonly NotedSend[];
   /** The task has sent more follow-ups than `sent` has. */
   readonly sentMore?: true;
+  readonly moved?: NotedMove;
 }

@@ -2,7 +2,7 @@
 import { LATER_FROM, logPlace } from "../../core/protocol/identity.ts";
 import type { DecisionAction } from "../../core/protocol/decisions.ts";
 import { TaskOutcome } from "../../core/protocol/outcomes.ts";
-import { NO_RUNS, type Runs } from "../../core/protocol/runs.ts";
+import { type MoveReason, NO_RUNS, type Runs } from "../../core/protocol/runs.ts";
 import { escapeText, idText } from "../../support/escape.ts";
 import { ageText, counted } from "../words.ts";
 
@@ -43,6 +43,8 @@ export interface TaskEnd {
   /** Only in the rows of a person's decision: who made it, and what it asks for. */
   readonly by?: string;
   readonly action?: DecisionAction;
+  /** Why it moved to `<topic>.later`. Missing for a plain delay, and in rows of older releases. `dueAt`: null for "key". */
+  readonly moved?: { readonly reason: MoveReason; readonly dueAt: string | null };
   /** Only in the answer about one task: it moved to `<topic>.later`, and that topic has lost its record. */
   readonly isGone?: true;
 }
@@ -157,7 +159,7 @@ function outcomeText(task: TaskEnd): string {
       return `dead, parked, dropped or delayed${ELSEWHERE}`;
     case "postponed":
     case "postponedUnclear":
-      return `later${delayedText(task, tries)}: it was moved to ${letterTopic}, to wait until it is due${attempts > 0 ? SAVES_ATTEMPTS : ""}`;
+      return moveText(task, tries);
     case "hanging":
       return `later: its handler on ${node} did not end in its time; its record waits in ${letterTopic} until the handler ends`;
     case "hangEnded":
@@ -208,14 +210,32 @@ function wishText(task: TaskEnd): string {
 }
 
 const ELSEWHERE = " before this time, by a node that left no details";
-/** A row does not say why its task has moved. This reason can hold a task for much longer than its back-off (R23). */
+/** An outage can hold a task for much longer than its back-off (R23). */
 const SAVES_ATTEMPTS = "; while all tasks of the topic fail, its next attempt may wait until one succeeds";
 
-function delayedText({ attempts, partition, node }: TaskEnd, tries: string): string {
-  if (attempts > 0) return `, after ${tries}`;
-  // A record that was due moves again only after a run, or for its key (R28). A first move may also be that of a `run-at`.
-  if (partition < LATER_FROM) return "";
-  return `, after a failure on ${node} that used no attempt (its service is down or busy, or all tasks of the topic fail), after a snooze or a reschedule, or because its key is at its limit`;
+function moveText({ moved, attempts, node, letterTopic }: TaskEnd, tries: string): string {
+  const dueAt = moved?.dueAt == null ? "" : timeText(moved.dueAt);
+  const move = `it was moved to ${letterTopic}`;
+  const wait = `${move}, to wait until it is due${dueAt && ` at ${dueAt}`}`;
+  switch (moved?.reason) {
+    case "snooze":
+      return `later: snoozed until ${dueAt} by its handler on ${node}; ${move}`;
+    case "failure":
+      return `later, after ${tries}: ${wait}`;
+    case "uncounted-failure":
+      return `later, after a failure on ${node} that used no attempt: ${wait}`;
+    case "outage":
+      return `later, because all tasks of the topic fail: ${wait}; its next attempt may wait until one succeeds`;
+    case "no-check-answer":
+      return `later, because its check on ${node} could not tell whether it ran: ${wait}`;
+    case "key":
+      return `later: ${move}, to wait for its key, which has more tasks than may run`;
+    case "reschedule":
+      return `later, after a reschedule: ${wait}`;
+    default:
+      // The row has no reason, so this says only what its numbers show.
+      return attempts > 0 ? `later, after ${tries}: ${wait}${SAVES_ATTEMPTS}` : `later: ${wait}`;
+  }
 }
 
 function tookText({ tookMs }: TaskEnd): string {

@@ -142,7 +142,8 @@ function recordReport(
 function strongest(ends: readonly AskedEnd[]): AskedEnd | null {
   const rank = (end: AskedEnd): number =>
     (isSecondHand(end) || end.outcome === "decided" ? OUTCOMES.length : 0) + OUTCOMES.indexOf(end.outcome);
-  return ends.toSorted((a, b) => rank(a) - rank(b) || Number(b.isGone ?? 0) - Number(a.isGone ?? 0))[0] ?? null;
+  const knows = ({ isGone, moved }: AskedEnd): number => (isGone === true ? 2 : Number(moved !== undefined));
+  return ends.toSorted((a, b) => rank(a) - rank(b) || knows(b) - knows(a))[0] ?? null;
 }
 
 interface Sources {

@@ -5,11 +5,12 @@ import { type Lane, LANES } from "../../core/member/partition/lanes.ts";
 import { type Reason, whyLaneWaits, whyNodeWaits } from "../../core/member/scheduler/reasons.ts";
 import { checksMax, type TopicSlots } from "../../core/member/scheduler/slots.ts";
 import type { MemberState } from "../../core/member/state/state.ts";
-import { State } from "../../core/member/partition/task-life.ts";
+import { Flag, State } from "../../core/member/partition/task-life.ts";
 import type { PartitionWindow } from "../../core/member/partition/window.ts";
 import type { Doubt } from "../../core/member/partition/doubt.ts";
 import { Verdict } from "../../core/protocol/messages.ts";
 import { keyWaitOf, rateLimitText, rateWaitOf, topicKeyWait } from "./key-waits.ts";
+import { timeText } from "./task-end.ts";
 import type { OwnView } from "./task-view.ts";
 
 export type Wait = Pick<OwnView, "waitsFor" | "withinMs" | "awaitsLeader">;
@@ -158,11 +159,14 @@ function paceText({ state, topic, lane }: Place): string {
   return isCheck ? `${Math.min(topic.most, checksMax(state.ctx.settings))} checks` : `${topic.most} attempts`;
 }
 
-function timeOf({ state, window }: Place, offset: number): string {
+function timeOf({ state, window, now }: Place, offset: number): string {
   const { checkAttemptsMax } = state.ctx.settings;
   const doubt = window.doubts.get(offset);
   if (doubt !== undefined && doubt.checks > 0)
     return `check ${doubt.checkAttempts + 1} of ${checkAttemptsMax}: the last one gave no usable answer`;
+  const snoozedUntil = window.waits.snoozes.get(offset);
+  if (snoozedUntil !== undefined && snoozedUntil === window.waits.startsAt.get(offset))
+    return `its time: it is snoozed until ${timeText(state.ctx.cellMs + snoozedUntil - now)}`;
   if (window.keys?.isOrdered === true && !window.waits.startsAt.get(offset) && doubt === undefined)
     return rateWaitOf(state, window);
   if (!window.waits.wasTried(offset))
@@ -174,6 +178,9 @@ function timeOf({ state, window }: Place, offset: number): string {
     if (onUnknown !== "execute")
       return `a back-off, and is then ${onUnknown === "drop" ? "dropped" : "parked"}: ${why}`;
   }
+  // A former owner's commit has the time, but not whether a snooze or a `Retry-After` has set it.
+  if (!window.has(offset, Flag.failedHere) && window.waits.storedDueTime(offset) > state.ctx.cellMs)
+    return "the time that its handler has asked for";
   const attempt = `attempt ${window.attemptsOf(offset) + 1} of ${state.ctx.topic(window.partitionId).attemptsMax}`;
   if (window.waits.excuses.get(offset)?.count === 0) return `${attempt}, after a success of another task: all fail`;
   return `${attempt}, after a back-off${window.waits.excuses.has(offset) ? ": its service is down or busy" : ""}`;

@@ -62,12 +62,18 @@ function distinct(ends: readonly TaskEnd[]): TaskEnd[] {
       [...detailed, ...others].filter((end) => !isStep(end)),
       ({ end }) => end,
     );
-    return [...same.values()].map((rows) => rows.find(({ isGone }) => isGone === true) ?? rows[0]!);
+    return [...same.values()].map(
+      (rows) => rows.find(({ isGone }) => isGone === true) ?? rows.find(({ moved }) => moved !== undefined) ?? rows[0]!,
+    );
   });
 }
 
 function rowEvent(end: TaskEnd): TaskEvent {
-  const hasFailed = end.isGone === true || (end.outcome === "later" && end.end !== "rescheduled" && end.attempts > 0);
+  const isRetry =
+    end.moved === undefined
+      ? end.outcome === "later" && end.end !== "rescheduled" && end.attempts > 0
+      : end.moved.reason === "failure" || end.moved.reason === "uncounted-failure";
+  const hasFailed = end.isGone === true || isRetry;
   return { at: end.at, topic: end.topic, kind: hasFailed ? "failed" : KINDS[end.outcome], text: endText(end) };
 }
 

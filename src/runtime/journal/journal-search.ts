@@ -229,8 +229,10 @@ export class JournalSearch {
     const first = firstOfRow(rows, i);
     const letter = letterOf(end);
     const runs = runsOfRow(rows.runs, i);
-    const note = details && noteOf(record, rows, i);
-    if (note) details.push(detailsOf(note, topic, node));
+    const isMove = end === TaskOutcome.postponed || end === TaskOutcome.postponedUnclear;
+    const note = details !== undefined || isMove ? noteOf(record, rows, i) : undefined;
+    if (note) details?.push(detailsOf(note, topic, node));
+    const [reason, dueAtMs] = (isMove ? note?.moved : undefined) ?? [];
     return {
       topic,
       partition,
@@ -248,6 +250,7 @@ export class JournalSearch {
           ? null
           : { partition: first.partition, offset: first.offset, at: first.atMs === 0 ? null : timeOf(first.atMs) },
       letterTopic: letter === undefined ? "" : this.#options.letterTopicOf(topic, letter, atMs),
+      ...(reason && { moved: { reason, dueAt: dueAtMs === undefined ? null : timeOf(dueAtMs) } }),
       ...(decision && { by: decision.by, action: decision.action }),
     };
   }

@@ -1,6 +1,6 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import type { TaskStory } from "../../../src/inspect/task/task-story.ts";
-import { NothingHappened } from "../../../src/index.ts";
+import { NothingHappened, Snooze } from "../../../src/index.ts";
 import { runHere } from "../../cli/run-here.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../../support/embedded-cell.ts";
 
@@ -150,4 +150,53 @@ test("a task that no node has read is found in the backlog, and one that waits f
     text: "waiting: no node has read its record at orders:0:2999 yet",
     sent: [{ isUnread: true, record: { value: { text: "2999" } } }],
   });
+});
+
+test("a story gives the one reason for a move, however often the task has moved before", async () => {
+  await using cell = await EmbeddedCell.open();
+  const HOUR_MS = 3_600_000;
+  const soon = (): Error => new Snooze(0);
+  const long = (): Error => new Snooze(HOUR_MS);
+  const bug = (): Error => new NothingHappened("a bug");
+  const busy = (): Error => new NothingHappened("busy", { retryAfterMs: HOUR_MS });
+  const refused = (): Error => Object.assign(new Error("refused"), { code: "ECONNREFUSED" });
+  const throws: Record<string, (() => Error)[]> = {
+    second: [soon, long],
+    recovered: [bug, soon, long],
+    ordered: [bug, long],
+    // More runs than a note keeps. The last one moves the task, and the others fail in place.
+    worn: [...Array(45).fill(bug), long],
+    failing: [soon, bug],
+    busy: [soon, refused, busy],
+  };
+  const more = { ordered: { order: "key" }, failing: { retryBackoffMs: HOUR_MS, retryBackoffMaxMs: HOUR_MS } } as const;
+  const tasks = Object.entries(throws).map(([topic, errors]) => ({
+    topic,
+    attemptsMax: 100,
+    retryBackoffMs: 1,
+    retryBackoffMaxMs: 1,
+    ...(topic === "worn" && { outageMaxMs: 0 }),
+    ...more[topic as keyof typeof more],
+    execute: () => Promise.reject(errors.shift()!()),
+  }));
+  for (const { topic } of tasks) await cell.produce(topic, [{ key: "k", value: "1", headers: { "task-id": topic } }]);
+  const node = await cell.start(tasksOf(...tasks), { httpListen: LOCAL });
+  const isWaiting = ({ open, records: [first] }: TaskStory): boolean =>
+    first?.state === "later" &&
+    Date.parse(open.at(-1)?.dueAt ?? "") > Date.now() + 60_000 &&
+    first.end?.moved !== undefined &&
+    Date.parse(first.end.moved.dueAt!) > Date.now() + 60_000;
+
+  for (const id of ["second", "recovered", "worn"]) {
+    const { text, open, timeline } = await storyAt(node, id, isWaiting);
+    expect(text).toMatch(/ago\): later: snoozed until [\d :-]+ UTC by its handler on a; it was moved to \w+\.later/);
+    expect(open.at(-1)!.error).toBe("");
+    expect(timeline.at(-2)!.kind).toBe("waiting");
+  }
+  expect((await storyAt(node, "failing", isWaiting)).text).toMatch(/later, after 1 failed attempt: .* UTC$/);
+  expect((await storyAt(node, "busy", isWaiting)).text).toContain("later, after a failure on a that used no attempt: ");
+  const ordered = await storyAt(node, "ordered", ({ records }) => (records[0]?.live?.withinMs ?? 0) > 60_000);
+  expect(ordered.text).toMatch(/it is snoozed until [\d :-]+ UTC/);
+  const history = await runHere(["history", "second", "--node", `http://${node.httpAddress}`]);
+  expect(history.out.match(/snoozed until/g)).toHaveLength(2);
 });

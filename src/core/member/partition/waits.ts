@@ -28,6 +28,8 @@ export class Waits {
   readonly excuses = new Map<number, Excused>();
   /** Without a run that has succeeded. A snooze makes an entry, and adds nothing to it. */
   readonly runs = new Map<number, Runs>();
+  /** For a task that snoozes in place: its entry in `startsAt` at that moment. Only its story reads this. */
+  readonly snoozes = new Map<number, number>();
   /** The tasks whose records ask to wait in `<topic>.later`. */
   readonly cancellable = new Map<number, true>();
   /** R26: the due times that commits hand to the next owner, by the cell's clock. */
@@ -137,6 +139,11 @@ export class Waits {
     this.#window.commits.setNews(true);
   }
 
+  /** By the cell's clock; 0 if no commit has one. */
+  storedDueTime(offset: number): number {
+    return this.#dueTimes.get(offset) ?? 0;
+  }
+
   dueAfter(cellMs: number): ReadonlyMap<number, number> {
     if (this.#dueTimes.size === 0) return this.#dueTimes;
     return new Map(this.#dueTimes.entries().filter(([, at]) => at > cellMs));
@@ -194,6 +201,7 @@ export class Waits {
     forgetBelow(this.excuses, base);
     forgetBelow(this.#dueTimes, base);
     forgetBelow(this.runs, base);
+    forgetBelow(this.snoozes, base);
     forgetBelow(this.#ticks, base);
     forgetBelow(this.marks.byOffset, base);
     forgetBelow(this.cancellable, base);

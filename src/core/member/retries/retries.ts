@@ -95,6 +95,7 @@ export function snoozeInDoubt(state: MemberState, window: PartitionWindow, offse
 function beginSnooze(state: MemberState, window: PartitionWindow, offset: number, ms: number): number {
   const at = state.ctx.now + ms;
   window.waits.runs.getOrInsert(offset, NO_RUNS);
+  if (staysInPlace(window, offset)) window.waits.snoozes.set(offset, at);
   window.waits.excuses.delete(offset);
   handOnPause(state, window, offset, at);
   return at;
