@@ -1,4 +1,5 @@
 import type { KafkaInspection, TopicReport } from "../../task-log/kafka/inspection/inspection.ts";
+import { createCommand } from "../../task-log/kafka/client/kafka-errors.ts";
 import { lackText, rightsOf, rightText } from "../../task-log/rights.ts";
 import { compactionWarning, weaknessesOf } from "../../runtime/topics/letter-topics.ts";
 import { laterViolations, partitionViolations } from "../../runtime/topics/topics.ts";
@@ -13,7 +14,7 @@ export async function checkTopics(patient: Patient, kafka: KafkaInspection): Pro
   const reports = await kafka.topics([...new Set([...tasks, ...later, ...letters, ...journal, ...destinations])]);
   const partitionsOf = (name: string): number => reports.get(name)!.partitions;
   const withTasks = [...new Set([...tasks, ...destinations])];
-  const findings = withTasks.flatMap((name) => ofUsers(name, reports.get(name)!));
+  const findings = withTasks.flatMap((name) => ofUsers(name, reports.get(name)!, patient));
   const compacted = checked("topics", "asking for the settings of the task topics failed", async () => {
     const warnings = [...(await kafka.describeDurability(withTasks))].map((each) => compactionWarning(...each));
     return warnings.flatMap((text) => (text === "" ? [] : [about("warning", text)]));
@@ -39,9 +40,12 @@ export async function checkTopics(patient: Patient, kafka: KafkaInspection): Pro
   return findings;
 }
 
-function ofUsers(name: string, report: TopicReport): readonly Finding[] {
+function ofUsers(name: string, report: TopicReport, { config }: Patient): readonly Finding[] {
   if (report.state === "hidden") return [about("unchecked", hiddenText(name))];
-  if (report.state === "missing") return [about("problem", `topic ${name} does not exist`, "create it")];
+  if (report.state === "missing") {
+    const command = createCommand(name, config.kafkaBrokers.join(","));
+    return [about("problem", `topic ${name} does not exist`, `create it with N partitions: ${command}`)];
+  }
   return [leaderFinding(name, report) ?? about("ok", `topic ${name} has ${partitionsText(report)}`)];
 }
 

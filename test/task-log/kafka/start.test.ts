@@ -119,6 +119,13 @@ test("a broker without topic ids, OffsetForLeaderEpoch or DescribeConfigs gets o
   expect(having(await doctor("nameless", older.brokers), noEpochs)).toEqual([expect.stringMatching(/^warning/)]);
 });
 
+test("doctor gives the command that creates a missing task topic", async () => {
+  await Bun.write(join(folder, "absent.ts"), 'export default { topic: "absent", onUnknown: "park", execute() {} };');
+  expect((await doctor("absent")).join("\n")).toContain(
+    `kafka-topics.sh --bootstrap-server ${kafka.brokers} --create --topic absent --partitions N`,
+  );
+});
+
 test("a node and doctor warn of a compacted task topic", async () => {
   const { lines } = await plainStart();
   for (const said of [lines, await doctor("mails")])

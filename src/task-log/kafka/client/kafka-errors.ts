@@ -109,8 +109,8 @@ export const isUnknownTopic = withCode("UNKNOWN_TOPIC_OR_PARTITION");
 /** Apache Kafka describes a group that has never existed as an empty one. Some other brokers answer with this error. */
 export const isUnknownGroup = withCode("GROUP_ID_NOT_FOUND");
 
-export function createCommand(topic: string): string {
-  return `kafka-topics.sh --bootstrap-server BROKER --create --topic ${topic} --partitions N`;
+export function createCommand(topic: string, brokers: string = "BROKER"): string {
+  return `kafka-topics.sh --bootstrap-server ${brokers} --create --topic ${topic} --partitions N`;
 }
 
 function writeAdvice(topic: string, thrown: unknown): string {
