@@ -16,13 +16,17 @@ export function ownCommand(): readonly string[] {
 /** Call this before the rest of the program is loaded. It may restart the process, or end it. */
 export function prepareProcess([command = "", ...argv]: readonly string[], mayRestart: boolean): void {
   try {
-    const { changes, warnings } = envChanges(argv);
+    const { changes, warnings, lastingWarnings } = envChanges(argv);
     for (const [name, value] of changes) {
       if (value === undefined) delete process.env[name];
       else process.env[name] = value;
     }
-    if (LOAD_MODULES.includes(command)) warnAtStart(command, warnings, (text) => process.stderr.write(text));
+    const warn = (texts: readonly string[]): void => {
+      if (LOAD_MODULES.includes(command)) warnAtStart(command, texts, (text) => process.stderr.write(text));
+    };
+    warn(warnings);
     if (mayRestart && command === "run") restartWithVariables(changes.size > 0);
+    warn(lastingWarnings);
   } catch (error) {
     process.stderr.write(`${describeError(error).split("\n").map(escapeText).join("\n")}\n`);
     process.exit(ExitCode.usage);

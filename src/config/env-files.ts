@@ -7,10 +7,12 @@ import { readFileSync, statSync } from "node:fs";
 import { parseEnv } from "node:util";
 import { ConfigurationError, describeError } from "../support/errors.ts";
 import { readSettingsFile } from "../support/files/text-file.ts";
+import { namesReadDifferently } from "./dotenv-differences.ts";
 import { ownBytes } from "./exact-text.ts";
 import { beforeDashes, ENV_FILE } from "./flags.ts";
 
 type Variables = Record<string, string | undefined>;
+type Warn = (text: string) => void;
 
 interface Entry {
   readonly path: string;
@@ -25,31 +27,35 @@ export interface EnvChanges {
   readonly changes: ReadonlyMap<string, string | undefined>;
   /** They never show a value. */
   readonly warnings: readonly string[];
+  /** About the files of `--env-file`. Unlike the others, the process finds these again after it has restarted itself. */
+  readonly lastingWarnings: readonly string[];
 }
 
 const REFERENCE = /\\\$|\$(\w+)|\$\{(\w*)(?::-((?:\$\{[^}]*\}|[^}])*))?\}/g;
 const QUOTED_START = /^[ \t]*(?:export\s+)?([\w.-]+)\s*[=:]\s*'/gm;
+const QUOTING_ADVICE =
+  "put a value in a kind of quotes that it does not contain, or in none if it ends in a backslash, with only plain spaces around it";
 
 /** What must change in `process.env`. @throws ConfigurationError if a file of `--env-file` cannot be read */
 export function envChanges(argv: readonly string[]): EnvChanges {
   const { env } = process;
   const inherited = inheritedVariables();
   const misread: string[] = [];
-  const found = automaticEntries(inherited, (path) =>
-    misread.push(`${path}: expected UTF-8, got another encoding, so its variables can be missing or wrong`),
-  );
+  const found = automaticEntries(inherited, (text) => misread.push(text));
   const byBun = bunValues(found, inherited);
   // The flags of Bun and its bunfig.toml can turn the files off.
   const loaded = winners(found, inherited).filter(({ name }) => env[name] === byBun[name]);
   const paths = givenPaths(argv);
   const base = { ...env, ...Object.fromEntries(loaded.map(({ name }) => [name, undefined])) };
-  const entries = paths.length === 0 ? loaded : winners(paths.flatMap(givenEntries), base);
   const warnings = paths.length === 0 ? [...misread, ...overrideWarnings(found, loaded)] : [];
+  const lastingWarnings: string[] = [];
+  const given = paths.flatMap((path) => givenEntries(path, (text) => lastingWarnings.push(text)));
+  const entries = paths.length === 0 ? loaded : winners(given, base);
   const values = valuesOf(entries, base, ({ path, name }) =>
     warnings.push(`${path}: ${name} loses a part, because a $ in it names no variable; single quotes keep the text`),
   );
   const changes = new Map(Object.entries(values).filter(([name, value]) => env[name] !== value));
-  return { changes, warnings: [...new Set(warnings)] };
+  return { changes, warnings: [...new Set(warnings)], lastingWarnings };
 }
 
 function givenPaths(argv: readonly string[]): string[] {
@@ -60,16 +66,16 @@ function givenPaths(argv: readonly string[]): string[] {
   });
 }
 
-function givenEntries(path: string): Entry[] {
+function givenEntries(path: string, warn: Warn): Entry[] {
   try {
-    return entriesOf(path, readSettingsFile(path));
+    return entriesOf(path, readSettingsFile(path), warn);
   } catch (error) {
     throw new ConfigurationError([`${ENV_FILE} ${path}: ${describeError(error)}`]);
   }
 }
 
 /** Of the files that Bun loads by itself. A later entry wins. */
-function automaticEntries({ BUN_ENV, NODE_ENV }: Variables, onNotUtf8?: (path: string) => void): Entry[] {
+function automaticEntries({ BUN_ENV, NODE_ENV }: Variables, warn: Warn = () => undefined): Entry[] {
   if (Bun.isStandaloneExecutable || process.execArgv.includes("--no-env-file")) return [];
   const mode = ["production", "test"].find((each) => each === (BUN_ENV ?? NODE_ENV)) ?? "development";
   const paths = [".env", `.env.${mode}`, ...(mode === "test" ? [] : [".env.local"]), `.env.${mode}.local`];
@@ -77,18 +83,22 @@ function automaticEntries({ BUN_ENV, NODE_ENV }: Variables, onNotUtf8?: (path: s
     try {
       if (!statSync(path).isFile()) return [];
       const bytes = readFileSync(path);
-      if (!isUtf8(bytes) || bytes.includes(0)) onNotUtf8?.(path);
-      return entriesOf(path, bytes.toString());
+      if (!isUtf8(bytes) || bytes.includes(0))
+        warn(`${path}: expected UTF-8, got another encoding, so its variables can be missing or wrong`);
+      return entriesOf(path, bytes.toString(), warn);
     } catch {
       return []; // Bun passes it by too
     }
   });
 }
 
-function entriesOf(path: string, written: string): Entry[] {
+function entriesOf(path: string, written: string, warn: Warn): Entry[] {
   const content = written.replace(/^\uFEFF/, "").replaceAll(/\r\n?/g, "\n");
   const quoted = [...content.matchAll(QUOTED_START)];
-  return Object.entries(parseEnv(content)).map(([name, text = ""]) => {
+  const parsed = parseEnv(content);
+  const names = namesReadDifferently(content, parsed);
+  if (names.length > 0) warn(`${path}: Bun does not read ${names.join(", ")} as dotenv does; ${QUOTING_ADVICE}`);
+  return Object.entries(parsed).map(([name, text = ""]) => {
     const isLiteral = quoted.some((at) => at[1] === name && content.startsWith(`${text}'`, at.index + at[0].length));
     return { path, name, text, isLiteral };
   });

@@ -70,6 +70,16 @@ test("single quotes in .env keep their text, overrides are named, and a setup th
   expect(code).toBe(3);
 });
 
+test.each([[[]], [["--env-file", ".env"]]])(
+  "a warning names what Bun misreads in .env, with the flags %j",
+  async (flags) => {
+    const files = { ".env": `JSON="{"a":"secret"}"\nFINE=1\nDIR='dir\\'\nNEXT='secret'\n`, ...saying("") };
+    const { log } = await run([...SOURCES, ...RUN, ...flags], files);
+    expect(log.split(".env: Bun does not read JSON, DIR, NEXT as dotenv does; ")).toHaveLength(2);
+    expect(log).not.toContain("secret");
+  },
+);
+
 test.each(PROGRAMS)("--env-file loads only its files, also for a child process, under %s", async (_, program) => {
   for (const command of [RUN, REHEARSE]) {
     const { said, log } = await run(
