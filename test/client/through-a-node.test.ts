@@ -209,3 +209,21 @@ test("the route takes JSON from any program, has no limit of rate, and names a w
   expect(await post({ payload: 1 })).toEqual(refusal('got "payload"'));
   expect(await post({ base64: "a b" })).toEqual(refusal("expected base64"));
 });
+
+test.each([
+  ["/tasks", 4_000_000],
+  ["/actions", 1_048_576],
+  ["/tasks/results", 1_048_576],
+])("%s says that it takes %d bytes, however large the body is and however it comes", async (path, bytesMax) => {
+  const headers = { "content-type": "application/json", authorization: `Bearer ${adminToken}` };
+  const post = (body: Blob | ReadableStream) => fetch(node + path, { method: "POST", headers, body });
+  expect((await post(new Blob([" ".repeat(bytesMax)]))).status).toBe(400);
+  for (const length of [bytesMax + 1, 10_000_000]) {
+    const whole = new Blob([" ".repeat(length)]);
+    for (const body of [whole, whole.stream().pipeThrough(new TransformStream())]) {
+      const response = await post(body);
+      const error = `the body: expected at most ${bytesMax} bytes, got ${length}`;
+      expect([response.status, await response.json()]).toEqual([413, { error }]);
+    }
+  }
+});

@@ -1,5 +1,6 @@
 import type { ActionProgress, ActionRequest } from "../../inspect/actions.ts";
-import { readActionRequest } from "../http/action-request.ts";
+import { BODY_BYTES_MAX, readActionRequest } from "../http/action-request.ts";
+import { readBody } from "../http/body.ts";
 import { HttpError, type Route } from "../http/route.ts";
 import { describeError } from "../../support/errors.ts";
 import { escapedJson } from "../../support/escape.ts";
@@ -25,7 +26,7 @@ export const actionsRoute: Route<Needs> = {
   access: "act",
   forClients: true,
   async answer(call, { node, act }) {
-    const request = readActionRequest(await call.request.bytes());
+    const request = readActionRequest(await readBody(call.request, BODY_BYTES_MAX));
     if (call.isClient && !CLIENT_ACTIONS.includes(request.action))
       throw new HttpError(403, `${request.action}: expected the admin token, got the client token`);
     const { topics } = node.names;

@@ -48,7 +48,7 @@ const FIELDS: Readonly<Record<ActionRequest["action"], Readonly<Record<string, F
 
 /** @throws HttpError with the violations. */
 export function readActionRequest(bytes: Uint8Array): ActionRequest {
-  const body = parseObject(bytes, BODY_BYTES_MAX);
+  const body = parseObject(bytes);
   const violations = violationsOf(body);
   if (violations.length > 0) throw new HttpError(400, violations.slice(0, 10).join("; "));
   return body as unknown as ActionRequest;
@@ -56,7 +56,7 @@ export function readActionRequest(bytes: Uint8Array): ActionRequest {
 
 /** Reads the body of `POST /tasks/results`. @throws HttpError */
 export function readResultsRequest(bytes: Uint8Array): { readonly topic: string; readonly ids: readonly string[] } {
-  const body = parseObject(bytes, BODY_BYTES_MAX);
+  const body = parseObject(bytes);
   for (const [name, { expected, accepts }] of Object.entries({ topic: COMMON.topic, ids }))
     if (!accepts(body[name]))
       throw new HttpError(400, `${name}: expected ${expected}, got ${shownWithBadItem(body[name])}`);
@@ -64,9 +64,7 @@ export function readResultsRequest(bytes: Uint8Array): { readonly topic: string;
 }
 
 /** @throws HttpError */
-export function parseObject(bytes: Uint8Array, bytesMax: number): Readonly<Record<string, unknown>> {
-  if (bytes.length > bytesMax)
-    throw new HttpError(413, `the body: expected at most ${bytesMax} bytes, got ${bytes.length}`);
+export function parseObject(bytes: Uint8Array): Readonly<Record<string, unknown>> {
   if (!isUtf8(bytes)) throw new HttpError(400, "the body: expected UTF-8, got other bytes");
   let body: unknown;
   try {

@@ -6,8 +6,8 @@ import type { TlsFiles, TlsOptions } from "../../support/files/tls-files.ts";
 export type Server = ReturnType<typeof Bun.serve>;
 type Answer = (request: Request, server: Server) => Promise<Response>;
 
-/** Bun refuses a larger body without a word. So this is more than a route takes, and the route says what it expected. */
-const REQUEST_BYTES_MAX = 4_194_304;
+/** Bun would refuse a larger body without a word. The routes have the limits, in `readBody`, and say what they expected. */
+const REQUEST_BYTES_MAX = Number.MAX_SAFE_INTEGER;
 const IDLE_SECONDS = 10;
 const LOOK_AT_FILES_MS = 1_000;
 

@@ -5,6 +5,7 @@ import { idByRule } from "../../client/rule-id.ts";
 import { knownFields, SendError } from "../../client/send-error.ts";
 import { requestedTasks } from "../../client/tasks-request.ts";
 import { parseObject } from "../http/action-request.ts";
+import { readBody } from "../http/body.ts";
 import { json, requireTopic, type Route } from "../http/route.ts";
 import { TopicRefusedError } from "../../support/errors.ts";
 import type { NodeWith } from "../started-node.ts";
@@ -26,8 +27,8 @@ export const tasksRoute: Route<Needs> = {
   // The outbox limits the bytes that wait.
   unlimited: true,
   async answer({ request }, { node, outbox }) {
-    const bytes = await request.bytes();
-    const body = parseObject(bytes, BODY_BYTES_MAX);
+    const bytes = await readBody(request, BODY_BYTES_MAX);
+    const body = parseObject(bytes);
     try {
       const topic = checkedTopic(knownFields("the body", body, ["topic", "tasks"])["topic"]);
       requireTopic(topic, node.names.topics);

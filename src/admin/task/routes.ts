@@ -1,7 +1,8 @@
 /** The routes about tasks that this node answers alone. */
 import { parseHistoryPath } from "../../inspect/history.ts";
 import type { TaskQuestion } from "../../inspect/task/task-answer.ts";
-import { readResultsRequest } from "../http/action-request.ts";
+import { BODY_BYTES_MAX, readResultsRequest } from "../http/action-request.ts";
+import { readBody } from "../http/body.ts";
 import { HttpError, json, requireTopic, type Route } from "../http/route.ts";
 import type { NodeWith } from "../started-node.ts";
 import type { ResultSearch } from "./result-search.ts";
@@ -40,7 +41,7 @@ export const taskResultsRoute: Route<Needs> = {
   // Clients poll it, and must not use up the rate of their cancels.
   unlimited: true,
   async answer({ request }, { node, results }) {
-    const { topic, ids } = readResultsRequest(await request.bytes());
+    const { topic, ids } = readResultsRequest(await readBody(request, BODY_BYTES_MAX));
     requireTopic(topic, node.names.topics);
     const found = await results.find(topic, ids);
     return json({ results: ids.map((id) => found.get(id) ?? null) });

@@ -22,7 +22,6 @@ test.each([
 test.each<readonly [string, unknown]>([
   ["the body: expected a JSON object, got something else", "topic=payments"],
   ["the body: expected a JSON object, got null", "null"],
-  ["the body: expected at most 1048576 bytes, got 1048577", " ".repeat(1_048_577)],
   [
     'action: expected one of rerun, close, cancel, reschedule, cancel-waiting, trigger, pause, resume, got "constructor"',
     { action: "constructor" },
