@@ -119,10 +119,10 @@ class TaskServer {
 
   /** The process may end right after `close`, which would reset a POST that has just arrived. See `ClosingWatch`. */
   async #waitForQuiet(): Promise<void> {
-    const endAt = performance.now() + QUIET_WAIT_MAX_MS;
-    for (;;) {
-      const waitMs = Math.min(this.#lastPostAt + QUIET_MS, endAt) - performance.now();
+    for (let leftMs = QUIET_WAIT_MAX_MS; ;) {
+      const waitMs = Math.min(this.#lastPostAt + QUIET_MS - performance.now(), leftMs);
       if (waitMs <= 0) return;
+      leftMs -= waitMs;
       await sleep(waitMs);
       await nextTurn(); // reads the requests that came while the process stood still
     }

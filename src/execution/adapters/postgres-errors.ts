@@ -2,6 +2,7 @@
 import { isFailedForGood, NothingHappened, snoozeMsOf } from "../../api/outcome-errors.ts";
 
 export const SQLSTATE = {
+  notSupported: "0A000",
   activeTransaction: "25001",
   readOnly: "25006",
   inFailedTransaction: "25P02",
@@ -25,6 +26,11 @@ export function hasSqlState(thrown: unknown, ...states: readonly string[]): bool
 
 export function isConflict(thrown: unknown): boolean {
   return hasSqlState(thrown, SQLSTATE.serializationFailure, SQLSTATE.deadlock);
+}
+
+/** A hot standby refuses a serializable transaction as not supported, before any write could fail. */
+export function mayComeFromStandby(thrown: unknown): boolean {
+  return hasSqlState(thrown, SQLSTATE.readOnly, SQLSTATE.notSupported);
 }
 
 /** PostgreSQL has rolled the transaction back in favour of another. With a pause, the failure uses no attempt. */

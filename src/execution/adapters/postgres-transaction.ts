@@ -1,6 +1,6 @@
 /** One transaction on a connection of the user's pool. */
 import { NothingHappened } from "../../api/outcome-errors.ts";
-import { hasSqlState, runError, SQLSTATE } from "./postgres-errors.ts";
+import { hasSqlState, mayComeFromStandby, runError, SQLSTATE } from "./postgres-errors.ts";
 import { type QueryConfig, Savepoint } from "./postgres-savepoint.ts";
 
 /** The part of pg's `PoolClient` that Vouch needs. */
@@ -44,7 +44,7 @@ export async function withConnection<T>(
   } catch (thrown) {
     // After a failover, a connection can lead to a standby for good, and the retries would keep it from ever being idle.
     // It is closed within its transaction, because only then does PgBouncer close its own connection to the server.
-    if (hasSqlState(thrown, SQLSTATE.readOnly)) destroy();
+    if (mayComeFromStandby(thrown)) destroy();
     if (!isReleased) await client.query("ROLLBACK").catch(destroy);
     throw thrown;
   } finally {

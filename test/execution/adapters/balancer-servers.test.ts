@@ -1,6 +1,6 @@
 /** The manual's recipe for several instances behind a load balancer, as it stands on its page. */
 import { afterAll, expect, test } from "bun:test";
-import { createServer } from "node:http";
+import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { join } from "node:path";
 import { Pool } from "pg";
 import { FencingToken, httpTasks, type TaskDefinition } from "../../../src/definitions.ts";
@@ -71,14 +71,15 @@ test("a POST that arrives after a newer check has no effect", async () => {
 test("each task is paid once and none is parked, although both instances are away and then one is too slow", async () => {
   let requests = 0;
   let checksWithoutAnswer = 0;
-  const balancer = createServer(async (request, response) => {
+  const forward = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     if (++requests <= 6) return void response.writeHead(502).end();
     const body = request.method === "POST" ? Buffer.concat(await Array.fromAsync<Buffer>(request)) : null;
     const options = { method: request.method, headers: request.headers as Record<string, string>, body };
     const answer = await fetch(instances[requests % 2]! + request.url, options).catch(() => Response.error());
     if (body === null && !answer.ok) checksWithoutAnswer++;
     response.writeHead(answer.status || 502).end(await answer.text());
-  });
+  };
+  const balancer = createServer((...call) => void forward(...call));
   stack.defer(() => void balancer.close());
   const url = `http://127.0.0.1:${await listen(balancer)}`;
   const brake = await pool.connect();

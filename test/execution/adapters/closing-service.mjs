@@ -13,4 +13,4 @@ async function execute() {
 }
 
 const handler = createHandler({ topic: "orders", onUnknown: "park", execute }, { secret });
-createServer(handler).listen(Number(port), "127.0.0.1");
+createServer((...call) => void handler(...call)).listen(Number(port), "127.0.0.1");

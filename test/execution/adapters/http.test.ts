@@ -215,17 +215,17 @@ test("a clean restart of the service under a backlog parks no task", async () =>
   const command = [process.execPath, `${import.meta.dir}/closing-service.mjs`, secret, String(port)];
   await using cell = await EmbeddedCell.open();
   await cell.produce("orders", Array(5_000).fill({ value: "1" }));
-  const { execute, ...rest } = nodeSide(`http://127.0.0.1:${port}`, { check: undefined, concurrency: 20 });
+  const tasks = nodeSide(`http://127.0.0.1:${port}`, { check: undefined, concurrency: 20 });
   const ends = new Set<string>();
   const watched: TaskDefinition["execute"] = async (...call) => {
     try {
-      await execute(...call);
+      await tasks.execute(...call);
     } catch (thrown) {
       ends.add((thrown as Error).name);
       throw thrown;
     }
   };
-  await cell.start(resolveTasks([{ name: "test", exported: { ...rest, execute: watched } }]));
+  await cell.start(resolveTasks([{ name: "test", exported: { ...tasks, execute: watched } }]));
   for (let round = 0; round < 2; round++) {
     await using service = startProcess("service", command);
     expect(await service.exited).toBe(0);

@@ -202,6 +202,12 @@ test.each([
   expect([await run(tasks), await effects()]).toEqual([null, ["t-1"]]);
 });
 
+test("a connection is closed after the error with which a standby refuses a serializable transaction", async () => {
+  const single = stack.adopt(new Pool({ connectionString, max: 1 }), (each) => each.end());
+  await run(tasksOf((_, tx) => tx.query(raise("0A000")), { pool: single }));
+  expect(single.totalCount).toBe(0);
+});
+
 test("SET LOCAL in an inner transaction lasts beyond its COMMIT, but not beyond the task", async () => {
   const single = stack.adopt(new Pool({ connectionString, max: 1 }), (each) => each.end());
   const note = "INSERT INTO effects SELECT 'tenant ' || current_setting('app.tenant')";
