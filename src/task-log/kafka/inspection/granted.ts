@@ -7,7 +7,7 @@ import Decoder from "kafkajs/src/protocol/decoder";
 import Encoder from "kafkajs/src/protocol/encoder";
 import type { Operation, Right } from "../../rights.ts";
 import { configsOf, RESOURCE } from "../admin-requests.ts";
-import { isBusy, withCode } from "../client/kafka-errors.ts";
+import { isBusy, isUnknownGroup, withCode } from "../client/kafka-errors.ts";
 import { API_KEY, ERROR, offers, ownProtocol, sendTo } from "../client/kafkajs-hooks.ts";
 import { SETTING } from "../topic-durability.ts";
 
@@ -109,7 +109,7 @@ async function groupVerdict(broker: Broker, groupId: string): Promise<Verdict> {
     await broker.heartbeat({ groupId, groupGenerationId: -1, memberId: "vouch-asks-for-its-right" });
   } catch (thrown) {
     if (isGroupForbidden(thrown)) return "denied";
-    if (!isBusy(thrown) && !isNoMember(thrown)) throw thrown;
+    if (!isBusy(thrown) && !isNoMember(thrown) && !isUnknownGroup(thrown)) throw thrown;
   }
   return "granted";
 }
