@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { freePort } from "../support/servers/processes.ts";
 
-export type Service = "peers" | "kafka" | "zookeeper" | "replication";
+export type Service = "peers" | "kafka" | "zookeeper" | "replication" | "controller";
 
 /** "cut" breaks and refuses connections. The others hold bytes back: all, those from the node, or those to it. */
 export type Impairment = "cut" | "stalled" | "mute" | "deaf";

@@ -13,6 +13,7 @@ import { isRefused, isStaleMetadata, isUnknownTopic, isUnreachable, toVouchError
 import { EARLIEST, LATEST, listOffsets } from "./client/kafkajs-hooks.ts";
 import { requestTopicMetadata } from "./client/metadata-requests.ts";
 import type { Read } from "./read/broker-reads.ts";
+import { newerLeaders } from "./read/newer-leaders.ts";
 import type { Leader, ReadPool } from "./read/read-pool.ts";
 import { decodeRecordBatches, type RecordRun, UnreadableBatch } from "./fetch/record-batches.ts";
 import { TopicWriter } from "./produce/topic-writer.ts";
@@ -24,6 +25,7 @@ const LOOK_UP_BYTES_MAX = 64 * 1024;
 /** Keep looking for a leader this long, because brokers can be late to hear of a new topic or leader. */
 const LEADER_WITHIN_MS = 2_000;
 const LEADER_POLL_MS = 100;
+const VERIFY_LEADER_EVERY_MS = 30_000;
 
 export class KafkaJournalTopic implements JournalTopic {
   readonly #topic: string;
@@ -33,6 +35,8 @@ export class KafkaJournalTopic implements JournalTopic {
   readonly #pool: ReadPool;
   /** Their addresses, by partition. */
   readonly #leaders = new Map<number, Promise<string>>();
+  /** By the address of a leader. */
+  readonly #verifiedAtMs = new Map<string, number>();
   /** Rejects each running call. The pool's connections can outlive this topic. */
   readonly #calls = new Set<(error: Error) => void>();
   #closing: Promise<void> | null = null;
@@ -89,7 +93,9 @@ export class KafkaJournalTopic implements JournalTopic {
       this.#pool.askCluster((cluster) => this.#findLeader(cluster, partition)),
     );
     try {
-      return await this.#pool.ask(await address, question);
+      const leader = await address;
+      this.#verifyIfDue(leader);
+      return await this.#pool.ask(leader, question);
     } catch (thrown) {
       this.#assertOpen();
       if (this.#leaders.get(partition) === address) this.#leaders.clear();
@@ -100,6 +106,19 @@ export class KafkaJournalTopic implements JournalTopic {
       }
       throw toVouchError(`reading ${this.#topic} failed`, thrown, this.#adviceFor(thrown));
     }
+  }
+
+  /** No read waits for this, so a broker that is away delays nothing. After a failure, the next turn tries again. */
+  #verifyIfDue(leader: string): void {
+    const nowMs = performance.now();
+    if (nowMs - this.#verifiedAtMs.getOrInsert(leader, nowMs) < VERIFY_LEADER_EVERY_MS) return;
+    this.#verifiedAtMs.set(leader, nowMs);
+    newerLeaders(this.#pool, this.#topic, leader).then(
+      (found) => {
+        for (const [partition, address] of found) this.#leaders.set(partition, Promise.resolve(address));
+      },
+      () => undefined,
+    );
   }
 
   async #fetch({ broker, reads }: Leader, read: Read): Promise<JournalPart> {
