@@ -62,6 +62,8 @@ export interface TaskContext {
 export interface GroupContext extends TaskContext {
   /** null if a node calls over HTTP and does not say. */
   readonly group?: string | null | undefined;
+  /** The run has found that the task was executed before, and has not called the user's handler. For the task's story. */
+  readonly noteSkipped?: () => void;
 }
 
 /** Not public: what `batched` needs of its node. A context that a test has made has none of it. */

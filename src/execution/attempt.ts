@@ -67,6 +67,7 @@ export class Attempt implements AppContext, BatchingContext, Clocked {
   /** May be out of date: `poll()` compares the clock first. */
   aborted = false;
   ranMs = 0;
+  wasSkipped = false;
   /** Which call of a `batched` function has this task; 0 if none has. */
   batch = 0;
   readonly #type: TaskType;
@@ -167,6 +168,11 @@ export class Attempt implements AppContext, BatchingContext, Clocked {
 
   get send(): SendFollowUp {
     return (topic, payload, options) => this.#host.send(this, topic, payload, options);
+  }
+
+  /** See `GroupContext`. */
+  get noteSkipped(): () => void {
+    return () => void (this.wasSkipped = true);
   }
 
   /** Returns null after the end of the run. */

@@ -331,6 +331,7 @@ export class Attempts implements AttemptHost {
       return;
     }
     this.#options.count.succeeded++;
+    if (attempt.wasSkipped) this.#options.notes.skipped(attempt);
     this.#end(attempt, Outcome.success);
   }
 

@@ -35,6 +35,7 @@ interface Draft extends RowNote {
   calls?: NotedCall[];
   sent?: NotedSend[];
   sentMore?: true;
+  skipped?: true;
   moved?: NotedMove;
 }
 
@@ -86,6 +87,11 @@ export class TaskNotes {
       sent.push(isDerived ? [topic, id, source.name] : [topic, id]);
       this.#added();
     }
+  }
+
+  skipped(task: Task): void {
+    this.#draftOf(task).skipped = true;
+    this.#added();
   }
 
   /** Notes why the task moves to `<topic>.later`, and returns that reason. */
@@ -149,6 +155,7 @@ export class TaskNotes {
     this.#notes.delete(partitionId, offset);
     this.#oldestFirst.delete(note);
     this.#entries -= (note.calls?.length ?? 0) + (note.sent?.length ?? 0) + (note.moved === undefined ? 0 : 1);
+    if (note.skipped) this.#entries--;
     return note;
   }
 }
@@ -167,7 +174,7 @@ function moveReason({ attempts, excuses, isBacklog, isReschedule }: Move, last?:
 }
 
 /** Without the ids that a reader can derive, the notes of tasks that send the same follow-ups are equal. */
-function storedNote({ calls, sent, sentMore, moved }: Draft, rowHasParentId: boolean): RowNote {
+function storedNote({ calls, sent, sentMore, moved, skipped }: Draft, rowHasParentId: boolean): RowNote {
   const stored = ([topic, id, name]: NotedSend): NotedSend =>
     rowHasParentId && name !== undefined ? [topic, "", name] : [topic, id];
   return {
@@ -175,5 +182,6 @@ function storedNote({ calls, sent, sentMore, moved }: Draft, rowHasParentId: boo
     ...(sent && { sent: sent.map(stored) }),
     ...(sentMore && { sentMore }),
     ...(moved && { moved }),
+    ...(skipped && { skipped }),
   };
 }

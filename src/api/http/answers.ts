@@ -17,8 +17,10 @@ import {
 } from "../outcome-errors.ts";
 import { retryAfterIn } from "../retry-after.ts";
 
-/** Says that a refusal is about this task, and not about the service. */
+/** Says more than the status can, such as that a refusal is about this task, and not about the service. */
 const OUTCOME = "vouch-outcome";
+/** With a 2xx: the task was executed before, and the user's handler was not called. */
+const SKIPPED = "skipped";
 const BODY_BYTES_MAX = 16_384;
 const QUOTE_LENGTH_MAX = 300;
 /** A shorter word is no secret, and hiding it would garble the quote. */
@@ -48,6 +50,12 @@ export interface Answer {
   readonly status: number;
   readonly text: string;
   readonly headers?: Readonly<Record<string, string>>;
+}
+
+export const SKIPPED_ANSWER: Answer = { status: 200, text: "", headers: { [OUTCOME]: SKIPPED } };
+
+export function saysSkipped({ headers }: Response): boolean {
+  return headers.get(OUTCOME) === SKIPPED;
 }
 
 /** The reverse of `errorOfAnswer`. Returns null if the effect may have happened. */

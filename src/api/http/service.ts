@@ -1,9 +1,9 @@
 /** Sends the requests to a service. No POST is repeated here, and no redirect is followed. */
 import { randomUUID } from "node:crypto";
 import type { CheckAnswer } from "../../core/protocol/events.ts";
-import type { Task, TaskContext } from "../define.ts";
+import type { GroupContext, Task, TaskContext } from "../define.ts";
 import { isFailedForGood, isNothingHappened, NothingHappened } from "../outcome-errors.ts";
-import { type Body, bodyOf, checkAnswerOf, errorOfAnswer, errorOfRequest, quoteOf } from "./answers.ts";
+import { type Body, bodyOf, checkAnswerOf, errorOfAnswer, errorOfRequest, quoteOf, saysSkipped } from "./answers.ts";
 import { ClosingWatch } from "./closing-watch.ts";
 import {
   contentTypeOf,
@@ -76,7 +76,7 @@ export class Service<T> {
     return answer;
   }
 
-  async #post(url: URL, task: Task<T>, context: TaskContext): Promise<void> {
+  async #post(url: URL, task: Task<T>, context: GroupContext): Promise<void> {
     let own = await this.#ownHeaders(task, context);
     if (this.#closing.needsProbe) {
       await this.#probe(url, own, context.signal);
@@ -90,6 +90,7 @@ export class Service<T> {
     const response = await this.#send(url, { method: "POST", headers, body: task.value, signal: context.signal });
     this.#closing.notice(response);
     if (response.ok) {
+      if (saysSkipped(response)) context.noteSkipped?.();
       // The task is done, whatever becomes of the body. Reading it frees the connection.
       if (response.headers.get("content-length") !== "0") void bodyOf(response, BODY_MS);
       return;

@@ -55,5 +55,7 @@ export interface RowNote {
   readonly sent?: readonly NotedSend[];
   /** The task has sent more follow-ups than `sent` has. */
   readonly sentMore?: true;
+  /** The last run found that the task was executed before, and did not call the user's handler. */
+  readonly skipped?: true;
   readonly moved?: NotedMove;
 }

@@ -3,8 +3,8 @@ import { createHash, randomUUID, timingSafeEqual } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type CloseApps, openApps } from "../../api/apps.ts";
-import type { SendingContext, TaskDefinition, TaskLogger, Tasks, TaskType } from "../../api/define.ts";
-import { type Answer, answerOfError } from "../../api/http/answers.ts";
+import type { GroupContext, SendingContext, TaskDefinition, TaskLogger, Tasks, TaskType } from "../../api/define.ts";
+import { type Answer, answerOfError, SKIPPED_ANSWER } from "../../api/http/answers.ts";
 import { CLOSING_HEADER, nodeKeysOf } from "../../api/http/headers.ts";
 import { ConfigurationError, summarizeError } from "../../support/errors.ts";
 import { nextTurn } from "../../support/waiting.ts";
@@ -231,9 +231,11 @@ function mayShareCell({ context: one }: Call, { context: other }: Call): boolean
 async function execute(type: TaskType, call: Call, context: SendingContext): Promise<Answer> {
   const task = await postedTask(type, call);
   context.signal.throwIfAborted();
-  const failure = failureOf(await type.execute(task, context));
+  let answer: Answer = { status: 200, text: "" };
+  const own: GroupContext = { ...context, noteSkipped: () => void (answer = SKIPPED_ANSWER) };
+  const failure = failureOf(await type.execute(task, own));
   if (failure !== null) throw failure;
-  return { status: 200, text: "" };
+  return answer;
 }
 
 async function check(type: TaskType, call: Call, context: SendingContext): Promise<Answer> {

@@ -134,6 +134,7 @@ export function postgresTasks(definition: PostgresTaskDefinition): TaskDefinitio
       if (await insertRow(client, begin, rowOf(task, context)))
         return commitAfter(client, context.signal, isolation, (tx) => run(definition, task, tx, context as AppContext));
       await client.query("ROLLBACK");
+      context.noteSkipped?.();
       context.log.info(`the handler is not called, because ${TABLE} says that the task was executed`);
     });
   return {

@@ -37,6 +37,8 @@ export interface TaskEnd {
   readonly attempts: number;
   /** Only if a run did not succeed, or the check answered something else than "executed". */
   readonly runs?: Runs;
+  /** Only if the run found the task done, as `postgresTasks` does by its row, and so did not call the handler. */
+  readonly handlerSkipped?: true;
   readonly tookMs: number | null; // how long the last attempt took; null if the task was not executed
   readonly first: FirstRecord | null; // null unless the task is a duplicate or a conflict
   readonly letterTopic: string; // the topic with the record of a dead or parked task; "" for other tasks
@@ -130,6 +132,8 @@ function outcomeText(task: TaskEnd): string {
     return `gone: it was moved to ${letterTopic}, which has lost records since (alarm copies-gone); it will not run unless it was due before`;
   switch (end) {
     case "executed":
+      if (task.handlerSkipped === true)
+        return `executed before: the run on ${node} found it recorded as done, so the handler was not called`;
       return `executed by ${node}${tookText(task)}${attempts > 1 ? `, at attempt ${attempts}` : ""}`;
     case "checked":
       return `checked by ${node}: its effect has happened`;

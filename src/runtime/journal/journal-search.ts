@@ -18,6 +18,7 @@ import { bitOf, type EndedWithin, JournalBlocks, PAUSE_BIT, type Place } from ".
 import { JournalReader } from "./journal-reader.ts";
 import { bisect, type Chunk, type Part } from "./journal-times.ts";
 import { detailsOf, type TaskDetails } from "../../inspect/task/task-runs.ts";
+import { noteAt } from "../../wire/journal-notes.ts";
 import { noteOf } from "./journal-rows.ts";
 import type { TaskName } from "../../tasks/task-id.ts";
 
@@ -244,6 +245,7 @@ export class JournalSearch {
       at: timeOf(atMs - (agoMs[i] ?? 0)),
       attempts: Math.max(attempts[i] ?? 1, end === TaskOutcome.checked ? (runs?.count ?? 0) : 0),
       ...(runs && { runs }),
+      ...(end === TaskOutcome.executed && noteAt(rows.notes, i)?.skipped === true && { handlerSkipped: true }),
       tookMs: end === TaskOutcome.executed ? (runMs[i] ?? 0) : null,
       first:
         first === null

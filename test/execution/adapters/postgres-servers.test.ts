@@ -7,7 +7,7 @@ import { drizzle } from "drizzle-orm/node-postgres";
 import { pgTable, text } from "drizzle-orm/pg-core";
 import { Client, Pool, type PoolClient, Query } from "pg";
 import { judgementOf } from "../../../src/api/outcome-errors.ts";
-import { FailedForGood } from "../../../src/definitions.ts";
+import { FailedForGood, httpTasks } from "../../../src/definitions.ts";
 import { createHandler } from "../../../src/execution/adapters/http.ts";
 import {
   type PostgresTaskDefinition,
@@ -15,6 +15,7 @@ import {
   pruneTasks,
   TABLE_SQL,
 } from "../../../src/execution/adapters/postgres.ts";
+import { endText } from "../../../src/inspect/task/task-end.ts";
 import { describeError } from "../../../src/support/errors.ts";
 import { resolveTasks } from "../../../src/tasks/resolve.ts";
 import { EmbeddedCell } from "../../support/embedded-cell.ts";
@@ -375,3 +376,33 @@ test("tasks that have lost two conflicts take turns", async () => {
   for (let round = 0; round < 3; round++) await Promise.all(ids.map((id) => run(tasks, { id })));
   expect(events.join("")).toBe("aabbcc");
 });
+
+test.each(["in a node", "under createHandler"])(
+  "%s, the story tells a task whose row is there from one that ran",
+  async (where) => {
+    const handler = createHandler(tasksOf(), { secret: "s", logger: SILENT });
+    const server = stack.adopt(
+      createServer((...call) => void handler(...call)),
+      (each) => void each.close(),
+    );
+    const execute = `http://127.0.0.1:${await listen(server)}`;
+    const overHttp = httpTasks({ topic: "orders", onUnknown: "park", execute, headers: { authorization: "Bearer s" } });
+    await run(tasksOf(), { id: "old" });
+    await using cell = await EmbeddedCell.open();
+    const ids = ["old", "new"];
+    await cell.produce(
+      "orders",
+      ids.map((id) => ({ value: "1", headers: [["task-id", id]] })),
+    );
+    const node = await cell.start(
+      resolveTasks([{ name: "test", exported: where === "in a node" ? tasksOf() : overHttp }]),
+    );
+    const textsOf = async (id: string) => (await node.task(id)).journal.ends.map(endText);
+    const texts = async () => (await Promise.all(ids.map(textsOf))).flat();
+    await waitUntil("their ends", async () => (await texts()).length === 2, 30_000);
+    expect(await texts()).toEqual([
+      expect.stringContaining("the handler was not called"),
+      expect.stringMatching(/^executed by a in/),
+    ]);
+  },
+);
