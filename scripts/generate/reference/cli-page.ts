@@ -90,7 +90,7 @@ const ACTION_FIELDS = [
   ["`close`", "`ids`, or `all: true`; `happened`", "`error`, `group`, `asOf`"],
   ["`cancel`", "`ids`", ""],
   ["`cancel-waiting`", "", "`key`"],
-  ["`reschedule`", "`ids`; `runAt`: a time with a zone, or `now`", ""],
+  ["`reschedule`", "`ids`; `runAt`: a time with a zone, or `now`, or a list with one for each id", ""],
   ["`trigger`", "`schedule`", ""],
   ["`pause`", "`why`", ""],
   ["`resume`", "", ""],
@@ -284,7 +284,8 @@ A task has one of \`value\` (JSON), \`text\` and \`base64\`. It may have \`id\`,
 A key or a header's value is a string, a whole number, \`null\` or \`{ "base64": text }\`. \`isIdGenerated: true\` lets the topic's own \`taskId\` overrule \`id\`. A request has at
 most 10,000 tasks and 4,000,000 bytes.
 
-The answer \`{ "ids": […] }\` means that all tasks are stored. After a 400, none is. A 404 means that the topic is not the cell's, does not exist, or
+The answer \`{ "ids": […] }\` means that all tasks are stored. After a 400, or a 413 for [a body that is too large](../operate/tls-and-sasl.md#request-limits), none is.
+A 404 means that the topic is not the cell's, does not exist, or
 refuses the node; a 422, that the log refused a task. After a 503 or without an answer, send the request again. A task without \`id\` gets a new one
 each time, so it can then run twice.
 
