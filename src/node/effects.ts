@@ -3,7 +3,7 @@ import type { Coordination } from "../runtime/membership/coordination.ts";
 import type { Peers } from "../runtime/membership/peers.ts";
 import type { Work } from "./work.ts";
 
-export interface Shell extends Pick<Work, "consumption" | "journal" | "later" | "marks" | "runner"> {
+export interface Shell extends Pick<Work, "consumption" | "firstRecords" | "journal" | "later" | "marks" | "runner"> {
   readonly peers: Peers;
   readonly coordination: Coordination;
   readonly onNote: (
@@ -46,6 +46,8 @@ export function carryOut(effect: CoreEffect, shell: Shell): void {
       return consumption.resume(effect);
     case "must-read":
       return consumption.mustRead(effect);
+    case "compare-first-record":
+      return shell.firstRecords.compare(effect);
     case "seek":
       return consumption.seek(effect);
     case "commit":

@@ -11,6 +11,7 @@ import type { JournalTopic } from "../task-log/task-log.ts";
 import { type BatchHasher, KEY_FORMAT } from "../runtime/topics/batch-hasher.ts";
 import type { CellClock } from "../runtime/membership/cell-clock.ts";
 import { Consumption } from "../runtime/consumer/consumption.ts";
+import { FirstRecords } from "../runtime/consumer/first-records.ts";
 import { CopyKeeper } from "../runtime/open-tasks/copy-keeper.ts";
 import { DeliveryMarks } from "../runtime/open-tasks/delivery-marks.ts";
 import { LetterWatch } from "../admin/alarms/letter-watch.ts";
@@ -39,6 +40,7 @@ export interface WorkHooks {
 }
 
 export interface Work extends Pick<AdminParts, "consumption" | "journal" | "later" | "copies" | "runner"> {
+  readonly firstRecords: FirstRecords;
   readonly letters: LetterWatch;
   readonly marks: DeliveryMarks;
   readonly notes: TaskNotes;
@@ -139,6 +141,8 @@ export function createWork(
   });
   stack.defer(() => consumption.close());
   const record = consumption.record.bind(consumption);
+  const firstRecords = new FirstRecords({ taskLog, names, hasher, record, post, log });
+  stack.defer(() => firstRecords.close());
   const runner = new Runner({
     tasks: new Map(tasks.map((task) => [names.topics.indexOf(task.topic), task])),
     now,
@@ -167,5 +171,5 @@ export function createWork(
     runner.abortAll("the node stops");
     await runner.close();
   });
-  return { consumption, journal, later, copies, letters, marks, runner, notes };
+  return { consumption, firstRecords, journal, later, copies, letters, marks, runner, notes };
 }

@@ -12,9 +12,9 @@ export const PROTOCOL_VERSION = 5;
  * the whole cell (R27). Revision 4 tells whether an unclear letter is of this dedup epoch (J6). Revision 5 adds the
  * unknown runs that commits count (R23), and the headroom of commits (rule C3).
  * Its reports leave out the usages that have not changed (R27). Revision 6 adds the burst of a rate (R27),
- * reschedules (J14) and cancel marks (J16).
+ * reschedules (J14) and cancel marks (J16). Revision 7 tells whether an earlier letter's first record is in its place (J6).
  */
-export const PROTOCOL_REVISION = 6;
+export const PROTOCOL_REVISION = 7;
 
 export const CONTROL_BYTES_MAX = 64 * 1024;
 export const BULK_BYTES_MAX = LIMITS.frameBytesMax;

@@ -11,6 +11,7 @@ const HEADROOM_FROM = 5;
 const CHANGED_USAGES_FROM = 5;
 const BURSTS_FROM = 6;
 const MARKS_FROM = 6;
+const FIRST_RECORDS_FROM = 7;
 
 type Members = readonly { readonly nodeId: string; readonly protocolRevision?: number }[];
 
@@ -76,6 +77,7 @@ function usagesFor(usages: readonly Usage[] | undefined, revision: number): read
 
 function doubtsFor(newest: DoubtPage, revision: number): DoubtPage {
   let page = newest;
+  if (revision < FIRST_RECORDS_FROM && page.firstRecords !== undefined) page = { ...page, firstRecords: undefined };
   if (revision < MARKS_FROM && page.copies?.actions.includes(ACTIONS.indexOf("reschedule")) === true)
     page = withoutDecisions(page);
   if (revision < UNKNOWN_RUNS_FROM) page = { ...page, unknownRuns: undefined };

@@ -39,6 +39,7 @@ import {
   counter,
   counts,
   earlierLetters,
+  firstRecords,
   emptyOr,
   epoch,
   flags,
@@ -96,6 +97,7 @@ const doubts = field.record<DoubtPage>(
     checkedTo: field.addition(field.integers64(tasks)),
     copies: field.addition(field.record<AskedCopies>({ origins: places, actions, answers: places })),
     unknownRuns: field.addition(counts),
+    firstRecords: field.addition(firstRecords),
   },
   (value) => {
     const { count } = value.offsets;
@@ -110,6 +112,8 @@ const doubts = field.record<DoubtPage>(
     if (!emptyOr(value.openRuns.length, count)) return `${value.openRuns.length} open runs for ${count} doubts`;
     if ((value.unknownRuns?.length ?? count) !== count)
       return `${value.unknownRuns?.length} run counts for ${count} doubts`;
+    if ((value.firstRecords?.length ?? count) !== count)
+      return `${value.firstRecords?.length} first records for ${count} doubts`;
     return checkQuestion(value);
   },
 );

@@ -1,6 +1,6 @@
 /** The fields that many messages have. */
 import { EPOCH_MAX } from "../core/protocol/identity.ts";
-import { Earlier, PHASE_FLAGS, PHASE_MASK, Phase, Verdict, OpenRun } from "../core/protocol/messages.ts";
+import { Earlier, FirstRecord, PHASE_FLAGS, PHASE_MASK, Phase, Verdict, OpenRun } from "../core/protocol/messages.ts";
 import type { Offsets } from "../core/protocol/offsets.ts";
 import * as field from "./fields.ts";
 import { BATCH_TASKS_MAX, NODE_ID_LENGTH_MAX, OFFSET_MAX, TASK_ID_BYTES_MAX } from "./limits.ts";
@@ -24,6 +24,7 @@ export const words = field.text(1024);
 export const tasks = BATCH_TASKS_MAX;
 export const flags = field.bytes(tasks, (each) => each <= 1, "0 or 1");
 export const earlierLetters = field.bytes(tasks, (each) => each <= Earlier.unclearInThisEpoch, "0 to 3");
+export const firstRecords = field.bytes(tasks, (each) => each <= FirstRecord.same, "0, 1 or 2");
 export const openRuns = field.bytes(tasks, (each) => each <= OpenRun.threw, "0, 1 or 2");
 export const hashes = field.words32(2 * tasks);
 export const counts = field.bytes(tasks);

@@ -4,7 +4,7 @@ import { ROOM_MS } from "../../src/core/leader/dedup/journal-record-cache.ts";
 import { TaskOutcome } from "../../src/core/protocol/outcomes.ts";
 import type { JournalEntry } from "../../src/core/protocol/rows.ts";
 import { bitAt } from "../../src/core/member/partition/metadata.ts";
-import { Earlier, OpenRun, Phase, Verdict } from "../../src/core/protocol/messages.ts";
+import { Earlier, FirstRecord, OpenRun, Phase, Verdict } from "../../src/core/protocol/messages.ts";
 import { coreStatus } from "../../src/inspect/core-status.ts";
 import { IN_TWO, OneLeader, SETTLE_MS } from "./one-leader.ts";
 import { granted, OneMember } from "./one-member.ts";
@@ -612,6 +612,33 @@ test("J6: after a new dedup epoch, an earlier letter is in doubt, unless its fir
   expect(leader.doubt("m/1", doubtsOf(1, [9], { ...letter(1), earlier }))).toEqual(["granted"]);
   expect(leader.doubt("m/1", doubtsOf(2, [10], { ...letter(2), earlier }))).toEqual(["adopted"]);
   expect(leader.doubt("m/1", doubtsOf(3, [11], letter(3)))).toEqual(["granted"]);
+});
+
+test.each([
+  ["unproven", "adopted"],
+  ["comparing", "wait"],
+  ["same", "duplicate"],
+] as const)(
+  "J6: if the committed record in its first place is %s, that letter gets the verdict %s",
+  (what, verdict) => {
+    const leader = voting();
+    leader.recorded([1], ["tasks@topic:0:1"], { end: TaskOutcome.dead });
+    leader.anchor("m/1", partitionReportOf({ position: 4 }));
+    const ask = (first: number) => {
+      const letter = { ids: [`tasks@topic:0:${first}`], originals: Float64Array.of(0, first) };
+      const compared = { earlier: Uint8Array.of(Earlier.failed), firstRecords: Uint8Array.of(FirstRecord[what]) };
+      return leader.doubt("m/1", doubtsOf(first, [8 + first], { ...letter, ...compared }))[0];
+    };
+    expect([ask(1), ask(2)]).toEqual(["granted", verdict]);
+  },
+);
+
+test("J6: a missing row proves nothing before the watermark has passed the first record", () => {
+  const leader = voting();
+  leader.report("m/1", { finished: [factsOf(Phase.recorded, [2])] });
+  const letter = { ids: ["tasks@topic:0:2"], originals: Float64Array.of(0, 2), earlier: Uint8Array.of(Earlier.failed) };
+  const page = doubtsOf(1, [9], { ...letter, firstRecords: Uint8Array.of(FirstRecord.same) });
+  expect(leader.doubt("m/1", page)).toEqual(["wait"]);
 });
 
 test("J6: the same holds above the watermark, if only a commit says that the first record is final", () => {

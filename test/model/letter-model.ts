@@ -1,6 +1,7 @@
 /**
  * A task without an id of its own, and its letters. The table and the journal know its first record, r0, only by its
- * place. There is no check, so a task in doubt is parked. Each record has a partition of its own.
+ * place. There is no check, so a task in doubt is parked, or runs with `executes`.
+ * Each record has a partition of its own.
  *
  * Covers: J6, J8, and rule C4 in a new dedup epoch.
  *
@@ -15,8 +16,12 @@ type Bounds = Limits<State> & {
   readonly others: readonly ("letter" | "decision" | "again")[];
   /** Why a new dedup epoch begins: the journal was deleted, r0 is replayed, or another task has taken the place of r0. */
   readonly cure?: "journal" | "replay" | "log";
+  /** The retention deletes r0 before a letter is compared with it. */
+  readonly unreadable?: boolean;
   /** A tool has dropped the task id from the letters. */
   readonly stripped?: boolean;
+  /** `onUnknown` is "execute". No run ends unknown, so no task may run twice. */
+  readonly executes?: boolean;
   /** Nothing goes wrong after the decision, so one decision must be enough. */
   readonly calm?: boolean;
 };
@@ -26,6 +31,9 @@ const stripped: Bounds = { others: ["letter", "again"], failures: 1, stripped: t
 const forgotten: Bounds = { others: ["letter"], aborts: 1, forgets: 1 };
 const deleted: Bounds = { others: ["letter"], failures: 1, epochs: 1, cure: "journal" };
 const replayed: Bounds = { ...deleted, cure: "replay" };
+const replayedUnread: Bounds = { ...replayed, unreadable: true };
+const replayedBlindly: Bounds = { ...replayed, executes: true };
+const replayedAndForgotten: Bounds = { ...replayed, failures: 2, forgets: 1 };
 const replaced: Bounds = { ...deleted, cure: "log" };
 const replacedAndDecided: Bounds = { ...replaced, others: ["letter", "decision"] };
 const parkedTwice: Bounds = { others: ["letter", "decision"], aborts: 1, calm: true };
@@ -65,9 +73,21 @@ const RULES = {
   ),
   j6EarlierLetterIsInDoubt: needed(
     "doubting a letter of an earlier dedup epoch that has no row",
-    replayed,
+    replayedUnread,
     "double in 20 steps",
     "r0 is replayed ... the watermark passes r0 ... r1: granted",
+  ),
+  j6ComparesTheFirstRecord: needed(
+    "comparing an earlier letter with the record in its first place",
+    replayedBlindly,
+    "double in 17 steps",
+    "r0 is replayed ... r0 is executed ... r1: in doubt, runs",
+  ),
+  j6SearchesForgottenRows: needed(
+    "searching the journal before a missing row proves that the first record was executed",
+    replayedAndForgotten,
+    "loss in 18 steps",
+    "r0 is replayed ... the cell forgets ... r1: dropped",
   ),
   j6PlaceIsNoEvidence: needed(
     "doubting that an earlier letter's first record still has its place",
@@ -105,9 +125,10 @@ const Word = values("none failed unknown executed");
  *
  * `world`
  * - `before`: r0 was committed before the present dedup epoch began. `stranger`: r0 is another task now.
+ * - `forgotten`: the journal has a row of r0 from this dedup epoch that the window has lost.
  */
 const letterLayout = layout({
-  world: one("effects epoch before stranger lost misjudged"),
+  world: one("effects epoch before stranger forgotten lost misjudged"),
   budget: one("failures aborts restarts forgets epochs"),
   journal: one("end read"),
   record: many(3, "phase word dirty named row rowAt letter letterEpoch says epoch decided hasFirstEpoch"),
@@ -128,12 +149,15 @@ export const letterModel = defineModel({
     [{ ...delayed, failures: 2 }, 717],
     [{ ...stripped, restarts: 1 }, 5_337],
     [forgotten, 200],
-    [deleted, 376],
-    [replayed, 156],
+    [deleted, 372],
+    [replayed, 152],
+    [replayedUnread, 156],
+    [replayedBlindly, 152],
+    [replayedAndForgotten, 686],
     [replaced, 112],
     [replacedAndDecided, 240],
-    [{ ...replacedAndDecided, cure: "journal" }, 1_095],
-    [{ ...replayed, others: ["letter", "letter"], failures: 3 }, 2_227],
+    [{ ...replacedAndDecided, cure: "journal" }, 1_091],
+    [{ ...replayed, others: ["letter", "letter"], failures: 3 }, 2_083],
     [{ ...replaced, others: ["letter", "letter"], failures: 2 }, 586],
     [parkedTwice, 190],
     [decidedAborts, 300],
@@ -195,6 +219,8 @@ function verdictMoves(turn: Turn, k: number): void {
       Object.assign(to.record(k), { phase: Phase.ended, word: Word.executed });
       if (from.world.effects === 0) to.world.lost = 1;
     });
+  } else if (bounds.executes && (past === Word.unknown || dirty)) {
+    moves.step(`r${k}: in doubt, runs`, (to) => (to.record(k).phase = Phase.granted));
   } else if (past === Word.unknown || dirty) {
     moves.step(`r${k}: in doubt, to be parked`, (to) => {
       Object.assign(to.record(k), { phase: Phase.lettering, word: Word.unknown });
@@ -215,6 +241,7 @@ function pastOf(turn: Turn, k: number): number | "wait" {
   if (overrules && isFinal(parked.phase) && !isRead(parked.rowAt) && rules.j8WaitsForTheRow) return "wait";
   const isOverruled = (rowAt: number): boolean =>
     overrules && isRead(parked.rowAt) && isRead(rowAt) && (rowAt <= parked.rowAt || !rules.j8NewerRowsCount);
+  const isSame = !from.world.stranger && !bounds.unreadable && rules.j6ComparesTheFirstRecord;
   let past = says === Word.unknown && !decided && (isEarlier || rules.j6ParkedStaysInDoubt) ? Word.unknown : Word.none;
   for (const o of recordsOf(bounds)) {
     const { phase, word, dirty, row, rowAt } = from.record(o);
@@ -224,11 +251,13 @@ function pastOf(turn: Turn, k: number): number | "wait" {
     if (phase === Phase.waiting && dirty) past = Math.max(past, Word.unknown);
     const isDecided = overrules && o === sourceOf(bounds, k) && word !== Word.executed;
     if (!isFinal(phase) || isDecided || (rules.j8OverrulesEntries && isOverruled(rowAt))) continue;
-    const isOnlyItsPlace = o === 0 && isEarlier && rules.j6PlaceIsNoEvidence;
+    const isOnlyItsPlace = o === 0 && isEarlier && !isSame && rules.j6PlaceIsNoEvidence;
     past = Math.max(past, isOnlyItsPlace ? Math.min(word, Word.unknown) : word);
   }
   const first = from.record(0);
   const hasNoRow = first.phase === Phase.passed && !from.world.before && first.row === Word.none;
+  const hadRow = from.world.forgotten === 1 && rules.j6SearchesForgottenRows;
+  if (isEarlier && hasNoRow && isSame && !hadRow) return Word.executed;
   return isEarlier && hasNoRow && rules.j6EarlierLetterIsInDoubt ? Math.max(past, Word.unknown) : past;
 }
 
@@ -299,7 +328,11 @@ function faultMoves({ rules, bounds, from, moves }: Turn): void {
   const isDrained = records.every(
     (k) => from.record(k).phase <= Phase.waiting || from.record(k).phase === Phase.passed,
   );
-  if (isDrained) moves.fault("forgets", "the cell forgets the task id", forget);
+  if (isDrained)
+    moves.fault("forgets", "the cell forgets the task id", (to) => {
+      if (from.world.epoch > 0 && from.record(0).row !== Word.none) to.world.forgotten = 1;
+      forget(to);
+    });
   const begins = (label: string, change: (to: State) => void): void =>
     moves.fault("epochs", `${label}: a new dedup epoch begins`, (to) => {
       if (!rules.c4InTheNewEpochToo) for (const k of records) to.record(k).named = 0;

@@ -694,6 +694,7 @@ export class Cell {
         return;
       case "pull":
       case "must-read":
+      case "compare-first-record":
       case "release-records":
       case "role":
       case "topic-fails":

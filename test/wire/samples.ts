@@ -112,11 +112,13 @@ const doubt = size.chain((count) =>
       fc.option(fc.array(counter, { minLength: count, maxLength: count })),
       fc.option(copiesOf(count)),
       fc.option(bytesOf(count)),
+      fc.option(bytesOf(count, openRun)),
     )
-    .map(([page, offsets, copies, unknownRuns]) => ({
+    .map(([page, offsets, copies, unknownRuns, firstRecords]) => ({
       ...page,
       ...(offsets && { checkedTo: Float64Array.from(offsets), ...(copies && { copies }) }),
       ...(unknownRuns && { unknownRuns }),
+      ...(firstRecords && { firstRecords }),
     })),
 );
 function copiesOf(count: number) {

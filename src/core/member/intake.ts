@@ -14,6 +14,7 @@ import {
   type CommitMetadata,
 } from "./partition/metadata.ts";
 import { takeMarks } from "./decisions.ts";
+import { compareFirstRecords } from "./first-records.ts";
 import { queueByKey } from "./partition/order.ts";
 import { pausePartition, stopPartition, stopReplaced, stopsAtOtherRecords } from "./pauses.ts";
 import type { MemberState } from "./state/state.ts";
@@ -191,6 +192,7 @@ function takeRecords(state: MemberState, window: PartitionWindow, batch: Deliver
   }
   // The leader needs the full task id of a letter, and only questions about tasks in doubt contain it.
   for (const offset of toAsk) if (window.stateOf(offset) === State.held) state.doubt(window, offset);
+  compareFirstRecords(state, window, batch);
   for (const offset of batch.filtered?.keys() ?? []) if (offset < batch.nextPosition) window.claims.add(offset);
   queueByKey(window, batch);
   takeMarks(state, window, batch.fetchedFrom);

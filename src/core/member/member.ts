@@ -14,6 +14,7 @@ import { assign, deliver, partitionInfo } from "./intake.ts";
 import { isFullOfDoubts, mayFetch, partitionProblem, resumePartition, setSuspended } from "./pauses.ts";
 import { takeCheckResult } from "./check-results.ts";
 import { cancelMarked, takeMarks } from "./decisions.ts";
+import { takeComparison } from "./first-records.ts";
 import { takeResults } from "./results.ts";
 import { takeSetAsideResult, writeAgain } from "./set-aside.ts";
 import { endWithoutStart, start } from "./starts.ts";
@@ -122,6 +123,9 @@ export class Member {
         return;
       case "partition-problem":
         partitionProblem(state, event);
+        return;
+      case "first-record-compared":
+        takeComparison(state, event);
         return;
       case "group-left":
         state.group.left();

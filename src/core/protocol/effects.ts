@@ -95,6 +95,13 @@ export type CoreEffect =
   | { readonly type: "resume"; readonly partitionId: PartitionId }
   /** Fetch up to `end` even above the memory limit: other tasks may wait for these records (R15e). Until the next join. */
   | { readonly type: "must-read"; readonly partitionId: PartitionId; readonly end: number }
+  /** J6: is the record at `first` still the first record of the letter at `offset`? */
+  | {
+      readonly type: "compare-first-record";
+      readonly partitionId: PartitionId;
+      readonly offset: number;
+      readonly first: PlaceOf;
+    }
   | { readonly type: "seek"; readonly partitionId: PartitionId; readonly position: number; readonly known?: KnownLog }
   | {
       readonly type: "commit";

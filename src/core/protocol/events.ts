@@ -213,6 +213,14 @@ export type MemberEvent =
       readonly partitionId: PartitionId;
       readonly problem: string;
       readonly detail?: string;
+      readonly logStart?: number; // with "out-of-range": where the log begins now
+    }
+  /** The answer to "compare-first-record". */
+  | {
+      readonly type: "first-record-compared";
+      readonly partitionId: PartitionId;
+      readonly offset: number;
+      readonly isSame: boolean;
     }
   /** While its share of the memory is full, a partition is not fetched. */
   | { readonly type: "memory-share"; readonly partitionId: PartitionId; readonly isFull: boolean }

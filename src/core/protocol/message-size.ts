@@ -3,7 +3,7 @@ import type { PeerMessage } from "./messages.ts";
 
 const HEAD_BYTES = 256;
 /** A verdict never takes more bytes than its part of the question, so every answer fits into a frame. */
-export const QUESTION_BYTES = { head: 128, claim: 13, doubt: 80, copy: 33 } as const;
+export const QUESTION_BYTES = { head: 128, claim: 13, doubt: 81, copy: 33 } as const;
 
 export function bytesMaxOf(value: unknown): number {
   if (typeof value === "number") return 9;

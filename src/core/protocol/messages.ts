@@ -82,6 +82,14 @@ export const Earlier = {
 } as const;
 export type Earlier = (typeof Earlier)[keyof typeof Earlier];
 
+/** J6: whether the place that a letter of an earlier dedup epoch names still has the first record of its task. */
+export const FirstRecord = {
+  unproven: 0, // another record is there, or none; or the asked record is no such letter
+  comparing: 1, // the node is still reading that place
+  same: 2,
+} as const;
+export type FirstRecord = (typeof FirstRecord)[keyof typeof FirstRecord];
+
 /** The node asks what to do with tasks that may have run before. */
 export interface DoubtPage extends ClaimBatch {
   readonly ids: readonly string[]; // "" for a task without an id of its own
@@ -98,6 +106,7 @@ export interface DoubtPage extends ClaimBatch {
   readonly checkedTo?: Float64Array; // J13: `DueCopy.checkedTo` per task; an offset beyond the journal if it has none
   readonly copies?: AskedCopies; // set if `checkedTo` is
   readonly unknownRuns?: Uint8Array | undefined; // R23: what the commits count per task; missing if all are 0
+  readonly firstRecords?: Uint8Array | undefined; // a `FirstRecord` per task; missing if all are unproven
 }
 
 /** J14. Places have the form of `DoubtPage.originals`. Either all records of a page are decisions, or none is. */

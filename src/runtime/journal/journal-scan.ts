@@ -3,6 +3,7 @@ import type { EffectOf } from "../../core/protocol/effects.ts";
 import { outcomeClassAt } from "../../core/protocol/outcomes.ts";
 import type { JournalEntry, SearchedRows } from "../../core/protocol/rows.ts";
 import type { JournalEnds, JournalTopic } from "../../task-log/task-log.ts";
+import { decodeJournal } from "../../wire/journal-record.ts";
 import type { RowTranslator } from "./journal-rows.ts";
 import type { OwnRecords } from "./journal-snapshot.ts";
 
@@ -10,8 +11,10 @@ export class JournalScan {
   readonly #topic: JournalTopic;
   readonly #records: OwnRecords;
   readonly #rows: RowTranslator;
+  readonly #dedupEpoch: number;
 
-  constructor(topic: JournalTopic, records: OwnRecords, rows: RowTranslator) {
+  constructor(topic: JournalTopic, records: OwnRecords, rows: RowTranslator, dedupEpoch: number) {
+    this.#dedupEpoch = dedupEpoch;
     this.#topic = topic;
     this.#records = records;
     this.#rows = rows;
@@ -29,11 +32,30 @@ export class JournalScan {
   async find(wanted: Pick<EffectOf<"search-rows">, "lows" | "from" | "to">): Promise<SearchedRows> {
     const lows = new Set(wanted.lows);
     const rows: SearchedRows["rows"][] = [];
-    for await (const entry of this.between(wanted.from, wanted.to)) {
+    const epochStart = wanted.from === 0 ? await this.#findEpochStart() : 0;
+    for await (const entry of this.between(Math.max(wanted.from, epochStart), wanted.to)) {
       const found = rowsWith(lows, entry);
       if (found.length > 0) rows.push(found);
     }
-    return { rows: rows.flat(), logStart: (await this.ends()).logStart };
+    const { logStart } = await this.ends();
+    // If the retention has deleted only records of earlier dedup epochs, no row is missing.
+    return { rows: rows.flat(), logStart: logStart <= epochStart ? 0 : logStart };
+  }
+
+  /** Returns the offset after the records of earlier dedup epochs, or 0 if the journal has none of them. */
+  async #findEpochStart(): Promise<number> {
+    if (this.#dedupEpoch === 0) return 0;
+    const { logStart, logEnd } = await this.ends();
+    let low = logStart;
+    let high = logEnd;
+    while (low < high) {
+      const middle = Math.floor((low + high) / 2);
+      const [first] = (await this.#topic.read(middle, 0)).records;
+      const dedupEpoch = first === undefined ? undefined : decodeJournal(first.value)?.dedupEpoch;
+      if (dedupEpoch !== undefined && dedupEpoch < this.#dedupEpoch) low = middle + 1;
+      else high = middle;
+    }
+    return low > logStart ? low : 0;
   }
 }
 

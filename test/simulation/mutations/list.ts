@@ -161,6 +161,13 @@ export const seededBugs: readonly SeededBug[] = [
     overrides: { ...ONE_TENANT, ...CALM, perKey: { perSecond: 4 } },
   },
   {
+    id: "j6-first-record",
+    bug: "a letter of an earlier dedup epoch is never compared with its replayed first record",
+    find: "isSame ? FirstRecord.same : FirstRecord.unproven",
+    replace: "FirstRecord.unproven",
+    overrides: { ...CALM, faults: ["replay"], onUnknown: "execute", hasCheck: false, headerIds: 0, attemptsMax: 1 },
+  },
+  {
     id: "j6-untold-copies",
     bug: "a new owner runs a task whose copy no commit told of, and its row has no task id",
     find: " || this.mayHaveUnlistedLetter(offset)",

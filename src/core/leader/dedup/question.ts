@@ -9,7 +9,7 @@ import {
   type PlaceOf,
   type Hash,
 } from "../../protocol/identity.ts";
-import { Earlier, OpenRun, type DoubtPage } from "../../protocol/messages.ts";
+import { Earlier, FirstRecord, OpenRun, type DoubtPage } from "../../protocol/messages.ts";
 import { offsetAt } from "../../protocol/offsets.ts";
 import type { PartitionTable } from "../../replica/partition-table.ts";
 import type { LeaderState } from "../leader-state.ts";
@@ -32,6 +32,7 @@ export interface Question {
   readonly original: PlaceOf | null;
   /** J6: a letter that may be of an earlier dedup epoch. Its first record runs again, or another task has that place. */
   readonly isEarlier: boolean;
+  readonly firstRecord: FirstRecord;
   /** J6: the letter says that its task may have run. The journal may not know that. */
   readonly isUnclear: boolean;
   /** J8: a person has decided about this parked record, so its row and older ones no longer count. */
@@ -64,6 +65,7 @@ export function questionOf(leader: LeaderState, asker: Peer, page: DoubtPage, i:
     committedRuns: page.unknownRuns?.[i] ?? 0,
     original,
     isEarlier: earlier === Earlier.failed || earlier === Earlier.unclear,
+    firstRecord: (page.firstRecords?.[i] ?? FirstRecord.unproven) as FirstRecord,
     isUnclear: earlier >= Earlier.unclear,
     decided: placeIn(page.decided, i, partitionId, offset),
     checkedTo,

@@ -7,6 +7,7 @@ import { partitionOf, type PartitionId, type PlaceOf } from "../../protocol/iden
 import type { LeaderState } from "../leader-state.ts";
 import {
   DIRTY_FLAG,
+  FirstRecord,
   FREE_FLAG,
   FRESH_FLAG,
   gives,
@@ -220,6 +221,7 @@ function pastOfOriginal(question: Question, overruled: readonly OverruledRow[]):
   // A letter is younger than its first record. So a later record of its partition is another task.
   if (original === null || (original.partitionId === partitionId && original.offset > offset)) return "nothing";
   const past = pastOfPlace(question, original, overruled);
+  if (past === "unknown" && question.firstRecord === FirstRecord.comparing) return "wait";
   if (past !== "wait") return past;
   const letter = { partitionId, offset };
   if (isEarlier && leader.letterWaits.closesCircle(letter, original))
@@ -239,7 +241,7 @@ function pastOfPlace(question: Question, original: PlaceOf, overruled: readonly 
   if (question.decided === null && covers(leader.owners.of(original.partitionId).skippedRuns, original.offset))
     return leader.coldStart.isUnclean && !leader.coldStart.mayBeAdopted(partitionId) ? "wait" : "unknown";
   if (table.from >= 0 && original.offset < table.watermark)
-    return original.offset < table.from ? "nothing" : pastOfCommitted(question);
+    return original.offset < table.from ? "nothing" : pastOfCommitted(question, original);
   // Any program can write the header `vouch-task-id`, so it can name a record that does not exist. Only an owner
   // knows where the log ends.
   const { logEnd } = leader.owners.of(original.partitionId);
@@ -251,7 +253,8 @@ function pastOfPlace(question: Question, original: PlaceOf, overruled: readonly 
     return { executed: firstOf({ ...original, payloadHi: 0, payloadLo: 0 }) };
   if (phase === Phase.recorded) {
     // Unlike the watermark, this phase does not wait until the index has the record's row.
-    const past = pastOfCommitted(question);
+    const past = pastOfCommitted(question, original);
+    if (typeof past === "object") return "wait"; // so a missing row proves nothing yet
     return past === "unknown" && leader.journalBarrier.isBehind(original.partitionId) ? "wait" : past;
   }
   // Until a commit says that a dead record is final, it would count as new after the loss of all nodes, and run too.
@@ -264,9 +267,12 @@ function pastOfPlace(question: Question, original: PlaceOf, overruled: readonly 
 
 /**
  * After the loss of a log, another task can have the place of a letter's first record. The hash shows that, unless the
- * first record had no id of its own, or the entry has no hash. Then only a new dedup epoch is a sign of such a loss.
+ * first record had no id of its own, or the entry has no hash. Then only a new dedup epoch is a sign of such a loss,
+ * and the asker has compared the two records.
  */
-function isFirstRecord({ hash, id, isEarlier }: Question, original: PlaceOf, { hashHi, hashLo }: Entry): boolean {
+function isFirstRecord(question: Question, original: PlaceOf, { hashHi, hashLo }: Entry): boolean {
+  const { hash, id, isEarlier, firstRecord } = question;
+  if (firstRecord === FirstRecord.same) return true;
   if (hashHi === hash.hi && hashLo === hash.lo) return true;
   const hadNoId = id!.endsWith(`:${partitionOf(original.partitionId)}:${original.offset}`);
   return !isEarlier && (hadNoId || (hashHi === 0 && hashLo === 0));
@@ -274,14 +280,21 @@ function isFirstRecord({ hash, id, isEarlier }: Question, original: PlaceOf, { h
 
 /**
  * A commit says that the first record is final, so the journal has its row. J6: after a new dedup epoch began, the first
- * record of an earlier letter ran again. If it failed again, its row has the letter's id. Without such a row it may have
- * been executed. The rows of a person's decisions do not show that it has run.
+ * record of an earlier letter ran again. If it failed again, its row has the letter's id. Only the row of an
+ * executed task lacks it. So the task was executed if the journal never had a row with that id, and the record in that
+ * place is the letter's own. The rows of a person's decisions do not show that it has run.
  */
-function pastOfCommitted({ leader, asker, partitionId, hash, id, isEarlier, decided }: Question): Past {
+function pastOfCommitted(question: Question, original: PlaceOf): Past {
+  const { leader, asker, partitionId, hash, id, isEarlier, decided, firstRecord } = question;
   if (!isEarlier || decided !== null) return "nothing";
   const rows = leader.dedup.rowsOf({ partitionId, hash, id: id! }, asker.incarnation, 0);
   if (rows === null) return "wait";
-  return rows.some(({ end }) => !isDecisionRow(end)) ? "nothing" : "unknown";
+  if (rows.some(({ end }) => !isDecisionRow(end))) return "nothing";
+  if (rows.length > 0 || firstRecord !== FirstRecord.same) return "unknown";
+  const forgotten = leader.dedup.lookBack.of(partitionId, hash, 0, asker.incarnation);
+  if (forgotten === null) return "wait";
+  if (forgotten.isCut || forgotten.rows.length > 0) return "unknown";
+  return { executed: firstOf({ ...original, payloadHi: 0, payloadLo: 0 }) };
 }
 
 function pastOfEntry(question: Question, id: string, partitionId: PartitionId, entry: Entry): Past {

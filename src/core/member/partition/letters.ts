@@ -1,6 +1,7 @@
 /** What the letters among a partition's records say about their tasks. Each map's key is the letter's offset. */
 import type { Decision } from "../../protocol/decisions.ts";
 import type { DeliveredBatch, DueCopy, EarlierLetter, Place } from "../../protocol/events.ts";
+import type { FirstRecord } from "../../protocol/messages.ts";
 import { forgetBelow } from "./waits.ts";
 
 export class Letters {
@@ -9,6 +10,8 @@ export class Letters {
   /** J8: letters with a person's decision to run the task. Value: the parked record. */
   readonly decisions = new Map<number, Place>();
   readonly earlier = new Map<number, EarlierLetter>();
+  /** J6: only for earlier letters of tasks without an id, whose first records may have been replayed. */
+  readonly firstRecords = new Map<number, FirstRecord>();
   readonly copies = new Map<number, DueCopy>();
   /** J6: letters that name another consumer group. */
   readonly passedBy = new Map<number, true>();
@@ -41,7 +44,7 @@ export class Letters {
   }
 
   forgetBelow(base: number): void {
-    for (const known of [this.decisions, this.earlier, this.copies, this.passedBy, this.filtered])
+    for (const known of [this.decisions, this.earlier, this.firstRecords, this.copies, this.passedBy, this.filtered])
       forgetBelow(known, base);
   }
 }

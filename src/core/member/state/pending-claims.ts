@@ -6,7 +6,7 @@ import { NO_BYTES, NO_NUMBERS } from "../../protocol/empty-columns.ts";
 import type { EarlierLetter, Place } from "../../protocol/events.ts";
 import { ACTIONS } from "../../protocol/decisions.ts";
 import { partitionOf, type PartitionId } from "../../protocol/identity.ts";
-import { Earlier, type ClaimBatch, type DoubtPage } from "../../protocol/messages.ts";
+import { Earlier, FirstRecord, type ClaimBatch, type DoubtPage } from "../../protocol/messages.ts";
 import { offsetAt, OffsetList, type Offsets, packOffsets } from "../../protocol/offsets.ts";
 import { bytesMaxOf, QUESTION_BYTES, type Room } from "../../protocol/message-size.ts";
 import type { Doubt } from "../partition/doubt.ts";
@@ -155,7 +155,11 @@ export class PendingClaims {
       earlierLetters.size === 0 ? NO_BYTES : Uint8Array.from(offsets, (offset) => sayOf(earlierLetters.get(offset)));
     const unknownRuns = Uint8Array.from(offsets, (offset) => window.commits.unknownRuns.get(offset) ?? 0);
     const counted = unknownRuns.some((count) => count > 0) && { unknownRuns };
-    const page = { ...question, ids, payloads, openRuns, originals, earlier, decided, ...counted };
+    const { firstRecords } = window.letters;
+    const compared = firstRecords.size > 0 && {
+      firstRecords: Uint8Array.from(offsets, (offset) => firstRecords.get(offset) ?? FirstRecord.unproven),
+    };
+    const page = { ...question, ids, payloads, openRuns, originals, earlier, decided, ...counted, ...compared };
     if (copies.size === 0) return page;
     const decisions = doubts.flatMap(({ offset }) => window.letters.decisionAt(offset) ?? []);
     return {

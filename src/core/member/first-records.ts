@@ -1,0 +1,29 @@
+/** Finds out whether the first record of a letter from an earlier dedup epoch is still in its place (J6). */
+import type { DeliveredBatch, EventOf } from "../protocol/events.ts";
+import { toPartitionId, topicIndexOf } from "../protocol/identity.ts";
+import { FirstRecord } from "../protocol/messages.ts";
+import { State } from "./partition/task-life.ts";
+import type { PartitionWindow } from "./partition/window.ts";
+import type { MemberState } from "./state/state.ts";
+
+export function compareFirstRecords(state: MemberState, window: PartitionWindow, batch: DeliveredBatch): void {
+  const { partitionId, letters } = window;
+  for (const [offset, { older }] of batch.earlierLetters ?? []) {
+    if (older !== "letter" || window.stateOf(offset) !== State.doubtful) continue;
+    const place = letters.originalOf(window.idOf(offset) ?? "");
+    if (place === null) continue;
+    const first = { partitionId: toPartitionId(topicIndexOf(partitionId), place[0]), offset: place[1] };
+    // This dedup epoch began after that place, so its record has not run again.
+    if (first.offset < (state.table.partitions.get(first.partitionId)?.from ?? -1)) continue;
+    letters.firstRecords.set(offset, FirstRecord.comparing);
+    state.ctx.emit({ type: "compare-first-record", partitionId, offset, first });
+  }
+}
+
+export function takeComparison(state: MemberState, event: EventOf<"first-record-compared">): void {
+  const { partitionId, offset, isSame } = event;
+  const window = state.windows.get(partitionId);
+  if (window?.letters.firstRecords.get(offset) !== FirstRecord.comparing) return;
+  window.letters.firstRecords.set(offset, isSame ? FirstRecord.same : FirstRecord.unproven);
+  window.doubts.get(offset)?.nudge(state.ctx.now);
+}

@@ -1,0 +1,114 @@
+/**
+ * Compares a letter of an earlier dedup epoch with the record in the place that its task id names (J6).
+ *
+ * A task without an id is known only by that place. After a replay, the task's first record is still there, and its run
+ * counts for the letter. After the loss of a log, another task can be there. Only the record itself tells which.
+ */
+import type { EffectOf } from "../../core/protocol/effects.ts";
+import type { CoreEvent } from "../../core/protocol/events.ts";
+import { type PartitionId, partitionOf, topicIndexOf } from "../../core/protocol/identity.ts";
+import { describeError } from "../../support/errors.ts";
+import type { RuntimeLog } from "../../support/log.ts";
+import { PartitionReader } from "../../task-log/partition-reader.ts";
+import type { JournalTopic, TaskLog, TaskRecord } from "../../task-log/task-log.ts";
+import { textIn } from "../../tasks/headers.ts";
+import { LetterHeader } from "../../tasks/letter.ts";
+import type { BatchHasher } from "../topics/batch-hasher.ts";
+import type { PartitionNames } from "../topics/partition-names.ts";
+
+export interface FirstRecordsOptions {
+  readonly taskLog: Pick<TaskLog, "journal">;
+  readonly names: PartitionNames;
+  readonly hasher: BatchHasher;
+  /** Returns null if the record is committed, or its partition has moved. */
+  readonly record: (partitionId: PartitionId, offset: number) => TaskRecord | null;
+  readonly post: (event: CoreEvent) => void;
+  readonly log: RuntimeLog;
+}
+
+type Request = EffectOf<"compare-first-record">;
+
+const READ_AGAIN_MS = 1_000;
+
+export class FirstRecords {
+  readonly #options: FirstRecordsOptions;
+  readonly #topics = new Map<string, JournalTopic>();
+  /** By the partition of the first records, so that one that cannot be read holds up no other. */
+  readonly #queues = new Map<PartitionId, Set<Request>>();
+  #isClosed = false;
+
+  constructor(options: FirstRecordsOptions) {
+    this.#options = options;
+  }
+
+  /** Answers with the event "first-record-compared", unless the letter leaves this node before. */
+  compare(request: Request): void {
+    const { partitionId } = request.first;
+    const isReading = this.#queues.has(partitionId);
+    const queue = this.#queues.getOrInsert(partitionId, new Set());
+    queue.add(request);
+    if (!isReading) void this.#empty(partitionId, queue);
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await Promise.all(this.#topics.values().map((topic) => topic.close()));
+  }
+
+  async #empty(partitionId: PartitionId, queue: Set<Request>): Promise<void> {
+    while (queue.size > 0 && !this.#isClosed) {
+      try {
+        await this.#read(partitionId, queue);
+      } catch (error) {
+        if (this.#isClosed) return;
+        const message = `a letter of an earlier dedup epoch waits until its first record can be read`;
+        this.#options.log("warn", `${message}: ${describeError(error)}`, { pid: partitionId });
+        await Bun.sleep(READ_AGAIN_MS);
+      }
+    }
+    this.#queues.delete(partitionId);
+  }
+
+  async #read(partitionId: PartitionId, queue: Set<Request>): Promise<void> {
+    const { names, taskLog, record } = this.#options;
+    for (const request of queue) if (record(request.partitionId, request.offset) === null) queue.delete(request);
+    const unanswered = Map.groupBy(queue, ({ first }) => first.offset);
+    const answer = (offset: number, first: TaskRecord | null): void => {
+      for (const request of unanswered.get(offset)!) {
+        this.#answer(request, first);
+        queue.delete(request);
+      }
+      unanswered.delete(offset);
+    };
+    const name = names.topicOf(partitionId);
+    const topic = this.#topics.getOrInsertComputed(name, () => taskLog.journal(name, "letters"));
+    const options = { inBackground: true, mayEndEarly: true };
+    const reader = new PartitionReader({ name, topic }, partitionOf(partitionId), options);
+    for await (const part of reader.at([...unanswered.keys()].sort((a, b) => a - b)))
+      for (const [offset, first] of part) answer(offset, first);
+    for (const offset of unanswered.keys()) answer(offset, null); // beyond the end of the log
+  }
+
+  #answer({ partitionId, offset, first: place }: Request, first: TaskRecord | null): void {
+    const letter = this.#options.record(partitionId, offset);
+    if (letter === null || this.#isClosed) return;
+    const isSame = first !== null && isCopyOf(first, letter) && this.#isTaskWithoutId(place.partitionId, first);
+    this.#options.post({ type: "first-record-compared", partitionId, offset, isSame });
+  }
+
+  /** Any other record has no row with the letter's task id, however it has ended. */
+  #isTaskWithoutId(partitionId: PartitionId, record: TaskRecord): boolean {
+    const hashed = this.#options.hasher.hash(topicIndexOf(partitionId), partitionOf(partitionId), [record]);
+    return hashed.ids === null && !hashed.filtered?.size && !hashed.passedBy?.size;
+  }
+}
+
+/** A record that is younger than the letter's has taken the place since, even if it has the same content. */
+function isCopyOf(first: TaskRecord, letter: TaskRecord): boolean {
+  const letterMs = Number(textIn(letter.headers, LetterHeader.timestamp) || letter.timestampMs);
+  return first.timestampMs <= letterMs && isEqual(first.key, letter.key) && isEqual(first.value, letter.value);
+}
+
+function isEqual(a: Uint8Array | null, b: Uint8Array | null): boolean {
+  return a === null || b === null ? a === b : Buffer.compare(a, b) === 0;
+}
