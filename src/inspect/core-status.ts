@@ -109,7 +109,7 @@ export function coreStatus(node: NodeCore, now: number): CoreStatus {
       watermark: window.watermark,
       ceiling: Math.max(window.committed, window.mayRun.end),
       paused: window.fetching.paused,
-      stopped: window.stopped === "" ? window.fetching.unreadable : window.stopped,
+      stopped: window.stopped || (window.fetching.deleted?.meanwhile ?? window.fetching.unreadable),
     });
   }
   // Counting the filter's bits would read megabytes and block the node, so `outlook` uses counters.

@@ -139,8 +139,11 @@ export interface ConsumerHandlers {
   onBatch(batch: RecordBatch): void;
   /** How much memory the next records of a partition may take. They exceed it by at most one record. Default: any. */
   roomOf?(topic: string, partition: number): number;
-  /** The partition is paused. `detail` says what happened and what a person can do. */
-  onProblem(topic: string, partition: number, problem: PartitionProblem, detail?: string): void;
+  /**
+   * The partition is paused. `detail` says what happened and what a person can do.
+   * @param logStart with "out-of-range": where the log begins now
+   */
+  onProblem(topic: string, partition: number, problem: PartitionProblem, detail?: string, logStart?: number): void;
   /** `what` says why the partition cannot be read at the moment, and is "" when the partition can be read again. */
   onTrouble(topic: string, partition: number, what: string): void;
   onWarning(message: string): void;

@@ -206,3 +206,34 @@ test("a partition that reads on stops at the next unreadable place", () => {
   member.step(UNREADABLE);
   expect(whyStopped(member)).toContain("from offset 4 on");
 });
+
+const DELETED = { ...OUT_OF_RANGE, logStart: 30, detail: "offsets 20 to 29 were deleted" } as const;
+
+test("R7: the retention deletes records that a node has read: it runs their tasks, and then the partition stops", () => {
+  const member = new OneMember({ settings: { concurrency: 2 } }).own().deliver(0, 20);
+  member.step(DELETED);
+  expect(member.last("alarm").message).toMatch(
+    /reads no further: offsets 0 to 19 are deleted, .*offsets 20 to 29 were/,
+  );
+  expect(whyStopped(member)).toContain("are deleted, but this node has read them, and runs their tasks");
+  expect(whyStopped(member)).toContain("keep all nodes running");
+  member.answerClaim();
+  for (let i = 0; i < 40 && member.window.committed < 20; i++) {
+    for (const offset of member.started) if (member.stateOf(offset) === State.executing) member.end(offset, "success");
+    member.acknowledge();
+    member.tick(100);
+    member.commitDone();
+  }
+  member.tick(1);
+  expect(member.started).toHaveLength(20);
+  expect(member.all("resume")).toEqual([]);
+  expect(member.last("alarm").message).toEndWith(`stopped: ${DELETED.detail}`);
+  expect(whyStopped(member)).toBe(DELETED.detail);
+});
+
+test("R7: a node that holds no task stops the partition at once", () => {
+  const member = new OneMember().own();
+  member.step(DELETED);
+  expect(member.all("alarm")).toHaveLength(1);
+  expect(member.window.stopped).toBe(DELETED.detail);
+});

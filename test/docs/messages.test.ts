@@ -111,6 +111,7 @@ const FROM_OTHER_TESTS: Readonly<Record<string, readonly string[]>> = {
     "which this machine cannot reach; if that broker runs, look at its advertised.listeners",
     " or its password",
   ],
+  "test/core/stopped-partition.test.ts": ["are deleted, but this node has read them, and runs their tasks"],
   "test/e2e/kafka/offsets.long.test.ts": ["were deleted from the log before they were read"],
   "test/e2e/handlers/misbehaving.test.ts": [
     "nobody stopped the node: ",

@@ -21,6 +21,7 @@ export function isFullOfDoubts(state: MemberState): boolean {
 }
 
 export function resumePartition(state: MemberState, window: PartitionWindow): void {
+  if (window.fetching.deleted !== null) return stopIfFinished(state, window, window.fetching.deleted.whyStopped);
   if (!window.fetching.paused || window.stopped !== "" || !mayFetch(state)) return;
   const { uncommittedSpanMax, limits } = state.ctx.settings;
   if (window.fetching.unreadable !== "" && state.ctx.now < window.fetching.readAgainAt) return;
@@ -59,14 +60,44 @@ function stop(state: MemberState, window: PartitionWindow, code: StopCode, why: 
 
 export function partitionProblem(
   state: MemberState,
-  { partitionId, problem, detail = "" }: EventOf<"partition-problem">,
+  { partitionId, problem, detail = "", logStart = 0 }: EventOf<"partition-problem">,
 ): void {
   const window = state.windows.get(partitionId);
   if (window === undefined) return;
-  const why = detail === "" ? `the task log answered "${problem}" at offset ${window.fetchPosition}` : detail;
+  const isDeleted = problem === "out-of-range" && logStart > window.fetchPosition;
+  const begin = isDeleted ? `, and begins at ${logStart} now` : "";
+  const why = detail === "" ? `the task log answered "${problem}" at offset ${window.fetchPosition}${begin}` : detail;
   if (problem === "unreadable") readNoFurther(state, window);
   else if (problem === "replaced") stopReplaced(state, window, why);
+  else if (isDeleted) finishWhatWasRead(state, window, why);
   else stopPartition(state, window, problem === "truncated" ? "truncated" : "out-of-range", why);
+}
+
+/**
+ * R7: the retention has deleted the next records, and so also those that this node has read. It has the only copies
+ * of them. If it has read up to 20,000 and committed 70, and the log begins at 30,000, a stop would lose 19,930 tasks
+ * that can still run. So it runs them first, and then the loss is just what `why` names.
+ */
+function finishWhatWasRead(state: MemberState, window: PartitionWindow, why: string): void {
+  const { partitionId, committed, fetchPosition, fetching } = window;
+  if (window.stopped !== "" || fetching.deleted !== null) return;
+  if (committed === fetchPosition) return stop(state, window, "out-of-range", why);
+  const meanwhile =
+    `offsets ${committed} to ${fetchPosition - 1} are deleted, but this node has read them, and runs their tasks. ` +
+    `A restart or a rebalance loses those that have not run: resume the topic if it is paused, and keep all nodes ` +
+    `running until the partition has stopped. Lost already: ${why}`;
+  fetching.setDeleted(meanwhile, why);
+  state.markRewritten(partitionId); // the held tasks must not wait for suspects that no node can read (R15e)
+  pausePartition(state, window);
+  state.ctx.alarm(
+    "out-of-range",
+    partitionId,
+    `${state.ctx.partitionName(partitionId)} reads no further: ${meanwhile}`,
+  );
+}
+
+function stopIfFinished(state: MemberState, window: PartitionWindow, why: string): void {
+  if (window.committed === window.fetchPosition) stopPartition(state, window, "out-of-range", why);
 }
 
 /**

@@ -46,6 +46,12 @@ export interface ConsumptionOptions {
   readonly wasTask?: (partitionId: PartitionId, offset: number) => boolean;
 }
 
+interface Problem {
+  readonly problem: PartitionProblem;
+  readonly detail: string;
+  readonly logStart?: number | undefined;
+}
+
 const RECORDS_PER_EVENT_MAX = 4_096;
 /**
  * A record keeps the broker's whole answer in memory. After this many fetched bytes, records that still wait are copied
@@ -225,11 +231,12 @@ export class Consumption {
       onAssign: (assignment) => this.#onAssign(assignment),
       onBatch: (batch) => this.#onBatch(batch),
       roomOf: (topic, partition) => this.#budget.roomOf(names.idOf(topic, partition)),
-      onProblem: (topic, partition, problem, detail = "") => {
-        if (problem === "replaced") return this.#stop(topic, partition, problem, this.#replacedText(topic, detail));
+      onProblem: (topic, partition, problem, detail = "", logStart) => {
+        if (problem === "replaced")
+          return this.#stop(topic, partition, { problem, detail: this.#replacedText(topic, detail) });
         // The core logs the problem of a partition if there is a detail. Log every other problem here.
         if (detail === "" || partition < 0) log("warn", problemText(topic, partition, problem), {});
-        this.#stop(topic, partition, problem, detail);
+        this.#stop(topic, partition, { problem, detail, logStart });
       },
       onTrouble: (topic, partition, what) => this.#unreadable.set(`${topic}/${partition}`, what),
       onWarning: (message) => {
@@ -290,10 +297,11 @@ export class Consumption {
     return replacedText(topic, this.#options.groupId ?? "", what);
   }
 
-  #stop(topic: string, partition: number, problem: PartitionProblem, detail: string): void {
+  #stop(topic: string, partition: number, { problem, detail, logStart }: Problem): void {
     const partitionId = this.#options.names.idOf(topic, partition);
     if (partitionId === null) return;
-    this.#options.post({ type: "partition-problem", partitionId, problem, ...(detail === "" ? {} : { detail }) });
+    const known = { ...(detail !== "" && { detail }), ...(logStart !== undefined && { logStart }) };
+    this.#options.post({ type: "partition-problem", partitionId, problem, ...known });
   }
 
   #onBatch(batch: RecordBatch): void {

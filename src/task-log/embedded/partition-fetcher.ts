@@ -74,7 +74,7 @@ export class PartitionFetcher {
     if (found === null) return this.#report(read, "missing-topic");
     const { logStart, logEnd, epochs, records, bytes } = found;
     if (fetchedFrom > logEnd || hasLost(found, read.known)) return this.#report(read, "truncated");
-    if (fetchedFrom < logStart) return this.#report(read, "out-of-range");
+    if (fetchedFrom < logStart) return this.#report(read, "out-of-range", logStart);
     const last = records.at(-1);
     if (last === undefined) return false;
     const nextPosition = last.offset + 1;
@@ -85,9 +85,9 @@ export class PartitionFetcher {
     return true;
   }
 
-  #report(read: ReadPosition, problem: PartitionProblem): false {
+  #report(read: ReadPosition, problem: PartitionProblem, logStart?: number): false {
     read.paused = true;
-    this.#handlers.onProblem(read.topic, read.partition, problem);
+    this.#handlers.onProblem(read.topic, read.partition, problem, "", logStart);
     return false;
   }
 }

@@ -144,7 +144,7 @@ export class KafkaConsumer implements TaskConsumer {
       onMissing: (topics) => this.#reportMissing(handlers, topics),
       onBatch: (batch) => handlers.onBatch(batch),
       roomOf: (topic, partition) => handlers.roomOf?.(topic, partition) ?? Infinity,
-      onProblem: (topic, partition, problem, detail) => handlers.onProblem(topic, partition, problem, detail),
+      onProblem: (...problem) => handlers.onProblem(...problem),
       onTrouble: (topic, partition, what) => handlers.onTrouble(topic, partition, what),
       onWarning: (message) => {
         if (this.#stopping === null) handlers.onWarning(message);

@@ -87,7 +87,7 @@ export class SimulatedConsumer implements TaskConsumer, GroupClient {
         isOpen: () => this.#phase === "reading" && !this.#handOver.isFull,
         generation: () => this.#membership?.generation ?? -1,
         onBatch: (batch) => this.#handOver.add(batch),
-        onProblem: (read, problem, message) => this.#onProblem(read, problem, message),
+        onProblem: (...problem) => this.#onProblem(...problem),
       });
     });
   }
@@ -231,10 +231,10 @@ export class SimulatedConsumer implements TaskConsumer, GroupClient {
     for (const loop of this.#loops) loop.kick();
   }
 
-  #onProblem(read: ReadPosition, problem: PartitionProblem, message: string): void {
+  #onProblem(read: ReadPosition, problem: PartitionProblem, message: string, logStart?: number): void {
     this.#handOver.flush();
     if (message !== "") this.#warn(message);
-    this.#callNow(() => this.#handlers?.onProblem(read.topic, read.partition, problem));
+    this.#callNow(() => this.#handlers?.onProblem(read.topic, read.partition, problem, "", logStart));
   }
 
   commit(generation: number, commits: readonly PartitionCommit[]): Promise<CommitOutcome> {

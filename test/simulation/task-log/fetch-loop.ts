@@ -28,7 +28,7 @@ interface FetchLoopOptions {
   readonly isOpen: () => boolean;
   readonly generation: () => number;
   readonly onBatch: (batch: RecordBatch) => void;
-  readonly onProblem: (read: ReadPosition, problem: PartitionProblem, message: string) => void;
+  readonly onProblem: (read: ReadPosition, problem: PartitionProblem, message: string, logStart?: number) => void;
 }
 
 interface Asked {
@@ -213,7 +213,7 @@ export class FetchLoop {
     if (runs === null) {
       read.paused = true;
       const message = `position ${position} of ${read.topic}#${read.partition} is outside its log, [${logStart}, ${logEnd})`;
-      return onProblem(read, position > logEnd ? "truncated" : "out-of-range", message);
+      return onProblem(read, position > logEnd ? "truncated" : "out-of-range", message, logStart);
     }
     for (const [index, run] of runs.entries()) {
       if (run.leaderEpoch < read.epochRead) {

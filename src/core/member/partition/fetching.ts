@@ -6,6 +6,8 @@ export class Fetching {
   lacksMemory = false;
   waitsFor = 0; // offset of a record that did not fit into the window
   unreadable = ""; // the reason, or "" if the log can be read
+  /** R7: set while the node finishes tasks whose records the retention has deleted. The partition stops after them. */
+  deleted: { readonly meanwhile: string; readonly whyStopped: string } | null = null;
   readAgainAt = 0;
   keyAt: DeliveredBatch["keyAt"];
   #unreadableAt = -1;
@@ -32,6 +34,10 @@ export class Fetching {
     this.#unreadableAt = position;
     this.readAgainAt = againAt;
     return again;
+  }
+
+  setDeleted(meanwhile: string, whyStopped: string): void {
+    this.deleted = { meanwhile, whyStopped };
   }
 
   setUnreadable(why: string): void {

@@ -331,8 +331,10 @@ export class PartitionFetcher {
     if (position > end) return this.#reportTruncated(read, `it ends at ${end}, and was read up to ${position}`);
     const detail =
       `offsets ${position} to ${start - 1} were deleted from the log before they were read, and the log begins at ${start} now. ` +
-      `To go on behind them, ${this.#setOffsetText(topic, partition, `to ${start}`)}, and start the nodes again`;
-    this.#sink.onProblem(topic, partition, "out-of-range", detail);
+      `Other partitions can hold tasks that only a node's memory has, so resume paused topics, and wait until each ` +
+      `partition has caught up or stopped. To go on behind the lost offsets, ${this.#setOffsetText(topic, partition, `to ${start}`)}, and start the nodes again. ` +
+      `The tasks behind them are then in doubt although they have not run, so do not start with onUnknown "drop"`;
+    this.#sink.onProblem(topic, partition, "out-of-range", detail, start);
   }
 
   #setOffsetText(topic: string, partition: number, where: string): string {

@@ -95,8 +95,7 @@ export class GroupSession implements GroupHooks {
     const sink: FetchSink = {
       ...handlers,
       onBatch: (batch) => this.#callNow(() => handlers.onBatch(batch)),
-      onProblem: (topic, partition, problem, detail) =>
-        this.#callNow(() => handlers.onProblem(topic, partition, problem, detail)),
+      onProblem: (...problem) => this.#callNow(() => handlers.onProblem(...problem)),
     };
     this.#fetcher = new PartitionFetcher(options, this.#positions, sink, () => this.#watch.soon());
     this.#watch = new LogWatch(options.topics, this.#positions, sink);
