@@ -53,9 +53,11 @@ const USE_SNOOZE =
   "be one task's. If no task of the call had an effect, throw Snooze, which keeps a batch together";
 /**
  * Tasks that come back from their checks arrive a few at a time. With a wait of 10 ms, a batch of 100 would come back
- * as ten calls, to a service that is overloaded already. So they wait this long, or a tenth of their time limit.
+ * as ten calls, to a service that is overloaded already. So they wait this long.
  */
-const REGROUP_MS = 250;
+const REGROUP_MS = 500;
+/** After a pause, new tasks arrive in parts too, because each partition needs its grants and a commit. */
+const REFILL_MS = 100;
 
 let batchCount = 0;
 
@@ -138,7 +140,7 @@ class Batcher<T> {
   readonly #returning = new Queue<T>(() => this.#callReturning());
   /** The ids in batches that have failed. In an outage, the number of their next attempt is 1 again. */
   readonly #suspects = new RecentMap<string, true>(SUSPECTS_MAX);
-  readonly #refused: RefusedBatches;
+  readonly #refused = new RefusedBatches();
   /** Set from a refusal until the node knows of it. Runs that it starts meanwhile get this error. */
   #pauseError: Error | null = null;
   readonly #warnings = new Set<string>();
@@ -147,7 +149,6 @@ class Batcher<T> {
     this.#handler = handler;
     this.#size = size;
     this.#waitMs = waitMs;
-    this.#refused = new RefusedBatches(size);
   }
 
   add(run: Run<T>): void {
@@ -160,7 +161,7 @@ class Batcher<T> {
     const isAlone = this.#mustRunAlone(run);
     if (this.#refused.has(task.id) && (hasCheck === true || isAlone)) return this.#addReturning(run);
     if (isAlone) return void this.#call([run]);
-    this.#new.add(run, this.#waitMs);
+    this.#new.add(run, this.#refused.areCallsScarce ? this.#longerWait(run, REFILL_MS) : this.#waitMs);
     if (this.#new.size >= this.#size) this.#callNew();
   }
 
@@ -169,20 +170,20 @@ class Batcher<T> {
     return context.attempt > 1 || context.isLastAttempt || this.#suspects.get(task.id) === true;
   }
 
-  #sizeMaxFor(run: Run<T>): number {
-    return this.#mustRunAlone(run) ? 1 : this.#refused.nextSize(run.task.id);
-  }
-
   /**
    * After a pause, new tasks go first. Otherwise a bad task could be refused, and pause the topic again, each time before
    * their batch has begun.
    */
   #addReturning(run: Run<T>): void {
     const mayGoFirst = !this.#refused.wasLastCallRefused;
-    if (mayGoFirst && this.#sizeMaxFor(run) === 1) return void this.#call([run]);
-    const { handlerTimeoutMs = Infinity } = run.context;
-    this.#returning.add(run, Math.max(this.#waitMs, Math.min(REGROUP_MS, handlerTimeoutMs / 10)));
+    if (mayGoFirst && this.#mustRunAlone(run)) return void this.#call([run]);
+    this.#returning.add(run, this.#longerWait(run, REGROUP_MS));
     if (mayGoFirst && this.#returning.size >= this.#size) this.#callReturning();
+  }
+
+  /** The wait counts against the task's time limit, so it takes a tenth of that at most. */
+  #longerWait({ context: { handlerTimeoutMs = Infinity } }: Run<T>, ms: number): number {
+    return Math.max(this.#waitMs, Math.min(ms, handlerTimeoutMs / 10));
   }
 
   /** A task that the handler has got ends only with the handler. Otherwise it could run elsewhere meanwhile. */
@@ -198,13 +199,12 @@ class Batcher<T> {
   #callReturning(): void {
     if (this.#refused.wasLastCallRefused) this.#callNew();
     const all = this.#returning.take();
-    const sizes = all.map((run) => this.#sizeMaxFor(run));
-    for (const size of new Set(sizes)) {
-      const runs = all.filter((_, index) => sizes[index] === size);
-      const probe = this.#refused.probeAmong(runs.length);
-      if (probe !== null) void this.#call(runs.splice(probe, 1));
-      for (let from = 0; from < runs.length; from += size) void this.#call(runs.slice(from, from + size));
-    }
+    const together = all.filter((run) => !this.#mustRunAlone(run));
+    const alone = all.filter((run) => this.#mustRunAlone(run));
+    const sample = together.splice(...this.#refused.takeSample(idsIn(together)));
+    for (const runs of [together, sample])
+      for (let from = 0; from < runs.length; from += this.#size) void this.#call(runs.slice(from, from + this.#size));
+    for (const run of alone) void this.#call([run]);
   }
 
   /** Never rejects. */

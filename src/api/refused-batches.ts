@@ -1,45 +1,53 @@
 /**
  * Tells a service that refuses calls from one task that makes its calls fail. Both throw the same error: a 429 can come
- * from a bulk API, or from the receiver of one task in a `Promise.all`.
+ * from a bulk API, or from the receiver of one task in a `Promise.all`. The first wants a pause and large batches. The
+ * second wants no pause, and the task apart from the others.
  *
- * The first wants a pause and large batches. The second wants no pause, and the task apart from the others. So a
- * refusal is taken for the service's until a task has been refused again and again while other calls returned. Then
- * its batches are halved: 100, 100, 100, 64, 32, and so on. A half without the bad task is done, and the bad task ends
- * up alone. The refusal of a call that has only bad tasks does not pause the topic.
+ * A refusal is taken for the service's until a task has been refused several times. Then its batch is made as two
+ * calls: a sample, and the rest. With one bad task among 80, a half is done in each round: 40 are left, then 20, and in
+ * the end the bad one. If both calls are refused, the next sample is half as large, down to a single task.
+ *
+ * There are never more than two calls, and what is refused is joined again. Under a rate limit, more and smaller calls
+ * would be refused more often, and so be split further, until each task ran alone.
  */
 import { RecentMap } from "../core/collections/recent-map.ts";
 
 const TASKS_MAX = 200_000;
-/** Under a rate limit, a batch is often refused twice by chance. To split it then would only cause more calls. */
-const REFUSALS_BEFORE_SPLIT = 3;
-/** A task is taken for bad when it was refused this many times more than any task that got through in the end. */
+/** Under a rate limit, a task is often refused a few times by chance. */
+const REFUSALS_BEFORE_SPLIT = 4;
+/** A task is taken for bad when it has this many more strikes than any task that got through in the end. */
 const BAD_ALONE_FROM = 2;
 const BAD_TOGETHER_FROM = 4;
+const SCARCE_CALLS = 4;
 
 interface History {
-  /** A further refusal counts only if a call has returned since the last one, so an outage splits no batch. */
   readonly refusals: number;
+  /** The refusals that came after another call had returned, and the first. So an outage is one strike. */
+  readonly strikes: number;
   /** How many calls had returned at the last refusal. */
   readonly returnedCalls: number;
-  readonly nextSize: number;
 }
+
+const NO_REFUSAL: History = { refusals: 0, strikes: 0, returnedCalls: -1 };
 
 /** For one topic. */
 export class RefusedBatches {
-  readonly #size: number;
   readonly #byTaskId = new RecentMap<string, History>(TASKS_MAX);
   #returnedCalls = 0;
-  #refusedInARow = 0;
-  #probes = 0;
-  /** The most refusals after which a task has still got through. Under a rate limit it grows; with bad tasks it does not. */
-  #mostOvercome = 0;
-
-  constructor(size: number) {
-    this.#size = size;
-  }
+  /** The most strikes after which a task has still got through. Under a rate limit it grows; with bad tasks it does not. */
+  #strikesOvercome = 0;
+  /** A sample is one part in this many of its batch. */
+  #sampleParts = 1;
+  #samples = 0;
+  #returnedSinceRefusal = Infinity;
 
   get wasLastCallRefused(): boolean {
-    return this.#refusedInARow > 0;
+    return this.#returnedSinceRefusal === 0;
+  }
+
+  /** The service has refused a call lately, so each call should be full. */
+  get areCallsScarce(): boolean {
+    return this.#returnedSinceRefusal < SCARCE_CALLS;
   }
 
   /** Whether a call with this task was refused, or has snoozed. */
@@ -47,51 +55,43 @@ export class RefusedBatches {
     return this.#byTaskId.get(id) !== undefined;
   }
 
-  /** The most tasks in this task's next batch. */
-  nextSize(id: string): number {
-    return this.#byTaskId.get(id)?.nextSize ?? this.#size;
-  }
-
-  /**
-   * Returns which of `count` refused tasks gets a call of its own, or null. If every batch has a bad task, no call
-   * returns, and that looks like an outage. A task alone finds out which it is.
-   */
-  probeAmong(count: number): number | null {
-    return count > 1 && this.#refusedInARow >= 2 ? this.#probes++ % count : null;
+  /** Returns which of these tasks get a call of their own, as the arguments of `splice`. Mostly none do. */
+  takeSample(ids: readonly string[]): readonly [from: number, count: number] {
+    if (ids.length < 2 || ids.every((id) => this.#history(id).refusals < REFUSALS_BEFORE_SPLIT)) return [0, 0];
+    this.#sampleParts = Math.max(2, Math.min(ids.length, 2 * this.#sampleParts));
+    const count = Math.floor(ids.length / this.#sampleParts);
+    // The tasks come back in much the same order, so the sample must move, or it could always have a bad one.
+    return [(this.#samples++ % this.#sampleParts) * count, count];
   }
 
   callReturned(tasks: readonly { readonly id: string }[]): void {
-    for (const { id } of tasks) this.#mostOvercome = Math.max(this.#mostOvercome, this.#refusals(id));
     this.#returnedCalls++;
-    this.#refusedInARow = 0;
+    this.#returnedSinceRefusal++;
+    const strikes = tasks.reduce((most, { id }) => Math.max(most, this.#history(id).strikes), 0);
+    this.#strikesOvercome = Math.max(this.#strikesOvercome, strikes);
+    if (strikes > 0) this.#sampleParts = Math.ceil(this.#sampleParts / 4); // so the next sample is twice as large
   }
 
   callSnoozed(ids: readonly string[]): void {
-    for (const id of ids) this.#byTaskId.set(id, { refusals: 0, returnedCalls: -1, nextSize: this.#size });
+    for (const id of ids) this.#byTaskId.set(id, NO_REFUSAL);
   }
 
-  /** Returns whether the topic must pause. */
+  /** Returns whether the topic must pause. It need not if the call had only bad tasks. */
   callRefused(ids: readonly string[]): boolean {
-    for (const id of ids) this.#count(id, ids.length);
-    this.#refusedInARow++;
-    const badFrom = this.#mostOvercome + (ids.length === 1 ? BAD_ALONE_FROM : BAD_TOGETHER_FROM);
-    return ids.some((id) => this.#refusals(id) < badFrom);
+    this.#returnedSinceRefusal = 0;
+    for (const id of ids) {
+      const { refusals, strikes, returnedCalls } = this.#history(id);
+      this.#byTaskId.set(id, {
+        refusals: refusals + 1,
+        strikes: returnedCalls < this.#returnedCalls ? strikes + 1 : strikes,
+        returnedCalls: this.#returnedCalls,
+      });
+    }
+    const badFrom = this.#strikesOvercome + (ids.length === 1 ? BAD_ALONE_FROM : BAD_TOGETHER_FROM);
+    return ids.some((id) => this.#history(id).strikes < badFrom);
   }
 
-  #refusals(id: string): number {
-    return this.#byTaskId.get(id)?.refusals ?? 0;
+  #history(id: string): History {
+    return this.#byTaskId.get(id) ?? NO_REFUSAL;
   }
-
-  #count(id: string, callSize: number): void {
-    const before = this.#byTaskId.get(id);
-    if (before?.returnedCalls === this.#returnedCalls) return;
-    const refusals = (before?.refusals ?? 0) + 1;
-    const nextSize = refusals < REFUSALS_BEFORE_SPLIT ? this.#size : halfOf(callSize);
-    this.#byTaskId.set(id, { refusals, returnedCalls: this.#returnedCalls, nextSize });
-  }
-}
-
-/** Rounds to a power of two, so that the tasks of calls of similar sizes can share their next batch. */
-function halfOf(size: number): number {
-  return 2 ** Math.max(0, Math.ceil(Math.log2(size)) - 1);
 }

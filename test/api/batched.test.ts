@@ -140,21 +140,35 @@ test.each(["c", "aeimq"])(
       20,
       0,
     );
-    const { open } = await retried(calling, "abcdefghijklmnopqrst", 30);
+    const { open } = await retried(calling, "abcdefghijklmnopqrst", 60);
     expect(open).toBe(bad);
     for (const other of "ABCDEFGHIJ") await retried(calling, bad + other, 1);
     expect((await retried(calling, bad, 1)).pausesInRound).toEqual([0]);
   },
 );
 
-test("a long outage pauses the topic each time, and splits no batch", async () => {
+test("a long outage pauses the topic each time, and makes at most two calls of a batch", async () => {
   let isDown = true;
   const calling = caller(async () => (isDown ? Promise.reject(BUSY) : undefined), 10, 0);
   expect((await retried(calling, "abcdefghij", 20)).pausesInRound).not.toContain(0);
   isDown = false;
   calling.calls.length = 0;
   await retried(calling, "abcdefghij", 1);
-  expect(calling.calls.map(({ length }) => length)).toEqual([1, 9]);
+  expect(calling.calls.map(({ length }) => length)).toEqual([9, 1]);
+});
+
+test("under a rate limit, tasks that are refused again and again stay together", async () => {
+  let callsInRound = 0;
+  const calling = caller(async () => (++callsInRound > 1 ? Promise.reject(BUSY) : undefined), 20, 0);
+  let open = "abcdefghijklmnopqrst";
+  for (const other of "ABCDEFGHIJKL") {
+    callsInRound = 0;
+    await retried(calling, other, 1); // takes the only call that the limit allows
+    ({ open } = await retried(calling, open, 1));
+    expect(callsInRound).toBeLessThanOrEqual(3);
+  }
+  callsInRound = -1;
+  expect((await retried(calling, open, 1)).open).toBe("");
 });
 
 test("tasks that wait for their batch when another is refused go back to the node, at no cost", async () => {

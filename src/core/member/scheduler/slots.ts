@@ -7,6 +7,7 @@ import { type PartitionId, topicIndexOf } from "../../protocol/identity.ts";
 import { Tracked } from "../../collections/tracked.ts";
 import { PlaceMap } from "../../collections/place-map.ts";
 import { type CoreSettings, endsUnknownRuns } from "../../protocol/settings.ts";
+import { PAUSE_MAX_MS } from "../circuit-breaker.ts";
 import { Health } from "./health.ts";
 import type { Lane } from "../partition/lanes.ts";
 import { CellShare } from "./limits/cell-share.ts";
@@ -149,12 +150,17 @@ export class TopicSlots extends Tracked {
   attemptsAllowed(aheadMs: number): number {
     const { now } = this.#ctx;
     if (now + aheadMs < this.backsOffUntil) return 0;
-    if (!this.health.isSlowed) return Infinity;
+    if (!this.#isThrottled) return Infinity;
     return Math.min(this.#attemptTokens.available(now, aheadMs), this.health.breaker.allows(now + aheadMs));
   }
 
+  /** Back-offs pace a topic whose calls are refused. If its tasks also started a few at a time, no batch could fill. */
+  get #isThrottled(): boolean {
+    return this.health.isSlowed && !(this.hasCheck && this.#ctx.now < this.backsOffUntil + PAUSE_MAX_MS);
+  }
+
   get checksAllowed(): number {
-    return this.health.isSlowed ? this.#checkTokens.available(this.#ctx.now, 0) : Infinity;
+    return this.#isThrottled ? this.#checkTokens.available(this.#ctx.now, 0) : Infinity;
   }
 
   /** How many handlers will end within `ms`. */
