@@ -36,7 +36,7 @@ export class Operator implements AsyncDisposable {
       failed: this.failed,
       task: (question, signal) => askCell(node, this.watch.members(), question, signal),
     });
-    node.parts.schedules.attach((topic, ids) => this.decisions.hasOpenTick(topic, ids));
+    node.parts.schedules.attach((topic, ids) => this.decisions.findOpenTick(topic, ids));
     this.#stack.defer(() => this.decisions.close());
     this.results = new ResultSearch(node, this.decisions);
     this.outbox = new Outbox<OutgoingTask>(taskLog.producer());

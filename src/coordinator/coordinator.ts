@@ -170,6 +170,11 @@ export interface ScheduleRecord {
   readonly lastMs?: number;
   /** The last ticks that a person has asked for, ascending. */
   readonly triggeredMs?: readonly number[];
+  /**
+   * With `overlap: "skip"`: `count` ticks in a row were skipped, because the tick at `openMs` is unfinished. It holds
+   * only while `lastMs` equals `afterMs`, because a sender of an older release keeps the field when it sends a tick.
+   */
+  readonly skipped?: { readonly count: number; readonly openMs: number; readonly afterMs: number };
   /** Until Kafka has taken that tick: where the journal ended before any node sent it (J13). */
   readonly sending?: { readonly dedupEpoch: number; readonly end: number };
 }

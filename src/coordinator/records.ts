@@ -176,6 +176,9 @@ const isSchedule = isShaped<ScheduleRecord>({
   throughMs: isCount,
   lastMs: orAbsent(isCount),
   triggeredMs: orAbsent(areCounts),
+  skipped: orAbsent(
+    isShaped<NonNullable<ScheduleRecord["skipped"]>>({ count: isCount, openMs: isCount, afterMs: isCount }),
+  ),
   sending: orAbsent(isShaped<NonNullable<ScheduleRecord["sending"]>>({ dedupEpoch: isCount, end: isCount })),
 });
 

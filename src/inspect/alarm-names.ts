@@ -25,6 +25,7 @@ export const ALARM_NAMES = [
   "stalled",
   "start-at",
   "takeover-refused",
+  "ticks-skipped",
   "too-few-nodes",
   "topic-fails",
   "truncated",

@@ -1,5 +1,5 @@
 /** What `status`, `task` and the page say about a schedule. */
-import { ageText } from "./words.ts";
+import { ageText, counted } from "./words.ts";
 
 export interface ScheduleStatus {
   readonly name: string;
@@ -11,6 +11,10 @@ export interface ScheduleStatus {
   readonly last: string | null;
   /** False during a deploy, while another node's cron text or time zone counts. */
   readonly isCurrent: boolean;
+  /** Only while ticks are skipped. `by`: the id of the unfinished tick. `skipped`: how many in a row. */
+  readonly blocked?: { readonly by: string; readonly skipped: number };
+  /** How many ticks this node has skipped since its start. Nodes of older releases lack this field. */
+  readonly skippedTotal?: number;
 }
 
 export interface TopicSchedule extends ScheduleStatus {
@@ -27,15 +31,20 @@ export function schedulesOfNode({ topicStatus = [] }: Reporter): readonly TopicS
 
 /** Takes what several nodes say, and returns each schedule once. Its sender knows the newest ticks. */
 export function newestSchedules(told: readonly TopicSchedule[]): readonly TopicSchedule[] {
-  const rank = ({ isCurrent, last, next }: TopicSchedule): string => `${Number(isCurrent)} ${last ?? ""} ${next.at}`;
+  const rank = ({ isCurrent, last, next, blocked }: TopicSchedule): string =>
+    `${Number(isCurrent)} ${last ?? ""} ${next.at} ${Number(blocked !== undefined)}`;
   const byName = Map.groupBy(told, ({ topic, name }) => `${topic}/${name}`);
   return [...byName.values()].map((same) => same.reduce((best, each) => (rank(each) > rank(best) ? each : best)));
 }
 
-export function scheduleText({ topic, name, cron, timeZone, next, last }: TopicSchedule): string {
+export function scheduleText({ topic, name, cron, timeZone, next, last, blocked }: TopicSchedule): string {
   const due =
     next.inMs >= 0
       ? `is due next in ${ageText(next.inMs)}, at ${next.at.slice(0, 19)}Z`
       : `has been due for ${ageText(-next.inMs)}, since ${next.at.slice(0, 19)}Z`;
-  return `${topic}: the schedule ${name} (${cron} in ${timeZone}) ${due}${last === null ? "" : `; its last tick is ${last}`}`;
+  const skips =
+    blocked === undefined
+      ? ""
+      : `; it has skipped ${counted(blocked.skipped, "tick")}, because ${blocked.by} is unfinished`;
+  return `${topic}: the schedule ${name} (${cron} in ${timeZone}) ${due}${last === null ? "" : `; its last tick is ${last}`}${skips}`;
 }

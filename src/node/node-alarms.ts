@@ -131,6 +131,7 @@ export class NodeAlarms {
       conditionsOf("order", order, (subject) => `the keys of ${subject} go on as usual`),
       conditionsOf("twins-apart", apart, (topic) => `each partition of ${topic} on this node has its twin again`),
       conditionsOf("schedule", parts.schedules.troubles, (name) => `the schedule ${name} is on time again`),
+      conditionsOf("ticks-skipped", parts.schedules.blocked, (name) => `the schedule ${name} skips no ticks any more`),
       conditionsOf("rights", parts.rights.lacks, (right) => `the Kafka user has ${right} again`),
       conditionsOf("quota", quotas, () => "Kafka no longer makes this node wait"),
     ].flat();

@@ -294,6 +294,11 @@ test.concurrent('overlap "skip" leaves out ticks while one runs, and goes on aft
   const skipped = () => cell.logged.filter((line) => JSON.stringify(line).includes("leaves out often:")).length;
   await waitUntil("two ticks that are left out", () => skipped() >= 2 && ran["skipping"]!.length > 0, 90_000);
   expect(ran["skipping"]).toHaveLength(1);
+  const metrics = async () => (await fetch(`${node}/metrics`)).text();
+  await waitUntil("the alarm", async () => (await metrics()).includes('alarm="ticks-skipped"} 1'), 90_000, 200);
+  expect(await metrics()).toMatch(/vouch_ticks_skipped_total{topic="skipping",schedule="often"} [1-9]/);
+  const status = (await vouch("status")).out.replaceAll(/\s+/g, " ");
+  expect(status).toMatch(new RegExp(`it has skipped \\d+ ticks, because ${ran["skipping"]![0]} is unfinished`));
   gates["skipping"]!.resolve();
   await waitUntil("the next tick", () => ran["skipping"]!.length > 1, 90_000);
 });

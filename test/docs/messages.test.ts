@@ -73,7 +73,11 @@ const FROM_OTHER_TESTS: Readonly<Record<string, readonly string[]>> = {
     "topic payments does not exist yet: create it, the cell waits for it",
     " in this cell, expected at least that, got ",
   ],
-  "test/runtime/schedules/schedule-keeper.test.ts": [" could not send its tick for ", " has no ticks until "],
+  "test/runtime/schedules/schedule-keeper.test.ts": [
+    " could not send its tick for ",
+    " has no ticks until ",
+    " in a row, because ",
+  ],
   "test/node/order.test.ts": [" has kept its key in ", "the backlog of the key ", ", so producers move keys."],
   "test/runtime/topics/twins.test.ts": [", but not its twin "],
   "test/runtime/delay/later.test.ts": ["tasks that are due in "],

@@ -271,6 +271,7 @@ The answer is that of \`vouch task --json\`. Beside \`state\`, \`text\`, \`timel
 - \`sent\`: up to 8 records, with \`topic\`, \`place\`, \`at\`, \`parent\`, \`isUnread\` (it waits in the backlog), and \`record\` if the caller may see payloads.
 - \`runs\`: each with \`topic\`, \`kind\` (\`run\` or \`check\`), \`attempt\`, \`node\`, \`at\`, \`tookMs\`, \`error\` and \`result\`.
   A run's result is \`executed\`, \`failed\`, \`unknown\` or \`snoozed\`. A check's is its answer, \`none\` or \`invalid\`.
+- \`records[].end.moved\`: why a task has moved to \`<topic>.later\`, with [\`reason\`](journal-format.md#notes) and \`dueAt\`. A plain delay has none.
 - \`followUps\`: the \`topic\` and \`id\` of each. \`hasMoreFollowUps\` is true if the list is cut.
 
 ## POST /tasks

@@ -7,8 +7,10 @@ import { codeCell, markdownTable } from "./markdown-table.ts";
 const LISTED = ["alarm", "end", "how", "kind", "limit", "outcome", "reason", "role"];
 
 export function fullScrape(): Promise<string> {
+  const next = { id: "nightly:2027-01-01T03:00:00Z", at: "2027-01-01T03:00:00.000Z", inMs: 0 };
+  const schedule = { name: "nightly", cron: "0 3 * * *", timeZone: "UTC", next, last: null, isCurrent: true };
   const status = nodeStatus({
-    topicStatus: [topicStatus()],
+    topicStatus: [topicStatus({ schedules: [schedule] })],
     oldestOpenMs: { payments: { delayed: 0, dead: 0, parked: 0 } },
     edges: { accepted: 0 },
     dedupWindows: [{ topic: "payments", ids: 0, ageMs: 0, isFull: false }],
@@ -51,5 +53,6 @@ ${lists.join("\n")}
 
 "Dropped" means committed without a run here. Only \`vouch_tasks_dropped_total{reason="unknown"}\` counts tasks that may never have run:
 \`checked\` and \`duplicate\` were done before, \`redelivered\` had ended before, \`passedBy\` belongs to another consumer group or is a decision of an earlier dedup epoch, \`filtered\` was skipped by the definition's filter, and \`cancelled\` was cancelled while it waited on a node.
+For a throughput, subtract \`vouch_topic_redelivered_total\` from \`vouch_topic_tasks_total\`.
 `;
 }

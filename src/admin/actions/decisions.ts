@@ -99,10 +99,10 @@ export class Decisions {
   }
 
   /** Whether one of these ticks waits or runs. */
-  async hasOpenTick(topic: string, ids: readonly string[]): Promise<boolean> {
+  async findOpenTick(topic: string, ids: readonly string[]): Promise<string | null> {
     const records = this.recordsOf(topic);
     using _ = records.lazy.hold();
-    return await records.hasOpenCopy(ids, this.#closing.signal);
+    return await records.findUnfinished(ids, this.#closing.signal);
   }
 
   /** Ends the actions that run, each with a last line that says why. */

@@ -210,14 +210,15 @@ export class OpenRecords {
       if (task !== null) take(task, task.firstIn(topic), () => copy.taskId);
   }
 
-  /** Whether one of these tasks waits in `<topic>.later`, or runs from there. */
-  async hasOpenCopy(ids: readonly string[], signal: AbortSignal): Promise<boolean> {
-    const stored = new Set(ids.map((id) => this.lazy.index.storedId(id)));
-    for await (const { task, due } of this.copies(stored, await this.commits(), signal)) {
+  /** Returns one of these ids whose task waits in `<topic>.later`, or runs from there. */
+  async findUnfinished(ids: readonly string[], signal: AbortSignal): Promise<string | null> {
+    const { index } = this.lazy;
+    const byStoredId = new Map(ids.map((id) => [index.storedId(id), id]));
+    for await (const { copy, task, due } of this.copies(new Set(byStoredId.keys()), await this.commits(), signal)) {
       const phase = due === null ? -1 : (this.tableOf(due[0])?.phaseOf(due[1]) ?? -1);
-      if (task !== null && !isDonePhase(phase)) return true;
+      if (task !== null && !isDonePhase(phase)) return byStoredId.get(index.storedId(copy.taskId))!;
     }
-    return false;
+    return null;
   }
 
   /** The rows that the duplicate window has, by stored id and in the journal's order. Some of a lower class can be among them. */

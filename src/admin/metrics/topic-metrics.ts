@@ -28,6 +28,14 @@ export function topicRows(node: NodeStatus): MetricRow[] {
         status.failedAttempts,
         labels,
       ),
+      ...(status.schedules ?? []).map(({ name: schedule, skippedTotal = 0 }) =>
+        counter(
+          "vouch_ticks_skipped_total",
+          "Ticks that this node has skipped, because an earlier one was unfinished",
+          skippedTotal,
+          { topic, schedule },
+        ),
+      ),
       gauge("vouch_topic_running", "Handlers of the topic that run", status.running, labels),
       gauge("vouch_topic_slots", "How many handlers of the topic may run on this node", status.slots, labels),
       gauge(

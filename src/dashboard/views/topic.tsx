@@ -1,5 +1,6 @@
 import type { VNode } from "preact";
 import type { ScheduleStatus } from "../../inspect/schedules.ts";
+import { counted } from "../../inspect/words.ts";
 import { ActionButton, PauseButton } from "../actions/buttons.tsx";
 import { useCell } from "../cell.ts";
 import { Chart } from "../parts/curves.tsx";
@@ -71,11 +72,11 @@ export function TopicView({ query }: ViewProps): VNode {
 }
 
 function Schedule({ of, topic }: { readonly of: ScheduleStatus; readonly topic: string }): VNode {
-  const { name, cron, timeZone, next, last } = of;
+  const { name, cron, timeZone, next, last, blocked } = of;
   const isLate = next.inMs < -LATE_MS;
   return (
     <li class="schedule">
-      <Sign tone={isLate ? "warning" : "plain"} />
+      <Sign tone={isLate || blocked !== undefined ? "warning" : "plain"} />
       <div>
         <b>
           <Text of={name} />
@@ -87,6 +88,12 @@ function Schedule({ of, topic }: { readonly of: ScheduleStatus; readonly topic: 
         {last !== null && (
           <div class="last-tick">
             Last tick: <TaskLink id={last} topic={topic} />
+          </div>
+        )}
+        {blocked !== undefined && (
+          <div class="last-tick">
+            It has skipped {counted(blocked.skipped, "tick")}, because <TaskLink id={blocked.by} topic={topic} /> is
+            unfinished.
           </div>
         )}
       </div>

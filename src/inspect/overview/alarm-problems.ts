@@ -95,6 +95,11 @@ const MEANINGS: Readonly<Record<AlarmName, Meaning>> = {
     "A certificate or a secret of {nodes} is not valid, or expires soon",
     "Replace the file. The node follows it without a restart.",
   ],
+  "ticks-skipped": [
+    "warning",
+    "Ticks of {subjects} are skipped: an earlier one is unfinished",
+    "Look at that tick with vouch task. Repair what it waits for, or cancel it.",
+  ],
   "foreign-commit": [
     "warning",
     "Another program moved the offset of {subjects}",
@@ -145,7 +150,7 @@ const OF_TOPICS: ReadonlySet<string> = new Set<AlarmName>([
   "position-below-from",
   "unreadable",
 ]);
-const OF_SINGLE_TASKS: ReadonlySet<string> = new Set<AlarmName>(["handler-hangs", "schedule"]);
+const OF_SINGLE_TASKS: ReadonlySet<string> = new Set<AlarmName>(["handler-hangs", "schedule", "ticks-skipped"]);
 
 export interface WeighedProblem extends Problem {
   /** About how many tasks wait or fail because of it. Missing if they cannot be counted. */

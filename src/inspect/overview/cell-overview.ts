@@ -60,7 +60,9 @@ function topicOverview(topic: string, facts: CellFacts, census: Census, rates: R
   const due = left + keyBacklog;
   const backlog = { topic, left, running: sum("running"), oldest };
   const pause = answered.map(({ pauses }) => entryOf(pauses, topic)).find((each) => each !== undefined) ?? null;
-  const schedules = newestSchedules(schedulesOfNode({ topicStatus: shares }));
+  const schedules = newestSchedules(schedulesOfNode({ topicStatus: shares })).map(
+    ({ skippedTotal: _ofOneNode, ...schedule }) => schedule,
+  );
   return {
     ...backlog,
     ...(keyBacklog > 0 && { keyBacklog }),

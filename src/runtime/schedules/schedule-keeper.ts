@@ -9,7 +9,7 @@ import type { Schedule } from "../../api/schedules/schedules.ts";
 import type { Coordinator, ScheduleRecord, TopicList } from "../../coordinator/coordinator.ts";
 import { type Incarnation, nodeIdOf } from "../../core/protocol/identity.ts";
 import type { ScheduleStatus } from "../../inspect/schedules.ts";
-import { ageText } from "../../inspect/words.ts";
+import { ageText, counted } from "../../inspect/words.ts";
 import { describeError, VouchError } from "../../support/errors.ts";
 import type { RuntimeLog } from "../../support/log.ts";
 import { WakeUp } from "../../support/waiting.ts";
@@ -17,7 +17,16 @@ import type { TaskLog, TaskProducer } from "../../task-log/task-log.ts";
 import { checkedHeader } from "../../tasks/checked.ts";
 import { tickId, tickRecord } from "../../tasks/records/tick.ts";
 import type { Addressee } from "../../tasks/sent-back.ts";
-import { hasTicksOf, MISSED_AFTER_MS, type OwnSchedule, type Situation, stageOf, step } from "./schedule-step.ts";
+import {
+  hasTicksOf,
+  MISSED_AFTER_MS,
+  type OpenTick,
+  type OwnSchedule,
+  type Situation,
+  skippedTicks,
+  stageOf,
+  step,
+} from "./schedule-step.ts";
 
 export interface ScheduleKeeperOptions extends Addressee {
   readonly coordinator: Pick<Coordinator, "changeTopicList">;
@@ -49,11 +58,17 @@ interface Kept extends OwnSchedule {
   isSending: boolean;
   sendsAt: number;
   error: string;
-  /** Whether the last ticks were open when the next one was due. `of`: the `stageOf` of the record. */
-  overlap?: { readonly of: string; isBusy: boolean | null };
+  /**
+   * The last search for an open tick. `of`: the `stageOf` of the record. `at`: by `now`. Only a search that began when
+   * the next tick was due (`isForTick`) decides about that tick.
+   */
+  overlap?: { readonly of: string; readonly at: number; readonly isForTick: boolean; openTick: OpenTick };
+  /** How many ticks this node has skipped since its start. */
+  skippedTotal: number;
 }
 
-type HasOpenTick = (topic: string, ids: readonly string[]) => Promise<boolean>;
+/** Returns one of `ids`, or null. */
+type FindOpenTick = (topic: string, ids: readonly string[]) => Promise<string | null>;
 
 const POLL_MS = 500;
 const AGAIN_MS = 1_000;
@@ -62,6 +77,9 @@ const TAKE_OVER_MS = 5_000;
 /** By then each running node that has the schedule has had its turn. */
 const REMOVE_MS = 15_000;
 const ALARM_MS = 30_000;
+const SKIPPED_ALARM_COUNT = 3;
+/** The next tick can be a day away. So the sender looks this often whether the tick that blocks it has ended. */
+const LOOK_AGAIN_MS = 5_000;
 /** The list must fit into one node of ZooKeeper. */
 const RECORDS_MAX = 1_000;
 /** `overlap: "skip"` watches so many triggered ticks of a schedule. */
@@ -78,7 +96,7 @@ export class ScheduleKeeper {
   #outsideAt = -Infinity;
   #list: TopicList | null = null;
   #producer: TaskProducer | null = null;
-  #hasOpenTick: HasOpenTick | null = null;
+  #findOpenTick: FindOpenTick | null = null;
   #isNew = true;
   #isRunning = false;
   #error = "";
@@ -94,7 +112,7 @@ export class ScheduleKeeper {
           .digest("hex")
           .slice(0, 16);
         const definition = { topic, name, cron, timeZone, content };
-        const idle = { due: null, sentMs: undefined, isSending: false, sendsAt: 0, error: "" };
+        const idle = { due: null, sentMs: undefined, isSending: false, sendsAt: 0, error: "", skippedTotal: 0 };
         const own = { definition, ticks: new Cron(cron, timeZone), schedule, laterTopic };
         this.#own.set(keyOf(definition), { ...own, ...idle, closedAt: options.now() });
       }
@@ -107,8 +125,8 @@ export class ScheduleKeeper {
     if (!this.#isRunning && this.#hasWork()) void this.#run();
   }
 
-  attach(hasOpenTick: HasOpenTick): void {
-    this.#hasOpenTick = hasOpenTick;
+  attach(findOpenTick: FindOpenTick): void {
+    this.#findOpenTick = findOpenTick;
   }
 
   /** Sends a tick besides those of the schedule, and returns its id. */
@@ -145,7 +163,7 @@ export class ScheduleKeeper {
   statusOf(topic: string): readonly ScheduleStatus[] {
     if (this.#own.size === 0) return [];
     const [records, nowMs] = [this.#records(), this.#options.cellMs()];
-    return [...this.#own].flatMap(([key, { definition, ticks }]) => {
+    return [...this.#own].flatMap(([key, { definition, ticks, skippedTotal }]) => {
       if (definition.topic !== topic) return [];
       const { name, cron, timeZone } = definition;
       const record: ScheduleRecord = records.get(key) ?? { ...definition, node: "", throughMs: nowMs };
@@ -156,7 +174,9 @@ export class ScheduleKeeper {
         dueMs ?? (sending === undefined ? ticks.after(Math.max(throughMs, isCurrent ? 0 : nowMs)) : lastMs!);
       const last = lastMs === undefined ? null : tickId(name, lastMs);
       const next = { id: tickId(name, nextMs), at: new Date(nextMs).toISOString(), inMs: nextMs - nowMs };
-      return { name, cron, timeZone, next, last, isCurrent };
+      const skipped = skippedTicks(record);
+      const blocked = skipped && { blocked: { by: tickId(name, skipped.openMs), skipped: skipped.count } };
+      return { name, cron, timeZone, next, last, isCurrent, skippedTotal, ...blocked };
     });
   }
 
@@ -170,6 +190,19 @@ export class ScheduleKeeper {
       if (text !== "") troubles.set(key, `the schedule ${own.definition.name} of ${own.definition.topic} ${text}`);
     }
     return troubles;
+  }
+
+  /** A message for each schedule that has skipped several ticks in a row, by `topic/name`. */
+  get blocked(): ReadonlyMap<string, string> {
+    const blocked = new Map<string, string>();
+    for (const record of this.#list?.schedules ?? []) {
+      const { topic, name } = record;
+      const skipped = skippedTicks(record);
+      if (skipped === undefined || skipped.count < SKIPPED_ALARM_COUNT || !this.#own.has(keyOf(record))) continue;
+      const text = `has skipped ${counted(skipped.count, "tick")} in a row, because ${tickId(name, skipped.openMs)} is unfinished`;
+      blocked.set(keyOf(record), `the schedule ${name} of ${topic} ${text}`);
+    }
+    return blocked;
   }
 
   async close(): Promise<void> {
@@ -264,23 +297,29 @@ export class ScheduleKeeper {
       if (isClosed || !isDue) own.due = null;
       else if (own.due === null || own.due.throughMs !== record?.throughMs)
         own.due = { sinceAt: at, throughMs: record?.throughMs };
-      if (own.due === null) delete own.overlap;
-      else if (own.schedule.overlap === "skip" && record?.node === this.#options.incarnation)
-        void this.#lookBack(own, record);
+      const isForTick = own.due !== null;
+      const isOutdated =
+        !isForTick && own.overlap?.openTick !== "unknown" && at - (own.overlap?.at ?? at) >= LOOK_AGAIN_MS;
+      if (isOutdated || own.overlap?.isForTick !== isForTick) delete own.overlap;
+      const isSender = own.schedule.overlap === "skip" && record?.node === this.#options.incarnation;
+      if (isSender && (isForTick || record.skipped !== undefined)) void this.#lookBack(own, record);
     }
   }
 
   async #lookBack(own: Kept, record: ScheduleRecord): Promise<void> {
     const { topic, name, lastMs, triggeredMs = [], sending } = record;
-    if (sending !== undefined || this.#hasOpenTick === null || own.overlap?.of === stageOf(record)) return;
-    const overlap: Kept["overlap"] = (own.overlap = { of: stageOf(record), isBusy: null });
+    if (sending !== undefined || this.#findOpenTick === null || own.overlap?.of === stageOf(record)) return;
+    const search = { of: stageOf(record), at: this.#options.now(), isForTick: own.due !== null };
+    const overlap: Kept["overlap"] = (own.overlap = { ...search, openTick: "unknown" });
     try {
-      const ids = [lastMs, ...triggeredMs].flatMap((ms) => (ms === undefined ? [] : tickId(name, ms)));
-      overlap.isBusy = await this.#hasOpenTick(topic, ids);
+      const times = [...(lastMs === undefined ? [] : [lastMs]), ...triggeredMs];
+      const ids = times.map((ms) => tickId(name, ms));
+      const id = await this.#findOpenTick(topic, ids);
+      overlap.openTick = id === null ? "none" : times[ids.indexOf(id)]!;
       this.#wakeUp.wake();
     } catch (error) {
-      own.error = describeError(error);
-      delete own.overlap;
+      if (overlap.isForTick) own.error = describeError(error);
+      if (own.overlap === overlap) delete own.overlap;
     }
   }
 
@@ -302,9 +341,9 @@ export class ScheduleKeeper {
       if (stored === undefined && records.size >= RECORDS_MAX) continue;
       const openSinceMs = isOpen(own.definition.topic) ? nowMs - (at - own.closedAt) : null;
       const isSenderGone = isGone(stored, leads ? 0 : TAKE_OVER_MS);
-      const isBusy =
-        own.schedule.overlap === "skip" && (stored && own.overlap?.of === stageOf(stored) ? own.overlap.isBusy : null);
-      const record = step(stored, own, { ...shared, isBusy, isSenderGone, openSinceMs, sentMs: own.sentMs });
+      const isDue = stored !== undefined && openSinceMs !== null && own.ticks.after(stored.throughMs) <= nowMs;
+      const openTick = lastSearchResult(own, stored, isDue);
+      const record = step(stored, own, { ...shared, openTick, isSenderGone, openSinceMs, sentMs: own.sentMs });
       records.set(key, record);
       hasChanged ||= record !== stored;
     }
@@ -370,10 +409,23 @@ export class ScheduleKeeper {
         const firstMs = this.#own.get(key)!.ticks.after(old.throughMs);
         const text = `has missed its ticks from ${tickId(name, firstMs)} on; only ${tickId(name, lastMs!)} runs`;
         if (firstMs < lastMs!) log("warn", `${about(record)} ${text}`, {});
-      } else if (record.throughMs > old.throughMs)
-        log("info", `${about(record)} leaves out ${tickId(name, record.throughMs)}: the tick before it is open`, {});
+      } else if (record.throughMs > old.throughMs) {
+        const skipped = skippedTicks(record);
+        if (skipped === undefined) continue;
+        this.#own.get(key)!.skippedTotal += skipped.count - (skippedTicks(old)?.count ?? 0);
+        const open = tickId(name, skipped.openMs);
+        log("info", `${about(record)} leaves out ${tickId(name, record.throughMs)}: the tick before it is open`, {
+          open,
+        });
+      }
     }
   }
+}
+
+function lastSearchResult({ schedule, overlap }: Kept, stored: ScheduleRecord | undefined, isDue: boolean): OpenTick {
+  if (schedule.overlap !== "skip") return "none";
+  if (stored === undefined || overlap?.of !== stageOf(stored)) return "unknown";
+  return overlap.isForTick || !isDue ? overlap.openTick : "unknown";
 }
 
 function keyOf({ topic, name }: Pick<ScheduleRecord, "topic" | "name">): string {

@@ -7,6 +7,8 @@ export const MISSED_AFTER_MS = 60_000;
 
 export type Definition = Pick<ScheduleRecord, "topic" | "name" | "cron" | "timeZone" | "content">;
 
+export type OpenTick = number | "none" | "unknown";
+
 export interface Situation {
   readonly node: string;
   readonly leads: boolean;
@@ -20,8 +22,8 @@ export interface Situation {
   readonly openSinceMs: number | null;
   /** The last tick that Kafka has taken from this node. */
   readonly sentMs: number | undefined;
-  /** With `overlap: "skip"`: whether the record's last ticks are open; null if that is not known. */
-  readonly isBusy?: boolean | null;
+  /** With `overlap: "skip"`: the time of one of the record's last ticks that is unfinished, if any. */
+  readonly openTick?: OpenTick;
   readonly journal: NonNullable<ScheduleRecord["sending"]>;
 }
 
@@ -36,7 +38,7 @@ export function hasTicksOf(record: Definition | undefined, { cron, timeZone }: D
 
 /** Returns `stored` itself if there is nothing to write. */
 export function step(stored: ScheduleRecord | undefined, own: OwnSchedule, situation: Situation): ScheduleRecord {
-  const { node, nowMs, openSinceMs, sentMs, journal, isBusy = false } = situation;
+  const { node, nowMs, openSinceMs, sentMs, journal, openTick = "none" } = situation;
   if (stored === undefined) return { ...own.definition, node, throughMs: nowMs };
   let record = withSender(stored, own, situation);
   if (record.node !== node) return record;
@@ -45,12 +47,24 @@ export function step(stored: ScheduleRecord | undefined, own: OwnSchedule, situa
     const { sending: _, ...sent } = record;
     record = sent;
   }
+  if (openTick === "none" && record.skipped !== undefined) {
+    const { skipped: _, ...unblocked } = record;
+    record = unblocked;
+  }
   const firstMs = own.ticks.after(record.throughMs);
-  if (firstMs > nowMs || openSinceMs === null || isBusy === null) return record;
+  if (firstMs > nowMs || openSinceMs === null || openTick === "unknown") return record;
   const wasMissed = firstMs < Math.max(openSinceMs, nowMs - MISSED_AFTER_MS);
   const tickMs = wasMissed ? own.ticks.newest(record.throughMs, nowMs)! : firstMs;
-  if (isBusy) return { ...record, throughMs: own.ticks.newest(record.throughMs, nowMs)! };
-  return { ...record, throughMs: tickMs, lastMs: tickMs, sending: journal };
+  if (openTick === "none") return { ...record, throughMs: tickMs, lastMs: tickMs, sending: journal };
+  const throughMs = own.ticks.newest(record.throughMs, nowMs)!;
+  let count = skippedTicks(record)?.count ?? 0;
+  for (let ms = tickMs; ms <= throughMs; ms = own.ticks.after(ms)) count++;
+  return { ...record, throughMs, skipped: { count, openMs: openTick, afterMs: record.lastMs ?? 0 } };
+}
+
+/** The ticks that were skipped since the last one was sent. */
+export function skippedTicks(record: ScheduleRecord | undefined): ScheduleRecord["skipped"] {
+  return record?.skipped?.afterMs === (record?.lastMs ?? 0) ? record?.skipped : undefined;
 }
 
 function withSender(stored: ScheduleRecord, own: OwnSchedule, situation: Situation): ScheduleRecord {

@@ -85,3 +85,53 @@ test("a node without a schedule does not count the time without a leader, in whi
   await turnAt(76_000);
   expect(list.schedules).toEqual([]);
 }, 120_000);
+
+test("skipped ticks are counted, three in a row raise an alarm, and the end of the open tick ends it", async () => {
+  const lastMs = Date.parse("2027-01-01T03:00:00Z");
+  const open = "nightly:2027-01-01T03:00:00Z";
+  const definition = { topic: "orders", name: "nightly", cron: "0 3 * * *", timeZone: "UTC", content: "" };
+  let list: TopicList = { ...INITIAL_TOPIC_LIST, schedules: [{ ...definition, node: "", throughMs: lastMs, lastMs }] };
+  let [nowMs, isFinished] = [lastMs, false];
+  const keeperOf = (incarnation: string): ScheduleKeeper => {
+    const keeper = new ScheduleKeeper({
+      coordinator: { changeTopicList: async (change) => (list = decodeTopicList(encodeRecord(change(list)))!) },
+      taskLog: { producer: () => expect.unreachable() },
+      tasks: tasksOf({ schedules: { nightly: { cron: "0 3 * * *", overlap: "skip" } } }),
+      incarnation,
+      group: "vouch",
+      dedupEpoch: 0,
+      registered: () => [incarnation],
+      leads: () => true,
+      isMember: () => true,
+      isOpen: () => true,
+      journalEnd: () => 7,
+      now: () => nowMs,
+      cellMs: () => nowMs,
+      log() {},
+    });
+    keeper.attach(async (_, ids) => (isFinished ? null : ids[0]!));
+    keeper.take(list);
+    return keeper;
+  };
+  let keeper = keeperOf("a/1");
+  await using _ = { [Symbol.asyncDispose]: () => keeper.close() };
+  const status = () => keeper.statusOf("orders")[0]!;
+  const skip = async (count: number): Promise<void> => {
+    nowMs += 86_400_000;
+    await waitUntil(`${count} skipped ticks`, () => status().blocked?.skipped === count, 60_000);
+  };
+  await skip(1);
+  await skip(2);
+  expect([status(), keeper.blocked.size]).toMatchObject([{ blocked: { by: open }, skippedTotal: 2 }, 0]);
+
+  await keeper.close();
+  keeper = keeperOf("a/2");
+  await skip(3);
+  expect(status().skippedTotal).toBe(1);
+  expect([...keeper.blocked.values()]).toEqual([
+    `the schedule nightly of orders has skipped 3 ticks in a row, because ${open} is unfinished`,
+  ]);
+  isFinished = true;
+  await waitUntil("the end of the alarm", () => (nowMs += 1_000) > 0 && keeper.blocked.size === 0, 60_000);
+  expect(status()).not.toHaveProperty("blocked");
+}, 120_000);
