@@ -16,7 +16,7 @@ const TASKS_MAX = 200_000;
 /** Under a rate limit, a task is often refused a few times by chance. */
 const REFUSALS_BEFORE_SPLIT = 4;
 /** A task is taken for bad when it has this many more strikes than any task that got through in the end. */
-const BAD_ALONE_FROM = 2;
+const BAD_ALONE_FROM = 3;
 const BAD_TOGETHER_FROM = 4;
 const SCARCE_CALLS = 4;
 

@@ -84,11 +84,24 @@ test.each([
 
 test("without a check, a refused call pauses its topic, its tasks run alone, and the log names Snooze once", async () => {
   const sink = new Sink();
-  const { seen, execute } = bulkApi(sink, 30, () => tooManyRequests(0.03));
-  await using cell = await cellWith(40, { execute, concurrency: 4 });
-  await waitUntil("all effects", () => sink.effects.length >= 40, 100_000, 50);
-  expect(sink.sorted).toEqual(numbers(40));
-  expect(seen.callsInPauses).toBe(0);
+  const refused: number[] = [];
+  const alone: number[] = [];
+  let [refusals, pausedUntil, callsInPauses] = [0, 0, 0];
+  const execute = batched<number>((tasks) => {
+    const payloads = tasks.map(({ payload }) => payload);
+    if (performance.now() < pausedUntil) callsInPauses++;
+    if (tasks.length > 1 && refusals++ < 2) {
+      refused.push(...payloads);
+      pausedUntil = performance.now() + 200;
+      throw tooManyRequests(0.2);
+    }
+    if (tasks.length === 1) alone.push(...payloads);
+    sink.effects.push(...payloads);
+  });
+  await using cell = await cellWith(100, { execute });
+  await waitUntil("all effects", () => sink.effects.length >= 100, 100_000, 50);
+  expect([sink.sorted, callsInPauses]).toEqual([numbers(100), 0]);
+  expect(alone).toEqual(expect.arrayContaining(refused));
   expect(cell.logged("Snooze, which keeps a batch together")).toBe(1);
 }, 120_000);
 
