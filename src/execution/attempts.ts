@@ -264,6 +264,7 @@ export class Attempts implements AttemptHost {
     count.failed++;
     if (thrown instanceof InvalidRecord) return this.#end(attempt, Outcome.invalid, thrown);
     this.#end(attempt, Outcome.notYet, thrown);
+    this.#options.notes.serviceWasDown(attempt);
     this.#tell("a payload cannot be decoded yet, and is tried again", attempt, thrown);
   }
 
@@ -374,6 +375,7 @@ export class Attempts implements AttemptHost {
     const results = this.#options.batcher.partition(attempt.partitionId);
     if (trouble !== null) results.addTrouble(attempt.offset, trouble);
     else if (outcome === Outcome.failure && !isNothingHappened(thrown)) results.addGuess(attempt.offset);
+    if (trouble !== null) this.#options.notes.serviceWasDown(attempt);
     if (isShared(thrown)) results.addShared(attempt.offset);
     attempt.abort(LEFT_BEHIND, attempt.killAtMs); // cancels requests that the failed handler left open
     this.#tell(message, attempt, thrown);

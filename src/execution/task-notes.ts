@@ -37,6 +37,8 @@ interface Draft extends RowNote {
   sentMore?: true;
   skipped?: true;
   moved?: NotedMove;
+  /** The last call has found its service down or busy. The journal does not get this. */
+  isServiceDown?: boolean;
 }
 
 /** What `followUpId` has made an id from. */
@@ -64,13 +66,20 @@ export class TaskNotes {
   }
 
   called(call: Task & Pick<Attempt, "attempt">, tookMs: number, result: string, thrown?: unknown): void {
-    const calls = (this.#draftOf(call).calls ??= []);
+    const note = this.#draftOf(call);
+    note.isServiceDown = false;
+    const calls = (note.calls ??= []);
     const ms = Math.max(0, Math.round(tookMs));
     // Rounding must not put a call before the last one.
     const atMs = Math.max(calls.at(-1)?.[0] ?? 0, Math.floor(Date.now()) - ms);
     calls.push([atMs, ms, call.attempt, result, this.#errorOf(thrown)]);
     if (calls.length > CALLS_MAX) calls.splice(CALLS_MAX / 2, 1);
     else this.#added();
+  }
+
+  /** Call this after `called`. */
+  serviceWasDown(call: Task): void {
+    this.#draftOf(call).isServiceDown = true;
   }
 
   sent(parent: Task, topic: string, sentId: string, source?: IdSource): void {
@@ -98,9 +107,9 @@ export class TaskNotes {
   moves(move: Move): MoveReason | undefined {
     const { partitionId, offset, dueAtMs } = move;
     const { count, checkedNotExecuted, checkedUnknown } = move.runs ?? NO_RUNS;
-    const { calls, moved } = this.of(partitionId, offset) ?? {};
+    const { calls, moved, isServiceDown = false } = this.#notes.get(partitionId, offset) ?? {};
     // A failed write is repeated, and then the calls may be gone.
-    const reason = (calls === undefined ? moved?.[0] : undefined) ?? moveReason(move, calls?.at(-1));
+    const reason = (calls === undefined ? moved?.[0] : undefined) ?? moveReason(move, calls?.at(-1), isServiceDown);
     if (count + checkedNotExecuted + checkedUnknown > MOVED_CALLS_MAX) this.#remove(partitionId, offset);
     if (reason === undefined) return undefined;
     const note = this.#draftOf(move);
@@ -161,7 +170,11 @@ export class TaskNotes {
 }
 
 /** `last`: the last call since this node got the record. */
-function moveReason({ attempts, excuses, isBacklog, isReschedule }: Move, last?: NotedCall): MoveReason | undefined {
+function moveReason(
+  { attempts, excuses, isBacklog, isReschedule }: Move,
+  last: NotedCall | undefined,
+  isServiceDown: boolean,
+): MoveReason | undefined {
   if (isBacklog === true) return "key";
   if (last === undefined && isReschedule) return "reschedule";
   if (excuses?.count === 0) return "outage";
@@ -169,8 +182,9 @@ function moveReason({ attempts, excuses, isBacklog, isReschedule }: Move, last?:
   const [, , attempt, result] = last;
   if (result === "snoozed") return "snooze";
   if (attempt === 0) return result === "none" || result === "unknown" ? "no-check-answer" : undefined;
-  // A run has the number of the attempt that it would use.
-  return attempt > attempts ? "uncounted-failure" : "failure";
+  // A run has the number of the attempt that it would use. Only trouble of the service or an outage saves that (R23).
+  if (attempt <= attempts) return "failure";
+  return isServiceDown ? "service-down" : "outage";
 }
 
 /** Without the ids that a reader can derive, the notes of tasks that send the same follow-ups are equal. */

@@ -49,6 +49,20 @@ test.each([
   expect(notes.of(0, 1)?.moved).toEqual(moved);
 });
 
+test.each([
+  [1, false, "failure"],
+  [0, true, "service-down"],
+  [0, false, "outage"],
+] as const)(
+  "a failed first run, with %d attempts used and the service down: %p, is a %s",
+  (attempts, isDown, reason) => {
+    const notes = new TaskNotes(false);
+    notes.called(task(1), 1, "failed");
+    if (isDown) notes.serviceWasDown(task(1));
+    expect(notes.moves({ ...move(1), attempts })).toBe(reason);
+  },
+);
+
 test("of too many notes, the oldest are dropped", () => {
   const notes = new TaskNotes(false);
   for (let offset = 0; offset <= 50_000; offset++) notes.called(task(offset), 1, "snoozed");

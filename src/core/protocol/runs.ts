@@ -39,7 +39,7 @@ export type NotedSend = readonly [topic: string, id: string, name?: string];
 export const MOVE_REASONS = [
   "snooze",
   "failure", // its last run has failed, and has used an attempt
-  "uncounted-failure", // its last run has failed, and has used none
+  "service-down", // its service is down or busy, so its last run has used no attempt
   "outage", // all tasks of its topic fail, so it saves its attempts
   "no-check-answer",
   "key", // it waits in the backlog of its key, and has no due time

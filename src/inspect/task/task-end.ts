@@ -226,8 +226,8 @@ function moveText({ moved, attempts, node, letterTopic }: TaskEnd, tries: string
       return `later: snoozed until ${dueAt} by its handler on ${node}; ${move}`;
     case "failure":
       return `later, after ${tries}: ${wait}`;
-    case "uncounted-failure":
-      return `later, after a failure on ${node} that used no attempt: ${wait}`;
+    case "service-down":
+      return `later, after a failure on ${node} that used no attempt, because its service is down or busy: ${wait}`;
     case "outage":
       return `later, because all tasks of the topic fail: ${wait}; its next attempt may wait until one succeeds`;
     case "no-check-answer":

@@ -72,7 +72,7 @@ function rowEvent(end: TaskEnd): TaskEvent {
   const isRetry =
     end.moved === undefined
       ? end.outcome === "later" && end.end !== "rescheduled" && end.attempts > 0
-      : end.moved.reason === "failure" || end.moved.reason === "uncounted-failure";
+      : end.moved.reason === "failure" || end.moved.reason === "service-down";
   const hasFailed = end.isGone === true || isRetry;
   return { at: end.at, topic: end.topic, kind: hasFailed ? "failed" : KINDS[end.outcome], text: endText(end) };
 }
