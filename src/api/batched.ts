@@ -56,6 +56,8 @@ const USE_SNOOZE =
  * as ten calls, to a service that is overloaded already. So they wait this long.
  */
 const REGROUP_MS = 500;
+/** Nodes that share a rate limit take it from each other with small calls, so that wait grows with a task's strikes. */
+const REGROUP_STEPS_MAX = 4;
 /** After a pause, new tasks arrive in parts too, because each partition needs its grants and a commit. */
 const REFILL_MS = 100;
 
@@ -177,7 +179,8 @@ class Batcher<T> {
   #addReturning(run: Run<T>): void {
     const mayGoFirst = !this.#refused.wasLastCallRefused;
     if (mayGoFirst && this.#mustRunAlone(run)) return void this.#call([run]);
-    this.#returning.add(run, this.#longerWait(run, REGROUP_MS));
+    const steps = Math.min(REGROUP_STEPS_MAX, Math.max(1, this.#refused.strikes(run.task.id)));
+    this.#returning.add(run, this.#longerWait(run, steps * REGROUP_MS));
     if (mayGoFirst && this.#returning.size >= this.#size) this.#callReturning();
   }
 

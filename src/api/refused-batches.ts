@@ -13,7 +13,7 @@
 import { RecentMap } from "../core/collections/recent-map.ts";
 
 const TASKS_MAX = 200_000;
-/** Under a rate limit, a task is often refused a few times by chance. */
+/** Under a rate limit, a task is often refused by chance. So only refusals beyond `#refusalsOvercome` count here. */
 const REFUSALS_BEFORE_SPLIT = 4;
 /** A task is taken for bad when it has this many more strikes than any task that got through in the end. */
 const BAD_ALONE_FROM = 3;
@@ -36,6 +36,9 @@ export class RefusedBatches {
   #returnedCalls = 0;
   /** The most strikes after which a task has still got through. Under a rate limit it grows; with bad tasks it does not. */
   #strikesOvercome = 0;
+  /** The most refusals after which a task has got through, although its batch was not split. */
+  #refusalsOvercome = 0;
+  #wasSplit = false;
   /** A sample is one part in this many of its batch. */
   #sampleParts = 1;
   #samples = 0;
@@ -55,9 +58,15 @@ export class RefusedBatches {
     return this.#byTaskId.get(id) !== undefined;
   }
 
+  strikes(id: string): number {
+    return this.#history(id).strikes;
+  }
+
   /** Returns which of these tasks get a call of their own, as the arguments of `splice`. Mostly none do. */
   takeSample(ids: readonly string[]): readonly [from: number, count: number] {
-    if (ids.length < 2 || ids.every((id) => this.#history(id).refusals < REFUSALS_BEFORE_SPLIT)) return [0, 0];
+    const splitFrom = this.#refusalsOvercome + REFUSALS_BEFORE_SPLIT;
+    this.#wasSplit = ids.some((id) => this.#history(id).refusals >= splitFrom);
+    if (!this.#wasSplit || ids.length < 2) return [0, 0];
     this.#sampleParts = Math.max(2, Math.min(ids.length, 2 * this.#sampleParts));
     const count = Math.floor(ids.length / this.#sampleParts);
     // The tasks come back in much the same order, so the sample must move, or it could always have a bad one.
@@ -67,7 +76,13 @@ export class RefusedBatches {
   callReturned(tasks: readonly { readonly id: string }[]): void {
     this.#returnedCalls++;
     this.#returnedSinceRefusal++;
-    const strikes = tasks.reduce((most, { id }) => Math.max(most, this.#history(id).strikes), 0);
+    let [refusals, strikes] = [0, 0];
+    for (const { id } of tasks) {
+      const history = this.#history(id);
+      refusals = Math.max(refusals, history.refusals);
+      strikes = Math.max(strikes, history.strikes);
+    }
+    if (!this.#wasSplit) this.#refusalsOvercome = Math.max(this.#refusalsOvercome, refusals);
     this.#strikesOvercome = Math.max(this.#strikesOvercome, strikes);
     if (strikes > 0) this.#sampleParts = Math.ceil(this.#sampleParts / 4); // so the next sample is twice as large
   }
