@@ -7,14 +7,19 @@ import { decodeJournal } from "../../wire/journal-record.ts";
 import type { RowTranslator } from "./journal-rows.ts";
 import type { OwnRecords } from "./journal-snapshot.ts";
 
+interface Cell {
+  readonly group: string;
+  readonly dedupEpoch: number;
+}
+
 export class JournalScan {
   readonly #topic: JournalTopic;
   readonly #records: OwnRecords;
   readonly #rows: RowTranslator;
-  readonly #dedupEpoch: number;
+  readonly #cell: Cell;
 
-  constructor(topic: JournalTopic, records: OwnRecords, rows: RowTranslator, dedupEpoch: number) {
-    this.#dedupEpoch = dedupEpoch;
+  constructor(topic: JournalTopic, records: OwnRecords, rows: RowTranslator, cell: Cell) {
+    this.#cell = cell;
     this.#topic = topic;
     this.#records = records;
     this.#rows = rows;
@@ -42,17 +47,21 @@ export class JournalScan {
     return { rows: rows.flat(), logStart: logStart <= epochStart ? 0 : logStart };
   }
 
-  /** Returns the offset after the records of earlier dedup epochs, or 0 if the journal has none of them. */
+  /**
+   * Returns an offset below which the journal has no record of this dedup epoch, or 0. Only a record of this group
+   * proves that: another group that shares the journal has epochs of its own.
+   */
   async #findEpochStart(): Promise<number> {
-    if (this.#dedupEpoch === 0) return 0;
+    const { group, dedupEpoch } = this.#cell;
+    if (dedupEpoch === 0) return 0;
     const { logStart, logEnd } = await this.ends();
     let low = logStart;
     let high = logEnd;
     while (low < high) {
       const middle = Math.floor((low + high) / 2);
       const [first] = (await this.#topic.read(middle, 0)).records;
-      const dedupEpoch = first === undefined ? undefined : decodeJournal(first.value)?.dedupEpoch;
-      if (dedupEpoch !== undefined && dedupEpoch < this.#dedupEpoch) low = middle + 1;
+      const record = first === undefined ? null : decodeJournal(first.value);
+      if (record?.group === group && record.dedupEpoch < dedupEpoch) low = middle + 1;
       else high = middle;
     }
     return low > logStart ? low : 0;

@@ -88,7 +88,7 @@ export class Journal {
     const records = new OwnRecords(options.topic, (record) => this.#isOurs(record));
     this.#checkpoints = new Checkpoints({ ...options.head, rows, recordAt: (offset) => records.at(offset) });
     this.window = new JournalWindow({ ...options, rows, records, head: () => this.#head() });
-    this.scan = new JournalScan(options.topic, records, rows, options.head.dedupEpoch);
+    this.scan = new JournalScan(options.topic, records, rows, options.head);
     this.#repair = new JournalRepair(options.topic, options.head.node);
     if (options.lost !== "") options.log("error", options.lost, { alarm: "journal" });
     this.#following = this.#follow();

@@ -171,6 +171,15 @@ test("J1: rows of another group, of another dedup epoch, of unknown topics and o
   expect((await own.read(end)).map(({ ids }) => ids)).toEqual([["ours"]]);
 });
 
+test("J13: a search finds its rows among those of another group with a lower dedup epoch", async () => {
+  await using embedded = await EmbeddedJournal.open();
+  const [own, other] = [embedded.node({ dedupEpoch: 1 }), embedded.node({ group: "other" })];
+  for (const [number, node] of [own, other, other, other].entries())
+    await node.journal.write({ type: "write-rows", number, rows: [rowsOf(["a"])] });
+  const { rows } = await own.journal.scan.find({ lows: hashesOf("a").subarray(1), from: 0, to: 4 });
+  expect(rows.map(({ offset }) => offset)).toEqual([0]);
+});
+
 test("rows whose hashes were made in another way get new hashes from their ids", async () => {
   await using embedded = await EmbeddedJournal.open();
   const [former, node] = [embedded.node({ hashing: "seed 9" }), embedded.node()];
