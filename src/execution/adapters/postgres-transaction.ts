@@ -125,10 +125,12 @@ export async function commitAfter(
     }
     signal.throwIfAborted();
     savepoint.assertComplete();
-    const { command } = await client.query("COMMIT");
-    if (command !== "COMMIT")
-      throw new NothingHappened(`COMMIT was answered with ${command}: the handler went on after an error`, { cause });
   } catch (thrown) {
     throw runError(thrown, cause);
   }
+  // An earlier error says nothing about this one: the handler may have recovered, and the COMMIT may have succeeded.
+  const { command } = await client.query("COMMIT").catch((thrown: unknown) => Promise.reject(runError(thrown, null)));
+  if (command === "COMMIT") return;
+  const message = `COMMIT was answered with ${command}: the handler went on after an error`;
+  throw runError(new NothingHappened(message, { cause }), cause);
 }

@@ -158,6 +158,18 @@ test.each<[string, Definition["execute"]]>([
   expect([end, trouble?.retryAfterMs, await effects()]).toEqual(["failed", expect.any(Number), []]);
 });
 
+test("a cut answer to the COMMIT is in doubt, although the handler has recovered from a deadlock", async () => {
+  using relay = await cuttingRelay(connectionString, 1);
+  await using own = new AsyncDisposableStack();
+  const relayed = own.adopt(new Pool({ connectionString: relay.url }), (each) => each.end());
+  const recover: Definition["execute"] = (_, tx) =>
+    drizzle(tx)
+      .transaction((inner) => inner.execute(raise("40P01")))
+      .catch(() => {});
+  const { end } = judgementOf(await run(tasksOf(recover, { pool: relayed })), true);
+  expect([end, await effects()]).toEqual(["threw", ["t-1"]]);
+});
+
 test("a handler can give up after a conflict", async () => {
   const tasks = tasksOf((_, tx) =>
     tx.query(raise("40001")).catch((cause) => Promise.reject(new FailedForGood("", { cause }))),
