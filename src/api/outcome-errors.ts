@@ -105,6 +105,11 @@ export function refusedInDoubt(error: OutcomeUnknown, retryAfterMs: number): Err
   return Object.assign(error, { [RETRY_AFTER]: retryAfterMs });
 }
 
+/** True for an error of `snoozedInDoubt` or `refusedInDoubt`. */
+export function waitsInDoubt(thrown: unknown): boolean {
+  return markOf(thrown) === "unknown" && (SNOOZE in (thrown as object) || RETRY_AFTER in (thrown as object));
+}
+
 /** The task is dead at once, but the cause may lie with the service: many in a row slow the topic. */
 export function failedAtService(message: string): FailedForGood {
   return Object.assign(new FailedForGood(message), { [OF_SERVICE]: true });

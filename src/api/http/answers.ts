@@ -12,8 +12,10 @@ import {
   OutcomeUnknown,
   refusedInDoubt,
   Snooze,
+  snoozedInDoubt,
   snoozeMsOf,
   troubleOf,
+  waitsInDoubt,
 } from "../outcome-errors.ts";
 import { retryAfterIn } from "../retry-after.ts";
 
@@ -58,16 +60,19 @@ export function saysSkipped({ headers }: Response): boolean {
   return headers.get(OUTCOME) === SKIPPED;
 }
 
-/** The reverse of `errorOfAnswer`. Returns null if the effect may have happened. */
+/** The reverse of `errorOfAnswer`. Returns null for an error that only says that the effect may have happened. */
 export function answerOfError(thrown: unknown): Answer | null {
   const text = summarizeError(thrown, QUOTE_LENGTH_MAX);
   if (isFailedForGood(thrown)) return { status: 422, text };
-  if (!isNothingHappened(thrown)) return null;
+  const isInDoubt = waitsInDoubt(thrown);
+  if (!isInDoubt && !isNothingHappened(thrown)) return null;
   const trouble = troubleOf(thrown);
   const snoozeMs = snoozeMsOf(thrown);
   const outcome = snoozeMs !== null ? "snooze" : trouble === null ? "failed" : null;
   const seconds = String(Math.ceil((snoozeMs ?? trouble?.retryAfterMs ?? 0) / 1_000));
-  return { status: 503, text, headers: { "retry-after": seconds, ...(outcome !== null && { [OUTCOME]: outcome }) } };
+  const headers = { "retry-after": seconds, ...(outcome !== null && { [OUTCOME]: outcome }) };
+  // A node of any release takes a 409 for unknown, so it asks the check even if it does not know these headers.
+  return { status: isInDoubt ? 409 : 503, text, headers };
 }
 
 /** `response` has no 2xx status. */
@@ -85,10 +90,14 @@ export function errorOfAnswer(response: Response, message: string): Error {
   if (PASSING_STATUSES.has(status))
     return new NothingHappened(message, { retryAfterMs: retryAfterIn(response.headers) ?? 0 });
   if (ROUTE_STATUSES.has(status)) return failedAtService(message);
+  const unknown = (): OutcomeUnknown => Object.assign(new OutcomeUnknown(message), { status }); // the status tells an outage
   // An earlier request may still be at work. That is no fault of this attempt, but only the check can tell how it ends.
-  if (status === 409) return refusedInDoubt(Object.assign(new OutcomeUnknown(message), { status }), 0);
+  if (status === 409)
+    return outcome === "snooze" && seconds !== undefined
+      ? snoozedInDoubt(unknown(), Number(seconds) * 1_000)
+      : refusedInDoubt(unknown(), retryAfterIn(response.headers) ?? 0);
   if (status >= 400 && status < 500 && status !== 408) return new FailedForGood(message);
-  return Object.assign(new OutcomeUnknown(message), { status }); // the status tells an outage
+  return unknown();
 }
 
 /** Keeps only the code of what `fetch` threw, because its message and its fields can hold the whole URL. */

@@ -3,7 +3,14 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { z } from "zod";
 import { judgementOf } from "../../../src/api/outcome-errors.ts";
-import { FailedForGood, httpTasks, NothingHappened, OutcomeUnknown, Snooze } from "../../../src/definitions.ts";
+import {
+  batched,
+  FailedForGood,
+  httpTasks,
+  NothingHappened,
+  OutcomeUnknown,
+  Snooze,
+} from "../../../src/definitions.ts";
 import type { AppContext, TaskDefinition } from "../../../src/definitions.ts";
 import { createHandler } from "../../../src/execution/adapters/http.ts";
 import { postgresTasks } from "../../../src/execution/adapters/postgres.ts";
@@ -57,6 +64,16 @@ test.each([
 ])("the node judges the error %# as if its own handler had thrown it", async (error) => {
   const { node } = await serve({ execute: () => Promise.reject(error) });
   expect(judgementOf(await run(node), true)).toEqual(judgementOf(error, true));
+});
+
+test.each([
+  [new Snooze(5_000), { snoozeMs: 5_000 }],
+  [new NothingHappened("busy", { retryAfterMs: 7_000 }), { snoozeMs: null, trouble: { retryAfterMs: 7_000 } }],
+])("with a check, the pause of a batch reaches the node, and its tasks are in doubt: %#", async (error, pause) => {
+  const execute = batched(() => Promise.reject(error), { size: 2, waitMs: 30_000 });
+  const { node } = await serve({ execute, check: () => "not-executed" });
+  for (const thrown of await Promise.all([run(node, { id: "a" }), run(node, { id: "b" })]))
+    expect(judgementOf(thrown, true)).toMatchObject({ end: "threw", isNothingHappened: false, ...pause });
 });
 
 test.each<Partial<TaskDefinition>>([
