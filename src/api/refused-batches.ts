@@ -21,6 +21,7 @@ const BAD_TOGETHER_FROM = 4;
 const SCARCE_CALLS = 4;
 
 interface History {
+  /** Snoozes of the whole call count too. */
   readonly refusals: number;
   /** The refusals that came after another call had returned, and the first. So an outage is one strike. */
   readonly strikes: number;
@@ -84,11 +85,12 @@ export class RefusedBatches {
     }
     if (!this.#wasSplit) this.#refusalsOvercome = Math.max(this.#refusalsOvercome, refusals);
     this.#strikesOvercome = Math.max(this.#strikesOvercome, strikes);
-    if (strikes > 0) this.#sampleParts = Math.ceil(this.#sampleParts / 4); // so the next sample is twice as large
+    if (refusals > 0) this.#sampleParts = Math.ceil(this.#sampleParts / 4); // so the next sample is twice as large
   }
 
+  /** A snooze can be one task's too, so it counts towards a split. It pauses no topic, and so is no strike. */
   callSnoozed(ids: readonly string[]): void {
-    for (const id of ids) this.#byTaskId.set(id, NO_REFUSAL);
+    for (const id of ids) this.#byTaskId.set(id, { ...NO_REFUSAL, refusals: this.#history(id).refusals + 1 });
   }
 
   /** Returns whether the topic must pause. It need not if the call had only bad tasks. */

@@ -131,6 +131,22 @@ test.each([
   120_000,
 );
 
+test("when one task in Promise.all always snoozes before the others end, they get through without it", async () => {
+  const sink = new Sink();
+  const execute = batched<number>(async (tasks, { signal }) => {
+    const one = async ({ payload }) => {
+      if (payload === 0) throw new Snooze(1);
+      await Bun.sleep(1);
+      signal.throwIfAborted();
+      sink.effects.push(payload);
+    };
+    await Promise.all(tasks.map(one));
+  });
+  await using _cell = await cellWith(4, { execute, check: sink.check });
+  await waitUntil("the other effects", () => sink.effects.length >= 3, 60_000, 50);
+  expect(sink.sorted).toEqual([1, 2, 3]);
+}, 120_000);
+
 test("a snooze of a batch with a check uses no attempt, however often it happens", async () => {
   const [sink, attempts] = [new Sink(), new Set<number>()];
   let snoozes = 0;
