@@ -1,6 +1,6 @@
 /**
  * Keeps this node's samples, and collects those of the others when somebody asks. It never waits for the coordinator,
- * and for no node longer than `ASK_MS`.
+ * and for no node much longer than `ASK_MS`.
  */
 import type { MemberInfo } from "../../coordinator/coordinator.ts";
 import { type Incarnation, incarnationOf } from "../../core/protocol/identity.ts";
@@ -86,15 +86,22 @@ export class CellWatch implements Disposable {
     const at = now();
     const { leader, members: listed } = parts.coordination.lastView;
     this.#departures.poll(listed, at);
-    const lost = this.#departures.lost(at);
     const stopped = new Set<string>();
     const ask = async (member: MemberInfo, path: string): Promise<NodeReply> => {
       let reply = await this.#askAndKeep(member, path, at);
       if (!isStatus(reply.body) && now() - at > ASK_MS + LATE_MS) reply = await this.#askAndKeep(member, path, at);
+      if (!isStatus(reply.body)) await parts.journal.pace.catchUp();
       if (parts.journal.stopped.get(incarnationOf(member.nodeId, member.bootId)) === true) stopped.add(member.nodeId);
       return reply;
     };
-    const all = await collectStatus({ leader, members: this.members(), ask });
+    const readOn = (waitMs: number): Promise<void> => {
+      parts.journal.pace.hurry();
+      return Bun.sleep(waitMs);
+    };
+    const [all, lost] = await Promise.all([
+      collectStatus({ leader, members: this.members(), ask }),
+      this.#departures.confirmed(at, readOn),
+    ]);
     // A node that stops cleanly closes its port a moment before it leaves the list.
     const members = all.members.filter(({ nodeId, status }) => status !== null || !stopped.has(nodeId));
     const histories = [...this.#known.values()].map(({ history, at: askedAt }) => {

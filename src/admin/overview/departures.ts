@@ -5,6 +5,10 @@ import { urlOf } from "../../inspect/ask.ts";
 import { CRASH_SHOWN_MS } from "../../inspect/node-status.ts";
 import type { LostNode } from "../../inspect/overview/cell-facts.ts";
 
+/** How long after a node has left its shutdown marker is waited for. */
+const MARKER_MS = 2_000;
+const MARKER_POLL_MS = 50;
+
 export class Departures {
   readonly #hasStopped: (incarnation: Incarnation) => boolean;
   #listed = new Map<Incarnation, MemberInfo>();
@@ -29,9 +33,23 @@ export class Departures {
     }
   }
 
-  /** As of the last `poll`, the newest first. */
+  /**
+   * As `lost`, but first waits for the markers of the nodes that have just left. A node writes its marker right before it
+   * leaves the list, and the others pause between their reads of the journal. So the list often changes first, and for
+   * that moment a clean stop would look like a crash. `readOn` lets this node read the journal for the given time.
+   */
+  async confirmed(now: number, readOn: (waitMs: number) => Promise<void>): Promise<LostNode[]> {
+    for (let waitedMs = 0; ; waitedMs += MARKER_POLL_MS) {
+      const lost = this.lost(now);
+      if (lost.every(({ agoMs }) => agoMs + waitedMs >= MARKER_MS)) return lost;
+      await readOn(MARKER_POLL_MS);
+    }
+  }
+
+  /** The nodes that had left by `now` and whose marker has not been read, the newest first. */
   lost(now: number): LostNode[] {
-    return [...this.#left.values()].reverse().map(({ member, at, hasReturned }) => {
+    const unmarked = [...this.#left].filter(([incarnation, { at }]) => at <= now && !this.#hasStopped(incarnation));
+    return unmarked.reverse().map(([, { member, at, hasReturned }]) => {
       return { nodeId: member.nodeId, url: urlOf(member), agoMs: now - at, hasReturned };
     });
   }

@@ -38,3 +38,16 @@ test("a node is not lost if its marker is read late, or if only its session had 
   departures.poll([member("b")], 2);
   expect(departures.lost(2)).toEqual([]);
 });
+
+test("a clean stop is never shown as a loss while its marker is on the way, and a crash is waited for only once", async () => {
+  let readMs = 0;
+  const readOn = async (waitMs: number): Promise<void> => void (readMs += waitMs);
+  const departures = new Departures((incarnation) => incarnation === "a/1" && readMs >= 600);
+  departures.poll([member("a"), member("b")], 0);
+  departures.poll([member("b")], 1_000);
+  expect([await departures.confirmed(1_000, readOn), readMs]).toEqual([[], 600]);
+
+  departures.poll([], 2_000);
+  expect([await departures.confirmed(2_500, readOn), readMs]).toMatchObject([[{ nodeId: "b" }], 2_100]);
+  expect([await departures.confirmed(4_000, readOn), readMs]).toMatchObject([[{ nodeId: "b" }], 2_100]);
+});
