@@ -18,6 +18,7 @@ import { DROP_REASONS, droppedTasks } from "./drop-text.ts";
 import { columns, countText, rangesText, table, wrap } from "./layout.ts";
 import {
   dedupWindowTexts,
+  missingTopics,
   type NodeStatus,
   partitionName,
   pauseTexts,
@@ -83,6 +84,7 @@ export function cellText(view: CellView, allPartitions = false, only?: string): 
     ...partitionNotes(rows),
     ...unownedNotes(rows, answered),
     ...unhandledNotes(answered),
+    ...missingTopics(answered).map((topic) => `${topic}: this topic does not exist; the cell waits for it`),
     ...waitingNotes(answered),
     ...dropNotes(answered),
     ...newestSchedules(answered.flatMap(schedulesOfNode)).map(scheduleText),

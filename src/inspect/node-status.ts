@@ -43,6 +43,8 @@ export interface NodeStatus {
   readonly raised?: readonly RaisedAlarm[];
   /** The topics of the cell for which no node has a handler. Nodes of older releases lack this field. */
   readonly unhandledTopics?: readonly string[];
+  /** The topics that this node would read, but that do not exist. Nodes of older releases lack this field. */
+  readonly missingTopics?: readonly string[];
   /** One for each topic that has task ids. Nodes of older releases lack this field. */
   readonly dedupWindows?: readonly DedupWindow[];
   /** The topics that a person has paused. Each node knows all. Nodes of older releases lack this field. */
@@ -124,6 +126,10 @@ export function uncountedTopics(nodes: readonly NodeStatus[]): string[] {
     Object.hasOwn(openLetters, topic) ||
     (partitionCounts[topics.indexOf(topic)] === 0 && raised.some(({ alarm }) => alarm === "start-at"));
   return [...handled].filter((topic) => !nodes.some((node) => needsNoCount(topic, node))).sort();
+}
+
+export function missingTopics(nodes: readonly NodeStatus[]): string[] {
+  return [...new Set(nodes.flatMap((node) => node.missingTopics ?? []))].sort();
 }
 
 export function pauseTexts({ pauses = {} }: NodeStatus): readonly string[] {

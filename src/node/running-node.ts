@@ -167,6 +167,7 @@ export class RunningNode implements AsyncDisposable {
       alarms: raised.map(({ message }) => message),
       raised,
       unhandledTopics: this.#alarms.unhandledTopics,
+      missingTopics: this.#parts.consumption.missingTopics,
       unreadable: this.#parts.consumption.troubles,
     };
   }

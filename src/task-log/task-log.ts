@@ -151,6 +151,8 @@ export interface ConsumerHandlers {
 }
 
 export interface TaskConsumer {
+  /** The subscribed topics that did not exist when the consumer last joined. It joins again when one appears. */
+  readonly missingTopics?: ReadonlySet<string>;
   start(handlers: ConsumerHandlers): Promise<void>;
   /** Joins the group again, and reads these topics from then on. `topics` must not be empty. */
   subscribe(topics: readonly string[]): void;

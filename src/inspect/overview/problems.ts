@@ -1,5 +1,5 @@
 /** Finds what is wrong with a cell. Within a level, a cause comes before what it leads to. */
-import { type Crash, stoppedPartitions } from "../node-status.ts";
+import { type Crash, missingTopics, stoppedPartitions } from "../node-status.ts";
 import { alarmProblems, type WeighedProblem } from "./alarm-problems.ts";
 import type { CellFacts, Census } from "./cell-facts.ts";
 import { dueTasks, type Problem, type TopicOverview } from "./overview.ts";
@@ -34,6 +34,7 @@ export function problemsOf(
     ...absenceProblems(census),
     ...(crashes === undefined ? [] : [crashes]),
     ...memberProblems(facts, census),
+    ...missingTopicProblems(census),
     ...topics.flatMap((topic) => topicProblems(topic, census, rates)),
     ...unownedProblems(census),
     ...hiddenProblems(census),
@@ -145,6 +146,14 @@ function memberProblems({ cutOff }: CellFacts, census: Census): Problem[] {
     problems.push(problem("warning", text, advice, idle[0]!.core.waitingFor));
   }
   return problems;
+}
+
+function missingTopicProblems({ answered }: Census): Problem[] {
+  const missing = missingTopics(answered);
+  if (missing.length === 0) return [];
+  const names = listText(missing);
+  const text = missing.length === 1 ? `The topic ${names} does not exist` : `The topics ${names} do not exist`;
+  return [problem("warning", text, "Create what is missing, or correct the name in the task module.")];
 }
 
 function topicProblems(overview: TopicOverview, { answered, unowned }: Census, rates: Rates): WeighedProblem[] {

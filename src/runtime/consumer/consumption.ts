@@ -118,6 +118,11 @@ export class Consumption {
     return this.#unreadable.texts;
   }
 
+  /** Only topics of tasks: a missing `<topic>.later` has an alarm of its own. */
+  get missingTopics(): readonly string[] {
+    return this.#options.names.topics.filter((topic) => this.#consumer?.missingTopics?.has(topic) === true);
+  }
+
   mustRead({ partitionId, end }: EffectOf<"must-read">): void {
     this.#mustReadTo.set(partitionId, end);
     this.#budget.recheck();

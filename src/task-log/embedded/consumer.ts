@@ -40,6 +40,7 @@ export class EmbeddedConsumer implements TaskConsumer {
   #left = false;
   #revoked = false;
   #generation = 0;
+  #missing: ReadonlySet<string> = new Set();
   #fatal: Error | null = null;
   #warnedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -55,6 +56,10 @@ export class EmbeddedConsumer implements TaskConsumer {
       sessionTimeoutMs: options.sessionTimeoutMs,
       rebalanceTimeoutMs: options.rebalanceTimeoutMs,
     };
+  }
+
+  get missingTopics(): ReadonlySet<string> {
+    return this.#missing;
   }
 
   async start(handlers: ConsumerHandlers): Promise<void> {
@@ -188,8 +193,8 @@ export class EmbeddedConsumer implements TaskConsumer {
     const partitions = await records.beginGeneration(this.#options.groupId, generation, owned);
     this.#generation = generation;
     const { partitionCounts } = await records.groupFacts(this.#options.groupId);
-    for (const topic of this.#member.topics) {
-      if (partitionCounts.has(topic)) continue;
+    this.#missing = new Set(this.#member.topics.filter((topic) => !partitionCounts.has(topic)));
+    for (const topic of this.#missing) {
       handlers.onProblem(topic, -1, "missing-topic");
       handlers.onWarning(`topic ${topic} does not exist: waiting for it`);
     }

@@ -55,6 +55,10 @@ export class KafkaConsumer implements TaskConsumer {
     this.#onEnded = onEnded;
   }
 
+  get missingTopics(): ReadonlySet<string> {
+    return this.#missing;
+  }
+
   async start(handlers: ConsumerHandlers): Promise<void> {
     if (this.#running !== null || this.#stopping !== null)
       throw new VouchError("closed", "a consumer starts only once");

@@ -5,6 +5,7 @@ import type { Overview } from "../../../src/inspect/overview/overview.ts";
 import type { RunningNode } from "../../../src/node/node.ts";
 import { runHere } from "../../cli/run-here.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../../support/embedded-cell.ts";
+import { until } from "../../tasks/support.ts";
 import { Events } from "./events.ts";
 
 setDefaultTimeout(90_000);
@@ -29,7 +30,7 @@ test("any node shows the whole cell; a node that stops is no problem, and ends i
   const tasks = tasksOf({ limits: { concurrency: 10 } });
   const [a, b] = await Promise.all(["a", "b"].map((nodeId) => cell.start(tasks, { ...options, nodeId })));
   const overview = async (): Promise<Overview> => (await get(a!, "/overview")).json();
-  const until = async (matches: (seen: Overview) => boolean): Promise<Overview> => {
+  const shown = async (matches: (seen: Overview) => boolean): Promise<Overview> => {
     for (; ; await Bun.sleep(100)) {
       const seen = await overview();
       if (matches(seen)) return seen;
@@ -42,7 +43,7 @@ test("any node shows the whole cell; a node that stops is no problem, and ends i
     4,
   );
 
-  const { topics, nodes } = await until((seen) => seen.topics[0]?.perMinute === 40 && seen.topics[0].left === 0);
+  const { topics, nodes } = await shown((seen) => seen.topics[0]?.perMinute === 40 && seen.topics[0].left === 0);
   expect(topics).toMatchObject([{ topic: "orders", doneInMs: 0, failingShare: 0, slots: 10, waits: [] }]);
   expect(nodes.map(({ url }) => url)).toEqual([`http://${a!.httpAddress}`, `http://${b!.httpAddress}`]);
   expect(nodes.every(({ busyShare }) => busyShare! > 0)).toBe(true);
@@ -69,6 +70,22 @@ test("any node shows the whole cell; a node that stops is no problem, and ends i
   expect(await events.until(() => true)).toMatchObject({ nodeId: "b", topics: [{ perMinute: 40 }] });
   expect((await b!.stop()).clean).toBe(true);
   await events.ended;
-  const after = await until((seen) => seen.nodes.length === 1);
+  const after = await shown((seen) => seen.nodes.length === 1);
   expect(after.topics[0]!.perMinute).toBe(40);
+});
+
+test("a task topic that does not exist is a problem until somebody creates it", async () => {
+  await using cell = await EmbeddedCell.open();
+  await cell.produce("orders", []);
+  const node = await cell.start(tasksOf({}, { topic: "mails" }), { httpListen: LOCAL, kafkaHeartbeatMs: 100 });
+  const overview = async (): Promise<Overview> => (await get(node, "/overview")).json();
+  await until(() => node.status()!.core.partitions.length > 0);
+  expect((await overview()).problems.map(({ text }) => text)).toContain("The topic mails does not exist");
+  expect((await runHere(["status", "--node", `http://${node.httpAddress}`])).out).toContain(
+    "mails: this topic does not exist",
+  );
+  await until(async () => (await get(node, "/readyz")).ok);
+
+  await cell.produce("mails", []);
+  await until(async () => (await overview()).problems.every(({ text }) => !text.includes("not exist")));
 });

@@ -93,12 +93,15 @@ test("a missing topic does not stop the consumer from reading the others", async
   const missing = `topic-${topicNumber++}`;
   await fill(present, 3);
   const recorder = new Recorder();
-  await consumerOf("some-missing", [missing, present]).start(recorder);
+  const consumer = consumerOf("some-missing", [missing, present]);
+  await consumer.start(recorder);
   await recorder.until("what is there", () => recorder.recordCount === 3);
   expect(recorder.problems).toEqual([{ topic: missing, partition: -1, problem: "missing-topic" }]);
+  expect(consumer.missingTopics).toEqual(new Set([missing]));
   await admin.createTopic(missing, 1);
   await fill(missing, 2);
   await recorder.until("the late one", () => recorder.batches.some(({ topic }) => topic === missing));
+  expect(consumer.missingTopics).toEqual(new Set());
 });
 
 test("a deleted topic is reported, and a new topic of its name is read from its start", async () => {
