@@ -19,6 +19,7 @@ export function droppedTasks(count: number, reason: DropReason, where = ""): str
   if (reason === "unknown") return `dropped ${tasks}: ${DROP_REASONS[reason]}`;
   if (reason === "filtered")
     return `passed by ${count} ${count === 1 ? "record" : "records"}${where}: ${DROP_REASONS[reason]}`;
+  if (reason === "cancelled") return `${tasks} did not run: ${DROP_REASONS[reason]}`;
   if (reason === "passedBy") return `passed by ${tasks}: ${DROP_REASONS[reason]}`;
   return `${tasks} ${count === 1 ? "was" : "were"} done already: ${DROP_REASONS[reason]}`;
 }

@@ -255,3 +255,8 @@ test("an alarm that several nodes raise is told once", () => {
   const text = textOf(failing("a", "mails"), failing("b", "orders"), failing("c", "mails"));
   expect(text.match(/^.*all tasks of \w+/gm)).toEqual(["a, c: all tasks of mails", "b: all tasks of orders"]);
 });
+
+test("cancelled tasks are not called done", () => {
+  const tasksDropped = { ...nodeStatus().core.tasksDropped, cancelled: 23 };
+  expect(textOf(nodeStatus({}, { tasksDropped }))).toContain("since the nodes started: 23 tasks did not run: a person");
+});
