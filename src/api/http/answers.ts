@@ -61,12 +61,14 @@ export function saysSkipped({ headers }: Response): boolean {
 }
 
 /** The reverse of `errorOfAnswer`. Returns null for an error that only says that the effect may have happened. */
-export function answerOfError(thrown: unknown): Answer | null {
+export function answerOfError(thrown: unknown, hasCheck: boolean): Answer | null {
   const text = summarizeError(thrown, QUOTE_LENGTH_MAX);
   if (isFailedForGood(thrown)) return { status: 422, text };
-  const isInDoubt = waitsInDoubt(thrown);
-  if (!isInDoubt && !isNothingHappened(thrown)) return null;
   const trouble = troubleOf(thrown);
+  // As in a node, an error that shows a refusal, such as a 429, makes the task wait for the pause and then for its check.
+  const isRefusal = trouble !== null && trouble.retryAfterMs !== null;
+  const isInDoubt = waitsInDoubt(thrown) || (hasCheck && isRefusal && !isNothingHappened(thrown));
+  if (!isInDoubt && !isNothingHappened(thrown)) return null;
   const snoozeMs = snoozeMsOf(thrown);
   const outcome = snoozeMs !== null ? "snooze" : trouble === null ? "failed" : null;
   const seconds = String(Math.ceil((snoozeMs ?? trouble?.retryAfterMs ?? 0) / 1_000));

@@ -198,7 +198,7 @@ class TaskServer {
       signal.throwIfAborted();
       return answer;
     } catch (thrown) {
-      const answer = signal.aborted || call.isCheck ? null : answerOfError(thrown);
+      const answer = signal.aborted || call.isCheck ? null : answerOfError(thrown, type.check !== null);
       if (answer !== null) return answer;
       this.#log.error(`a ${call.isCheck ? "check" : "handler"} of ${call.topic} failed`, thrown);
       return { status: 500, text: summarizeError(thrown, 300) };

@@ -76,6 +76,13 @@ test.each([
     expect(judgementOf(thrown, true)).toMatchObject({ end: "threw", isNothingHappened: false, ...pause });
 });
 
+test("with a check, the pause of a refusal reaches the node also if the batch has only one task", async () => {
+  const cause = new Response("", { status: 429, headers: { "retry-after": "7" } });
+  const execute = batched(() => Promise.reject(new Error("the import has failed", { cause })));
+  const { node } = await serve({ execute, check: () => "not-executed" });
+  expect(judgementOf(await run(node), false)).toMatchObject({ end: "threw", trouble: { retryAfterMs: 7_000 } });
+});
+
 test.each<Partial<TaskDefinition>>([
   { execute: () => Promise.reject(new OutcomeUnknown("lost")) },
   { execute: () => Promise.reject(Object.assign(new Error("of another service"), { status: 404 })) },
