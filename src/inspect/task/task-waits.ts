@@ -60,8 +60,10 @@ const REASONS: Readonly<Record<Reason, (place: Place) => string>> = {
   "node-slots": ({ state: { slots } }) =>
     `a free handler: ${slots.concurrency - slots.free} of ${slots.concurrency} run${slots.free > 0 ? ", and the rest is kept for other topics" : ""}`,
   "retry-slots": () => "a free handler: retries leave a tenth of them to new tasks",
-  "check-slots": ({ state: { slots, ctx } }) =>
-    `a free check: ${slots.checking + slots.overdue} of ${checksMax(ctx.settings)} run`,
+  "check-slots": ({ state: { slots, ctx } }) => {
+    const [used, all] = [slots.checking + slots.overdue, checksMax(ctx.settings)];
+    return `a free check: ${used} of ${all} run${used < all ? ", and the rest is kept for other topics" : ""}`;
+  },
   bystanders: ({ window }) =>
     `room in a commit: ${window.running} tasks of its partition run, scattered among tasks that wait for their keys`,
   "commits-unanswered": () => "the task log: it does not acknowledge this node's commits",

@@ -66,6 +66,7 @@ export class BusyNode {
   check: (task: Task) => CheckResult = () => "not-executed";
   /** False: the leader answers each claim with nothing, as a bug might. */
   grants = true;
+  checkMs = 1;
   commitMs = SERVER_MS;
   pullMs = 50;
   longestStallMs = 0;
@@ -252,7 +253,7 @@ export class BusyNode {
     else if (effect.type === "check") {
       const task = this.#logs.get(effect.partitionId)![effect.offset]!;
       task.checks++;
-      this.#after(1, () => this.#step({ ...effect, type: "check-result", answer: this.check(task) }));
+      this.#after(this.checkMs, () => this.#step({ ...effect, type: "check-result", answer: this.check(task) }));
     } else if (effect.type === "commit") {
       for (const commit of effect.commits) this.#metadata.set(commit.partitionId, commit);
       this.commits++;

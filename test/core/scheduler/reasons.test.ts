@@ -79,3 +79,13 @@ test.each([
   node.run(2_000);
   expect(node.why(task!)).toBe(reason);
 });
+
+test("a task that waits for a check while some are free says that other topics have a share", () => {
+  const node = new BusyNode([{ hasCheck: true }, { hasCheck: true }], { checkConcurrency: 4 });
+  node.checkMs = 20_000;
+  const tasks = node.send(4, () => ({ outcome: "threw" }));
+  node.run(5_000);
+  expect(tasks.map((task) => node.why(task))).toContain(
+    "a free check: 3 of 4 run, and the rest is kept for other topics",
+  );
+});
