@@ -466,7 +466,7 @@ function losesAnswer(error, chain, refusal, isRejected = false) {
     return isBroken(error);
   const message = typeof error.message === "string" ? error.message : "";
   const own = error.cause === undefined ? message : message.replace(PARAMETERS, "");
-  const text = refusal === null ? own : own.replace(REFUSAL_IN_WORDS[refusal.status], "");
+  const text = refusal === null ? own : withoutQuotedRefusal(own, chain).replace(REFUSAL_IN_WORDS[refusal.status], "");
   const rest = text.replace(UNREACHED_IN_WORDS, "");
   if (SOCKET_CODE_IN_WORDS.test(rest))
     return true;
@@ -480,7 +480,25 @@ function losesAnswer(error, chain, refusal, isRejected = false) {
     return true;
   if (error.name === "TypeError" && NO_NUMBER.test(text))
     return true;
-  return [text, ...labels].map(asWords).some((words) => LOST_IN_WORDS.some((pattern) => pattern.test(words)));
+  return [text, ...labels].some(soundsLost);
+}
+function soundsLost(text) {
+  const words = asWords(text);
+  return LOST_IN_WORDS.some((pattern) => pattern.test(words));
+}
+function withoutQuotedRefusal(text, chain) {
+  const quote = chain.find((other) => refusalOf(other) !== null)?.message;
+  return typeof quote === "string" && soundsLost(quote) ? text.replace(quote, "") : text;
+}
+function isBodyOfDefiniteAnswer(error, inner) {
+  const isData = typeof inner === "string" || isPlainObject(inner);
+  return isData && hasResponse(error) && (isHttpRejection(error) || refusalOf(error) !== null);
+}
+function isPlainObject(value) {
+  if (typeof value !== "object" || value === null)
+    return false;
+  const prototype = Object.getPrototypeOf(value);
+  return prototype === null || Object.getPrototypeOf(prototype) === null;
 }
 function isRejection(error) {
   const { name, code, errno, sqlState, responseCode } = error;
@@ -494,11 +512,17 @@ function isRejection(error) {
     return Number(responseCode) >= 400;
   if (isGrpc(error))
     return GRPC_REJECTED.has(code);
+  return hasResponse(error) && isHttpRejection(error);
+}
+function hasResponse(error) {
   const { response, headers, $metadata } = error;
-  if ((response?.status ?? response?.headers ?? headers ?? $metadata) === undefined)
-    return false;
+  if ((response?.status ?? response?.headers ?? headers ?? $metadata) !== undefined)
+    return true;
+  return labelsOf(error).some((label) => ANSWERED.test(label));
+}
+function isHttpRejection(error) {
   const status = statusOf(error) ?? 0;
-  return status >= 400 && status < 424 && status !== 408 && status !== 409 && !wasRedirected(response ?? error);
+  return status >= 400 && status < 424 && status !== 408 && status !== 409 && !wasRedirected(error.response ?? error);
 }
 function isServerTrouble(error) {
   if (isConnectCall(error) || isBroken(error) || isFailingStatus(statusOf(error)))
@@ -523,16 +547,24 @@ function refusalOf(error) {
   const answer = error.response ?? error.$response ?? error;
   if (wasRedirected(answer))
     return null;
-  const retryAfterMs = retryAfterIn(answer.headers ?? error.headers);
+  const retryAfterMs = error.code === SLACK_RATE_LIMITED ? pauseOf(Number(error.retryAfter) * 1000) : retryAfterIn(answer.headers ?? error.headers);
   return status === 503 && retryAfterMs === null ? null : { status, retryAfterMs: retryAfterMs ?? 0 };
 }
 function wasRedirected({ redirected, redirectUrls, request }) {
   return redirected === true || Number(redirectUrls?.length) > 0 || request?.["_redirectable"]?.["_isRedirect"] === true;
 }
-function statusOf({ status, statusCode, httpStatus, response, $metadata }) {
+function statusOf(error) {
+  const { status, statusCode, httpStatus, response, $metadata } = error;
   const found = [response?.status, response?.statusCode, $metadata?.httpStatusCode, status, statusCode, httpStatus];
   const code = found.find((each) => Number.isInteger(each) || typeof each === "string" && /^\d{3}$/.test(each));
-  return code === undefined ? null : Number(code);
+  return code === undefined ? statusInCode(error) : Number(code);
+}
+function statusInCode({ code, response }) {
+  if (code === SLACK_RATE_LIMITED)
+    return 429;
+  if (typeof response !== "object" || response === null)
+    return null;
+  return typeof code === "number" && code >= 300 && code < 600 ? code : null;
 }
 function failedToConnect(error, chain) {
   if (error.syscall !== undefined || error.code === undefined)
@@ -548,7 +580,7 @@ function isBroken(error) {
   return isGrpc(error) && GRPC_CODES.has(error.code) || labelsOf(error).some((label) => BROKEN.test(label));
 }
 function isGrpc({ code, metadata, details }) {
-  return typeof code === "number" && (metadata !== undefined || details !== undefined);
+  return typeof code === "number" && code <= 16 && (metadata !== undefined || details !== undefined);
 }
 function labelsOf(error) {
   const { code, errno, sqlState, name, type } = error;
@@ -568,7 +600,7 @@ function isAmbiguousStatus(status) {
 function anyOf(...patterns) {
   return new RegExp(`^(?:${patterns.map((each) => typeof each === "string" ? each : each.source).join("|")})$`);
 }
-var SOCKET_CODES, BROKEN, UNUSABLE, UNREACHED, REACHED, REJECTED, MYSQL_REJECTED, MONGO_REJECTED, GRPC_REJECTED, OVERLOADED, BAD_ANSWER, OUTAGE_STATUSES, GRPC_OUTAGE_CODES, GRPC_CODES, S3_CODES, UNREACHED_IN_WORDS, SOCKET_CODE_IN_WORDS, LOST_IN_WORDS, PARAMETERS, NO_NUMBER, REFUSAL_IN_WORDS;
+var SOCKET_CODES, BROKEN, UNUSABLE, UNREACHED, REACHED, REJECTED, MYSQL_REJECTED, MONGO_REJECTED, GRPC_REJECTED, OVERLOADED, BAD_ANSWER, OUTAGE_STATUSES, GRPC_OUTAGE_CODES, GRPC_CODES, S3_CODES, UNREACHED_IN_WORDS, SOCKET_CODE_IN_WORDS, LOST_IN_WORDS, PARAMETERS, NO_NUMBER, ANSWERED, SLACK_RATE_LIMITED = "slack_webapi_rate_limited_error", REFUSAL_IN_WORDS;
 var init_ambiguous_errors = __esm(() => {
   init_retry_after();
   SOCKET_CODES = [
@@ -613,6 +645,7 @@ var init_ambiguous_errors = __esm(() => {
   ];
   PARAMETERS = /\nparams: .*/s;
   NO_NUMBER = /\bBigInt\b|\.to(?:Fixed|Precision|Exponential) is not a function/;
+  ANSWERED = anyOf(/RestException|TwilioServiceException/);
   REFUSAL_IN_WORDS = { 429: /\b429\b|Too Many Requests/gi, 503: /\b503\b|Service Unavailable/gi };
 });
 
@@ -622,6 +655,18 @@ function snoozeMsOf(thrown) {
 }
 function sharedFailure(error) {
   return Object.assign(error, { [SHARED]: true });
+}
+function notStarted(error) {
+  return Object.assign(error, { [NOT_STARTED]: true });
+}
+function snoozedInDoubt(error, ms) {
+  return Object.assign(error, { [SNOOZE]: true, ms });
+}
+function refusedInDoubt(error, retryAfterMs) {
+  return Object.assign(error, { [RETRY_AFTER]: retryAfterMs });
+}
+function waitsInDoubt(thrown) {
+  return markOf(thrown) === "unknown" && ((SNOOZE in thrown) || (RETRY_AFTER in thrown));
 }
 function failedAtService(message) {
   return Object.assign(new FailedForGood(message), { [OF_SERVICE]: true });
@@ -633,6 +678,7 @@ function judgementOf(thrown, mayHaveActed) {
     canPass: canPass(thrown),
     isNothingHappened: isNothingHappened(thrown),
     isShared: isShared(thrown),
+    isNotStarted: isNotStarted(thrown),
     snoozeMs: snoozeMsOf(thrown)
   };
 }
@@ -653,6 +699,9 @@ function troubleOf(thrown) {
   const own = markOf(thrown);
   if (own === "failed-for-good")
     return OF_SERVICE in thrown ? OUTAGE : null;
+  const retryAfterMs = orNull(() => thrown[RETRY_AFTER]);
+  if (own === "unknown" && retryAfterMs !== null)
+    return { retryAfterMs };
   const found = errorsIn(thrown);
   const refusal = refusalIn(found);
   const asked = own === "failed" ? orNull(() => thrown.retryAfterMs) : null;
@@ -667,6 +716,9 @@ function isNothingHappened(thrown) {
 }
 function isShared(thrown) {
   return JUDGED.get(thrown)?.isShared ?? orNull(() => (SHARED in Object(thrown))) === true;
+}
+function isNotStarted(thrown) {
+  return JUDGED.get(thrown)?.isNotStarted ?? orNull(() => (NOT_STARTED in Object(thrown))) === true;
 }
 function isFailedForGood(thrown) {
   return (JUDGED.get(thrown)?.end ?? markOf(thrown)) === "failed-for-good";
@@ -706,9 +758,10 @@ function errorsIn(thrown) {
       found.push(error);
       const fields = error;
       const { errors } = fields;
-      left.push(...CAUSES.map((name) => fields[name]));
+      const inner = CAUSES.map((name) => fields[name]);
       if (Array.isArray(errors))
-        left.push(...errors.slice(0, ERRORS_MAX));
+        inner.push(...errors.slice(0, ERRORS_MAX));
+      left.push(...inner.filter((each) => orNull(() => isBodyOfDefiniteAnswer(error, each)) !== true));
     }
   } catch {}
   return found;
@@ -717,13 +770,15 @@ function markOf(error) {
   const mark = orNull(() => error?.[MARK]);
   return mark === "failed" || mark === "unknown" || mark === "failed-for-good" ? mark : null;
 }
-var MARK, SNOOZE, SHARED, OF_SERVICE, NothingHappened, OutcomeUnknown, FailedForGood, SNOOZE_MS_MAX = 3155760000000, Snooze, JUDGED, ERRORS_MAX = 64, CAUSES, OUTAGE;
+var MARK, SNOOZE, SHARED, NOT_STARTED, RETRY_AFTER, OF_SERVICE, NothingHappened, OutcomeUnknown, FailedForGood, SNOOZE_MS_MAX = 3155760000000, Snooze, JUDGED, ERRORS_MAX = 64, CAUSES, OUTAGE;
 var init_outcome_errors = __esm(() => {
   init_ambiguous_errors();
   init_retry_after();
   MARK = Symbol.for("vouch.outcome");
   SNOOZE = Symbol.for("vouch.snooze");
   SHARED = Symbol.for("vouch.shared");
+  NOT_STARTED = Symbol.for("vouch.not-started");
+  RETRY_AFTER = Symbol.for("vouch.retry-after");
   OF_SERVICE = Symbol.for("vouch.of-service");
   NothingHappened = class NothingHappened extends Error {
     name = "NothingHappened";
@@ -761,6 +816,78 @@ var init_outcome_errors = __esm(() => {
   OUTAGE = { retryAfterMs: null };
 });
 
+// src/api/refused-batches.ts
+class RefusedBatches {
+  #byTaskId = new RecentMap(TASKS_MAX);
+  #returnedCalls = 0;
+  #strikesOvercome = 0;
+  #refusalsOvercome = 0;
+  #wasSplit = false;
+  #sampleParts = 1;
+  #samples = 0;
+  #returnedSinceRefusal = Infinity;
+  get wasLastCallRefused() {
+    return this.#returnedSinceRefusal === 0;
+  }
+  get areCallsScarce() {
+    return this.#returnedSinceRefusal < SCARCE_CALLS;
+  }
+  has(id) {
+    return this.#byTaskId.get(id) !== undefined;
+  }
+  strikes(id) {
+    return this.#history(id).strikes;
+  }
+  takeSample(ids) {
+    const splitFrom = this.#refusalsOvercome + REFUSALS_BEFORE_SPLIT;
+    this.#wasSplit = ids.some((id) => this.#history(id).refusals >= splitFrom);
+    if (!this.#wasSplit || ids.length < 2)
+      return [0, 0];
+    this.#sampleParts = Math.max(2, Math.min(ids.length, 2 * this.#sampleParts));
+    const count = Math.floor(ids.length / this.#sampleParts);
+    return [this.#samples++ % this.#sampleParts * count, count];
+  }
+  callReturned(tasks) {
+    this.#returnedCalls++;
+    this.#returnedSinceRefusal++;
+    let [refusals, strikes] = [0, 0];
+    for (const { id } of tasks) {
+      const history = this.#history(id);
+      refusals = Math.max(refusals, history.refusals);
+      strikes = Math.max(strikes, history.strikes);
+    }
+    if (!this.#wasSplit)
+      this.#refusalsOvercome = Math.max(this.#refusalsOvercome, refusals);
+    this.#strikesOvercome = Math.max(this.#strikesOvercome, strikes);
+    if (refusals > 0)
+      this.#sampleParts = Math.ceil(this.#sampleParts / 4);
+  }
+  callSnoozed(ids) {
+    for (const id of ids)
+      this.#byTaskId.set(id, { ...NO_REFUSAL, refusals: this.#history(id).refusals + 1 });
+  }
+  callRefused(ids) {
+    this.#returnedSinceRefusal = 0;
+    for (const id of ids) {
+      const { refusals, strikes, returnedCalls } = this.#history(id);
+      this.#byTaskId.set(id, {
+        refusals: refusals + 1,
+        strikes: returnedCalls < this.#returnedCalls ? strikes + 1 : strikes,
+        returnedCalls: this.#returnedCalls
+      });
+    }
+    const badFrom = this.#strikesOvercome + (ids.length === 1 ? BAD_ALONE_FROM : BAD_TOGETHER_FROM);
+    return ids.some((id) => this.#history(id).strikes < badFrom);
+  }
+  #history(id) {
+    return this.#byTaskId.get(id) ?? NO_REFUSAL;
+  }
+}
+var TASKS_MAX = 200000, REFUSALS_BEFORE_SPLIT = 4, BAD_ALONE_FROM = 3, BAD_TOGETHER_FROM = 4, SCARCE_CALLS = 4, NO_REFUSAL;
+var init_refused_batches = __esm(() => {
+  NO_REFUSAL = { refusals: 0, strikes: 0, returnedCalls: -1 };
+});
+
 // src/api/violations.ts
 function choiceViolations(name, given, words) {
   if (given === undefined || words.includes(given))
@@ -793,49 +920,106 @@ function batched(handler, options = {}) {
   });
 }
 
+class Queue {
+  #runs = new Set;
+  #onDue;
+  #timer;
+  constructor(onDue) {
+    this.#onDue = onDue;
+  }
+  get size() {
+    return this.#runs.size;
+  }
+  add(run, waitMs) {
+    this.#runs.add(run);
+    this.#timer ??= setTimeout(this.#onDue, waitMs);
+  }
+  delete(run) {
+    if (!this.#runs.delete(run))
+      return false;
+    if (this.#runs.size === 0)
+      this.take();
+    return true;
+  }
+  take() {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    const runs = [...this.#runs];
+    this.#runs.clear();
+    return runs;
+  }
+}
+
 class Batcher {
   #handler;
   #size;
   #waitMs;
-  #waiting = new Set;
+  #new = new Queue(() => this.#callNew());
+  #returning = new Queue(() => this.#callReturning());
   #suspects = new RecentMap(SUSPECTS_MAX);
-  #timer;
-  #hasWarned = false;
+  #refused = new RefusedBatches;
+  #pauseError = null;
+  #warnings = new Set;
   constructor(handler, { size = 100, waitMs = 10 }) {
     this.#handler = handler;
     this.#size = size;
     this.#waitMs = waitMs;
   }
   add(run) {
-    const { signal } = run;
-    const { attempt, isLastAttempt } = run.context;
+    if (this.#pauseError !== null)
+      return run.reject(this.#pauseError);
+    const { signal, task } = run;
+    const { attempt, isLastAttempt, hasCheck } = run.context;
+    if (signal.aborted)
+      return leaveOut(run);
     signal.addEventListener("abort", () => this.#aborted(run), { once: true });
-    if (attempt === 1 && isLastAttempt && !this.#hasWarned) {
-      this.#hasWarned = true;
-      run.context.log.warn(ONE_ATTEMPT);
-    }
-    const isAlone = attempt > 1 || isLastAttempt || this.#suspects.get(run.task.id) === true;
-    if (isAlone || signal.aborted)
+    if (attempt === 1 && isLastAttempt)
+      this.#warnOnce(run, ONE_ATTEMPT);
+    const isAlone = this.#mustRunAlone(run);
+    if (this.#refused.has(task.id) && (hasCheck === true || isAlone))
+      return this.#addReturning(run);
+    if (isAlone)
       return void this.#call([run]);
-    this.#waiting.add(run);
-    if (this.#waiting.size >= this.#size)
-      this.#flush();
-    else
-      this.#timer ??= setTimeout(() => this.#flush(), this.#waitMs);
+    this.#new.add(run, this.#refused.areCallsScarce ? this.#longerWait(run, REFILL_MS) : this.#waitMs);
+    if (this.#new.size >= this.#size)
+      this.#callNew();
+  }
+  #mustRunAlone({ task, context }) {
+    return context.attempt > 1 || context.isLastAttempt || this.#suspects.get(task.id) === true;
+  }
+  #addReturning(run) {
+    const mayGoFirst = !this.#refused.wasLastCallRefused;
+    if (mayGoFirst && this.#mustRunAlone(run))
+      return void this.#call([run]);
+    const steps = Math.min(REGROUP_STEPS_MAX, Math.max(1, this.#refused.strikes(run.task.id)));
+    this.#returning.add(run, this.#longerWait(run, steps * REGROUP_MS));
+    if (mayGoFirst && this.#returning.size >= this.#size)
+      this.#callReturning();
+  }
+  #longerWait({ context: { handlerTimeoutMs = Infinity } }, ms) {
+    return Math.max(this.#waitMs, Math.min(ms, handlerTimeoutMs / 10));
   }
   #aborted(run) {
-    if (!this.#waiting.delete(run))
-      return run.controller?.abort(run.signal.reason);
-    leaveOut(run);
-    if (this.#waiting.size === 0)
-      this.#flush();
+    if (this.#new.delete(run) || this.#returning.delete(run))
+      leaveOut(run);
+    else
+      run.controller?.abort(run.signal.reason);
   }
-  #flush() {
-    clearTimeout(this.#timer);
-    this.#timer = undefined;
-    const runs = [...this.#waiting];
-    this.#waiting.clear();
-    this.#call(runs);
+  #callNew() {
+    this.#call(this.#new.take());
+  }
+  #callReturning() {
+    if (this.#refused.wasLastCallRefused)
+      this.#callNew();
+    const all = this.#returning.take();
+    const together = all.filter((run) => !this.#mustRunAlone(run));
+    const alone = all.filter((run) => this.#mustRunAlone(run));
+    const sample = together.splice(...this.#refused.takeSample(idsIn(together)));
+    for (const runs of [together, sample])
+      for (let from = 0;from < runs.length; from += this.#size)
+        this.#call(runs.slice(from, from + this.#size));
+    for (const run of alone)
+      this.#call([run]);
   }
   async#call(given) {
     const runs = [];
@@ -843,11 +1027,16 @@ class Batcher {
     for (const run of given) {
       if (run.signal.aborted)
         leaveOut(run);
+      else if (this.#pauseError !== null)
+        run.reject(this.#pauseError);
       else
         runs.push(Object.assign(run, { controller }));
     }
     if (runs.length === 0)
       return;
+    batchCount++;
+    for (const { context } of runs)
+      context.joinBatch?.(batchCount);
     const { signal } = controller;
     const tasks = Object.freeze(runs.map(({ task }) => task));
     try {
@@ -858,28 +1047,86 @@ class Batcher {
       });
       signal.throwIfAborted();
       settle(runs, returned);
+      this.#refused.callReturned(tasks);
     } catch (thrown) {
       controller.abort();
       this.#failed(runs, thrown);
     }
   }
   #failed(runs, thrown) {
+    const first = runs[0];
+    const retryAfterMs = refusalPause(thrown);
+    if (retryAfterMs !== null && this.#refused.callRefused(idsIn(runs)))
+      this.#pause(first, thrown, retryAfterMs);
     if (runs.length === 1)
-      return runs[0].reject(thrown);
+      first.reject(thrown);
+    else if (first.context.hasCheck === true)
+      this.#leaveToChecks(runs, thrown, retryAfterMs);
+    else
+      this.#believe(runs, thrown, retryAfterMs);
+  }
+  #leaveToChecks(runs, thrown, retryAfterMs) {
+    const snoozeMs = snoozeMsOf(thrown);
+    const unknown = () => new OutcomeUnknown(batchFailed(thrown), { cause: thrown });
+    if (snoozeMs !== null) {
+      this.#refused.callSnoozed(idsIn(runs));
+      rejectAll(runs, () => snoozedInDoubt(unknown(), snoozeMs));
+    } else if (retryAfterMs !== null)
+      rejectAll(runs, () => refusedInDoubt(unknown(), retryAfterMs));
+    else {
+      for (const { task } of runs)
+        this.#suspects.set(task.id, true);
+      rejectAll(runs, unknown);
+    }
+  }
+  #believe(runs, thrown, retryAfterMs) {
     if (snoozeMsOf(thrown) !== null)
       return runs.forEach((run) => run.reject(thrown));
-    const mayHaveActed = endOf(thrown, true) === "threw";
-    const retryAfterMs = troubleOf(thrown)?.retryAfterMs ?? 0;
-    for (const run of runs)
-      this.#suspects.set(run.task.id, true);
-    if (!mayHaveActed && retryAfterMs === 0)
-      return runs.forEach((run) => void this.#call([run]));
-    const message = `its batch has failed: ${describeError(thrown)}`;
-    const newError = () => mayHaveActed ? new OutcomeUnknown(message, { cause: thrown }) : new NothingHappened(message, { cause: thrown, retryAfterMs });
-    const shared = sharedFailure(newError());
-    for (const run of runs)
-      run.reject(run === runs[0] ? newError() : shared);
+    for (const { task } of runs)
+      this.#suspects.set(task.id, true);
+    if (endOf(thrown, true) === "threw")
+      rejectAll(runs, () => new OutcomeUnknown(batchFailed(thrown), { cause: thrown }));
+    else if (retryAfterMs === null)
+      for (const run of runs)
+        this.#call([run]);
+    else {
+      this.#warnOnce(runs[0], USE_SNOOZE);
+      rejectAll(runs, () => new NothingHappened(batchFailed(thrown), { cause: thrown, retryAfterMs }));
+    }
   }
+  async#pause({ context }, cause, retryAfterMs) {
+    const error = notStarted(new NothingHappened("the service has refused another batch", { cause, retryAfterMs }));
+    this.#pauseError = error;
+    const paused = context.callRefused?.(retryAfterMs);
+    for (const run of [...this.#new.take(), ...this.#returning.take()])
+      run.reject(error);
+    await paused;
+    if (this.#pauseError === error)
+      this.#pauseError = null;
+  }
+  #warnOnce({ context }, message) {
+    if (this.#warnings.has(message))
+      return;
+    this.#warnings.add(message);
+    context.log?.warn(message);
+  }
+}
+function refusalPause(thrown) {
+  const trouble = troubleOf(thrown);
+  if (trouble === null || snoozeMsOf(thrown) !== null || endOf(thrown, false) !== "failed")
+    return null;
+  return trouble.retryAfterMs ?? 0;
+}
+function idsIn(runs) {
+  return runs.map(({ task }) => task.id);
+}
+function batchFailed(thrown) {
+  return `its batch has failed: ${describeError(thrown)}`;
+}
+function rejectAll(runs, newError) {
+  const shared = sharedFailure(newError());
+  for (const run of runs)
+    run.reject(run === runs[0] ? newError() : shared);
 }
 function leaveOut({ reject, signal }) {
   reject(new NothingHappened("it was aborted before its batch began", { cause: signal.reason }));
@@ -888,15 +1135,28 @@ function settle(runs, returned) {
   const outcomes = returned === undefined ? runs.map(() => "executed") : returned;
   if (!Array.isArray(outcomes) || outcomes.length > runs.length)
     throw new OutcomeUnknown(`batched: expected nothing or a list of ${runs.length} outcomes, got ${shownField(returned)}`);
+  if (outcomes.length < runs.length && outcomes.some(isSettledResult))
+    throw new OutcomeUnknown(`batched: expected a result of Promise.allSettled for each of ${runs.length} tasks, got ${outcomes.length}`);
   for (const [index, { resolve, reject }] of runs.entries()) {
     const outcome = outcomes[index];
     if (outcome === "executed")
       resolve();
     else if (outcome instanceof Error)
       reject(outcome);
-    else
+    else if (!isSettledResult(outcome))
       reject(new OutcomeUnknown(`batched: expected the outcome "executed" or an error, got ${shownField(outcome)}`));
+    else if (outcome.status === "fulfilled")
+      resolve(outcome.value);
+    else
+      reject(outcome.reason);
   }
+}
+function isSettledResult(outcome) {
+  if (typeof outcome !== "object" || outcome === null || !("status" in outcome))
+    return false;
+  if (Object.keys(outcome).length !== 2)
+    return false;
+  return outcome.status === "fulfilled" ? "value" in outcome : outcome.status === "rejected" && ("reason" in outcome);
 }
 function violationsOf(handler, options) {
   if (typeof handler !== "function")
@@ -909,14 +1169,16 @@ function violationsOf(handler, options) {
     return integerViolations(key, value, ...RANGES[key]);
   });
 }
-var RANGES, SUSPECTS_MAX = 200000, ONE_ATTEMPT = "batched: a task's last attempt runs alone, so attemptsMax 1 allows no batches; set it to 2 or more";
+var RANGES, SUSPECTS_MAX = 200000, ONE_ATTEMPT = "batched: a task's last attempt runs alone, so attemptsMax 1 allows no batches; set it to 2 or more", USE_SNOOZE, REGROUP_MS = 500, REGROUP_STEPS_MAX = 4, REFILL_MS = 100, batchCount = 0;
 var init_batched = __esm(() => {
   init_errors();
   init_values();
   init_clocked_signal();
   init_outcome_errors();
+  init_refused_batches();
   init_violations();
   RANGES = { size: [1, 1e5], waitMs: [0, 3600000] };
+  USE_SNOOZE = "batched: the service has refused a batch. Without a check, each of its tasks now runs alone, because the error may " + "be one task's. If no task of the call had an effect, throw Snooze, which keeps a batch together";
 });
 
 // src/api/trace-context.ts
@@ -1003,7 +1265,7 @@ function recordHeader(task, name) {
     return "";
   }
 }
-var import_node_crypto, KEY_LENGTH_MAX = 255, NODE_KEYS, HALF_PAIR, NAME, VALUE, RESERVED;
+var import_node_crypto, CLOSING_HEADER = "vouch-closing", KEY_LENGTH_MAX = 255, NODE_KEYS, HALF_PAIR, NAME, VALUE, RESERVED;
 var init_headers = __esm(() => {
   init_values();
   init_trace_context();
@@ -1023,17 +1285,23 @@ var init_headers = __esm(() => {
 });
 
 // src/api/http/answers.ts
-function answerOfError(thrown) {
+function saysSkipped({ headers }) {
+  return headers.get(OUTCOME) === SKIPPED;
+}
+function answerOfError(thrown, hasCheck) {
   const text = summarizeError(thrown, QUOTE_LENGTH_MAX);
   if (isFailedForGood(thrown))
     return { status: 422, text };
-  if (!isNothingHappened(thrown))
-    return null;
   const trouble = troubleOf(thrown);
+  const isRefusal = trouble !== null && trouble.retryAfterMs !== null;
+  const isInDoubt = waitsInDoubt(thrown) || hasCheck && isRefusal && !isNothingHappened(thrown);
+  if (!isInDoubt && !isNothingHappened(thrown))
+    return null;
   const snoozeMs = snoozeMsOf(thrown);
   const outcome = snoozeMs !== null ? "snooze" : trouble === null ? "failed" : null;
   const seconds = String(Math.ceil((snoozeMs ?? trouble?.retryAfterMs ?? 0) / 1000));
-  return { status: 503, text, headers: { "retry-after": seconds, ...outcome !== null && { [OUTCOME]: outcome } } };
+  const headers = { "retry-after": seconds, ...outcome !== null && { [OUTCOME]: outcome } };
+  return { status: isInDoubt ? 409 : 503, text, headers };
 }
 function errorOfAnswer(response, message) {
   const { status } = response;
@@ -1050,9 +1318,12 @@ function errorOfAnswer(response, message) {
     return new NothingHappened(message, { retryAfterMs: retryAfterIn(response.headers) ?? 0 });
   if (ROUTE_STATUSES.has(status))
     return failedAtService(message);
-  if (status >= 400 && status < 500 && status !== 408 && status !== 409)
+  const unknown = () => Object.assign(new OutcomeUnknown(message), { status });
+  if (status === 409)
+    return outcome === "snooze" && seconds !== undefined ? snoozedInDoubt(unknown(), Number(seconds) * 1000) : refusedInDoubt(unknown(), retryAfterIn(response.headers) ?? 0);
+  if (status >= 400 && status < 500 && status !== 408)
     return new FailedForGood(message);
-  return Object.assign(new OutcomeUnknown(message), { status });
+  return unknown();
 }
 function errorOfRequest(thrown, request) {
   const outer = thrown instanceof Error ? thrown : new Error;
@@ -1106,7 +1377,7 @@ function quoteOf({ text, isWhole }, secrets) {
   const quote = escapeText(line.slice(0, QUOTE_LENGTH_MAX));
   return isWhole && line.length <= QUOTE_LENGTH_MAX ? quote : `${quote}…`;
 }
-var OUTCOME = "vouch-outcome", BODY_BYTES_MAX = 16384, QUOTE_LENGTH_MAX = 300, SECRET_LENGTH_MIN = 8, CHECK_ANSWER, UNTRUSTED, PASSING_STATUSES, ROUTE_STATUSES;
+var OUTCOME = "vouch-outcome", SKIPPED = "skipped", BODY_BYTES_MAX = 16384, QUOTE_LENGTH_MAX = 300, SECRET_LENGTH_MIN = 8, CHECK_ANSWER, UNTRUSTED, PASSING_STATUSES, ROUTE_STATUSES, SKIPPED_ANSWER;
 var init_answers = __esm(() => {
   init_errors();
   init_escape();
@@ -1117,27 +1388,112 @@ var init_answers = __esm(() => {
   UNTRUSTED = /^(?:CERT_[A-Z_]+|\w*SELF_SIGNED_CERT\w*|UNABLE_TO_(?:GET_ISSUER_CERT\w*|VERIFY_LEAF_SIGNATURE)|ERR_TLS_CERT_ALTNAME_INVALID)$/;
   PASSING_STATUSES = new Set([401, 403, 421, 425]);
   ROUTE_STATUSES = new Set([404, 405, 407, 410, 426]);
+  SKIPPED_ANSWER = { status: 200, text: "", headers: { [OUTCOME]: SKIPPED } };
 });
+
+// src/api/http/closing-watch.ts
+class ClosingWatch {
+  #closing = null;
+  #heardAt = 0;
+  #bypassed = new Set;
+  get needsProbe() {
+    return this.#closing !== null && performance.now() - this.#heardAt < PROBING_MS;
+  }
+  notice({ headers }) {
+    const id = headers.get(CLOSING_HEADER);
+    if (id === null || this.#bypassed.has(id))
+      return;
+    this.#closing = id;
+    this.#heardAt = performance.now();
+  }
+  async probe(send) {
+    const closing = this.#closing;
+    const response = await send();
+    this.notice(response);
+    if (response.headers.has(CLOSING_HEADER) || AWAY_STATUSES.has(response.status))
+      return false;
+    if (this.#bypassed.size >= BYPASSED_MAX)
+      this.#bypassed.clear();
+    if (closing !== null)
+      this.#bypassed.add(closing);
+    if (this.#closing === closing)
+      this.#closing = null;
+    return true;
+  }
+}
+var BYPASSED_MAX = 100, AWAY_STATUSES, PROBING_MS = 60000;
+var init_closing_watch = __esm(() => {
+  init_headers();
+  AWAY_STATUSES = new Set([502, 503, 504]);
+});
+
+// src/api/http/lockstep.ts
+class Lockstep {
+  #doubts = new Map;
+  postEndedInDoubt(reference) {
+    this.#doubts.set(reference, (this.#doubts.get(reference) ?? 0) + 1);
+    if (this.#doubts.size > TASKS_MAX2)
+      this.#doubts.delete(this.#doubts.keys().next().value);
+  }
+  needsSecondCheck(reference) {
+    return (this.#doubts.get(reference) ?? 1) % 2 === 0;
+  }
+  forget(reference) {
+    this.#doubts.delete(reference);
+  }
+}
+var TASKS_MAX2 = 1e4;
 
 // src/api/http/service.ts
 class Service {
   #headers;
   #reusesConnections;
   #nodeKeys;
-  constructor(headers, { reusesConnections, nodeKeys }) {
+  #secondCheckMs;
+  #closing = new ClosingWatch;
+  #lockstep = new Lockstep;
+  constructor(headers, { reusesConnections, nodeKeys, checkTimeoutMs = Infinity }) {
+    this.#secondCheckMs = Math.min(SECOND_CHECK_MS, Math.ceil(checkTimeoutMs / 4));
     this.#nodeKeys = nodeKeys;
     this.#headers = headers;
     this.#reusesConnections = reusesConnections;
   }
   async execute(url, task, context) {
-    const own = await this.#ownHeaders(task, context);
+    try {
+      await this.#post(url, task, context);
+      this.#lockstep.forget(task.reference);
+    } catch (thrown) {
+      if (!isNothingHappened(thrown))
+        this.#lockstep.postEndedInDoubt(task.reference);
+      throw thrown;
+    }
+  }
+  async check(url, task, context) {
+    let { answer } = await this.#ask(url, task, context, context.signal);
+    if (answer === "not-executed" && this.#lockstep.needsSecondCheck(task.reference))
+      answer = await this.#askAgain(url, task, context);
+    if (answer instanceof Error)
+      throw answer;
+    if (answer === "executed")
+      this.#lockstep.forget(task.reference);
+    return answer;
+  }
+  async#post(url, task, context) {
+    let own = await this.#ownHeaders(task, context);
+    if (this.#closing.needsProbe) {
+      await this.#probe(url, own, context.signal);
+      own = await this.#ownHeaders(task, context);
+    }
     const headers = sharedHeaders(task, context, own);
     headers.set("vouch-run", runHeaderOf(task, context, this.#nodeKeys));
     headers.set("idempotency-key", idempotencyKeyOf(task.reference));
     if (!headers.has("content-type"))
       headers.set("content-type", contentTypeOf(task));
     const response = await this.#send(url, { method: "POST", headers, body: task.value, signal: context.signal });
+    this.#closing.notice(response);
     if (response.ok) {
+      if (saysSkipped(response))
+        context.noteSkipped?.();
       if (response.headers.get("content-length") !== "0")
         bodyOf(response, BODY_MS);
       return;
@@ -1145,7 +1501,35 @@ class Service {
     const answer = answerText(response, await bodyOf(response, BODY_MS), secretsOf(url, own));
     throw errorOfAnswer(response, `${requestText("POST", url)} answered ${answer}`);
   }
-  async check(url, task, context) {
+  async#probe(url, own, signal) {
+    const send = async () => {
+      const headers = new Headers(own);
+      headers.set("cache-control", "no-store, no-cache");
+      const response = await this.#send(url, { method: "GET", headers, body: null, signal });
+      bodyOf(response, BODY_MS);
+      return response;
+    };
+    if (await this.#closing.probe(send).catch(() => false))
+      return;
+    const message = `${requestText("POST", url)} was not sent: its handler was closed, and no new one has answered`;
+    throw new NothingHappened(message, { retryAfterMs: CLOSED_PAUSE_MS });
+  }
+  async#askAgain(url, task, context) {
+    const controller = new AbortController;
+    const abort = () => controller.abort();
+    const timer = setTimeout(abort, this.#secondCheckMs);
+    context.signal.addEventListener("abort", abort);
+    const second = await this.#ask(url, task, context, controller.signal).catch(() => null);
+    clearTimeout(timer);
+    context.signal.removeEventListener("abort", abort);
+    if (context.signal.aborted)
+      this.#lockstep.forget(task.reference);
+    context.signal.throwIfAborted();
+    if (second === null || second.answer instanceof Error && second.status !== 409)
+      return "not-executed";
+    return second.answer;
+  }
+  async#ask(url, task, context, signal) {
     const own = await this.#ownHeaders(task, context);
     const headers = sharedHeaders(task, context, own);
     headers.set("vouch-run", runHeaderOf(task, context, this.#nodeKeys));
@@ -1153,13 +1537,15 @@ class Service {
     const asked = new URL(url);
     asked.searchParams.set("idempotency_key", idempotencyKeyOf(task.reference));
     asked.searchParams.set("nonce", import_node_crypto2.randomUUID());
-    const response = await this.#send(asked, { method: "GET", headers, body: null, signal: context.signal });
-    const body = await bodyOf(response, response.status === 200 ? null : BODY_MS);
-    const answer = checkAnswerOf(response.status, body);
+    const response = await this.#send(asked, { method: "GET", headers, body: null, signal });
+    const { status } = response;
+    const body = await bodyOf(response, status === 200 ? null : BODY_MS);
+    const answer = checkAnswerOf(status, body);
     if (answer !== null)
-      return answer;
+      return { status, answer };
     const came = answerText(response, body, secretsOf(url, own));
-    throw new Error(`${requestText("GET", url)}: expected 200 with executed, not-executed or unknown, got ${came}`);
+    const message = `${requestText("GET", url)}: expected 200 with executed, not-executed or unknown, got ${came}`;
+    return { status, answer: new Error(message) };
   }
   async#ownHeaders(task, context) {
     if (typeof this.#headers !== "function")
@@ -1209,10 +1595,11 @@ function secretsOf(url, own) {
   const values = Object.entries(own).flatMap(([name, value]) => NO_SECRETS.test(name) ? [] : [value]);
   return [...values, ...url.searchParams.values(), ...url.search.slice(1).split("&")];
 }
-var import_node_crypto2, BODY_MS = 1000, NO_SECRETS;
+var import_node_crypto2, BODY_MS = 1000, SECOND_CHECK_MS = 1000, CLOSED_PAUSE_MS = 1000, NO_SECRETS;
 var init_service = __esm(() => {
   init_outcome_errors();
   init_answers();
+  init_closing_watch();
   init_headers();
   import_node_crypto2 = require("node:crypto");
   NO_SECRETS = /^(?:accept|content-type|user-agent)$/i;
@@ -1230,7 +1617,11 @@ function httpTasks(definition) {
   ];
   if (violations.length > 0)
     throw new TaskModuleError(violations.map((violation) => `httpTasks: ${violation}`));
-  const service = new Service(headers, { reusesConnections: check !== undefined, nodeKeys: nodeKeysOf(rest) });
+  const service = new Service(headers, {
+    reusesConnections: check !== undefined,
+    nodeKeys: nodeKeysOf(rest),
+    checkTimeoutMs: rest.checkTimeoutMs
+  });
   const executeUrl = new URL(execute);
   const checkUrl = check === undefined ? null : new URL(check);
   const needsPayload = rest.decode !== undefined || rest.schema !== undefined;
@@ -2109,6 +2500,9 @@ function rejectOnAbort(signal) {
   });
   return aborted;
 }
+function nextTurn() {
+  return new Promise((resolve) => setImmediate(resolve));
+}
 
 // src/task-log/kafka/access/token-cache.ts
 class TokenCache {
@@ -2847,6 +3241,113 @@ var init_broker_health = __esm(() => {
   QUOTAS = { Fetch: "consumer_byte_rate", Produce: "producer_byte_rate" };
 });
 
+// src/task-log/rights.ts
+function row(who, needed) {
+  return (operation, on, without) => {
+    return { who, needed, operation, on, without };
+  };
+}
+function rightText({ operation, type, name }) {
+  return `${operation} on ${type === "cluster" ? "the cluster" : `${type} ${name}`}`;
+}
+var always, advised, OWN, RIGHTS;
+var init_rights = __esm(() => {
+  always = row("node", "always");
+  advised = row("node", "advised");
+  OWN = ["later", "letters", "journal"];
+  RIGHTS = [
+    always("Read", ["tasks"], "its tasks wait"),
+    always("Read", ["group"], "all tasks wait"),
+    always("Read", ["journal"], "tasks with an id wait"),
+    always("Write", ["journal"], "no task is committed"),
+    always("Read", ["later"], "delayed tasks, long retries and reruns wait"),
+    always("Write", ["later"], "no task is delayed or rerun, and schedules wait"),
+    always("Write", ["letters"], "dead or parked tasks hold up their partitions"),
+    always("Write", ["destinations"], "no task can be sent to it"),
+    advised("Read", ["letters"], "vouch failed shows no errors, and vouch rerun refuses"),
+    advised("DescribeConfigs", ["tasks", ...OWN], "its settings are neither copied nor checked"),
+    row("node", "if it is missing")("Create", OWN, "a node does not start"),
+    row("node", "before Kafka 2.8")("IdempotentWrite", ["cluster"], "nothing is written"),
+    row("sender", "always")("Write", ["tasks"], "no task is sent"),
+    row("sender", "if it is missing")("Create", ["tasks"], "vouch produce fails; the client creates no topic"),
+    row("sender", "before Kafka 2.8")("IdempotentWrite", ["cluster"], "no task is sent")
+  ];
+});
+
+// src/task-log/kafka/client/kafka-errors.ts
+function errorCodes(thrown) {
+  const codes = [];
+  let current = thrown;
+  for (let depth = 0;depth < CAUSES_MAX2 && typeof current === "object" && current !== null; depth++) {
+    if ("type" in current && typeof current.type === "string")
+      codes.push(current.type);
+    if ("name" in current && typeof current.name === "string")
+      codes.push(current.name);
+    current = "cause" in current ? current.cause : null;
+  }
+  return codes;
+}
+function withCode(...known) {
+  return (thrown) => errorCodes(thrown).some((code) => known.includes(code));
+}
+function createCommand(topic, brokers = "BROKER") {
+  return `kafka-topics.sh --bootstrap-server ${brokers} --create --topic ${topic} --partitions N`;
+}
+function writeAdvice(topic, thrown) {
+  const has = (...codes) => withCode(...codes)(thrown);
+  if (isTooLarge(thrown))
+    return `raise max.message.bytes of ${topic}`;
+  if (has("NOT_ENOUGH_REPLICAS", "NOT_ENOUGH_REPLICAS_AFTER_APPEND"))
+    return `bring the replicas of ${topic} back, or lower its min.insync.replicas`;
+  if (has("UNKNOWN_TOPIC_OR_PARTITION", "KafkaJSTopicMetadataNotLoaded"))
+    return `create topic ${topic} (${createCommand(topic)})`;
+  if (has("TOPIC_AUTHORIZATION_FAILED"))
+    return `allow this user ${rightText({ operation: "Write", type: "topic", name: topic })}`;
+  if (has("CLUSTER_AUTHORIZATION_FAILED"))
+    return "allow this user IdempotentWrite on the cluster";
+  return "";
+}
+function isTransient(thrown) {
+  const isMoving = isStaleMetadata(thrown) && !isUnknownTopic(thrown);
+  return !isNonRetriable(thrown) && (isUnreachable(thrown) || isBusy(thrown) || isMoving);
+}
+function toVouchError(what, thrown, advice = "") {
+  if (thrown instanceof VouchError)
+    return thrown;
+  const mayPass = isTransient(thrown) || isProducerRefused(thrown);
+  const toDo = advice === "" ? "" : `; to do: ${advice}`;
+  const message = `${what}: ${describeError(thrown)}${toDo}`;
+  return new VouchError(mayPass ? "unavailable" : "task-log", message, { cause: thrown });
+}
+function toWriteError(topic, thrown) {
+  const error = toVouchError(`writing to ${topic} failed`, thrown, writeAdvice(topic, thrown));
+  const isWholeTopic = !error.retriable && (isRefused(thrown) || isUnknownTopic(thrown));
+  return isWholeTopic ? new TopicRefusedError(error.message, { cause: thrown }) : error;
+}
+var CAUSES_MAX2 = 10, REFUSED_RIGHTS, isRefused, isNonRetriable, isUnreachable, isTimedOut, isBusy, isStaleMetadata, isProducerRefused, isOthersGroup, isTooLarge, isUnknownTopic, isUnknownGroup;
+var init_kafka_errors = __esm(() => {
+  init_errors();
+  init_rights();
+  REFUSED_RIGHTS = [
+    "CLUSTER_AUTHORIZATION_FAILED",
+    "GROUP_AUTHORIZATION_FAILED",
+    "TOPIC_AUTHORIZATION_FAILED",
+    "SASL_AUTHENTICATION_FAILED",
+    "KafkaJSSASLAuthenticationError"
+  ];
+  isRefused = withCode(...REFUSED_RIGHTS);
+  isNonRetriable = withCode(...REFUSED_RIGHTS, "UNSUPPORTED_SASL_MECHANISM", "UNSUPPORTED_VERSION", "INVALID_GROUP_ID", "INVALID_SESSION_TIMEOUT", "INVALID_TOPIC_EXCEPTION", "INVALID_PARTITIONS", "INVALID_REPLICATION_FACTOR", "INVALID_CONFIG", "POLICY_VIOLATION", "MESSAGE_TOO_LARGE", "RECORD_LIST_TOO_LARGE", "INVALID_RECORD", "KafkaJSServerDoesNotSupportApiKey");
+  isUnreachable = withCode("KafkaJSConnectionError", "KafkaJSConnectionClosedError", "KafkaJSRequestTimeoutError", "KafkaJSBrokerNotFound", "KafkaJSNoBrokerAvailableError", "KafkaJSLockTimeout", "KafkaJSMetadataNotLoaded", "KafkaJSTopicMetadataNotLoaded", "KafkaJSGroupCoordinatorNotFound");
+  isTimedOut = withCode("KafkaJSRequestTimeoutError");
+  isBusy = withCode("GROUP_LOAD_IN_PROGRESS", "GROUP_COORDINATOR_NOT_AVAILABLE", "NOT_COORDINATOR_FOR_GROUP", "LEADER_NOT_AVAILABLE", "NOT_LEADER_FOR_PARTITION", "NOT_CONTROLLER", "NOT_ENOUGH_REPLICAS", "NOT_ENOUGH_REPLICAS_AFTER_APPEND", "REQUEST_TIMED_OUT", "NETWORK_EXCEPTION");
+  isStaleMetadata = withCode("UNKNOWN_TOPIC_OR_PARTITION", "LEADER_NOT_AVAILABLE", "NOT_LEADER_FOR_PARTITION", "REPLICA_NOT_AVAILABLE", "KAFKA_STORAGE_ERROR", "FENCED_LEADER_EPOCH", "UNKNOWN_LEADER_EPOCH", "OFFSET_NOT_AVAILABLE");
+  isProducerRefused = withCode("OUT_OF_ORDER_SEQUENCE_NUMBER", "DUPLICATE_SEQUENCE_NUMBER", "UNKNOWN_PRODUCER_ID", "INVALID_PRODUCER_EPOCH");
+  isOthersGroup = withCode("INCONSISTENT_GROUP_PROTOCOL");
+  isTooLarge = withCode("MESSAGE_TOO_LARGE", "RECORD_LIST_TOO_LARGE");
+  isUnknownTopic = withCode("UNKNOWN_TOPIC_OR_PARTITION");
+  isUnknownGroup = withCode("GROUP_ID_NOT_FOUND");
+});
+
 // src/task-log/kafka/client/kafkajs-hooks.ts
 function request(broker, apiKey, definition, fields, parse = (answer) => answer) {
   const protocol = broker.lookupRequest(apiKey, definition)(fields);
@@ -2875,14 +3376,16 @@ function newCluster(kafka) {
     });
   });
 }
-var import_kafkajs, import_errors15, API_KEY, ERROR, NO_LEADER = -1;
+var import_kafkajs, import_errors16, import_listOffsets, API_KEY, ERROR, NO_LEADER = -1;
 var init_kafkajs_hooks = __esm(() => {
   init_partition_positions();
   init_broker_health();
   init_direct_request();
+  init_kafka_errors();
   import_kafkajs = require("kafkajs");
-  import_errors15 = require("kafkajs/src/errors");
-  API_KEY = { metadata: 3, createTopics: 19, describeConfigs: 32 };
+  import_errors16 = require("kafkajs/src/errors");
+  import_listOffsets = __toESM(require("kafkajs/src/protocol/requests/listOffsets"), 1);
+  API_KEY = { listOffsets: 2, metadata: 3, createTopics: 19, describeConfigs: 32 };
   ERROR = { none: 0, unknownTopic: 3, noLeader: 5, topicForbidden: 29, topicExists: 36 };
 });
 
@@ -2962,112 +3465,6 @@ function lengthOf(bytes = null) {
 var RECORD_OVERHEAD_BYTES = 70;
 var init_split = __esm(() => {
   init_task_log();
-});
-
-// src/task-log/rights.ts
-function row(who, needed) {
-  return (operation, on, without) => {
-    return { who, needed, operation, on, without };
-  };
-}
-function rightText({ operation, type, name }) {
-  return `${operation} on ${type === "cluster" ? "the cluster" : `${type} ${name}`}`;
-}
-var always, advised, OWN, RIGHTS;
-var init_rights = __esm(() => {
-  always = row("node", "always");
-  advised = row("node", "advised");
-  OWN = ["later", "letters", "journal"];
-  RIGHTS = [
-    always("Read", ["tasks"], "its tasks wait"),
-    always("Read", ["group"], "all tasks wait"),
-    always("Read", ["journal"], "tasks with an id wait"),
-    always("Write", ["journal"], "no task is committed"),
-    always("Read", ["later"], "delayed tasks, long retries and reruns wait"),
-    always("Write", ["later"], "no task is delayed or rerun, and schedules wait"),
-    always("Write", ["letters"], "dead or parked tasks hold up their partitions"),
-    always("Write", ["destinations"], "no task can be sent to it"),
-    advised("Read", ["letters"], "vouch failed shows no errors, and vouch rerun refuses"),
-    advised("DescribeConfigs", ["tasks", ...OWN], "its settings are neither copied nor checked"),
-    row("node", "if it is missing")("Create", OWN, "a node does not start"),
-    row("node", "before Kafka 2.8")("IdempotentWrite", ["cluster"], "nothing is written"),
-    row("sender", "always")("Write", ["tasks"], "no task is sent"),
-    row("sender", "if it is missing")("Create", ["tasks"], "vouch produce fails; the client creates no topic"),
-    row("sender", "before Kafka 2.8")("IdempotentWrite", ["cluster"], "no task is sent")
-  ];
-});
-
-// src/task-log/kafka/client/kafka-errors.ts
-function errorCodes(thrown) {
-  const codes = [];
-  let current = thrown;
-  for (let depth = 0;depth < CAUSES_MAX2 && typeof current === "object" && current !== null; depth++) {
-    if ("type" in current && typeof current.type === "string")
-      codes.push(current.type);
-    if ("name" in current && typeof current.name === "string")
-      codes.push(current.name);
-    current = "cause" in current ? current.cause : null;
-  }
-  return codes;
-}
-function withCode(...known) {
-  return (thrown) => errorCodes(thrown).some((code) => known.includes(code));
-}
-function createCommand(topic) {
-  return `kafka-topics.sh --bootstrap-server BROKER --create --topic ${topic} --partitions N`;
-}
-function writeAdvice(topic, thrown) {
-  const has = (...codes) => withCode(...codes)(thrown);
-  if (isTooLarge(thrown))
-    return `raise max.message.bytes of ${topic}`;
-  if (has("NOT_ENOUGH_REPLICAS", "NOT_ENOUGH_REPLICAS_AFTER_APPEND"))
-    return `bring the replicas of ${topic} back, or lower its min.insync.replicas`;
-  if (has("UNKNOWN_TOPIC_OR_PARTITION", "KafkaJSTopicMetadataNotLoaded"))
-    return `create topic ${topic} (${createCommand(topic)})`;
-  if (has("TOPIC_AUTHORIZATION_FAILED"))
-    return `allow this user ${rightText({ operation: "Write", type: "topic", name: topic })}`;
-  if (has("CLUSTER_AUTHORIZATION_FAILED"))
-    return "allow this user IdempotentWrite on the cluster";
-  return "";
-}
-function isTransient(thrown) {
-  const isMoving = isStaleMetadata(thrown) && !isUnknownTopic(thrown);
-  return !isNonRetriable(thrown) && (isUnreachable(thrown) || isBusy(thrown) || isMoving);
-}
-function toVouchError(what, thrown, advice = "") {
-  if (thrown instanceof VouchError)
-    return thrown;
-  const mayPass = isTransient(thrown) || isProducerRefused(thrown);
-  const toDo = advice === "" ? "" : `; to do: ${advice}`;
-  const message = `${what}: ${describeError(thrown)}${toDo}`;
-  return new VouchError(mayPass ? "unavailable" : "task-log", message, { cause: thrown });
-}
-function toWriteError(topic, thrown) {
-  const error = toVouchError(`writing to ${topic} failed`, thrown, writeAdvice(topic, thrown));
-  const isWholeTopic = !error.retriable && (isRefused(thrown) || isUnknownTopic(thrown));
-  return isWholeTopic ? new TopicRefusedError(error.message, { cause: thrown }) : error;
-}
-var CAUSES_MAX2 = 10, REFUSED_RIGHTS, isRefused, isNonRetriable, isUnreachable, isTimedOut, isBusy, isStaleMetadata, isProducerRefused, isOthersGroup, isTooLarge, isUnknownTopic;
-var init_kafka_errors = __esm(() => {
-  init_errors();
-  init_rights();
-  REFUSED_RIGHTS = [
-    "CLUSTER_AUTHORIZATION_FAILED",
-    "GROUP_AUTHORIZATION_FAILED",
-    "TOPIC_AUTHORIZATION_FAILED",
-    "SASL_AUTHENTICATION_FAILED",
-    "KafkaJSSASLAuthenticationError"
-  ];
-  isRefused = withCode(...REFUSED_RIGHTS);
-  isNonRetriable = withCode(...REFUSED_RIGHTS, "UNSUPPORTED_SASL_MECHANISM", "UNSUPPORTED_VERSION", "INVALID_GROUP_ID", "INVALID_SESSION_TIMEOUT", "INVALID_TOPIC_EXCEPTION", "INVALID_PARTITIONS", "INVALID_REPLICATION_FACTOR", "INVALID_CONFIG", "POLICY_VIOLATION", "MESSAGE_TOO_LARGE", "RECORD_LIST_TOO_LARGE", "INVALID_RECORD", "KafkaJSServerDoesNotSupportApiKey");
-  isUnreachable = withCode("KafkaJSConnectionError", "KafkaJSConnectionClosedError", "KafkaJSRequestTimeoutError", "KafkaJSBrokerNotFound", "KafkaJSNoBrokerAvailableError", "KafkaJSLockTimeout", "KafkaJSMetadataNotLoaded", "KafkaJSTopicMetadataNotLoaded", "KafkaJSGroupCoordinatorNotFound");
-  isTimedOut = withCode("KafkaJSRequestTimeoutError");
-  isBusy = withCode("GROUP_LOAD_IN_PROGRESS", "GROUP_COORDINATOR_NOT_AVAILABLE", "NOT_COORDINATOR_FOR_GROUP", "LEADER_NOT_AVAILABLE", "NOT_LEADER_FOR_PARTITION", "NOT_CONTROLLER", "NOT_ENOUGH_REPLICAS", "NOT_ENOUGH_REPLICAS_AFTER_APPEND", "REQUEST_TIMED_OUT", "NETWORK_EXCEPTION");
-  isStaleMetadata = withCode("UNKNOWN_TOPIC_OR_PARTITION", "LEADER_NOT_AVAILABLE", "NOT_LEADER_FOR_PARTITION", "REPLICA_NOT_AVAILABLE", "KAFKA_STORAGE_ERROR", "FENCED_LEADER_EPOCH", "UNKNOWN_LEADER_EPOCH", "OFFSET_NOT_AVAILABLE");
-  isProducerRefused = withCode("OUT_OF_ORDER_SEQUENCE_NUMBER", "DUPLICATE_SEQUENCE_NUMBER", "UNKNOWN_PRODUCER_ID", "INVALID_PRODUCER_EPOCH");
-  isOthersGroup = withCode("INCONSISTENT_GROUP_PROTOCOL");
-  isTooLarge = withCode("MESSAGE_TOO_LARGE", "RECORD_LIST_TOO_LARGE");
-  isUnknownTopic = withCode("UNKNOWN_TOPIC_OR_PARTITION");
 });
 
 // native-ish/crc32c.ts
@@ -3866,24 +4263,36 @@ class WritePool {
   #options;
   #all = new Set;
   #idle = [];
-  #waiting = new Set;
+  #borrowedAtMs = new Map;
+  #waiting = [];
+  #growing;
   #trimming;
   constructor(options) {
     this.#options = options;
   }
   borrow() {
-    return this.#idle.pop() ?? (this.#all.size === 0 ? this.#open() : this.#wait());
+    const idle = this.#idle.pop();
+    if (idle !== undefined)
+      return this.#lend(idle);
+    if (this.#all.size === 0 && this.#waiting.length === 0)
+      return this.#open();
+    return new Promise((resolve) => {
+      this.#waiting.push(resolve);
+      this.#growLater();
+    });
   }
   giveBack(client) {
-    const [next] = this.#waiting;
+    const next = this.#waiting.shift();
     if (next !== undefined)
-      return next(client);
+      return next(this.#lend(client));
+    this.#borrowedAtMs.delete(client);
     client.idleSinceMs = performance.now();
     this.#idle.push(client);
     this.#trimLater();
   }
   discard(client) {
     this.#all.delete(client);
+    this.#borrowedAtMs.delete(client);
     client.closeSockets();
   }
   closeSockets() {
@@ -3891,37 +4300,53 @@ class WritePool {
     this.#idle.length = 0;
     for (const client of this.#all)
       this.discard(client);
+    for (const next of this.#waiting.splice(0))
+      next(this.#open());
   }
-  #wait() {
-    return new Promise((resolve) => {
-      const take = (client) => {
-        clearTimeout(timer);
-        this.#waiting.delete(take);
-        resolve(client);
-      };
-      const timer = setTimeout(() => take(this.#open()), WAIT_MS);
-      this.#waiting.add(take);
-    });
+  #lend(client) {
+    this.#borrowedAtMs.set(client, performance.now());
+    return client;
+  }
+  #growLater() {
+    if (this.#waiting.length === 0 || this.#growing !== undefined)
+      return;
+    this.#growing = setTimeout(() => {
+      this.#growing = undefined;
+      if (this.#all.size < this.#clientsMax)
+        this.#waiting.shift()?.(this.#open());
+      this.#growLater();
+    }, GROW_EVERY_MS);
+  }
+  get #clientsMax() {
+    const stuckBeforeMs = performance.now() - STUCK_MS;
+    const stuck = [...this.#borrowedAtMs.values()].filter((atMs) => atMs <= stuckBeforeMs);
+    return CLIENTS_USUAL + CLIENTS_PER_STUCK_SEND * stuck.length;
   }
   async#open() {
     const client = createClient(this.#options, this.#options.onWarning);
     this.#all.add(client);
+    this.#lend(client);
     return Object.assign(client, { cluster: await newCluster(client.kafka), idleSinceMs: 0 });
   }
   #trimLater() {
     if (this.#idle.length < 2 || this.#trimming !== undefined)
       return;
-    const { idleSinceMs } = this.#idle[0];
-    const trim = () => {
+    this.#trimming = setTimeout(() => {
       this.#trimming = undefined;
-      if (this.#idle.length > 1 && this.#idle[0].idleSinceMs === idleSinceMs)
-        this.discard(this.#idle.shift());
+      this.#trim();
       this.#trimLater();
-    };
-    this.#trimming = setTimeout(trim, Math.max(0, idleSinceMs + IDLE_MS - performance.now()));
+    }, EXTRA_IDLE_MS).unref();
+  }
+  #trim() {
+    while (this.#idle.length > 1) {
+      const idleMsMax = this.#idle.length > CLIENTS_USUAL ? EXTRA_IDLE_MS : IDLE_MS;
+      if (performance.now() - this.#idle[0].idleSinceMs < idleMsMax)
+        return;
+      this.discard(this.#idle.shift());
+    }
   }
 }
-var WAIT_MS = 20, IDLE_MS = 5000;
+var GROW_EVERY_MS = 20, CLIENTS_USUAL = 3, STUCK_MS = 1000, CLIENTS_PER_STUCK_SEND = 2, IDLE_MS = 300000, EXTRA_IDLE_MS = 5000;
 var init_write_pool = __esm(() => {
   init_client();
   init_kafkajs_hooks();
@@ -4894,6 +5319,7 @@ class Changes {
   #filling = new Map;
   #waiting = [];
   #requests = 0;
+  #oneTimeUntilMs = 0;
   constructor(nodes) {
     this.#nodes = nodes;
   }
@@ -4943,22 +5369,42 @@ class Changes {
       text: story?.text ?? text
     };
   }
-  #ask({ id, ...shared }, deadlineMs) {
-    const key = JSON.stringify(shared);
-    const send = async () => {
+  async#ask(change, deadlineMs) {
+    const { action, topic, id } = change;
+    const runAt = action === "reschedule" ? change.runAt : undefined;
+    const key = JSON.stringify([action, topic, this.#takesOneTime ? runAt : null]);
+    const send = () => {
       if (this.#filling.get(key) === batch)
         this.#filling.delete(key);
-      const body = { ...shared, ids: [...batch.ids], by: `a client on ${import_node_os.hostname()}`.slice(0, 200) };
-      const read = (last) => Array.isArray(last["tasks"]) ? last : undefined;
-      return this.#nodes.ask({ path: "actions", body, read }, batch.deadlineMs);
+      return this.#send({ action, topic }, batch);
     };
-    const batch = this.#filling.get(key) ?? { ids: new Set, deadlineMs, answer: this.#inTurn(send) };
+    const batch = this.#filling.get(key) ?? { times: new Map, deadlineMs, answer: this.#inTurn(send) };
     batch.deadlineMs = Math.max(batch.deadlineMs, deadlineMs);
-    if (batch.ids.add(id).size < IDS_MAX)
+    if (batch.times.set(id, runAt).size < IDS_MAX)
       this.#filling.set(key, batch);
     else
       this.#filling.delete(key);
-    return batch.answer;
+    return await batch.answer ?? this.#ask(change, deadlineMs);
+  }
+  get #takesOneTime() {
+    return performance.now() < this.#oneTimeUntilMs;
+  }
+  async#send(shared, { times, deadlineMs }) {
+    const runAts = [...times.values()];
+    const needsList = new Set(runAts).size > 1;
+    if (needsList && this.#takesOneTime)
+      return null;
+    const by = `a client on ${import_node_os.hostname()}`.slice(0, 200);
+    const body = { ...shared, ids: [...times.keys()], runAt: needsList ? runAts : runAts[0], by };
+    const read = (last) => Array.isArray(last["tasks"]) ? last : undefined;
+    try {
+      return await this.#nodes.ask({ path: "actions", body, read }, deadlineMs);
+    } catch (error) {
+      if (!(needsList && error instanceof VouchError && error.message.includes(LIST_REFUSED)))
+        throw error;
+      this.#oneTimeUntilMs = performance.now() + ONE_TIME_FOR_MS;
+      return null;
+    }
   }
   async#inTurn(send) {
     await (++this.#requests <= REQUESTS_MAX ? import_promises5.setImmediate() : new Promise((resolve) => this.#waiting.push(resolve)));
@@ -4970,7 +5416,7 @@ class Changes {
     }
   }
 }
-var import_node_os, import_promises5, UNKNOWN_FOR_MS = 5000, LOOK_MIN_MS = 50, LOOK_MAX_MS = 1000, IDS_MAX = 50, REQUESTS_MAX = 8, OPEN, NOT_KNOWN;
+var import_node_os, import_promises5, UNKNOWN_FOR_MS = 5000, LOOK_MIN_MS = 50, LOOK_MAX_MS = 1000, IDS_MAX = 50, REQUESTS_MAX = 8, LIST_REFUSED = "answered 400: runAt: expected", ONE_TIME_FOR_MS = 60000, OPEN, NOT_KNOWN;
 var init_questions = __esm(() => {
   init_errors();
   import_node_os = require("node:os");
@@ -4996,53 +5442,75 @@ var init_trace_headers = __esm(() => {
 // src/client/waits.ts
 class Waits {
   #nodes;
-  #topics = new Map;
+  #groups = new Map;
   constructor(nodes) {
     this.#nodes = nodes;
   }
   wait(topic, id, timeoutMs) {
-    const known = this.#topics.get(topic);
-    const own = known ?? { waits: new Set, wakeUp: new WakeUp, trouble: "no answer yet" };
-    if (known === undefined)
-      this.#poll(topic, own);
     return new Promise((resolve, reject) => {
       const end = (how) => {
         clearTimeout(timer);
-        own.waits.delete(wait);
-        if (own.waits.size === 0)
-          own.wakeUp.wake();
+        const { waits, wakeUp } = wait.group;
+        if (waits.delete(wait) && waits.size === 0)
+          wakeUp.wake();
         if (how instanceof Error)
           reject(how);
         else
           resolve(how);
       };
       const timer = setTimeout(() => {
-        const why = own.trouble === "" ? "" : ` (the last request: ${own.trouble})`;
+        const why = wait.trouble === "" ? "" : ` (the last request: ${wait.trouble})`;
         const message = `no end of the task is known after ${timeoutMs} ms, and it may still run${why}`;
         end(new VouchError("unavailable", message));
       }, timeoutMs);
-      const wait = { id: askedId(id), sinceMs: performance.now(), end };
-      own.waits.add(wait);
-      own.wakeUp.wake();
+      const group = this.#groupFor(topic, 0);
+      const wait = { id: askedId(id), sinceMs: performance.now(), end, group, trouble: "no answer yet" };
+      group.waits.add(wait);
     });
   }
   close() {
     const error = new VouchError("closed", "the client was closed before the task had ended");
-    for (const { waits } of this.#topics.values())
+    for (const { waits } of this.#groups.values())
       for (const { end } of waits)
         end(error);
     this.#nodes.abort();
   }
-  async#poll(topic, own) {
-    this.#topics.set(topic, own);
-    for (await import_promises6.setTimeout(0);own.waits.size > 0; await import_promises6.setTimeout(PAUSE_MIN_MS2)) {
-      const waits = [...own.waits];
-      for (const some of split(waits, bytesOf4, REQUEST_LIMITS2))
-        if (own.waits.size > 0)
-          own.trouble = await this.#ask(topic, some);
-      await own.wakeUp.wait(Math.min(PAUSE_MAX_MS3, (performance.now() - waits.at(-1).sinceMs) / 10));
+  #groupFor(topic, pace) {
+    const key = `${pace} ${topic}`;
+    const known = this.#groups.get(key);
+    if (known !== undefined)
+      return known;
+    const group = { topic, pace, waits: new Set, wakeUp: new WakeUp };
+    this.#groups.set(key, group);
+    this.#poll(key, group);
+    return group;
+  }
+  async#poll(key, group) {
+    const { topic, pace, waits, wakeUp } = group;
+    const { pauseMs } = PACES[pace];
+    await (pace === 0 ? import_promises6.setTimeout(0) : wakeUp.wait(pauseMs));
+    while (waits.size > 0) {
+      for (const some of split([...waits], bytesOf4, REQUEST_LIMITS2)) {
+        if (waits.size === 0)
+          break;
+        const trouble = await this.#ask(topic, some);
+        for (const wait of some)
+          wait.trouble = trouble;
+        this.#moveOld(group, some);
+      }
+      if (waits.size > 0)
+        await wakeUp.wait(pauseMs);
     }
-    this.#topics.delete(topic);
+    this.#groups.delete(key);
+  }
+  #moveOld({ topic, pace, waits }, asked) {
+    const oldBeforeMs = performance.now() - PACES[pace].ageMaxMs;
+    for (const wait of asked) {
+      if (wait.sinceMs >= oldBeforeMs || !waits.delete(wait))
+        continue;
+      wait.group = this.#groupFor(topic, pace + 1);
+      wait.group.waits.add(wait);
+    }
   }
   async#ask(topic, waits) {
     try {
@@ -5067,12 +5535,18 @@ class Waits {
 function bytesOf4({ id }) {
   return Buffer.byteLength(JSON.stringify(id));
 }
-var import_promises6, REQUEST_LIMITS2, PAUSE_MIN_MS2 = 25, PAUSE_MAX_MS3 = 1000;
+var import_promises6, REQUEST_LIMITS2, PACES;
 var init_waits = __esm(() => {
   init_errors();
   init_split();
   import_promises6 = require("node:timers/promises");
   REQUEST_LIMITS2 = { countMax: 2000, bytesMax: 900000 };
+  PACES = [
+    { pauseMs: 25, ageMaxMs: 300 },
+    { pauseMs: 75, ageMaxMs: 1500 },
+    { pauseMs: 300, ageMaxMs: 7500 },
+    { pauseMs: 1000, ageMaxMs: Infinity }
+  ];
 });
 
 // src/client/client.ts
@@ -5218,11 +5692,18 @@ async function openApps(types, options) {
       await waitForSetup(sharing, options);
       opened.push(...sharing);
     }
+    const violations = types.flatMap(appViolations);
+    if (violations.length > 0)
+      throw new TaskModuleError(violations);
   } catch (error) {
     await close();
     throw error;
   }
   return close;
+}
+function appViolations({ topic, app, appViolation }) {
+  const violation = appViolation?.(app?.value) ?? null;
+  return violation === null ? [] : [`topic ${topic}: ${violation}`];
 }
 function waitForSetup(sharing, options) {
   const { signal, warn } = options;
@@ -6437,6 +6918,7 @@ function typeOf(definition, defaults, rank) {
     decodedBy: decode !== decodeJson ? "decode" : schema === undefined ? "json" : "schema",
     app: hasApp ? { definition, rank, value: undefined } : undefined,
     ...!hasApp && definition.setup !== undefined && { ignoresSetup: true },
+    appViolation: Reflect.get(definition, APP_VIOLATION),
     execute: (task, context) => definition.execute(task, context),
     check: definition.check === undefined ? null : (task, context) => definition.check?.(task, context),
     sendsBeforeEffect: SENDS_BEFORE_EFFECT in definition,
@@ -6451,7 +6933,7 @@ function typeOf(definition, defaults, rank) {
     effectSettleMs: definition.effectSettleMs ?? defaults.effectSettleMs
   };
 }
-var SENDS_BEFORE_EFFECT, TASK_DEFAULTS, TOPIC_LENGTH_MAX = 242, LETTER_TOPIC_LENGTH_MAX = 249, LETTER_TOPICS, DURATION_MAX_MS = 86400000, OUTAGE_MAX_MS, DEDUP_WINDOW_MAX_MS, ATTEMPTS_MAX = 255, CONCURRENCY_MAX = 1e5, ON_UNKNOWN, CHOICES, FUNCTIONS, NUMBERS, KEYS2;
+var SENDS_BEFORE_EFFECT, APP_VIOLATION, TASK_DEFAULTS, TOPIC_LENGTH_MAX = 242, LETTER_TOPIC_LENGTH_MAX = 249, LETTER_TOPICS, DURATION_MAX_MS = 86400000, OUTAGE_MAX_MS, DEDUP_WINDOW_MAX_MS, ATTEMPTS_MAX = 255, CONCURRENCY_MAX = 1e5, ON_UNKNOWN, CHOICES, FUNCTIONS, NUMBERS, KEYS2;
 var init_resolve = __esm(() => {
   init_errors();
   init_values();
@@ -6464,6 +6946,7 @@ var init_resolve = __esm(() => {
   init_tick();
   init_task_id();
   SENDS_BEFORE_EFFECT = Symbol.for("vouch.sends-before-effect");
+  APP_VIOLATION = Symbol.for("vouch.app-violation");
   TASK_DEFAULTS = {
     concurrency: 100,
     attemptsMax: 5,
@@ -6667,7 +7150,9 @@ class TaskServer {
   #secretHash;
   #log;
   #underWay = new Set;
+  #id = import_node_crypto8.randomUUID();
   #isClosed = false;
+  #lastPostAt = -Infinity;
   constructor(tasks, { secret, logger = console } = {}) {
     if (typeof secret !== "string" || !/^[!-~]+$/.test(secret.trim())) {
       const got = secret === undefined || secret === "" ? "nothing" : "something else";
@@ -6677,6 +7162,8 @@ class TaskServer {
     this.#definitions = [tasks].flat();
     this.#secretHash = sha2562(secret.trim());
     this.#log = logger;
+    for (const definition of this.#definitions)
+      warnOfIgnoredKeys(definition, logger);
     this.opened = openApps(this.#types, {
       warn: (message) => logger.warn(message),
       onCloseError: (error) => logger.error(error.message, error)
@@ -6693,6 +7180,17 @@ class TaskServer {
     await this.opened.then((closeApps) => closeApps(), () => {
       return;
     });
+    await this.#waitForQuiet();
+  }
+  async#waitForQuiet() {
+    for (let leftMs = QUIET_WAIT_MAX_MS;; ) {
+      const waitMs = Math.min(this.#lastPostAt + QUIET_MS - performance.now(), leftMs);
+      if (waitMs <= 0)
+        return;
+      leftMs -= waitMs;
+      await import_promises7.setTimeout(waitMs);
+      await nextTurn();
+    }
   }
   async#handle(given, reply) {
     const request = given.raw ?? given;
@@ -6706,12 +7204,15 @@ class TaskServer {
     const call = this.#refusalOf(request) ?? callOf(request, given);
     const { status, text, headers } = "status" in call ? call : await this.#answer(call, controller);
     response.off("close", hangUp);
+    if (request.method === "POST")
+      this.#lastPostAt = performance.now();
     if (response.headersSent)
       return;
     response.writeHead(status, {
       "content-type": "text/plain; charset=utf-8",
       "content-length": Buffer.byteLength(text),
       "cache-control": "no-store",
+      ...this.#isClosed && { [CLOSING_HEADER]: this.#id },
       ...headers
     });
     response.end(text);
@@ -6752,12 +7253,19 @@ class TaskServer {
     const timeOut = () => controller.abort(new DOMException(`it ran longer than ${limitMs} ms`, "TimeoutError"));
     const timer = limitMs === undefined ? undefined : setTimeout(timeOut, limitMs);
     try {
-      const context = { ...call.context, signal, app: type.app?.value, log: this.#log, send: refuseToSend };
+      const context = {
+        ...call.context,
+        signal,
+        app: type.app?.value,
+        log: this.#log,
+        send: refuseToSend,
+        hasCheck: type.check !== null
+      };
       const answer = await (call.isCheck ? check2 : execute)(type, call, context);
       signal.throwIfAborted();
       return answer;
     } catch (thrown) {
-      const answer = signal.aborted || call.isCheck ? null : answerOfError(thrown);
+      const answer = signal.aborted || call.isCheck ? null : answerOfError(thrown, type.check !== null);
       if (answer !== null)
         return answer;
       this.#log.error(`a ${call.isCheck ? "check" : "handler"} of ${call.topic} failed`, thrown);
@@ -6770,16 +7278,25 @@ class TaskServer {
     }
   }
 }
+function warnOfIgnoredKeys(definition, log) {
+  const isDefault = (key, value) => key === "effectSettleMs" && value === 0 && (SENDS_BEFORE_EFFECT in definition);
+  const keys = Object.entries(definition).filter(([key, value]) => value !== undefined && !OWN_KEYS.has(key) && !isDefault(key, value)).map(([key]) => key);
+  if (keys.length === 0)
+    return;
+  log.warn(`createHandler: topic ${definition.topic}: ${keys.join(", ")} ${keys.length === 1 ? "has" : "have"} no effect here: ` + "only the node's httpTasks and its flags count");
+}
 function mayShareCell({ context: one }, { context: other }) {
   return one.group === other.group || one.group === null || other.group === null;
 }
 async function execute(type, call, context) {
   const task = await postedTask(type, call);
   context.signal.throwIfAborted();
-  const failure = failureOf2(await type.execute(task, context));
+  let answer = { status: 200, text: "" };
+  const own = { ...context, noteSkipped: () => void (answer = SKIPPED_ANSWER) };
+  const failure = failureOf2(await type.execute(task, own));
   if (failure !== null)
     throw failure;
-  return { status: 200, text: "" };
+  return answer;
 }
 async function check2(type, call, context) {
   const text = type.check === null ? "unknown" : await type.check(checkedTask(call), context);
@@ -6795,7 +7312,7 @@ function refuseToSend() {
 function sha2562(text) {
   return import_node_crypto8.createHash("sha256").update(text).digest();
 }
-var import_node_crypto8, STILL_RUNS, NOT_OPEN, NO_SEND = "context.send needs a node; under createHandler, use a client and an id made from task.reference", running, overtaken;
+var import_node_crypto8, import_promises7, STILL_RUNS, NOT_OPEN, OWN_KEYS, QUIET_MS = 500, QUIET_WAIT_MAX_MS = 3000, NO_SEND = "context.send needs a node; under createHandler, use a client and an id made from task.reference", running, overtaken;
 var init_http = __esm(() => {
   init_apps();
   init_answers();
@@ -6805,35 +7322,179 @@ var init_http = __esm(() => {
   init_returned();
   init_http_request();
   import_node_crypto8 = require("node:crypto");
+  import_promises7 = require("node:timers/promises");
   STILL_RUNS = { status: 409, text: "this task still runs in this process" };
   NOT_OPEN = {
     status: 503,
     text: "the handler is closed, or its setup has failed",
     headers: { "retry-after": "1" }
   };
+  OWN_KEYS = new Set([
+    "topic",
+    "setup",
+    "close",
+    "decode",
+    "schema",
+    "execute",
+    "check",
+    "handlerTimeoutMs",
+    "checkTimeoutMs",
+    "onUnknown"
+  ]);
   running = new Map;
   overtaken = new WeakSet;
 });
 
+// src/execution/adapters/postgres-errors.ts
+function hasSqlState(thrown, ...states) {
+  let error = thrown;
+  for (let depth = 0;depth < CAUSES_MAX3 && error; depth++, error = error.cause)
+    if (states.includes(String(error.code)))
+      return true;
+  return false;
+}
+function isConflict(thrown) {
+  return hasSqlState(thrown, SQLSTATE.serializationFailure, SQLSTATE.deadlock);
+}
+function mayComeFromStandby(thrown) {
+  return hasSqlState(thrown, SQLSTATE.readOnly, SQLSTATE.notSupported);
+}
+function conflictError(cause) {
+  const retryAfterMs = 1 + Math.random() * CONFLICT_PAUSE_MAX_MS;
+  return new NothingHappened("the transaction lost a conflict with another", { cause, retryAfterMs });
+}
+function runError(thrown, queryError) {
+  if (isFailedForGood(thrown) || snoozeMsOf(thrown) !== null)
+    return thrown;
+  if (isConflict(thrown))
+    return conflictError(thrown);
+  if (isConflict(queryError))
+    return conflictError(queryError);
+  if (hasSqlState(thrown, SQLSTATE.activeTransaction))
+    return new Error("tx is in a transaction already; for its isolation level, set the key isolation", {
+      cause: thrown
+    });
+  return thrown;
+}
+var SQLSTATE, CAUSES_MAX3 = 8, CONFLICT_PAUSE_MAX_MS = 200;
+var init_postgres_errors = __esm(() => {
+  init_outcome_errors();
+  SQLSTATE = {
+    notSupported: "0A000",
+    activeTransaction: "25001",
+    readOnly: "25006",
+    inFailedTransaction: "25P02",
+    serializationFailure: "40001",
+    deadlock: "40P01",
+    undefinedTable: "42P01",
+    lockNotAvailable: "55P03"
+  };
+});
+
+// src/execution/adapters/postgres-conflict-queue.ts
+class ConflictQueue {
+  #waitMs;
+  #conflicts = new Map;
+  #free = Promise.resolve();
+  constructor(waitMs) {
+    this.#waitMs = waitMs;
+  }
+  async run(reference, signal, transaction) {
+    const conflicts = this.#conflicts.get(reference) ?? 0;
+    this.#conflicts.delete(reference);
+    try {
+      await (conflicts < CONFLICTS_MIN ? transaction() : this.#enqueue(signal, transaction));
+    } catch (thrown) {
+      if (isConflict(thrown))
+        this.#conflicts.set(reference, conflicts + 1);
+      if (this.#conflicts.size > TASKS_MAX3)
+        this.#conflicts.delete(this.#conflicts.keys().next().value);
+      throw thrown;
+    }
+  }
+  #enqueue(signal, transaction) {
+    const began = endsWithin(this.#free, this.#waitMs);
+    const ended = Promise.race([began, rejectOnAbort(signal)]).then(transaction);
+    this.#free = began.then(() => endsWithin(ended, EXCLUSIVE_MS));
+    return ended;
+  }
+}
+var CONFLICTS_MIN = 2, EXCLUSIVE_MS = 1000, TASKS_MAX3 = 20000;
+var init_postgres_conflict_queue = __esm(() => {
+  init_postgres_errors();
+});
+
+// src/execution/adapters/postgres-pool.ts
+function isPool(given) {
+  return typeof given === "object" && given !== null && "connect" in given && otherClient(given) === undefined;
+}
+function isPoolFunction(given) {
+  return typeof given === "function" && otherClient(given) === undefined;
+}
+function describePool(given) {
+  if (given === undefined || given === null)
+    return "nothing";
+  return otherClient(Object(given)) ?? `a value of class ${given.constructor?.name}`;
+}
+function otherClient(given) {
+  for (const property in OTHER_CLIENTS)
+    if (property in given)
+      return OTHER_CLIENTS[property];
+  return;
+}
+function poolFunctionViolation(pool, app) {
+  const mayComeLater = pool.length === 0;
+  try {
+    const found = pool(app);
+    if (isPool(found) || mayComeLater && (found === undefined || found === null))
+      return null;
+    return `pool: expected it to return a Pool of pg, got ${describePool(found)}`;
+  } catch (error) {
+    return mayComeLater ? null : `pool: expected it to return a Pool of pg, but it threw ${String(error)}`;
+  }
+}
+var OTHER_CLIENTS;
+var init_postgres_pool = __esm(() => {
+  OTHER_CLIENTS = {
+    connectionParameters: "a single Client of pg",
+    unsafe: "the sql of postgres.js or Bun",
+    queryBuilder: "an instance of Knex",
+    $pool: "a database of pg-promise, whose pool is in $pool",
+    createQueryRunner: "a DataSource of TypeORM",
+    oneFirst: "a pool of Slonik"
+  };
+});
+
 // src/execution/adapters/postgres-savepoint.ts
 class Savepoint {
+  #ownLevel;
   #isOpen = false;
   #refusal = null;
+  constructor(isolation) {
+    this.#ownLevel = isolation === undefined ? "" : ` isolation level ${isolation}`;
+  }
   translate(statement) {
     const text = typeof statement === "string" ? statement : statement?.text;
     if (typeof text !== "string")
       return statement;
-    const code = text.replace(COMMENT_OR_QUOTE, (found) => /^[-/]/.test(found) ? " " : "?");
+    const code = withoutCommentsAndQuotes(text);
     if (!CONTROL.test(code))
       return statement;
     const words = code.replace(/[\s;]+/g, " ").trim();
-    const nested = NESTED.find(([pattern]) => pattern.test(words))?.[1];
-    if (nested === undefined)
-      this.#refuse(`a plain BEGIN, COMMIT or ROLLBACK in its own query, got ${JSON.stringify(words.slice(0, 60))}`);
+    const plain = words.toLowerCase().replace(this.#ownLevel, "");
+    const nested = NESTED.find(([pattern]) => pattern.test(plain))?.[1];
+    if (nested === undefined) {
+      const advice = plain.includes("isolation level") ? "; for its isolation level, set the key isolation" : "";
+      const got = JSON.stringify(words.slice(0, 60));
+      this.#refuse(`a plain BEGIN, COMMIT or ROLLBACK in its own query, got ${got}${advice}`);
+    }
     if (nested === SAVEPOINT && this.#isOpen)
       this.#refuse("one inner transaction at a time, got two that overlapped");
     this.#isOpen = nested === SAVEPOINT;
-    return nested;
+    if (typeof statement === "string")
+      return nested;
+    const unprepared = { text: nested, name: undefined, queryMode: undefined };
+    return Object.assign(typeof statement.submit === "function" ? statement : { ...statement }, unprepared);
   }
   assertComplete() {
     if (this.#refusal !== null)
@@ -6846,7 +7507,28 @@ class Savepoint {
     throw this.#refusal;
   }
 }
-var SAVEPOINT = "SAVEPOINT vouch", NESTED, CONTROL, COMMENT_OR_QUOTE;
+function withoutCommentsAndQuotes(text) {
+  let code = "";
+  for (let at = 0;; ) {
+    COMMENT_OR_QUOTE.lastIndex = at;
+    const found = COMMENT_OR_QUOTE.exec(text);
+    if (found === null)
+      return code + text.slice(at);
+    code += text.slice(at, found.index) + (/^[-/]/.test(found[0]) ? " " : "?");
+    at = found[0] === "/*" ? blockCommentEnd(text, found.index) : found.index + found[0].length;
+  }
+}
+function blockCommentEnd(text, start) {
+  COMMENT_MARK.lastIndex = start;
+  let depth = 0;
+  for (let mark = COMMENT_MARK.exec(text);mark !== null; mark = COMMENT_MARK.exec(text)) {
+    depth += mark[0] === "/*" ? 1 : -1;
+    if (depth === 0)
+      return COMMENT_MARK.lastIndex;
+  }
+  return text.length;
+}
+var SAVEPOINT = "SAVEPOINT vouch", NESTED, CONTROL, COMMENT_OR_QUOTE, COMMENT_MARK;
 var init_postgres_savepoint = __esm(() => {
   NESTED = [
     [/^(?:begin|start)(?: work| transaction)?$/i, SAVEPOINT],
@@ -6854,7 +7536,8 @@ var init_postgres_savepoint = __esm(() => {
     [/^(?:rollback|abort)(?: work| transaction)?$/i, "ROLLBACK TO vouch; RELEASE vouch"]
   ];
   CONTROL = /(?:^|;)\s*(?:begin|start|commit|end|abort|prepare\s+transaction|rollback(?!(?:\s+\w+)?\s+to\b))\b/i;
-  COMMENT_OR_QUOTE = /--[^\r\n]*|\/\*.*?\*\/|\b[eE]'[^'\\]*(?:(?:\\.|'')[^'\\]*)*'|'[^']*'|"[^"]*"|\B(\$(?!\d)\w*\$).*?\1/gs;
+  COMMENT_OR_QUOTE = /--[^\r\n]*|\/\*|'[^']*'|"[^"]*"|(?<![\w$\x80-\uffff])(?:[eE]'[^'\\]*(?:(?:\\.|'')[^'\\]*)*'|(\$(?!\d)[\w\x80-\uffff]*\$).*?\1)/gs;
+  COMMENT_MARK = /\/\*|\*\//g;
 });
 
 // src/execution/adapters/postgres-transaction.ts
@@ -6873,6 +7556,8 @@ async function withConnection(pool, signal, waitMs, work) {
     signal.throwIfAborted();
     return await work(client);
   } catch (thrown) {
+    if (mayComeFromStandby(thrown))
+      destroy();
     if (!isReleased)
       await client.query("ROLLBACK").catch(destroy);
     throw thrown;
@@ -6910,38 +7595,54 @@ function connect2(pool, signal, waitMs) {
   });
 }
 function ignore() {}
-async function commitAfter(client, signal, work) {
-  const savepoint = new Savepoint;
+async function commitAfter(client, signal, isolation, work) {
+  const savepoint = new Savepoint(isolation);
   let isOpen = true;
   let cause;
   const remember = (error) => {
-    if (error.code !== IN_FAILED_TRANSACTION)
+    if (!hasSqlState(error, SQLSTATE.inFailedTransaction))
       cause = error;
   };
-  const query = (statement, ...rest) => {
+  const send = (statement, rest) => {
     if (!isOpen)
       throw new Error("tx was used after the end of its handler: await each query");
     const result = client.query(savepoint.translate(statement), ...rest);
     result?.catch?.(remember);
     return result;
   };
+  const query = (statement, ...rest) => {
+    const callback = [...rest, statement?.callback].find((each) => typeof each === "function");
+    if (callback === undefined)
+      return send(statement, rest);
+    try {
+      return send(statement, rest);
+    } catch (refusal) {
+      return queueMicrotask(() => callback(refusal));
+    }
+  };
   const tx = new Proxy(client, {
     get: (_, name) => name === "query" ? query : name === "release" ? ignore : Reflect.get(client, name)
   });
   try {
-    await work(tx);
-  } finally {
-    isOpen = false;
+    try {
+      await work(tx);
+    } finally {
+      isOpen = false;
+    }
+    signal.throwIfAborted();
+    savepoint.assertComplete();
+  } catch (thrown) {
+    throw runError(thrown, cause);
   }
-  signal.throwIfAborted();
-  savepoint.assertComplete();
-  const { command } = await client.query("COMMIT");
-  if (command !== "COMMIT")
-    throw new NothingHappened(`COMMIT was answered with ${command}: the handler went on after an error`, { cause });
+  const { command } = await client.query("COMMIT").catch((thrown) => Promise.reject(runError(thrown, null)));
+  if (command === "COMMIT")
+    return;
+  const message = `COMMIT was answered with ${command}: the handler went on after an error`;
+  throw runError(new NothingHappened(message, { cause }), cause);
 }
-var IN_FAILED_TRANSACTION = "25P02";
 var init_postgres_transaction = __esm(() => {
   init_outcome_errors();
+  init_postgres_errors();
   init_postgres_savepoint();
 });
 
@@ -6956,12 +7657,13 @@ function postgresTasks(definition) {
   const violations = violationsOf3(definition ?? {});
   if (violations.length > 0)
     throw new TaskModuleError(violations.map((violation) => `postgresTasks: ${violation}`));
-  const { pool, service, ...rest } = definition;
+  const { pool, service, isolation, ...rest } = definition;
   const poolOf = (context) => {
     const found = typeof pool === "function" ? pool(context.app) : pool;
     if (isPool(found))
       return found;
-    throw new NothingHappened(`postgresTasks: pool: expected it to return a Pool of pg, got ${kindOf3(found)}`);
+    const message = `postgresTasks: pool: expected it to return a Pool of pg, got ${describePool(found)}`;
+    throw new NothingHappened(message, { retryAfterMs: 0 });
   };
   const rowOf = ({ reference }, { group = "vouch" }) => {
     const name = service ?? group;
@@ -6970,21 +7672,26 @@ function postgresTasks(definition) {
     throw new NothingHappened(NO_GROUP, { retryAfterMs: 0 });
   };
   const idleMs = rest.handlerTimeoutMs ?? TASK_DEFAULTS.handlerTimeoutMs;
-  const begin = `BEGIN; SET LOCAL idle_in_transaction_session_timeout = ${idleMs}; ${WATCH_CLIENT}`;
+  const settings = `SET LOCAL idle_in_transaction_session_timeout = ${idleMs}; ${WATCH_CLIENT}`;
+  const begin = `BEGIN${isolation === undefined ? "" : ` ISOLATION LEVEL ${isolation}`}; ${settings}`;
+  const beginCheck = `BEGIN ISOLATION LEVEL READ COMMITTED; ${settings}; SET LOCAL lock_timeout = ${CHECK_LOCK_MS}`;
   const waitMs = Math.ceil(idleMs / 4);
+  const queue = new ConflictQueue(waitMs);
+  const transact = (task, context) => withConnection(poolOf(context), context.signal, waitMs, async (client) => {
+    if (await insertRow(client, begin, rowOf(task, context)))
+      return commitAfter(client, context.signal, isolation, (tx) => run(definition, task, tx, context));
+    await client.query("ROLLBACK");
+    context.noteSkipped?.();
+    context.log.info(`the handler is not called, because ${TABLE2} says that the task was executed`);
+  });
   return {
     ...rest,
     [SENDS_BEFORE_EFFECT]: true,
+    ...isPoolFunction(pool) && { [APP_VIOLATION]: (app) => poolFunctionViolation(pool, app) },
     onUnknown: rest.onUnknown ?? "execute",
     effectSettleMs: rest.effectSettleMs ?? 0,
-    execute: (task, context) => withConnection(poolOf(context), context.signal, waitMs, async (client) => {
-      if (await insertRow(client, begin, rowOf(task, context)))
-        return commitAfter(client, context.signal, (tx) => run(definition, task, tx, context));
-      await client.query("ROLLBACK");
-      context.log.info(`the handler is not called, because ${TABLE2} says that the task was executed`);
-    }),
+    execute: (task, context) => queue.run(task.reference, context.signal, () => transact(task, context)),
     check: (task, context) => withConnection(poolOf(context), context.signal, waitMs, async (client) => {
-      const beginCheck = `${begin}; SET LOCAL lock_timeout = ${CHECK_LOCK_MS}`;
       const isNew = await insertRow(client, beginCheck, rowOf(task, context));
       await client.query("ROLLBACK");
       return isNew ? "not-executed" : "executed";
@@ -6996,6 +7703,8 @@ async function insertRow(client, begin, row) {
     await client.query(begin);
     return (await client.query(INSERT, row)).rowCount !== 0;
   } catch (cause) {
+    if (isConflict(cause))
+      throw conflictError(cause);
     const reason = REASONS2[String(cause.code)];
     throw new NothingHappened(reason ?? `no row could be written to ${TABLE2}`, { cause, retryAfterMs: 0 });
   }
@@ -7025,10 +7734,10 @@ async function pruneTasks(pool, options) {
   }
 }
 function violationsOf3(definition) {
-  const { pool, execute, check, service } = definition;
-  const found = [];
-  if (typeof pool !== "function" && !isPool(pool))
-    found.push(`pool: expected a Pool of pg, or a function that returns one, got ${kindOf3(pool)}`);
+  const { pool, execute, check, service, isolation } = definition;
+  const found = choiceViolations("isolation", isolation, ISOLATION_LEVELS);
+  if (!isPoolFunction(pool) && !isPool(pool))
+    found.push(`pool: expected a Pool of pg, or a function that returns one, got ${describePool(pool)}`);
   if (typeof execute !== "function")
     found.push(`execute: expected a function, got ${shown(execute)}`);
   if (check !== undefined)
@@ -7037,21 +7746,20 @@ function violationsOf3(definition) {
     found.push(`service: expected a name of 1 to 255 characters, got ${shown(service)}`);
   return found;
 }
-function isPool(given) {
-  return typeof given === "object" && given !== null && "connect" in given && !("connectionParameters" in given);
-}
-function kindOf3(given) {
-  return given === undefined || given === null ? "nothing" : `a value of class ${given.constructor?.name}`;
-}
-var TABLE2 = "vouch_tasks", TABLE_SQL, INSERT, WATCH_CLIENT = `SELECT set_config('client_connection_check_interval', '1s', true)
+var TABLE2 = "vouch_tasks", ISOLATION_LEVELS, TABLE_SQL, INSERT, WATCH_CLIENT = `SELECT set_config('client_connection_check_interval', '1s', true)
   WHERE current_setting('client_connection_check_interval', true) = '0' AND version() LIKE '%linux%'`, PRUNE_ROWS = 1e4, PRUNE, CHECK_LOCK_MS = 1000, NO_GROUP = "postgresTasks: expected the header Vouch-Run, got none: upgrade the node to 0.3.0, or set service", REASONS2;
 var init_postgres = __esm(() => {
   init_outcome_errors();
+  init_violations();
   init_errors();
   init_values();
   init_resolve();
   init_returned();
+  init_postgres_conflict_queue();
+  init_postgres_errors();
+  init_postgres_pool();
   init_postgres_transaction();
+  ISOLATION_LEVELS = ["read committed", "repeatable read", "serializable"];
   TABLE_SQL = `DO $$ BEGIN
   PERFORM pg_advisory_xact_lock(hashtext('${TABLE2}'));
   IF to_regclass('${TABLE2}') IS NULL THEN
@@ -7069,8 +7777,8 @@ END $$;`;
   WHERE executed_at < now() - $1::float8 * interval '1 millisecond' AND ($2::text IS NULL OR service = $2)
   LIMIT ${PRUNE_ROWS})`;
   REASONS2 = {
-    "42P01": `the table ${TABLE2} is missing; create it with TABLE_SQL of "vouch/postgres"`,
-    "55P03": "another run of the task may still have an open transaction"
+    [SQLSTATE.undefinedTable]: `the table ${TABLE2} is missing; create it with TABLE_SQL of "vouch/postgres"`,
+    [SQLSTATE.lockNotAvailable]: "another run of the task may still have an open transaction"
   };
 });
 
@@ -7473,16 +8181,16 @@ var ANSWER_LOST = "the test cell has lost the answer";
 class Handlers {
   #types;
   #logger;
-  #followUp;
+  #node;
   #notes = new Map;
   #running = new Map;
   #payloads = new Map;
   #decoded = 0;
   #onIdle;
-  constructor(types, logger, followUp) {
+  constructor(types, logger, node) {
     this.#types = new Map(types.map((type) => [type.topic, type]));
     this.#logger = logger;
-    this.#followUp = followUp;
+    this.#node = node;
   }
   get typeData() {
     return [...this.#types.values()].map(({ app: _app, ...type }) => ({
@@ -7577,8 +8285,24 @@ class Handlers {
       return sent;
     };
     const { attempt, isLastAttempt, token } = call;
-    const app = this.#types.get(call.topic).app?.value;
-    return { app, signal, attempt, isLastAttempt, token: FencingToken.parse(token), log: this.#logger, send };
+    const { app, check, handlerTimeoutMs } = this.#types.get(call.topic);
+    return {
+      app: app?.value,
+      signal,
+      attempt,
+      isLastAttempt,
+      token: FencingToken.parse(token),
+      log: this.#logger,
+      send,
+      hasCheck: check !== null,
+      handlerTimeoutMs,
+      joinBatch: (batch) => void this.#node.call("joinBatch", call.number, batch).catch(() => {
+        return;
+      }),
+      callRefused: (ms) => this.#node.call("callRefused", call.number, ms).catch(() => {
+        return;
+      })
+    };
   }
   async#send(call, { topic, payload, options }) {
     if (call.losesAnswer)
@@ -7595,7 +8319,7 @@ class Handlers {
         ..."name" in options && { name: nameOf(name, "name") },
         ...!task.isIdGenerated && { id: task.id }
       };
-      sending = this.#followUp(call.number, topic, recordData(task, task.headers), names);
+      sending = this.#node.call("followUp", call.number, topic, recordData(task, task.headers), names);
     } catch (cause) {
       throw new OutcomeUnknown(`context.send failed: ${describeError(cause)}`, { cause });
     }
@@ -7642,7 +8366,7 @@ async function startTestCell(tasks, options = {}) {
   if (["info", "warn", "error"].some((level) => typeof logger?.[level] !== "function"))
     throw badInput("logger", "an object with the functions info, warn and error", shown(logger));
   const types = resolveTasks([{ name: "startTestCell(tasks)", exported: tasks }]);
-  const handlers = new Handlers(types, logger, (...given) => cell.call("followUp", ...given));
+  const handlers = new Handlers(types, logger, { call: (name, ...given) => cell.call(name, ...given) });
   const cell = new CellProcess(handlers);
   const closeErrors = [];
   let closeApps;

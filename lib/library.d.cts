@@ -15,7 +15,7 @@ export declare interface Address {
 }
 
 /** Every alarm that a node can raise. Each is a series of `vouch_alarm`, and a heading in docs/reference/alarms.md. */
-export declare const ALARM_NAMES: readonly ["clock", "commit-fatal", "copies-gone", "dedup-window", "event-loop", "file", "foreign-commit", "handler-hangs", "ids-deleted", "journal", "kafka-login", "later", "no-handler", "offsets-lost", "order", "out-of-range", "partition-unavailable", "position-below-from", "quota", "rights", "schedule", "set-aside-refused", "stalled", "start-at", "takeover-refused", "too-few-nodes", "topic-fails", "truncated", "twins-apart", "unreadable", "verdicts"];
+export declare const ALARM_NAMES: readonly ["clock", "commit-fatal", "copies-gone", "dedup-window", "event-loop", "file", "foreign-commit", "handler-hangs", "ids-deleted", "journal", "kafka-login", "later", "no-handler", "offsets-lost", "order", "out-of-range", "partition-unavailable", "position-below-from", "quota", "rights", "schedule", "set-aside-refused", "stalled", "start-at", "takeover-refused", "ticks-skipped", "too-few-nodes", "topic-fails", "truncated", "twins-apart", "unreadable", "verdicts"];
 
 export declare type AlarmName = (typeof ALARM_NAMES)[number];
 
@@ -48,8 +48,8 @@ export declare interface BatchContext {
 
 /**
  * Returns an `execute` that gives `handler` the tasks of a topic in batches. `handler` returns nothing if all are done,
- * or one outcome for each task. If it throws, half the work may be done, so all tasks end unknown. After
- * `NothingHappened` or `FailedForGood`, each is tried alone.
+ * or one outcome for each task, or the result of `Promise.allSettled`. If it throws, half the work may be done, so all
+ * tasks end unknown. Only without a check are `NothingHappened`, `FailedForGood` and `Snooze` believed of a whole batch.
  *
  * @throws VouchError "task-module" if an argument is not usable
  */
@@ -183,6 +183,13 @@ export declare interface CoreStatus {
     readonly counters: Readonly<CoreCounters>;
     readonly doubtsSettled: Readonly<DoubtsSettled>;
     readonly tasksDropped: Readonly<TasksDropped>;
+}
+
+/** A process that has left the cell without a clean stop. */
+export declare interface Crash {
+    readonly nodeId: string;
+    /** Since a node has noticed it. If no node ran, that was at the next start. */
+    readonly agoMs: number;
 }
 
 /**
@@ -371,7 +378,7 @@ export declare interface Handler {
     (request: object, response: object): Promise<void>;
     /** Resolves when each `setup` has run, or rejects with its error. Requests wait for it. */
     readonly ready: Promise<void>;
-    /** Refuses new requests, waits for those that have begun, and calls each `close`. */
+    /** Refuses new requests, waits for those that have begun and for the nodes to stop sending, and calls each `close`. */
     readonly close: () => Promise<void>;
 }
 
@@ -618,6 +625,11 @@ export declare interface LiveReport {
 export declare type LogDetails = unknown;
 
 export declare const MARK: unique symbol;
+
+/** Why a task has moved to `<topic>.later`. A task that only waits for its `run-at` has no reason. */
+export declare const MOVE_REASONS: readonly ["snooze", "failure", "service-down", "outage", "no-check-answer", "key", "reschedule"];
+
+export declare type MoveReason = (typeof MOVE_REASONS)[number];
 
 export declare interface NewTask<Payload = unknown> extends SendOptions {
     readonly payload: Payload;
@@ -1085,10 +1097,14 @@ export declare interface NodeStatus {
     readonly raised?: readonly RaisedAlarm[];
     /** The topics of the cell for which no node has a handler. Nodes of older releases lack this field. */
     readonly unhandledTopics?: readonly string[];
+    /** The topics that this node would read, but that do not exist. Nodes of older releases lack this field. */
+    readonly missingTopics?: readonly string[];
     /** One for each topic that has task ids. Nodes of older releases lack this field. */
     readonly dedupWindows?: readonly DedupWindow[];
     /** The topics that a person has paused. Each node knows all. Nodes of older releases lack this field. */
     readonly pauses?: Readonly<Record<string, Pause>>;
+    /** The crashes of all nodes of the cell within `CRASH_SHOWN_MS`, the newest first. Nodes of older releases lack this field. */
+    readonly crashes?: readonly Crash[];
 }
 
 export declare interface NodeTaskAnswer extends TaskQuestion {
@@ -1351,6 +1367,8 @@ export declare interface PostgresTaskDefinition<T = unknown, Topic extends strin
     readonly pool: Pool | ((app: App) => Pool);
     /** Tells apart services that run the same task in one database. Default: the cell's consumer group. */
     readonly service?: string | undefined;
+    /** The isolation level of each run's transaction. Default: that of the connection. */
+    readonly isolation?: "read committed" | "repeatable read" | "serializable" | undefined;
     /** What it writes through `tx` is committed when it returns, and rolled back when it throws. */
     execute(task: Task<T>, tx: ClientOf<Pool>, context: AppContext<App>): unknown;
     /** Default: `"execute"`, because a second run finds the row. */
@@ -1417,7 +1435,7 @@ export declare interface Rescheduling {
     readonly text: string;
 }
 
-export declare type Returned = void | readonly BatchOutcome[];
+export declare type Returned = void | readonly BatchOutcome[] | readonly PromiseSettledResult<unknown>[];
 
 export declare type Role = "observer" | "candidate" | "activating" | "leader" | "learner" | "member" | "suspended" | "isolated" | "draining" | "stopped";
 
@@ -1493,6 +1511,13 @@ export declare interface ScheduleStatus {
     readonly last: string | null;
     /** False during a deploy, while another node's cron text or time zone counts. */
     readonly isCurrent: boolean;
+    /** Only while ticks are skipped. `by`: the id of the unfinished tick. `skipped`: how many in a row. */
+    readonly blocked?: {
+        readonly by: string;
+        readonly skipped: number;
+    };
+    /** How many ticks this node has skipped since its start. Nodes of older releases lack this field. */
+    readonly skippedTotal?: number;
 }
 
 /** With a schema, `decode` may return anything. */
@@ -1842,12 +1867,19 @@ export declare interface TaskEnd {
     readonly attempts: number;
     /** Only if a run did not succeed, or the check answered something else than "executed". */
     readonly runs?: Runs;
+    /** Only if the run found the task done, as `postgresTasks` does by its row, and so did not call the handler. */
+    readonly handlerSkipped?: true;
     readonly tookMs: number | null;
     readonly first: FirstRecord | null;
     readonly letterTopic: string;
     /** Only in the rows of a person's decision: who made it, and what it asks for. */
     readonly by?: string;
     readonly action?: DecisionAction;
+    /** Why it moved to `<topic>.later`. Missing for a plain delay, and in rows of older releases. `dueAt`: null for "key". */
+    readonly moved?: {
+        readonly reason: MoveReason;
+        readonly dueAt: string | null;
+    };
     /** Only in the answer about one task: it moved to `<topic>.later`, and that topic has lost its record. */
     readonly isGone?: true;
 }
@@ -2097,6 +2129,8 @@ export declare interface TopicStatus {
     readonly failedAttempts: number;
     readonly executed: number;
     readonly dropped: number;
+    /** The part of `dropped` that had ended before, and that Kafka has delivered again. Nodes of older releases lack it. */
+    readonly redelivered?: number;
     readonly dead: number;
     readonly parked: number;
     readonly running: number;
