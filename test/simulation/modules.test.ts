@@ -24,6 +24,7 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   "src/config/load.ts": "reads arguments, environment and files",
   "src/config/flags.ts": "reads arguments",
   "src/config/env-files.ts": "reads files into the environment",
+  "src/config/dotenv-differences.ts": "warns about those files",
   "src/coordinator/zookeeper/connection.ts": "the client library on a socket; the simulated ensemble is in its place",
   "src/support/boot-clock.ts": "reads /proc/uptime",
   "src/config/bun-variables.ts": "restarts the process",
