@@ -26,11 +26,23 @@ export interface MemberInfo {
   readonly process: ProcessIdentity;
 }
 
-/** This record disappears when the leader's session ends. */
+/** A member's record as it is stored. */
+export interface MemberRecord extends MemberInfo {
+  /** The epoch whose leader this node cannot hear (R4). */
+  readonly suspects?: number;
+}
+
+/** This record disappears when the leader's session ends, or when another node replaces it. */
 export interface LeaderInfo {
   readonly nodeId: string;
   readonly bootId: string;
   readonly epoch: number;
+}
+
+/** The leader's record as it is stored. */
+export interface LeaderRecord extends LeaderInfo {
+  /** The leader stops within `leaseMs` of a later election (R17). Without this promise, no node may replace it. */
+  readonly replaceable?: { readonly leaseMs: number };
 }
 
 /**
@@ -259,7 +271,7 @@ export type ElectionOutcome =
 export type CoordinatorEvent =
   | { readonly type: "session"; readonly state: "connected" | "suspended" | "lost" }
   | { readonly type: "members"; readonly members: readonly MemberInfo[] }
-  | { readonly type: "leader"; readonly leader: LeaderInfo | null }
+  | { readonly type: "leader"; readonly leader: LeaderInfo | null; readonly isReplaceable?: true }
   | { readonly type: "warning"; readonly message: string }
   | { readonly type: "failed"; readonly message: string }; // the cell's records are gone: a person must restore them
 
@@ -282,8 +294,25 @@ export interface Coordinator {
   /**
    * After the outcome "unknown", call `compete` again. If this node has won, the outcome is then "won" with the same
    * epoch.
+   *
+   * `replaces`: if the leader of this epoch is replaceable, this node takes its place. One transaction exchanges the
+   * record and raises the epoch, so the cell is never seen without a leader while the old leases still run (R25).
    */
-  compete(highestKnownEpoch: number): Promise<ElectionOutcome>;
+  compete(highestKnownEpoch: number, replaces?: number): Promise<ElectionOutcome>;
+
+  /**
+   * How long ago this node sent the last request which confirmed that the epoch it won last is the newest. It may lead
+   * for one lease from then (R17). null if it did not win that election as a replaceable leader.
+   */
+  epochConfirmedAgoMs(): number | null;
+
+  /** Keeps `suspects` in this node's record, also in later sessions. null removes it. */
+  suspect(epoch: number | null): void;
+  /**
+   * The records of all registered nodes. No event reports a change of `suspects`.
+   * @throws VouchError "unavailable"
+   */
+  readMemberRecords(): Promise<readonly MemberRecord[]>;
 
   resign(epoch: number): Promise<void>;
 

@@ -9,9 +9,9 @@ import type {
   CellTopic,
   CopiesRecord,
   InSyncRecord,
-  LeaderInfo,
+  LeaderRecord,
   LetterTopicRecord,
-  MemberInfo,
+  MemberRecord,
   OldIds,
   PauseChange,
   PausesRecord,
@@ -78,7 +78,7 @@ export function encodeRecord(record: object): string {
   return JSON.stringify({ vouch: RECORD_VERSION, ...record });
 }
 
-export const decodeMember = decoderOf<MemberInfo>({
+export const decodeMember = decoderOf<MemberRecord>({
   nodeId: isName,
   bootId: isText,
   peerAddress: isText,
@@ -87,13 +87,15 @@ export const decodeMember = decoderOf<MemberInfo>({
   protocolVersion: isCount,
   protocolRevision: orAbsent(isCount),
   seals: orAbsent(isText),
+  suspects: orAbsent(isCount),
   process: isShaped<ProcessIdentity>({ kernelBootId: isText, pidNamespace: isText, pid: isCount, startTime: isText }),
 });
 
-export const decodeLeader = decoderOf<LeaderInfo>({
+export const decodeLeader = decoderOf<LeaderRecord>({
   nodeId: isName,
   bootId: isText,
   epoch: (value) => isCount(value) && value !== 0,
+  replaceable: orAbsent(isShaped<NonNullable<LeaderRecord["replaceable"]>>({ leaseMs: isCount })),
 });
 
 export const decodeInSync = decoderOf<InSyncRecord>({

@@ -10,6 +10,7 @@ import type {
   ElectionOutcome,
   InSyncRecord,
   MemberInfo,
+  MemberRecord,
   PausesRecord,
   TopicList,
   TopicRecord,
@@ -18,6 +19,7 @@ import type {
   WatermarksRecord,
   WriteOutcome,
 } from "./coordinator.ts";
+import { EpochChecks, type EpochGuard } from "./epoch-checks.ts";
 
 /**
  * Access to a cell's records within one session. Methods throw VouchError "unavailable" if a request gets no answer.
@@ -32,15 +34,18 @@ export interface Cell extends Pick<
   | "readPauses"
   | "changePauses"
   | "observe"
+  | "readMemberRecords"
 > {
   readonly session: string;
-  elect(candidate: MemberInfo, highestKnownEpoch: number): Promise<Leadership | null>;
+  elect(candidate: MemberInfo, highestKnownEpoch: number, replaces?: number): Promise<Leadership | null>;
 }
 
 /** An election that this node won. After a later election, writes are refused ("fenced"). */
 export interface Leadership {
   readonly session: string;
   readonly epoch: number;
+  /** Present if the leader's record says that it is replaceable. */
+  readonly guard?: EpochGuard | undefined;
   writeInSync(record: InSyncRecord, version: number): Promise<WriteOutcome>;
   writeWatermarks(record: WatermarksRecord): Promise<WriteOutcome>;
   resign(): Promise<void>;
@@ -53,6 +58,8 @@ export interface CellSession extends Pick<Coordinator, "remainingMs" | "close"> 
   /** null once the session is lost, but not while the session is suspended. */
   sessionId(): string | null;
   cell(): Cell | null;
+  /** Absent if the coordinator has no replaceable leaders. */
+  suspect?(epoch: number | null): void;
   warn(message: string): void;
 }
 
@@ -71,6 +78,7 @@ export class SessionCoordinator implements Coordinator {
   #self: MemberInfo | null = null;
   #session: CellSession | null = null;
   #won: Leadership | null = null;
+  #checks: EpochChecks | null = null;
   #closed = false;
 
   constructor(access: CellAccess) {
@@ -97,20 +105,43 @@ export class SessionCoordinator implements Coordinator {
     return this.#session?.remainingMs() ?? -this.#access.sessionMs;
   }
 
-  async compete(highestKnownEpoch: number): Promise<ElectionOutcome> {
+  async compete(highestKnownEpoch: number, replaces?: number): Promise<ElectionOutcome> {
     const [self, cell] = [this.#self, this.#session?.cell() ?? null];
     if (self === null || cell === null) return { outcome: "unknown" };
-    const won = await this.#answerTo(() => cell.elect(self, highestKnownEpoch), "unknown");
-    if (won === "unknown" || this.#session?.sessionId() !== cell.session) return { outcome: "unknown" };
-    if (won === null) return { outcome: "lost" };
+    const won = await this.#answerTo(() => cell.elect(self, highestKnownEpoch, replaces), "unknown");
+    if (won === "unknown") return { outcome: "unknown" };
+    // The election may be an old one whose response was lost. So the right to lead begins with a check of its own.
+    const checks = won?.guard === undefined ? null : new EpochChecks(won.guard);
+    const isNewest = checks === null || (await this.#answerTo(() => checks.check(), "unknown"));
+    if (isNewest === "unknown" || this.#session?.sessionId() !== cell.session) return { outcome: "unknown" };
+    if (won === null || !isNewest) return { outcome: "lost" };
     this.#won = won;
+    this.#checks?.stop();
+    this.#checks = checks;
+    checks?.repeat(() => {
+      if (this.#session?.sessionId() === won.session) void this.#answerTo(() => checks.check(), false);
+      else checks.stop();
+    });
     return { outcome: "won", epoch: won.epoch };
+  }
+
+  epochConfirmedAgoMs(): number | null {
+    return this.#checks?.confirmedAgoMs ?? null;
+  }
+
+  suspect(epoch: number | null): void {
+    this.#session?.suspect?.(epoch);
+  }
+
+  async readMemberRecords(): Promise<readonly MemberRecord[]> {
+    return this.#cell().readMemberRecords();
   }
 
   async resign(epoch: number): Promise<void> {
     const won = this.#won;
     if (won?.epoch !== epoch) return;
     this.#won = null;
+    this.#checks?.stop();
     // Stop trying when the session is lost, because the leader record then disappears by itself.
     while (this.#session?.sessionId() === won.session) {
       const isConnected = this.#session.cell() !== null;
@@ -166,6 +197,7 @@ export class SessionCoordinator implements Coordinator {
   async close(): Promise<void> {
     this.#closed = true;
     this.#won = null;
+    this.#checks?.stop();
     await this.#session?.close();
   }
 

@@ -80,12 +80,13 @@ class World {
   }
 }
 
-function inProcess(world: World, process: SimulatedProcess, cell: string): Coordinator {
+function inProcess(world: World, process: SimulatedProcess, cell: string, leaseMs?: number): Coordinator {
   const inner = openZooKeeperCoordinator({
     connectString: "zk-1,zk-2,zk-3",
     root: ROOT,
     cell,
     sessionMs: SESSION_MS,
+    leaseMs,
     machine: world.zookeeper.machineOf(process),
   });
   const call = <T>(run: () => Promise<T>): Promise<T> => world.call(process, run);
@@ -93,7 +94,10 @@ function inProcess(world: World, process: SimulatedProcess, cell: string): Coord
     start: (self: MemberInfo, onEvent: (event: CoordinatorEvent) => void) => call(() => inner.start(self, onEvent)),
     clusterUuid: () => inner.clusterUuid(),
     remainingMs: () => world.look(() => inner.remainingMs()),
-    compete: (highestKnownEpoch) => call(() => inner.compete(highestKnownEpoch)),
+    compete: (highestKnownEpoch, replaces) => call(() => inner.compete(highestKnownEpoch, replaces)),
+    epochConfirmedAgoMs: () => world.look(() => inner.epochConfirmedAgoMs()),
+    suspect: (epoch) => void call(async () => inner.suspect(epoch)),
+    readMemberRecords: () => call(() => inner.readMemberRecords()),
     resign: (epoch) => call(() => inner.resign(epoch)),
     readInSync: () => call(() => inner.readInSync()),
     readWatermarks: () => call(() => inner.readWatermarks()),
@@ -135,10 +139,11 @@ async function simulatedService(): Promise<CoordinatorService> {
   const world = new World();
   return {
     sessionMs: SESSION_MS,
+    replacesLeaders: true,
     // All sessions are short: in virtual time a node renews its session however long this process stands still.
-    cell: (cell): CoordinatorCell => ({
+    cell: (cell, sessionMs, leaseMs): CoordinatorCell => ({
       cell,
-      open: () => inProcess(world, world.process(), cell),
+      open: () => inProcess(world, world.process(), cell, leaseMs && (leaseMs * SESSION_MS) / sessionMs),
       startChild: (nodeId) => startChild(world, cell, nodeId),
     }),
     pause: async () => world.later(() => world.zookeeper.setQuorum(false)),

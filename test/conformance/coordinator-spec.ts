@@ -16,6 +16,7 @@ export interface ZooKeeperSpec {
   readonly kind: "zookeeper";
   readonly connectString: string;
   readonly root: string;
+  readonly leaseMs?: number | undefined;
   readonly cell: string;
   readonly sessionMs: number;
 }

@@ -11,8 +11,9 @@ async function zooKeeperService(): Promise<CoordinatorService> {
   const server = await startZooKeeper({ tickMs: 100 });
   return {
     sessionMs: SESSION_MS,
-    cell: (cell, sessionMs) =>
-      cellOf({ kind: "zookeeper", connectString: server.address, root: ROOT, cell, sessionMs }),
+    replacesLeaders: true,
+    cell: (cell, sessionMs, leaseMs) =>
+      cellOf({ kind: "zookeeper", connectString: server.address, root: ROOT, cell, sessionMs, leaseMs }),
     pause: () => server.kill("SIGSTOP"),
     resume: () => server.kill("SIGCONT"),
     async removeLeader(cell) {

@@ -10,7 +10,8 @@ export const LONG_SESSION_MS = 30_000;
 export interface CoordinatorService {
   /** A short time, for tests that wait for the end of a session. */
   readonly sessionMs: number;
-  cell(name: string, sessionMs: number): CoordinatorCell;
+  readonly replacesLeaders?: true;
+  cell(name: string, sessionMs: number, leaseMs?: number): CoordinatorCell;
   pause(): Promise<void>;
   resume(): Promise<void>;
   removeLeader(cell: string): Promise<void>;
@@ -38,6 +39,7 @@ export function coordinatorConformance(name: string, open: () => Promise<Coordin
 
     registration(freshCell);
     elections(freshCell, () => service);
+    replacements(() => service);
     records(freshCell);
     failures(
       () => freshCell(service.sessionMs),
@@ -179,6 +181,105 @@ function elections(freshCell: () => CoordinatorCell, service: () => CoordinatorS
       outcome: "written",
     });
     expect(await a.coordinator.observe()).toMatchObject({ leader: { nodeId: "b", epoch: old + 1 } });
+  });
+}
+
+function replacements(service: () => CoordinatorService): void {
+  /** Starts nodes of one fresh cell, each with a lease of its own. */
+  const starter = (sessionMs = LONG_SESSION_MS): ((nodeId: string, leaseMs?: number) => Promise<TestNode>) => {
+    const name = `cell-${process.pid}-${++cells}`;
+    return (nodeId, leaseMs = sessionMs / 2) => TestNode.start(service().cell(name, sessionMs, leaseMs), nodeId);
+  };
+  const leaderEvents = (node: TestNode): unknown[] =>
+    node.events.flatMap((event) => (event.type === "leader" ? [[event.leader?.epoch, event.isReplaceable]] : []));
+
+  test("R4: one of several nodes replaces the leader, if the service has that, and the cell always has a leader", async () => {
+    const start = starter();
+    await using a = await start("a");
+    await using b = await start("b");
+    await using c = await start("c");
+    await a.win();
+    await waitUntil("a leads", () => c.leader()?.epoch === 1, WAIT_MS);
+    expect(await b.coordinator.compete(0)).toEqual({ outcome: "lost" });
+    expect(await b.coordinator.compete(0, 2)).toEqual({ outcome: "lost" });
+    const outcomes = await Promise.all([b, c].map((node) => node.coordinator.compete(0, 1)));
+    if (!service().replacesLeaders) {
+      expect(outcomes).toEqual([{ outcome: "lost" }, { outcome: "lost" }]);
+      expect(a.coordinator.epochConfirmedAgoMs()).toBeNull();
+      return;
+    }
+    expect(outcomes.map(({ outcome }) => outcome).sort()).toEqual(["lost", "won"]);
+    const winner = outcomes[0]!.outcome === "won" ? b : c;
+    expect(await winner.coordinator.compete(0, 1)).toEqual({ outcome: "won", epoch: 2 });
+    for (const node of [a, b, c]) await waitUntil("the new leader", () => node.leader()?.epoch === 2, WAIT_MS);
+    expect(leaderEvents(c)).toEqual([
+      [undefined, undefined],
+      [1, true],
+      [2, true],
+    ]);
+    expect(c.members()).toEqual(["a", "b", "c"]);
+
+    const { version } = await a.coordinator.readInSync();
+    expect(await a.coordinator.writeInSync(1, inSync(1, "a/1"), version)).toEqual(FENCED);
+    // Neither the old leader's resignation nor the end of its session removes the new record.
+    await a.coordinator.resign(1);
+    await a.coordinator.close();
+    await waitUntil("a is gone", () => c.members().join() === "b,c", WAIT_MS);
+    const { nodeId, bootId } = winner.self;
+    expect((await c.coordinator.observe()).leader).toEqual({ nodeId, bootId, epoch: 2 });
+  });
+
+  test.each([
+    ["made no promise, as in older releases", 0],
+    ["has a session of more than two leases", LONG_SESSION_MS / 2 - 100],
+    ["has a longer lease than the candidate", LONG_SESSION_MS],
+  ])("R17: nobody replaces a leader that %s", async (_, leaseMs) => {
+    const start = starter();
+    await using a = await start("a", leaseMs);
+    await using b = await start("b");
+    await a.win();
+    await waitUntil("a leads", () => b.leader()?.epoch === 1, WAIT_MS);
+    expect(leaderEvents(b).at(-1)).toEqual([1, undefined]);
+    expect(await b.coordinator.compete(0, 1)).toEqual({ outcome: "lost" });
+  });
+
+  test("R17: a leader's epoch is confirmed again and again, but never after it was replaced", async () => {
+    if (!service().replacesLeaders) return;
+    const start = starter(4 * service().sessionMs);
+    await using a = await start("a");
+    await using b = await start("b");
+    const confirmedAtMs = (): number => performance.now() - a.coordinator.epochConfirmedAgoMs()!;
+    expect(a.coordinator.epochConfirmedAgoMs()).toBeNull();
+    await a.win();
+    const wonAtMs = performance.now();
+    await waitUntil("a later check", () => confirmedAtMs() > wonAtMs + 50, WAIT_MS);
+    expect(await b.coordinator.compete(0, 1)).toEqual({ outcome: "won", epoch: 2 });
+    // Only the old leader's own clock is compared with itself: it has run for three periods of checks since then.
+    const leaseMs = 2 * service().sessionMs;
+    await waitUntil("no more checks", () => a.coordinator.epochConfirmedAgoMs()! > leaseMs / 2, WAIT_MS);
+    expect(a.coordinator.remainingMs()).toBeGreaterThan(0);
+  });
+
+  test("R4: a suspicion is in the node's record until it is withdrawn, also in a new session", async () => {
+    if (!service().replacesLeaders) return;
+    await using a = await starter(service().sessionMs)("a");
+    const isStored = (epoch?: number) => async (): Promise<boolean> => {
+      const records = await a.coordinator.readMemberRecords().catch(() => []);
+      return records.length === 1 && records[0]!.suspects === epoch;
+    };
+    a.coordinator.suspect(3);
+    await waitUntil("the suspicion", isStored(3), WAIT_MS);
+    expect((await a.coordinator.observe()).members).toEqual([a.self]);
+    await service().pause();
+    try {
+      await waitUntil("lost", () => a.sessionStates().includes("lost"), WAIT_MS);
+    } finally {
+      await service().resume();
+    }
+    await waitUntil("the suspicion again", isStored(3), WAIT_MS);
+    a.coordinator.suspect(4);
+    a.coordinator.suspect(null);
+    await waitUntil("no suspicion", isStored(), WAIT_MS);
   });
 }
 

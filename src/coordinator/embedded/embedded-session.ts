@@ -111,6 +111,7 @@ export class EmbeddedSession implements CellSession {
       readPauses: () => read((tables) => tables.readPauses()),
       changePauses: (change) => write((tables) => tables.changePauses(change)),
       observe: () => read((tables) => tables.observe()),
+      readMemberRecords: () => read((tables) => tables.observe().members),
     };
   }
 

@@ -6,7 +6,7 @@
  */
 import { formatAddress } from "../../support/address.ts";
 import { VouchError, describeError } from "../../support/errors.ts";
-import type { CoordinatorEvent, LeaderInfo, MemberInfo } from "../coordinator.ts";
+import type { CoordinatorEvent, MemberInfo, MemberRecord } from "../coordinator.ts";
 import type { CellSession } from "../session-coordinator.ts";
 import { SessionNotes } from "../session-notes.ts";
 import type { CellPaths } from "./connect-string.ts";
@@ -14,12 +14,13 @@ import { hasCredentials } from "./connection-port.ts";
 import { RecordProtection } from "./security/protection.ts";
 import { type SessionOptions, ZooKeeperSession } from "./session.ts";
 import type { SessionTicket } from "./session-supervisor.ts";
-import { type QueryResult, ZooKeeperCell } from "./zookeeper-cell.ts";
+import { type LeaderResult, type QueryResult, ZooKeeperCell } from "./zookeeper-cell.ts";
 
 export interface PresenceOptions {
   readonly session: SessionOptions;
   readonly paths: CellPaths;
   readonly self: MemberInfo;
+  readonly leaseMs?: number | undefined;
   readonly onEvent: (event: CoordinatorEvent) => void;
 }
 
@@ -35,7 +36,9 @@ export class ZooKeeperPresence implements CellSession {
   #arrived: ZooKeeperCell | null = null;
   #phase: "away" | "connected" | "suspended" = "away"; // "away" before the first session and after "lost"
   #lostAtMs = 0;
-  #stale = { members: false, leader: false };
+  #suspects: number | null = null;
+  /** `self`: this node's record must be written again. */
+  #stale = { members: false, leader: false, self: false };
   #refreshing: ZooKeeperCell | null = null;
   #retry: ReturnType<typeof setTimeout> | null = null;
   #warnedTimeoutMs = 0;
@@ -77,6 +80,18 @@ export class ZooKeeperPresence implements CellSession {
     return this.#phase === "away" ? null : this.#session.sessionId;
   }
 
+  suspect(epoch: number | null): void {
+    if (epoch === this.#suspects) return;
+    this.#suspects = epoch;
+    // Without a connection, the next arrival writes the record.
+    if (this.#arrival !== null) this.#onWatch(this.#arrival, "self");
+  }
+
+  #ownRecord(): MemberRecord {
+    const { self } = this.#options;
+    return this.#suspects === null ? self : { ...self, suspects: this.#suspects };
+  }
+
   async close(): Promise<void> {
     this.#notes.close();
     this.#arrival = null;
@@ -111,7 +126,7 @@ export class ZooKeeperPresence implements CellSession {
   }
 
   #startArrival(session: string): void {
-    const arrival = new ZooKeeperCell(this.#session, session, this.#options.paths);
+    const arrival = new ZooKeeperCell(this.#session, session, this.#options.paths, this.#options.leaseMs);
     this.#arrival = arrival;
     void this.#arrive(arrival).catch((error: unknown) => this.#onFailure(arrival, error));
   }
@@ -127,7 +142,7 @@ export class ZooKeeperPresence implements CellSession {
     const uuid = await arrival.prepare();
     if (arrival !== this.#arrival) return;
     this.#takeUuid(uuid);
-    const outcome = await arrival.register(this.#options.self);
+    const outcome = await arrival.register(this.#ownRecord());
     if (arrival !== this.#arrival) return;
     if (outcome === "taken") {
       this.#notes.idIsTaken(this.#session.nowMs());
@@ -146,7 +161,11 @@ export class ZooKeeperPresence implements CellSession {
     this.#notes.started.resolve();
     this.#arrived = arrival;
     // Members or leader may have changed while they were read.
-    if (this.#stale.members || this.#stale.leader) void this.#refresh(arrival);
+    if (this.#isStale()) void this.#refresh(arrival);
+  }
+
+  #isStale(): boolean {
+    return this.#stale.members || this.#stale.leader || this.#stale.self;
   }
 
   async #protect(arrival: ZooKeeperCell, members: readonly MemberInfo[]): Promise<void> {
@@ -201,7 +220,7 @@ export class ZooKeeperPresence implements CellSession {
     }, this.#session.timeoutMs / 6);
   }
 
-  #onWatch(arrival: ZooKeeperCell, what: "members" | "leader"): void {
+  #onWatch(arrival: ZooKeeperCell, what: "members" | "leader" | "self"): void {
     if (arrival !== this.#arrival) return;
     this.#stale[what] = true;
     if (this.#arrived === arrival && this.#refreshing !== arrival) void this.#refresh(arrival);
@@ -210,7 +229,7 @@ export class ZooKeeperPresence implements CellSession {
   async #refresh(arrival: ZooKeeperCell): Promise<void> {
     this.#refreshing = arrival;
     try {
-      while (arrival === this.#arrival && (this.#stale.members || this.#stale.leader)) {
+      while (arrival === this.#arrival && this.#isStale()) {
         await this.#refreshOnce(arrival);
       }
     } catch (error) {
@@ -221,8 +240,8 @@ export class ZooKeeperPresence implements CellSession {
   }
 
   async #refreshOnce(arrival: ZooKeeperCell): Promise<void> {
-    const { members, leader } = this.#stale;
-    this.#stale = { members: false, leader: false };
+    const { members, leader, self } = this.#stale;
+    this.#stale = { members: false, leader: false, self: false };
     if (members) {
       const result = await arrival.readMembers(() => this.#onWatch(arrival, "members"));
       if (arrival !== this.#arrival) return;
@@ -236,6 +255,7 @@ export class ZooKeeperPresence implements CellSession {
       const result = await arrival.readLeader(() => this.#onWatch(arrival, "leader"));
       if (arrival === this.#arrival) this.#reportLeader(result);
     }
+    if (self && arrival === this.#arrival) await arrival.register(this.#ownRecord());
   }
 
   #reportMembers(result: QueryResult<readonly MemberInfo[]>): void {
@@ -243,10 +263,14 @@ export class ZooKeeperPresence implements CellSession {
     this.#notes.emitIfChanged({ type: "members", members: result.value });
   }
 
-  #reportLeader(result: QueryResult<LeaderInfo | null>): void {
+  #reportLeader(result: LeaderResult): void {
     for (const warning of result.unreadable) this.warn(warning);
     this.#highestEpoch = Math.max(this.#highestEpoch, result.value?.epoch ?? 0);
-    this.#notes.emitIfChanged({ type: "leader", leader: result.value });
+    this.#notes.emitIfChanged({
+      type: "leader",
+      leader: result.value,
+      ...(result.isReplaceable && { isReplaceable: true }),
+    });
   }
 
   warn(message: string): void {

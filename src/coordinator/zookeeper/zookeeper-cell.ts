@@ -7,7 +7,9 @@ import type {
   CellView,
   InSyncRecord,
   LeaderInfo,
+  LeaderRecord,
   MemberInfo,
+  MemberRecord,
   PausesRecord,
   TopicList,
   TopicRecord,
@@ -45,7 +47,14 @@ export interface QueryResult<T> {
   readonly unreadable: readonly string[];
 }
 
+export interface LeaderResult extends QueryResult<LeaderInfo | null> {
+  /** Whether this node may replace that leader. */
+  readonly isReplaceable: boolean;
+}
+
 const TRIES_MAX = 5;
+/** Who chooses a longer session wants a leader that outlasts long stalls. Such a leader is not replaceable. */
+const SESSION_LEASES_MAX = 2;
 /** All nodes confirm a change at the same moment, and only one write of each round succeeds. */
 const PAUSES_TRIES_MAX = 32;
 
@@ -62,9 +71,12 @@ export class ZooKeeperCell implements Cell {
   readonly paths: CellPaths;
   readonly ask: Ask;
   readonly #sessions: ZooKeeperSession;
+  readonly #leaseMs: number;
 
-  constructor(sessions: ZooKeeperSession, session: string, paths: CellPaths) {
+  /** `leaseMs`: 0 if this node neither replaces a leader nor can be replaced. */
+  constructor(sessions: ZooKeeperSession, session: string, paths: CellPaths, leaseMs: number = 0) {
     this.#sessions = sessions;
+    this.#leaseMs = leaseMs;
     this.session = session;
     this.paths = paths;
     this.ask = (send) => sessions.request(session, send);
@@ -138,7 +150,7 @@ export class ZooKeeperCell implements Cell {
    * Creates or updates this node's record. The write also brings the connected server up to date with all earlier
    * writes. Returns "taken" while another session owns the record.
    */
-  async register(self: MemberInfo): Promise<"registered" | "taken"> {
+  async register(self: MemberRecord): Promise<"registered" | "taken"> {
     const path = this.paths.member(self.nodeId);
     const text = encodeRecord(self);
     for (let attempt = 0; attempt < TRIES_MAX; attempt++) {
@@ -155,34 +167,52 @@ export class ZooKeeperCell implements Cell {
     throw new VouchError("unavailable", `ZooKeeper node ${path} changes too often to be registered`);
   }
 
-  async elect({ nodeId, bootId }: MemberInfo, highestKnownEpoch: number): Promise<Leadership | null> {
+  async elect(
+    { nodeId, bootId }: MemberInfo,
+    highestKnownEpoch: number,
+    replaces?: number,
+  ): Promise<Leadership | null> {
     const { paths } = this;
     for (let attempt = 0; attempt < TRIES_MAX; attempt++) {
       const leader = await this.#read(paths.leader);
       const node = await this.readGuarded(paths.epoch);
       const recorded = decodedNode(paths.epoch, node.text, decodeEpoch);
-      if (leader !== null) {
-        // Compare sessions, not names: an earlier run of this node may have written the same name (CURATOR-696).
-        if (leader.owner !== this.session) return null;
-        const { epoch } = decodedNode(paths.leader, leader.text, decodeLeader);
-        if (epoch === recorded) return this.#leadership(epoch, node.version);
+      // Compare sessions, not names: an earlier run of this node may have written the same name (CURATOR-696).
+      if (leader?.owner === this.session) {
+        const own = decodedNode(paths.leader, leader.text, decodeLeader);
+        if (own.epoch === recorded) return this.#leadership(own, node.version);
         continue; // the leader changed between the two reads
       }
+      if (leader !== null) {
+        const other = decodeLeader(leader.text);
+        if (other?.epoch !== recorded || recorded !== replaces || !this.#mayReplace(other)) return null;
+      }
       const epoch = Math.max(recorded, highestKnownEpoch) + 1;
+      const leaseMs = this.#leaseMs;
+      const isReplaceable = this.#sessions.timeoutMs <= SESSION_LEASES_MAX * leaseMs;
+      const record: LeaderRecord = { nodeId, bootId, epoch, ...(isReplaceable && { replaceable: { leaseMs } }) };
+      // Every election changes the epoch's version. So this removes no other record than the one that was read.
+      const removal: Operation[] = leader === null ? [] : [{ type: "remove", path: paths.leader, version: "any" }];
       const reply = await this.ask((connection) =>
         connection.multi([
-          { type: "create-ephemeral", path: paths.leader, text: encodeRecord({ nodeId, bootId, epoch }) },
+          ...removal,
+          { type: "create-ephemeral", path: paths.leader, text: encodeRecord(record) },
           { type: "set", path: paths.epoch, text: String(epoch), version: node.version },
         ]),
       );
-      const versions = unless(reply, "elect a leader", "node-exists", "bad-version");
-      if (versions !== null) return this.#leadership(epoch, node.version + 1);
+      const versions = unless(reply, "elect a leader", "no-node", "node-exists", "bad-version");
+      if (versions !== null) return this.#leadership(record, node.version + 1);
     }
     throw new VouchError("unavailable", "the leader node changes too often");
   }
 
+  /** This node's quarantine covers only leases that are no longer than its own (R12). */
+  #mayReplace({ replaceable }: LeaderRecord): boolean {
+    return replaceable !== undefined && replaceable.leaseMs <= this.#leaseMs;
+  }
+
   /** The leader's writes succeed only while the epoch record has the version `guard` (R3). */
-  #leadership(epoch: number, guard: number): Leadership {
+  #leadership({ epoch, replaceable }: LeaderRecord, guard: number): Leadership {
     const { session, paths } = this;
     const isNewest: Operation = { type: "check", path: paths.epoch, version: guard };
     const write = async (path: string, text: string, version: number | "any"): Promise<WriteOutcome> => {
@@ -195,6 +225,14 @@ export class ZooKeeperCell implements Cell {
     return {
       session,
       epoch,
+      guard: replaceable && {
+        leaseMs: replaceable.leaseMs,
+        nowMs: () => this.#sessions.nowMs(),
+        isNewest: async () => {
+          const reply = await this.ask((connection) => connection.multi([isNewest]));
+          return unless(reply, "check the epoch", "no-node", "bad-version") !== null;
+        },
+      },
       writeInSync: (record, version) => write(paths.inSync, encodeInSync(record), version),
       writeWatermarks: (record) => writeWatermarks(this, record, (path, text) => write(path, text, "any")),
       resign: async () => {
@@ -290,13 +328,22 @@ export class ZooKeeperCell implements Cell {
   }
 
   async readMembers(watcher?: () => void): Promise<QueryResult<readonly MemberInfo[]>> {
+    const { value, unreadable } = await this.#readMembers(watcher);
+    return { value: value.map(({ suspects: _suspects, ...member }) => member), unreadable };
+  }
+
+  async readMemberRecords(): Promise<readonly MemberRecord[]> {
+    return (await this.#readMembers()).value;
+  }
+
+  async #readMembers(watcher?: () => void): Promise<QueryResult<readonly MemberRecord[]>> {
     const { members } = this.paths;
     const reply = await this.ask((connection) => connection.getChildren(members, watcher));
     const names = unless(reply, "list the members", "no-node") ?? [];
     const paths = names.toSorted().map((name) => `${members}/${name}`);
     const nodes = await Promise.all(paths.map((path) => this.#read(path)));
     const unreadable: string[] = [];
-    const value: MemberInfo[] = [];
+    const value: MemberRecord[] = [];
     for (const [index, node] of nodes.entries()) {
       if (node === null) continue;
       const member = decodeMember(node.text);
@@ -307,17 +354,18 @@ export class ZooKeeperCell implements Cell {
     return { value, unreadable };
   }
 
-  async readLeader(watcher?: () => void): Promise<QueryResult<LeaderInfo | null>> {
+  async readLeader(watcher?: () => void): Promise<LeaderResult> {
     const path = this.paths.leader;
     if (watcher !== undefined) {
       const there = valueOf(await this.ask((connection) => connection.exists(path, watcher)), "look for the leader");
-      if (!there) return { value: null, unreadable: [] };
+      if (!there) return { value: null, isReplaceable: false, unreadable: [] };
     }
     const node = await this.#read(path);
-    const value = node === null ? null : decodeLeader(node.text);
+    const record = node === null ? null : decodeLeader(node.text);
     return {
-      value,
-      unreadable: node !== null && value === null ? [whyUnreadable(path, node.text, "is not a leader's record")] : [],
+      value: record && { nodeId: record.nodeId, bootId: record.bootId, epoch: record.epoch },
+      isReplaceable: record !== null && this.#mayReplace(record),
+      unreadable: node !== null && record === null ? [whyUnreadable(path, node.text, "is not a leader's record")] : [],
     };
   }
 }

@@ -18,6 +18,8 @@ export interface ZooKeeperCoordinatorOptions {
   readonly root: string;
   readonly cell: string;
   readonly sessionMs: number;
+  /** Promises that this node leads no longer than this after `epochConfirmedAgoMs` (R17). Only then is it replaceable. */
+  readonly leaseMs?: number | undefined;
   /** E.g. `{ scheme: "digest", credentials: "user:password" }`. Only this user can then access the cell's records. */
   readonly auth?: { readonly scheme: string; readonly credentials: string };
   readonly tls?: TlsFiles | undefined;
@@ -31,7 +33,7 @@ export function openZooKeeperCoordinator(options: ZooKeeperCoordinatorOptions): 
   const failed: SessionListener["failed"] = (server, attempt, reason) => warn(failureText(server, attempt, reason));
   return new SessionCoordinator({
     sessionMs: options.sessionMs,
-    join: (self, onEvent) => new ZooKeeperPresence({ session, paths, self, onEvent }),
+    join: (self, onEvent) => new ZooKeeperPresence({ session, paths, self, onEvent, leaseMs: options.leaseMs }),
     observe: () => withSession(session, failed, (opened, id) => new ZooKeeperCell(opened, id, paths).observe()),
     visit(use) {
       // Z12: in an open cell, a new record must stay open for nodes without credentials.

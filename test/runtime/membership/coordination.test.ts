@@ -32,6 +32,7 @@ class FakeCoordinator implements Coordinator {
   async close(): Promise<void> {}
   clusterUuid = () => "c";
   remainingMs = () => this.remaining;
+  epochConfirmedAgoMs = (): number | null => null;
 
   #answer<T>(call: string, value: T): Promise<T> {
     this.calls.push(call);

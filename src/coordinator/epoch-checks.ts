@@ -1,0 +1,49 @@
+/**
+ * A replaceable leader can lose its record while its session lives on, so the session proves nothing about its
+ * leadership. It asks again and again whether its epoch is still the newest (R17).
+ *
+ * A check that succeeds was sent before any later election. So the time of sending counts, not that of the response.
+ */
+export interface EpochGuard {
+  readonly leaseMs: number;
+  nowMs(): number;
+  /** The answer has passed the quorum. @throws VouchError if there is none */
+  isNewest(): Promise<boolean>;
+}
+
+const CHECKS_PER_LEASE = 6;
+
+export class EpochChecks {
+  readonly #guard: EpochGuard;
+  #confirmedAtMs = Number.NEGATIVE_INFINITY;
+  #timer: ReturnType<typeof setTimeout> | undefined;
+
+  constructor(guard: EpochGuard) {
+    this.#guard = guard;
+  }
+
+  get confirmedAgoMs(): number {
+    return this.#guard.nowMs() - this.#confirmedAtMs;
+  }
+
+  async check(): Promise<boolean> {
+    const sentAtMs = this.#guard.nowMs();
+    const isNewest = await this.#guard.isNewest();
+    if (isNewest) this.#confirmedAtMs = Math.max(this.#confirmedAtMs, sentAtMs);
+    else this.stop();
+    return isNewest;
+  }
+
+  /** Does not wait for responses, so a slow one delays no later check. */
+  repeat(check: () => void): void {
+    this.#timer = setTimeout(() => {
+      this.repeat(check);
+      check();
+    }, this.#guard.leaseMs / CHECKS_PER_LEASE);
+  }
+
+  /** `confirmedAgoMs` goes on growing. */
+  stop(): void {
+    clearTimeout(this.#timer);
+  }
+}
