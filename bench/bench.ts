@@ -8,6 +8,7 @@ const benchmarks = {
   compare: "a cell of 3 beside plain kafkajs, kafkajs with a Redis lock, and BullMQ",
   duplicates: "how fast a node drops tasks that are sent again, and how much they slow down new tasks",
   failed: "how long `vouch failed` takes with 100,000 open tasks on real Kafka, and the memory of its index",
+  failover: "how long tasks wait when a node is killed, freezes, stops or joins, on real servers",
   history: "how many bytes `history` and `task` read of a long journal",
   ids: "how much memory and time the remembered task ids need at a start",
   idle: "what an idle cell costs",

@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Ledger } from "../../bench/failover/ledger.ts";
 import { assertEachRanOnce, Meter } from "../../bench/harness/meter.ts";
 import { chosen, wholeNumber } from "../../bench/options.ts";
 import { median, percentile, spreadText } from "../../bench/report.ts";
@@ -24,6 +25,7 @@ test("a wrong option says what was expected and what came", () => {
 test.each([
   [["compare", "--help"], 0, "\n    --quick  "],
   [["scale", "-h"], 0, "\n    --memory  "],
+  [["failover", "--only", "kill"], 2, "--only: expected some of kill-member, kill-leader, "],
   [["compare", "--json", "docs"], 2, '--json: expected a file, got the folder "docs"'],
   [["compare", "--svg=docs"], 2, '--svg: expected a file, got the folder "docs"'],
   [["compare", "--tasks", "1"], 2, '--tasks: expected a whole number above 1, got "1"'],
@@ -56,6 +58,20 @@ test("a sample fails if a task has not run, or has run twice", () => {
     second!.record(8, 1, 2);
     expect(() => assertEachRanOnce(watched, 9)).toThrow("expected 9 runs, one of each task, got 10");
     assertEachRanOnce(watched.slice(0, 1), 8);
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+});
+
+test("the ledger counts the tasks without an effect, and those with two", () => {
+  const folder = mkdtempSync(join(tmpdir(), "vouch-ledger-"));
+  try {
+    const file = join(folder, "ledger");
+    const [watched, first, second] = [Ledger.create(file), new Ledger(file), new Ledger(file)];
+    for (const task of [0, 1, 3]) first.addEffect(task);
+    second.addEffect(3);
+    expect([second.check(1), second.check(2)]).toEqual(["executed", "not-executed"]);
+    expect(watched.count(0, 5)).toEqual({ tasks: 5, lost: 2, twice: 1 });
   } finally {
     rmSync(folder, { recursive: true });
   }

@@ -101,7 +101,7 @@ export async function runContainer(
   return { code: await container.exited, output: container.output() };
 }
 
-async function processOne(child: ChildProcess): Promise<number> {
+export async function processOne(child: ChildProcess): Promise<number> {
   for (let waitedMs = 0; waitedMs < PID_WAIT_MS && child.alive(); waitedMs += POLL_MS) {
     let pid: number | null = child.pid;
     while (pid !== null && !isProcessOne(pid)) pid = childOf(pid);
@@ -112,7 +112,7 @@ async function processOne(child: ChildProcess): Promise<number> {
 }
 
 /** The last number in "NSpid", as in "4711 1", is the pid inside the container. */
-function isProcessOne(pid: number): boolean {
+export function isProcessOne(pid: number): boolean {
   return /^\d+\s+1$/.test(statusOf(pid, "NSpid"));
 }
 

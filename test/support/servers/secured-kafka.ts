@@ -142,7 +142,7 @@ function properties(folder: string, users: readonly string[]): Record<string, st
 }
 
 /** The broker applies a change a moment after the controller has answered. */
-async function allow(kafka: KafkaServer, user: string, rights: readonly Right[]): Promise<() => Promise<void>> {
+export async function allow(kafka: KafkaServer, user: string, rights: readonly Right[]): Promise<() => Promise<void>> {
   const acl = rights.map(([operation, type, resourceName]): AclEntry => ({
     resourceType: AclResourceTypes[type],
     resourceName,

@@ -1,0 +1,68 @@
+/** Kafka and ZooKeeper for the failover benchmark: one of each, or three of each with ACLs. */
+import { openKafkaTaskLog } from "../../src/task-log/kafka/index.ts";
+import type { TaskLog } from "../../src/task-log/task-log.ts";
+import { NEVER_KILLED } from "../../test/support/cluster-servers.ts";
+import { adminOf, createTopics } from "../../test/support/foreign-client.ts";
+import { AUTHORIZER } from "../../test/support/rights.ts";
+import { type KafkaServer, startKafka, startKafkaCluster } from "../../test/support/servers/kafka.ts";
+import { allow, rightsOfNode } from "../../test/support/servers/secured-kafka.ts";
+import { startEnsemble } from "../../test/support/servers/zookeeper.ts";
+import { say } from "../report.ts";
+import "../harness/calm-kafkajs.ts";
+
+/** ZooKeeper's usual tickTime. A session ends up to one tick late. */
+const TICK_MS = 2_000;
+const [USER, PASSWORD] = ["node", "bench"];
+
+export interface Servers extends AsyncDisposable {
+  /** For the benchmark itself, which may do everything. */
+  readonly log: TaskLog;
+  /** The variables with which a node reaches the servers. */
+  readonly environment: Readonly<Record<string, string>>;
+  /** Creates the topic. With ACLs, the nodes get the documented ones for it, and for the group of the same name. */
+  prepare(name: string, partitions: number): Promise<void>;
+}
+
+export async function openServers(isCluster: boolean): Promise<Servers> {
+  await using stack = new AsyncDisposableStack();
+  const [brokers, ensemble] = await Promise.all([
+    startBrokers(isCluster, stack),
+    startEnsemble(isCluster ? 3 : 1, { tickMs: TICK_MS }).then((started) => stack.use(started)),
+  ]);
+  const kafka = brokers[0]!;
+  const client = { brokers: brokers.map((broker) => broker.brokers), clientId: "bench", onWarning: say };
+  const log = stack.adopt(openKafkaTaskLog(client), (opened) => opened.close());
+  const credentials = {
+    KAFKA_SASL_MECHANISM: "plain",
+    KAFKA_SASL_USERNAME: USER,
+    KAFKA_SASL_PASSWORD: PASSWORD,
+    ZOOKEEPER_AUTH: `${USER}:${PASSWORD}`,
+  };
+  const opened = stack.move();
+  return {
+    log,
+    environment: {
+      KAFKA_BROKERS: brokers.map((broker) => (isCluster ? broker.saslBrokers : broker.brokers)).join(),
+      ZOOKEEPER_CONNECT: ensemble.servers.map(({ address }) => address).join(),
+      ...(isCluster && credentials),
+    },
+    async prepare(name, partitions) {
+      await using admin = await adminOf({ kafka });
+      await createTopics(admin, [{ topic: name, numPartitions: partitions }]);
+      if (isCluster) await allow(kafka, USER, rightsOfNode(name, name));
+    },
+    [Symbol.asyncDispose]: () => opened.disposeAsync(),
+  };
+}
+
+async function startBrokers(isCluster: boolean, stack: AsyncDisposableStack): Promise<readonly KafkaServer[]> {
+  if (!isCluster) return [stack.use(await startKafka(NEVER_KILLED))];
+  const properties = {
+    ...NEVER_KILLED.properties,
+    ...AUTHORIZER,
+    "allow.everyone.if.no.acl.found": "false",
+    "super.users": "User:ANONYMOUS",
+  };
+  return stack.use(await startKafkaCluster({ brokers: 3, heapMb: 512, users: { [USER]: PASSWORD }, properties }))
+    .servers;
+}
