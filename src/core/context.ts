@@ -26,6 +26,18 @@ import {
 } from "./counters.ts";
 import { Histogram, VERDICT_BOUNDS_MS } from "./histogram.ts";
 
+/** A node has acted against another one without a proof of its death. */
+export interface Suspicion {
+  readonly nodeId: string;
+  /** Follows "because". */
+  readonly reason: string;
+  /** What this node has done, in the past tense. */
+  readonly action: string;
+  readonly at: number;
+}
+
+const SUSPICIONS_MAX = 8;
+
 export class Context {
   readonly settings: CoreSettings;
   /** Another node can add a topic or change an entry. */
@@ -43,7 +55,10 @@ export class Context {
   effects: CoreEffect[] = [];
   /** The time of the current event, in milliseconds of the monotonic clock. */
   now: number;
+  /** The newest ones, the oldest first. */
+  readonly suspicions: Suspicion[] = [];
   #cellAheadMs = 0;
+  #stallEndedAt = -Infinity;
 
   constructor(settings: CoreSettings, random: () => number, now: number) {
     this.settings = settings;
@@ -69,6 +84,25 @@ export class Context {
 
   begin(now: number): void {
     this.now = now;
+  }
+
+  loopStalled(ms: number): void {
+    if (ms >= this.settings.heartbeatMs) this.#stallEndedAt = this.now;
+  }
+
+  /**
+   * Add this to each limit on the silence of another node. After its own event loop has stood still, a node has not yet
+   * read what the others sent meanwhile, so it is patient for one heartbeat. The patience is finite: a node that stalls
+   * all the time must still notice a dead peer.
+   */
+  get patienceMs(): number {
+    const { heartbeatMs, inSyncEvictionMs } = this.settings;
+    return this.now < this.#stallEndedAt + heartbeatMs ? inSyncEvictionMs : 0;
+  }
+
+  suspected(suspicion: Omit<Suspicion, "at">): void {
+    if (this.suspicions.push({ ...suspicion, at: this.now }) > SUSPICIONS_MAX) this.suspicions.shift();
+    this.log("warn", suspicionText(suspicion));
   }
 
   /** The cell's time, in milliseconds since 1970. It can jump, so it serves only for times that are stored. */
@@ -138,4 +172,8 @@ export class Context {
       "/",
     );
   }
+}
+
+export function suspicionText({ nodeId, reason, action }: Omit<Suspicion, "at">): string {
+  return `suspected ${nodeId}, because ${reason}: ${action}`;
 }

@@ -64,7 +64,7 @@ export class Election {
       this.#competeAt = Math.max(now, this.#competeNotBefore);
   }
 
-  /** R4: a node without the state of the last in-sync set waits one lease longer before it competes. */
+  /** R4: a member of the last in-sync set that has its state competes at once. Other nodes wait one lease. */
   lastSetRead(inSync: InSyncState | null, hasState: boolean, draining: boolean): void {
     if (this.#leader !== null) return;
     if (inSync === null) {
@@ -75,7 +75,8 @@ export class Election {
     const informed = inSync.incarnations.includes(this.#ctx.incarnation) && hasState;
     const unequal = inSync.incarnations.length > 0 && !informed ? leaseMs : 0;
     const waitMs = Math.max(unequal, draining ? 2 * heartbeatMs : 0);
-    this.#competeAt = Math.max(this.#competeNotBefore, this.#ctx.now + waitMs + electionBackoffMs * this.#ctx.random());
+    const jitterMs = informed && !draining ? 0 : electionBackoffMs * this.#ctx.random();
+    this.#competeAt = Math.max(this.#competeNotBefore, this.#ctx.now + waitMs + jitterMs);
   }
 
   turn(epoch: number): void {

@@ -40,6 +40,7 @@ export class NodeCore {
   #epochGiven = 0;
   readonly #connections = new Map<number, Incarnation>();
   #members: readonly Incarnation[] = [];
+  #allKnowRegroup = false;
   #coordinatorDeadline = 0;
   #drainBegan = Infinity;
   /** While the node drains: since when no handler runs that it must wait for. */
@@ -67,7 +68,7 @@ export class NodeCore {
 
   /** An idle node needs few ticks. */
   get isIdle(): boolean {
-    return this.member.isIdle && this.leader?.state.limits.isWaiting !== true;
+    return this.member.isIdle && this.leader?.isWaiting !== true;
   }
 
   /** With `more`, timers and reports wait for the next event. So another event must follow at once. */
@@ -114,6 +115,7 @@ export class NodeCore {
         return;
       case "members":
         this.#members = event.members;
+        this.#allKnowRegroup = event.allKnowRegroup === true;
         this.member.commits.allowHeadroom(event.allKnowHeadroom === true);
         this.leader?.coordinator(event);
         return;
@@ -147,6 +149,7 @@ export class NodeCore {
         this.leader?.journal(event);
         return;
       case "in-sync-written":
+      case "member-removed":
       case "watermarks-written":
         this.leader?.coordinator(event);
         return;
@@ -285,7 +288,7 @@ export class NodeCore {
       deaths: this.#deaths,
     };
     this.leader = new Leader(this.ctx, this.replica, won, send);
-    this.leader.coordinator({ type: "members", members: this.#members });
+    this.leader.coordinator({ type: "members", members: this.#members, allKnowRegroup: this.#allKnowRegroup });
     this.member.attach(false, false);
   }
 
@@ -329,7 +332,7 @@ export class NodeCore {
   }
 
   #takeTurns(): void {
-    if (this.#isMembersTurn) this.member.turn(this.#isRoutine);
+    if (this.#isMembersTurn) this.member.turn(this.#isRoutine, this.leader?.isCutOff === true);
     this.#isMembersTurn = false;
     this.leader?.turn(this.#isRoutine);
   }
@@ -365,7 +368,7 @@ export class NodeCore {
     if (knowsPeers && this.leader?.state.active === true && hasSuccessor(this.leader.state)) this.#resign("draining");
     const { leader, member } = this;
     const alone = this.#members.every((other) => other === this.incarnation);
-    member.state.group.setOthersMayWork(!alone && leader?.state.active !== true); // a leader with a successor has resigned
+    member.state.group.setOthersMayWork(!alone && (leader?.state.active !== true || hasSuccessor(leader.state)));
     const wroteLastWatermarks = leader?.record.last === "done" && leader.state.peers.size === 1;
     const stop = mayStop({
       waitedMs,

@@ -13,6 +13,7 @@ import {
   topicIndexOf,
 } from "../core/protocol/identity.ts";
 import { type AskedNodes, type AskOptions, askUrlFor, type NodeReply } from "./ask.ts";
+import { suspicionText } from "../core/context.ts";
 import type { DropReason } from "../core/counters.ts";
 import { DROP_REASONS, droppedTasks } from "./drop-text.ts";
 import { columns, countText, rangesText, table, wrap } from "./layout.ts";
@@ -157,6 +158,8 @@ function memberNotes({ nodeId, url, status, error }: MemberAnswer): string[] {
   if (checksWaiting > 0) {
     notes.push(`${nodeId}: ${checksWaiting} tasks in doubt wait for their check; ${checksRunning} checks run`);
   }
+  for (const suspicion of status.core.suspicions ?? [])
+    notes.push(`${nodeId}: ${ageText(suspicion.agoMs)} ago, it ${suspicionText(suspicion)}`);
   if (status.core.waitingFor !== "") notes.push(`${nodeId}: ${status.core.waitingFor}`);
   else if (!groupJoined && groupTrouble !== "") notes.push(`${nodeId}: not in the consumer group: ${groupTrouble}`);
   return notes;

@@ -51,6 +51,15 @@ export interface LeaderStatus {
   readonly lacksRows: boolean; // true while the journal lacks rows that a commit names (J10)
 }
 
+export interface SuspicionStatus {
+  readonly nodeId: string;
+  readonly reason: string;
+  readonly action: string;
+  readonly agoMs: number;
+}
+
+const SUSPICION_SHOWN_MS = 600_000;
+
 export interface CoreStatus {
   readonly incarnation: Incarnation;
   readonly role: Role;
@@ -77,6 +86,8 @@ export interface CoreStatus {
   readonly topicWaits?: readonly TopicWait[];
   /** True while commits of this node wait for a record that the journal lost (J10). Nodes of older releases lack this field. */
   readonly lacksRows?: boolean;
+  /** Whom this node has suspected in the last ten minutes, the oldest first. Nodes of older releases lack this field. */
+  readonly suspicions?: readonly SuspicionStatus[];
   readonly leaderStatus: LeaderStatus | null;
   readonly counters: Readonly<CoreCounters>;
   readonly doubtsSettled: Readonly<DoubtsSettled>;
@@ -137,6 +148,9 @@ export function coreStatus(node: NodeCore, now: number): CoreStatus {
     partitions,
     topicWaits: topicWaits(state, now),
     lacksRows: state.rows.lost.size > 0,
+    suspicions: ctx.suspicions
+      .map(({ at, ...suspicion }) => ({ ...suspicion, agoMs: now - at }))
+      .filter(({ agoMs }) => agoMs < SUSPICION_SHOWN_MS),
     leaderStatus: node.leader === null ? null : leaderStatus(node.leader),
     counters: ctx.totals,
     doubtsSettled: ctx.settled,

@@ -11,7 +11,7 @@ import { TlsFiles } from "../support/files/tls-files.ts";
 import { openEmbeddedTaskLog } from "../task-log/embedded/embedded-task-log.ts";
 import { kafkaAccess } from "../task-log/kafka/access/kafka-access.ts";
 import { openKafkaTaskLog } from "../task-log/kafka/index.ts";
-import type { TaskLog } from "../task-log/task-log.ts";
+import { clientIdOf, type TaskLog } from "../task-log/task-log.ts";
 
 type LogOption = "dataDir" | keyof KafkaConfig;
 type CoordinatorOption = "dataDir" | "cell" | "sessionMs" | Extract<keyof NodeConfig, `zookeeper${string}`>;
@@ -29,7 +29,7 @@ export function warnOfUnusedDataDir(dataDir: string, servers: string, onWarning:
 /** @throws ConfigurationError if a file with a certificate or a secret is not valid */
 export function openTaskLog(
   config: Pick<NodeConfig, LogOption> & { readonly taskTopics?: readonly string[] },
-  clientId: string,
+  nodeId: string,
   onWarning: Warn,
   files?: FileWatch,
 ): TaskLog {
@@ -41,7 +41,7 @@ export function openTaskLog(
     "--kafka",
     files ?? { listener: (trouble) => trouble !== null && onWarning(trouble) },
   );
-  return openKafkaTaskLog({ ...access, brokers: config.kafkaBrokers, clientId: `vouch-${clientId}`, onWarning });
+  return openKafkaTaskLog({ ...access, brokers: config.kafkaBrokers, clientId: clientIdOf(nodeId), onWarning });
 }
 
 export function openCoordinator(

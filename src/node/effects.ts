@@ -3,7 +3,10 @@ import type { Coordination } from "../runtime/membership/coordination.ts";
 import type { Peers } from "../runtime/membership/peers.ts";
 import type { Work } from "./work.ts";
 
-export interface Shell extends Pick<Work, "consumption" | "firstRecords" | "journal" | "later" | "marks" | "runner"> {
+export interface Shell extends Pick<
+  Work,
+  "consumption" | "firstRecords" | "journal" | "later" | "marks" | "removeMember" | "runner"
+> {
   readonly peers: Peers;
   readonly coordination: Coordination;
   readonly onNote: (
@@ -35,6 +38,10 @@ export function carryOut(effect: CoreEffect, shell: Shell): void {
       return consumption.join();
     case "leave-group":
       return consumption.leave();
+    case "expect-rebalance":
+      return consumption.expectRebalance();
+    case "remove-member":
+      return shell.removeMember(effect);
     case "revoke-done":
       return consumption.revokeDone();
     case "positions":
@@ -57,6 +64,8 @@ export function carryOut(effect: CoreEffect, shell: Shell): void {
       return consumption.release(effect);
     case "write-rows":
       return void journal.write(effect);
+    case "rows-awaited":
+      return journal.pace.hurry();
     case "journal-lacks":
       return journal.noteLacking(effect);
     case "find-journal-end":

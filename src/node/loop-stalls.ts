@@ -1,5 +1,8 @@
 import type { CoreEvent } from "../core/protocol/events.ts";
-import { STALL_MS } from "../core/member/scheduler/slow-start.ts";
+import { IDLE_TICK_MS } from "./driver.ts";
+
+/** A shorter gap between two events can be an idle node's. */
+const STALL_MS_MIN = 3 * IDLE_TICK_MS;
 
 /**
  * Returns a sense for the driver, which tells the core that the event loop has stood still. A timer would tell it only
@@ -10,6 +13,6 @@ export function senseLoopStalls(): (now: number) => CoreEvent | null {
   return (now) => {
     const ms = now - sensedAt;
     sensedAt = now;
-    return ms >= STALL_MS ? { type: "loop-stalled", ms } : null;
+    return ms >= STALL_MS_MIN ? { type: "loop-stalled", ms } : null;
   };
 }

@@ -24,6 +24,8 @@ import type { PartitionNames } from "../runtime/topics/partition-names.ts";
 import { retry } from "../support/retry.ts";
 import type { TopicIdentity } from "../runtime/topics/topic-identity.ts";
 import { refuseOthersGroup } from "../runtime/topics/group-owner.ts";
+import type { EffectOf } from "../core/protocol/effects.ts";
+import { removeMember } from "../runtime/consumer/remove-member.ts";
 import { TaskNotes } from "../execution/task-notes.ts";
 import type { AdminParts } from "../admin/started-node.ts";
 
@@ -44,6 +46,7 @@ export interface Work extends Pick<AdminParts, "consumption" | "journal" | "late
   readonly letters: LetterWatch;
   readonly marks: DeliveryMarks;
   readonly notes: TaskNotes;
+  readonly removeMember: (effect: EffectOf<"remove-member">) => void;
 }
 
 export interface Prepared {
@@ -171,5 +174,6 @@ export function createWork(
     runner.abortAll("the node stops");
     await runner.close();
   });
-  return { consumption, firstRecords, journal, later, copies, letters, marks, runner, notes };
+  const remove: Work["removeMember"] = (effect) => void removeMember(effect, { taskLog, groupId: group, post, log });
+  return { consumption, firstRecords, journal, later, copies, letters, marks, runner, notes, removeMember: remove };
 }

@@ -132,6 +132,8 @@ export type PartitionProblem = "out-of-range" | "truncated" | "replaced" | "miss
 
 /** `onRevoke` and `onAssign` must each end within a third of the group's session time-out. */
 export interface ConsumerHandlers {
+  /** The group has dropped this member. The consumer joins again as a new one, unless `stop` is called in this turn. */
+  onMembershipLost?(): void;
   /** Called before each join. Commits made during this call still count for the old group generation. */
   onRevoke(): Promise<void>;
   onAssign(assignment: Assignment): Promise<readonly PartitionPosition[]>;
@@ -162,7 +164,18 @@ export interface TaskConsumer {
   resume(topic: string, partition: number): void;
   /** The next batch begins at `position`. Batches that were fetched before this call are dropped. */
   seek(topic: string, partition: number, position: number, known?: KnownLog): void;
+  /** For a log that announces rebalances in its answers to heartbeats: sends them often, for a few seconds. */
+  expectRebalance?(): void;
   stop(): Promise<void>;
+}
+
+/** While a consumer expects a rebalance, it sends a heartbeat this often. */
+export const QUICK_HEARTBEAT_MS = 25;
+export const REBALANCE_EXPECTED_MS = 3_000;
+
+/** By this name, a consumer group knows the consumer of a node. */
+export function clientIdOf(nodeId: string): string {
+  return `vouch-${nodeId}`;
 }
 
 export type OutgoingHeader = readonly [name: string, value: Uint8Array | string | null];
@@ -311,6 +324,8 @@ export interface TaskAdmin {
    * @param needed the answer may leave out all other partitions
    */
   groupCommits(groupId: string, needed?: readonly TopicPartition[]): Promise<readonly PartitionCommit[]>;
+  /** Only for a log with servers. Ends the session of a node's consumer. Returns false if the group has no such member. */
+  removeFromGroup?(groupId: string, nodeId: string): Promise<boolean>;
   close(): Promise<void>;
 }
 

@@ -13,6 +13,7 @@ export const PROTOCOL_VERSION = 5;
  * unknown runs that commits count (R23), and the headroom of commits (rule C3).
  * Its reports leave out the usages that have not changed (R27). Revision 6 adds the burst of a rate (R27),
  * reschedules (J14) and cancel marks (J16). Revision 7 tells whether an earlier letter's first record is in its place (J6).
+ * It adds `regroup` (R22), and its nodes are prepared for a removal from the consumer group (R16).
  */
 export const PROTOCOL_REVISION = 7;
 

@@ -12,6 +12,7 @@ const CHANGED_USAGES_FROM = 5;
 const BURSTS_FROM = 6;
 const MARKS_FROM = 6;
 const FIRST_RECORDS_FROM = 7;
+const REGROUP_FROM = 7;
 
 type Members = readonly { readonly nodeId: string; readonly protocolRevision?: number }[];
 
@@ -38,6 +39,10 @@ export function refusalOfNewAction(what: string, members: Members): string | nul
 /** After the loss of all nodes, an older leader would wait for the records of a commit's headroom (R15e). */
 export function allKnowHeadroom(members: Members): boolean {
   return members.every(({ protocolRevision = 0 }) => protocolRevision >= HEADROOM_FROM);
+}
+
+export function allKnowRegroup(members: Members): boolean {
+  return members.every(({ protocolRevision = 0 }) => protocolRevision >= REGROUP_FROM);
 }
 
 /** Returns the message as a node of this revision can read it. To a node of revision 0, a delayed task is dead. */

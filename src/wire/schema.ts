@@ -388,4 +388,5 @@ export const schemas: { readonly [K in Kind]: MessageSchema<K> } = {
     },
   },
   shares: { number: 31, bytesMax: BULK_BYTES_MAX, fields: { epoch, shares: field.list(share) } },
+  regroup: { number: 32, bytesMax: CONTROL_BYTES_MAX, fields: { epoch } },
 };

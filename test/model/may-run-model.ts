@@ -2,7 +2,8 @@
  * Each commit names the offsets that may run until the next commit. One partition with two records, and two nodes that
  * may own it. The leader's table is lost when all nodes die.
  *
- * Covers: rules C1 to C5, R14 and R15.
+ * Covers: rules C1 to C5, R14 and R15. A rebalance can come at any moment, and the former owner lives on without a last
+ * commit. That is also what happens when the leader removes a living member from the group.
  *
  * Does not cover: runs that end unknown in a living process (attempt-model), handlers that go on after the table was
  * lost (start-model), a clean stop while the outcome of a commit is unknown.

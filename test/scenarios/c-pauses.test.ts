@@ -212,6 +212,7 @@ test("C9: a replaced leader returns with decisions that only it knows: it drops 
   cell.pause("leader");
   losesNothing(cell);
   for (const what of ["claims", "doubts"] as const) loses(cell, what, { from: "other" });
+  cell.mayLead = (name) => name !== "other"; // its claims to itself would not be lost
   const next = anotherLeads(cell);
   cell.rebalanceWithout("leader");
   hangs(cell);

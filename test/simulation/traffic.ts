@@ -147,7 +147,7 @@ function count(cell: Simulation): () => Counts {
   for (const { core } of cell.nodes.values()) {
     const { member } = core!;
     const turn = member.turn.bind(member);
-    member.turn = (isRoutine) => (turns++, turn(isRoutine));
+    member.turn = (...given) => (turns++, turn(...given));
     const { scheduler } = member.state;
     const update = scheduler.update.bind(scheduler);
     scheduler.update = (window) => (visits++, update(window));
@@ -176,7 +176,7 @@ function perThousand(before: Counts, after: Counts, tasks: number): Counts {
   return counts;
 }
 
-function behaviourOf({ handlerMs }: Work, random: Random): Behaviour {
+export function behaviourOf({ handlerMs }: Work, random: Random): Behaviour {
   const plain = { beforeMs: 0, afterMs: 0, outcome: "success", saysMore: false, stoppedMs: 0, blockMs: 0 } as const;
   return {
     runPlan: () => ({ ...plain, landMs: handlerMs * (1 + random.next() / 10) }),
@@ -184,7 +184,7 @@ function behaviourOf({ handlerMs }: Work, random: Random): Behaviour {
   };
 }
 
-function settingsOf({ tasks, slots, partitions = PARTITIONS, hasCheck = true }: Work): SimulationSettings {
+export function settingsOf({ tasks, slots, partitions = PARTITIONS, hasCheck = true }: Work): SimulationSettings {
   const config = nodeConfig({ zookeeper: "simulated:2181", kafkaBrokers: ["simulated:9092"] });
   const { commitIntervalMs, rowDelayMs, heartbeatMs } = config;
   return {

@@ -13,7 +13,7 @@ import {
   type ReportMessage,
   type WelcomeMessage,
 } from "../protocol/messages.ts";
-import { quarantineMs, UNNUMBERED } from "../protocol/settings.ts";
+import { cutOffAfterMs, quarantineMs, UNNUMBERED } from "../protocol/settings.ts";
 import type { Replica } from "../replica/replica.ts";
 import { Activation } from "./replication/activation.ts";
 import { beginSync, feedPeers } from "./replication/feed.ts";
@@ -24,18 +24,23 @@ import { settleClaims } from "./grants/claims.ts";
 import { settleDoubts } from "./dedup/settle.ts";
 import { drainedPeers, hasDrained } from "./leader-drain.ts";
 import { LeaderState, type WonElection } from "./leader-state.ts";
+import { Rebalances } from "./rebalances.ts";
 import { WatermarkRecord } from "./watermark-record.ts";
 
 export class Leader {
   readonly state: LeaderState;
   readonly activation: Activation;
   readonly record: WatermarkRecord;
+  readonly #rebalances: Rebalances;
   readonly #ctx: Context;
   readonly #disconnectedAt = new Map<Incarnation, number>();
   #quorumSince: number;
   /** "fenced": a newer epoch exists. "resign": another node should lead. "": this leader goes on. */
   over: "" | "fenced" | "resign" = "";
   overReason = "";
+  /** This leader hears too few members. They may be about to replace it, and to remove it from the consumer group. */
+  isCutOff = false;
+  readonly #followsCleanStop: boolean;
 
   constructor(
     ctx: Context,
@@ -51,6 +56,13 @@ export class Leader {
     this.activation = new Activation(this.state, won);
     this.#quorumSince = ctx.now;
     this.record = new WatermarkRecord(this.state);
+    this.#rebalances = new Rebalances(this.state);
+    this.#followsCleanStop = won.watermarks.clean;
+  }
+
+  /** Whether a time limit runs that is shorter than a heartbeat. */
+  get isWaiting(): boolean {
+    return this.state.limits.isWaiting || this.#rebalances.isWaiting;
   }
 
   attached(connection: number, incarnation: Incarnation, message: AttachMessage): void {
@@ -130,6 +142,7 @@ export class Leader {
     peer.inflights.taken(report.taken);
     if (report.seen.length > 0) seenReported(leader, report.seen);
     this.#acknowledged(peer, report);
+    if (report.draining && !peer.draining) this.#rebalances.drainBegan();
     peer.setDraining(report.draining);
     if (!leader.mayAct()) return;
     peer.reported(report);
@@ -166,6 +179,10 @@ export class Leader {
     switch (event.type) {
       case "members":
         this.state.setRegistered(event.members);
+        this.#rebalances.setEnabled(event.allKnowRegroup === true);
+        return;
+      case "member-removed":
+        if (event.epoch === this.state.epoch) this.#rebalances.removed(event);
         return;
       case "coordinator-deadline":
         this.state.setDeadline(event.at);
@@ -262,11 +279,19 @@ export class Leader {
     const { joined, left } = leader.inSync.written(version);
     if (first) this.#activate();
     for (const incarnation of joined) leader.sendTo(incarnation, { kind: "admitted", epoch: leader.epoch });
+    for (const incarnation of joined) this.#rebalances.joined(incarnation);
     if (joined.length > 0) leader.tellWatermarks();
-    for (const incarnation of left)
-      this.#dismiss(incarnation, leader.peers.get(incarnation)?.runsNothing === true ? "drained" : "evicted");
+    for (const incarnation of left) this.#leftSet(incarnation);
     if (joined.length + left.length === 0) return;
     this.#ctx.log("info", `in-sync set: ${leader.inSync.members.join(", ")} (epoch ${leader.epoch})`);
+  }
+
+  #leftSet(incarnation: Incarnation): void {
+    const peer = this.state.peers.get(incarnation);
+    if (peer?.runsNothing === true) return this.#dismiss(incarnation, "drained");
+    const reason = peer === undefined ? "its link was closed, and it did not connect again" : "it stopped answering";
+    this.#rebalances.lost(incarnation, { reason, wasEvicted: true });
+    this.#dismiss(incarnation, "evicted");
   }
 
   #activate(): void {
@@ -279,6 +304,9 @@ export class Leader {
     leader.coldStart.inherit();
     this.#ctx.emit({ type: "find-journal-end", epoch: leader.epoch });
     this.#quorumSince = now;
+    for (const incarnation of this.#followsCleanStop ? [] : leader.inSync.last)
+      if (!leader.connected(incarnation))
+        this.#rebalances.lost(incarnation, { reason: "it has no link to the new leader", wasEvicted: false });
     for (const peer of leader.peers.values()) {
       const isAttached = peer.standing === "attached";
       if (!isAttached && leader.inSync.members.includes(peer.incarnation)) continue;
@@ -312,6 +340,7 @@ export class Leader {
       leader.owners.settleJumps();
       leader.limits.turn();
       if (!isRoutine || leader.peers.size !== leader.inSync.members.length) this.#watchPeers();
+      this.#rebalances.turn();
       this.record.turn();
       leader.journalBarrier.turn();
     }
@@ -344,6 +373,7 @@ export class Leader {
     const { now } = this.#ctx;
     const leader = this.state;
     const { minInSync, checkQuorumMs, leaseMs } = this.#ctx.settings;
+    this.isCutOff = countHeard(leader.peers, now, cutOffAfterMs(this.#ctx.settings)) < minInSync;
     if (countHeard(leader.peers, now, leaseMs) >= minInSync) {
       this.#quorumSince = now;
       return;

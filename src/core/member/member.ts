@@ -6,6 +6,7 @@ import type { Context } from "../context.ts";
 import { CUT_OFF } from "../protocol/effects.ts";
 import type { MemberEvent } from "../protocol/events.ts";
 import type { PeerMessage } from "../protocol/messages.ts";
+import { cutOffAfterMs } from "../protocol/settings.ts";
 import { answer } from "./answers.ts";
 import { applyVerdicts } from "./verdicts.ts";
 import { Commits } from "./commits/commits.ts";
@@ -20,6 +21,7 @@ import { takeSetAsideResult, writeAgain } from "./set-aside.ts";
 import { endWithoutStart, start } from "./starts.ts";
 import { giveBack } from "./retries/give-back.ts";
 import type { Start } from "./scheduler/ready-queue.ts";
+import { STALL_MS } from "./scheduler/slow-start.ts";
 import type { Replica } from "../replica/replica.ts";
 import { Reports } from "./reports.ts";
 import type { PartitionWindow } from "./partition/window.ts";
@@ -27,6 +29,7 @@ import type { LimitedTopics } from "./scheduler/limits/limited-topics.ts";
 import { MemberState } from "./state/state.ts";
 
 const JOINS_ANEW = "another node may have begun a partition that had no commit of this cell: joining the group again";
+const LOST_MEMBERSHIP = "the consumer group has dropped this node: it joins again when a leader answers";
 
 export class Member {
   readonly state: MemberState;
@@ -41,6 +44,8 @@ export class Member {
   #conditions = 0;
   #isolationAborted = false;
   #leftGroupAt = -Infinity;
+  /** This node leads, and hears too few members. */
+  #isLeaderCutOff = false;
 
   constructor(ctx: Context, replica: Replica, send: (message: PeerMessage) => void) {
     this.#ctx = ctx;
@@ -73,6 +78,16 @@ export class Member {
     for (const window of state.windows.values()) window.assignment.doubtOwnership();
     this.reports.queuePartitions(state.windows.values());
     this.#joinGroup();
+  }
+
+  /** Whether the leader may be about to remove this node from the consumer group (R16). */
+  get #isCutOff(): boolean {
+    const { admitted, lease } = this.state;
+    return !admitted || this.#isLeaderCutOff || lease.unansweredMs(this.#ctx.now) >= cutOffAfterMs(this.#ctx.settings);
+  }
+
+  get #mayJoin(): boolean {
+    return !this.#isCutOff && this.state.lease.valid(this.#ctx.now);
   }
 
   #joinGroup(): void {
@@ -132,6 +147,10 @@ export class Member {
         this.#leftGroupAt = now;
         state.revokeAll();
         return;
+      case "membership-lost":
+        // R16: otherwise a node that is cut off would take its partitions back, and they would stand still.
+        if (state.group.isMember && !state.draining && !this.#mayJoin) this.#leaveGroup("warn", LOST_MEMBERSHIP);
+        return;
       case "handler-hangs":
         state.hangs.add(event.partitionId, event.offset);
         return;
@@ -158,7 +177,8 @@ export class Member {
         state.watched(event.healthyUntil);
         return;
       case "loop-stalled":
-        state.scheduler.loopStalled(event.ms);
+        this.#ctx.loopStalled(event.ms);
+        if (event.ms >= STALL_MS) state.scheduler.loopStalled(event.ms);
         return;
       case "paused-topics": {
         const hasNewMarks = event.marked !== state.slots.paused.marked;
@@ -234,6 +254,10 @@ export class Member {
       case "admitted":
         this.admit();
         return;
+      case "regroup":
+        this.#handOver.regroup();
+        this.#ctx.emit({ type: "expect-rebalance" });
+        return;
       case "welcome":
       case "delta":
       case "state-chunk":
@@ -249,16 +273,18 @@ export class Member {
     }
   }
 
-  turn(isRoutine: boolean): void {
+  turn(isRoutine: boolean, isLeaderCutOff = false): void {
     const { now } = this.#ctx;
     const { state } = this;
+    this.#isLeaderCutOff = isLeaderCutOff;
     const isUnchanged = state.active.changed.length + state.slots.changed.length === 0;
     // A vote on the task of another node.
     if (isRoutine && isUnchanged && !state.paused && state.doubtCount === 0) return this.reports.turn();
     setSuspended(state, !state.lease.valid(now) || !state.admitted);
     // A node that was cut off from its leader has left the group. If it has stayed admitted, `admit` does not join again.
-    const mayJoin = state.admitted && state.lease.valid(now);
-    if (mayJoin && now - this.#leftGroupAt >= this.#ctx.settings.heartbeatMs) this.#joinGroup();
+    const isOut = state.group.standing === "out" && now - this.#leftGroupAt >= this.#ctx.settings.heartbeatMs;
+    if (isOut && this.#mayJoin) this.#joinGroup();
+    this.commits.setCutOff(this.#isCutOff);
     state.scheduler.turn();
     state.poisonGuard.turn();
     const conditions = (state.mayStart() ? 1 : 0) + (mayFetch(state) ? 2 : 0) + (isFullOfDoubts(state) ? 4 : 0);

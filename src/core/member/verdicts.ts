@@ -146,6 +146,10 @@ function applyVerdict(state: MemberState, window: PartitionWindow, answer: Answe
       window.doubts.get(offset)?.askAgain(now + state.ctx.settings.doubtIntervalMs);
       return;
     case Verdict.wait:
+      doubt?.askAgain(now + state.ctx.settings.doubtIntervalMs);
+      // The nudge that ends this wait may have overtaken the verdict, which first waited for the in-sync set.
+      if (doubt?.wasNudged === true) doubt.nudge(now);
+      return;
     case Verdict.announce:
     case Verdict.counts:
     case Verdict.stale:

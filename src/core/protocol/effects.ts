@@ -80,7 +80,12 @@ export type CoreEffect =
     }
   | { readonly type: "join-group" }
   | { readonly type: "leave-group" }
+  | { readonly type: "expect-rebalance" }
+  /** Removes another node from the consumer group. */
+  | { readonly type: "remove-member"; readonly epoch: number; readonly nodeId: string }
   | { readonly type: "revoke-done" }
+  /** Tasks wait until this node has read more of the journal, so its reader must not pause. */
+  | { readonly type: "rows-awaited" }
   | {
       readonly type: "positions";
       readonly partitions: readonly {

@@ -155,9 +155,23 @@ type NodeEvent =
     }
   | { readonly type: "election"; readonly outcome: "lost" | "unknown" };
 
+/** "absent": the consumer group had no such member. "unknown": the task log has not answered. */
+export interface MemberRemovedEvent {
+  readonly type: "member-removed";
+  readonly epoch: number;
+  readonly nodeId: string;
+  readonly outcome: "removed" | "absent" | "unknown";
+}
+
 export type LeaderEvent =
   | { readonly type: "coordinator-deadline"; readonly at: number }
-  | { readonly type: "members"; readonly members: readonly Incarnation[]; readonly allKnowHeadroom?: boolean }
+  | {
+      readonly type: "members";
+      readonly members: readonly Incarnation[];
+      readonly allKnowHeadroom?: boolean;
+      readonly allKnowRegroup?: boolean;
+    }
+  | MemberRemovedEvent
   | {
       readonly type: "in-sync-written";
       readonly epoch: number;
@@ -225,6 +239,8 @@ export type MemberEvent =
   /** While its share of the memory is full, a partition is not fetched. */
   | { readonly type: "memory-share"; readonly partitionId: PartitionId; readonly isFull: boolean }
   | { readonly type: "group-left" }
+  /** The consumer group no longer knows this node. The consumer joins again, unless it is told to leave. */
+  | { readonly type: "membership-lost" }
   /** The handler still runs, although its time is over and its signal is aborted. Its result may still come. */
   | { readonly type: "handler-hangs"; readonly partitionId: PartitionId; readonly offset: number }
   /** The service has refused a call of a `batched` function. `retryAfterMs` is 0 if it has named no pause. */

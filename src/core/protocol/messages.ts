@@ -372,6 +372,12 @@ export interface AdmittedMessage {
   readonly epoch: number;
 }
 
+/** The consumer group is about to rebalance, and a node that does not drain is there to take partitions (R22). */
+export interface RegroupMessage {
+  readonly kind: "regroup";
+  readonly epoch: number;
+}
+
 export interface RefusedMessage {
   readonly kind: "refused";
   readonly epoch: number;
@@ -394,4 +400,5 @@ export type PeerMessage =
   | StateRequestMessage
   | StateChunkMessage
   | AdmittedMessage
+  | RegroupMessage
   | RefusedMessage;

@@ -149,3 +149,11 @@ export function allowsHeadroom({ hasCheck, onUnknown, limits }: TopicSettings): 
   const isLimited = (limits?.concurrency ?? limits?.perSecond ?? limits?.perKey) !== undefined;
   return !isLimited && (onUnknown === "execute" || (hasCheck && onUnknown === "park"));
 }
+
+/**
+ * R16: a node that has had no answer for this long prepares for its removal from the consumer group. The report of an
+ * idle node can be a heartbeat old, and the commit needs time too.
+ */
+export function cutOffAfterMs({ inSyncEvictionMs, heartbeatMs }: CoreSettings): number {
+  return Math.max(inSyncEvictionMs / 2, 2 * heartbeatMs);
+}

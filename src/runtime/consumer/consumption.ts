@@ -162,6 +162,10 @@ export class Consumption {
     void this.#leave();
   }
 
+  expectRebalance(): void {
+    this.#consumer?.expectRebalance?.();
+  }
+
   revokeDone(): void {
     this.#forget();
     this.#generation = -1;
@@ -232,6 +236,7 @@ export class Consumption {
   #handlers(consumer: TaskConsumer): ConsumerHandlers {
     const { log, names } = this.#options;
     return {
+      onMembershipLost: () => this.#options.post({ type: "membership-lost" }),
       onRevoke: () => this.#onRevoke(),
       onAssign: (assignment) => this.#onAssign(assignment),
       onBatch: (batch) => this.#onBatch(batch),

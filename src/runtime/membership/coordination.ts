@@ -15,7 +15,7 @@ import type { CoreEvent, InSyncState, WatermarksState } from "../../core/protoco
 import { incarnationOf, type Incarnation, type PartitionId } from "../../core/protocol/identity.ts";
 import { describeError, NewerFormatError, VouchError } from "../../support/errors.ts";
 import type { RuntimeLog } from "../../support/log.ts";
-import { allKnowHeadroom } from "../../wire/revision.ts";
+import { allKnowHeadroom, allKnowRegroup } from "../../wire/revision.ts";
 import type { PartitionNames } from "../topics/partition-names.ts";
 
 export interface CoordinationOptions {
@@ -79,7 +79,12 @@ export class Coordination {
         const entries = event.members.map((member) => [incarnationOf(member.nodeId, member.bootId), member] as const);
         this.#members = new Map(entries);
         onMembers(event.members);
-        post({ type: "members", members: [...this.#members.keys()], allKnowHeadroom: allKnowHeadroom(event.members) });
+        post({
+          type: "members",
+          members: [...this.#members.keys()],
+          allKnowHeadroom: allKnowHeadroom(event.members),
+          allKnowRegroup: allKnowRegroup(event.members),
+        });
         return;
       }
       case "leader": {

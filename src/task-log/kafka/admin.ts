@@ -5,6 +5,7 @@ import { endsWithin } from "../../support/waiting.ts";
 import { keyOf } from "../partition-positions.ts";
 import { type Right, rightText } from "../rights.ts";
 import {
+  clientIdOf,
   type DurableTopic,
   type GroupOffset,
   type PartitionCommit,
@@ -37,6 +38,7 @@ import {
 } from "./client/kafkajs-hooks.ts";
 import { offersEpochEnds } from "./client/metadata-requests.ts";
 import { createPlainTopic, TopicCreator } from "./durable-topics.ts";
+import { removeClient } from "./group/remove-client.ts";
 import { verdictsOf } from "./inspection/granted.ts";
 import { describeTopics } from "./topic-durability.ts";
 
@@ -160,6 +162,12 @@ export class KafkaAdmin implements TaskAdmin {
   groupCommits(groupId: string, needed?: readonly TopicPartition[]): Promise<readonly PartitionCommit[]> {
     return this.#askAboutGroup(groupId, `asking for the commits of group ${groupId} failed`, async (cluster) =>
       commitsAt(await coordinatorOf(cluster, groupId), groupId, needed),
+    );
+  }
+
+  removeFromGroup(groupId: string, nodeId: string): Promise<boolean> {
+    return this.#askAboutGroup(groupId, `removing ${nodeId} from group ${groupId} failed`, (cluster) =>
+      removeClient(cluster, groupId, clientIdOf(nodeId)),
     );
   }
 

@@ -91,6 +91,10 @@ export class KafkaConsumer implements TaskConsumer {
     this.#session?.seek(topic, partition, position, known);
   }
 
+  expectRebalance(): void {
+    this.#session?.expectRebalance();
+  }
+
   stop(): Promise<void> {
     this.#stopping ??= this.#stop();
     return this.#stopping;
@@ -143,6 +147,7 @@ export class KafkaConsumer implements TaskConsumer {
 
   #newSession(handlers: ConsumerHandlers, past: Past): GroupSession {
     const sessionHandlers: SessionHandlers = {
+      onMembershipLost: () => handlers.onMembershipLost?.(),
       onRevoke: () => this.#revoke(handlers),
       onAssign: (assignment) => this.#assign(handlers, assignment),
       onMissing: (topics) => this.#reportMissing(handlers, topics),

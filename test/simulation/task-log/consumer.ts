@@ -16,6 +16,7 @@ import type {
   PartitionProblem,
   TaskConsumer,
 } from "../../../src/task-log/task-log.ts";
+import { QUICK_HEARTBEAT_MS, REBALANCE_EXPECTED_MS } from "../../../src/task-log/task-log.ts";
 import type { Random } from "../random.ts";
 import type { SimulatedProcess } from "../virtual-time.ts";
 import type { Brokers } from "./brokers.ts";
@@ -31,7 +32,8 @@ type Phase = "new" | "revoking" | "joining" | "assigning" | "reading" | "ended";
 export class SimulatedConsumer implements TaskConsumer, GroupClient {
   readonly process: SimulatedProcess;
   readonly groupId: string;
-  readonly heartbeatIntervalMs: number;
+  readonly #heartbeatMs: number;
+  #expectsRebalanceUntil = 0;
   readonly #brokers: Brokers;
   readonly #random: Random;
   readonly #onEnded: () => void;
@@ -46,6 +48,7 @@ export class SimulatedConsumer implements TaskConsumer, GroupClient {
   #membership: Membership | null = null;
   /** With `lostRevocation`: the client's newest membership, while the user of this consumer still has the old one. */
   #hidden: Membership | null = null;
+  #joinedAs: string | null = null;
   #revoked = false;
   #revoking: Promise<void> | null = null;
   #assigning: Promise<unknown> | null = null;
@@ -57,7 +60,7 @@ export class SimulatedConsumer implements TaskConsumer, GroupClient {
   constructor(process: SimulatedProcess, brokers: Brokers, options: ConsumerOptions, onEnded: () => void) {
     this.process = process;
     this.groupId = options.groupId;
-    this.heartbeatIntervalMs = options.heartbeatIntervalMs;
+    this.#heartbeatMs = options.heartbeatIntervalMs;
     this.#brokers = brokers;
     this.#random = brokers.random.split(`consumer ${process.name} ${process.pid} ${brokers.consumers++}`);
     this.#onEnded = onEnded;
@@ -105,6 +108,22 @@ export class SimulatedConsumer implements TaskConsumer, GroupClient {
     throw new Error("a simulated consumer reads the same topics for all its life");
   }
 
+  expectRebalance(): void {
+    this.#expectsRebalanceUntil = this.#brokers.link.time.now + REBALANCE_EXPECTED_MS;
+    this.#brokers.coordinator.beatSooner(this);
+  }
+
+  get heartbeatIntervalMs(): number {
+    return this.#brokers.link.time.now < this.#expectsRebalanceUntil ? QUICK_HEARTBEAT_MS : this.#heartbeatMs;
+  }
+
+  /** Like the real consumer, this one notices the loss of its member id before a join, and after one. */
+  #noteMemberId(): void {
+    const isLost = this.#joinedAs !== null && this.#joinedAs !== this.#group.memberId;
+    this.#joinedAs = this.#group.memberId;
+    if (isLost) this.#callNow(() => this.#handlers?.onMembershipLost?.());
+  }
+
   get beatsAs(): Membership | null {
     if (this.#phase !== "reading") return null;
     return this.#isDeaf ? (this.#hidden ?? this.#membership) : this.#membership;
@@ -150,6 +169,7 @@ export class SimulatedConsumer implements TaskConsumer, GroupClient {
     if (this.#phase === "revoking" || this.#phase === "joining" || this.#phase === "ended") return;
     if (this.#phase === "assigning") return; // a heartbeat after `onAssign` will report the rebalance again
     this.#closeGate("revoking");
+    this.#noteMemberId();
     if (!(await this.#call(() => this.#revoke()))) return;
     if (!this.#is("revoking")) return; // the consumer was stopped during `onRevoke`
     this.#phase = "joining";
@@ -182,6 +202,7 @@ export class SimulatedConsumer implements TaskConsumer, GroupClient {
   async #assign(assignment: Assignment): Promise<void> {
     const handlers = this.#handlers;
     if (this.#phase !== "joining" || handlers === null) return;
+    this.#noteMemberId();
     this.#phase = "assigning";
     this.#membership = assignment;
     this.#revoked = false;

@@ -22,7 +22,8 @@ export interface GroupClient {
 
 interface Attached {
   readonly client: GroupClient;
-  telling: boolean;
+  /** When a heartbeat is due that will fail. Infinity if none is. */
+  nextBeatAt: number;
   retrying: boolean;
   cutOffAt: number; // the time of the next `onUnreachable`; Infinity while the client is connected
 }
@@ -58,10 +59,17 @@ export class GroupCoordinator {
   }
 
   attach(client: GroupClient): () => void {
-    const attached: Attached = { client, telling: false, retrying: false, cutOffAt: Infinity };
+    const attached: Attached = { client, nextBeatAt: Infinity, retrying: false, cutOffAt: Infinity };
     this.#attached.add(attached);
     if (!this.#isPolling) this.#lookLater();
     return () => this.#attached.delete(attached);
+  }
+
+  /** The client's heartbeats have become more frequent, so it hears sooner of a rebalance that has begun. */
+  beatSooner(client: GroupClient): void {
+    const beat = client.beatsAs;
+    if (beat === null || this.group(client.groupId).heartbeat(beat.memberId, beat.generation) === null) return;
+    for (const attached of this.#attached) if (attached.client === client) this.#tell(attached);
   }
 
   #lookLater(): void {
@@ -125,10 +133,12 @@ export class GroupCoordinator {
 
   #tell(attached: Attached): void {
     const { client } = attached;
-    if (attached.telling || client.beatsAs === null) return;
-    attached.telling = true;
-    this.#time.after(this.#random.next() * client.heartbeatIntervalMs, () => {
-      attached.telling = false;
+    if (attached.nextBeatAt <= this.#time.now + client.heartbeatIntervalMs || client.beatsAs === null) return;
+    const inMs = this.#random.next() * client.heartbeatIntervalMs;
+    const at = (attached.nextBeatAt = this.#time.now + inMs);
+    this.#time.after(inMs, () => {
+      if (attached.nextBeatAt !== at) return;
+      attached.nextBeatAt = Infinity;
       const beat = client.beatsAs;
       if (beat === null || this.isAway || !this.#link.hears(client.process)) return;
       const error = this.group(client.groupId).heartbeat(beat.memberId, beat.generation);

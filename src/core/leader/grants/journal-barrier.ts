@@ -48,7 +48,9 @@ export class JournalBarrier {
 
   reported(partitionId: PartitionId, rows: RowsEnd): void {
     this.#newest.set(partitionId, rows);
-    if (!this.#leader.replica.ids.hasRead(rows)) this.#reported.set(partitionId, rows);
+    if (this.#leader.replica.ids.hasRead(rows)) return;
+    this.#reported.set(partitionId, rows);
+    this.#leader.ctx.emit({ type: "rows-awaited" });
   }
 
   /** Whether the index has the rows of every commit that owners of the topic's partitions reported. */

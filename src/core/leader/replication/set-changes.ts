@@ -5,7 +5,7 @@ import { evictedBeside } from "./evicted.ts";
 import { type LeaderState } from "../leader-state.ts";
 import { withMember, sameSet } from "./in-sync-set.ts";
 
-/** How long decisions wait for a disconnected member. A short interruption must not cost a full sync. */
+/** How long a disconnected member stays in the set. A short interruption must cost no full sync and no rebalance. */
 const RECONNECT_MS = 300;
 
 export function changeInSync(leader: LeaderState, disconnectedAt: ReadonlyMap<Incarnation, number>): void {
@@ -48,8 +48,8 @@ function joins(leader: LeaderState, peer: Peer): boolean {
   );
 }
 
-function isLate(leader: LeaderState, peer: Peer): boolean {
-  const { now } = leader.ctx;
+function isLate(leader: LeaderState, peer: Peer, patienceMs = 0): boolean {
+  const now = leader.ctx.now - patienceMs;
   if (peer.connection === SELF) return false;
   const { inSyncEvictionMs, heartbeatMs } = leader.ctx.settings;
   if (peer.applied < leader.replication.seq && now - peer.behindSince >= inSyncEvictionMs) return true;
@@ -61,14 +61,11 @@ function mustLeave(
   disconnectedAt: ReadonlyMap<Incarnation, number>,
   incarnation: Incarnation,
 ): boolean {
-  const { inSyncEvictionMs, minInSync } = leader.ctx.settings;
+  const { now, patienceMs, settings } = leader.ctx;
   const peer = leader.peers.get(incarnation);
-  if (peer === undefined) {
-    const since = disconnectedAt.get(incarnation) ?? leader.activatedAt;
-    const blocks = leader.replication.isWaiting;
-    return leader.ctx.now - since >= (blocks ? RECONNECT_MS : inSyncEvictionMs);
-  }
+  if (peer === undefined)
+    return now - (disconnectedAt.get(incarnation) ?? leader.activatedAt) >= RECONNECT_MS + patienceMs;
   if (peer.connection === SELF) return false;
-  if (peer.draining && peer.holdsNothing) return leader.inSync.members.length > minInSync;
-  return isLate(leader, peer);
+  if (peer.draining && peer.holdsNothing) return leader.inSync.members.length > settings.minInSync;
+  return isLate(leader, peer, patienceMs);
 }

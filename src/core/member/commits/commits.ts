@@ -59,6 +59,9 @@ export class Commits {
   #allowsHeadroom = false;
   /** These need another commit, also while they are not active. */
   readonly #withHeadroom = new Set<PartitionWindow>();
+  #isCutOff = false;
+  /** The node has just been cut off, and its last commit may still reserve tasks. */
+  #mustRelease = false;
   #barrier = false;
   #barrierSince = 0;
   #lastLeft = false; // the last commit before the join is not sent yet
@@ -109,6 +112,16 @@ export class Commits {
     this.#allowsHeadroom = isAllowed;
   }
 
+  /**
+   * R16: a node that the leader removes from the group can commit nothing more, and all that its last commit reserves is
+   * in doubt. So a node that is cut off releases its reservations at once, and makes no new ones.
+   */
+  setCutOff(isCutOff: boolean): void {
+    if (isCutOff === this.#isCutOff) return;
+    this.#isCutOff = this.#mustRelease = isCutOff;
+    this.#state.touchAll();
+  }
+
   tick(): void {
     const { ctx, group, active } = this.#state;
     this.#commitLast();
@@ -137,19 +150,26 @@ export class Commits {
   }
 
   #urgent(): boolean {
-    return this.#pressing.size > 0 || this.#state.poisonGuard.needsCommit || this.#state.scheduler.needsCommit();
+    return (
+      this.#mustRelease ||
+      this.#pressing.size > 0 ||
+      this.#state.poisonGuard.needsCommit ||
+      this.#state.scheduler.needsCommit()
+    );
   }
 
   #commit(last: boolean): void {
     const state = this.#state;
     const nexts = last ? new Map<PartitionWindow, Next>() : state.scheduler.plan();
+    if (this.#isCutOff) for (const window of nexts.keys()) nexts.set(window, NOTHING_NEXT);
+    this.#mustRelease = false;
     this.#pressing.clear();
     this.#hasChanged = false;
     const commits: CommitEntry[] = [];
     const sent: Sent[] = [];
     for (const window of last ? state.windows.values() : this.#withHeadroom)
       if (!nexts.has(window)) nexts.set(window, NOTHING_NEXT);
-    const headrooms = this.#allowsHeadroom && state.mayStart() ? headroomsOf(state, nexts) : null;
+    const headrooms = this.#allowsHeadroom && !this.#isCutOff && state.mayStart() ? headroomsOf(state, nexts) : null;
     this.#plannedAt = this.#polledAt = state.ctx.now;
     for (const [window, planned] of nexts) {
       const next = withFewBystanders(state, window, planned);

@@ -11,14 +11,14 @@ import type { MemberState } from "../state/state.ts";
 import { takeEndsFromTable } from "./table-outcomes.ts";
 import { isFinal, State } from "../partition/task-life.ts";
 
-/** Most handlers end within this time. Then one last commit covers them, and no other node has to wait for them. */
+/** Without `regroup`, all nodes may be draining. Most handlers end within this time, and one last commit covers them. */
 const LEAVE_AFTER_MS = 1_500;
 /** How long the node waits for its letters, for a sign of a new owner, and for the records that its own commit needs. */
 const WAIT_MS = 5_000;
 /** To come back takes a rebalance. With a shorter `drainTimeoutMs`, the node stays in the group while handlers run. */
 const DRAIN_TIMEOUT_MS_MIN = 6_000;
 
-/** The tasks of one partition that were open when this node left the group. */
+/** The tasks of one partition that were open when this node lost it, by a rebalance or by leaving the group. */
 interface LeftOpen {
   /** These run, or have ended and no commit is known to say so. */
   readonly offsets: Set<number>;
@@ -31,6 +31,8 @@ export class HandOver {
   readonly #commits: Commits;
   readonly #send: (message: PeerMessage) => void;
   readonly #open = new Map<PartitionId, LeftOpen>();
+  /** The assignment for which `#open` was filled. */
+  #ownership = -1;
   #leaveAt = Infinity;
   #readUntil = Infinity;
   #idleSince = Infinity;
@@ -47,17 +49,37 @@ export class HandOver {
     if (open !== undefined) open.quietSince = this.#state.ctx.now;
   }
 
+  /** The leader has a node that does not drain. It gets this node's partitions at once. */
+  regroup(): void {
+    if (this.#state.draining) this.#leaveWithin(0);
+  }
+
+  #leaveWithin(ms: number): void {
+    const { now, settings } = this.#state.ctx;
+    if (settings.drainTimeoutMs >= DRAIN_TIMEOUT_MS_MIN) this.#leaveAt = Math.min(this.#leaveAt, now + ms);
+  }
+
   turn(): void {
-    const { ctx, draining, group } = this.#state;
+    const { draining, group } = this.#state;
     if (!draining) return;
-    const hasTime = ctx.settings.drainTimeoutMs >= DRAIN_TIMEOUT_MS_MIN;
-    if (this.#leaveAt === Infinity && hasTime) this.#leaveAt = ctx.now + LEAVE_AFTER_MS;
+    this.#leaveWithin(LEAVE_AFTER_MS);
+    if (group.standing === "in" && group.ownership !== this.#ownership) this.#assigned();
     if (group.standing === "away") this.#watchOpenTasks();
     else if (group.isMember && this.#mayLeave()) {
       // The node has not read what it got at the rebalances since its drain began, and it may be the last to commit.
       if (!group.readsToCommit && this.#state.handlersToEnd === 0 && this.#lacksRecords) group.readAgain();
       else this.#leave();
     }
+  }
+
+  /**
+   * What has ended by now is in the table, so the last commit of each new owner has it. But a task that still runs here
+   * may end after its new owner, which drains too, has gone.
+   */
+  #assigned(): void {
+    this.#ownership = this.#state.group.ownership;
+    this.#open.clear();
+    this.#noteOpenTasks();
   }
 
   /** The wait for a new owner and the one for records must fit into `drainTimeoutMs` together. */
@@ -99,14 +121,15 @@ export class HandOver {
     const state = this.#state;
     const { ctx, group, handlersToEnd } = state;
     takeEndsFromTable(state);
-    this.#open.clear();
+    for (const partitionId of state.windows.keys()) this.#open.delete(partitionId); // the last commit has these
+    for (const open of this.#open.values()) open.quietSince = ctx.now;
     if (handlersToEnd > 0) this.#noteOpenTasks();
     if (handlersToEnd > 0 && !group.readsToCommit)
       ctx.log(
         "info",
         `leaving the consumer group, so that other nodes go on; handlers that still run: ${handlersToEnd}`,
       );
-    group.setMayComeBack(handlersToEnd > 0);
+    group.setMayComeBack(handlersToEnd > 0 || this.#open.size > 0);
     group.leave();
     ctx.emit({ type: "leave-group" });
   }

@@ -19,6 +19,12 @@ export class Lease {
     return this.#inFlight.size;
   }
 
+  /** How long the oldest report has waited for its answer. */
+  unansweredMs(now: number): number {
+    for (const sentAt of this.#inFlight.values()) return now - sentAt;
+    return 0;
+  }
+
   valid(now: number): boolean {
     return now < this.until;
   }

@@ -138,7 +138,10 @@ declare module "kafkajs/src/broker" {
     heartbeat(request: { groupId: string; groupGenerationId: number; memberId: string }): Promise<unknown>;
     describeAcls(filter: import("kafkajs").AclFilter): Promise<unknown>;
     describeGroups(request: { groupIds: readonly string[] }): Promise<{
-      readonly groups: readonly { readonly protocol: string; readonly members: readonly unknown[] }[];
+      readonly groups: readonly {
+        readonly protocol: string;
+        readonly members: readonly { readonly memberId: string; readonly clientId: string }[];
+      }[];
     }>;
     leaveGroup(request: { groupId: string; memberId: string }): Promise<unknown>;
     offsetFetch(request: {

@@ -28,6 +28,11 @@ export class FetchLoop {
     if (failure !== null) throw failure.error;
   }
 
+  /** Ends `run` at once. The fetches go on. */
+  endWait(): void {
+    this.#ended.wake();
+  }
+
   /** Ends `run` at once. No fetch follows the current one, until the next `run`. */
   halt(): void {
     this.#untilMs = 0;

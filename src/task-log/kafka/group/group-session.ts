@@ -9,7 +9,15 @@ import type OffsetManager from "kafkajs/src/consumer/offsetManager";
 import { describeError, toError } from "../../../support/errors.ts";
 import { endsWithin, WakeUp } from "../../../support/waiting.ts";
 import { PartitionPositions } from "../../partition-positions.ts";
-import type { CommitOutcome, ConsumerHandlers, ConsumerOptions, KnownLog, PartitionCommit } from "../../task-log.ts";
+import {
+  type CommitOutcome,
+  type ConsumerHandlers,
+  type ConsumerOptions,
+  type KnownLog,
+  type PartitionCommit,
+  QUICK_HEARTBEAT_MS,
+  REBALANCE_EXPECTED_MS,
+} from "../../task-log.ts";
 import { describeAssignment } from "./assignment.ts";
 import { askOnce, CLIENT_RETRY, createClient, type KafkaClient, type KafkaConnection } from "../client/client.ts";
 import { commitInGeneration } from "./commit.ts";
@@ -20,7 +28,7 @@ import { FetchLoop } from "../fetch/fetch-loop.ts";
 import { LogWatch } from "../fetch/log-watch.ts";
 import { PartitionFetcher } from "../fetch/partition-fetcher.ts";
 import type { FetchSink } from "../fetch/fetch-sink.ts";
-import { removeClient } from "./predecessor.ts";
+import { tryToRemoveClient } from "./remove-client.ts";
 import { type Ownership, ownershipOf, stickyAssigner } from "./sticky-assigner.ts";
 import { TroubleWatch } from "./trouble-watch.ts";
 
@@ -76,6 +84,9 @@ export class GroupSession implements GroupHooks {
   #ownership: Ownership;
   #membership: OffsetManager | null = null;
   #joining: Promise<void> | null = null;
+  /** The id that the group gave this member at its last join. */
+  #joinedAs: string | null;
+  #expectsRebalanceUntil = 0;
   #gateOpen = false;
   /** True if this member has stopped reading. It stays in its group until `close`, so that its last commit counts. */
   #suspended = false;
@@ -91,7 +102,7 @@ export class GroupSession implements GroupHooks {
     this.#clientId = connection.clientId;
     this.#handlers = handlers;
     this.#ownership = past.ownership;
-    this.#pastMemberId = past.memberId;
+    this.#pastMemberId = this.#joinedAs = past.memberId;
     const sink: FetchSink = {
       ...handlers,
       onBatch: (batch) => this.#callNow(() => handlers.onBatch(batch)),
@@ -141,7 +152,7 @@ export class GroupSession implements GroupHooks {
     await this.#consumer.connect();
     const { groupId, replacesPredecessor = false } = this.#options;
     if (replacesPredecessor && this.#pastMemberId === null)
-      await removeClient(this.#client.kafka, groupId, this.#clientId);
+      await tryToRemoveClient(this.#client.kafka, groupId, this.#clientId);
     const missing: string[] = [];
     let cause: unknown = null;
     for (const topic of this.#options.topics) {
@@ -194,12 +205,22 @@ export class GroupSession implements GroupHooks {
       await this.#fetcher.poll(group, nodeId);
       const { heartbeatIntervalMs } = this.#options;
       const loop = this.#loops.getOrInsertComputed(nodeId, () => new FetchLoop(() => this.#fetchOnce(group, nodeId)));
-      const waitMs = this.#fetcher.waitMsAt(nodeId);
+      const waitMs = this.expectsRebalance ? QUICK_HEARTBEAT_MS : this.#fetcher.waitMsAt(nodeId);
       if (this.#gateOpen) await loop.run(Math.min(waitMs, heartbeatIntervalMs / 2), heartbeatIntervalMs);
     } catch (error) {
       this.#loops.get(nodeId)?.halt();
       await this.#recover(group, nodeId, error);
     }
+  }
+
+  get expectsRebalance(): boolean {
+    return performance.now() < this.#expectsRebalanceUntil;
+  }
+
+  /** kafkajs sends a heartbeat when `fetch` returns, and only the failure of that one makes it join again. */
+  expectRebalance(): void {
+    this.#expectsRebalanceUntil = performance.now() + REBALANCE_EXPECTED_MS;
+    for (const loop of this.#loops.values()) loop.endWait();
   }
 
   async #fetchOnce(group: ConsumerGroup, nodeId: string): Promise<void> {
@@ -251,10 +272,12 @@ export class GroupSession implements GroupHooks {
     this.#gateOpen = false;
     this.#positions.clear();
     this.#haltFetches();
+    this.#noteMemberId(group);
     await this.#endIfSuspended();
     await this.#call(() => this.#handlers.onRevoke());
     await this.#endIfSuspended();
     await original();
+    this.#noteMemberId(group);
     await this.#endIfSuspended();
 
     const membership = group.offsetManager;
@@ -274,6 +297,13 @@ export class GroupSession implements GroupHooks {
     this.#checkedMetadata = null;
     this.#gateOpen = true;
     this.#fetcher.resumed();
+  }
+
+  /** After UNKNOWN_MEMBER_ID, kafkajs forgets its id: before the join, or within it, where it takes a new one at once. */
+  #noteMemberId({ memberId }: ConsumerGroup): void {
+    const isLost = this.#joinedAs !== null && this.#joinedAs !== memberId;
+    this.#joinedAs = memberId;
+    if (isLost) this.#callNow(() => this.#handlers.onMembershipLost?.());
   }
 
   commit(generation: number, commits: readonly PartitionCommit[]): Promise<CommitOutcome> {
@@ -316,7 +346,7 @@ export class GroupSession implements GroupHooks {
   async #leave({ groupId, memberId }: ConsumerGroup): Promise<void> {
     if (memberId !== null && memberId !== "") await leaveGroup(this.#client.kafka, groupId, memberId);
     else if (this.#options.replacesPredecessor === true)
-      await removeClient(this.#client.kafka, groupId, this.#clientId);
+      await tryToRemoveClient(this.#client.kafka, groupId, this.#clientId);
   }
 
   async #endIfSuspended(): Promise<void> {

@@ -11,8 +11,11 @@
 import type Cluster from "kafkajs/src/cluster";
 import ConsumerGroup from "kafkajs/src/consumer/consumerGroup";
 import { KafkaJSNonRetriableError } from "kafkajs/src/errors";
+import { QUICK_HEARTBEAT_MS } from "../../task-log.ts";
 
 export interface GroupHooks {
+  /** Then heartbeats come often. */
+  readonly expectsRebalance: boolean;
   join(group: ConsumerGroup, original: () => Promise<void>): Promise<void>;
   fetch(group: ConsumerGroup, nodeId: string): Promise<void>;
   heartbeatFailed(error: unknown): void;
@@ -42,8 +45,11 @@ ConsumerGroup.prototype.fetch = async function (nodeId: string): Promise<readonl
 
 const originalHeartbeat = ConsumerGroup.prototype.heartbeat;
 ConsumerGroup.prototype.heartbeat = function (options): Promise<void> {
-  return originalHeartbeat.call(this, options).catch((error: unknown) => {
-    hooksByCluster.get(this.cluster)?.heartbeatFailed(error);
+  const hooks = hooksByCluster.get(this.cluster);
+  // The fetches of several brokers end at different moments. They share one heartbeat in each interval.
+  const interval = hooks?.expectsRebalance === true ? QUICK_HEARTBEAT_MS / 2 : options.interval;
+  return originalHeartbeat.call(this, { interval }).catch((error: unknown) => {
+    hooks?.heartbeatFailed(error);
     throw error;
   });
 };

@@ -1,0 +1,32 @@
+import type { EffectOf } from "../../core/protocol/effects.ts";
+import type { MemberRemovedEvent } from "../../core/protocol/events.ts";
+import { describeError } from "../../support/errors.ts";
+import type { RuntimeLog } from "../../support/log.ts";
+import type { TaskLog } from "../../task-log/task-log.ts";
+
+export interface RemovalOptions {
+  readonly taskLog: Pick<TaskLog, "admin">;
+  readonly groupId: string;
+  readonly post: (event: MemberRemovedEvent) => void;
+  readonly log: RuntimeLog;
+}
+
+/**
+ * Removes another node from the consumer group (R16). This takes a connection of its own: that of this node's consumer
+ * may be waiting in a join, for just that node.
+ */
+export async function removeMember(
+  { epoch, nodeId }: EffectOf<"remove-member">,
+  { taskLog, groupId, post, log }: RemovalOptions,
+): Promise<void> {
+  const answer = (outcome: MemberRemovedEvent["outcome"]): void =>
+    post({ type: "member-removed", epoch, nodeId, outcome });
+  const admin = taskLog.admin();
+  try {
+    answer((await admin.removeFromGroup?.(groupId, nodeId)) === true ? "removed" : "absent");
+  } catch (error) {
+    log("warn", `${nodeId} could not be removed from the consumer group, trying again: ${describeError(error)}`, {});
+    answer("unknown");
+  }
+  await admin.close();
+}
