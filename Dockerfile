@@ -2,7 +2,8 @@
 #   docker build --target executable -t vouch .       one file on a small base; the default
 #   docker build --target sources    -t vouch-bun .   `bun run node.ts`, readable and patchable
 # Both take the same commands and the same environment. Task modules are mounted below /tasks, with the node_modules folder
-# that they need beside them; the embedded log and coordinator live in the volume /data. The root may be read-only.
+# that they need beside them; the volume /data has the embedded log and coordinator, or with servers the node's lock file.
+# The root may be read-only.
 #   docker run --read-only -v "$PWD:/tasks:ro" -v vouch:/data vouch run payments.ts --single-node
 
 # To build with: Node, npm, a shell and glibc.

@@ -8,6 +8,7 @@ x-node: &node # Without `image`, each node gets a tag of its own. Builds that wr
   read_only: true
   command: ["run", "/tasks/payments.ts"]
   # The module of docs/operate/deploying.md keeps its payments here: one volume for all nodes.
+  # Each node also has a lock file here, with which it proves after a crash that its last process is dead.
   working_dir: /data
   volumes:
     - .:/tasks:ro # the modules, the node_modules folder beside them, the token and the secret

@@ -25,7 +25,7 @@ spec:
   ports:
     - { name: https, port: 7480, targetPort: http }
 ---
-# A node stores nothing. The StatefulSet gives it a name that stays, and stops a pod before it starts its successor.
+# A node needs no volume that outlasts its pod. The StatefulSet gives it a name that stays, and stops a pod before it starts its successor.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -131,11 +131,14 @@ spec:
             - { name: cell, mountPath: /secrets/cell, readOnly: true }
             - { name: kafka, mountPath: /secrets/kafka, readOnly: true }
             - { name: http, mountPath: /secrets/http, readOnly: true }
+            - { name: data, mountPath: /data }
       # 288 is the mode 0440.
       volumes:
         - { name: cell, secret: { secretName: vouch-cell, defaultMode: 288 } }
         - { name: kafka, secret: { secretName: vouch-kafka, defaultMode: 288 } }
         - { name: http, secret: { secretName: vouch-http, defaultMode: 288 } }
+        # For one lock file. With it, a restarted container proves that the last one is dead, and saves the quarantine.
+        - { name: data, emptyDir: {} }
 ---
 # When machines are drained, two nodes stay.
 apiVersion: policy/v1

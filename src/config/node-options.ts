@@ -9,7 +9,7 @@ export interface NodeOptions {
   readonly nodeId?: NodeConfig["nodeId"];
   /** The cell that this node belongs to: one leader, its nodes and its topics. Default: default. */
   readonly cell?: NodeConfig["cell"];
-  /** Folder of the embedded log and coordinator, when no servers are named. Default: none. */
+  /** Folder of the embedded log and coordinator; with servers, of the node's lock file. Default: none. */
   readonly dataDir?: NodeConfig["dataDir"];
   /** Where other nodes reach this one; port 0 takes a free one. Default: 127.0.0.1:7400. */
   readonly peerListen?: NodeConfig["peerListen"] | string;

@@ -113,7 +113,7 @@ export const nodeOptions = {
     type: text("FOLDER"),
     default: "",
     group: IDENTITY,
-    description: "folder of the embedded log and coordinator, when no servers are named",
+    description: "folder of the embedded log and coordinator; with servers, of the node's lock file",
   }),
   peerListen: option({
     type: listenAddress,

@@ -24,6 +24,30 @@ export interface MemberInfo {
   /** Missing if the node has no cell secret. "if-possible": it also accepts peers without one. */
   readonly seals?: "always" | "if-possible";
   readonly process: ProcessIdentity;
+  /** The boot id of an earlier process of this node, which is proven dead (R12). */
+  readonly predecessor?: string;
+}
+
+/** With this, any process can resume or end a session of ZooKeeper. */
+export interface SessionTicket {
+  readonly id: string;
+  readonly password: string;
+  readonly timeoutMs: number;
+}
+
+/** An earlier process of this node, which is proven dead. */
+export interface Predecessor {
+  readonly bootId: string;
+  /** The longest lease that it can have given. */
+  readonly leaseMs: number;
+  readonly sessions: readonly SessionTicket[];
+}
+
+/** Hands a node's sessions on from one process to the next. */
+export interface Succession {
+  readonly predecessor: Predecessor | null;
+  /** Called at each connection, before the node writes anything in that session. */
+  onSession(ticket: SessionTicket): void;
 }
 
 /** A member's record as it is stored. */
@@ -278,10 +302,10 @@ export type CoordinatorEvent =
 export interface Coordinator {
   /**
    * Registers this node, and keeps trying while no server answers. After a lost session the node registers again, but
-   * must win another election to lead.
+   * must win another election to lead. With ZooKeeper, it ends the session of its predecessor instead of waiting for it.
    * @throws VouchError "configuration" if the root cannot be used, "closed" if `close` is called first
    */
-  start(self: MemberInfo, onEvent: (event: CoordinatorEvent) => void): Promise<void>;
+  start(self: MemberInfo, onEvent: (event: CoordinatorEvent) => void, succession?: Succession): Promise<void>;
 
   clusterUuid(): string;
 

@@ -15,9 +15,11 @@ import type {
   OldIds,
   PauseChange,
   PausesRecord,
+  Predecessor,
   ProcessIdentity,
   ProcessRecord,
   ScheduleRecord,
+  SessionTicket,
   TopicList,
   TopicRecord,
   WatermarksRecord,
@@ -87,8 +89,26 @@ export const decodeMember = decoderOf<MemberRecord>({
   protocolVersion: isCount,
   protocolRevision: orAbsent(isCount),
   seals: orAbsent(isText),
+  predecessor: orAbsent(isName),
   suspects: orAbsent(isCount),
   process: isShaped<ProcessIdentity>({ kernelBootId: isText, pidNamespace: isText, pid: isCount, startTime: isText }),
+});
+
+/** What a node writes into its lock file (R12). */
+export interface LockRecord extends Predecessor {
+  readonly kernelBootId: string;
+  /** The device and the inode of the file that was locked. */
+  readonly file: string;
+}
+
+const isHex: Check = (value) => typeof value === "string" && /^([0-9a-f]{2})+$/.test(value);
+
+export const decodeLockRecord = decoderOf<LockRecord>({
+  bootId: isName,
+  kernelBootId: isName,
+  file: isName,
+  leaseMs: isCount,
+  sessions: listOf(isShaped<SessionTicket>({ id: isHex, password: isHex, timeoutMs: isCount })),
 });
 
 export const decodeLeader = decoderOf<LeaderRecord>({

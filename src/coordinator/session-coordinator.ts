@@ -12,6 +12,7 @@ import type {
   MemberInfo,
   MemberRecord,
   PausesRecord,
+  Succession,
   TopicList,
   TopicRecord,
   Versioned,
@@ -66,7 +67,7 @@ export interface CellSession extends Pick<Coordinator, "remainingMs" | "close"> 
 export interface CellAccess extends Pick<Coordinator, "visit"> {
   /** How long a silent node keeps its registration and its leadership. */
   readonly sessionMs: number;
-  join(self: MemberInfo, onEvent: (event: CoordinatorEvent) => void): CellSession;
+  join(self: MemberInfo, onEvent: (event: CoordinatorEvent) => void, succession?: Succession): CellSession;
   observe(): Promise<CellView>;
 }
 
@@ -88,10 +89,10 @@ export class SessionCoordinator implements Coordinator {
     this.#access = access;
   }
 
-  async start(self: MemberInfo, onEvent: (event: CoordinatorEvent) => void): Promise<void> {
+  async start(self: MemberInfo, onEvent: (event: CoordinatorEvent) => void, succession?: Succession): Promise<void> {
     if (this.#session !== null || this.#closed) throw new VouchError("closed", "a coordinator starts once");
     this.#self = self;
-    this.#session = this.#access.join(self, onEvent);
+    this.#session = this.#access.join(self, onEvent, succession);
     await this.#session.started();
   }
 

@@ -187,6 +187,8 @@ export class NodeCore {
   #message(connection: number, to: Incarnation, message: PeerMessage): void {
     const from = this.#connections.get(connection);
     if (from === undefined) return;
+    if (this.#deaths.heard(from, this.ctx.now, this.ctx.settings.heartbeatMs))
+      this.ctx.log("warn", `${from} was proven dead, but is still heard: the proof is void`);
     if (to !== this.incarnation) {
       this.#refuse(connection, from, "wrong-incarnation"); // R2: the message is for an earlier life of this node
       return;

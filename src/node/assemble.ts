@@ -1,3 +1,4 @@
+import { join } from "node:path";
 import type { CellTopic } from "../coordinator/coordinator.ts";
 import type { OpenedTopic } from "../runtime/topics/opened-topic.ts";
 import { withHints } from "../tasks/records/hints.ts";
@@ -18,8 +19,9 @@ import type { TaskType } from "../api/define.ts";
 import { defaultLinkSettings } from "../links/link-settings.ts";
 import type { Logger, RuntimeLog } from "../support/log.ts";
 import { LogThrottle } from "../support/log-throttle.ts";
+import { NodeLock } from "../runtime/membership/node-lock.ts";
 import { scheduleWarnings } from "../runtime/schedules/schedule-warnings.ts";
-import type { RunningCore, RuntimeOptions } from "./options.ts";
+import type { RunningCore, RuntimeOptions, Self } from "./options.ts";
 
 export type Surroundings = Pick<RuntimeOptions, "self" | "coordinator" | "taskLog">;
 
@@ -33,6 +35,7 @@ export function assemble(
   for (const warning of scheduleWarnings(tasks, surroundings.self.wallMs())) warn(warning);
   return {
     ...surroundings,
+    takeLock: () => takeLock(config, surroundings.self, log),
     nodeId: config.nodeId,
     cell: config.cell,
     version: packageJson.version,
@@ -80,6 +83,14 @@ export function assemble(
     workLog: log,
     signal: new AbortController().signal,
   };
+}
+
+/** The embedded coordinator has no session that a successor could end, so its nodes take no lock. */
+function takeLock(config: NodeConfig, { lockFile, bootId, process }: Self, log: RuntimeLog): NodeLock | null {
+  const { dataDir, zookeeper, cell, nodeId, leaseMs } = config;
+  if (lockFile === undefined || dataDir === "" || zookeeper === "") return null;
+  const path = join(dataDir, `${cell}-${nodeId}.lock`);
+  return NodeLock.take({ path, lockFile, bootId, kernelBootId: process.kernelBootId, leaseMs, log });
 }
 
 export function throttled(logger: Logger): RuntimeLog {

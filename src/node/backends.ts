@@ -20,7 +20,7 @@ type Warn = (message: string) => void;
 /** The image sets `VOUCH_DATA_DIR` to this folder, also for containers that use servers. */
 export const IMAGE_DATA_DIR = "/data";
 
-/** Servers win over a folder. Somebody who names both may believe that they work on the folder. */
+/** For commands, servers win over a folder. Somebody who names both may believe that they work on the folder. */
 export function warnOfUnusedDataDir(dataDir: string, servers: string, onWarning: Warn): void {
   if (dataDir !== "" && dataDir !== IMAGE_DATA_DIR)
     onWarning(`--data-dir ${dataDir} is not used, because ${servers} is given`);
@@ -35,7 +35,6 @@ export function openTaskLog(
 ): TaskLog {
   if (config.kafkaBrokers.length === 0)
     return openEmbeddedTaskLog({ directory: config.dataDir, taskTopics: config.taskTopics });
-  warnOfUnusedDataDir(config.dataDir, `--kafka-brokers (KAFKA_BROKERS) ${config.kafkaBrokers.join(",")}`, onWarning);
   const access = kafkaAccess(
     config,
     "--kafka",

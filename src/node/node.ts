@@ -5,6 +5,7 @@ import type { NodeConfig } from "../config/option-table.ts";
 import { readUptimeMs } from "../support/boot-clock.ts";
 import { ConfigurationError, describeError } from "../support/errors.ts";
 import { FileWatch } from "../support/files/file-watch.ts";
+import { lockFile } from "../support/files/locked-file.ts";
 import { TlsFiles } from "../support/files/tls-files.ts";
 import { openApps } from "../api/apps.ts";
 import type { TaskType } from "../api/define.ts";
@@ -83,6 +84,7 @@ export function runtimeOptions(
       bootId: randomBytes(16).toString("hex"),
       process: ownIdentity(),
       readProcess,
+      lockFile,
       uptimeMs: readUptimeMs,
       wallMs: () => Date.now(),
     },

@@ -11,10 +11,12 @@ import type { HealthLimits, HealthSample } from "../admin/alarms/health.ts";
 import type { BearerToken } from "../admin/http/bearer-token.ts";
 import type { OpenedTopic } from "../runtime/topics/opened-topic.ts";
 import type { FileWatch } from "../support/files/file-watch.ts";
+import type { LockedFile } from "../support/files/locked-file.ts";
 import type { TlsFiles } from "../support/files/tls-files.ts";
 import type { RuntimeLog } from "../support/log.ts";
 import type { HelloParameter } from "../wire/hello.ts";
 import type { DrivenCore } from "./driver.ts";
+import type { NodeLock } from "../runtime/membership/node-lock.ts";
 import type { ProcessState } from "../runtime/membership/process-identity.ts";
 import type { Address } from "../support/address.ts";
 
@@ -39,6 +41,7 @@ export interface Self {
   readonly bootId: string;
   readonly process: ProcessIdentity;
   readonly readProcess: (pid: number) => ProcessState;
+  readonly lockFile?: (path: string) => LockedFile;
   readonly uptimeMs: () => number;
   /** In milliseconds since 1970. */
   readonly wallMs: () => number;
@@ -46,6 +49,8 @@ export interface Self {
 
 export interface RuntimeOptions extends AdminOptions {
   readonly self: Self;
+  /** Returns null if this node runs without a lock. */
+  readonly takeLock: () => NodeLock | null;
   readonly version: string;
   readonly peerListen: Address;
   readonly cellSecrets?: CellSecrets | undefined;

@@ -210,6 +210,11 @@ export class RunningNode implements AsyncDisposable {
   /** @internal Called once, by `startNode`. */
   async start(): Promise<Operator> {
     await using stack = new AsyncDisposableStack();
+    const lock = this.#options.takeLock();
+    // This comes last when the node ends. While a handler hangs, only the end of the process may free the lock (R12).
+    stack.defer(() => {
+      if ((this.#parts?.runner.running() ?? 0) === 0) lock?.release();
+    });
     const lag = stack.use(new LoopLag((lagMs) => this.#lagged(lagMs)));
     const parts = await openParts(
       this.#options,
@@ -227,6 +232,7 @@ export class RunningNode implements AsyncDisposable {
           () => this.#startingOn,
         ),
         vitals: { alarms: this.#alarms.alarms, health: this.#alarms.health, takeLagMaxMs: () => lag.takeMaxMs() },
+        succession: lock ?? undefined,
         startingOn: () => this.#startingOn,
         unhealthy: () => (this.#error === null ? "" : describeError(this.#error)),
       },

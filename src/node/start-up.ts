@@ -5,8 +5,8 @@
 import type { AdminParts } from "../admin/started-node.ts";
 import { guessesFromErrors } from "../api/define.ts";
 import { loadKeyHash } from "../../native-ish/key-hash.ts";
-import type { CellTopic, MemberInfo, OldIds } from "../coordinator/coordinator.ts";
-import { incarnationOf } from "../core/protocol/identity.ts";
+import type { CellTopic, MemberInfo, OldIds, Succession } from "../coordinator/coordinator.ts";
+import { incarnationOf, nodeIdOf } from "../core/protocol/identity.ts";
 import { METADATA_BYTES_MAX } from "../core/member/partition/metadata.ts";
 import type { CoreSettings } from "../core/protocol/settings.ts";
 import type { OpenedTopic } from "../runtime/topics/opened-topic.ts";
@@ -43,6 +43,7 @@ export interface NodeHooks extends WorkHooks {
   readonly status: () => NodeStatus | null;
   readonly routes: readonly Route[];
   readonly vitals: Vitals;
+  readonly succession: Succession | undefined;
   readonly startingOn: () => string;
   /** Why the process should be restarted; "" if it should not. */
   readonly unhealthy: () => string;
@@ -77,13 +78,22 @@ export async function openParts(
     log,
   });
   const endpoint = openEndpoint(options, peers, stack);
-  const self = memberInfo(options, formatAddress(options.advertise(parseAddress(endpoint.address))), httpAddress);
+  const predecessor = hooks.succession?.predecessor?.bootId;
+  const self: MemberInfo = {
+    ...memberInfo(options, formatAddress(options.advertise(parseAddress(endpoint.address))), httpAddress),
+    ...(predecessor !== undefined && { predecessor }),
+  };
   const incarnation = incarnationOf(self.nodeId, self.bootId);
   log("info", "listening", { peerAddress: self.peerAddress, httpAddress: self.httpAddress });
   logGuessingTopics(options);
   const deaths = new DeathDetector(
     self.process,
-    (incarnation) => hooks.post({ type: "death-proven", incarnation }),
+    (dead, proof) => {
+      log("info", `a process of ${nodeIdOf(dead)} is proven dead: ${proof}; its tasks need no quarantine`, {
+        peer: dead,
+      });
+      hooks.post({ type: "death-proven", incarnation: dead });
+    },
     options.self.readProcess,
   );
   const coordination = new Coordination({
@@ -116,7 +126,14 @@ export async function openParts(
   });
   stack.defer(() => pauses.close());
   const rights = new RightsWatch(options);
-  const { topics: own, oldIds, ...opened } = await register(options, self, coordination, rights);
+  const {
+    topics: own,
+    oldIds,
+    ...opened
+  } = await register(options, rights, async () => {
+    await coordinator.start(self, (event) => coordination.onEvent(event), hooks.succession);
+    log("info", "registered", { incarnation, peerAddress: self.peerAddress });
+  });
   pauses.readNow();
   const know = (topics: readonly CellTopic[]): void => {
     hooks.names.add(topics.filter(({ topic }) => !hooks.names.topics.includes(topic)));
@@ -280,18 +297,16 @@ function openEndpoint(options: RuntimeOptions, peers: Peers, stack: AsyncDisposa
 
 async function register(
   options: RuntimeOptions,
-  self: MemberInfo,
-  coordination: Coordination,
   rights: RightsWatch,
+  joinCoordinator: () => Promise<void>,
 ): Promise<Pick<Prepared, "topics" | "journalTopic" | "lost"> & { readonly oldIds: ReadonlyMap<string, OldIds> }> {
-  const { coordinator, taskLog, tasks, consumer, log, signal } = options;
+  const { coordinator, taskLog, tasks, consumer, signal } = options;
   if (signal.aborted) throw new VouchError("closed", "the node was stopped while it was starting");
   const admin = taskLog.admin();
   const giveUp = (): void => void coordinator.close();
   signal.addEventListener("abort", giveUp, { once: true });
   try {
-    await coordinator.start(self, (event) => coordination.onEvent(event));
-    log("info", "registered", { incarnation: incarnationOf(self.nodeId, self.bootId), peerAddress: self.peerAddress });
+    await joinCoordinator();
     const { groupId } = consumer;
     await retry(options, "the task log", async () => admin.checkVersions?.());
     await rights.begin(admin);

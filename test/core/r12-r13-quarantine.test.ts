@@ -41,6 +41,22 @@ test("R12: a node's task is given away effectSettleMs after the proof that the n
   expectGivenAt(leader, leader.now + SETTLE_MS);
 });
 
+test.each([
+  [0, "counts", SETTLE_MS],
+  [1_000, "is void", QUARANTINE_MS + SETTLE_MS],
+])("R12: if the process is heard %d ms after the proof of its death, the proof %s", (afterMs, _, waitMs) => {
+  const leader = new OneLeader().activate("m/1", "n/1").own("m/1");
+  leader.step({ type: "death-proven", incarnation: "m/1" });
+  leader.pass(afterMs);
+  leader.claim("m/1", claimOf(1, [0]));
+  const at = leader.now;
+  leader.step({ type: "death-proven", incarnation: "m/1" });
+  leader.detach("m/1");
+  leader.pass(1_000);
+  leader.moveTo("n/1", 2, NAMED);
+  expectGivenAt(leader, at + waitMs);
+});
+
 test("R12: the quarantine of a node that the new leader never heard counts from when the leader became active", () => {
   const leader = new OneLeader({ inSync: ["n/1"] });
   leader.members("n/1");

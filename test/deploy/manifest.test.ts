@@ -39,6 +39,12 @@ test("each variable is an option, and each file is in a mounted Secret that the 
   expect(await Bun.file(join(ROOT, "Dockerfile")).text()).toContain(`USER ${runAsUser}:${fsGroup}\n`);
 });
 
+test("the image's data folder outlasts a container, so that its successor finds the lock file", async () => {
+  expect(await Bun.file(join(ROOT, "Dockerfile")).text()).toContain("ENV VOUCH_DATA_DIR=/data\n");
+  expect(container["volumeMounts"]).toContainEqual({ name: "data", mountPath: "/data" });
+  expect(podSpec["volumes"]).toContainEqual({ name: "data", emptyDir: {} });
+});
+
 test("pods start together, enough of them stay, and each has time to drain", () => {
   const { minInSync, handlerTimeoutMs, abortGraceMs, drainTimeoutMs } = configOf("10.1.2.3");
   expect(statefulSet["podManagementPolicy"]).toBe("Parallel");

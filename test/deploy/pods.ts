@@ -63,7 +63,7 @@ export class Network {
 
 /** Writes or replaces a Secret in the root of the pods. Like Kubernetes, it swaps one link for all its files. */
 export function writeSecret(root: string, name: string, files: Readonly<Record<string, string>>): void {
-  const volume = podSpec["volumes"].find(({ secret }) => secret.secretName === name);
+  const volume = podSpec["volumes"].find(({ secret }) => secret?.secretName === name);
   const folder = join(root, container["volumeMounts"].find((mount) => mount.name === volume.name).mountPath);
   const version = `..${crypto.randomUUID()}`;
   mkdirSync(join(folder, version), { recursive: true });

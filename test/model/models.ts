@@ -18,6 +18,7 @@ import { positionModel } from "./position-model.ts";
 import { restartModel } from "./restart-model.ts";
 import { revokeModel } from "./revoke-model.ts";
 import { startModel } from "./start-model.ts";
+import { successorModel } from "./successor-model.ts";
 
 export const models: readonly Model[] = [
   grantModel,
@@ -29,6 +30,7 @@ export const models: readonly Model[] = [
   restartModel,
   revokeModel,
   leaseModel,
+  successorModel,
   attemptModel,
   positionModel,
   mayRunModel,

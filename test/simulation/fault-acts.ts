@@ -4,6 +4,7 @@ import type { FaultField } from "./faults.ts";
 import type { FaultKind } from "./history.ts";
 import { OF_CELLS } from "./fault-acts-cell.ts";
 import { durable, OF_SERVICES } from "./fault-acts-services.ts";
+import { startTwin } from "./twin.ts";
 
 export type Acts<Names extends string> = Record<Names, (field: FaultField) => void>;
 
@@ -125,7 +126,11 @@ const OF_NODES: Acts<
     "one node",
   ),
   "cut-log": durable("cut-log", (field, isOn) => field.simulation.setReach(field.name, "log", !isOn), "one node"),
-  "cut-all": durable("cut-all", cutAll, "one node"),
+  "cut-all": (field) => {
+    durable("cut-all", cutAll, "one node")(field);
+    const { simulation, name, random } = field;
+    if (simulation.settings.hasDataDir === true) startTwin(simulation, name, random.pick(["file", "disk"]), random);
+  },
   "drop-links": ({ simulation, name, told }) => {
     told("drop-links", name);
     simulation.network.dropConnections(name);

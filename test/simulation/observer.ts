@@ -147,6 +147,7 @@ export interface SimulationSettings {
   readonly filterFalsePositiveRate: number;
   readonly sinkChecksTokens: boolean; // the sink refuses an effect with an old fencing token (G3)
   readonly oneHost: boolean;
+  readonly hasDataDir?: boolean; // each node has a folder for its lock, which outlasts its processes
   readonly faults: readonly string[];
   readonly operator: readonly OperatorAction[]; // what a person does while the faults come; each pause has a resume
   readonly timing: TimingSettings;

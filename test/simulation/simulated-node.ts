@@ -6,6 +6,7 @@ import type { CoreEvent } from "../../src/core/protocol/events.ts";
 import { incarnationOf } from "../../src/core/protocol/identity.ts";
 import { NodeCore } from "../../src/core/node.ts";
 import { describeError } from "../../src/support/errors.ts";
+import type { LockedFile } from "../../src/support/files/locked-file.ts";
 import type { TaskType } from "../../src/api/define.ts";
 import { aboutCore, assemble } from "../../src/node/assemble.ts";
 import type { ProcessState } from "../../src/runtime/membership/process-identity.ts";
@@ -23,6 +24,7 @@ interface NodeSurroundings {
   readonly coordinator: Coordinator;
   readonly taskLog: TaskLog;
   readonly readProcess: (pid: number, host: string) => ProcessState;
+  readonly lockFile: () => LockedFile;
   readonly onStep: (node: SimulatedNode, event: CoreEvent, effects: readonly CoreEffect[], now: number) => void;
   readonly onNote: (node: SimulatedNode, message: string) => void;
   readonly onExit: (node: SimulatedNode, reason: string) => void;
@@ -76,6 +78,7 @@ export class NodeInProcess implements SimulatedNode {
         bootId: this.#bootId,
         process: { kernelBootId: host, pidNamespace: host, pid: process.pid, startTime: String(process.pid) },
         readProcess: (pid) => around.readProcess(pid, host),
+        lockFile: around.lockFile,
         uptimeMs: () => performance.now(), // no simulated machine is ever suspended
         wallMs: () => Date.now(),
       },

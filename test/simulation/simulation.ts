@@ -36,6 +36,7 @@ import { decisionInKey } from "../../src/tasks/decision-key.ts";
 import { runAtOf } from "../../src/tasks/later.ts";
 import { resolveTasks } from "../../src/tasks/resolve.ts";
 import type { ProcessState } from "../../src/runtime/membership/process-identity.ts";
+import { Disks } from "./disks.ts";
 import { Dispatch } from "./dispatch.ts";
 import { withMachine } from "./globals.ts";
 import { Handlers, type Behaviour } from "./handlers.ts";
@@ -65,8 +66,8 @@ import { watchdogThreads } from "./watchdog-thread.ts";
 import { WrittenRows } from "./written-rows.ts";
 import { SimulatedZooKeeper } from "./zookeeper/ensemble.ts";
 
-const CELL = "cell";
-const ZOOKEEPER = "zk1:2181,zk2:2181,zk3:2181";
+export const CELL = "cell";
+export const ZOOKEEPER = "zk1:2181,zk2:2181,zk3:2181";
 
 interface SimulationOptions {
   readonly random: Random;
@@ -91,6 +92,7 @@ export class Simulation implements World {
   readonly network: SimulatedNetwork;
   readonly zookeeper: SimulatedZooKeeper;
   readonly kafka: SimulatedKafka;
+  readonly disks = new Disks();
   readonly handlers: Handlers;
   readonly nodes = new Map<string, NodeInProcess>();
   readonly names: readonly string[];
@@ -362,6 +364,7 @@ export class Simulation implements World {
         coordinator: openZooKeeperCoordinator(coordinator),
         taskLog: this.kafka.taskLogOf(process),
         readProcess: (other, host) => this.#readProcess(other, host),
+        lockFile: () => this.disks.lockFile(process),
         onStep: (stepped, event, effects, now) => this.#onStep(stepped, event, effects, now),
         onNote: (_, message) => this.#onNote(process, message),
         onExit: (_, reason) => this.#onExit(process, reason),
@@ -631,6 +634,7 @@ function configOf(settings: SimulationSettings): Partial<NodeConfig> {
     kafkaBrokers: ["simulated:9092"],
     peerListen: { host: "127.0.0.1", port: 0 },
     httpListen: null,
+    dataDir: settings.hasDataDir === true ? "/data" : "",
     minInSync: settings.minInSync,
     singleNode: settings.nodes === 1,
     effectSettleMs: settings.effectSettleMs,

@@ -278,6 +278,7 @@ function cellSettings(random: Random): SimulationSettings {
     filterFalsePositiveRate: smallFilter ? 0.2 : 0.001,
     sinkChecksTokens: random.chance(0.15),
     oneHost: random.chance(0.5),
+    hasDataDir: random.split("data folder").chance(0.6),
     faults: faults.length > 0 ? faults : ["kill"],
     operator: [],
     cellLimits: [],

@@ -17,7 +17,7 @@ import {
 import { RUN_AT } from "../../tasks/headers.ts";
 import type { CliContext, Command } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
-import { IMAGE_DATA_DIR, openTaskLog } from "../../node/backends.ts";
+import { IMAGE_DATA_DIR, openTaskLog, warnOfUnusedDataDir } from "../../node/backends.ts";
 import { inputName, readTasks } from "./input.ts";
 import { send } from "./send.ts";
 import { generatedTasks } from "./task-object.ts";
@@ -139,6 +139,7 @@ async function produce(context: CliContext): Promise<ExitCode> {
   if (given.has("idPrefix") && !given.has("count")) say("--id-prefix is not used, because --count is not given");
   const where = brokers === "" ? `the embedded log in ${resolve(values.dataDir)}` : `Kafka ${brokers}`;
   const startedAt = performance.now();
+  if (brokers !== "") warnOfUnusedDataDir(values.dataDir, `--kafka-brokers (KAFKA_BROKERS) ${brokers}`, say);
   const log = openTaskLog(values, "produce", say);
   try {
     const partitions = await ensureTopic(log, topic, values.partitions);

@@ -6,11 +6,12 @@
  */
 import { formatAddress } from "../../support/address.ts";
 import { VouchError, describeError } from "../../support/errors.ts";
-import type { CoordinatorEvent, MemberInfo, MemberRecord } from "../coordinator.ts";
+import type { CoordinatorEvent, MemberInfo, MemberRecord, Succession } from "../coordinator.ts";
 import type { CellSession } from "../session-coordinator.ts";
 import { SessionNotes } from "../session-notes.ts";
 import type { CellPaths } from "./connect-string.ts";
 import { hasCredentials } from "./connection-port.ts";
+import { PredecessorSession } from "./predecessor.ts";
 import { RecordProtection } from "./security/protection.ts";
 import { type SessionOptions, ZooKeeperSession } from "./session.ts";
 import type { SessionTicket } from "./session-supervisor.ts";
@@ -21,6 +22,7 @@ export interface PresenceOptions {
   readonly paths: CellPaths;
   readonly self: MemberInfo;
   readonly leaseMs?: number | undefined;
+  readonly succession?: Succession | undefined;
   readonly onEvent: (event: CoordinatorEvent) => void;
 }
 
@@ -30,6 +32,7 @@ export class ZooKeeperPresence implements CellSession {
   readonly #notes: SessionNotes;
   /** null without credentials. */
   readonly #protection: RecordProtection | null;
+  readonly #predecessor: PredecessorSession | null;
   #clusterUuid: string | null = null;
   #highestEpoch = 0;
   #arrival: ZooKeeperCell | null = null;
@@ -55,6 +58,8 @@ export class ZooKeeperPresence implements CellSession {
       lost: () => this.#onLost(),
       failed: (server, attempt, reason) => this.warn(failureText(server, attempt, reason)),
     });
+    const predecessor = options.succession?.predecessor ?? null;
+    this.#predecessor = predecessor && new PredecessorSession(predecessor, this.#session);
   }
 
   started(): Promise<void> {
@@ -107,6 +112,7 @@ export class ZooKeeperPresence implements CellSession {
       this.#warnedTimeoutMs = ticket.timeoutMs;
       this.warn(`ZooKeeper grants sessions of ${ticket.timeoutMs} ms; ${wantedMs} ms were asked for`);
     }
+    this.#options.succession?.onSession(ticket);
     this.#startArrival(ticket.id);
   }
 
@@ -142,6 +148,8 @@ export class ZooKeeperPresence implements CellSession {
     const uuid = await arrival.prepare();
     if (arrival !== this.#arrival) return;
     this.#takeUuid(uuid);
+    if (this.#predecessor !== null) await this.#predecessor.end(arrival, this.#options.self.nodeId);
+    if (arrival !== this.#arrival) return;
     const outcome = await arrival.register(this.#ownRecord());
     if (arrival !== this.#arrival) return;
     if (outcome === "taken") {

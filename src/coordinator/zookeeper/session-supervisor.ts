@@ -11,12 +11,9 @@
  * - Z6: if a handshake answers with another session id than the one asked for, the old session is lost.
  * - Z11: after a round of failures there is a pause before the next round, longer each time, with jitter.
  */
+import type { SessionTicket } from "../coordinator.ts";
 
-export interface SessionTicket {
-  readonly id: string;
-  readonly password: string;
-  readonly timeoutMs: number;
-}
+export type { SessionTicket };
 
 export type SupervisorEvent =
   | { readonly type: "open" }

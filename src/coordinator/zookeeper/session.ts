@@ -117,6 +117,13 @@ export class ZooKeeperSession {
     if (this.#connection !== null) this.#step({ type: "ended", connection: this.#connection.number, reason });
   }
 
+  /** Ends a session that is not this one. Without a connection it does nothing. */
+  async endOther(ticket: SessionTicket): Promise<void> {
+    if (this.#connection === null) return;
+    this.#ending = Promise.all([this.#ending, this.#endLost(ticket, this.#connection.server)]);
+    await this.#ending;
+  }
+
   async close(): Promise<void> {
     this.#step({ type: "close" });
     if (this.#timer !== null) clearTimeout(this.#timer);

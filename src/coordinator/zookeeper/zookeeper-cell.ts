@@ -97,6 +97,11 @@ export class ZooKeeperCell implements Cell {
     return node;
   }
 
+  /** The session that holds an ephemeral record; null if there is no such record. */
+  async ownerOf(path: string): Promise<string | null> {
+    return (await this.#read(path))?.owner ?? null;
+  }
+
   async readUuid(): Promise<string | null> {
     return (await this.#read(this.paths.uuid))?.text ?? null;
   }

@@ -33,7 +33,8 @@ export function openZooKeeperCoordinator(options: ZooKeeperCoordinatorOptions): 
   const failed: SessionListener["failed"] = (server, attempt, reason) => warn(failureText(server, attempt, reason));
   return new SessionCoordinator({
     sessionMs: options.sessionMs,
-    join: (self, onEvent) => new ZooKeeperPresence({ session, paths, self, onEvent, leaseMs: options.leaseMs }),
+    join: (self, onEvent, succession) =>
+      new ZooKeeperPresence({ session, paths, self, onEvent, succession, leaseMs: options.leaseMs }),
     observe: () => withSession(session, failed, (opened, id) => new ZooKeeperCell(opened, id, paths).observe()),
     visit(use) {
       // Z12: in an open cell, a new record must stay open for nodes without credentials.

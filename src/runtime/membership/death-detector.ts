@@ -1,6 +1,7 @@
 /**
- * Proves that another node's process is dead, so that its tasks need not wait for the quarantine (R12). The proof needs
- * two observations: this node saw the process alive, and later the process was gone.
+ * Proves that another node's process is dead, so that its tasks need not wait for the quarantine (R12). Either this
+ * node saw the process alive, and later the process was gone. Or its successor has its lock (`node-lock.ts`), and says so
+ * in its member record.
  */
 import type { MemberInfo, ProcessIdentity } from "../../coordinator/coordinator.ts";
 import { incarnationOf, type Incarnation } from "../../core/protocol/identity.ts";
@@ -22,15 +23,16 @@ interface Watched {
 
 export class DeathDetector {
   readonly #self: ProcessIdentity;
-  readonly #onProven: (incarnation: Incarnation) => void;
+  readonly #onProven: (incarnation: Incarnation, proof: string) => void;
   readonly #read: (pid: number) => ProcessState;
   readonly #watched = new Map<Incarnation, Watched>();
+  #predecessors: readonly Incarnation[] = [];
   #suspectUntil = 0;
   #polledAt = Number.NEGATIVE_INFINITY;
 
   constructor(
     self: ProcessIdentity,
-    onProven: (incarnation: Incarnation) => void,
+    onProven: (incarnation: Incarnation, proof: string) => void,
     read: (pid: number) => ProcessState,
   ) {
     this.#self = self;
@@ -39,6 +41,7 @@ export class DeathDetector {
   }
 
   members(members: readonly MemberInfo[], now: number): void {
+    this.#takePredecessors(members);
     const listed = new Set<Incarnation>();
     for (const member of members) {
       const incarnation = incarnationOf(member.nodeId, member.bootId);
@@ -56,6 +59,15 @@ export class DeathDetector {
     this.suspect(now);
     // Look at new members now: a death proves something only if the process was seen alive before.
     this.#poll(now);
+  }
+
+  #takePredecessors(members: readonly MemberInfo[]): void {
+    const known = this.#predecessors;
+    this.#predecessors = members.flatMap(({ nodeId, predecessor }) =>
+      predecessor === undefined ? [] : incarnationOf(nodeId, predecessor),
+    );
+    for (const dead of this.#predecessors)
+      if (!known.includes(dead)) this.#onProven(dead, "its successor has its lock");
   }
 
   /** A death closes the links of its process. So this node looks often only after a link or a member has changed. */
@@ -92,7 +104,7 @@ export class DeathDetector {
         continue;
       }
       this.#watched.delete(incarnation);
-      if (watched.seenAlive) this.#onProven(incarnation);
+      if (watched.seenAlive) this.#onProven(incarnation, "this node saw it end");
     }
   }
 }

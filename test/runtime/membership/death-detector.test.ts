@@ -45,6 +45,15 @@ describe("proof of death", () => {
     });
   }
 
+  test("R12: the predecessor that a member names is proven dead, once, also on another machine", () => {
+    const { proof, proven } = watch({ kernelBootId: "k2" });
+    const successor = { ...member({ kernelBootId: "k2" }), bootId: "c" };
+    proof.members([successor], 1);
+    expect(proven).toEqual([]);
+    for (const now of [2, 3]) proof.members([{ ...successor, predecessor: "b" }], now);
+    expect(proven).toEqual(["b/b"]);
+  });
+
   test("R12: a process that this node never saw alive proves nothing", () => {
     const { proof, proven } = watch({ pid: 21 });
     proof.tick(1_000);

@@ -547,6 +547,13 @@ export const seededBugs: readonly SeededBug[] = [
     overrides: { faults: ["cut-all", "move"], nodes: 4, minInSync: 2, partitions: 6, tasks: 160 },
   },
   {
+    id: "r12-proof-from-copy",
+    bug: "a copy of a lock file proves a death",
+    find: "const isSameLock = last?.kernelBootId === kernelBootId && last.file === file.identity;",
+    replace: "const isSameLock = last !== null;",
+    overrides: { faults: ["cut-all", "move"], nodes: 4, minInSync: 2, partitions: 6, tasks: 160, hasDataDir: true },
+  },
+  {
     id: "r12-activation",
     bug: "the quarantine does not count from the activation",
     find: "const heard = Math.max(leader.lastFrame.get(incarnation) ?? -Infinity, leader.activatedAt);",

@@ -33,6 +33,7 @@ export class SimulatedConsumer implements TaskConsumer, GroupClient {
   readonly process: SimulatedProcess;
   readonly groupId: string;
   readonly #heartbeatMs: number;
+  readonly #replacesPredecessor: boolean;
   #expectsRebalanceUntil = 0;
   readonly #brokers: Brokers;
   readonly #random: Random;
@@ -61,6 +62,7 @@ export class SimulatedConsumer implements TaskConsumer, GroupClient {
     this.process = process;
     this.groupId = options.groupId;
     this.#heartbeatMs = options.heartbeatIntervalMs;
+    this.#replacesPredecessor = options.replacesPredecessor === true;
     this.#brokers = brokers;
     this.#random = brokers.random.split(`consumer ${process.name} ${process.pid} ${brokers.consumers++}`);
     this.#onEnded = onEnded;
@@ -100,8 +102,22 @@ export class SimulatedConsumer implements TaskConsumer, GroupClient {
       return Promise.reject(new VouchError("closed", "a consumer starts only once"));
     this.#handlers = handlers;
     this.#detach = this.#brokers.coordinator.attach(this);
+    if (this.#replacesPredecessor) this.#removePredecessor();
     void this.#join();
     return this.#underWay.promise;
+  }
+
+  /** Like the real consumer, this one tries once. */
+  #removePredecessor(): void {
+    const { link, coordinator } = this.#brokers;
+    link.send(this.process, () => {
+      if (coordinator.isAway) return;
+      const group = coordinator.group(this.groupId);
+      for (const { memberId, request } of group.members.values()) {
+        const { process } = request.client;
+        if (process.name === this.process.name && process.pid < this.process.pid) group.evict(memberId);
+      }
+    });
   }
 
   subscribe(): void {

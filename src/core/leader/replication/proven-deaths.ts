@@ -11,6 +11,17 @@ export class ProvenDeaths {
     this.#provenAt.set(incarnation, now);
   }
 
+  /**
+   * Call this for each message. The last ones of a dead process can arrive just after the proof, so `graceMs` allows for
+   * them. A later one shows that the proof is wrong, as after a virtual machine was cloned while it ran. Only the
+   * quarantine counts for that process from then on. Returns true if this call made a proof void.
+   */
+  heard(incarnation: Incarnation, now: number, graceMs: number): boolean {
+    if (now <= this.provenAt(incarnation) + graceMs) return false;
+    this.#provenAt.set(incarnation, Infinity);
+    return true;
+  }
+
   provenAt(incarnation: Incarnation): number {
     return this.#provenAt.get(incarnation) ?? Infinity;
   }
