@@ -1,14 +1,8 @@
 import type { Context } from "./context.ts";
-import type { InSyncState } from "./protocol/events.ts";
-import type { Incarnation } from "./protocol/identity.ts";
+import type { InSyncState, NamedLeader } from "./protocol/events.ts";
 
 const COMPETE_AGAIN_MS = 500;
 const RESIGN_AGAIN_MS = 1_000;
-
-export interface NamedLeader {
-  readonly incarnation: Incarnation;
-  readonly epoch: number;
-}
 
 export class Election {
   readonly #ctx: Context;
@@ -20,6 +14,8 @@ export class Election {
   #competeAt = Infinity;
   #competeNotBefore = 0;
   #resignAgainAt = 0;
+  #newestEpoch = 0;
+  #overlapEndsAt = -Infinity;
 
   constructor(ctx: Context) {
     this.#ctx = ctx;
@@ -32,6 +28,11 @@ export class Election {
 
   get noLeaderSince(): number {
     return this.#noLeaderSince;
+  }
+
+  /** Until then, a leader that was replaced may still act (R17). */
+  get overlapEndsAt(): number {
+    return this.#overlapEndsAt;
   }
 
   get connected(): boolean {
@@ -52,6 +53,7 @@ export class Election {
   named(leader: NamedLeader | null, leading: boolean): void {
     const { now } = this.#ctx;
     this.#leaderHeard = true;
+    if (leader !== null) this.#elected(leader.epoch);
     if (leader !== null || this.#leader !== null) this.#noLeaderSince = now;
     this.#leader = leader;
     if (leader === null) {
@@ -62,6 +64,24 @@ export class Election {
     // The coordinator names this node, but the answer to its election was lost. Competing again returns the epoch.
     if (leader.incarnation === this.#ctx.incarnation && !leading)
       this.#competeAt = Math.max(now, this.#competeNotBefore);
+  }
+
+  /** A leader was replaced unless this node saw its record go. It knows nothing of an epoch that it has missed. */
+  #elected(epoch: number): void {
+    if (epoch <= this.#newestEpoch) return;
+    const { now, settings } = this.#ctx;
+    const hasMissedOne = this.#newestEpoch > 0 && epoch > this.#newestEpoch + 1;
+    if (this.#leader !== null || hasMissedOne) this.#overlapEndsAt = now + settings.leaseMs;
+    // The cell had a leader until now, so an unclean start is not due (R4).
+    if (this.#leader !== null) this.#noLeaderSince = now;
+    this.#newestEpoch = epoch;
+  }
+
+  /** Competes for the record of the leader of epoch `replaces`. */
+  replace(replaces: number, highestKnownEpoch: number): void {
+    if (this.#competing || !this.connected || this.#ctx.now < this.#competeNotBefore) return;
+    this.#competing = true;
+    this.#ctx.emit({ type: "compete", highestKnownEpoch, replaces });
   }
 
   /** R4: a member of the last in-sync set that has its state competes at once. Other nodes wait one lease. */
@@ -99,7 +119,8 @@ export class Election {
     this.#ctx.emit({ type: "resign", epoch: leader.epoch });
   }
 
-  won(): void {
+  won(epoch: number): void {
+    this.#elected(epoch);
     this.#competing = false;
   }
 

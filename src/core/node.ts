@@ -2,11 +2,12 @@
 import { SELF } from "./leader/replication/peer.ts";
 import { Context } from "./context.ts";
 import type { CoreEffect, Role } from "./protocol/effects.ts";
-import type { CoreEvent } from "./protocol/events.ts";
+import type { CoreEvent, NamedLeader, RightToLead } from "./protocol/events.ts";
 import { nodeIdOf, type Incarnation } from "./protocol/identity.ts";
 import { mayStop } from "./drain.ts";
-import { Election, type NamedLeader } from "./election.ts";
+import { Election } from "./election.ts";
 import { LeaderLink } from "./leader-link.ts";
+import { LeaderWatch } from "./leader-watch.ts";
 import { hasSuccessor, isNeeded } from "./leader/leader-drain.ts";
 import { Leader } from "./leader/leader.ts";
 import { isRoutine } from "./protocol/routine.ts";
@@ -35,13 +36,14 @@ export class NodeCore {
   role: Role = "observer";
   readonly election: Election;
   readonly link: LeaderLink;
+  readonly watch: LeaderWatch;
 
   /** The highest epoch that the coordinator or a commit has named. */
   #epochGiven = 0;
   readonly #connections = new Map<number, Incarnation>();
   #members: readonly Incarnation[] = [];
   #allKnowRegroup = false;
-  #coordinatorDeadline = 0;
+  #right: RightToLead = { at: 0 };
   #drainBegan = Infinity;
   /** While the node drains: since when no handler runs that it must wait for. */
   #idleSince = Infinity;
@@ -56,6 +58,7 @@ export class NodeCore {
     this.member = new Member(this.ctx, this.replica, (message) => this.#toLeader(message));
     this.election = new Election(this.ctx);
     this.link = new LeaderLink(this.ctx, this.replica, this.member);
+    this.watch = new LeaderWatch(this.ctx);
   }
 
   get incarnation(): Incarnation {
@@ -68,7 +71,7 @@ export class NodeCore {
 
   /** An idle node needs few ticks. */
   get isIdle(): boolean {
-    return this.member.isIdle && this.leader?.isWaiting !== true;
+    return this.member.isIdle && !this.watch.isWaiting && this.leader?.isWaiting !== true;
   }
 
   /** With `more`, timers and reports wait for the next event. So another event must follow at once. */
@@ -110,7 +113,7 @@ export class NodeCore {
         if (event.state === "lost") this.#depose("the coordinator session is lost");
         return;
       case "coordinator-deadline":
-        this.#coordinatorDeadline = event.at;
+        this.#right = event;
         this.leader?.coordinator(event);
         return;
       case "members":
@@ -121,6 +124,10 @@ export class NodeCore {
         return;
       case "leader":
         this.#leaderChanged(event.leader);
+        return;
+      case "suspicions":
+        if (this.watch.counted(event.epoch, event.count) && this.#mayReplaceLeader())
+          this.election.replace(event.epoch, this.epoch);
         return;
       case "election":
         this.#election(event);
@@ -224,6 +231,7 @@ export class NodeCore {
       return;
     }
     if (message.epoch > this.epoch) this.#acceptEpoch(message.epoch);
+    this.watch.heard();
     this.link.receive(message);
   }
 
@@ -258,12 +266,17 @@ export class NodeCore {
     this.election.named(named, this.leader !== null);
   }
 
+  /** A node without its state could only resign again, and one that drains would soon. */
+  #mayReplaceLeader(): boolean {
+    return this.leader === null && this.replica.appliedEpoch > 0 && !this.member.state.draining;
+  }
+
   #election(event: Extract<CoreEvent, { type: "election" }>): void {
     if (event.outcome !== "won") {
       this.election.notWon();
       return;
     }
-    this.election.won();
+    this.election.won(event.epoch);
     const { epoch, inSync, watermarks } = event;
     if (epoch <= this.epoch || !this.election.connected) {
       this.ctx.emit({ type: "resign", epoch });
@@ -281,12 +294,21 @@ export class NodeCore {
       if (connection === SELF) this.#loop.push({ toLeader: false, message });
       else this.ctx.send(connection, to, message);
     };
+    const suspect = this.watch.suspectBefore(epoch);
+    if (suspect !== undefined)
+      this.ctx.suspected({
+        nodeId: nodeIdOf(suspect.incarnation),
+        reason: suspect.reason,
+        action: "took over as the leader",
+      });
     const won = {
       epoch,
       inSync,
       watermarks,
       noLeaderSince: this.election.noLeaderSince,
-      deadline: this.#coordinatorDeadline,
+      right: this.#right,
+      overlapEndsAt: this.election.overlapEndsAt,
+      suspect: suspect?.incarnation,
       deaths: this.#deaths,
     };
     this.leader = new Leader(this.ctx, this.replica, won, send);
@@ -319,7 +341,10 @@ export class NodeCore {
   }
 
   #turn(): void {
-    this.link.keep(this.election.leader?.incarnation ?? "");
+    // After it has replaced a leader, a node can hear of its victory before the coordinator names it.
+    const named = this.leader === null ? this.election.leader : null;
+    this.link.keep(named?.incarnation ?? "");
+    this.watch.turn(named, this.link.welcomed);
     if (this.leader === null) this.election.turn(this.epoch);
     this.#takeTurns();
     for (let i = 0; this.#loop.length > 0 && i < LOOP_MAX; i++) {

@@ -2,6 +2,7 @@
 import type { Context } from "./context.ts";
 import type { Election } from "./election.ts";
 import type { LeaderLink } from "./leader-link.ts";
+import type { LeaderWatch } from "./leader-watch.ts";
 import type { Leader } from "./leader/leader.ts";
 import type { Member } from "./member/member.ts";
 import type { Role } from "./protocol/effects.ts";
@@ -13,6 +14,7 @@ interface Node {
   readonly leader: Leader | null;
   readonly election: Election;
   readonly link: LeaderLink;
+  readonly watch: LeaderWatch;
   readonly epoch: number;
 }
 
@@ -29,8 +31,9 @@ export function roleOf({ ctx, member: { state }, leader, election, link, epoch }
 }
 
 /** What keeps the node from working; "" if nothing does. */
-export function describeWait({ member, leader, election, link }: Node): string {
+export function describeWait({ member, leader, election, link, watch }: Node): string {
   if (leader !== null) return leader.state.active ? "" : leader.activation.waitingFor || "the last in-sync set";
+  if (election.connected && watch.waitingFor !== "") return watch.waitingFor;
   if (member.state.admitted) return "";
   if (!election.connected) return "the coordinator";
   if (election.leader === null) return "an election";

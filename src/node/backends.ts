@@ -43,14 +43,15 @@ export function openTaskLog(
   return openKafkaTaskLog({ ...access, brokers: config.kafkaBrokers, clientId: clientIdOf(nodeId), onWarning });
 }
 
+/** `leaseMs` is absent for a command, which never leads. */
 export function openCoordinator(
-  config: Pick<NodeConfig, CoordinatorOption>,
+  config: Pick<NodeConfig, CoordinatorOption> & { readonly leaseMs?: number },
   onWarning: Warn,
   files?: FileWatch,
 ): Coordinator {
   const { cell, sessionMs } = config;
   if (config.zookeeper === "") return openEmbeddedCoordinator({ directory: config.dataDir, cell, sessionMs });
-  return openZooKeeperCoordinator({ ...zooKeeperOptions(config, files), onWarning });
+  return openZooKeeperCoordinator({ ...zooKeeperOptions(config, files), leaseMs: config.leaseMs, onWarning });
 }
 
 /** @throws ConfigurationError if a TLS file is not valid */

@@ -26,6 +26,10 @@ export function carryOut(effect: CoreEffect, shell: Shell): void {
       return peers.disconnect(effect.connection, effect.reason);
     case "compete":
       return void coordination.compete(effect);
+    case "suspect-leader":
+      return coordination.suspect(effect);
+    case "count-suspicions":
+      return void coordination.countSuspicions(effect);
     case "resign":
       return coordination.resign(effect);
     case "write-in-sync":

@@ -1,5 +1,10 @@
 import { expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
+import { pauseDirectly } from "../../src/cli/stored/direct-pause.ts";
+import type { PausesRecord, VisitedCell } from "../../src/coordinator/coordinator.ts";
+import { INITIAL_PAUSES, INITIAL_TOPIC_LIST } from "../../src/coordinator/records.ts";
+import { PROTOCOL_REVISION } from "../../src/wire/limits.ts";
+import { memberInfo } from "../conformance/coordinator-spec.ts";
 import { EmbeddedCell, tasksOf } from "../support/embedded-cell.ts";
 import { runHere } from "./run-here.ts";
 
@@ -37,3 +42,21 @@ test("R25: while no node runs, pause and resume write to the coordinator, and th
   await cell.start(tasks);
   await ran.promise;
 }, 60_000);
+
+test("R25: without a leader, a pause waits a lease for the last set while any node is registered", async () => {
+  const old = { ...memberInfo("old"), protocolRevision: PROTOCOL_REVISION };
+  // The replaced leader obeys at once, but may just have given a lease to a node that has lost its registration.
+  let record: PausesRecord = { ...INITIAL_PAUSES, confirmed: [[`old/${old.bootId}`, 1]] };
+  const cell: VisitedCell = {
+    observe: async () => ({ members: [old], leader: null }),
+    readInSync: async () => ({ value: { epoch: 1, incarnations: [`old/${old.bootId}`, "lost/1"] }, version: 1 }),
+    readTopicList: async () => INITIAL_TOPIC_LIST,
+    readPauses: async () => ({ ...record, unwritten: [] }),
+    changePauses: async (change) => (record = change(record)),
+  };
+  const request = { action: "pause", topic: "orders", by: "ann", why: "x" } as const;
+  const startedAt = performance.now();
+  const lines = await Array.fromAsync(pauseDirectly(cell, request, new AbortController().signal));
+  expect(performance.now() - startedAt).toBeGreaterThan(3_000);
+  expect(lines.at(-1)).toMatchObject({ state: "done" });
+});

@@ -18,18 +18,28 @@ export function electionMoves(turn: Turn): void {
   const { rules, from, moves, i } = turn;
   const { world, budget } = from;
   const me = from.node(i);
+  const elect = (to: Turn["from"]): void => {
+    const node = to.node(i);
+    to.world.zkEpoch++;
+    to.world.zkLeader = i + 1;
+    depose(node);
+    acceptEpoch(rules, node, to.world.zkEpoch);
+    node.leads = to.world.zkEpoch;
+    node.leader = i + 1;
+    node.synced = 1 << i;
+    if (rules.r5OnlyTheLastSetGivesEntries && !has(world.zkInSync, i)) node.table = 0;
+  };
   if (!world.zkLeader && !me.cut && budget.elections) {
     moves.step(`ZooKeeper elects n${i}, epoch ${world.zkEpoch + 1}`, (to) => {
-      const node = to.node(i);
       to.budget.elections--;
-      to.world.zkEpoch++;
-      to.world.zkLeader = i + 1;
-      depose(node);
-      acceptEpoch(rules, node, to.world.zkEpoch);
-      node.leads = to.world.zkEpoch;
-      node.leader = i + 1;
-      node.synced = 1 << i;
-      if (rules.r5OnlyTheLastSetGivesEntries && !has(world.zkInSync, i)) node.table = 0;
+      elect(to);
+    });
+  }
+  // Safety does not depend on who suspects, so any node may replace a leader, also a healthy one.
+  if (world.zkLeader && world.zkLeader !== i + 1 && !me.cut) {
+    moves.fault("replacements", `n${i} replaces the leader, epoch ${world.zkEpoch + 1}`, (to) => {
+      to.world.oldLeases = 1;
+      elect(to);
     });
   }
   if (me.leads && !me.cut && !holdsTheNode(turn)) {

@@ -1,7 +1,7 @@
 /**
  * The life of one grant under every kind of fault. Three nodes, one task, and messages that may be lost or late.
  *
- * Covers: R1, R3, R5, R6 and R9 to R13.
+ * Covers: R1, R3, R5, R6, R9 to R13 and R17, also while a replaced leader and its members go on.
  *
  * Does not cover: time, restarts, several tasks, positions and watermarks. The other models in this folder cover these.
  */
@@ -34,6 +34,7 @@ export const grantModel = defineModel({
     Object.assign(state.node(0), { leads: 1, votes: 1, synced: everyone, inSync: everyone });
   },
   moves(all) {
+    if (all.from.world.oldLeases) all.moves.step("the replaced leader's leases end", (to) => (to.world.oldLeases = 0));
     for (const i of nodes) {
       const turn = { ...all, i };
       faultMoves(turn);

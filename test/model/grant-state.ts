@@ -10,6 +10,8 @@ const crashAndPartitionOfTheOwner: Bounds = { ...crashAndPartition, owner: 0 };
 const crashAndPause: Bounds = { crashes: 1, pauses: 1, elections: 1, owner: 1 };
 const partitionAndRebalance: Bounds = { partitions: 1, rebalances: 1, elections: 1, owner: 1 };
 const twoRebalances: Bounds = { rebalances: 2, owner: 1 };
+const replacedOwner: Bounds = { replacements: 1, rebalances: 1, owner: 0 };
+const replacedAndCut: Bounds = { replacements: 1, partitions: 1, owner: 0 };
 
 export const PROOFS: readonly (readonly [Bounds, number])[] = [
   [crashAndRebalance, 8_323],
@@ -20,6 +22,9 @@ export const PROOFS: readonly (readonly [Bounds, number])[] = [
   [{ pauses: 1, rebalances: 1, elections: 1, owner: 1 }, 334_656],
   [{ crashes: 1, partitions: 1, rebalances: 1, elections: 1, owner: 1 }, 1_265_136],
   [twoRebalances, 10_065],
+  [replacedOwner, 38_466],
+  [{ ...replacedOwner, owner: 1 }, 55_484],
+  [replacedAndCut, 90_678],
 ];
 
 export const RULES = {
@@ -54,6 +59,11 @@ export const RULES = {
   ),
   r11RevokeBeforeGiving: needed("revoking an outstanding grant", crashAndRebalance, "double in 19 steps"),
   r12Quarantine: needed("the quarantine of a silent node", crashAndPause, "double in 20 steps"),
+  r17OldLeasesEndFirst: needed(
+    "a replaced leader whose leases end before the new leader's quarantine",
+    replacedOwner,
+    "double in 22 steps",
+  ),
   r13LedgerReplicated: needed(
     "replicating a report about an executed task before it is acknowledged",
     crashAndRebalance,
@@ -85,14 +95,15 @@ export const Verdict = {
 /**
  * Fields that name a node have the node's number + 1, or 0 for none. Sets are bit masks.
  *
+ * - `oldLeases`: a leader was replaced, and the leases that it gives are not over yet.
  * - `leads`: the epoch that the node leads, or 0. `votes`: the node is active as the leader.
  * - `synced`: the nodes whose state a new leader has merged.
  * - `table`: the task's holder, as the node knows it. `ledger`: the node knows that the task was executed.
  * - `claimant`, `seen`, `again`, `acks`: the claim that the leader is about to answer.
  */
 export const grantLayout = layout({
-  world: one("owner committed effects zkLeader zkEpoch zkInSync"),
-  budget: one("crashes pauses partitions rebalances elections"),
+  world: one("owner committed effects zkLeader zkEpoch zkInSync oldLeases"),
+  budget: one("crashes pauses partitions rebalances elections replacements"),
   node: many(
     nodeCount,
     "up cut leads votes synced inSync epoch leader bloom phase owns table ledger claimant seen again acks verdict",
@@ -118,6 +129,16 @@ export function connected(state: GrantState, i: number, j: number): boolean {
   const a = state.node(i);
   const b = state.node(j);
   return i === j ? isRunning(a) : isRunning(a) && isRunning(b) && !a.cut && !b.cut;
+}
+
+/** Whether the node can have a lease (R17). */
+export function hasLease({ world, node }: GrantState, i: number): boolean {
+  return world.oldLeases === 1 || node(i).epoch === world.zkEpoch;
+}
+
+/** While a replaced leader goes on, a node that could reach the new one may still follow the old one. */
+export function answers(state: GrantState, l: number, j: number): boolean {
+  return connected(state, l, j) && !(state.world.oldLeases && state.node(j).epoch < state.node(l).leads);
 }
 
 export function depose(node: GrantNode): void {

@@ -1,5 +1,5 @@
 import type { GrantNode, Turn } from "./grant-state.ts";
-import { connected, nodes, Phase, setAnswers, sizeOf, Up, Verdict } from "./grant-state.ts";
+import { answers, connected, hasLease, nodes, Phase, setAnswers, sizeOf, Up, Verdict } from "./grant-state.ts";
 import { has } from "./packed.ts";
 
 export function workerMoves(turn: Turn): void {
@@ -76,7 +76,7 @@ function handlerMoves({ rules, from, moves, i }: Turn): void {
   const start = (to: Turn["from"]): void => {
     to.node(i).phase = Phase.executing;
   };
-  const current = me.epoch === world.zkEpoch;
+  const current = hasLease(from, i);
   if (me.phase === Phase.granted && (!rules.r9StartCheck || (me.owns && !me.cut && current))) {
     moves.step(`n${i} STARTS the handler, granted`, start);
   }
@@ -140,7 +140,7 @@ function evidence({ rules, from, i }: Turn): { executed: boolean; busy: boolean;
   for (const j of nodes) {
     if (j === i) continue;
     const other = from.node(j);
-    if (connected(from, l, j)) {
+    if (answers(from, l, j)) {
       if (other.phase === Phase.executed || (rules.r13ExecutedRemembered && other.ledger)) executed = true;
       if (inPhase(other, Phase.executing, Phase.granted)) busy = true;
       if (rules.r6Adoption && rules.r3InSyncSetAcknowledges && other.epoch > leader.leads) unknown = true;
@@ -184,7 +184,7 @@ function revokeMoves({ rules, from, moves, i }: Turn): boolean {
   const holder = leader.table - 1;
   if (!rules.r11RevokeBeforeGiving || !rules.r5GrantTable || holder < 0 || holder === i) return false;
   const other = from.node(holder);
-  if (other.up === Up.down || !connected(from, l, holder)) return false;
+  if (other.up === Up.down || !answers(from, l, holder)) return false;
   const mayStillAct = inPhase(other, Phase.granted, Phase.executing, Phase.executed);
   if (!mayStillAct && leader.claimant !== holder + 1 && setAnswers(from, l, leader.inSync)) {
     moves.step(`leader n${l} revokes the grant of n${holder}`, (to) => {
@@ -204,16 +204,17 @@ function mayAdopt({ rules, from, i }: Turn): boolean {
   const set = from.node(l).inSync;
   if (!setAnswers(from, l, set)) return false;
   if (rules.r3InSyncSetAcknowledges && (sizeOf(set) < 2 || !me.owns)) return false;
-  return !rules.r9StartCheck || me.epoch === from.world.zkEpoch;
+  return !rules.r9StartCheck || hasLease(from, i);
 }
 
 /** At an adoption the leases of all unreachable nodes have ended, so their unstarted grants are void. */
 function adopt({ rules, from, i }: Turn, to: Turn["from"]): void {
   const l = from.node(i).leader - 1;
   for (const k of nodes) {
-    const away = k !== i && !connected(from, l, k) && from.node(k).up !== Up.down;
+    const away = k !== i && !answers(from, l, k) && from.node(k).up !== Up.down;
     if (rules.r12Quarantine && away) {
       const silent = to.node(k);
+      if (rules.r17OldLeasesEndFirst && from.node(l).leads === from.world.zkEpoch) to.world.oldLeases = 0;
       silent.verdict = Verdict.none;
       if (inPhase(silent, Phase.granted, Phase.claimed, Phase.decided)) silent.phase = Phase.held;
     }

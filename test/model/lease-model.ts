@@ -2,6 +2,9 @@
  * Leases, with time as a number. One member holds a grant of its leader, and another node may take the task over. The
  * clock may advance between any two steps, so a process may sleep, and a message may be late.
  *
+ * With `replaceable`, another leader can be elected at any time, and the old leader never learns of it. The new leader
+ * gives leases from its election on. Only once it is active does a member of the old set refuse the old leader.
+ *
  * Covers: R9, R12, R16 and R17.
  *
  * Does not cover: clock drift, a watchdog that fails, the new leader's own lease.
@@ -17,12 +20,15 @@ interface Bounds {
   readonly watch: "double" | "lease";
   /** Default: 3. The search with `watch: "lease"` uses 4, because rounding to ticks can shorten a lease by one tick. */
   readonly leaseTicks?: number;
+  readonly replaceable?: true;
 }
 
 const doubles: Bounds = { ticks: 10, requests: 1, reports: 2, inFlight: 1, watch: "double" };
 const cutOffLeader: Bounds = { ticks: 13, requests: 0, reports: 3, inFlight: 1, watch: "double" };
 const pipelined: Bounds = { ticks: 7, requests: 1, reports: 2, inFlight: 2, watch: "double" };
 const leases: Bounds = { ticks: 8, requests: 1, reports: 2, inFlight: 1, watch: "lease", leaseTicks: 4 };
+const replaced: Bounds = { ticks: 8, requests: 1, reports: 1, inFlight: 1, watch: "double", replaceable: true };
+const replacedLate: Bounds = { ...replaced, requests: 2, reports: 0 };
 
 const RULES = {
   r9LeaseIsChecked: needed("looking at the lease before a start", doubles, "double in 14 steps"),
@@ -30,6 +36,14 @@ const RULES = {
   r12QuarantineFromLastFrame: needed("counting the quarantine from the last message", doubles, "double in 17 steps"),
   r12QuarantineFromActivation: needed("counting the quarantine from the activation", doubles, "double in 15 steps"),
   r12HandlersAreAborted: needed("aborting handlers after the isolation grace", doubles, "double in 14 steps"),
+  r12QuarantineIsConfirmed: needed(
+    "a check of the epoch after the end of a quarantine",
+    replacedLate,
+    "double in 16 steps",
+    "STARTS ... replaces the leader ... the new leader gives the member a lease ... the leader believes",
+  ),
+  r17RequestChecksEpoch: needed("a replaceable leader that checks its epoch", replaced, "double in 19 steps"),
+  r17RightOfOneLease: needed("a replaceable leader that leads for only one lease", replaced, "double in 19 steps"),
   r17DeadlineFromSendTime: needed("counting the deadline from the request's send time", leases, "broken in 13 steps"),
   r17NoAnswerPastDeadline: needed("a leader that falls silent at its deadline", cutOffLeader, "double in 24 steps"),
   r17AcknowledgementNamesReport: needed("acknowledgements that name one report", pipelined, "double in 18 steps"),
@@ -49,9 +63,9 @@ const Takeover = values("none adopted checked over");
 
 /** `activeSince`: the tick at which a new leader became active, + 1; 0 before that. */
 const leaseLayout = layout({
-  world: one("now effects zkHeard activeSince takeover requests reports"),
+  world: one("now effects zkHeard isReplaced activeSince takeover requests reports"),
   leader: one("deadline ping pingSentAt lastFrame"),
-  member: one("run leaseEnd newest"),
+  member: one("run leaseEnd newest hasNewEpoch"),
   report: many(2, "state sentAt value"),
 });
 type State = StateOf<typeof leaseLayout>;
@@ -67,15 +81,18 @@ export const leaseModel = defineModel({
     [cutOffLeader, 41_396],
     [pipelined, 733_350],
     [leases, 89_089],
+    [replaced, 327_532],
+    [replacedLate, 79_696],
   ],
   start(state, bounds) {
     Object.assign(state.world, { requests: bounds.requests, reports: bounds.reports });
-    state.leader.deadline = deadlineTicks;
+    state.leader.deadline = bounds.replaceable ? leaseTicksOf(bounds) : deadlineTicks;
     Object.assign(state.member, { run: Run.granted, leaseEnd: leaseTicksOf(bounds) });
   },
   moves(turn) {
     if (turn.from.world.now < turn.bounds.ticks) tickMove(turn);
     zooKeeperMoves(turn);
+    if (turn.bounds.replaceable) replacementMoves(turn);
     reportMoves(turn);
     memberMoves(turn);
     takeoverMoves(turn);
@@ -88,6 +105,8 @@ export const leaseModel = defineModel({
 });
 
 const leaseTicksOf = (bounds: Bounds): number => bounds.leaseTicks ?? 3;
+const rightTicks = (bounds: Bounds, rules: Turn["rules"]): number =>
+  bounds.replaceable && rules.r17RightOfOneLease ? leaseTicksOf(bounds) : deadlineTicks;
 
 function tickMove({ rules, from, moves }: Turn): void {
   const { world, member } = from;
@@ -100,7 +119,7 @@ function tickMove({ rules, from, moves }: Turn): void {
   });
 }
 
-function zooKeeperMoves({ rules, from, moves }: Turn): void {
+function zooKeeperMoves({ bounds, rules, from, moves }: Turn): void {
   const { world, leader } = from;
   const expired = world.now >= world.zkHeard + sessionTicks;
   if (leader.ping === Ping.none && world.requests && !expired) {
@@ -109,7 +128,7 @@ function zooKeeperMoves({ rules, from, moves }: Turn): void {
       Object.assign(to.leader, { ping: Ping.sent, pingSentAt: world.now });
     });
   }
-  if (leader.ping === Ping.sent && !expired) {
+  if (leader.ping === Ping.sent && !expired && !(world.isReplaced && rules.r17RequestChecksEpoch)) {
     moves.step("ZooKeeper hears it", (to) => {
       to.leader.ping = Ping.applied;
       to.world.zkHeard = world.now;
@@ -117,17 +136,30 @@ function zooKeeperMoves({ rules, from, moves }: Turn): void {
   }
   if (leader.ping === Ping.applied) {
     const since = rules.r17DeadlineFromSendTime ? leader.pingSentAt : world.now;
-    moves.step(`the leader has the answer, its deadline is ${since + deadlineTicks}`, (to) => {
-      Object.assign(to.leader, { ping: Ping.none, pingSentAt: 0, deadline: since + deadlineTicks });
+    const deadline = since + rightTicks(bounds, rules);
+    moves.step(`the leader has the answer, its deadline is ${deadline}`, (to) => {
+      Object.assign(to.leader, { ping: Ping.none, pingSentAt: 0, deadline });
     });
   }
-  if (expired && !world.activeSince) {
+  if (expired && !world.activeSince && !bounds.replaceable) {
     moves.step("the session has expired, a new leader is active", (to) => (to.world.activeSince = world.now + 1));
   }
 }
 
+function replacementMoves({ bounds, from: { world, member }, moves }: Turn): void {
+  if (!world.isReplaced) moves.step("another node replaces the leader", (to) => (to.world.isReplaced = 1));
+  if (!world.isReplaced || world.activeSince) return;
+  moves.step("the new leader is active", (to) => (to.world.activeSince = world.now + 1));
+  if (member.hasNewEpoch) return;
+  moves.step("the new leader gives the member a lease", (to) => {
+    Object.assign(to.member, { hasNewEpoch: 1, leaseEnd: world.now + leaseTicksOf(bounds) });
+    if (member.run === Run.granted) to.member.run = Run.held;
+  });
+}
+
 function reportMoves({ bounds, rules, from, moves }: Turn): void {
   const { world, leader, member } = from;
+  if (member.hasNewEpoch) return;
   for (let k = 0; k < bounds.inFlight; k++) {
     const { state, sentAt, value } = from.report(k);
     if (state === Report.none && world.reports) {
@@ -178,11 +210,13 @@ function takeoverMoves({ bounds, rules, from, moves }: Turn): void {
   const { world, leader, member } = from;
   if (world.takeover === Takeover.none) {
     const silentSince = rules.r12QuarantineFromLastFrame ? leader.lastFrame : 0;
-    const leads = world.now < leader.deadline;
-    if (leads && member.run === Run.held && world.now < member.leaseEnd) {
+    const leads = world.now < leader.deadline && !world.activeSince;
+    const mustConfirm = bounds.replaceable && rules.r12QuarantineIsConfirmed;
+    const knownUntil = mustConfirm ? leader.deadline - rightTicks(bounds, rules) : world.now;
+    if (leads && member.run === Run.held && world.now < member.leaseEnd && !member.hasNewEpoch) {
       moves.step("the leader grants the task to the member again", (to) => (to.member.run = Run.granted));
     }
-    if (leads && world.now >= silentSince + quarantineTicks) {
+    if (leads && Math.min(world.now, knownUntil) >= silentSince + quarantineTicks) {
       moves.step("the leader believes that the silent member has stopped: adoption by another", (to) => {
         to.world.takeover = Takeover.adopted;
       });

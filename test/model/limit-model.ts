@@ -3,7 +3,8 @@
  * still for any time. Node B hears each leader at once, from its first report on. The leader may give any share that
  * fits. Time is the age of a report: the lease that it gave is valid, then over, and then its node is cut off.
  *
- * Covers: R27, also through two elections in a row, and with a leader that hears no node of the last set.
+ * Covers: R27, also through two elections in a row, with a leader that hears no node of the last set, and with a
+ * replaced leader that goes on giving A shares and leases.
  *
  * Does not cover: the rate, fairness, how leases and the quarantine are timed (the lease model has that).
  */
@@ -14,13 +15,17 @@ interface Bounds {
   readonly limit: number;
   readonly elections: number;
   readonly reconnects: number;
+  readonly replacements?: number;
 }
 
 const oneLeader: Bounds = { limit: 1, elections: 0, reconnects: 1 };
 const threeLeaders: Bounds = { limit: 1, elections: 2, reconnects: 0 };
 const twoSlots: Bounds = { limit: 2, elections: 2, reconnects: 0 };
+const replaced: Bounds = { limit: 1, elections: 0, reconnects: 0, replacements: 2 };
+const replacedTwoSlots: Bounds = { limit: 2, elections: 0, reconnects: 0, replacements: 1 };
 
 const RULES = {
+  r17ReplacedLeaderStops: needed("a replaced leader whose leases end within a lease", replaced, "broken in 11 steps"),
   r27Confirmed: needed("waiting for a report that confirms the last share", oneLeader, "broken in 7 steps"),
   r27HandlersCount: needed("counting the handlers beyond a lowered share", oneLeader, "broken in 12 steps"),
   r27Quarantine: needed("keeping a silent node's slots for its quarantine", oneLeader, "broken in 7 steps"),
@@ -36,15 +41,17 @@ const Age = values("fresh leaseOver cutOff");
 /**
  * Numbers of shares are 1 and 2 in turn, because one is under way at a time. `isListed`: the coordinator names A, in
  * the set or beside it. `awaitsA`: it did so at the election. `silence`: the age of what the leader last heard from A.
+ * `old`: a replaced leader to which A is still linked, and the most that it can give A.
  */
 const limitLayout = layout({
-  budget: one("elections reconnects"),
+  budget: one("elections reconnects replacements"),
   a: one("age slots used number isListed"),
   b: one("slots used"),
   report: one("isSent age slots used number"),
   ack: one("isSent age"),
   share: one("number slots isBeforeAck"),
   leader: one("heardA heardB awaitsA knowsAll inherited silence charged slots number isConfirmed"),
+  old: one("isLinked leads room"),
 });
 type State = StateOf<typeof limitLayout>;
 
@@ -58,6 +65,8 @@ export const limitModel = defineModel({
     [oneLeader, 15_457],
     [threeLeaders, 54_718],
     [twoSlots, 316_206],
+    [replaced, 56_618],
+    [replacedTwoSlots, 178_294],
   ],
   start({ a, leader }) {
     a.isListed = 1;
@@ -70,6 +79,7 @@ export const limitModel = defineModel({
     answerMoves(turn);
     dealMoves(turn);
     faultMoves(turn);
+    oldLeaderMoves(turn);
   },
   violation: ({ a, b }, { limit }) => (a.used + b.used > limit ? "broken" : undefined),
 });
@@ -86,6 +96,7 @@ function timeMoves({ rules, from: { a, report, leader }, moves }: Turn): void {
   const pass = (to: State): void => {
     to.a.age = older(a.age);
     to.leader.silence = older(leader.silence);
+    if (rules.r17ReplacedLeaderStops) to.old.leads = 0;
     for (const message of [to.report, to.ack]) if (message.isSent) message.age = older(message.age);
     if (to.a.age === Age.cutOff) to.a.used = 0;
   };
@@ -109,7 +120,7 @@ function forget({ a }: State, { rules }: Turn): void {
 function reportMoves(turn: Turn): void {
   const { rules, from, moves } = turn;
   const { a, b, report, ack, leader } = from;
-  if (!report.isSent && !ack.isSent)
+  if (!report.isSent && !ack.isSent && !from.old.isLinked)
     moves.step("A reports", (to) => {
       forget(to, turn);
       Object.assign(to.report, { isSent: 1, slots: to.a.slots, used: a.used, number: a.number });
@@ -173,7 +184,7 @@ function dealMoves({ bounds, rules, from: { a, b, leader }, moves }: Turn): void
   }
 }
 
-function faultMoves({ from: { a }, moves }: Turn): void {
+function faultMoves({ bounds, from: { a, b, leader, old, share }, moves }: Turn): void {
   const closeLink = (to: State): void => {
     for (const message of [to.report, to.ack, to.share]) message.clear();
     to.a.number = 0;
@@ -186,5 +197,36 @@ function faultMoves({ from: { a }, moves }: Turn): void {
     closeLink(to);
     to.leader.clear();
     to.leader.awaitsA = a.isListed;
+  });
+  // To A, a share that is still on its way is the same as one that the old leader sends afterwards, or has sent before.
+  if (share.number > 0) return;
+  moves.fault("replacements", "a new leader is active, and the old one goes on", (to) => {
+    const total = leader.knowsAll
+      ? bounds.limit
+      : leader.inherited + (leader.heardA || a.age === Age.cutOff ? 0 : a.slots);
+    const left = Math.min(bounds.limit, total) - (leader.heardB ? Math.max(b.slots, b.used) : 0);
+    const room = a.isListed ? Math.max(left, 0) : 0;
+    if (!old.isLinked) Object.assign(to.old, { isLinked: 1, leads: 1, room });
+    for (const part of [to.report, to.ack, to.leader]) part.clear();
+    to.leader.awaitsA = a.isListed;
+  });
+}
+
+/** A share of the old leader can arrive at any time, also after that leader has stopped. */
+function oldLeaderMoves(turn: Turn): void {
+  const { a, old } = turn.from;
+  if (!old.isLinked) return;
+  for (let slots = 0; slots <= old.room; slots++)
+    turn.moves.step(`A takes a share of ${slots} from the old leader`, (to) =>
+      Object.assign(to.a, { slots, number: 1 }),
+    );
+  if (old.leads && a.age !== Age.fresh)
+    turn.moves.step("A gets a lease from the old leader", (to) => {
+      forget(to, turn);
+      to.a.age = Age.fresh;
+    });
+  turn.moves.step("A turns to the new leader", (to) => {
+    to.old.clear();
+    to.a.number = 0;
   });
 }

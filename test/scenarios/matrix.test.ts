@@ -15,7 +15,7 @@ async function readRows(): Promise<ReadonlyMap<string, string>> {
 
 test("every row names its tests, and these files exist", async () => {
   const rows = await readRows();
-  expect(rows.size).toBe(131);
+  expect(rows.size).toBe(133);
   for (const [row, shown] of rows) {
     const files = [...shown.matchAll(/`(test\/[^`]+)`/g)].map((match) => match[1]!);
     expect([row, files.length === 0]).toEqual([row, shown.startsWith(NOT_SHOWN)]);

@@ -213,6 +213,28 @@ const OF_OTHERS: Readonly<Record<string, readonly AimedPhase[]>> = {
 export const LEAVES_A_COPY = "a node dies between a copy and its row";
 const OF_COPIES = { [LEAVES_A_COPY]: at("set-aside-acknowledged", kill("actor")) };
 
+/** The resets need up to 30 ms, and would be lost in the cut. No node dials again within 50 ms. */
+const cutLeader = (act: Act, time: Duration): AimedStep => ({ act, target: "actor", lasts: time, after: 40 });
+const WHILE_REPLACED = lasts("lease", 0.5, 2.5);
+const LOSES_ITS_LINKS: readonly AimedStep[] = [
+  { act: "drop-links", target: "actor", after: 1 },
+  cutLeader("cut-peers", WHILE_REPLACED),
+];
+
+/** A majority replaces a leader that goes on. */
+export const OF_REPLACED: Readonly<Record<string, readonly AimedPhase[]>> = {
+  "C20 a replaced leader cannot reach the coordinator": at(
+    "grant-sent",
+    ...LOSES_ITS_LINKS,
+    cutLeader("cut-coordinator", WHILE_REPLACED),
+  ),
+  "C20 a replaced leader hears of it late": at(
+    "grant-sent",
+    ...LOSES_ITS_LINKS,
+    cutLeader("slow-watches", lasts("lease", 1, 2.5)),
+  ),
+};
+
 export const AIMED: ReadonlyMap<string, readonly AimedPhase[]> = new Map(
-  [OF_ASKERS, OF_LEADERS, OF_PAUSES, OF_OTHERS, OF_COPIES].flatMap((part) => Object.entries(part)),
+  [OF_ASKERS, OF_LEADERS, OF_PAUSES, OF_OTHERS, OF_COPIES, OF_REPLACED].flatMap((part) => Object.entries(part)),
 );

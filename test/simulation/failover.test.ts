@@ -7,6 +7,8 @@ import { Random } from "./random.ts";
 beforeAll(loadKeyHash);
 
 const SEEDS = [1, 2];
+/** A cut loses the resets that are still on their way. */
+const RESET_MS = 10;
 
 /** The longest wait of a task that is sent after the fault has begun, over all seeds. */
 function longestWaitMs(fault: (loaded: LoadedCell) => void, load: Load = {}): number {
@@ -42,7 +44,10 @@ function deploy(loaded: LoadedCell, name: string): void {
 
 function cutFromPeers({ cell }: LoadedCell, name: string, how: "closed" | "silent"): void {
   cell.fault("cut-peers", name);
-  if (how === "closed") cell.network.dropConnections(name);
+  if (how === "closed") {
+    cell.network.dropConnections(name);
+    cell.advance(RESET_MS);
+  }
   for (const other of cell.names) if (other !== name) cell.network.cut(name, other);
 }
 
@@ -53,6 +58,14 @@ describe("every new task starts", () => {
 
   test("R16: within 3.5 s after a member has frozen", () => {
     expect(longestWaitMs((loaded) => (freeze(loaded, loaded.member), loaded.work(4_000)))).toBeLessThan(3_500);
+  });
+
+  test("R4: within 1 s after the leader is killed", () => {
+    expect(longestWaitMs((loaded) => (kill(loaded, loaded.leader), loaded.work(2_000)))).toBeLessThan(1_000);
+  });
+
+  test("R4: within 5 s after the leader has frozen", () => {
+    expect(longestWaitMs((loaded) => (freeze(loaded, loaded.leader), loaded.work(5_500)))).toBeLessThan(5_000);
   });
 
   test.each([10, 300])("R22: within 0.3 s while a member stops and joins, with handlers of %d ms", (handlerMs) => {
@@ -167,5 +180,94 @@ test.each([
     for (const name of cell.names) cell.start(name);
     loaded.finish();
     expect(loaded.events("set-aside")).toEqual([]);
+  });
+});
+
+test("R4: the doubts of a frozen leader are checked within 23.5 s, but not before its quarantine is over", () => {
+  underLoad({}, (loaded) => {
+    const { cell } = loaded;
+    const since = cell.now;
+    freeze(loaded, loaded.leader);
+    loaded.work(1_000);
+    loaded.finish();
+    const checkedAfterMs = loaded.events("check-start").map(({ at }) => at - since);
+    expect(Math.min(...checkedAfterMs)).toBeWithin(4_000 + 18_500 - 500, 23_500);
+    expect(Math.max(...checkedAfterMs)).toBeLessThan(23_500);
+  });
+});
+
+test("R4: the log says who suspected the leader, why, and who took over", () => {
+  underLoad({}, (loaded) => {
+    const { leader } = loaded;
+    kill(loaded, leader);
+    loaded.work(1_000);
+    const because = `suspected ${leader}, because its link was closed, and could not be opened again: `;
+    const notes = loaded.events("note").filter(({ message }) => message.startsWith(because));
+    const voted = "voted to replace it as the leader";
+    expect(notes.map(({ message }) => message.slice(because.length))).toEqual([
+      voted,
+      voted,
+      "took over as the leader",
+    ]);
+    expect(notes.at(-1)!.node).toBe(loaded.leader);
+  });
+});
+
+test("R4: a node whose link to the leader is cut causes no election", () => {
+  underLoad({}, (loaded) => {
+    const { cell, leader, member } = loaded;
+    const { epoch } = cell;
+    cell.fault("cut-peers", member);
+    cell.network.cut(leader, member);
+    loaded.work(1_000);
+    cell.advance(30_000);
+    expect(cell.nodes.get(member)!.core!.waitingFor).toEndWith("(1 of 3 nodes suspect it, and 2 can replace it)");
+    cell.network.heal(leader, member);
+    loaded.finish();
+    expect(cell.epoch).toBe(epoch);
+  });
+});
+
+test.each([
+  ["at once", 0, true],
+  ["after 600 ms [long]", 600, false],
+])(
+  "R4: a proxy resets all links every 3 s, and they can be opened again %s: no check, nothing parked",
+  (_, downMs, keepsLeader) => {
+    for (const hasCheck of [true, false])
+      underLoad({ hasUnnamedTasks: true, settings: { hasCheck } }, (loaded) => {
+        const { cell } = loaded;
+        const { epoch } = cell;
+        const pairs = cell.names.flatMap((a, i) => cell.names.slice(0, i).map((b) => [a, b] as const));
+        for (let round = 0; round < 4; round++) {
+          cell.fault("drop-links", "");
+          for (const name of cell.names) cell.network.dropConnections(name);
+          cell.advance(RESET_MS);
+          for (const pair of pairs) cell.network.cut(...pair);
+          loaded.work(downMs);
+          for (const pair of pairs) cell.network.heal(...pair);
+          loaded.work(3_000 - downMs);
+        }
+        loaded.finish();
+        expect([loaded.events("check-start"), loaded.events("set-aside")]).toEqual([[], []]);
+        if (keepsLeader) expect(cell.epoch).toBe(epoch);
+      });
+  },
+);
+
+test("R17: a replaced leader that reaches only Kafka goes on for a lease: the limits hold, and every task runs once", () => {
+  underLoad({ handlerMs: 1_500, settings: { cellLimits: [{ concurrency: 90, perSecond: 50 }] } }, (loaded) => {
+    const { cell, leader } = loaded;
+    const { core } = cell.nodes.get(leader)!;
+    cutFromPeers(loaded, leader, "closed");
+    cell.fault("cut-coordinator", leader);
+    cell.setReach(leader, "coordinator", false);
+    loaded.work(1_500);
+    const acting = [...cell.nodes.values()].filter((node) => node.core!.leader?.state.mayAct());
+    expect(acting).toHaveLength(2);
+    cell.advance(1_500);
+    expect(core!.leader?.state.mayAct()).not.toBe(true);
+    loaded.finish();
+    expect([...loaded.sentAt.keys()].filter((taskId) => cell.effects(taskId) !== 1)).toEqual([]);
   });
 });

@@ -353,6 +353,7 @@ export class Simulation implements World {
       root: config.zookeeperRoot,
       cell: CELL,
       sessionMs: config.sessionMs,
+      leaseMs: config.leaseMs,
       machine: this.zookeeper.machineOf(process),
     };
     process.enter(() =>

@@ -1,6 +1,6 @@
 import { LIMITS } from "../../src/core/protocol/settings.ts";
 import { defaultLinkSettings } from "../../src/links/link-settings.ts";
-import { AIMED, LEAVES_A_COPY } from "./aimed-faults.ts";
+import { AIMED, LEAVES_A_COPY, OF_REPLACED } from "./aimed-faults.ts";
 import { cellLimitsOf, withBurst } from "./cell-limits.ts";
 import type { OperatorAction, SimulationSettings, WorldLimits } from "./observer.ts";
 import { LOSES_ITS_END, OUTAGES } from "./outages.ts";
@@ -69,6 +69,9 @@ export const SHORT: TimingSettings = {
   retryBackoffMs: 50,
   retryBackoffMaxMs: 2_000,
 };
+
+/** A majority can replace a leader only if its session is at most two leases, as with the defaults (R17). */
+export const SHORT_REPLACEABLE: TimingSettings = { ...SHORT, sessionMs: 2 * SHORT.leaseMs };
 
 const FAULT_KINDS = [
   "kill",
@@ -241,13 +244,17 @@ function withOperator(random: Random): SimulationSettings {
 function cellSettings(random: Random): SimulationSettings {
   const nodes = random.pick([1, 2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 4, 5, 7]);
   const isShort = random.chance(0.85);
-  const timing = isShort ? SHORT : DEFAULTS;
+  const short = random.split("session").chance(0.65) ? SHORT_REPLACEABLE : SHORT;
+  const timing = isShort ? short : DEFAULTS;
   const hasCheck = random.chance(0.85);
   const smallFilter = random.chance(0.35);
   const share = random.pick([0.2, 0.4, 0.7]);
   const faults: string[] = FAULT_KINDS.filter(() => random.chance(share));
   faults.push(...RARE_KINDS.filter(() => random.chance(0.08)));
-  faults.push(...[...AIMED.keys()].filter((name) => name !== LEAVES_A_COPY && random.chance(0.25)));
+  faults.push(
+    ...[...AIMED.keys()].filter((name) => name !== LEAVES_A_COPY && !(name in OF_REPLACED) && random.chance(0.25)),
+  );
+  faults.push(...Object.keys(OF_REPLACED).filter((name) => random.split(name).chance(0.4)));
   faults.push(...LATER_KINDS.filter((name) => random.split(name).chance(LATER_SHARE)));
   const { spanMax, ...limits } = limitsOf(random.split("limits"));
   const settings: SimulationSettings = {

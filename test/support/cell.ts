@@ -692,6 +692,8 @@ export class Cell {
         this.#sessionOver(node.incarnation);
         if (node.inGroup) this.rebalanceWithout(node.name);
         return;
+      case "suspect-leader":
+      case "count-suspicions":
       case "pull":
       case "must-read":
       case "compare-first-record":

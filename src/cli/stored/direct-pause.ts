@@ -1,6 +1,6 @@
 /** Pauses or resumes a topic in the coordinator itself, because no node answers (R25). */
 import { nodeOptions } from "../../config/option-table.ts";
-import type { VisitedCell } from "../../coordinator/coordinator.ts";
+import type { InSyncRecord, Versioned, VisitedCell } from "../../coordinator/coordinator.ts";
 import { INITIAL_IN_SYNC } from "../../coordinator/records.ts";
 import type { ActionProgress } from "../../inspect/actions.ts";
 import { type PauseActionOptions, type PauseRequest, runPause } from "../../admin/actions/pause-action.ts";
@@ -8,6 +8,18 @@ import { VouchError } from "../../support/errors.ts";
 
 /** No node has this incarnation, so the first node that starts writes the journal's entry. */
 const MAKER = "command/0";
+
+/**
+ * Only a leader removes dead nodes from the set. Without one, no member has a lease (R17), unless a replaced leader has
+ * outlasted its successor. That one is still registered, and its leases end as those of evicted nodes do.
+ */
+async function readLeaseHolders(cell: VisitedCell): Promise<Versioned<InSyncRecord>> {
+  const { leader, members } = await cell.observe();
+  if (leader === null && members.length === 0) return { value: INITIAL_IN_SYNC, version: 0 };
+  const { value, version } = await cell.readInSync();
+  if (leader !== null) return { value, version };
+  return { value: { ...INITIAL_IN_SYNC, evicted: [...value.incarnations, ...(value.evicted ?? [])] }, version };
+}
 
 export async function* pauseDirectly(
   cell: VisitedCell,
@@ -23,9 +35,7 @@ export async function* pauseDirectly(
       readPauses: () => cell.readPauses(),
       changePauses: (change) => cell.changePauses(change),
       observe: () => cell.observe(),
-      // Only a leader removes dead nodes from the set. Without one, no member has a lease (R17).
-      readInSync: async () =>
-        (await cell.observe()).leader === null ? { value: INITIAL_IN_SYNC, version: 0 } : cell.readInSync(),
+      readInSync: () => readLeaseHolders(cell),
     },
     incarnation: MAKER,
     leaseMs: nodeOptions.leaseMs.default,

@@ -1,5 +1,5 @@
 import type { Context } from "../context.ts";
-import type { InSyncState, WatermarksState } from "../protocol/events.ts";
+import type { InSyncState, RightToLead, WatermarksState } from "../protocol/events.ts";
 import type { Incarnation, PartitionId } from "../protocol/identity.ts";
 import type { PeerMessage, WatermarkRow } from "../protocol/messages.ts";
 import { piggybackMs } from "../protocol/settings.ts";
@@ -27,7 +27,10 @@ export interface WonElection {
   readonly watermarks: WatermarksState;
   readonly noLeaderSince: number;
   readonly deaths: ProvenDeaths;
-  readonly deadline: number;
+  readonly right: RightToLead;
+  readonly overlapEndsAt: number;
+  /** The former leader, if this node could not hear it. */
+  readonly suspect?: Incarnation | undefined;
 }
 
 export class LeaderState implements SharedState {
@@ -37,7 +40,9 @@ export class LeaderState implements SharedState {
   readonly deaths: ProvenDeaths;
   readonly send: (connection: number, to: Incarnation, message: PeerMessage) => void;
   activatedAt = Infinity;
-  deadline: number; // R17: this leader decides nothing after this time
+  deadline = 0; // R17: this leader decides nothing after this time
+  confirmedAt = 0;
+  readonly overlapEndsAt: number;
 
   readonly peers = new Map<Incarnation, Peer>();
   registered = new Set<Incarnation>();
@@ -65,13 +70,14 @@ export class LeaderState implements SharedState {
   constructor(
     ctx: Context,
     replica: Replica,
-    { epoch, deadline, deaths, watermarks }: WonElection,
+    { epoch, right, overlapEndsAt, deaths, watermarks }: WonElection,
     send: (connection: number, to: Incarnation, message: PeerMessage) => void,
   ) {
     this.ctx = ctx;
     this.replica = replica;
     this.epoch = epoch;
-    this.deadline = deadline;
+    this.setDeadline(right);
+    this.overlapEndsAt = overlapEndsAt;
     this.deaths = deaths;
     this.send = send;
     this.replication = new Replication(ctx.settings);
@@ -83,8 +89,10 @@ export class LeaderState implements SharedState {
     this.registered = new Set(registered);
   }
 
-  setDeadline(deadline: number): void {
-    this.deadline = deadline;
+  /** The next leader counts on this: every lease of a replaced leader ends within one lease of the election. */
+  setDeadline({ at, confirmedAt = Infinity }: RightToLead): void {
+    this.confirmedAt = confirmedAt;
+    this.deadline = Math.min(at, confirmedAt + this.ctx.settings.leaseMs);
   }
 
   /** Call this only after the coordinator has stored the new in-sync set. From now on the leader decides. */

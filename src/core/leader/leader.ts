@@ -185,7 +185,7 @@ export class Leader {
         if (event.epoch === this.state.epoch) this.#rebalances.removed(event);
         return;
       case "coordinator-deadline":
-        this.state.setDeadline(event.at);
+        this.state.setDeadline(event);
         return;
       case "death-proven":
         this.#wakeAll(event.incarnation);

@@ -42,6 +42,10 @@ export interface SharedState {
   readonly epoch: number;
   readonly deaths: ProvenDeaths;
   readonly activatedAt: number;
+  /** No other leader was elected before this time (R17). Infinity if none can be while this one may act. */
+  readonly confirmedAt: number;
+  /** Until then, a leader that was replaced may still act (R17). */
+  readonly overlapEndsAt: number;
   readonly active: boolean;
   readonly peers: ReadonlyMap<Incarnation, Peer>;
   readonly inSync: InSyncSet;

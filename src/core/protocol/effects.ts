@@ -57,7 +57,11 @@ export type CoreEffect =
   | { readonly type: "dial"; readonly peer: Incarnation }
   | { readonly type: "send"; readonly connection: number; readonly to: Incarnation; readonly message: PeerMessage }
   | { readonly type: "disconnect"; readonly connection: number; readonly reason: string }
-  | { readonly type: "compete"; readonly highestKnownEpoch: number }
+  /** `replaces`: the epoch of a leader whose record this node takes over (R4). */
+  | { readonly type: "compete"; readonly highestKnownEpoch: number; readonly replaces?: number }
+  /** Tells the other nodes through the coordinator. null withdraws the suspicion. */
+  | { readonly type: "suspect-leader"; readonly epoch: number | null }
+  | { readonly type: "count-suspicions"; readonly epoch: number }
   | { readonly type: "resign"; readonly epoch: number }
   | {
       readonly type: "write-in-sync";

@@ -136,6 +136,28 @@ export interface WatermarksState {
   }[];
 }
 
+export interface NamedLeader {
+  readonly incarnation: Incarnation;
+  readonly epoch: number;
+  /** A majority may replace it while its session lives (R4). */
+  readonly isReplaceable?: true;
+}
+
+/** How many of the registered nodes suspect a leader. */
+export interface SuspicionCount {
+  readonly suspecting: number;
+  readonly registered: number;
+  readonly inSync: readonly Incarnation[];
+}
+
+/** R17: for how long this node may rely on what the coordinator has said. */
+export interface RightToLead {
+  /** When it gives its session up. */
+  readonly at: number;
+  /** Only for a replaceable leader: when it sent the last request which confirmed that its epoch is the newest. */
+  readonly confirmedAt?: number;
+}
+
 type NodeEvent =
   | { readonly type: "tick" }
   /** Other nodes have added or changed topics. No node reads these topics before every node has had this event (R19). */
@@ -145,7 +167,9 @@ type NodeEvent =
   | { readonly type: "dial-failed"; readonly peer: Incarnation }
   | { readonly type: "message"; readonly connection: number; readonly to: Incarnation; readonly message: PeerMessage }
   | { readonly type: "session"; readonly state: "connected" | "suspended" | "lost" }
-  | { readonly type: "leader"; readonly leader: { readonly incarnation: Incarnation; readonly epoch: number } | null }
+  | { readonly type: "leader"; readonly leader: NamedLeader | null }
+  /** `count` is null if the coordinator has not answered. */
+  | { readonly type: "suspicions"; readonly epoch: number; readonly count: SuspicionCount | null }
   | {
       readonly type: "election";
       readonly outcome: "won";
@@ -164,7 +188,7 @@ export interface MemberRemovedEvent {
 }
 
 export type LeaderEvent =
-  | { readonly type: "coordinator-deadline"; readonly at: number }
+  | ({ readonly type: "coordinator-deadline" } & RightToLead)
   | {
       readonly type: "members";
       readonly members: readonly Incarnation[];

@@ -126,6 +126,9 @@ export function piggybackMs({ limits }: CoreSettings): number {
   return 10 * limits.lingerMs;
 }
 
+/** How long a closed link may take to come back. A short interruption must cost no full sync, rebalance or election. */
+export const RECONNECT_MS = 300;
+
 /** The number of a report that needs no answer, and gives no lease. */
 export const UNNUMBERED = 0;
 

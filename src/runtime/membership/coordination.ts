@@ -11,7 +11,7 @@ import type {
   WriteOutcome,
 } from "../../coordinator/coordinator.ts";
 import type { EffectOf } from "../../core/protocol/effects.ts";
-import type { CoreEvent, InSyncState, WatermarksState } from "../../core/protocol/events.ts";
+import type { CoreEvent, InSyncState, SuspicionCount, WatermarksState } from "../../core/protocol/events.ts";
 import { incarnationOf, type Incarnation, type PartitionId } from "../../core/protocol/identity.ts";
 import { describeError, NewerFormatError, VouchError } from "../../support/errors.ts";
 import type { RuntimeLog } from "../../support/log.ts";
@@ -44,6 +44,7 @@ export class Coordination {
   #leader: LeaderInfo | null = null;
   #isConnected = false;
   #deadline = Number.NEGATIVE_INFINITY;
+  #confirmedAt = Number.POSITIVE_INFINITY;
   /** What the coordinator stores about each partition. Keep unknown topics too: other nodes may work on them. */
   #rows: Rows = {};
   /** The topic generation of each topic. Stored watermarks of another generation are ignored. */
@@ -88,12 +89,18 @@ export class Coordination {
         return;
       }
       case "leader": {
-        const { leader } = event;
+        const { leader, isReplaceable } = event;
         this.#leader = leader;
         post({
           type: "leader",
           leader:
-            leader === null ? null : { incarnation: incarnationOf(leader.nodeId, leader.bootId), epoch: leader.epoch },
+            leader === null
+              ? null
+              : {
+                  incarnation: incarnationOf(leader.nodeId, leader.bootId),
+                  epoch: leader.epoch,
+                  ...(isReplaceable && { isReplaceable }),
+                },
         });
         return;
       }
@@ -111,10 +118,32 @@ export class Coordination {
   /** Called before every step. Tells the core until when it may rely on what the coordinator said (R17). */
   sense(now: number): CoreEvent | null {
     // Round down, so that the core never gets a later deadline than the coordinator gives.
-    const at = Math.floor(now + this.#options.coordinator.remainingMs());
-    if (Math.abs(at - this.#deadline) <= DEADLINE_RESOLUTION_MS) return null;
+    const { coordinator } = this.#options;
+    const at = Math.floor(now + coordinator.remainingMs());
+    const agoMs = coordinator.epochConfirmedAgoMs();
+    const confirmedAt = agoMs === null ? Number.POSITIVE_INFINITY : Math.floor(now - agoMs);
+    if (isAbout(at, this.#deadline) && isAbout(confirmedAt, this.#confirmedAt)) return null;
     this.#deadline = at;
-    return { type: "coordinator-deadline", at };
+    this.#confirmedAt = confirmedAt;
+    return { type: "coordinator-deadline", at, ...(agoMs !== null && { confirmedAt }) };
+  }
+
+  suspect({ epoch }: EffectOf<"suspect-leader">): void {
+    this.#options.coordinator.suspect(epoch);
+  }
+
+  async countSuspicions({ epoch }: EffectOf<"count-suspicions">): Promise<void> {
+    const { coordinator, post } = this.#options;
+    let count: SuspicionCount | null = null;
+    try {
+      const [members, inSync] = await Promise.all([coordinator.readMemberRecords(), coordinator.readInSync()]);
+      const suspecting = members.filter(({ suspects }) => suspects === epoch).length;
+      count = { suspecting, registered: members.length, inSync: inSync.value.incarnations };
+    } catch (error) {
+      // Without a session, the log already says so.
+      if (this.#isConnected) this.#warn("the suspicions against the leader could not be read", error);
+    }
+    post({ type: "suspicions", epoch, count });
   }
 
   resign(effect: EffectOf<"resign">): void {
@@ -127,7 +156,7 @@ export class Coordination {
     const { beforeElection, coordinator, post } = this.#options;
     try {
       await beforeElection?.();
-      const election = await coordinator.compete(effect.highestKnownEpoch);
+      const election = await coordinator.compete(effect.highestKnownEpoch, effect.replaces);
       if (election.outcome !== "won") {
         post({ type: "election", outcome: election.outcome });
         return;
@@ -237,6 +266,10 @@ export class Coordination {
     if (error instanceof NewerFormatError) this.#options.onFailed?.(error);
     else this.#options.log("warn", `${what}: ${describeError(error)}`, {});
   }
+}
+
+function isAbout(a: number, b: number): boolean {
+  return a === b || Math.abs(a - b) <= DEADLINE_RESOLUTION_MS;
 }
 
 function topicOf(name: string): string {

@@ -35,6 +35,7 @@ import { conflictsGetLetters } from "./conflicts.ts";
 import { checksComeLate, noDouble, noLoss, noOverlap, nothingSkipped, totalQueue } from "./outcome.ts";
 import { keysKeepTheirLimits } from "./per-key.ts";
 import { onlyKillersArePoison } from "./poison.ts";
+import { onlyMajoritiesReplace } from "./replacements.ts";
 import { fewAreReserved } from "./reserved.ts";
 import { nothingLeaks, trafficFollowsWork, withinBounds } from "./resources.ts";
 import { copiesAreEqual, executedIsKnown, noFalseNegative } from "./table.ts";
@@ -113,6 +114,7 @@ export const invariants: readonly Row[] = [
   ["X3", "traffic follows the work", trafficFollowsWork],
   ["R1", "a candidate names the highest epoch that it knows", candidatesNameTheirEpoch],
   ["R3", "a leader changes the set one step at a time", writesAreAskedInTurn],
+  ["R4", "only a majority replaces a living leader", onlyMajoritiesReplace],
   ["J2", "a commit passes a record only after its row is in the journal", rowsComeFirst],
   ["J3", "a task is not given to a node when the journal says that it was executed", executedIsExecuted],
   ["J4", "the leader's index has every task with an id that the watermark has passed", indexTakesOver],
@@ -127,7 +129,11 @@ export const invariants: readonly Row[] = [
   ["R14", "a node reads on right after its last delivery", seeksWhereItIs],
   ["R15", "a task starts only if the commits that may be read after a crash name it", startsAreNamed],
   ["R16", "a node without a lease fetches nothing, and a node that drains starts nothing", idleWithoutALease],
-  ["R17", "a lease ends before the leader's right to lead", leasesAreTheLeadersToGive],
+  [
+    "R17",
+    "a lease ends before the leader's right to lead, and that within a lease of the next election",
+    leasesAreTheLeadersToGive,
+  ],
   ["R19", "all members have the same filter parameters", copiesShareParameters],
   ["R20", "a task whose run ended unknown is checked before it runs again", checkedBeforeAnotherRun],
   ["R23", "an uncertain end is not a failure, and a task is dead only when its record is written", endsAreCertain],

@@ -1,16 +1,31 @@
 import type { CoreEvent } from "../../../src/core/protocol/events.ts";
 import { State } from "../../../src/core/member/partition/task-life.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
-import { violated } from "./checker.ts";
+import { isLive, nodeOf, violated } from "./checker.ts";
+import { replacementsOf } from "./replacements.ts";
 
 /** Simulated clocks count fractions of a millisecond, so sums are not exact. */
 const ROUNDING_MS = 1e-6;
 
 export function leasesAreTheLeadersToGive(world: World): Observer {
   const { leaseMs, sessionMs } = world.settings.timing;
+  const replacements = replacementsOf(world);
+  const endsWithinALease = (node: SimulatedNode, now: number): void => {
+    const state = node.core!.leader?.state;
+    const replacedAt = replacements.byEpoch.get(state?.epoch ?? 0)?.at;
+    if (state === undefined || replacedAt === undefined) return;
+    const afterMs = (world.now - replacedAt) * node.process.drift + state.deadline - now;
+    if (afterMs > leaseMs + ROUNDING_MS)
+      violated("R17", `${node.name} was replaced at ${replacedAt}, and may lead for ${afterMs} ms after that`);
+  };
+  replacements.listeners.push(({ leader }) => {
+    const node = nodeOf(world, leader);
+    if (node !== null && isLive(node)) endsWithinALease(node, node.process.monotonicMs());
+  });
   return {
     quietSteps: ["coordinator-deadline"],
     onStep(node, event, effects, now) {
+      endsWithinALease(node, now);
       if (event.type === "coordinator-deadline" && event.at - now > (sessionMs * 2) / 3 + ROUNDING_MS)
         violated(
           "R17",

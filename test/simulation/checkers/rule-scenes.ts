@@ -55,6 +55,13 @@ function leader(bench: Bench, more: Record<string, unknown> = {}): BenchNode {
   return a;
 }
 
+function replace(bench: Bench, { incarnation }: BenchNode): void {
+  bench.leader = { incarnation, epoch: 1 };
+  bench.look();
+  bench.leader = { incarnation: "b/1", epoch: 2 };
+  bench.look();
+}
+
 function released(bench: Bench, status: AnswerItem["status"], flags: number, attempts: number): void {
   const a = leader(bench);
   const { table } = a.core.replica;
@@ -225,6 +232,18 @@ export const ruleScenes: Readonly<Record<string, Scene>> = {
   },
   "R17: a leader gives a lease that ends after its own right to lead": (bench, isBad) => {
     bench.tick(leader(bench), sends({ ...ack, leaseMs: isBad ? 501 : 500 }));
+  },
+  "R17: a replaced leader may lead for more than a lease": (bench, isBad) => {
+    const a = bench.node("a");
+    bench.leads(a, 1, { deadline: bench.settings.timing.leaseMs + Number(isBad) });
+    replace(bench, a);
+    bench.tick(a);
+  },
+  "R4: one suspicion replaces a living leader": (bench, isBad) => {
+    const [a, b, c] = [bench.node("a"), bench.node("b"), bench.node("c")];
+    for (const node of isBad ? [b] : [b, c]) bench.tick(node, { type: "suspect-leader", epoch: 1 });
+    bench.step(b, { type: "suspicions", epoch: 1, count: { suspecting: 2, registered: 3, inSync: [] } });
+    replace(bench, a);
   },
   "R19: a member has other filter parameters than the rest": (bench, isBad) => {
     const [a, b] = [bench.node("a"), bench.node("b")];

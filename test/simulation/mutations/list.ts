@@ -1,7 +1,7 @@
 /** Seeded bugs that the simulation must find. An id begins with the rule that the bug breaks. */
 import { LEAVES_A_COPY } from "../aimed-faults.ts";
 import type { SeedOptions } from "../seed-result.ts";
-import { SHORT } from "../swarm.ts";
+import { SHORT, SHORT_REPLACEABLE } from "../swarm.ts";
 
 export interface SeededBug {
   readonly id: string;
@@ -32,6 +32,9 @@ const CALM = {
 
 /** Three nodes that all have work. */
 const LIMITED = { ...CALM, nodes: 3, minInSync: 2, partitions: 4, trouble: null, tasks: 300, timing: SHORT } as const;
+
+/** Three nodes whose leader can be replaced. */
+const REPLACEABLE = { nodes: 3, minInSync: 2, trouble: null, timing: SHORT_REPLACEABLE } as const;
 
 const ONE_TENANT = {
   keys: 1,
@@ -718,6 +721,27 @@ export const seededBugs: readonly SeededBug[] = [
     bug: "a leader gives longer leases than it has itself",
     find: "const leaseMs = Math.min(this.#ctx.settings.leaseMs, remaining);",
     replace: "const { leaseMs } = this.#ctx.settings;",
+  },
+  {
+    id: "r17-epoch-unchecked",
+    bug: "a replaceable leader's requests do not check its epoch",
+    find: "connection.multi([isNewest]));",
+    replace: 'connection.multi([{ type: "check", path: paths.epoch, version: "any" }]));',
+    overrides: { ...REPLACEABLE, faults: ["C20 a replaced leader hears of it late"] },
+  },
+  {
+    id: "r17-session-right",
+    bug: "a replaceable leader leads for two thirds of its session",
+    find: "this.deadline = Math.min(at, confirmedAt + this.ctx.settings.leaseMs);",
+    replace: "this.deadline = at;",
+    overrides: { ...REPLACEABLE, faults: ["C20 a replaced leader cannot reach the coordinator"] },
+  },
+  {
+    id: "r4-one-suspicion",
+    bug: "one suspicion is enough to replace a leader",
+    find: "return suspecting >= needed &&",
+    replace: "return suspecting >= 1 &&",
+    overrides: { ...REPLACEABLE, faults: ["cut-peers", "cut-peers-one-way"] },
   },
   {
     id: "r19-compared",

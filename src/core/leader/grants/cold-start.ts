@@ -14,7 +14,7 @@ import {
   type WatermarkRow,
 } from "../../protocol/messages.ts";
 import { intersect, NO_RANGES, sizeOf } from "../../collections/ranges.ts";
-import { isDead, quarantineMsOf, type EvictionNeeds } from "../replication/evicted.ts";
+import { isDead, isFirstQuarantineOver, type EvictionNeeds } from "../replication/evicted.ts";
 import { isFinalPhase, isNotDone, type PartitionTable } from "../../replica/partition-table.ts";
 import type { Grants } from "./grants.ts";
 import type { Owner } from "./owner.ts";
@@ -228,7 +228,7 @@ export class ColdStart {
     const leader = this.#leader;
     const { last, lastEvicted } = leader.inSync;
     for (const peer of leader.peers.values()) if (!peer.outcomesComplete) return false;
-    if (leader.ctx.now >= leader.activatedAt + quarantineMsOf(leader.ctx, topic)) return true;
+    if (isFirstQuarantineOver(leader, topic)) return true;
     if (last.length === 0) return false;
     return (
       last.every((incarnation) => isDead(leader, incarnation, topic)) &&

@@ -9,7 +9,7 @@ import { RecentMap } from "../../collections/recent-map.ts";
 import { covers } from "../../collections/ranges.ts";
 import { isFinalPhase, type PartitionTable } from "../../replica/partition-table.ts";
 import type { Peer } from "../replication/peer.ts";
-import { isProvenDead, quarantineEnd, type QuarantineNeeds } from "../replication/quarantine.ts";
+import { isProvenDead, isQuarantineOver, quarantineEnd, type QuarantineNeeds } from "../replication/quarantine.ts";
 import type { SharedState } from "../shared-state.ts";
 import type { Grants } from "./grants.ts";
 import type { Owner } from "./owner.ts";
@@ -210,7 +210,7 @@ export class Holders {
     const leader = this.#leader;
     const settleMs = leader.ctx.topic(partitionId).effectSettleMs;
     const proven = isProvenDead(leader, incarnation, settleMs);
-    if (!proven && leader.ctx.now < quarantineEnd(leader, incarnation, settleMs)) return false;
+    if (!proven && !isQuarantineOver(leader, quarantineEnd(leader, incarnation, settleMs), settleMs)) return false;
     leader.gone.add(incarnation);
     return true;
   }

@@ -5,12 +5,12 @@
 import { PriorityQueue } from "../../collections/priority-queue.ts";
 import type { Incarnation } from "../../protocol/identity.ts";
 import type { Share, Usage } from "../../protocol/shares.ts";
-import { type EvictionNeeds, isDead, quarantineMsOf } from "../replication/evicted.ts";
+import { type EvictionNeeds, isDead, isFirstQuarantineOver } from "../replication/evicted.ts";
 import type { Peer } from "../replication/peer.ts";
 import type { SharedState } from "../shared-state.ts";
 import { isHeard, TopicLimit } from "./topic-limit.ts";
 
-type Needs = Pick<SharedState, "epoch" | "sendTo"> & EvictionNeeds;
+type Needs = Pick<SharedState, "epoch" | "sendTo" | "overlapEndsAt"> & EvictionNeeds;
 
 /** Without news, a topic is dealt at most this often. */
 const DEAL_EVERY_MS = 5;
@@ -101,7 +101,7 @@ export class CellLimits {
   #hasHeardAll(topic?: number): boolean {
     const leader = this.#leader;
     const { last, lastEvicted } = leader.inSync;
-    if (leader.ctx.now >= leader.activatedAt + quarantineMsOf(leader.ctx, topic)) return true;
+    if (isFirstQuarantineOver(leader, topic)) return true;
     // Without a last set the cell is new, or the coordinator has lost its records.
     if (last.length === 0) return leader.epoch === 1;
     return [...last, ...lastEvicted].every(

@@ -4,12 +4,12 @@ import type { Incarnation } from "../../protocol/identity.ts";
 import { quarantineMs } from "../../protocol/settings.ts";
 import { burstOf, type Share, type Usage } from "../../protocol/shares.ts";
 import { countHeard, type Peer } from "../replication/peer.ts";
-import { isProvenDead, type QuarantineNeeds } from "../replication/quarantine.ts";
+import { isProvenDead, isQuarantineOver, type QuarantineNeeds } from "../replication/quarantine.ts";
 import type { SharedState } from "../shared-state.ts";
 import { Account } from "./account.ts";
 import { fairShares, sumOf } from "./fair-shares.ts";
 
-export type LimitNeeds = Pick<SharedState, "peers" | "inSync" | "epoch"> & QuarantineNeeds;
+export type LimitNeeds = Pick<SharedState, "peers" | "inSync" | "epoch" | "overlapEndsAt"> & QuarantineNeeds;
 
 /** While nodes want more tokens than there are, they get those of this time together. */
 const HANDOUT_MS = 10;
@@ -68,6 +68,8 @@ export class TopicLimit {
       ...sharing.map((each) => each.changesAt(now)),
     );
     const burst = smallest(connected.map(({ usage }) => (usage.perSecond > 0 ? (usage.burst ?? 1) : 0)));
+    // The replaced leader may still hand out the whole rate, unless it has reported or is dead.
+    if (!knowsAll && now < this.#leader.overlapEndsAt) this.#filledAt = now;
     const handout = this.#handOut(active, perSecond, burst);
     const messages: (readonly [Peer, Share])[] = [];
     for (const account of connected) {
@@ -90,13 +92,12 @@ export class TopicLimit {
 
   #releaseGone(): void {
     const leader = this.#leader;
-    const { now, settings, topics } = leader.ctx;
+    const { settings, topics } = leader.ctx;
     const settleMs = topics[this.#topic]?.effectSettleMs ?? 0;
     for (const [incarnation, account] of this.#accounts) {
       account.catchUp();
-      const silentMs = now - Math.max(account.heardAt, leader.activatedAt);
-      if (silentMs >= quarantineMs(settings) + settleMs || isProvenDead(leader, incarnation, settleMs))
-        account.release();
+      const end = Math.max(account.heardAt, leader.activatedAt) + quarantineMs(settings) + settleMs;
+      if (isQuarantineOver(leader, end, settleMs) || isProvenDead(leader, incarnation, settleMs)) account.release();
       if (account.charged === 0 && !this.#isConnected(account)) this.#accounts.delete(incarnation);
     }
   }

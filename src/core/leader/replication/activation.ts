@@ -19,6 +19,7 @@ export class Activation {
   readonly #leader: LeaderState;
   readonly #watermarks: WatermarksState;
   readonly #noLeaderSince: number;
+  readonly #suspect: Incarnation | undefined;
   readonly #began: number;
   #chosenAt = 0;
   #chosen: Incarnation[] = [];
@@ -29,7 +30,8 @@ export class Activation {
   readonly #chunks = new WeakMap<Peer, StateChunkMessage[]>();
   waitingFor = "";
 
-  constructor(leader: LeaderState, { inSync, watermarks, noLeaderSince }: WonElection) {
+  constructor(leader: LeaderState, { inSync, watermarks, noLeaderSince, suspect }: WonElection) {
+    this.#suspect = suspect;
     this.#leader = leader;
     this.#watermarks = watermarks;
     this.#noLeaderSince = noLeaderSince;
@@ -151,8 +153,14 @@ export class Activation {
     const leader = this.#leader;
     if (!this.#anyMerged()) return false;
     return leader.inSync.last.every(
-      (incarnation) => leader.peers.get(incarnation)?.merged === true || !leader.registered.has(incarnation),
+      (incarnation) => leader.peers.get(incarnation)?.merged === true || !this.#isAwaited(incarnation),
     );
+  }
+
+  /** The suspected leader stays registered for its session, but would hardly connect in time. */
+  #isAwaited(incarnation: Incarnation): boolean {
+    const { registered, peers } = this.#leader;
+    return registered.has(incarnation) && (incarnation !== this.#suspect || peers.has(incarnation));
   }
 
   /**
@@ -224,7 +232,7 @@ export class Activation {
     if (this.#chosen.length === 0 || lost) {
       const staying = [...leader.peers.values()].filter((peer) => !peer.draining && !this.#isSilent(peer));
       const reachable = staying.length >= minInSync ? staying : [...leader.peers.values()];
-      const allHere = [...leader.registered].every((incarnation) => leader.peers.has(incarnation));
+      const allHere = [...leader.registered].every((each) => leader.peers.has(each) || !this.#isAwaited(each));
       const patient = !allHere && now - this.#began < leader.ctx.settings.syncMaxMs;
       if (reachable.length < minInSync || patient) {
         const missing = minInSync - reachable.length;

@@ -5,7 +5,7 @@
 import type { Context } from "../../context.ts";
 import type { Incarnation } from "../../protocol/identity.ts";
 import { quarantineMs } from "../../protocol/settings.ts";
-import { isProvenDead, quarantineEnd, type QuarantineNeeds } from "./quarantine.ts";
+import { isProvenDead, isQuarantineOver, quarantineEnd, type QuarantineNeeds } from "./quarantine.ts";
 import type { SharedState } from "../shared-state.ts";
 
 export type EvictionNeeds = Pick<SharedState, "inSync" | "active" | "peers"> & QuarantineNeeds;
@@ -17,6 +17,12 @@ export const ANYBODY = "*";
 /** If a node is silent for this long, none of its tasks of this topic can still run or have an effect. */
 export function quarantineMsOf(ctx: Context, topic?: number): number {
   return quarantineMs(ctx.settings) + settleMs(ctx, topic);
+}
+
+/** Whether that is true of all nodes that this leader has never heard. */
+export function isFirstQuarantineOver(leader: EvictionNeeds, topic?: number): boolean {
+  const { ctx, activatedAt } = leader;
+  return isQuarantineOver(leader, activatedAt + quarantineMsOf(ctx, topic), settleMs(ctx, topic));
 }
 
 /** Without a topic, or for one that this node does not know yet, it is the longest of all. */

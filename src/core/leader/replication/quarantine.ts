@@ -3,7 +3,7 @@ import type { Incarnation } from "../../protocol/identity.ts";
 import { quarantineMs } from "../../protocol/settings.ts";
 import type { SharedState } from "../shared-state.ts";
 
-export type QuarantineNeeds = Pick<SharedState, "ctx" | "deaths" | "lastFrame" | "activatedAt">;
+export type QuarantineNeeds = Pick<SharedState, "ctx" | "deaths" | "lastFrame" | "activatedAt" | "confirmedAt">;
 
 export function isProvenDead(leader: QuarantineNeeds, incarnation: Incarnation, settleMs: number): boolean {
   return leader.ctx.now >= leader.deaths.provenAt(incarnation) + settleMs;
@@ -12,4 +12,15 @@ export function isProvenDead(leader: QuarantineNeeds, incarnation: Incarnation, 
 export function quarantineEnd(leader: QuarantineNeeds, incarnation: Incarnation, settleMs: number): number {
   const heard = Math.max(leader.lastFrame.get(incarnation) ?? -Infinity, leader.activatedAt);
   return heard + quarantineMs(leader.ctx.settings) + settleMs;
+}
+
+/**
+ * Whether a quarantine is over that ends at `end`, of which the last `settleMs` only wait for late effects.
+ *
+ * A replaced leader acts for up to one more lease, and may not know. Its successor gives leases from its election on,
+ * so it can keep a node alive that is silent here: cut off at 0 s, the node gets a lease from the new leader at 14 s,
+ * and does not abort its handlers at 15 s. So the epoch must have been the newest still when the node had stopped.
+ */
+export function isQuarantineOver(leader: QuarantineNeeds, end: number, settleMs: number): boolean {
+  return leader.ctx.now >= end && leader.confirmedAt >= end - settleMs;
 }

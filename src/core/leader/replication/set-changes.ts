@@ -1,12 +1,10 @@
 /** R3: decides which nodes join and leave the in-sync set. */
 import { SELF, type Peer } from "./peer.ts";
 import type { Incarnation } from "../../protocol/identity.ts";
+import { RECONNECT_MS } from "../../protocol/settings.ts";
 import { evictedBeside } from "./evicted.ts";
 import { type LeaderState } from "../leader-state.ts";
 import { withMember, sameSet } from "./in-sync-set.ts";
-
-/** How long a disconnected member stays in the set. A short interruption must cost no full sync and no rebalance. */
-const RECONNECT_MS = 300;
 
 export function changeInSync(leader: LeaderState, disconnectedAt: ReadonlyMap<Incarnation, number>): void {
   if (!leader.mayAct() || leader.inSync.pending !== null) return;

@@ -1,0 +1,127 @@
+/**
+ * R4: suspects a leader that this node no longer hears, and finds out whether a majority does. A suspicion proves
+ * nothing, so it only moves the leadership. The tasks of the old leader still wait for its quarantine (R12).
+ */
+import type { Context } from "./context.ts";
+import type { NamedLeader, SuspicionCount } from "./protocol/events.ts";
+import { nodeIdOf, type Incarnation } from "./protocol/identity.ts";
+import { RECONNECT_MS } from "./protocol/settings.ts";
+
+/** A replaceable leader's session is at most two leases, and it gives that up after two thirds. */
+const SILENT_LEASES = 4 / 3;
+/** An idle node has a turn every 100 ms. The rest of a longer gap is this node's own stall, and not the leader's fault. */
+const TURN_MS_MAX = 125;
+const COUNT_EVERY_MS = 100;
+/** A node that may not replace the leader counts only for its status. */
+const BYSTANDER_COUNT_EVERY_MS = 1_000;
+
+/** A leader that this node suspects, or suspected when its record went. */
+export interface SuspectedLeader extends NamedLeader {
+  /** Follows "because". */
+  readonly reason: string;
+}
+
+export class LeaderWatch {
+  readonly #ctx: Context;
+  /** A replaceable leader that has welcomed this node. */
+  #watched: NamedLeader | null = null;
+  #suspected: SuspectedLeader | null = null;
+  #former: SuspectedLeader | null = null;
+  #turnAt: number;
+  #silentMs = 0;
+  /** -1 while the node has a link. */
+  #unlinkedMs = -1;
+  /** Infinity while a count is under way. */
+  #countAt = 0;
+  #lastCount = "";
+
+  constructor(ctx: Context) {
+    this.#ctx = ctx;
+    this.#turnAt = ctx.now;
+  }
+
+  /** Whether a time limit runs that is shorter than a heartbeat. */
+  get isWaiting(): boolean {
+    return this.#watched !== null && (this.#suspected !== null || this.#unlinkedMs >= 0);
+  }
+
+  /** What the node waits for; "" if it suspects nobody. */
+  get waitingFor(): string {
+    const suspected = this.#suspected;
+    if (suspected === null) return "";
+    const count = this.#lastCount === "" ? "" : ` (${this.#lastCount})`;
+    return `the leader ${nodeIdOf(suspected.incarnation)}, which is suspected because ${suspected.reason}${count}`;
+  }
+
+  /** The leader just before `epoch`, if this node suspected it to the end. */
+  suspectBefore(epoch: number): SuspectedLeader | undefined {
+    const last = this.#suspected ?? this.#former;
+    return last?.epoch === epoch - 1 ? last : undefined;
+  }
+
+  /** Call this for each message from the leader. */
+  heard(): void {
+    this.#silentMs = 0;
+    this.#turnAt = this.#ctx.now;
+  }
+
+  /** `isLinked`: `leader` has welcomed this node on a link that is still open. */
+  turn(leader: NamedLeader | null, isLinked: boolean): void {
+    const { now } = this.#ctx;
+    const elapsedMs = Math.min(now - this.#turnAt, TURN_MS_MAX);
+    this.#turnAt = now;
+    if (this.#watched !== null && this.#watched.epoch !== leader?.epoch) {
+      this.#watched = null;
+      this.#former = this.#suspected;
+      this.#withdraw();
+    }
+    if (isLinked && leader?.isReplaceable === true) this.#watched = leader;
+    if (this.#watched === null) return;
+    this.#silentMs += elapsedMs;
+    if (isLinked) this.#unlinkedMs = -1;
+    else this.#unlinkedMs = this.#unlinkedMs < 0 ? 0 : this.#unlinkedMs + elapsedMs;
+    this.#judge(this.#watched);
+  }
+
+  #judge(leader: NamedLeader): void {
+    const ctx = this.#ctx;
+    const isSilent = this.#silentMs >= SILENT_LEASES * ctx.settings.leaseMs;
+    if (!isSilent && this.#unlinkedMs < RECONNECT_MS) {
+      if (this.#suspected !== null) ctx.log("info", `the leader ${nodeIdOf(leader.incarnation)} answers again`);
+      this.#withdraw();
+      return;
+    }
+    if (this.#suspected === null) {
+      const reason = isSilent ? "it stopped answering" : "its link was closed, and could not be opened again";
+      this.#suspected = { ...leader, reason };
+      ctx.emit({ type: "suspect-leader", epoch: leader.epoch });
+      ctx.suspected({ nodeId: nodeIdOf(leader.incarnation), reason, action: "voted to replace it as the leader" });
+    }
+    if (ctx.now < this.#countAt) return;
+    this.#countAt = Infinity;
+    ctx.emit({ type: "count-suspicions", epoch: leader.epoch });
+  }
+
+  #withdraw(): void {
+    if (this.#suspected === null) return;
+    this.#suspected = null;
+    this.#lastCount = "";
+    this.#ctx.emit({ type: "suspect-leader", epoch: null });
+  }
+
+  /**
+   * Returns true if this node should replace the leader of `epoch`. Fewer than a majority must do nothing, or a node
+   * with one bad link would replace every leader. Fewer than `minInSync` could not work without the old leader.
+   */
+  counted(epoch: number, count: SuspicionCount | null): boolean {
+    const { now, incarnation, settings } = this.#ctx;
+    const isInSync = (members: readonly Incarnation[]): boolean => members.includes(incarnation);
+    const isCurrent = count !== null && epoch === this.#suspected?.epoch;
+    this.#countAt = now + (isCurrent && !isInSync(count.inSync) ? BYSTANDER_COUNT_EVERY_MS : COUNT_EVERY_MS);
+    if (!isCurrent) return false;
+    const { suspecting, registered } = count;
+    const needed = Math.max(Math.floor(registered / 2) + 1, settings.minInSync);
+    this.#lastCount = `${suspecting} of ${registered} nodes suspect it, and ${needed} can replace it`;
+    return suspecting >= needed && isInSync(count.inSync);
+  }
+}

@@ -1,0 +1,62 @@
+/** Leaders whose record another node has taken over, with no time without a leader in between (R4). */
+import { nodeIdOf } from "../../../src/core/protocol/identity.ts";
+import type { Observer, World } from "../observer.ts";
+import { isLive, nodeOf, shared, violated } from "./checker.ts";
+
+interface Replacement {
+  readonly at: number;
+  readonly leader: string;
+  readonly epoch: number;
+}
+
+class Replacements implements Observer {
+  readonly worldOnly = true;
+  /** By the epoch of the replaced leader. */
+  readonly byEpoch = new Map<number, Replacement>();
+  readonly listeners: ((replacement: Replacement) => void)[] = [];
+  readonly #world: World;
+  #last: World["leader"] = null;
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  afterEvent(): void {
+    const { leader, now } = this.#world;
+    const last = this.#last;
+    this.#last = leader;
+    if (last === null || leader === null || leader.epoch <= last.epoch) return;
+    const replacement = { at: now, leader: last.incarnation, epoch: last.epoch };
+    this.byEpoch.set(last.epoch, replacement);
+    for (const listener of this.listeners) listener(replacement);
+  }
+}
+
+export const replacementsOf = shared((world) => new Replacements(world));
+
+/** The majority is one of the nodes that were registered when the candidate counted. The suspect is one of them. */
+export function onlyMajoritiesReplace(world: World): Observer {
+  const epochs = new Map<number, { readonly suspecting: Set<string>; fewestRegistered: number }>();
+  replacementsOf(world).listeners.push(({ at, leader, epoch }) => {
+    const node = nodeOf(world, leader);
+    if (node === null || !isLive(node)) return;
+    const { suspecting = new Set(), fewestRegistered = 0 } = epochs.get(epoch) ?? {};
+    if (suspecting.size >= world.settings.minInSync && 2 * suspecting.size > fewestRegistered) return;
+    const who = [...suspecting].map(nodeIdOf).join(", ") || "nobody";
+    violated("R4", `${node.name} was replaced at ${at}; of ${fewestRegistered} nodes, it was suspected by ${who}`);
+  });
+  return {
+    quietSteps: ["suspicions"],
+    onStep(node, event, effects) {
+      for (const effect of effects) {
+        if (effect.type !== "suspect-leader" || effect.epoch === null) continue;
+        const known = epochs.get(effect.epoch) ?? { suspecting: new Set(), fewestRegistered: Infinity };
+        epochs.set(effect.epoch, known);
+        known.suspecting.add(node.incarnation);
+      }
+      if (event.type !== "suspicions" || event.count === null) return;
+      const known = epochs.get(event.epoch)!;
+      known.fewestRegistered = Math.min(known.fewestRegistered, event.count.registered);
+    },
+  };
+}
