@@ -1,4 +1,5 @@
 import type { Context } from "./context.ts";
+import type { ProvenDeaths } from "./leader/replication/proven-deaths.ts";
 import type { InSyncState, NamedLeader } from "./protocol/events.ts";
 
 const COMPETE_AGAIN_MS = 500;
@@ -6,6 +7,9 @@ const RESIGN_AGAIN_MS = 1_000;
 
 export class Election {
   readonly #ctx: Context;
+  readonly #deaths: ProvenDeaths;
+  /** The last set, while this node waits for one of its members to compete. */
+  #awaited: InSyncState | null = null;
   #leader: NamedLeader | null = null;
   #leaderHeard = false;
   #noLeaderSince: number;
@@ -17,8 +21,9 @@ export class Election {
   #newestEpoch = 0;
   #overlapEndsAt = -Infinity;
 
-  constructor(ctx: Context) {
+  constructor(ctx: Context, deaths: ProvenDeaths) {
     this.#ctx = ctx;
+    this.#deaths = deaths;
     this.#noLeaderSince = ctx.now;
   }
 
@@ -56,6 +61,7 @@ export class Election {
     if (leader !== null) this.#elected(leader.epoch);
     if (leader !== null || this.#leader !== null) this.#noLeaderSince = now;
     this.#leader = leader;
+    this.#awaited = null;
     if (leader === null) {
       this.#ctx.emit({ type: "read-in-sync", epoch: 0 });
       return;
@@ -84,7 +90,7 @@ export class Election {
     this.#ctx.emit({ type: "compete", highestKnownEpoch, replaces });
   }
 
-  /** R4: a member of the last in-sync set that has its state competes at once. Other nodes wait one lease. */
+  /** R4: a member of the last in-sync set that has its state competes at once. Other nodes wait one lease for it. */
   lastSetRead(inSync: InSyncState | null, hasState: boolean, draining: boolean): void {
     if (this.#leader !== null) return;
     if (inSync === null) {
@@ -97,6 +103,16 @@ export class Election {
     const waitMs = Math.max(unequal, draining ? 2 * heartbeatMs : 0);
     const jitterMs = informed && !draining ? 0 : electionBackoffMs * this.#ctx.random();
     this.#competeAt = Math.max(this.#competeNotBefore, this.#ctx.now + waitMs + jitterMs);
+    this.#awaited = unequal > 0 && !draining ? inSync : null;
+    this.hurryIfLastSetIsGone();
+  }
+
+  /** R4: waiting is of no use if no member of the last set can come. Call this again after each proof of a death. */
+  hurryIfLastSetIsGone(): void {
+    const last = this.#awaited;
+    if (last === null || !(last.hasDrained || last.incarnations.every((each) => this.#deaths.has(each)))) return;
+    this.#awaited = null;
+    if (this.#competeAt !== Infinity) this.#competeAt = this.#ctx.now;
   }
 
   turn(epoch: number): void {

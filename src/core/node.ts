@@ -56,7 +56,7 @@ export class NodeCore {
     this.ctx = new Context(settings, random, now);
     this.replica = new Replica(settings.filter, settings.limits);
     this.member = new Member(this.ctx, this.replica, (message) => this.#toLeader(message));
-    this.election = new Election(this.ctx);
+    this.election = new Election(this.ctx, this.#deaths);
     this.link = new LeaderLink(this.ctx, this.replica, this.member);
     this.watch = new LeaderWatch(this.ctx);
   }
@@ -142,6 +142,7 @@ export class NodeCore {
         return;
       case "death-proven":
         this.#deaths.add(event.incarnation, this.ctx.now);
+        this.election.hurryIfLastSetIsGone();
         this.leader?.coordinator(event);
         return;
       case "journal-read":

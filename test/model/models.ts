@@ -1,5 +1,6 @@
 import { attemptModel } from "./attempt-model.ts";
 import { circleModel } from "./circle-model.ts";
+import { coldStartModel } from "./cold-start-model.ts";
 import { decisionModel } from "./decision-model.ts";
 import { doubtModel } from "./doubt-model.ts";
 import { entryModel } from "./entry-model.ts";
@@ -35,6 +36,7 @@ export const models: readonly Model[] = [
   positionModel,
   mayRunModel,
   startModel,
+  coldStartModel,
   journalModel,
   letterModel,
   circleModel,

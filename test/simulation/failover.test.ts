@@ -271,3 +271,27 @@ test("R17: a replaced leader that reaches only Kafka goes on for a lease: the li
     expect([...loaded.sentAt.keys()].filter((taskId) => cell.effects(taskId) !== 1)).toEqual([]);
   });
 });
+
+describe("R4: the first task starts", () => {
+  function firstStartMs(stop: (loaded: LoadedCell, name: string) => void, load: Load = {}): number {
+    return underLoad(load, (loaded) => {
+      const { cell } = loaded;
+      for (const name of cell.names) stop(loaded, name);
+      expect(cell.until(() => !cell.names.some((name) => cell.isAlive(name)), 60_000)).toBe(true);
+      loaded.work(100);
+      const since = cell.now;
+      for (const name of cell.names) cell.start(name);
+      while (loaded.events("handler-start", since).length === 0) loaded.work(500);
+      loaded.finish();
+      return loaded.events("handler-start", since)[0]!.at - since;
+    });
+  }
+
+  test("within 4 s after all nodes were stopped", () => {
+    expect(firstStartMs(({ cell }, name) => (cell.fault("drain", name), cell.drain(name)))).toBeLessThan(4_000);
+  });
+
+  test("within 6 s after all nodes were killed, if each proves the death of its predecessor", () => {
+    expect(firstStartMs(kill, { settings: { hasDataDir: true } })).toBeLessThan(6_000);
+  });
+});

@@ -38,6 +38,8 @@ export class LeaderState implements SharedState {
   readonly replica: Replica;
   readonly epoch: number;
   readonly deaths: ProvenDeaths;
+  /** The leader just before this one has noted that all its nodes had drained. */
+  readonly followsDrain: boolean;
   readonly send: (connection: number, to: Incarnation, message: PeerMessage) => void;
   activatedAt = Infinity;
   deadline = 0; // R17: this leader decides nothing after this time
@@ -82,7 +84,8 @@ export class LeaderState implements SharedState {
     this.send = send;
     this.replication = new Replication(ctx.settings);
     this.grants = new Grants(this);
-    this.limits = new CellLimits(this, watermarks.idleEpoch === epoch - 1);
+    this.followsDrain = watermarks.idleEpoch === epoch - 1;
+    this.limits = new CellLimits(this, this.followsDrain);
   }
 
   setRegistered(registered: readonly Incarnation[]): void {

@@ -57,7 +57,7 @@ export class Leader {
     this.#quorumSince = ctx.now;
     this.record = new WatermarkRecord(this.state);
     this.#rebalances = new Rebalances(this.state);
-    this.#followsCleanStop = won.watermarks.clean;
+    this.#followsCleanStop = won.watermarks.clean || this.state.followsDrain;
   }
 
   /** Whether a time limit runs that is shorter than a heartbeat. */

@@ -37,10 +37,11 @@ export class WatermarkRecord {
   }
 
   #write(): void {
-    const { ctx, epoch, persisted, limits } = this.#leader;
+    const { ctx, epoch, persisted, limits, inSync, peers } = this.#leader;
     persisted.beginWrite();
     this.#isWriting = true;
-    const isIdle = this.#last !== "no" && limits.areIdle;
+    // All peers have drained. A node that is just being added to the set may have lost its link instead.
+    const isIdle = this.#last !== "no" && limits.areIdle && (inSync.pending ?? []).every((each) => peers.has(each));
     ctx.emit({ type: "write-watermarks", epoch, ...(isIdle && { isIdle }), partitions: this.#leader.watermarkRows() });
   }
 

@@ -122,6 +122,8 @@ export interface InSyncState {
   /** Nodes that left the set and may still run tasks. Absent in old records. */
   readonly evicted?: readonly Incarnation[];
   readonly version: number;
+  /** Only for a candidate: all members have drained, and none is registered any more (R4). */
+  readonly hasDrained?: true;
 }
 
 export interface WatermarksState {

@@ -191,13 +191,22 @@ export class Coordination {
     const { coordinator, post } = this.#options;
     let inSync: InSyncState | null = null;
     try {
-      inSync = inSyncState(await coordinator.readInSync());
+      const record = await coordinator.readInSync();
+      const isForCandidate = effect.epoch === 0;
+      const hasDrained = isForCandidate && (await this.#hasDrained(record.value));
+      inSync = { ...inSyncState(record), ...(hasDrained && { hasDrained }) };
     } catch (error) {
       this.#warn("the in-sync set could not be read", error);
       // Wait before answering, because the core asks again as soon as it has the answer.
       await Bun.sleep(READ_AGAIN_MS);
     }
     post({ type: "in-sync-read", epoch: effect.epoch, inSync });
+  }
+
+  /** The watermarks can be large, so they are read only if no member of the set is registered. */
+  async #hasDrained({ epoch, incarnations }: InSyncRecord): Promise<boolean> {
+    if (incarnations.length === 0 || incarnations.some((each) => this.#members.has(each))) return false;
+    return (await this.#options.coordinator.readWatermarks()).value.idleEpoch === epoch;
   }
 
   async writeInSync(effect: EffectOf<"write-in-sync">): Promise<void> {

@@ -35,7 +35,7 @@ import { conflictsGetLetters } from "./conflicts.ts";
 import { checksComeLate, noDouble, noLoss, noOverlap, nothingSkipped, totalQueue } from "./outcome.ts";
 import { keysKeepTheirLimits } from "./per-key.ts";
 import { onlyKillersArePoison } from "./poison.ts";
-import { onlyMajoritiesReplace } from "./replacements.ts";
+import { electionsHaveReasons } from "./replacements.ts";
 import { fewAreReserved } from "./reserved.ts";
 import { nothingLeaks, trafficFollowsWork, withinBounds } from "./resources.ts";
 import { copiesAreEqual, executedIsKnown, noFalseNegative } from "./table.ts";
@@ -114,7 +114,11 @@ export const invariants: readonly Row[] = [
   ["X3", "traffic follows the work", trafficFollowsWork],
   ["R1", "a candidate names the highest epoch that it knows", candidatesNameTheirEpoch],
   ["R3", "a leader changes the set one step at a time", writesAreAskedInTurn],
-  ["R4", "only a majority replaces a living leader", onlyMajoritiesReplace],
+  [
+    "R4",
+    "only a majority replaces a living leader, and a new leader waits for a living last set",
+    electionsHaveReasons,
+  ],
   ["J2", "a commit passes a record only after its row is in the journal", rowsComeFirst],
   ["J3", "a task is not given to a node when the journal says that it was executed", executedIsExecuted],
   ["J4", "the leader's index has every task with an id that the watermark has passed", indexTakesOver],

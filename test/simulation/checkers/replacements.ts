@@ -1,7 +1,7 @@
 /** Leaders whose record another node has taken over, with no time without a leader in between (R4). */
 import { nodeIdOf } from "../../../src/core/protocol/identity.ts";
 import type { Observer, World } from "../observer.ts";
-import { isLive, nodeOf, shared, violated } from "./checker.ts";
+import { isLive, losesState, nodeOf, shared, violated } from "./checker.ts";
 
 interface Replacement {
   readonly at: number;
@@ -35,7 +35,7 @@ class Replacements implements Observer {
 export const replacementsOf = shared((world) => new Replacements(world));
 
 /** The majority is one of the nodes that were registered when the candidate counted. The suspect is one of them. */
-export function onlyMajoritiesReplace(world: World): Observer {
+function onlyMajoritiesReplace(world: World): Observer {
   const epochs = new Map<number, { readonly suspecting: Set<string>; fewestRegistered: number }>();
   replacementsOf(world).listeners.push(({ at, leader, epoch }) => {
     const node = nodeOf(world, leader);
@@ -59,4 +59,27 @@ export function onlyMajoritiesReplace(world: World): Observer {
       known.fewestRegistered = Math.min(known.fewestRegistered, event.count.registered);
     },
   };
+}
+
+/** A leader that starts without state sooner than `syncMaxMs` after its election has left no working member behind. */
+function lastSetIsAwaited(world: World): Observer {
+  const electedAt = new Map<string, number>();
+  return {
+    quietSteps: ["election"],
+    onStep(node, event, effects, now) {
+      if (event.type === "election") electedAt.set(node.incarnation, now);
+      if (!effects.some(losesState) || now - electedAt.get(node.incarnation)! >= world.settings.timing.syncMaxMs)
+        return;
+      for (const incarnation of world.inSync) {
+        const member = nodeOf(world, incarnation);
+        if (member !== null && isLive(member) && !member.core!.member.state.draining)
+          violated("R4", `${node.name} starts without state at ${world.now}, and has not waited for ${incarnation}`);
+      }
+    },
+  };
+}
+
+export function electionsHaveReasons(world: World): Observer {
+  world.attach(lastSetIsAwaited(world));
+  return onlyMajoritiesReplace(world);
 }

@@ -239,6 +239,12 @@ export const ruleScenes: Readonly<Record<string, Scene>> = {
     replace(bench, a);
     bench.tick(a);
   },
+  "R4: a leader starts without state at once, although a member of the last set works": (bench, isBad) => {
+    const [a, b] = [elected(bench), bench.node("b")];
+    bench.set(b);
+    if (!isBad) bench.pass(bench.settings.timing.syncMaxMs);
+    bench.tick(a, { type: "log", level: "info", message: "every member of the last in-sync set is gone" });
+  },
   "R4: one suspicion replaces a living leader": (bench, isBad) => {
     const [a, b, c] = [bench.node("a"), bench.node("b"), bench.node("c")];
     for (const node of isBad ? [b] : [b, c]) bench.tick(node, { type: "suspect-leader", epoch: 1 });

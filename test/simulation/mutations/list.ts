@@ -744,6 +744,16 @@ export const seededBugs: readonly SeededBug[] = [
     overrides: { ...REPLACEABLE, faults: ["cut-peers", "cut-peers-one-way"] },
   },
   {
+    id: "r4-absent-is-gone",
+    bug: "a new leader does not wait for members of the last set that are only not registered",
+    find: "(followsDrain && !registered.has(incarnation))",
+    replace: "!registered.has(incarnation)",
+    overrides: {
+      ...REPLACEABLE,
+      faults: ["M4 the last set dies, another lives", "cut-coordinator", "cut-peers", "kill"],
+    },
+  },
+  {
     id: "r19-compared",
     bug: "a peer with other parameters is let in",
     find: "const differing = differingParameters(self.parameters, hello.parameters, names);",

@@ -116,6 +116,10 @@ export class Activation {
       this.#choose();
       return;
     }
+    if (!this.#anyMerged() && leader.inSync.last.every((incarnation) => this.#isGone(incarnation))) {
+      this.#startFromCommits();
+      return;
+    }
     const { syncMaxMs, uncleanStartAfterMs } = leader.ctx.settings;
     const waitedMs = this.#leader.ctx.now - this.#began;
     if (waitedMs < syncMaxMs) return;
@@ -160,7 +164,14 @@ export class Activation {
   /** The suspected leader stays registered for its session, but would hardly connect in time. */
   #isAwaited(incarnation: Incarnation): boolean {
     const { registered, peers } = this.#leader;
-    return registered.has(incarnation) && (incarnation !== this.#suspect || peers.has(incarnation));
+    if (!registered.has(incarnation) || this.#isGone(incarnation)) return false;
+    return incarnation !== this.#suspect || peers.has(incarnation);
+  }
+
+  /** Whether a member of the last set can neither run a task nor lead. A living one can lose its registration too. */
+  #isGone(incarnation: Incarnation): boolean {
+    const { deaths, followsDrain, registered } = this.#leader;
+    return deaths.has(incarnation) || (followsDrain && !registered.has(incarnation));
   }
 
   /**
@@ -178,6 +189,11 @@ export class Activation {
         "a member of the last in-sync set is registered but cannot be reached: leaving the leadership to it";
       return;
     }
+    this.#startFromCommits();
+  }
+
+  #startFromCommits(): void {
+    const leader = this.#leader;
     leader.coldStart.begin();
     leader.ctx.log(
       "info",

@@ -22,6 +22,10 @@ export class ProvenDeaths {
     return true;
   }
 
+  has(incarnation: Incarnation): boolean {
+    return this.provenAt(incarnation) !== Infinity;
+  }
+
   provenAt(incarnation: Incarnation): number {
     return this.#provenAt.get(incarnation) ?? Infinity;
   }
