@@ -169,7 +169,10 @@ describe("R4: a node replaces the leader that it suspects", () => {
 
   test("and does not start without the last set, although the old leader was named long ago", () => {
     const node = new Follower();
-    for (let i = 0; i < 60; i++) (node.pass(500), node.acknowledge());
+    for (let i = 0; i < 60; i++) {
+      node.pass(500);
+      node.acknowledge();
+    }
     node.suspects().counts({});
     node.wins(2, { incarnations: [LEADER, OTHER], version: 1 });
     node.pass(2_100);

@@ -221,8 +221,8 @@ const LOSES_ITS_LINKS: readonly AimedStep[] = [
   cutLeader("cut-peers", WHILE_REPLACED),
 ];
 
-/** A majority replaces a leader that goes on. */
-export const OF_REPLACED: Readonly<Record<string, readonly AimedPhase[]>> = {
+/** A node is elected while a former leader or member goes on. */
+export const OF_ELECTIONS: Readonly<Record<string, readonly AimedPhase[]>> = {
   "C20 a replaced leader cannot reach the coordinator": at(
     "grant-sent",
     ...LOSES_ITS_LINKS,
@@ -233,8 +233,18 @@ export const OF_REPLACED: Readonly<Record<string, readonly AimedPhase[]>> = {
     ...LOSES_ITS_LINKS,
     cutLeader("slow-watches", lasts("lease", 1, 2.5)),
   ),
+  "M4 all die but a member that has lost its session": [
+    {
+      moment: "granted-arrives",
+      actorLeads: false,
+      steps: [
+        { act: "cut-coordinator", target: "actor", lasts: lasts("session", 2, 3.5), after: 1 },
+        { act: "others-die", target: "actor", lasts: lasts("session", 0.1, 0.5), after: 1 },
+      ],
+    },
+  ],
 };
 
 export const AIMED: ReadonlyMap<string, readonly AimedPhase[]> = new Map(
-  [OF_ASKERS, OF_LEADERS, OF_PAUSES, OF_OTHERS, OF_COPIES, OF_REPLACED].flatMap((part) => Object.entries(part)),
+  [OF_ASKERS, OF_LEADERS, OF_PAUSES, OF_OTHERS, OF_COPIES, OF_ELECTIONS].flatMap((part) => Object.entries(part)),
 );

@@ -88,7 +88,8 @@ function fullStop(field: FaultField): void {
 
 function parameterMismatch({ simulation, random, name, ms, told, last, keepDown }: FaultField): void {
   const { remember, timing } = simulation.settings;
-  if (simulation.names.length < 2) return;
+  // Two such nodes could form the cell. This fault is about a node that is refused.
+  if (simulation.names.length < 2 || simulation.lastingFaults.includes("parameter-mismatch")) return;
   const other = random.chance(0.5) ? { remember: remember * 2 } : { filterSeed: 1 };
   if (simulation.isAlive(name)) simulation.kill(name, "for another parameter");
   keepDown(name, 0);

@@ -1,6 +1,6 @@
 import { LIMITS } from "../../src/core/protocol/settings.ts";
 import { defaultLinkSettings } from "../../src/links/link-settings.ts";
-import { AIMED, LEAVES_A_COPY, OF_REPLACED } from "./aimed-faults.ts";
+import { AIMED, LEAVES_A_COPY, OF_ELECTIONS } from "./aimed-faults.ts";
 import { cellLimitsOf, withBurst } from "./cell-limits.ts";
 import type { OperatorAction, SimulationSettings, WorldLimits } from "./observer.ts";
 import { LOSES_ITS_END, OUTAGES } from "./outages.ts";
@@ -252,9 +252,9 @@ function cellSettings(random: Random): SimulationSettings {
   const faults: string[] = FAULT_KINDS.filter(() => random.chance(share));
   faults.push(...RARE_KINDS.filter(() => random.chance(0.08)));
   faults.push(
-    ...[...AIMED.keys()].filter((name) => name !== LEAVES_A_COPY && !(name in OF_REPLACED) && random.chance(0.25)),
+    ...[...AIMED.keys()].filter((name) => name !== LEAVES_A_COPY && !(name in OF_ELECTIONS) && random.chance(0.25)),
   );
-  faults.push(...Object.keys(OF_REPLACED).filter((name) => random.split(name).chance(0.4)));
+  faults.push(...Object.keys(OF_ELECTIONS).filter((name) => random.split(name).chance(0.4)));
   faults.push(...LATER_KINDS.filter((name) => random.split(name).chance(LATER_SHARE)));
   const { spanMax, ...limits } = limitsOf(random.split("limits"));
   const settings: SimulationSettings = {

@@ -748,10 +748,7 @@ export const seededBugs: readonly SeededBug[] = [
     bug: "a new leader does not wait for members of the last set that are only not registered",
     find: "(followsDrain && !registered.has(incarnation))",
     replace: "!registered.has(incarnation)",
-    overrides: {
-      ...REPLACEABLE,
-      faults: ["M4 the last set dies, another lives", "cut-coordinator", "cut-peers", "kill"],
-    },
+    overrides: { ...REPLACEABLE, faults: ["M4 all die but a member that has lost its session"] },
   },
   {
     id: "r19-compared",
@@ -939,7 +936,7 @@ export const seededBugs: readonly SeededBug[] = [
   {
     id: "shell-sense",
     bug: "the coordinator's deadline is looked at once and never again",
-    find: "if (Math.abs(at - this.#deadline) <= DEADLINE_RESOLUTION_MS) return null;",
+    find: "if (isAbout(at, this.#deadline) && isAbout(confirmedAt, this.#confirmedAt)) return null;",
     replace:
       "if (Number.isFinite(this.#deadline) && this.#deadline > 0) return null;\n    if (at > 0) this.#deadline = Infinity;",
   },
