@@ -129,6 +129,8 @@ export function idleWithoutALease(world: World): Observer {
         for (const effect of effects)
           if (effect.type === "execute" || effect.type === "check")
             violated("R16", `${node.name} drains, and begins another ${effect.type} at ${world.now}`);
+      if (event.type === "membership-lost" && state.group.isMember && !state.draining && !state.lease.valid(now))
+        violated("R16", `the group has dropped ${node.name}, and it joins again without a lease at ${world.now}`);
       // A draining node that has joined again reads for its last commit, also without a leader (R22).
       if (event.type !== "tick" || state.group.readsToCommit) return;
       const fetches =

@@ -225,6 +225,12 @@ export const ruleScenes: Readonly<Record<string, Scene>> = {
     a.core.member.state.lease.until = 0;
     for (let i = 0; i < 4; i++) bench.tick(a);
   },
+  "R16: a node that the group has dropped joins again without a lease": (bench, isBad) => {
+    const a = bench.node("a");
+    a.core.member.state.group.join(1);
+    if (isBad) a.core.member.state.lease.until = 0;
+    bench.step(a, { type: "membership-lost" });
+  },
   "R16: a draining node starts another task": (bench, isBad) => {
     const a = bench.node("a");
     if (isBad) a.core.member.state.drain();

@@ -699,6 +699,13 @@ export const seededBugs: readonly SeededBug[] = [
     overrides: { faults: ["cut-all", "split", "cut-peers"], nodes: 3, minInSync: 2 },
   },
   {
+    id: "r16-removed-joins",
+    bug: "a node that was removed from the group joins again at once",
+    find: "!state.draining && !this.#mayJoin) this.#leaveGroup(",
+    replace: "false) this.#leaveGroup(",
+    overrides: { faults: ["split", "cut-peers"], nodes: 3, minInSync: 2 },
+  },
+  {
     id: "r16-pauses",
     bug: "fetching goes on without a lease",
     find: "setSuspended(state, !state.lease.valid(now) || !state.admitted);",
