@@ -179,6 +179,8 @@ export declare interface CoreStatus {
     readonly topicWaits?: readonly TopicWait[];
     /** True while commits of this node wait for a record that the journal lost (J10). Nodes of older releases lack this field. */
     readonly lacksRows?: boolean;
+    /** Whom this node has suspected in the last ten minutes, the oldest first. Nodes of older releases lack this field. */
+    readonly suspicions?: readonly SuspicionStatus[];
     readonly leaderStatus: LeaderStatus | null;
     readonly counters: Readonly<CoreCounters>;
     readonly doubtsSettled: Readonly<DoubtsSettled>;
@@ -674,7 +676,7 @@ export declare interface NodeOptions {
     readonly nodeId?: NodeConfig["nodeId"];
     /** The cell that this node belongs to: one leader, its nodes and its topics. Default: default. */
     readonly cell?: NodeConfig["cell"];
-    /** Folder of the embedded log and coordinator, when no servers are named. Default: none. */
+    /** Folder of the embedded log and coordinator; with servers, of the node's lock file. Default: none. */
     readonly dataDir?: NodeConfig["dataDir"];
     /** Where other nodes reach this one; port 0 takes a free one. Default: 127.0.0.1:7400. */
     readonly peerListen?: NodeConfig["peerListen"] | string;
@@ -1698,6 +1700,13 @@ export declare const State: {
 };
 
 export declare type State = (typeof State)[keyof typeof State];
+
+export declare interface SuspicionStatus {
+    readonly nodeId: string;
+    readonly reason: string;
+    readonly action: string;
+    readonly agoMs: number;
+}
 
 /** Creates the table, unless it exists. Several processes may run it at once. */
 export declare const TABLE_SQL: string;
