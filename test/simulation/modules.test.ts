@@ -10,6 +10,7 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   "src/support/files/tls-files.ts": "reads files",
   "src/support/files/tls-cause.ts": "explains errors of real sockets",
   "src/support/files/file-watch.ts": "watches files",
+  "src/support/files/locked-file.ts": "locks a file through the kernel",
   "node.ts": "the process itself",
   "src/cli": "the command line; a simulated node is made from the same options",
   "src/index.ts": "what a program imports; it only calls other modules",
