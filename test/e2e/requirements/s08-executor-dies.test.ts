@@ -53,6 +53,13 @@ async function fourthNodeWaits(cell: LiveCell): Promise<{ waiting: TestNode; mov
   return { waiting, moved };
 }
 
+/** The partitions that the dead node still owned move too. Only its tasks are checked, and each once. */
+function expectOnlyChecksOf(cell: LiveCell, executor: TestNode): void {
+  const checked = cell.checks().map(({ taskId }) => taskId);
+  expect(checked).toEqual([...new Set(checked)]);
+  expect(checked.filter((taskId) => cell.starts(taskId)[0]?.node !== executor.name)).toEqual([]);
+}
+
 async function killAndTakeOver(cell: LiveCell, executor: TestNode): Promise<void> {
   await everyPartitionExecutes(cell);
   const { waiting, moved } = await fourthNodeWaits(cell);
@@ -79,7 +86,7 @@ async function killAndTakeOver(cell: LiveCell, executor: TestNode): Promise<void
       { taskId: `after-${partition}`, node: waiting.name, answer: "executed" },
     ]),
   );
-  expect(cell.checks()).toHaveLength(2);
+  expectOnlyChecksOf(cell, executor);
 
   for (const each of others) {
     expect(cell.starts(`before-${each}`)).toHaveLength(1);
@@ -95,7 +102,7 @@ async function killAndTakeOver(cell: LiveCell, executor: TestNode): Promise<void
     expect(cell.effectsOf(`before-${each}`)).toHaveLength(1);
     expect(cell.starts(`after-${each}`)).toHaveLength(1);
   }
-  expect(cell.checks()).toHaveLength(2);
+  expectOnlyChecksOf(cell, executor);
   expect(cell.judgement()).toMatchObject({ executedTwice: 0, tokensFell: 0, withoutStart: 0 });
 }
 

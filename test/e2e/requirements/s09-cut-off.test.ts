@@ -1,5 +1,5 @@
 /**
- * S9: a node loses only its link to the leader. The node stops its handlers and leaves the consumer group, and the
+ * S9: a node loses only its link to the leader. The node stops its handlers and is out of the consumer group, and the
  * other nodes take over its tasks. When the link is back, the node joins the group again.
  */
 import { expect, test } from "bun:test";
@@ -40,9 +40,6 @@ test("S9: a node loses its leader: after its lease it starts nothing, aborts its
       partitions.every((partition) => cell.effectsOf(`quick-${partition}`).length === 1),
     );
 
-    const askedAt = performance.now();
-    const { leaseRemainingMs } = (await lonely.status())!.core;
-    const staysUntil = askedAt + leaseRemainingMs + cell.nodeOptions.isolateAfterMs!;
     const cut = cutOff(leader, lonely);
     await cell.waitFor("the end of its lease", async () => {
       const core = (await lonely.status())?.core;
@@ -57,14 +54,11 @@ test("S9: a node loses its leader: after its lease it starts nothing, aborts its
     // The long handler may run until the isolation grace is over.
     expect(cell.startsAndAborts("long").map((line) => line.what)).toEqual(["start"]);
 
-    // The node stays in the group while its handlers may still run, and until `isolateAfterMs` after its lease.
-    const isAborted = (): boolean => cell.startsAndAborts("long").some((each) => each.what === "abort");
-    await cell.waitFor("the long handler aborted", async () => {
-      const wasAborted = isAborted();
-      const group = await groupMembers(cell);
-      if (!isAborted() || performance.now() < staysUntil) expect(group).toEqual({ state: "Stable", members: 3 });
-      return wasAborted;
-    });
+    // The leader removes the node from the group, and it stays out. Its handler is not started elsewhere meanwhile.
+    await cell.waitFor("the long handler aborted", () => cell.startsAndAborts("long").length > 1);
+    expect((await leader.status())?.core.suspicions).toMatchObject([
+      { nodeId: lonely.name, reason: "it stopped answering", action: expect.stringContaining("consumer group") },
+    ]);
     await cell.waitFor("it left the group", async () => (await lonely.status())?.groupJoined === false);
     await cell.waitFor("the group goes on without it", async () => {
       const { state, members } = await groupMembers(cell);
