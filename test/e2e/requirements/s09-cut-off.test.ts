@@ -64,6 +64,7 @@ test("S9: a node loses its leader: after its lease it starts nothing, aborts its
       const { state, members } = await groupMembers(cell);
       return state === "Stable" && members === 2;
     });
+    await cell.waitFor("`isolateAfterMs` is over", async () => (await lonely.status())?.core.role === "isolated");
     const isolated = { role: "isolated", member: false, partitions: [], running: 0 };
     expect((await lonely.status())?.core).toMatchObject(isolated);
 
