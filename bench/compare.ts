@@ -5,7 +5,7 @@
  *
  *     --work NAMES       no-op, 5ms, 20ms, 20/s, 2000/s; default: all
  *     --only NAMES       plain, lock, bullmq, vouch-check, vouch (without a check); default: all
- *     --targets          of these, only the samples that a target needs
+ *     --targets          of these, only plain kafkajs and the samples that a target needs
  *     --against COMMIT   the cell of another commit takes part too: with a check, if vouch-check does; can be repeated
  *     --rounds N         default: 3
  *     --tasks N          for each work, instead of its own number
@@ -32,7 +32,7 @@ import { machine, machineText, numberText, say, writeReport } from "./report.ts"
 import { BENCH_PARTITIONS, fillTopic, VALUE_BYTES } from "./throughput/topic.ts";
 
 /** BullMQ gets this share of the no-op tasks. All of them would take it minutes. */
-const BULLMQ_NOOP_SHARE = 0.1;
+const BULLMQ_NOOP_SHARE = 0.03;
 
 interface Report {
   readonly machineText: string;
@@ -80,7 +80,7 @@ async function run(): Promise<Report> {
   const results = works.map((work) => ({
     work,
     rows: contestants
-      .filter(({ name }) => !values.targets || isInTarget(work.name, name))
+      .filter(({ name }) => !values.targets || name === "plain" || isInTarget(work.name, name))
       .map(({ name, title, isVouch }): Row => ({ name, title, isVouch, samples: [] })),
   }));
 

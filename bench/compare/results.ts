@@ -57,6 +57,7 @@ const FIGURES = {
   coldCpuUs: ({ cold }) => cold.cpuUs,
   coldWithServersUs: ({ cold }) => cold.withServersUs,
   // Of the whole sample:
+  wholeTasksPerSecond: (sample) => sample.tasksPerSecond,
   wholeCpuUs: (sample) => sample.cpuUs,
   mainThreadUs: (sample) => sum(sample.processes.map(({ mainThreadUs }) => mainThreadUs)),
   megabytes: (sample) => Math.max(...sample.processes.map(({ peakMegabytes }) => peakMegabytes)),

@@ -34,7 +34,13 @@ const SHARE: Column = [
       : numberText((median(figuresOf(row, "tasksPerSecond")) * handlerMs) / (PROCESSES * slots * 1_000), 2),
 ];
 
-const RATES: readonly Column[] = [TASKS, spread("warm", "tasksPerSecond"), spread("cold", "coldTasksPerSecond"), SHARE];
+const RATES: readonly Column[] = [
+  TASKS,
+  spread("warm", "tasksPerSecond"),
+  spread("cold", "coldTasksPerSecond"),
+  spread("whole sample", "wholeTasksPerSecond"),
+  SHARE,
+];
 
 const STEADY: readonly Column[] = [
   TASKS,

@@ -1,6 +1,7 @@
-/** The measured processes of one sample. */
+/** The measured processes of one sample. All get the settings of Bun that a node would give itself. */
 import { join } from "node:path";
 import { childEnvironment } from "../../src/cli/demo/cell.ts";
+import { bunVariables } from "../../src/config/bun-variables.ts";
 import { type ChildProcess, startProcess } from "../../test/support/servers/processes.ts";
 import { sum } from "../report.ts";
 import { ROOT } from "../vouch-process.ts";
@@ -30,7 +31,7 @@ export class Crew implements AsyncDisposable {
       const profile = isProfiled
         ? ["--cpu-prof", "--cpu-prof-md", "--cpu-prof-dir", folder, "--cpu-prof-name", name]
         : [];
-      const env = { [JOB_VARIABLE]: JSON.stringify({ job, meterFile }) };
+      const env = { ...bunVariables(), [JOB_VARIABLE]: JSON.stringify({ job, meterFile }) };
       const options = { cwd: ROOT, env, logFile: join(folder, `${name}.log`) };
       this.#children.push(startProcess(name, ["env", ...unset, process.execPath, ...profile, ...command], options));
     }

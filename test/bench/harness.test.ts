@@ -4,10 +4,13 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Ledger } from "../../bench/failover/ledger.ts";
+import { Crew } from "../../bench/harness/crew.ts";
 import { assertEachRanOnce, Meter } from "../../bench/harness/meter.ts";
 import { chosen, wholeNumber } from "../../bench/options.ts";
 import { median, percentile, spreadText } from "../../bench/report.ts";
 import { payloadOf, VALUE_BYTES } from "../../bench/throughput/topic.ts";
+import { bunVariables } from "../../src/config/bun-variables.ts";
+import { temporaryFolder } from "../support/servers/processes.ts";
 
 test("median and percentile sort by value", () => {
   expect([median([10, 9, 100]), median([10, 9, 100, 20]), median([])]).toEqual([10, 15, Number.NaN]);
@@ -63,6 +66,16 @@ test("a sample fails if a task has not run, or has run twice", () => {
     rmSync(folder, { recursive: true });
   }
 });
+
+test("a contestant that is no node gets a node's settings of Bun", async () => {
+  await using folder = await temporaryFolder("vouch-crew");
+  const file = join(folder.path, "variables.json");
+  const job = { name: "peer", topic: "unused", tasks: 1, slots: 1, handlerMs: 0 };
+  const script = `await Bun.write(${JSON.stringify(file)}, JSON.stringify(process.env)); await Bun.sleep(60_000);`;
+  await using crew = new Crew({ folder: folder.path, isProfiled: false }, job, [["-e", script]]);
+  await crew.until("its variables", () => Bun.file(file).size > 0);
+  expect(await Bun.file(file).json()).toMatchObject(bunVariables());
+}, 30_000);
 
 test("the ledger counts the tasks without an effect, and those with two", () => {
   const folder = mkdtempSync(join(tmpdir(), "vouch-ledger-"));
