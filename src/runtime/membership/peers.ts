@@ -59,6 +59,8 @@ export class Peers implements EndpointHandlers {
    * this node's messages, and the leader would give this node's slots away (R27).
    */
   readonly #dialledRevisions = new Map<Incarnation, number>();
+  /** By node id: the last incarnation that this node has dialled with success. Its address is not at fault. */
+  readonly #lastReached = new Map<string, Incarnation>();
   #endpoint: PeerEndpoint | null = null;
   /**
    * Caches the receiver of the last message, so that its incarnation need not be built and compared for each message.
@@ -160,15 +162,17 @@ export class Peers implements EndpointHandlers {
     try {
       if (address === null || this.#endpoint === null) throw new Error("it is not registered with the coordinator");
       await this.#endpoint.dial(address, { nodeId: nodeIdOf(peer), bootId: bootIdOf(peer) }, seals !== undefined);
+      this.#lastReached.set(nodeIdOf(peer), peer);
     } catch (error) {
       const errorText = describeError(error);
       // A refusal already names the peer. All other texts get the peer's name here.
       const refused = error instanceof VouchError && error.code === "refused";
       const hasAddress = address !== null && errorText.startsWith(`${address} `);
       const detail = hasAddress ? `at ${errorText}` : `cannot be reached: ${errorText}`;
+      const wasReached = this.#lastReached.get(nodeIdOf(peer)) === peer;
       const reason = refused
         ? (this.#explainMissingSecret(peer, seals) ?? errorText)
-        : `${nodeIdOf(peer)} ${detail}${likelyCause(error, address ?? "")}`;
+        : `${nodeIdOf(peer)} ${detail}${likelyCause(error, address ?? "", wasReached)}`;
       if (this.#lastFailure.get(peer) !== reason) {
         this.#lastFailure.set(peer, reason);
         this.#options.log("warn", reason, { peer });
@@ -189,8 +193,9 @@ export class Peers implements EndpointHandlers {
 }
 
 /** Bun says "Failed to connect" and ECONNREFUSED also if there is no route. */
-function likelyCause(error: unknown, address: string): string {
+function likelyCause(error: unknown, address: string, wasReached: boolean): string {
   if (!(error instanceof VouchError) || error.code !== "unavailable") return "";
+  if (wasReached) return "; it was reached before, so it has stopped, stands still, or is cut off";
   const code = codeOf(error.cause);
   if (/^(ENOTFOUND|EAI_)/.test(code))
     return "; its name does not resolve here: give it an --advertise-host that does, or its IP address";

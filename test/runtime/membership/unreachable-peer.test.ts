@@ -29,3 +29,22 @@ test.each([
   expect(await logged.promise).toStartWith(`n2 at ${address} cannot be reached: `);
   expect(await logged.promise).toContain(cause);
 });
+
+test("a peer that was reached before gets no advice about its address, but its next process does", async () => {
+  const logged = [];
+  const peers = new Peers(
+    partialFake<PeersOptions>({
+      memberOf: () => ({ peerAddress: "127.0.0.1:7400" }),
+      post() {},
+      log: (_level, message) => logged.push(message),
+    }),
+  );
+  let isAlive = true;
+  const failure = new VouchError("unavailable", "127.0.0.1:7400 cannot be reached");
+  peers.attach(partialFake<PeerEndpoint>({ dial: () => (isAlive ? Promise.resolve() : Promise.reject(failure)) }));
+  await peers.dial("n2/first");
+  isAlive = false;
+  await peers.dial("n2/first");
+  await peers.dial("n2/second");
+  expect(logged).toEqual([expect.stringContaining("it was reached before"), expect.stringContaining("--peer-listen")]);
+});
