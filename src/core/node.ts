@@ -361,9 +361,9 @@ export class NodeCore {
   }
 
   /** Stops leading. Unlike `#resign`, it does not release the leader's record in the coordinator. */
-  #depose(why: string): void {
+  #depose(why: string, level: "info" | "warn" = "warn"): void {
     if (this.leader === null) return;
-    this.ctx.log("warn", `${nodeIdOf(this.incarnation)} no longer leads epoch ${this.leader.state.epoch}: ${why}`);
+    this.ctx.log(level, `${nodeIdOf(this.incarnation)} no longer leads epoch ${this.leader.state.epoch}: ${why}`);
     for (const peer of this.leader.state.peers.values()) {
       if (peer.connection !== SELF)
         this.ctx.emit({ type: "disconnect", connection: peer.connection, reason: "deposed" });
@@ -468,7 +468,7 @@ export class NodeCore {
 
   #stop(clean: boolean, reason: string): void {
     if (this.role === "stopped") return;
-    if (this.leader !== null) this.#depose(reason);
+    if (this.leader !== null) this.#depose(reason, clean ? "info" : "warn");
     this.role = "stopped";
     this.ctx.emit({ type: "role", role: "stopped", epoch: this.epoch });
     this.ctx.emit({ type: "stopped", clean, reason });

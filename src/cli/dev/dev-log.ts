@@ -25,8 +25,6 @@ const LABEL_COLUMNS = 9;
 const DETAILS_LENGTH_MAX = 700;
 /** The node's `info` messages that matter to a developer with a single node. */
 const SHOWN_INFO_MESSAGES = /^(waiting for |Vouch guesses |topic \S+ is (paused|resumed))/;
-/** A message that every normal stop causes. It is not shown. */
-const NORMAL_STOP_MESSAGE = /no longer leads epoch \d+: drained$/;
 export const LEVEL_TONES: Readonly<Record<LogLevel, Tone>> = {
   debug: "dim",
   info: "plain",
@@ -76,7 +74,7 @@ export class DevLog {
   logNodeMessage(level: LogLevel, message: string, all: LogFields): void {
     const { node: _, ...fields } = all;
     if (level === "info" && fields["over"] !== true && !SHOWN_INFO_MESSAGES.test(message)) return;
-    if (!NORMAL_STOP_MESSAGE.test(message)) this.print(`${message}${fieldsText(fields)}`, LEVEL_TONES[level]);
+    this.print(`${message}${fieldsText(fields)}`, LEVEL_TONES[level]);
   }
 
   /** Ends the current second, and logs how many lines were left out. */
