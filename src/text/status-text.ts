@@ -70,7 +70,7 @@ function summary(view: CellView, leader: NodeStatus | null, answered: readonly N
   return oneLine.length <= TERMINAL_COLUMNS ? oneLine : words.map((word) => wrap(word, TERMINAL_COLUMNS)).join("\n");
 }
 
-const NODE_HEADINGS = ["node", "role", "executed", "running", "in flight", "doubtful", "oldest"];
+const NODE_HEADINGS = ["node", "role", "executed", "running", "in flight", "in doubt", "oldest"];
 
 function nodeRow({ nodeId, url, status }: MemberStatus): string[] {
   if (status === null) return [nodeId || url, "no answer", "?", "?", "?", "?", "?"];

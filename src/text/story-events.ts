@@ -15,7 +15,9 @@ export function buildStoryEvents({ timeline, sent = [], runs = [], text }: TaskS
     return { at, topic, kind: "skipped", text: `${isFirst ? "sent" : "sent again"}: ${place}` } as const;
   });
   // The timeline already has the run that succeeded.
-  const calls = runs.filter(({ kind, result }) => kind === "check" || result !== "executed").map(runEvent);
+  const calls = runs
+    .filter(({ kind, result }) => kind === "check" || result !== "executed")
+    .flatMap((run) => (beginsWithCheck(runs, run) ? [doubtEvent(run), runEvent(run)] : [runEvent(run)]));
   const events: StoryEvent[] = [...timeline];
   // Insert each event by its time. The timeline is not sorted again, because it ends with the present state and the due
   // times, which must stay last.
@@ -28,6 +30,15 @@ export function buildStoryEvents({ timeline, sent = [], runs = [], text }: TaskS
     events.push({ at: null, topic: (unread ?? sent[0]!).topic, kind: unread ? "waiting" : "decision", text });
   // The original record comes first, whatever the clock of its producer says.
   return [...sends.slice(0, 1), ...events];
+}
+
+/** Whether `run` is a check with no call before it. A node that dies leaves no note of the run that it had begun. */
+function beginsWithCheck(runs: readonly TaskRun[], run: TaskRun): boolean {
+  return run.kind === "check" && runs.find(({ topic }) => topic === run.topic) === run;
+}
+
+function doubtEvent({ at, topic }: TaskRun): StoryEvent {
+  return { at, topic, kind: "waiting", text: "in doubt: an earlier run may exist, as after the crash of a node" };
 }
 
 function runEvent({ at, topic, kind, attempt, node, tookMs, result, error }: TaskRun): StoryEvent {
