@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import type { CoreEvent } from "../../src/core/protocol/events.ts";
+import { ACTIONS } from "../../src/core/protocol/decisions.ts";
 import { ENLARGED_MS } from "../../src/core/leader/dedup/journal-record-cache.ts";
 import { JournalOutcome } from "../../src/core/protocol/outcomes.ts";
 import type { JournalEntry } from "../../src/core/protocol/rows.ts";
@@ -269,6 +270,24 @@ test("J6: a redriven record waits until a commit lists its dead original as fina
   expect(leader.doubt("m/1", doubtsOf(2, [9], letter))).toEqual(["wait"]);
   leader.report("m/1", { finished: [outcomeBatchOf(GrantPhase.recorded, [4])] });
   expect(leader.doubt("m/1", doubtsOf(3, [9], letter))).toEqual(["granted"]);
+});
+
+test.each([
+  ["requeued record", [], "granted"],
+  ["cancel", [ACTIONS.indexOf("cancel")], "announce"],
+])("J13: a %s waits for the redriven record from which it was made, beside the original", (_, actions, verdict) => {
+  // Record 4 had no id and died. Its dead letter was redriven to offset 6, and that record was requeued.
+  const letter = { ids: ["tasks@topic:0:4"], originals: Float64Array.of(0, 4) };
+  const answers = Float64Array.from(actions.flatMap(() => [0, 6]));
+  const requeued = { origins: Float64Array.of(0, 6), actions: Uint8Array.from(actions), answers };
+  const copy = { ...letter, checkedTo: Float64Array.of(0), requeued };
+  const leader = voting();
+  leader.claim("m/1", claimOf(1, [4]));
+  leader.report("m/1", { finished: [outcomeBatchOf(GrantPhase.recorded, [4])] });
+  expect(leader.doubt("m/1", doubtsOf(2, [9], copy))).toEqual(["wait"]); // no node has asked about record 6 yet
+  expect(leader.doubt("m/1", doubtsOf(3, [6], letter))).toEqual(["granted"]);
+  leader.report("m/1", { finished: [outcomeBatchOf(GrantPhase.recorded, [6])] });
+  expect(leader.doubt("m/1", doubtsOf(4, [9], copy))).toEqual([verdict]);
 });
 
 test("J6: a node asks about a redriven record with its full id and the position of its original", () => {

@@ -258,6 +258,7 @@ function findPriorInRecords(question: Question, overruled: OverruledRow[]): Prio
   const before = findPriorInOriginal(question, overruled);
   if (before === "wait" || before === "park" || typeof before === "object") return before;
   if (before === "unknown") prior = before;
+  if (waitsForOrigin(question)) return "wait";
   for (const ref of leader.grants.index.others(hash.hi, hash.lo, partitionId, offset)) {
     const entry = leader.replica.table.partition(ref.partitionId).read(ref.offset);
     if (entry === null || isOverruled(ref, entry.phase, question, overruled)) continue;
@@ -284,6 +285,19 @@ function findPriorInOriginal(question: Question, overruled: readonly OverruledRo
     return leader.redriveWaits.isWaitingRecord(original) ? "unknown" : "park";
   leader.redriveWaits.add(redriven, original);
   return "wait";
+}
+
+/**
+ * J13: a requeued record or a cancel also waits for the record from which it was made, if that is not the original. For
+ * example, offset 3 has no id and dies, and its dead letter is redriven to offset 46 with the id "tasks:0:3". If 46 is
+ * requeued, the new record has the original 3 and the origin 46. The origin has the task id, so the journal and the
+ * table show how it has ended.
+ */
+function waitsForOrigin(question: Question): boolean {
+  const { partitionId, offset, origin, original } = question;
+  if (origin === null || isSamePosition(origin, original)) return false;
+  if (origin.partitionId === partitionId && origin.offset > offset) return false;
+  return findPriorAtPosition(question, origin, []) === "wait";
 }
 
 /** What has become of the record at the position `original`, according to the watermark and the grant table. */
