@@ -468,7 +468,7 @@ export class NodeCore {
 
   #stop(clean: boolean, reason: string): void {
     if (this.role === "stopped") return;
-    if (this.leader !== null) this.#depose(reason, clean ? "info" : "warn");
+    if (this.leader !== null) this.#depose(reason, reason.startsWith("drained") ? "info" : "warn");
     this.role = "stopped";
     this.ctx.emit({ type: "role", role: "stopped", epoch: this.epoch });
     this.ctx.emit({ type: "stopped", clean, reason });
