@@ -6,7 +6,8 @@
  *     --work NAMES       no-op, 5ms, 20ms, 20/s, 2000/s; default: all
  *     --only NAMES       plain, lock, bullmq, vouch-check, vouch (without a check); default: all
  *     --targets          of these, only plain kafkajs and the samples that a target needs
- *     --against COMMIT   the cell of another commit takes part too: with a check, if vouch-check does; can be repeated
+ *     --against COMMIT   the cell of another commit takes part too: with a check, if vouch-check does; can be repeated.
+ *                        It gets the settings of Bun of this commit
  *     --rounds N         default: 3
  *     --tasks N          for each work, instead of its own number
  *     --quick            one round with a thirtieth of the tasks: it only shows that the benchmark works
@@ -32,7 +33,7 @@ import { machine, machineText, numberText, say, writeReport } from "./report.ts"
 import { BENCH_PARTITIONS, fillTopic, VALUE_BYTES } from "./throughput/topic.ts";
 
 /** BullMQ gets this share of the no-op tasks. All of them would take it minutes. */
-const BULLMQ_NOOP_SHARE = 0.03;
+const BULLMQ_NOOP_SHARE = 0.1;
 
 interface Report {
   readonly machineText: string;

@@ -4,12 +4,14 @@ import { sum } from "../report.ts";
 import { cpuMs } from "../vouch-process.ts";
 
 export const COLD_TO = 1 / 3;
+/** Otherwise a longer sample would have a warmer cold phase. */
+const COLD_TASKS_MAX = 300_000;
 export const WARM_FROM = 0.5;
 /** At the end of a backlog, some processes have no tasks left. */
 const BACKLOG_WARM_TO = 0.85;
 
 export const PHASES_TEXT =
-  "cold: the first third of a sample's tasks; warm: the second half, without the last 15 % of a backlog";
+  "cold: the first third of a sample's tasks, at most 300,000; warm: the second half, without the last 15 % of a backlog";
 
 /** CPU times are in microseconds per task. */
 export interface Phase {
@@ -39,7 +41,8 @@ export async function watchPhases({ crew, servers }: Team): Promise<Phases> {
     serversMs: sum(Object.values(servers).map((pid) => cpuMs(pid))),
   });
   const readings = [{ ...read(), handled: 0 }];
-  for (const share of [COLD_TO, WARM_FROM, crew.job.isPaced === true ? 1 : BACKLOG_WARM_TO]) {
+  const coldTo = Math.min(COLD_TO, COLD_TASKS_MAX / crew.job.tasks);
+  for (const share of [coldTo, WARM_FROM, crew.job.isPaced === true ? 1 : BACKLOG_WARM_TO]) {
     const tasks = share * crew.job.tasks;
     if (readings.at(-1)!.handled >= tasks) continue;
     await crew.until("the end of all tasks", () => crew.handled >= tasks);
