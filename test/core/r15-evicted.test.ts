@@ -92,6 +92,23 @@ test("R15: a new leader records as evicted the missing members of the last set, 
   expect(record(leader).evicted).toEqual(["w/1", "y/1"]);
 });
 
+test.each([
+  ["leaves out a last set that has drained", 5, ["x/1"]],
+  ["lists the last set if the note of a drain is older", 4, ["x/1", "y/1"]],
+])("R15: a new leader %s", (_, idleEpoch, evicted) => {
+  const leader = new OneLeader({ inSync: ["y/1"], evicted: ["x/1"] });
+  leader.step({ type: "leader", leader: null });
+  leader.members("m/1");
+  leader.epoch = 6;
+  leader.win({ incarnations: ["y/1"], evicted: ["x/1"], version: 1 }, { idleEpoch });
+  leader.attach("m/1");
+  for (let i = 0; i < 8; i++) {
+    leader.tick(1_000);
+    leader.acknowledge("m/1");
+  }
+  expect(record(leader)).toEqual({ incarnations: ["L/1", "m/1"], evicted });
+});
+
 test("R15: a node counts as evicted only when the write of the set without it is known to have succeeded", () => {
   const leader = new OneLeader().activate("m/1", "n/1");
   leader.detach("n/1");

@@ -44,7 +44,6 @@ export class LeaderState implements SharedState {
   readonly replica: Replica;
   readonly epoch: number;
   readonly deaths: ProvenDeaths;
-  /** The previous leader has recorded that all its nodes had drained. */
   readonly followsDrain: boolean;
   readonly send: (connection: number, to: Incarnation, message: PeerMessage) => void;
   activatedAt = Infinity;
@@ -94,7 +93,7 @@ export class LeaderState implements SharedState {
     this.replication = new Replication(ctx.settings);
     this.grants = new Grants(this);
     this.followsDrain = watermarks.idleEpoch === epoch - 1;
-    this.limits = new CellLimits(this, this.followsDrain);
+    this.limits = new CellLimits(this);
   }
 
   setRegistered(registered: readonly Incarnation[]): void {

@@ -53,6 +53,8 @@ export interface SharedState {
   readonly confirmedAt: number;
   /** Until then, a leader that was replaced may still act (R17). */
   readonly overlapEndsAt: number;
+  /** The previous leader has recorded that all its nodes had drained. */
+  readonly followsDrain: boolean;
   readonly active: boolean;
   readonly peers: ReadonlyMap<Incarnation, Peer>;
   readonly inSync: InSyncSet;

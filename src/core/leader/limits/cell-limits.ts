@@ -24,7 +24,6 @@ export class CellLimits {
   readonly #topics = new Map<number, TopicLimit>();
   /** The nodes that have sent this leader a report. */
   readonly #heard = new Set<Incarnation>();
-  readonly #followsDrain: boolean;
   /** The topics of which a node that this leader has not heard may still have slots, each with its number. */
   readonly #uncertain = new Map<TopicLimit, number>();
   /** The topics whose limits the next pass divides again. */
@@ -35,15 +34,13 @@ export class CellLimits {
   #members: readonly Incarnation[] = [];
   #peers = new Map<Peer, boolean>();
 
-  /** `followsDrain`: the last leader has left nothing running, and there was no other leader since. */
-  constructor(leader: Needs, followsDrain: boolean) {
+  constructor(leader: Needs) {
     this.#leader = leader;
-    this.#followsDrain = followsDrain;
   }
 
   /** Whether no node runs or may start anything under a limit. The next deploy can bring the cell's first limit. */
   get areIdle(): boolean {
-    const knowsAll = this.#uncertain.size === 0 && (this.#followsDrain || this.#hasHeardAll());
+    const knowsAll = this.#uncertain.size === 0 && (this.#leader.followsDrain || this.#hasHeardAll());
     return knowsAll && this.#topics.values().every(({ isIdle }) => isIdle);
   }
 
@@ -54,7 +51,7 @@ export class CellLimits {
     peer.usagesReported(usages, this.#leader.ctx.now);
     for (const usage of usages) {
       const limit = this.#topics.get(usage.topic) ?? new TopicLimit(this.#leader, usage.topic);
-      if (!this.#followsDrain && !this.#topics.has(usage.topic)) this.#uncertain.set(limit, usage.topic);
+      if (!this.#leader.followsDrain && !this.#topics.has(usage.topic)) this.#uncertain.set(limit, usage.topic);
       this.#topics.set(usage.topic, limit);
       limit.reported(peer, usage, isFirst);
       this.#changed.add(limit);

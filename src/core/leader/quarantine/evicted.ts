@@ -10,7 +10,7 @@ import { quarantineMs } from "../../protocol/settings.ts";
 import { isProvenDead, isQuarantineOver, quarantineEnd, type QuarantineNeeds } from "./quarantine.ts";
 import type { SharedState } from "../shared-state.ts";
 
-export type EvictionNeeds = Pick<SharedState, "inSync" | "active" | "peers"> & QuarantineNeeds;
+export type EvictionNeeds = Pick<SharedState, "inSync" | "active" | "peers" | "followsDrain"> & QuarantineNeeds;
 
 export const EVICTED_MAX = 64;
 /** A wildcard for "any node". It replaces all names if there are more than `EVICTED_MAX`. */
@@ -41,8 +41,7 @@ export function isDead(leader: EvictionNeeds, incarnation: Incarnation, topic?: 
 
 /** Returns the names to store with the in-sync set `next`: the former members outside it that may still run tasks. */
 export function listEvicted(leader: EvictionNeeds, next: readonly Incarnation[]): Incarnation[] {
-  // `members` is this leader's own set. Before it is active, `last`, the set of the previous leader, counts instead.
-  const names = new Set([...leader.inSync.evicted, ...(leader.active ? leader.inSync.members : leader.inSync.last)]);
+  const names = new Set([...leader.inSync.evicted, ...formerMembers(leader)]);
   const stays = (incarnation: Incarnation): boolean => !next.includes(incarnation) && mayRun(leader, incarnation);
   const known = [...leader.peers.keys(), ...leader.lastFrame.keys()];
   const anybody =
@@ -50,6 +49,15 @@ export function listEvicted(leader: EvictionNeeds, next: readonly Incarnation[])
     (leader.ctx.now < leader.activatedAt + quarantineWithSettleMs(leader.ctx) || known.some(stays));
   const left = [...names].filter(stays);
   return anybody || left.length > EVICTED_MAX ? [ANYBODY] : left;
+}
+
+/**
+ * The set that the next one replaces: this leader's own, or before it is active, that of the previous leader. If that
+ * one has recorded that all its members had drained, they run nothing, and no later leader needs to wait for them.
+ */
+function formerMembers({ active, followsDrain, inSync }: EvictionNeeds): readonly Incarnation[] {
+  if (active) return inSync.members;
+  return followsDrain ? [] : inSync.last;
 }
 
 function mayRun(leader: EvictionNeeds, incarnation: Incarnation): boolean {
