@@ -13,7 +13,7 @@ import {
   ClaimVerdict,
 } from "../../src/core/protocol/messages.ts";
 import { coreStatus } from "../../src/inspect/read-core-status.ts";
-import { IN_TWO, OneLeader, SETTLE_MS } from "./one-leader.ts";
+import { IN_TWO, OneLeader, QUARANTINE_MS, SETTLE_MS } from "./one-leader.ts";
 import { granted, OneMember } from "./one-member.ts";
 import { claimOf, doubtsOf, outcomeBatchOf, hashesOf, listOf, partitionReportOf } from "./support.ts";
 
@@ -288,6 +288,20 @@ test.each([
   expect(leader.doubt("m/1", doubtsOf(3, [6], letter))).toEqual(["granted"]);
   leader.report("m/1", { finished: [outcomeBatchOf(GrantPhase.recorded, [6])] });
   expect(leader.doubt("m/1", doubtsOf(4, [9], copy))).toEqual([verdict]);
+});
+
+test("J13: a requeued record is in doubt if another tool has skipped the redriven record that may have run", () => {
+  const letter = { ids: ["tasks@topic:0:4"], originals: Float64Array.of(0, 4) };
+  const leader = new OneLeader().activate("m/1", "n/1").own("m/1");
+  leader.claim("m/1", claimOf(1, [4]));
+  leader.report("m/1", { finished: [outcomeBatchOf(GrantPhase.recorded, [4])] });
+  expect(leader.doubt("m/1", doubtsOf(2, [6], letter))).toEqual(["granted"]);
+  leader.own("n/1", { ...IN_TWO, position: 50, hadCommit: true });
+  leader.detach("m/1");
+  leader.pass(QUARANTINE_MS + SETTLE_MS + 1_000, "n/1");
+  const requeued = { origins: Float64Array.of(0, 6), actions: new Uint8Array(), answers: new Float64Array() };
+  const copy = { ...IN_TWO, ...letter, checkedTo: Float64Array.of(0), requeued };
+  expect(leader.doubt("n/1", doubtsOf(3, [60], copy))).toEqual(["adopted"]);
 });
 
 test("J6: a node asks about a redriven record with its full id and the position of its original", () => {

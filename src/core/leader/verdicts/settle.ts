@@ -245,7 +245,7 @@ function isOverruled(
   );
 }
 
-/** Asks three sources in turn: the journal, the task's original record, and the table's entries with the same hash. */
+/** Asks in turn: the journal, the task's original record and origin, and the table's entries with the same hash. */
 function findPriorInRecords(question: Question, overruled: OverruledRow[]): PriorOrPark {
   const { leader, asker, partitionId, offset, hash, id, decided, checkedTo } = question;
   if (id === null) return "nothing";
@@ -257,8 +257,9 @@ function findPriorInRecords(question: Question, overruled: OverruledRow[]): Prio
   if (question.isInDoubtByHeader) prior = "unknown";
   const before = findPriorInOriginal(question, overruled);
   if (before === "wait" || before === "park" || typeof before === "object") return before;
-  if (before === "unknown") prior = before;
-  if (waitsForOrigin(question)) return "wait";
+  const inOrigin = findPriorInOrigin(question);
+  if (inOrigin === "wait") return inOrigin;
+  if (before === "unknown" || inOrigin === "unknown") prior = "unknown";
   for (const ref of leader.grants.index.others(hash.hi, hash.lo, partitionId, offset)) {
     const entry = leader.replica.table.partition(ref.partitionId).read(ref.offset);
     if (entry === null || isOverruled(ref, entry.phase, question, overruled)) continue;
@@ -291,13 +292,19 @@ function findPriorInOriginal(question: Question, overruled: readonly OverruledRo
  * J13: a requeued record or a cancel also waits for the record from which it was made, if that is not the original. For
  * example, offset 3 has no id and dies, and its dead letter is redriven to offset 46 with the id "tasks:0:3". If 46 is
  * requeued, the new record has the original 3 and the origin 46. The origin has the task id, so the journal and the
- * table show how it has ended.
+ * table show how it has ended, unless it was skipped.
  */
-function waitsForOrigin(question: Question): boolean {
+function findPriorInOrigin(question: Question): "wait" | "unknown" | "nothing" {
   const { partitionId, offset, origin, original } = question;
-  if (origin === null || isSamePosition(origin, original)) return false;
-  if (origin.partitionId === partitionId && origin.offset > offset) return false;
-  return findPriorAtPosition(question, origin, []) === "wait";
+  if (origin === null || isSamePosition(origin, original)) return "nothing";
+  if (origin.partitionId === partitionId && origin.offset > offset) return "nothing";
+  if (findPriorAtPosition(question, origin, []) === "wait") return "wait";
+  return isSkippedRun(question, origin) ? "unknown" : "nothing";
+}
+
+/** R7: the record may have run, and got no row, because another tool has moved the committed offset past it. */
+function isSkippedRun({ leader, decided }: Question, { partitionId, offset }: RecordPosition): boolean {
+  return decided === null && covers(leader.owners.of(partitionId).skippedRuns, offset);
 }
 
 /** What has become of the record at the position `original`, according to the watermark and the grant table. */
@@ -312,9 +319,8 @@ function findPriorAtPosition(
   const wasThere = partitionOf(original.partitionId) < leader.ctx.topic(partitionId).partitions;
   const untilRead = wasThere || leader.persisted.includes(original.partitionId) ? "wait" : "nothing";
   if (table === undefined) return untilRead;
-  // Another tool has moved the committed offset past the original, which so got no row (R7). If it was a suspect, a
-  // node from before the restart may still run it (R15d).
-  if (question.decided === null && covers(leader.owners.of(original.partitionId).skippedRuns, original.offset))
+  // If it was a suspect, a node from before the restart may still run it (R15d).
+  if (isSkippedRun(question, original))
     return leader.coldStart.isUnclean && !leader.coldStart.mayBeAdopted(partitionId) ? "wait" : "unknown";
   if (table.from >= 0 && original.offset < table.watermark)
     return original.offset < table.from ? "nothing" : findPriorInCommitted(question, original);
