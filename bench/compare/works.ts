@@ -13,8 +13,8 @@ export interface Work {
 export const PROCESSES = 3;
 
 export const WORKS: readonly Work[] = [
-  // So many that the warm phase of a cell lasts about 10 s.
-  { name: "no-op", title: "no-op", tasks: 3_000_000, slots: 100, handlerMs: 0 },
+  // So many that a cell works on them for about 20 s, like on the others.
+  { name: "no-op", title: "no-op", tasks: 2_000_000, slots: 100, handlerMs: 0 },
   { name: "5ms", title: "5 ms, 3 x 10 slots", tasks: 108_000, slots: 10, handlerMs: 5 },
   { name: "20ms", title: "20 ms, 3 x 100 slots", tasks: 300_000, slots: 100, handlerMs: 20 },
   paced(20, "p50Ms"),
