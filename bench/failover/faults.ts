@@ -64,6 +64,8 @@ function restart(role: Role): Fault {
     async run(cell) {
       for (let tries = 0; tries < TRIES_MAX; tries++) {
         const node = await cell.pick(role);
+        // A node that has just joined has its partitions before it starts a task, and its death leaves no doubts.
+        await cell.until("a handler on that node", async () => ((await node.status())?.core.running ?? 0) > 0);
         const killedAt = now();
         node.signal("SIGKILL");
         await Bun.sleep(RESTART_AFTER_MS);
