@@ -1,7 +1,8 @@
 /**
  * `bun run bench stages`: what each stage of a task costs a cell of 3, without sockets and servers. It records a cell in
  * virtual time, and then replays the input of each stage alone, again and again. Each step counts with its fastest
- * run. So other programs hardly disturb it, but it leaves out the compiler and most of the garbage collector.
+ * run. So other programs hardly disturb it, but it leaves out the compiler and most of the garbage collector. A real
+ * cell needs several times as much CPU. On a busy machine, equal sources differ by a few percent.
  *
  *     --load NAMES       backlog (batches of 166 tasks), lone (20 tasks per second); default: both
  *     --against COMMIT   the sources of another commit take turns with these
