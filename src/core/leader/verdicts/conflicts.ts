@@ -5,7 +5,8 @@
  * known.
  */
 import { isDecisionRow } from "../../protocol/decisions.ts";
-import type { RecordPosition } from "../../protocol/identity.ts";
+import { partitionOf, type RecordPosition } from "../../protocol/identity.ts";
+import type { FirstRun } from "../../protocol/rows.ts";
 import { endedElsewhere, JournalOutcome } from "../../protocol/outcomes.ts";
 import { LastRunEnd, GrantPhase } from "../../protocol/messages.ts";
 import { isFinalPhase } from "../../replica/partition-table.ts";
@@ -13,7 +14,11 @@ import type { Question } from "./question.ts";
 import { isOverruledByOperator, isSamePosition, putsInDoubt, type TaskRow } from "../dedup/task-rows.ts";
 
 type PayloadHash = Pick<TaskRow, "payloadHi" | "payloadLo">;
-export type HashedRecord = RecordPosition & PayloadHash;
+type HashedRecord = RecordPosition & PayloadHash;
+
+export function toFirstRun({ partitionId, offset, payloadHi, payloadLo }: HashedRecord): FirstRun {
+  return { partition: partitionOf(partitionId), offset, atMs: 0, payloadHi, payloadLo };
+}
 
 function isKnown({ payloadHi, payloadLo }: PayloadHash): boolean {
   return payloadHi !== 0 || payloadLo !== 0;

@@ -21,8 +21,10 @@
 import { endsRequeuedRecords, isAnnouncement, isDecisionRow, isRerun } from "../../protocol/decisions.ts";
 import { DedupClass, toDedupClass, JournalOutcome } from "../../protocol/outcomes.ts";
 import { HAS_ID_FLAG, GrantPhase, ClaimVerdict } from "../../protocol/messages.ts";
+import type { RecordPosition } from "../../protocol/identity.ts";
+import { isDonePhase, isFinalPhase } from "../../replica/partition-table.ts";
 import { isConflict } from "./conflicts.ts";
-import type { PriorExecution } from "../dedup/dedup-lookup.ts";
+import type { OverruledRow, PriorExecution } from "../dedup/dedup-lookup.ts";
 import type { Question } from "./question.ts";
 import {
   type AskedDecision,
@@ -130,4 +132,19 @@ function hold(question: Question): boolean {
   leader.grants.give(asker.incarnation, partitionId, table, offset, hash.hi, hash.lo, HAS_ID_FLAG);
   leader.dedup.noteCancel(question);
   return true;
+}
+
+/** J8: the table keeps a final entry until the watermark passes it. If its row is overruled, so is the entry. */
+export function isOverruled(
+  position: RecordPosition,
+  phase: GrantPhase,
+  { decided }: Question,
+  rows: readonly OverruledRow[],
+): boolean {
+  const wasDone = isDonePhase(phase);
+  if (!isFinalPhase(phase)) return false;
+  if (isSamePosition(position, decided)) return !wasDone;
+  return rows.some(
+    (row) => isSamePosition(position, row) && row.outcomeClass === (wasDone ? DedupClass.executed : DedupClass.unknown),
+  );
 }
