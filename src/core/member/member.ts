@@ -46,6 +46,7 @@ import type { Start } from "./scheduler/ready-queue.ts";
 import { STALL_MS } from "./slots/slow-start.ts";
 import type { Replica } from "../replica/replica.ts";
 import { Reports } from "./reports.ts";
+import { checkPartitionInvariants } from "./partition/partition-invariants.ts";
 import type { PartitionState } from "./partition/partition-state.ts";
 import type { LimitedTopics } from "./scheduler/limited-topics.ts";
 import { MemberState } from "./state/state.ts";
@@ -427,7 +428,7 @@ export class Member {
   /** Throws if the member's state contradicts itself. It reads every task, so only tests and the simulation call it. */
   checkInvariants(): void {
     const { partitions, doubtCount, scheduler } = this.state;
-    for (const partition of partitions.values()) partition.checkInvariants();
+    for (const partition of partitions.values()) checkPartitionInvariants(partition);
     const doubts = partitions.values().reduce((sum, partition) => sum + partition.doubts.size, 0);
     assert(doubtCount === doubts, "`doubtCount` is the number of doubts in all partitions");
     scheduler.checkInvariants();

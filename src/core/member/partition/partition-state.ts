@@ -15,6 +15,7 @@
  *
  * Invariants: base <= committable <= fetchPosition, and committed <= committable. A task changes its state only by the
  * steps that `task-life.ts` allows. Each change calls `touch`, so that the next pass of `Member` visits the partition.
+ * `partition-invariants.ts` checks these invariants and more.
  *
  * A fetched task is *held*. The node claims it from the leader, which *grants* it. A task that may have run before is a
  * *doubt*; the leader can let this node *adopt* it, and the user's check then decides. A task that could start waits in
@@ -49,6 +50,7 @@ import {
   isFinal,
   mayFollow,
   LocalTaskState,
+  STATE_NAMES,
   waitsForStart,
   type SideTopicWrite,
   type PositionedTask,
@@ -57,7 +59,6 @@ import {
 import { LIMITS, usesKeys } from "../../protocol/settings.ts";
 
 const SLOTS_MIN = 1_024;
-const STATES = Object.keys(LocalTaskState).length;
 
 export class PartitionState extends Tracked {
   readonly partitionId: PartitionId;
@@ -96,7 +97,7 @@ export class PartitionState extends Tracked {
   visitedAt = -Infinity; // when a pass of the node's loop last looked at the partition
   #unlistedBelow = 0; // a former owner may have moved any task below this offset to a side topic; 0: none (J6)
 
-  readonly #counts = new Int32Array(STATES); // of tasks, by state
+  readonly #counts = new Int32Array(STATE_NAMES.length); // of tasks, by state
   #mask = SLOTS_MIN - 1;
   states = new Uint8Array(SLOTS_MIN);
   flags = new Uint8Array(SLOTS_MIN);
@@ -465,46 +466,5 @@ export class PartitionState extends Tracked {
     assert(this.base <= this.committable && this.committed <= this.committable, "only final tasks are committed");
     assert(this.committable <= this.fetchPosition, "only fetched tasks are final");
     this.commits.watch(this.committable, this.committable < this.fetchPosition, now);
-  }
-
-  /**
-   * Throws if the columns, the counters and the queues disagree. It reads every task, so only tests and the simulation
-   * call it.
-   */
-  checkInvariants(): void {
-    const { base, committed, committable, fetchPosition, lanes, keys } = this;
-    assert(base <= committable && committable <= fetchPosition, "`committable` lies in the fetched range");
-    assert(committed <= committable, "the committed offset is not above `committable`");
-    assert(fetchPosition - base <= this.states.length, "no two fetched offsets share a slot");
-    const counts = new Int32Array(STATES);
-    let queued = 0;
-    for (let offset = base; offset < fetchPosition; offset++) {
-      const state = this.stateOf(offset);
-      counts[state]!++;
-      if (state === LocalTaskState.absent) continue;
-      this.#checkTask(offset, state);
-      if (keys?.isQueued(offset) === true) queued++;
-    }
-    for (let state = LocalTaskState.held; !isFinal(state); state++)
-      assert(this.#counts[state] === counts[state], "the count of each unfinished state equals what the columns hold");
-    assert(this.writes.size === counts[LocalTaskState.writing], "only tasks in the state `writing` have a write");
-    assert((keys?.queued ?? 0) === queued, "`keys.queued` counts the tasks that wait for their keys");
-    lanes.checkInvariants(base, fetchPosition);
-    this.reservedOffsets.checkInvariants();
-  }
-
-  #checkTask(offset: number, state: number): void {
-    const hasRow = this.has(offset, Flag.recorded);
-    assert(!hasRow || isFinal(state), "only a final task counts as having its row");
-    assert(offset >= this.committable || hasRow, "no commit passes a task that is unfinished or lacks its row");
-    assert(offset < this.freshFrom || state === LocalTaskState.held, "all tasks from `freshFrom` on are held");
-    assert(state !== LocalTaskState.writing || this.writes.has(offset), "a task in the state `writing` has its write");
-    if (state === LocalTaskState.doubtful || state === LocalTaskState.adopted)
-      assert(this.doubts.has(offset), "a task in doubt has its `Doubt`");
-    if (state === LocalTaskState.executing)
-      assert(this.has(offset, Flag.mayHaveRun), "a task that runs is flagged as such");
-    if (!this.lanes.has(offset)) return;
-    assert(waitsForStart(state), "only a task that waits for its start is in a lane");
-    assert(this.keys?.isQueued(offset) !== true, "a task that waits for its key is in no lane");
   }
 }
