@@ -27,6 +27,13 @@ export interface DrainProgress {
   readonly settings: CoreSettings;
 }
 
+export interface Stop {
+  /** All work of the node is committed. */
+  readonly clean: boolean;
+  readonly hasTimedOut: boolean;
+  readonly reason: string;
+}
+
 /** Returns "" if the node has not drained. */
 function whyDrained(at: DrainProgress): string {
   const { heartbeatMs, leaseMs } = at.settings;
@@ -39,11 +46,11 @@ function whyDrained(at: DrainProgress): string {
   return hasNoLeader && !at.unreported ? "drained; no leader to tell" : "";
 }
 
-/** Returns null while the node must go on. `clean` means that all work of the node is committed. */
-export function mayStop(at: DrainProgress): { readonly clean: boolean; readonly reason: string } | null {
+/** Returns null while the node must go on. */
+export function mayStop(at: DrainProgress): Stop | null {
   const reason = whyDrained(at);
-  if (reason !== "") return { clean: true, reason };
+  if (reason !== "") return { clean: true, hasTimedOut: false, reason };
   const { drainTimeoutMs } = at.settings;
   if (at.idleMs < drainTimeoutMs) return null;
-  return { clean: at.finished, reason: `drainTimeoutMs (${drainTimeoutMs}) is over` };
+  return { clean: at.finished, hasTimedOut: true, reason: `drainTimeoutMs (${drainTimeoutMs}) is over` };
 }

@@ -25,7 +25,7 @@ import { Context } from "./context.ts";
 import type { CoreEffect, Role } from "./protocol/effects.ts";
 import type { CoreEvent, NamedLeader, LeadershipDeadline } from "./protocol/events.ts";
 import { nodeIdOf, type Incarnation } from "./protocol/identity.ts";
-import { mayStop } from "./drain.ts";
+import { mayStop, type Stop } from "./drain.ts";
 import { Election } from "./election.ts";
 import { LeaderLink } from "./leader-link.ts";
 import { LeaderMonitor } from "./leader-monitor.ts";
@@ -276,7 +276,8 @@ export class NodeCore {
   #refused(connection: number, message: RefusedMessage): void {
     if (message.epoch > this.epoch) this.#acceptEpoch(message.epoch);
     if (!this.link.uses(connection)) return;
-    if (message.reason === "drained" && this.#drainBegan !== Infinity) this.#stop(true, "drained");
+    if (message.reason === "drained" && this.#drainBegan !== Infinity)
+      this.#stop({ clean: true, hasTimedOut: false, reason: "drained" });
     else this.link.drop();
   }
 
@@ -463,12 +464,12 @@ export class NodeCore {
     });
     if (stop === null) return;
     if (wroteLastWatermarks) this.ctx.emit({ type: "resign", epoch: leader.state.epoch });
-    this.#stop(stop.clean, stop.reason);
+    this.#stop(stop);
   }
 
-  #stop(clean: boolean, reason: string): void {
+  #stop({ clean, hasTimedOut, reason }: Stop): void {
     if (this.role === "stopped") return;
-    if (this.leader !== null) this.#depose(reason, reason.startsWith("drained") ? "info" : "warn");
+    if (this.leader !== null) this.#depose(reason, hasTimedOut ? "warn" : "info");
     this.role = "stopped";
     this.ctx.emit({ type: "role", role: "stopped", epoch: this.epoch });
     this.ctx.emit({ type: "stopped", clean, reason });
