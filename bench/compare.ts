@@ -24,7 +24,7 @@ import { REDIS_PROGRAM } from "./compare/redis.ts";
 import { type CompareSample, latencyOf, type Row, type WorkResult } from "./compare/results.ts";
 import { sendPaced } from "./compare/sender.ts";
 import { resultsText } from "./compare/tables.ts";
-import { isInTarget, judge } from "./compare/targets.ts";
+import { isNeeded, judge } from "./compare/targets.ts";
 import { PROCESSES, type Work, WORKS } from "./compare/works.ts";
 import { measure, takeSample } from "./harness/sample.ts";
 import { openStage, sourcesOf, type Stage } from "./harness/stage.ts";
@@ -81,7 +81,7 @@ async function run(): Promise<Report> {
   const results = works.map((work) => ({
     work,
     rows: contestants
-      .filter(({ name }) => !values.targets || name === "plain" || isInTarget(work.name, name))
+      .filter(({ name }) => !values.targets || isNeeded(work.name, name))
       .map(({ name, title, isVouch }): Row => ({ name, title, isVouch, samples: [] })),
   }));
 

@@ -45,7 +45,9 @@ function holdsFor({ cell }: Target, contestant: string): boolean {
   return contestant.split("@")[0] === cell;
 }
 
-export function isInTarget(work: string, contestant: string): boolean {
+/** Whether `--targets` takes this sample. Plain kafkajs is the baseline of every work, with or without a target. */
+export function isNeeded(work: string, contestant: string): boolean {
+  if (contestant === "plain") return true;
   return TARGETS.some((target) => target.work === work && (target.peer === contestant || holdsFor(target, contestant)));
 }
 

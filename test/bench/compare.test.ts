@@ -4,7 +4,7 @@ import { chartOf } from "../../bench/compare/chart.ts";
 import type { Phase } from "../../bench/compare/phases.ts";
 import { type CompareSample, latencyOf, type Row, type WorkResult } from "../../bench/compare/results.ts";
 import { resultsText } from "../../bench/compare/tables.ts";
-import { isInTarget, judge, TARGETS } from "../../bench/compare/targets.ts";
+import { isNeeded, judge, TARGETS } from "../../bench/compare/targets.ts";
 import { WORKS } from "../../bench/compare/works.ts";
 
 const TRAFFIC = { leader: 0, frames: 1, wireBytes: 1, commits: 1, journalRecords: 1, journalBytes: 1 };
@@ -56,7 +56,7 @@ describe("the targets", () => {
 
   test("a steady rate needs only plain kafkajs and the cells with a check", () => {
     const names = ["plain", "lock", "vouch", "vouch-check@old"];
-    expect(names.filter((name) => isInTarget("20/s", name))).toEqual(["plain", "vouch-check@old"]);
+    expect(names.filter((name) => isNeeded("20/s", name))).toEqual(["plain", "vouch-check@old"]);
   });
 
   test("at a steady rate, less CPU and a shorter time from send to start are better", () => {
