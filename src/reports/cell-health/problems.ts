@@ -234,7 +234,8 @@ function unownedProblems({ unowned }: Census): Problem[] {
   const count = [...unowned.values()].reduce((sum, partitions) => sum + partitions.length, 0);
   if (count === 0) return [];
   const text = `${counted(count, "partition")} of ${listText([...unowned.keys()])} ${count === 1 ? "has" : "have"} no owner`;
-  const advice = "A rebalance takes seconds. After a node's death, Kafka first waits for --kafka-session-ms.";
+  const advice =
+    "A rebalance takes seconds. If the leader cannot remove a lost node, Kafka first waits for --kafka-session-ms.";
   return [problem("warning", text, advice)];
 }
 
