@@ -46,7 +46,8 @@ spec:
       labels: { app.kubernetes.io/name: vouch }
     spec:
       # More than a drain takes: --handler-timeout-ms + --abort-grace-ms + --drain-timeout-ms, 91 s by default.
-      # Raise it with the time limit of your handlers. The tasks of a node that is killed are in doubt.
+      # Raise it with the time limit of your handlers, and by 30 s if a definition has a `close`.
+      # The tasks of a node that is killed are in doubt.
       terminationGracePeriodSeconds: 100
       automountServiceAccountToken: false
       securityContext:
