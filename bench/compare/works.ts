@@ -13,7 +13,7 @@ export interface Work {
 export const PROCESSES = 3;
 
 export const WORKS: readonly Work[] = [
-  // So many that a cell works on them for about 20 s, like on the others.
+  // So many that a fast machine needs over 10 s for them, most of it after Bun has compiled the code.
   { name: "no-op", title: "no-op", tasks: 2_000_000, slots: 100, handlerMs: 0 },
   { name: "5ms", title: "5 ms, 3 x 10 slots", tasks: 108_000, slots: 10, handlerMs: 5 },
   { name: "20ms", title: "20 ms, 3 x 100 slots", tasks: 300_000, slots: 100, handlerMs: 20 },
