@@ -8,7 +8,10 @@ interface Webhook {
 }
 
 const patienceMs = 1_000;
-/** A receiver may be down for about three hours. Its events wait in `webhooks.later`, and delay no other events. */
+/**
+ * A receiver may be down for about three hours. Its events wait in `webhooks.later`. They delay no other events if each
+ * record has its receiver as its Kafka key.
+ */
 const retries = { attemptsMax: 30, retryBackoffMs: 500, retryBackoffMaxMs: 600_000 };
 
 export default [

@@ -6,7 +6,7 @@ import { EmbeddedCell } from "../support/embedded-cell.ts";
 import { freePorts, waitUntil } from "../support/servers/processes.ts";
 
 const DOWN_MS = 10_000;
-const TO_THE_DEAD = 300;
+const TO_THE_DEAD = 3_000;
 const TO_OTHERS = 200;
 const LATE_MS_MAX = 5_000;
 
@@ -40,6 +40,7 @@ test("webhooks: a receiver is down: its events wait, arrive once when it is back
       "webhooks",
       Array.from({ length: count }, (_, index) => ({
         partition: index % 6,
+        key: `127.0.0.1:${port}`, // as the example's README advises
         headers: { "task-id": `${name}-${index}` },
         value: JSON.stringify({
           url: `http://127.0.0.1:${port}/`,
