@@ -7,8 +7,8 @@ import { GrantPhase } from "../../../src/core/protocol/messages.ts";
 import { evictFromGroup, memberIdOf } from "../../support/foreign-client.ts";
 import { type TestNode, withCell } from "../harness/cell.ts";
 
-const TASKS = 400;
-const ROUNDS = 2;
+const TASKS = 200;
+const REFUSALS = 2;
 const TRIES_MAX = 6;
 /** Heartbeats are so rare that a refused commit is the first sign of the node's removal from the group. */
 const LATE_HEARTBEAT = { kafkaHeartbeatMs: 1_800, handlerTimeoutMs: 60_000 };
@@ -107,14 +107,19 @@ test("S7: a node that missed a rebalance never sets the committed position back 
     const [evicted] = (await cell.followers()) as [TestNode];
     const positions: number[][] = [];
     const refused = async (): Promise<number> => (await evicted.status())?.core.counters.commitsRefused ?? 0;
-    await cell.produceMany("task", TASKS, { ms: 150 });
-    for (let round = 1; round <= ROUNDS; round++) {
-      await cell.waitFor("its membership", async () => (await memberIdOf(cell, evicted.name)) !== null);
+    const isMember = async (): Promise<boolean> => (await memberIdOf(cell, evicted.name)) !== null;
+    let round = 0;
+    // If a heartbeat falls between the eviction and the next commit, no commit is refused. That round does not count.
+    for (let refusals = 0; refusals < REFUSALS;) {
+      expect(++round).toBeLessThanOrEqual(TRIES_MAX + REFUSALS);
+      await cell.waitFor("its membership", isMember);
       await cell.ready();
-      await cell.waitFor("work under way", () => cell.effects().length > (TASKS / ROUNDS) * (round - 1));
+      await cell.produceMany(`task-${round}`, TASKS, { ms: 150 });
+      await cell.waitFor("work under way", () => cell.effects().length > TASKS * (round - 1));
       const before = await refused();
       await evictFromGroup(cell, evicted.name);
-      await cell.waitFor("a refused commit", async () => (await refused()) > before);
+      await cell.waitFor("a refused commit, or its return", async () => (await refused()) > before || isMember());
+      if ((await refused()) > before) refusals++;
       // If Kafka accepted a commit of the evicted node, a committed position would fall.
       positions.push((await cell.offsets()).map(({ committed }) => committed ?? 0));
     }
@@ -126,6 +131,6 @@ test("S7: a node that missed a rebalance never sets the committed position back 
       });
     }
     expect(cell.checks()).toEqual([]);
-    expect(cell.judgement()).toMatchObject({ executed: TASKS, executedTwice: 0, lost: 0 });
+    expect(cell.judgement()).toMatchObject({ executed: TASKS * round, executedTwice: 0, lost: 0 });
   });
 }, 240_000);
