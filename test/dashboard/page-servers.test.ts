@@ -272,6 +272,14 @@ test("a schedule is triggered, and the dialog leads to its tick", async () => {
   await cell.waitFor("the tick", () => runsOf(id)[1] === 1);
 }, 120_000);
 
+/** The long tests run without the others, so nobody may have given a name yet. */
+async function confirmAsAda(who: Tab, button: string): Promise<void> {
+  await who.shows(button, who.dialog);
+  const name = who.dialog.getByLabel("Your name");
+  if (await name.isVisible()) await name.fill("Ada");
+  await who.press(button);
+}
+
 test("a delayed task is cancelled, and another one runs now [long]", async () => {
   await send(
     cell,
@@ -285,10 +293,10 @@ test("a delayed task is cancelled, and another one runs now [long]", async () =>
   await using colleague = await Tab.open(context, tab.page.url());
   await colleague.press("Run now");
   await tab.press("Cancel task");
-  await tab.press("Cancel it");
+  await confirmAsAda(tab, "Cancel it");
   await tab.shows("1 cancelled", tab.dialog);
   await tab.press("Done");
-  await colleague.press("Run it now");
+  await confirmAsAda(colleague, "Run it now");
   await colleague.shows("it was cancelled before", colleague.dialog);
   await tab.shows(/cancelled/i, tab.page.locator(".timeline"));
 
