@@ -16,7 +16,7 @@ const TASKS = 12;
 const DEMO_TASKS = 6_000;
 
 const MODULE = `
-  import { appendFileSync, writeFileSync } from "node:fs";
+  import { appendFileSync, existsSync, writeFileSync } from "node:fs";
   import { defineTasks } from "vouch";
   const refused = (path: string): string => {
     try { writeFileSync(path, "x"); return "written"; } catch (error) { return (error as { code: string }).code; }
@@ -26,7 +26,7 @@ const MODULE = `
     onUnknown: "park",
     async execute(task) {
       appendFileSync("/data/effects", "start\\n");
-      await Bun.sleep(1_000);
+      while (!existsSync("/data/go")) await Bun.sleep(50);
       appendFileSync("/data/effects", "effect " + refused("/tasks/x") + " " + refused("/usr/x") + "\\n");
     },
   });
@@ -113,6 +113,8 @@ export async function checkImage({ target, store, commit, check, folder }: Image
       const { code, output } = await health(options);
       assert.equal(code, 0, output);
       node.kill("SIGTERM");
+      await waitUntil("the drain", () => node.output().includes("SIGTERM: draining"), WAIT_MS);
+      writeFileSync(join(options.data, "go"), "");
       assert.equal(await node.exited, 0, node.output());
       assert.match(node.output(), /SIGTERM: draining[\s\S]*"drained"/);
       const lines = readFileSync(effects, "utf8").trim().split("\n");
