@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { $ } from "bun";
 import { FailedForGood, OutcomeUnknown } from "../../src/api/outcome-errors.ts";
 import type { RunningNode } from "../../src/node/node.ts";
+import { crashNode } from "../support/crash-node.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../support/embedded-cell.ts";
 import { freePort, startProcess, temporaryFolder, waitUntil } from "../support/servers/processes.ts";
 import { ALERTS, AUTOSCALING_QUERY, DASHBOARD, PANEL_QUERIES, read } from "./files.ts";
@@ -152,5 +153,9 @@ test("every panel has data from a real cell, and every alert detects its fault",
   await sees("VouchNodeDown", `instance="${httpAddress}"`);
   await Promise.all(nodes.map((node) => node.stop()));
   await sees("VouchNoLeader");
+  for (let crash = 0; crash < 4; crash++) await crashNode(cell.path, "--cell", CELL);
+  const port = Number(new URL(`http://${httpAddress}`).port); // where Prometheus still looks
+  await cell.start(definitions, { cell: CELL, httpListen: { ...LOCAL, port } });
+  await sees("VouchNodesCrashing");
   expect(seen.toSorted()).toEqual(ALERTS.map(({ alert }) => alert).toSorted());
 }, 240_000);

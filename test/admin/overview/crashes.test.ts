@@ -1,32 +1,11 @@
 import { expect, test } from "bun:test";
-import { join } from "node:path";
-import { VouchProcesses } from "../../../bench/vouch-process.ts";
-import { freeListeners } from "../../../src/cli/demo/cell.ts";
 import { runHere } from "../../cli/run-here.ts";
+import { crashNode } from "../../support/crash-node.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../../support/embedded-cell.ts";
-import { waitUntil } from "../../support/servers/processes.ts";
-
-const TASKS = join(import.meta.dir, "../../../bench/steady-tasks.ts");
 
 test("a node that has seen no crash itself names those of its earlier processes, and no clean stop [long]", async () => {
   await using cell = await EmbeddedCell.open();
-  const vouch = new VouchProcesses(cell.path);
-  for (let crash = 0; crash < 2; crash++) {
-    const { flags, url } = freeListeners();
-    const { process } = vouch.start([
-      "run",
-      TASKS,
-      "--data-dir",
-      cell.path,
-      "--single-node",
-      "--node-id",
-      "a",
-      ...flags,
-    ]);
-    await using _ = { [Symbol.asyncDispose]: async () => (process.kill("SIGKILL"), void (await process.exited)) };
-    const hasStarted = async (): Promise<boolean> => (await fetch(`${url}/status`).catch(() => null))?.ok === true;
-    await waitUntil("its start", hasStarted, 90_000, 100);
-  }
+  for (let crash = 0; crash < 2; crash++) await crashNode(cell.path);
   await (await cell.start(tasksOf())).stop();
 
   const url = `http://${(await cell.start(tasksOf(), { httpListen: LOCAL })).httpAddress}`;
