@@ -8,10 +8,7 @@ interface Webhook {
 }
 
 const patienceMs = 1_000;
-/**
- * A receiver may be down for about three hours. Its events wait in `webhooks.later`. They delay no other events if each
- * record has its receiver as its Kafka key.
- */
+/** A receiver may be down for about three hours. Its events delay no others if their Kafka key is the receiver. */
 const retries = { attemptsMax: 30, retryBackoffMs: 500, retryBackoffMaxMs: 600_000 };
 
 export default [
