@@ -70,6 +70,8 @@ interface SimulationOptions {
   readonly observers: Iterable<ObserverFactory>;
   /** Whether the nodes' log lines go into the history. */
   readonly withNotes: boolean;
+  /** A test's own task definitions, in place of those that follow `behaviour`. Checkers do not see their runs. */
+  readonly definitions?: readonly object[];
 }
 
 export interface RecordExtras {
@@ -141,7 +143,7 @@ export class Simulation implements World {
     this.coordinator = this.#createCoordinator();
     this.handlers = new Handlers(this.time, this.history, settings, options.behaviour);
     const topics = settings.newPartitions === 0 ? [FIRST_TOPIC] : [FIRST_TOPIC, NEW_TOPIC];
-    const exported = topics.map((topic) => this.handlers.createDefinition(topic));
+    const exported = options.definitions ?? topics.map((topic) => this.handlers.createDefinition(topic));
     this.#tasks = resolveTasks([{ name: "simulation", exported }]);
     if (settings.newPartitions > 0 && !settings.startsWithNew) for (const name of this.names) this.deploy(name, false);
     for (const create of options.observers) this.attach(create(this));
