@@ -325,6 +325,9 @@ function escapeText(text) {
 function escapedJson(value) {
   return escapeText(JSON.stringify(value));
 }
+function idText(id) {
+  return escapeText(id) === id && !/^["\s]|\s\s|\s$/.test(id) ? id : escapedJson(id);
+}
 var CONTROLS, SHORT;
 var init_escape = __esm(() => {
   CONTROLS = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}\p{Cs}]/gu;
@@ -7142,13 +7145,14 @@ var init_resolve = __esm(() => {
 
 // src/execution/return-value.ts
 function errorForReturnValue(returned) {
+  const status = responseStatus(returned);
+  return status === null || status >= 200 && status < 300 ? null : new ResponseNotOk(status, returned);
+}
+function responseStatus(returned) {
   if (typeof returned !== "object" || returned === null)
     return null;
   try {
-    const status = findHttpStatus(returned);
-    if (status === null || !("headers" in returned))
-      return null;
-    return status >= 200 && status < 300 ? null : new ResponseNotOk(status, returned);
+    return "headers" in returned ? findHttpStatus(returned) : null;
   } catch {
     return null;
   }
@@ -7420,7 +7424,8 @@ class TaskServer {
       const response = signal.aborted || call.isCheck ? null : errorToResponse(thrown, type.check !== null);
       if (response !== null)
         return response;
-      this.#log.error(`a ${call.isCheck ? "check" : "handler"} of ${call.topic} failed`, thrown);
+      const id = idText(call.reference.slice(call.topic.length + 1));
+      this.#log.error(`a ${call.isCheck ? "check" : "handler"} of ${call.topic} failed, for the task ${id}`, thrown);
       return { status: 500, text: summarizeError(thrown, 300) };
     } finally {
       clearTimeout(timer);
@@ -7476,6 +7481,7 @@ var init_http = __esm(() => {
   init_resolve();
   init_return_value();
   init_request();
+  init_escape();
   import_node_crypto8 = require("node:crypto");
   import_promises7 = require("node:timers/promises");
   STILL_RUNS = { status: 409, text: "this task still runs in this process" };
@@ -8801,7 +8807,7 @@ class TaskMaker {
     });
   }
   idOf(record) {
-    return record.knownId ?? this.type.taskId(record) ?? this.#positionId(record.offset);
+    return record.knownId ?? this.type.taskId(record) ?? this.positionId(record.offset);
   }
   #decodeError(record, thrown) {
     if (isTemporaryFailure(thrown))
@@ -8818,7 +8824,7 @@ class TaskMaker {
       this.type.hints?.invalid(record);
     return Object.assign(new InvalidRecord(message, options), { mayHaveRun });
   }
-  #positionId(offset) {
+  positionId(offset) {
     const thousands = Math.floor(offset / 1000);
     if (thousands === 0)
       return this.#idPrefix + offset;

@@ -96,6 +96,7 @@ const ROOMS: Readonly<Record<string, readonly string[]>> = {
     "src/inspect",
     "src/links",
     "src/records",
+    "src/reports",
     "src/runtime",
     "src/task-log",
     "src/task-log/embedded",

@@ -100,6 +100,8 @@ export class Attempt implements AppContext, BatchingContext, Clocked {
   #controller: AbortController | null = null;
   #maker: TaskMaker | null = null;
   #record: TaskRecord | null = null;
+  /** Outlives `#record`, because a failure is logged after the end of the run. */
+  #knownId: TaskRecord["knownId"];
 
   /** Nine positional parameters, because an options object would cost an allocation per task. */
   constructor(
@@ -179,12 +181,20 @@ export class Attempt implements AppContext, BatchingContext, Clocked {
     return new FencingToken(this.#epoch, this.#grantNumber);
   }
 
+  /** The fields that name this task in a log line. A record whose id cannot be read has only its position. */
+  logFields(): { readonly task: string; readonly taskId?: string } {
+    const task = formatTaskPosition(this.#type.topic, this.partitionId, this.offset);
+    const taskId = this.#knownId ?? this.#maker?.positionId(this.offset);
+    return typeof taskId === "string" ? { task, taskId } : { task };
+  }
+
+  /** A field `taskId` of the caller is kept, as in 0.4.0, which had none of its own. */
   get log(): TaskLogger {
-    const fields = { task: formatTaskPosition(this.#type.topic, this.partitionId, this.offset), attempt: this.attempt };
+    const { task, ...id } = this.logFields();
     const at =
       (level: "info" | "warn" | "error"): TaskLogger["info"] =>
       (message, more) =>
-        this.#host.log(level, message, { ...toLogFields(more), ...fields });
+        this.#host.log(level, message, { ...id, ...toLogFields(more), task, attempt: this.attempt });
     return { info: at("info"), warn: at("warn"), error: at("error") };
   }
 
@@ -207,9 +217,14 @@ export class Attempt implements AppContext, BatchingContext, Clocked {
     return this.#maker === null || this.#record === null ? null : { maker: this.#maker, record: this.#record };
   }
 
-  setParent(maker: TaskMaker | null, record: TaskRecord | null): void {
+  setParent(maker: TaskMaker, record: TaskRecord): void {
     this.#maker = maker;
     this.#record = record;
+    this.#knownId = record.knownId;
+  }
+
+  clearParent(): void {
+    this.#record = null;
   }
 
   /** Returns true if the attempt is aborted. It reads the clock first, because timers may be late (R12). */

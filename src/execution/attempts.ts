@@ -25,13 +25,13 @@ import { type PartitionId, topicIndexOf } from "../core/protocol/identity.ts";
 import { summarizeError, formatStack } from "../util/errors.ts";
 import type { RuntimeLog } from "../util/log.ts";
 import type { TaskRecord } from "../task-log/task-log.ts";
-import { type Attempt, type AttemptHost, type HangCost, computeHangCost, formatTaskPosition } from "./attempt.ts";
+import { type Attempt, type AttemptHost, type HangCost, computeHangCost } from "./attempt.ts";
 import { decodeJson } from "../task-types/decode-json.ts";
 import { guessesFromErrors, type Task, type TaskType } from "../api/define.ts";
 import { ABORTED, ENDS, toHistoryResult, SENT_OWN_ID, findServiceErrorHint } from "./endings.ts";
 import { currentAttempt, type handlerContext } from "./handler-context.ts";
 import { classifyThrown, isNothingHappened, isNotStarted, isShared, snoozeMsOf } from "../api/outcome-errors.ts";
-import { errorForReturnValue } from "./return-value.ts";
+import { errorForReturnValue, responseStatus } from "./return-value.ts";
 import { TaskTimes } from "./task-times.ts";
 import { PENDING, valueNow, whenSettled } from "../util/settled.ts";
 import { InvalidRecord, type TaskMaker } from "../task-types/task-maker.ts";
@@ -149,7 +149,7 @@ export class Attempts implements AttemptHost {
     const now = this.#options.now();
     return [...this.#byTopic.values()].flatMap(({ hanging, type }) =>
       [...Map.groupBy(hanging, (attempt) => attempt.batch || attempt).values()].map((attempts) => ({
-        task: this.#formatPosition(attempts[0]!),
+        task: attempts[0]!.logFields().task,
         slots: attempts.length,
         ...computeHangCost(type, hanging.size),
         ageMs: now - attempts[0]!.startedAtMs,
@@ -265,9 +265,8 @@ export class Attempts implements AttemptHost {
     this.#options.tracing.end(attempt, "hangs");
     this.#options.post({ type: "handler-hangs", partitionId: attempt.partitionId, offset: attempt.offset });
     if (isLogged) return;
-    const task = this.#formatPosition(attempt);
     const message = "a handler neither ended in its time nor obeyed its abort signal; the node goes on without it";
-    this.log("error", message, { task, attempt: attempt.attempt, alarm: "handler-hangs" });
+    this.log("error", message, { ...attempt.logFields(), attempt: attempt.attempt, alarm: "handler-hangs" });
   }
 
   /**
@@ -293,10 +292,9 @@ export class Attempts implements AttemptHost {
     // The handler may still be at work, so it counts as running. If its promise never settles, it is treated like any
     // other handler that hangs.
     attempt.abort(UNCAUGHT, attempt.killAtMs);
-    const task = this.#formatPosition(attempt);
     const error = summarizeError(thrown);
     const message = "a handler or a check threw an error that nobody caught; if it still runs, it will end unknown";
-    this.log("error", message, { task, error, stack: formatStack(thrown) });
+    this.log("error", message, { ...attempt.logFields(), error, stack: formatStack(thrown) });
     return true;
   }
 
@@ -377,7 +375,8 @@ export class Attempts implements AttemptHost {
         this.#onThrown(topicAttempts.type, attempt, failure);
         return;
       }
-      if (!topicAttempts.hasWarnedOfReturnValue) this.#warnOfReturnValue(topicAttempts, value);
+      if (!topicAttempts.hasWarnedOfReturnValue && responseStatus(value) === null)
+        this.#warnOfReturnValue(topicAttempts, value);
     }
     if (attempt.aborted) {
       this.#endAsFailed(attempt, ABORTED, undefined);
@@ -462,11 +461,7 @@ export class Attempts implements AttemptHost {
   }
 
   #logFailure(message: string, attempt: Attempt, thrown?: unknown): void {
-    const fields = { task: this.#formatPosition(attempt), attempt: attempt.attempt };
+    const fields = { ...attempt.logFields(), attempt: attempt.attempt };
     this.#options.failures.warn(message, this.typeOf(attempt.partitionId).topic, fields, thrown);
-  }
-
-  #formatPosition({ partitionId, offset }: Attempt): string {
-    return formatTaskPosition(this.typeOf(partitionId).topic, partitionId, offset);
   }
 }

@@ -19,7 +19,7 @@
 import type { EffectOf } from "../core/protocol/effects.ts";
 import type { CheckResult } from "../core/protocol/events.ts";
 import type { TaskRecord } from "../task-log/task-log.ts";
-import { Attempt, type AttemptHost, computeHangCost, formatTaskPosition } from "./attempt.ts";
+import { Attempt, type AttemptHost, computeHangCost } from "./attempt.ts";
 import type { HangingCall, SharedOptions } from "./attempts.ts";
 import type { Task, TaskType } from "../api/define.ts";
 import { mayBePromise, whenSettled } from "../util/settled.ts";
@@ -72,7 +72,7 @@ export class Checks {
     const overdue = [...this.#overdue];
     return overdue
       .map((check) => ({
-        task: formatPosition(check),
+        task: check.attempt.logFields().task,
         slots: 1,
         ...computeHangCost(check.type, overdue.filter(({ type }) => type === check.type).length),
         ageMs: now - check.attempt.deadlineMs + check.type.checkTimeoutMs,
@@ -155,7 +155,7 @@ export class Checks {
       return;
     }
     if (answer === "executed" && type.sendsBeforeEffect !== true && followUps.areSentBy(type))
-      failures.warn(NO_FOLLOW_UPS, type.topic, { task: formatPosition(running) });
+      failures.warn(NO_FOLLOW_UPS, type.topic, running.attempt.logFields());
     this.#onAnswer(running, answer);
   }
 
@@ -236,8 +236,7 @@ export class Checks {
       notes.recordCall(attempt, tookMs, answer, thrown ?? (problem || undefined));
     }
     if (problem !== "") {
-      const task = formatPosition(running);
-      failures.warn(`a check gave no answer and is asked again: ${problem}`, type.topic, { task }, thrown);
+      failures.warn(`a check gave no answer and is asked again: ${problem}`, type.topic, attempt.logFields(), thrown);
     }
     const { partitionId, offset, epoch, grantNumber } = effect;
     batcher.addCheckResult({ type: "check-result", partitionId, offset, epoch, grantNumber, answer });
@@ -250,8 +249,4 @@ function isInvalidRecord(thrown: unknown): thrown is InvalidRecord {
   } catch {
     return false; // a proxy can throw here
   }
-}
-
-function formatPosition({ type, effect }: RunningCheck): string {
-  return formatTaskPosition(type.topic, effect.partitionId, effect.offset);
 }

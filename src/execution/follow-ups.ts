@@ -140,7 +140,7 @@ export class FollowUps {
 
   /** Forgets the run. Any later `context.send` of this attempt is refused. */
   end(attempt: Attempt): void {
-    attempt.setParent(null, null);
+    attempt.clearParent();
     if (this.#runs.size > 0) this.#runs.delete(attempt);
   }
 

@@ -16,13 +16,17 @@ class ResponseNotOk extends Error {
   }
 }
 
-/** Returns the error that a handler's return value amounts to, or null. Never throws, even if a getter does. */
+/** Returns the error that a handler's return value amounts to, or null. */
 export function errorForReturnValue(returned: unknown): Error | null {
+  const status = responseStatus(returned);
+  return status === null || (status >= 200 && status < 300) ? null : new ResponseNotOk(status, returned as object);
+}
+
+/** Returns null if the value is no HTTP response. Never throws, even if a getter does. */
+export function responseStatus(returned: unknown): number | null {
   if (typeof returned !== "object" || returned === null) return null;
   try {
-    const status = findHttpStatus(returned);
-    if (status === null || !("headers" in returned)) return null;
-    return status >= 200 && status < 300 ? null : new ResponseNotOk(status, returned);
+    return "headers" in returned ? findHttpStatus(returned) : null;
   } catch {
     return null;
   }

@@ -349,9 +349,15 @@ export class Runner implements AsyncDisposable {
   }
 
   #logDeadLetter(request: SideTopicRequest): void {
-    const { topic, partitionId, record, reason, attempts, error } = request;
+    const { topic, partitionId, record, taskId, reason, attempts, error } = request;
     const task = formatTaskPosition(topic, partitionId, record.offset);
-    const fields = { task, reason, attempts, ...(error === null ? {} : { error: error.message }) };
+    const fields = {
+      task,
+      ...(taskId !== null && { taskId }),
+      reason,
+      attempts,
+      ...(error && { error: error.message }),
+    };
     this.#options.log("warn", describeDeadLetter(request), fields);
   }
 

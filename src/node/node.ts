@@ -17,7 +17,7 @@ import { NodeTrust } from "../http-api/node-trust.ts";
 import { type CellSecrets, parseCellSecrets } from "../links/cell-secrets.ts";
 import { FollowedFile } from "../util/files/followed-file.ts";
 import { BearerToken } from "../admin/bearer-token.ts";
-import { standardLogger, type Logger, type RuntimeLog } from "../util/log.ts";
+import { loggerTo, standardLogger, type Logger, type RuntimeLog } from "../util/log.ts";
 import { assemble, createThrottledLog } from "./assemble.ts";
 import type { AdminServices } from "../admin/admin-services.ts";
 import type { RuntimeOptions } from "./options.ts";
@@ -26,6 +26,8 @@ import { ownIdentity, readProcess } from "../runtime/membership/process-identity
 import { relaysOf } from "./relays.ts";
 import { startRuntime, type RunningNode } from "./running-node.ts";
 import { openNodeBackends } from "./backends.ts";
+import { hashedTaskId } from "../records/task-id.ts";
+import { logStart } from "./start-log.ts";
 
 export { RunningNode, type NodeEnd } from "./running-node.ts";
 
@@ -53,6 +55,7 @@ export async function startWithApps(
   onAdminServices?: (adminServices: AdminServices) => void,
 ): Promise<RunningNode> {
   const { tasks, signal, log } = options;
+  logStart(options);
   const closeApps = await openApps([...tasks, ...relaysOf(tasks)], {
     signal,
     closeTimeoutMs: drainTimeoutMs,
@@ -73,7 +76,7 @@ export function runtimeOptions(
   tasks: readonly TaskType[],
   { logger = standardLogger(config.logLevel), signal }: StartOptions = {},
 ): RuntimeOptions {
-  const own = logger.with({ node: config.nodeId });
+  const own = (config.journalIds === "hashed" ? withHashedIdFields(logger) : logger).with({ node: config.nodeId });
   const log = createThrottledLog(own);
   const warn = (message: string): void => log("warn", message, {});
   for (const warning of [...retiredOptionWarnings(config), ...addressWarnings(config)]) warn(warning);
@@ -100,6 +103,19 @@ export function runtimeOptions(
   });
   const workLog: RuntimeLog = (level, message, fields) => own.log(level, message, fields);
   return { ...options, ...http, workLog, files, ...tokens, cellSecrets, signal: signal ?? options.signal };
+}
+
+/** Most ids are hashed when their record is read. Those of an outbox's rows, and those kept from 0.1.0, are not. */
+function withHashedIdFields(logger: Logger): Logger {
+  return loggerTo("debug", (level, message, fields) => {
+    const { taskId, taskIds } = fields;
+    const hashed = (id: unknown): unknown => (typeof id === "string" ? hashedTaskId(id) : id);
+    logger.log(level, message, {
+      ...fields,
+      ...(taskId !== undefined && { taskId: hashed(taskId) }),
+      ...(Array.isArray(taskIds) && { taskIds: taskIds.map(hashed) }),
+    });
+  });
 }
 
 /**

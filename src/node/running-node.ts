@@ -42,6 +42,8 @@ import { TopicSampler } from "../admin/overview/topic-sampler.ts";
 import { WaitNotice } from "./wait-notice.ts";
 import { endsWithin } from "../util/waiting.ts";
 import { recordShutdown } from "../runtime/journal/journal-topic.ts";
+import { memberUrl } from "../http-api/node-request.ts";
+import { StartLog } from "./start-log.ts";
 
 export interface NodeEnd {
   /** True if the node's handlers ended, the node committed, and it left the group. */
@@ -93,6 +95,7 @@ export class RunningNode implements AsyncDisposable {
   #stopping = false;
   /** The last warning during the start, which usually says what the start is waiting for; "" if there was none. */
   #startingOn = "";
+  readonly #startLog: StartLog;
   readonly #waits = new WaitNotice();
   readonly #sampler = new TopicSampler(() => this.#cellClock.nowMs());
   readonly #relays = new Relays();
@@ -105,6 +108,7 @@ export class RunningNode implements AsyncDisposable {
   constructor(options: RuntimeOptions) {
     this.#options = { ...options, log: (level, message, fields) => this.#log(level, message, fields) };
     this.#writeLog = options.log;
+    this.#startLog = new StartLog(options);
     const { nodeId, minInSync, self } = options;
     this.#clock = new NodeClock({ monotonicMs: () => performance.now(), wallMs: self.wallMs, uptimeMs: self.uptimeMs });
     this.#cellClock = new CellClock({ nodeId, minInSync, wallMs: self.wallMs, now: () => this.#clock.sync() });
@@ -372,14 +376,16 @@ export class RunningNode implements AsyncDisposable {
     this.#adminServices?.monitor.poll(now);
     const text = this.#waits.poll(waitText(core.waits(), parts.peers), now);
     if (text !== "") this.#log("info", text, {});
+    if (!this.#stopping) this.#startLog.logIfReady(this, memberUrl(parts.self));
   }
 
   #handleReport(effect: Parameters<Shell["onReport"]>[0]): void {
     const { log } = this.#options;
-    if (effect.type === "role") log("info", `now ${effect.role}`, { role: effect.role, epoch: effect.epoch });
+    if (effect.type === "role") this.#startLog.logRole(effect.role, effect.epoch);
     else if (effect.type === "log") log(effect.level, effect.message, {});
     else if (effect.type === "dropped") {
-      const { level, message, fields } = dropText(effect, this.#names.topics);
+      const idAt = (offset: number): unknown => this.#parts?.consumption.record(effect.partitionId, offset)?.knownId;
+      const { level, message, fields } = dropText(effect, this.#names.topics, idAt);
       log(level, message, fields);
     } else if (effect.type === "hang-blocks") {
       const task = `${partitionName(this.#names.topics, effect.partitionId).replace("/", ":")}:${effect.offset}`;

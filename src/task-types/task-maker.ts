@@ -65,7 +65,7 @@ export class TaskMaker {
   readonly #partition: number;
   /** How the ids of records without an own id begin: `topic@identity:partition:`. */
   readonly #idPrefix: string;
-  /** The cache of `#idAt`: the last offset divided by 1,000, and the id up to these digits. */
+  /** The cache of `positionId`: the last offset divided by 1,000, and the id up to these digits. */
   #thousands = 0;
   #idOfThousands: string;
 
@@ -103,7 +103,7 @@ export class TaskMaker {
   }
 
   idOf(record: TaskRecord): string | TaskIdProblem {
-    return record.knownId ?? this.type.taskId(record) ?? this.#positionId(record.offset);
+    return record.knownId ?? this.type.taskId(record) ?? this.positionId(record.offset);
   }
 
   /**
@@ -124,7 +124,7 @@ export class TaskMaker {
   }
 
   /** Returns the id of a record without an own id. Formatting is slow, so all digits but the last three are cached. */
-  #positionId(offset: number): string {
+  positionId(offset: number): string {
     const thousands = Math.floor(offset / 1_000);
     if (thousands === 0) return this.#idPrefix + offset;
     if (thousands !== this.#thousands) {

@@ -28,11 +28,13 @@ export function droppedTasks(count: number, reason: DropReason, where = ""): str
 }
 
 const RANGES_MAX = 50;
+const IDS_MAX = 100;
 
-/** Builds the log line for one `dropped` effect of the core. */
+/** Builds the log line for one `dropped` effect of the core. `idAt` returns a record's own task id, if it has one. */
 export function dropText(
   { partitionId, reason, offsets, firsts }: EffectOf<"dropped">,
   topics: readonly string[],
+  idAt?: (offset: number) => unknown,
 ): { readonly level: "info" | "warn"; readonly message: string; readonly fields: Readonly<Record<string, unknown>> } {
   const topic = topics[topicIndexOf(partitionId)] ?? "?";
   const order = [...offsets.keys()].sort((a, b) => offsets[a]! - offsets[b]!);
@@ -47,7 +49,12 @@ export function dropText(
     topic,
     order.map((i) => firsts[i] ?? null),
   );
-  return { level, message, fields: { tasks, reason, ...(first === "" ? {} : { first }) } };
+  const taskIds = order
+    .slice(0, IDS_MAX)
+    .map((i) => idAt?.(offsets[i]!))
+    .filter((id) => typeof id === "string");
+  const fields = { tasks, ...(taskIds.length > 0 && { taskIds }), reason, ...(first !== "" && { first }) };
+  return { level, message, fields };
 }
 
 /** For duplicates: lists the records that were executed instead, with the times. Returns "" if none is known. */

@@ -38,6 +38,14 @@ test("a handler that returns a failed HTTP response ends as if it had thrown", a
   expect(await endOf(undici)).toBe(threw);
 });
 
+test("a handler that returns a successful HTTP response gets no warning", async () => {
+  await using server = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response("booked") });
+  for (const execute of [() => fetch(server.url), () => ({ statusCode: 204, headers: {} })]) {
+    await using bench = new Bench({ execute });
+    expect([await bench.outcomes([1]), bench.lines]).toEqual([[success], []]);
+  }
+});
+
 test("any other returned value is ignored, and the log says so once", async () => {
   await using bench = new Bench({ execute: (() => ({ ok: "saved" })) as never });
   expect(await bench.outcomes([1, 2])).toEqual([success, success]);

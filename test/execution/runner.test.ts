@@ -329,7 +329,7 @@ test("a handler gets its task, attempt and token", async () => {
   expect(bench.lines.at(-1)).toEqual({
     level: "info",
     message: "hello",
-    fields: { a: 1, task: "payments:3:12", attempt: 2 },
+    fields: { a: 1, task: "payments:3:12", taskId: "payments@one:3:12", attempt: 2 },
   });
 });
 

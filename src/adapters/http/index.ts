@@ -16,6 +16,7 @@ import { START_RELAY } from "../../api/relay.ts";
 import { resolveTasks, SENDS_BEFORE_EFFECT } from "../../task-types/resolve.ts";
 import { errorForReturnValue } from "../../execution/return-value.ts";
 import { type Call, parseCall, buildTaskForCheck, buildTaskForHandler } from "./request.ts";
+import { idText } from "../../util/escape.ts";
 
 export interface HandlerOptions {
   /** Callers must send `Authorization: Bearer <secret>`. Required: `undefined` is refused. */
@@ -208,7 +209,8 @@ class TaskServer {
     } catch (thrown) {
       const response = signal.aborted || call.isCheck ? null : errorToResponse(thrown, type.check !== null);
       if (response !== null) return response;
-      this.#log.error(`a ${call.isCheck ? "check" : "handler"} of ${call.topic} failed`, thrown);
+      const id = idText(call.reference.slice(call.topic.length + 1));
+      this.#log.error(`a ${call.isCheck ? "check" : "handler"} of ${call.topic} failed, for the task ${id}`, thrown);
       return { status: 500, text: summarizeError(thrown, 300) };
     } finally {
       clearTimeout(timer);

@@ -28,7 +28,7 @@ import type { RuntimeLog } from "../../util/log.ts";
 import { isPositionId } from "../../records/task-id.ts";
 import { clockText, type DevLog, fieldsText, LEVEL_TONES, sourceLocationText, type Tone } from "./dev-log.ts";
 
-/** Warnings of the node that this file replaces with its own lines, because they name no task id and are throttled. */
+/** Warnings of the node that this file replaces with its own lines, because they are throttled. */
 const REPLACED_WARNINGS =
   /^(an attempt (failed|ended unknown)|a task is (dead|parked): |a payload cannot be decoded yet)/;
 /** The log field `task`: topic:partition:offset. */
@@ -207,7 +207,7 @@ export class TaskLines {
    */
   #onLogLine(...[level, message, all]: Parameters<RuntimeLog>): void {
     if (level === "warn" && REPLACED_WARNINGS.test(message)) return;
-    const { task, attempt: _, ...fields } = all;
+    const { task, taskId, attempt: _, ...fields } = all;
     const [, log = "", partition, offset] = POSITION.exec(typeof task === "string" ? task : "") ?? [];
     const topics = this.#node?.names.topics ?? [];
     const isTaskTopic = topics.includes(log);
@@ -215,10 +215,11 @@ export class TaskLines {
     // Partition n of `<topic>.later` is numbered as partition LATER_FROM + n of the task topic.
     const shift = isTaskTopic ? 0 : LATER_FROM;
     if (index < 0) return this.#log.print(message + fieldsText(all), LEVEL_TONES[level]);
-    const name = this.#name(toPartitionId(index, shift + Number(partition)), Number(offset));
+    const id = typeof taskId === "string" ? taskId : null;
+    const name = this.#name(toPartitionId(index, shift + Number(partition)), Number(offset), id);
     this.#log.logTask(level, level === "info" ? "dim" : LEVEL_TONES[level], {
       name,
-      details: message + fieldsText(fields),
+      details: message + fieldsText(id === null && taskId !== undefined ? { taskId, ...fields } : fields),
     });
   }
 

@@ -101,13 +101,14 @@ export class RedriveReader {
     if (mustSkipRedrive(deadLetter, cell)) return "skipped";
     const secondId = this.#secondId(record, deadLetter, id);
     const task = `${formatPartition(this.#topic, partition)}:${record.offset}`;
+    const taskId = id ?? this.#idOfOrigin(deadLetter);
     for (const problem of [
       ...headerProblems(deadLetter, record.headers, cell),
       ...(secondId === null ? [] : [TWO_IDS_WARNING]),
     ])
-      cell.log("warn", `topic ${this.#topic}: ${problem}`, { task });
+      cell.log("warn", `topic ${this.#topic}: ${problem}`, { task, ...(typeof taskId === "string" && { taskId }) });
     const earlier = findEarlierDeadLetter(deadLetter, cell);
-    return { id: id ?? this.#idOfOrigin(deadLetter), secondId, earlier, decided: findRunDecision(deadLetter, cell) };
+    return { id: taskId, secondId, earlier, decided: findRunDecision(deadLetter, cell) };
   }
 
   #secondId(record: TaskRecord, deadLetter: RedriveHeaders | null, id: TaskIdFound): string | null {
