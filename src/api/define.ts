@@ -79,7 +79,7 @@ export interface BatchingContext extends TaskContext {
   joinBatch?(batch: number): void;
   /**
    * Pauses the topic on this node for `retryAfterMs`, or for a back-off if that is 0. Once the result has resolved, the
-   * node starts no run of the topic until the pause is over.
+   * node starts only single probes until the pause is over.
    */
   callRefused?(retryAfterMs: number): void | Promise<void>;
 }

@@ -97,7 +97,7 @@ export function describeWait(state: MemberState, partition: PartitionState, offs
   if (dueAt !== undefined) return wait(timedWaitText(context, offset), dueAt, now);
   const reason = offset >= state.claimsEnd(partition) ? "read-ahead" : whyLaneWaits(state, partition, lane, now);
   if (context.topic.backsOff && (reason === "call-refused" || reason === "read-ahead"))
-    return wait(REASONS["call-refused"](context), context.topic.backsOffUntil, now);
+    return wait(REASONS["call-refused"](context), context.topic.backoff.until, now);
   // With `awaitsLeader`, the merged report adds which members the leader is waiting for.
   if (current === LocalTaskState.asked && (reason === null || reason === "leader-silent"))
     return { ...wait("the leader's verdict"), awaitsLeader: true };

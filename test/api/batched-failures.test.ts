@@ -173,6 +173,25 @@ test("a snooze of a batch with a check uses no attempt, however often it happens
   expect(sink.checks).toBeGreaterThanOrEqual(3);
 }, 120_000);
 
+test("a test cell skips no further than the probe after one task's Retry-After of an hour", async () => {
+  const refused = Promise.withResolvers<void>();
+  let calls = 0;
+  const execute = batched<number>(async () => {
+    if (calls++ > 0) return;
+    await refused.promise;
+    throw tooManyRequests(3_600);
+  });
+  const definition = defineTasks<number>({ topic: "rows", onUnknown: "park", concurrency: 1, execute });
+  await using cell = await startTestCell(definition, { timeoutMs: 100_000 });
+  await cell.sendMany(
+    "rows",
+    numbers(5).map((payload) => ({ payload })),
+  );
+  refused.resolve();
+  const hours = (await cell.settle()).map(({ elapsedMs }) => Math.round(elapsedMs / 3_600_000));
+  expect(hours.toSorted((a, b) => a - b)).toEqual([0, 0, 0, 0, 1]);
+}, 120_000);
+
 test("a batch that outlasts its time limit is one hang, and its node goes on", async () => {
   const sink = new Sink();
   const lock = Promise.withResolvers<void>();

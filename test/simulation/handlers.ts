@@ -9,6 +9,7 @@ import type { CoreEffect } from "../../src/core/protocol/effects.ts";
 import { isLater } from "../../src/core/protocol/identity.ts";
 import { defineTasks, type Task, type TaskContext, type TaskDefinition } from "../../src/api/define.ts";
 import { FailedForGood, NothingHappened, OutcomeUnknown, Snooze } from "../../src/api/outcome-errors.ts";
+import { BatchCalls, type CallPlan, type RunOutcome } from "./batches.ts";
 import type { History } from "./history.ts";
 import { KILLER_PAYLOAD } from "./killers.ts";
 import type { Run, SimulationSettings, Trouble } from "./observer.ts";
@@ -49,6 +50,8 @@ export interface CheckPlan {
 export interface Behaviour {
   runPlan(run: Run, isTroubled: boolean): RunPlan;
   checkPlan(taskId: string): CheckPlan;
+  /** Only with `settings.batches`. Default: each call returns the outcomes of its tasks. */
+  callPlan?(runs: readonly Run[]): CallPlan;
 }
 
 export class Handlers {
@@ -62,6 +65,7 @@ export class Handlers {
   readonly #effects = new Map<string, number>();
   readonly #tokens = new Map<string, readonly [number, number]>();
   readonly #dueTokens = new Set<string>();
+  readonly #batchCalls: BatchCalls;
   #checks = 0;
 
   constructor(time: VirtualTime, history: History, settings: SimulationSettings, behaviour: Behaviour) {
@@ -69,6 +73,16 @@ export class Handlers {
     this.#history = history;
     this.#settings = settings;
     this.behaviour = behaviour;
+    this.#batchCalls = new BatchCalls(settings, {
+      planCall: (runs) => this.behaviour.callPlan?.(runs) ?? { end: "outcomes" },
+      begin: (task, context) => {
+        const run = this.#newRun(time.current!, task, context);
+        this.#begin(run);
+        return run;
+      },
+      work: (run, task, signal) => this.#work(run, task, { signal }),
+      end: (run, outcome) => this.#recordEnd(run, outcome),
+    });
   }
 
   effects(taskId: string): number {
@@ -116,9 +130,14 @@ export class Handlers {
     }
   }
 
-  async #execute(task: Task<unknown>, context: TaskContext): Promise<void> {
+  #execute(task: Task<unknown>, context: TaskContext): Promise<void> {
     const process = this.#time.current!;
-    const run = this.#newRun(process, task, context);
+    if (this.#settings.batches !== undefined) return this.#batchCalls.handlerOf(process.pid)(task, context);
+    return this.#work(this.#newRun(process, task, context), task, context);
+  }
+
+  async #work(run: Run, task: Task<unknown>, context: Pick<TaskContext, "signal">): Promise<void> {
+    const process = this.#time.current!;
     if (task.payload === KILLER_PAYLOAD) return this.#executeKiller(process, run);
     const plan = this.behaviour.runPlan(run, isTroubled(task.key));
     run.trouble = plan.trouble ?? null;
@@ -228,6 +247,7 @@ export class Handlers {
   }
 
   #begin(run: Run): void {
+    if (run.startedAt < Infinity) return; // it has begun with its batch
     run.startedAt = this.#time.now;
     this.#history.add({
       type: "handler-start",
@@ -244,7 +264,13 @@ export class Handlers {
     });
   }
 
-  #end(run: Run, outcome: "success" | "failure" | "unknown"): void {
+  /** A run in a batch ends only with its call. */
+  #end(run: Run, outcome: RunOutcome): void {
+    if (run.call === undefined) this.#recordEnd(run, outcome);
+    else run.ownOutcome = outcome;
+  }
+
+  #recordEnd(run: Run, outcome: RunOutcome): void {
     run.endedAt = this.#time.now;
     run.outcome = outcome;
     const historyOutcome = outcome === "unknown" ? "hang-ended" : outcome;

@@ -18,8 +18,6 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   "src/outside-bun.ts": "what a program outside of Bun imports; it runs no node",
   "native-ish/crc32c.ts": "checks record batches of a real Kafka",
   "src/api/apps.ts": "runs before a node starts, and after its end",
-  "src/api/batched.ts": "makes a handler; a simulated handler is in its place",
-  "src/api/refused-batches.ts": "a part of that handler",
   "src/api/http": "a handler that calls a service; a simulated handler is in its place",
   "src/adapters": "serve or make handlers; a simulated handler is in their place",
   "src/config/load.ts": "reads arguments, environment and files",

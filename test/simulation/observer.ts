@@ -4,6 +4,7 @@
  * A checker is an `Observer`. It reads the true state in `World`, and reports a violation by throwing `Violation`.
  * Checkers address a partition by one number across all topics (partition-numbers.ts).
  */
+import type { BatchOptions } from "../../src/api/batched.ts";
 import type { CoreEffect } from "../../src/core/protocol/effects.ts";
 import type { CoreEvent } from "../../src/core/protocol/events.ts";
 import type { PartitionId } from "../../src/core/protocol/identity.ts";
@@ -41,6 +42,9 @@ export interface Run {
   effectAt: number;
   outcome: "running" | "success" | "failure" | "unknown" | "died";
   retryAfterMs?: number; // the `Retry-After` that its error had
+  call?: readonly Run[]; // all runs in its call of a `batched` function
+  ownOutcome?: "success" | "failure" | "unknown"; // how its own part of that call has ended
+  isCallRefused?: boolean; // that call threw a refusal, which pauses the topic
   needsCheck?: boolean; // it had no effect, but its error does not prove that, and the topic has a check
   isGuessed?: boolean; // it threw an ordinary error, so the node only assumes that it had no effect
   trouble: Trouble["kind"] | null; // null: the run has none of these troubles, but can fail for another reason
@@ -145,6 +149,7 @@ export interface SimulationSettings {
   readonly startsWithNew: boolean; // all nodes have both topics from the beginning, and there are no deploys
   readonly trouble: Trouble | null;
   readonly killers?: Killers;
+  readonly batches?: BatchOptions; // the handlers are made by `batched`
   readonly delayed: number; // share of records with the header `run-at`, 0..1
   readonly cancellable: number; // share of these with the header `vouch-cancellable`, 0..1
   readonly keys: number; // how many keys the healthy records of a partition have; 0: these records have none

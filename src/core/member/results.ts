@@ -35,6 +35,7 @@ export function takeResults(state: MemberState, results: EventOf<"results">): vo
     keyLimits?.ended(partitionId, offset);
     if (outcome === AttemptResult.success && lastFailed) topic.health.succeeded(partitionId);
     lastFailed = outcome !== AttemptResult.success;
+    if (!lastFailed) topic.backoff.succeeded(runMs[i]!);
     if (!lastFailed && topic.health.hasFailedKeys && partition?.stateOf(offset) === LocalTaskState.executing)
       topic.health.keySucceeded(breakerKey(partition, offset));
     if (outcome === AttemptResult.unknown) counters.unknownEnds++;

@@ -56,6 +56,8 @@ function waitInNode(core: NodeCore, partition: PartitionState, offset: number, n
   const { waitsFor, withinMs } = describeWait(state, partition, offset, now);
   if (whyNodeWaits(state, now) !== null) return { waitsFor, ms: 0 };
   if (waitsForAnother(state, partition, offset)) return { waitsFor, ms: Infinity };
+  const { backoff } = state.slots.of(partitionId);
+  if (backoff.isActive && partition.lanes.has(offset)) return { waitsFor, ms: Math.max(0, backoff.opensAt - now) };
   if (withinMs === null) {
     const perKey = core.ctx.topic(partitionId).limits?.perKey?.perSecond;
     if (perKey !== undefined && waitsFor.endsWith("per second for its key"))

@@ -12,18 +12,58 @@ function once(ending: Ending): () => Ending {
   return () => endings.pop() ?? {};
 }
 
-test("R23d: a refused call pauses its topic, says so, raises no alarm, and leaves other topics alone", () => {
+test("R23d: a refused call pauses its topic but for probes, says so, raises no alarm, and leaves other topics alone", () => {
   const node = new BusyNode([{ hasCheck: true }, {}]);
   const refused = node.send(1, once(refusal(60_000)));
+  const endsAt = node.now + 60_000;
   node.run(500);
-  const [later, others] = [node.send(200), node.send(200, undefined, { topic: 1 })];
+  const [later, others] = [
+    node.send(200, () => (node.now < endsAt ? refusal(endsAt - node.now) : {})),
+    node.send(200, undefined, { topic: 1 }),
+  ];
   node.run(59_000);
-  expect([later.flatMap(({ starts }) => starts), endsOf(others)]).toEqual([[], { executed: 200 }]);
+  expect([later.flatMap(({ starts }) => starts).length, endsOf(others)]).toEqual([11, { executed: 200 }]);
   expect(topicWaits(node.state, node.now)[0]!.waitsFor).toContain("the service has refused a call");
   expect(node.member.all("stalled")).toEqual([]);
   node.run(5_000);
   expect(endsOf([...refused, ...later])).toEqual({ executed: 201 });
 });
+
+test("R23d: the success of a call from before the refusal does not end the pause", () => {
+  const node = new BusyNode([{ hasCheck: true }]);
+  const slow = node.send(1, () => ({ ms: 7_000 }));
+  node.send(1, once(refusal(60_000)));
+  node.run(500);
+  const later = node.send(50, () => refusal(60_000));
+  node.run(12_000);
+  expect([endsOf(slow), later.flatMap(({ starts }) => starts).length]).toEqual([{ executed: 1 }, 2]);
+});
+
+test("R23d: refused probes do not extend the pause", () => {
+  const node = new BusyNode([{ hasCheck: true }]);
+  node.send(1, once(refusal(18_000)));
+  node.run(500);
+  node.send(3, () => refusal(3_600_000));
+  node.run(18_000);
+  const later = node.send(50);
+  node.run(1_000);
+  expect(endsOf(later)).toEqual({ executed: 50 });
+});
+
+test.each(["failure", "threw"] as const)(
+  "R23d: a retry after %p is the probe only if no untried task waits",
+  (outcome) => {
+    const node = new BusyNode([{ hasCheck: true }]);
+    const retried = node.send(1, once({ outcome, trouble: { retryAfterMs: 3_000 } }));
+    node.send(1, once(refusal(3_600_000)));
+    node.run(500);
+    const [untried] = node.send(1, () => refusal(3_600_000));
+    node.run(7_000);
+    expect([untried!.starts.length, retried[0]!.starts.length]).toEqual([1, 1]);
+    node.run(4_000);
+    expect(endsOf(retried)).toEqual({ executed: 1 });
+  },
+);
 
 test("R23d: without a named pause, the topic's back-off doubles", () => {
   const node = new BusyNode([{ hasCheck: true, concurrency: 1, retryBackoffMs: 1_000, retryBackoffMaxMs: 4_000 }]);

@@ -20,6 +20,7 @@ import { DueRecords } from "./due-records.ts";
 import { waitAt } from "./liveness.ts";
 import { type UnfinishedTask, UnfinishedTasks, type SlotUse } from "./unfinished-tasks.ts";
 import { keyWaitsOf } from "./order.ts";
+import { refusedCallsOf } from "./refused-calls.ts";
 import { stoppedPartitions } from "./stopped.ts";
 import { type Loss, workingOf } from "./working.ts";
 
@@ -37,6 +38,7 @@ class FreeSlots implements Observer {
   readonly #working: ReturnType<typeof workingOf>;
   readonly #stopped: ReturnType<typeof stoppedPartitions>;
   readonly #order: ReturnType<typeof keyWaitsOf>;
+  readonly #refusedCalls: ReturnType<typeof refusedCallsOf>;
   /** Since when each task could have started. Each start of another task moves this time by one claim and commit. */
   #idleSince = new Map<UnfinishedTask, number>();
   readonly #paused = new Set<number>();
@@ -53,6 +55,7 @@ class FreeSlots implements Observer {
     this.#working = workingOf(world);
     this.#stopped = stoppedPartitions(world);
     this.#order = keyWaitsOf(world);
+    this.#refusedCalls = refusedCallsOf(world);
   }
 
   onHistory(event: HistoryEvent): void {
@@ -161,7 +164,8 @@ class FreeSlots implements Observer {
     const nodes = task.hasMoved
       ? groupMembers.map(({ name }) => name)
       : task.positions.map(({ partition }) => owner[partition]);
-    if (nodes.some((node) => this.#isFull(task, node, uses))) return true;
+    if (nodes.some((node) => this.#isFull(task, node, uses) || this.#refusedCalls.holdsBack(task.topic, node)))
+      return true;
     return task.positions.some(({ partition, offset, key }) => {
       if (key === null) return false;
       const ofKey = ofTopic.filter((use) => use.key === key);

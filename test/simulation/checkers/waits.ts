@@ -9,6 +9,7 @@ import { keyOf, recordsOf, violated } from "./checker.ts";
 import { keyWaitsOf } from "./order.ts";
 import { pacedChecksOf } from "./paced-checks.ts";
 import { busyKeysOf } from "./per-key.ts";
+import { refusedCallsOf } from "./refused-calls.ts";
 import { stoppedPartitions } from "./stopped.ts";
 import { REQUEST_MS } from "./working.ts";
 
@@ -54,6 +55,7 @@ export function healthyTasksStart(world: World): Observer {
   const keys = keyWaitsOf(world);
   const busyKeys = busyKeysOf(world);
   const pacedChecks = pacedChecksOf(world);
+  const refusedCalls = refusedCallsOf(world);
   const waiting = new Map<string, Waiting>();
   /** By the topic's index. A pause explains no wait in the other topic. */
   const pausedUntil = [0, 0];
@@ -130,8 +132,8 @@ export function healthyTasksStart(world: World): Observer {
   };
 
   /**
-   * Whether a limit of the rules makes the task wait: the read-ahead (R21), its key (R26, R28), or the circuit breaker
-   * (R23e).
+   * Whether a limit of the rules makes the task wait: the read-ahead (R21), its key (R26, R28), a refused batch
+   * (R23d), or the circuit breaker (R23e).
    */
   const isLimited = ({ record: { partition, offset, runAt, taskId } }: Waiting): boolean => {
     const { spanMax, trouble, hasCheck, onUnknown } = world.settings;
@@ -141,6 +143,8 @@ export function healthyTasksStart(world: World): Observer {
     if (!moved.has(taskId) && offset < Math.min(skippedBelow[partition] ?? 0, world.committed[partition] ?? 0))
       return true;
     if (keys.isBehind(partition, offset) || busyKeys.isLimited(partition, offset)) return true;
+    const node = runAt > 0 || moved.has(taskId) ? undefined : world.owner[partition];
+    if (refusedCalls.holdsBack(topicOf(partition, world.settings), node)) return true;
     const hasBreaker = trouble?.kind === "timeout" && !hasCheck && onUnknown !== "execute";
     return hasBreaker && (trouble.scope === "node" || topicOf(partition, world.settings) === 0);
   };

@@ -66,7 +66,7 @@ export class LookAhead {
     untried.setClaimed(total);
     for (const [partition, count] of untried.front(total)) {
       const next = findNextTasks(this.#state, partition, "untried", count);
-      if (topic.health.breaker.isOpen) claimProbe(partition, next);
+      if (topic.nextProbe !== null) claimProbe(partition, next);
       else claimUpTo(partition, next);
     }
   }
@@ -157,8 +157,8 @@ function claimUpTo(partition: PartitionState, { ranges }: NextTasks): void {
 }
 
 /**
- * The probe of an open circuit breaker can lie anywhere in the backlog, and the tasks before it must not get grants. So
- * it is claimed by itself, if it is still unclaimed ("held").
+ * A probe can lie anywhere in the backlog, and the tasks before it must not get grants. So it is claimed by itself,
+ * if it is still unclaimed ("held").
  */
 function claimProbe(partition: PartitionState, { ranges: [offset] }: NextTasks): void {
   if (offset === undefined || partition.stateOf(offset) !== LocalTaskState.held) return;

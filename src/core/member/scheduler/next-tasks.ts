@@ -24,7 +24,7 @@ export function untriedInReach(state: SharedState, partition: PartitionState): n
 }
 
 /**
- * The next `most` tasks of the lane. While the topic's circuit breaker is open, the untried ones begin with its probe.
+ * The next `most` tasks of the lane. While the topic starts only probes, the untried ones begin with the next probe.
  */
 export function findNextTasks(state: SharedState, partition: PartitionState, lane: Lane, most: number): NextTasks {
   const { lanes, firstUntried, fetchPosition } = partition;
@@ -35,12 +35,12 @@ export function findNextTasks(state: SharedState, partition: PartitionState, lan
     return { ranges: chosen.ranges, count: offsets.length };
   }
   const end = Math.min(fetchPosition, readAheadEnd(state, partition));
-  const { breaker } = state.slots.of(partition.partitionId).health;
-  if (!breaker.isOpen || firstUntried >= end) return untriedFrom(state, partition, firstUntried, most);
+  const { nextProbe } = state.slots.of(partition.partitionId);
+  if (nextProbe === null || firstUntried >= end) return untriedFrom(state, partition, firstUntried, most);
   const onlyGranted = awaitsNoGrants(state, partition);
   const fits = (at: number): boolean =>
     lanes.isUntried(at) && (!onlyGranted || partition.stateOf(at) === LocalTaskState.granted);
-  return untriedFrom(state, partition, lanes.probe(breaker.nextProbe, firstUntried, end, fits), most);
+  return untriedFrom(state, partition, lanes.probe(nextProbe, firstUntried, end, fits), most);
 }
 
 /** The first `most` untried tasks from the offset `from` on. */

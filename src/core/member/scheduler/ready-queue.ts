@@ -135,6 +135,7 @@ export class ReadyQueue {
     const parts = this.#roundRobin.divide(spare, (lane) => {
       const { waiting, promised } = this.lanes[lane];
       if (isFirstAttempt(lane)) return waiting - promised;
+      if (this.#yieldsProbe(lane)) return 0;
       // The only start must not go to a lane that is at its limit.
       if (total === 1 && this.#state.slots.roomIn(this.topic, lane) === 0) return 0;
       return Math.min(waiting - promised, Math.max(Math.floor(spare / 10), spare - this.lanes.untried.waiting));
@@ -174,9 +175,15 @@ export class ReadyQueue {
 
   /** How many more tasks of the lane could get a slot in this offer. */
   #demand({ lane, waiting, promised }: LaneQueue): number {
-    if (waiting <= promised) return 0;
+    if (waiting <= promised || this.#yieldsProbe(lane)) return 0;
     const { retries, checks } = this.lanes;
     return Math.min(waiting - promised, this.#state.slots.roomIn(this.topic, lane, retries.promised, checks.promised));
+  }
+
+  /** A task that has failed before is the probe of a back-off only if no other waits: it may have caused the refusal. */
+  #yieldsProbe(lane: Lane): boolean {
+    const { untried, ticks } = this.lanes;
+    return !isFirstAttempt(lane) && this.topic.backoff.awaitsProbe && untried.waiting + ticks.waiting > 0;
   }
 
   /** Gives the lane up to `share` slots. Queued tasks that are ready start, and the other slots are promised. */

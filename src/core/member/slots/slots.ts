@@ -25,6 +25,7 @@ import { type CoreSettings, parksOrDropsUnknownRuns } from "../../protocol/setti
 import { PAUSE_MAX_MS } from "../circuit-breaker.ts";
 import { Health } from "./health.ts";
 import { isFirstAttempt, type Lane } from "../partition/lanes.ts";
+import { CallBackoff } from "./call-backoff.ts";
 import { CellShare } from "./cell-share.ts";
 import { CompletionRateEstimator } from "./completion-rate.ts";
 import { PausedTopics } from "./paused-topics.ts";
@@ -39,6 +40,7 @@ export class TopicSlots extends Tracked {
   readonly slotsMax: number;
   readonly hasCheck: boolean;
   readonly health: Health;
+  readonly backoff: CallBackoff;
   readonly completionRate: CompletionRateEstimator;
   readonly slowStart: SlowStart;
   /** Null if the topic has no limits for the whole cell. */
@@ -53,12 +55,6 @@ export class TopicSlots extends Tracked {
   startedAt = -Infinity;
   /** How many grants the ready queue wants. */
   grantsWanted = 0;
-  /**
-   * The service has refused a call of a `batched` function. No handler or check of the topic starts before this time.
-   */
-  backsOffUntil = -Infinity;
-  /** How long the topic backs off if the service names no pause. */
-  #backoffMs = 0;
   /** The number of its last turn among the node's topics. */
   #lastTurn = 0;
   readonly #ctx: Context;
@@ -79,6 +75,7 @@ export class TopicSlots extends Tracked {
     this.share = (limits.concurrency ?? limits.perSecond) === undefined ? null : new CellShare(number, limits);
     this.hasCheck = hasCheck;
     this.health = new Health(ctx);
+    this.backoff = new CallBackoff(ctx, number);
     // The few handlers of a key end in step, so a whole interval can pass without an end while the key is at work.
     const intervals = limits.perKey?.concurrency === undefined ? 1 : 2;
     this.completionRate = new CompletionRateEstimator(settings.commitIntervalMs, intervals * settings.commitIntervalMs);
@@ -134,39 +131,38 @@ export class TopicSlots extends Tracked {
   }
 
   get backsOff(): boolean {
-    return this.#ctx.now < this.backsOffUntil;
+    return this.backoff.isActive;
   }
 
-  /** `retryAfterMs`: 0 if the service has named no pause. The topic's back-off then doubles until a task succeeds. */
+  /** The number of the next probe, while the circuit breaker or a back-off lets only probes start. Otherwise null. */
+  get nextProbe(): number | null {
+    if (this.health.breaker.isOpen) return this.health.breaker.nextProbe;
+    return this.backoff.awaitsProbe ? this.backoff.probes : null;
+  }
+
+  /** `retryAfterMs`: 0 if the service has named no pause. */
   callRefused(retryAfterMs: number): void {
-    const { now, settings } = this.#ctx;
-    const { retryBackoffMs, retryBackoffMaxMs } = settings.topics[this.number]!;
-    // Calls that were under way together are refused together, and count once.
-    if (!this.backsOff) {
-      const isRepeated = this.health.succeededAt < this.backsOffUntil;
-      this.#backoffMs = Math.min(retryBackoffMaxMs, isRepeated ? 2 * this.#backoffMs : retryBackoffMs);
-    }
-    this.backsOffUntil = Math.max(this.backsOffUntil, now + (retryAfterMs || this.#backoffMs));
+    this.backoff.refused(retryAfterMs, this.health.succeededAt);
     this.touch();
   }
 
   endBackoff(): void {
     if (!this.backsOff) return;
-    this.backsOffUntil = -Infinity;
+    this.backoff.end();
     this.touch();
   }
 
   /** How many attempts the topic's health lets start from now until `aheadMs` later. */
   attemptsAllowed(aheadMs: number): number {
     const { now } = this.#ctx;
-    if (now + aheadMs < this.backsOffUntil) return 0;
-    if (!this.#isThrottled) return Infinity;
-    return Math.min(this.#attemptTokens.available(now, aheadMs), this.health.breaker.allows(now + aheadMs));
+    const allowed = this.backoff.allows(now + aheadMs);
+    if (!this.#isThrottled) return allowed;
+    return Math.min(allowed, this.#attemptTokens.available(now, aheadMs), this.health.breaker.allows(now + aheadMs));
   }
 
   /** Back-offs pace a topic whose calls are refused. If its tasks also started a few at a time, no batch could fill. */
   get #isThrottled(): boolean {
-    return this.health.isSlowed && !(this.hasCheck && this.#ctx.now < this.backsOffUntil + PAUSE_MAX_MS);
+    return this.health.isSlowed && !(this.hasCheck && this.#ctx.now < this.backoff.until + PAUSE_MAX_MS);
   }
 
   get checksAllowed(): number {
@@ -187,6 +183,7 @@ export class TopicSlots extends Tracked {
     this.startedAt = now;
     this.#lastTurn = turn;
     this.share?.started(count);
+    this.backoff.started();
     if (!this.health.isSlowed) return;
     this.#attemptTokens.take(count, now);
     if (this.isCheck(lane)) this.#checkTokens.take(count, now);

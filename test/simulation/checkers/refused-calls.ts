@@ -1,0 +1,56 @@
+/**
+ * Tracks the pauses that refused calls of a `batched` function allow, for V6 and V10 (R23d). A pause explains a wait
+ * only for 5 s after the refusal or after a probe, and not after a probe's success.
+ */
+import type { Observer, Run, World } from "../observer.ts";
+import { topicOf } from "../partition-numbers.ts";
+import { shared } from "./checker.ts";
+
+const PROBE_INTERVAL_MS = 5_000;
+
+interface Pause {
+  readonly node: string;
+  readonly topic: number;
+  readonly refusedAt: number;
+  readonly until: number;
+  nextProbeAt: number;
+}
+
+interface RefusedCalls extends Observer {
+  /** Whether the topic may stand still now on this node. Without a node: on any. */
+  holdsBack(topic: number, node?: string | null): boolean;
+}
+
+export const refusedCallsOf = shared((world: World): RefusedCalls => {
+  const pauses = new Map<string, Pause>();
+  const placeOf = ({ pid, partition }: Pick<Run, "pid" | "partition">): string =>
+    `${pid}|${topicOf(partition, world.settings)}`;
+  const ended = (run: Run): void => {
+    const { now, settings } = world;
+    const before = pauses.get(placeOf(run));
+    if (run.isCallRefused === true)
+      pauses.set(placeOf(run), {
+        node: run.node,
+        topic: topicOf(run.partition, settings),
+        refusedAt: now,
+        until: Math.max(before?.until ?? 0, now + (run.retryAfterMs || settings.timing.retryBackoffMaxMs)),
+        nextProbeAt: now + PROBE_INTERVAL_MS,
+      });
+    else if (run.outcome === "success" && run.startedAt > (before?.refusedAt ?? Infinity)) pauses.delete(placeOf(run));
+  };
+  return {
+    holdsBack: (topic, node) =>
+      pauses
+        .values()
+        .filter((pause) => pause.topic === topic && (node === undefined || pause.node === node))
+        .some(({ until, nextProbeAt }) => world.now < Math.min(until, nextProbeAt)),
+    onHistory(event) {
+      if (world.settings.batches === undefined) return;
+      if (event.type === "handler-end") ended(world.runs[event.run - 1]!);
+      else if (event.type === "handler-start" || event.type === "check-start") {
+        const pause = pauses.get(placeOf(event));
+        if (pause !== undefined) pause.nextProbeAt = world.now + PROBE_INTERVAL_MS;
+      }
+    },
+  };
+});
