@@ -18,7 +18,7 @@ import {
 import type { Payment, Stage } from "./payments.ts";
 import { VOUCH } from "../support/program.ts";
 
-export const RELEASES = ["5c06555", "b037386", "d1532716", "61f8ac31"] as const;
+export const RELEASES = ["5c06555", "b037386", "d1532716", "61f8ac31", "c224502f"] as const;
 export type Release = (typeof RELEASES)[number];
 
 /** Whether the release can run `features.ts`. */
@@ -29,6 +29,11 @@ export function hasFeatures(release: Release): boolean {
 /** Whether the release can run `format-4-tasks.ts`. */
 export function hasFormat4(release: Release): boolean {
   return RELEASES.indexOf(release) >= RELEASES.indexOf("61f8ac31");
+}
+
+/** Whether the release can run `format-5-tasks.ts`, and without ZooKeeper. */
+export function hasFormat5(release: Release): boolean {
+  return RELEASES.indexOf(release) >= RELEASES.indexOf("c224502f");
 }
 
 export const TODAY = join(import.meta.dir, "../..");
@@ -65,6 +70,9 @@ export interface NodeSetting {
   /** The folder with the sources. */
   readonly root?: string;
   readonly options?: Readonly<Record<string, unknown>>;
+  /** The path of a module that replaces `payments.ts`. */
+  readonly module?: string;
+  readonly variables?: Readonly<Record<string, string>>;
 }
 
 function addressOf(node: ChildProcess): string | undefined {
@@ -88,6 +96,10 @@ export class PaymentCell implements AsyncDisposable {
   hasFeatures = false;
   /** The URL of PostgreSQL. With one, the nodes also run `format-4-tasks.ts`. */
   database: string | null = null;
+  /** The nodes also run `format-5-tasks.ts`, and keep lock files beside servers. */
+  hasFormat5 = false;
+  /** The coordinator of a cell with servers. */
+  coordinator: "zookeeper" | "kafka" = "zookeeper";
   readonly #folder: TemporaryFolder;
   readonly #resources = new AsyncDisposableStack();
   #log: TaskLog | null = null;
@@ -145,12 +157,19 @@ export class PaymentCell implements AsyncDisposable {
     }
   }
 
-  start(nodeId: string, { stage = "working", root = TODAY, options }: NodeSetting = {}): ChildProcess {
-    const { name, servers } = this;
+  start(
+    nodeId: string,
+    { stage = "working", root = TODAY, options, module, variables }: NodeSetting = {},
+  ): ChildProcess {
+    const { name, servers, coordinator, dataDir } = this;
     const place =
       servers === null
-        ? { dataDir: this.dataDir }
-        : { kafkaBrokers: servers.kafka.brokers, zookeeper: servers.zookeeper.address };
+        ? { dataDir }
+        : {
+            kafkaBrokers: servers.kafka.brokers,
+            ...(coordinator === "kafka" ? { coordinator } : { zookeeper: servers.zookeeper.address }),
+            ...(this.hasFormat5 && { dataDir }),
+          };
     const ports = { peerListen: "127.0.0.1:0", httpListen: "127.0.0.1:0" };
     const times = { ...TEST_TIMING, checkBackoffMs: 50, handlerTimeoutMs: WAIT_MS, checkTimeoutMs: WAIT_MS };
     const config = join(this.folder, `${nodeId}.json`);
@@ -159,9 +178,10 @@ export class PaymentCell implements AsyncDisposable {
     const command = [
       ...vouchIn(root),
       "run",
-      join(import.meta.dir, "payments.ts"),
+      module ?? join(import.meta.dir, "payments.ts"),
       ...(this.hasFeatures ? [join(import.meta.dir, "features.ts")] : []),
       ...(this.database === null ? [] : [join(import.meta.dir, "format-4-tasks.ts")]),
+      ...(this.hasFormat5 ? [join(import.meta.dir, "format-5-tasks.ts")] : []),
       "--config",
       config,
     ];
@@ -171,6 +191,7 @@ export class PaymentCell implements AsyncDisposable {
       STAGE: stage,
       TOPIC: name,
       DATABASE_URL: this.database ?? "",
+      ...variables,
     };
     const node = startProcess(nodeId, command, { cwd: root, env });
     this.nodes.push(node);
@@ -214,7 +235,8 @@ export class PaymentCell implements AsyncDisposable {
   /** Runs a command of the sources in `root` against the node that started last. */
   command(argv: readonly string[], root = TODAY): $.ShellPromise {
     const node = `http://${addressOf(this.nodes.at(-1)!)}`;
-    return $`${vouchIn(root)} ${argv} --by operator --node ${node} --timeout-ms 30000`.cwd(root).quiet();
+    const by = ["status", "task", "list", "failed"].includes(argv[0]!) ? [] : ["--by", "operator"];
+    return $`${vouchIn(root)} ${argv} ${by} --node ${node} --timeout-ms 30000`.cwd(root).quiet();
   }
 
   async send(payments: readonly NewPayment[], topic = this.name): Promise<void> {

@@ -1,14 +1,19 @@
 import { expect, test } from "bun:test";
 import { valueOf, withClient } from "../conformance/zookeeper-client.ts";
 import { sharedServers } from "../support/cluster-servers.ts";
-import { PaymentCell, RELEASES } from "./cell.ts";
+import { hasFormat5, PaymentCell, RELEASES } from "./cell.ts";
 import { expectOpensWhole, FIXTURES } from "./opens-whole.ts";
 import { commit, dumpServers, nameOf } from "./stored.ts";
 
-for (const fixture of FIXTURES) {
+const KAFKA_ALONE = FIXTURES.filter(({ release }) => hasFormat5(release)).map((each) => ({
+  ...each,
+  isKafkaAlone: true,
+}));
+
+for (const fixture of [...FIXTURES, ...KAFKA_ALONE]) {
   const mark = fixture.release === RELEASES.at(-1) && fixture.end === "killed" ? "" : " [long]";
   test.concurrent(
-    `what ${nameOf(fixture)} left in Kafka and ZooKeeper opens whole: each task is paid once, and the letters stay${mark}`,
+    `what ${nameOf(fixture)} left on its servers opens whole: each task is paid once, and the letters stay${mark}`,
     async () => expectOpensWhole(fixture, await sharedServers()),
     180_000,
   );

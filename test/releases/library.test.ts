@@ -2,7 +2,8 @@
 import { expect, test } from "bun:test";
 import { defineTasks, type NodeConfig, type NodeEnd, type RunningNode, startNode, type TaskRecord } from "vouch";
 import { TEST_TIMING } from "../support/cluster-servers.ts";
-import { PaymentCell } from "./cell.ts";
+import { PaymentCell, TODAY } from "./cell.ts";
+import { FULL_CONFIG } from "./full-config.ts";
 
 test("a program for 5c06555 compiles and runs: its options, its handler, task() and stop()", async () => {
   await using cell = await PaymentCell.open("payments", null);
@@ -50,6 +51,21 @@ test("a program for 5c06555 compiles and runs: its options, its handler, task() 
   const end: NodeEnd = await node.stop();
   expect(end).toMatchObject({ clean: true, error: null });
   await stopAsInTheNextRelease(node);
+}, 120_000);
+
+test("a program for 0.3.0 that builds a whole configuration compiles and runs", async () => {
+  const check = await Bun.$`${process.execPath} check --no-script test/releases/full-config.ts 2>&1`
+    .cwd(TODAY)
+    .nothrow()
+    .quiet();
+  expect(check.exitCode, check.text()).toBe(0);
+  await using cell = await PaymentCell.open("vouch", null);
+  await cell.admin.createTopic(cell.name, 2);
+  const started = Promise.withResolvers<string>();
+  const tasks = defineTasks({ topic: cell.name, onUnknown: "park", execute: ({ id }) => started.resolve(id) });
+  await using _node = await startNode({ ...FULL_CONFIG, dataDir: cell.dataDir, logLevel: "error" }, tasks);
+  await cell.send([{ name: "first", id: "invoice-1" }]);
+  expect(await started.promise).toBe("invoice-1");
 }, 120_000);
 
 function stopAsInTheNextRelease(node: RunningNode): Promise<void> {

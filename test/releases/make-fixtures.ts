@@ -2,18 +2,20 @@
  * Runs a release, and saves what it stored: `bun test/releases/make-fixtures.ts RELEASE`. The fixtures of a release
  * are made once and never changed.
  */
+import { join } from "node:path";
+import pg from "pg";
 import { isLater, topicIndexOf } from "../../src/core/protocol/identity.ts";
 import type { NodeStatus } from "../../src/http-api/node-status.ts";
 import { type ClusterServers, startServers } from "../support/cluster-servers.ts";
 import {
-  hasFeatures,
   hasFormat4,
+  hasFormat5,
   headersOf,
   namesOf,
   type NewPayment,
   partitionOf,
   PARTITIONS,
-  PaymentCell,
+  type PaymentCell,
   type Release,
 } from "./cell.ts";
 import {
@@ -21,6 +23,7 @@ import {
   CANCELLED,
   DECIDED,
   DELAYED,
+  ENQUEUED,
   FINISHED,
   DEPOSITS,
   DEPOSITS_IN_FLIGHT,
@@ -28,9 +31,11 @@ import {
   IMPORTED,
   IN_FLIGHT,
   LIMITED,
-  nameOf,
+  MISSPELLED,
+  openCellOf,
   ORDERED,
   PAUSED,
+  RELAYED,
   save,
   STEADY,
   STEADY_BACKLOG,
@@ -49,9 +54,9 @@ interface OldCell {
   readonly root: string;
 }
 
-async function make({ release, end }: Fixture, servers: ClusterServers | null): Promise<void> {
-  await using cell = await PaymentCell.open(nameOf({ release, end }), servers);
-  cell.hasFeatures = hasFeatures(release);
+async function make(fixture: Fixture, servers: ClusterServers | null): Promise<void> {
+  const { release, end } = fixture;
+  await using cell = await openCellOf(fixture, servers);
   const old = { cell, root: await cell.checkOut(release) };
   await produce(old, FINISHED);
   if (cell.hasFeatures) {
@@ -63,9 +68,11 @@ async function make({ release, end }: Fixture, servers: ClusterServers | null): 
   if (hasFormat4(release)) await cell.startDatabase("CREATE TABLE deposits (name text)");
   const options = { startAt: "earliest", ...(hasFormat4(release) ? FORMAT_4_OPTIONS : {}) };
   if (hasFormat4(release)) await produceFormat4(old);
+  if (cell.hasFormat5) await produce(old, [{ name: "produced" }], "-outbox");
   cell.startTwo({ root: old.root, stage: "release", options });
   await committed(cell, "", FINISHED.length + (release === "5c06555" ? 0 : DELAYED.length));
   if (cell.hasFeatures) await useFeatures(old);
+  if (cell.hasFormat5) await useOutbox(old);
   if (hasFormat4(release)) await useFormat4(old);
   if (end === "killed") {
     await produce(old, IN_FLIGHT);
@@ -82,6 +89,7 @@ async function make({ release, end }: Fixture, servers: ClusterServers | null): 
   await produce(old, BACKLOG);
   if (cell.hasFeatures && end === "drained") await produce(old, ORDERED.slice(2), "-ordered");
   if (hasFormat4(release)) await produce(old, STEADY_BACKLOG, "-steady");
+  if (cell.hasFormat5) await enqueue(old, [RELAYED[0]!, ...ENQUEUED]);
   await save(cell);
   console.log(
     `saved ${cell.name} ${servers === null ? "embedded" : "on servers"}; paid: ${namesOf(cell.paid()).join(" ")}`,
@@ -132,6 +140,27 @@ async function useFormat4(old: OldCell): Promise<void> {
   await cell.waitForPayments([...STEADY, { name: "follow-up" }]);
 }
 
+async function useOutbox(old: OldCell): Promise<void> {
+  const { cell } = old;
+  await enqueue(old, RELAYED);
+  await enqueue(old, [MISSPELLED], "-outbx");
+  await committed(cell, "-outbox", 1 + RELAYED.length);
+  await cell.waitFor(
+    "the refusal",
+    async () => (await cell.query("SELECT FROM vouch_outbox WHERE error IS NULL")).length === 0,
+  );
+}
+
+async function enqueue({ cell, root }: OldCell, payments: readonly NewPayment[], suffix = "-outbox"): Promise<void> {
+  const postgres = await import(join(root, "src/adapters/postgres/index.ts"));
+  const tx = new pg.Client({ connectionString: cell.database! });
+  await tx.connect();
+  await tx.query("BEGIN");
+  for (const { name, ...options } of payments) await postgres.enqueue(tx, cell.name + suffix, { name }, options);
+  await tx.query("COMMIT");
+  await tx.end();
+}
+
 function waitForHanging(cell: PaymentCell, payments: readonly NewPayment[]): Promise<void> {
   return cell.waitFor("the handlers", () => payments.every(({ name }) => cell.output().includes(`hangs: ${name}`)));
 }
@@ -165,5 +194,7 @@ const release = process.argv[2] as Release;
 const servers = await startServers();
 await using _kafka = servers.kafka;
 await using _zookeeper = servers.zookeeper;
-for (const end of ["drained", "killed"] as const)
+for (const end of ["drained", "killed"] as const) {
   for (const place of [null, servers]) await make({ release, end }, place);
+  if (hasFormat5(release)) await make({ release, end, isKafkaAlone: true }, servers);
+}

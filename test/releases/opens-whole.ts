@@ -10,12 +10,15 @@ import {
   DELAYED,
   DEPOSITS,
   DEPOSITS_IN_FLIGHT,
+  ENQUEUED,
   FINISHED,
   type Fixture,
   IN_FLIGHT,
   LIMITED,
+  MISSPELLED,
   ORDERED,
   PAUSED,
+  RELAYED,
   restore,
   STEADY,
   STEADY_BACKLOG,
@@ -108,6 +111,17 @@ async function expectFormat4GoesOn(cell: PaymentCell, { end }: Fixture): Promise
   return [...namesOf([...steady, ...WAITING]), "follow-up", "kept"];
 }
 
+/** Returns the names that the topic of `format-5-tasks.ts` must have paid. */
+async function expectOutboxGoesOn(cell: PaymentCell): Promise<string[]> {
+  const topic = `${cell.name}-outbox`;
+  await cell.waitForPayments(ENQUEUED);
+  const repair = `UPDATE vouch_outbox SET topic = '${topic}', error = NULL WHERE error IS NOT NULL RETURNING 1`;
+  expect(await cell.query(repair)).toHaveLength(1);
+  await cell.waitFor("an empty outbox", async () => (await cell.query("SELECT FROM vouch_outbox")).length === 0);
+  await cell.settled([MISSPELLED.name], topic);
+  return ["produced", ...namesOf([...RELAYED, ...ENQUEUED, MISSPELLED])];
+}
+
 export async function expectOpensWhole(fixture: Fixture, servers: ClusterServers | null): Promise<void> {
   await using cell = await restore(fixture, servers);
   if (hasFormat4(fixture.release)) await expectFormat4IsStored(cell, fixture);
@@ -120,6 +134,7 @@ export async function expectOpensWhole(fixture: Fixture, servers: ClusterServers
   await cell.settled(names);
   if (cell.hasFeatures) names.push(...(await expectFeaturesGoOn(cell)));
   if (hasFormat4(fixture.release)) names.push(...(await expectFormat4GoesOn(cell, fixture)));
+  if (cell.hasFormat5) names.push(...(await expectOutboxGoesOn(cell)));
   // The set of open copies is built from the journal.
   if (fixture.release !== "5c06555")
     await cell.waitFor("two dead and two parked tasks are open", async () => {
@@ -130,8 +145,9 @@ export async function expectOpensWhole(fixture: Fixture, servers: ClusterServers
           .join() === "2,2"
       );
     });
-  // A busy machine raises these two alarms.
-  expect(cell.output().match(/.*"alarm":"(?!event-loop|verdicts).*/g)).toBeNull();
+  // A busy machine raises these two alarms, and the misspelled row that of the outbox.
+  const alarms = cell.output().match(/.*"alarm":"(?!event-loop|verdicts).*/g) ?? [];
+  expect(alarms.filter((line) => !/refused.*"alarm":"outbox"/.test(line))).toEqual([]);
   expect(new Set(await cell.stop("SIGTERM"))).toEqual(new Set([0]));
   expectPaidOnce(cell, names);
   expect(await lettersIn(cell, "dead")).toEqual(["dead-1", "dead-2"]);

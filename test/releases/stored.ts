@@ -3,7 +3,7 @@
  * its files. A fixture of Kafka and ZooKeeper is JSON, with one character for each byte of a record. A database is
  * a file of SQL beside it.
  */
-import { readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { $ } from "bun";
 import { findPostgres } from "../../scripts/setup/programs.ts";
@@ -12,11 +12,13 @@ import type { PartitionCommit } from "../../src/task-log/task-log.ts";
 import { valueOf, withClient } from "../conformance/zookeeper-client.ts";
 import type { ClusterServers } from "../support/cluster-servers.ts";
 import { readTopicOf } from "../support/read-topic.ts";
-import { hasFeatures, hasFormat4, type NewPayment, PaymentCell, type Release } from "./cell.ts";
+import { hasFeatures, hasFormat4, hasFormat5, type NewPayment, PaymentCell, type Release } from "./cell.ts";
 
 export interface Fixture {
   readonly release: Release;
   readonly end: "drained" | "killed";
+  /** The coordinator is the topic `<group>.cell`. */
+  readonly isKafkaAlone?: boolean;
 }
 
 /** The release finished these tasks. */
@@ -97,6 +99,17 @@ export const DEPOSITS_IN_FLIGHT: readonly NewPayment[] = [
   { name: "deposit-open", fault: "hangs-before" },
 ];
 
+/** The release's relay sent these rows of the outbox. The first one is there again, as after a crash before its DELETE. */
+export const RELAYED: readonly NewPayment[] = [{ name: "relayed-1", id: "relayed-1" }, { name: "relayed-2" }];
+/** The relay has refused this row, whose topic is misspelled. */
+export const MISSPELLED: NewPayment = { name: "misspelled" };
+/** These rows were committed after the nodes had ended. */
+export const ENQUEUED: readonly NewPayment[] = [
+  { name: "enqueued-1" },
+  { name: "enqueued-2", id: "enqueued-2", key: "account" },
+  { name: "enqueued-3", runAt: Date.parse("2026-01-01") },
+];
+
 interface DumpedRecord {
   readonly partition: number;
   readonly key: string | null;
@@ -117,10 +130,20 @@ interface Dump {
   readonly ledger: string;
   readonly topics: readonly DumpedTopic[];
   readonly zookeeper: Readonly<Record<string, string>>;
+  readonly lockFiles?: Readonly<Record<string, string>>;
 }
 
-export function nameOf({ release, end }: Fixture): string {
-  return `${release}-${end}`;
+export function nameOf({ release, end, isKafkaAlone }: Fixture): string {
+  return `${release}-${end}${isKafkaAlone ? "-alone" : ""}`;
+}
+
+/** An empty cell with the name, the task modules and the coordinator of the fixture. */
+export async function openCellOf(fixture: Fixture, servers: ClusterServers | null): Promise<PaymentCell> {
+  const cell = await PaymentCell.open(nameOf(fixture), servers);
+  cell.hasFeatures = hasFeatures(fixture.release);
+  cell.hasFormat5 = hasFormat5(fixture.release);
+  if (fixture.isKafkaAlone) cell.coordinator = "kafka";
+  return cell;
 }
 
 function pathOf({ name, servers }: PaymentCell): string {
@@ -134,7 +157,7 @@ function databasePathOf(cell: PaymentCell): string {
 /** Plain statements, without comments and the commands of psql. */
 async function dumpDatabase(url: string): Promise<string> {
   const dump = await $`${join(findPostgres()!, "pg_dump")} --inserts --no-owner ${url}`.text();
-  return dump.replace(/^(--.*|\\.*|SET .*|SELECT pg_catalog.*|)\n/gm, "");
+  return dump.replace(/^(--.*|\\.*|SET .*|SELECT pg_catalog\.set_config.*|)\n/gm, "");
 }
 
 export async function save(cell: PaymentCell): Promise<void> {
@@ -143,16 +166,19 @@ export async function save(cell: PaymentCell): Promise<void> {
     await $`tar -czf ${pathOf(cell)} -C ${cell.folder} --owner=0 --group=0 data ledger.jsonl`;
     return;
   }
-  const dump = { ledger: readFileSync(cell.ledger, "utf8"), ...(await dumpServers(cell, cell.servers)) };
+  const names = cell.hasFormat5 ? readdirSync(cell.dataDir) : [];
+  const lockFiles = Object.fromEntries(names.map((name) => [name, readFileSync(join(cell.dataDir, name), "latin1")]));
+  const dump = { ledger: readFileSync(cell.ledger, "utf8"), ...(await dumpServers(cell, cell.servers)), lockFiles };
   writeFileSync(pathOf(cell), `${JSON.stringify(dump, null, 2)}\n`);
 }
 
 export async function dumpServers(cell: PaymentCell, { zookeeper }: ClusterServers): Promise<Omit<Dump, "ledger">> {
   const more = [...(cell.hasFeatures ? FEATURE_SUFFIXES : []), ...(cell.database === null ? [] : FORMAT_4_SUFFIXES)];
-  const names = ["", ...more].flatMap((topic) =>
-    ["", ".dead", ".parked", ".later", ".journal"].map((suffix) => cell.name + topic + suffix),
+  const names = ["", ...more, ...(cell.hasFormat5 ? ["-outbox"] : [])].flatMap((topic) =>
+    ["", ".dead", ".parked", ".later", ".journal", ".cell"].map((suffix) => cell.name + topic + suffix),
   );
   const topics = (await Promise.all(names.map((name) => dumpTopic(cell, name)))).filter((topic) => topic !== null);
+  if (cell.coordinator === "kafka") return { topics, zookeeper: {} };
   const nodes = await withClient(zookeeper.address, (client) => persistentNodes(client, `/vouch/${cell.name}`));
   return { topics, zookeeper: Object.fromEntries(nodes) };
 }
@@ -192,8 +218,7 @@ async function persistentNodes(client: ZooKeeperConnection, path: string): Promi
 
 /** On servers, a fixture can be restored only once: its topics and its group keep their names. */
 export async function restore(fixture: Fixture, servers: ClusterServers | null): Promise<PaymentCell> {
-  const cell = await PaymentCell.open(nameOf(fixture), servers);
-  cell.hasFeatures = hasFeatures(fixture.release);
+  const cell = await openCellOf(fixture, servers);
   if (servers === null) await $`tar -xzf ${pathOf(cell)} -C ${cell.folder} --no-same-owner`;
   const withNewIds = servers === null ? (text: string) => text : await restoreServers(cell, servers);
   if (hasFormat4(fixture.release)) await cell.startDatabase(withNewIds(readFileSync(databasePathOf(cell), "utf8")));
@@ -210,9 +235,10 @@ async function restoreServers(cell: PaymentCell, servers: ClusterServers): Promi
     await cell.admin.createTopic(name, partitions, { like: [], isCompacted: name.endsWith(".later") });
     ids.push([id, await topicIdOf(cell, name)]);
   }
-  const { ledger, topics, zookeeper } = JSON.parse(withNewIds(text)) as Dump;
+  const { ledger, topics, zookeeper, lockFiles = {} } = JSON.parse(withNewIds(text)) as Dump;
   writeFileSync(cell.ledger, ledger);
   const bytes = (each: string | null): Uint8Array | null => (each === null ? null : Buffer.from(each, "latin1"));
+  for (const [name, content] of Object.entries(lockFiles)) await Bun.write(join(cell.dataDir, name), bytes(content)!);
   const producer = cell.log.producer();
   for (const { name, records } of topics.filter((topic) => topic.records.length > 0)) {
     const outgoing = records.map(({ key, value, headers, ...rest }) => ({

@@ -1,12 +1,13 @@
 /**
  * Finds the public surface of a version by running it. `bun test/releases/surface.ts FOLDER` adds the surface of the
- * sources in that folder to surface.txt. Do this for each release.
+ * sources in that folder to surface.txt, and its types to required-members.json. Do this for each release.
  */
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { $ } from "bun";
 import { readTopicOf } from "../support/read-topic.ts";
 import { PARTITIONS, PaymentCell, vouchIn } from "./cell.ts";
+import { addReleasedTypes } from "./required-members.ts";
 import { FINISHED, IN_FLIGHT } from "./stored.ts";
 
 export const SURFACE_FILE = join(import.meta.dir, "surface.txt");
@@ -44,7 +45,7 @@ export async function librarySurface(root: string): Promise<string[]> {
   return [
     ...named("export", Object.keys(await load("index.ts"))),
     ...named("export", matches(exported.join(), /(\w+)\s*(?:,|$)/g)),
-    ...named("export", matches(source("index.ts"), /^export interface (\w+)/gm)),
+    ...named("export", matches(source("index.ts"), /^export (?:interface|type) (\w+)/gm)),
     ...named("definition", membersOf(define, "TaskDefinition")),
     ...named("context", [...membersOf(define, "TaskContext"), ...membersOf(define, "SendingContext")]),
     ...named("client export", matches(matches(source("client/index.ts"), /{([^}]+)}/g).join(), /(\w+)\s*(?:,|$)/g)),
@@ -58,6 +59,14 @@ export async function librarySurface(root: string): Promise<string[]> {
         ),
       ),
     ),
+    ...named(
+      "postgres export",
+      matches(
+        matches(source("adapters/postgres/index.ts"), /^export (?:type )?{([^}]+)}/gm).join(),
+        /(\w+)\s*(?:,|$)/g,
+      ),
+    ),
+    ...named("relay option", membersOf("adapters/postgres/outbox/outbox-relay.ts", "OutboxRelayOptions")),
     ...named("test member", membersOf("testing/test-cell.ts", "TestCell")),
     ...named("test option", membersOf("testing/test-cell.ts", "TestCellOptions")),
     ...named("test outcome", membersOf("testing/outcome.ts", "TaskOutcome")),
@@ -168,4 +177,5 @@ async function nodeSurface(root: string): Promise<string[]> {
 if (import.meta.main) {
   const all = new Set([...listedSurface(), ...(await surfaceOf(resolve(process.argv[2]!)))]);
   writeFileSync(SURFACE_FILE, `${[...all].toSorted().join("\n")}\n`);
+  addReleasedTypes(resolve(process.argv[2]!));
 }

@@ -33,10 +33,17 @@ function sendSteadily(cell: PaymentCell): () => Promise<string[]> {
   };
 }
 
-test.each(["b037386", "d1532716", "61f8ac31"] as const)(
-  "a cell of %s is upgraded node by node under load, and old nodes read what new ones stored",
-  async (release) => {
-    await using cell = await PaymentCell.open(`rolling-${release}`, await sharedServers());
+test.each([
+  ["b037386", "zookeeper"],
+  ["d1532716", "zookeeper"],
+  ["61f8ac31", "zookeeper"],
+  ["c224502f", "zookeeper"],
+  ["c224502f", "kafka"],
+] as const)(
+  "a cell of %s on %s is upgraded node by node under load, and old nodes read what new ones stored",
+  async (release, coordinator) => {
+    await using cell = await PaymentCell.open(`rolling-${release}-${coordinator}`, await sharedServers());
+    cell.coordinator = coordinator;
     await cell.admin.createTopic(cell.name, PARTITIONS);
     cell.hasFeatures = hasFeatures(release);
     for (const suffix of cell.hasFeatures ? FEATURE_SUFFIXES : [])
