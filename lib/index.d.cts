@@ -20,7 +20,7 @@ export {
   type CheckAnswer,
   type ErrorCode,
   type HttpTaskDefinition,
-  type NodeConfig,
+  type NodeConfig_2 as NodeConfig,
   type NodeEnd,
   type NodeOptions,
   type OnUnknown,

@@ -830,6 +830,9 @@ export declare const MOVE_REASONS: readonly ["snooze", "failure", "service-down"
 
 export declare type MoveReason = (typeof MOVE_REASONS)[number];
 
+/** The options that came after 0.3.0. A program that builds a `NodeConfig` by hand may not know them. */
+export declare type NewerOption = "coordinator";
+
 export declare interface NewTask<Payload = unknown> extends SendOptions {
     readonly payload: Payload;
 }
@@ -857,6 +860,9 @@ export declare const NODE_COUNTERS: {
 };
 
 export declare type NodeConfig = OptionValues<typeof nodeOptions>;
+
+/** A value for each option. Those that came after 0.3.0 may be left out. */
+export declare type NodeConfig_2 = Omit<NodeConfig, NewerOption> & Partial<Pick<NodeConfig, NewerOption>>;
 
 export declare type NodeCounters = typeof NODE_COUNTERS;
 

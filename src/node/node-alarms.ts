@@ -74,7 +74,7 @@ export class NodeAlarms {
     const { settings } = parts;
     this.#parts = parts;
     const admin = (): TaskAdmin => taskLog.admin();
-    this.#capacity = new CapacityAlarms({ settings, admin, groupId: consumer.groupId, log });
+    this.#capacity = new CapacityAlarms({ settings, taskLog, groupId: consumer.groupId, log });
     const { topics } = this.#names;
     this.#dedupWindows = new DedupWindowMonitor({ ...this.#options, admin, topics, journal: parts.journal });
     this.#order = new KeyOrderMonitor(parts.later.topics, this.#names, parts.consumption);

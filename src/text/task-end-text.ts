@@ -69,7 +69,7 @@ function outcomeText(task: TaskEnd): string {
     case "postponedUnclear":
       return moveText(task, tries);
     case "hanging":
-      return `later: its handler on ${node} did not end in its time; its record waits in ${letterTopic} until the handler ends`;
+      return `later: its handler on ${node} did not end in its time; its record waits in ${letterTopic || "its .later topic"} until the handler ends`;
     case "hangEnded":
       return `unclear: its handler on ${node} has ended late, and nobody knows whether it had an effect`;
     case "passedBy":
@@ -123,7 +123,7 @@ const OUTAGE_HINT = "; while all tasks of the topic fail, its next attempt may w
 
 function moveText({ moved, attempts, node, letterTopic }: TaskEnd, tries: string): string {
   const dueAt = moved?.dueAt == null ? "" : timeText(moved.dueAt);
-  const move = `it was moved to ${letterTopic}`;
+  const move = `it was moved to ${letterTopic || "its .later topic"}`;
   const wait = `${move}, to wait until it is due${dueAt && ` at ${dueAt}`}`;
   switch (moved?.reason) {
     case "snooze":

@@ -1,5 +1,5 @@
 /**
- * Raises `too-few-nodes` while fewer nodes run than `--min-in-sync`, and `no-handler` while a topic has records but no
+ * Raises `too-few-nodes` while fewer nodes run than `--min-in-sync`, and `no-handler` while a topic has tasks but no
  * node has its handler. Nothing is broken in either case, but tasks wait.
  */
 import type { CellTopic } from "../../coordinator/coordinator.ts";
@@ -8,17 +8,28 @@ import type { CoreSettings } from "../../core/protocol/settings.ts";
 import { describeError } from "../../util/errors.ts";
 import type { RuntimeLog } from "../../util/log.ts";
 import { WAITING_PARTITION } from "../../records/later.ts";
-import { countText } from "../../text/layout.ts";
+import { EntryCounter, type EntryCounts } from "../../runtime/unresolved/entry-counter.ts";
+import { counted } from "../../text/words.ts";
 import { type Condition, toConditions } from "./alarms.ts";
-import type { GroupOffset, TaskAdmin } from "../../task-log/task-log.ts";
+import type { GroupOffset, TaskLog } from "../../task-log/task-log.ts";
 import type { TopicHandlers } from "../../runtime/topics/cell-topics.ts";
 
 export interface CapacityAlarmsOptions {
-  readonly settings: Pick<CoreSettings, "minInSync" | "leaseMs">;
-  readonly admin: () => Pick<TaskAdmin, "describeTopic" | "groupOffsets" | "close">;
+  readonly settings: Pick<CoreSettings, "minInSync" | "leaseMs" | "dedupEpoch">;
+  readonly taskLog: Pick<TaskLog, "admin" | "journal">;
   readonly groupId: string;
   readonly log: RuntimeLog;
 }
+
+/** What was last counted in a topic without a handler. */
+interface Backlog {
+  /** The uncommitted records of the topic, and of the due partitions of `<topic>.later`. */
+  records: number;
+  entries: EntryCounts;
+  readonly counter: EntryCounter;
+}
+
+const NO_ENTRIES: EntryCounts = { later: 0, dead: 0, parked: 0 };
 
 /**
  * A shortage raises its alarm after one lease. If it has existed since this node started, it does so only after this
@@ -32,8 +43,8 @@ export class CapacityAlarms {
   readonly #options: CapacityAlarmsOptions;
   /** By subject: from when on a shortage raises its alarm. Each poll that finds no shortage moves this time forward. */
   readonly #alarmAt = new Map<string, number>();
-  /** The unfinished records of each topic without a handler. A deleted topic has no entry. */
-  #backlogs: ReadonlyMap<string, number> = new Map();
+  /** By topic without a handler. A deleted topic has no entry. */
+  #backlogs: ReadonlyMap<string, Backlog> = new Map();
   /** For which topics, and when, the records were last counted. */
   #counted = { topics: "", at: Number.NEGATIVE_INFINITY };
   #isCounting = false;
@@ -62,8 +73,7 @@ export class CapacityAlarms {
     const unhandled = topics.filter(({ topic, isHandled }) => this.#hasLasted(topic, !isHandled, now));
     this.#backlogs = new Map([...this.#backlogs].filter(([name]) => unhandled.some(({ topic }) => topic === name)));
     void this.#countBacklogs(unhandled, now);
-    const waiting = [...this.#backlogs].filter(([, records]) => records > 0);
-    const messages = waiting.map(([topic, records]) => [topic, noHandlerText(topic, records)] as const);
+    const messages = [...this.#backlogs].map(([topic, backlog]) => [topic, noHandlerText(topic, backlog)] as const);
     return [
       ...toConditions("too-few-nodes", tooFew, () => "enough nodes run again"),
       ...toConditions("no-handler", messages, (topic) => `no record of ${topic} waits for a handler any more`),
@@ -79,20 +89,24 @@ export class CapacityAlarms {
   }
 
   async #countBacklogs(unhandled: readonly CellTopic[], now: number): Promise<void> {
-    const { settings, log } = this.#options;
+    const { settings, groupId, log } = this.#options;
     const topics = unhandled.map(({ topic }) => topic).join();
     const isFresh = topics === this.#counted.topics && now < this.#counted.at + COUNT_EVERY_LEASES * settings.leaseMs;
     if (this.#isCounting || isFresh) return;
     this.#counted = { topics, at: now };
     this.#isCounting = true;
-    const backlogs = new Map<string, number>();
+    const backlogs = new Map<string, Backlog>();
     const failures: string[] = [];
     for (const each of unhandled) {
+      const backlog = this.#backlogs.get(each.topic) ?? {
+        records: 0,
+        entries: NO_ENTRIES,
+        counter: new EntryCounter({ group: groupId, dedupEpoch: settings.dedupEpoch }),
+      };
+      backlogs.set(each.topic, backlog);
       try {
-        const records = await this.#countBacklog(each);
-        if (records !== null) backlogs.set(each.topic, records);
+        if (!(await this.#recount(each, backlog))) backlogs.delete(each.topic);
       } catch (error) {
-        backlogs.set(each.topic, this.#backlogs.get(each.topic) ?? 0);
         failures.push(`the records of ${each.topic}, which has no handler, cannot be counted: ${describeError(error)}`);
       }
     }
@@ -103,22 +117,33 @@ export class CapacityAlarms {
     this.#isCounting = false;
   }
 
-  /** Counts the topic's uncommitted records, with its due ones. Returns null if the topic does not exist. */
-  async #countBacklog({ topic, laterTopic }: CellTopic): Promise<number | null> {
-    const admin = this.#options.admin();
+  /** Returns false if the topic was deleted, and has left no delayed task in its `<topic>.later`. */
+  async #recount({ topic, laterTopic }: CellTopic, backlog: Backlog): Promise<boolean> {
+    const admin = this.#options.taskLog.admin();
     const offsetsOf = async (name: string): Promise<readonly GroupOffset[] | null> =>
       (await admin.describeTopic(name)) === null ? null : admin.groupOffsets(this.#options.groupId, name);
     try {
       const offsets = await offsetsOf(topic);
-      if (offsets === null) return null;
+      const laterOffsets = await offsetsOf(laterTopic);
       // Partition 0 of `<topic>.later` is left out: its offsets do not show how many tasks still wait there.
-      const due = ((await offsetsOf(laterTopic)) ?? []).filter(({ partition }) => partition !== WAITING_PARTITION);
-      return [...offsets, ...due].reduce(
+      const due = (laterOffsets ?? []).filter(({ partition }) => partition !== WAITING_PARTITION);
+      backlog.records = [...(offsets ?? []), ...due].reduce(
         (sum, { committed, logStart, logEnd }) => sum + Math.max(0, logEnd - Math.max(committed ?? 0, logStart)),
         0,
       );
+      backlog.entries = laterOffsets === null ? NO_ENTRIES : await this.#countEntries(laterTopic, backlog.counter);
+      return offsets !== null || backlog.entries.later > 0;
     } finally {
       await admin.close();
+    }
+  }
+
+  async #countEntries(name: string, counter: EntryCounter): Promise<EntryCounts> {
+    const topic = this.#options.taskLog.journal(name);
+    try {
+      return await counter.count({ name, topic });
+    } finally {
+      await topic.close();
     }
   }
 }
@@ -131,9 +156,13 @@ function tooFewText(nodes: number, minInSync: number): string {
   );
 }
 
-function noHandlerText(topic: string, records: number): string {
+/** Returns "" if the topic has no tasks. */
+function noHandlerText(topic: string, { records, entries: { later, dead, parked } }: Backlog): string {
+  const counts = { "unfinished record": records, "delayed task": later, "dead task": dead, "parked task": parked };
+  const tasks = Object.entries(counts).flatMap(([noun, count]) => (count === 0 ? [] : counted(count, noun)));
+  if (tasks.length === 0) return "";
   return (
-    `no node has a handler for topic ${topic}, which has ${countText(records)} unfinished ` +
-    `${records === 1 ? "record" : "records"}. Start a node with its handler, or delete the topic if nobody needs it`
+    `no node has a handler for topic ${topic}, which has ${tasks.join(" and ")}. Start a node with its handler. ` +
+    "To retire the topic without losing tasks, follow docs/operate/environments.md"
   );
 }

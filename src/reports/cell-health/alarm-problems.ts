@@ -78,7 +78,7 @@ const ALARM_DESCRIPTIONS: Readonly<Record<AlarmName, AlarmDescription>> = {
   "no-handler": [
     "error",
     "No node has a handler for {subjects}",
-    "Start a node with the handler, or delete the topic.",
+    "Start a node with the handler. Deleting the topic would lose these tasks.",
   ],
   "start-at": [
     "error",

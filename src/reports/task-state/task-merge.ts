@@ -172,9 +172,9 @@ function recordReport(
     ...flatFields({ live, end }, views, nowMs),
   };
   if (live !== null) return { ...record, text: liveText(state, live, sources?.leader ?? null) };
-  if (end !== null) return { ...record, text: endedText(end, nowMs) };
-  const text = lostText(record, sources!.record.place);
-  return { ...record, text: state === "unknown" && shortage !== "" ? `${text}; ${shortage}` : text };
+  const text = end === null ? lostText(record, sources!.record.place) : endedText(end, nowMs);
+  const mayWait = end === null ? state === "unknown" : record.state === "later";
+  return { ...record, text: mayWait && shortage !== "" ? `${text}; ${shortage}` : text };
 }
 
 /**

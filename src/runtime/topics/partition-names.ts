@@ -69,8 +69,9 @@ export class PartitionNames {
     return this.deadLetterTopics.filter((each) => each.topic === topic && each.kind === kind).reverse();
   }
 
-  /** The topic to which such a dead letter went at that time, if that is known. */
+  /** The topic to which a "dead", "parked" or "later" record went at that time, if that is known. */
   deadLetterTopicAt(topic: string, kind: string, atMs: number): string | undefined {
+    if (kind === "later") return this.#laterTopics[this.topics.indexOf(topic)];
     const all = this.listDeadLetterTopics(topic, kind);
     return (all.find(({ sinceMs }) => sinceMs <= atMs) ?? all.at(-1))?.name;
   }

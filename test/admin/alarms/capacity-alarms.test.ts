@@ -8,11 +8,11 @@ import { EmbeddedCell } from "../../support/embedded-cell.ts";
 const ONE = ["a/1"];
 const TWO = ["a/1", "b/1"];
 
-function watching(log: Pick<TaskLog, "admin">, minInSync = 2) {
+function watching(log: Pick<TaskLog, "admin" | "journal">, minInSync = 2) {
   const warnings: string[] = [];
   const shortages = new CapacityAlarms({
-    settings: { minInSync, leaseMs: 3_000 },
-    admin: () => log.admin(),
+    settings: { minInSync, leaseMs: 3_000, dedupEpoch: 0 },
+    taskLog: log,
     groupId: "vouch",
     log: (_, message) => void warnings.push(message),
   });
@@ -21,11 +21,11 @@ function watching(log: Pick<TaskLog, "admin">, minInSync = 2) {
   return { shortages, look, warnings };
 }
 
-const NO_LOG = {
-  admin(): never {
-    throw new Error("no broker answers");
-  },
-};
+function noBroker(): never {
+  throw new Error("no broker answers");
+}
+
+const NO_LOG = { admin: noBroker, journal: noBroker };
 
 function unhandled(topic: string): TopicHandlers {
   return { topic, laterTopic: `${topic}.later`, isHandled: false } as TopicHandlers;

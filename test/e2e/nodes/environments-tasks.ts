@@ -1,0 +1,5 @@
+/** One handler for each of `TOPICS`, which a deploy can change. */
+import { defineTasks } from "vouch";
+import payments from "../../releases/payments.ts";
+
+export default process.env["TOPICS"]!.split(",").map((topic) => defineTasks({ ...payments, topic }));

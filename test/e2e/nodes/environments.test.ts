@@ -1,0 +1,110 @@
+/** Follows docs/operate/environments.md on Kafka, while due, delayed and dead tasks wait. */
+import { expect, setDefaultTimeout, test } from "bun:test";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { blocks, ownCommands } from "../../docs/markdown.ts";
+import { namesOf, type NodeSetting, PARTITIONS, PaymentCell, TODAY } from "../../releases/cell.ts";
+import { expectPaidOnce } from "../../releases/opens-whole.ts";
+import { sharedServers } from "../../support/cluster-servers.ts";
+import { adminOf } from "../../support/foreign-client.ts";
+
+setDefaultTimeout(240_000);
+
+const PAGE = readFileSync(join(TODAY, "docs/operate/environments.md"), "utf8");
+const NEXT_MONTH = Date.now() + 30 * 86_400_000;
+const REMINDERS = Array.from({ length: 31 }, (_, i) => `reminder-${i + 1}`).map((id) => ({
+  id,
+  name: id,
+  runAt: NEXT_MONTH,
+}));
+const DUE = Array.from({ length: 200 }, (_, i) => ({ name: `due-${i}` }));
+
+async function openCell(name: string, suffixes = [""]): Promise<PaymentCell> {
+  const cell = await PaymentCell.open(`${name}-${crypto.randomUUID().slice(0, 8)}`, await sharedServers());
+  cell.coordinator = "kafka";
+  for (const suffix of suffixes) await cell.admin.createTopic(cell.name + suffix, PARTITIONS);
+  return cell;
+}
+
+async function deploy(cell: PaymentCell, setting: NodeSetting = {}): Promise<void> {
+  await cell.stop("SIGTERM");
+  const node = cell.start("n1", { ...setting, options: { singleNode: true } });
+  await cell.waitFor("a ready node", () => cell.isReady(node));
+}
+
+function withTopics(...topics: string[]): NodeSetting {
+  return { module: join(import.meta.dir, "environments-tasks.ts"), variables: { TOPICS: topics.join() } };
+}
+
+async function waitForText(cell: PaymentCell, argv: string[], expected: string): Promise<string> {
+  let text = "";
+  await cell
+    .waitFor(expected, async () =>
+      (text = (await cell.command(argv).nothrow().text()).replace(/\s+/g, " ")).includes(expected),
+    )
+    .catch(() => expect(text).toContain(expected));
+  return text;
+}
+
+/** Leaves a stopped cell with a dead task, and with reminders that were delayed in its last moment. */
+async function leaveTasks(cell: PaymentCell): Promise<void> {
+  await deploy(cell, { stage: "release" });
+  await cell.send([{ name: "dead", id: "dead", fault: "dies" }]);
+  await waitForText(cell, ["failed", cell.name], "no such account");
+  await cell.send(REMINDERS);
+  await cell.settled();
+  expect(await cell.stop("SIGTERM")).toEqual([0]);
+}
+
+test("a topic that is renamed in a hurry raises an alarm, and the page's steps retire it without losing a task", async () => {
+  await using cell = await openCell("reminders", ["", "-new"]);
+  const [old, renamed] = [cell.name, `${cell.name}-new`];
+  await leaveTasks(cell);
+  await deploy(cell, withTopics(renamed));
+  expect(await waitForText(cell, ["status"], "which has 31 delayed tasks and 1 dead task.")).not.toContain("All well");
+  expect(await waitForText(cell, ["task", "reminder-7"], `moved to ${old}.later, to wait`)).toContain(
+    "no node has a handler",
+  );
+  await cell.send(DUE);
+  await waitForText(cell, ["status"], "which has 200 unfinished records and 31 delayed tasks and 1 dead task.");
+
+  await deploy(cell, withTopics(old, renamed));
+  await cell.send([{ name: "new" }], renamed);
+  const steps = /## Retiring a topic[^]*?\n## /.exec(PAGE)![0].replace(/^ +/gm, "").replaceAll("reminders", old);
+  const [delayed, reschedule, cancel, rerun, unfinished, failed] = ownCommands(steps);
+  await waitForText(cell, delayed!, "reminder-31");
+  const ids = (await cell.command([...delayed!, "--json"]).text())
+    .trim()
+    .split("\n")
+    .map((line) => JSON.parse(line).id);
+  expect(ids.toSorted()).toEqual(namesOf(REMINDERS).toSorted());
+  const kept = ids.filter((id) => !cancel!.includes(id));
+  await cell.command([...reschedule!, ...kept.filter((id) => !reschedule!.includes(id))]);
+  await cell.command(cancel!);
+  await cell.command(rerun!);
+  await cell.waitFor("no unfinished task", async () => (await cell.command(unfinished!).text()) === "");
+  await cell.waitFor("no dead task", async () => !(await cell.command(failed!).text()).includes("no such account"));
+
+  await deploy(cell, withTopics(renamed));
+  await waitForText(cell, ["status"], `${old}: no node has a handler for this topic`);
+  await using admin = await adminOf(cell.servers!);
+  await admin.deleteTopics({ topics: ["", ".later", ".dead", ".parked"].map((suffix) => old + suffix) });
+  await cell.waitFor(
+    "a status without the topic",
+    async () => !(await cell.command(["status"]).text()).includes("handler for"),
+  );
+  await cell.settled(["new"], renamed);
+  expectPaidOnce(cell, [...kept, ...namesOf(DUE), "dead", "new"]);
+});
+
+test("staging beside production runs only its own tasks and follow-ups", async () => {
+  await using production = await openCell("production", [".orders", ".mails"]);
+  await using staging = await openCell("staging", [".orders", ".mails"]);
+  const cells = [production, staging];
+  const module = join(production.folder, "shop.ts");
+  writeFileSync(module, blocks(PAGE, "ts")[0]!);
+  await Promise.all(cells.map((cell) => deploy(cell, { module, variables: { STAGE: cell.name } })));
+  for (const cell of cells) await cell.send([{ name: "order", id: cell.name }], `${cell.name}.orders`);
+  for (const cell of cells) for (const topic of ["orders", "mails"]) await cell.settled([], `${cell.name}.${topic}`);
+  for (const cell of cells) expect(cell.output().match(/a mail about .*/g)).toEqual([`a mail about ${cell.name}`]);
+});
