@@ -7585,20 +7585,129 @@ var init_conflict_queue = __esm(() => {
   init_errors2();
 });
 
-// src/adapters/postgres/outbox/table.ts
-function sendable(skippedTopics) {
-  const skipped = skippedTopics.map((topic) => `'${topic.replaceAll("'", "''")}'`).join(", ");
-  return `FROM ${OUTBOX} AS own WHERE error IS NULL AND topic <> ALL (ARRAY[${skipped}]::text[]) AND NOT EXISTS (
-      SELECT FROM ${OUTBOX} WHERE error IS NOT NULL AND key = own.key AND topic = own.topic
-        AND position + 0 < own.position OFFSET 0
-    ) ORDER BY position`;
+// src/adapters/postgres/outbox/schema.ts
+function createIndexSql(table, name) {
+  return `CREATE INDEX ON ${table} ${INDEXES[name].definition};`;
 }
+function readPolicySql(table) {
+  return `CREATE POLICY ${READ_POLICY} ON ${table} FOR SELECT USING (true);`;
+}
+function createOwnerTableSql(table) {
+  return `CREATE TABLE ${table} (
+      singleton boolean PRIMARY KEY DEFAULT true CHECK (singleton),
+      cell_uuid text NOT NULL,
+      group_id text NOT NULL
+    );
+    GRANT SELECT, INSERT ON ${table} TO PUBLIC;
+    ${readPolicySql(table)}
+    CREATE POLICY anyone_claims ON ${table} FOR INSERT WITH CHECK (true);`;
+}
+function createOutboxSql(prefix) {
+  const table = prefix + OUTBOX;
+  return `CREATE TABLE ${table} (
+      position bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
+      topic text NOT NULL,
+      payload bytea NOT NULL,
+      id text NOT NULL DEFAULT gen_random_uuid()::text,
+      has_own_id boolean NOT NULL DEFAULT false,
+      key bytea,
+      run_at timestamptz,
+      headers json,
+      created_at timestamptz NOT NULL DEFAULT clock_timestamp(),
+      error text
+    ) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 1000);
+    ${createIndexSql(table, "waiting")}
+    ${createIndexSql(table, "refused")}
+    ${createIndexSql(table, "topics")}
+    ${createOwnerTableSql(prefix + OWNER_TABLE)}`;
+}
+var OUTBOX = "vouch_outbox", OWNER_TABLE = "vouch_outbox_owner", READ_POLICY = "anyone_reads", INDEXES, OUTBOX_SQL;
+var init_schema2 = __esm(() => {
+  INDEXES = {
+    primary: {
+      definition: "(position)",
+      pattern: /USING btree \("position"[^)]*\)$/,
+      description: "the index on position (each batch reads the whole table)"
+    },
+    waiting: {
+      definition: "(position) WHERE error IS NULL",
+      pattern: /USING btree \("position"\) WHERE \(error IS NULL\)$/,
+      description: "the index on the position of waiting rows (refused rows can slow the relay)"
+    },
+    refused: {
+      definition: "USING hash (key) WHERE error IS NOT NULL",
+      pattern: /USING (hash|btree) \(key\) WHERE \(error IS NOT NULL\)$/,
+      description: "the index on the key of refused rows (each batch reads the whole table)"
+    },
+    topics: {
+      definition: "(topic, position) WHERE error IS NULL",
+      pattern: /USING btree \(topic, "position"\)( WHERE \(error IS NULL\))?$/,
+      description: "the index on topic and position (one topic's backlog delays all others)"
+    }
+  };
+  OUTBOX_SQL = `DO $$ BEGIN
+  PERFORM pg_advisory_xact_lock(hashtext('${OUTBOX}'));
+  IF to_regclass('${OUTBOX}') IS NULL THEN
+    DROP TABLE IF EXISTS ${OWNER_TABLE};
+    ${createOutboxSql("")}
+  END IF;
+END $$;`;
+});
+
+// src/adapters/postgres/outbox/sql.ts
 async function select(client, statements) {
   const results = [await client.query(statements)].flat();
-  return results.find(({ command }) => command === "SELECT").rows;
+  return results.findLast(({ command }) => command === "SELECT").rows;
 }
-async function hasSendableRow(client, skippedTopics) {
-  const query = `${BEGIN}; ${USE_INDEXES}; SELECT 1 ${sendable(skippedTopics)} LIMIT 1; COMMIT`;
+function literal(text) {
+  const quoted = `'${text.replaceAll("'", "''")}'`;
+  return text.includes("\\") ? `E${quoted.replaceAll("\\", "\\\\")}` : quoted;
+}
+function oneLine(sql) {
+  return sql.replace(/\n\s*/g, " ");
+}
+var BEGIN = "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = 2000; SET LOCAL jit = off", REQUIRE_WRITABLE;
+var init_sql = __esm(() => {
+  init_schema2();
+  REQUIRE_WRITABLE = `SELECT FROM ${OUTBOX} WHERE false FOR UPDATE`;
+});
+
+// src/adapters/postgres/outbox/table.ts
+function refusedRows({ missingIndexes }) {
+  return `refused AS ${missingIndexes.includes("refused") ? "" : "NOT"} MATERIALIZED (
+    SELECT topic, key, position FROM ${OUTBOX} WHERE error IS NOT NULL)`;
+}
+function isNotSkipped({ skippedTopics }) {
+  return `topic <> ALL (ARRAY[${skippedTopics.map(literal).join(", ")}]::text[])`;
+}
+function canTakeTurns({ missingIndexes }) {
+  return !missingIndexes.includes("topics") && !missingIndexes.includes("primary");
+}
+function oldestRows(selection, limit) {
+  return `WITH ${refusedRows(selection)} SELECT *, position AS turn FROM ${OUTBOX} AS own
+    WHERE ${isNotSkipped(selection)} AND ${IS_SENDABLE} ORDER BY position LIMIT ${limit}`;
+}
+function positionsInTurns(selection, limit) {
+  return `WITH RECURSIVE ${refusedRows(selection)}, topics AS (
+      (SELECT topic::text FROM ${OUTBOX} WHERE error IS NULL ORDER BY topic LIMIT 1) UNION ALL
+      SELECT (SELECT topic::text FROM ${OUTBOX} WHERE error IS NULL AND topic > topics.topic ORDER BY topic LIMIT 1)
+      FROM topics WHERE topic IS NOT NULL
+    ), wanted AS (SELECT topic FROM topics WHERE topic IS NOT NULL AND ${isNotSkipped(selection)})
+    SELECT position, row_number() OVER (PARTITION BY topic ORDER BY position) + random() / 2 AS turn
+    FROM wanted, LATERAL (
+      SELECT position FROM ${OUTBOX} AS own WHERE topic BETWEEN wanted.topic AND wanted.topic AND ${IS_SENDABLE}
+      ORDER BY topic, position LIMIT (SELECT least(${limit}, 1 + ${CANDIDATE_ROWS} / count(*)) FROM wanted)
+    ) AS oldest ORDER BY turn LIMIT ${limit}`;
+}
+function lockedRows(selection) {
+  if (!canTakeTurns(selection))
+    return `${oldestRows(selection, BATCH_ROWS)} FOR UPDATE`;
+  return `SELECT own.*, chosen.turn FROM (${positionsInTurns(selection, BATCH_ROWS)}) AS chosen,
+    LATERAL (SELECT * FROM ${OUTBOX} WHERE position = chosen.position OFFSET 0 FOR UPDATE) AS own WHERE error IS NULL`;
+}
+async function hasSendableRow(client, selection) {
+  const first = canTakeTurns(selection) ? positionsInTurns(selection, 1) : oldestRows(selection, 1);
+  const query = `${BEGIN}; ${REQUIRE_WRITABLE}; ${USE_INDEXES}; SELECT 1 FROM (${first}) AS first; COMMIT`;
   return (await select(client, query)).length > 0;
 }
 async function beginWithLock(client) {
@@ -7609,13 +7718,13 @@ async function beginWithLock(client) {
     await client.query("ROLLBACK");
   return locked.length > 0;
 }
-function takeRows(client, skippedTopics) {
+function takeRows(client, selection) {
   return select(client, `SELECT head.position::text, bytes::text, fields.* FROM (
-      SELECT *, sum(bytes) OVER (ORDER BY position) - bytes AS bytes_before FROM (
+      SELECT *, sum(bytes) OVER (ORDER BY turn) - bytes AS bytes_before FROM (
         SELECT *, octet_length(payload)::bigint + octet_length(topic) + octet_length(id)
           + coalesce(octet_length(key), 0) + coalesce(octet_length(headers::text), 0) AS bytes
-        ${sendable(skippedTopics)} LIMIT ${BATCH_ROWS} FOR UPDATE
-      ) AS locked
+        FROM (${lockedRows(selection)}) AS locked
+      ) AS measured
     ) AS head LEFT JOIN LATERAL (
       SELECT topic, id, has_own_id::text AS "hasOwnId", encode(payload, 'base64') AS payload,
         encode(key, 'base64') AS key, (extract(epoch FROM run_at) * 1000)::text AS "runAtMs", headers::text
@@ -7625,7 +7734,12 @@ function takeRows(client, skippedTopics) {
 async function commitBatch(client, sent, refused) {
   if (refused.size > 0)
     await client.query(`UPDATE ${OUTBOX} SET error = ($2::text[])[array_position($1::bigint[], position)] WHERE position = ANY ($1)`, [[...refused.keys()], [...refused.values()].map((error) => error.replaceAll("\x00", "\\0"))]);
-  await client.query(`DELETE FROM ${OUTBOX} WHERE position = ANY ('{${sent.join()}}'::bigint[]); COMMIT`);
+  const sentRows = `FROM ${OUTBOX} WHERE position = ANY ('{${sent.join()}}'::bigint[])`;
+  const [deleted] = [await client.query(`DELETE ${sentRows}; COMMIT`)].flat();
+  if (deleted.rowCount === sent.length)
+    return [];
+  const left = await select(client, `SELECT DISTINCT topic ${sentRows}`);
+  return left.map(({ topic }) => topic);
 }
 async function takeCensus(client) {
   const [counted] = await select(client, `${BEGIN}; SELECT json_build_object('waiting', waiting, 'refused', refused,
@@ -7643,31 +7757,16 @@ async function clearError(client, error, topics) {
   await client.query(`UPDATE ${OUTBOX} SET error = NULL WHERE position IN (
       SELECT position FROM ${OUTBOX} WHERE error = $1 AND topic = ANY ($2) FOR UPDATE SKIP LOCKED)`, [error, topics]);
 }
-var OUTBOX = "vouch_outbox", OUTBOX_SQL, INSERT, LOCK_MS = 5000, BATCH_ROWS = 1000, BATCH_BYTES2 = 2000000, ROW_BYTES_MAX, BEGIN = `BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = 2000; SET LOCAL jit = off`, USE_INDEXES = "SET LOCAL enable_seqscan = off; SET LOCAL enable_sort = off";
+var INSERT, LOCK_MS = 5000, BATCH_ROWS = 1000, CANDIDATE_ROWS, BATCH_BYTES2 = 2000000, ROW_BYTES_MAX, USE_INDEXES = "SET LOCAL enable_seqscan = off; SET LOCAL enable_sort = off", IS_SENDABLE = `error IS NULL AND NOT EXISTS (
+  SELECT FROM refused WHERE key = own.key AND topic = own.topic AND position + 0 < own.position OFFSET 0)`;
 var init_table = __esm(() => {
   init_payload();
-  OUTBOX_SQL = `DO $$ BEGIN
-  PERFORM pg_advisory_xact_lock(hashtext('${OUTBOX}'));
-  IF to_regclass('${OUTBOX}') IS NULL THEN
-    CREATE TABLE ${OUTBOX} (
-      position bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
-      topic text NOT NULL,
-      payload bytea NOT NULL,
-      id text NOT NULL DEFAULT gen_random_uuid()::text,
-      has_own_id boolean NOT NULL DEFAULT false,
-      key bytea,
-      run_at timestamptz,
-      headers json,
-      created_at timestamptz NOT NULL DEFAULT clock_timestamp(),
-      error text
-    ) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 1000);
-    CREATE INDEX ON ${OUTBOX} (position) WHERE error IS NULL;
-    CREATE INDEX ON ${OUTBOX} USING hash (key) WHERE error IS NOT NULL;
-  END IF;
-END $$;`;
+  init_schema2();
+  init_sql();
   INSERT = `INSERT INTO ${OUTBOX} (topic, payload, id, has_own_id, key, run_at, headers)
   VALUES ($1::text, decode($2::text, 'base64'), $3::text, $4::text::boolean, decode($5::text, 'base64'),
     $6::text::timestamptz, $7::text::json)`;
+  CANDIDATE_ROWS = 4 * BATCH_ROWS;
   ROW_BYTES_MAX = 8 * TASK_BYTES_MAX;
 });
 
@@ -8253,11 +8352,212 @@ var init_lock = __esm(() => {
   init_table();
 });
 
+// src/adapters/postgres/outbox/layout.ts
+function catalogQuery(fields) {
+  return `SELECT json_build_object(${fields})::text AS found FROM pg_class AS outbox WHERE oid = '${OUTBOX}'::regclass`;
+}
+async function readLocation(client) {
+  const [row] = await select(client, catalogQuery(LOCATION));
+  return JSON.parse(row.found);
+}
+async function readLayout(client) {
+  const query = `${BEGIN}; ${REQUIRE_WRITABLE}; ${catalogQuery(LAYOUT)}; COMMIT`;
+  const [row] = await select(client, query);
+  const { indexes, ...rest } = JSON.parse(row.found);
+  const isMissing = (name) => !indexes.some((index) => INDEXES[name].pattern.test(index));
+  return { ...rest, missingIndexes: Object.keys(INDEXES).filter(isMissing) };
+}
+var LOCATION, LAYOUT;
+var init_layout = __esm(() => {
+  init_schema2();
+  init_sql();
+  LOCATION = `'schema', relnamespace::regnamespace::text, 'firstSchema', quote_ident(current_schema()),
+  'ownerTable', (SELECT json_build_object('mayRead', has_table_privilege(oid, 'SELECT'),
+      'mayClaim', has_table_privilege(oid, 'INSERT'), 'mayHideRow', row_security_active(oid)
+        AND NOT EXISTS (SELECT FROM pg_policy WHERE polrelid = owner.oid AND polname = '${READ_POLICY}'))
+    FROM pg_class AS owner WHERE relname = '${OWNER_TABLE}' AND relnamespace = outbox.relnamespace)`;
+  LAYOUT = `${LOCATION}, 'user', quote_ident(current_user),
+  'indexes', ARRAY(SELECT pg_get_indexdef(indexrelid) FROM pg_index WHERE indrelid = outbox.oid AND indisvalid),
+  'rowSecurity', CASE WHEN NOT row_security_active(oid) THEN 'off' WHEN EXISTS (
+    SELECT FROM pg_policy, unnest(polroles) AS role WHERE polrelid = outbox.oid AND polpermissive
+      AND polcmd IN ('r', '*') AND (role = 0 OR pg_has_role(role, 'USAGE'))
+  ) THEN 'with-policy' ELSE 'without-policy' END`;
+});
+
+// src/adapters/postgres/outbox/owner.ts
+async function readOwner(client, { schema, ownerTable }) {
+  if (ownerTable === null)
+    return null;
+  const table = `${schema}.${OWNER_TABLE}`;
+  if (!ownerTable.mayRead)
+    throw new Error(`its owner cannot be read. Run: GRANT SELECT ON ${table} TO PUBLIC;`);
+  const [owner] = await select(client, `SELECT cell_uuid AS uuid, group_id AS "group" FROM ${table}`);
+  if (owner === undefined && ownerTable.mayHideRow)
+    throw new Error(`row-level security may hide its owner. Run: ${readPolicySql(table)}`);
+  return owner ?? null;
+}
+async function claim(client, location, cell) {
+  await client.query(`${BEGIN}; ${claimSql(location, cell)} COMMIT`);
+  return readOwner(client, location);
+}
+function claimSql({ schema }, { uuid, group }) {
+  const values = `${literal(uuid)}, ${literal(group)}`;
+  return `INSERT INTO ${schema}.${OWNER_TABLE} (cell_uuid, group_id) VALUES (${values}) ON CONFLICT DO NOTHING;`;
+}
+function handOverSql({ schema }, { uuid, group }) {
+  return `UPDATE ${schema}.${OWNER_TABLE} SET cell_uuid = ${literal(uuid)}, group_id = ${literal(group)};`;
+}
+var init_owner = __esm(() => {
+  init_schema2();
+  init_sql();
+});
+
+// src/adapters/postgres/outbox/table-monitor.ts
+class TableMonitor {
+  #node;
+  #layout = null;
+  #owner = null;
+  #dueAtMs = 0;
+  #logged = [];
+  constructor(node) {
+    this.#node = node;
+  }
+  get isForeign() {
+    const { cell } = this.#node;
+    return cell !== undefined && this.#owner !== null && this.#owner.uuid !== cell.uuid;
+  }
+  get hasRowSecurity() {
+    return this.#layout !== null && this.#layout.rowSecurity !== "off";
+  }
+  get indexAdvice() {
+    const migration = this.#layout === null ? "" : describeMigration(this.#layout, undefined);
+    return migration === "" ? "" : `; ${migration}`;
+  }
+  problems() {
+    const layout = this.#layout;
+    if (layout === null)
+      return [];
+    if (this.isForeign)
+      return [["another cell's table", describeForeign(layout, this.#owner, this.#node.cell)]];
+    return layout.rowSecurity === "without-policy" ? [["row-level security", describeRowSecurity(layout)]] : [];
+  }
+  async refresh(client) {
+    if (this.#layout !== null && !this.isForeign && performance.now() < this.#dueAtMs)
+      return this.#layout;
+    const { cell } = this.#node;
+    const layout = await readLayout(client);
+    this.#owner = await readOwner(client, layout);
+    if (this.#owner === null && cell?.isOnKafka === true && layout.ownerTable?.mayClaim === true)
+      this.#owner = await claim(client, layout, cell);
+    this.#layout = layout;
+    this.#dueAtMs = performance.now() + REFRESH_MS;
+    this.#logChanges(layout);
+    return layout;
+  }
+  async maySend(client) {
+    this.#owner = await readOwner(client, await readLocation(client));
+    return !this.isForeign;
+  }
+  #logChanges(layout) {
+    const lines = this.isForeign ? [] : this.#describe(layout);
+    for (const [level, text] of lines)
+      if (text !== "" && !this.#logged.includes(text))
+        this.#node.log(level, text, {});
+    this.#logged = lines.map(([, text]) => text);
+  }
+  #describe(layout) {
+    const { cell } = this.#node;
+    const table = `${layout.schema}.${OUTBOX}`;
+    const newOwner = this.#owner === null && cell?.isOnKafka === true ? cell : undefined;
+    let ownership = "";
+    if (this.#owner !== null && cell !== undefined)
+      ownership = `this cell owns ${table}`;
+    else if (cell?.isOnKafka === false)
+      ownership = `${table} has no owner. To keep other cells out, run: ${firstOwnerSql(layout, cell)}`;
+    return [
+      ["info", ownership],
+      ["warn", describeMigration(layout, newOwner)],
+      ["warn", describeRowSecurity(layout)]
+    ];
+  }
+}
+function firstOwnerSql(location, cell) {
+  const insert = claimSql(location, cell);
+  if (location.ownerTable !== null)
+    return insert;
+  return `${oneLine(createOwnerTableSql(`${location.schema}.${OWNER_TABLE}`))} ${insert}`;
+}
+function describeMigration(layout, newOwner) {
+  const table = `${layout.schema}.${OUTBOX}`;
+  const lacks = layout.missingIndexes.map((name) => INDEXES[name].description);
+  const statements = layout.missingIndexes.map((name) => createIndexSql(table, name));
+  if (newOwner !== undefined) {
+    lacks.unshift("an owner (any other cell on this database, such as vouch dev, takes its rows)");
+    statements.unshift(firstOwnerSql(layout, newOwner));
+  }
+  if (lacks.length === 0)
+    return "";
+  return `${table} lacks ${lacks.join(", and ")}. Run this migration: ${statements.join(" ")}`;
+}
+function describeForeign(location, owner, cell) {
+  const { schema, firstSchema } = location;
+  const ownTable = firstSchema === schema ? "Give this cell a database or a schema of its own, as docs/tasks/outbox.md shows." : `If this is another service, and that cell does not use the schema ${firstSchema}, give it a table of its ` + `own: ${oneLine(createOutboxSql(`${firstSchema}.`))}`;
+  return `${schema}.${OUTBOX} belongs to another cell (group ${shown(owner.group)}, UUID ${shown(owner.uuid)}), so this ` + `relay takes no row, and the rows that this service enqueues run in that cell. ${ownTable} Only if this cell ` + "replaces that one, or the database is a copy whose outbox you have emptied, hand it over: " + handOverSql(location, cell);
+}
+function describeRowSecurity({ schema, user, rowSecurity }) {
+  if (rowSecurity === "off")
+    return "";
+  const table = `${schema}.${OUTBOX}`;
+  const applies = `row-level security on ${table} applies to the relay's user ${user}`;
+  if (rowSecurity === "with-policy")
+    return `${applies}: a row that its policies hide is neither sent nor counted`;
+  const policy = `CREATE POLICY vouch_relay ON ${table} TO ${user} USING (true);`;
+  return `${applies}, which has no policy, so no row is sent or counted. Run: ${policy}`;
+}
+var REFRESH_MS = 5000;
+var init_table_monitor = __esm(() => {
+  init_values();
+  init_layout();
+  init_owner();
+  init_schema2();
+  init_sql();
+});
+
+// src/adapters/postgres/outbox/undeleted-rows.ts
+class UndeletedRows {
+  #pauses = new Map;
+  pausedTopics() {
+    return [...this.#pauses].flatMap(([topic, { untilMs }]) => performance.now() < untilMs ? topic : []);
+  }
+  record(skipped, undeleted) {
+    for (const topic of this.#pauses.keys())
+      if (!skipped.includes(topic) && !undeleted.includes(topic))
+        this.#pauses.delete(topic);
+    for (const topic of undeleted) {
+      const last = this.#pauses.get(topic);
+      const lengthMs = last === undefined ? PAUSE_MIN_MS3 : Math.min(PAUSE_MAX_MS4, 2 * last.lengthMs);
+      this.#pauses.set(topic, { lengthMs, untilMs: performance.now() + lengthMs });
+    }
+  }
+  problems() {
+    if (this.#pauses.size === 0)
+      return [];
+    const message = `rows of ${OUTBOX} for ${[...this.#pauses.keys()].join(", ")} were sent, but not deleted, so they are sent ` + "again after a pause. With row-level security, give the relay's user a policy for DELETE; otherwise look for " + "a trigger or a rule";
+    return [["undeleted rows", message]];
+  }
+}
+var PAUSE_MIN_MS3 = 2000, PAUSE_MAX_MS4 = 60000;
+var init_undeleted_rows = __esm(() => {
+  init_schema2();
+});
+
 // src/adapters/postgres/outbox/relay.ts
 class Relay {
   #node;
   #findPool;
   #sender;
+  #table;
+  #undeleted = new UndeletedRows;
   #wakeUp = new WakeUp;
   #ended;
   #pool = null;
@@ -8266,23 +8566,30 @@ class Relay {
   #census = null;
   #censusDueAtMs = 0;
   #pollMs = 0;
+  #readOnlySinceMs = null;
   #failure = "";
   #censusFailure = "";
   constructor(node, findPool) {
     this.#node = node;
     this.#findPool = findPool;
     this.#sender = new BatchSender(node);
+    this.#table = new TableMonitor(node);
     this.#ended = this.#run();
   }
   backlog() {
     if (this.#census === null)
       return null;
     const { waiting, refused, oldest } = this.#census;
-    return { waiting, refused, oldestMs: Math.round(oldest?.ageMs ?? 0) };
+    return {
+      waiting,
+      refused,
+      oldestMs: Math.round(oldest?.ageMs ?? 0),
+      ...this.#table.hasRowSecurity && { rowSecurity: true }
+    };
   }
   problems() {
     const { refused = 0, firstRefused = null, oldest = null } = this.#census ?? {};
-    const problems = [];
+    const problems = [...this.#table.problems(), ...this.#undeleted.problems()];
     for (const [topic, error] of this.#sender.outages)
       problems.push([`topic ${topic}`, `the outbox cannot send to ${topic}, so its rows wait: ${error}`]);
     if (this.#failure !== "")
@@ -8297,7 +8604,8 @@ class Relay {
     if (oldest !== null && oldest.ageMs >= LATE_MS) {
       const what = `a row of ${OUTBOX} for ${shown(oldest.topic)} has waited for ${Math.round(oldest.ageMs / 1000)} s`;
       const isForeign = this.#foreignTopics(this.#node.types()).includes(oldest.topic);
-      problems.push(["backlog", what + (isForeign ? "; only a relay whose node reads that topic can send it" : "")]);
+      const advice = isForeign ? "; only a relay whose node reads that topic can send it" : this.#table.indexAdvice;
+      problems.push(["backlog", what + advice]);
     }
     return problems;
   }
@@ -8318,21 +8626,33 @@ class Relay {
         const work = (client) => this.#doRound(client, round.signal);
         const count = await withConnection(this.#watchedPool(), round.signal, CONNECTION_WAIT_MS, work);
         this.#failure = "";
+        this.#readOnlySinceMs = null;
         pauseMs = this.#nextPauseMs(count, pauseMs);
       } catch (error) {
-        this.#failure = describeFailure(round.signal.aborted ? round.signal.reason : error);
-        if (performance.now() >= this.#censusDueAtMs)
-          this.#census = null;
-        pauseMs = FAILURE_PAUSE_MS;
+        pauseMs = this.#recordFailure(error, round.signal);
       }
       clearTimeout(timer);
       await this.#wakeUp.wait(pauseMs);
     }
   }
+  #recordFailure(error, round) {
+    const nowMs = performance.now();
+    if (hasSqlState(error, SQLSTATE.readOnly)) {
+      this.#readOnlySinceMs ??= nowMs;
+      if (nowMs - this.#readOnlySinceMs < READ_ONLY_GRACE_MS)
+        return PAUSE_MAX_MS5;
+    }
+    this.#failure = round.aborted ? summarizeError(round.reason) + this.#table.indexAdvice : describeFailure(error);
+    if (nowMs >= this.#censusDueAtMs)
+      this.#census = null;
+    return FAILURE_PAUSE_MS;
+  }
   #nextPauseMs(rows, lastMs) {
+    if (this.#table.isForeign)
+      return FAILURE_PAUSE_MS;
     if (rows === BATCH_ROWS)
       return 0;
-    const usualMs = rows > 0 ? PAUSE_MIN_MS3 : Math.min(PAUSE_MAX_MS4, Math.max(PAUSE_MIN_MS3, 2 * lastMs));
+    const usualMs = rows > 0 ? PAUSE_MIN_MS4 : Math.min(PAUSE_MAX_MS5, Math.max(PAUSE_MIN_MS4, 2 * lastMs));
     return Math.max(usualMs, Math.min(SLOW_POLL.pauseMaxMs, SLOW_POLL.factor * this.#pollMs));
   }
   #watchedPool() {
@@ -8345,29 +8665,51 @@ class Relay {
   }
   #onPoolError = (error) => this.#node.log("warn", `an idle connection of the outbox's pool broke: ${summarizeError(error)}`, {});
   async#doRound(client, signal) {
+    const { missingIndexes } = await this.#table.refresh(client);
+    if (this.#table.isForeign) {
+      this.#census = null;
+      return this.#endIdleRound([]);
+    }
     const types = this.#node.types();
-    const skipped = [...this.#foreignTopics(types), ...this.#sender.pollOutages()];
+    const skippedTopics = [
+      ...this.#foreignTopics(types),
+      ...this.#sender.pollOutages(),
+      ...this.#undeleted.pausedTopics()
+    ];
+    const selection = { skippedTopics, missingIndexes };
     if (performance.now() >= this.#censusDueAtMs)
       await this.#updateCensus(client, types);
     const polledAtMs = performance.now();
-    const hasRow = await hasSendableRow(client, skipped);
+    const hasRow = await hasSendableRow(client, selection);
     this.#pollMs = hasRow ? 0 : performance.now() - polledAtMs;
-    if (!hasRow) {
-      this.#sender.endOutages(skipped, []);
-      return 0;
-    }
+    return hasRow ? this.#sendBatch(client, selection, types, signal) : this.#endIdleRound(skippedTopics);
+  }
+  #endIdleRound(skippedTopics) {
+    this.#sender.endOutages(skippedTopics, []);
+    this.#undeleted.record(skippedTopics, []);
+    return 0;
+  }
+  async#sendBatch(client, selection, types, signal) {
     const lockedAtMs = performance.now();
     if (!await beginWithLock(client))
       return 0;
-    const rows = await takeRows(client, skipped);
-    this.#sender.endOutages(skipped, rows);
+    const rows = await takeRows(client, selection);
+    if (!await this.#table.maySend(client)) {
+      await client.query("ROLLBACK");
+      return 0;
+    }
+    this.#sender.endOutages(selection.skippedTopics, rows);
     const lock = await Lock.keep(client, lockedAtMs, signal);
     const { sent, refused } = await this.#sender.send(rows, types, lock).finally(() => lock.stopHeartbeats());
     lock.signal.throwIfAborted();
-    await commitBatch(client, sent, refused);
-    for (const { position, topic } of rows)
+    this.#undeleted.record(selection.skippedTopics, await commitBatch(client, sent, refused));
+    for (const { position, topic, id } of rows)
       if (refused.has(position))
-        this.#node.log("error", `a row of ${OUTBOX} is refused: ${refused.get(position)}`, { position, topic });
+        this.#node.log("error", `a row of ${OUTBOX} is refused: ${refused.get(position)}`, {
+          position,
+          topic,
+          ...id !== null && { taskId: id }
+        });
     return sent.length + refused.size;
   }
   #foreignTopics(types) {
@@ -8384,7 +8726,8 @@ class Relay {
         await clearError(client, UNKNOWN_TOPIC, topics);
     } catch (error) {
       this.#census = null;
-      this.#censusFailure = summarizeError(error);
+      if (!hasSqlState(error, SQLSTATE.readOnly))
+        this.#censusFailure = summarizeError(error);
       throw error;
     } finally {
       const tookMs = performance.now() - startedAtMs;
@@ -8397,9 +8740,11 @@ function describeFailure(error) {
     return `the table ${OUTBOX} is missing; create it with OUTBOX_SQL of "vouch/postgres"`;
   if (hasSqlState(error, SQLSTATE.lockNotAvailable))
     return `an open transaction has locked ${OUTBOX} or one of its waiting rows; commit it or roll it back`;
+  if (hasSqlState(error, SQLSTATE.readOnly))
+    return "the database is read-only, also on new connections; let the pool's address lead to the primary";
   return summarizeError(error);
 }
-var PAUSE_MIN_MS3 = 20, PAUSE_MAX_MS4 = 250, SLOW_POLL, FAILURE_PAUSE_MS = 1000, CONNECTION_WAIT_MS = 1e4, ROUND_MS = 30000, STOP_MS = 1000, CENSUS_MS = 2000, CENSUS_SHARE = 0.05, LATE_MS = 60000;
+var PAUSE_MIN_MS4 = 20, PAUSE_MAX_MS5 = 250, SLOW_POLL, FAILURE_PAUSE_MS = 1000, READ_ONLY_GRACE_MS = 5000, CONNECTION_WAIT_MS = 1e4, ROUND_MS = 30000, STOP_MS = 1000, CENSUS_MS = 2000, CENSUS_SHARE = 0.05, LATE_MS = 60000;
 var init_relay2 = __esm(() => {
   init_errors();
   init_values();
@@ -8408,7 +8753,10 @@ var init_relay2 = __esm(() => {
   init_batch_sender();
   init_lock();
   init_row_task();
+  init_schema2();
+  init_table_monitor();
   init_table();
+  init_undeleted_rows();
   SLOW_POLL = { factor: 4, pauseMaxMs: 2000 };
 });
 
@@ -8564,7 +8912,7 @@ var init_postgres = __esm(() => {
   init_transaction();
   init_enqueue();
   init_outbox_relay();
-  init_table();
+  init_schema2();
   ISOLATION_LEVELS = ["read committed", "repeatable read", "serializable"];
   TABLE_SQL = `DO $$ BEGIN
   PERFORM pg_advisory_xact_lock(hashtext('${TABLE2}'));

@@ -1436,7 +1436,10 @@ export declare type OptionValues<Table> = {
     } ? Value : never;
 };
 
-/** Creates the table of the outbox, unless it exists. Several processes may run it at once. */
+/**
+ * Creates an outbox without an owner, unless the `search_path` has an outbox: then it changes nothing. Several
+ * processes may run it at once.
+ */
 export declare const OUTBOX_SQL: string;
 
 /** It has the type of a definition without a topic, so that it fits into each list of definitions. It has no handler. */

@@ -11,8 +11,18 @@ export const START_RELAY: symbol = Symbol.for("vouch.start-relay");
 /** `app` is the result of the relay's `setup`. */
 export type StartRelay<Type> = (node: RelayHost<Type>, app: unknown) => RunningRelay;
 
+/** The cell for which a relay works. */
+export interface RelayCell {
+  readonly uuid: string;
+  readonly group: string;
+  /** A cell on the embedded log claims no outbox. */
+  readonly isOnKafka: boolean;
+}
+
 /** What a node lends to a relay. `Type` is `TaskType`, whose file imports this one. */
 export interface RelayHost<Type> {
+  /** A node of 0.4.0 gives none to a newer copy of the package. Its relay then heeds no owner. */
+  readonly cell?: RelayCell | undefined;
   /** The topics of the cell, also those for which only other nodes have a definition. */
   cellTopics(): readonly string[];
   /** The definitions whose topics this node has begun to read. */
@@ -28,6 +38,8 @@ export interface Backlog {
   readonly refused: number;
   /** The age of the oldest waiting row; 0 without one. */
   readonly oldestMs: number;
+  /** Row-level security applies to the relay, so there may be rows that it neither counts nor sends. */
+  readonly rowSecurity?: true;
 }
 
 export interface RunningRelay {

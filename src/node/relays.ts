@@ -20,6 +20,7 @@ export class Relays implements AsyncDisposable {
     const backlogs = this.#running.map((relay) => relay.backlog());
     if (backlogs.length === 0 || !backlogs.every((each) => each !== null)) return {};
     const outbox = backlogs.reduce((one, other) => ({
+      ...((one.rowSecurity ?? other.rowSecurity) && { rowSecurity: true }),
       waiting: one.waiting + other.waiting,
       refused: one.refused + other.refused,
       oldestMs: Math.max(one.oldestMs, other.oldestMs),

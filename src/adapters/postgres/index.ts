@@ -26,7 +26,7 @@ import { commitAfter, type PostgresClient, type PostgresPool, withConnection } f
 
 export { enqueue, type OutboxTransaction } from "./outbox/enqueue.ts";
 export { type OutboxRelay, outboxRelay, type OutboxRelayOptions } from "./outbox/outbox-relay.ts";
-export { OUTBOX_SQL } from "./outbox/table.ts";
+export { OUTBOX_SQL } from "./outbox/schema.ts";
 export type { PostgresClient, PostgresPool } from "./transaction.ts";
 
 const TABLE = "vouch_tasks";

@@ -15,7 +15,7 @@ pool.on("connect", (client) => {
 });
 
 const mails = defineTasks<number>({
-  topic: "mails",
+  topic: process.env["MAILS_TOPIC"] ?? "mails",
   order: "key",
   onUnknown: "park",
   concurrency: 8,

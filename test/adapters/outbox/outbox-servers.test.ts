@@ -3,7 +3,6 @@ import { join } from "node:path";
 import { sql } from "drizzle-orm";
 import { drizzle } from "drizzle-orm/node-postgres";
 import { Kafka, logLevel } from "kafkajs";
-import type { Pool } from "pg";
 import { createHandler } from "../../../src/adapters/http/index.ts";
 import { enqueue, OUTBOX_SQL, outboxRelay, postgresTasks } from "../../../src/adapters/postgres/index.ts";
 import { beginWithLock, takeRows } from "../../../src/adapters/postgres/outbox/table.ts";
@@ -13,18 +12,26 @@ import { listResourceNames } from "../../../src/cli/doctor/plan.ts";
 import { nodeConfig } from "../../../src/config/node-config.ts";
 import type { TaskStory } from "../../../src/http-api/task-story.ts";
 import { openKafkaTaskLog } from "../../../src/task-log/kafka/index.ts";
-import { resolveTasks } from "../../../src/task-types/resolve.ts";
 import { startTestCell } from "../../../src/testing/index.ts";
 import { statusWord } from "../../../src/text/story-events.ts";
-import { blocks } from "../../docs/markdown.ts";
 import { ROOT } from "../../support/cluster-node.ts";
 import { sharedServers } from "../../support/cluster-servers.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../../support/embedded-cell.ts";
 import { readTopicOf } from "../../support/read-topic.ts";
 import { startPgBouncer, startPostgres } from "../../support/servers/postgres.ts";
-import { startProcess, waitUntil } from "../../support/servers/processes.ts";
+import { startProcess } from "../../support/servers/processes.ts";
 import { cuttingRelay, SILENT } from "../support.ts";
-import { LIMIT_MS, newDatabase, openPool, producerInto, startRelay } from "./support.ts";
+import {
+  insert,
+  LIMIT_MS,
+  newDatabase,
+  openPool,
+  producerInto,
+  resolved,
+  sqlOfPage,
+  startRelay,
+  until,
+} from "./support.ts";
 
 setDefaultTimeout(2 * LIMIT_MS);
 
@@ -33,16 +40,9 @@ afterAll(() => servers.disposeAsync());
 const serverUrl = await startPostgres(servers);
 const bouncerUrl = await startPgBouncer(servers, serverUrl);
 const throughBouncer = (url: string): string => url.replace(new URL(url).port, new URL(bouncerUrl).port);
-const page = await Bun.file(join(ROOT, "docs/tasks/outbox.md")).text();
-const [repairSql, insertSql, tableSql, lockersSql] = blocks(page, "sql");
-const until = (what: string, condition: () => boolean | Promise<boolean>) => waitUntil(what, condition, LIMIT_MS, 50);
-const resolved = (exported: unknown) => resolveTasks([{ name: "test", exported }]);
-
-/** Commits one row with each id. */
-async function insert(pool: Pool, ids: readonly string[], topic = "orders", key: string | null = "k"): Promise<void> {
-  const query = "INSERT INTO vouch_outbox (topic, payload, key, id) SELECT $1, '1', $2, unnest($3::text[])";
-  await pool.query(query, [topic, key, ids]);
-}
+const [repairSql, insertSql, tableSql, lockersSql] = ["SET error = NULL", "convert_to", "CREATE TABLE", "pg_locks"].map(
+  sqlOfPage,
+);
 
 test("enqueue refuses a pool and bad input, and leaves the transaction usable", async () => {
   await using stack = new AsyncDisposableStack();
@@ -437,7 +437,7 @@ test.concurrent("a batch is read without reading the refused rows", async () => 
   await insert(pool, ["a"]);
   const client = stack.adopt(await openPool(stack, url).connect(), (each) => each.release(true));
   await beginWithLock(client);
-  expect(await takeRows(client, [])).toHaveLength(1);
+  expect(await takeRows(client, { skippedTopics: [], missingIndexes: [] })).toHaveLength(1);
   const { rows } = await client.query(
     "SELECT (seq_tup_read + idx_tup_fetch)::int AS read FROM pg_stat_xact_user_tables WHERE relname = 'vouch_outbox'",
   );

@@ -1,12 +1,49 @@
 /** For the tests of the outbox: a database of one's own, and a relay without a node around it. */
+import { join } from "node:path";
 import { Pool, type PoolConfig } from "pg";
 import { OUTBOX_SQL, TABLE_SQL } from "../../../src/adapters/postgres/index.ts";
 import { Relay } from "../../../src/adapters/postgres/outbox/relay.ts";
 import type { TaskType } from "../../../src/api/define.ts";
 import type { RelayHost } from "../../../src/api/relay.ts";
 import type { TaskProducer } from "../../../src/task-log/task-log.ts";
+import { resolveTasks } from "../../../src/task-types/resolve.ts";
+import { blocks } from "../../docs/markdown.ts";
+import { waitUntil } from "../../support/servers/processes.ts";
 
 export const LIMIT_MS = 120_000;
+/** Turns a new outbox into the one that 0.4.0 made. */
+export const AS_OF_0_4_0 =
+  "DROP TABLE IF EXISTS vouch_outbox_owner; DROP INDEX IF EXISTS vouch_outbox_topic_position_idx";
+
+const page = await Bun.file(join(import.meta.dir, "../../../docs/tasks/outbox.md")).text();
+
+/** The first block of SQL in the manual's page that contains `part`. */
+export function sqlOfPage(part: string): string {
+  return blocks(page, "sql").find((block) => block.includes(part))!;
+}
+
+export function until(what: string, condition: () => boolean | Promise<boolean>): Promise<void> {
+  return waitUntil(what, condition, LIMIT_MS, 50);
+}
+
+export function resolved(exported: unknown): readonly TaskType[] {
+  return resolveTasks([{ name: "test", exported }]);
+}
+
+/** Commits one row with each id. */
+export async function insert(
+  pool: Pool,
+  ids: readonly string[],
+  topic = "orders",
+  key: string | null = "k",
+): Promise<void> {
+  const query = "INSERT INTO vouch_outbox (topic, payload, key, id) SELECT $1, '1', $2, unnest($3::text[])";
+  await pool.query(query, [topic, key, ids]);
+}
+
+export function numbered(prefix: string, count: number): string[] {
+  return Array.from({ length: count }, (_, i) => `${prefix}${i}`);
+}
 
 let databases = 0;
 
@@ -38,6 +75,32 @@ export function startRelay(
   const cellTopics = (): string[] => types.map(({ topic }) => topic);
   const relay = new Relay({ cellTopics, types: () => types, producer, log() {}, ...more }, () => pool);
   return Object.assign(relay, { [Symbol.asyncDispose]: () => relay.stop() });
+}
+
+/** Starts the relay of a cell whose group is `name`, and collects what it sends and says. */
+export function watchRelay(stack: AsyncDisposableStack, pool: Pool, name: string, isOnKafka = true) {
+  const sent: string[] = [];
+  const logged: string[] = [];
+  const types = resolved(["orders", "mails"].map((topic) => ({ topic, onUnknown: "park", execute() {} })));
+  const producer = producerInto((ids) => sent.push(...ids));
+  const cell = { uuid: `uuid-${name}`, group: name, isOnKafka };
+  const relay = stack.use(
+    startRelay(pool, types, producer, { cell, log: (level, text) => logged.push(`${level}: ${text}`) }),
+  );
+  /** Waits for a log line or an alarm, and returns the pattern's first group. */
+  const says = async (pattern: RegExp): Promise<string> => {
+    const find = () => pattern.exec([...logged, ...relay.problems().map(([, text]) => `alarm: ${text}`)].join("\n"));
+    await until(`${name} to say ${pattern}`, () => find() !== null);
+    return find()![1] ?? "";
+  };
+  return { relay, sent, logged, says };
+}
+
+/** Creates a user with the grants that the manual names for a relay, and returns its URL. */
+export async function newRelayUser(pool: Pool, url: string): Promise<string> {
+  const user = `relay_${new URL(url).pathname.slice(1)}`;
+  await pool.query(`CREATE USER ${user}; GRANT SELECT, UPDATE, DELETE ON vouch_outbox TO ${user}`);
+  return url.replace("vouch@", `${user}@`);
 }
 
 /** Gives each write to `take`, as task ids. For the tests that are about the database alone. */

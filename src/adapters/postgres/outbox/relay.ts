@@ -2,7 +2,7 @@
  * The relay moves the rows of the outbox to Kafka. Each node that has `outboxRelay` runs one.
  *
  * A round borrows a connection and asks whether a row may be sent. If so, it does this in one transaction: take the
- * relays' lock, read the oldest rows, write them to Kafka, delete them, commit.
+ * relays' lock, read each topic's oldest rows, check the owner, write them to Kafka, delete them, commit.
  *
  * - **No cursor.** Positions are given out at the INSERT, so row 7 can be committed long after row 8 was sent. A relay
  *   that went on after 8 would never see it. Each round begins at the oldest row that is left.
@@ -23,6 +23,8 @@ import { type PostgresClient, type PostgresPool, withConnection } from "../trans
 import { BatchSender } from "./batch-sender.ts";
 import { Lock } from "./lock.ts";
 import { UNKNOWN_TOPIC } from "./row-task.ts";
+import { OUTBOX } from "./schema.ts";
+import { TableMonitor } from "./table-monitor.ts";
 import {
   BATCH_ROWS,
   beginWithLock,
@@ -30,10 +32,11 @@ import {
   clearError,
   commitBatch,
   hasSendableRow,
-  OUTBOX,
+  type Selection,
   takeCensus,
   takeRows,
 } from "./table.ts";
+import { UndeletedRows } from "./undeleted-rows.ts";
 
 /** A `Pool` of pg reports there that an idle connection broke. Without a listener, that ends the process. */
 type WatchedPool = PostgresPool & Partial<Pick<PostgresClient, "on" | "off">>;
@@ -44,6 +47,8 @@ const PAUSE_MAX_MS = 250;
 /** A poll reads all rows that are held up, as in an outage. The pause is this many times as long, up to the limit. */
 const SLOW_POLL = { factor: 4, pauseMaxMs: 2_000 };
 const FAILURE_PAUSE_MS = 1_000;
+/** While a database moves, its address can lead to the old server for a moment. That raises no alarm yet. */
+const READ_ONLY_GRACE_MS = 5_000;
 const CONNECTION_WAIT_MS = 10_000;
 /** Ends a round whose database does not answer at all. */
 const ROUND_MS = 30_000;
@@ -57,6 +62,8 @@ export class Relay implements RunningRelay {
   readonly #node: RelayHost<TaskType>;
   readonly #findPool: () => PostgresPool;
   readonly #sender: BatchSender;
+  readonly #table: TableMonitor;
+  readonly #undeleted = new UndeletedRows();
   readonly #wakeUp = new WakeUp();
   readonly #ended: Promise<void>;
   #pool: WatchedPool | null = null;
@@ -65,6 +72,8 @@ export class Relay implements RunningRelay {
   #census: Census | null = null;
   #censusDueAtMs = 0;
   #pollMs = 0;
+  /** When a connection was first found read-only, since the last round that has succeeded. */
+  #readOnlySinceMs: number | null = null;
   /** Why the last round has failed; "" if it has not. */
   #failure = "";
   /** The same for the last census. */
@@ -74,18 +83,24 @@ export class Relay implements RunningRelay {
     this.#node = node;
     this.#findPool = findPool;
     this.#sender = new BatchSender(node);
+    this.#table = new TableMonitor(node);
     this.#ended = this.#run();
   }
 
   backlog(): Backlog | null {
     if (this.#census === null) return null;
     const { waiting, refused, oldest } = this.#census;
-    return { waiting, refused, oldestMs: Math.round(oldest?.ageMs ?? 0) };
+    return {
+      waiting,
+      refused,
+      oldestMs: Math.round(oldest?.ageMs ?? 0),
+      ...(this.#table.hasRowSecurity && { rowSecurity: true }),
+    };
   }
 
   problems(): (readonly [subject: string, message: string])[] {
     const { refused = 0, firstRefused = null, oldest = null } = this.#census ?? {};
-    const problems: [string, string][] = [];
+    const problems = [...this.#table.problems(), ...this.#undeleted.problems()];
     for (const [topic, error] of this.#sender.outages)
       problems.push([`topic ${topic}`, `the outbox cannot send to ${topic}, so its rows wait: ${error}`]);
     if (this.#failure !== "") problems.push(["database", `the outbox cannot be relayed: ${this.#failure}`]);
@@ -100,7 +115,8 @@ export class Relay implements RunningRelay {
     if (oldest !== null && oldest.ageMs >= LATE_MS) {
       const what = `a row of ${OUTBOX} for ${shown(oldest.topic)} has waited for ${Math.round(oldest.ageMs / 1_000)} s`;
       const isForeign = this.#foreignTopics(this.#node.types()).includes(oldest.topic);
-      problems.push(["backlog", what + (isForeign ? "; only a relay whose node reads that topic can send it" : "")]);
+      const advice = isForeign ? "; only a relay whose node reads that topic can send it" : this.#table.indexAdvice;
+      problems.push(["backlog", what + advice]);
     }
     return problems;
   }
@@ -124,18 +140,31 @@ export class Relay implements RunningRelay {
         const work = (client: PostgresClient): Promise<number> => this.#doRound(client, round.signal);
         const count = await withConnection(this.#watchedPool(), round.signal, CONNECTION_WAIT_MS, work);
         this.#failure = "";
+        this.#readOnlySinceMs = null;
         pauseMs = this.#nextPauseMs(count, pauseMs);
       } catch (error) {
-        this.#failure = describeFailure(round.signal.aborted ? round.signal.reason : error);
-        if (performance.now() >= this.#censusDueAtMs) this.#census = null;
-        pauseMs = FAILURE_PAUSE_MS;
+        pauseMs = this.#recordFailure(error, round.signal);
       }
       clearTimeout(timer);
       await this.#wakeUp.wait(pauseMs);
     }
   }
 
+  /** Returns the pause before the next round. */
+  #recordFailure(error: unknown, round: AbortSignal): number {
+    const nowMs = performance.now();
+    if (hasSqlState(error, SQLSTATE.readOnly)) {
+      this.#readOnlySinceMs ??= nowMs;
+      // That connection is closed now, but the pool may have more of them.
+      if (nowMs - this.#readOnlySinceMs < READ_ONLY_GRACE_MS) return PAUSE_MAX_MS;
+    }
+    this.#failure = round.aborted ? summarizeError(round.reason) + this.#table.indexAdvice : describeFailure(error);
+    if (nowMs >= this.#censusDueAtMs) this.#census = null;
+    return FAILURE_PAUSE_MS;
+  }
+
   #nextPauseMs(rows: number, lastMs: number): number {
+    if (this.#table.isForeign) return FAILURE_PAUSE_MS;
     if (rows === BATCH_ROWS) return 0;
     const usualMs = rows > 0 ? PAUSE_MIN_MS : Math.min(PAUSE_MAX_MS, Math.max(PAUSE_MIN_MS, 2 * lastMs));
     return Math.max(usualMs, Math.min(SLOW_POLL.pauseMaxMs, SLOW_POLL.factor * this.#pollMs));
@@ -154,27 +183,57 @@ export class Relay implements RunningRelay {
 
   /** Returns how many rows it has sent or refused. */
   async #doRound(client: PostgresClient, signal: AbortSignal): Promise<number> {
+    const { missingIndexes } = await this.#table.refresh(client);
+    if (this.#table.isForeign) {
+      this.#census = null;
+      return this.#endIdleRound([]);
+    }
     const types = this.#node.types();
-    const skipped = [...this.#foreignTopics(types), ...this.#sender.pollOutages()];
+    const skippedTopics = [
+      ...this.#foreignTopics(types),
+      ...this.#sender.pollOutages(),
+      ...this.#undeleted.pausedTopics(),
+    ];
+    const selection: Selection = { skippedTopics, missingIndexes };
     if (performance.now() >= this.#censusDueAtMs) await this.#updateCensus(client, types);
     const polledAtMs = performance.now();
-    const hasRow = await hasSendableRow(client, skipped);
+    const hasRow = await hasSendableRow(client, selection);
     this.#pollMs = hasRow ? 0 : performance.now() - polledAtMs;
-    if (!hasRow) {
-      this.#sender.endOutages(skipped, []);
-      return 0;
-    }
+    return hasRow ? this.#sendBatch(client, selection, types, signal) : this.#endIdleRound(skippedTopics);
+  }
+
+  /** A topic that was not skipped has no row for this relay, so its trouble is over. */
+  #endIdleRound(skippedTopics: readonly string[]): 0 {
+    this.#sender.endOutages(skippedTopics, []);
+    this.#undeleted.record(skippedTopics, []);
+    return 0;
+  }
+
+  async #sendBatch(
+    client: PostgresClient,
+    selection: Selection,
+    types: readonly TaskType[],
+    signal: AbortSignal,
+  ): Promise<number> {
     const lockedAtMs = performance.now();
     if (!(await beginWithLock(client))) return 0;
-    const rows = await takeRows(client, skipped);
-    this.#sender.endOutages(skipped, rows);
+    const rows = await takeRows(client, selection);
+    if (!(await this.#table.maySend(client))) {
+      await client.query("ROLLBACK");
+      return 0;
+    }
+    this.#sender.endOutages(selection.skippedTopics, rows);
     const lock = await Lock.keep(client, lockedAtMs, signal);
     const { sent, refused } = await this.#sender.send(rows, types, lock).finally(() => lock.stopHeartbeats());
     lock.signal.throwIfAborted();
-    await commitBatch(client, sent, refused);
-    for (const { position, topic } of rows)
+    this.#undeleted.record(selection.skippedTopics, await commitBatch(client, sent, refused));
+    for (const { position, topic, id } of rows)
       if (refused.has(position))
-        this.#node.log("error", `a row of ${OUTBOX} is refused: ${refused.get(position)}`, { position, topic });
+        this.#node.log("error", `a row of ${OUTBOX} is refused: ${refused.get(position)}`, {
+          position,
+          topic,
+          ...(id !== null && { taskId: id }),
+        });
     return sent.length + refused.size;
   }
 
@@ -195,7 +254,7 @@ export class Relay implements RunningRelay {
       if (this.#census.refused > 0) await clearError(client, UNKNOWN_TOPIC, topics);
     } catch (error) {
       this.#census = null;
-      this.#censusFailure = summarizeError(error);
+      if (!hasSqlState(error, SQLSTATE.readOnly)) this.#censusFailure = summarizeError(error);
       throw error;
     } finally {
       const tookMs = performance.now() - startedAtMs;
@@ -210,5 +269,7 @@ function describeFailure(error: unknown): string {
     return `the table ${OUTBOX} is missing; create it with OUTBOX_SQL of "vouch/postgres"`;
   if (hasSqlState(error, SQLSTATE.lockNotAvailable))
     return `an open transaction has locked ${OUTBOX} or one of its waiting rows; commit it or roll it back`;
+  if (hasSqlState(error, SQLSTATE.readOnly))
+    return "the database is read-only, also on new connections; let the pool's address lead to the primary";
   return summarizeError(error);
 }

@@ -1,34 +1,13 @@
 /**
- * The table `vouch_outbox`, and all SQL on it. The table is a public interface, which docs/tasks/outbox.md describes.
+ * The queries on the rows of `vouch_outbox`.
  *
  * Values travel as texts in both directions. So the type parsers of the user's pool do not matter, nor how an ORM
- * converts parameters. Nothing outlives a transaction, as PgBouncer's transaction mode requires.
+ * converts parameters.
  */
 import { TASK_BYTES_MAX } from "../../../client/payload.ts";
 import type { PostgresClient } from "../transaction.ts";
-
-export const OUTBOX = "vouch_outbox";
-
-/** Creates the table of the outbox, unless it exists. Several processes may run it at once. */
-export const OUTBOX_SQL: string = `DO $$ BEGIN
-  PERFORM pg_advisory_xact_lock(hashtext('${OUTBOX}'));
-  IF to_regclass('${OUTBOX}') IS NULL THEN
-    CREATE TABLE ${OUTBOX} (
-      position bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
-      topic text NOT NULL,
-      payload bytea NOT NULL,
-      id text NOT NULL DEFAULT gen_random_uuid()::text,
-      has_own_id boolean NOT NULL DEFAULT false,
-      key bytea,
-      run_at timestamptz,
-      headers json,
-      created_at timestamptz NOT NULL DEFAULT clock_timestamp(),
-      error text
-    ) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 1000);
-    CREATE INDEX ON ${OUTBOX} (position) WHERE error IS NULL;
-    CREATE INDEX ON ${OUTBOX} USING hash (key) WHERE error IS NOT NULL;
-  END IF;
-END $$;`;
+import { type IndexName, OUTBOX } from "./schema.ts";
+import { BEGIN, literal, REQUIRE_WRITABLE, select } from "./sql.ts";
 
 export type InsertValues = [
   topic: string,
@@ -48,6 +27,8 @@ export const INSERT = `INSERT INTO ${OUTBOX} (topic, payload, id, has_own_id, ke
 /** PostgreSQL ends the transaction of a relay that is silent for this long, and so frees its lock. */
 export const LOCK_MS = 5_000;
 export const BATCH_ROWS = 1_000;
+/** A batch is chosen among this many rows, of which each waiting topic gives an equal share. */
+const CANDIDATE_ROWS = 4 * BATCH_ROWS;
 const BATCH_BYTES = 2_000_000;
 /** A larger row is not even fetched. It is above a task's limit, because JSON can write a byte as six characters. */
 const ROW_BYTES_MAX = 8 * TASK_BYTES_MAX;
@@ -56,7 +37,6 @@ const ROW_BYTES_MAX = 8 * TASK_BYTES_MAX;
  * The statistics of a queue are always out of date. A plan that was made for the empty table would read a whole backlog
  * for each of its rows, so the planner gets no choice but the indexes.
  */
-const BEGIN = `BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = 2000; SET LOCAL jit = off`;
 const USE_INDEXES = "SET LOCAL enable_seqscan = off; SET LOCAL enable_sort = off";
 
 /** A row as the relay reads it. If it is too large to be fetched, it has only `position` and `bytes`. */
@@ -80,24 +60,68 @@ export interface Census {
   readonly firstRefused: { readonly position: string; readonly topic: string; readonly error: string } | null;
 }
 
-/** The rows that may be sent, the oldest first. `OFFSET 0` and `+ 0` make each row look its key up in the hash index. */
-function sendable(skippedTopics: readonly string[]): string {
-  const skipped = skippedTopics.map((topic) => `'${topic.replaceAll("'", "''")}'`).join(", ");
-  return `FROM ${OUTBOX} AS own WHERE error IS NULL AND topic <> ALL (ARRAY[${skipped}]::text[]) AND NOT EXISTS (
-      SELECT FROM ${OUTBOX} WHERE error IS NOT NULL AND key = own.key AND topic = own.topic
-        AND position + 0 < own.position OFFSET 0
-    ) ORDER BY position`;
+/** Which rows a round asks for, and what it must do without. */
+export interface Selection {
+  readonly skippedTopics: readonly string[];
+  readonly missingIndexes: readonly IndexName[];
 }
 
-/** Sends several statements as one query, and returns the rows of their only `SELECT`. */
-async function select<Result>(client: PostgresClient, statements: string): Promise<readonly Result[]> {
-  const results = [await client.query(statements)].flat();
-  return results.find(({ command }) => command === "SELECT")!.rows as Result[];
+/** No refused row holds up the row `own`. `OFFSET 0` and `+ 0` make each row look its key up in the hash index. */
+const IS_SENDABLE = `error IS NULL AND NOT EXISTS (
+  SELECT FROM refused WHERE key = own.key AND topic = own.topic AND position + 0 < own.position OFFSET 0)`;
+
+/** Without their index, the refused rows are collected once. Otherwise each row of a batch would read the table. */
+function refusedRows({ missingIndexes }: Selection): string {
+  return `refused AS ${missingIndexes.includes("refused") ? "" : "NOT"} MATERIALIZED (
+    SELECT topic, key, position FROM ${OUTBOX} WHERE error IS NOT NULL)`;
 }
 
-/** An idle relay asks only this. It takes no lock and writes nothing. */
-export async function hasSendableRow(client: PostgresClient, skippedTopics: readonly string[]): Promise<boolean> {
-  const query = `${BEGIN}; ${USE_INDEXES}; SELECT 1 ${sendable(skippedTopics)} LIMIT 1; COMMIT`;
+function isNotSkipped({ skippedTopics }: Selection): string {
+  return `topic <> ALL (ARRAY[${skippedTopics.map(literal).join(", ")}]::text[])`;
+}
+
+function canTakeTurns({ missingIndexes }: Selection): boolean {
+  return !missingIndexes.includes("topics") && !missingIndexes.includes("primary");
+}
+
+/** The rows that may be sent, the oldest first, for a table on which topics cannot take turns. */
+function oldestRows(selection: Selection, limit: number): string {
+  return `WITH ${refusedRows(selection)} SELECT *, position AS turn FROM ${OUTBOX} AS own
+    WHERE ${isNotSkipped(selection)} AND ${IS_SENDABLE} ORDER BY position LIMIT ${limit}`;
+}
+
+/**
+ * The positions of rows that may be sent, with the topics taking turns. If `news` has the rows 1 to 200,000 and
+ * `resets` has 200,001, the turns are 1 and 200,001, then 2, 3, and so on. However the list is cut, each topic keeps
+ * its oldest rows. Ties are drawn by lot, or a few topics with large rows could use up the bytes of every batch.
+ *
+ * `topics` hops through the index from one topic to the next. With `=` in place of `BETWEEN`, the planner could take
+ * the index on position, and read all of `news` to find the row of `resets`.
+ */
+function positionsInTurns(selection: Selection, limit: number): string {
+  return `WITH RECURSIVE ${refusedRows(selection)}, topics AS (
+      (SELECT topic::text FROM ${OUTBOX} WHERE error IS NULL ORDER BY topic LIMIT 1) UNION ALL
+      SELECT (SELECT topic::text FROM ${OUTBOX} WHERE error IS NULL AND topic > topics.topic ORDER BY topic LIMIT 1)
+      FROM topics WHERE topic IS NOT NULL
+    ), wanted AS (SELECT topic FROM topics WHERE topic IS NOT NULL AND ${isNotSkipped(selection)})
+    SELECT position, row_number() OVER (PARTITION BY topic ORDER BY position) + random() / 2 AS turn
+    FROM wanted, LATERAL (
+      SELECT position FROM ${OUTBOX} AS own WHERE topic BETWEEN wanted.topic AND wanted.topic AND ${IS_SENDABLE}
+      ORDER BY topic, position LIMIT (SELECT least(${limit}, 1 + ${CANDIDATE_ROWS} / count(*)) FROM wanted)
+    ) AS oldest ORDER BY turn LIMIT ${limit}`;
+}
+
+/** Locks the rows of a batch. `OFFSET 0` keeps the test of `error` outside, so that only the primary key fits. */
+function lockedRows(selection: Selection): string {
+  if (!canTakeTurns(selection)) return `${oldestRows(selection, BATCH_ROWS)} FOR UPDATE`;
+  return `SELECT own.*, chosen.turn FROM (${positionsInTurns(selection, BATCH_ROWS)}) AS chosen,
+    LATERAL (SELECT * FROM ${OUTBOX} WHERE position = chosen.position OFFSET 0 FOR UPDATE) AS own WHERE error IS NULL`;
+}
+
+/** The poll of an idle relay. It locks no row and writes nothing. */
+export async function hasSendableRow(client: PostgresClient, selection: Selection): Promise<boolean> {
+  const first = canTakeTurns(selection) ? positionsInTurns(selection, 1) : oldestRows(selection, 1);
+  const query = `${BEGIN}; ${REQUIRE_WRITABLE}; ${USE_INDEXES}; SELECT 1 FROM (${first}) AS first; COMMIT`;
   return (await select(client, query)).length > 0;
 }
 
@@ -119,18 +143,18 @@ export async function beginWithLock(client: PostgresClient): Promise<boolean> {
 }
 
 /**
- * Returns the next batch. A row that is too large to be fetched is the last one, so no later row of its key passes it.
+ * Returns the next batch. A row that is too large to be fetched has the last turn, so no later row of its key passes it.
  * The row locks make an operator's DELETE wait, so that its count says whether it came in time.
  */
-export function takeRows(client: PostgresClient, skippedTopics: readonly string[]): Promise<readonly Row[]> {
+export function takeRows(client: PostgresClient, selection: Selection): Promise<readonly Row[]> {
   return select(
     client,
     `SELECT head.position::text, bytes::text, fields.* FROM (
-      SELECT *, sum(bytes) OVER (ORDER BY position) - bytes AS bytes_before FROM (
+      SELECT *, sum(bytes) OVER (ORDER BY turn) - bytes AS bytes_before FROM (
         SELECT *, octet_length(payload)::bigint + octet_length(topic) + octet_length(id)
           + coalesce(octet_length(key), 0) + coalesce(octet_length(headers::text), 0) AS bytes
-        ${sendable(skippedTopics)} LIMIT ${BATCH_ROWS} FOR UPDATE
-      ) AS locked
+        FROM (${lockedRows(selection)}) AS locked
+      ) AS measured
     ) AS head LEFT JOIN LATERAL (
       SELECT topic, id, has_own_id::text AS "hasOwnId", encode(payload, 'base64') AS payload,
         encode(key, 'base64') AS key, (extract(epoch FROM run_at) * 1000)::text AS "runAtMs", headers::text
@@ -139,18 +163,25 @@ export function takeRows(client: PostgresClient, skippedTopics: readonly string[
   );
 }
 
-/** Deletes the rows that Kafka has, gives the refused ones their errors, and commits, which frees the lock. */
+/**
+ * Deletes the rows that Kafka has, gives the refused ones their errors, and commits, which frees the lock. Returns the
+ * topics of the sent rows that are still there.
+ */
 export async function commitBatch(
   client: PostgresClient,
   sent: readonly string[],
   refused: ReadonlyMap<string, string>,
-): Promise<void> {
+): Promise<string[]> {
   if (refused.size > 0)
     await client.query(
       `UPDATE ${OUTBOX} SET error = ($2::text[])[array_position($1::bigint[], position)] WHERE position = ANY ($1)`,
       [[...refused.keys()], [...refused.values()].map((error) => error.replaceAll("\0", "\\0"))],
     );
-  await client.query(`DELETE FROM ${OUTBOX} WHERE position = ANY ('{${sent.join()}}'::bigint[]); COMMIT`);
+  const sentRows = `FROM ${OUTBOX} WHERE position = ANY ('{${sent.join()}}'::bigint[])`;
+  const [deleted] = [await client.query(`DELETE ${sentRows}; COMMIT`)].flat();
+  if (deleted!.rowCount === sent.length) return [];
+  const left = await select<{ readonly topic: string }>(client, `SELECT DISTINCT topic ${sentRows}`);
+  return left.map(({ topic }) => topic);
 }
 
 /** Reads the whole table. */

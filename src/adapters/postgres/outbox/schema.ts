@@ -1,0 +1,98 @@
+/**
+ * The statements that create the outbox, for `OUTBOX_SQL` and for the migrations that a node prints. The tables are a
+ * public interface, which docs/tasks/outbox.md describes. A parameter `table` is a name as SQL writes it.
+ */
+export const OUTBOX = "vouch_outbox";
+/** Has at most one row, and lies in the schema of its outbox. A table of 0.4.0 comes without it. */
+export const OWNER_TABLE = "vouch_outbox_owner";
+export const READ_POLICY = "anyone_reads";
+
+interface Index {
+  readonly definition: string;
+  /** Matches what `pg_get_indexdef` says of an index that does the job, whatever its name. */
+  readonly pattern: RegExp;
+  /** Names the index in a message, and says what it is for. */
+  readonly description: string;
+}
+
+export type IndexName = "primary" | "waiting" | "refused" | "topics";
+
+export const INDEXES: Readonly<Record<IndexName, Index>> = {
+  primary: {
+    definition: "(position)",
+    pattern: /USING btree \("position"[^)]*\)$/,
+    description: "the index on position (each batch reads the whole table)",
+  },
+  waiting: {
+    definition: "(position) WHERE error IS NULL",
+    pattern: /USING btree \("position"\) WHERE \(error IS NULL\)$/,
+    description: "the index on the position of waiting rows (refused rows can slow the relay)",
+  },
+  refused: {
+    definition: "USING hash (key) WHERE error IS NOT NULL",
+    pattern: /USING (hash|btree) \(key\) WHERE \(error IS NOT NULL\)$/,
+    description: "the index on the key of refused rows (each batch reads the whole table)",
+  },
+  topics: {
+    definition: "(topic, position) WHERE error IS NULL",
+    pattern: /USING btree \(topic, "position"\)( WHERE \(error IS NULL\))?$/,
+    description: "the index on topic and position (one topic's backlog delays all others)",
+  },
+};
+
+export function createIndexSql(table: string, name: IndexName): string {
+  return `CREATE INDEX ON ${table} ${INDEXES[name].definition};`;
+}
+
+export function readPolicySql(table: string): string {
+  return `CREATE POLICY ${READ_POLICY} ON ${table} FOR SELECT USING (true);`;
+}
+
+/**
+ * Every user may read the owner, and name the first one, so a relay needs no grant for it. That lets nobody do new
+ * harm: any user can stop the relays by taking their advisory lock. The policies count only if somebody turns on
+ * row-level security, as some teams do for all tables.
+ */
+export function createOwnerTableSql(table: string): string {
+  return `CREATE TABLE ${table} (
+      singleton boolean PRIMARY KEY DEFAULT true CHECK (singleton),
+      cell_uuid text NOT NULL,
+      group_id text NOT NULL
+    );
+    GRANT SELECT, INSERT ON ${table} TO PUBLIC;
+    ${readPolicySql(table)}
+    CREATE POLICY anyone_claims ON ${table} FOR INSERT WITH CHECK (true);`;
+}
+
+/** `prefix` is a schema with its dot, or "". */
+export function createOutboxSql(prefix: string): string {
+  const table = prefix + OUTBOX;
+  return `CREATE TABLE ${table} (
+      position bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
+      topic text NOT NULL,
+      payload bytea NOT NULL,
+      id text NOT NULL DEFAULT gen_random_uuid()::text,
+      has_own_id boolean NOT NULL DEFAULT false,
+      key bytea,
+      run_at timestamptz,
+      headers json,
+      created_at timestamptz NOT NULL DEFAULT clock_timestamp(),
+      error text
+    ) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 1000);
+    ${createIndexSql(table, "waiting")}
+    ${createIndexSql(table, "refused")}
+    ${createIndexSql(table, "topics")}
+    ${createOwnerTableSql(prefix + OWNER_TABLE)}`;
+}
+
+/**
+ * Creates an outbox without an owner, unless the `search_path` has an outbox: then it changes nothing. Several
+ * processes may run it at once.
+ */
+export const OUTBOX_SQL: string = `DO $$ BEGIN
+  PERFORM pg_advisory_xact_lock(hashtext('${OUTBOX}'));
+  IF to_regclass('${OUTBOX}') IS NULL THEN
+    DROP TABLE IF EXISTS ${OWNER_TABLE};
+    ${createOutboxSql("")}
+  END IF;
+END $$;`;
