@@ -53,6 +53,22 @@ groups:
           action: "Run `vouch status`. It shows the alarm's message, which says what to do."
           docs: "docs/reference/alarms.md#{{ $labels.alarm }}"
 
+      # A node knows only its own partitions, so the rule also asks whether any node has worked on the topic.
+      - alert: VouchTopicStandsStill
+        expr: |
+          max by (cell, topic) (vouch_topic_standstill_seconds * on (job, instance) group_left (cell) vouch_node_info) >= 60
+          unless on (cell, topic) (
+            (vouch_topic_running > 0 or increase(vouch_topic_run_seconds_count[2m]) > 0)
+            * on (job, instance) group_left (cell) vouch_node_info
+          )
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.topic }} in the cell {{ $labels.cell }} has due tasks, but none runs."
+          action: "Run `vouch status`. It says what the oldest task waits for."
+          docs: "docs/operate/monitoring.md#a-topic-stands-still"
+
       - alert: VouchTasksLate
         expr: |
           max by (cell, topic) (

@@ -30,6 +30,13 @@ export interface TopicStatus {
   readonly runnable: number;
   /** `id`: the task id, or else topic:partition:offset. `ageMs`: since the record's time, or since it was due. */
   readonly oldest: { readonly id: string; readonly ageMs: number } | null;
+  /**
+   * Only while a due task waits for something that the user has not asked for, and no task of the topic runs or ends on
+   * this node. `id` is "" if it is not known. 0.4.0 and older lack this field and the next.
+   */
+  readonly standstill?: { readonly forMs: number; readonly id: string; readonly waitsFor: string };
+  /** Set if few tasks end, and each in `backlog` runs, or waits for one of the topic's `limits` or for a snooze. */
+  readonly waitsAsPlanned?: true;
   /** The time from a record's timestamp, or its due time, to its first start, in the buckets of `WAIT_BOUNDS_MS`. */
   readonly waitTimes: HistogramCounts;
   /** The duration of each attempt, in the buckets of `RUN_BOUNDS_MS`. */

@@ -18,6 +18,7 @@ import { coreStatus } from "../inspect/read-core-status.ts";
 import { heldTasks } from "../inspect/held-tasks.ts";
 import { findBlockers, keyBacklogs } from "../inspect/find-blockers.ts";
 import { lookUpTask } from "../inspect/find-task.ts";
+import { findOverdue } from "../inspect/find-overdue.ts";
 import { coreTopics } from "../inspect/read-topics.ts";
 import type { TaskType } from "../api/define.ts";
 import { defaultLinkSettings } from "../links/link-settings.ts";
@@ -161,6 +162,7 @@ export function createCoreQueries(core: NodeCore): Omit<RunningCore, "step"> {
     partitionCounts: core.ctx.settings.topics.map(({ partitions }) => partitions),
     status: (at) => coreStatus(core, at),
     topics: () => coreTopics(core),
+    overdue: (topic, at) => findOverdue(core.member.state, topic, at),
     query: (query, at) => lookUpTask(core, query, at),
     deferringTopics: () =>
       core.ctx.topics.filter((_, i) => core.member.state.slots.topics[i]?.health.defersRetries).map(({ name }) => name),

@@ -6,6 +6,7 @@ import type { CellTopic, ProcessIdentity, TopicRecord } from "../coordinator/coo
 import type { CoreSettings, TopicSettings } from "../core/protocol/settings.ts";
 import type { CoreStatus } from "../http-api/core-status.ts";
 import type { TaskQuery, TaskView } from "../http-api/task-view.ts";
+import type { OverdueTasks } from "../inspect/find-overdue.ts";
 import type { CoreTopic } from "../inspect/read-topics.ts";
 import type { WatchdogOptions } from "../execution/watchdog/watchdog.ts";
 import type { CellSecrets } from "../links/cell-secrets.ts";
@@ -28,6 +29,7 @@ import type { Address } from "../util/address.ts";
 export interface RunningCore extends DrivenCore, InspectedCore {
   status(now: number): CoreStatus;
   topics(): readonly CoreTopic[];
+  overdue(topic: number, now: number): OverdueTasks;
   /** Searches whole tables, so call it only when an operator asks. */
   query(query: TaskQuery, now: number): TaskView;
   /** The topics whose retries wait for the end of an outage. */

@@ -38,6 +38,7 @@ import type { Peers } from "../runtime/membership/peers.ts";
 import { Relays, relaysOf } from "./relays.ts";
 import { openParts, type NodeParts } from "./start-up.ts";
 import { answerAtOnce, answerTask, type InstantAnswer, withRunning } from "../admin/task/task-query.ts";
+import { StandstillMonitor } from "../admin/overview/standstill-monitor.ts";
 import { TopicSampler } from "../admin/overview/topic-sampler.ts";
 import { WaitNotice } from "./wait-notice.ts";
 import { endsWithin } from "../util/waiting.ts";
@@ -98,6 +99,7 @@ export class RunningNode implements AsyncDisposable {
   readonly #startLog: StartLog;
   readonly #waits = new WaitNotice();
   readonly #sampler = new TopicSampler(() => this.#cellClock.nowMs());
+  readonly #standstills = new StandstillMonitor();
   readonly #relays = new Relays();
   readonly #alarms: NodeAlarms;
   #pollsAt = 0;
@@ -177,7 +179,9 @@ export class RunningNode implements AsyncDisposable {
       ),
       pauses: this.#parts.pauses.all,
       crashes: this.#parts.crashes.recent,
-      topicStatus: this.#sampler.sample(this.#core.topics(), this.#parts, this.#clock.now()),
+      topicStatus: this.#standstills.complete(
+        this.#sampler.sample(this.#core.topics(), this.#parts, this.#clock.now()),
+      ),
       core: { ...core, waitingFor: waitText(core, this.#parts.peers) },
       records: this.#parts.consumption.memory,
       edges: this.#parts.edges(),
@@ -373,6 +377,7 @@ export class RunningNode implements AsyncDisposable {
     if (reason !== "" && !this.#stopping) this.#fail(new VouchError("closed", reason));
     if (!this.#stopping) this.#alarms.pollCell(parts, this.incarnation, now);
     this.#alarms.poll(core, parts, now);
+    this.#standstills.poll(core, parts, now);
     this.#adminServices?.monitor.poll(now);
     const text = this.#waits.poll(waitText(core.waits(), parts.peers), now);
     if (text !== "") this.#log("info", text, {});

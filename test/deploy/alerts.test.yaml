@@ -92,6 +92,47 @@ tests:
               action: "Run `vouch status`. It shows the alarm's message, which says what to do."
               docs: "docs/reference/alarms.md#truncated"
 
+  - name: a standstill fires until it ends, unless another node of its own cell works on the topic
+    interval: 1m
+    input_series:
+      - series: 'vouch_node_info{job="vouch", instance="a", cell="shop", node="a"}'
+        values: 1x20
+      - series: 'vouch_node_info{job="vouch", instance="b", cell="shop", node="b"}'
+        values: 1x20
+      - series: 'vouch_node_info{job="vouch", instance="c", cell="other", node="c"}'
+        values: 1x20
+      - series: 'vouch_topic_standstill_seconds{job="vouch", instance="a", topic="orders"}'
+        values: 0+60x10 0x9
+      - series: 'vouch_topic_standstill_seconds{job="vouch", instance="a", topic="videos"}'
+        values: 0+60x10 0x9
+      - series: 'vouch_topic_standstill_seconds{job="vouch", instance="a", topic="mails"}'
+        values: 0+60x10 0x9
+      - series: 'vouch_topic_running{job="vouch", instance="b", topic="orders"}'
+        values: 0x20
+      - series: 'vouch_topic_run_seconds_count{job="vouch", instance="b", topic="orders"}'
+        values: 7x20
+      - series: 'vouch_topic_running{job="vouch", instance="c", topic="orders"}'
+        values: 1x20
+      - series: 'vouch_topic_running{job="vouch", instance="b", topic="videos"}'
+        values: 1x20
+      - series: 'vouch_topic_run_seconds_count{job="vouch", instance="b", topic="mails"}'
+        values: 0+1x20
+    alert_rule_test:
+      - alertname: VouchTopicStandsStill
+        eval_time: 1m
+        exp_alerts: []
+      - alertname: VouchTopicStandsStill
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: { severity: critical, cell: shop, topic: orders }
+            exp_annotations:
+              summary: "orders in the cell shop has due tasks, but none runs."
+              action: "Run `vouch status`. It says what the oldest task waits for."
+              docs: "docs/operate/monitoring.md#a-topic-stands-still"
+      - alertname: VouchTopicStandsStill
+        eval_time: 11m
+        exp_alerts: []
+
   - name: an old task fires, unless its topic is paused in its own cell
     interval: 1m
     input_series:

@@ -62,6 +62,12 @@ export function topicRows(node: NodeStatus): MetricRow[] {
         (status.oldest?.ageMs ?? 0) / 1_000,
         labels,
       ),
+      gauge(
+        "vouch_topic_standstill_seconds",
+        "How long a due task has waited while none of the topic ran or ended on this node; 0 for a wait that you asked for",
+        (status.standstill?.forMs ?? 0) / 1_000,
+        labels,
+      ),
     ];
   });
 }

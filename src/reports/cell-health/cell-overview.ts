@@ -11,6 +11,7 @@ import { nodeOverviews } from "./node-overview.ts";
 import type { Overview, Summary, TopicOverview } from "../../http-api/overview.ts";
 import { findProblems } from "./problems.ts";
 import { Rates } from "./rates.ts";
+import { waitsAsPlanned } from "./standstill.ts";
 import { topicTimes } from "./topic-times.ts";
 import { waitTexts } from "./topic-waits.ts";
 import { counted } from "../../text/words.ts";
@@ -73,7 +74,9 @@ function topicOverview(topic: string, facts: CellFacts, census: Census, rates: R
   return {
     ...backlog,
     ...(keyBacklog > 0 && { keyBacklog }),
-    ...(pause !== null && due > 0 ? { doneInMs: null, stuck: false } : rates.forecast({ ...backlog, left: due })),
+    ...(pause !== null && due > 0
+      ? { doneInMs: null, stuck: false }
+      : rates.forecast({ ...backlog, left: due }, waitsAsPlanned(topic, census))),
     perMinute: rates.perMinute(topic),
     failingShare: rates.attempts(topic).failingShare,
     slots: Math.min(sum("slots"), ...shares.map(({ cellSlots = Infinity }) => cellSlots)),

@@ -11,6 +11,7 @@ import { alarmProblems, type ProblemWithCost } from "./alarm-problems.ts";
 import type { CellFacts, Census } from "./cell-facts.ts";
 import { dueTasks, type Problem, type TopicOverview } from "../../http-api/overview.ts";
 import type { Rates } from "./rates.ts";
+import { standstillProblem } from "./standstill.ts";
 import { counted, durationText, listText, numberText } from "../../text/words.ts";
 
 const LEVELS: readonly Problem["level"][] = ["error", "warning", "notice"];
@@ -46,7 +47,7 @@ export function findProblems(
     ...(crashes === undefined ? [] : [crashes]),
     ...memberProblems(facts, census),
     ...missingTopicProblems(census),
-    ...topics.flatMap((topic) => topicProblems(topic, census, rates)),
+    ...topics.flatMap((topic) => topicProblems(topic, facts, census, rates)),
     ...unownedProblems(census),
     ...hiddenProblems(census),
   ];
@@ -173,14 +174,17 @@ function missingTopicProblems({ answered }: Census): Problem[] {
   return [problem("warning", text, "Create what is missing, or correct the name in the task module.")];
 }
 
-function topicProblems(overview: TopicOverview, { answered, unowned }: Census, rates: Rates): ProblemWithCost[] {
+function topicProblems(overview: TopicOverview, facts: CellFacts, census: Census, rates: Rates): ProblemWithCost[] {
+  const { answered, unowned } = census;
   // `open` counts the delayed, dead and parked tasks, and is null if no node has reported them.
   const { topic, pause, stuck, keyBacklog = 0, open, waits } = overview;
   const left = dueTasks(overview);
   const problems: ProblemWithCost[] = [];
   const hasAlarm = answered.some(({ raised }) => raised?.some((a) => a.alarm === "topic-fails" && a.subject === topic));
   const { all, failingShare } = rates.attempts(topic);
-  if (pause !== null) {
+  const standstill = standstillProblem(overview, facts, census);
+  if (standstill !== undefined) problems.push(standstill);
+  else if (pause !== null) {
     const advice = `To go on: vouch resume ${topic}`;
     const older = answered.filter((node) => node.topicStatus === undefined && node.topics.includes(topic));
     const except = older.length === 0 ? "" : `, but still runs on ${idsText(older)} (older release)`;

@@ -63,9 +63,13 @@ export class Rates {
 
   /**
    * Estimates when the backlog will be done, and whether it is stuck: old, larger than what runs, and not falling.
-   * `left` is the number of tasks in it. `doneInMs` is null if there is no estimate.
+   * `left` is the number of tasks in it. `doneInMs` is null if there is no estimate. A backlog that `isPlanned`
+   * waits for limits or snoozes, and is stuck only if tasks come faster than a limit lets them end.
    */
-  forecast({ topic, left, running, oldest }: Backlog): Pick<TopicOverview, "doneInMs" | "stuck"> {
+  forecast(
+    { topic, left, running, oldest }: Backlog,
+    isPlanned: boolean = false,
+  ): Pick<TopicOverview, "doneInMs" | "stuck"> {
     if (left === 0) return { doneInMs: 0, stuck: false };
     const trendMs = running > 0 && this.#sum(topic, "ended", TREND_MS) === 0 ? SLOW_TREND_MS : TREND_MS;
     const waitedMs = Math.min(this.#historyMs, oldest?.ageMs ?? Infinity);
@@ -73,7 +77,9 @@ export class Rates {
     const isNormalFlow = workOffMs <= NORMAL_FLOW_MS;
     const { fallPerMs, peakMs } = this.#fallSincePeak(topic, trendMs);
     const hasFallen = this.#hasFallen(topic, trendMs) || (fallPerMs > 0 && peakMs > WAVE_MS);
-    if (waitedMs >= trendMs && left > running && !hasFallen && !isNormalFlow) return { doneInMs: null, stuck: true };
+    const isOutrun = this.#sum(topic, "ended", MINUTE_MS) > 0 && Math.round(this.#sum(topic, "fall", MINUTE_MS)) < 0;
+    if (waitedMs >= trendMs && left > running && !hasFallen && !isNormalFlow)
+      return { doneInMs: null, stuck: !isPlanned || isOutrun };
     const isAtRest = running === 0 && this.#sum(topic, "ended", NORMAL_FLOW_MS) === 0;
     if (isAtRest) return { doneInMs: null, stuck: false };
     if (isNormalFlow && waitedMs <= NORMAL_FLOW_MS) return { doneInMs: Math.round(workOffMs), stuck: false };

@@ -161,6 +161,12 @@ export class SampleRing {
   }
 }
 
+/** The topic's part of the samples that reach into the last `ms`. */
+export function recentSamples({ uptimeMs, samples }: History, topic: string, ms: number): TopicSample[] {
+  const recent = samples.filter(({ toMs }) => toMs > uptimeMs - ms);
+  return recent.flatMap(({ topics }) => topics.filter((each) => each.topic === topic));
+}
+
 /** Returns the `from` of the next request to a node, so that only its unfinished sample is sent a second time. */
 export function resumeAt(known: History | undefined): number {
   return known?.samples.at(-1)?.fromMs ?? 0;

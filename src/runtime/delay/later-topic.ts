@@ -141,7 +141,7 @@ export class LaterTopic {
     return this.#waiting.count;
   }
 
-  get waiting(): Pick<DelayedTasks, "forEach" | "keyBacklog"> {
+  get waiting(): Pick<DelayedTasks, "due" | "forEach" | "keyBacklog"> {
     return this.#waiting;
   }
 

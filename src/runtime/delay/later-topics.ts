@@ -83,6 +83,16 @@ export class LaterTopics {
     );
   }
 
+  /** The first record of the user's topic that this node should have moved by now; null if there is none. */
+  firstDue(topic: string): { readonly laterTopic: string; readonly offset: number } | null {
+    const { topics, clock, isPaused } = this.#options;
+    const laterTopic = topics.find(({ task }) => task.topic === topic)?.task.laterTopic ?? "";
+    const open = this.#open.get(laterTopic);
+    if (open?.isOwned !== true || isPaused?.(topic) === true) return null;
+    const [offset] = open.waiting.due(clock.nowMs(), 1);
+    return offset === undefined ? null : { laterTopic, offset };
+  }
+
   #owned(): (readonly [name: string, LaterTopic])[] {
     return [...this.#open].filter(([, { isOwned }]) => isOwned);
   }
