@@ -88,6 +88,8 @@ export interface InSyncRecord {
   readonly epoch: number;
   readonly incarnations: readonly string[];
   readonly evicted?: readonly string[]; // nodes that were removed from the set and may still run a task
+  /** The `epoch` of the grant ends that this leader took over, and erases before it grants. 0.4.0 leaves it out. */
+  readonly keepsEndsOf?: number | undefined;
 }
 
 /** The watermarks that the leader stores, so that they survive the loss of all nodes (R15b). */
@@ -103,6 +105,16 @@ export interface WatermarksRecord {
   readonly idleEpoch?: number | undefined;
   /** Keyed by `topic#partition`. */
   readonly partitions: Readonly<Record<string, WatermarkRecord>>;
+  /** Not a part of the rows, because 0.4.0 refuses a longer row. */
+  readonly grantEnds?: GrantEndsRecord | undefined;
+}
+
+/** For each partition, the offset from which no task can have had an effect (R15f). */
+export interface GrantEndsRecord {
+  /** The epoch of the leader that wrote this. */
+  readonly epoch: number;
+  /** Keyed by `topic#partition`. */
+  readonly offsets: Readonly<Record<string, number>>;
 }
 
 /**
@@ -408,7 +420,10 @@ export interface Coordinator {
    * Refused as "fenced" if this node no longer leads in `epoch`, and as "conflict" if the record has another version.
    */
   writeInSync(epoch: number, record: InSyncRecord, version: number): Promise<WriteOutcome>;
-  /** Like `writeInSync`, but replaces any version of the record. */
+  /**
+   * Like `writeInSync`, but replaces any version of the record. A write with an unknown outcome must not take effect
+   * after a later one: it could bring back a grant end that was erased (R15f).
+   */
   writeWatermarks(epoch: number, record: WatermarksRecord): Promise<WriteOutcome>;
 
   /**

@@ -9,6 +9,7 @@ import type {
   CancelMarker,
   CellTopic,
   UnresolvedTasksRecord,
+  GrantEndsRecord,
   InSyncRecord,
   LeaderRecord,
   DeadLetterTopicRecord,
@@ -111,16 +112,23 @@ export const decodeInSync = createDecoder<InSyncRecord>({
   epoch: isCount,
   incarnations: areTexts,
   evicted: orAbsent(areTexts),
+  keepsEndsOf: orAbsent(isCount),
 });
 
-export function encodeInSync({ epoch, incarnations, evicted = [] }: InSyncRecord): string {
-  return encodeRecord(evicted.length === 0 ? { epoch, incarnations } : { epoch, incarnations, evicted });
+export function encodeInSync({ epoch, incarnations, evicted = [], keepsEndsOf }: InSyncRecord): string {
+  return encodeRecord({ epoch, incarnations, ...(evicted.length > 0 && { evicted }), keepsEndsOf });
 }
 
 export const decodeWatermarks = createDecoder<WatermarksRecord>({
   clean: isOneOf(true, false),
   idleEpoch: orAbsent(isCount),
   partitions: (value) => isObject(value) && Object.values(value).every(isWatermark),
+  grantEnds: orAbsent(
+    isShaped<GrantEndsRecord>({
+      epoch: isCount,
+      offsets: (value) => isObject(value) && areCounts(Object.values(value)),
+    }),
+  ),
 });
 
 /** Checks a `WatermarkRecord`. Its `logEpoch` is Kafka's partition leader epoch, or -1 if that is unknown. */

@@ -349,6 +349,25 @@ function records(freshCell: () => CoordinatorCell): void {
     }
   });
 
+  test("R15f: another node reads the grant ends, also of a large record, until a write erases them", async () => {
+    const cell = freshCell();
+    await using a = await TestNode.start(cell, "a");
+    await using b = await TestNode.start(cell, "b");
+    const epoch = await a.win();
+    const set = { ...inSync(epoch, "a/1"), keepsEndsOf: epoch - 1 };
+    await a.coordinator.writeInSync(epoch, set, (await a.coordinator.readInSync()).version);
+    expect((await b.coordinator.readInSync()).value).toEqual(set);
+    for (const count of [3, 1_500]) {
+      const names = Array.from({ length: count }, (_, number) => `${"long-name-".repeat(20)}#${number}`);
+      const erased = { clean: false, partitions: Object.fromEntries(names.map((name) => [name, [0, 0] as const])) };
+      const offsets = Object.fromEntries(names.slice(1).map((name, offset) => [name, offset]));
+      for (const record of [{ ...erased, grantEnds: { epoch, offsets } }, erased]) {
+        await a.coordinator.writeWatermarks(epoch, record);
+        expect(Bun.deepEquals((await b.coordinator.readWatermarks()).value, record)).toBe(true);
+      }
+    }
+  });
+
   test("if two nodes record the same topic, both get the same record, which stays until it is replaced", async () => {
     const cell = freshCell();
     await using a = await TestNode.start(cell, "a");

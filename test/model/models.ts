@@ -9,6 +9,7 @@ import { journalModel } from "./journal-model.ts";
 import { leaseModel } from "./lease-model.ts";
 import { deadLetterModel } from "./dead-letter-model.ts";
 import { limitModel } from "./limit-model.ts";
+import { longStopModel } from "./long-stop-model.ts";
 import { mayRunModel } from "./may-run-model.ts";
 import { membershipModel } from "./membership-model.ts";
 import { memoryModel } from "./memory-model.ts";
@@ -37,6 +38,7 @@ export const models: readonly Model[] = [
   mayRunModel,
   startModel,
   coldStartModel,
+  longStopModel,
   journalModel,
   deadLetterModel,
   circleModel,

@@ -5,7 +5,7 @@
  *
  * A watermark is the offset below which all tasks of a partition are committed.
  */
-import type { Versioned, WatermarksRecord, WriteOutcome } from "../coordinator.ts";
+import type { GrantEndsRecord, Versioned, WatermarksRecord, WriteOutcome } from "../coordinator.ts";
 import {
   decodeOrThrow,
   decodePages,
@@ -36,13 +36,16 @@ export async function readWatermarks(cell: CellNodes): Promise<Versioned<Waterma
   if (pages === null)
     return { value: decodeOrThrow(`ZooKeeper node ${paths.watermarks}`, text, decodeWatermarks), version };
   const partitions: Record<string, WatermarksRecord["partitions"][string]> = {};
+  let grantEnds: GrantEndsRecord | undefined;
   for (let number = 0; number < pages.count; number++) {
     const path = paths.watermarkPage(pages.set, number);
     const page = decodeOrThrow(`ZooKeeper node ${path}`, (await cell.readRequired(path)).text, decodeWatermarks);
     Object.assign(partitions, page.partitions);
+    if (page.grantEnds !== undefined)
+      grantEnds = { ...page.grantEnds, offsets: { ...grantEnds?.offsets, ...page.grantEnds.offsets } };
   }
   // `clean` is an old flag, which this release always writes as false.
-  return { value: { clean: false, partitions }, version };
+  return { value: { clean: false, partitions, ...(grantEnds && { grantEnds }) }, version };
 }
 
 /** `write` sets one ZooKeeper node, and is refused if this node is no longer the leader. */
@@ -66,15 +69,19 @@ export async function writeWatermarks(
 }
 
 /** Pages have no `idleEpoch`, the sign that all nodes have drained. Without it, the next leader only waits longer. */
-function splitIntoPages({ clean, idleEpoch, partitions }: WatermarksRecord): string[] {
-  const whole = encodeRecord({ clean, idleEpoch, partitions });
+function splitIntoPages({ clean, idleEpoch, partitions, grantEnds }: WatermarksRecord): string[] {
+  const whole = encodeRecord({ clean, idleEpoch, partitions, grantEnds });
   if (whole.length <= PAGE_CHARACTERS_MAX) return [whole];
   const rows = Object.entries(partitions);
   // Aim for half-full pages, because one page may get most of the long names.
   const perPage = Math.ceil((rows.length * PAGE_CHARACTERS_MAX) / whole.length / 2);
   const pages: string[] = [];
   for (let begin = 0; begin < rows.length; begin += perPage) {
-    pages.push(encodeRecord({ clean, partitions: Object.fromEntries(rows.slice(begin, begin + perPage)) }));
+    const page = rows.slice(begin, begin + perPage);
+    const offsets = Object.fromEntries(page.map(([name]) => [name, grantEnds?.offsets[name]]));
+    pages.push(
+      encodeRecord({ clean, partitions: Object.fromEntries(page), grantEnds: grantEnds && { ...grantEnds, offsets } }),
+    );
   }
   return pages;
 }

@@ -38,6 +38,12 @@ function revokeHeldTasks(leader: LeaderState, peer: Peer): boolean {
   return asked > 0;
 }
 
+/** Whether no connected node will start a task any more. If another node comes, this leader resigns for it. */
+export function isWorkOver({ peers }: LeaderState): boolean {
+  for (const peer of peers.values()) if (!peer.draining || !peer.runsNothing) return false;
+  return true;
+}
+
 /** Whether every node of the cell has drained, and no message waits for replication. */
 export function hasDrained({ peers, inSync, replication }: LeaderState): boolean {
   for (const peer of peers.values()) if (!peer.draining || !peer.runsNothing || !peer.holdsNothing) return false;

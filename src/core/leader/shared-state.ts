@@ -38,7 +38,7 @@ export type Pending =
 /** A partition whose grant table was lost with all nodes. `mayRun`: the offsets whose tasks may have run. */
 export interface LostPartition {
   readonly mayRun: Ranges;
-  /** No usable commit is left. So any task up to the end of the log may have run. */
+  /** No usable commit is left. So any task up to the end of the log, or to a stored grant end, may have run. */
   readonly wholeLog: boolean;
 }
 

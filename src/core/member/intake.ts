@@ -344,10 +344,9 @@ function resendCompletedOffsets(state: MemberState, partition: PartitionState): 
  * The commit is gone or older than the watermark, so the grant table says which tasks may have run. The first commit of
  * this owner must reserve these tasks (rule C2). Delivered records below `dropEnd` are dropped instead.
  */
-function restoreFromTable(state: MemberState, partition: PartitionState, dropEnd: number): void {
+function restoreFromTable(state: MemberState, partition: PartitionState, dropEnd: number, info?: PartitionInfo): void {
   const table = state.table.partition(partition.partitionId);
-  // Offsets below the watermark are done. Delivered ones are dropped or reserved, and the next commit marks the rest
-  // final.
+  // Offsets below the watermark are done. Delivered ones are dropped or reserved; the next commit marks the rest final.
   for (let offset = partition.committable; offset < Math.min(table.watermark, partition.fetchPosition); offset++) {
     const here = partition.stateOf(offset);
     const isUnfinished = here === LocalTaskState.held || here === LocalTaskState.doubtful;
@@ -372,8 +371,10 @@ function restoreFromTable(state: MemberState, partition: PartitionState, dropEnd
   partition.assignment.reserveGaps(gaps);
   if (table.lostEnd > lostFrom) unread.add(lostFrom, table.lostEnd, false);
   partition.assignment.addReservations(unread.ranges);
-  // Only the lost commit said which of the table's tasks may have a record in a side topic. Now all of them may (J6).
-  if (table.top > table.watermark) partition.suspectSideRecordsBelow(table.top);
+  partition.assignment.noteLostCommit(table.watermark, Math.max(table.top, table.lostEnd));
+  // Only the lost commit said which granted tasks may have a record in a side topic. Now all of them may (J6).
+  const grantedEnd = Math.max(table.top, info?.grantedEnd ?? 0);
+  if (grantedEnd > table.watermark) partition.suspectSideRecordsBelow(grantedEnd);
 }
 
 /** Ends a task that the last commit marks as final, and writes its journal row if that may be missing. */
@@ -490,7 +491,8 @@ export function takePartitionInfo(state: MemberState, info: PartitionInfo): void
   // let the task log verify it.
   const isShort =
     state.table.partition(info.partitionId).knownLog.readTo > Math.max(partition.log.end, partition.fetchPosition);
-  if (!isOurs && !partition.assignment.anchored) restoreFromTable(state, current, isShort ? 0 : current.watermark);
+  if (!isOurs && !partition.assignment.anchored)
+    restoreFromTable(state, current, isShort ? 0 : current.watermark, info);
   if (current.assignment.reservedEnd !== endBefore) requestReservedRecords(state, current);
   if (isShort && !lost) readKnownLog(state, partition);
   resendCompletedOffsets(state, current);

@@ -99,6 +99,7 @@ export type CoreEffect =
         readonly from: number;
         readonly watermark: number;
         readonly logEpoch: number;
+        readonly grantEnd?: number; // if absent, a stored one is erased (R15f)
       }[];
     }
   // Requests to Kafka.

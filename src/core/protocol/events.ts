@@ -161,12 +161,16 @@ export interface WatermarksState {
   readonly clean: boolean;
   /** The epoch of a leader that wrote this record after all of its nodes had drained. */
   readonly idleEpoch?: number | undefined;
-  readonly partitions: readonly {
-    readonly partitionId: PartitionId;
-    readonly from: number; // the offset at which the cell began to read the partition
-    readonly watermark: number;
-    readonly logEpoch?: number;
-  }[];
+  readonly partitions: readonly StoredWatermark[];
+}
+
+export interface StoredWatermark {
+  readonly partitionId: PartitionId;
+  readonly from: number; // the offset at which the cell began to read the partition
+  readonly watermark: number;
+  readonly logEpoch?: number;
+  /** No task from this offset on can have had an effect. Known only from a stop until the next commit (R15f). */
+  readonly grantEnd?: number;
 }
 
 /** The leader, according to the coordinator. */

@@ -270,6 +270,13 @@ export class PartitionTable {
     return offset < this.lostEnd && offset >= this.watermark && !this.has(offset);
   }
 
+  /** The offset from which no task can have had an effect: each was never granted, or was given back clean (R15f). */
+  findGrantEnd(): number {
+    let end = this.top;
+    while (end > this.watermark && (!this.has(end - 1) || (this.isFree(end - 1) && !this.isDirty(end - 1)))) end--;
+    return Math.max(end, this.lostEnd);
+  }
+
   /** How far the cell has read the log: at least up to the watermark. */
   get knownLog(): { readTo: number; logEpoch: number } {
     const { watermark, readTo, logEpoch } = this;

@@ -24,6 +24,7 @@ import { describeError, NewerFormatError, VouchError } from "../../util/errors.t
 import type { RuntimeLog } from "../../util/log.ts";
 import { allSupportPreReservation, allSupportRegroup } from "../../wire/revision.ts";
 import type { PartitionNames } from "../topics/partition-names.ts";
+import { GrantEnds } from "./grant-ends.ts";
 
 export interface CoordinationOptions {
   readonly coordinator: Coordinator;
@@ -61,6 +62,7 @@ export class Coordination {
    * The stored watermarks, by `topic#partition`. Those of unknown topics are kept too: other nodes may work on them.
    */
   #watermarks: StoredWatermarks = {};
+  readonly #grantEnds = new GrantEnds();
   /** The topic generation of each topic. Stored watermarks of another generation are ignored. */
   readonly generations = new Map<string, number>();
 
@@ -183,8 +185,11 @@ export class Coordination {
       }
       // R4: read the in-sync set after the election write. The next write of the set needs the version that is read
       // here.
-      const inSync = inSyncState(await coordinator.readInSync());
-      const watermarks = this.#watermarksState((await coordinator.readWatermarks()).value);
+      const lastSet = await coordinator.readInSync();
+      const { value: stored } = await coordinator.readWatermarks();
+      this.#grantEnds.load(stored, lastSet.value);
+      const inSync = inSyncState(lastSet);
+      const watermarks = this.#watermarksState(stored);
       post({ type: "election", outcome: "won", epoch: election.epoch, inSync, watermarks });
     } catch (error) {
       // The core asks again. If this node had won, the next answer is "won", with the same epoch.
@@ -238,7 +243,11 @@ export class Coordination {
   async writeInSync(effect: EffectOf<"write-in-sync">): Promise<void> {
     const { epoch, incarnations, evicted, version } = effect;
     const outcome = await this.#tryWrite("the in-sync set", () =>
-      this.#options.coordinator.writeInSync(epoch, { epoch, incarnations, evicted }, version),
+      this.#options.coordinator.writeInSync(
+        epoch,
+        { epoch, incarnations, evicted, ...this.#grantEnds.toInSyncFields() },
+        version,
+      ),
     );
     this.#options.post({
       type: "in-sync-written",
@@ -252,10 +261,12 @@ export class Coordination {
     const { epoch } = effect;
     const { dedupEpoch } = this.#options;
     const rows: Record<string, StoredWatermarks[string]> = { ...this.#watermarks };
-    for (const { partitionId, from, watermark, logEpoch } of effect.partitions) {
+    for (const { partitionId, from, watermark, logEpoch, grantEnd } of effect.partitions) {
       const row = [from, watermark, dedupEpoch, logEpoch] as const;
       const generation = this.#generationOf(partitionId);
-      rows[this.#options.names.text(partitionId)] = generation === 1 ? row : [...row, generation];
+      const name = this.#options.names.text(partitionId);
+      rows[name] = generation === 1 ? row : [...row, generation];
+      this.#grantEnds.set(name, grantEnd);
     }
     this.#watermarks = rows;
     const outcome = await this.#tryWrite("the watermarks", () =>
@@ -264,6 +275,7 @@ export class Coordination {
         clean: false,
         ...(effect.isIdle && { idleEpoch: epoch }),
         partitions: rows,
+        ...this.#grantEnds.toWatermarksFields(epoch, rows),
       }),
     );
     // This write depends only on the epoch, so a refusal always means that there is a newer epoch.
@@ -290,7 +302,8 @@ export class Coordination {
         partitionId !== null &&
         dedupEpoch === this.#options.dedupEpoch &&
         generation === this.#generationOf(partitionId);
-      return isValid ? [{ partitionId, from, watermark, logEpoch }] : [];
+      const grantEnd = this.#grantEnds.get(name);
+      return isValid ? [{ partitionId, from, watermark, logEpoch, ...(grantEnd !== undefined && { grantEnd }) }] : [];
     });
     return { clean: record.clean, idleEpoch: record.idleEpoch, partitions };
   }

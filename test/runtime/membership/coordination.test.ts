@@ -21,6 +21,7 @@ class FakeCoordinator implements Coordinator {
   readonly visit = async (): Promise<null> => null;
   readonly calls: string[] = [];
   readonly watermarksWritten: WatermarksRecord[] = [];
+  readonly setsWritten: InSyncRecord[] = [];
   election: ElectionOutcome = { outcome: "won", epoch: 7 };
   write: WriteOutcome = { outcome: "written", version: 4 };
   inSync: InSyncRecord = { epoch: 6, incarnations: ["a/1", "b/2"], evicted: ["c/2"] };
@@ -43,11 +44,13 @@ class FakeCoordinator implements Coordinator {
   resign = (epoch: number) => this.#answer(`resign ${epoch}`, undefined);
   readInSync = () => this.#answer("read in-sync", { value: this.inSync, version: 3 });
   readWatermarks = () => this.#answer("read watermarks", { value: this.watermarks, version: 2 });
-  writeInSync = (epoch: number, record: InSyncRecord, version: number) =>
-    this.#answer(
+  writeInSync = (epoch: number, record: InSyncRecord, version: number) => {
+    this.setsWritten.push(record);
+    return this.#answer(
       `write in-sync ${epoch} ${record.epoch} ${record.incarnations.join(",")}-${record.evicted?.join(",")} ${version}`,
       this.write,
     );
+  };
   writeWatermarks = (epoch: number, record: WatermarksRecord) => {
     this.watermarksWritten.push(record);
     return this.#answer(`write watermarks ${epoch}`, this.write);
@@ -141,6 +144,35 @@ describe("coordination", () => {
       watermarks: { clean: true, partitions: [{ partitionId: P1, from: 5, watermark: 90, logEpoch: 2 }] },
     });
     expect(coordinator.calls).toEqual(["compete 6", "read in-sync", "read watermarks"]);
+  });
+
+  test.each([
+    ["count if the last set is their writer's", { epoch: 4 }, true],
+    ["count if a later set keeps them", { epoch: 6, keepsEndsOf: 4 }, true],
+    ["are void after a leader of 0.4.0 has written its set", { epoch: 6 }, false],
+  ])("R15f: stored grant ends %s", async (_, lastSet, areValid) => {
+    const { coordinator, coordination, events } = make();
+    coordinator.inSync = { ...lastSet, incarnations: [] };
+    coordinator.watermarks = {
+      clean: false,
+      partitions: { "payments#1": [5, 90], "unknown#0": [0, 3], "deleted#0": [0, 1], "orders#0": [0, 7, 0, -1, 2] },
+      grantEnds: { epoch: 4, offsets: { "payments#1": 95, "unknown#0": 3, "deleted#0": 1, "orders#0": 7 } },
+    };
+    await coordination.compete({ type: "compete", highestKnownEpoch: 6 });
+    // The row of `orders` is of another topic generation.
+    const row = { partitionId: P1, from: 5, watermark: 90, logEpoch: -1 };
+    expect(events[0]).toHaveProperty("watermarks.partitions", [areValid ? { ...row, grantEnd: 95 } : row]);
+
+    await coordination.writeInSync({ type: "write-in-sync", epoch: 7, incarnations: [], evicted: [], version: 3 });
+    expect(coordinator.setsWritten[0]!.keepsEndsOf).toBe(areValid ? 4 : undefined);
+    await coordination.writeWatermarks({
+      type: "write-watermarks",
+      epoch: 7,
+      partitions: [row, { ...row, partitionId: 0 }],
+    });
+    expect(coordinator.watermarksWritten[0]!.grantEnds).toEqual(
+      areValid ? { epoch: 7, offsets: { "unknown#0": 3 } } : undefined,
+    );
   });
 
   test("R4: after a lost election no records are read, and an election whose call failed counts as unknown", async () => {

@@ -6,7 +6,8 @@
  *
  * Example: the last commit has the position 100, lists 101 as finished, and reserves [100, 104). Then 101 gets a final
  * entry, and 100, 102 and 103 get entries that are free (no holder) and dirty (may have run). From 104 on, all is new.
- * If the commit itself is lost, everything from the stored watermark to the end of the log is suspect.
+ * If the commit itself is lost, everything from the stored watermark to the end of the log is suspect. After a clean
+ * stop, the suspects end at the stored grant end instead (R15f).
  *
  * Invariants:
  *
@@ -35,9 +36,14 @@ import { isDead, isFirstQuarantineOver, type EvictionNeeds } from "../quarantine
 import { isFinalPhase, isFinalButNotDone, type PartitionTable } from "../../replica/partition-table.ts";
 import type { Grants } from "./grants.ts";
 import type { Owner } from "./owner.ts";
+import type { PersistedPartitions } from "./persisted-partitions.ts";
 
 type Needs = Pick<SharedState, "replica" | "replication" | "connected"> &
-  EvictionNeeds & { readonly grants: Grants; readonly owners: { of(partitionId: PartitionId): Owner } };
+  EvictionNeeds & {
+    readonly grants: Grants;
+    readonly persisted: PersistedPartitions;
+    readonly owners: { of(partitionId: PartitionId): Owner };
+  };
 
 const SUSPECT_FLAGS = FREE_FLAG | DIRTY_FLAG;
 /** In this time, the owners have usually read their suspects and asked about them. */
@@ -121,7 +127,10 @@ export class ColdStart {
     const drained = this.#allDrained && report.position === table.watermark;
     // A commit can reserve offsets beyond the end of the log. These had no records, so they were not granted (rule C4).
     const reserved = intersect([...report.mayRun], [0, Math.max(report.logEnd, table.readTo)]);
-    const mayRun = wholeLog ? [table.watermark, report.logEnd] : drained ? NO_RANGES : reserved;
+    // A foreign or an old commit shows that more has happened than an expiry, so the grant end is not trusted then.
+    const grantEnd = report.hadCommit ? undefined : this.#leader.persisted.grantEndOf(partitionId);
+    const doubtEnd = Math.min(report.logEnd, grantEnd ?? Infinity);
+    const mayRun = wholeLog ? [table.watermark, doubtEnd] : drained ? NO_RANGES : reserved;
     const { builder } = this.#leader.replication;
     if (!wholeLog) builder.makeRoom(8 * report.finals.length + countOffsets(mayRun));
     if (stored !== undefined) builder.watermark(partitionId, table);
@@ -151,7 +160,8 @@ export class ColdStart {
     // No node may learn the watermark alone, because a later leader does not mark suspects again. Do not use the end of
     // `bits`, which can lie beyond the end of the log: new tasks would wait for records that do not exist.
     // Below this offset, a task without an entry counts as "lost": it may have run.
-    table.markLostBelow(mayRunEnd);
+    const finishedEnd = findUnlistedFinishedEnd(report, table);
+    table.markLostBelow(Math.max(mayRunEnd, finishedEnd));
     builder.watermark(partitionId, table);
     const { deltas } = builder;
     for (let i = 0; i < bits.length * 8; i++) {
@@ -178,6 +188,7 @@ export class ColdStart {
     if (wholeLog || firstRead > table.watermark || mayRunEnd > tableEnd || builder.deltas > deltas) return;
     // Each suspect has an entry, in the same delta as the watermark. So the offsets without an entry are new.
     table.markNoneLost();
+    table.markLostBelow(finishedEnd);
     builder.watermark(partitionId, table);
   }
 
@@ -291,6 +302,18 @@ export class ColdStart {
       lastEvicted.every((incarnation) => leader.connected(incarnation) || isDead(leader, incarnation, topic))
     );
   }
+}
+
+/**
+ * The end of the tasks that the commit has finished, and that the table cannot show; 0 if there are none. For example,
+ * the stored watermark is 100 and the commit's position is 500. The watermark rises only when the journal has been read
+ * (J4). Until then, 100 to 499 have no entries, and a leader that stops must not store the grant end 100 (R15f).
+ */
+function findUnlistedFinishedEnd({ ours, position, finals }: PartitionReport, table: PartitionTable): number {
+  if (!ours || position <= table.watermark) return 0;
+  const lastByte = finals.findLastIndex((byte) => byte !== 0);
+  const finalsEnd = lastByte < 0 ? position : position + 8 * lastByte + 32 - Math.clz32(finals[lastByte]!);
+  return table.fits(finalsEnd - 1) ? position : finalsEnd;
 }
 
 /** The table stores a suspect as the phase executing without a holder, which no other entry has. */

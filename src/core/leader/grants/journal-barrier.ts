@@ -78,6 +78,11 @@ export class JournalBarrier {
     return !this.#reported.keys().some(isOfTopic) && !this.#lost.keys().some(isOfTopic);
   }
 
+  /** Whether some watermark lags a commit, because the index lacks that commit's rows. */
+  get holdsCommits(): boolean {
+    return this.#commits.size > 0;
+  }
+
   /** Returns whether the watermark may rise to this commit now. If not, `read` raises the watermark later. */
   passesOrQueues(partitionId: PartitionId, position: number, rows: RowsEnd): boolean {
     this.#newest.set(partitionId, rows);

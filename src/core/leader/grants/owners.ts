@@ -122,9 +122,19 @@ export class Owners {
     if (peer === undefined) return;
     const table = leader.replica.table.partition(partitionId);
     // No former owner has had a grant from this offset on.
-    const grantedEnd = Math.max(table.top, table.lostEnd);
+    const grantedEnd = Math.max(table.top, table.lostEnd, this.#givenBackEnd(partitionId, table));
     const info = { partitionId, ownership, from: table.from, watermark: table.watermark, stop, grantedEnd };
     leader.queue({ kind: "partition", peer: incarnation, connection: peer.connection, info });
+  }
+
+  /**
+   * A task above a stored grant end has had no effect. But it may have been granted and given back, and have a record in
+   * `<topic>.later`, which only the lost commit knew (J6). Returns where such tasks end; 0 without a grant end.
+   */
+  #givenBackEnd(partitionId: PartitionId, { watermark }: PartitionTable): number {
+    const { ctx, persisted } = this.#leader;
+    if (persisted.grantEndOf(partitionId) === undefined) return 0;
+    return Math.min(this.of(partitionId).logEnd ?? 0, watermark + ctx.settings.limits.slotsMax);
   }
 
   /** For a partition that has no watermark yet. Returns "" to go on, or a reason to stop. */
@@ -184,7 +194,8 @@ export class Owners {
         leader.ctx.alarm(
           "offsets-lost",
           report.partitionId,
-          `${name}: the group's committed offset is gone; [${table.from}, ${table.watermark}) stays valid`,
+          `${name}: the group's committed offset is gone; [${table.from}, ${table.watermark}) stays valid, and ` +
+            describeDoubts(table, lost),
         );
       }
       if (report.position <= table.watermark) return "";
@@ -241,6 +252,11 @@ export class Owners {
       this.#queuePartitionInfo(jump.peer, partitionId, jump.ownership, "");
     }
   }
+}
+
+function describeDoubts({ watermark, lostEnd }: PartitionTable, lost: LostPartition | null): string {
+  const end = lost?.mayRun.at(-1) ?? lostEnd;
+  return end > watermark ? `the tasks in [${watermark}, ${end}) are in doubt` : "no task is in doubt because of it";
 }
 
 /**

@@ -239,10 +239,7 @@ export class Activation {
     const leader = this.#leader;
     // Only one old release writes `clean`, after all nodes have drained.
     if (this.#watermarks.clean) leader.coldStart.allDrained();
-    leader.persisted.read(
-      this.#watermarks.partitions.map(({ partitionId }) => partitionId),
-      this.#watermarks.clean,
-    );
+    leader.persisted.read(this.#watermarks);
     for (const { partitionId, from, watermark, logEpoch = -1 } of this.#watermarks.partitions) {
       const table = leader.replica.table.partition(partitionId);
       // `from` is where the cell began to read. It is -1 if no merged table knows the partition.

@@ -269,7 +269,7 @@ export class Commits {
       // -1 if neither the leader nor the commit of a former owner has said where the cell began to read.
       from: partition.assignment.from >= 0 ? partition.assignment.from : (partition.assignment.lastCommit?.from ?? -1),
       readTo: Math.max(partition.fetchPosition, partition.assignment.lastCommit?.readTo ?? 0),
-      preReservation: union(partition.assignment.inheritedPreReservation, ahead),
+      preReservation: union(partition.assignment.sparedFromDrop, ahead),
       logEpoch: partition.log.epoch,
       journal: partition.commits.journalEnd,
       unknownRuns: this.#state.poisonGuard.sent(partition, isLast),

@@ -73,6 +73,7 @@ export class Assignment {
    */
   hasNewLogEnd = true;
   #wantsLogEnd = false;
+  #lostWithCommit: Ranges = NO_RANGES;
 
   constructor(partition: PartitionView, { position, hadCommit = false, commit = null, otherCluster = "" }: Assigned) {
     this.#partition = partition;
@@ -103,11 +104,19 @@ export class Assignment {
     this.lastCommit = { ...lastCommit, mayRun: union(lastCommit.mayRun, ranges) };
   }
 
-  /** The offsets that the last commit reserves only in advance, for records that did not exist yet (rule C3). */
-  get inheritedPreReservation(): Ranges {
+  /** The commit is gone that said which of these tasks may have run. So all of them may be in doubt. */
+  noteLostCommit(begin: number, end: number): void {
+    if (begin < end) this.#lostWithCommit = union(this.#lostWithCommit, [begin, end]);
+  }
+
+  /**
+   * The offsets that can be in doubt without any sign of a run (R20): their commit was lost, or it has reserved them
+   * before their records existed (rule C3). Commits hand both kinds to the next owner as their pre-reservation.
+   */
+  get sparedFromDrop(): Ranges {
     return this.lastCommit?.preReservation === undefined
-      ? NO_RANGES
-      : intersect(this.lastCommit.mayRun, this.lastCommit.preReservation);
+      ? this.#lostWithCommit
+      : union(this.#lostWithCommit, intersect(this.lastCommit.mayRun, this.lastCommit.preReservation));
   }
 
   /** Whether the last commit reserves offsets that this node has not fetched yet. */

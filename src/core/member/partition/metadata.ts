@@ -52,7 +52,7 @@ export interface FullCommitMetadata {
   readonly mayRun: Ranges;
   /**
    * One range, in which `mayRun` has offsets only because this owner or a former one pre-reserved them before their
-   * records existed. `onUnknown: "drop"` spares those tasks (R20).
+   * records existed, or because a commit was lost. `onUnknown: "drop"` spares those tasks (R20).
    */
   readonly preReservation?: Ranges;
   /**

@@ -1,0 +1,187 @@
+/** R15f: a cell stops, and Kafka forgets its offsets before it starts again. */
+import { expect, test } from "bun:test";
+import { type Cell, type CellOptions, MANY_GRANTS } from "../support/cell.ts";
+import { OneLeader } from "./one-leader.ts";
+import { claimOf, partitionReportOf, runningCell } from "./support.ts";
+
+const NODES = ["a", "b", "c"];
+
+/** Partition 0 has run ten tasks, and partition 1 has never had a record. */
+function usedCell(options: CellOptions = {}): Cell {
+  const cell = runningCell({ nodes: NODES, partitions: 2, hasCheck: false, onUnknown: "park", ...options });
+  cell.produceMany(0, 10);
+  cell.drain();
+  return cell;
+}
+
+function stop(cell: Cell, names: readonly string[] = [...cell.nodes.keys()], gapMs = 0): void {
+  for (const name of names) {
+    cell.drainNode(name);
+    cell.advance(gapMs);
+  }
+  cell.until("they have stopped", () => names.every((name) => !cell.node(name).alive));
+}
+
+function crashAll(cell: Cell): void {
+  for (const name of cell.nodes.keys()) cell.crash(name);
+}
+
+function startAll(cell: Cell): void {
+  for (const name of cell.nodes.keys()) cell.start(name);
+}
+
+/** The offsets expire, 200 tasks are sent, half of them with an id, and the nodes start. */
+function returnLate(cell: Cell): void {
+  cell.advance(10_000);
+  cell.committed.fill(null);
+  cell.produceMany(0, 100);
+  for (let i = 0; i < 100; i++) cell.produce(1, `task-${cell.now}-${i}`);
+  startAll(cell);
+}
+
+function parkedOf(cell: Cell): number[] {
+  return cell.sideTopicWrites.filter(({ kind }) => kind === "parked").map(({ offset }) => offset);
+}
+
+function expectAllRun(cell: Cell, count: number): void {
+  cell.drain();
+  expect(parkedOf(cell)).toHaveLength(0);
+  expect(cell.runs).toHaveLength(count);
+  cell.verifyOnce();
+}
+
+test.each(["park", "drop"] as const)("R15f: 200 tasks run after each of two long stops, with %s", (onUnknown) => {
+  const cell = usedCell({ onUnknown });
+  for (const count of [210, 410]) {
+    stop(cell);
+    returnLate(cell);
+    expectAllRun(cell, count);
+  }
+  expect(cell.activeLeader()!.alarms.join()).toContain("no task is in doubt");
+});
+
+test("R15f: 200 tasks run after the long stop of a single node", () => {
+  const cell = usedCell({ nodes: ["a"], settings: { minInSync: 1 } });
+  stop(cell);
+  returnLate(cell);
+  expectAllRun(cell, 210);
+});
+
+for (const leaderAt of [0, 1, 2])
+  test.each([0, 600, 45_000])(
+    `R15f: a backlog runs after the nodes have stopped %d ms apart, the leader as number ${leaderAt + 1}`,
+    (gapMs) => {
+      const cell = usedCell({ handlerMs: 1_000, settings: { concurrency: 2, limits: MANY_GRANTS } });
+      cell.produceMany(0, 200);
+      cell.advance(1_500);
+      const leader = cell.leaderName()!;
+      stop(cell, NODES.filter((name) => name !== leader).toSpliced(leaderAt, 0, leader), gapMs);
+      expect(cell.runs.length).toBeLessThan(210);
+      cell.handler = () => ({ ms: 1, outcome: "success" });
+      returnLate(cell);
+      expectAllRun(cell, 410);
+    },
+  );
+
+test.each([
+  ["crashes", crashAll],
+  ["is stopped", stop],
+])("R15f: the tasks run although a start %s before its first commit", (_, end) => {
+  const cell = usedCell({ settings: { watermarkPersistMs: 100 } });
+  stop(cell);
+  cell.commitOutcome = () => "lost";
+  returnLate(cell);
+  cell.until("a leader is active", () => cell.activeLeader() !== null);
+  cell.advance(1_000);
+  end(cell);
+  cell.commitOutcome = () => "committed";
+  returnLate(cell);
+  expectAllRun(cell, 410);
+});
+
+test("R15f: a cell works after a clean stop, crashes and loses its offsets: no task runs again", () => {
+  const cell = usedCell({ hasCheck: true, settings: { watermarkPersistMs: 600_000 } });
+  stop(cell);
+  returnLate(cell);
+  cell.drain();
+  crashAll(cell);
+  returnLate(cell);
+  expectAllRun(cell, 410);
+});
+
+test("R15f: a cell is stopped before it has settled the suspects of a crash: they stay in doubt", () => {
+  const cell = usedCell({ settings: { watermarkPersistMs: 600_000 } });
+  crashAll(cell);
+  returnLate(cell);
+  cell.until("the owners have committed", () => !cell.committed.includes(null));
+  stop(cell);
+  returnLate(cell);
+  cell.drain();
+  expect(parkedOf(cell)).toHaveLength(210);
+  expect(cell.runs).toHaveLength(210);
+});
+
+test.each([
+  ["at once", (): void => {}],
+  ["by the next owner", (cell: Cell): void => cell.rebalance()],
+  ["after another crash", (cell: Cell): void => [crashAll, startAll].forEach((act) => act(cell))],
+])('R20: with "drop", tasks that only lost offsets put in doubt are parked %s', (_, disturb) => {
+  const cell = usedCell({ onUnknown: "drop" });
+  cell.advance(11_000);
+  crashAll(cell);
+  returnLate(cell);
+  cell.until("the owners have committed", () => !cell.committed.includes(null));
+  disturb(cell);
+  cell.drain();
+  expect(parkedOf(cell)).toHaveLength(200);
+  expect(cell.runs).toHaveLength(10);
+});
+
+test('R20: with "execute", tasks that lost offsets put in doubt run', () => {
+  const cell = usedCell({ onUnknown: "execute" });
+  cell.advance(11_000);
+  crashAll(cell);
+  returnLate(cell);
+  expectAllRun(cell, 210);
+});
+
+function leaderAfterStop(): OneLeader {
+  const partitions = [0, 1].map((partitionId) => ({ partitionId, from: 0, watermark: 2, grantEnd: 4 }));
+  return new OneLeader({ inSync: ["y/1", "z/1"], watermarks: { partitions } }).activate("m/1");
+}
+
+test("R15f: without a commit, the offsets below the grant end are in doubt, and the alarm names them", () => {
+  const leader = leaderAfterStop().own("m/1", { logEnd: 9 });
+  expect(leader.claim("m/1", claimOf(1, [1, 2, 3, 4]))).toEqual(["committed", "doubtful", "doubtful", "granted"]);
+  expect(leader.last("alarm").message).toContain("the tasks in [2, 4) are in doubt");
+});
+
+test.each([
+  ["another program's", { position: 2 }],
+  ["older than the watermark", { position: 1, ours: true, from: 0 }],
+])("R15f: the grant end does not count if the commit is %s", (_, commit) => {
+  const leader = leaderAfterStop().own("m/1", { logEnd: 9, hadCommit: true, ...commit });
+  expect(leader.claim("m/1", claimOf(1, [4, 8]))).toEqual(["doubtful", "doubtful"]);
+});
+
+test("R15f: a grant waits until the grant end is erased, and a partition that nobody reads keeps its own", () => {
+  const leader = leaderAfterStop();
+  const report = partitionReportOf({ logEnd: 9 });
+  leader.report("m/1", { partitions: [report] });
+  leader.anchor("m/1", report);
+  expect(leader.claim("m/1", claimOf(1, [4]))).toEqual([]);
+  leader.watermarksWritten("unknown");
+  leader.tick(250);
+  expect(leader.verdictNames("m/1", 1)).toEqual([]);
+  expect(leader.last("write-watermarks").partitions.map(({ grantEnd }) => grantEnd)).toEqual([undefined, 4]);
+  leader.watermarksWritten();
+  expect(leader.verdictNames("m/1", 1)).toEqual(["granted"]);
+});
+
+test("R15f: the grant end lies above a commit whose journal rows the leader has not read yet", () => {
+  const leader = leaderAfterStop();
+  const journal = { end: 5, atMs: leader.now };
+  leader.own("m/1", { ours: true, hadCommit: true, from: 0, position: 50, logEnd: 60, journal });
+  const table = leader.core.replica.table.partition(0);
+  expect([table.watermark, table.findGrantEnd()]).toEqual([2, 50]);
+});
