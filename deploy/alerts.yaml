@@ -41,7 +41,7 @@ groups:
           action: "Read the end of their logs, and look at the memory limit. A task may kill its process."
           docs: "docs/operate/troubleshooting.md#a-node-ends"
 
-      # With the alarms that are only warnings, tasks still run.
+      # The levels are those of the overview: `npm run generate` writes the list of warnings.
       - alert: VouchAlarm
         expr: |
           max by (cell, node, alarm) (vouch_alarm * on (job, instance) group_left (cell, node) vouch_node_info) == 1

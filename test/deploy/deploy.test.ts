@@ -4,6 +4,7 @@ import packageJson from "../../package.json" with { type: "json" };
 import { ALARM_NAMES } from "../../src/http-api/alarm-names.ts";
 import { anchors } from "../docs/markdown.ts";
 import { fullScrape } from "../../scripts/generate/reference/metrics-page.ts";
+import { FakeNode, overview } from "../reports/cell-health/cell-fixture.ts";
 import { ALERTS, AUTOSCALING_QUERY, DASHBOARD, PANEL_QUERIES, read } from "./files.ts";
 
 const ADDED_BY_PROMETHEUS = ["job", "instance"];
@@ -48,6 +49,14 @@ test("every metric and label of the dashboard, the alerts and the query for auto
   expect(found.flat()).toEqual([]);
   const warnings = matches(ALERTS.map(({ labels }) => labels.severity).join(), /\^\((.*)\)\$/g).join("|");
   expect([...ALARM_NAMES] as string[]).toContainValues(warnings.split("|"));
+});
+
+test.each([...ALARM_NAMES])("the alarm %s has the same level in the alert and in the overview", (alarm) => {
+  const { severity } = ALERTS.find(({ alert }) => alert === "VouchAlarm")!.labels;
+  const isWarning = new RegExp(/match "(.*?)"/.exec(severity)![1]!).test(alarm);
+  const node = new FakeNode("n1");
+  node.changes = { raised: [{ alarm, subject: "payments", message: "" }] };
+  expect(overview([node]).problems[0]!.level).toBe(isWarning ? "warning" : "error");
 });
 
 test("every panel asks the chosen data source about the chosen cell", () => {

@@ -8,6 +8,7 @@ import { nodeOptions } from "../../../src/config/option-table.ts";
 import type { Option, OptionTable } from "../../../src/config/option.ts";
 import { postOptions } from "../../../src/config/post-options.ts";
 import { relationsInWords } from "../../../src/config/relations.ts";
+import { alertsText, monitoringText } from "./alarm-levels.ts";
 import { cliText, httpText } from "./cli-page.ts";
 import { markdownTable } from "./markdown-table.ts";
 import { metricsText } from "./metrics-page.ts";
@@ -179,10 +180,15 @@ ${members.join("\n")}
 `;
 }
 
+const ALERTS = join(ROOT, "deploy/alerts.yaml");
+const MONITORING = join(ROOT, "docs/operate/monitoring.md");
+
 export const REFERENCE_FILES: readonly (readonly [path: string, text: () => string | Promise<string>])[] = [
   [join(ROOT, "docs/reference/configuration.md"), configurationText],
   [join(ROOT, "docs/reference/cli.md"), cliText],
   [join(ROOT, "docs/reference/http-api.md"), httpText],
   [join(ROOT, "docs/reference/metrics.md"), metricsText],
   [join(ROOT, "src/config/node-options.ts"), nodeOptionsText],
+  [ALERTS, () => alertsText(ALERTS)],
+  [MONITORING, () => monitoringText(MONITORING)],
 ];

@@ -7,7 +7,10 @@ import { listText } from "../../text/words.ts";
 /** In `text`, `{nodes}` is replaced by the nodes that have raised the alarm, and `{subjects}` by its subjects. */
 type AlarmDescription = readonly [level: Problem["level"], text: string, advice: string];
 
-/** The most serious alarm is first. docs/reference/alarms.md explains each. */
+/**
+ * The most serious alarm is first. docs/reference/alarms.md explains each. `npm run generate` writes the levels into
+ * deploy/alerts.yaml.
+ */
 const ALARM_DESCRIPTIONS: Readonly<Record<AlarmName, AlarmDescription>> = {
   "ids-deleted": ["error", "Tasks can run twice: the journal has lost task ids", "Raise the journal's retention."],
   "copies-gone": [
@@ -135,10 +138,14 @@ const ALARM_DESCRIPTIONS: Readonly<Record<AlarmName, AlarmDescription>> = {
   verdicts: ["warning", "The leader's answers are slow", "Look at the CPU and the network of the slowest node."],
   "offsets-lost": [
     "warning",
-    "The committed offset of {subjects} was lost, without harm",
-    "Raise offsets.retention.minutes on the brokers.",
+    "The committed offset of {subjects} was lost",
+    "Tasks that this has put in doubt may be parked: see vouch failed. Raise offsets.retention.minutes on the brokers.",
   ],
 };
+
+export function alarmLevel(alarm: AlarmName): Problem["level"] {
+  return ALARM_DESCRIPTIONS[alarm][0];
+}
 
 /** For an alarm from a node of another release, whose name is unknown here or is not reported. */
 const OTHER: AlarmDescription = ["warning", "An alarm is raised on {nodes}", ""];
@@ -161,6 +168,8 @@ const SINGLE_TASK_ALARMS: ReadonlySet<string> = new Set<AlarmName>(["handler-han
 export interface ProblemWithCost extends Problem {
   /** About how many tasks wait or fail because of the problem. Missing if they cannot be counted. */
   readonly tasks?: number;
+  /** The name of the alarm, if the problem is one. */
+  readonly alarm?: string;
 }
 
 /**
@@ -189,6 +198,7 @@ export function alarmProblems(
       // A subject can be a partition, such as "payments/3" or "payments.later/1".
       const topics = raised.map(({ subject }) => subject.replace(/(\.later)?\/\d+$/, ""));
       const problem = {
+        alarm: name,
         level,
         text,
         detail: raised[0]!.message,

@@ -2,8 +2,8 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import type { Finding } from "../../../src/cli/doctor/finding.ts";
 import { runHere } from "../../cli/run-here.ts";
-import { EmbeddedCell, tasksOf } from "../../support/embedded-cell.ts";
-import { adminOf } from "../../support/foreign-client.ts";
+import { EmbeddedCell, LOCAL, tasksOf } from "../../support/embedded-cell.ts";
+import { adminOf, deleteTopic } from "../../support/foreign-client.ts";
 import { installKafkaTools } from "../../support/servers/kafka-tools.ts";
 import { type LiveCell, withCell } from "../harness/cell.ts";
 
@@ -68,7 +68,10 @@ test("a pause while no node runs holds back a schedule and the tasks until the r
     const tasks = tasksOf({ topic, schedules, execute: ({ id }) => void ran.push(id) });
     expect(await diagnosis(cell, "ok")).toContain(`the cell is new; a node will create it in ${name}.cell`);
     const early = await vouch(cell, "pause", topic, "--why", "too early");
-    expect(early).toMatchObject({ code: 3, err: expect.stringContaining(`is registered in topic ${name}.cell`) });
+    expect(early).toMatchObject({
+      code: 3,
+      err: expect.stringContaining(`${name}.cell of Kafka ${cell.servers.kafka.brokers} is gone, or was never created`),
+    });
 
     const first = await here.start(tasks, optionsOf(cell));
     await cell.waitFor("a tick", () => ran.length > 0);
@@ -89,6 +92,31 @@ test("a pause while no node runs holds back a schedule and the tasks until the r
     const hasTicked = (): boolean => ran.slice(before).some((id) => id.includes("often"));
     await cell.waitFor("the tasks and a tick", () => ids.every((id) => ran.includes(id)) && hasTicked());
     expect(new Set(ran).size).toBe(ran.length);
+  });
+});
+
+test("the cell's topic is deleted under a running node: the commands and the node say that it is gone", async () => {
+  await withCell({ nodes: 0, partitions: 1 }, async (cell) => {
+    await using here = await EmbeddedCell.open();
+    const options = { ...optionsOf(cell), httpListen: LOCAL, drainTimeoutMs: 2_000 };
+    const node = await here.start(tasksOf({ topic: cell.topic }), options);
+    await cell.waitFor("the group", () => node.status()!.groupJoined);
+    const topic = `${cell.name}.cell`;
+    await deleteTopic({ servers: cell.servers, topic });
+
+    for (const argv of [["status"], ["failed"], ["pause", cell.topic, "--why", "repairs"]])
+      expect(await vouch(cell, ...argv)).toMatchObject({
+        code: 3,
+        err: expect.stringMatching(/\.cell .* is gone.*recovery\.md/),
+      });
+    const sentence = async (...argv: string[]): Promise<string> =>
+      (JSON.parse((await vouch(cell, "status", "--json", ...argv)).out) as { sentence: string }).sentence;
+    const gone = `No task starts: the cell's topic ${topic} is gone`;
+    expect(await sentence()).toBe(`${gone}, or was never created`);
+    await cell.waitFor(
+      "the node's headline",
+      async () => (await sentence("--node", `http://${node.httpAddress}`)) === gone,
+    );
   });
 });
 

@@ -1,0 +1,25 @@
+/** Writes the levels of the overview's table of alarms into the alerting rules, and into the page that lists those. */
+import { ALARM_NAMES } from "../../../src/http-api/alarm-names.ts";
+import { alarmLevel } from "../../../src/reports/cell-health/alarm-problems.ts";
+
+const WARNINGS = ALARM_NAMES.filter((alarm) => alarmLevel(alarm) !== "error");
+
+export function alertsText(path: string): Promise<string> {
+  return replaceIn(path, /(?<=if match "\^\().*?(?=\)\$")/, WARNINGS.join("|"));
+}
+
+export function monitoringText(path: string): Promise<string> {
+  return replaceIn(
+    path,
+    /(?<=Its warnings are\n)[^.]*/,
+    WARNINGS.map((alarm) => `\`${alarm}\``)
+      .join(", ")
+      .replace(/(.{90,}?) /g, "$1\n"),
+  );
+}
+
+async function replaceIn(path: string, place: RegExp, list: string): Promise<string> {
+  const text = await Bun.file(path).text();
+  if (!place.test(text)) throw new Error(`${path}: expected a list of alarms at ${place}, found none`);
+  return text.replace(place, list);
+}
