@@ -47,7 +47,7 @@ groups:
           max by (cell, node, alarm) (vouch_alarm * on (job, instance) group_left (cell, node) vouch_node_info) == 1
         for: 2m
         labels:
-          severity: '{{ if match "^(clock|dedup-window|event-loop|file|ids-deleted|quota|ticks-skipped|verdicts)$" $labels.alarm }}warning{{ else }}critical{{ end }}'
+          severity: '{{ if match "^(clock|dedup-window|event-loop|file|foreign-commit|offsets-lost|order|quota|ticks-skipped|twins-apart|verdicts)$" $labels.alarm }}warning{{ else }}critical{{ end }}'
         annotations:
           summary: "The node {{ $labels.node }} of the cell {{ $labels.cell }} has raised the alarm {{ $labels.alarm }}."
           action: "Run `vouch status`. It shows the alarm's message, which says what to do."

@@ -448,6 +448,9 @@ export interface Coordinator {
 
   /** Reads the members and the leader. Also works without `start`. With Kafka, they may then be long dead. */
   observe(): Promise<CellView>;
+
+  /** With Kafka: the name of the cell's topic, if the last read has found that it does not exist. */
+  missingTopic?(): string | undefined;
   /** For a command, which does not register. Returns null, and creates nothing, if there is no such cell. */
   visit<T>(use: (cell: VisitedCell) => Promise<T>): Promise<T | null>;
 

@@ -77,7 +77,7 @@ export interface CellSession extends Pick<Coordinator, "remainingMs" | "close"> 
 }
 
 /** `join` registers a node. `observe` and `visit` use the cell without registering. */
-export interface CellAccess extends Pick<Coordinator, "visit"> {
+export interface CellAccess extends Pick<Coordinator, "visit" | "missingTopic"> {
   /** How long a silent node keeps its registration and its leadership. */
   readonly sessionMs: number;
   join(self: MemberInfo, onEvent: (event: CoordinatorEvent) => void, succession?: Succession): CellSession;
@@ -204,6 +204,10 @@ export class SessionCoordinator implements Coordinator {
 
   observe(): Promise<CellView> {
     return (this.#session?.cell() ?? this.#access).observe();
+  }
+
+  missingTopic(): string | undefined {
+    return this.#access.missingTopic?.();
   }
 
   visit<T>(use: (cell: VisitedCell) => Promise<T>): Promise<T | null> {

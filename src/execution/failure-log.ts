@@ -11,6 +11,8 @@ import type { Attempt } from "./attempt.ts";
 import type { TaskError } from "../records/dead-letter.ts";
 
 const REMEMBERED_MAX = 2_000;
+const RECENT_MAX = 100;
+const RECENT_MS = 60_000;
 
 /** The tasks of a topic that were invalid or failed for good since its last success. */
 export interface Refusals {
@@ -25,9 +27,13 @@ export class FailureLog {
   readonly #throttle: LogThrottle;
   /** By `partitionId:offset`, oldest first. */
   readonly #lastErrors = new Map<string, TaskError>();
+  /** By topic number, oldest first. */
+  readonly #recent = new Map<number, { readonly error: TaskError; readonly at: number }[]>();
+  readonly #now: () => number;
 
   constructor(log: RuntimeLog, now: () => number) {
     this.#log = log;
+    this.#now = now;
     this.#throttle = new LogThrottle(now);
   }
 
@@ -49,13 +55,22 @@ export class FailureLog {
     const key = `${partitionId}:${offset}`;
     this.#lastErrors.delete(key); // `set` alone would not move the key to the end of the map's order
     const own = classOf(thrown) === "InvalidRecord" ? toError(thrown).cause : thrown; // what the user's code threw
-    this.#lastErrors.set(key, {
+    const error: TaskError = {
       name: classOf(thrown),
       message: summarizeError(thrown),
       cause: describeRootCause(own),
       stack: formatStack(thrown),
-    });
+    };
+    this.#lastErrors.set(key, error);
     if (this.#lastErrors.size > REMEMBERED_MAX) this.#lastErrors.delete(this.#lastErrors.keys().next().value!);
+    const recent = this.#recent.getOrInsertComputed(topicIndexOf(partitionId), () => []);
+    if (recent.push({ error, at: this.#now() }) > RECENT_MAX) recent.shift();
+  }
+
+  /** The topic's latest errors within the last minute, for the overview. */
+  recentErrors(topicNumber: number): TaskError[] {
+    const from = this.#now() - RECENT_MS;
+    return (this.#recent.get(topicNumber) ?? []).flatMap(({ error, at }) => (at >= from ? error : []));
   }
 
   /** Call this at the end of each attempt, after `remember`. */

@@ -290,6 +290,10 @@ export class Runner implements AsyncDisposable {
     return [...this.#failures.refusals].map(([number, each]) => [this.#options.tasks.get(number)!.topic, each]);
   }
 
+  recentErrors(topicNumber: number): TaskError[] {
+    return this.#failures.recentErrors(topicNumber);
+  }
+
   hangingChecks(): HangingCall[] {
     return this.#checks.hanging();
   }

@@ -13,6 +13,11 @@ const CODE = String.raw`\b(?:HTTP(?:/[\d.]+)?|status(?:[ _]?code)?|code|errno|SQ
 
 /** At each point of the text, the first rule that matches is applied. With null, the matched text is kept. */
 const RULES: readonly (readonly [pattern: string, instead: string | null])[] = [
+  // Bun and Node.js quote the faulty source code, which is the same for all tasks. Node.js also quotes a computed
+  // property, so one that looks like an id is left to the other rules.
+  [String.raw`\((?:evaluating|near) '.*'\)|(?:^\S+ is not a function\. )?\(In '.*' is `, null],
+  [String.raw`\((?:reading|setting) '[A-Za-z_$#]*\d?'\)`, null],
+  [String.raw`Cannot destructure property '[^']*'(?: of '[^']*')?|'[\w$]+' before initialization`, null],
   [String.raw`(?=[-\d])(?<=${CODE})-?\d{3,5}\b(?![-.:]\w)`, null],
   // Such as "503 Service Unavailable" or "ORA-00001:".
   [String.raw`\b[45]\d\d (?=[A-Z][a-z]+\b)|^[45]\d\d\b(?= |$)|\b[A-Z]{2,5}-\d{5}(?=:)`, null],

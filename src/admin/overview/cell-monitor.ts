@@ -20,10 +20,11 @@ import {
 } from "../../reports/cell-health/samples.ts";
 import { escapedJson } from "../../util/escape.ts";
 import { peerRequestOptions, type NodeWith } from "../node-handle.ts";
+import { findCommonErrors } from "./common-errors.ts";
 import { Departures } from "./departures.ts";
 import { OverviewFeed } from "./overview-feed.ts";
 
-type WatchedNode = NodeWith<"options" | "core" | "now" | "status", "coordination" | "journal" | "self">;
+type WatchedNode = NodeWith<"options" | "core" | "now" | "status", "coordination" | "journal" | "runner" | "self">;
 
 const FEED_INTERVAL_MS = 1_000;
 const REQUEST_TIMEOUT_MS = 2_000;
@@ -69,7 +70,9 @@ export class CellMonitor implements Disposable {
 
   samples(fromMs: number, status = this.#node.status()): NodeSamples {
     const history = this.#ring.since(fromMs, takeReading(status, cpuMs()));
-    return { incarnation: status.core.incarnation, ...history, holdUps: this.#node.core.blockers(this.#node.now()) };
+    const { core, parts, now } = this.#node;
+    const errors = status.topics.flatMap((topic, number) => findCommonErrors(topic, parts.runner.recentErrors(number)));
+    return { incarnation: status.core.incarnation, ...history, holdUps: core.blockers(now()), errors };
   }
 
   /** Asks all nodes, and builds the overview. Concurrent callers share one result. */
@@ -117,7 +120,8 @@ export class CellMonitor implements Disposable {
       return { ...history, uptimeMs: history.uptimeMs + at - askedAt };
     });
     const cutOff = parts.coordination.registered === null ? options.nodeId : "";
-    const facts: CellFacts = { leader, members, histories, lost, cutOff };
+    const missingTopic = cutOff === "" ? undefined : options.coordinator.missingTopic?.();
+    const facts: CellFacts = { leader, members, histories, lost, cutOff, missingTopic };
     const asked = { cell: options.cell, nodeId: options.nodeId, at: new Date(options.self.wallMs()).toISOString() };
     return {
       view: { leader, members },
@@ -132,7 +136,7 @@ export class CellMonitor implements Disposable {
     const status = reply.body;
     if (isStatus(status) && samples?.incarnation === incarnation)
       this.#known.set(incarnation, {
-        history: { ...appendSamples(known, samples), status, holdUps: samples.holdUps },
+        history: { ...appendSamples(known, samples), status, holdUps: samples.holdUps, errors: samples.errors },
         at,
       });
     return reply;

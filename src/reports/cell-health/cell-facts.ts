@@ -13,12 +13,20 @@ export interface NodeSamples extends History {
   readonly incarnation: string;
   /** The tasks that keep partitions from being committed further. */
   readonly holdUps: NodeBlockers;
+  /** 0.4.0 and older report none. */
+  readonly errors?: readonly CommonError[] | undefined;
+}
+
+/** `share`: its part of the topic's latest errors on one node, from 0 to 1. */
+export interface CommonError {
+  readonly topic: string;
+  readonly error: string;
+  readonly share: number;
 }
 
 /** What one incarnation of a node has reported so far. After the node is gone, its samples stay and grow older. */
-export interface NodeHistory extends History {
+export interface NodeHistory extends Omit<NodeSamples, "incarnation"> {
   readonly status: NodeStatus;
-  readonly holdUps: NodeBlockers;
 }
 
 /** A node that has left the coordinator's list of members without writing a shutdown marker. */
@@ -36,6 +44,8 @@ export interface CellFacts extends CellView {
   readonly lost: readonly LostNode[];
   /** The id of the node that collected the facts, if it cannot reach the coordinator; otherwise "". */
   readonly cutOff: string;
+  /** The name of `<group>.cell`, if Kafka says that it does not exist. */
+  readonly missingTopic?: string | undefined;
 }
 
 /**

@@ -23,8 +23,8 @@ export function buildOverview(facts: CellFacts, asked: Pick<Overview, "cell" | "
 }
 
 /** For `vouch status`, which may have only the statuses. Rates, and nodes that have left, are then unknown. */
-export function buildSummary(view: CellView): Summary {
-  const facts = { ...view, histories: [], lost: [], cutOff: "" };
+export function buildSummary(view: CellView, missingTopic?: string): Summary {
+  const facts = { ...view, histories: [], lost: [], cutOff: "", missingTopic };
   const { sentence, problems } = assessCell(facts, takeCensus(facts));
   return { sentence, problems };
 }

@@ -9,6 +9,7 @@
 import { type Crash, missingTopics, stoppedPartitions } from "../../http-api/node-status.ts";
 import { alarmProblems, type ProblemWithCost } from "./alarm-problems.ts";
 import type { CellFacts, Census } from "./cell-facts.ts";
+import { commonestError } from "./commonest-error.ts";
 import { dueTasks, type Problem, type TopicOverview } from "../../http-api/overview.ts";
 import type { Rates } from "./rates.ts";
 import { standstillProblem } from "./standstill.ts";
@@ -23,6 +24,8 @@ const PARKED_MIN = 10;
 /** So many crashes of one node are a problem. A single crash is only a note beside that node, once it is back. */
 const CRASHES_MIN = 2;
 const USUAL_CELL_SIZE = 3;
+/** For this long, the loss of a node explains slow answers of the leader. */
+const AFTERMATH_MS = 90_000;
 /** What a node without a session says in its status (`describeWait`). */
 const WAITING_FOR_COORDINATOR = "waiting for the coordinator";
 const COORDINATOR_ADVICE =
@@ -37,9 +40,13 @@ export function findProblems(
   const topicsIn = (names: readonly string[]): TopicOverview[] => topics.filter(({ topic }) => names.includes(topic));
   const tasksIn = (names: readonly string[]): number =>
     topicsIn(names).reduce((sum, each) => sum + dueTasks(each) + countFailures(each.topic, rates), 0);
-  const errorsOf = (names: readonly string[]): string => errorsAdvice(topicsIn(names), rates);
+  const errorsOf = (names: readonly string[]): string => {
+    const error = commonestError(names, facts);
+    return `${error === "" ? "" : `The commonest error is ${error}. `}${errorsAdvice(topicsIn(names), rates)}`;
+  };
   const crashes = crashProblem(facts, census);
   const all: ProblemWithCost[] = [
+    ...cellTopicProblems(facts),
     ...leaderProblems(census),
     ...alarmProblems(census.answered, tasksIn, errorsOf),
     ...stoppedProblems(census),
@@ -52,8 +59,10 @@ export function findProblems(
     ...hiddenProblems(census),
   ];
   all.sort((a, b) => LEVELS.indexOf(a.level) - LEVELS.indexOf(b.level));
+  // A frozen node delays the leader's answers, and their alarm lasts a minute longer. The headline is for the cause.
+  const isConsequence = ({ alarm }: ProblemWithCost): boolean => alarm === "verdicts" && hasJustLostNode(census);
   const [costliest] = all
-    .filter((each) => each.level !== "notice" && each !== crashes)
+    .filter((each) => each.level !== "notice" && each !== crashes && !isConsequence(each))
     .sort((a, b) => costOf(b) - costOf(a));
   // Repeated crashes cause most other problems, so they come first in the headline. The costliest other problem
   // follows, so that crashes cannot hide it.
@@ -82,6 +91,18 @@ function problem(level: Problem["level"], text: string, advice: string, detail =
 /** Only an active leader renews leases. So any valid lease proves that there is one, even if it does not respond. */
 function hasLeader({ answered }: Census): boolean {
   return answered.some(({ core }) => core.leaseRemainingMs > 0);
+}
+
+/** In its first seconds, a frozen node only lets requests time out. */
+function hasJustLostNode({ absent, gone }: Census): boolean {
+  return gone.some(({ agoMs }) => agoMs < AFTERMATH_MS) || absent.some(({ error }) => error.startsWith("no answer"));
+}
+
+/** Only a node knows that the topic has existed. A command that finds no node may have been given a wrong name. */
+function cellTopicProblems({ missingTopic, members }: CellFacts): Problem[] {
+  if (missingTopic === undefined) return [];
+  const text = `No task starts: the cell's topic ${missingTopic} is gone${members.length === 0 ? ", or was never created" : ""}`;
+  return [problem("error", text, `See "The cell's topic is lost or cut" in docs/operate/recovery.md.`)];
 }
 
 function leaderProblems(census: Census): Problem[] {
@@ -193,7 +214,8 @@ function topicProblems(overview: TopicOverview, facts: CellFacts, census: Census
       tasks: left,
     });
   } else if (!hasAlarm && all >= ATTEMPTS_MIN && failingShare >= FAILING_SHARE) {
-    const text = `${Math.round(100 * failingShare)} % of the attempts in ${topic} fail`;
+    const error = commonestError([topic], facts);
+    const text = `${Math.round(100 * failingShare)} % of the attempts in ${topic} fail${error === "" ? "" : `, most often with ${error}`}`;
     const advice = `Repair the handler or its service. ${errorsAdvice([overview], rates)}`;
     problems.push({ ...problem("warning", text, advice), tasks: countFailures(topic, rates) });
   } else if (!hasAlarm && stuck && !unowned.has(topic)) {

@@ -25,6 +25,23 @@ test.each(["HTTP", "failed with status code", "status:", "the shop answered"])("
   expect(toErrorPattern(`Error: ${words} 404`, "")).not.toBe(toErrorPattern(`Error: ${words} 500`, ""));
 });
 
+test.each([
+  "TypeError: undefined is not an object (evaluating 'order.lines[0].sku')",
+  `TypeError: null is not an object (evaluating 'headers['x-id'].split(",")')`,
+  "TypeError: s3.put is not a function. (In 's3.put(body, 3)', 's3.put' is undefined)",
+  "TypeError: undefined is not a function (near '...line of order.lines...')",
+  "TypeError: Cannot destructure property 'email' from null or undefined value",
+  "TypeError: Cannot destructure property 'email' of 'order.customer' as it is undefined.",
+  "TypeError: Cannot read properties of undefined (reading 'address2')",
+  "ReferenceError: Cannot access 'pool' before initialization.",
+])("the source code in %j stays", (error) => {
+  expect(toErrorPattern(error, "task-1")).toBe(error);
+});
+
+test("a property that is computed from a task is no source code", () => {
+  expect(toErrorPattern("TypeError: of undefined (reading 'cus_4711')", "")).toEndWith('(reading "…")');
+});
+
 test("the task's own id is taken out, but not from within a word", () => {
   expect(toErrorPattern("Error: anna has no savanna", "anna")).toBe("Error: <id> has no savanna");
   expect(["7", "12345"].map((id) => toErrorPattern(`Error: no ${id}`, id))).toEqual(["Error: no <n>", "Error: no <n>"]);

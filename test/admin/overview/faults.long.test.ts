@@ -37,8 +37,10 @@ test("the stream goes on, and stays correct, through a frozen node, a kill, a st
 
   nodes[2]!.process.kill("SIGSTOP");
   await says(/^n3 does not answer$/);
+  const frozenFrom = events.all.length;
+  await says(/^n3 left without a clean stop, [2-9]\d s ago/);
+  expect(events.all.slice(frozenFrom).map(({ sentence }) => sentence)).not.toContain("The leader's answers are slow");
   nodes[2]!.process.kill("SIGKILL");
-  await says(/^n3 left without a clean stop/);
   await events.until(
     ({ problems, topics }) => topics[0]!.running > 0 && problems.every(({ text }) => !/owner/.test(text)),
   );

@@ -143,6 +143,17 @@ describe("nodes that do not answer", () => {
     expect(overview([n1, n2], more).topics[0]).toMatchObject({ left: 400, waits });
   });
 
+  test("a frozen node is the headline in each phase, not the slow answers that it causes", () => {
+    const [n1, n2, n3] = cell();
+    for (const node of [n1, n2]) node.changes = { raised: [{ alarm: "verdicts", subject: "", message: "" }] };
+    expect(overview([n2], { members: [silent("n1")] }).sentence).toStartWith("n1 cannot be asked");
+    expect(overview([n1, n2], { members: [silent("n3")] }).sentence).toBe("n3 does not answer");
+    const lost = (agoMs: number) => ({ lost: [{ nodeId: "n3", url: "", agoMs, hasReturned: false }] });
+    expect(overview([n1, n2], lost(50_000)).sentence).toBe("n3 left without a clean stop, 50 s ago");
+    expect(overview([n1, n2], lost(300_000)).sentence).toBe("The leader's answers are slow");
+    expect(overview([n1, n2, n3]).sentence).toBe("The leader's answers are slow");
+  });
+
   test("a backlog without an owner is not blamed on busy handlers", () => {
     const [node] = cell();
     Object.assign(node, { running: 0, oldestMs: 600_000 }).run(600, { arrives: 10 });
@@ -289,4 +300,17 @@ test.each([
     openLetters: { payments: { dead, parked: 0 }, mails: { dead: 9, parked: 0 } },
   };
   expect(overview([node]).problems[0]!.advice).toEndWith(advice);
+});
+
+test("the commonest error is that of most attempts in the cell, not of most nodes", () => {
+  const nodes = [300, 20, 20].map((fails, i) => new FakeNode(`n${i + 1}`, [i]).run(60, { fails }));
+  nodes[0]!.changes = { raised: [{ alarm: "topic-fails", subject: "payments", message: "" }] };
+  const histories = nodes.map((node, i) => {
+    return {
+      ...node.history(),
+      errors: [{ topic: "payments", error: i === 0 ? "Error: $& {nodes}" : "rare", share: 1 }],
+    };
+  });
+  const { problems } = overview([], { members: nodes.map((node) => node.answer()), histories });
+  expect(problems[0]!.advice).toContain("The commonest error is Error: $& {nodes}. ");
 });
