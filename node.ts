@@ -1,6 +1,7 @@
 /** The entry point of the `vouch` command. It prepares the process, and then hands over to `src/cli`. */
 import { plugin } from "bun";
 import { prepareProcess } from "./src/cli/own-process.ts";
+import { refuseNamesake } from "./src/task-types/own-imports.ts";
 
 prepareProcess(process.argv.slice(2), import.meta.main);
 // `prepareProcess` may restart the process. These imports come after it, so that they are not loaded twice.
@@ -15,6 +16,7 @@ plugin({
   setup(build) {
     build.module("vouch", () => ({ exports: { ...library }, loader: "object" }));
     build.module("vouch/postgres", () => ({ exports: { ...postgres }, loader: "object" }));
+    refuseNamesake(build);
   },
 });
 

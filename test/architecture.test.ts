@@ -12,7 +12,7 @@ const COUNTERS = new Set(Object.keys({ ...newCounters(), ...newTopicCounters() }
  * and `native-ish` may import `src/util`.
  */
 const ROOMS: Readonly<Record<string, readonly string[]>> = {
-  "node.ts": ["src/adapters/postgres", "src/cli", "src/index.ts"],
+  "node.ts": ["src/adapters/postgres", "src/cli", "src/index.ts", "src/task-types"],
   "native-ish/bloom": [],
   "native-ish/crc32c.ts": [],
   "native-ish": ["native-ish/bloom"],

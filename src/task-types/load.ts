@@ -5,6 +5,7 @@ import { pathToFileURL } from "node:url";
 import { bunAdvice, describeError, describeSourceLocation, TaskModuleError } from "../util/errors.ts";
 import type { TaskDefaults, TaskType } from "../api/define.ts";
 import { resolveTasks, type TaskSource } from "./resolve.ts";
+import { ownImportAdvice } from "./own-imports.ts";
 
 /**
  * Imports the modules and resolves their default exports.
@@ -65,5 +66,7 @@ function missingPackageAdvice(thrown: unknown, file: string): string {
     .split("/")
     .slice(0, specifier.startsWith("@") ? 2 : 1)
     .join("/");
+  // Bun's message can have only the package's name.
+  if (name === "vouch") return `; ${ownImportAdvice((thrown as Partial<ResolveMessage>).specifier ?? specifier)}`;
   return `; packages are looked for in the node_modules folders beside and above it: "npm install ${name}" in ${dirname(file)}`;
 }
