@@ -8,6 +8,7 @@
  */
 import type { Hello, HelloFrame, HelloParameter } from "../wire/hello.ts";
 import { PROTOCOL_VERSION } from "../wire/limits.ts";
+import { parameterAdvice } from "./parameter-advice.ts";
 
 export type PeerIdentity = Omit<Hello, "expectedNodeId" | "expectedBootId">;
 
@@ -70,7 +71,8 @@ export function judgeHello(
   const differing = differingParameters(self.parameters, hello.parameters, names);
   if (differing.size === 0) return { accepted: true, hello };
   const peerReason = `different parameters: ${[...differing.keys()].join(", ")}; the log of ${self.nodeId} has both values`;
-  return refuse([...differing.values()].join("; "), peerReason);
+  const advice = parameterAdvice([...differing.keys()], [self, hello]);
+  return refuse([...differing.values(), ...advice].join("; "), [peerReason, ...advice].join("; "));
 }
 
 interface Names {

@@ -1,4 +1,6 @@
 import { describe, expect, test } from "bun:test";
+import { coreSettings, nodeConfig, parameterSet } from "../../src/config/node-config.ts";
+import { runHere } from "../cli/run-here.ts";
 import { helloTo, judgeHello, type PeerIdentity } from "../../src/links/handshake.ts";
 import { PROTOCOL_VERSION } from "../../src/wire/limits.ts";
 import { identity } from "./support.ts";
@@ -49,10 +51,23 @@ describe("handshake", () => {
         'parameter topics: a has "orders", b has "bills"; parameter span: a has "20000", b has "10000"',
       ],
     ] as const) {
-      expect(judge(identity("b", { parameters })).reason).toBe(reason);
+      const advice = reason.includes("span") ? "; give all nodes the same --uncommitted-span-max" : "";
+      expect(judge(identity("b", { parameters })).reason).toBe(reason + advice);
     }
     const { peerReason } = judge(identity("b", { parameters: [otherSpan] }));
-    expect(peerReason).toBe("different parameters: topics, span; the log of a has both values");
+    expect(peerReason).toBe(
+      "different parameters: topics, span; the log of a has both values; give all nodes the same --uncommitted-span-max",
+    );
+  });
+
+  test("R19: for each parameter of a node, the refusal names a flag that exists", async () => {
+    const config = nodeConfig({ dataDir: "unused" });
+    const { out: help } = await runHere(["run", "--help", "all"]);
+    for (const { name } of parameterSet(coreSettings(config, [], "", ""), config)) {
+      const parameters = [...me.parameters.filter((own) => own.name !== name), { name, value: "other" }];
+      const [flag = `a flag for ${name}`] = /--[a-z-]+$/.exec(judge(identity("b", { parameters })).peerReason) ?? [];
+      expect(help).toContain(`\n  ${flag} `);
+    }
   });
 
   test("R19: a refusal names the cell, the cluster or the version that differs", () => {

@@ -92,3 +92,19 @@ test("a node first logs its version and its topics, and says that it is ready on
   expect(said("ready")).toEqual([`ready for the tasks of mails, orders; the dashboard is at http://${httpAddress}`]);
   expect(said("now ")[0]).toMatch(/^now (leader|member)$/);
 });
+
+test("a node that joins a --single-node is told the flag, and is ready once the advice is followed", async () => {
+  await using cell = await EmbeddedCell.open();
+  await cell.produce("orders", [order("1")]);
+  const single = await cell.start(tasksOf());
+  await lineWith(cell, "ready for");
+  await cell.start(tasksOf(), { singleNode: false, nodeId: "b" });
+  const advice = "a runs with --single-node: for a cell of several nodes, restart it without that flag";
+  expect((await lineWith(cell, "different parameters"))["message"]).toEndWith(advice);
+  expect((await lineWith(cell, "was not accepted"))["detail"]).toEndWith(advice);
+
+  await single.stop();
+  await cell.start(tasksOf(), { singleNode: false });
+  const isReady = () => cell.logged.some(({ node, message }) => node === "b" && message!.startsWith("ready for"));
+  await waitUntil("the second node", isReady, 60_000);
+});

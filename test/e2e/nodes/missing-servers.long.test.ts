@@ -77,8 +77,8 @@ test("a node starts before its servers, names each that is missing, and works wh
   expect(text.out).toStartWith("The journal fails on b");
   expect(json.out).toContain("If this node's --kafka-group-id or --journal-topic is not that of its cell, correct it.");
   expect(text.out).toContain("\n\ncell default   leader a   epoch 1   in-sync a\n");
-  expect(text.out).toContain(
-    `b: waiting for a link to the leader a: no link to a: the other end refused:\n  ${differs}\n`,
+  expect(text.out.replaceAll("\n  ", " ")).toContain(
+    `b: waiting for a link to the leader a: no link to a: the other end refused: ${differs}; give all nodes the same --kafka-group-id, --journal-topic\n`,
   );
   expect(text.out.split("\n").filter((line) => line.length > 80)).toEqual([]);
   const view = JSON.parse(json.out) as CellView;

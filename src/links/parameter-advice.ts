@@ -1,0 +1,36 @@
+/** Says which flags to change if two nodes differ in the parameters that `parameterSet` lists (R19). */
+import type { Hello } from "../wire/hello.ts";
+
+/** A parameter's name is part of the protocol, so it cannot follow its flag. */
+const FLAGS: ReadonlyMap<string, string> = new Map([
+  ["group", "--kafka-group-id"],
+  ["journal", "--journal-topic"],
+  ["journal ids", "--journal-ids"],
+  ["dedup epoch", "--dedup-epoch"],
+  ["span", "--uncommitted-span-max"],
+  ["remembered ids", "--remember"],
+  ["filter false positive rate", "--filter-false-positive-rate"],
+  ["filter seed", "--filter-seed"],
+  ["min in sync", "--min-in-sync"],
+  ["lease ms", "--lease-ms"],
+  ["isolation grace ms", "--isolation-grace-ms"],
+  ["quarantine margin ms", "--quarantine-margin-ms"],
+]);
+
+type Peer = Pick<Hello, "nodeId" | "parameters">;
+
+/** Returns the clauses to append to a refusal. */
+export function parameterAdvice(differing: readonly string[], peers: readonly Peer[]): string[] {
+  const single = differing.includes("min in sync") ? peers.find(isSingleNode) : undefined;
+  const others = differing.filter((name) => single === undefined || name !== "min in sync");
+  const flags = others.flatMap((name) => FLAGS.get(name) ?? []);
+  const advice = flags.length === 0 ? [] : [`give all nodes the same ${flags.join(", ")}`];
+  if (single !== undefined)
+    advice.push(`${single.nodeId} runs with --single-node: for a cell of several nodes, restart it without that flag`);
+  return advice;
+}
+
+/** Only `--single-node` allows this value. */
+function isSingleNode({ parameters }: Peer): boolean {
+  return parameters.some(({ name, value }) => name === "min in sync" && value === "1");
+}
