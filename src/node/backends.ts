@@ -7,6 +7,7 @@ import { cellTopicOf, journalTopicOf } from "../config/node-config.ts";
 import type { NodeConfig } from "../config/option-table.ts";
 import type { Coordinator } from "../coordinator/coordinator.ts";
 import { openEmbeddedCoordinator } from "../coordinator/embedded/embedded-coordinator.ts";
+import { hasMoveBegun } from "../coordinator/kafka/begun-move.ts";
 import { type KafkaCoordinatorOptions, openKafkaCoordinator } from "../coordinator/kafka/kafka-coordinator.ts";
 import {
   openZooKeeperCoordinator,
@@ -117,6 +118,7 @@ export function newCellOf(config: NodeConfig, taskLog: TaskLog): NewCell {
     journalTopic: journalTopicOf(config),
     journalIds,
     dedupEpoch,
+    hasMoveBegun: () => hasMoveBegun(taskLog, cellTopicOf(config)),
   };
 }
 

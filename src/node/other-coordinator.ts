@@ -15,6 +15,7 @@ import { readCell } from "../coordinator/kafka/kafka-coordinator.ts";
 import { cellTagOf, type CoordinatorKind, listCellCommits } from "../runtime/compatibility/group-owner.ts";
 import type { TaskAdmin, TaskLog } from "../task-log/task-log.ts";
 import { ConfigurationError, describeError, VouchError } from "../util/errors.ts";
+import { OTHER_GROUP_WARNING } from "../util/group-warning.ts";
 
 export interface CoordinatedNode {
   readonly coordinatorKind: CoordinatorKind;
@@ -62,7 +63,8 @@ async function refuseCellInKafka(node: CoordinatedNode): Promise<void> {
   if (!isOwn && listCellCommits(await admin.groupCommits(group)).some(({ uuid }) => uuid === clusterUuid)) return;
   const advice = isOwn
     ? `ZooKeeper has its records from before the move: run "vouch move-cell" again, which seals them`
-    : `"vouch move-cell" moves a cell only to Kafka, not back. Another cell needs a --kafka-group-id of its own`;
+    : `"vouch move-cell" moves a cell only to Kafka, not back. Another cell needs a --kafka-group-id of its own. ` +
+      OTHER_GROUP_WARNING;
   throw new ConfigurationError([
     `the cell of group ${group} is in the Kafka topic ${cellTopic}: expected --coordinator kafka, got --zookeeper. ${advice}`,
   ]);

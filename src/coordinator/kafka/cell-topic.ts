@@ -2,6 +2,7 @@
 import type { DurableTopic, TaskAdmin, TopicDurability } from "../../task-log/task-log.ts";
 import { ConfigurationError, describeError } from "../../util/errors.ts";
 import { RECORD_BYTES_MAX } from "./steps.ts";
+import { OTHER_GROUP_WARNING } from "../../util/group-warning.ts";
 
 const RETENTION_BYTES = 64 * 1024 * 1024;
 /** Kafka deletes only whole segments, and by default a segment has 1 GiB. */
@@ -92,7 +93,7 @@ export function refuseOtherCell({ topic, cell }: CellTopicOptions, stored: strin
   if (cell === undefined || stored === null || stored === cell) return;
   throw new ConfigurationError([
     `the coordinator's topic ${topic} belongs to another cell: expected --cell "${stored}", got "${cell}". ` +
-      "Each cell needs a --kafka-group-id of its own",
+      `Each cell needs a --kafka-group-id of its own. ${OTHER_GROUP_WARNING}`,
   ]);
 }
 

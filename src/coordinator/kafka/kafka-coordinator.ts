@@ -69,7 +69,10 @@ export function readCell(options: KafkaCoordinatorOptions): Promise<StoredCell |
   });
 }
 
-/** Creates or checks the topic, and proves that it can be written and read. Returns the cell in it, if there is one. */
+/**
+ * Creates or checks the topic, and proves that it can be written and read. Returns the cell in it, if there is one.
+ * Only for a move: `begun-move.ts` takes this step for the trace of one.
+ */
 export function prepareCellTopic(options: KafkaCoordinatorOptions): Promise<StoredCell | null> {
   return withLog(options, async (log) => {
     await log.open();

@@ -1,13 +1,16 @@
 /**
  * Keeps a node from creating a new cell where one has run before. With `--coordinator kafka`, an empty topic looks like
  * a new cell. But the topic may have been deleted, or the cell may still have its records in ZooKeeper. A new cell
- * would then lack the pauses, cancels and schedules, and its epochs would begin again at 1. The group's commits and the
- * journal are the only witnesses, so a starting node and `vouch doctor` ask both.
+ * would then lack the pauses, cancels and schedules, and its epochs would begin again at 1. So a starting node and
+ * `vouch doctor` look for the traces of a cell: a move that has begun, the group's commits, and the journal.
  */
 import type { PartitionCommit, TaskLog } from "../../task-log/task-log.ts";
 import { ConfigurationError } from "../../util/errors.ts";
 import { refuseForeignJournal } from "../journal/journal-topic.ts";
 import { listCellCommits } from "./group-owner.ts";
+import { OTHER_GROUP_WARNING } from "../../util/group-warning.ts";
+
+const FOR_ANOTHER_CELL = `For another cell, choose another --kafka-group-id. ${OTHER_GROUP_WARNING}`;
 
 export interface NewCell {
   readonly taskLog: Pick<TaskLog, "admin" | "journal">;
@@ -17,6 +20,8 @@ export interface NewCell {
   readonly journalTopic: string;
   readonly journalIds: "readable" | "hashed";
   readonly dedupEpoch: number;
+  /** Whether `vouch move-cell` has written to the cell's topic. */
+  readonly hasMoveBegun: () => Promise<boolean>;
 }
 
 /**
@@ -26,6 +31,10 @@ export interface NewCell {
  */
 export async function refuseLostCell(cell: NewCell, commits?: readonly PartitionCommit[]): Promise<void> {
   const { taskLog, group, journalTopic: name } = cell;
+  if (await cell.hasMoveBegun())
+    throw new ConfigurationError([
+      `the cell's move from ZooKeeper to the topic ${cell.cellTopic} is unfinished; to do: run "vouch move-cell" again`,
+    ]);
   await using stack = new AsyncDisposableStack();
   const admin = stack.adopt(taskLog.admin(), (opened) => opened.close());
   const [newest] = listCellCommits(commits ?? (await admin.groupCommits(group)));
@@ -38,7 +47,8 @@ export async function refuseLostCell(cell: NewCell, commits?: readonly Partition
   if (members !== undefined && members.cellTag !== "")
     throw new ConfigurationError([
       `topic ${cell.cellTopic} holds no cell, but group ${group} has running nodes (${members.clientIds.join(", ")}); ` +
-        "to do: if they use ZooKeeper, stop them and run vouch move-cell. For another cell, choose another --kafka-group-id",
+        "to do: if they use ZooKeeper, stop them and run vouch move-cell. " +
+        FOR_ANOTHER_CELL,
     ]);
   if ((await admin.describeTopic(name)) === null) return;
   const topic = stack.adopt(taskLog.journal(name), (opened) => opened.close());
@@ -60,7 +70,7 @@ function createLine({ cell }: NewCell, uuid: string, epoch: string): string {
 function refusal({ cellTopic }: NewCell, trace: string, line: string): ConfigurationError {
   return new ConfigurationError([
     `topic ${cellTopic} holds no cell, but one has run here: ${trace}; to do: if that cell's records are in ` +
-      `ZooKeeper, stop all nodes and run vouch move-cell. For another cell, choose another --kafka-group-id. If the ` +
+      `ZooKeeper, stop all nodes and run vouch move-cell. ${FOR_ANOTHER_CELL}. If the ` +
       `topic was lost, write this line to it, as docs/operate/recovery.md tells: ${line}`,
   ]);
 }

@@ -25,6 +25,7 @@ import {
 } from "./group/group-session.ts";
 import { isBusy, isNonRetriable, isGroupUsedByOthers, isAccessDenied, withCode } from "./client/kafka-errors.ts";
 import { NO_OWNERSHIP } from "./group/sticky-assigner.ts";
+import { OTHER_GROUP_WARNING } from "../../util/group-warning.ts";
 
 const BACKOFF_MIN_MS = 100;
 const BACKOFF_MAX_MS = 2_000;
@@ -32,7 +33,7 @@ const BACKOFF_MAX_MS = 2_000;
 const BUSY_TRIES_NOT_LOGGED = 3;
 const OTHER_PROTOCOL =
   "a broker returns this error if another program uses the group with group.protocol=consumer: then give this " +
-  "cell a group of its own (--kafka-group-id)";
+  `cell a group of its own (--kafka-group-id). ${OTHER_GROUP_WARNING}`;
 
 const isUnexplained = withCode("UNKNOWN");
 
@@ -263,6 +264,7 @@ export function groupInUseText(groupId: string): string {
   return (
     `group ${groupId} is in use by another cell or another program, and ` +
     `two cells in one group would take each other's tasks: give this cell a group of its own (--kafka-group-id), or ` +
-    `stop the other (kafka-consumer-groups.sh --describe --group ${groupId} --members shows who it is)`
+    `stop the other (kafka-consumer-groups.sh --describe --group ${groupId} --members shows who it is). ` +
+    OTHER_GROUP_WARNING
   );
 }

@@ -3,6 +3,10 @@ import { expect, setDefaultTimeout, test } from "bun:test";
 import { moveCell, type MoveOptions } from "../../../src/cli/move/move-cell.ts";
 import type { Coordinator, PausesRecord, TopicList, TopicRecord } from "../../../src/coordinator/coordinator.ts";
 import { openKafkaCoordinator, readCell } from "../../../src/coordinator/kafka/kafka-coordinator.ts";
+import { nodeConfig } from "../../../src/config/node-config.ts";
+import { encodeStep } from "../../../src/coordinator/kafka/steps.ts";
+import { newCellOf } from "../../../src/node/backends.ts";
+import { refuseLostCell } from "../../../src/runtime/compatibility/lost-cell.ts";
 import type { Connection } from "../../../src/coordinator/zookeeper/connection-port.ts";
 import { realMachine } from "../../../src/coordinator/zookeeper/machine.ts";
 import type { Operation } from "../../../src/coordinator/zookeeper/requests.ts";
@@ -157,11 +161,26 @@ test.each([
     );
     const isCopied = (await readCell(cell.target)) !== null;
     states.push(`${(await cell.isSealed()) ? "sealed" : "open"}${isCopied ? " and copied" : ""}`);
+    if (states.at(-1) === "sealed") {
+      const node = newCellOf(nodeConfig({ dataDir: "unused" }), cell.options.taskLog);
+      const refusal = await refuseLostCell(node).then(() => "a new cell", String);
+      expect(refusal).toEndWith('to do: run "vouch move-cell" again');
+      expect(refusal).not.toMatch(/"create"|--kafka-group-id/);
+    }
     expect((await moveCell(cell.options)) === null).toBe(isCopied);
     await cell.expectWhole();
     expect(await cell.isSealed()).toBe(true);
   }
   expect([...new Set(states)]).toEqual(["open", "sealed", "sealed and copied"]);
+});
+
+test("the steps that running nodes write into a topic that was created again are not taken for a move", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { taskLog, topic } = (await stoppedCell(stack)).options;
+  await taskLog.admin().createTopic(topic, 1);
+  const log = stack.adopt(taskLog.journal(topic), (opened) => opened.close());
+  await log.append(encodeStep({ writer: "n1", seq: 1, after: [900, "hash"] }, { type: "read" }));
+  expect(await newCellOf(nodeConfig({ dataDir: "unused" }), taskLog).hasMoveBegun()).toBe(false);
 });
 
 test("a repeat after the moved cell has run keeps its newer records, and seals a restored ZooKeeper again", async () => {

@@ -1,5 +1,7 @@
 import { expect, test } from "bun:test";
 import { refuseOthersGroup } from "../../../src/runtime/compatibility/group-owner.ts";
+import { refuseOtherCell } from "../../../src/coordinator/kafka/cell-topic.ts";
+import { groupInUseText } from "../../../src/task-log/kafka/consumer.ts";
 
 const commit = (topic: string, metadata: string) => ({ topic, partition: 0, position: 4, metadata });
 const by = (uuid: string, epoch = 1): string => `v1|0|1|${uuid}|${epoch}|0|9|0|`;
@@ -17,4 +19,11 @@ test.each([
   ["commits of this cell and of another", [commit("a", by("staging", 9)), commit("b", by("production"))]],
 ])("a group with %s is not refused", (_, commits) => {
   expect(() => refuseOthersGroup(commits, "vouch", "production")).not.toThrow();
+});
+
+test("a staging cell is told that another group runs every task again, and that it needs other topics", () => {
+  const warning = /another group runs every task again.*another environment.*needs other topics/;
+  expect(() => refuseOthersGroup([commit("a", by("production"))], "vouch", "staging")).toThrow(warning);
+  expect(() => refuseOtherCell({ topic: "vouch.cell", cell: "staging" }, "production")).toThrow(warning);
+  expect(groupInUseText("vouch")).toMatch(warning);
 });
