@@ -1,6 +1,6 @@
 /**
  * The command line: finds the command, shows help, and turns errors into exit codes. `node.ts` in the repository's root
- * calls `runCli`. To add a command, put it into `COMMANDS`; the help and the reference page are made from that list.
+ * calls `runCli`. To add a command, put it into `COMMAND_GROUPS`; the help and the reference page are made from it.
  */
 import packageJson from "../../package.json" with { type: "json" };
 import { beforeDashes, suggestClosest } from "../config/flags.ts";
@@ -28,22 +28,15 @@ import { runCommand } from "./run.ts";
 import { statusCommand } from "./operate/status.ts";
 import { taskCommand } from "./operate/task.ts";
 
-export const COMMANDS: readonly Command[] = [
-  runCommand,
-  doctorCommand,
-  devCommand,
-  demoCommand,
-  rehearseCommand,
-  produceCommand,
-  statusCommand,
-  taskCommand,
-  listCommand,
-  historyCommand,
-  failedCommand,
-  ...actionCommands,
-  healthCommand,
-  moveCellCommand,
-];
+/** By their headings in the help, in the order in which a new user needs them. */
+const COMMAND_GROUPS: Readonly<Record<string, readonly Command[]>> = {
+  "Try it, and write tasks": [demoCommand, devCommand, produceCommand, rehearseCommand],
+  "Run a cell (a cluster of nodes)": [runCommand, doctorCommand, healthCommand, moveCellCommand],
+  "Look at a cell and its tasks": [statusCommand, taskCommand, listCommand, historyCommand, failedCommand],
+  "Act on tasks and topics": actionCommands,
+};
+
+export const COMMANDS: readonly Command[] = Object.values(COMMAND_GROUPS).flat();
 
 /** The git commit that the executable was built from. Undefined if the program runs from its sources. */
 declare const VOUCH_COMMIT: string | undefined;
@@ -113,7 +106,11 @@ function versionText(): string {
 
 function overviewText(): string {
   const width = Math.max(...COMMANDS.map((command) => command.name.length));
-  const lines = COMMANDS.map((command) => `  ${command.name.padEnd(width)}  ${command.summary}`);
+  const lines = Object.entries(COMMAND_GROUPS).flatMap(([heading, commands]) => [
+    `${heading}:`,
+    ...commands.map(({ name, summary }) => `  ${name.padEnd(width)}  ${summary}`),
+    "",
+  ]);
   return [
     `vouch ${versionText()}: runs each task of a Kafka topic once`,
     "",
@@ -121,7 +118,6 @@ function overviewText(): string {
     "From the sources: bun run node.ts <command> [options]",
     "",
     ...lines,
-    "",
     '"vouch <command> --help" lists the options of a command.',
     "",
   ].join("\n");

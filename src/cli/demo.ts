@@ -82,7 +82,7 @@ async function demo(context: CliContext): Promise<ExitCode> {
   {
     await using cell = new DemoCell(files);
     using _signals = endOnSignal(cell);
-    progress.log(`${values.nodes} nodes, ${values.tasks} tasks, ${values.partitions} partitions; files in ${dataDir}`);
+    print(introText(values, dataDir));
     const feed = (tasks: readonly DemoTask[]): Promise<void> => produce(files, tasks, values.partitions);
     const { nodes, faults } = values;
     using script = new Script({
@@ -105,6 +105,15 @@ async function demo(context: CliContext): Promise<ExitCode> {
   else print(`Files are kept in ${dataDir}\n`);
   if (values.json) context.out(`${JSON.stringify(result)}\n`);
   return holds ? ExitCode.done : ExitCode.proofFailed;
+}
+
+function introText({ tasks, nodes, faults }: OptionValues<typeof options>, dataDir: string): string {
+  return [
+    `This demo runs ${tasks} tasks on ${nodes} nodes, which are processes on this machine.`,
+    ...(faults ? ["On the way it adds a node, and kills the leader in the middle of its work."] : []),
+    "At the end it counts how often each task was done.",
+    `Its files are in ${dataDir}\n\n`,
+  ].join("\n");
 }
 
 function relationViolations({ faults, nodes, partitions }: OptionValues<typeof options>): string[] {

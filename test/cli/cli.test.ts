@@ -25,6 +25,17 @@ describe("help and usage", () => {
     for (const name of ["run", "demo", "produce", "status", "task"]) expect(help.out).toContain(`\n  ${name} `);
   });
 
+  test("the help says where to begin, and lists the commands in groups", async () => {
+    const { out } = await cli("--help");
+    const groups = [...out.matchAll(/^(\S.*):\n {2}(\S+)/gm)].map(([, title, first]) => `${title}: ${first}`);
+    expect(groups).toEqual([
+      "Try it, and write tasks: demo",
+      "Run a cell (a cluster of nodes): run",
+      "Look at a cell and its tasks: status",
+      "Act on tasks and topics: rerun",
+    ]);
+  });
+
   test("each command has a help text on 80 columns", async () => {
     const main = (await cli("run", "--help")).out;
     expect(main.match(/^  --/gm)).toHaveLength(21 + 2);

@@ -6,7 +6,6 @@ export interface ProgressSnapshot {
   readonly effects: number;
   readonly nodes: number;
   readonly leader: string; // "" if no leader is known
-  readonly epoch: number;
   readonly doubtful: number;
 }
 
@@ -52,8 +51,9 @@ export class Progress {
     return `${((performance.now() - this.#startedAt) / 1_000).toFixed(1).padStart(5)} s`;
   }
 
-  #text({ effects, nodes, leader, epoch, doubtful }: ProgressSnapshot): string {
-    const led = leader === "" ? "no leader" : `leader ${leader} (epoch ${epoch})`;
-    return `${effects} of ${this.#tasks} effects, ${nodes} nodes, ${led}, ${doubtful} in doubt`;
+  #text({ effects, nodes, leader, doubtful }: ProgressSnapshot): string {
+    const led = leader === "" ? "no leader" : `leader ${leader}`;
+    const doubts = doubtful === 0 ? "" : `, ${doubtful} in doubt`;
+    return `${effects} of ${this.#tasks} done, ${nodes} nodes, ${led}${doubts}`;
   }
 }

@@ -101,10 +101,10 @@ export class Script implements Disposable {
   async #addNode(): Promise<void> {
     const { cell, progress } = this.#options;
     const node = cell.start();
-    progress.log(`started one more node, ${node.name}, after ${this.#done.size} effects`);
+    progress.log(`started one more node, ${node.name}, after ${this.#done.size} tasks`);
     if (await this.#until(() => this.#sampled.get(node.name)?.core.member === true)) {
       this.#faults.nodesAdded++;
-      progress.log(`${node.name} is in the in-sync set`);
+      progress.log(`${node.name} has joined`);
     }
   }
 
@@ -127,6 +127,7 @@ export class Script implements Disposable {
         progress.log(
           `killed the leader, ${leader.name} (kill -9), while ${this.#faults.executingAtKill} handlers ran on it`,
         );
+        progress.log("its tasks are in doubt until the other nodes know which were done");
         return;
       }
       await sleep(WATCH_EVERY_MS);
@@ -169,8 +170,8 @@ export class Script implements Disposable {
       effects: this.#done.size,
       nodes: this.#options.cell.alive().length,
       leader: leader?.name ?? "",
-      epoch: Math.max(0, ...statuses.map((status) => status.core.epoch)),
-      doubtful: statuses.reduce((sum, status) => sum + status.core.doubtful, 0),
+      // Before the kill, a task is in doubt only for a moment, while its partition moves to another node.
+      doubtful: this.#faults.nodesKilled === 0 ? 0 : statuses.reduce((sum, status) => sum + status.core.doubtful, 0),
     });
   }
 

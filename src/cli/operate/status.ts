@@ -13,6 +13,7 @@ import { CellClient, askOptions, withoutKafkaAccess } from "./cell-client.ts";
 import { type NextCommand, nextCommands } from "./next-command.ts";
 import { uncountedTopics } from "../../http-api/node-status.ts";
 import { countingText, numberText, openFailuresText } from "../../text/words.ts";
+import { topicsText } from "./topics-text.ts";
 
 const options = {
   ...askOptions,
@@ -21,8 +22,9 @@ const options = {
 
 export const statusCommand: Command = {
   name: "status",
-  summary: "shows all nodes and partitions, and what they wait for",
-  details: "Its first sentence says whether all is well. With --node, the tables have only that node.",
+  summary: "shows topics, nodes and partitions, and what they wait for",
+  details:
+    "Its first sentence says whether all is well. With --node, the tables of nodes and partitions have only that node.",
   positionals: [],
   options,
   mainOptions: withoutKafkaAccess(options),
@@ -58,7 +60,8 @@ async function status(context: CliContext): Promise<ExitCode> {
     if (uncounted.length > 0 && failures?.text !== countingText(uncounted))
       head.push(wrap(countingText(uncounted), TERMINAL_COLUMNS));
     const only = cell.via === "node" ? view.members[0]!.nodeId : undefined;
-    context.out(`${head.join("\n")}\n\n${cellText(whole, partitions, only)}`);
+    const parts = [head.join("\n"), isPartial ? "" : topicsText(whole), cellText(whole, partitions, only)];
+    context.out(parts.filter((part) => part !== "").join("\n\n"));
   }
   if (empty) err(`${cell.noNodesText}\n`);
   // Scripts look only at the exit code. So the code must not be 0 if no node answered.

@@ -51,6 +51,10 @@ test("S6: the proof holds after a node was added and the leader killed while han
     nodesAdded: 1,
     nodesKilled: 1,
   });
+  const [beforeKill, afterKill] = err.split("killed the leader");
+  expect(beforeKill).toStartWith("This demo runs 2000 tasks on 3 nodes");
+  expect(beforeKill).not.toContain("in doubt");
+  expect(afterKill).toContain("its tasks are in doubt until");
   expect(result.executingAtKill).toBeGreaterThan(0);
   expect(result.doubts.attestedExecuted + result.doubts.waitedForHolder).toBeGreaterThan(0);
   expect(result.doubts.checkedExecuted + result.doubts.checkedNotExecuted).toBeGreaterThan(0);

@@ -1,0 +1,33 @@
+/** The first table of `vouch status`: the tasks of each topic, in the whole cell. */
+import type { CellView } from "../../http-api/cell-status.ts";
+import { missingTopics } from "../../http-api/node-status.ts";
+import { dueTasks, type TopicOverview } from "../../http-api/overview.ts";
+import { type CellFacts, takeCensus } from "../../reports/cell-health/cell-facts.ts";
+import { buildOverview } from "../../reports/cell-health/cell-overview.ts";
+import { countText, table, TERMINAL_COLUMNS } from "../../text/layout.ts";
+
+const HEADINGS = ["topic", "left", "running", "delayed", "dead", "parked", "state"];
+
+/** Returns "" if no node has answered. */
+export function topicsText(view: CellView): string {
+  const facts: CellFacts = { ...view, histories: [], lost: [], cutOff: "" };
+  const { topics } = buildOverview(facts, { cell: "", nodeId: "", at: new Date().toISOString() });
+  if (topics.length === 0) return "";
+  const { answered, absent, unowned } = takeCensus(facts);
+  const isAnyHidden = absent.some(({ kind }) => kind === "hidden");
+  const missing = missingTopics(answered);
+  const unhandled = answered.flatMap(({ unhandledTopics = [] }) => unhandledTopics);
+  const stateOf = ({ topic, pause }: TopicOverview): string => {
+    if (missing.includes(topic)) return "missing";
+    if (unhandled.includes(topic)) return "no handler";
+    return pause === null ? "" : "paused";
+  };
+  const rows = topics.map((overview) => {
+    const { topic, running, open } = overview;
+    // Only a partition's owner knows its backlog, and a partial sum of 0 would say that all is done.
+    const left = isAnyHidden || unowned.has(topic) || unhandled.includes(topic) ? undefined : dueTasks(overview);
+    const counts = [left, running, open?.delayed.count, open?.dead.count, open?.parked.count];
+    return [topic, ...counts.map((count) => (count === undefined ? "?" : countText(count))), stateOf(overview)];
+  });
+  return table(HEADINGS, rows, TERMINAL_COLUMNS);
+}
