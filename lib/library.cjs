@@ -383,6 +383,15 @@ function shownField(value) {
 function kindOf(value) {
   return Object.prototype.toString.call(value).slice("[object ".length, -1);
 }
+function isError(value) {
+  if (typeof value !== "object" || value === null)
+    return false;
+  try {
+    return value instanceof Error || kindOf(value) === "Error" || kindOf(value) === "DOMException";
+  } catch {
+    return false;
+  }
+}
 function isJsonObject(value) {
   return kindOf(value) === "Object" && !isRawNumber(value);
 }
@@ -1163,14 +1172,16 @@ function settle(runs, returned) {
     const outcome = outcomes[index];
     if (outcome === "executed")
       resolve();
-    else if (outcome instanceof Error)
+    else if (isError(outcome))
       reject(outcome);
     else if (!isSettledResult(outcome))
       reject(new OutcomeUnknown(`batched: expected the outcome "executed" or an error, got ${shownField(outcome)}`));
-    else if (outcome.status === "fulfilled")
-      resolve(outcome.value);
-    else
+    else if (outcome.status === "rejected")
       reject(outcome.reason);
+    else if (isError(outcome.value))
+      reject(outcome.value);
+    else
+      resolve(outcome.value);
   }
 }
 function isSettledResult(outcome) {
@@ -7146,7 +7157,15 @@ var init_resolve = __esm(() => {
 // src/execution/return-value.ts
 function errorForReturnValue(returned) {
   const status = responseStatus(returned);
-  return status === null || status >= 200 && status < 300 ? null : new ResponseNotOk(status, returned);
+  if (status !== null)
+    return status >= 200 && status < 300 ? null : new ResponseNotOk(status, returned);
+  if (!isError(returned))
+    return null;
+  if (isNothingHappened(returned) || isFailedForGood(returned))
+    return returned;
+  return new OutcomeUnknown(`the handler returned an error, and did not throw it: ${describeError(returned)}`, {
+    cause: returned
+  });
 }
 function responseStatus(returned) {
   if (typeof returned !== "object" || returned === null)
@@ -7160,6 +7179,9 @@ function responseStatus(returned) {
 var ResponseNotOk;
 var init_return_value = __esm(() => {
   init_ambiguous_errors();
+  init_outcome_errors();
+  init_errors();
+  init_values();
   ResponseNotOk = class ResponseNotOk extends Error {
     name = "ResponseNotOk";
     status;

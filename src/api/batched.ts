@@ -23,7 +23,7 @@
  */
 import { RecentMap } from "../core/collections/recent-map.ts";
 import { describeError, TaskModuleError } from "../util/errors.ts";
-import { shownField } from "../util/values.ts";
+import { isError, shownField } from "../util/values.ts";
 import { clockedController } from "./clocked-signal.ts";
 import type { AppContext, BatchingContext, ContextFor, SendingContext, Task, TaskContext } from "./define.ts";
 import {
@@ -380,11 +380,12 @@ function settle<T>(runs: readonly Run<T>[], returned: unknown): void {
   for (const [index, { resolve, reject }] of runs.entries()) {
     const outcome: unknown = outcomes[index];
     if (outcome === "executed") resolve();
-    else if (outcome instanceof Error) reject(outcome);
+    else if (isError(outcome)) reject(outcome);
     else if (!isSettledResult(outcome))
       reject(new OutcomeUnknown(`batched: expected the outcome "executed" or an error, got ${shownField(outcome)}`));
-    else if (outcome.status === "fulfilled") resolve(outcome.value);
-    else reject(outcome.reason);
+    else if (outcome.status === "rejected") reject(outcome.reason);
+    else if (isError(outcome.value)) reject(outcome.value);
+    else resolve(outcome.value);
   }
 }
 

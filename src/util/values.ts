@@ -33,6 +33,16 @@ export function kindOf(value: unknown): string {
   return Object.prototype.toString.call(value).slice("[object ".length, -1);
 }
 
+/** Also true for an error of another realm. */
+export function isError(value: unknown): value is Error {
+  if (typeof value !== "object" || value === null) return false;
+  try {
+    return value instanceof Error || kindOf(value) === "Error" || kindOf(value) === "DOMException";
+  } catch {
+    return false; // a proxy whose traps throw
+  }
+}
+
 /** True for an object that JSON writes by its fields. False for a list, a Date, a Map or bytes. */
 export function isJsonObject(value: unknown): value is Readonly<Record<string, unknown>> {
   return kindOf(value) === "Object" && !isRawNumber(value);

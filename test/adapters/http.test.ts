@@ -55,8 +55,11 @@ test.each([
   new Snooze(0),
   new Snooze(3 * 86_400_000),
 ])("the node judges the error %# as if its own handler had thrown it", async (error) => {
-  const { node } = await serve({ execute: () => Promise.reject(error) });
-  expect(judgeThrown(await run(node), true)).toEqual(judgeThrown(error, true));
+  const inBatch = batched((tasks) => Promise.allSettled(tasks.map(async () => error)));
+  for (const execute of [() => Promise.reject(error), () => error, inBatch]) {
+    const { node } = await serve({ execute });
+    expect(judgeThrown(await run(node), true)).toEqual(judgeThrown(error, true));
+  }
 });
 
 test.each([
@@ -81,6 +84,7 @@ test.each<Partial<TaskDefinition>>([
   { execute: () => Promise.reject(Object.assign(new Error("of another service"), { status: 404 })) },
   { execute: () => Promise.reject(new Error("wrapped", { cause: new FailedForGood() })) },
   { execute: () => new Response("", { status: 429 }) },
+  { execute: () => new Error("returned, not thrown") },
   { execute: (task) => task.key },
   { execute: (_, context: AppContext) => void context.send("other", 1) },
   { handlerTimeoutMs: 20, execute: (_, { signal }) => once(signal, "abort") },

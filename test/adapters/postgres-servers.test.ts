@@ -232,6 +232,11 @@ test("SET LOCAL in an inner transaction lasts beyond its COMMIT, but not beyond 
   expect(await effects()).toEqual(["t-1", "tenant ", "tenant a"]);
 });
 
+test("a handler that returns an error commits nothing", async () => {
+  expect(await run(tasksOf(async () => new Error("declined")))).toMatchObject({ name: "OutcomeUnknown" });
+  expect([await effects(), await ask(tasksOf())]).toEqual([[], "not-executed"]);
+});
+
 test("a node that does not name its group has no second effect under another name", async () => {
   const handler = createHandler(tasksOf(), { secret: "s", logger: SILENT });
   await using server = createServer((...call) => void handler(...call));

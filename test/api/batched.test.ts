@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { runInNewContext } from "node:vm";
 import type { BatchingContext } from "../../src/api/define.ts";
 import { AttemptResult } from "../../src/core/protocol/events.ts";
 import {
@@ -7,6 +8,7 @@ import {
   defineTasks,
   FailedForGood,
   NothingHappened,
+  Snooze,
   type Task,
   type TaskContext,
 } from "../../src/definitions.ts";
@@ -72,6 +74,29 @@ test("each result of Promise.allSettled is judged like the end of a handler", as
     threw,
     failure,
   ]);
+});
+
+test("a fulfilled value of Promise.allSettled that is an Error is its task's throw", async () => {
+  const { success, snoozed, failure, failedForGood, threw } = AttemptResult;
+  const ends: [unknown, AttemptResult][] = [
+    [new Snooze(1_000), snoozed],
+    [new NothingHappened(), failure],
+    [new FailedForGood(), failedForGood],
+    [new TypeError("a bug"), failure],
+    [new DOMException("too slow", "TimeoutError"), threw],
+    [runInNewContext("new Error('of another realm, as in Jest')"), failure],
+    [{ name: "Error", message: "only a row" }, success],
+  ];
+  const execute = batched((tasks) => Promise.allSettled(tasks.map(async ({ offset }) => ends[offset]![0])));
+  await using node = new Bench({ execute });
+  expect(await node.outcomes([...ends.keys()])).toEqual(ends.map(([, outcome]) => outcome));
+});
+
+test("a task whose handler returns an Error is not executed, and runs again only if the error says so", async () => {
+  const errors = [new Snooze(1_000), new NothingHappened(), new FailedForGood(), new Error("caught after the effect")];
+  await using node = new Bench({ execute: ({ offset }) => errors[offset] });
+  const { snoozed, failure, failedForGood, threw } = AttemptResult;
+  expect(await node.outcomes([...errors.keys()])).toEqual([snoozed, failure, failedForGood, threw]);
 });
 
 test("too few results of Promise.allSettled, or rows that only look like them, make no task done", async () => {
