@@ -5799,7 +5799,7 @@ async function openApps(types, options) {
       await waitForSetup(sharing, options);
       opened.push(...sharing);
     }
-    const violations = types.flatMap(appViolations);
+    const violations = types.flatMap((type) => appViolations(type, options));
     if (violations.length > 0)
       throw new TaskModuleError(violations);
   } catch (error) {
@@ -5811,8 +5811,8 @@ async function openApps(types, options) {
 function ownerName(topic) {
   return topic === undefined ? "outboxRelay" : `topic ${topic}`;
 }
-function appViolations({ topic, app, appViolation }) {
-  const violation = appViolation?.(app?.value) ?? null;
+function appViolations({ topic, app, appViolation }, { warn }) {
+  const violation = appViolation?.(app?.value, (message) => warn?.(`${ownerName(topic)}: ${message}`)) ?? null;
   return violation === null ? [] : [`${ownerName(topic)}: ${violation}`];
 }
 function waitForSetup(sharing, options) {
@@ -7834,60 +7834,6 @@ var init_enqueued_follow_ups = __esm(() => {
   init_table();
 });
 
-// src/adapters/postgres/pool.ts
-function isPool(given) {
-  return typeof given === "object" && given !== null && "connect" in given && otherClient(given) === undefined;
-}
-function isPoolFunction(given) {
-  return typeof given === "function" && otherClient(given) === undefined;
-}
-function describePool(given) {
-  if (given === undefined || given === null)
-    return "nothing";
-  return otherClient(Object(given)) ?? `a value of class ${given.constructor?.name}`;
-}
-function otherClient(given) {
-  for (const property in OTHER_CLIENTS)
-    if (property in given)
-      return OTHER_CLIENTS[property];
-  return;
-}
-function poolViolations(pool) {
-  if (isPoolFunction(pool) || isPool(pool))
-    return [];
-  return [`pool: expected a Pool of pg, or a function that returns one, got ${describePool(pool)}`];
-}
-function resolvePool(pool, app, owner) {
-  const found = typeof pool === "function" ? pool(app) : pool;
-  if (isPool(found))
-    return found;
-  const message = `${owner}: pool: expected it to return a Pool of pg, got ${describePool(found)}`;
-  throw new NothingHappened(message, { retryAfterMs: 0 });
-}
-function poolFunctionViolation(pool, app) {
-  const mayComeLater = pool.length === 0;
-  try {
-    const found = pool(app);
-    if (isPool(found) || mayComeLater && (found === undefined || found === null))
-      return null;
-    return `pool: expected it to return a Pool of pg, got ${describePool(found)}`;
-  } catch (error) {
-    return mayComeLater ? null : `pool: expected it to return a Pool of pg, but it threw ${String(error)}`;
-  }
-}
-var OTHER_CLIENTS;
-var init_pool = __esm(() => {
-  init_outcome_errors();
-  OTHER_CLIENTS = {
-    connectionParameters: "a single Client of pg",
-    unsafe: "the sql of postgres.js or Bun",
-    queryBuilder: "an instance of Knex",
-    $pool: "a database of pg-promise, whose pool is in $pool",
-    createQueryRunner: "a DataSource of TypeORM",
-    oneFirst: "a pool of Slonik"
-  };
-});
-
 // src/adapters/postgres/savepoint.ts
 class Savepoint {
   #ownLevel;
@@ -7964,6 +7910,10 @@ var init_savepoint = __esm(() => {
 });
 
 // src/adapters/postgres/transaction.ts
+function connectionTimeoutMsOf(pool) {
+  const { options } = pool;
+  return options ? Number(options.connectionTimeoutMillis) || 0 : null;
+}
 async function withConnection(pool, signal, waitMs, work) {
   const client = await connect2(pool, signal, waitMs);
   let isReleased = false;
@@ -7999,13 +7949,14 @@ function connect2(pool, signal, waitMs) {
     let isLate = false;
     const giveUp = () => {
       isLate = true;
-      const message = `the pool had no free connection for ${waitMs} ms: lower concurrency, or raise the pool's max`;
-      reject(new NothingHappened(message, { retryAfterMs: 0 }));
+      reject(fullPoolError(pool, waitMs));
     };
     const mustWait = (pool.waitingCount ?? 0) >= (pool.idleCount ?? 0);
     const timer = mustWait ? setTimeout(giveUp, waitMs).unref() : undefined;
     const take = (cause, client) => {
       clearTimeout(timer);
+      if (cause instanceof Error && cause.message === FULL_POOL_MESSAGE)
+        return reject(fullPoolError(pool, connectionTimeoutMsOf(pool) ?? waitMs));
       if (!client)
         return reject(new NothingHappened("the pool gave no connection", { cause, retryAfterMs: 0 }));
       if (isLate || signal.aborted)
@@ -8016,6 +7967,11 @@ function connect2(pool, signal, waitMs) {
     const promised = pool.connect(take);
     promised?.then((client) => client && take(null, client), take);
   });
+}
+function fullPoolError(pool, waitedMs) {
+  const before = connectionTimeoutMsOf(pool) === 0 ? `. It ${NO_CONNECTION_TIMEOUT}. If it is only busy,` : ":";
+  const message = `the pool had no free connection for ${waitedMs} ms${before} lower concurrency, or raise the pool's max`;
+  return new NothingHappened(message, { retryAfterMs: 0 });
 }
 function ignore() {}
 async function commitAfter(client, { signal, isolation, hooks }, work) {
@@ -8064,10 +8020,76 @@ async function commitAfter(client, { signal, isolation, hooks }, work) {
   const message = `COMMIT was answered with ${command}: the handler went on after an error`;
   throw chooseRunError(new NothingHappened(message, { cause }), cause);
 }
+var NO_CONNECTION_TIMEOUT = "has no connectionTimeoutMillis, so unanswered connections can fill it for good: set that to 5000", FULL_POOL_MESSAGE = "timeout exceeded when trying to connect";
 var init_transaction = __esm(() => {
   init_outcome_errors();
   init_errors2();
   init_savepoint();
+});
+
+// src/adapters/postgres/pool.ts
+function isPool(given) {
+  return typeof given === "object" && given !== null && "connect" in given && otherClient(given) === undefined;
+}
+function isPoolFunction(given) {
+  return typeof given === "function" && otherClient(given) === undefined;
+}
+function describePool(given) {
+  if (given === undefined || given === null)
+    return "nothing";
+  return otherClient(Object(given)) ?? `a value of class ${given.constructor?.name}`;
+}
+function otherClient(given) {
+  for (const property in OTHER_CLIENTS)
+    if (property in given)
+      return OTHER_CLIENTS[property];
+  return;
+}
+function poolViolations(pool) {
+  if (isPoolFunction(pool) || isPool(pool))
+    return [];
+  return [`pool: expected a Pool of pg, or a function that returns one, got ${describePool(pool)}`];
+}
+function resolvePool(pool, app, owner) {
+  const found = typeof pool === "function" ? pool(app) : pool;
+  if (isPool(found))
+    return found;
+  const message = `${owner}: pool: expected it to return a Pool of pg, got ${describePool(found)}`;
+  throw new NothingHappened(message, { retryAfterMs: 0 });
+}
+function poolCheck(pool) {
+  const mayComeLater = typeof pool === "function" && pool.length === 0;
+  return (app, warn) => {
+    let found;
+    try {
+      found = typeof pool === "function" ? pool(app) : pool;
+    } catch (error) {
+      return mayComeLater ? null : `pool: expected it to return a Pool of pg, but it threw ${String(error)}`;
+    }
+    if (mayComeLater && (found === undefined || found === null))
+      return null;
+    if (!isPool(found))
+      return `pool: expected it to return a Pool of pg, got ${describePool(found)}`;
+    if (connectionTimeoutMsOf(found) === 0 && !warnedOf.has(found)) {
+      warnedOf.add(found);
+      warn?.(`the pool ${NO_CONNECTION_TIMEOUT}`);
+    }
+    return null;
+  };
+}
+var OTHER_CLIENTS, warnedOf;
+var init_pool = __esm(() => {
+  init_outcome_errors();
+  init_transaction();
+  OTHER_CLIENTS = {
+    connectionParameters: "a single Client of pg",
+    unsafe: "the sql of postgres.js or Bun",
+    queryBuilder: "an instance of Knex",
+    $pool: "a database of pg-promise, whose pool is in $pool",
+    createQueryRunner: "a DataSource of TypeORM",
+    oneFirst: "a pool of Slonik"
+  };
+  warnedOf = new WeakSet;
 });
 
 // src/adapters/postgres/outbox/enqueue.ts
@@ -8792,7 +8814,7 @@ function outboxRelay(options) {
   const relay = {
     ...rest,
     [START_RELAY]: start,
-    ...isPoolFunction(pool) && { [APP_VIOLATION]: (app) => poolFunctionViolation(pool, app) }
+    [APP_VIOLATION]: poolCheck(pool)
   };
   return relay;
 }
@@ -8860,7 +8882,7 @@ function postgresTasks(definition) {
   return {
     ...rest,
     [SENDS_BEFORE_EFFECT]: true,
-    ...isPoolFunction(pool) && { [APP_VIOLATION]: (app) => poolFunctionViolation(pool, app) },
+    [APP_VIOLATION]: poolCheck(pool),
     onUnknown: rest.onUnknown ?? "execute",
     effectSettleMs: rest.effectSettleMs ?? 0,
     execute: (task, context) => queue.run(task.reference, context.signal, () => transact(task, context)),

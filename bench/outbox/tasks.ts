@@ -5,7 +5,7 @@ import { outboxRelay } from "vouch/postgres";
 import { now } from "../harness/meter.ts";
 
 const backlog = Number(process.env["BACKLOG"]);
-const pool = new Pool({ connectionString: process.env["DATABASE_URL"] });
+const pool = new Pool({ connectionString: process.env["DATABASE_URL"], connectionTimeoutMillis: 5000 });
 let [started, queries] = [0, 0];
 pool.on("connect", (client) => client.on("drain", () => queries++));
 process.on("SIGUSR2", () => console.log(`queries ${queries} ${now()}`));

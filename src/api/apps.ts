@@ -48,7 +48,7 @@ export async function openApps(types: readonly AppOwner[], options: AppsOptions)
       await waitForSetup(sharing, options);
       opened.push(...sharing);
     }
-    const violations = types.flatMap(appViolations);
+    const violations = types.flatMap((type) => appViolations(type, options));
     if (violations.length > 0) throw new TaskModuleError(violations);
   } catch (error) {
     await close();
@@ -61,8 +61,8 @@ function ownerName(topic: string | undefined): string {
   return topic === undefined ? "outboxRelay" : `topic ${topic}`;
 }
 
-function appViolations({ topic, app, appViolation }: AppOwner): string[] {
-  const violation = appViolation?.(app?.value) ?? null;
+function appViolations({ topic, app, appViolation }: AppOwner, { warn }: AppsOptions): string[] {
+  const violation = appViolation?.(app?.value, (message) => warn?.(`${ownerName(topic)}: ${message}`)) ?? null;
   return violation === null ? [] : [`${ownerName(topic)}: ${violation}`];
 }
 

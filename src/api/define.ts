@@ -302,7 +302,7 @@ export interface TaskType extends TaskDefaults {
   /** The definition only inherits its `setup`, so that is not called. */
   readonly ignoresSetup?: boolean;
   /** Is called at the start, after each `setup`. Returns why no task could run with this `context.app`, or null. */
-  readonly appViolation?: ((app: unknown) => string | null) | undefined;
+  readonly appViolation?: ((app: unknown, warn: (message: string) => void) => string | null) | undefined;
   readonly execute: (task: Task<unknown>, context: TaskContext) => unknown;
   readonly check: ((task: Task<unknown>, context: TaskContext) => unknown) | null;
   /** The handler stores its follow-ups before its effect, so the check need not send them. */

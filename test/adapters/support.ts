@@ -1,4 +1,4 @@
-import { connect, createServer, type AddressInfo, type Server } from "node:net";
+import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
 import { FencingToken, type Task, type TaskContext, type TaskDefinition } from "../../src/definitions.ts";
 import { resolveTasks } from "../../src/task-types/resolve.ts";
 import { TaskMaker } from "../../src/task-types/task-maker.ts";
@@ -47,6 +47,26 @@ export function postAsRelease(url: string, secret: string): Promise<Response> {
 export async function listen(server: Server): Promise<number> {
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   return (server.address() as AddressInfo).port;
+}
+
+/** An address whose new connections lead to the server of `target()`. With null, they are never answered. */
+export async function movableAddress(postgresUrl: string, target: () => string | null) {
+  const sockets: Socket[] = [];
+  const server = createServer({ noDelay: true }, (near) => {
+    sockets.push(near.on("error", () => undefined));
+    const url = target();
+    if (url === null) return;
+    const far = connect({ host: "127.0.0.1", port: Number(new URL(url).port), noDelay: true });
+    const end = (): void => void [near.destroy(), far.destroy()];
+    for (const socket of [near, far]) socket.on("error", end).on("close", end);
+    near.pipe(far).pipe(near);
+  });
+  const url = postgresUrl.replace(/:\d+/, `:${await listen(server)}`);
+  const close = (): void => {
+    server.close();
+    for (const socket of sockets) socket.destroy();
+  };
+  return { url, [Symbol.dispose]: close };
 }
 
 /** A relay to PostgreSQL that breaks the connection in place of every `nth` answer to COMMIT. */

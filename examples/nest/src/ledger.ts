@@ -8,7 +8,11 @@ export const Deposit = z.object({ account: z.string().min(1), cents: z.int().pos
 
 @Injectable()
 export class Database {
-  readonly pool: Pool = new Pool({ connectionString: process.env.DATABASE_URL, max: 10 }).on("error", console.error);
+  readonly pool: Pool = new Pool({
+    connectionString: process.env.DATABASE_URL,
+    max: 10,
+    connectionTimeoutMillis: 5000,
+  }).on("error", console.error);
 
   async onModuleInit(): Promise<void> {
     // In one query, the lock of TABLE_SQL also keeps two processes from creating `accounts` at once.

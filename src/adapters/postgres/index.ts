@@ -21,7 +21,7 @@ import { errorForReturnValue } from "../../execution/return-value.ts";
 import { ConflictQueue } from "./conflict-queue.ts";
 import { conflictError, isConflict, SQLSTATE } from "./errors.ts";
 import { EnqueuedFollowUps } from "./outbox/enqueued-follow-ups.ts";
-import { isPoolFunction, poolFunctionViolation, poolViolations, resolvePool } from "./pool.ts";
+import { poolCheck, poolViolations, resolvePool } from "./pool.ts";
 import { commitAfter, type PostgresClient, type PostgresPool, withConnection } from "./transaction.ts";
 
 export { enqueue, type OutboxTransaction } from "./outbox/enqueue.ts";
@@ -154,7 +154,7 @@ export function postgresTasks(definition: PostgresTaskDefinition): TaskDefinitio
   return {
     ...rest,
     [SENDS_BEFORE_EFFECT]: true,
-    ...(isPoolFunction(pool) && { [APP_VIOLATION]: (app: unknown) => poolFunctionViolation(pool, app) }),
+    [APP_VIOLATION]: poolCheck(pool),
     onUnknown: rest.onUnknown ?? "execute",
     effectSettleMs: rest.effectSettleMs ?? 0,
     execute: (task, context) => queue.run(task.reference, context.signal, () => transact(task, context)),

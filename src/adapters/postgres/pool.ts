@@ -1,6 +1,6 @@
 /** Reads the key `pool` of `postgresTasks` and `outboxRelay`: tells a `Pool` of pg from clients that look like one. */
 import { NothingHappened } from "../../api/outcome-errors.ts";
-import type { PostgresPool } from "./transaction.ts";
+import { connectionTimeoutMsOf, NO_CONNECTION_TIMEOUT, type PostgresPool } from "./transaction.ts";
 
 /**
  * Other clients, by a property that a `Pool` lacks. They are functions or have `connect`, so they would pass for one.
@@ -19,7 +19,7 @@ export function isPool(given: unknown): given is PostgresPool {
   return typeof given === "object" && given !== null && "connect" in given && otherClient(given) === undefined;
 }
 
-export function isPoolFunction(given: unknown): given is (app: unknown) => unknown {
+function isPoolFunction(given: unknown): given is (app: unknown) => unknown {
   return typeof given === "function" && otherClient(given) === undefined;
 }
 
@@ -51,15 +51,28 @@ export function resolvePool(
   throw new NothingHappened(message, { retryAfterMs: 0 });
 }
 
-/** Calls the function `pool` at the start. Returns what is wrong with its result, or null. */
-export function poolFunctionViolation(pool: (app: unknown) => unknown, app: unknown): string | null {
+/** Several definitions can share a pool, which gets one warning. */
+const warnedOf = new WeakSet<PostgresPool>();
+
+/** Returns the definition's `appViolation`, which looks at the pool at the start. A node of 0.4.0 passes no `warn`. */
+export function poolCheck(
+  pool: PostgresPool | ((app: unknown) => unknown),
+): (app: unknown, warn?: (message: string) => void) => string | null {
   // `() => pool` can read a variable that the program sets after the start.
-  const mayComeLater = pool.length === 0;
-  try {
-    const found = pool(app);
-    if (isPool(found) || (mayComeLater && (found === undefined || found === null))) return null;
-    return `pool: expected it to return a Pool of pg, got ${describePool(found)}`;
-  } catch (error) {
-    return mayComeLater ? null : `pool: expected it to return a Pool of pg, but it threw ${String(error)}`;
-  }
+  const mayComeLater = typeof pool === "function" && pool.length === 0;
+  return (app, warn) => {
+    let found: unknown;
+    try {
+      found = typeof pool === "function" ? pool(app) : pool;
+    } catch (error) {
+      return mayComeLater ? null : `pool: expected it to return a Pool of pg, but it threw ${String(error)}`;
+    }
+    if (mayComeLater && (found === undefined || found === null)) return null;
+    if (!isPool(found)) return `pool: expected it to return a Pool of pg, got ${describePool(found)}`;
+    if (connectionTimeoutMsOf(found) === 0 && !warnedOf.has(found)) {
+      warnedOf.add(found);
+      warn?.(`the pool ${NO_CONNECTION_TIMEOUT}`);
+    }
+    return null;
+  };
 }

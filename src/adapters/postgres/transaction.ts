@@ -22,6 +22,17 @@ export interface PostgresPool {
   connect(callback: (error: unknown, client?: PostgresClient) => void): void;
 }
 
+export const NO_CONNECTION_TIMEOUT =
+  "has no connectionTimeoutMillis, so unanswered connections can fill it for good: set that to 5000";
+/** What pg says, without a code, when `connectionTimeoutMillis` ends the wait in a full pool. */
+const FULL_POOL_MESSAGE = "timeout exceeded when trying to connect";
+
+/** Returns 0 for a pool that waits for ever, and null for a wrapper, which does not say. */
+export function connectionTimeoutMsOf(pool: PostgresPool): number | null {
+  const { options } = pool as { readonly options?: { readonly connectionTimeoutMillis?: unknown } | null };
+  return options ? Number(options.connectionTimeoutMillis) || 0 : null;
+}
+
 /**
  * Runs `work` on a connection of the pool, for which it waits at most `waitMs`. `work` must end its transaction, unless
  * it throws. An abort closes the connection, so that no query hangs.
@@ -67,13 +78,14 @@ function connect(pool: PostgresPool, signal: AbortSignal, waitMs: number): Promi
     let isLate = false;
     const giveUp = (): void => {
       isLate = true;
-      const message = `the pool had no free connection for ${waitMs} ms: lower concurrency, or raise the pool's max`;
-      reject(new NothingHappened(message, { retryAfterMs: 0 }));
+      reject(fullPoolError(pool, waitMs));
     };
     const mustWait = (pool.waitingCount ?? 0) >= (pool.idleCount ?? 0);
     const timer = mustWait ? setTimeout(giveUp, waitMs).unref() : undefined;
     const take = (cause: unknown, client?: PostgresClient): void => {
       clearTimeout(timer);
+      if (cause instanceof Error && cause.message === FULL_POOL_MESSAGE)
+        return reject(fullPoolError(pool, connectionTimeoutMsOf(pool) ?? waitMs));
       if (!client) return reject(new NothingHappened("the pool gave no connection", { cause, retryAfterMs: 0 }));
       if (isLate || signal.aborted) return client.release();
       // Without a listener, a broken connection ends the process. Its error can come before a promise would resolve.
@@ -84,6 +96,12 @@ function connect(pool: PostgresPool, signal: AbortSignal, waitMs: number): Promi
     const promised = pool.connect(take) as unknown as Promise<PostgresClient | undefined> | undefined;
     promised?.then((client) => client && take(null, client), take);
   });
+}
+
+function fullPoolError(pool: PostgresPool, waitedMs: number): NothingHappened {
+  const before = connectionTimeoutMsOf(pool) === 0 ? `. It ${NO_CONNECTION_TIMEOUT}. If it is only busy,` : ":";
+  const message = `the pool had no free connection for ${waitedMs} ms${before} lower concurrency, or raise the pool's max`;
+  return new NothingHappened(message, { retryAfterMs: 0 });
 }
 
 function ignore(): void {}

@@ -1,23 +1,31 @@
-/** Runs the code of docs/tasks/outbox.md and orms.md as it is printed, in a project that has the package. */
+/** Runs the manual's code for PostgreSQL as it is printed, in a project that has the package. */
 import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
 import { mkdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { blocks } from "../../docs/markdown.ts";
 import { ROOT } from "../../support/cluster-node.ts";
 import { VOUCH } from "../../support/program.ts";
-import { startPostgres } from "../../support/servers/postgres.ts";
+import { startRestartablePostgres } from "../../support/servers/postgres.ts";
 import { freePort, startProcess, temporaryFolder } from "../../support/servers/processes.ts";
-import { LIMIT_MS, newDatabase } from "./support.ts";
+import { LIMIT_MS, newDatabase, until } from "./support.ts";
 
 setDefaultTimeout(600_000);
 
 const stack = new AsyncDisposableStack();
 afterAll(() => stack.disposeAsync());
-const serverUrl = await startPostgres(stack);
+const { url: serverUrl, restart } = await startRestartablePostgres(stack);
 const pageOf = (name: string): Promise<string> => Bun.file(join(ROOT, "docs/tasks", name)).text();
 const sections = (await pageOf("orms.md")).split(/^## /m);
+const recipesOf = (orm: string): string[] =>
+  blocks(
+    sections.find((section) => section.startsWith(orm))!,
+    "js",
+  );
+const exampleOf = async (page: string, part: string, language = "js"): Promise<string> =>
+  blocks(await pageOf(page), language).find((block) => block.includes(part))!;
 
 const PRISMA = ["prisma@7.10.1", "@prisma/client@7.10.1", "@prisma/adapter-pg@7.10.1"];
+const KYSELY = ["kysely@0.28.21"];
 const FILES = {
   "package.json": '{ "type": "module" }',
   "schema.js": `import { integer, pgTable, text } from "drizzle-orm/pg-core";
@@ -25,7 +33,7 @@ const FILES = {
     export const accounts = pgTable("accounts", { id: integer(), cents: integer() });`,
   "schema.prisma": `generator client {\n provider = "prisma-client-js"\n}\ndatasource db {\n provider = "postgresql"\n}
     model orders {\n id Int @id\n email String\n}\nmodel accounts {\n id Int @id\n cents Int\n}\n`,
-  // The second order has the id of the first, so its transaction fails.
+  // The second order has the id of the first, so its transaction fails. With `CHECK_AT_COMMIT`, it has enqueued by then.
   "order.js": `import { placeOrder } from "./app.js";
     await placeOrder(1, "ada@example.com");
     await placeOrder(1, "bob@example.com").then(() => process.exit(1), () => process.exit(0));`,
@@ -36,7 +44,35 @@ const FILES = {
     await run();
     await run();
     process.exit(0);`,
+  "requests.js": `import { placeOrder } from "./app.js";
+    let next = 0;
+    await Promise.all(Array.from({ length: 8 }, async () => { while (next < 320) await placeOrder(next++, "ada"); }));
+    process.exit(0);`,
+  "bank.js": "export const bank = { pay() {} };",
+  // Calls the example until a call has failed and a later one has succeeded.
+  "outlive.js": `const { placeOrder, default: tasks } = await import(process.argv[2]);
+    const context = { app: await tasks?.setup?.(), token: 1, log: console };
+    const payload = { account: 1, cents: 5, sensor: "s", degrees: 1 };
+    const execute = (id) =>
+      tasks.execute({ reference: process.argv[2] + id, payload }, { ...context, signal: new AbortController().signal });
+    for (let id = 0, hasFailed = false; ; id++) {
+      const isDone = await (placeOrder ?? execute)(id, "ada").then(() => true, console.log);
+      if (isDone && hasFailed) process.exit(0);
+      if (isDone) console.log("the example works");
+      hasFailed ||= !isDone;
+      await new Promise((resolve) => setTimeout(resolve, 100));
+    }`,
 };
+const CHECK_AT_COMMIT = "ALTER TABLE orders DROP CONSTRAINT orders_pkey, ADD UNIQUE (id) INITIALLY DEFERRED";
+/** Each order changes the one account, and notes its turn. */
+const CHANGE_ACCOUNT = `ALTER TABLE orders ADD turn int; CREATE FUNCTION book() RETURNS trigger LANGUAGE plpgsql AS $$
+  BEGIN UPDATE accounts SET cents = cents + 1 RETURNING cents INTO NEW.turn; RETURN NEW; END $$;
+  CREATE TRIGGER book BEFORE INSERT ON orders FOR EACH ROW EXECUTE FUNCTION book()`;
+const ORMS: [name: string, mark: string, packages: readonly string[]][] = [
+  ["drizzle", "", []],
+  ["Kysely", " [long]", KYSELY],
+  ["Prisma", " [long]", PRISMA],
+];
 /** The first COMMIT of a task's row fails, after its handler has ended. */
 const FAIL_ONCE = `CREATE SEQUENCE commits; CREATE FUNCTION fail_once() RETURNS trigger LANGUAGE plpgsql AS $$
   BEGIN IF nextval('commits') = 1 THEN RAISE 'the first commit fails'; END IF; RETURN NULL; END $$;
@@ -47,6 +83,7 @@ const FAIL_ONCE = `CREATE SEQUENCE commits; CREATE FUNCTION fail_once() RETURNS 
 async function openProject([app, tasks]: readonly string[], packages: readonly string[] = []) {
   const { path } = stack.use(await temporaryFolder("vouch-outbox"));
   const database = await newDatabase(stack, serverUrl);
+  database.pool.on("error", () => undefined); // a later test restarts the server
   for (const [name, text] of Object.entries({ ...FILES, "app.js": app!, "tasks.js": tasks! }))
     await Bun.write(join(path, name), text);
   // With the last two, Prisma neither downloads the engine for migrations, nor asks for a newer version.
@@ -75,17 +112,10 @@ test("the example sends from Node.js, and vouch dev relays and runs its task", a
   expect(await dev.exited, dev.output()).toBe(0);
 });
 
-test.each<[string, string, readonly string[]]>([
-  ["drizzle", "", []],
-  ["Kysely", " [long]", ["kysely@0.28.21"]],
-  ["Prisma", " [long]", PRISMA],
-])("with %s, a rollback sends nothing, and a deposit is booked once%s", async (name, _, packages) => {
-  const code = blocks(
-    sections.find((section) => section.startsWith(name))!,
-    "js",
-  );
+test.each(ORMS)("with %s, a rollback sends nothing, and a deposit is booked once%s", async (name, _, packages) => {
+  const code = recipesOf(name);
   const { pool, column, path, run } = await openProject(code, packages);
-  await pool.query(FAIL_ONCE);
+  await pool.query(`${FAIL_ONCE}; ${CHECK_AT_COMMIT}`);
   const reset =
     "TRUNCATE vouch_outbox, vouch_tasks, orders; UPDATE accounts SET cents = 0; ALTER SEQUENCE commits RESTART";
   for (const runtime of ["node", process.execPath]) {
@@ -106,4 +136,62 @@ test.each<[string, string, readonly string[]]>([
   );
   await run("node", "deposit.js");
   expect(await column("SELECT cents FROM accounts")).toEqual([10]);
+});
+
+test.each(ORMS)(
+  "with %s, eight requests that change one account enqueue in the order of their changes%s",
+  async (name, _, packages) => {
+    const { pool, column, run } = await openProject(recipesOf(name), packages);
+    await pool.query(CHANGE_ACCOUNT);
+    await run("node", "requests.js");
+    const enqueued = await column(
+      "SELECT convert_from(payload, 'UTF8')::json -> 'order' FROM vouch_outbox ORDER BY position",
+    );
+    const changed = await column("SELECT id FROM orders ORDER BY turn");
+    expect([enqueued.length, enqueued.filter((id, i) => id !== changed[i]).length]).toEqual([320, 0]);
+  },
+);
+
+const PG_EXAMPLES = [
+  await exampleOf("outbox.md", "placeOrder"),
+  await exampleOf("postgres.md", "postgresTasks"),
+  await exampleOf("node-handlers.md", "task_fences"),
+];
+const BUN_EXAMPLES = [
+  await exampleOf("batches.md", "new SQL", "ts"),
+  (await exampleOf("recipes.md", "sql.begin", "ts")).replace(/.*SQLite only.*/, ""),
+];
+
+test.each<[string, string, readonly string[], readonly string[]]>([
+  ["pg", "", [], PG_EXAMPLES],
+  ["Bun's SQL", " [long]", [], BUN_EXAMPLES],
+  ...ORMS.map((orm): [...typeof orm, string[]] => [...orm, recipesOf(orm[0])]),
+])(
+  "the examples with %s outlive a restart of PostgreSQL in the middle of a transaction%s",
+  async (_, __, packages, examples) => {
+    const { pool, column, path, start } = await openProject(examples, packages);
+    await pool.query(`CREATE TABLE task_fences (reference text PRIMARY KEY, token text);
+    CREATE TABLE readings (reference text, sensor text, degrees int); CREATE TABLE done (task text)`);
+    const [runtime, suffix] = examples === BUN_EXAMPLES ? [process.execPath, "ts"] : ["node", "js"];
+    await Promise.all(examples.map((example, i) => Bun.write(join(path, `${i}.${suffix}`), example)));
+    const children = examples.map((_, i) => start(runtime, "outlive.js", `./${i}.${suffix}`));
+    await Promise.all(children.map((child) => child.waitForOutput(/the example works/, LIMIT_MS)));
+    const holder = (await pool.connect()).on("error", () => undefined);
+    await holder.query("BEGIN; LOCK orders, accounts, task_fences, readings, done");
+    await until(
+      "each example to wait",
+      async () => (await column("SELECT 1 FROM pg_locks WHERE NOT granted")).length >= examples.length,
+    );
+    await restart();
+    holder.release(true);
+    for (const child of children) expect(await child.exited, child.output()).toBe(0);
+  },
+);
+
+test("each pool of pg in the manual and the examples has connectionTimeoutMillis", async () => {
+  const files = ["docs/**/*.md", "examples/*/src/*.ts"].flatMap((glob) => [...new Bun.Glob(glob).scanSync(ROOT)]);
+  const texts = await Promise.all(files.map((file) => Bun.file(join(ROOT, file)).text()));
+  const pools = texts.join().match(/(new (pg\.)?Pool\(|new PrismaPg\(|drizzle\(process)[^)]*/g)!;
+  expect(pools.length).toBeGreaterThan(10);
+  expect(pools.filter((pool) => !pool.includes("connectionTimeoutMillis"))).toEqual([]);
 });

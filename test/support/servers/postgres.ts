@@ -2,13 +2,20 @@
 import { chownSync } from "node:fs";
 import { join } from "node:path";
 import { findPgBouncer, findPostgres } from "../../../scripts/setup/programs.ts";
-import { freePort, startProcess, temporaryFolder } from "./processes.ts";
+import { type ChildProcess, freePort, startProcess, temporaryFolder } from "./processes.ts";
 
 const NOBODY = 65_534;
 const START_MS = 60_000;
 
 /** The server ends with `stack`. Returns its URL. */
 export async function startPostgres(stack: AsyncDisposableStack): Promise<string> {
+  return (await startRestartablePostgres(stack)).url;
+}
+
+/** `restart` does a fast shutdown, which ends every session, and resolves when the server is back. */
+export async function startRestartablePostgres(
+  stack: AsyncDisposableStack,
+): Promise<{ readonly url: string; readonly restart: () => Promise<void> }> {
   const programs = findPostgres();
   if (programs === null) throw new Error("expected a PostgreSQL server on this machine; `npm run setup` installs it");
   const { path } = stack.use(await temporaryFolder("vouch-postgres"));
@@ -19,8 +26,18 @@ export async function startPostgres(stack: AsyncDisposableStack): Promise<string
   const setUp = start("initdb", "--username=vouch", "--auth=trust", "--no-sync", "--no-locale");
   if ((await setUp.exited) !== 0) throw new Error(`initdb failed:\n${setUp.output()}`);
   const port = await freePort();
-  await start("postgres", "-h", "127.0.0.1", "-p", String(port), "-k", "").waitForOutput(/ready to accept/, START_MS);
-  return `postgres://vouch@127.0.0.1:${port}/postgres`;
+  const serve = async (): Promise<ChildProcess> => {
+    const started = start("postgres", "-h", "127.0.0.1", "-p", String(port), "-k", "");
+    await started.waitForOutput(/ready to accept/, START_MS);
+    return started;
+  };
+  let server = await serve();
+  const restart = async (): Promise<void> => {
+    server.kill("SIGINT");
+    await server.exited;
+    server = await serve();
+  };
+  return { url: `postgres://vouch@127.0.0.1:${port}/postgres`, restart };
 }
 
 /** Pools all databases of the server by transaction. It ends with `stack`. Returns its URL. */

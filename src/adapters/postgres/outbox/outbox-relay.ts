@@ -4,7 +4,7 @@ import { START_RELAY, type StartRelay } from "../../../api/relay.ts";
 import { APP_VIOLATION } from "../../../task-types/resolve.ts";
 import { TaskModuleError } from "../../../util/errors.ts";
 import { isObject, shownField } from "../../../util/values.ts";
-import { describePool, isPool, isPoolFunction, poolFunctionViolation, poolViolations, resolvePool } from "../pool.ts";
+import { describePool, isPool, poolCheck, poolViolations, resolvePool } from "../pool.ts";
 import type { PostgresPool } from "../transaction.ts";
 import { Relay } from "./relay.ts";
 
@@ -33,7 +33,7 @@ export function outboxRelay<App = unknown>(options: OutboxRelayOptions<App>): Ou
   const relay = {
     ...rest,
     [START_RELAY]: start,
-    ...(isPoolFunction(pool) && { [APP_VIOLATION]: (app: unknown) => poolFunctionViolation(pool, app) }),
+    [APP_VIOLATION]: poolCheck(pool),
   };
   return relay as OutboxRelay;
 }
