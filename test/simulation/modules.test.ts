@@ -49,6 +49,8 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   "src/text/task-text.ts": "text for an operator",
   "src/runtime/membership/process-identity.ts": "reads /proc; the simulated kernel answers in its place",
   "src/task-types/load.ts": "imports task modules from files",
+  "src/task-types/own-imports.ts": "imports task modules from files",
+  "src/coordinator/kafka/begun-move.ts": "finds an interrupted move; no simulated cell moves",
   "src/execution/watchdog/watchdog-worker.ts": "the watchdog's thread; the simulated one runs the same WatchdogEye",
   "src/node/node.ts": "opens the real servers; a simulation runs the parts that it assembles",
   "src/runtime/compatibility/lost-cell.ts":

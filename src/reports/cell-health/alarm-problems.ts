@@ -3,6 +3,7 @@ import type { AlarmName } from "../../http-api/alarm-names.ts";
 import type { NodeStatus } from "../../http-api/node-status.ts";
 import type { Problem } from "../../http-api/overview.ts";
 import { listText } from "../../text/words.ts";
+import { OTHER_GROUP_WARNING } from "../../util/group-warning.ts";
 
 /** In `text`, `{nodes}` is replaced by the nodes that have raised the alarm, and `{subjects}` by its subjects. */
 type AlarmDescription = readonly [level: Problem["level"], text: string, advice: string];
@@ -43,7 +44,7 @@ const ALARM_DESCRIPTIONS: Readonly<Record<AlarmName, AlarmDescription>> = {
   "takeover-refused": [
     "error",
     "{subjects} stopped: the group's offset is not this cell's",
-    'Give the cell a consumer group of its own, or set startAt: "committed".',
+    'Give the cell a consumer group of its own, or set startAt: "committed". ' + `${OTHER_GROUP_WARNING}.`,
   ],
   "position-below-from": [
     "error",

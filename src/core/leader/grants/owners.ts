@@ -144,7 +144,8 @@ export class Owners {
       // Another cell may have run some of these tasks. This cell would run them again without a check.
       return (
         `takeover refused: committed offset ${report.position} is another cell's: either two cells share this consumer ` +
-        `group, then give this one a group of its own (--kafka-group-id); or ZooKeeper's data of the cell was lost, or its ` +
+        `group, then give this one a group of its own (--kafka-group-id), but another group runs every task again, ` +
+        `so another environment needs other topics too; or ZooKeeper's data of the cell was lost, or its ` +
         `topic of --coordinator kafka, then stop all nodes, put its UUID and epoch back as docs/operate/recovery.md tells, and start them`
       );
     }
