@@ -1333,6 +1333,8 @@ export declare interface NodeStatus {
         readonly waiting: number;
         readonly refused: number;
         readonly oldestMs: number;
+        /** Row-level security applies to the relay, so there may be rows that it neither counts nor sends. */
+        readonly rowSecurity?: true;
     };
 }
 

@@ -68,7 +68,13 @@ export interface NodeStatus {
    * The rows of `vouch_outbox`, and the age of the oldest that waits. Each node with a relay reports all of them, unless
    * it cannot read the table.
    */
-  readonly outbox?: { readonly waiting: number; readonly refused: number; readonly oldestMs: number };
+  readonly outbox?: {
+    readonly waiting: number;
+    readonly refused: number;
+    readonly oldestMs: number;
+    /** Row-level security applies to the relay, so there may be rows that it neither counts nor sends. */
+    readonly rowSecurity?: true;
+  };
 }
 
 export const CRASH_SHOWN_MS = 600_000;

@@ -292,9 +292,10 @@ export class RunningNode implements AsyncDisposable {
     });
   }
 
-  #startRelays({ topics }: NodeParts): Relays {
-    const { tasks, taskLog, log } = this.#options;
+  #startRelays({ topics, settings }: NodeParts): Relays {
+    const { tasks, taskLog, consumer, log } = this.#options;
     return this.#relays.start(relaysOf(tasks), {
+      cell: { uuid: settings.clusterUuid, group: consumer.groupId, isOnKafka: taskLog.isEmbedded !== true },
       cellTopics: () => this.#names.topics,
       // A task that is sent before the cell knows where to begin could be passed over.
       types: () => tasks.filter(({ topic }) => topics.begun.includes(topic)),

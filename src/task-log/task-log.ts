@@ -391,6 +391,8 @@ export interface ConsumerOptions {
 }
 
 export interface TaskLog {
+  /** The log is a folder on this machine, and not Kafka. */
+  readonly isEmbedded?: boolean;
   /** What slows all clients of this log at the moment, such as a quota. */
   readonly slowdowns?: readonly string[];
   /** Why new connections fail or soon will, if a certificate, a password or a token is the reason. */

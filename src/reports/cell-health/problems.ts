@@ -56,6 +56,7 @@ export function findProblems(
     ...missingTopicProblems(census),
     ...topics.flatMap((topic) => topicProblems(topic, facts, census, rates)),
     ...unownedProblems(census),
+    ...rowSecurityProblems(census),
     ...hiddenProblems(census),
   ];
   all.sort((a, b) => LEVELS.indexOf(a.level) - LEVELS.indexOf(b.level));
@@ -262,6 +263,14 @@ function unownedProblems({ unowned }: Census): Problem[] {
   const text = `${counted(count, "partition")} of ${listText([...unowned.keys()])} ${count === 1 ? "has" : "have"} no owner`;
   const advice =
     "A rebalance takes seconds. If the leader cannot remove a lost node, Kafka first waits for --kafka-session-ms.";
+  return [problem("warning", text, advice)];
+}
+
+function rowSecurityProblems({ answered }: Census): Problem[] {
+  const relays = answered.filter(({ outbox }) => outbox?.rowSecurity === true);
+  if (relays.length === 0) return [];
+  const text = `Row-level security can hide rows of the outbox from ${idsText(relays)}`;
+  const advice = "Make sure that the policies show every row to the relay's database user, or give it BYPASSRLS.";
   return [problem("warning", text, advice)];
 }
 

@@ -33,6 +33,7 @@ export function openEmbeddedTaskLog(options: EmbeddedTaskLogOptions): TaskLog {
 }
 
 class EmbeddedTaskLog implements TaskLog {
+  readonly isEmbedded = true;
   readonly #directory: string;
   readonly #taskTopics: readonly string[];
   readonly #consumers = new Set<EmbeddedConsumer>();
