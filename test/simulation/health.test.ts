@@ -1,0 +1,222 @@
+/** What the overview says about a cell of real nodes over minutes, in virtual time. */
+import { beforeAll, describe, expect, spyOn, test } from "bun:test";
+import { loadKeyHash } from "../../native-ish/key-hash.ts";
+import { topicRows } from "../../src/admin/metrics/topic-metrics.ts";
+import type { NodeStatus } from "../../src/http-api/node-status.ts";
+import { buildOverview } from "../../src/reports/cell-health/cell-overview.ts";
+import { SAMPLE_MS, SampleRing, takeReading } from "../../src/reports/cell-health/samples.ts";
+import { readiness } from "../../src/reports/readiness.ts";
+import type { RunPlan } from "./handlers.ts";
+import type { SimulationSettings } from "./observer.ts";
+import { act } from "./one-node.ts";
+import { FIRST_TOPIC, NEW_TOPIC } from "./partition-numbers.ts";
+import { Random } from "./random.ts";
+import { Simulation } from "./simulation.ts";
+import { SimulatedProducer } from "./task-log/producer.ts";
+import { createBehaviour, createSettings } from "./traffic.ts";
+
+beforeAll(loadKeyHash);
+
+const HOUR_MS = 3_600_000;
+const WORK = { tasks: 100, handlerMs: 10, slots: 10, partitions: 3 };
+
+/** Collects what `CellMonitor` collects over HTTP, which simulated nodes lack. */
+class WatchedCell {
+  readonly cell: Simulation;
+  readonly #rings = new Map<string, SampleRing>();
+
+  constructor(cell: Simulation) {
+    this.cell = cell;
+  }
+
+  statuses(): NodeStatus[] {
+    const statuses: NodeStatus[] = [];
+    for (const { process, running } of this.cell.nodes.values())
+      if (process.state === "running") process.enter(() => void statuses.push(running!.status()!));
+    return statuses;
+  }
+
+  /** Lets the time pass, and returns the different headlines. "All well" comes without its numbers. */
+  headlines(ms: number): string[] {
+    const seen = new Set<string>();
+    for (let passedMs = 0; passedMs < ms; passedMs += SAMPLE_MS) {
+      this.cell.advance(SAMPLE_MS);
+      const histories = this.statuses().map((status) => {
+        const ring = this.#rings.getOrInsert(status.core.incarnation, new SampleRing(0));
+        const reading = takeReading(status, 0);
+        ring.add(reading);
+        return { ...ring.since(0, reading), status, holdUps: { own: [], leader: [] } };
+      });
+      const members = histories.map(({ status }) => ({ nodeId: status.nodeId, url: "", status, error: "" }));
+      const facts = { leader: null, members, histories, lost: [], cutOff: "" };
+      const { sentence } = buildOverview(facts, { cell: "", nodeId: "a", at: "2026-01-01T00:00:00Z" });
+      seen.add(sentence.replace(/^All well.*/, "All well"));
+    }
+    return [...seen];
+  }
+
+  standstillSeconds(): number {
+    const rows = this.statuses().flatMap(topicRows);
+    return Math.max(...rows.flatMap(({ name, value }) => (name === "vouch_topic_standstill_seconds" ? value : [])));
+  }
+
+  /** Each partition has one key. */
+  send(count: number, delayMs?: number): void {
+    for (let i = 0; i < count; i++) this.cell.produce(i % 3, `task-${i}`, 1, { key: `key-${i % 3}`, delayMs });
+  }
+}
+
+/** `plan` changes what each handler does. */
+function watch(own: Partial<SimulationSettings>, plan: Partial<RunPlan>, use: (watched: WatchedCell) => void): void {
+  const random = new Random(1);
+  const defaults = createSettings(WORK);
+  const settings = {
+    ...defaults,
+    timing: { ...defaults.timing, handlerTimeoutMs: HOUR_MS, checkRetryMs: HOUR_MS },
+    ...own,
+  };
+  const usual = createBehaviour(WORK, random);
+  const behaviour: typeof usual = { ...usual, runPlan: (run) => ({ ...usual.runPlan(run, false), ...plan }) };
+  const cell = new Simulation({ random, settings, behaviour, observers: [], withNotes: false });
+  cell.within(() => {
+    for (const name of cell.names) cell.start(name);
+    cell.advance(15_000);
+    use(new WatchedCell(cell));
+  });
+}
+
+/** Expects "All well" for nearly a minute, and then the standstill, while no node has an alarm and all are ready. */
+function expectStandstill(watched: WatchedCell, topic: string, reason: string): void {
+  expect(watched.headlines(55_000)).toEqual(["All well"]);
+  expect(watched.headlines(15_000).at(-1)).toMatch(new RegExp(`^${topic} has stood still for \\d+ s: ${reason}`));
+  expect(watched.standstillSeconds()).toBeWithin(60, 71);
+  expect(watched.statuses().flatMap(({ alarms }) => alarms)).toEqual([]);
+  expect(watched.statuses().flatMap((status) => readiness(status).filter(({ ok }) => !ok))).toEqual([]);
+}
+
+describe("the headline names a standstill that no alarm knows:", () => {
+  test("another topic has the only slot", () => {
+    const settings = { nodes: 1, minInSync: 1, concurrency: 1, newPartitions: 1, startsWithNew: true };
+    watch(settings, { beforeMs: 100_000 }, (watched) => {
+      watched.send(1);
+      watched.headlines(5_000);
+      watched.cell.produce(3, "mail-1", 1);
+      expectStandstill(watched, NEW_TOPIC, "its oldest task, mail-1, waits for a free handler: 1 of 1 run");
+      expect([watched.headlines(35_000).at(-1), watched.standstillSeconds()]).toEqual(["All well", 0]);
+    });
+  });
+
+  test("the check of a task in doubt never answers", () => {
+    watch({}, { outcome: "lost" }, (watched) => {
+      watched.cell.handlers.behaviour.checkPlan = () => ({ ms: 0, answer: "throw" });
+      watched.send(1);
+      watched.headlines(5_000);
+      expectStandstill(watched, FIRST_TOPIC, "its oldest task, task-0, waits for .*check");
+    });
+  });
+
+  test("due tasks stay in .later, because a write never returns", () => {
+    watch({}, {}, (watched) => {
+      watched.send(3, 120_000);
+      expect(watched.headlines(115_000)).toEqual(["All well"]);
+      using _ = spyOn(SimulatedProducer.prototype, "send").mockReturnValue(new Promise(() => {}));
+      watched.headlines(5_000);
+      expectStandstill(watched, FIRST_TOPIC, `its oldest task waits for its move out of ${FIRST_TOPIC}.later`);
+    });
+  });
+
+  test("records are not fetched", () => {
+    watch({ nodes: 1, minInSync: 1 }, {}, (watched) => {
+      // As if a response had given the log's end, and no fetch brought the records.
+      const [partition] = watched.cell.nodes.get("a")!.core!.member.state.partitions.values();
+      partition!.log.extendTo(5);
+      expectStandstill(watched, FIRST_TOPIC, "its oldest task waits for its node to fetch offset 0 of ");
+    });
+  });
+
+  test("a rebalance does not begin the minute anew", () => {
+    watch({}, { outcome: "lost" }, (watched) => {
+      watched.cell.handlers.behaviour.checkPlan = () => ({ ms: 0, answer: "throw" });
+      watched.send(1);
+      watched.headlines(40_000);
+      watched.cell.drain(watched.cell.names.find((name) => name !== watched.cell.owner[0])!);
+      expect(watched.headlines(40_000).at(-1)).toContain("has stood still");
+    });
+  });
+});
+
+describe.each([
+  ["on one node", { nodes: 1, minInSync: 1 }],
+  ["on three nodes [long]", {}],
+])("all is well for five minutes %s", (_, size) => {
+  const slow = { perSecond: 1 / 200 };
+  test.each<[string, Partial<SimulationSettings>, Partial<RunPlan>]>([
+    ["long handlers", { topicConcurrency: 1 }, { beforeMs: 280_000 }],
+    ["one long handler in the cell", { cellLimits: [{ concurrency: 1 }] }, { beforeMs: 280_000 }],
+    ["a slow rate", { cellLimits: [slow] }, {}],
+    ["a slow rate and a limit of concurrency", { cellLimits: [{ ...slow, concurrency: 1 }] }, {}],
+    ["a slow rate per key", { perKey: slow }, {}],
+    ["a slow rate per key, and backlogs in .later", { perKey: slow, spanMax: 16 }, {}],
+    ["a slow rate per ordered key", { perKey: slow, isOrdered: true }, {}],
+    ["snoozing tasks", {}, { snoozeMs: 200_000 }],
+    ["ordered keys behind a snooze", { isOrdered: true }, { snoozeMs: 200_000 }],
+    ["ordered keys behind tasks that poll", { isOrdered: true }, { beforeMs: 500, snoozeMs: 2_000 }],
+  ])("with %s", (_, settings, plan) => {
+    watch({ ...size, ...settings }, plan, (watched) => {
+      watched.send(90);
+      expect(watched.headlines(190_000)).toEqual(["All well"]);
+      expect(watched.standstillSeconds()).toBe(0);
+      expect(watched.headlines(110_000)).toEqual(["All well"]);
+      expect(watched.cell.runs.length).toBeGreaterThan(0);
+    });
+  });
+
+  test("with an ordered snooze that outlasts a restart", () => {
+    watch({ ...size, isOrdered: true }, { snoozeMs: HOUR_MS }, (watched) => {
+      watched.send(9);
+      watched.cell.advance(5_000);
+      watched.cell.drain("a");
+      watched.cell.advance(120_000);
+      watched.cell.start("a");
+      watched.cell.advance(10_000);
+      expect(watched.headlines(300_000)).toEqual(["All well"]);
+    });
+  });
+
+  test("with delayed tasks that end a long idle time", () => {
+    watch(size, {}, (watched) => {
+      watched.send(9, 200_000);
+      expect([watched.headlines(300_000), watched.cell.runs.length]).toEqual([["All well"], 9]);
+    });
+  });
+});
+
+test("ordered tasks behind a long back-off are no standstill, but their backlog does not fall", () => {
+  const timing = { ...createSettings(WORK).timing, retryBackoffMs: HOUR_MS, retryBackoffMaxMs: HOUR_MS };
+  watch({ isOrdered: true, timing }, { outcome: "failure" }, (watched) => {
+    watched.send(9);
+    const stuck = `The backlog of ${FIRST_TOPIC} does not fall: 9 tasks left`;
+    expect([watched.headlines(150_000), watched.standstillSeconds()]).toEqual([["All well", stuck], 0]);
+  });
+});
+
+test("a rate below that of the producers is still a warning", () => {
+  watch({ cellLimits: [{ perSecond: 0.1 }] }, {}, (watched) => {
+    for (let i = 0; i < 60; i++) {
+      watched.cell.produce(0, null, 1);
+      watched.headlines(5_000);
+    }
+    expect(watched.headlines(5_000)[0]).toContain("does not fall");
+  });
+});
+
+test("a pause is no standstill, for due tasks in .later either", () => {
+  watch({}, {}, (watched) => {
+    watched.send(3, 100_000);
+    watched.headlines(5_000);
+    act(watched.cell, "a", { action: "pause", why: "repair" })();
+    watched.cell.produce(0, "new", 1);
+    expect(watched.headlines(200_000)).toEqual([expect.stringContaining("is paused")]);
+    expect(watched.standstillSeconds()).toBe(0);
+  });
+});
