@@ -6485,6 +6485,14 @@ function parseRunAt(record) {
   const bytes = isPlainRecord(record) ? undefined : findHeader(record.headers, RUN_AT);
   return bytes === undefined ? 0 : parseTime(withoutByteOrderMark(toReadableText(bytes)));
 }
+function parseRuns(headers) {
+  const text = readHeaderText(headers, DeadLetterHeader.runs);
+  if (!/^\d{1,9}(,\d{1,9})+$/.test(text))
+    return null;
+  const numbers = text.split(",").map(Number);
+  const [, , , aborted = 0, isKeyDown] = numbers;
+  return { runs: { ...unpackRuns(numbers), ...aborted > 0 && { aborted } }, isKeyDown: isKeyDown === 1 };
+}
 function parseDueTime({ headers, value }, group) {
   if (value === null || readHeaderText(headers, DeadLetterHeader.group) !== group)
     return null;
@@ -6556,15 +6564,17 @@ class DueRecord {
     return Number(readHeaderText(this.laterHeaders, DeadLetterHeader.attempts)) || 0;
   }
   get runs() {
-    const text = readHeaderText(this.laterHeaders, DeadLetterHeader.runs);
-    return /^\d{1,9}(,\d{1,9})+$/.test(text) ? unpackRuns(text.split(",").map(Number)) : null;
+    return parseRuns(this.laterHeaders)?.runs ?? null;
   }
   uncountedRetriesAt(nowMs) {
     const count = parseCountHeader(this.laterHeaders, DeadLetterHeader.uncountedRetries);
     if (count === null)
       return null;
     const sinceMs = parseTime(readHeaderText(this.laterHeaders, DeadLetterHeader.uncountedSince));
-    return Number.isNaN(sinceMs) ? null : { count, agoMs: Math.max(0, nowMs - sinceMs) };
+    if (Number.isNaN(sinceMs))
+      return null;
+    const isKeyDown = parseRuns(this.laterHeaders)?.isKeyDown === true;
+    return { count, agoMs: Math.max(0, nowMs - sinceMs), ...isKeyDown && { isKeyDown } };
   }
   get error() {
     const [, name, message] = /^(.*?): (.*)$/s.exec(readHeaderText(this.laterHeaders, DeadLetterHeader.error)) ?? [];

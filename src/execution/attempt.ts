@@ -242,7 +242,7 @@ export class Attempt implements AppContext, BatchingContext, Clocked {
     const isCheck = this.attempt === 0;
     const what = isCheck ? "check" : "handler";
     const ms = isCheck ? this.#type.checkTimeoutMs : this.#type.handlerTimeoutMs;
-    const reason = `the ${what} ran longer than ${ms} ms`;
+    const reason = `the ${what} ran longer than ${ms} ms (${what}TimeoutMs)`;
     this.abort(new DOMException(reason, "TimeoutError"), this.killAtMs);
     return reason;
   }

@@ -263,7 +263,8 @@ export class Attempts implements AttemptHost {
     topicAttempts.running.delete(attempt);
     topicAttempts.hanging.add(attempt);
     this.#options.tracing.end(attempt, "hangs");
-    this.#options.post({ type: "handler-hangs", partitionId: attempt.partitionId, offset: attempt.offset });
+    const runMs = this.#options.now() - attempt.startedAtMs;
+    this.#options.post({ type: "handler-hangs", partitionId: attempt.partitionId, offset: attempt.offset, runMs });
     if (isLogged) return;
     const message = "a handler neither ended in its time nor obeyed its abort signal; the node goes on without it";
     this.log("error", message, { ...attempt.logFields(), attempt: attempt.attempt, alarm: "handler-hangs" });
@@ -415,7 +416,8 @@ export class Attempts implements AttemptHost {
       attempt.abort(ATTEMPT_FAILED, attempt.killAtMs);
       return;
     }
-    this.#options.failures.remember(attempt.partitionId, attempt.offset, thrown);
+    // After a time-out, the stored error names the limit. What the abort has made the handler throw is only logged.
+    if (!attempt.hasTimedOut) this.#options.failures.remember(attempt.partitionId, attempt.offset, thrown);
     const mayHaveActed = !guessesFromErrors(type) || this.#options.followUps.hasFailed(attempt);
     const end = classifyThrown(thrown, mayHaveActed);
     const ending = end === "threw" && this.#options.followUps.hasSentOwnId(attempt) ? SENT_OWN_ID : ENDS[end];
@@ -457,6 +459,7 @@ export class Attempts implements AttemptHost {
     // Code that a finished handler has left behind can still read the signal. That is not counted as a time-out.
     if (!this.#topicAttempts(attempt.partitionId).running.has(attempt)) return;
     this.#options.count.timedOut++;
+    this.#options.failures.remember(attempt.partitionId, attempt.offset, attempt.abortReason);
     this.#logFailure(`${reason}; it is aborted`, attempt);
   }
 

@@ -46,7 +46,7 @@ export const DeadLetterHeader = {
   noValue: "vouch-no-value", // the record had no value in the user's topic
   uncountedRetries: "vouch-excuses", // the number of uncounted retries: failures that used no attempt (R23d)
   uncountedSince: "vouch-excused-since", // the time of the first of them
-  runs: "vouch-runs", // the numbers of `Runs`, with commas between them
+  runs: "vouch-runs", // numbers with commas between them; see `formatRuns`
   turn: "vouch-turn", // chooses the due partition of a task with uncounted retries; each requeue adds 1
   checked: "vouch-checked", // dedupEpoch:offset; no row of the journal below this offset forbids a run (J13)
   cancelling: "vouch-cancelling", // a cancel was announced, so `vouch-checked` must not advance past its row (J14)

@@ -82,7 +82,7 @@ export interface WaitingState {
    * The task's uncounted retries: failures in an outage, which use no attempt. `sinceMs` is the time of the first.
    * `turn` grows by 1 with each requeue, and chooses the due partition in a round-robin.
    */
-  readonly uncountedRetries?: { readonly count: number; readonly sinceMs: number; readonly turn: number };
+  readonly uncountedRetries?: Omit<UncountedRetryCount, "agoMs"> & { readonly sinceMs: number; readonly turn: number };
 }
 
 const MOVE_INTERVAL_MS = 100;
@@ -138,10 +138,25 @@ export function computeWaitingState(
   if (uncountedRetries === undefined) return waiting;
   const last = record instanceof DueRecord ? parseCountHeader(record.laterHeaders, DeadLetterHeader.turn) : null;
   const turn = last === null ? record.offset : last + 1;
-  return {
-    ...waiting,
-    uncountedRetries: { count: uncountedRetries.count, sinceMs: nowMs - uncountedRetries.agoMs, turn },
-  };
+  const { agoMs, ...retries } = uncountedRetries;
+  return { ...waiting, uncountedRetries: { ...retries, sinceMs: nowMs - agoMs, turn } };
+}
+
+/**
+ * The header `vouch-runs`: the numbers of `packRuns`, then `Runs.aborted` and `isKeyDown`, unless both are 0. These two
+ * have no headers of their own, because 0.4.0 ignores further numbers, but takes an unknown header for the user's.
+ */
+function formatRuns(runs: Runs, isKeyDown: boolean): string {
+  const { aborted = 0 } = runs;
+  return [...packRuns(runs), ...(aborted > 0 || isKeyDown ? [aborted, Number(isKeyDown)] : [])].join();
+}
+
+function parseRuns(headers: TaskRecord["headers"]): { readonly runs: Runs; readonly isKeyDown: boolean } | null {
+  const text = readHeaderText(headers, DeadLetterHeader.runs);
+  if (!/^\d{1,9}(,\d{1,9})+$/.test(text)) return null;
+  const numbers = text.split(",").map(Number);
+  const [, , , aborted = 0, isKeyDown] = numbers;
+  return { runs: { ...unpackRuns(numbers), ...(aborted > 0 && { aborted }) }, isKeyDown: isKeyDown === 1 };
 }
 
 /**
@@ -168,7 +183,8 @@ export function toWaitingRecord(
     ...(value === null ? [[DeadLetterHeader.noValue, "true"] as const] : []),
   ];
   if (isBacklog) laterHeaderList.push([DeadLetterHeader.backlog, new Date(dueAtMs).toISOString()]);
-  if (runs !== undefined) laterHeaderList.push([DeadLetterHeader.runs, packRuns(runs).join()]);
+  if (runs !== undefined)
+    laterHeaderList.push([DeadLetterHeader.runs, formatRuns(runs, uncountedRetries?.isKeyDown === true)]);
   if (uncountedRetries !== undefined) {
     laterHeaderList.push(
       [DeadLetterHeader.uncountedRetries, String(uncountedRetries.count)],
@@ -372,8 +388,7 @@ export class DueRecord implements TaskRecord {
   }
 
   get runs(): Runs | null {
-    const text = readHeaderText(this.laterHeaders, DeadLetterHeader.runs);
-    return /^\d{1,9}(,\d{1,9})+$/.test(text) ? unpackRuns(text.split(",").map(Number)) : null;
+    return parseRuns(this.laterHeaders)?.runs ?? null;
   }
 
   /** Returns the task's uncounted retries so far, or null if it has had none. */
@@ -381,7 +396,9 @@ export class DueRecord implements TaskRecord {
     const count = parseCountHeader(this.laterHeaders, DeadLetterHeader.uncountedRetries);
     if (count === null) return null;
     const sinceMs = parseTime(readHeaderText(this.laterHeaders, DeadLetterHeader.uncountedSince));
-    return Number.isNaN(sinceMs) ? null : { count, agoMs: Math.max(0, nowMs - sinceMs) };
+    if (Number.isNaN(sinceMs)) return null;
+    const isKeyDown = parseRuns(this.laterHeaders)?.isKeyDown === true;
+    return { count, agoMs: Math.max(0, nowMs - sinceMs), ...(isKeyDown && { isKeyDown }) };
   }
 
   /** The last error before the record moved. */

@@ -10,7 +10,7 @@ import { granted, type OneMember } from "./one-member.ts";
 import { claimOf, doubtsOf, ONE_ROW } from "./support.ts";
 
 function hangs(member: OneMember, offset = 0): void {
-  member.step({ type: "handler-hangs", partitionId: 0, offset });
+  member.step({ type: "handler-hangs", partitionId: 0, offset, runMs: 61_000 });
 }
 
 function endsIn(member: OneMember): number[] {

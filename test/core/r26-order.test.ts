@@ -149,7 +149,7 @@ test("R26: a commit without an answer can still replace the one that ends a dead
 
 test("R26: a handler that hangs stays in place, and its key waits for its check", () => {
   const member = twoOfAKey();
-  member.step({ type: "handler-hangs", partitionId: 0, offset: 0 });
+  member.step({ type: "handler-hangs", partitionId: 0, offset: 0, runMs: 61_000 });
   member.claim();
   expect([member.all("side-topic-write"), member.ask(0, 1, true)]).toEqual([[], "running"]);
   member.end(0, "unknown");

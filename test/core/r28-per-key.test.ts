@@ -60,7 +60,7 @@ test("R28: a handler counts after its partition has moved away, and after it beg
   const member = memberWith({ concurrency: 1 }).own();
   deliver(member, [7]);
   grantAll(member);
-  member.step({ type: "handler-hangs", partitionId: 0, offset: 0 });
+  member.step({ type: "handler-hangs", partitionId: 0, offset: 0, runMs: 61_000 });
   member.barrier();
   member.own({ partitionIds: [CO_PARTITION] });
   deliver(member, [7], CO_PARTITION);

@@ -107,7 +107,7 @@ test("M18: the handler ends unknown after the partition has moved: the new owner
 
 test("M18: the handler hangs after the partition has moved: the check waits until the node has stopped", () => {
   const cell = handedOver({ hasCheck: true });
-  cell.tell("owner", { type: "handler-hangs", partitionId: 0, offset: 0 });
+  cell.tell("owner", { type: "handler-hangs", partitionId: 0, offset: 0, runMs: 61_000 });
   untilStopped(cell, "owner", 31_000);
   expect(cell.checks).toEqual([]);
   cell.crash("owner");

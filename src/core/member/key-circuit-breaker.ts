@@ -3,6 +3,9 @@
  * customer or receiver, so its breaker holds back only that key. It opens after 20 failed first attempts in a row, or
  * for a pause that the service asks for. `Health` owns these; `scheduler/keys/breaker-condition.ts` decides what an
  * open one lets pass.
+ *
+ * Long before it opens, two failed tasks show that the key is **down**, which saves their attempts (R23d). One task
+ * shows nothing, however often it fails: its payload may be at fault.
  */
 import { FAILURES_MIN, HARMLESS_MAX, nextPauseMs } from "./circuit-breaker.ts";
 
@@ -16,6 +19,14 @@ export class KeyCircuitBreaker {
   nextProbeAt = 0;
   /** How many tasks in a row have failed at their first attempt. */
   #failures = 0;
+  /**
+   * The hash of the task that has failed since the last success, or "several". `#failures` cannot tell: it counts a
+   * lone task again whenever that returns from `<topic>.later`, and misses tasks that first failed before the success.
+   */
+  #failedTask: number | "several" | null = null;
+  #succeededAt = -Infinity;
+  /** Tasks of an outage may come back, so the breaker outlasts the success that has ended it. */
+  #hasSavedAttempts = false;
   #harmlessInARow = 0;
   /** When the key last had a task that waited, ran or failed. */
   #usedAt = 0;
@@ -43,7 +54,23 @@ export class KeyCircuitBreaker {
   }
 
   isExpired(now: number): boolean {
-    return now >= this.retryAt && (this.#failures === 0 || now >= this.#usedAt + KEPT_MS);
+    const isBlank = this.#failures === 0 && this.#failedTask === null && !this.#hasSavedAttempts;
+    return now >= this.retryAt && (isBlank || now >= this.#usedAt + KEPT_MS);
+  }
+
+  /**
+   * Whether the key is down, for a task that has just failed. `downSince`: since when that task has known it, if at
+   * all. Two tasks that go to different nodes, or through a restart, would otherwise each look lone, and die.
+   */
+  confirmOutage(downSince: number | undefined): boolean {
+    const isDown = this.#failedTask === "several" || (downSince !== undefined && this.#succeededAt < downSince);
+    this.#hasSavedAttempts ||= isDown;
+    return isDown;
+  }
+
+  /** `hash` is the same for all records of a task. */
+  countFailedTask(hash: number): void {
+    this.#failedTask = this.#failedTask === null || this.#failedTask === hash ? hash : "several";
   }
 
   /** The key has tasks that wait or run. */
@@ -82,7 +109,9 @@ export class KeyCircuitBreaker {
     this.retryAt = Math.max(this.retryAt, now + retryAfterMs);
   }
 
-  succeeded(): void {
+  succeeded(now: number): void {
+    this.#succeededAt = now;
+    this.#failedTask = null;
     this.#failures = this.#pauseMs = this.nextProbeAt = 0;
     if (this.#hasOverridden) this.retryAt = 0;
   }

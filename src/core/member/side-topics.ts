@@ -40,7 +40,11 @@ function emitWrite(state: SharedState, partition: PartitionState, offset: number
   const waits = at === undefined ? {} : { waitMs: Math.max(0, at - state.ctx.now) };
   const uncounted = kind === "later" ? partition.waits.uncountedRetries.get(offset) : undefined;
   const uncountedRetries = uncounted && {
-    uncountedRetries: { count: uncounted.count, agoMs: state.ctx.now - uncounted.since },
+    uncountedRetries: {
+      count: uncounted.count,
+      agoMs: state.ctx.now - uncounted.since,
+      ...(uncounted.isKeyDown && { isKeyDown: uncounted.isKeyDown }),
+    },
   };
   const runs = kind === "later" ? partition.waits.runs.get(offset) : undefined;
   const attempts = partition.attemptsOf(offset);

@@ -260,6 +260,9 @@ function adopt(state: MemberState, partition: PartitionState, doubt: Doubt, gran
   const unknownRuns = state.table.partitions.get(partition.partitionId)?.unknownRunsOf(offset) ?? 0;
   state.poisonGuard.adopted(partition, offset, doubt.openRun, unknownRuns);
   doubt.adopt();
+  const abortedBefore = partition.waits.runs.get(offset)?.aborted ?? 0;
+  if (abortedBefore > 0 && abortedBefore + unknownRuns >= state.ctx.settings.unknownMax)
+    return moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.poison });
   // With `order: "key"`, a task never moves: its key would go on without it.
   if (staysInPlace(partition, offset)) return;
   const at = partition.waits.startsAt.get(offset) ?? 0;

@@ -66,6 +66,7 @@ export interface DueRequeuedRecord {
 export interface UncountedRetryCount {
   readonly count: number;
   readonly agoMs: number; // since the first of them
+  readonly isKeyDown?: true; // at the last of them, several tasks of its key had failed since the key's last success
 }
 
 /** When and how a delivered task may start, according to the headers of its record. */
@@ -321,7 +322,12 @@ export type MemberEvent =
   /** The consumer group no longer knows this node. The consumer joins again, unless it is told to leave. */
   | { readonly type: "membership-lost" }
   /** The handler still runs, although its time is over and its signal is aborted. Its result may still come. */
-  | { readonly type: "handler-hangs"; readonly partitionId: PartitionId; readonly offset: number }
+  | {
+      readonly type: "handler-hangs";
+      readonly partitionId: PartitionId;
+      readonly offset: number;
+      readonly runMs: number;
+    }
   /** The service has refused a call of a `batched` function. `retryAfterMs` is 0 if it has named no pause. */
   | { readonly type: "call-refused"; readonly partitionId: PartitionId; readonly retryAfterMs: number }
   /** 1: a check goes on after its time limit. -1: such a check has ended. */

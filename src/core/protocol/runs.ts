@@ -1,4 +1,4 @@
-/** The history of a task's runs, which the journal keeps for operators to read. No rule depends on it. */
+/** The history of a task's runs, which the journal keeps for operators to read. Rules use only `Runs.aborted`. */
 
 /**
  * Counts for a task that did not succeed at once. They move with the task through `<topic>.later`, and end up in its
@@ -11,6 +11,11 @@ export interface Runs {
   readonly checkedNotExecuted: number;
   /** How often it answered "unknown", or nothing. */
   readonly checkedUnknown: number;
+  /**
+   * The runs that count towards poison, up to the task's last hanging handler (R23g). The leader counts by record, and
+   * each hang ends a record. The journal does not get this number.
+   */
+  readonly aborted?: number;
 }
 
 export const NO_RUNS: Runs = { count: 0, checkedNotExecuted: 0, checkedUnknown: 0 };

@@ -22,6 +22,9 @@ const CARRIED_MS = 500;
 /** Nodes read the pauses every second. */
 const RESUME_MS = 1_100;
 
+/** A node forgets the failures of a key after this long. */
+const KEY_KEPT_MS = 60_000;
+
 /** The run that began first may end last, in a process that was stopped. */
 function firstEndOf(runs: readonly Run[]): number {
   return Math.min(...runs.map(({ endedAt }) => endedAt));
@@ -31,6 +34,7 @@ function firstEndOf(runs: readonly Run[]): number {
  * I30: a dead letter needs `attemptsMax` counted failures. A failure is uncounted if it comes within `outageMaxMs` of
  * the task's first failure, and
  * - the service responded with `Retry-After`, or
+ * - the service was unreachable, and another task of its key has failed on that node since the key's last success, or
  * - no task of the topic has succeeded on that node since then, and the service was unreachable or the topic failing.
  *
  * A failure that may have had an effect always counts. I36 judges those.
@@ -41,10 +45,31 @@ export function outagesKillNothing(world: World): Observer {
   const endedWhileFailing = new Set<Run>();
   let hasClockJumped = false;
   const processAndTopicOf = ({ pid, partition }: Run): string => `${pid}|${topicOf(partition, world.settings)}`;
+  /** By process: when Kafka took its partitions. The failure of a run that spans such a time counts for no key. */
+  const revokedAt = new Map<number, number[]>();
+  const countsForKey = ({ trouble, pid, call, startedAt, endedAt }: Run): boolean =>
+    (trouble === "refused" || trouble === "timeout") &&
+    (call?.length ?? 1) === 1 &&
+    !(revokedAt.get(pid) ?? []).some((at) => at >= startedAt - SAME_PASS_MS && at <= endedAt + SAME_PASS_MS);
+  const isKeyDown = (run: Run): boolean => {
+    if (run.key === null || world.settings.isOrdered || !countsForKey(run)) return false;
+    const ofKey = world.runs.filter(
+      (each) => each.key === run.key && processAndTopicOf(each) === processAndTopicOf(run),
+    );
+    const succeeded = ofKey.filter(
+      ({ outcome, endedAt }) => outcome === "success" && endedAt <= run.endedAt + SAME_PASS_MS,
+    );
+    const since = Math.max(
+      run.endedAt - DRIFT * KEY_KEPT_MS,
+      ...succeeded.map(({ endedAt }) => endedAt + SAME_PASS_MS),
+    );
+    const recent = ofKey.filter(({ endedAt }) => endedAt > since && endedAt < run.endedAt - SAME_PASS_MS);
+    return recent.some((other) => other.taskId !== run.taskId && countsForKey(other));
+  };
   const isUncounted = (run: Run, index: number, runs: readonly Run[]): boolean => {
     if (run.outcome === "died" || run.endedAt >= firstEndOf(runs) + DRIFT * world.settings.outageMaxMs) return false;
     if (run.isGuessed === true && world.settings.onUnknown !== "execute") return false;
-    if (run.trouble === "throttled") return true;
+    if (run.trouble === "throttled" || isKeyDown(run)) return true;
     if (run.trouble !== "refused" && run.trouble !== "timeout" && !endedWhileFailing.has(run)) return false;
     // A node knows the time of an earlier attempt only as exactly as the jitter of the back-off allows.
     const since = runs[0]!.startedAt - (index === 0 ? 0 : world.settings.timing.retryBackoffMaxMs) - SAME_PASS_MS;
@@ -65,6 +90,10 @@ export function outagesKillNothing(world: World): Observer {
     } else if (run.trouble === "error" && failing.has(run)) endedWhileFailing.add(run);
   };
   return {
+    quietSteps: ["revoked", "group-left"],
+    onStep({ process }, { type }) {
+      if (type === "revoked" || type === "group-left") revokedAt.getOrInsert(process.pid, []).push(world.now);
+    },
     onHistory(event) {
       if (event.type === "fault") hasClockJumped ||= event.kind === "clock-jump";
       else if (event.type === "handler-end") ended(world.runs[event.run - 1]!);

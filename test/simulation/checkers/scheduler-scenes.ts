@@ -153,6 +153,17 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     fails(bench, a, isBad ? "throttled" : "refused");
     bench.moveToSideTopic(0, "dead", "attempts");
   },
+  "I30: a task is dead although another one of its key was refused too, while other keys succeed": (bench, isBad) => {
+    bench.configure({ attemptsMax: 1 });
+    const a = bench.node("a");
+    bench.produce("", "", "");
+    bench.finish(Object.assign(bench.run(a, 1), { key: isBad ? "shop" : "bank", trouble: "refused" }), "failure");
+    const run = Object.assign(bench.run(a, 0), { key: "shop", trouble: "refused" });
+    bench.pass(1_000);
+    bench.executed(a, 2);
+    bench.finish(run, "failure");
+    bench.moveToSideTopic(0, "dead", "attempts");
+  },
   "I30: a task is dead because of an ordinary error that came while all tasks failed": (bench, isBad) => {
     bench.configure({ attemptsMax: 1 });
     const a = bench.node("a");

@@ -912,6 +912,17 @@ export const seededBugs: readonly SeededBug[] = [
     overrides: { ...CALM, trouble: { scope: "key", kind: "refused", ms: 2, tasks: 5 }, outageMaxMs: 25_000 },
   },
   {
+    id: "r23-key-outage-counts",
+    bug: "the outage of one key uses attempts while other keys succeed",
+    find: "const isKeyDown = showsKeyOutage(state, partition, offset, failure);",
+    replace: "const isKeyDown = false;",
+    overrides: {
+      ...CALM,
+      trouble: { scope: "key", kind: "refused", ms: 300, tasks: 5, hasOneKey: true },
+      outageMaxMs: 25_000,
+    },
+  },
+  {
     id: "r23-guess-excused",
     bug: "in an outage, a failure that may have had an effect uses no attempt",
     find: "if (failure.isGuess) return false;",

@@ -149,6 +149,8 @@ export const Flag = {
 export interface UncountedRetries {
   readonly count: number;
   readonly since: number;
+  /** At the last of them, several tasks of its key had failed since the key's last success. */
+  readonly isKeyDown?: true;
 }
 
 /** What identifies a task for the leader and the journal: its id, and 64-bit hashes of its identity and its payload. */

@@ -183,8 +183,10 @@ export class Waits {
     if (isCancellable) this.cancellable.set(offset, true);
     this.#leadMs = Math.max(this.#leadMs, leadMs);
     this.#partition.restoreHistory(offset, { attempts });
-    if (uncountedRetries !== undefined)
-      this.uncountedRetries.set(offset, { count: uncountedRetries.count, since: now - uncountedRetries.agoMs });
+    if (uncountedRetries !== undefined) {
+      const { agoMs, ...retries } = uncountedRetries;
+      this.uncountedRetries.set(offset, { ...retries, since: now - agoMs });
+    }
     this.startAt(offset, ms > 0 ? now + ms : 0);
   }
 
@@ -251,14 +253,14 @@ export class Waits {
   }
 
   /** Records a failure that uses no attempt. */
-  addUncountedRetry(offset: number, now: number): void {
+  addUncountedRetry(offset: number, now: number, isKeyDown: boolean): void {
     const { count = 0, since = now } = this.uncountedRetries.get(offset) ?? {};
-    this.uncountedRetries.set(offset, { count: count + 1, since });
+    this.uncountedRetries.set(offset, { count: count + 1, since, ...(isKeyDown && { isKeyDown }) });
   }
 
-  addToRuns(offset: number, what: keyof Runs): void {
+  addToRuns(offset: number, what: keyof Runs, count: number = 1): void {
     const runs = this.runs.get(offset) ?? NO_RUNS;
-    this.runs.set(offset, { ...runs, [what]: runs[what] + 1 });
+    this.runs.set(offset, { ...runs, [what]: (runs[what] ?? 0) + count });
   }
 
   /** From now on the task waits for the end of its topic's outage. */

@@ -2,8 +2,9 @@
  * Decides what a failure costs its task, when the task runs again, and where it waits until then (R23a, R23c, R23d).
  *
  * - **The cost.** A failure uses one of `attemptsMax` attempts. But when the service is down, that would make all tasks
- *   dead. So the retry is **uncounted** if the service has asked for a pause, or if there is an outage and nothing in
- *   the topic has succeeded since the task's last attempt. After `outageMaxMs`, failures count again.
+ *   dead. So the retry is **uncounted** if the service has asked for a pause, if the service of the task's key is
+ *   down, or if there is an outage and nothing in the topic has succeeded since the task's last attempt. After
+ *   `outageMaxMs`, failures count again.
  * - **The time.** The back-off doubles with each failure, and has a jitter. A pause that the service names replaces it.
  * - **Where.** A task that waits *in place* keeps its partition from committing past it. So for a long wait its record
  *   moves to `<topic>.later`. A task with an order (it has a key, and its topic has `order: "key"`) always waits in
@@ -76,8 +77,9 @@ export function attemptFailed(state: MemberState, partition: PartitionState, off
     return;
   }
   const isWithoutSuccess = recordFailure(state, partition, offset, failure);
-  const isUncounted = isRetryUncounted(state, partition, offset, { failure, isWithoutSuccess });
-  if (isUncounted) partition.waits.addUncountedRetry(offset, state.ctx.now);
+  const isKeyDown = showsKeyOutage(state, partition, offset, failure);
+  const isUncounted = isRetryUncounted(state, partition, offset, { failure, isWithoutSuccess, isKeyDown });
+  if (isUncounted) partition.waits.addUncountedRetry(offset, state.ctx.now, isKeyDown);
   else if (outcome === AttemptResult.unknown) {
     state.doubt(partition, offset, { openRun: LastRunEnd.unknown });
     return;
@@ -187,12 +189,32 @@ function parksOrDrops({ slots }: MemberState, { partitionId }: PartitionState, {
   );
 }
 
-/** Whether the failure uses no attempt. `isWithoutSuccess`: what `recordFailure` has returned for it. */
+/**
+ * Whether the error shows an unavailable service, and other tasks of the key fail too. Two kinds of task are left out,
+ * because an hour of retries would cost others too much: one with an order blocks its key and its partition's commits,
+ * and one that runs into `handlerTimeoutMs` keeps a slot for all that time, and may be poison.
+ */
+function showsKeyOutage(state: MemberState, partition: PartitionState, offset: number, failure: Failure): boolean {
+  if (failure.errorHint === undefined || parksOrDrops(state, partition, failure)) return false;
+  if (failure.outcome === AttemptResult.unknown || staysInPlace(partition, offset)) return false;
+  const uncounted = partition.waits.uncountedRetries.get(offset);
+  const downSince = uncounted?.isKeyDown === true ? uncounted.since : undefined;
+  return state.slots.of(partition.partitionId).health.confirmKeyOutage(breakerKey(partition, offset), downSince);
+}
+
+/** A failure, and what `recordFailure` and `showsKeyOutage` have returned for it. */
+interface RecordedFailure {
+  readonly failure: Failure;
+  readonly isWithoutSuccess: boolean;
+  readonly isKeyDown: boolean;
+}
+
+/** Whether the failure uses no attempt. */
 function isRetryUncounted(
   state: MemberState,
   partition: PartitionState,
   offset: number,
-  { failure, isWithoutSuccess }: { readonly failure: Failure; readonly isWithoutSuccess: boolean },
+  { failure, isWithoutSuccess, isKeyDown }: RecordedFailure,
 ): boolean {
   const { outcome, errorHint } = failure;
   const { now } = state.ctx;
@@ -201,7 +223,7 @@ function isRetryUncounted(
   if (outcome === AttemptResult.notYet) return true; // the handler has not started
   if (parksOrDrops(state, partition, failure) || timeInOutageMs(state, partition, offset) >= topic.outageMaxMs)
     return false;
-  if ((errorHint?.retryAfterMs ?? null) !== null) return true;
+  if (isKeyDown || (errorHint?.retryAfterMs ?? null) !== null) return true;
   if (!isWithoutSuccess) partition.waits.uncountedRetries.delete(offset);
   if (failure.isGuess) return false;
   // A handler that was aborted because this node is cut off says nothing about the service.
@@ -240,10 +262,10 @@ function movedTime({ ctx }: MemberState, at: number): number {
 export function moveIfCheckUnreachable(state: MemberState, partition: PartitionState, offset: number): boolean {
   const { now, settings } = state.ctx;
   if (staysInPlace(partition, offset)) return false;
-  const since = partition.waits.uncountedRetries.get(offset)?.since;
+  const { since, isKeyDown = false } = partition.waits.uncountedRetries.get(offset) ?? {};
   if (since === undefined || state.slots.of(partition.partitionId).health.succeededAt >= since) return false;
   if (timeInOutageMs(state, partition, offset) >= Math.min(UNCHECKED_MOVES_MS, settings.checkRetryMs)) return false;
-  partition.waits.addUncountedRetry(offset, now);
+  partition.waits.addUncountedRetry(offset, now, isKeyDown);
   const at = movedTime(state, retryTime(state, partition, offset, 0));
   moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.postponedUnclear, at });
   return true;

@@ -103,6 +103,11 @@ export class Health {
     return breaker?.isOpen(this.#ctx.now) === true ? breaker : null;
   }
 
+  /** Whether several tasks of the key have failed since its last success. Call this after `recordFailure`. */
+  confirmKeyOutage(key: number, downSince: number | undefined): boolean {
+    return this.#keyBreakers.get(key)?.confirmOutage(downSince) === true;
+  }
+
   /** Whether a circuit breaker holds the key back: its own, or the topic's. */
   holdsBack(key: number): boolean {
     return this.isInOutage(key) || this.openKeyBreaker(key) !== null;
@@ -140,6 +145,7 @@ export class Health {
     // A pause that the service names holds for the whole key only with limits per key. Only those say that a key is one
     // quota, and give its tasks a backlog in which to wait that long.
     breaker.failed(cost === "costly", partition.keys?.isLimited === true ? retryAfterMs : 0, ctx.now);
+    if (!isShared) breaker.countFailedTask(partition.hashes[2 * partition.slot(offset)]!);
     if (isFirst && breaker.countFirstFailure(isShared))
       ctx.log(
         "warn",
@@ -205,7 +211,7 @@ export class Health {
     const { now } = this.#ctx;
     const breaker = this.#keyBreakers.get(key);
     if (breaker?.isOpen(now) === true) this.#onKeyChange(key);
-    breaker?.succeeded();
+    breaker?.succeeded(now);
     if (breaker?.isExpired(now) === true) this.#keyBreakers.delete(key);
     this.#expireKeyBreakers();
   }

@@ -47,7 +47,7 @@ export class Hangs {
     this.#state = state;
   }
 
-  add(partitionId: PartitionId, offset: number): void {
+  add(partitionId: PartitionId, offset: number, runMs: number): void {
     const { ctx, partitions, revoked, slots } = this.#state;
     const partition = partitions.get(partitionId);
     this.running++;
@@ -68,8 +68,22 @@ export class Hangs {
     };
     this.#tasks.set(positionKey(partitionId, offset), task);
     if (!isHere) return;
-    if (!staysInPlace(partition, offset)) partition.waits.addToRuns(offset, "count");
+    if (!staysInPlace(partition, offset)) this.#countRun(partition, offset, runMs);
     this.move(partition, offset);
+  }
+
+  /**
+   * Like any time-out, a hang counts towards poison unless there is an outage (R23d, R23g). The leader's count ends with
+   * this record, so the task takes it along: after one time-out and one hang, its requeued record says 2.
+   */
+  #countRun({ partitionId, waits }: PartitionState, offset: number, runMs: number): void {
+    const { ctx, slots, table } = this.#state;
+    const { hasCheck, outageMaxMs } = ctx.topic(partitionId);
+    const { isFailing, succeededAt } = slots.of(partitionId).health;
+    const isOutage = outageMaxMs > 0 && (hasCheck || isFailing) && succeededAt < ctx.now - runMs;
+    const unknownRuns = table.partitions.get(partitionId)?.unknownRunsOf(offset) ?? 0;
+    waits.addToRuns(offset, "count");
+    waits.addToRuns(offset, "aborted", unknownRuns + (isOutage ? 0 : 1));
   }
 
   /** Moves the record of a running task, if it hangs. Call this too when its partition has moved away and back. */

@@ -1,0 +1,55 @@
+/** Real nodes with the default options and a test's own task definitions, in virtual time and without faults. */
+import { nodeConfig } from "../../../src/config/node-config.ts";
+import { DeadLetterHeader } from "../../../src/records/dead-letter.ts";
+import { readHeaderText } from "../../../src/records/headers.ts";
+import { BEFORE_NEW, FIRST_TOPIC } from "../partition-numbers.ts";
+import { Random } from "../random.ts";
+import { Simulation } from "../simulation.ts";
+import type { TimingSettings } from "../swarm.ts";
+import { createBehaviour, createSettings } from "../traffic.ts";
+
+export const PARTITIONS: number = BEFORE_NEW;
+
+export interface CellPlan {
+  /** One for `FIRST_TOPIC`, and perhaps a second for `NEW_TOPIC`. */
+  readonly definitions: readonly object[];
+  readonly nodes?: number | undefined;
+}
+
+/** Calls `use` when every node has its partitions. */
+export function inDefaultCell<T>({ definitions, nodes = 1 }: CellPlan, use: (cell: Simulation) => T): T {
+  const config = nodeConfig({ zookeeper: "simulated:2181", kafkaBrokers: ["simulated:9092"] });
+  const work = { tasks: 0, handlerMs: 0, slots: config.concurrency, partitions: PARTITIONS };
+  const base = createSettings(work);
+  // The simulation shortens some times of its own accord.
+  const timing = { ...base.timing };
+  for (const name of Object.keys(timing) as (keyof TimingSettings)[]) timing[name] = config[name];
+  const topics = { newPartitions: definitions.length > 1 ? PARTITIONS : 0, startsWithNew: true };
+  const settings = { ...base, ...topics, timing, nodes, minInSync: Math.min(2, nodes) };
+  const random = new Random(1);
+  const behaviour = createBehaviour(work, random);
+  const cell = new Simulation({ random, settings, behaviour, definitions, observers: [], withNotes: false });
+  return cell.within(() => {
+    for (const name of cell.names) {
+      cell.configure(name, { hangMaxMs: config.hangMaxMs });
+      cell.start(name);
+    }
+    if (!cell.until(() => cell.inSync.length === nodes && cell.groupMembers.length === nodes, 60_000))
+      throw new Error("the cell has not formed");
+    cell.advance(3_000);
+    return use(cell);
+  });
+}
+
+export interface Letter {
+  readonly reason: string;
+  readonly error: string;
+}
+
+export function readLetters(cell: Simulation, kind: "dead" | "parked", topic: string = FIRST_TOPIC): Letter[] {
+  const records = cell.kafka.brokers.topics.partitions(`${topic}.${kind}`).flatMap((log) => log.records);
+  return records.map(({ headers }) => ({
+    reason: readHeaderText(headers, DeadLetterHeader.reason),
+    error: readHeaderText(headers, DeadLetterHeader.error),
+  }));
+}

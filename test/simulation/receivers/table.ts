@@ -1,0 +1,100 @@
+/**
+ * What each outage of `outage.ts` may cost on one node with 100 slots. The bounds follow from the rules in the manual,
+ * as the comments show. `bun test/simulation/receivers/table.ts [words of a title]` prints what the outages do cost.
+ */
+import { loadKeyHash } from "../../../native-ish/key-hash.ts";
+import { type Outage, playOutage } from "./outage.ts";
+
+export type Range = readonly [least: number, most: number];
+
+/** A count that is left out is 0, and healthy tasks then wait at most a second. */
+interface Bounds {
+  readonly dead?: Range;
+  readonly parked?: Range;
+  readonly waiting?: Range;
+  readonly healthyWait?: number;
+}
+
+type Line = readonly [Outage["broken"], Outage["failure"], withoutCheck: Bounds, withCheck?: Bounds];
+
+const ALL: Range = [200, 200];
+
+const ALL_KEYS: readonly Line[] = [
+  ["all keys", "refused", {}],
+  ["all keys", "429", { waiting: ALL }],
+  // At most 60 beside the running tasks, and the probes. A new task waits for a probe and a pause, or for a slot.
+  ["all keys", "timeout", { parked: [20, 165], healthyWait: 21 }, { healthyWait: 11 }],
+  ["all keys", "bug", {}],
+];
+
+const PLAIN: readonly Line[] = [
+  ["one key", "refused", {}],
+  ["three keys", "refused", {}],
+  ["one key", "429", { waiting: ALL }],
+  ["three keys", "429", { waiting: ALL }],
+  // The requests take all slots until the first timeout. Parked are those, 20 for each key, and the probes.
+  ["one key", "timeout", { parked: [20, 125], healthyWait: 11 }, { healthyWait: 11 }],
+  // Each throttled key may take half of the slots, so the second hundred fills them again.
+  ["three keys", "timeout", { parked: [60, 175], healthyWait: 11 }, { healthyWait: 21 }],
+  ["one key", "bug", { dead: ALL }],
+  ["three keys", "bug", { dead: ALL }],
+  ...ALL_KEYS,
+];
+
+const ORDERED: readonly Line[] = [
+  // One task of a key after the other uses its attempts: in 1.5 to 4.5 s, or in 10 s with `effectSettleMs`.
+  ["one key", "refused", { dead: [8, 27] }, { dead: [3, 4] }],
+  ["three keys", "refused", { dead: [24, 81] }, { dead: [9, 12] }],
+  ["one key", "bug", { dead: [8, 27] }, { dead: [3, 4] }],
+  ["three keys", "bug", { dead: [24, 81] }, { dead: [9, 12] }],
+  ["one key", "429", { waiting: ALL }],
+  ["three keys", "429", { waiting: ALL }],
+  // An attempt and `effectSettleMs` take 12 s, so four begin within the outage.
+  ["one key", "timeout", { parked: [4, 4] }, {}],
+  ["three keys", "timeout", { parked: [12, 12] }, {}],
+  ...ALL_KEYS,
+];
+
+const BULK: readonly Line[] = (["one key", "three keys", "all keys"] as const).flatMap((broken): Line[] => [
+  // A refused call pauses the topic.
+  [broken, "refused", { healthyWait: 10 }],
+  [broken, "429", { waiting: [1, 210], healthyWait: 10 }],
+  PLAIN.find((line) => line[0] === broken && line[1] === "timeout")!,
+  // Without a check, all tasks of a failed call are in doubt. A breaker needs a second call.
+  [
+    broken,
+    "bug",
+    { parked: [20, 210], healthyWait: broken === "all keys" ? 11 : 1 },
+    broken === "all keys" ? {} : { dead: ALL },
+  ],
+]);
+
+export interface Row extends Required<Bounds> {
+  readonly title: string;
+  readonly outage: Outage;
+}
+
+function toRows(topic: Outage["topic"], lines: readonly Line[]): Row[] {
+  const harmless = { dead: [0, 0], parked: [0, 0], waiting: [0, 0], healthyWait: 1 } as const;
+  return lines.flatMap(([broken, failure, withoutCheck, withCheck = withoutCheck]) =>
+    [false, true].map((hasCheck) => ({
+      title: `${topic}, ${broken}, ${failure}, ${hasCheck ? "a check" : "no check"}`,
+      outage: { topic, broken, failure, hasCheck },
+      ...harmless,
+      ...(hasCheck ? withCheck : withoutCheck),
+    })),
+  );
+}
+
+export const TABLE: readonly Row[] = [
+  ...toRows("plain", PLAIN),
+  ...toRows("ordered", ORDERED),
+  ...toRows("batched", PLAIN),
+  ...toRows("bulk", BULK),
+];
+
+if (import.meta.main) {
+  await loadKeyHash();
+  const rows = TABLE.filter(({ title }) => Bun.argv.slice(2).every((word) => title.includes(word)));
+  console.table(Object.fromEntries(rows.map(({ title, outage }) => [title, playOutage(outage)])));
+}
