@@ -510,3 +510,14 @@ test.each(["drained", "crashed"])("a cell's first limit waits for a quarantine o
   cell.produce(0);
   expect(runsIn(cell, 2_000).length).toBe(how === "drained" ? 1 : 0);
 });
+
+test("a node that drains before it confirms its last share keeps no slots", () => {
+  const cell = cellWith({ concurrency: 12 }, 0, { handlerMs: 1_000 });
+  const [leaving = ""] = members(cell);
+  cell.dropMessage = (_from, to, { kind }) => to === leaving && kind === "shares";
+  cell.produceMany(partitionOf(cell, cell.leaderName()!), 200);
+  cell.advance(50);
+  cell.drainNode(leaving);
+  cell.advance(2_000);
+  expect(mostAtOnce(runsIn(cell, 3_000))).toBe(12);
+});

@@ -17,14 +17,13 @@ export class NodeAccount {
   heardAt = 0;
   /** The share that the node has, or will have when the last message arrives. */
   slots = 0;
-  /** An upper bound: no more handlers than this run on the node, now or later, unless the leader raises its share. */
-  charged = 0;
   /** When the node last got more slots. */
   raisedAt = -Infinity;
   /** The number of the last handout of tokens in which the node got some. */
   served = 0;
   /** The last share that was sent on this connection. */
   sent: Share | null = null;
+  #charged = 0;
   /** The node's count of starts when its share was last raised. */
   #startedBefore = -1;
   /** Since when more runs on the node than its share allows. */
@@ -42,6 +41,15 @@ export class NodeAccount {
     return this.usage.number === (this.sent?.number ?? 0);
   }
 
+  /**
+   * An upper bound: no more handlers than this run on the node, now or later, unless the leader raises its share. A node
+   * that has drained may stop before it confirms its last share, but it will not use it. Only what hangs there counts.
+   */
+  get charged(): number {
+    const hasDrained = this.peer.runsNothing && !this.usage.isActive;
+    return hasDrained ? Math.min(this.#charged, this.usage.used) : this.#charged;
+  }
+
   reported(peer: Peer, usage: Usage, now: number): void {
     // A node ignores shares that were sent on a former connection.
     if (peer !== this.peer) this.sent = null;
@@ -50,7 +58,7 @@ export class NodeAccount {
     this.heardAt = now;
     // `usage.slots` is the share that the node has, and `usage.used` how many handlers and checks run there.
     const held = Math.max(usage.slots, usage.used);
-    this.charged = this.isConfirmed ? held : Math.max(this.charged, held);
+    this.#charged = this.isConfirmed ? held : Math.max(this.#charged, held);
     if (this.isConfirmed) this.slots = usage.slots;
     this.#overSince = usage.used > usage.slots ? Math.min(this.#overSince, now) : Infinity;
   }
@@ -67,7 +75,7 @@ export class NodeAccount {
     }
     this.sent = share;
     this.slots = share.slots;
-    this.charged = Math.max(this.charged, share.slots);
+    this.#charged = Math.max(this.#charged, share.slots);
   }
 
   serve(handout: number): void {
@@ -77,7 +85,7 @@ export class NodeAccount {
   /** The node has certainly stopped (R12). */
   release(): void {
     this.slots = 0;
-    this.charged = 0;
+    this.#charged = 0;
   }
 
   /** Its share was lowered a turn ago, and its handlers have not made room yet. */
