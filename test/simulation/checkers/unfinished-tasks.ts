@@ -50,6 +50,8 @@ export interface SlotUse extends KeyedPosition {
   readonly topic: number;
   readonly at: number;
   readonly isCheck: boolean;
+  /** Of the consumer group, at the start. */
+  readonly generation: number;
   until: number;
 }
 
@@ -66,6 +68,7 @@ export class UnfinishedTasks {
   /** By topic and key, and by process: the failures since the last success, and until when they make the key wait. */
   readonly #keys = new Map<string, Map<number, { failures: number; until: number }>>();
   readonly #hadOutage = new Set<number>();
+  readonly #draining = new Set<number>();
   #unknownRuns = 0;
 
   constructor(world: World) {
@@ -76,6 +79,7 @@ export class UnfinishedTasks {
     if (event.type === "produced") this.#produced(event);
     else if (event.type === "handler-start" || event.type === "check-start") this.#began(event);
     else if (event.type === "handler-end") this.#ended(this.#world.runs[event.run - 1]!);
+    else if (event.type === "role" && event.role === "draining") this.#draining.add(event.pid);
     else if (event.type === "check-end") this.#checked(event);
     else if (event.type === "set-aside") this.#onSideTopicWrite(event);
     else if (
@@ -160,6 +164,7 @@ export class UnfinishedTasks {
       ...this.#withKey(event),
       topic,
       isCheck,
+      generation: this.#world.groupGeneration,
       until: Infinity,
     });
   }
@@ -183,7 +188,9 @@ export class UnfinishedTasks {
     if (this.#failures.get(where)! >= OUTAGE_FAILURES) this.#hadOutage.add(use.topic);
     this.#free(use);
     if (task === undefined) return;
-    const isClear = run.outcome === "failure" && run.needsCheck !== true;
+    // docs/operate/deploying.md: if all nodes drain, a task that fails in their rebalance can be in doubt.
+    const isLeftBehind = use.generation !== this.#world.groupGeneration && this.#doAllDrain;
+    const isClear = run.outcome === "failure" && run.needsCheck !== true && !isLeftBehind;
     task.isInDoubt = !isClear || (task.isInDoubt && this.#world.owner[run.partition] !== run.node);
     const hasHung = now >= run.startedAt + settings.timing.handlerTimeoutMs + settings.timing.abortGraceMs / 2;
     const pauseMs = Math.max(
@@ -192,6 +199,12 @@ export class UnfinishedTasks {
       hasHung ? settings.retryInPlaceMs : 0,
     );
     task.dueAt = now + pauseMs + (run.outcome === "failure" ? 0 : settings.effectSettleMs);
+  }
+
+  get #doAllDrain(): boolean {
+    return this.#world.nodes
+      .values()
+      .every(({ process }) => process.state === "dead" || this.#draining.has(process.pid));
   }
 
   #checked({ check, answer, at }: HistoryEventOf<"check-end">): void {
