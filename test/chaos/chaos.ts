@@ -81,6 +81,7 @@ const report = {
   policies: verdict.policies,
   outcomes: verdict.outcomes,
   features: verdict.features,
+  batchCalls: verdict.batchCalls,
   faultsAlone: coverage(run.met.filter((step) => step.length === 1)),
   faultsInPairs: coverage(run.met.filter((step) => step.length > 1)),
   folder: isKept ? folder : null,

@@ -25,12 +25,20 @@ export const POLICIES: Policies = {
   tickAt: (ms) => TICKS_FROM + Math.floor(ms / TICK_EVERY_MS),
 };
 
+/** The first has a check. */
+export const BATCHED_TOPICS: readonly [string, string] = ["readings", "contacts"];
+export const BATCHES = { size: 10, waitMs: 1_000 };
+/** What a refused call asks for. It is long enough for a probe. */
+export const BATCH_PAUSE_MS = 7_000;
+
 export const TOPICS = [
   { topic: HEALTHY_TOPIC, hasCheck: true, concurrency: 100 },
   { topic: TENANT_TOPIC, hasCheck: false, concurrency: 100 },
   { topic: SLOW_TOPIC, hasCheck: false, concurrency: 2 },
   { topic: POLICIES.orderedTopic, hasCheck: true, concurrency: 100 },
   { topic: POLICIES.limitedTopic, hasCheck: false, concurrency: 100 },
+  { topic: BATCHED_TOPICS[0], hasCheck: true, concurrency: 30 },
+  { topic: BATCHED_TOPICS[1], hasCheck: false, concurrency: 30 },
 ] as const;
 
 /** The slow topic begins with so many tasks. */
@@ -65,6 +73,8 @@ export interface ChaosTask {
   readonly retryAfterMs?: number;
   /** The first attempt throws `OutcomeUnknown` at this point. */
   readonly losesAnswer?: "before-effect" | "after-effect" | "after-follow-ups";
+  /** What happens to the first batch that has this task. */
+  readonly spoilsCall?: "refused" | "half-done" | "slow";
   readonly failsForGood?: boolean;
   /** The task's dead letter is redriven this many times. From then on the handler does not fail. */
   readonly sendBack?: number;
@@ -217,6 +227,23 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     draw: (random) => ({
       ...withKey(POLICIES.limitedTopic, random.below(SMALL_TENANTS)),
       ...random.pick<Partial<ChaosTask>>([{}, { failures: 1 }, { failsForGood: true, repair: "rerun" }]),
+    }),
+  },
+  batched: {
+    weight: 100,
+    draw: (random) => ({
+      topic: random.pick(BATCHED_TOPICS),
+      retryAfterMs: BATCH_PAUSE_MS,
+      ...(random.chance(0.92)
+        ? {}
+        : random.pick<Partial<ChaosTask>>([
+            { spoilsCall: "refused" },
+            { spoilsCall: "half-done" },
+            { spoilsCall: "slow", workMs: random.between(1_000, 8_000) },
+            { failures: random.pick([1, ALWAYS]) },
+            { snoozes: 1 },
+            { hasId: true, sendAgainAfterMs: random.below(3_000) },
+          ])),
     }),
   },
   // It comes at fixed times: see `drawTask`.

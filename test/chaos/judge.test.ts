@@ -10,6 +10,7 @@ const DRAIN = { name: "node-drain", hit: "node1", from: 20_000, to: 35_000 };
 const RUN: Circumstances = {
   attemptsMax: 2,
   outageMaxMs: 10_000,
+  batchSize: 10,
   load: { from: 0, to: 60_000 },
   doubts: [KILL],
   faults: [DRAIN, KILL],
@@ -26,6 +27,7 @@ const checkSaysNo: Happening = { type: "check", node: "node2", executed: false }
 const dead = (reason: string): Happening => ({ type: "dead", reason });
 const parked = (reason: string): Happening => ({ type: "parked", reason });
 const interrupted: Happening = { type: "interrupted", node: "node1" };
+const call = (size: number): Happening => ({ type: "call", kind: "half-done", size });
 const rerun: Happening = { type: "rerun" };
 const decided = (outcome: string): Happening => ({ type: "decided", outcome });
 const task = [sent(), { type: "acknowledged" }] as const;
@@ -43,6 +45,7 @@ const GOOD: readonly Story[] = [
   [...task, start, failed, start, failed, dead("attempts"), dead("attempts")],
   [...task, start, failedForGood, dead("failed-for-good"), { type: "sent-back" }, start, effect],
   [...task, start, effect, answerLost, parked("unknown")],
+  [...checkedTask, start, call(10), answerLost, checkSaysNo, start, call(1), effect],
   [...task, 52_000, parked("unknown")],
   [...checkedTask, start, interrupted, checkSaysNo, start, effect],
   [...checkedTask, start, effect, 20_000, checkSaysNo, start, effect], // a pause held the first effect back
@@ -63,6 +66,8 @@ const GOOD: readonly Story[] = [
 
 const BAD: readonly (readonly [violation: string, story: Story])[] = [
   ["lost", task],
+  ["oversizedBatch", [...task, start, call(11), effect]],
+  ["startedAgain", [...checkedTask, start, call(10), answerLost, start, call(1), effect]],
   ["lost", [...task, start, failed]],
   ["lost", [...task, start, failedForGood, dead("failed-for-good"), { type: "sent-back" }]],
   ["twice", [...checkedTask, start, checkSaysNo, start, effect, effect]],
@@ -112,10 +117,11 @@ async function verdictOn(stories: readonly Story[], run = RUN) {
 test("a record in which every task ends as promised is clean", async () => {
   expect(await verdictOn(GOOD)).toMatchObject({
     clean: true,
-    acknowledged: 19,
+    acknowledged: 20,
+    batchCalls: { "half-done": 1 },
     decisions: { executed: 1, cancelled: 1 },
     outcomes: {
-      executed: 8,
+      executed: 9,
       executedByRerun: 2,
       cancelled: 1,
       maybeCancelled: 1,

@@ -39,6 +39,8 @@ export interface PausePeriod extends Period {
 export interface Circumstances {
   readonly attemptsMax: number;
   readonly outageMaxMs: number;
+  /** The `size` of the batched topics. */
+  readonly batchSize?: number;
   /** New tasks were sent all the time during this period. */
   readonly load: Period;
   /** The faults that can leave the end of a run unknown, each until the cell had recovered. */
@@ -206,6 +208,7 @@ const VIOLATIONS = {
       .all("barred")
       .some(({ at: from, until = Infinity }) => task.all("start").some(({ at }) => at > from && at < until)),
   decidedTwice: (task) => task.all("decided").length > Math.max(1, task.all("dead").length + task.all("parked").length),
+  oversizedBatch: (task) => task.all("call").some(({ size }) => size > (task.run.batchSize ?? 1)),
   wrongReason: (task) =>
     [...task.all("dead"), ...task.all("parked")].some(
       ({ type, reason, at }) => ALLOWED[`${type} ${reason}`]?.(task, at) !== true,
@@ -254,6 +257,8 @@ export interface ChaosVerdict {
   /** Numbers of tasks. "none" includes the tasks that Kafka never acknowledged. */
   readonly outcomes: Readonly<Record<string, number>>;
   readonly features: Readonly<Record<string, number>>;
+  /** The calls that had several tasks, by what happened to them. */
+  readonly batchCalls: Readonly<Record<string, number>>;
   readonly confirmedPauses: number;
   /** The decisions that took effect, by the outcome that the operator got. */
   readonly decisions: Readonly<Record<string, number>>;
@@ -278,6 +283,7 @@ export async function judge(histories: AsyncIterable<readonly TaskEvent[]>, run:
   const outcomes: Record<string, number> = {};
   const features: Record<string, number> = {};
   const decisions: Record<string, number> = {};
+  const batchCalls: Record<string, number> = {};
   const effectTimes: Record<string, number[]> = {};
   const drains = new Set<FaultPeriod>();
   const policies = run.policies && new PolicyJudge(run.policies);
@@ -290,6 +296,7 @@ export async function judge(histories: AsyncIterable<readonly TaskEvent[]>, run:
     if (task.has("acknowledged")) acknowledged++;
     addOne(outcomes, outcomeOf(task));
     addOne(features, task.sent.feature);
+    for (const { kind, size } of task.all("call")) if (size > 1) addOne(batchCalls, kind);
     for (const { outcome } of task.all("decided")) addOne(decisions, outcome);
     for (const name of names) if (VIOLATIONS[name](task)) violations[name].push(task.sent.task);
     (effectTimes[task.sent.topic] ??= []).push(...task.all("effect").map(({ at }) => at));
@@ -312,6 +319,7 @@ export async function judge(histories: AsyncIterable<readonly TaskEvent[]>, run:
     acknowledged,
     outcomes,
     features,
+    batchCalls,
     confirmedPauses: run.pauses.length,
     decisions,
     violations,

@@ -27,6 +27,7 @@ export type Happening =
   | { readonly type: "acknowledged" | "aborted" | "sent-back" }
   // The handler and the check.
   | { readonly type: HandlerStep; readonly node: string; readonly place: string }
+  | { readonly type: "call"; readonly kind: string; readonly size: number } // only of the first task of a batch
   | { readonly type: "ended"; readonly node: string } // only of a task with a key
   | { readonly type: "interrupted"; readonly node: string } // the signal of a running handler was aborted
   | { readonly type: "check"; readonly node: string; readonly executed: boolean }

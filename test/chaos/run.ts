@@ -6,7 +6,7 @@ import { Application } from "./application.ts";
 import { ClientSender } from "./client-sender.ts";
 import { ChaosCluster, type CoordinatorKind, NODES } from "./cluster.ts";
 import { FAULTS, type Step } from "./faults.ts";
-import { OUTAGE_MAX_MS, PARTITIONS, POLICIES, RETRIES, SLOW_TOPIC, TOPICS } from "./features.ts";
+import { BATCHES, OUTAGE_MAX_MS, PARTITIONS, POLICIES, RETRIES, SLOW_TOPIC, TOPICS } from "./features.ts";
 import { type FaultPeriod, judge, type Period, type ChaosVerdict } from "./judge.ts";
 import { type KafkaClient, startKafkaClient } from "./kafka-client.ts";
 import { ChaosOperator } from "./operator.ts";
@@ -242,6 +242,7 @@ export class ChaosRun {
     return judge(this.record.histories(), {
       attemptsMax: RETRIES.attemptsMax,
       outageMaxMs: OUTAGE_MAX_MS,
+      batchSize: BATCHES.size,
       ...periods,
       sparing: this.#sparing,
       pauses: this.#operator.pauses,

@@ -1,5 +1,6 @@
 /** The nodes' task module. A task's effect is a line in the record, and the check looks for that line. */
 import {
+  batched,
   defineTasks,
   FailedForGood,
   httpTasks,
@@ -9,7 +10,17 @@ import {
   Snooze,
   type Task,
 } from "vouch";
-import { type ChaosTask, HEALTHY_TOPIC, OUTAGE_MAX_MS, POLICIES, SLOW_TOPIC, TOPICS } from "./features.ts";
+import { createBatchFunction } from "./batches.ts";
+import {
+  BATCHED_TOPICS,
+  BATCHES,
+  type ChaosTask,
+  HEALTHY_TOPIC,
+  OUTAGE_MAX_MS,
+  POLICIES,
+  SLOW_TOPIC,
+  TOPICS,
+} from "./features.ts";
 import { type HandlerStep, type TaskEvent, TaskRecord } from "./record.ts";
 import { noteTick, SCHEDULES } from "./ticks.ts";
 
@@ -117,11 +128,14 @@ function isPosted({ task, feature }: ChaosTask): boolean {
   return task % 4 === 0 && POSTED_FEATURES.has(feature);
 }
 
+const executeInBatch = batched(createBatchFunction(record, node), BATCHES);
+
 async function handle(task: Task<ChaosTask>, context: SendingContext): Promise<void> {
   const noteAbort = (): void => record.add(task.payload.task, { type: "interrupted", node });
   context.signal.addEventListener("abort", noteAbort);
   try {
-    await (isPosted(task.payload) ? post : execute)(task, context);
+    if (BATCHED_TOPICS.includes(task.topic)) await executeInBatch(task, context);
+    else await (isPosted(task.payload) ? post : execute)(task, context);
   } finally {
     context.signal.removeEventListener("abort", noteAbort);
     if (task.payload.key !== undefined) record.add(task.payload.task, { type: "ended", node });
