@@ -6,7 +6,7 @@ import { join } from "node:path";
 import pg from "pg";
 import { isLater, topicIndexOf } from "../../src/core/protocol/identity.ts";
 import type { NodeStatus } from "../../src/http-api/node-status.ts";
-import { type ClusterServers, startServers } from "../support/cluster-servers.ts";
+import { type ClusterServers, NEVER_KILLED, startServers, TICK_MS } from "../support/cluster-servers.ts";
 import {
   hasFormat4,
   hasFormat5,
@@ -191,7 +191,8 @@ function committed(cell: PaymentCell, suffix: string, count: number): Promise<vo
 }
 
 const release = process.argv[2] as Release;
-const servers = await startServers();
+// A restored topic has the leader epoch 0, so the broker must keep its partitions.
+const servers = await startServers(TICK_MS, NEVER_KILLED);
 await using _kafka = servers.kafka;
 await using _zookeeper = servers.zookeeper;
 for (const end of ["drained", "killed"] as const) {

@@ -145,9 +145,9 @@ export async function expectOpensWhole(fixture: Fixture, servers: ClusterServers
           .join() === "2,2"
       );
     });
-  // A busy machine raises these two alarms, and the misspelled row that of the outbox.
+  // A busy machine raises these two alarms. The fixture's outbox has a refused row, and rows that have waited for long.
   const alarms = cell.output().match(/.*"alarm":"(?!event-loop|verdicts).*/g) ?? [];
-  expect(alarms.filter((line) => !/refused.*"alarm":"outbox"/.test(line))).toEqual([]);
+  expect(alarms.filter((line) => !/"alarm":"outbox".*(refused|has waited for|is over)/.test(line))).toEqual([]);
   expect(new Set(await cell.stop("SIGTERM"))).toEqual(new Set([0]));
   expectPaidOnce(cell, names);
   expect(await lettersIn(cell, "dead")).toEqual(["dead-1", "dead-2"]);
