@@ -27,7 +27,6 @@ import { relaysOf } from "./relays.ts";
 import { startRuntime, type RunningNode } from "./running-node.ts";
 import { openNodeBackends } from "./backends.ts";
 import { hashedTaskId } from "../records/task-id.ts";
-import { logStart } from "./start-log.ts";
 
 export { RunningNode, type NodeEnd } from "./running-node.ts";
 
@@ -55,7 +54,6 @@ export async function startWithApps(
   onAdminServices?: (adminServices: AdminServices) => void,
 ): Promise<RunningNode> {
   const { tasks, signal, log } = options;
-  logStart(options);
   const closeApps = await openApps([...tasks, ...relaysOf(tasks)], {
     signal,
     closeTimeoutMs: drainTimeoutMs,

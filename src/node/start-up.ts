@@ -40,6 +40,7 @@ import { retry } from "../util/retry.ts";
 import { inspectStoredData, keepOldIds } from "../runtime/compatibility/upgrade.ts";
 import { refuseOtherCoordinator } from "./other-coordinator.ts";
 import { createTaskPipeline, type PipelineInputs, type TaskPipeline, type PipelineHooks } from "./task-pipeline.ts";
+import { logStart } from "./start-log.ts";
 
 export interface NodeHooks extends PipelineHooks {
   readonly status: () => NodeStatus | null;
@@ -92,6 +93,7 @@ export async function openParts(
     ...(predecessor !== undefined && { predecessor }),
   };
   const incarnation = toIncarnation(self.nodeId, self.bootId);
+  logStart(options);
   log("info", "listening", { peerAddress: self.peerAddress, httpAddress: self.httpAddress });
   logGuessingTopics(options);
   const deaths = new DeathDetector(
