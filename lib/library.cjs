@@ -1065,6 +1065,10 @@ class Batcher {
     }
     if (runs.length === 0)
       return;
+    if (runs[0].context.mayStartLate?.() === false) {
+      const error = notStarted(new NothingHappened("the node starts no handler of the topic now"));
+      return runs.forEach((run) => run.reject(error));
+    }
     batchCount++;
     for (const { context } of runs)
       context.joinBatch?.(batchCount);

@@ -57,6 +57,7 @@ export interface AttemptHost {
   abortIfDue(attempt: Attempt): void;
   send(attempt: Attempt, topic: unknown, payload: unknown, options: unknown): Promise<Sent>;
   link?(attempt: Attempt, topic: string, task: OutgoingTask): FollowUpLink;
+  mayStartLate?(partitionId: PartitionId): boolean;
   callRefused?(attempt: Attempt, retryAfterMs: number): void;
 }
 
@@ -171,6 +172,10 @@ export class Attempt implements AppContext, BatchingContext, Clocked {
 
   joinBatch(batch: number): void {
     this.batch = batch;
+  }
+
+  mayStartLate(): boolean {
+    return this.#host.mayStartLate?.(this.partitionId) ?? true;
   }
 
   callRefused(retryAfterMs: number): void {

@@ -68,7 +68,7 @@ export interface AttemptsOptions extends SharedOptions {
   readonly tasks: ReadonlyMap<number, TaskType>;
   readonly cellMs: () => number;
   readonly isCutOff: () => boolean;
-  /** True if the handler may still start, now that an asynchronous `decode` has ended. */
+  /** True if the handler may still start, now that an asynchronous `decode` has ended or its batch has filled. */
   readonly mayStartLate: (partitionId: PartitionId) => boolean;
   readonly count: AttemptCounters;
   readonly log: RuntimeLog;
@@ -117,6 +117,7 @@ export class Attempts implements AttemptHost {
   readonly log: RuntimeLog;
   readonly send: AttemptHost["send"];
   readonly link: FollowUps["link"];
+  readonly mayStartLate: AttemptsOptions["mayStartLate"];
   readonly #options: AttemptsOptions;
   /** By topic number. */
   readonly #byTopic = new Map<number, TopicAttempts>();
@@ -127,6 +128,7 @@ export class Attempts implements AttemptHost {
   constructor(options: AttemptsOptions) {
     this.#options = options;
     this.log = options.log;
+    this.mayStartLate = options.mayStartLate;
     this.send = options.followUps.send.bind(options.followUps);
     this.link = options.followUps.link.bind(options.followUps);
     for (const [number, type] of options.tasks)

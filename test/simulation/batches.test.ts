@@ -2,7 +2,7 @@
 import { beforeAll, expect, test } from "bun:test";
 import { loadKeyHash } from "../../native-ish/key-hash.ts";
 import type { Run, SimulationSettings } from "./observer.ts";
-import { oneNode } from "./one-node.ts";
+import { act, oneNode } from "./one-node.ts";
 import type { Simulation } from "./simulation.ts";
 import { DEFAULTS, REAL_LIMITS } from "./swarm.ts";
 
@@ -109,4 +109,20 @@ test.each(TOPICS)("a probe finds a healthy task behind a backlog of the busy rec
     send(cell, "healthy", 200);
     expect(cell.until(() => cell.runs.some(({ outcome }) => outcome === "success"), 10_000)).toBe(true);
   });
+});
+
+test("a batch that still fills when its topic is paused begins only after the resume", () => {
+  const cell = batchedTopic({ batches: { waitMs: 2_000 } });
+  cell.within(() => {
+    cell.start("a");
+    cell.advance(5_000);
+    send(cell, "healthy", 3);
+    cell.advance(200);
+    expect(act(cell, "a", { action: "pause", why: "" })()).toMatchObject({ state: "done" });
+    cell.advance(10_000);
+    expect(cell.runs).toHaveLength(0);
+    act(cell, "a", { action: "resume" })();
+    cell.advance(5_000);
+  });
+  expect(cell.runs).toMatchObject(Array(3).fill({ attempt: 1, outcome: "success" }));
 });
