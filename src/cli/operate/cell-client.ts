@@ -98,6 +98,8 @@ export class CellClient {
   readonly url: string;
   readonly credentials: Pick<RequestOptions, "token" | "login" | "trust">;
   readonly timeoutMs: number;
+  /** The name of `<group>.cell`, once `observe` or `visit` has found that it does not exist. */
+  missingTopic: string | undefined;
   readonly #values: AskValues;
   /** True if the cell's name was given, and is not just the default. */
   readonly #isCellGiven: boolean;
@@ -141,10 +143,13 @@ export class CellClient {
   /** The message for a coordinator that lists no node. */
   get noNodesText(): string {
     const { cell, coordinator, dataDir } = this.#values;
+    if (this.missingTopic !== undefined)
+      return (
+        `the cell's ${serverOf(this.#values)} is gone, or was never created. If --kafka-group-id is right and nodes ` +
+        "have run, stop them all, and restore the topic as docs/operate/recovery.md tells"
+      );
     const names =
-      coordinator === "kafka"
-        ? "does that topic exist, and are --cell and --kafka-group-id the right names"
-        : "and is --cell the right name";
+      coordinator === "kafka" ? "and are --cell and --kafka-group-id the right names" : "and is --cell the right name";
     return `no node of cell "${cell}" is registered in ${serverOf(this.#values) || dataDir}: is a node running, ${names}?`;
   }
 
@@ -239,7 +244,9 @@ export class CellClient {
   async visit<T>(use: (cell: VisitedCell) => Promise<T>): Promise<T> {
     await using stack = new AsyncDisposableStack();
     const warn = (message: string): void => this.#err(`${escapeText(message)}\n`);
-    const result = await openCommandCoordinator(this.#values, warn, stack).visit(use);
+    const coordinator = openCommandCoordinator(this.#values, warn, stack);
+    const result = await coordinator.visit(use);
+    this.missingTopic = coordinator.missingTopic?.();
     if (result === null) throw new VouchError("unavailable", this.noNodesText);
     return result;
   }
@@ -264,7 +271,9 @@ export class CellClient {
       timeout.reject(new VouchError("unavailable", `${who} did not answer within ${values.timeoutMs} ms`));
     }, values.timeoutMs);
     try {
-      return await Promise.race([coordinator.observe(), timeout.promise]);
+      const view = await Promise.race([coordinator.observe(), timeout.promise]);
+      this.missingTopic = coordinator.missingTopic?.();
+      return view;
     } catch (error) {
       if (!(error instanceof VouchError) || !error.retriable || serverOf(values) === "") throw error;
       throw new VouchError(error.code, `${error.message}; to ask a node directly, give --node`, { cause: error });

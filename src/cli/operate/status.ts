@@ -94,7 +94,7 @@ async function askNodes(cell: CellClient): Promise<CellView> {
 async function askWholeCell(cell: CellClient, asked: CellView): Promise<WholeCell> {
   const isAnySilent = asked.members.some(({ status, error }) => status === null && !error.startsWith("answered "));
   const first = asked.members.find(({ status }) => status !== null);
-  if (isAnySilent || first === undefined) return { ...buildSummary(asked), ...asked };
+  if (isAnySilent || first === undefined) return { ...buildSummary(asked, cell.missingTopic), ...asked };
   const { body, error, refusal } = await cell.getWithLongTimeout(first.url, "/cell");
   const reported = typeof (body as Summary | null)?.sentence === "string" ? (body as WholeCell) : null;
   if (cell.via === "coordinator") return { ...(reported ?? buildSummary(asked)), ...asked };

@@ -36,6 +36,8 @@ export interface CellLogOptions extends CellTopicOptions {
   readonly taskLog: Pick<TaskLog, "journal" | "admin">;
   readonly sessionMs: number;
   readonly machine: Machine;
+  /** Learns after each read whether Kafka has said that the topic does not exist. */
+  readonly onRead?: ((isMissing: boolean) => void) | undefined;
 }
 
 export interface CellLogListener {
@@ -108,6 +110,7 @@ export class CellLog {
       requestMs,
       nowMs: () => machine.nowMs(),
       onStep: (step, outcome, offset) => this.#onStep(step, outcome, offset),
+      onRead: options.onRead,
       onProgress: () => this.#onProgress(),
       onWarning: (message) => listener.onWarning(message),
       onFailed: (error) => this.#fail(error),
@@ -122,6 +125,7 @@ export class CellLog {
   /** Reads the state once, if the topic exists. It creates and writes nothing. */
   async load(): Promise<void> {
     const found = await this.#withAdmin((admin) => admin.describeTopic(this.#options.topic));
+    this.#options.onRead?.(found === null);
     if (found !== null) await this.#reader.load();
   }
 

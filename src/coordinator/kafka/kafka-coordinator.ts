@@ -35,10 +35,13 @@ export interface StoredCell extends CellContents, CellView {
   readonly cell: string | null;
 }
 
-export function openKafkaCoordinator(options: KafkaCoordinatorOptions): Coordinator {
+export function openKafkaCoordinator(given: KafkaCoordinatorOptions): Coordinator {
+  let isTopicMissing = false;
+  const options: KafkaCoordinatorOptions = { ...given, onRead: (isMissing) => (isTopicMissing = isMissing) };
   let session: KafkaSession | null = null;
   return new SessionCoordinator({
     sessionMs: options.sessionMs,
+    missingTopic: () => (isTopicMissing ? options.topic : undefined),
     join: (self, onEvent, succession) =>
       (session = new KafkaSession(withMachine(options), self, onEvent, succession?.predecessor ?? null)),
     async observe() {

@@ -17,7 +17,7 @@
 import type { JournalPart, JournalTopic } from "../../task-log/task-log.ts";
 import { VouchError } from "../../util/errors.ts";
 import { WakeUp } from "../../util/waiting.ts";
-import { describeTopicError } from "./cell-topic.ts";
+import { describeTopicError, isTopicMissing } from "./cell-topic.ts";
 import { findReplay } from "./replay.ts";
 import { applyRecord, type CellState, emptyState, type LogRecord, type Outcome } from "./state.ts";
 import { addPiece, dropAbandoned, type Step, type Unfinished } from "./steps.ts";
@@ -30,6 +30,7 @@ export interface ReaderOptions {
   readonly onStep: (step: Step, outcome: Outcome, offset: number) => void;
   /** Called after the steps of each response. */
   readonly onProgress: () => void;
+  readonly onRead?: ((isMissing: boolean) => void) | undefined;
   readonly onWarning: (message: string) => void;
   readonly onFailed: (error: VouchError) => void;
 }
@@ -101,12 +102,13 @@ export class LogReader {
 
   /** Call this once, after `load`. It ends with `close`. */
   async follow(): Promise<void> {
-    const { requestMs, onWarning, onFailed } = this.#options;
+    const { requestMs, onRead, onWarning, onFailed } = this.#options;
     for (let failures = 0; !this.#isClosed;) {
       try {
         if (!this.#isVerified) await this.#verify();
         const part = await this.#topic.read(this.position, Math.ceil(requestMs / 2));
         this.answeredAtMs = this.#options.nowMs();
+        onRead?.(false);
         if (!this.#isClosed) this.#take(part);
         if (this.#isVerified) failures = 0;
       } catch (error) {
@@ -114,6 +116,7 @@ export class LogReader {
         if (this.#isClosed) return;
         // Each error of Kafka itself can pass, even a missing topic or ACL.
         if (error instanceof LostRecordsError || error.code === "protocol") return onFailed(error);
+        onRead?.(isTopicMissing(error));
         if (error.code !== "closed") onWarning(describeTopicError(error));
         this.#isVerified = false;
         await this.#wakeUp.wait(retryPauseMs(++failures, requestMs));
