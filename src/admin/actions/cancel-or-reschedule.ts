@@ -5,7 +5,7 @@
  * - A task in `<topic>.later` gets a decision record, which the leader judges (J14).
  * - A task that still waits in its own topic gets a cancel marker (J16). It cannot be rescheduled there.
  * - A task whose handler runs gets neither, so that it keeps its further attempts if the cancel is too late. A cancel
- *   waits for the end of that attempt. If the attempt had no effect, a second pass handles this task alone.
+ *   waits for the end of that attempt. If the attempt had no effect, a second pass cancels the task.
  *
  * Example: reminder-7 is at payments:0:700, with a `run-at` of tomorrow. The cancel finds nothing in `.later`, and then
  * finds offset 700 in the backlog. Before the marker is confirmed, the owner moves the task to `.later`. So offset 700
@@ -46,7 +46,7 @@ import {
   storeMarker,
 } from "./cancel-marker-store.ts";
 import { type Commits, type LaterRecord, isUntouched } from "./unfinished-records.ts";
-import type { AttemptState, RunningAttempt, RunningAttempts } from "./running-attempts.ts";
+import type { RunningAttempt, RunningAttempts, TooLate } from "./running-attempts.ts";
 import type { DecisionRequest } from "./tally.ts";
 
 export interface CancelOrRescheduleOptions extends ActionContext {
@@ -58,8 +58,8 @@ export interface CancelOrRescheduleOptions extends ActionContext {
    * already have begun, so a task that runs at each look could otherwise never be cancelled.
    */
   readonly attempts: RunningAttempts | null;
-  /** The action waits for running attempts until this time, by `performance.now`. */
-  readonly waitsUntilMs: number;
+  /** How long the action waits for running attempts. */
+  readonly waitMs: number;
 }
 
 /**
@@ -80,7 +80,6 @@ const NOT_OPEN = {
   unknown: "no task that waits has this id, and the cell remembers no other",
   undefined: "no task that waits has this id",
 } as const;
-type TooLate = Exclude<AttemptState, "no-effect">;
 const TOO_LATE: Readonly<Record<TooLate, string>> = {
   running: "an attempt still runs, and the task may run again if that one fails or snoozes",
   "in-doubt": "an attempt may have had its effect; the task may run again, as its check or onUnknown decides",
@@ -98,6 +97,8 @@ export class CancelOrReschedule {
   readonly #withoutResult: Set<string>;
   /** The original records ("partition,offset") whose row "cancelled" was read. It also ends their requeued records. */
   readonly #cancelledOrigins = new Set<string>();
+  /** The stored ids for which this pass has stored a marker. */
+  readonly #marked = new Set<string>();
   /** The attempts that run, by stored id. No record with such an id gets a decision or a marker in this pass. */
   readonly #running = new Map<string, RunningAttempt>();
 
@@ -142,21 +143,24 @@ export class CancelOrReschedule {
       await decide(await this.#selectForDecision(undecided, commits), tally);
     }
     // Step 4: the ids that were not found, and the tasks that run.
-    const running = [...this.#running].map(([id, attempt]) => ({ id: this.#takeRequestedId(id), attempt }));
+    for (const id of this.#running.keys()) this.#takeRequestedId(id);
     await this.#countNotFound(laterRecords);
-    if (running.length === 0) return;
+    if (this.#running.size === 0) return;
     const { activity } = tally;
     tally.activity = AWAITS_ATTEMPTS;
-    await Promise.all(running.map(({ id, attempt }) => this.#awaitAttempt(id, attempt)));
+    await this.#options.attempts!.awaitEnds([...this.#running.values()], {
+      waitMs: this.#options.waitMs,
+      signal,
+      onNoEffect: (ids) => this.#runSecondPass(ids),
+      onTooLate: (id, state) => this.#countTooLate(id, state),
+    });
     if (tally.activity === AWAITS_ATTEMPTS) tally.activity = activity;
   }
 
-  /** Waits for the attempt, and makes the second pass if it had no effect. `id` is as the operator gave it. */
-  async #awaitAttempt(id: string, attempt: RunningAttempt): Promise<void> {
-    const { attempts, waitsUntilMs, records, request, signal } = this.#options;
-    const state = await attempts!.awaitEnd(attempt, waitsUntilMs, signal);
-    if (state !== "no-effect") return this.#countTooLate(id, state);
-    const secondPass = new CancelOrReschedule({ ...this.#options, request: { ...request, ids: [id] }, attempts: null });
+  /** `ids` are as the operator gave them. */
+  async #runSecondPass(ids: readonly string[]): Promise<void> {
+    const { records, request } = this.#options;
+    const secondPass = new CancelOrReschedule({ ...this.#options, request: { ...request, ids }, attempts: null });
     await secondPass.run(await records.commits());
   }
 
@@ -216,6 +220,7 @@ export class CancelOrReschedule {
     const marker = newMarker(records, { by: request.by, places: found.map(positionOf) });
     await storeMarker(this.#options, marker, before);
     tally.sent += found.length;
+    for (const { id } of found) this.#marked.add(id);
     const awaited = new Map(found.map((each) => [positionOf(each).join(), each]));
     const cancelled: string[] = [];
     const beganAtMs = performance.now();
@@ -286,6 +291,7 @@ export class CancelOrReschedule {
       commits,
     );
     const origins = new Set(laterRecords.map(({ unresolved }) => unresolved.origin));
+    const byId = Map.groupBy(laterRecords, ({ unresolved }) => unresolved.taskId);
     const chosen = new Map<string, SelectedTask>();
     for (const { unresolved, task, due } of laterRecords) {
       const id = lazyIndex.index.storedId(unresolved.taskId);
@@ -317,6 +323,14 @@ export class CancelOrReschedule {
       }
       const recordOf = request.action === "cancel" ? cancelRecord : rescheduleRecord;
       const runAtMs = Math.max(earliestMs, newTimes.get(this.#requestedIds.get(id)!) ?? 0);
+      // A repeated reschedule finds its work done. Otherwise a caller who gives up each slow request would never see it
+      // succeed. If the id has any other record, such as another decision, the leader must judge.
+      const hasNewTime =
+        request.action === "reschedule" && due === null && task.isRescheduled && task.dueAtMs === runAtMs;
+      if (hasNewTime && request.dryRun !== true && this.#waitsAlone(byId.get(unresolved.taskId)!, rows.get(id)!)) {
+        tally.count(this.#takeRequestedId(id), "rescheduled");
+        continue;
+      }
       const sender = { ...cell, topic, by: request.by, runAtMs };
       // -1: the task has left partition 0, so it has no entry there.
       const entry = due === null ? unresolved.record.offset : -1;
@@ -328,6 +342,19 @@ export class CancelOrReschedule {
       });
     }
     return [...chosen.values()];
+  }
+
+  /** Whether the task has not run, and all that is left of its records belongs to one reschedule. */
+  #waitsAlone(ofId: readonly LaterRecord[], rows: readonly TaskRow[]): boolean {
+    const { topic } = this.#options.records;
+    const left = ofId.filter(
+      ({ task }) => task === null || task.decision !== null || !this.#isCancelled(rows, task.originalPosition(topic)),
+    );
+    return (
+      !mayHaveRun(rows) &&
+      new Set(left.map(({ task }) => task?.rescheduledAt)).size === 1 &&
+      left.every(({ task }) => task?.decision?.action !== "cancel")
+    );
   }
 
   /** Gives a result to each id that has none yet, with what the journal remembers of it. */
@@ -342,7 +369,9 @@ export class CancelOrReschedule {
     for (const id of this.#withoutResult) {
       const stored = index.storedIdsOf(id);
       const was = lastKnownFate(stored.flatMap((each) => rows.get(each)!));
-      if (was !== "cancelled" && stored.some((each) => failed.has(each)))
+      // The marker has ended the task after its move to `.later`.
+      if (was === "cancelled" && stored.some((each) => this.#marked.has(each))) tally.count(id, "cancelled");
+      else if (was !== "cancelled" && stored.some((each) => failed.has(each)))
         tally.count(id, "refused", FAILED, { was: "ended" });
       else tally.count(id, "not-open", NOT_OPEN[`${was}`], was && { was });
     }

@@ -83,7 +83,7 @@ export class Decisions {
     const tally = new Tally(request);
     const left = new AbortController();
     const stop = AbortSignal.any([signal, left.signal, this.#closing.signal]);
-    const end = this.#act(request, tally, stop, performance.now() + waitMs)
+    const end = this.#act(request, tally, stop, waitMs)
       .then(
         () => tally.done(),
         (error: unknown) => tally.failed(describeError(stop.aborted ? stop.reason : error)),
@@ -157,7 +157,7 @@ export class Decisions {
     return records;
   }
 
-  async #act(request: DecisionRequest, tally: Tally, signal: AbortSignal, waitsUntilMs: number): Promise<void> {
+  async #act(request: DecisionRequest, tally: Tally, signal: AbortSignal, waitMs: number): Promise<void> {
     const { node, failed } = this.#options;
     const { topic, action, dryRun = false } = request;
     const records = this.recordsOf(topic);
@@ -189,7 +189,7 @@ export class Decisions {
           request,
           refusal: whyNewActionUnsupported("the cancel of a task that is not delayed", members),
           attempts: this.#attempts,
-          waitsUntilMs: action === "cancel" && !dryRun ? waitsUntilMs : 0,
+          waitMs: action === "cancel" && !dryRun ? waitMs : 0,
         }).run(commits!);
       case "trigger": {
         // A dry run comes first, so that an unknown schedule is refused before anything can have been stored.

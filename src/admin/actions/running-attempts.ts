@@ -6,18 +6,26 @@
  * still have lost its further attempts. So the cancel stores nothing while the attempt runs. After the snooze it
  * cancels the task like any other that waits.
  *
+ * All attempts of an action are looked up together, in rounds, and the last round comes when the wait is over. So no
+ * end goes unseen, however many tasks there are. A repeated cancel could not make up for that: it finds the next
+ * attempt, and begins to wait anew.
+ *
  * The nodes' responses can be out of date, and safety does not rest on them: they only show when to try. Whether a task
  * is cancelled is decided by the leader (J14) or by the partition's owner (J16).
  *
  * `CancelOrReschedule` calls this. A node has one instance, which paces the requests of all its actions.
  */
+import { LATER_FROM } from "../../core/protocol/identity.ts";
 import type { TaskQuestion, TaskRecordReport, TaskReport } from "../../http-api/task-answer.ts";
 import { positionText } from "../../http-api/task-end.ts";
+import { endsWithin } from "../../util/waiting.ts";
 
 export interface RunningAttempt {
   readonly question: TaskQuestion;
   /** The position of the record that runs, as topic:partition:offset. */
   readonly position: string;
+  /** The positions of all records that the task had then. */
+  readonly known: ReadonlySet<string>;
   readonly nodeId: string;
   /** How many attempts had failed before this one. A higher count later shows that this one has ended. */
   readonly failedBefore: number;
@@ -34,17 +42,32 @@ export interface RunningAttempt {
  */
 export type AttemptState = "running" | "no-effect" | "in-doubt" | "done" | "failed";
 
-/** The least time between two requests, because each makes every node scan its tables. */
-const REQUEST_INTERVAL_MS = 50;
+export type TooLate = Exclude<AttemptState, "no-effect">;
+
+/** What an action does with its running tasks. Each task is given to exactly one of the two functions. */
+export interface AttemptWatch {
+  /** With 0, all tasks are too late at once. */
+  readonly waitMs: number;
+  readonly signal: AbortSignal;
+  readonly onNoEffect: (ids: readonly string[]) => Promise<void>;
+  readonly onTooLate: (id: string, state: TooLate) => void;
+}
+
+/** Each look-up puts off the node's next round by this time, because it makes every node scan its tables. */
+const PAUSE_PER_ATTEMPT_MS = 50;
+const PAUSE_MAX_MS = 2_000;
 /**
  * A partition can move while the attempt runs. Its new owner then has the verdict "wait", and keeps it until the
  * attempt's result has gone through the leader. So only a "wait" that outlasts the attempt by this time means a doubt.
  */
 const STALE_VERDICT_MS = 3_000;
 
+/** The attempts that have not ended, each with the time since which its verdict is "wait", or else Infinity. */
+type Watched = Map<RunningAttempt, number>;
+
 export class RunningAttempts {
   readonly #ask: (question: TaskQuestion, signal: AbortSignal) => Promise<TaskReport>;
-  #nextRequestAtMs = 0;
+  #lastRoundAtMs = 0;
 
   /** `ask` sends a request to all nodes, and merges their responses. */
   constructor(ask: (question: TaskQuestion, signal: AbortSignal) => Promise<TaskReport>) {
@@ -52,30 +75,70 @@ export class RunningAttempts {
   }
 
   async find(question: TaskQuestion, signal: AbortSignal): Promise<RunningAttempt | null> {
-    for (const record of (await this.#ask(question, signal)).records) {
+    const { records } = await this.#ask(question, signal);
+    const known = new Set(records.map(positionText));
+    for (const record of records) {
       const { live } = record;
       // `live` is null for a record that has ended. `runsOn` is the node whose handler runs it, or "".
       if (live === null || live.runsOn === "") continue;
       const beganAtMs = performance.now() - (live.ageMs ?? 0);
-      return { question, position: positionText(record), nodeId: live.runsOn, failedBefore: live.attempts, beganAtMs };
+      return {
+        question,
+        position: positionText(record),
+        known,
+        nodeId: live.runsOn,
+        failedBefore: live.attempts,
+        beganAtMs,
+      };
     }
     return null;
   }
 
-  /** Returns "running" if the attempt has not ended by `deadlineMs`. */
-  async awaitEnd(attempt: RunningAttempt, deadlineMs: number, signal: AbortSignal): Promise<AttemptState> {
-    let waitsSinceMs = Infinity;
-    for (;;) {
-      const askAtMs = Math.max(performance.now(), this.#nextRequestAtMs) + REQUEST_INTERVAL_MS;
-      if (askAtMs <= deadlineMs) this.#nextRequestAtMs = askAtMs;
-      await Bun.sleep(Math.max(0, Math.min(askAtMs, deadlineMs) - performance.now()));
-      signal.throwIfAborted();
-      if (askAtMs > deadlineMs) return waitsSinceMs === Infinity ? "running" : "in-doubt";
-      const state = attemptState(attempt, await this.#ask(attempt.question, signal), askAtMs);
-      if (state !== "running" && state !== "verdict-wait") return state;
-      waitsSinceMs = state === "running" ? Infinity : Math.min(waitsSinceMs, askAtMs);
-      if (askAtMs >= waitsSinceMs + STALE_VERDICT_MS) return "in-doubt";
+  /** Resolves when each task has been given to `watch`, and the calls of `onNoEffect` have ended. */
+  async awaitEnds(attempts: readonly RunningAttempt[], watch: AttemptWatch): Promise<void> {
+    const deadlineMs = performance.now() + watch.waitMs;
+    const watched: Watched = new Map(attempts.map((attempt) => [attempt, Infinity]));
+    let cancels: Promise<unknown> = Promise.resolve();
+    for (let hasTime = watch.waitMs > 0; watched.size > 0;) {
+      if (hasTime) await this.#awaitTurn(watched.size, deadlineMs);
+      // A cancel can have to wait for its task's next attempt. The other attempts must not end unseen meanwhile.
+      else if (await endsWithin(cancels, PAUSE_MAX_MS)) break;
+      watch.signal.throwIfAborted();
+      hasTime = performance.now() < deadlineMs;
+      const ids = await this.#lookUp(watched, watch);
+      if (ids.length === 0) continue;
+      cancels = Promise.all([cancels, watch.onNoEffect(ids)]);
+      cancels.catch(() => undefined); // thrown below
     }
+    for (const [{ question }, waitsSinceMs] of watched)
+      watch.onTooLate(question.id, waitsSinceMs === Infinity ? "running" : "in-doubt");
+    await cancels;
+  }
+
+  #awaitTurn(attempts: number, deadlineMs: number): Promise<void> {
+    const nowMs = performance.now();
+    const turnAtMs = Math.max(nowMs, this.#lastRoundAtMs) + attempts * PAUSE_PER_ATTEMPT_MS;
+    this.#lastRoundAtMs = Math.min(turnAtMs, nowMs + PAUSE_MAX_MS);
+    return Bun.sleep(Math.max(0, Math.ceil(Math.min(this.#lastRoundAtMs, deadlineMs) - nowMs)));
+  }
+
+  /** One round. Removes the attempts that have ended, and returns the task ids of those that had no effect. */
+  async #lookUp(watched: Watched, { signal, onTooLate }: AttemptWatch): Promise<string[]> {
+    const askedAtMs = performance.now();
+    const withoutEffect: string[] = [];
+    const lookUps = [...watched].map(async ([attempt, waitsSinceMs]) => {
+      const state = attemptState(attempt, await this.#ask(attempt.question, signal), askedAtMs);
+      if (state === "running") watched.set(attempt, Infinity);
+      else if (state === "verdict-wait" && askedAtMs < waitsSinceMs + STALE_VERDICT_MS)
+        watched.set(attempt, Math.min(waitsSinceMs, askedAtMs));
+      else {
+        watched.delete(attempt);
+        if (state === "no-effect") withoutEffect.push(attempt.question.id);
+        else onTooLate(attempt.question.id, state === "verdict-wait" ? "in-doubt" : state);
+      }
+    });
+    await Promise.all(lookUps);
+    return withoutEffect;
   }
 }
 
@@ -85,7 +148,15 @@ function attemptState(
   askedAtMs: number,
 ): AttemptState | "verdict-wait" {
   const record = records.find((each) => positionText(each) === attempt.position);
-  if (record === undefined) return "running";
+  // In the dedup index, each snooze of a task soon replaces the one before it. So after the next poll this attempt's
+  // row is not found, and only the row of a newer record shows that the task has gone on.
+  const isNewer = (each: TaskRecordReport): boolean =>
+    each.partition >= LATER_FROM &&
+    each.end !== null &&
+    each.state !== "decided" &&
+    !attempt.known.has(positionText(each));
+  if (record === undefined || (record.live === null && record.end === null))
+    return records.some(isNewer) ? "no-effect" : "running";
   const { live, state } = record;
   if (live === null) return stateAfterEnd(record);
   // The task may have run: the leader has given it to a node for its check.

@@ -16,6 +16,9 @@ export class JournalReader {
   readonly #reader: PartitionReader;
   readonly #group: string;
   #reading: Promise<unknown> = Promise.resolve();
+  /** The calls of `chunkWith` that the next pass serves, by offset. */
+  readonly #wanted = new Map<number, PromiseWithResolvers<Chunk>>();
+  #lastPass: Promise<void> = Promise.resolve();
 
   constructor(topic: JournalTopic, group: string) {
     this.#reader = new PartitionReader({ name: "the journal", topic }, 0, { mayEndEarly: true });
@@ -34,6 +37,28 @@ export class JournalReader {
       return record?.group === this.#group ? [{ offset, record }] : [];
     });
     return { from, to: next, records: found };
+  }
+
+  /**
+   * Returns a chunk that covers this offset. Concurrent calls share one pass over the journal: a cancel looks up
+   * hundreds of tasks at once, whose rows lie close together.
+   */
+  chunkWith(offset: number): Promise<Chunk> {
+    if (this.#wanted.size === 0) this.#lastPass = this.#lastPass.then(() => this.#readWanted());
+    return this.#wanted.getOrInsertComputed(offset, () => Promise.withResolvers()).promise;
+  }
+
+  async #readWanted(): Promise<void> {
+    const wanted = [...this.#wanted].sort(([a], [b]) => a - b);
+    this.#wanted.clear();
+    let chunk: Chunk | null = null;
+    for (const [offset, { resolve, reject }] of wanted)
+      try {
+        if (chunk === null || offset >= chunk.to) chunk = await this.read(offset);
+        resolve(chunk);
+      } catch (error) {
+        reject(error);
+      }
   }
 
   async *forwards(part: OffsetRange): AsyncGenerator<Chunk, void> {

@@ -152,7 +152,7 @@ export class JournalSearch {
     );
     let chunk: Chunk = { from: 0, to: 0, records: [] };
     for (const offset of offsets) {
-      if (offset >= 0 && (offset < chunk.from || offset >= chunk.to)) chunk = await this.#reader.read(offset);
+      if (offset >= 0 && (offset < chunk.from || offset >= chunk.to)) chunk = await this.#reader.chunkWith(offset);
       const record =
         chunk.records.find((each) => each.offset === offset)?.record ?? (await this.#options.oldRecordAt?.(offset));
       for (const rows of record?.rows ?? [])

@@ -4,6 +4,7 @@ import { pushFirstRun } from "../../../src/core/protocol/rows.ts";
 import { openEmbeddedTaskLog } from "../../../src/task-log/embedded/embedded-task-log.ts";
 import { FIRST_PAGE, type HistoryCursor, type HistoryQuery } from "../../../src/http-api/history.ts";
 import type { TaskEnd } from "../../../src/http-api/task-end.ts";
+import { JournalReader } from "../../../src/runtime/journal/journal-reader.ts";
 import { JournalSearch } from "../../../src/runtime/journal/journal-search.ts";
 import type { JournalTopic } from "../../../src/task-log/task-log.ts";
 import { decodeJournal, encodeJournal, type NamedRows } from "../../../src/wire/journal-record.ts";
@@ -169,4 +170,19 @@ test("the history has each task once, by time, outcome and topic", async () => {
     formatPositions(await searched.history({ outcomes: ["dead", "parked"], topic: "payments", sinceMs })),
   ).toHaveLength(3);
   expect(await searched.history({ sinceMs, untilMs })).toHaveLength(1_501);
+});
+
+test("300 look-ups at once read each record of the journal once", async () => {
+  const folder = await temporaryFolder("vouch-search");
+  const log = openEmbeddedTaskLog({ directory: folder.path });
+  await using _ = { [Symbol.asyncDispose]: () => log.close().then(() => folder.remove()) };
+  await log.admin().createTopic(NAME, 1);
+  const topic = log.journal(NAME);
+  const [value] = encodeJournal({ ...HEAD, atMs: START_MS }, [NO_ROWS]);
+  await topic.append(Array(300).fill(value));
+  const reader = new JournalReader(topic, "vouch");
+  const isFound = async (offset: number): Promise<boolean> =>
+    (await reader.chunkWith(offset)).records.some((record) => record.offset === offset);
+  expect(await Promise.all(Array.from({ length: 300 }, (_none, i) => isFound(299 - i)))).not.toContain(false);
+  expect(reader.bytesRead).toBe(300 * value!.length);
 });
