@@ -10,8 +10,11 @@ import { parseObjectOrEmpty } from "../util/values.ts";
 import { type ClientSettings, parseToken } from "./options.ts";
 import { SendError } from "./send-error.ts";
 
-/** The default time limit of a request. It is longer than a node takes to report that it could not store tasks. */
-const REQUEST_MS = 10_000;
+/**
+ * A request fails if the node sends nothing for this long. That is longer than a node takes to report that it could not
+ * store tasks. An action can take any time, because the node streams its progress.
+ */
+const SILENCE_MS = 10_000;
 const PAUSE_MIN_MS = 50;
 const PAUSE_MAX_MS = 1_000;
 const NOT_CONNECTED = /^(ConnectionRefused|ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/;
@@ -32,6 +35,7 @@ export interface NodeRequest<Answer> {
   readonly body?: unknown;
   /** Gets the last line of the response, parsed as JSON. Returns undefined if it is not what a node would send. */
   readonly read: (answer: Readonly<Record<string, unknown>>) => Answer | undefined;
+  /** The limit for the whole request. By default it is `SILENCE_MS`, which suits a response in one piece. */
   readonly timeoutMs?: number;
   readonly takesAnyStatus?: boolean;
 }
@@ -59,9 +63,9 @@ export class Nodes {
   }
 
   /** Repeats the request while that may help, until `deadlineMs`. @throws VouchError */
-  async request<Answer>(request: NodeRequest<Answer>, deadlineMs: number): Promise<Answer> {
+  async request<Answer>(request: Omit<NodeRequest<Answer>, "timeoutMs">, deadlineMs: number): Promise<Answer> {
     for (let pauseMs = PAUSE_MIN_MS; ; pauseMs = Math.min(PAUSE_MAX_MS, 2 * pauseMs)) {
-      const timeoutMs = Math.ceil(Math.min(request.timeoutMs ?? REQUEST_MS, deadlineMs - performance.now()));
+      const timeoutMs = Math.ceil(deadlineMs - performance.now());
       try {
         return await this.requestOnce({ ...request, timeoutMs: Math.max(timeoutMs, PAUSE_MIN_MS) });
       } catch (thrown) {
@@ -84,14 +88,17 @@ export class Nodes {
 
   /** @throws SendError, whose `mayBeStored` says whether the request may have had an effect */
   async requestOnce<Answer>(asked: NodeRequest<Answer>): Promise<Answer> {
-    const { path, body, read, timeoutMs = REQUEST_MS, takesAnyStatus = false } = asked;
+    const { path, body, read, timeoutMs = SILENCE_MS, takesAnyStatus = false } = asked;
     const { node } = this.#settings;
     const index = this.#current;
     const url = node[index]!;
     const { url: base, login } = splitLogin(url.href);
     const request = { token: this.#token(), endsAt: 0, ...(body === undefined ? {} : { body: JSON.stringify(body) }) };
     const controller = new AbortController();
-    const timer = setTimeout(() => controller.abort(), timeoutMs);
+    const abortAfter = (ms: number): NodeJS.Timeout =>
+      setTimeout(() => controller.abort(new Error(`no answer within ${ms} ms`)), ms);
+    const timer = abortAfter(timeoutMs);
+    const silence = abortAfter(SILENCE_MS);
     this.#inFlight.add(controller);
     try {
       const response = await fetchFromNode(new URL(path, base), {
@@ -100,25 +107,26 @@ export class Nodes {
         trust: this.#trust,
         signal: controller.signal,
       });
-      const fields = parseObjectOrEmpty((await response.text()).trimEnd().split("\n").at(-1)!);
+      const fields = parseObjectOrEmpty(await readLastLine(response, () => silence.refresh()));
       this.#hasLostContact = false;
       const answer = response.ok || takesAnyStatus ? read(fields) : undefined;
       if (answer === undefined) throw errorForResponse(url, response.status, fields, node.length > 1);
       return answer;
     } catch (thrown) {
-      const why = controller.signal.aborted ? `no answer within ${timeoutMs} ms` : describeError(thrown);
+      const why = controller.signal.aborted ? (controller.signal.reason as Error).message : describeError(thrown);
       const error = thrown instanceof SendError ? thrown : errorForNoResponse(url, why, thrown);
       this.#hasLostContact = error !== thrown;
       if (error.retriable && this.#current === index) this.#current = (index + 1) % node.length;
       throw error;
     } finally {
       clearTimeout(timer);
+      clearTimeout(silence);
       this.#inFlight.delete(controller);
     }
   }
 
   abort(): void {
-    for (const controller of this.#inFlight) controller.abort();
+    for (const controller of this.#inFlight) controller.abort(new Error("the client was closed"));
   }
 
   #token(): string {
@@ -133,6 +141,15 @@ export class Nodes {
     if (token !== undefined) return token;
     throw new SendError("configuration", `${name}: expected it to return a text without spaces, got something else`);
   }
+}
+
+async function readLastLine({ body }: Response, onChunk: () => void): Promise<string> {
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of body ?? []) {
+    onChunk();
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks).toString().trimEnd().split("\n").at(-1)!;
 }
 
 /** Returns the error for a response that is not a success. A node lists its `paths` if it does not know a route. */

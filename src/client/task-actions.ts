@@ -13,6 +13,7 @@ import { idForUrl } from "../http-api/id-for-url.ts";
 import type { TaskState } from "../http-api/task-answer.ts";
 import type { TaskStory } from "../http-api/task-story.ts";
 import { VouchError } from "../util/errors.ts";
+import { endsWithin } from "../util/waiting.ts";
 import type { Nodes } from "./nodes.ts";
 import type { TaskName } from "../records/task-id.ts";
 
@@ -47,11 +48,10 @@ type Running = { readonly outcome: "running"; readonly text: string };
 
 /** The changes that share one request. */
 interface Batch {
-  /** The new time of each id. A cancel has none. */
-  readonly times: Map<string, string | undefined>;
+  /** By id. A cancel has no `runAt`. */
+  readonly changes: Map<string, { readonly runAt: string | undefined; readonly deadlineMs: number }>;
   /** Resolves with null if the node is too old to take several times in one request. Then nothing was changed. */
   readonly answer: Promise<ActionProgress | null>;
-  deadlineMs: number;
   /** Until this time, the node may wait for running attempts to end before it responds. */
   waitsUntilMs: number;
 }
@@ -62,6 +62,8 @@ const UNKNOWN_FOR_MS = 5_000;
 const WAIT_STEP_MS = 2_000;
 /** That wait leaves this much of the call's time for the cancel itself, or a quarter of it if that is less. */
 const CANCEL_MS = 2_000;
+/** A call outlasts its deadline by at most this, to get the error of a request that has ended at the same deadline. */
+const OVERTIME_MS = 100;
 const POLL_MIN_MS = 50;
 const POLL_MAX_MS = 1_000;
 /** The most ids in one request. A response lists 100 records, and an id that was sent twice has two. */
@@ -201,16 +203,18 @@ export class Changes {
     };
     const limit = waits ? this.#waitingRequests : this.#requests;
     const batch: Batch = this.#filling.get(key) ?? {
-      times: new Map(),
-      deadlineMs,
+      changes: new Map(),
       waitsUntilMs,
       answer: limit.run(send),
     };
     batch.waitsUntilMs = Math.min(batch.waitsUntilMs, waitsUntilMs);
-    batch.deadlineMs = Math.max(batch.deadlineMs, deadlineMs);
+    const lastDeadlineMs = Math.max(batch.changes.get(id)?.deadlineMs ?? 0, deadlineMs);
     // A second time for an id replaces the first, as if the two calls had been made one after the other.
-    if (batch.times.set(id, runAt).size < IDS_MAX) this.#filling.set(key, batch);
+    if (batch.changes.set(id, { runAt, deadlineMs: lastDeadlineMs }).size < IDS_MAX) this.#filling.set(key, batch);
     else this.#filling.delete(key);
+    // The batch can wait for its turn, and its request lasts until the deadline of its youngest call.
+    if (!(await endsWithin(batch.answer, Math.max(0, deadlineMs - performance.now()) + OVERTIME_MS)))
+      throw timeIsOver();
     return (await batch.answer) ?? this.#addToBatch(change, deadlineMs, waitsUntilMs);
   }
 
@@ -219,12 +223,16 @@ export class Changes {
   }
 
   async #send(shared: Pick<Change, "action" | "topic">, batch: Batch): Promise<ActionProgress | null> {
-    const { times, deadlineMs, waitsUntilMs } = batch;
-    const runAts = [...times.values()];
+    const { changes, waitsUntilMs } = batch;
+    // The change of a call that has thrown is not sent, because it could overtake what the caller does next.
+    for (const [id, { deadlineMs }] of changes) if (deadlineMs < performance.now()) changes.delete(id);
+    if (changes.size === 0) throw timeIsOver();
+    const deadlineMs = Math.max(...[...changes.values()].map((change) => change.deadlineMs));
+    const runAts = [...changes.values()].map(({ runAt }) => runAt);
     const needsList = new Set(runAts).size > 1;
     if (needsList && this.#nodeTakesOneRunAt) return null;
     const by = `a client on ${hostname()}`.slice(0, 200);
-    const body = { ...shared, ids: [...times.keys()], runAt: needsList ? runAts : runAts[0], by };
+    const body = { ...shared, ids: [...changes.keys()], runAt: needsList ? runAts : runAts[0], by };
     const read = (last: Readonly<Record<string, unknown>>): ActionProgress | undefined =>
       Array.isArray(last["tasks"]) ? (last as unknown as ActionProgress) : undefined;
     const waitMs = Math.floor(Math.max(0, Math.min(WAIT_STEP_MS, waitsUntilMs - performance.now())));
@@ -237,4 +245,8 @@ export class Changes {
       return null;
     }
   }
+}
+
+function timeIsOver(): VouchError {
+  return new VouchError("unavailable", "no answer within timeoutMs");
 }

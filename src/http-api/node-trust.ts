@@ -5,7 +5,6 @@
 import { X509Certificate } from "node:crypto";
 import { Agent, request } from "node:https";
 import { isIP } from "node:net";
-import { buffer } from "node:stream/consumers";
 import { tlsCause } from "../util/files/tls-cause.ts";
 import type { TlsFiles, TlsOptions } from "../util/files/tls-files.ts";
 
@@ -74,7 +73,7 @@ export class NodeTrust {
     return `${what}; give a name that it has in ${this.#options.files.option("server-name")}`;
   }
 
-  /** The `fetch` of Node.js accepts no certificate authority. This resolves only when the whole response has come. */
+  /** The `fetch` of Node.js accepts no certificate authority. */
   #fetchInNode(url: URL, { method, headers, body, signal }: BunFetchRequestInit, tls: Verification): Promise<Response> {
     const agent = (this.#agent ??= new Agent({ keepAlive: true, timeout: IDLE_MS }));
     const options = { ...tls, agent, method, headers: Object.fromEntries(new Headers(headers)) };
@@ -84,9 +83,14 @@ export class NodeTrust {
           status: response.statusCode!,
           headers: { "retry-after": response.headers["retry-after"] ?? "" },
         };
-        buffer(response)
-          .then((bytes) => resolve(new Response(bytes.length === 0 ? null : bytes, init)))
-          .catch(reject);
+        try {
+          // The body stays a stream, so that the client sees the progress of a long action.
+          resolve(new Response(response, init));
+        } catch (error) {
+          // `Response` refuses a status such as 204 or 999, which no node sends.
+          response.destroy();
+          reject(error);
+        }
       });
       sent.on("error", reject).end(body);
     });
