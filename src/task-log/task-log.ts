@@ -268,6 +268,13 @@ export interface JournalTopic {
   close(): Promise<void>;
 }
 
+/**
+ * The `pool` of `TaskLog.journal` for tasks and dead letters. Its reads leave out the records of aborted transactions,
+ * as the consumer does, up to a partition's first open transaction. Other reads return every record, so that all nodes
+ * see the same journal, whenever they read it.
+ */
+export const TASKS_POOL = "tasks";
+
 /** What Kafka accepts as the name of a topic. */
 export const TOPIC_NAME = /^(?!\.{1,2}$)[A-Za-z0-9._-]{1,249}$/;
 

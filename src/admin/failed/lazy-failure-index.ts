@@ -5,7 +5,7 @@
 import type { TaskType } from "../../api/define.ts";
 import { VouchError } from "../../util/errors.ts";
 import type { NamedLog } from "../../task-log/partition-reader.ts";
-import type { JournalTopic, TaskLog } from "../../task-log/task-log.ts";
+import { type JournalTopic, type TaskLog, TASKS_POOL } from "../../task-log/task-log.ts";
 import type { PartitionNames } from "../../runtime/topics/partition-names.ts";
 import { FailureIndex, type FailureIndexOptions } from "./failure-index.ts";
 
@@ -99,7 +99,7 @@ export class LazyFailureIndex {
   /** Opens a topic for reading. The connection is shared, and closes with the index. */
   open(name: string): NamedLog {
     // `journal` opens any topic for plain reads, not only the cell's journal.
-    const topic = this.#opened.get(name) ?? this.#taskLog.journal(name, "dead-letters");
+    const topic = this.#opened.get(name) ?? this.#taskLog.journal(name, TASKS_POOL);
     this.#opened.set(name, topic);
     if (this.#isClosed) void topic.close();
     return { name, topic };

@@ -36,6 +36,8 @@ export const UNREAD = { atMs: 1e14, step: 512 } as const;
 const STEP_BYTES = 1024 * 1024;
 /** If the records are suddenly much larger, a step is given up at this size, and is repeated with fewer offsets. */
 const STEP_BYTES_MAX = 4 * STEP_BYTES;
+/** Records of aborted transactions are fetched but not seen, so the bytes alone would let a step grow without end. */
+const STEP_READS = 16;
 /** Stands for the headers of a record, which would be costly to measure. */
 const RECORD_BYTES = 100;
 /** A partition's time is the highest of this many timestamps, so that a few wrong ones do not send it to the back. */
@@ -100,8 +102,10 @@ export class BackwardScan<Match> {
     let isFirstKept = from === 0;
     let records = 0;
     let bytes = 0;
+    let reads = 0;
     for await (const part of reader.readRange(from, below)) {
       isFirstKept ||= part.logStart >= from;
+      reads++;
       records += part.records.length;
       for (const record of part.records) {
         const atMs = Math.min(record.timestampMs, nowMs);
@@ -117,7 +121,7 @@ export class BackwardScan<Match> {
     }
     this.records += records;
     this.oldestMs = Math.min(this.oldestMs, ...oldestTimes);
-    position.step = Math.min(below, Math.ceil((below - from) * Math.min(4, STEP_BYTES / bytes)));
+    position.step = Math.min(below, Math.ceil((below - from) * Math.min(4, STEP_BYTES / bytes, STEP_READS / reads)));
     const atMs = oldestTimes.length > 0 ? Math.max(...oldestTimes) : position.atMs;
     this.#advance(position, { matches, end: { below: isFirstKept ? 0 : from, atMs } });
   }

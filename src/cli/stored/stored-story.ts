@@ -23,7 +23,7 @@ import { firstWaits } from "../../reports/task-state/first-waits.ts";
 import { type FollowUpFacts, followUpStates, foreignFollowUp } from "../../reports/task-state/follow-up-states.ts";
 import { statusOfRecord } from "../../reports/task-state/task-status.ts";
 import { backgroundReader } from "../../task-log/partition-reader.ts";
-import type { GroupOffset, TaskRecord } from "../../task-log/task-log.ts";
+import { type GroupOffset, type TaskRecord, TASKS_POOL } from "../../task-log/task-log.ts";
 import { readHeaderText } from "../../records/headers.ts";
 import { DeadLetterHeader } from "../../records/dead-letter.ts";
 import { ruleReader, candidateTaskIds } from "../../records/task-id.ts";
@@ -102,7 +102,7 @@ async function readStory(cell: StoredCell, question: TaskQuestion): Promise<Task
   } as const;
   const { sent } = await readSentRecords(records, {
     ...cell,
-    logOf: (name) => ({ name, topic: cell.log.journal(name) }),
+    logOf: (name) => ({ name, topic: cell.log.journal(name, TASKS_POOL) }),
     tasks: [],
     withRecord: true,
   });
@@ -244,7 +244,9 @@ async function* readRecords(
   partition: number,
   range: readonly [number, number],
 ): AsyncGenerator<TaskRecord> {
-  for await (const { records } of backgroundReader({ name, topic: log.journal(name) }, partition).readRange(...range))
+  for await (const { records } of backgroundReader({ name, topic: log.journal(name, TASKS_POOL) }, partition).readRange(
+    ...range,
+  ))
     yield* records;
 }
 

@@ -14,7 +14,7 @@ import { type PartitionId, partitionOf, topicIndexOf } from "../../core/protocol
 import { describeError } from "../../util/errors.ts";
 import type { RuntimeLog } from "../../util/log.ts";
 import { PartitionReader } from "../../task-log/partition-reader.ts";
-import type { JournalTopic, TaskLog, TaskRecord } from "../../task-log/task-log.ts";
+import { type JournalTopic, type TaskLog, type TaskRecord, TASKS_POOL } from "../../task-log/task-log.ts";
 import { readHeaderText } from "../../records/headers.ts";
 import { DeadLetterHeader } from "../../records/dead-letter.ts";
 import type { BatchHasher } from "../hashing/batch-hasher.ts";
@@ -86,8 +86,8 @@ export class OriginalRecordComparer {
       pendingByOffset.delete(offset);
     };
     const name = names.topicOf(partitionId);
-    // `taskLog.journal` opens any topic for reading by offset. "dead-letters" names the pool of connections.
-    const topic = this.#topics.getOrInsertComputed(name, () => taskLog.journal(name, "dead-letters"));
+    // `taskLog.journal` opens any topic for reading by offset.
+    const topic = this.#topics.getOrInsertComputed(name, () => taskLog.journal(name, TASKS_POOL));
     const options = { inBackground: true, mayEndEarly: true };
     const reader = new PartitionReader({ name, topic }, partitionOf(partitionId), options);
     for await (const part of reader.readOffsets([...pendingByOffset.keys()].sort((a, b) => a - b)))

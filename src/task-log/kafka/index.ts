@@ -4,7 +4,15 @@
  */
 
 import { ConfigurationError, VouchError } from "../../util/errors.ts";
-import type { ConsumerOptions, JournalTopic, TaskAdmin, TaskConsumer, TaskLog, TaskProducer } from "../task-log.ts";
+import {
+  type ConsumerOptions,
+  type JournalTopic,
+  type TaskAdmin,
+  type TaskConsumer,
+  type TaskLog,
+  type TaskProducer,
+  TASKS_POOL,
+} from "../task-log.ts";
 import { KafkaAdmin } from "./admin.ts";
 import { BrokerHealth } from "./client/broker-health.ts";
 import type { KafkaTaskLogOptions } from "./client/client.ts";
@@ -68,7 +76,7 @@ class KafkaTaskLog implements TaskLog {
 
   journal(topic: string, pool?: string, timeoutMs?: number): JournalTopic {
     this.#assertOpen();
-    const options = { ...this.#options, timeoutMs };
+    const options = { ...this.#options, timeoutMs, skipsAborted: pool === TASKS_POOL };
     const newPool = (): ReadPool => new ReadPool(options);
     const reads = pool === undefined ? newPool() : this.#pools.getOrInsertComputed(pool, newPool);
     const journal: JournalTopic = new KafkaJournalTopic(topic, options, reads, () => this.#others.delete(journal));

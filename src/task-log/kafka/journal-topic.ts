@@ -19,6 +19,7 @@ import { requestTopicMetadata } from "./client/metadata-requests.ts";
 import type { Read } from "./read/broker-reads.ts";
 import { findNewerLeaders } from "./read/newer-leaders.ts";
 import type { Leader, ReadPool } from "./read/read-pool.ts";
+import type { FetchedPartition } from "./fetch/fetch-response.ts";
 import { decodeRecordBatches, type RecordRun, UnreadableBatch } from "./fetch/record-batches.ts";
 import { TopicWriter } from "./produce/topic-writer.ts";
 import { WritePool } from "./produce/write-pool.ts";
@@ -31,8 +32,14 @@ const LEADER_WITHIN_MS = 2_000;
 const LEADER_POLL_MS = 100;
 const VERIFY_LEADER_EVERY_MS = 30_000;
 
+interface JournalTopicOptions extends KafkaTaskLogOptions {
+  /** Whether reads leave out the records of aborted transactions. */
+  readonly skipsAborted: boolean;
+}
+
 export class KafkaJournalTopic implements JournalTopic {
   readonly #topic: string;
+  readonly #skipsAborted: boolean;
   readonly #onEnded: () => void;
   readonly #writePool: WritePool;
   readonly #writer: TopicWriter;
@@ -45,8 +52,9 @@ export class KafkaJournalTopic implements JournalTopic {
   readonly #calls = new Set<(error: Error) => void>();
   #closing: Promise<void> | null = null;
 
-  constructor(topic: string, options: KafkaTaskLogOptions, pool: ReadPool, onEnded: () => void) {
+  constructor(topic: string, options: JournalTopicOptions, pool: ReadPool, onEnded: () => void) {
     this.#topic = topic;
+    this.#skipsAborted = options.skipsAborted;
     this.#pool = pool;
     pool.join();
     this.#onEnded = onEnded;
@@ -136,13 +144,14 @@ export class KafkaJournalTopic implements JournalTopic {
 
   async #fetch({ broker, reads }: Leader, read: Read): Promise<JournalPart> {
     const { partition, position } = read;
-    const { errorCode, highWatermark, logStart, records } = await reads.read(read);
+    const fetched = await (this.#skipsAborted ? reads.readWithAborted(read) : reads.read(read));
+    const { errorCode, highWatermark, logStart } = fetched;
     const error = errorCode === 0 ? null : createErrorFromCode(errorCode);
     // Soon after an election, `highWatermark` can be too low. So ask for the end of the log separately.
     if (error?.type === "OFFSET_OUT_OF_RANGE" || (error === null && highWatermark < position))
       return { ...(await this.#ends(broker, partition)), records: [], next: position };
     if (error !== null) throw error;
-    const runs = readableRuns(records, position);
+    const runs = readableRuns(fetched, position);
     const next = runs.at(-1)?.nextPosition ?? position;
     return {
       records: runs.flatMap((run) => run.records),
@@ -209,9 +218,9 @@ export class KafkaJournalTopic implements JournalTopic {
 }
 
 /** If a batch is damaged, returns the records before it. The next read begins at the damage, and throws. */
-function readableRuns(records: Buffer, position: number): readonly RecordRun[] {
+function readableRuns({ records, aborted }: FetchedPartition, position: number): readonly RecordRun[] {
   try {
-    return decodeRecordBatches(records, position, []);
+    return decodeRecordBatches(records, position, aborted);
   } catch (error) {
     if (error instanceof UnreadableBatch && error.offset > position) return error.readable;
     throw error;

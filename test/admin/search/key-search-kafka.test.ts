@@ -1,7 +1,7 @@
 /** The search by key on Kafka, with records of another client: its partitions, its compression, and the retention. */
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { join } from "node:path";
-import { CompressionTypes, type Message, Partitioners } from "kafkajs";
+import { CompressionTypes, type Message, Partitioners, type Transaction } from "kafkajs";
 import type { FoundTask, SearchPage } from "../../../src/http-api/task-search.ts";
 import { statusWord } from "../../../src/text/story-events.ts";
 import { runHere } from "../../cli/run-here.ts";
@@ -61,6 +61,45 @@ test("unresolved tasks are found after their records were deleted, and so is a t
   await cell.waitFor("the partition", async () => (await cell.offsets().catch(() => [])).length === 2);
   await produce(cell, [{ ...message("added", INES), partition: 1 }]);
   await cell.waitFor("the new task", async () => /^added (waiting|executed), bounced/.test(await statesOf(cell)));
+});
+
+test("records of an aborted transaction are no tasks for a search, a list or a cancel; an open one hides none", async () => {
+  const options = { singleNode: true, uncommittedSpanMax: 8, claimBatchMax: 8 };
+  await using cell = await openShop({ nodes: 1, topics: ["mails"], partitions: 1, defaultTiming: true, options });
+  const vouch = async (command: string, ...argv: string[]): Promise<string> =>
+    (await runHere([command, cell.topic, ...argv, "--node", cell.nodes[0]!.url])).out;
+  const producer = clientOf(cell.servers).producer({ transactionalId: cell.topic, maxInFlightRequests: 1 });
+  await producer.connect();
+  await using _ = { [Symbol.asyncDispose]: () => producer.disconnect() };
+  const begin = async (id: string): Promise<Transaction> => {
+    const transaction = await producer.transaction();
+    await transaction.send({ topic: cell.topic, messages: [message(id, INES)] });
+    return transaction;
+  };
+  await (await begin("aborted-early")).abort();
+  await (await begin("committed")).commit();
+  await cell.waitFor("the run", async () => (await statesOf(cell)).includes("committed executed"));
+  expect(await statesOf(cell)).toBe("committed executed");
+
+  // These tasks fill the read-ahead, so the list must read what follows from Kafka.
+  await vouch("pause", "--why", "a backlog");
+  await produce(
+    cell,
+    Array.from({ length: 20 }, (_none, i) => message(`filler-${i}`, "jo")),
+  );
+  await (await begin("aborted-late")).abort();
+  const open = await begin("open");
+  await produce(cell, [message("behind", INES)]);
+  expect(await statesOf(cell)).toBe("behind waiting, committed executed, open waiting");
+  expect(await vouch("list", "--state", "waiting")).not.toContain("aborted");
+  const cancels = async (...argv: string[]): Promise<unknown> =>
+    JSON.parse(await vouch("cancel", ...argv, "--dry-run", "--json")).outcomes;
+  expect(await cancels("aborted-late", "open", "behind")).toEqual({ "not-open": 1, pending: 2 });
+
+  await open.abort();
+  await cell.waitFor("the abort", async () => (await statesOf(cell)) === "behind waiting, committed executed");
+  expect(await cancels("open")).toEqual({ "not-open": 1 });
+  expect(await cancels("--waiting", "--key", INES)).toEqual({ pending: 1 });
 });
 
 test("a search of 200,000 compressed records finds each task once, while the node goes on [long]", async () => {

@@ -11,7 +11,7 @@ import type { TopicPartition } from "../../task-log.ts";
 import { type DirectRequest, READ_UNCOMMITTED } from "../client/direct-request.ts";
 import { decodeFetchResponse, type FetchResponse } from "./fetch-response.ts";
 
-const READ_COMMITTED = 1;
+export const READ_COMMITTED = 1;
 
 const NONE = -1;
 const REQUEST_BYTES = 33;

@@ -11,7 +11,7 @@ import { yieldToEventLoop, WakeUp } from "../../../util/waiting.ts";
 import { partitionKey } from "../../partition-positions.ts";
 import { exchange, READ_UNCOMMITTED } from "../client/direct-request.ts";
 import type { FetchQuota } from "../fetch/fetch-quota.ts";
-import { fetchRequest, type WantedPartition } from "../fetch/fetch-request.ts";
+import { type FetchOptions, fetchRequest, READ_COMMITTED, type WantedPartition } from "../fetch/fetch-request.ts";
 import type { FetchedPartition } from "../fetch/fetch-response.ts";
 
 const SHORT_POLL_EVERY_MS = 50;
@@ -55,6 +55,17 @@ export class BrokerReads {
     if (!this.#hasLongPolls) void this.#longPolls();
     else if (this.#isLongPollSent) void this.#shortPolls();
     return response.promise;
+  }
+
+  /**
+   * As `read`, but the result lists the aborted transactions. Kafka does that only for a read of committed records, and
+   * such a read ends at the first open transaction. The tasks behind that one must still be found, or nobody could
+   * cancel them. So from there on, this is a plain `read`.
+   */
+  async readWithAborted(read: Read): Promise<FetchedPartition> {
+    const fetched = (await this.#fetch([read], 0, READ_COMMITTED))[0]!;
+    const mayFindMore = fetched.highWatermark > read.position || read.maxWaitMs > 0;
+    return fetched.errorCode === 0 && !hasBatch(fetched) && mayFindMore ? this.read(read) : fetched;
   }
 
   async #longPolls(): Promise<void> {
@@ -118,11 +129,15 @@ export class BrokerReads {
    * Returns the partitions in the order of `reads`. A throttled response has no partitions, so the request is repeated.
    * kafkajs holds it back for as long as the broker has asked.
    */
-  async #fetch(reads: readonly Read[], maxWaitMs: number): Promise<readonly FetchedPartition[]> {
+  async #fetch(
+    reads: readonly Read[],
+    maxWaitMs: number,
+    isolationLevel: FetchOptions["isolationLevel"] = READ_UNCOMMITTED,
+  ): Promise<readonly FetchedPartition[]> {
     const wantedBytes = reads.reduce((sum, { bytesMax }) => sum + bytesMax, 0);
     for (;;) {
       const maxBytes = Math.min(this.#quota.bytesMax, wantedBytes);
-      const options = { maxWaitMs, maxBytes, delayMs: this.#timeoutMs, isolationLevel: READ_UNCOMMITTED } as const;
+      const options = { maxWaitMs, maxBytes, delayMs: this.#timeoutMs, isolationLevel };
       const response = await exchange(this.#broker, fetchRequest(reads, options));
       this.#quota.recordResponse(maxBytes, response);
       const byKey = new Map(response.partitions.map((each) => [partitionKey(each.topic, each.partition), each]));
