@@ -4599,7 +4599,12 @@ class NodeTrust {
           status: response.statusCode,
           headers: { "retry-after": response.headers["retry-after"] ?? "" }
         };
-        import_consumers.buffer(response).then((bytes) => resolve(new Response(bytes.length === 0 ? null : bytes, init))).catch(reject);
+        try {
+          resolve(new Response(response, init));
+        } catch (error) {
+          response.destroy();
+          reject(error);
+        }
       });
       sent.on("error", reject).end(body);
     });
@@ -4619,13 +4624,12 @@ function firstName({ subjectAltName = "" }) {
   const [first = names[0] ?? ""] = names.filter((name) => !/^(localhost$|127\.|(0:){7}1$)/.test(name));
   return first.replace(/^\*/, "node");
 }
-var import_node_crypto5, import_node_https2, import_node_net3, import_consumers, WRONG_NAME = "ERR_TLS_CERT_ALTNAME_INVALID", IDLE_MS2 = 5000, NO_HANDSHAKE = "NO_HANDSHAKE";
+var import_node_crypto5, import_node_https2, import_node_net3, WRONG_NAME = "ERR_TLS_CERT_ALTNAME_INVALID", IDLE_MS2 = 5000, NO_HANDSHAKE = "NO_HANDSHAKE";
 var init_node_trust = __esm(() => {
   init_tls_cause();
   import_node_crypto5 = require("node:crypto");
   import_node_https2 = require("node:https");
   import_node_net3 = require("node:net");
-  import_consumers = require("node:stream/consumers");
 });
 
 // src/config/quantities.ts
@@ -5235,7 +5239,7 @@ class Nodes {
   }
   async request(request, deadlineMs) {
     for (let pauseMs = PAUSE_MIN_MS;; pauseMs = Math.min(PAUSE_MAX_MS2, 2 * pauseMs)) {
-      const timeoutMs = Math.ceil(Math.min(request.timeoutMs ?? REQUEST_MS, deadlineMs - performance.now()));
+      const timeoutMs = Math.ceil(deadlineMs - performance.now());
       try {
         return await this.requestOnce({ ...request, timeoutMs: Math.max(timeoutMs, PAUSE_MIN_MS) });
       } catch (thrown) {
@@ -5251,14 +5255,16 @@ class Nodes {
       await this.requestOnce({ path: "livez", read: () => true, takesAnyStatus: true });
   }
   async requestOnce(asked) {
-    const { path, body, read, timeoutMs = REQUEST_MS, takesAnyStatus = false } = asked;
+    const { path, body, read, timeoutMs = SILENCE_MS, takesAnyStatus = false } = asked;
     const { node } = this.#settings;
     const index = this.#current;
     const url = node[index];
     const { url: base, login } = splitLogin(url.href);
     const request = { token: this.#token(), endsAt: 0, ...body === undefined ? {} : { body: JSON.stringify(body) } };
     const controller = new AbortController;
-    const timer = setTimeout(() => controller.abort(), timeoutMs);
+    const abortAfter = (ms) => setTimeout(() => controller.abort(new Error(`no answer within ${ms} ms`)), ms);
+    const timer = abortAfter(timeoutMs);
+    const silence = abortAfter(SILENCE_MS);
     this.#inFlight.add(controller);
     try {
       const response = await fetchFromNode(new URL(path, base), {
@@ -5267,15 +5273,14 @@ class Nodes {
         trust: this.#trust,
         signal: controller.signal
       });
-      const fields = parseObjectOrEmpty((await response.text()).trimEnd().split(`
-`).at(-1));
+      const fields = parseObjectOrEmpty(await readLastLine(response, () => silence.refresh()));
       this.#hasLostContact = false;
       const answer = response.ok || takesAnyStatus ? read(fields) : undefined;
       if (answer === undefined)
         throw errorForResponse(url, response.status, fields, node.length > 1);
       return answer;
     } catch (thrown) {
-      const why = controller.signal.aborted ? `no answer within ${timeoutMs} ms` : describeError(thrown);
+      const why = controller.signal.aborted ? controller.signal.reason.message : describeError(thrown);
       const error = thrown instanceof SendError ? thrown : errorForNoResponse(url, why, thrown);
       this.#hasLostContact = error !== thrown;
       if (error.retriable && this.#current === index)
@@ -5283,12 +5288,13 @@ class Nodes {
       throw error;
     } finally {
       clearTimeout(timer);
+      clearTimeout(silence);
       this.#inFlight.delete(controller);
     }
   }
   abort() {
     for (const controller of this.#inFlight)
-      controller.abort();
+      controller.abort(new Error("the client was closed"));
   }
   #token() {
     const { adminToken, clientToken = "" } = this.#settings;
@@ -5303,6 +5309,15 @@ class Nodes {
       return token;
     throw new SendError("configuration", `${name}: expected it to return a text without spaces, got something else`);
   }
+}
+async function readLastLine({ body }, onChunk) {
+  const chunks = [];
+  for await (const chunk of body ?? []) {
+    onChunk();
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks).toString().trimEnd().split(`
+`).at(-1);
 }
 function errorForResponse(url, status, fields, hasOthers) {
   const { error, mayBeStored, paths } = fields;
@@ -5322,7 +5337,7 @@ function errorForNoResponse(url, why, thrown) {
   const message = found === undefined ? `${url.host}: ${why}` : `no connection to ${url.host} (${found})`;
   return new SendError("unavailable", message, { mayBeStored: found === undefined && code !== NO_HANDSHAKE });
 }
-var import_promises4, REQUEST_MS = 1e4, PAUSE_MIN_MS = 50, PAUSE_MAX_MS2 = 1000, NOT_CONNECTED, CODES;
+var import_promises4, SILENCE_MS = 1e4, PAUSE_MIN_MS = 50, PAUSE_MAX_MS2 = 1000, NOT_CONNECTED, CODES;
 var init_nodes = __esm(() => {
   init_node_request();
   init_node_trust();
@@ -5483,30 +5498,37 @@ class Changes {
     };
     const limit = waits ? this.#waitingRequests : this.#requests;
     const batch = this.#filling.get(key) ?? {
-      times: new Map,
-      deadlineMs,
+      changes: new Map,
       waitsUntilMs,
       answer: limit.run(send)
     };
     batch.waitsUntilMs = Math.min(batch.waitsUntilMs, waitsUntilMs);
-    batch.deadlineMs = Math.max(batch.deadlineMs, deadlineMs);
-    if (batch.times.set(id, runAt).size < IDS_MAX)
+    const lastDeadlineMs = Math.max(batch.changes.get(id)?.deadlineMs ?? 0, deadlineMs);
+    if (batch.changes.set(id, { runAt, deadlineMs: lastDeadlineMs }).size < IDS_MAX)
       this.#filling.set(key, batch);
     else
       this.#filling.delete(key);
+    if (!await endsWithin(batch.answer, Math.max(0, deadlineMs - performance.now()) + OVERTIME_MS))
+      throw timeIsOver();
     return await batch.answer ?? this.#addToBatch(change, deadlineMs, waitsUntilMs);
   }
   get #nodeTakesOneRunAt() {
     return performance.now() < this.#oneRunAtUntilMs;
   }
   async#send(shared, batch) {
-    const { times, deadlineMs, waitsUntilMs } = batch;
-    const runAts = [...times.values()];
+    const { changes, waitsUntilMs } = batch;
+    for (const [id, { deadlineMs }] of changes)
+      if (deadlineMs < performance.now())
+        changes.delete(id);
+    if (changes.size === 0)
+      throw timeIsOver();
+    const deadlineMs = Math.max(...[...changes.values()].map((change) => change.deadlineMs));
+    const runAts = [...changes.values()].map(({ runAt }) => runAt);
     const needsList = new Set(runAts).size > 1;
     if (needsList && this.#nodeTakesOneRunAt)
       return null;
     const by = `a client on ${import_node_os.hostname()}`.slice(0, 200);
-    const body = { ...shared, ids: [...times.keys()], runAt: needsList ? runAts : runAts[0], by };
+    const body = { ...shared, ids: [...changes.keys()], runAt: needsList ? runAts : runAts[0], by };
     const read = (last) => Array.isArray(last["tasks"]) ? last : undefined;
     const waitMs = Math.floor(Math.max(0, Math.min(WAIT_STEP_MS, waitsUntilMs - performance.now())));
     const path = shared.action === "cancel" ? `actions?waitMs=${waitMs}` : "actions";
@@ -5520,7 +5542,10 @@ class Changes {
     }
   }
 }
-var import_node_os, import_promises5, UNKNOWN_FOR_MS = 5000, WAIT_STEP_MS = 2000, CANCEL_MS = 2000, POLL_MIN_MS = 50, POLL_MAX_MS = 1000, IDS_MAX = 50, REQUESTS_MAX = 8, LIST_REFUSED = "answered 400: runAt: expected", ONE_TIME_FOR_MS = 60000, UNSETTLED_STATES, NOT_KNOWN;
+function timeIsOver() {
+  return new VouchError("unavailable", "no answer within timeoutMs");
+}
+var import_node_os, import_promises5, UNKNOWN_FOR_MS = 5000, WAIT_STEP_MS = 2000, CANCEL_MS = 2000, OVERTIME_MS = 100, POLL_MIN_MS = 50, POLL_MAX_MS = 1000, IDS_MAX = 50, REQUESTS_MAX = 8, LIST_REFUSED = "answered 400: runAt: expected", ONE_TIME_FOR_MS = 60000, UNSETTLED_STATES, NOT_KNOWN;
 var init_task_actions = __esm(() => {
   init_errors();
   import_node_os = require("node:os");

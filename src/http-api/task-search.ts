@@ -1,11 +1,12 @@
 /** The request and the response of `POST /tasks/search`, which finds the tasks that have one Kafka key. */
+import type { ShownBytes } from "./failures.ts";
 import type { ListPage } from "./task-list.ts";
 import type { TaskStatus } from "./task-story.ts";
 
 export const SEARCH_PATH = "/tasks/search";
 
 export interface SearchRequest {
-  /** The whole key, as it is or as `keyText` shows it. */
+  /** The whole key, in one of the forms that `keyMatcher` takes. */
   readonly key: string;
   /** "" for all topics. */
   readonly topic: string;
@@ -23,21 +24,32 @@ export interface FoundTask extends TaskStatus {
   readonly sentAt: string | null;
 }
 
+/** The key of a task that did not match; null if it has none. */
+export interface SampleKey {
+  readonly topic: string;
+  readonly key: ShownBytes | null;
+}
+
 export interface SearchPage extends Omit<ListPage, "tasks"> {
   readonly tasks: readonly FoundTask[];
   /** How many records this page has looked at. */
   readonly records: number;
+  /** Only if nothing has matched: a few keys of each topic that was read. A node of 0.4.0 sends none. */
+  readonly sampleKeys?: readonly SampleKey[];
 }
 
 /**
  * Adds a page to the pages before it, and keeps the newest task first. Two pages can have the same task, if it was
  * found through its copies in side topics.
  */
-export function mergePages(before: SearchPage | null, page: SearchPage): SearchPage {
+export function mergePages(before: SearchPage | null, { sampleKeys, ...page }: SearchPage): SearchPage {
   const tasks = new Map([...(before?.tasks ?? []), ...page.tasks].map((task) => [task.place, task]));
   const sentMs = ({ sentAt }: FoundTask): number => (sentAt === null ? 0 : Date.parse(sentAt));
+  const earlier = before === null ? [] : before.sampleKeys;
+  const isOfNewTopic = ({ topic }: SampleKey): boolean => !earlier?.some((each) => each.topic === topic);
   return {
     ...page,
+    ...(earlier && sampleKeys && { sampleKeys: [...earlier, ...sampleKeys.filter(isOfNewTopic)] }),
     tasks: [...tasks.values()].sort((a, b) => sentMs(b) - sentMs(a)),
     records: (before?.records ?? 0) + page.records,
     troubles: [...new Set([...(before?.troubles ?? []), ...page.troubles])],

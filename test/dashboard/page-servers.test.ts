@@ -262,6 +262,12 @@ test("a search by key tries again if the node is busy with other searches", asyn
   expect(tab.failedLoads.splice(0)).toEqual([expect.stringContaining("429")]);
 }, 120_000);
 
+test("a search by key that finds nothing shows how the topic's keys look", async () => {
+  await send(cell, payments, [{ id: "sampled", key: "shop" }]);
+  await tab.go("key", { key: "Shop", topic: payments });
+  await tab.shows(`Keys of ${payments} look like: `);
+}, 120_000);
+
 test("a schedule is triggered, and the dialog leads to its tick", async () => {
   await tab.go("topic", { name: payments });
   await tab.press("Trigger");

@@ -93,6 +93,7 @@ export class KeySearch {
       next: scan.newest === undefined ? null : cursorText(scan.positions),
       searched: searchedText(scan, troubles.length > 0),
       records: scan.records,
+      ...(tasks.size === 0 && { sampleKeys: [...topics.values()].flatMap((topic) => topic.sampleKeys) }),
       troubles: [...troubles, ...lookUp.troubles],
     });
   }

@@ -10,10 +10,12 @@ import { readHeaderText } from "../../records/headers.ts";
 import { DueRecord, parseRunAt } from "../../records/later.ts";
 import { parsePosition } from "../../records/redrive.ts";
 import type { RecordPosition } from "../../http-api/task-end.ts";
+import type { SampleKey } from "../../http-api/task-search.ts";
 import type { NamedLog } from "../../task-log/partition-reader.ts";
 import type { GroupOffset, TaskRecord } from "../../task-log/task-log.ts";
 import type { UnfinishedRecords } from "../actions/unfinished-records.ts";
 import type { FailedTasks } from "../failed/failed-tasks.ts";
+import { shownKey } from "../failed/shown-tasks.ts";
 import { type ScanPosition, UNREAD } from "./backward-scan.ts";
 
 /** A task with the key. The position is that of its original record. */
@@ -28,7 +30,14 @@ export interface KeyMatch extends RecordPosition {
   readonly cancelledBy: string | null;
 }
 
+const SAMPLES_MAX = 3;
+/** Samples come from this many records at most, so that a topic with few keys is searched as fast as any other. */
+const SAMPLED_RECORDS_MAX = 1_000;
+
 export class SearchedTopic {
+  /** Different keys of the first tasks that did not match. A record that is no task of this cell gives none. */
+  readonly sampleKeys: SampleKey[] = [];
+  #sampledRecords = 0;
   readonly #records: UnfinishedRecords;
   /** By partition. */
   readonly #offsets: ReadonlyMap<number, GroupOffset>;
@@ -71,9 +80,16 @@ export class SearchedTopic {
     isKey: (key: Uint8Array | null) => boolean,
   ): KeyMatch | null {
     const { topic, lazyIndex, cell } = this.#records;
-    if (log.name === topic) return isKey(record.key) ? this.#matchOriginal(record, partition) : null;
-    const copy = log.name === lazyIndex.later.name ? DueRecord.of(record, topic, cell.group) : record;
-    return copy !== null && isKey(copy.key) ? this.#matchCopy(copy) : null;
+    const task = log.name === lazyIndex.later.name ? DueRecord.of(record, topic, cell.group) : record;
+    if (task === null) return null;
+    const hasKey = isKey(task.key);
+    if (!hasKey && (this.sampleKeys.length === SAMPLES_MAX || ++this.#sampledRecords > SAMPLED_RECORDS_MAX))
+      return null;
+    const match = log.name === topic ? this.#matchOriginal(task, partition) : this.#matchCopy(task);
+    if (hasKey || match === null) return match;
+    const key = shownKey(task.key);
+    if (!this.sampleKeys.some((each) => each.key?.text === key?.text)) this.sampleKeys.push({ topic, key });
+    return null;
   }
 
   #matchOriginal(record: TaskRecord, partition: number): KeyMatch | null {

@@ -14,7 +14,7 @@ import {
   listPages,
 } from "../../http-api/task-list.ts";
 import { mergePages, SEARCH_PATH, type SearchPage } from "../../http-api/task-search.ts";
-import { keyColumn } from "../../text/key-text.ts";
+import { keyColumn, sampleKeyLines } from "../../text/key-text.ts";
 import { statusWord } from "../../text/story-events.ts";
 import { counted, timeText } from "../../text/words.ts";
 import { escapedJson, escapeText, idText } from "../../util/escape.ts";
@@ -116,7 +116,7 @@ async function listByKey(
   const url = await cell.pickNode({ topic, mustAct: true, needs: SEARCH_PATH });
   const summary = ({ tasks, records, searched }: SearchPage): string =>
     escapeText(`${counted(tasks.length, "task")} in ${counted(records, "record")}; searched ${searched}`);
-  let found: SearchPage = { tasks: [], next: "", searched: "", records: 0, troubles: [] };
+  let found: SearchPage = { tasks: [], next: "", searched: "", records: 0, troubles: [], sampleKeys: [] };
   using progress = new ProgressLine(context);
   while (found.next !== null && found.tasks.length < limit && found.records < recordsMax) {
     const request = { key, topic, from: found.next, limit: Math.min(LIST_LIMIT_MAX, limit - found.tasks.length) };
@@ -136,6 +136,7 @@ async function listByKey(
   for (const problem of found.troubles) context.err(`${escapeText(problem)}\n`);
   const flag = found.tasks.length >= limit ? "--limit" : "--records-max";
   context.err(`${summary(found)}${found.next === null ? "" : `; to look further, raise ${flag}`}\n`);
+  for (const line of sampleKeyLines(found.sampleKeys ?? [])) context.err(`${escapeText(line)}\n`);
   return found.troubles.length === 0 ? ExitCode.done : ExitCode.partly;
 }
 

@@ -5,6 +5,7 @@
 import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { type FoundTask, mergePages, type SearchPage } from "../../http-api/task-search.ts";
+import { sampleKeyLines } from "../../text/key-text.ts";
 import { counted } from "../../text/words.ts";
 import { useCell } from "../cell.ts";
 import { readField, submitTo, VERBATIM } from "../forms.ts";
@@ -91,6 +92,11 @@ function Results({ typed, topic }: { readonly typed: string; readonly topic: str
       <Notices tone="error" of={[errorText]} />
       <Notices tone="warning" of={found?.troubles ?? []} />
       {found !== null && (found.tasks.length > 0 ? <Table tasks={found.tasks} /> : <Empty>{none}</Empty>)}
+      {sampleKeyLines(found?.sampleKeys ?? []).map((line) => (
+        <p key={line}>
+          <Text of={line} />
+        </p>
+      ))}
       <div class="pager">
         <small role="status">
           {found !== null && (
