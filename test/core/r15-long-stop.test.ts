@@ -1,8 +1,13 @@
 /** R15f: a cell stops, and Kafka forgets its offsets before it starts again. */
 import { expect, test } from "bun:test";
+import { effectiveOnUnknown } from "../../src/core/member/attempts.ts";
+import { LATER_FROM } from "../../src/core/protocol/identity.ts";
+import { JournalOutcome } from "../../src/core/protocol/outcomes.ts";
+import { NO_ROWS } from "../../src/core/protocol/rows.ts";
 import { type Cell, type CellOptions, MANY_GRANTS } from "../support/cell.ts";
 import { OneLeader } from "./one-leader.ts";
-import { claimOf, partitionReportOf, runningCell } from "./support.ts";
+import { metadataOf, OneMember } from "./one-member.ts";
+import { claimOf, partitionReportOf, runningCell, watermarkOf } from "./support.ts";
 
 const NODES = ["a", "b", "c"];
 
@@ -99,6 +104,31 @@ test.each([
   expectAllRun(cell, 410);
 });
 
+test("R15f: a task waits for its retry at the stop: it is parked with those that overtook it, and the rest run", () => {
+  const cell = usedCell({ onUnknown: "drop", topic: { retryBackoffMs: 9_000 } });
+  cell.handler = ({ partition, offset }) => ({
+    ms: 1,
+    outcome: partition === 0 && offset === 10 ? "failure" : "success",
+  });
+  cell.produceMany(0, 3);
+  cell.until("all three have started", () => cell.runs.length === 13);
+  stop(cell);
+  returnLate(cell);
+  cell.drain();
+  expect(parkedOf(cell)).toEqual([10, 11, 12]);
+  expect(cell.runs).toHaveLength(213);
+});
+
+test("R15f: a partition has lost its end during the stop: it stops, and the other one runs", () => {
+  const cell = usedCell();
+  stop(cell);
+  cell.losesEnd(0, 5);
+  returnLate(cell);
+  cell.advance(20_000);
+  expect([...cell.nodes.values()].flatMap(({ alarms }) => alarms).join()).toContain("truncated");
+  expect(cell.runs.slice(10).map(({ partition }) => partition)).toEqual(Array.from({ length: 100 }, () => 1));
+});
+
 test("R15f: a cell works after a clean stop, crashes and loses its offsets: no task runs again", () => {
   const cell = usedCell({ hasCheck: true, settings: { watermarkPersistMs: 600_000 } });
   stop(cell);
@@ -185,3 +215,49 @@ test("R15f: the grant end lies above a commit whose journal rows the leader has 
   const table = leader.core.replica.table.partition(0);
   expect([table.watermark, table.findGrantEnd()]).toEqual([2, 50]);
 });
+
+test("J6: after a long stop, the first commit says that the backlog may have records in side topics", () => {
+  const leader = leaderAfterStop().own("m/1", { logEnd: 9 });
+  const { grantedEnd } = leader.messagesTo("m/1", "partitions").at(-1)!.partitions[0]!;
+  expect(grantedEnd).toBe(9);
+  expect(new OneMember().own({ info: { grantedEnd } }).lastCommit.hasUnlistedSideRecords).toBe(true);
+});
+
+test("R20: the attempts that a due retry brings along do not let lost offsets drop it", () => {
+  const partitionId = LATER_FROM + 1;
+  const member = new OneMember({ topic: { onUnknown: "drop", hasCheck: false } });
+  const { state } = member.core.member;
+  state.table.partition(partitionId).markLostBelow(1);
+  member.own({ partitionIds: [partitionId] });
+  const waits = new Map([0, 1].map((offset) => [offset, { attempts: 2, ms: 0 }]));
+  member.fetched(0, [0, 1], 2, { partitionId, waits });
+  const partition = state.partitions.get(partitionId)!;
+  expect([0, 1].map((offset) => effectiveOnUnknown(state, partition, offset))).toEqual(["park", "drop"]);
+});
+
+test("R15c: after a long stop, the owner's first commit is at the watermark, however long the log is", () => {
+  const member = new OneMember();
+  member.core.replica.setWatermark(watermarkOf(900, { lostEnd: 900 }));
+  member.own({ info: { watermark: 900 }, anchor: false });
+  expect(member.last("seek").position).toBe(868);
+  member.tick(200);
+  expect(member.all("commit")).toEqual([]);
+  member.fetched(868, [899], 900);
+  member.tick(100);
+  expect(member.lastCommit.position).toBe(900);
+});
+
+test.each([
+  [0, [JournalOutcome.unclearElsewhere]],
+  [1, []],
+])(
+  "J2: a commit without a journal end marks offset 0 as final, and the watermark is %d: the rows are %j",
+  (watermark, rows) => {
+    const member = new OneMember();
+    member.core.replica.setWatermark(watermarkOf(watermark));
+    member.assign({ committed: 0, metadata: metadataOf({ position: 0, finals: Uint8Array.of(1), journal: NO_ROWS }) });
+    member.fetched(0, [0], 1, { ids: ["reminder"] });
+    member.tick(1_000);
+    expect(member.all("write-rows").flatMap((write) => write.rows.flatMap(({ ends }) => [...ends]))).toEqual(rows);
+  },
+);

@@ -115,7 +115,7 @@ function createPartitionState(state: MemberState, assigned: AssignedEvent): Part
 }
 
 /**
- * The group's committed offset is gone, so the partition begins anew at `position`, the leader's watermark. The
+ * The group's committed offset is gone, so the partition begins anew at `position`, by the leader's watermark. The
  * definition's `startAt` could skip tasks that never ran (R15c).
  */
 function beginAt(state: MemberState, partition: PartitionState, position: number): PartitionState {
@@ -380,12 +380,14 @@ function restoreFromTable(state: MemberState, partition: PartitionState, dropEnd
 /** Ends a task that the last commit marks as final, and writes its journal row if that may be missing. */
 function settleByBitmap(state: MemberState, partition: PartitionState, offset: number): void {
   state.settleCommitted(partition, offset, "attestedExecuted");
-  // The node that executed the task may have died before it wrote the row. Only operators who search the journal need
-  // it.
-  const wasExecuted = state.table.partitions.get(partition.partitionId)?.phaseOf(offset) === GrantPhase.executed;
+  // The node that executed the task may have died before it wrote the row, which only operators need.
+  const table = state.table.partitions.get(partition.partitionId);
+  const wasExecuted = table?.phaseOf(offset) === GrantPhase.executed;
   const hasId = partition.idOf(offset) !== null;
   if (wasExecuted && !hasId)
     state.rows.ended(partition.partitionId, offset, JournalOutcome.executedElsewhere, 0, false);
+  // The first commit after lost offsets names no journal end. But the tasks below the watermark have their rows (J4).
+  if (offset < (table?.watermark ?? 0)) return;
   // A release without a journal may have made this commit, and then the task has no row. It had no `<topic>.later`.
   if (hasId && partition.assignment.lastCommit?.journal.end === 0 && !isLater(partition.partitionId))
     state.rows.ended(partition.partitionId, offset, JournalOutcome.unclearElsewhere, 0, true);
@@ -473,27 +475,25 @@ export function takePartitionInfo(state: MemberState, info: PartitionInfo): void
     return;
   }
   if (stopIfLogDiverged(state, partition)) return;
-  const isOutside =
-    partition.assignment.startPosition > info.watermark || partition.assignment.startPosition < info.from;
-  // The group had no commit, and the node has begun to read where the cell cannot go on.
-  const lost = !partition.assignment.hadCommit && !partition.assignment.anchored && isOutside;
+  const { knownLog, lostEnd } = state.table.partition(info.partitionId);
+  // If earlier owners have read further than this log reaches, it may hold other records now (R7). Then drop none, and
+  // let the task log verify it.
+  const isShort = knownLog.readTo > Math.max(partition.log.end, partition.fetchPosition);
+  const isColdStart = lostEnd >= info.watermark && !isShort;
+  const newStart = partition.assignment.findNewStart(info, isColdStart, state.ctx.settings);
   // Ignore this response if the partition is stopped: the next commit would skip records that this node has not read.
-  if (lost && partition.stopped !== "") return;
+  if (newStart !== null && partition.stopped !== "") return;
   const endBefore = partition.assignment.reservedEnd;
-  const current = lost ? beginAt(state, partition, info.watermark) : partition;
-  current.assignment.takeInfo(info);
+  const current = newStart === null ? partition : beginAt(state, partition, newStart);
+  current.assignment.takeInfo(info, isColdStart);
   state.watermarkAcknowledged(info.partitionId, info.watermark);
   const isOurs =
     partition.assignment.isOwnCellsCommit &&
     partition.assignment.committedFrom === info.from &&
     partition.committed >= info.watermark;
-  // If earlier owners have read further than this log reaches, it may hold other records now (R7). Then drop none, and
-  // let the task log verify it.
-  const isShort =
-    state.table.partition(info.partitionId).knownLog.readTo > Math.max(partition.log.end, partition.fetchPosition);
   if (!isOurs && !partition.assignment.anchored)
     restoreFromTable(state, current, isShort ? 0 : current.watermark, info);
   if (current.assignment.reservedEnd !== endBefore) requestReservedRecords(state, current);
-  if (isShort && !lost) readKnownLog(state, partition);
+  if (isShort && newStart === null) readKnownLog(state, partition);
   resendCompletedOffsets(state, current);
 }

@@ -430,6 +430,7 @@ function worthCommitting(
 ): boolean {
   if (partition.assignment.commitFatal) return false;
   if (partition.assignment.needsProof) return true;
+  if (partition.assignment.isRereading) return false;
   if (partition.stopped !== "" && partition.committable === partition.committed) return false;
   // The last commit takes back what no longer holds: inherited reservations of unfetched records, and runs that the
   // poison guard has counted as unknown in advance.

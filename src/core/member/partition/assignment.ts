@@ -9,9 +9,12 @@
  * finished ones in a bitmap (`finals`). A *cell* is one cluster of nodes, and the *epoch* is the term of its leader.
  */
 import { OTHER_CELLS, type PartitionInfo } from "../../protocol/messages.ts";
-import type { TopicSettings } from "../../protocol/settings.ts";
+import type { CoreSettings, TopicSettings } from "../../protocol/settings.ts";
 import { intersect, NO_RANGES, union, type Ranges } from "../../collections/ranges.ts";
 import { bitsEnd, emptyCommit, type CommitMetadata } from "./metadata.ts";
+
+/** How many finished records a node reads again if both the commit and the grant table are lost. */
+const REREAD_MAX = 32;
 
 /** What a new `PartitionState` begins with. `position` is the offset from which the node fetches. */
 export interface Assigned {
@@ -73,6 +76,7 @@ export class Assignment {
    */
   hasNewLogEnd = true;
   #wantsLogEnd = false;
+  #rereadEnd = 0;
   #lostWithCommit: Ranges = NO_RANGES;
 
   constructor(partition: PartitionView, { position, hadCommit = false, commit = null, otherCluster = "" }: Assigned) {
@@ -131,6 +135,28 @@ export class Assignment {
     return Math.max(position + bitsEnd(finals), mayRun.at(-1) ?? 0);
   }
 
+  /**
+   * Where a partition without a commit must begin anew; null if the node can read on from where it is (R15c).
+   *
+   * After a cold start, the node skips the finished records, which can be those of a week. It reads only the last few,
+   * whose log epochs show whether the log was cut and has grown again (R7). They must fit into the read-ahead, because
+   * the first commit waits for them.
+   */
+  findNewStart({ from, watermark }: PartitionInfo, isColdStart: boolean, settings: CoreSettings): number | null {
+    if (this.hadCommit || this.anchored) return null;
+    if (this.startPosition < from || this.startPosition > watermark) return watermark;
+    const lowest = watermark - Math.min(REREAD_MAX, settings.uncommittedSpanMax);
+    return isColdStart && this.startPosition < lowest ? lowest : null;
+  }
+
+  /**
+   * Whether the first commit must wait for those finished records. To the next cold start, a commit below the watermark
+   * would look like an old one, which puts the whole backlog in doubt.
+   */
+  get isRereading(): boolean {
+    return !this.anchored && this.#partition.fetchPosition < this.#rereadEnd;
+  }
+
   setReported(isReported: boolean): void {
     this.reported = isReported;
   }
@@ -139,7 +165,8 @@ export class Assignment {
    * Takes the leader's response to the partition report. From now on former owners get no more grants. So offsets that
    * they had pre-reserved beyond both their grants and the end of the log need not stay reserved (rule C2).
    */
-  takeInfo({ from, grantedEnd = Infinity }: PartitionInfo): void {
+  takeInfo({ from, watermark, grantedEnd = Infinity }: PartitionInfo, isColdStart: boolean): void {
+    this.#rereadEnd = isColdStart && !this.hadCommit ? watermark : 0;
     this.hasLeaderInfo = true;
     this.from = from;
     if (this.lastCommit === null) return;
