@@ -26,6 +26,7 @@ import { refuseNewerCommits } from "../../runtime/compatibility/upgrade.ts";
 import type { TaskLog } from "../../task-log/task-log.ts";
 import { type CellFindings, checkCellInKafka } from "./cell-checks.ts";
 import { runCheck, type Finding, finding } from "./finding.ts";
+import { checkOffsets } from "./offset-checks.ts";
 import { inspectKafka, listResourceNames, type DoctorTarget } from "./plan.ts";
 import { checkTopics } from "./topic-checks.ts";
 
@@ -200,10 +201,11 @@ async function checkGroup(
       return [finding("problem", "group", groupInUseText(group))];
     return [finding("ok", "group", `no other cell uses group ${group}`)];
   });
-  if (metadataLack === "") return owner;
+  const findings = [...owner, ...checkOffsets(group, report, uuid)];
+  if (metadataLack === "") return findings;
   const hidden = "the brokers' offset.metadata.max.bytes, which needs DescribeConfigs on the cluster; a node tries it";
   return [
-    ...owner,
+    ...findings,
     metadataLack === null
       ? finding("unchecked", "group", hidden)
       : finding("problem", "group", littleMetadataText("Kafka", metadataLack), "raise it on all brokers"),

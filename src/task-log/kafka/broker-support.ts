@@ -114,9 +114,15 @@ export async function checkConfiguredMetadataLimit(
   nodeId: number,
   bytes: number,
 ): Promise<string | null> {
+  const value = await readBrokerNumber(broker, nodeId, METADATA_BYTES);
+  if (value === null) return null;
+  return value >= bytes ? "" : `${METADATA_BYTES} is ${value}, should be at least ${bytes}`;
+}
+
+/** Returns a numeric setting of the broker, or null if it is hidden. */
+export async function readBrokerNumber(broker: Broker, nodeId: number, name: string): Promise<number | null> {
   if (broker.versions?.[API_KEY.describeConfigs] === undefined) return null;
-  const [found] = await requestConfigs(broker, RESOURCE.broker, [String(nodeId)], [METADATA_BYTES]);
-  const value = found?.[1].value.find(({ configName }) => configName === METADATA_BYTES)?.configValue ?? "";
-  if (!/^\d+$/.test(value)) return null;
-  return Number(value) >= bytes ? "" : `${METADATA_BYTES} is ${value}, should be at least ${bytes}`;
+  const [found] = await requestConfigs(broker, RESOURCE.broker, [String(nodeId)], [name]);
+  const value = found?.[1].value.find(({ configName }) => configName === name)?.configValue ?? "";
+  return /^\d+$/.test(value) ? Number(value) : null;
 }

@@ -368,7 +368,7 @@ export class PartitionFetcher {
       `offsets ${position} to ${start - 1} were deleted from the log before they were read, and the log begins at ${start} now. ` +
       `Other partitions can hold tasks that only a node's memory has, so resume paused topics, and wait until each ` +
       `partition has caught up or stopped. To go on behind the lost offsets, ${this.#setOffsetText(topic, partition, `to ${start}`)}, and start the nodes again. ` +
-      `The tasks behind them are then in doubt although they have not run, so do not start with onUnknown "drop"`;
+      `The tasks behind them are then in doubt although they have not run, so they may be parked`;
     this.#sink.onProblem(topic, partition, "out-of-range", detail, start);
   }
 

@@ -12,7 +12,13 @@ import type { Acl } from "../../acls.ts";
 import type { DurableTopic, PartitionCommit, TopicDurability } from "../../task-log.ts";
 import { creationAdvice } from "../creation-advice.ts";
 import { type Brokers, describeGroup, requestPartitions } from "../admin-requests.ts";
-import { checkConfiguredMetadataLimit, lacksAcls, lacksTopicIds, missingRequests } from "../broker-support.ts";
+import {
+  checkConfiguredMetadataLimit,
+  lacksAcls,
+  lacksTopicIds,
+  missingRequests,
+  readBrokerNumber,
+} from "../broker-support.ts";
 import type { KafkaConnection } from "../client/client.ts";
 import { isBusy, isNonRetriable, isAccessDenied, toVouchError } from "../client/kafka-errors.ts";
 import { fetchCommits, ERROR } from "../client/kafkajs-hooks.ts";
@@ -53,6 +59,8 @@ export interface GroupReport {
   readonly assigner: string;
   /** "" if the broker allows enough commit metadata, a description if not, and null if its setting is hidden. */
   readonly metadataLack: string | null;
+  /** How long the broker keeps the offsets of an empty group; null if its setting is hidden. */
+  readonly offsetsRetentionMinutes: number | null;
 }
 
 export class KafkaInspection implements Disposable {
@@ -149,7 +157,9 @@ export class KafkaInspection implements Disposable {
         const { assigner } = await describeGroup(broker, groupId);
         const metadataLack =
           nodeId === undefined ? null : await checkConfiguredMetadataLimit(broker, nodeId, metadataBytes);
-        return { commits, assigner, metadataLack };
+        const offsetsRetentionMinutes =
+          nodeId === undefined ? null : await readBrokerNumber(broker, nodeId, "offsets.retention.minutes");
+        return { commits, assigner, metadataLack, offsetsRetentionMinutes };
       } catch (thrown) {
         if (isBusy(thrown)) return null;
         throw thrown;
