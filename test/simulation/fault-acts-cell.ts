@@ -73,7 +73,7 @@ function fullRestart({ simulation, recordFault, keepDown }: FaultContext): void 
   }
 }
 
-function fullStop(field: FaultContext): void {
+function fullStop(field: FaultContext, whileDown: () => void = () => undefined): void {
   const { simulation, random, ms, recordFault, keepDown } = field;
   const { names } = simulation;
   for (const name of names) {
@@ -84,8 +84,19 @@ function fullStop(field: FaultContext): void {
   when(
     field,
     () => names.every((name) => !simulation.isAlive(name)),
-    () => names.forEach((name) => keepDown(name, random.below(ms))),
+    () => {
+      whileDown();
+      for (const name of names) keepDown(name, random.below(ms));
+    },
   );
+}
+
+/** All nodes are stopped for so long that the group's offsets expire (R15f). */
+function longStop(field: FaultContext): void {
+  fullStop(field, () => {
+    field.recordFault("offsets-lost", "", "they have expired");
+    field.simulation.kafka.loseOffsets();
+  });
 }
 
 function parameterMismatch({ simulation, random, name, ms, recordFault, undoAfter, keepDown }: FaultContext): void {
@@ -113,6 +124,7 @@ export const OF_CELLS: Acts<
   | "deploy"
   | "full-restart"
   | "full-stop"
+  | "long-stop"
   | "parameter-mismatch"
   | "coordinator-wipe"
   | "replay"
@@ -122,7 +134,8 @@ export const OF_CELLS: Acts<
   "rolling-restart": (field) => rollingRestart(field, "rolling restart"),
   deploy,
   "full-restart": fullRestart,
-  "full-stop": fullStop,
+  "full-stop": (field) => fullStop(field),
+  "long-stop": longStop,
   "parameter-mismatch": parameterMismatch,
   "coordinator-wipe": wipe,
   replay,

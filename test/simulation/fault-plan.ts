@@ -19,6 +19,7 @@ export type Act =
   | "deploy"
   | "full-restart"
   | "full-stop"
+  | "long-stop"
   | "others-die"
   | "cut-from"
   | "log-down"

@@ -20,6 +20,7 @@ type Breach = (typeof LOSSES)[number] | "coordinator-wipe" | "freeze" | "wrong-c
 /** "retention" is not here, because it deletes only committed records. */
 const BREACH_OF_ACT: ReadonlyMap<string, Breach> = new Map<string, Breach>([
   ...LOSSES.map((loss) => [loss, loss] as const),
+  ["long-stop", "offsets-lost"],
   ["coordinator-wipe", "coordinator-wipe"],
   ["stop", "freeze"],
   ["stop-before-handler", "freeze"],
@@ -64,6 +65,7 @@ function withOnly(breach: Breach | null, settings: SimulationSettings): Simulati
   const faults = settings.faults.filter((fault) => fits(fault, breach));
   // Only the next owner of a partition notices that its commit has changed.
   if (isLoss(breach) && !faults.includes("move")) faults.push("move");
+  if (breach === "offsets-lost") faults.push("long-stop");
   return { ...settings, faults: faults.length > 0 ? faults : ["kill"], checkIsTruthful: breach !== "wrong-check" };
 }
 

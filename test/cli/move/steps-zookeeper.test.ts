@@ -26,7 +26,7 @@ setDefaultTimeout(240_000);
 
 const SESSION_MS = 30_000;
 const EPOCH = 8;
-const IN_SYNC = { epoch: EPOCH, incarnations: ["n1/a", "n2/b"], evicted: ["n3/c"] };
+const IN_SYNC = { epoch: EPOCH, incarnations: ["n1/a", "n2/b"], evicted: ["n3/c"], keepsEndsOf: EPOCH - 1 };
 const PAUSE = { topic: "imports", action: "pause", by: "Zoë", why: 'the "bank"\nmoves', atMs: 1, number: 1 } as const;
 const PAUSES: PausesRecord = {
   topics: [PAUSE],
@@ -66,6 +66,7 @@ async function stoppedCell(stack: AsyncDisposableStack, partitions = 2) {
     clean: false,
     ...(partitions <= 2 && { idleEpoch: EPOCH }),
     partitions: Object.fromEntries(rows),
+    grantEnds: { epoch: EPOCH - 1, offsets: Object.fromEntries(rows.map(([name], i) => [name, i + 1])) },
   };
 
   await taskLog.admin().createTopic(options.journalTopic, 1);
