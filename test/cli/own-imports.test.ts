@@ -32,7 +32,7 @@ test.each([
   "an import of %s neither runs nor advises the registry's package",
   async (specifier, advice) => {
     await using folder = await temporaryFolder("vouch-imports");
-    await using registry = await serveNamesake();
+    using registry = await serveNamesake();
     await Bun.write(join(folder.path, "tasks.ts"), `import "${specifier}";`);
     // From the sources, because the executable never installs a package.
     const child = Bun.spawn([process.execPath, join(ROOT, "node.ts"), "run", "tasks.ts", "--data-dir", "data"], {

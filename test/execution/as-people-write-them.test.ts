@@ -39,7 +39,7 @@ test("a handler that returns a failed HTTP response ends as if it had thrown", a
 });
 
 test("a handler that returns a successful HTTP response gets no warning", async () => {
-  await using server = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response("booked") });
+  using server = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response("booked") });
   for (const execute of [() => fetch(server.url), () => ({ statusCode: 204, headers: {} })]) {
     await using bench = new Bench({ execute });
     expect([await bench.outcomes([1]), bench.lines]).toEqual([[success], []]);
