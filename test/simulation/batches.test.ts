@@ -112,7 +112,7 @@ test.each(TOPICS)("a probe finds a healthy task behind a backlog of the busy rec
 });
 
 test("a batch that still fills when its topic is paused begins only after the resume", () => {
-  const cell = batchedTopic({ batches: { waitMs: 2_000 } });
+  const cell = batchedTopic({ batches: { waitMs: 2_000 }, operator: ["pause"] });
   cell.within(() => {
     cell.start("a");
     cell.advance(5_000);

@@ -132,8 +132,10 @@ export class Handlers {
 
   #execute(task: Task<unknown>, context: TaskContext): Promise<void> {
     const process = this.#time.current!;
-    if (this.#settings.batches !== undefined) return this.#batchCalls.handlerOf(process.pid)(task, context);
-    return this.#work(this.#newRun(process, task, context), task, context);
+    if (this.#settings.batches === undefined) return this.#work(this.#newRun(process, task, context), task, context);
+    const which = { partition: partitionNumberOf(task), offset: task.offset, taskId: shortIdOf(task) };
+    this.#history.add({ type: "batch-join", at: this.#time.now, node: process.name, pid: process.pid, ...which });
+    return this.#batchCalls.handlerOf(process.pid)(task, context);
   }
 
   async #work(run: Run, task: Task<unknown>, context: Pick<TaskContext, "signal">): Promise<void> {

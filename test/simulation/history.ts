@@ -101,6 +101,8 @@ export type HistoryEvent = At &
         readonly run: number;
         readonly outcome: "success" | "failure" | "hang-ended" | "died";
       }
+    // The node has called a `batched` handler. "handler-start" follows when the user's function gets the task.
+    | ({ readonly type: "batch-join"; readonly taskId: string } & Where & Who)
     | ({ readonly type: "check-start"; readonly check: number; readonly taskId: string } & Where & Who)
     | {
         readonly type: "check-end";

@@ -33,7 +33,7 @@ import { withKillers } from "./killers.ts";
 import { SimulatedOperator } from "./operator.ts";
 import { Random } from "./random.ts";
 import type { SeedOptions, SeedResult } from "./seed-result.ts";
-import { drawCoordinator, drawSnapshotBytes, swarmSettings, withCoordinator } from "./swarm.ts";
+import { drawCoordinator, drawSnapshotBytes, swarmSettings, withBatches, withCoordinator } from "./swarm.ts";
 import { story } from "./trace.ts";
 import { breakerMs } from "./troubles.ts";
 import { Workload } from "./workload.ts";
@@ -80,7 +80,8 @@ function replayAsStory(seed: number, options: SeedOptions): string[] {
 function run(seed: number, { set, overrides }: SeedOptions, withNotes: boolean) {
   const random = new Random(seed);
   const snapshotEveryBytes = drawSnapshotBytes(random.split("snapshots"));
-  const drawn = { ...swarmSettings(random.split("swarm")), snapshotEveryBytes };
+  const swarm = { ...swarmSettings(random.split("swarm")), snapshotEveryBytes };
+  const drawn = set === undefined ? swarm : withBatches(random.split("batches"), swarm);
   const coordinator = overrides?.coordinator ?? (set && drawCoordinator(random.split("coordinator"))) ?? "zookeeper";
   const world = withCoordinator(coordinator, set === undefined ? drawn : worldIn(set, drawn, random.split("set")));
   const settings = { ...(set === "promise" ? withKillers(random.split("has killers"), world) : world), ...overrides };

@@ -199,6 +199,13 @@ const PER_KEY_SHARE = 0.2;
 const PLAIN_KEYS_SHARE = 0.15;
 const SNOOZES_SHARE = 0.2;
 
+const BATCHES_SHARE = 0.15;
+
+export function withBatches(random: Random, settings: SimulationSettings): SimulationSettings {
+  if (!random.chance(BATCHES_SHARE)) return settings;
+  return { ...settings, batches: { size: random.pick([2, 5, 100]), waitMs: random.pick([0, 10, 10, 200]) } };
+}
+
 const KAFKA_SHARE = 1 / 3;
 
 export function drawCoordinator(random: Random): CoordinatorKind {

@@ -85,6 +85,8 @@ function describeEvent(event: HistoryEvent): string {
       return `EFFECT of ${event.taskId} by run ${event.run}`;
     case "handler-end":
       return `run ${event.run} ends: ${event.outcome}`;
+    case "batch-join":
+      return `${event.node}: ${event.taskId}, record ${event.partition}:${event.offset}, joins a batch`;
     case "check-start":
       return `${event.node}: checks ${event.taskId} for record ${event.partition}:${event.offset} (check ${event.check})`;
     case "check-end":

@@ -3,6 +3,7 @@
  * not on the state of the cell. Faults make handlers and checks worse through the public fields.
  */
 import { quarantineMs } from "../../src/core/protocol/settings.ts";
+import type { CallPlan } from "./batches.ts";
 import { OUTAGES } from "./outages.ts";
 import type { Behaviour, CheckPlan, RunPlan } from "./handlers.ts";
 import { KILLER_PAYLOAD } from "./killers.ts";
@@ -11,7 +12,7 @@ import { NODE_NAMES } from "./partition-numbers.ts";
 import type { Random } from "./random.ts";
 import type { RecordExtras, Simulation } from "./simulation.ts";
 import type { AppendedRecord } from "./task-log/topic-store.ts";
-import { TROUBLED_KEY } from "./troubles.ts";
+import { isTroubled as hasTroubledKey, TROUBLED_KEY } from "./troubles.ts";
 
 /** A duplicate repeats one of this many recent task ids. */
 const RECENT_IDS = 40;
@@ -40,6 +41,8 @@ export class Workload implements Behaviour {
   readonly #cancellable: Random;
   readonly #troubles: Random;
   readonly #snoozes: Random;
+  readonly #calls: Random;
+  readonly #badCallRate: number;
   /** How attempts fail while the provider is down. */
   readonly #downKind: Trouble["kind"];
   readonly #total: number;
@@ -68,6 +71,8 @@ export class Workload implements Behaviour {
     this.#cancellable = random.split("cancellable");
     this.#troubles = random.split("troubles");
     this.#snoozes = random.split("snoozes");
+    this.#calls = random.split("calls");
+    this.#badCallRate = this.#calls.pick([0.03, 0.1, 0.3]);
     this.#downKind = this.#troubles.pick(["error", "refused", "throttled"] as const);
     this.#redrivesLeft = Math.min(REDRIVES_MAX, settings.trouble?.tasks ?? Infinity);
     const shape = random.split("shape");
@@ -272,6 +277,20 @@ export class Workload implements Behaviour {
       stoppedMs: stops ? random.below(random.chance(0.5) ? timing.leaseMs : 2 * takeover) + 1 : 0,
       blockMs: blocks ? random.below(random.chance(0.6) ? timing.leaseMs : timing.sessionMs * 1.5) + 1 : 0,
     };
+  }
+
+  /** Troubled tasks keep their own outcomes, so that V8 knows how they must end. */
+  callPlan(runs: readonly Run[]): CallPlan {
+    const random = this.#calls;
+    const { leaseMs, handlerTimeoutMs } = this.#settings.timing;
+    if (this.calm || runs.some((run) => this.#troubleOf(run, hasTroubledKey(run.key)) !== null))
+      return { end: "outcomes" };
+    if (!random.chance(this.#badCallRate)) return { end: random.pick(["outcomes", "first-error"]) };
+    return random.pick<CallPlan>([
+      { end: "refused", retryAfterMs: random.pick([0, 1_000, 8_000, 30_000]) },
+      { end: "rolled-back" },
+      { end: "outcomes", extraMs: random.below(random.chance(0.8) ? leaseMs : 1.3 * handlerTimeoutMs) },
+    ]);
   }
 
   checkPlan(_taskId: string): CheckPlan {

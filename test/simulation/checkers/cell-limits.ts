@@ -5,7 +5,7 @@
 import type { HistoryEvent, HistoryEventOf } from "../history.ts";
 import type { Observer, World } from "../observer.ts";
 import { topicOf } from "../partition-numbers.ts";
-import { violated } from "./checker.ts";
+import { startEventOf, violated } from "./checker.ts";
 import { zombiesOf } from "./zombies.ts";
 
 type Start = HistoryEventOf<"handler-start" | "check-start">;
@@ -63,22 +63,23 @@ export function withinCellLimits(world: World): Observer {
       violated("R27", `up to ${world.now}, more than ${burst} tasks started beyond ${perSecond} per second`);
   };
 
-  const started = (start: Start): void => {
+  const started = (start: Start | HistoryEventOf<"batch-join">): void => {
     const topic = topicOf(start.partition, world.settings);
     const { concurrency, perSecond } = world.settings.cellLimits[topic] ?? {};
     const name = `${start.pid}|${start.taskId}`;
     if (start.type === "check-start") {
       checks.set(start.check, start);
       checked.add(name);
-    } else handlers.set(start.run, start);
+    } else if (start.type === "handler-start") handlers.set(start.run, start);
     if (concurrency !== undefined) judgeConcurrency(topic, concurrency);
-    if (perSecond !== undefined && (start.type === "check-start" || !checked.delete(name))) judgeRate(topic, perSecond);
+    const pays = start.type === "check-start" || (start.type === startEventOf(world) && !checked.delete(name));
+    if (perSecond !== undefined && pays) judgeRate(topic, perSecond);
   };
 
   return {
     onHistory(event: HistoryEvent) {
       if (isDisabled || world.settings.cellLimits.length === 0) return;
-      if (event.type === "handler-start" || event.type === "check-start") started(event);
+      if (event.type === "handler-start" || event.type === "batch-join" || event.type === "check-start") started(event);
       else if (event.type === "handler-end") handlers.delete(event.run);
       else if (event.type === "check-end") checks.delete(event.check);
       else if (event.type === "fault" && event.kind === "coordinator-wipe") isDisabled = true;

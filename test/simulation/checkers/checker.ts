@@ -1,4 +1,5 @@
 /** Helpers that all checkers use. */
+import { AttemptResult } from "../../../src/core/protocol/events.ts";
 import type { CoreEffect } from "../../../src/core/protocol/effects.ts";
 import { nodeIdOf, type Incarnation } from "../../../src/core/protocol/identity.ts";
 import { Violation, type HistoryEvent } from "../history.ts";
@@ -112,3 +113,15 @@ export function trackPreviousGrantNumber(): (node: SimulatedNode) => number {
 export function losesState(effect: CoreEffect): boolean {
   return effect.type === "log" && effect.message.startsWith("every member of the last in-sync set is gone");
 }
+
+/** The event with which a node starts a task. Rates count these: a batch then passes its tasks on all at once. */
+export function startEventOf({ settings }: World): "handler-start" | "batch-join" {
+  return settings.batches === undefined ? "handler-start" : "batch-join";
+}
+
+/** The results of attempts that may have had an effect. */
+export const UNCERTAIN: ReadonlySet<number> = new Set([
+  AttemptResult.unknown,
+  AttemptResult.threw,
+  AttemptResult.snoozedInDoubt,
+]);

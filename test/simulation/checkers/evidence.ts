@@ -4,7 +4,7 @@
  */
 import { JournalOutcome } from "../../../src/core/protocol/outcomes.ts";
 import type { CoreEffect } from "../../../src/core/protocol/effects.ts";
-import { AttemptResult, type CoreEvent } from "../../../src/core/protocol/events.ts";
+import { type CoreEvent } from "../../../src/core/protocol/events.ts";
 import { nodeIdOf, toPartitionId, type PartitionId } from "../../../src/core/protocol/identity.ts";
 import { partitionOf } from "../partition-numbers.ts";
 import { parseMetadata } from "../../../src/core/member/partition/metadata.ts";
@@ -15,7 +15,7 @@ import { covers, NO_RANGES, type Ranges } from "../../../src/core/collections/ra
 import { isFinalPhase } from "../../../src/core/replica/partition-table.ts";
 import type { HistoryEvent } from "../history.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
-import { keyOf, nodeOf, recordsOf, trackPreviousGrantNumber, violated } from "./checker.ts";
+import { keyOf, nodeOf, recordsOf, trackPreviousGrantNumber, UNCERTAIN, violated } from "./checker.ts";
 import { zombiesOf } from "./zombies.ts";
 
 /** After these faults the cell cannot know which tasks ran before. */
@@ -264,7 +264,7 @@ export function endsAreCertain(world: World): Observer {
     const partition = node.core!.member.state.partitions.get(event.partitionId);
     event.offsets.forEach((offset, i) => {
       const outcome = event.outcomes[i];
-      if ((outcome !== AttemptResult.unknown && outcome !== AttemptResult.threw) || partition === undefined) return;
+      if (!UNCERTAIN.has(outcome!) || partition === undefined) return;
       const state = partition.stateOf(offset);
       // The task moves to `<topic>.later`, and is in doubt when it returns.
       const written = partition.writes.get(offset)?.outcome;

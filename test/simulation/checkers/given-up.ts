@@ -14,7 +14,7 @@ import { parseMetadata } from "../../../src/core/member/partition/metadata.ts";
 import { covers, NO_RANGES, type Ranges } from "../../../src/core/collections/ranges.ts";
 import type { HistoryEvent, HistoryEventOf } from "../history.ts";
 import type { Observer, SimulatedNode, World } from "../observer.ts";
-import { keyOf, recordsOf, violated } from "./checker.ts";
+import { keyOf, recordsOf, UNCERTAIN, violated } from "./checker.ts";
 import { endsOf } from "./outcome.ts";
 
 /** How many runs started and failed between two commits. */
@@ -245,8 +245,7 @@ export function onlyWhatMayHaveRun(world: World): Observer {
     const partition = partitionOf(event.partitionId);
     event.offsets.forEach((offset, i) => {
       const outcome = event.outcomes[i];
-      if (outcome === AttemptResult.success || outcome === AttemptResult.unknown || outcome === AttemptResult.threw)
-        return;
+      if (outcome === AttemptResult.success || UNCERTAIN.has(outcome!)) return;
       count(partition, offset, -1);
       lives.shareOf(process, partition).intervals[0].failed++;
     });

@@ -1,7 +1,7 @@
 /** R28: the limits per key. `BusyKeys` also lets V6 allow for the waits that these limits cause. */
 import type { HistoryEventOf } from "../history.ts";
 import type { Observer, Run, World } from "../observer.ts";
-import { shared, describeRun, violated } from "./checker.ts";
+import { shared, describeRun, startEventOf, violated } from "./checker.ts";
 import { zombiesOf } from "./zombies.ts";
 
 /** After these faults two nodes can own a partition, or its new owner cannot know what the former one runs. */
@@ -38,7 +38,7 @@ export function keysKeepTheirLimits(world: World): Observer {
       violated("R28", `key ${name} is ${ahead.toFixed(1)} starts ahead of ${perSecond} per second at ${world.now}`);
   };
 
-  const judgeRate = (event: HistoryEventOf<"handler-start" | "check-start">, name: string): void => {
+  const judgeRate = (event: HistoryEventOf<"handler-start" | "batch-join" | "check-start">, name: string): void => {
     const perSecond = world.settings.perKey!.perSecond;
     if (perSecond === undefined) return;
     const burst = (world.settings.perKey!.burst ?? 1) + perSecond / 10;
@@ -85,12 +85,13 @@ export function keysKeepTheirLimits(world: World): Observer {
         isConfused ||= CONFUSING.includes(event.kind);
         if (FREEZING.includes(event.kind)) frozen.add(event.node);
       } else if (event.type === "process" && event.what === "stopped") frozen.add(event.node);
-      if (event.type !== "handler-start" && event.type !== "check-start") return;
+      if (event.type !== "handler-start" && event.type !== "batch-join" && event.type !== "check-start") return;
       const name = countedAs(world, event);
       if (name === null) return;
       const task = `${event.pid} ${event.partition}:${event.offset}`;
       if (event.type === "check-start") checked.add(task);
-      if (event.type === "check-start" || !checked.delete(task)) judgeRate(event, name);
+      if (event.type === "check-start" || (event.type === startEventOf(world) && !checked.delete(task)))
+        judgeRate(event, name);
       if (event.type === "handler-start") judgeConcurrency(world.runs[event.run - 1]!, name);
     },
   };

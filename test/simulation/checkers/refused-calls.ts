@@ -47,7 +47,7 @@ export const refusedCallsOf = shared((world: World): RefusedCalls => {
     onHistory(event) {
       if (world.settings.batches === undefined) return;
       if (event.type === "handler-end") ended(world.runs[event.run - 1]!);
-      else if (event.type === "handler-start" || event.type === "check-start") {
+      else if (event.type === "batch-join" || event.type === "check-start") {
         const pause = pauses.get(placeOf(event));
         if (pause !== undefined) pause.nextProbeAt = world.now + PROBE_INTERVAL_MS;
       }
