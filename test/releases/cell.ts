@@ -70,7 +70,7 @@ export interface NodeSetting {
   /** The folder with the sources. */
   readonly root?: string;
   readonly options?: Readonly<Record<string, unknown>>;
-  /** The path of a module that replaces `payments.ts`. */
+  /** The path of a module that replaces all of the cell's own. */
   readonly module?: string;
   readonly variables?: Readonly<Record<string, string>>;
 }
@@ -175,16 +175,13 @@ export class PaymentCell implements AsyncDisposable {
     const config = join(this.folder, `${nodeId}.json`);
     const names = { nodeId, cell: name, kafkaGroupId: name };
     writeFileSync(config, JSON.stringify({ ...times, ...place, ...ports, ...names, ...options }));
-    const command = [
-      ...vouchIn(root),
-      "run",
-      module ?? join(import.meta.dir, "payments.ts"),
-      ...(this.hasFeatures ? [join(import.meta.dir, "features.ts")] : []),
-      ...(this.database === null ? [] : [join(import.meta.dir, "format-4-tasks.ts")]),
-      ...(this.hasFormat5 ? [join(import.meta.dir, "format-5-tasks.ts")] : []),
-      "--config",
-      config,
-    ];
+    const modules = [
+      "payments.ts",
+      ...(this.hasFeatures ? ["features.ts"] : []),
+      ...(this.database === null ? [] : ["format-4-tasks.ts"]),
+      ...(this.hasFormat5 ? ["format-5-tasks.ts"] : []),
+    ].map((file) => join(import.meta.dir, file));
+    const command = [...vouchIn(root), "run", ...(module === undefined ? modules : [module]), "--config", config];
     const env = {
       NODE_ENV: "production",
       LEDGER: this.ledger,

@@ -2,11 +2,12 @@
 import { expect, setDefaultTimeout, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { OUTBOX_SQL } from "../../../src/adapters/postgres/index.ts";
 import { blocks, ownCommands } from "../../docs/markdown.ts";
 import { namesOf, type NodeSetting, PARTITIONS, PaymentCell, TODAY } from "../../releases/cell.ts";
-import { expectPaidOnce } from "../../releases/opens-whole.ts";
+import { expectPaidOnce, lettersIn } from "../../releases/opens-whole.ts";
 import { sharedServers } from "../../support/cluster-servers.ts";
-import { adminOf } from "../../support/foreign-client.ts";
+import { adminOf, deleteGroup } from "../../support/foreign-client.ts";
 
 setDefaultTimeout(240_000);
 
@@ -76,7 +77,7 @@ test("a topic that is renamed in a hurry raises an alarm, and the page's steps r
   const ids = (await cell.command([...delayed!, "--json"]).text())
     .trim()
     .split("\n")
-    .map((line) => JSON.parse(line).id);
+    .map((line): string => JSON.parse(line).id);
   expect(ids.toSorted()).toEqual(namesOf(REMINDERS).toSorted());
   const kept = ids.filter((id) => !cancel!.includes(id));
   await cell.command([...reschedule!, ...kept.filter((id) => !reschedule!.includes(id))]);
@@ -107,4 +108,48 @@ test("staging beside production runs only its own tasks and follow-ups", async (
   for (const cell of cells) await cell.send([{ name: "order", id: cell.name }], `${cell.name}.orders`);
   for (const cell of cells) for (const topic of ["orders", "mails"]) await cell.settled([], `${cell.name}.${topic}`);
   for (const cell of cells) expect(cell.output().match(/a mail about .*/g)).toEqual([`a mail about ${cell.name}`]);
+});
+
+test("staging runs none of the tasks in a copy of production's database, and then its own", async () => {
+  await using production = await openCell("production", ["", "-outbox"]);
+  await using staging = await openCell("staging", ["", "-outbox"]);
+  const relay = { module: join(TODAY, "test/releases/format-5-tasks.ts") };
+  const enqueue = (cell: PaymentCell, name: string) =>
+    cell.query(`INSERT INTO vouch_outbox (topic, payload) VALUES ('${cell.name}-outbox', '{"name":"${name}"}')`);
+  await production.startDatabase(OUTBOX_SQL);
+  await deploy(production, relay);
+  await enqueue(production, "first");
+  await production.waitForPayments([{ name: "first" }]);
+  await production.stop("SIGTERM");
+  await enqueue(production, "waiting");
+  const url = new URL(production.database!);
+  await production.query(`CREATE DATABASE copy TEMPLATE ${url.pathname.slice(1)}`);
+  staging.database = new URL("/copy", url).href;
+
+  await Promise.all([deploy(production, relay), deploy(staging, relay)]);
+  await waitForText(staging, ["status"], "belongs to another cell");
+  expect(await staging.query("SELECT error FROM vouch_outbox")).toEqual([{ error: null }]);
+  await staging.stop("SIGTERM");
+  await staging.query(blocks(PAGE.replace(/^ +/gm, ""), "sql")[0]!);
+  await deploy(staging, relay);
+  await enqueue(staging, "own");
+  await staging.waitForPayments([{ name: "own" }]);
+  await production.waitForPayments([{ name: "waiting" }]);
+  expectPaidOnce(staging, ["own"]);
+  expectPaidOnce(production, ["first", "waiting"]);
+});
+
+test("after a stop that outlasts the group's offsets, the due, delayed and dead tasks run once", async () => {
+  await using cell = await openCell("holidays");
+  await leaveTasks(cell);
+  await deleteGroup({ servers: cell.servers!, name: cell.name, topic: cell.name, partitions: PARTITIONS });
+  await cell.send(DUE);
+  await deploy(cell, withTopics(cell.name));
+  await waitForText(cell, ["failed"], "no such account");
+  await cell.command(["reschedule", cell.name, ...namesOf(REMINDERS), "--now"]);
+  await cell.command(["rerun", cell.name, "--all"]);
+  const names = [...namesOf([...DUE, ...REMINDERS]), "dead"];
+  await cell.settled(names);
+  expectPaidOnce(cell, names);
+  expect(await lettersIn(cell, "parked")).toEqual([]);
 });
