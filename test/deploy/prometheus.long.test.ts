@@ -29,8 +29,11 @@ async function startPrometheus(nodes: readonly RunningNode[]) {
   await using stack = new AsyncDisposableStack();
   const folder = await temporaryFolder("vouch-prometheus");
   stack.defer(() => folder.remove());
-  // The test cannot leave a task unresolved for an hour.
-  await Bun.write(join(folder.path, "alerts.yaml"), read("deploy/alerts.yaml").replace("> 3600", "> 1"));
+  // The test cannot leave a task unresolved for an hour, and need not wait a minute for a standstill.
+  await Bun.write(
+    join(folder.path, "alerts.yaml"),
+    read("deploy/alerts.yaml").replace("> 3600", "> 1").replace(">= 60", ">= 5"),
+  );
   const config = {
     global: { scrape_interval: "1s", evaluation_interval: "1s" },
     rule_files: ["alerts.yaml"],
@@ -155,7 +158,14 @@ test("every panel has data from a real cell, and every alert detects its fault",
   await sees("VouchNoLeader");
   for (let crash = 0; crash < 4; crash++) await crashNode(cell.path, "--cell", CELL);
   const port = Number(new URL(`http://${httpAddress}`).port); // where Prometheus still looks
-  await cell.start(definitions, { cell: CELL, httpListen: { ...LOCAL, port } });
+  // Two topics want the only slot, and the first keeps it.
+  const released = Promise.withResolvers<void>();
+  stack.defer(() => released.resolve());
+  const long = { execute: () => released.promise, handlerTimeoutMs: 600_000 };
+  const rivals = tasksOf({ ...long, topic: "videos" }, { ...long, topic: "images" });
+  for (const { topic } of rivals) await cell.produce(topic, tasks(1));
+  await cell.start(rivals, { cell: CELL, concurrency: 1, httpListen: { ...LOCAL, port } });
   await sees("VouchNodesCrashing");
+  await sees("VouchTopicStandsStill");
   expect(seen.toSorted()).toEqual(ALERTS.map(({ alert }) => alert).toSorted());
 }, 240_000);
