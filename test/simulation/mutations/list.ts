@@ -31,6 +31,9 @@ const CALM = {
   faultMs: 30_000,
 } as const;
 
+/** Only their offsets keep these tasks from a second run. */
+const WITHOUT_IDS = { ...CALM, trouble: null, timing: SHORT, headerIds: 0, onUnknown: "park" } as const;
+
 /** Three nodes that all have work. */
 const LIMITED = { ...CALM, nodes: 3, minInSync: 2, partitions: 4, trouble: null, tasks: 300, timing: SHORT } as const;
 
@@ -692,6 +695,20 @@ export const seededBugs: readonly SeededBug[] = [
     find: "if (!this.#isUnclean || this.#hashed.has(topic)) return false;",
     replace: "return false;",
     overrides: { faults: ["all die"], partitions: 4, headerIds: 1, duplicateIds: 0.7, onUnknown: "drop" },
+  },
+  {
+    id: "r15-end-at-watermark",
+    bug: "a cell that stops stores its watermarks as the grant ends",
+    find: "isTableFinal ? table.findGrantEnd() : undefined",
+    replace: "isTableFinal ? table.watermark : undefined",
+    overrides: { ...WITHOUT_IDS, faults: ["long-stop", "failing-handlers"] },
+  },
+  {
+    id: "r15-end-stays",
+    bug: "a grant end is stored again although the partition has had grants since",
+    find: "if (offset === undefined) this.#offsets.delete(name);",
+    replace: "if (offset === undefined) return;",
+    overrides: { ...WITHOUT_IDS, faults: ["full-stop", "offsets-lost", "power-loss"] },
   },
   {
     id: "r16-joins-again",
