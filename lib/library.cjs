@@ -846,6 +846,39 @@ var init_outcome_errors = __esm(() => {
   OUTAGE = { retryAfterMs: null };
 });
 
+// src/api/failing-keys.ts
+class FailingKeys {
+  #keys = new Set;
+  #failedAtMs = 0;
+  failed({ key }, error) {
+    if (!key || findServiceFailure(error)?.retryAfterMs !== null)
+      return;
+    if (this.#keys.size >= KEYS_MAX)
+      this.#keys.clear();
+    this.#keys.add(key.join());
+    this.#failedAtMs = performance.now();
+  }
+  succeeded(task) {
+    if (this.#keys.size > 0 && task.key)
+      this.#keys.delete(task.key.join());
+  }
+  split(runs) {
+    if (this.#keys.size > 0 && performance.now() > this.#failedAtMs + KEPT_MS)
+      this.#keys.clear();
+    if (this.#keys.size === 0)
+      return [runs];
+    const healthy = [];
+    const failing = [];
+    for (const run of runs)
+      (run.task.key && this.#keys.has(run.task.key.join()) ? failing : healthy).push(run);
+    return [healthy, failing];
+  }
+}
+var KEYS_MAX = 1e4, KEPT_MS = 60000;
+var init_failing_keys = __esm(() => {
+  init_outcome_errors();
+});
+
 // src/api/refused-batches.ts
 class RefusedBatches {
   #byTaskId = new RecentMap(TASKS_MAX);
@@ -989,6 +1022,7 @@ class Batcher {
   #returningRuns = new Queue(() => this.#callReturning());
   #suspects = new RecentMap(SUSPECTS_MAX);
   #refused = new RefusedBatches;
+  #failingKeys = new FailingKeys;
   #pauseError = null;
   #warnings = new Set;
   constructor(handler, { size = 100, waitMs = 10 }) {
@@ -1037,7 +1071,8 @@ class Batcher {
       run.controller?.abort(run.signal.reason);
   }
   #callNew() {
-    this.#call(this.#newRuns.take());
+    for (const runs of this.#failingKeys.split(this.#newRuns.take()))
+      this.#call(runs);
   }
   #callReturning() {
     if (this.#refused.wasLastCallRefused)
@@ -1081,7 +1116,7 @@ class Batcher {
         contexts: runs.map(({ context }) => context)
       });
       signal.throwIfAborted();
-      settle(runs, returned);
+      settle(runs, returned, this.#failingKeys);
       this.#refused.callReturned(tasks);
     } catch (thrown) {
       controller.abort();
@@ -1093,6 +1128,8 @@ class Batcher {
     const retryAfterMs = refusalPauseMs(thrown);
     if (retryAfterMs !== null && this.#refused.callRefused(idsIn(runs)))
       this.#pause(first, thrown, retryAfterMs);
+    if (runs.length === 1 && retryAfterMs === null)
+      this.#failingKeys.failed(first.task, thrown);
     if (runs.length === 1)
       first.reject(thrown);
     else if (first.context.hasCheck === true)
@@ -1166,14 +1203,19 @@ function rejectAll(runs, newError) {
 function rejectAsAborted({ reject, signal }) {
   reject(new NothingHappened("it was aborted before its batch began", { cause: signal.reason }));
 }
-function settle(runs, returned) {
+function settle(runs, returned, failingKeys) {
   const outcomes = returned === undefined ? runs.map(() => "executed") : returned;
   if (!Array.isArray(outcomes) || outcomes.length > runs.length)
     throw new OutcomeUnknown(`batched: expected nothing or a list of ${runs.length} outcomes, got ${shownField(returned)}`);
   if (outcomes.length < runs.length && outcomes.some(isSettledResult))
     throw new OutcomeUnknown(`batched: expected a result of Promise.allSettled for each of ${runs.length} tasks, got ${outcomes.length}`);
-  for (const [index, { resolve, reject }] of runs.entries()) {
+  for (const [index, { task, resolve, reject }] of runs.entries()) {
     const outcome = outcomes[index];
+    const failure = findFailure(outcome);
+    if (failure === undefined)
+      failingKeys.succeeded(task);
+    else
+      failingKeys.failed(task, failure);
     if (outcome === "executed")
       resolve();
     else if (isError(outcome))
@@ -1187,6 +1229,14 @@ function settle(runs, returned) {
     else
       resolve(outcome.value);
   }
+}
+function findFailure(outcome) {
+  if (!isSettledResult(outcome))
+    return isError(outcome) ? outcome : undefined;
+  if (outcome.status === "rejected")
+    return outcome.reason;
+  const { value } = outcome;
+  return isError(value) || value instanceof Response && !value.ok ? value : undefined;
 }
 function isSettledResult(outcome) {
   if (typeof outcome !== "object" || outcome === null || !("status" in outcome))
@@ -1211,6 +1261,7 @@ var init_batched = __esm(() => {
   init_errors();
   init_values();
   init_clocked_signal();
+  init_failing_keys();
   init_outcome_errors();
   init_refused_batches();
   init_violations();

@@ -26,6 +26,7 @@ import { describeError, TaskModuleError } from "../util/errors.ts";
 import { isError, shownField } from "../util/values.ts";
 import { clockedController } from "./clocked-signal.ts";
 import type { AppContext, BatchingContext, ContextFor, SendingContext, Task, TaskContext } from "./define.ts";
+import { FailingKeys } from "./failing-keys.ts";
 import {
   classifyThrown,
   NothingHappened,
@@ -174,6 +175,7 @@ class Batcher<T> {
    */
   readonly #suspects = new RecentMap<string, true>(SUSPECTS_MAX);
   readonly #refused = new RefusedBatches();
+  readonly #failingKeys = new FailingKeys();
   /** Set from a refusal until the node has paused the topic. Runs that it starts in between are rejected with this. */
   #pauseError: Error | null = null;
   readonly #warnings = new Set<string>();
@@ -231,7 +233,7 @@ class Batcher<T> {
   }
 
   #callNew(): void {
-    void this.#call(this.#newRuns.take());
+    for (const runs of this.#failingKeys.split(this.#newRuns.take())) void this.#call(runs);
   }
 
   #callReturning(): void {
@@ -273,7 +275,7 @@ class Batcher<T> {
         contexts: runs.map(({ context }) => context),
       });
       signal.throwIfAborted(); // the handler may have stopped half-way
-      settle(runs, returned);
+      settle(runs, returned, this.#failingKeys);
       this.#refused.callReturned(tasks);
     } catch (thrown) {
       controller.abort(); // cancels requests that the handler left open
@@ -285,6 +287,7 @@ class Batcher<T> {
     const first = runs[0]!;
     const retryAfterMs = refusalPauseMs(thrown);
     if (retryAfterMs !== null && this.#refused.callRefused(idsIn(runs))) void this.#pause(first, thrown, retryAfterMs);
+    if (runs.length === 1 && retryAfterMs === null) this.#failingKeys.failed(first.task, thrown);
     if (runs.length === 1) first.reject(thrown);
     else if (first.context.hasCheck === true) this.#leaveToChecks(runs, thrown, retryAfterMs);
     else this.#trustError(runs, thrown, retryAfterMs);
@@ -370,7 +373,7 @@ function rejectAsAborted<T>({ reject, signal }: Run<T>): void {
 }
 
 /** Ends each run by what the user's function has returned. A task without a recognisable outcome ends unknown. */
-function settle<T>(runs: readonly Run<T>[], returned: unknown): void {
+function settle<T>(runs: readonly Run<T>[], returned: unknown, failingKeys: FailingKeys): void {
   const outcomes = returned === undefined ? runs.map(() => "executed") : returned;
   if (!Array.isArray(outcomes) || outcomes.length > runs.length)
     throw new OutcomeUnknown(
@@ -381,8 +384,11 @@ function settle<T>(runs: readonly Run<T>[], returned: unknown): void {
     throw new OutcomeUnknown(
       `batched: expected a result of Promise.allSettled for each of ${runs.length} tasks, got ${outcomes.length}`,
     );
-  for (const [index, { resolve, reject }] of runs.entries()) {
+  for (const [index, { task, resolve, reject }] of runs.entries()) {
     const outcome: unknown = outcomes[index];
+    const failure = findFailure(outcome);
+    if (failure === undefined) failingKeys.succeeded(task);
+    else failingKeys.failed(task, failure);
     if (outcome === "executed") resolve();
     else if (isError(outcome)) reject(outcome);
     else if (!isSettledResult(outcome))
@@ -391,6 +397,14 @@ function settle<T>(runs: readonly Run<T>[], returned: unknown): void {
     else if (isError(outcome.value)) reject(outcome.value);
     else resolve(outcome.value);
   }
+}
+
+/** The error in a task's outcome, or its response that is not 2xx. */
+function findFailure(outcome: unknown): unknown {
+  if (!isSettledResult(outcome)) return isError(outcome) ? outcome : undefined;
+  if (outcome.status === "rejected") return outcome.reason;
+  const { value } = outcome;
+  return isError(value) || (value instanceof Response && !value.ok) ? value : undefined;
 }
 
 /** Strict, because the rows of a query or the items of an API can have a `status` "fulfilled" or "rejected" too. */

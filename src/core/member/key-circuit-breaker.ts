@@ -11,6 +11,8 @@ import { FAILURES_MIN, HARMLESS_MAX, nextPauseMs } from "./circuit-breaker.ts";
 
 /** A key that has had no task for this long begins anew. */
 const KEPT_MS = 60_000;
+/** The results of one call of a `batched` function arrive within this time. */
+const SAME_CALL_MS = 1_000;
 
 export class KeyCircuitBreaker {
   /** The end of the pause that the key's service has asked for. */
@@ -19,6 +21,7 @@ export class KeyCircuitBreaker {
   nextProbeAt = 0;
   /** How many tasks in a row have failed at their first attempt. */
   #failures = 0;
+  #firstFailedAt = 0;
   /**
    * The hash of the task that has failed since the last success, or "several". `#failures` cannot tell: it counts a
    * lone task again whenever that returns from `<topic>.later`, and misses tasks that first failed before the success.
@@ -86,10 +89,12 @@ export class KeyCircuitBreaker {
 
   /**
    * Counts a failed first attempt, and returns whether it opens the breaker. `isRestOfBatch`: the task is a further one
-   * of a failed batch. Such a failure never opens it, because one bad task can fail a whole batch.
+   * of a failed batch. One bad task can fail a whole batch, so such a failure opens it only in a later call.
    */
-  countFirstFailure(isRestOfBatch: boolean): boolean {
-    if (isRestOfBatch && this.#failures === FAILURES_MIN - 1) return false;
+  countFirstFailure(isRestOfBatch: boolean, now: number): boolean {
+    if (this.#failures === 0) this.#firstFailedAt = now;
+    const isOfFirstCall = isRestOfBatch && now < this.#firstFailedAt + SAME_CALL_MS;
+    if (isOfFirstCall && this.#failures === FAILURES_MIN - 1) return false;
     return ++this.#failures === FAILURES_MIN;
   }
 

@@ -76,3 +76,13 @@ test("tasks of a key run into handlerTimeoutMs: their retries are counted", () =
   expect(tasks[1]!.starts.length).toBeGreaterThan(1);
   expect([node.state.partitions.get(0)!.waits.uncountedRetries.size, tasks[1]!.moves]).toEqual([0, 0]);
 });
+
+test("a key's tasks are never the first of their failed batches: the second batch still opens its breaker", () => {
+  const node = nodeWith();
+  const isOpenAfterBatch = (): boolean => {
+    node.send(25, () => ({ outcome: "threw", isShared: true }), KEY);
+    node.run(5_000);
+    return node.state.slots.of(0).health.holdsBack(KEY.keyOf());
+  };
+  expect([isOpenAfterBatch(), isOpenAfterBatch()]).toEqual([false, true]);
+});

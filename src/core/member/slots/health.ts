@@ -146,7 +146,7 @@ export class Health {
     // quota, and give its tasks a backlog in which to wait that long.
     breaker.failed(cost === "costly", partition.keys?.isLimited === true ? retryAfterMs : 0, ctx.now);
     if (!isShared) breaker.countFailedTask(partition.hashes[2 * partition.slot(offset)]!);
-    if (isFirst && breaker.countFirstFailure(isShared))
+    if (isFirst && breaker.countFirstFailure(isShared, ctx.now))
       ctx.log(
         "warn",
         `all tasks with the key of ${ctx.partitionName(partition.partitionId)}:${offset} fail; that key is slowed until one succeeds`,
