@@ -1,5 +1,6 @@
 /** R15f: a cell stops, and Kafka forgets its offsets before it starts again. */
 import { expect, test } from "bun:test";
+import { freeAbandonedGrants } from "../../src/core/leader/leader-drain.ts";
 import { effectiveOnUnknown } from "../../src/core/member/attempts.ts";
 import { LATER_FROM } from "../../src/core/protocol/identity.ts";
 import { JournalOutcome } from "../../src/core/protocol/outcomes.ts";
@@ -117,6 +118,33 @@ test("R15f: a task waits for its retry at the stop: it is parked with those that
   cell.drain();
   expect(parkedOf(cell)).toEqual([10, 11, 12]);
   expect(cell.runs).toHaveLength(213);
+});
+
+test("R15f: a node has left without giving its grants back: those that it never started run after the stop", () => {
+  const cell = usedCell({ handlerMs: 1_000, settings: { concurrency: 2, limits: MANY_GRANTS } });
+  const leader = cell.leaderName()!;
+  const gone = NODES.find((name) => name !== leader)!;
+  cell.move(0, gone);
+  cell.produceMany(0, 200);
+  cell.advance(1_500);
+  cell.dropMessage = (_, to, message) => to === gone && message.kind === "question";
+  // A claim of the next owner would free the grants, so it must make none.
+  for (const name of NODES)
+    cell.tell(name, {
+      type: "paused-topics",
+      paused: new Set([0]),
+      resumedAgoMs: new Map(),
+      registeredUntil: Infinity,
+    });
+  stop(cell, [gone]);
+  stop(
+    cell,
+    NODES.filter((name) => name !== gone),
+  );
+  cell.dropMessage = () => false;
+  cell.handler = () => ({ ms: 1, outcome: "success" });
+  returnLate(cell);
+  expectAllRun(cell, 410);
 });
 
 test("R15f: a partition has lost its end during the stop: it stops, and the other one runs", () => {
@@ -261,3 +289,12 @@ test.each([
     expect(member.all("write-rows").flatMap((write) => write.rows.flatMap(({ ends }) => [...ends]))).toEqual(rows);
   },
 );
+
+test("R15f: an abandoned grant stays below the grant end if the last commit marks its task as final", () => {
+  const leader = new OneLeader().activate("m/1", "n/1").own("m/1");
+  leader.claim("m/1", claimOf(1, [0, 1, 2, 3]));
+  leader.detach("m/1");
+  leader.moveTo("n/1", 2, { mayRun: new Float64Array(), finals: Uint8Array.of(0b10) });
+  freeAbandonedGrants(leader.leader.state);
+  expect(leader.core.replica.table.partition(0).findGrantEnd()).toBe(2);
+});

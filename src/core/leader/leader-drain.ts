@@ -44,6 +44,23 @@ export function isWorkOver({ peers }: LeaderState): boolean {
   return true;
 }
 
+/**
+ * Frees the grants that nodes have left behind and cannot have started (rule C5). The next claim would do that, but
+ * none comes any more, and they would count for the grant end (R15f).
+ */
+export function freeAbandonedGrants(leader: LeaderState): void {
+  for (const [partitionId, table] of leader.replica.table.partitions) {
+    // A finished task is not reserved either, and its holder may have left without reporting it.
+    const begin = Math.max(table.watermark, leader.owners.of(partitionId).finishedEnd);
+    for (let offset = begin; offset < table.top; offset++) {
+      const holder = table.holderOf(offset);
+      if (holder === "" || leader.connected(holder) || !leader.holders.neverStarted(partitionId, offset, holder))
+        continue;
+      leader.grants.free(partitionId, table, offset, { dirty: false, unknownRun: false });
+    }
+  }
+}
+
 /** Whether every node of the cell has drained, and no message waits for replication. */
 export function hasDrained({ peers, inSync, replication }: LeaderState): boolean {
   for (const peer of peers.values()) if (!peer.draining || !peer.runsNothing || !peer.holdsNothing) return false;

@@ -43,7 +43,7 @@ import { commitReported, outcomesReported, filterHitsReported } from "./verdicts
 import { release } from "./sync/release.ts";
 import { settleClaims } from "./verdicts/claims.ts";
 import { settleDoubts } from "./verdicts/settle.ts";
-import { drainedPeers, hasDrained, isWorkOver } from "./leader-drain.ts";
+import { drainedPeers, freeAbandonedGrants, hasDrained, isWorkOver } from "./leader-drain.ts";
 import { LeaderState, type WonElection } from "./leader-state.ts";
 import { Rebalances } from "./rebalances.ts";
 import { WatermarkRecord } from "./watermark-record.ts";
@@ -431,7 +431,10 @@ export class Leader {
   #drainPeers(drained: readonly Incarnation[]): void {
     const { record, state } = this;
     for (const incarnation of drained) this.#dismiss(incarnation, "drained");
-    if (isWorkOver(state)) record.close();
+    if (isWorkOver(state)) {
+      freeAbandonedGrants(state);
+      record.close();
+    }
     if (record.last === "done") for (const incarnation of state.peers.keys()) this.#dismiss(incarnation, "drained");
     else if (record.last === "no" && !record.isWriting && hasDrained(state)) record.writeLast();
   }

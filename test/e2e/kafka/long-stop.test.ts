@@ -74,7 +74,7 @@ test("200 tasks that were sent during a long stop run, and doctor has said that 
 
 test("with Kafka alone, a backlog survives two long stops of nodes that go one by one [long]", async () => {
   const options = { coordinator: "kafka", concurrency: 2, drainTimeoutMs: 8_000 } as const;
-  await withCell({ partitions: 3, tasks: DROPS, options }, async (cell) => {
+  await withCell({ partitions: 3, tasks: DROPS, options, defaultTiming: true }, async (cell) => {
     for (const sent of [500, 1_000]) {
       const { allStarts } = cell.record;
       await cell.load(300, (index) => ({ ...halfNamed(index), ms: 300 }));

@@ -35,7 +35,7 @@ import { intersect, NO_RANGES, countOffsets } from "../../collections/ranges.ts"
 import { isDead, isFirstQuarantineOver, type EvictionNeeds } from "../quarantine/evicted.ts";
 import { isFinalPhase, isFinalButNotDone, type PartitionTable } from "../../replica/partition-table.ts";
 import type { Grants } from "./grants.ts";
-import type { Owner } from "./owner.ts";
+import { findFinishedEnd, type Owner } from "./owner.ts";
 import type { PersistedPartitions } from "./persisted-partitions.ts";
 
 type Needs = Pick<SharedState, "replica" | "replication" | "connected"> &
@@ -309,10 +309,10 @@ export class ColdStart {
  * the stored watermark is 100 and the commit's position is 500. The watermark rises only when the journal has been read
  * (J4). Until then, 100 to 499 have no entries, and a leader that stops must not store the grant end 100 (R15f).
  */
-function findUnlistedFinishedEnd({ ours, position, finals }: PartitionReport, table: PartitionTable): number {
+function findUnlistedFinishedEnd(report: PartitionReport, table: PartitionTable): number {
+  const { ours, position } = report;
   if (!ours || position <= table.watermark) return 0;
-  const lastByte = finals.findLastIndex((byte) => byte !== 0);
-  const finalsEnd = lastByte < 0 ? position : position + 8 * lastByte + 32 - Math.clz32(finals[lastByte]!);
+  const finalsEnd = findFinishedEnd(report);
   return table.fits(finalsEnd - 1) ? position : finalsEnd;
 }
 

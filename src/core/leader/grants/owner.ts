@@ -26,6 +26,8 @@ export interface OwnerState {
    * these may have been started by a former owner (rule C5).
    */
   mayRun: Ranges;
+  /** No commit that was reported to this leader has finished a task from this offset on. */
+  finishedEnd: number;
   logStart: number;
   logEnd: number | null; // where the log ended when the owner sent its report; null before the first report
   /** Set while the leader waits for held tasks to end, before it follows a jump. */
@@ -37,3 +39,9 @@ export interface OwnerState {
 }
 
 export type Owner = Readonly<OwnerState>;
+
+/** The offset after the last task that the reported commit has passed or marks as final. */
+export function findFinishedEnd({ position, finals }: PartitionReport): number {
+  const lastByte = finals.findLastIndex((byte) => byte !== 0);
+  return lastByte < 0 ? position : position + 8 * lastByte + 32 - Math.clz32(finals[lastByte]!);
+}

@@ -25,7 +25,7 @@ import { OTHER_CELLS, GrantPhase, type PartitionReport } from "../../protocol/me
 import { NO_RANGES, RangeBuilder, type Ranges } from "../../collections/ranges.ts";
 import { isFinalPhase, type PartitionTable } from "../../replica/partition-table.ts";
 import type { LostPartition, SharedState } from "../shared-state.ts";
-import type { OwnerState, Owner } from "./owner.ts";
+import { findFinishedEnd, type OwnerState, type Owner } from "./owner.ts";
 import type { Holders } from "./holders.ts";
 import type { JournalBarrier } from "./journal-barrier.ts";
 import type { ColdStart } from "./cold-start.ts";
@@ -50,6 +50,7 @@ const NO_OWNER: Owner = {
   generation: -1,
   rejected: null,
   mayRun: NO_RANGES,
+  finishedEnd: 0,
   logStart: 0,
   logEnd: null,
   jump: null,
@@ -90,6 +91,7 @@ export class Owners {
     owner.jump = null;
     owner.logStart = report.logStart;
     owner.logEnd = report.logEnd;
+    if (report.ours) owner.finishedEnd = Math.max(owner.finishedEnd, findFinishedEnd(report));
     leader.journalBarrier.reported(report.partitionId, report.journal);
     const table = leader.replica.table.partition(report.partitionId);
     // `lost` is null unless the partition's grant table was lost with all nodes. Then it lists what may have run.
