@@ -68,7 +68,7 @@ test.concurrent(
     await says(/alarm: .* for orders were sent, but not deleted.* policy for DELETE/);
     await insert(pool, ["mail"], "mails");
     await until("the other topic", async () => !(await left()).includes("mail"));
-    await pool.query(sqlOfPage("vouch_relay").replace("relay_user", `relay_${nameOf(url)}`));
+    await pool.query(sqlOfPage("relay_rows").replace("relay_user", `relay_${nameOf(url)}`));
     await until("the end of the alarm", async () => (await left()).length === 0 && relay.problems().length === 0);
     expect(performance.now() - startedAtMs).toBeGreaterThan(6_000);
   },

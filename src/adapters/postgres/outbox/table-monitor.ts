@@ -128,6 +128,6 @@ function describeRowSecurity({ schema, user, rowSecurity }: Layout): string {
   const table = `${schema}.${OUTBOX}`;
   const applies = `row-level security on ${table} applies to the relay's user ${user}`;
   if (rowSecurity === "with-policy") return `${applies}: a row that its policies hide is neither sent nor counted`;
-  const policy = `CREATE POLICY vouch_relay ON ${table} TO ${user} USING (true);`;
+  const policy = `CREATE POLICY relay_rows ON ${table} TO ${user} USING (true);`;
   return `${applies}, which has no policy, so no row is sent or counted. Run: ${policy}`;
 }
