@@ -166,7 +166,11 @@ export function coldStartIsSafe(world: World): Observer {
   };
   return {
     onHistory(event) {
-      if (event.type === "committed") {
+      if (event.type === "batch-join") {
+        // This start replaces the earlier run, even if the task is handed back before its batch begins.
+        readRuns();
+        open[event.partition]!.delete(event.offset);
+      } else if (event.type === "committed") {
         const { partition, position, node } = event;
         if (node === world.owner[partition] && !isCut) {
           foreign.delete(partition);
