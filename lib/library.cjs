@@ -847,15 +847,24 @@ var init_outcome_errors = __esm(() => {
 });
 
 // src/api/failing-keys.ts
+function readKey(task) {
+  try {
+    return task.key?.join() ?? null;
+  } catch {
+    return null;
+  }
+}
+
 class FailingKeys {
   #keys = new Set;
   #failedAtMs = 0;
-  failed({ key }, error) {
-    if (!key || findServiceFailure(error)?.retryAfterMs !== null)
+  failed(task, error) {
+    const key = readKey(task);
+    if (key === null || findServiceFailure(error)?.retryAfterMs !== null)
       return;
     if (this.#keys.size >= KEYS_MAX)
       this.#keys.clear();
-    this.#keys.add(key.join());
+    this.#keys.add(key);
     this.#failedAtMs = performance.now();
   }
   succeeded(task) {
@@ -952,6 +961,68 @@ var init_refused_batches = __esm(() => {
   NO_REFUSAL = { refusals: 0, strikes: 0, returnedCalls: -1 };
 });
 
+// src/api/refused-keys.ts
+class RefusedKeys {
+  #suspected = new Map;
+  #isolated = new Set;
+  #pausedAtMs = -Infinity;
+  #untilMs = -Infinity;
+  callRefused(runs, thrown) {
+    const now = performance.now();
+    const untilMs = now + (findServiceFailure(thrown)?.retryAfterMs ?? UNREACHABLE_MS);
+    this.#untilMs = Math.max(this.#untilMs, untilMs);
+    if (runs.every((run) => this.#isolatedKeyOf(run) !== null))
+      return true;
+    this.#pausedAtMs = now;
+    for (const { task } of runs) {
+      const key = readKey(task);
+      if (key !== null && this.#suspected.size < KEYS_MAX2)
+        this.#suspected.set(key, untilMs);
+    }
+    return false;
+  }
+  callReturned(runs, beganAtMs) {
+    if (this.#suspected.size > 0 && beganAtMs > this.#pausedAtMs) {
+      if (this.#isolated.size >= KEYS_MAX2)
+        this.#isolated.clear();
+      for (const [key, untilMs] of this.#suspected)
+        if (performance.now() < untilMs)
+          this.#isolated.add(key);
+      this.#suspected.clear();
+    }
+    if (this.#isolated.size === 0)
+      return;
+    for (const run of runs) {
+      const key = this.#isolatedKeyOf(run);
+      if (key !== null)
+        this.#isolated.delete(key);
+    }
+  }
+  split(runs) {
+    if (this.#isolated.size === 0)
+      return [runs];
+    if (performance.now() > this.#untilMs)
+      this.#isolated.clear();
+    const calls = new Map;
+    for (const run of runs) {
+      const key = this.#isolatedKeyOf(run);
+      if (!calls.has(key))
+        calls.set(key, []);
+      calls.get(key).push(run);
+    }
+    return [...calls.values()];
+  }
+  #isolatedKeyOf({ task }) {
+    const key = readKey(task);
+    return key !== null && this.#isolated.has(key) ? key : null;
+  }
+}
+var KEYS_MAX2 = 1e4, UNREACHABLE_MS = 60000;
+var init_refused_keys = __esm(() => {
+  init_failing_keys();
+  init_outcome_errors();
+});
+
 // src/api/violations.ts
 function choiceViolations(name, given, words) {
   if (given === undefined || words.includes(given))
@@ -1022,6 +1093,7 @@ class Batcher {
   #returningRuns = new Queue(() => this.#callReturning());
   #suspects = new RecentMap(SUSPECTS_MAX);
   #refused = new RefusedBatches;
+  #refusedKeys = new RefusedKeys;
   #failingKeys = new FailingKeys;
   #pauseError = null;
   #warnings = new Set;
@@ -1072,7 +1144,7 @@ class Batcher {
   }
   #callNew() {
     for (const runs of this.#failingKeys.split(this.#newRuns.take()))
-      this.#call(runs);
+      this.#callByKey(runs);
   }
   #callReturning() {
     if (this.#refused.wasLastCallRefused)
@@ -1083,9 +1155,13 @@ class Batcher {
     const sample = together.splice(...this.#refused.takeSample(idsIn(together)));
     for (const runs of [together, sample])
       for (let from = 0;from < runs.length; from += this.#size)
-        this.#call(runs.slice(from, from + this.#size));
+        this.#callByKey(runs.slice(from, from + this.#size));
     for (const run of alone)
       this.#call([run]);
+  }
+  #callByKey(runs) {
+    for (const part of this.#refusedKeys.split(runs))
+      this.#call(part);
   }
   async#call(given) {
     const runs = [];
@@ -1109,6 +1185,7 @@ class Batcher {
       context.joinBatch?.(batchCount);
     const { signal } = controller;
     const tasks = Object.freeze(runs.map(({ task }) => task));
+    const beganAtMs = performance.now();
     try {
       const returned = await this.#handler(tasks, {
         signal,
@@ -1118,6 +1195,7 @@ class Batcher {
       signal.throwIfAborted();
       settle(runs, returned, this.#failingKeys);
       this.#refused.callReturned(tasks);
+      this.#refusedKeys.callReturned(runs, beganAtMs);
     } catch (thrown) {
       controller.abort();
       this.#onCallFailed(runs, thrown);
@@ -1126,7 +1204,8 @@ class Batcher {
   #onCallFailed(runs, thrown) {
     const first = runs[0];
     const retryAfterMs = refusalPauseMs(thrown);
-    if (retryAfterMs !== null && this.#refused.callRefused(idsIn(runs)))
+    const mayConcernAll = retryAfterMs !== null && !this.#refusedKeys.callRefused(runs, thrown);
+    if (mayConcernAll && this.#refused.callRefused(idsIn(runs)))
       this.#pause(first, thrown, retryAfterMs);
     if (runs.length === 1 && retryAfterMs === null)
       this.#failingKeys.failed(first.task, thrown);
@@ -1264,6 +1343,7 @@ var init_batched = __esm(() => {
   init_failing_keys();
   init_outcome_errors();
   init_refused_batches();
+  init_refused_keys();
   init_violations();
   RANGES = { size: [1, 1e5], waitMs: [0, 3600000] };
   USE_SNOOZE = "batched: the service has refused a batch. Without a check, each of its tasks now runs alone, because the error may " + "be one task's. If no task of the call had an effect, throw Snooze, which keeps a batch together";

@@ -39,6 +39,7 @@ import {
   findServiceFailure,
 } from "./outcome-errors.ts";
 import { RefusedBatches } from "./refused-batches.ts";
+import { RefusedKeys } from "./refused-keys.ts";
 import { integerViolations } from "./violations.ts";
 
 /** An error counts as if the task's own handler had thrown it. `undefined` means that the outcome is unknown. */
@@ -175,6 +176,7 @@ class Batcher<T> {
    */
   readonly #suspects = new RecentMap<string, true>(SUSPECTS_MAX);
   readonly #refused = new RefusedBatches();
+  readonly #refusedKeys = new RefusedKeys();
   readonly #failingKeys = new FailingKeys();
   /** Set from a refusal until the node has paused the topic. Runs that it starts in between are rejected with this. */
   #pauseError: Error | null = null;
@@ -233,7 +235,7 @@ class Batcher<T> {
   }
 
   #callNew(): void {
-    for (const runs of this.#failingKeys.split(this.#newRuns.take())) void this.#call(runs);
+    for (const runs of this.#failingKeys.split(this.#newRuns.take())) this.#callByKey(runs);
   }
 
   #callReturning(): void {
@@ -243,8 +245,12 @@ class Batcher<T> {
     const alone = all.filter((run) => this.#mustRunAlone(run));
     const sample = together.splice(...this.#refused.takeSample(idsIn(together)));
     for (const runs of [together, sample])
-      for (let from = 0; from < runs.length; from += this.#size) void this.#call(runs.slice(from, from + this.#size));
+      for (let from = 0; from < runs.length; from += this.#size) this.#callByKey(runs.slice(from, from + this.#size));
     for (const run of alone) void this.#call([run]);
+  }
+
+  #callByKey(runs: Run<T>[]): void {
+    for (const part of this.#refusedKeys.split(runs)) void this.#call(part);
   }
 
   /** Calls the user's function once, and ends each of the runs. Never rejects. */
@@ -268,6 +274,7 @@ class Batcher<T> {
     const { signal } = controller;
     // The list is frozen: if the user's function sorted it in place, the outcomes would go to the wrong tasks.
     const tasks = Object.freeze(runs.map(({ task }) => task));
+    const beganAtMs = performance.now();
     try {
       const returned = await this.#handler(tasks, {
         signal,
@@ -277,6 +284,7 @@ class Batcher<T> {
       signal.throwIfAborted(); // the handler may have stopped half-way
       settle(runs, returned, this.#failingKeys);
       this.#refused.callReturned(tasks);
+      this.#refusedKeys.callReturned(runs, beganAtMs);
     } catch (thrown) {
       controller.abort(); // cancels requests that the handler left open
       this.#onCallFailed(runs, thrown);
@@ -286,7 +294,8 @@ class Batcher<T> {
   #onCallFailed(runs: readonly Run<T>[], thrown: unknown): void {
     const first = runs[0]!;
     const retryAfterMs = refusalPauseMs(thrown);
-    if (retryAfterMs !== null && this.#refused.callRefused(idsIn(runs))) void this.#pause(first, thrown, retryAfterMs);
+    const mayConcernAll = retryAfterMs !== null && !this.#refusedKeys.callRefused(runs, thrown);
+    if (mayConcernAll && this.#refused.callRefused(idsIn(runs))) void this.#pause(first, thrown, retryAfterMs);
     if (runs.length === 1 && retryAfterMs === null) this.#failingKeys.failed(first.task, thrown);
     if (runs.length === 1) first.reject(thrown);
     else if (first.context.hasCheck === true) this.#leaveToChecks(runs, thrown, retryAfterMs);

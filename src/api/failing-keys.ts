@@ -15,16 +15,30 @@ const KEPT_MS = 60_000;
 
 type Keyed = Pick<Task<unknown>, "key">;
 
+export interface KeyedRun {
+  readonly task: Keyed;
+}
+
+/** Returns the key's bytes as a text, or null if there is no key. */
+export function readKey(task: Keyed): string | null {
+  try {
+    return task.key?.join() ?? null;
+  } catch {
+    return null; // the key is not sent to `createHandler`, whose tasks throw when it is read
+  }
+}
+
 /** One instance serves one topic. */
 export class FailingKeys {
   readonly #keys = new Set<string>();
   #failedAtMs = 0;
 
   /** `error` must be this task's own. A 429 does not count: it comes quickly, and more calls would make it worse. */
-  failed({ key }: Keyed, error: unknown): void {
-    if (!key || findServiceFailure(error)?.retryAfterMs !== null) return;
+  failed(task: Keyed, error: unknown): void {
+    const key = readKey(task);
+    if (key === null || findServiceFailure(error)?.retryAfterMs !== null) return;
     if (this.#keys.size >= KEYS_MAX) this.#keys.clear();
-    this.#keys.add(key.join());
+    this.#keys.add(key);
     this.#failedAtMs = performance.now();
   }
 
@@ -33,7 +47,7 @@ export class FailingKeys {
   }
 
   /** Returns the runs for each call. */
-  split<Run extends { readonly task: Keyed }>(runs: Run[]): Run[][] {
+  split<Run extends KeyedRun>(runs: Run[]): Run[][] {
     if (this.#keys.size > 0 && performance.now() > this.#failedAtMs + KEPT_MS) this.#keys.clear();
     if (this.#keys.size === 0) return [runs];
     const healthy: Run[] = [];

@@ -111,6 +111,22 @@ test.each(TOPICS)("a probe finds a healthy task behind a backlog of the busy rec
   });
 });
 
+test.each([false, true])(
+  "further tasks with the refused key take no others with them; with a check: %p",
+  (hasCheck) => {
+    const cell = batchedTopic({ hasCheck });
+    cell.within(() => {
+      refuseOne(cell);
+      for (let i = 1; i <= 200; i++) {
+        if (i % 4 === 1) cell.produce(0, `busy${i}`, 1, { key: "busy0" });
+        cell.produce(0, `healthy${i}`, 1, { key: `healthy${i % 50}` });
+      }
+      cell.advance(10_000);
+    });
+    expect(cell.runs.filter(({ outcome }) => outcome === "success")).toHaveLength(200);
+  },
+);
+
 test("a batch that still fills when its topic is paused begins only after the resume", () => {
   const cell = batchedTopic({ batches: { waitMs: 2_000 }, operator: ["pause"] });
   cell.within(() => {

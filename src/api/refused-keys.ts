@@ -1,0 +1,72 @@
+/**
+ * Helps `batched` to keep one receiver that refuses its calls from pausing the topic again and again.
+ *
+ * Say that a call with the keys A and B gets `Retry-After: 3600`, and that the probe with the key C succeeds 5 s later.
+ * So the service works, and the refusal came from the receiver of A or of B. The next batch would probably have that
+ * key again: all its tasks would wait for an hour, and the topic for another probe. Instead, A and B are *isolated*.
+ * Each gets calls of its own until one returns, and their refusals do not pause the topic.
+ *
+ * Invariant: a rate limit that holds for as long as it says isolates no key, because no call returns in that time.
+ */
+import { type KeyedRun, readKey } from "./failing-keys.ts";
+import { findServiceFailure } from "./outcome-errors.ts";
+
+const KEYS_MAX = 10_000;
+/** How long a refusal holds if the receiver was unreachable, and so has named no time. */
+const UNREACHABLE_MS = 60_000;
+
+/** One instance serves one topic. */
+export class RefusedKeys {
+  /** The keys of the calls that have paused the topic, each with the time at which its refusal ends. */
+  readonly #suspected = new Map<string, number>();
+  readonly #isolated = new Set<string>();
+  #pausedAtMs = -Infinity;
+  /** When the last refusal ends. After that, keys are no longer read. */
+  #untilMs = -Infinity;
+
+  /** Returns whether the refusal concerns only an isolated key. */
+  callRefused(runs: readonly KeyedRun[], thrown: unknown): boolean {
+    const now = performance.now();
+    const untilMs = now + (findServiceFailure(thrown)?.retryAfterMs ?? UNREACHABLE_MS);
+    this.#untilMs = Math.max(this.#untilMs, untilMs);
+    if (runs.every((run) => this.#isolatedKeyOf(run) !== null)) return true;
+    this.#pausedAtMs = now;
+    for (const { task } of runs) {
+      const key = readKey(task);
+      if (key !== null && this.#suspected.size < KEYS_MAX) this.#suspected.set(key, untilMs);
+    }
+    return false;
+  }
+
+  /** A call that began before the last refusal proves nothing about it. */
+  callReturned(runs: readonly KeyedRun[], beganAtMs: number): void {
+    if (this.#suspected.size > 0 && beganAtMs > this.#pausedAtMs) {
+      if (this.#isolated.size >= KEYS_MAX) this.#isolated.clear();
+      for (const [key, untilMs] of this.#suspected) if (performance.now() < untilMs) this.#isolated.add(key);
+      this.#suspected.clear();
+    }
+    if (this.#isolated.size === 0) return;
+    for (const run of runs) {
+      const key = this.#isolatedKeyOf(run);
+      if (key !== null) this.#isolated.delete(key);
+    }
+  }
+
+  /** Returns the runs for each call. */
+  split<Run extends KeyedRun>(runs: Run[]): Run[][] {
+    if (this.#isolated.size === 0) return [runs];
+    if (performance.now() > this.#untilMs) this.#isolated.clear();
+    const calls = new Map<string | null, Run[]>();
+    for (const run of runs) {
+      const key = this.#isolatedKeyOf(run);
+      if (!calls.has(key)) calls.set(key, []);
+      calls.get(key)!.push(run);
+    }
+    return [...calls.values()];
+  }
+
+  #isolatedKeyOf({ task }: KeyedRun): string | null {
+    const key = readKey(task);
+    return key !== null && this.#isolated.has(key) ? key : null;
+  }
+}
