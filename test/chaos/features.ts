@@ -121,6 +121,7 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
     weight: 40,
     draw: (random) => ({ topic: TENANT_TOPIC, broken: random.pick(["refused", "error"]) }),
   },
+  "receiver down": { weight: 6, draw: () => ({ ...withKey(TENANT_TOPIC, 0), broken: "refused" }) },
   "throttled tenant": {
     weight: 20,
     draw: (random) => ({

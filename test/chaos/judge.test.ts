@@ -39,6 +39,8 @@ const snoozedTask = [...throttledTask.slice(0, -1), snoozed] as const;
 /** Events are a millisecond apart. A number sets the time. */
 type Story = readonly (Happening | number | undefined)[];
 
+const keyDown: Happening = { type: "failed-in-outage", node: "node1", place: "0:0" };
+
 const GOOD: readonly Story[] = [
   [...task, start, effect],
   [...task, start, failed, start, effect],
@@ -80,6 +82,7 @@ const BAD: readonly (readonly [violation: string, story: Story])[] = [
   ["impatient", [...snoozedTask, 900, start, effect]],
   ["wrongReason", [...snoozedTask, dead("attempts")]],
   ["lost", throttledTask],
+  ["wrongReason", [...task, start, failed, start, keyDown, dead("attempts")]],
   ["wrongReason", [...throttledTask, 2_000, start, throttled, dead("attempts")]],
   ["wrongReason", [...throttledTask, parked("unknown")]],
   ["lost", [...task, start, answerLost, parked("unknown"), rerun]],

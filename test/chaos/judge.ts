@@ -91,10 +91,19 @@ class History {
     return faults.length + this.all("answer-lost").length;
   }
 
-  /** How many starts may have used an attempt. The response 429 uses none, until `outageMaxMs` after the first one. */
+  /** The failures that may use an attempt. */
+  get failures(): TaskEvent[] {
+    return this.events.filter(({ type }) => type === "failed" || type === "failed-in-outage" || type === "throttled");
+  }
+
+  /** How many starts may have used an attempt. A 429 or a key's outage uses none within `outageMaxMs`. */
   get attemptsUsed(): number {
-    const throttled = this.all("throttled");
-    const uncounted = throttled.filter(({ at }) => at < throttled[0]!.at + this.run.outageMaxMs - LANDING_MS);
+    const { failures } = this;
+    // In a key's outage, the first uncounted retry can come before the handler knows of it.
+    const since = (this.all("throttled")[0] ?? failures[0])?.at ?? 0;
+    const uncounted = failures.filter(
+      ({ type, at }) => type !== "failed" && at < since + this.run.outageMaxMs - LANDING_MS,
+    );
     return this.all("start").length - uncounted.length;
   }
 
@@ -180,7 +189,7 @@ function mayBeRequeuedTwice(task: History, at: number): boolean {
 
 /** When a dead letter may have each reason. A reason that is not listed is never allowed. */
 const ALLOWED: Readonly<Record<string, (task: History, at: number) => boolean>> = {
-  "dead attempts": (task) => (task.has("failed") || task.has("throttled")) && task.attemptsUsed >= task.run.attemptsMax,
+  "dead attempts": (task) => task.failures.length > 0 && task.attemptsUsed >= task.run.attemptsMax,
   "dead failed-for-good": (task) => task.has("failed-for-good"),
   "parked unknown": (task, at) => !task.sent.hasCheck && task.doubtsBefore(at) > 0,
   "parked poison": (task, at) => task.doubtsBefore(at) >= UNKNOWN_MAX,

@@ -9,7 +9,8 @@ import { setImmediate } from "node:timers/promises";
 
 const TASKS_PER_FILE = 100;
 
-export type HandlerStep = "start" | "effect" | "failed" | "throttled" | "snoozed" | "failed-for-good" | "answer-lost";
+export type HandlerStep =
+  "start" | "effect" | "failed" | "failed-in-outage" | "throttled" | "snoozed" | "failed-for-good" | "answer-lost";
 
 export type Happening =
   // The producer. A record that is neither acknowledged nor aborted may or may not be in Kafka.

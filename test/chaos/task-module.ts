@@ -28,6 +28,26 @@ const record = new TaskRecord(process.env["CHAOS_RECORD"]!);
 const node = process.env["CHAOS_NODE"]!;
 const refusingUrl = process.env["CHAOS_REFUSING_URL"]!;
 
+/** By task: when the one key that is down has last refused it in this process. */
+const refusedAt = new Map<number, number>();
+const REFUSALS_KEPT_MS = 30_000;
+
+/**
+ * Returns whether this node must know that the key is down. One other task would do, but its failure may still be on
+ * its way, or its partition may have moved.
+ */
+function noteRefusal(task: number): boolean {
+  const now = Date.now();
+  refusedAt.set(task, now);
+  for (const [each, at] of refusedAt) if (at < now - REFUSALS_KEPT_MS) refusedAt.delete(each);
+  return (
+    refusedAt
+      .values()
+      .filter((at) => at < now - 1_000)
+      .toArray().length >= 2
+  );
+}
+
 async function execute({ payload, partition, offset }: Task<ChaosTask>, context: SendingContext): Promise<void> {
   const { signal } = context;
   const { task, topic, workMs, failures = 0, failsForGood = false, losesAnswer, broken, throttles = 0 } = payload;
@@ -45,7 +65,7 @@ async function execute({ payload, partition, offset }: Task<ChaosTask>, context:
   // Otherwise the backlog would outlast the run by far.
   if (topic !== SLOW_TOPIC || !record.hasLoadEnded) await Bun.sleep(workMs);
   if (broken !== undefined) {
-    note("failed");
+    note(payload.key !== undefined && noteRefusal(task) ? "failed-in-outage" : "failed");
     if (broken === "refused") await fetch(refusingUrl, { method: "POST", signal });
     throw new Error("no such customer");
   }

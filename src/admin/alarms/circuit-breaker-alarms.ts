@@ -78,7 +78,9 @@ function outageText(topic: string, error: TaskError | null, outageMaxMs: number,
           : "");
   const breaker = endsUnclearTasks
     ? " But without a check, a failure that may have had an effect parks or drops its task, and after " +
-      `${COSTLY_MAX} of them only one task runs in up to ${PAUSE_MAX_MS / 1_000} s, for all failing keys together.`
+      `${COSTLY_MAX} of them only one task runs in up to ${PAUSE_MAX_MS / 1_000} s, for all failing keys together. ` +
+      "One success ends that. So without a key for each receiver, all tasks of a broken one can be parked or dropped, " +
+      "while the others wait behind them (docs/tasks/outages.md#topics-without-a-key-for-each-receiver)."
     : "";
   return (
     `${failText(topic, error)}. Until one succeeds, this node slows the topic to one attempt per slot and ` +

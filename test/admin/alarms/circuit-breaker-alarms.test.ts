@@ -39,6 +39,7 @@ test("the alarm names the circuit breaker only if failures with an unknown outco
   failing.begin("checked", null, 0);
   failing.begin("unchecked", null, 0, true);
   expect(failing.conditions.map(({ message }) => message.includes("only one task runs"))).toEqual([false, true]);
+  expect(failing.conditions[1]!.message).toContain("without a key for each receiver, all tasks of a broken one can be");
 });
 
 test("the alarm promises no attempts to tasks that a gateway's 404 makes dead at once", () => {

@@ -32,10 +32,11 @@ const PLAIN: readonly Line[] = [
   ["three keys", "refused", {}],
   ["one key", "429", { waiting: ALL }],
   ["three keys", "429", { waiting: ALL }],
-  // The requests take all slots until the first timeout. Parked are those, 20 for each key, and the probes.
-  ["one key", "timeout", { parked: [20, 125], healthyWait: 11 }, { healthyWait: 11 }],
+  // The requests take all slots within the 3 s of the slow start, and keep them until they time out.
+  // Parked are those, 20 for each key, and the probes.
+  ["one key", "timeout", { parked: [20, 125], healthyWait: 14 }, { healthyWait: 14 }],
   // Each throttled key may take half of the slots, so the second hundred fills them again.
-  ["three keys", "timeout", { parked: [60, 175], healthyWait: 11 }, { healthyWait: 21 }],
+  ["three keys", "timeout", { parked: [60, 175], healthyWait: 14 }, { healthyWait: 24 }],
   ["one key", "bug", { dead: ALL }],
   ["three keys", "bug", { dead: ALL }],
   ...ALL_KEYS,
@@ -55,19 +56,24 @@ const ORDERED: readonly Line[] = [
   ...ALL_KEYS,
 ];
 
-const BULK: readonly Line[] = (["one key", "three keys", "all keys"] as const).flatMap((broken): Line[] => [
-  // A refused call pauses the topic.
-  [broken, "refused", { healthyWait: 10 }],
-  [broken, "429", { waiting: [1, 210], healthyWait: 10 }],
-  PLAIN.find((line) => line[0] === broken && line[1] === "timeout")!,
-  // Without a check, all tasks of a failed call are in doubt. A breaker needs a second call.
-  [
-    broken,
-    "bug",
-    { parked: [20, 210], healthyWait: broken === "all keys" ? 11 : 1 },
-    broken === "all keys" ? {} : { dead: ALL },
-  ],
-]);
+/** Healthy tasks share the fate of their call. The manual promises no figures for that, so these are measured ones. */
+const BULK: readonly Line[] = [
+  // Each refused call pauses the topic anew.
+  ["one key", "refused", { healthyWait: 45 }],
+  ["three keys", "refused", { healthyWait: 45 }],
+  ["all keys", "refused", { healthyWait: 10 }],
+  ["one key", "429", { waiting: [1, 210], healthyWait: 45 }],
+  ["three keys", "429", { waiting: [1, 210], healthyWait: 45 }],
+  ["all keys", "429", { waiting: [1, 200], healthyWait: 10 }],
+  // Without a check, all tasks of a failed call are in doubt.
+  ["one key", "timeout", { parked: [20, 160], healthyWait: 14 }, { healthyWait: 24 }],
+  ["three keys", "timeout", { parked: [60, 240], healthyWait: 24 }, { healthyWait: 24 }],
+  ["all keys", "timeout", { parked: [20, 165], healthyWait: 21 }, { healthyWait: 11 }],
+  // A task that happens to be alone in its call uses its attempts, as in a plain topic.
+  ["one key", "bug", { parked: [20, 210], dead: [0, 20] }, { dead: ALL }],
+  ["three keys", "bug", { parked: [20, 240], dead: [0, 20] }, { dead: ALL }],
+  ["all keys", "bug", { parked: [20, 200], healthyWait: 11 }, {}],
+];
 
 export interface Row extends Required<Bounds> {
   readonly title: string;

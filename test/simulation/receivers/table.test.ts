@@ -1,0 +1,41 @@
+import { beforeAll, expect, setDefaultTimeout, test } from "bun:test";
+import { join } from "node:path";
+import { loadKeyHash } from "../../../native-ish/key-hash.ts";
+import { playOutage } from "./outage.ts";
+import { type Range, TABLE } from "./table.ts";
+
+beforeAll(loadKeyHash);
+setDefaultTimeout(120_000);
+
+const IN_GATE: ReadonlySet<string> = new Set([
+  "plain, one key, refused, no check",
+  "plain, all keys, timeout, no check",
+  "ordered, one key, 429, no check",
+  "batched, one key, timeout, a check",
+]);
+
+for (const row of TABLE)
+  test(`an outage stays within its bounds: ${row.title}${IN_GATE.has(row.title) ? "" : " [long]"}`, () => {
+    const cost = playOutage(row.outage);
+    for (const count of ["dead", "parked", "waiting"] as const)
+      expect(cost[count], count).toBeWithin(row[count][0], row[count][1] + 1);
+    expect(cost.healthyWait).toBeLessThanOrEqual(row.healthyWait);
+  });
+
+test("the rows in docs/tasks/outages.md are those of the table", async () => {
+  const page = await Bun.file(join(import.meta.dir, "../../../docs/tasks/outages.md")).text();
+  const [, , ...lines] = page.split("\n").filter((line) => line.startsWith("|"));
+  const checks: Record<string, string[]> = { yes: ["a check"], no: ["no check"], either: ["a check", "no check"] };
+  const show = ([least, most]: Range): string => (least === most ? `${most}` : `${least}–${most}`);
+  expect(lines).not.toBeEmpty();
+  for (const line of lines) {
+    const [topic, broken, failure, check, ...costs] = line
+      .slice(1, -1)
+      .split("|")
+      .map((cell) => cell.trim());
+    for (const each of checks[check!]!) {
+      const row = TABLE.find(({ title }) => title === `${topic}, ${broken}, ${failure}, ${each}`)!;
+      expect(costs, row.title).toEqual([show(row.dead), show(row.parked), `${row.healthyWait} s`]);
+    }
+  }
+});
