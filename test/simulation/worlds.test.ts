@@ -13,6 +13,7 @@ test.each<[Partial<SimulationSettings>, WorldSet]>([
   [{ faults: ["kill", "stop", "one pauses again and again"] }, "promise"],
   [{ faults: ["kill"], checkIsTruthful: false }, "promise"],
   [{ faults: ["offsets-lost", "move"] }, "promise"],
+  [{ faults: ["offsets-lost", "long-stop"] }, "promise"],
   [{ faults: ["the log loses its end"] }, "promise"],
   [{ faults: ["the log loses its end, and all die"] }, "beyond"],
   [{ faults: ["foreign-commit", "kill"] }, "beyond"],

@@ -50,7 +50,7 @@ export function breachesOf({ faults, hasCheck, checkIsTruthful }: SimulationSett
 
 /** Whether the promise covers this fault in a world that has only this breach, or none. */
 function fits(fault: string, breach: Breach | null): boolean {
-  if (isLoss(breach)) return actsOf(fault).every((act) => act === breach || ROUTINE.includes(act));
+  if (isLoss(breach)) return actsOf(fault).every((act) => BREACH_OF_ACT.get(act) === breach || ROUTINE.includes(act));
   return actsOf(fault).every((act) => (BREACH_OF_ACT.get(act) ?? breach) === breach);
 }
 
