@@ -19,7 +19,8 @@ interface Polling {
 }
 
 async function throughClient(node: string, ids: readonly string[]): Promise<Record<string, number>> {
-  const { cancel } = createClient({ node });
+  // For 300 tasks, this is the default of 30 s.
+  const { cancel } = createClient({ node, timeoutMs: 100 * ids.length });
   const counts: Record<string, number> = {};
   for (const each of await Promise.allSettled(ids.map((id) => cancel("orders", id)))) {
     const { outcome, text } = each.status === "fulfilled" ? each.value : { outcome: "threw", text: each.reason };
