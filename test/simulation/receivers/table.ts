@@ -58,12 +58,12 @@ const ORDERED: readonly Line[] = [
 
 /** Healthy tasks share the fate of their call. The manual promises no figures for that, so these are measured ones. */
 const BULK: readonly Line[] = [
-  // Each refused call pauses the topic anew.
-  ["one key", "refused", { healthyWait: 45 }],
-  ["three keys", "refused", { healthyWait: 45 }],
+  // The topic pauses until a probe succeeds.
+  ["one key", "refused", { healthyWait: 14 }],
+  ["three keys", "refused", { healthyWait: 14 }],
   ["all keys", "refused", { healthyWait: 10 }],
-  ["one key", "429", { waiting: [1, 210], healthyWait: 45 }],
-  ["three keys", "429", { waiting: [1, 210], healthyWait: 45 }],
+  ["one key", "429", { waiting: [200, 210], healthyWait: 10 }],
+  ["three keys", "429", { waiting: [200, 210], healthyWait: 10 }],
   ["all keys", "429", { waiting: [1, 200], healthyWait: 10 }],
   // Without a check, all tasks of a failed call are in doubt.
   ["one key", "timeout", { parked: [20, 160], healthyWait: 14 }, { healthyWait: 24 }],
