@@ -34,6 +34,15 @@ const CALM = {
 /** Only their offsets keep these tasks from a second run. */
 const WITHOUT_IDS = { ...CALM, trouble: null, timing: SHORT, headerIds: 0, onUnknown: "park" } as const;
 
+const BATCHED = {
+  ...CALM,
+  batches: {},
+  faults: ["failing-handlers"],
+  trouble: null,
+  hasCheck: true,
+  checkIsTruthful: true,
+} as const;
+
 /** Three nodes that all have work. */
 const LIMITED = { ...CALM, nodes: 3, minInSync: 2, partitions: 4, trouble: null, tasks: 300, timing: SHORT } as const;
 
@@ -1222,6 +1231,27 @@ export const seededBugs: readonly SeededBug[] = [
     replace:
       "    const { ctx, epoch } = this.#leader;\n    this.#lost.set(0, { end: 1e9, atMs: 1 });\n    if (this.#lost.size > 0",
     overrides: { headerIds: 1 },
+  },
+  {
+    id: "r23-batch-trusted",
+    bug: "one task's error counts for its whole batch, although there is a check",
+    find: "else if (first.context.hasCheck === true) this.#leaveToChecks(runs, thrown, retryAfterMs);",
+    replace: "",
+    overrides: BATCHED,
+  },
+  {
+    id: "r23-batch-returned",
+    bug: "an error that a batch returns for a task counts as a success",
+    find: "else if (isError(outcome.value)) reject(outcome.value);",
+    replace: "else if (isError(outcome.value)) resolve();",
+    overrides: BATCHED,
+  },
+  {
+    id: "r23-batch-no-probe",
+    bug: "a refused batch stops its topic for the whole pause",
+    find: "return time >= this.#nextProbeAt ? 1 : 0;",
+    replace: "return 0;",
+    overrides: BATCHED,
   },
   {
     id: "r26-beside",
