@@ -961,6 +961,17 @@ var init_refused_batches = __esm(() => {
   NO_REFUSAL = { refusals: 0, strikes: 0, returnedCalls: -1 };
 });
 
+// src/util/group-by.ts
+function groupBy(items, keyOf) {
+  const groups = new Map;
+  items.forEach((item, index) => {
+    const key = keyOf(item, index);
+    if (groups.get(key)?.push(item) === undefined)
+      groups.set(key, [item]);
+  });
+  return groups;
+}
+
 // src/api/refused-keys.ts
 class RefusedKeys {
   #suspected = new Map;
@@ -969,14 +980,15 @@ class RefusedKeys {
   #untilMs = -Infinity;
   callRefused(runs, thrown) {
     const now = performance.now();
-    const untilMs = now + (findServiceFailure(thrown)?.retryAfterMs ?? UNREACHABLE_MS);
+    const retryAfterMs = findServiceFailure(thrown)?.retryAfterMs ?? null;
+    const untilMs = now + (retryAfterMs ?? UNREACHABLE_MS);
     this.#untilMs = Math.max(this.#untilMs, untilMs);
     if (runs.every((run) => this.#isolatedKeyOf(run) !== null))
       return true;
     this.#pausedAtMs = now;
-    for (const { task } of runs) {
-      const key = readKey(task);
-      if (key !== null && this.#suspected.size < KEYS_MAX2)
+    const tasksMin = retryAfterMs === null ? Math.max(2, UNREACHABLE_SHARE * runs.length) : 1;
+    for (const [key, { length }] of groupBy(runs, ({ task }) => readKey(task))) {
+      if (key !== null && length >= tasksMin && this.#suspected.size < KEYS_MAX2)
         this.#suspected.set(key, untilMs);
     }
     return false;
@@ -1003,21 +1015,14 @@ class RefusedKeys {
       return [runs];
     if (performance.now() > this.#untilMs)
       this.#isolated.clear();
-    const calls = new Map;
-    for (const run of runs) {
-      const key = this.#isolatedKeyOf(run);
-      if (!calls.has(key))
-        calls.set(key, []);
-      calls.get(key).push(run);
-    }
-    return [...calls.values()];
+    return [...groupBy(runs, (run) => this.#isolatedKeyOf(run)).values()];
   }
   #isolatedKeyOf({ task }) {
     const key = readKey(task);
     return key !== null && this.#isolated.has(key) ? key : null;
   }
 }
-var KEYS_MAX2 = 1e4, UNREACHABLE_MS = 60000;
+var KEYS_MAX2 = 1e4, UNREACHABLE_MS = 60000, UNREACHABLE_SHARE = 0.2;
 var init_refused_keys = __esm(() => {
   init_failing_keys();
   init_outcome_errors();
@@ -3233,17 +3238,6 @@ var init_tasks_request = __esm(() => {
   init_task_fields();
   FIELDS = [...VALUE_FIELDS, ...SEND_OPTIONS, "isIdGenerated"];
 });
-
-// src/util/group-by.ts
-function groupBy(items, keyOf) {
-  const groups = new Map;
-  items.forEach((item, index) => {
-    const key = keyOf(item, index);
-    if (groups.get(key)?.push(item) === undefined)
-      groups.set(key, [item]);
-  });
-  return groups;
-}
 
 // src/task-log/kafka/client/direct-request.ts
 function exchange2(broker, request) {

@@ -8,12 +8,18 @@
  *
  * Invariant: a rate limit that holds for as long as it says isolates no key, because no call returns in that time.
  */
+import { groupBy } from "../util/group-by.ts";
 import { type KeyedRun, readKey } from "./failing-keys.ts";
 import { findServiceFailure } from "./outcome-errors.ts";
 
 const KEYS_MAX = 10_000;
 /** How long a refusal holds if the receiver was unreachable, and so has named no time. */
 const UNREACHABLE_MS = 60_000;
+/**
+ * After a failure to connect, a success may only mean that the service is back, and a call for each key would flood it.
+ * So then a key is suspected only if it has several tasks, and this share of its call.
+ */
+const UNREACHABLE_SHARE = 0.2;
 
 /** One instance serves one topic. */
 export class RefusedKeys {
@@ -27,13 +33,14 @@ export class RefusedKeys {
   /** Returns whether the refusal concerns only an isolated key. */
   callRefused(runs: readonly KeyedRun[], thrown: unknown): boolean {
     const now = performance.now();
-    const untilMs = now + (findServiceFailure(thrown)?.retryAfterMs ?? UNREACHABLE_MS);
+    const retryAfterMs = findServiceFailure(thrown)?.retryAfterMs ?? null;
+    const untilMs = now + (retryAfterMs ?? UNREACHABLE_MS);
     this.#untilMs = Math.max(this.#untilMs, untilMs);
     if (runs.every((run) => this.#isolatedKeyOf(run) !== null)) return true;
     this.#pausedAtMs = now;
-    for (const { task } of runs) {
-      const key = readKey(task);
-      if (key !== null && this.#suspected.size < KEYS_MAX) this.#suspected.set(key, untilMs);
+    const tasksMin = retryAfterMs === null ? Math.max(2, UNREACHABLE_SHARE * runs.length) : 1;
+    for (const [key, { length }] of groupBy(runs, ({ task }) => readKey(task))) {
+      if (key !== null && length >= tasksMin && this.#suspected.size < KEYS_MAX) this.#suspected.set(key, untilMs);
     }
     return false;
   }
@@ -56,13 +63,7 @@ export class RefusedKeys {
   split<Run extends KeyedRun>(runs: Run[]): Run[][] {
     if (this.#isolated.size === 0) return [runs];
     if (performance.now() > this.#untilMs) this.#isolated.clear();
-    const calls = new Map<string | null, Run[]>();
-    for (const run of runs) {
-      const key = this.#isolatedKeyOf(run);
-      if (!calls.has(key)) calls.set(key, []);
-      calls.get(key)!.push(run);
-    }
-    return [...calls.values()];
+    return [...groupBy(runs, (run) => this.#isolatedKeyOf(run)).values()];
   }
 
   #isolatedKeyOf({ task }: KeyedRun): string | null {

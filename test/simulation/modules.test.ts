@@ -32,7 +32,6 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   "src/coordinator/embedded": "another coordinator, on a SQLite file; it passes the same conformance suite",
   "src/task-log/embedded": "another task log, on SQLite files; it passes the same conformance suite",
   "src/util/sqlite.ts": "the files of the embedded coordinator and task log",
-  "src/util/group-by.ts": "groups what is sent to a real Kafka",
   "src/testing": "runs in the tests of a task module",
   "src/client": "runs in an application; a simulated producer writes the tasks",
   "src/admin/bearer-token.ts": "reads a file for the HTTP port, which a simulated node does not open",
