@@ -19,6 +19,8 @@ const START_MS = 2_500;
 const LATER_MS = 2_000;
 /** Nodes read the pauses every second. */
 const RESUME_MS = 1_100;
+/** docs/tasks/batches.md: after refusals, a batch may take this long to fill. */
+const REGROUP_MS_MAX = 2_000;
 
 interface Waiting {
   readonly record: HistoryEventOf<"produced">;
@@ -65,12 +67,16 @@ export function healthyTasksStart(world: World): Observer {
   const moved = new Set<string>();
   /** By partition: the position of the last commit of another client. The cell skips the records below it (R7). */
   const skippedBelow: number[] = [];
+  /** A task has its slot while its batch fills. By task id until its run begins, and then by the run's number. */
+  const joinedAt = new Map<string | number, number>();
+  const slotTakenAt = ({ number, startedAt }: Run): number =>
+    Math.max(joinedAt.get(number) ?? startedAt, startedAt - REGROUP_MS_MAX);
   let calmFrom = world.settings.timing.sessionMs;
 
   /** Returns for how long the run explains the wait, as the time of one slot. */
   const workOf = (run: Run, { record, since }: Waiting, overheadMs: number): number => {
     const isOwnTopic = topicOf(run.partition, world.settings) === topicOf(record.partition, world.settings);
-    const ms = Math.min(run.endedAt, world.now) - Math.max(run.startedAt, since) + overheadMs;
+    const ms = Math.min(run.endedAt, world.now) - Math.max(slotTakenAt(run), since) + overheadMs;
     const isTroubled = run.trouble !== null;
     // With so few slots that retries and checks cannot have their own, all work takes turns.
     const takesTurns = slotsOf(world.settings) < 1 && (isOwnTopic || world.settings.concurrency < 2);
@@ -92,7 +98,8 @@ export function healthyTasksStart(world: World): Observer {
       if (topicOf(run.partition, world.settings) !== topic || run.endedAt < since || run.startedAt === Infinity)
         continue;
       ms +=
-        startMs + (concurrency === undefined ? 0 : Math.min(run.endedAt, world.now) - Math.max(run.startedAt, since));
+        startMs +
+        (concurrency === undefined ? 0 : Math.min(run.endedAt, world.now) - Math.max(slotTakenAt(run), since));
     }
     return ms;
   };
@@ -165,6 +172,8 @@ export function healthyTasksStart(world: World): Observer {
   };
 
   const recordEvent = (event: HistoryEvent): void => {
+    if (event.type === "batch-join") joinedAt.set(event.taskId, event.at);
+    else if (event.type === "handler-start") joinedAt.set(event.run, joinedAt.get(event.taskId) ?? event.at);
     if (event.type === "produced") {
       // Records with the same task id wait for each other (J5).
       if (event.isTroubled || records.of(event.taskId).length > 1) waiting.delete(event.taskId);
