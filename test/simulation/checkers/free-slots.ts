@@ -46,6 +46,7 @@ class FreeSlots implements Observer {
   readonly #movedAhead = new Set<number>();
   #starts = 0;
   #hasClockJumped = false;
+  #offsetsLostAt = -Infinity;
 
   constructor(world: World) {
     this.#world = world;
@@ -69,6 +70,7 @@ class FreeSlots implements Observer {
     else if (event.type === "committed" && event.node !== "") this.#movedAhead.delete(event.partition);
     else if (event.type === "committed" && event.position > (event.before ?? 0)) this.#movedAhead.add(event.partition);
     if (event.type === "handler-start" || event.type === "check-start") this.#starts++;
+    if (event.type === "fault" && event.kind === "offsets-lost") this.#offsetsLostAt = event.at;
     this.#tasks.note(event);
   }
 
@@ -118,9 +120,14 @@ class FreeSlots implements Observer {
   }
 
   /** R15d: a task that was in doubt when all nodes stopped waits for the quarantine, even if they drained. */
-  #isSuspect({ isInDoubt, touchedAt }: UnfinishedTask): boolean {
+  #isSuspect({ isInDoubt, producedAt, touchedAt }: UnfinishedTask): boolean {
     const { allLostAt } = this.#working;
-    return isInDoubt && touchedAt <= allLostAt && this.#world.now < this.#working.quarantineEnd(allLostAt);
+    const hasLostItsCommit = producedAt <= this.#offsetsLostAt; // R15c
+    return (
+      (isInDoubt || hasLostItsCommit) &&
+      touchedAt <= allLostAt &&
+      this.#world.now < this.#working.quarantineEnd(allLostAt)
+    );
   }
 
   /**
