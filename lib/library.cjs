@@ -7323,13 +7323,7 @@ function errorForReturnValue(returned) {
   const status = responseStatus(returned);
   if (status !== null)
     return status >= 200 && status < 300 ? null : new ResponseNotOk(status, returned);
-  if (!isError(returned))
-    return null;
-  if (isNothingHappened(returned) || isFailedForGood(returned))
-    return returned;
-  return new OutcomeUnknown(`the handler returned an error, and did not throw it: ${describeError(returned)}`, {
-    cause: returned
-  });
+  return isError(returned) && readOutcomeMarker(returned) !== null ? returned : null;
 }
 function responseStatus(returned) {
   if (typeof returned !== "object" || returned === null)
@@ -7344,7 +7338,6 @@ var ResponseNotOk;
 var init_return_value = __esm(() => {
   init_ambiguous_errors();
   init_outcome_errors();
-  init_errors();
   init_values();
   ResponseNotOk = class ResponseNotOk extends Error {
     name = "ResponseNotOk";

@@ -281,7 +281,7 @@ function collectErrors(thrown: unknown): readonly object[] {
   return found;
 }
 
-function readOutcomeMarker(error: unknown): "failed" | "unknown" | "failed-for-good" | null {
+export function readOutcomeMarker(error: unknown): "failed" | "unknown" | "failed-for-good" | null {
   const marker = orNull(() => (error as { readonly [OUTCOME_MARKER]?: unknown } | null | undefined)?.[OUTCOME_MARKER]);
   return marker === "failed" || marker === "unknown" || marker === "failed-for-good" ? marker : null;
 }

@@ -1,15 +1,12 @@
 /**
  * A handler that returns an HTTP response whose status is not 2xx ends as if it had thrown, because `fetch` does not
- * reject on such a status. So does one that returns a `Snooze`, `NothingHappened` or `FailedForGood`.
+ * reject on such a status. So does one that returns one of Vouch's errors, such as `Snooze`, which name an outcome.
  *
- * Any other returned error leaves the outcome unknown. It may be a failure whose `throw` was forgotten, or an error
- * that was caught after the effect, which a retry would repeat.
- *
- * All other return values are ignored. This holds in a node and in both adapters.
+ * All other return values are ignored, also other errors. A handler that charges a card and ends with
+ * `return sendReceipt().catch((error) => error)` has had its effect. This holds in a node and in both adapters.
  */
 import { findHttpStatus } from "../api/ambiguous-errors.ts";
-import { isFailedForGood, isNothingHappened, OutcomeUnknown } from "../api/outcome-errors.ts";
-import { describeError } from "../util/errors.ts";
+import { readOutcomeMarker } from "../api/outcome-errors.ts";
 import { isError } from "../util/values.ts";
 
 class ResponseNotOk extends Error {
@@ -28,11 +25,7 @@ class ResponseNotOk extends Error {
 export function errorForReturnValue(returned: unknown): Error | null {
   const status = responseStatus(returned);
   if (status !== null) return status >= 200 && status < 300 ? null : new ResponseNotOk(status, returned as object);
-  if (!isError(returned)) return null;
-  if (isNothingHappened(returned) || isFailedForGood(returned)) return returned;
-  return new OutcomeUnknown(`the handler returned an error, and did not throw it: ${describeError(returned)}`, {
-    cause: returned,
-  });
+  return isError(returned) && readOutcomeMarker(returned) !== null ? returned : null;
 }
 
 /** Returns null if the value is no HTTP response. Never throws, even if a getter does. */

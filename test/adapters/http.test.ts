@@ -84,7 +84,7 @@ test.each<Partial<TaskDefinition>>([
   { execute: () => Promise.reject(Object.assign(new Error("of another service"), { status: 404 })) },
   { execute: () => Promise.reject(new Error("wrapped", { cause: new FailedForGood() })) },
   { execute: () => new Response("", { status: 429 }) },
-  { execute: () => new Error("returned, not thrown") },
+  { execute: () => new OutcomeUnknown("returned, not thrown") },
   { execute: (task) => task.key },
   { execute: (_, context: AppContext) => void context.send("other", 1) },
   { handlerTimeoutMs: 20, execute: (_, { signal }) => once(signal, "abort") },

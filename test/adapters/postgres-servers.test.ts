@@ -232,9 +232,11 @@ test("SET LOCAL in an inner transaction lasts beyond its COMMIT, but not beyond 
   expect(await effects()).toEqual(["t-1", "tenant ", "tenant a"]);
 });
 
-test("a handler that returns an error commits nothing", async () => {
-  expect(await run(tasksOf(async () => new Error("declined")))).toMatchObject({ name: "OutcomeUnknown" });
+test("a handler that returns an error commits, unless the error is one of Vouch's", async () => {
+  expect(await run(tasksOf(async () => new FailedForGood("declined")))).toBeInstanceOf(FailedForGood);
   expect([await effects(), await ask(tasksOf())]).toEqual([[], "not-executed"]);
+  expect(await run(tasksOf(async () => new Error("caught after the effect")))).toBeNull();
+  expect([await effects(), await ask(tasksOf())]).toEqual([["t-1"], "executed"]);
 });
 
 test("a node that does not name its group has no second effect under another name", async () => {

@@ -8,6 +8,7 @@ import {
   defineTasks,
   FailedForGood,
   NothingHappened,
+  OutcomeUnknown,
   Snooze,
   type Task,
   type TaskContext,
@@ -92,8 +93,8 @@ test("a fulfilled value of Promise.allSettled that is an Error is its task's thr
   expect(await node.outcomes([...ends.keys()])).toEqual(ends.map(([, outcome]) => outcome));
 });
 
-test("a task whose handler returns an Error is not executed, and runs again only if the error says so", async () => {
-  const errors = [new Snooze(1_000), new NothingHappened(), new FailedForGood(), new Error("caught after the effect")];
+test("a handler that returns one of Vouch's errors ends as if it had thrown it", async () => {
+  const errors = [new Snooze(1_000), new NothingHappened(), new FailedForGood(), new OutcomeUnknown()];
   await using node = new Bench({ execute: ({ offset }) => errors[offset] });
   const { snoozed, failure, failedForGood, threw } = AttemptResult;
   expect(await node.outcomes([...errors.keys()])).toEqual([snoozed, failure, failedForGood, threw]);

@@ -54,6 +54,12 @@ test("any other returned value is ignored, and the log says so once", async () =
   ]);
 });
 
+test("a handler that returns an error which it caught after its effect is executed, as in 0.4.0", async () => {
+  await using bench = new Bench({ onUnknown: "execute", execute: () => new Error("no receipt was sent") });
+  expect(await bench.outcomes([1])).toEqual([success]);
+  expect(bench.lines.map(({ message }) => message)).toEqual([expect.stringContaining("throw to report a failure")]);
+});
+
 test("a record without the task id that its definition expects is never run", async () => {
   let runs = 0;
   const count: Execute = () => void runs++;
