@@ -298,3 +298,12 @@ test("R15f: an abandoned grant stays below the grant end if the last commit mark
   freeAbandonedGrants(leader.leader.state);
   expect(leader.core.replica.table.partition(0).findGrantEnd()).toBe(2);
 });
+
+test("R15f: a partition was added during the stop: its tasks are new, and it raises no alarm", () => {
+  const partitions = [{ partitionId: 1, from: 0, watermark: 2, grantEnd: 2 }];
+  const leader = new OneLeader({ inSync: ["y/1", "z/1"], watermarks: { partitions } }).activate("m/1");
+  leader.own("m/1", { partitionId: 0, logEnd: 9 });
+  expect(leader.claim("m/1", claimOf(1, [0, 8]))).toEqual(["granted", "granted"]);
+  expect(leader.all("alarm")).toEqual([]);
+  expect(leader.last("write-watermarks").partitions).toContainEqual(expect.objectContaining(partitions[0]!));
+});
