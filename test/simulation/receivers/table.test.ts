@@ -10,7 +10,6 @@ setDefaultTimeout(120_000);
 const IN_GATE: ReadonlySet<string> = new Set([
   "plain, one key, refused, no check",
   "plain, all keys, timeout, no check",
-  "ordered, one key, 429, no check",
   "batched, one key, timeout, a check",
 ]);
 

@@ -55,10 +55,10 @@ const decoder = new TextDecoder();
  * The index of unresolved tasks writes entries for dead and parked tasks, and revises waiting records. These writes
  * move no task.
  */
-function isOfTheSet(records: readonly StoredRecord[], stored: StoredRecord): boolean {
+function isOfTheSet(log: PartitionLog, stored: StoredRecord): boolean {
   const text = ({ headers }: StoredRecord, name: string): string => readHeaderText(headers, name);
   if (text(stored, DeadLetterHeader.due) === "") return true;
-  const first = records.find(({ key }) => key !== null && Buffer.compare(key, stored.key!) === 0)!;
+  const first = log.findFirst(stored.key!)!;
   return [DeadLetterHeader.due, DeadLetterHeader.reason].some((name) => text(first, name) !== text(stored, name));
 }
 
@@ -270,7 +270,7 @@ export class SimulatedKafka {
     const kind = SIDE_TOPIC_KINDS.find((each) => topic.endsWith(`.${each}`));
     if (kind === "later" && partition !== WAITING_PARTITION) this.onDue?.(topic, partition, stored);
     if (kind === undefined || (kind === "later" && (partition !== WAITING_PARTITION || stored.value === null))) return;
-    if (kind === "later" && isOfTheSet(log.records, stored)) return;
+    if (kind === "later" && isOfTheSet(log, stored)) return;
     this.#moveToSideTopic(kind, stored, process);
   }
 

@@ -28,6 +28,8 @@ export class PartitionLog {
   leaderEpoch = 0;
   isLeaderless = false;
   #flushedEnd = 0;
+  readonly #firstByKey = new Map<string, StoredRecord>();
+  #indexedEnd = 0;
   readonly waiting = new Set<() => void>();
 
   get end(): number {
@@ -50,6 +52,14 @@ export class PartitionLog {
     const content = { key, value, headers, headerList, taskId, payload };
     this.records.push({ offset, timestampMs, leaderEpoch, isGap: false, ...content });
     return offset;
+  }
+
+  /** The oldest record with this key. */
+  findFirst(key: Uint8Array): StoredRecord | undefined {
+    for (const record of this.records.slice(this.#indexedEnd))
+      if (record.key !== null) this.#firstByKey.getOrInsert(record.key.toHex(), record);
+    this.#indexedEnd = this.end;
+    return this.#firstByKey.get(key.toHex());
   }
 
   appendGap(timestampMs: number): void {
@@ -108,6 +118,8 @@ export class PartitionLog {
 
   #endAt(offset: number): void {
     this.records.length = Math.min(offset, this.records.length);
+    this.#firstByKey.clear();
+    this.#indexedEnd = 0;
     this.leaderEpoch++;
     this.wake();
   }
