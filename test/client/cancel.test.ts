@@ -254,18 +254,6 @@ test.concurrent(
   },
 );
 
-test.concurrent(
-  "a plain producer's task that is due in less than 30 s is rescheduled if it has vouch-cancellable",
-  async () => {
-    await cell.produce(
-      "plain",
-      many(1, { headers: { "task-id": "p", "run-at": String(Date.now() + 25_000), "vouch-cancellable": "true" } }),
-    );
-    expect(await client.reschedule("plain", "p", Date.now() + HOUR_MS)).toMatchObject({ outcome: "rescheduled" });
-    expect(ran["plain"]).toEqual([]);
-  },
-);
-
 test.concurrent("a rerun that snoozes is not reported as failed", async () => {
   await client.send("snoozing", "fail", { id: "s" });
   const isDead = async () => (await client.task("s")).open.some(({ kind }) => kind === "dead");
@@ -348,6 +336,16 @@ test.concurrent("a tick that waits is cancelled or rescheduled by its id", async
   await vouch("resume", "ticks");
   await becomes("ticks", kept, "executed");
   expect(ran["ticks"]).toEqual([kept]);
+});
+
+// Runs alone: beside the concurrent tests, a busy machine can take until the task is due.
+test("a plain producer's task that is due in less than 30 s is rescheduled if it has vouch-cancellable", async () => {
+  await cell.produce(
+    "plain",
+    many(1, { headers: { "task-id": "p", "run-at": String(Date.now() + 25_000), "vouch-cancellable": "true" } }),
+  );
+  expect(await client.reschedule("plain", "p", Date.now() + HOUR_MS)).toMatchObject({ outcome: "rescheduled" });
+  expect(ran["plain"]).toEqual([]);
 });
 
 test.each([
