@@ -59,6 +59,13 @@ export class NewerFormatError extends VouchError {
   }
 }
 
+/** A topic cannot be read, because it does not exist. */
+export class TopicMissingError extends VouchError {
+  constructor(message: string, options: { cause?: unknown } = {}) {
+    super("task-log", message, options);
+  }
+}
+
 /** A topic takes no record at all: it does not exist, or this node may not write to it. */
 export class TopicRefusedError extends VouchError {
   constructor(message: string, options: { cause?: unknown } = {}) {

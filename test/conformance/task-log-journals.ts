@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { randomUUID } from "node:crypto";
 import type { JournalPart, JournalTopic, TaskLog, TaskRecord } from "../../src/task-log/task-log.ts";
+import { TopicMissingError } from "../../src/util/errors.ts";
 import { codeOf, range, type Suite, text } from "./task-log-member.ts";
 
 /** Longer than a test's time limit, so a test that waits this long fails. */
@@ -141,6 +142,7 @@ function describeJournals({ openLog }: Suite): void {
     const journal = opened.open();
     const calls = [journal.append([bytes("lost")]), journal.read(0, 0), journal.ends()];
     expect(await Promise.all(calls.map(codeOf))).toEqual(Array.from({ length: 3 }, () => "VouchError task-log"));
+    for (const read of calls.slice(1)) expect(read).rejects.toBeInstanceOf(TopicMissingError);
     await opened.create();
     expect(await journal.append([bytes("kept")])).toBe(1);
     expect(valuesOf((await journal.read(0, LONG_MS)).records)).toEqual(["kept"]);

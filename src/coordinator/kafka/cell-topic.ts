@@ -97,17 +97,11 @@ export function refuseOtherCell({ topic, cell }: CellTopicOptions, stored: strin
   ]);
 }
 
-const ADVICE_TO_CREATE = /to do: create topic .*/;
-
-export function isTopicMissing(error: unknown): boolean {
-  return ADVICE_TO_CREATE.test(describeError(error));
-}
-
 /**
  * The text of a failed read or write. For a missing topic, the task log advises to create it. That does not bring a
  * cell back, and no node accepts a topic with Kafka's default settings.
  */
 export function describeTopicError(error: unknown): string {
   const advice = "to do: if the topic was deleted, stop all nodes, and restore it as docs/operate/recovery.md tells";
-  return describeError(error).replace(ADVICE_TO_CREATE, advice);
+  return describeError(error).replace(/to do: create topic .*/, advice);
 }

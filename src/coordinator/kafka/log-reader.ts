@@ -15,9 +15,9 @@
  * this release does not know, the reader stops for good.
  */
 import type { JournalPart, JournalTopic } from "../../task-log/task-log.ts";
-import { VouchError } from "../../util/errors.ts";
+import { TopicMissingError, VouchError } from "../../util/errors.ts";
 import { WakeUp } from "../../util/waiting.ts";
-import { describeTopicError, isTopicMissing } from "./cell-topic.ts";
+import { describeTopicError } from "./cell-topic.ts";
 import { findReplay } from "./replay.ts";
 import { applyRecord, type CellState, emptyState, type LogRecord, type Outcome } from "./state.ts";
 import { addPiece, dropAbandoned, type Step, type Unfinished } from "./steps.ts";
@@ -116,7 +116,7 @@ export class LogReader {
         if (this.#isClosed) return;
         // Each error of Kafka itself can pass, even a missing topic or ACL.
         if (error instanceof LostRecordsError || error.code === "protocol") return onFailed(error);
-        onRead?.(isTopicMissing(error));
+        onRead?.(error instanceof TopicMissingError);
         if (error.code !== "closed") onWarning(describeTopicError(error));
         this.#isVerified = false;
         await this.#wakeUp.wait(retryPauseMs(++failures, requestMs));

@@ -2,7 +2,7 @@
  * `JournalTopic` on the embedded task log. A read that waits for records polls the file, and is woken at once by the
  * writes of this process.
  */
-import { VouchError } from "../../util/errors.ts";
+import { TopicMissingError, VouchError } from "../../util/errors.ts";
 import type { JournalEnds, JournalPart, JournalTopic } from "../task-log.ts";
 import { WakeUp } from "../../util/waiting.ts";
 import { limits } from "./limits.ts";
@@ -74,7 +74,7 @@ export class EmbeddedJournalTopic implements JournalTopic {
   }
 
   #missing(): VouchError {
-    return new VouchError("task-log", `topic ${this.#topic} does not exist`);
+    return new TopicMissingError(`topic ${this.#topic} does not exist`);
   }
 
   #assertOpen(): void {

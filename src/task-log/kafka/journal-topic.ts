@@ -8,7 +8,7 @@ import type Broker from "kafkajs/src/broker";
 import type Cluster from "kafkajs/src/cluster";
 import { createErrorFromCode } from "kafkajs/src/protocol/error";
 import { formatAddress } from "../../util/address.ts";
-import { VouchError } from "../../util/errors.ts";
+import { TopicMissingError, VouchError } from "../../util/errors.ts";
 import { partitionKey } from "../partition-positions.ts";
 import { formatAcl } from "../acls.ts";
 import type { JournalEnds, JournalPart, JournalTopic } from "../task-log.ts";
@@ -122,7 +122,8 @@ export class KafkaJournalTopic implements JournalTopic {
         if (giveUpAtMs < Infinity) await Bun.sleep(LEADER_POLL_MS);
         return this.#requestAtLeader(partition, send, Math.min(giveUpAtMs, performance.now() + LEADER_WITHIN_MS));
       }
-      throw toVouchError(`reading ${this.#topic} failed`, thrown, this.#adviceFor(thrown));
+      const error = toVouchError(`reading ${this.#topic} failed`, thrown, this.#adviceFor(thrown));
+      throw isUnknownTopic(thrown) ? new TopicMissingError(error.message, { cause: thrown }) : error;
     }
   }
 

@@ -1,5 +1,5 @@
 /** A node's client for a journal in the simulated Kafka. Its calls can fail, be slow, or lose their response. */
-import { VouchError } from "../../../src/util/errors.ts";
+import { TopicMissingError, VouchError } from "../../../src/util/errors.ts";
 import type { JournalEnds, JournalPart, JournalTopic } from "../../../src/task-log/task-log.ts";
 import type { Random } from "../random.ts";
 import type { SimulatedProcess } from "../virtual-time.ts";
@@ -107,7 +107,7 @@ export class SimulatedJournalTopic implements JournalTopic {
 
   #find(troubled: number, partition = 0): PartitionLog | VouchError {
     const log = this.#brokers.topics.partition(this.#topic, partition);
-    if (log === undefined) return new VouchError("task-log", `topic ${this.#topic} does not exist`);
+    if (log === undefined) return new TopicMissingError(`topic ${this.#topic} does not exist`);
     if (this.isAway || this.#random.chance(troubled))
       return new VouchError("unavailable", `${this.#topic}: NOT_LEADER_FOR_PARTITION`);
     return log;
