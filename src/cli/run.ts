@@ -9,7 +9,7 @@ import { describeError, formatStack } from "../util/errors.ts";
 import type { TaskType } from "../api/define.ts";
 import { resolveTasks } from "../task-types/resolve.ts";
 import { type Logger, standardLogger } from "../util/log.ts";
-import { type RunningNode, startNode } from "../node/node.ts";
+import { logExitingTask, type RunningNode, startNode } from "../node/node.ts";
 import type { CliContext, Command } from "./command.ts";
 import { DEMO_MODULE } from "./demo/cell.ts";
 import { demoTasks } from "./demo/tasks.ts";
@@ -166,6 +166,7 @@ class UnexpectedExit implements Disposable {
     const why = "process.exit() was called, or something was thrown that nobody caught";
     const cure = "if a task cannot be done, throw in its handler, also when a callback or a timer fails";
     try {
+      logExitingTask();
       writeSync(2, `vouch: this process ends${ran}, and nobody stopped the node: ${why}.${ends} To do: ${cure}\n`);
     } catch {
       // standard error is closed

@@ -10,6 +10,7 @@ import {
   formatPartition,
   type PartitionId,
   partitionOf,
+  type RecordPosition,
   topicIndexOf,
 } from "./protocol/identity.ts";
 import type { FirstRun } from "./protocol/rows.ts";
@@ -150,8 +151,9 @@ export class Context {
     this.effects.push({ type: "alarm", code, partitionId, message });
   }
 
-  log(level: "info" | "warn", message: string): void {
-    this.effects.push({ type: "log", level, message });
+  /** The core knows no task ids, so the shell adds that of `task` to the line. */
+  log(level: "info" | "warn", message: string, task?: RecordPosition): void {
+    this.effects.push({ type: "log", level, message, ...(task && { task }) });
   }
 
   doubtSettled(how: keyof DoubtsSettled): void {

@@ -107,6 +107,7 @@ interface TopicAttempts {
 export interface HangingCall extends HangCost {
   /** The task's position, such as `payments:3:17`. */
   readonly task: string;
+  readonly taskId?: string;
   /** How many slots the call occupies: one for each task of a batch, and otherwise 1. */
   readonly slots: number;
   readonly ageMs: number;
@@ -151,7 +152,7 @@ export class Attempts implements AttemptHost {
     const now = this.#options.now();
     return [...this.#byTopic.values()].flatMap(({ hanging, type }) =>
       [...Map.groupBy(hanging, (attempt) => attempt.batch || attempt).values()].map((attempts) => ({
-        task: attempts[0]!.logFields().task,
+        ...attempts[0]!.logFields(),
         slots: attempts.length,
         ...computeHangCost(type, hanging.size),
         ageMs: now - attempts[0]!.startedAtMs,

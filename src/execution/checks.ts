@@ -72,7 +72,7 @@ export class Checks {
     const overdue = [...this.#overdue];
     return overdue
       .map((check) => ({
-        task: check.attempt.logFields().task,
+        ...check.attempt.logFields(),
         slots: 1,
         ...computeHangCost(check.type, overdue.filter(({ type }) => type === check.type).length),
         ageMs: now - check.attempt.deadlineMs + check.type.checkTimeoutMs,

@@ -43,6 +43,11 @@ export function hangTexts(runner: Hangs): string[] {
   ];
 }
 
+/** For the log only. `hangTexts` has no ids, because `/readyz` shows it to callers without a token. */
+export function hangingTaskIds(runner: Hangs): string[] {
+  return [...runner.hanging(), ...runner.hangingChecks()].flatMap(({ taskId }) => taskId ?? []);
+}
+
 function hangText(what: "handler" | "check", { task, slots, ageMs }: HangingCall): string {
   const others = slots > 1 ? ` and ${slots - 1} more in its batch` : "";
   return `the ${what} of ${task}${others} hangs: it has run for ${ageText(ageMs)}`;

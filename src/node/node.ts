@@ -26,6 +26,7 @@ import { ownIdentity, readProcess } from "../runtime/membership/process-identity
 import { relaysOf } from "./relays.ts";
 import { startRuntime, type RunningNode } from "./running-node.ts";
 import { openNodeBackends } from "./backends.ts";
+import { currentAttempt } from "../execution/handler-context.ts";
 import { hashedTaskId } from "../records/task-id.ts";
 
 export { RunningNode, type NodeEnd } from "./running-node.ts";
@@ -101,6 +102,11 @@ export function runtimeOptions(
   });
   const workLog: RuntimeLog = (level, message, fields) => own.log(level, message, fields);
   return { ...options, ...http, workLog, files, ...tokens, cellSecrets, signal: signal ?? options.signal };
+}
+
+/** Call this in a listener of `exit`, which runs in the async context of whoever has called `process.exit`. */
+export function logExitingTask(): void {
+  currentAttempt()?.log.error("a handler or a check has called process.exit()");
 }
 
 /** Most ids are hashed when their record is read. Those of an outbox's rows, and those kept from 0.1.0, are not. */

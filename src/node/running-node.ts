@@ -10,13 +10,13 @@
  */
 import { CUT_OFF_REASON } from "../core/protocol/effects.ts";
 import type { CoreEvent } from "../core/protocol/events.ts";
-import { toIncarnation, type Incarnation } from "../core/protocol/identity.ts";
+import { toIncarnation, type Incarnation, type RecordPosition } from "../core/protocol/identity.ts";
 import type { CoreStatus } from "../http-api/core-status.ts";
 import { describeError, formatStack, toError, VouchError } from "../util/errors.ts";
 import { currentAttempt } from "../execution/handler-context.ts";
 import { flushSpans } from "../execution/tracing/sdk.ts";
 import { dropText } from "../text/drop-text.ts";
-import type { RuntimeLog } from "../util/log.ts";
+import type { LogFields, RuntimeLog } from "../util/log.ts";
 import { LoopLag } from "./loop-lag.ts";
 import type { HistoryPage, HistoryQuery } from "../http-api/history.ts";
 import { partitionName, type NodeStatus } from "../http-api/node-status.ts";
@@ -26,7 +26,7 @@ import { CellClock } from "../runtime/membership/cell-clock.ts";
 import { NodeClock } from "./clock.ts";
 import { Driver } from "./driver.ts";
 import { carryOut, type Shell } from "./effects.ts";
-import { hangTexts, findRestartReason } from "./hanging-handlers.ts";
+import { hangingTaskIds, hangTexts, findRestartReason } from "./hanging-handlers.ts";
 import { abortLeadMs, killDelayMs } from "./kill-delay.ts";
 import { detectLoopStalls } from "./loop-stalls.ts";
 import { NodeAlarms } from "./node-alarms.ts";
@@ -375,7 +375,7 @@ export class RunningNode implements AsyncDisposable {
     this.#pollsAt = now + POLL_MS;
     if (!this.#stopping) parts.topics.poll(now);
     const reason = findRestartReason(parts.runner, parts.settings);
-    if (reason !== "" && !this.#stopping) this.#fail(new VouchError("closed", reason));
+    if (reason !== "" && !this.#stopping) this.#failForHangs(reason);
     if (!this.#stopping) this.#alarms.pollCell(parts, this.incarnation, now);
     this.#alarms.poll(core, parts, now);
     this.#standstills.poll(core, parts, now);
@@ -388,23 +388,34 @@ export class RunningNode implements AsyncDisposable {
   #handleReport(effect: Parameters<Shell["onReport"]>[0]): void {
     const { log } = this.#options;
     if (effect.type === "role") this.#startLog.logRole(effect.role, effect.epoch);
-    else if (effect.type === "log") log(effect.level, effect.message, {});
-    else if (effect.type === "dropped") {
-      const idAt = (offset: number): unknown => this.#parts?.consumption.record(effect.partitionId, offset)?.knownId;
+    else if (effect.type === "log") {
+      const taskId = effect.task && this.#ownIdAt(effect.task);
+      log(effect.level, effect.message, taskId === undefined ? {} : { taskId });
+    } else if (effect.type === "dropped") {
+      const idAt = (offset: number): unknown => this.#ownIdAt({ partitionId: effect.partitionId, offset });
       const { level, message, fields } = dropText(effect, this.#names.topics, idAt);
       log(level, message, fields);
     } else if (effect.type === "hang-blocks") {
       const task = `${partitionName(this.#names.topics, effect.partitionId).replace("/", ":")}:${effect.offset}`;
       const message = `the handler of ${task} hangs, and another node waits for its task: this process must be restarted`;
-      this.#fail(new VouchError("closed", message));
+      this.#failForHangs(message);
     } else this.#alarms.recordEffect(effect, this.#clock.now());
   }
 
+  #ownIdAt({ partitionId, offset }: RecordPosition): string | undefined {
+    const id = this.#parts?.consumption.record(partitionId, offset)?.knownId;
+    return typeof id === "string" ? id : undefined;
+  }
+
+  #failForHangs(message: string): void {
+    this.#fail(new VouchError("closed", message), { taskIds: hangingTaskIds(this.#parts!.runner) });
+  }
+
   /** Stops the node with a normal drain, because it cannot go on. */
-  #fail(error: Error): void {
+  #fail(error: Error, fields: LogFields = {}): void {
     if (this.#error !== null) return;
     this.#error = error;
-    this.#options.log("error", `the node gives up: ${describeError(error)}`, {});
+    this.#options.log("error", `the node gives up: ${describeError(error)}`, fields);
     void this.stop();
   }
 

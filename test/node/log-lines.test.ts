@@ -1,9 +1,11 @@
 /** What a person finds in a node's log. */
 import { expect, setDefaultTimeout, test } from "bun:test";
+import { join } from "node:path";
 import packageJson from "../../package.json" with { type: "json" };
 import type { TaskContext } from "../../src/api/define.ts";
 import { hashedTaskId } from "../../src/records/task-id.ts";
 import type { OutgoingRecord } from "../../src/task-log/task-log.ts";
+import { ROOT } from "../support/cluster-node.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../support/embedded-cell.ts";
 import { waitUntil } from "../support/servers/processes.ts";
 
@@ -74,6 +76,39 @@ test("a record without an id is logged with `task.id`, and a handler's own field
   const line = await lineWith(cell, "charging");
   expect(line["taskId"]).toBe(line["id"]);
   expect(await lineWith(cell, "charged")).toMatchObject({ taskId: 17 });
+});
+
+test("the lines about a failing key and about the restart for a hang have the task's id", async () => {
+  await using cell = await EmbeddedCell.open();
+  const ofOneKey = Array.from({ length: 30 }, (_, i) => ({ ...order(`ada-${i}`), key: Buffer.from("ada") }));
+  await cell.produce("orders", ofOneKey);
+  await cell.produce("slow", []);
+  const tasks = tasksOf(
+    { execute: () => Promise.reject(new Error("refused")) },
+    {
+      topic: "slow",
+      concurrency: 1,
+      handlerTimeoutMs: 50,
+      abortGraceMs: 50,
+      execute: async () => void (await lineWith(cell, "must be restarted")),
+    },
+  );
+  await cell.start(tasks);
+  const slowed = await lineWith(cell, "that key is slowed");
+  expect(slowed["taskId"]).toBe(`ada-${/orders\/0:(\d+)/.exec(String(slowed["message"]))![1]}`);
+  await cell.produce("slow", [order("bob-1")]);
+  expect(await lineWith(cell, "must be restarted")).toMatchObject({ taskIds: ["bob-1"] });
+});
+
+test("a handler that calls process.exit leaves a line with its task's id", async () => {
+  await using cell = await EmbeddedCell.open();
+  await cell.produce("orders", [order("ada-1")]);
+  const module = join(cell.path, "tasks.ts");
+  await Bun.write(module, 'export default { topic: "orders", onUnknown: "park", execute: () => process.exit(0) };');
+  const command = [process.execPath, join(ROOT, "node.ts"), "run", module, "--single-node", "--data-dir", cell.path];
+  const ports = ["--peer-listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0"];
+  await using child = Bun.spawn([...command, ...ports], { stderr: "pipe" });
+  expect(await child.stderr.text()).toMatch(/"taskId":"ada-1".*called process\.exit/);
 });
 
 test("a node first logs its version and its topics, and says that it is ready only once it can run tasks", async () => {

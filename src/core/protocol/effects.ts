@@ -226,7 +226,7 @@ export type CoreEffect =
     }
   /** Tasks of this partition wait, their topic starts nothing, and no reason explains that; or that is over. */
   | { readonly type: "stalled"; readonly partitionId: PartitionId; readonly isOver: boolean }
-  | { readonly type: "log"; readonly level: "info" | "warn"; readonly message: string }
+  | { readonly type: "log"; readonly level: "info" | "warn"; readonly message: string; readonly task?: RecordPosition }
   | { readonly type: "stopped"; readonly clean: boolean; readonly reason: string };
 
 export type EffectOf<Type extends CoreEffect["type"]> = Extract<CoreEffect, { type: Type }>;

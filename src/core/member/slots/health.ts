@@ -150,6 +150,7 @@ export class Health {
       ctx.log(
         "warn",
         `all tasks with the key of ${ctx.partitionName(partition.partitionId)}:${offset} fail; that key is slowed until one succeeds`,
+        { partitionId: partition.partitionId, offset },
       );
   }
 
