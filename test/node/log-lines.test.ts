@@ -43,7 +43,8 @@ test.each(["readable", "hashed"] as const)("each line about a task has its id, w
       check: () => (checks++ === 0 ? Promise.reject(new Error("down")) : "unknown"),
     },
   );
-  await cell.start(tasks, { journalIds });
+  // A task whose handler hangs waits for `retryInPlaceMs` before its check.
+  await cell.start(tasks, { journalIds, retryInPlaceMs: 1_000 });
 
   expect(await lineWith(cell, "charging")).toMatchObject({ task: "orders:0:0", taskId: shown("ada-1") });
   expect(await lineWith(cell, "was done already")).toMatchObject({ taskIds: [shown("ada-1")] });
