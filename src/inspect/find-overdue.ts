@@ -13,6 +13,7 @@ import { isFinal, LocalTaskState } from "../core/member/partition/task-life.ts";
 import { whyLaneWaits } from "../core/member/scheduler/reasons.ts";
 import type { MemberState } from "../core/member/state/state.ts";
 import { type PartitionId, topicIndexOf } from "../core/protocol/identity.ts";
+import { WaitingDuplicates } from "./waiting-duplicates.ts";
 import { describeWait } from "./task-waits.ts";
 
 export interface OverdueTask {
@@ -39,7 +40,11 @@ const BEHIND_IN_KEY: ReadonlySet<string | null> = new Set(["predecessor", "rival
 /** It can look at every fetched task of the topic, so do not call it for a busy one. */
 export function findOverdue(state: MemberState, topic: number, now: number): OverdueTasks {
   const partitions = [...state.partitions.values()].filter(({ partitionId }) => topicIndexOf(partitionId) === topic);
-  const found = partitions.map((partition) => ({ partition, first: firstOfEachKind(state, partition, now) }));
+  const duplicates = new WaitingDuplicates(state.table, topic);
+  const found = partitions.map((partition) => ({
+    partition,
+    first: firstOfEachKind(state, partition, duplicates, now),
+  }));
   const has = (kind: WaitKind): boolean => found.some(({ first }) => first[kind] !== undefined);
   const isExplained = has("planned") || has("limited") || has("back-off");
   const overdue = found.flatMap(({ partition, first }): OverdueTask[] => {
@@ -57,14 +62,21 @@ export function findOverdue(state: MemberState, topic: number, now: number): Ove
 }
 
 /** Returns offsets. The search ends at the first task that is overdue or limited. */
-function firstOfEachKind(state: MemberState, partition: PartitionState, now: number): { [kind in WaitKind]?: number } {
+function firstOfEachKind(
+  state: MemberState,
+  partition: PartitionState,
+  duplicates: WaitingDuplicates,
+  now: number,
+): { [kind in WaitKind]?: number } {
   const first: { [kind in WaitKind]?: number } = {};
   if (state.slots.paused.has(partition.partitionId)) return first;
   const { committable, fetchPosition, fetching, log } = partition;
   for (let offset = committable; offset < fetchPosition; offset++) {
     const current = partition.stateOf(offset);
     if (current === LocalTaskState.absent || isFinal(current)) continue;
-    const kind = ownWait(state, partition, offset, now) ?? queueWait(state, partition, offset, now);
+    const kind = duplicates.has(partition, offset)
+      ? "planned"
+      : (ownWait(state, partition, offset, now) ?? queueWait(state, partition, offset, now));
     first[kind] ??= offset;
     if (kind === "overdue" || kind === "limited") return first;
   }
@@ -89,6 +101,7 @@ function ownWait({ ctx }: MemberState, partition: PartitionState, offset: number
   const write = partition.writes.get(offset);
   if (write !== undefined) return (write.from ?? 0) > now ? "back-off" : "overdue";
   if (current !== LocalTaskState.doubtful || claims.givenBack.has(offset)) return null;
+  if (partition.keys?.isQueued(offset) === true) return null;
   return now < doubt!.since + ctx.topic(partitionId).effectSettleMs ? "back-off" : "overdue";
 }
 

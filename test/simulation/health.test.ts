@@ -115,6 +115,14 @@ describe("the headline names a standstill that no alarm knows:", () => {
     });
   });
 
+  test("a task whose check never answers has a duplicate", () => {
+    watch({}, { outcome: "lost" }, (watched) => {
+      watched.cell.handlers.behaviour.checkPlan = () => ({ ms: 0, answer: "throw" });
+      for (const partition of [0, 1]) watched.cell.produce(partition, "task-0", 1);
+      expect(watched.headlines(80_000).at(-1)).toMatch(/has stood still .* task-0, waits for .*check/);
+    });
+  });
+
   test("due tasks stay in .later, because a write never returns", () => {
     watch({}, {}, (watched) => {
       watched.send(3, 120_000);
@@ -168,6 +176,20 @@ describe.each([
       expect(watched.standstillSeconds()).toBe(0);
       expect(watched.headlines(110_000)).toEqual(["All well"]);
       expect(watched.cell.runs.length).toBeGreaterThan(0);
+    });
+  });
+
+  test.each<[string, Partial<SimulationSettings>, Partial<RunPlan>]>([
+    ["a slow rate", { cellLimits: [slow] }, {}],
+    ["a slow rate per key", { perKey: slow }, {}],
+    ["an ordered snooze", { isOrdered: true }, { snoozeMs: 200_000 }],
+  ])("with duplicates of tasks that wait for %s", (_, settings, plan) => {
+    watch({ ...size, ...settings }, plan, (watched) => {
+      for (const partition of [0, 1]) {
+        for (let i = 0; i < 9; i++) watched.cell.produce(partition, `task-${i}`, 1, { key: `key-${partition}` });
+        watched.headlines(5_000);
+      }
+      expect([watched.headlines(300_000), watched.standstillSeconds()]).toEqual([["All well"], 0]);
     });
   });
 
