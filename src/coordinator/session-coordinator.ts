@@ -22,23 +22,25 @@ import type {
   WriteOutcome,
 } from "./coordinator.ts";
 import { EpochChecks, type EpochGuard } from "./epoch-checks.ts";
+import {
+  IN_SYNC,
+  type NamedRecord,
+  PAUSES,
+  type RecordStore,
+  type Stored,
+  TOPIC_LIST,
+  TOPIC_PREFIX,
+} from "./record-store.ts";
+import { decodeTopic, encodeInSync, encodeRecord } from "./records.ts";
 
 /**
  * Access to a cell's records within one session. Methods throw VouchError "unavailable" if a request gets no response.
  */
-export interface Cell extends Pick<
-  Coordinator,
-  | "readInSync"
-  | "readWatermarks"
-  | "ensureTopic"
-  | "replaceTopic"
-  | "changeTopicList"
-  | "readPauses"
-  | "changePauses"
-  | "observe"
-  | "readMemberRecords"
-> {
+export interface Cell extends RecordStore, Pick<Coordinator, "observe" | "readMemberRecords" | "readWatermarks"> {
   readonly session: string;
+  /** Returns the record, after storing `initial` if there was none. */
+  ensure<T extends object>(record: NamedRecord<T>): Promise<T>;
+  replace(name: string, text: string): Promise<void>;
   /**
    * Returns null if another session leads. `replaces`: the epoch of a leader that this node may take over from,
    * although that leader's session still lives.
@@ -55,7 +57,8 @@ export interface Leadership {
    * check again and again, with this guard, that its epoch is still the newest.
    */
   readonly guard?: EpochGuard | undefined;
-  writeInSync(record: InSyncRecord, version: number): Promise<WriteOutcome>;
+  compareAndSet(stored: Stored<object>, text: string, version: number): Promise<WriteOutcome>;
+  /** Watermarks have their own methods because they are large: ZooKeeper splits them, and Kafka skips a repetition. */
   writeWatermarks(record: WatermarksRecord): Promise<WriteOutcome>;
   resign(): Promise<void>;
 }
@@ -76,12 +79,15 @@ export interface CellSession extends Pick<Coordinator, "remainingMs" | "close"> 
   warn(message: string): void;
 }
 
+export type VisitedStore = RecordStore & Pick<Coordinator, "observe">;
+
 /** `join` registers a node. `observe` and `visit` use the cell without registering. */
-export interface CellAccess extends Pick<Coordinator, "visit" | "missingTopic"> {
+export interface CellAccess extends Pick<Coordinator, "missingTopic"> {
   /** How long a silent node keeps its registration and its leadership. */
   readonly sessionMs: number;
   join(self: MemberInfo, onEvent: (event: CoordinatorEvent) => void, succession?: Succession): CellSession;
   observe(): Promise<CellView>;
+  visit<T>(use: (store: VisitedStore) => Promise<T>): Promise<T | null>;
 }
 
 const SESSION_MS_MIN = 100;
@@ -167,7 +173,7 @@ export class SessionCoordinator implements Coordinator {
   }
 
   async readInSync(): Promise<Versioned<InSyncRecord>> {
-    return this.#cell().readInSync();
+    return this.#cell().read(IN_SYNC);
   }
 
   async readWatermarks(): Promise<Versioned<WatermarksRecord>> {
@@ -175,7 +181,7 @@ export class SessionCoordinator implements Coordinator {
   }
 
   writeInSync(epoch: number, record: InSyncRecord, version: number): Promise<WriteOutcome> {
-    return this.#writeAsLeader(epoch, (won) => won.writeInSync(record, version));
+    return this.#writeAsLeader(epoch, (won) => won.compareAndSet(IN_SYNC, encodeInSync(record), version));
   }
 
   writeWatermarks(epoch: number, record: WatermarksRecord): Promise<WriteOutcome> {
@@ -183,23 +189,23 @@ export class SessionCoordinator implements Coordinator {
   }
 
   async ensureTopic(topic: string, initial: TopicRecord): Promise<TopicRecord> {
-    return this.#cell().ensureTopic(topic, initial);
+    return this.#cell().ensure({ name: TOPIC_PREFIX + topic, decode: decodeTopic, initial });
   }
 
   async replaceTopic(topic: string, record: TopicRecord): Promise<void> {
-    return this.#cell().replaceTopic(topic, record);
+    return this.#cell().replace(TOPIC_PREFIX + topic, encodeRecord(record));
   }
 
   async changeTopicList(change: (list: TopicList) => TopicList): Promise<TopicList> {
-    return this.#cell().changeTopicList(change);
+    return this.#cell().change(TOPIC_LIST, change);
   }
 
   async readPauses(onChange?: () => void): Promise<PausesRecord> {
-    return this.#cell().readPauses(onChange);
+    return (await this.#cell().read(PAUSES, onChange)).value;
   }
 
   async changePauses(change: (record: PausesRecord) => PausesRecord): Promise<PausesRecord> {
-    return this.#cell().changePauses(change);
+    return this.#cell().change(PAUSES, change);
   }
 
   observe(): Promise<CellView> {
@@ -211,7 +217,15 @@ export class SessionCoordinator implements Coordinator {
   }
 
   visit<T>(use: (cell: VisitedCell) => Promise<T>): Promise<T | null> {
-    return this.#access.visit(use);
+    return this.#access.visit((store) =>
+      use({
+        observe: () => store.observe(),
+        readInSync: () => store.read(IN_SYNC),
+        readTopicList: async () => (await store.read(TOPIC_LIST)).value,
+        readPauses: async (onChange) => (await store.read(PAUSES, onChange)).value,
+        changePauses: (change) => store.change(PAUSES, change),
+      }),
+    );
   }
 
   async close(): Promise<void> {

@@ -24,6 +24,7 @@ import {
   readCell,
 } from "../../coordinator/kafka/kafka-coordinator.ts";
 import { encodeInSync, encodeRecord } from "../../coordinator/records.ts";
+import { IN_SYNC, PAUSES, TOPIC_LIST, TOPIC_PREFIX, WATERMARKS } from "../../coordinator/record-store.ts";
 import type { CellExport, CellRecords } from "../../coordinator/zookeeper/cell-export.ts";
 import {
   exportFromZooKeeper,
@@ -177,10 +178,10 @@ async function hasOwnJournal(
 
 function encodeRecords({ inSync, watermarks, topicList, pauses, topics }: CellRecords): Map<string, string> {
   return new Map([
-    ["in-sync", encodeInSync(inSync)],
-    ["watermarks", encodeRecord(watermarks)],
-    ["topic-list", encodeRecord(topicList)],
-    ["pauses", encodeRecord(pauses)],
-    ...[...topics].map(([name, record]) => [`topic/${name}`, encodeRecord(record)] as const),
+    [IN_SYNC.name, encodeInSync(inSync)],
+    [WATERMARKS.name, encodeRecord(watermarks)],
+    [TOPIC_LIST.name, encodeRecord(topicList)],
+    [PAUSES.name, encodeRecord(pauses)],
+    ...[...topics].map(([name, record]) => [TOPIC_PREFIX + name, encodeRecord(record)] as const),
   ]);
 }

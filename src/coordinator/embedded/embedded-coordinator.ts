@@ -8,8 +8,8 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { BootClock } from "../../util/boot-clock.ts";
-import type { Coordinator, VisitedCell } from "../coordinator.ts";
-import { SessionCoordinator } from "../session-coordinator.ts";
+import type { Coordinator } from "../coordinator.ts";
+import { SessionCoordinator, type VisitedStore } from "../session-coordinator.ts";
 import { SharedDatabase } from "../../util/sqlite.ts";
 import { EmbeddedSession } from "./embedded-session.ts";
 import { CellTables, LAYOUT } from "./tables.ts";
@@ -30,7 +30,7 @@ export function openEmbeddedCoordinator({ directory, cell, sessionMs }: Embedded
   });
 }
 
-async function visit<T>(file: string, waitMs: number, use: (cell: VisitedCell) => Promise<T>): Promise<T | null> {
+async function visit<T>(file: string, waitMs: number, use: (store: VisitedStore) => Promise<T>): Promise<T | null> {
   if (!existsSync(file)) return null;
   const database = await SharedDatabase.open(file, LAYOUT, waitMs);
   const clock = new BootClock();
@@ -40,10 +40,9 @@ async function visit<T>(file: string, waitMs: number, use: (cell: VisitedCell) =
   try {
     return await use({
       observe: () => read((tables) => tables.observe()),
-      readInSync: () => read((tables) => tables.readInSync()),
-      readTopicList: () => read((tables) => tables.readTopicList()),
-      readPauses: () => read((tables) => tables.readPauses()),
-      changePauses: (change) => database.write((writer) => new CellTables(writer, clock).changePauses(change), durably),
+      read: (stored) => read((tables) => tables.read(stored)),
+      change: (stored, change) =>
+        database.write((writer) => new CellTables(writer, clock).change(stored, change), durably),
     });
   } finally {
     database.close();

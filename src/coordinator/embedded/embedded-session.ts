@@ -8,6 +8,8 @@ import { dirname } from "node:path";
 import { VouchError, describeError } from "../../util/errors.ts";
 import { BootClock } from "../../util/boot-clock.ts";
 import type { CoordinatorEvent, MemberInfo } from "../coordinator.ts";
+import { WATERMARKS } from "../record-store.ts";
+import { encodeRecord } from "../records.ts";
 import type { Cell, CellSession } from "../session-coordinator.ts";
 import { SessionEventEmitter } from "../session-event-emitter.ts";
 import { WakeUp } from "../../util/waiting.ts";
@@ -105,18 +107,18 @@ export class EmbeddedSession implements CellSession {
         const writer = { session, epoch };
         return {
           ...writer,
-          writeInSync: (record, version) => write((tables) => tables.writeInSync(writer, record, version)),
-          writeWatermarks: (record) => write((tables) => tables.writeWatermarks(writer, record)),
+          compareAndSet: (stored, text, version) =>
+            write((tables) => tables.writeAsLeader(writer, stored, text, version)),
+          writeWatermarks: (record) =>
+            write((tables) => tables.writeAsLeader(writer, WATERMARKS, encodeRecord(record))),
           resign: () => write((tables) => tables.resign(session)),
         };
       },
-      readInSync: () => read((tables) => tables.readInSync()),
-      readWatermarks: () => read((tables) => tables.readWatermarks()),
-      ensureTopic: (topic, initial) => write((tables) => tables.ensureTopic(topic, initial)),
-      replaceTopic: (topic, record) => write((tables) => tables.replaceTopic(topic, record)),
-      changeTopicList: (change) => write((tables) => tables.changeTopicList(change)),
-      readPauses: () => read((tables) => tables.readPauses()),
-      changePauses: (change) => write((tables) => tables.changePauses(change)),
+      read: (stored) => read((tables) => tables.read(stored)),
+      change: (stored, change) => write((tables) => tables.change(stored, change)),
+      ensure: (record) => write((tables) => tables.ensure(record)),
+      replace: (name, text) => write((tables) => void tables.put(name, text)),
+      readWatermarks: () => read((tables) => tables.read(WATERMARKS)),
       observe: () => read((tables) => tables.observe()),
       readMemberRecords: () => read((tables) => tables.observe().members),
     };

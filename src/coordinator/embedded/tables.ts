@@ -5,34 +5,9 @@
 import type { Database } from "bun:sqlite";
 import { randomBytes } from "node:crypto";
 import { type BootClock, isBeforeReboot } from "../../util/boot-clock.ts";
-import type {
-  CellView,
-  InSyncRecord,
-  MemberInfo,
-  PausesRecord,
-  TopicList,
-  TopicRecord,
-  Versioned,
-  WatermarksRecord,
-  WriteOutcome,
-} from "../coordinator.ts";
-import {
-  INITIAL_IN_SYNC,
-  INITIAL_PAUSES,
-  INITIAL_TOPIC_LIST,
-  INITIAL_WATERMARKS,
-  decodeOrThrow,
-  decodeEpoch,
-  decodeInSync,
-  decodeLeader,
-  decodeMember,
-  decodePauses,
-  decodeTopic,
-  decodeTopicList,
-  decodeWatermarks,
-  encodeInSync,
-  encodeRecord,
-} from "../records.ts";
+import type { CellView, MemberInfo, Versioned, WriteOutcome } from "../coordinator.ts";
+import { CREATED_AT_START, mustWrite, type NamedRecord, type Stored } from "../record-store.ts";
+import { decodeOrThrow, decodeEpoch, decodeLeader, decodeMember, encodeRecord } from "../records.ts";
 import { VouchError } from "../../util/errors.ts";
 import { all, get, type Layout, run } from "../../util/sqlite.ts";
 
@@ -90,9 +65,7 @@ export class CellTables {
   prepare(): string {
     this.#create("uuid", randomBytes(16).toString("hex"));
     this.#create("epoch", "0");
-    this.#create("in-sync", encodeInSync(INITIAL_IN_SYNC));
-    this.#create("watermarks", encodeRecord(INITIAL_WATERMARKS));
-    this.#create("topic-list", encodeRecord(INITIAL_TOPIC_LIST));
+    for (const { name, initial } of CREATED_AT_START) this.#create(name, encodeRecord(initial));
     return this.#read("uuid", (text) => text).value;
   }
 
@@ -151,7 +124,7 @@ export class CellTables {
     if (held !== null)
       return held.session === session ? decodeOrThrow("the leader row", held.info, decodeLeader).epoch : null;
     const epoch = Math.max(this.#epoch(), highestKnownEpoch) + 1;
-    this.#put("epoch", String(epoch));
+    this.put("epoch", String(epoch));
     const info = encodeRecord({ nodeId, bootId, epoch });
     run(this.#database, "INSERT INTO leader (only_row, session, info) VALUES (1, ?, ?)", session, info);
     return epoch;
@@ -161,57 +134,33 @@ export class CellTables {
     run(this.#database, "DELETE FROM leader WHERE session = ?", session);
   }
 
-  readInSync(): Versioned<InSyncRecord> {
-    return this.#read("in-sync", decodeInSync);
+  read<T>({ name, decode, initial, exists }: Stored<T>): Versioned<T> {
+    return exists === "always" || this.#has(name) ? this.#read(name, decode) : { value: initial, version: 0 };
   }
 
-  readWatermarks(): Versioned<WatermarksRecord> {
-    return this.#read("watermarks", decodeWatermarks);
+  change<T extends object>(stored: Stored<T>, change: (record: T) => T): T {
+    const { value } = stored.exists === "after-change" ? this.read(stored) : this.#read(stored.name, stored.decode);
+    const record = change(value);
+    const text = encodeRecord(record);
+    if (mustWrite(stored, value, text)) this.put(stored.name, text);
+    return record;
   }
 
-  writeInSync(writer: Writer, record: InSyncRecord, version: number): WriteOutcome {
+  ensure<T extends object>({ name, decode, initial }: NamedRecord<T>): T {
+    this.#create(name, encodeRecord(initial));
+    return this.#read(name, decode).value;
+  }
+
+  /** Without `version`, it replaces any version. */
+  writeAsLeader(writer: Writer, { name, decode }: Stored<object>, text: string, version?: number): WriteOutcome {
     if (this.#isFenced(writer)) return { outcome: "refused", reason: "fenced" };
-    if (this.readInSync().version !== version) return { outcome: "refused", reason: "conflict" };
-    return { outcome: "written", version: this.#put("in-sync", encodeInSync(record)) };
-  }
-
-  writeWatermarks(writer: Writer, record: WatermarksRecord): WriteOutcome {
-    if (this.#isFenced(writer)) return { outcome: "refused", reason: "fenced" };
-    return { outcome: "written", version: this.#put("watermarks", encodeRecord(record)) };
-  }
-
-  ensureTopic(topic: string, initial: TopicRecord): TopicRecord {
-    this.#create(`topic/${topic}`, encodeRecord(initial));
-    return this.#read(`topic/${topic}`, decodeTopic).value;
-  }
-
-  replaceTopic(topic: string, record: TopicRecord): void {
-    this.#put(`topic/${topic}`, encodeRecord(record));
-  }
-
-  readTopicList(): TopicList {
-    return this.#has("topic-list") ? this.#read("topic-list", decodeTopicList).value : INITIAL_TOPIC_LIST;
-  }
-
-  changeTopicList(change: (list: TopicList) => TopicList): TopicList {
-    const { value } = this.#read("topic-list", decodeTopicList);
-    const list = change(value);
-    if (encodeRecord(list) !== encodeRecord(value)) this.#put("topic-list", encodeRecord(list));
-    return list;
-  }
-
-  readPauses(): PausesRecord {
-    return this.#has("pauses") ? this.#read("pauses", decodePauses).value : INITIAL_PAUSES;
+    if (version !== undefined && this.#read(name, decode).version !== version)
+      return { outcome: "refused", reason: "conflict" };
+    return { outcome: "written", version: this.put(name, text) };
   }
 
   #has(name: string): boolean {
     return get(this.#database, "SELECT name FROM records WHERE name = ?", name) !== null;
-  }
-
-  changePauses(change: (record: PausesRecord) => PausesRecord): PausesRecord {
-    const record = change(this.readPauses());
-    this.#put("pauses", encodeRecord(record));
-    return record;
   }
 
   /** Rows of expired sessions do not count, even if they were not deleted yet. */
@@ -258,7 +207,7 @@ export class CellTables {
   }
 
   /** Stores the record, and returns its new version. */
-  #put(name: string, value: string): number {
+  put(name: string, value: string): number {
     const sql = `INSERT INTO records (name, value, version) VALUES (?, ?, 1)
       ON CONFLICT (name) DO UPDATE SET value = excluded.value, version = version + 1 RETURNING version`;
     return get<{ version: number }>(this.#database, sql, name, value)!.version;

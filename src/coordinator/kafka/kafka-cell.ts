@@ -4,33 +4,9 @@
  * cut off can keep newer ones from it. Whatever must be certain is a condition of a step.
  */
 import { VouchError } from "../../util/errors.ts";
-import type {
-  CellView,
-  InSyncRecord,
-  MemberInfo,
-  MemberRecord,
-  PausesRecord,
-  TopicList,
-  TopicRecord,
-  Versioned,
-  WatermarksRecord,
-  WriteOutcome,
-} from "../coordinator.ts";
-import {
-  INITIAL_IN_SYNC,
-  INITIAL_PAUSES,
-  INITIAL_TOPIC_LIST,
-  INITIAL_WATERMARKS,
-  decodeInSync,
-  decodeMember,
-  decodeOrThrow,
-  decodePauses,
-  decodeTopic,
-  decodeTopicList,
-  decodeWatermarks,
-  encodeInSync,
-  encodeRecord,
-} from "../records.ts";
+import type { CellView, MemberInfo, MemberRecord, Versioned, WatermarksRecord, WriteOutcome } from "../coordinator.ts";
+import { mustWrite, type NamedRecord, type RecordStore, type Stored, WATERMARKS } from "../record-store.ts";
+import { decodeMember, decodeOrThrow, encodeRecord } from "../records.ts";
 import { isReplaceable } from "../replacement.ts";
 import type { Cell, Leadership } from "../session-coordinator.ts";
 import type { CellLog, Machine } from "./cell-log.ts";
@@ -46,23 +22,10 @@ export interface CellOwner {
   readonly machine: Machine;
   /** False once the session is lost. A later step would count for this process's next session. */
   isLive(): boolean;
-  watchPauses(onChange: () => void): void;
+  /** Calls `onChange` whenever a watched record changes. */
+  watch(onChange: () => void): void;
 }
 
-interface Stored<T> {
-  readonly name: string;
-  readonly decode: (text: string) => T | null;
-  readonly initial: T;
-}
-
-const IN_SYNC: Stored<InSyncRecord> = { name: "in-sync", decode: decodeInSync, initial: INITIAL_IN_SYNC };
-const TOPIC_LIST: Stored<TopicList> = { name: "topic-list", decode: decodeTopicList, initial: INITIAL_TOPIC_LIST };
-export const PAUSES: Stored<PausesRecord> = { name: "pauses", decode: decodePauses, initial: INITIAL_PAUSES };
-const WATERMARKS: Stored<WatermarksRecord> = {
-  name: "watermarks",
-  decode: decodeWatermarks,
-  initial: INITIAL_WATERMARKS,
-};
 /** All nodes confirm a pause at the same moment, and only one write of each round succeeds. */
 const TRIES_MAX = 32;
 
@@ -80,7 +43,7 @@ export function viewOf(state: CellState): CellView {
 }
 
 /** What a command may do, too. It has no session. */
-export class KafkaRecords {
+export class KafkaRecords implements RecordStore {
   protected readonly log: CellLog;
 
   constructor(log: CellLog) {
@@ -92,37 +55,24 @@ export class KafkaRecords {
     return viewOf(this.log.state);
   }
 
-  readInSync(): Promise<Versioned<InSyncRecord>> {
-    return this.read(IN_SYNC);
+  async read<T>(stored: Stored<T>): Promise<Versioned<T>> {
+    // Every node asks for a watched record each second. The log is followed all the time, so that needs no request.
+    if (!stored.isWatched) await this.log.catchUp();
+    return this.#decoded(stored);
   }
 
-  async readTopicList(): Promise<TopicList> {
-    return (await this.read(TOPIC_LIST)).value;
-  }
-
-  /** Every node asks each second. The log is followed all the time, so this needs no request. */
-  async readPauses(): Promise<PausesRecord> {
-    return this.#decoded(PAUSES).value;
-  }
-
-  changePauses(change: (record: PausesRecord) => PausesRecord): Promise<PausesRecord> {
-    return this.change(PAUSES, change, () => true);
+  change<T extends object>(stored: Stored<T>, change: (record: T) => T): Promise<T> {
+    return this.changeIf(stored, change, (before, text) => mustWrite(stored, before, text));
   }
 
   protected put(request: Extract<Request, { type: "put" }>): Promise<Outcome> {
     return this.log.submit({ ...request, isVisitor: true });
   }
 
-  protected async read<T>(stored: Stored<T>): Promise<Versioned<T>> {
-    await this.log.catchUp();
-    return this.#decoded(stored);
-  }
-
-  /** Compare-and-set, repeated while others write at the same time. */
-  protected async change<T extends object>(
-    stored: Stored<T>,
+  protected async changeIf<T extends object>(
+    stored: NamedRecord<T>,
     change: (record: T) => T,
-    mustWrite: (text: string, before: T) => boolean,
+    isNeeded: (before: T, text: string) => boolean,
   ): Promise<T> {
     const { name } = stored;
     await this.log.catchUp();
@@ -130,13 +80,13 @@ export class KafkaRecords {
       const { value: before, version } = this.#decoded(stored);
       const record = change(before);
       const value = encodeRecord(record);
-      if (!mustWrite(value, before)) return record;
+      if (!isNeeded(before, value)) return record;
       if ((await this.put({ type: "put", name, value, version })).result === "applied") return record;
     }
     throw new VouchError("unavailable", `the coordinator's record ${name} changes too often to be written`);
   }
 
-  #decoded<T>({ name, decode, initial }: Stored<T>): Versioned<T> {
+  #decoded<T>({ name, decode, initial }: NamedRecord<T>): Versioned<T> {
     const { state } = this.log;
     const text = state.records.get(name)?.value;
     const value = text === undefined ? initial : decodeOrThrow(`the coordinator's record ${name}`, text, decode);
@@ -154,9 +104,9 @@ export class KafkaCell extends KafkaRecords implements Cell {
     this.session = owner.session;
   }
 
-  override readPauses(onChange?: () => void): Promise<PausesRecord> {
-    if (onChange !== undefined) this.#owner.watchPauses(onChange);
-    return super.readPauses();
+  override read<T>(stored: Stored<T>, onChange?: () => void): Promise<Versioned<T>> {
+    if (onChange !== undefined) this.#owner.watch(onChange);
+    return super.read(stored);
   }
 
   readWatermarks(): Promise<Versioned<WatermarksRecord>> {
@@ -168,18 +118,13 @@ export class KafkaCell extends KafkaRecords implements Cell {
     return memberRecordsOf(this.log.state);
   }
 
-  ensureTopic(topic: string, initial: TopicRecord): Promise<TopicRecord> {
-    const name = `topic/${topic}`;
-    const isMissing = (): boolean => !this.log.state.records.has(name);
-    return this.change({ name, decode: decodeTopic, initial }, (record) => record, isMissing);
+  ensure<T extends object>(record: NamedRecord<T>): Promise<T> {
+    const isMissing = (): boolean => !this.log.state.records.has(record.name);
+    return this.changeIf(record, (value) => value, isMissing);
   }
 
-  async replaceTopic(topic: string, record: TopicRecord): Promise<void> {
-    await this.put({ type: "put", name: `topic/${topic}`, value: encodeRecord(record) });
-  }
-
-  changeTopicList(change: (list: TopicList) => TopicList): Promise<TopicList> {
-    return this.change(TOPIC_LIST, change, (text, before) => text !== encodeRecord(before));
+  async replace(name: string, value: string): Promise<void> {
+    await this.put({ type: "put", name, value });
   }
 
   async elect(_candidate: MemberInfo, known: number, replaces?: number): Promise<Leadership | null> {
@@ -197,7 +142,7 @@ export class KafkaCell extends KafkaRecords implements Cell {
       session,
       epoch,
       guard: promise.isReplaceable ? { leaseMs, nowMs: () => machine.nowMs(), isNewest } : undefined,
-      writeInSync: (record, version) => write(IN_SYNC.name, encodeInSync(record), version),
+      compareAndSet: ({ name }, text, version) => write(name, text, version),
       writeWatermarks: async (record) => {
         const { name } = WATERMARKS;
         const value = encodeRecord(record);

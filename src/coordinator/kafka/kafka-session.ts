@@ -17,13 +17,14 @@
 import { VouchError, describeError } from "../../util/errors.ts";
 import { endsWithin, WakeUp } from "../../util/waiting.ts";
 import type { CellView, CoordinatorEvent, MemberInfo, Predecessor } from "../coordinator.ts";
+import { CELL_RECORDS } from "../record-store.ts";
 import { encodeRecord } from "../records.ts";
 import { mayReplace, predecessorLeasesMs } from "../replacement.ts";
 import type { CellSession } from "../session-coordinator.ts";
 import { SessionEventEmitter } from "../session-event-emitter.ts";
 import { BEATS_PER_SESSION, CellLog, type CellLogOptions, ignoreVouchError } from "./cell-log.ts";
 import { refuseOtherCell } from "./cell-topic.ts";
-import { KafkaCell, KafkaRecords, PAUSES, viewOf } from "./kafka-cell.ts";
+import { KafkaCell, KafkaRecords, viewOf } from "./kafka-cell.ts";
 import { type Outcome, sessionOf, versionOf } from "./state.ts";
 import type { Request, Step } from "./steps.ts";
 
@@ -60,7 +61,7 @@ export class KafkaSession implements CellSession {
   readonly #events: SessionEventEmitter;
   readonly #log: CellLog;
   readonly #wakeUp = new WakeUp();
-  readonly #pauseWatchers = new Set<() => void>();
+  readonly #watchers = new Set<() => void>();
   #session: OwnSession | null = null;
   /** Until when this node may rely on its session; 0 before the first one and after `close`. */
   #deadlineMs = 0;
@@ -70,7 +71,8 @@ export class KafkaSession implements CellSession {
   #hasFailed = false;
   /** The offsets of the last "beat" and "join" of other nodes. A join counts as answered once this node has beaten. */
   #others = { beatAt: -1, joinAt: -1, answeredAt: -1 };
-  #pausesVersion = 0;
+  /** The sum of the versions of all watched records. */
+  #watchedVersion = 0;
   /** The text of this node's record as it should be. */
   #member: string;
   #isUpdating = false;
@@ -226,7 +228,7 @@ export class KafkaSession implements CellSession {
       leaseMs,
       machine,
       isLive: () => this.#liveSession()?.cell === cell,
-      watchPauses: (onChange) => this.#pauseWatchers.add(onChange),
+      watch: (onChange) => this.#watchers.add(onChange),
     });
     this.#session = { joinedAt, cell, renewedAtMs, isResponding: true, announced: null };
     this.#events.registered();
@@ -316,10 +318,13 @@ export class KafkaSession implements CellSession {
     const isReplaceable = state.leader !== null && mayReplace(state.leader, this.#options.leaseMs ?? 0);
     this.#events.emitIfChanged({ type: "members", members });
     this.#events.emitIfChanged({ type: "leader", leader, ...(isReplaceable && { isReplaceable }) });
-    const version = versionOf(state, PAUSES.name);
-    if (version === this.#pausesVersion) return;
-    this.#pausesVersion = version;
-    for (const onChange of this.#pauseWatchers) onChange();
+    const version = CELL_RECORDS.reduce(
+      (sum, { name, isWatched }) => sum + (isWatched ? versionOf(state, name) : 0),
+      0,
+    );
+    if (version === this.#watchedVersion) return;
+    this.#watchedVersion = version;
+    for (const onChange of this.#watchers) onChange();
   }
 
   /** Writes this node's record if the log has another. After a failure, the next progress tries again. */

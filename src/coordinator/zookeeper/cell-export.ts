@@ -15,6 +15,7 @@
  * all nodes had drained (`idleEpoch`).
  */
 import type { InSyncRecord, PausesRecord, TopicList, TopicRecord, WatermarksRecord } from "../coordinator.ts";
+import { IN_SYNC, PAUSES, TOPIC_LIST } from "../record-store.ts";
 import { decodeEpoch, decodeOrThrow, decodePauses, decodeTopic } from "../records.ts";
 import { unwrapReplyOrNull } from "./requests.ts";
 import { seal, unseal } from "./seal.ts";
@@ -52,7 +53,7 @@ export class CellExport {
   /** Creates the records that an older release, or a cell without pauses, does not have. Only before the seal. */
   async complete(): Promise<void> {
     await this.#cell.prepare();
-    await this.#cell.changePauses((record) => record);
+    await this.#cell.change(PAUSES, (record) => record);
   }
 
   /** The records are final only after `seal`. @throws VouchError if one is unreadable, or of a newer release */
@@ -65,9 +66,9 @@ export class CellExport {
     return {
       uuid: await this.#read(paths.uuid, (text) => (/^[0-9a-f]{32}$/.test(text) ? text : null)),
       epoch: await this.#read(paths.epoch, decodeEpoch),
-      inSync: (await cell.readInSync()).value,
+      inSync: (await cell.read(IN_SYNC)).value,
       watermarks: (await cell.readWatermarks()).value,
-      topicList: await cell.readTopicList(),
+      topicList: (await cell.read(TOPIC_LIST)).value,
       pauses: await this.#read(paths.pauses, decodePauses),
       topics,
     };
@@ -79,7 +80,7 @@ export class CellExport {
     const { paths } = cell;
     // Each version is read before the records that it guards.
     const epoch = await cell.readGuarded(paths.epoch);
-    const guard = await cell.readGuarded(paths.pausesGuard);
+    const guard = await cell.readGuarded(paths.guard(PAUSES.name));
     const pauses = await cell.readRequired(paths.pauses);
     const uuid = await cell.readRequired(paths.uuid);
     if (unseal(uuid.text).movedTo !== null || (await cell.readOwner(paths.leader)) !== null) return false;
@@ -88,7 +89,7 @@ export class CellExport {
         { type: "remove", path: paths.members, version: "any" },
         { type: "set", path: paths.uuid, text: seal(uuid.text, topic), version: "any" },
         { type: "set", path: paths.epoch, text: seal(epoch.text, topic), version: epoch.version },
-        { type: "set", path: paths.pausesGuard, text: "", version: guard.version },
+        { type: "set", path: paths.guard(PAUSES.name), text: "", version: guard.version },
         { type: "set", path: paths.pauses, text: seal(pauses.text, topic), version: "any" },
       ]),
     );

@@ -1,6 +1,7 @@
 /** Parses a connect string, `host:port,host:port/chroot`, and builds the paths of a cell in ZooKeeper. */
 import { VouchError } from "../../util/errors.ts";
 import type { Address } from "../../util/address.ts";
+import { PAUSES, TOPIC_PREFIX, WATERMARKS } from "../record-store.ts";
 
 const PORT_DEFAULT = 2181;
 
@@ -48,27 +49,20 @@ export class CellPaths {
   readonly uuid: string;
   readonly epoch: string;
   readonly leader: string;
-  readonly inSync: string;
   readonly watermarks: string;
   readonly members: string;
   readonly topics: string;
-  readonly topicList: string;
   readonly pauses: string;
-  /** An empty ZooKeeper node whose version serves for the compare-and-set of `pauses`. */
-  readonly pausesGuard: string;
 
   constructor(chroot: string, root: string, cell: string) {
     this.base = `${chroot}${normalPath(root)}${normalPath(cell)}`;
     this.uuid = `${this.base}/uuid`;
     this.epoch = `${this.base}/epoch`;
     this.leader = `${this.base}/leader`;
-    this.inSync = `${this.base}/in-sync`;
-    this.watermarks = `${this.base}/watermarks`;
+    this.watermarks = this.record(WATERMARKS.name);
     this.members = `${this.base}/members`;
     this.topics = `${this.base}/topics`;
-    this.topicList = `${this.base}/topic-list`;
-    this.pauses = `${this.base}/pauses`;
-    this.pausesGuard = `${this.base}/pauses-guard`;
+    this.pauses = this.record(PAUSES.name);
   }
 
   /** The paths from the top folder down to `base`, including `base`. */
@@ -80,6 +74,15 @@ export class CellPaths {
   /** Watermarks that are too large for one ZooKeeper node are split into pages. Writes alternate between two sets. */
   watermarkPage(set: "a" | "b", number: number): string {
     return `${this.watermarks}-${set}${number}`;
+  }
+
+  record(name: string): string {
+    return name.startsWith(TOPIC_PREFIX) ? this.topic(name.slice(TOPIC_PREFIX.length)) : `${this.base}/${name}`;
+  }
+
+  /** An empty ZooKeeper node whose version serves for the compare-and-set of the record `name`. */
+  guard(name: string): string {
+    return `${this.base}/${name}-guard`;
   }
 
   member(nodeId: string): string {

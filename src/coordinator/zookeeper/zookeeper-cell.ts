@@ -12,35 +12,16 @@
 import { VouchError } from "../../util/errors.ts";
 import type {
   CellView,
-  InSyncRecord,
   LeaderInfo,
   LeaderRecord,
   MemberInfo,
   MemberRecord,
-  PausesRecord,
-  TopicList,
-  TopicRecord,
   Versioned,
   WatermarksRecord,
   WriteOutcome,
 } from "../coordinator.ts";
-import {
-  INITIAL_IN_SYNC,
-  INITIAL_PAUSES,
-  INITIAL_TOPIC_LIST,
-  INITIAL_WATERMARKS,
-  decodeOrThrow,
-  decodeEpoch,
-  decodeInSync,
-  decodeLeader,
-  decodeMember,
-  decodePauses,
-  decodeTopic,
-  decodeTopicList,
-  encodeInSync,
-  encodeRecord,
-  detectNewerFormat,
-} from "../records.ts";
+import { CREATED_AT_START, type NamedRecord, type Stored } from "../record-store.ts";
+import { decodeOrThrow, decodeEpoch, decodeLeader, decodeMember, encodeRecord, detectNewerFormat } from "../records.ts";
 import { isReplaceable, mayReplace } from "../replacement.ts";
 import type { Cell, Leadership } from "../session-coordinator.ts";
 import type { CellPaths } from "./connect-string.ts";
@@ -61,8 +42,8 @@ export interface LeaderResult extends QueryResult<LeaderInfo | null> {
 }
 
 const TRIES_MAX = 5;
-/** All nodes confirm a change at the same moment, and only one write of each round succeeds. */
-const PAUSES_TRIES_MAX = 32;
+/** All nodes confirm a pause at the same moment, and only one write of each round succeeds. */
+const GUARD_TRIES_MAX = 32;
 
 function decodedNode<T>(path: string, text: string, decode: (text: string) => T | null): T {
   return decodeOrThrow(`ZooKeeper node ${path}`, text, decode);
@@ -135,9 +116,7 @@ export class ZooKeeperCell implements Cell {
       await this.#create(path, "", path.length < paths.base.length ? "shared" : "persistent");
     await Promise.all([
       this.prepareGuarded(paths.epoch, "0"),
-      this.prepareGuarded(paths.inSync, encodeInSync(INITIAL_IN_SYNC)),
-      this.prepareGuarded(paths.watermarks, encodeRecord(INITIAL_WATERMARKS)),
-      this.prepareGuarded(paths.topicList, encodeRecord(INITIAL_TOPIC_LIST)),
+      ...CREATED_AT_START.map(({ name, initial }) => this.prepareGuarded(paths.record(name), encodeRecord(initial))),
     ]);
     if ((await this.readUuid()) === null) await this.#create(paths.uuid, this.#sessions.drawUuid());
     return (await this.readRequired(paths.uuid)).text;
@@ -256,7 +235,7 @@ export class ZooKeeperCell implements Cell {
           return unwrapReplyOrNull(reply, "check the epoch", "no-node", "bad-version") !== null;
         },
       },
-      writeInSync: (record, version) => write(paths.inSync, encodeInSync(record), version),
+      compareAndSet: ({ name }, text, version) => write(paths.record(name), text, version),
       writeWatermarks: (record) => writeWatermarks(this, record, (path, text) => write(path, text, "any")),
       resign: async () => {
         // If the check of the epoch passes, the leader record belongs to this node.
@@ -267,26 +246,26 @@ export class ZooKeeperCell implements Cell {
     };
   }
 
-  async readInSync(): Promise<Versioned<InSyncRecord>> {
-    const { text, version } = await this.readGuarded(this.paths.inSync);
-    return { value: decodedNode(this.paths.inSync, text, decodeInSync), version };
+  async read<T>({ name, decode, initial, exists }: Stored<T>, onChange?: () => void): Promise<Versioned<T>> {
+    const path = this.paths.record(name);
+    const node = await (exists === "always" ? this.readGuarded(path) : this.#read(path, onChange));
+    return { value: node === null ? initial : decodedNode(path, node.text, decode), version: node?.version ?? 0 };
   }
 
   readWatermarks(): Promise<Versioned<WatermarksRecord>> {
     return readWatermarks(this);
   }
 
-  async ensureTopic(topic: string, initial: TopicRecord): Promise<TopicRecord> {
-    const path = this.paths.topic(topic);
+  async ensure<T extends object>({ name, decode, initial }: NamedRecord<T>): Promise<T> {
+    const path = this.paths.record(name);
     const node = await this.#read(path);
-    if (node !== null) return decodedNode(path, node.text, decodeTopic);
+    if (node !== null) return decodedNode(path, node.text, decode);
     if (await this.#create(path, encodeRecord(initial))) return initial;
-    return decodedNode(path, (await this.readRequired(path)).text, decodeTopic);
+    return decodedNode(path, (await this.readRequired(path)).text, decode);
   }
 
-  async replaceTopic(topic: string, record: TopicRecord): Promise<void> {
-    const path = this.paths.topic(topic);
-    const text = encodeRecord(record);
+  async replace(name: string, text: string): Promise<void> {
+    const path = this.paths.record(name);
     for (let attempt = 0; attempt < TRIES_MAX; attempt++) {
       const reply = await this.ask((connection) => connection.setData(path, text, "any"));
       if (unwrapReplyOrNull(reply, `set ${path}`, "no-node") !== null) return;
@@ -295,45 +274,40 @@ export class ZooKeeperCell implements Cell {
     throw new VouchError("unavailable", `ZooKeeper node ${path} changes too often to be replaced`);
   }
 
-  async readTopicList(): Promise<TopicList> {
-    const node = await this.#read(this.paths.topicList);
-    return node === null ? INITIAL_TOPIC_LIST : decodedNode(this.paths.topicList, node.text, decodeTopicList);
+  change<T extends object>(stored: Stored<T>, change: (record: T) => T): Promise<T> {
+    return stored.exists === "after-change" ? this.#changeByGuard(stored, change) : this.#changeInPlace(stored, change);
   }
 
-  async changeTopicList(change: (list: TopicList) => TopicList): Promise<TopicList> {
-    const path = this.paths.topicList;
+  async #changeInPlace<T extends object>({ name, decode, isWatched }: Stored<T>, change: (record: T) => T): Promise<T> {
+    const path = this.paths.record(name);
     for (let attempt = 0; attempt < TRIES_MAX; attempt++) {
       const { text, version } = await this.readGuarded(path);
-      const list = change(decodedNode(path, text, decodeTopicList));
-      const changed = encodeRecord(list);
-      if (changed === text) return list;
+      const record = change(decodedNode(path, text, decode));
+      const changed = encodeRecord(record);
+      if (changed === text && !isWatched) return record;
       const reply = await this.ask((connection) => connection.setData(path, changed, version));
-      if (unwrapReplyOrNull(reply, `set ${path}`, "bad-version") !== null) return list;
+      if (unwrapReplyOrNull(reply, `set ${path}`, "bad-version") !== null) return record;
     }
     throw new VouchError("unavailable", `ZooKeeper node ${path} changes too often to be written`);
   }
 
-  async readPauses(onChange?: () => void): Promise<PausesRecord> {
-    const node = await this.#read(this.paths.pauses, onChange);
-    return node === null ? INITIAL_PAUSES : decodedNode(this.paths.pauses, node.text, decodePauses);
-  }
-
   /**
    * The compare-and-set uses the version of an empty node beside the record. `prepareGuarded` has to write once without
-   * a reliable version check, and in the record itself that write could undo a concurrent pause.
+   * a reliable version check, and in the record itself that write could undo a concurrent change.
    */
-  async changePauses(change: (record: PausesRecord) => PausesRecord): Promise<PausesRecord> {
-    const { pauses: path, pausesGuard: guard } = this.paths;
-    for (let attempt = 0; attempt < PAUSES_TRIES_MAX; attempt++) {
+  async #changeByGuard<T extends object>({ name, decode, initial }: Stored<T>, change: (record: T) => T): Promise<T> {
+    const path = this.paths.record(name);
+    const guard = this.paths.guard(name);
+    for (let attempt = 0; attempt < GUARD_TRIES_MAX; attempt++) {
       // ZooKeeper handles a session's requests in order, so the record is no older than the guard.
       const [guarding, node] = await Promise.all([this.#read(guard), this.#read(path)]);
       const version = guarding?.version ?? 0;
       if (node === null || version < 1) {
-        if (node === null) await this.#create(path, encodeRecord(INITIAL_PAUSES));
+        if (node === null) await this.#create(path, encodeRecord(initial));
         await this.prepareGuarded(guard, "");
         continue;
       }
-      const record = change(decodedNode(path, node.text, decodePauses));
+      const record = change(decodedNode(path, node.text, decode));
       const reply = await this.ask((connection) =>
         connection.multi([
           { type: "set", path: guard, text: "", version },

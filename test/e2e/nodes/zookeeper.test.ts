@@ -29,11 +29,11 @@ async function busy(cell: LiveCell, before: number = 0): Promise<void> {
   });
 }
 
-const RECORDS = ["epoch", "inSync", "watermarks"] as const;
+const RECORDS = ["epoch", "in-sync", "watermarks"] as const;
 
 async function copyOf(address: string, paths: CellPaths): Promise<ReadonlyMap<string, string>> {
   const copy = new Map<string, string>();
-  for (const name of RECORDS) copy.set(paths[name], (await readNode(address, paths[name])).text);
+  for (const name of RECORDS) copy.set(paths.record(name), (await readNode(address, paths.record(name))).text);
   return copy;
 }
 

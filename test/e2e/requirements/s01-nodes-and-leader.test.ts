@@ -47,7 +47,7 @@ test("S1: the leader dies, and its followers know everything that it decided [lo
     expect(node.owner).not.toBeNull(); // the leader's record is ephemeral
     expect(await connectedSessions(zookeeper.port)).toContain(node.owner ?? "");
 
-    const inSync = decodeInSync((await readNode(zookeeper.address, paths(cell).inSync)).text);
+    const inSync = decodeInSync((await readNode(zookeeper.address, paths(cell).record("in-sync"))).text);
     expect(inSync?.incarnations.map(nodeIdOf).toSorted()).toEqual(["n1", "n2", "n3"]);
     await cell.produceMany("a", 60);
     await cell.settled();
