@@ -976,8 +976,9 @@ function groupBy(items, keyOf) {
 class RefusedKeys {
   #suspected = new Map;
   #isolated = new Set;
-  #pausedAtMs = -Infinity;
+  #refusedAtMs = -Infinity;
   #untilMs = -Infinity;
+  #longRefusal = null;
   callRefused(runs, thrown) {
     const now = performance.now();
     const retryAfterMs = findServiceFailure(thrown)?.retryAfterMs ?? null;
@@ -985,16 +986,22 @@ class RefusedKeys {
     this.#untilMs = Math.max(this.#untilMs, untilMs);
     if (runs.every((run) => this.#isolatedKeyOf(run) !== null))
       return true;
-    this.#pausedAtMs = now;
+    this.#refusedAtMs = now;
     const tasksMin = retryAfterMs === null ? Math.max(2, UNREACHABLE_SHARE * runs.length) : 1;
     for (const [key, { length }] of groupBy(runs, ({ task }) => readKey(task))) {
       if (key !== null && length >= tasksMin && this.#suspected.size < KEYS_MAX2)
         this.#suspected.set(key, untilMs);
     }
-    return false;
+    if (retryAfterMs === null || retryAfterMs <= LONG_REFUSAL_MS)
+      return false;
+    const previous = this.#longRefusal;
+    this.#longRefusal = { untilMs, isPartial: false };
+    return previous !== null && previous.isPartial && now < previous.untilMs;
   }
   callReturned(runs, beganAtMs) {
-    if (this.#suspected.size > 0 && beganAtMs > this.#pausedAtMs) {
+    if (this.#longRefusal !== null && beganAtMs > this.#refusedAtMs)
+      this.#longRefusal.isPartial = true;
+    if (this.#suspected.size > 0 && beganAtMs > this.#refusedAtMs) {
       if (this.#isolated.size >= KEYS_MAX2)
         this.#isolated.clear();
       for (const [key, untilMs] of this.#suspected)
@@ -1022,7 +1029,7 @@ class RefusedKeys {
     return key !== null && this.#isolated.has(key) ? key : null;
   }
 }
-var KEYS_MAX2 = 1e4, UNREACHABLE_MS = 60000, UNREACHABLE_SHARE = 0.2;
+var KEYS_MAX2 = 1e4, UNREACHABLE_MS = 60000, UNREACHABLE_SHARE = 0.2, LONG_REFUSAL_MS = 5000;
 var init_refused_keys = __esm(() => {
   init_failing_keys();
   init_outcome_errors();

@@ -6,6 +6,9 @@
  * key again: all its tasks would wait for an hour, and the topic for another probe. Instead, A and B are *isolated*.
  * Each gets calls of its own until one returns, and their refusals do not pause the topic.
  *
+ * Tasks without a key, or each with its own, cannot be isolated. For them, each pause would collect a batch with the
+ * next refused task in it. So for the rest of that hour, only the second long refusal in a row pauses the topic.
+ *
  * Invariant: a rate limit that holds for as long as it says isolates no key, because no call returns in that time.
  */
 import { groupBy } from "../util/group-by.ts";
@@ -20,34 +23,42 @@ const UNREACHABLE_MS = 60_000;
  * So then a key is suspected only if it has several tasks, and this share of its call.
  */
 const UNREACHABLE_SHARE = 0.2;
+/** A shorter pause has no probe, and costs the other tasks of its call little. */
+const LONG_REFUSAL_MS = 5_000;
 
 /** One instance serves one topic. */
 export class RefusedKeys {
-  /** The keys of the calls that have paused the topic, each with the time at which its refusal ends. */
+  /** The keys of the refused calls, each with the time at which its refusal ends. */
   readonly #suspected = new Map<string, number>();
   readonly #isolated = new Set<string>();
-  #pausedAtMs = -Infinity;
+  #refusedAtMs = -Infinity;
   /** When the last refusal ends. After that, keys are no longer read. */
   #untilMs = -Infinity;
+  /** When the last long `Retry-After` ends, and whether a call has returned in spite of it. */
+  #longRefusal: { readonly untilMs: number; isPartial: boolean } | null = null;
 
-  /** Returns whether the refusal concerns only an isolated key. */
+  /** Returns whether the refusal seems to concern only some receivers, so that the topic need not pause. */
   callRefused(runs: readonly KeyedRun[], thrown: unknown): boolean {
     const now = performance.now();
     const retryAfterMs = findServiceFailure(thrown)?.retryAfterMs ?? null;
     const untilMs = now + (retryAfterMs ?? UNREACHABLE_MS);
     this.#untilMs = Math.max(this.#untilMs, untilMs);
     if (runs.every((run) => this.#isolatedKeyOf(run) !== null)) return true;
-    this.#pausedAtMs = now;
+    this.#refusedAtMs = now;
     const tasksMin = retryAfterMs === null ? Math.max(2, UNREACHABLE_SHARE * runs.length) : 1;
     for (const [key, { length }] of groupBy(runs, ({ task }) => readKey(task))) {
       if (key !== null && length >= tasksMin && this.#suspected.size < KEYS_MAX) this.#suspected.set(key, untilMs);
     }
-    return false;
+    if (retryAfterMs === null || retryAfterMs <= LONG_REFUSAL_MS) return false;
+    const previous = this.#longRefusal;
+    this.#longRefusal = { untilMs, isPartial: false };
+    return previous !== null && previous.isPartial && now < previous.untilMs;
   }
 
   /** A call that began before the last refusal proves nothing about it. */
   callReturned(runs: readonly KeyedRun[], beganAtMs: number): void {
-    if (this.#suspected.size > 0 && beganAtMs > this.#pausedAtMs) {
+    if (this.#longRefusal !== null && beganAtMs > this.#refusedAtMs) this.#longRefusal.isPartial = true;
+    if (this.#suspected.size > 0 && beganAtMs > this.#refusedAtMs) {
       if (this.#isolated.size >= KEYS_MAX) this.#isolated.clear();
       for (const [key, untilMs] of this.#suspected) if (performance.now() < untilMs) this.#isolated.add(key);
       this.#suspected.clear();

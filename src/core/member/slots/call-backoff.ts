@@ -39,6 +39,14 @@ export class CallBackoff {
     return this.isActive && this.#nextProbeAt < this.until;
   }
 
+  /**
+   * The number from which `probeIndex` chooses the next probe; a multiple of 4 means the newest task. A probe is chosen
+   * 5 s before it starts, so the first misses all tasks that come after the refusal. Hence every second is the newest.
+   */
+  get nextProbe(): number {
+    return this.probes % 2 === 1 ? 4 * this.probes : this.probes / 2;
+  }
+
   /** When the next task may start. */
   get opensAt(): number {
     return Math.min(this.until, this.#nextProbeAt);

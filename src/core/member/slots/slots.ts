@@ -137,7 +137,7 @@ export class TopicSlots extends Tracked {
   /** The number of the next probe, while the circuit breaker or a back-off lets only probes start. Otherwise null. */
   get nextProbe(): number | null {
     if (this.health.breaker.isOpen) return this.health.breaker.nextProbe;
-    return this.backoff.awaitsProbe ? this.backoff.probes : null;
+    return this.backoff.awaitsProbe ? this.backoff.nextProbe : null;
   }
 
   /** `retryAfterMs`: 0 if the service has named no pause. */
