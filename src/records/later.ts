@@ -229,12 +229,19 @@ export function isInBacklog(headers: TaskRecord["headers"]): boolean {
 }
 
 /**
- * Chooses the due partition of a waiting record, normally by its offset. A task with uncounted retries visits the due
- * partitions in a round-robin instead, because perhaps only some nodes cannot reach its service.
+ * Chooses the due partition of a waiting record.
+ *
+ * - The tasks of a key share one, as in the user's topic. On several nodes, each would look like a lone task while its
+ *   receiver is down, and use up its attempts (R23d).
+ * - Tasks without a key, and the portions of a key's backlog, are spread by their offsets.
+ * - A task with uncounted retries visits all in a round-robin, because perhaps only some nodes cannot reach its service.
  */
-export function chooseDuePartition(record: TaskRecord, duePartitions: number): number {
-  const turn = parseCountHeader(record.headers, DeadLetterHeader.turn);
-  const index = turn === null ? record.offset : (turn % duePartitions) * coprimeStride(duePartitions);
+export function chooseDuePartition({ headers, offset }: TaskRecord, duePartitions: number): number {
+  const turn = parseCountHeader(headers, DeadLetterHeader.turn);
+  const key = findHeader(headers, DeadLetterHeader.key);
+  let index = offset;
+  if (turn !== null) index = (turn % duePartitions) * coprimeStride(duePartitions);
+  else if (key !== undefined && key.length > 0 && !isInBacklog(headers)) index = Bun.hash.xxHash32(key);
   return WAITING_PARTITION + 1 + (index % duePartitions);
 }
 

@@ -35,6 +35,8 @@ export interface Outage {
   readonly nodes?: number;
   readonly tasks?: number;
   readonly outageMs?: number;
+  /** The tasks of the broken receivers are due this long after the outage has begun. */
+  readonly delayMs?: number;
   /** Further keys of the task definition. */
   readonly options?: object;
   /** Called in each second of the outage. */
@@ -93,8 +95,8 @@ export function playOutage(outage: Outage): Cost {
     const healthySentAt = new Map<string, number>();
     const requestedAt = new Map<string, number>();
     receivers.onRequest = (id) => void requestedAt.getOrInsert(id, cell.now);
-    const send = (id: string, receiver: number): number =>
-      cell.produce(receiver % PARTITIONS, id, receiver, { key: `receiver-${receiver}` });
+    const send = (id: string, receiver: number, delayMs?: number): number =>
+      cell.produce(receiver % PARTITIONS, id, receiver, { key: `receiver-${receiver}`, delayMs });
     const sendHealthy = (ms: number): void => {
       for (let passed = 0; passed < ms; passed += HEALTHY_EVERY_MS) {
         const { size } = healthySentAt;
@@ -107,7 +109,7 @@ export function playOutage(outage: Outage): Cost {
     sendHealthy(2_000);
     cell.until(() => receivers.effects.length === healthySentAt.size, RECOVERY_MS);
     receivers.isDown = true;
-    for (let i = 0; i < tasks; i++) send(`broken-${i}`, i % brokenCount);
+    for (let i = 0; i < tasks; i++) send(`broken-${i}`, i % brokenCount, outage.delayMs);
     for (let second = 0; second < outageMs / 1_000; second++) {
       outage.meanwhile?.(cell, second);
       if (brokenCount === RECEIVERS) cell.advance(1_000);
