@@ -8,6 +8,7 @@
  * planned, 8 is behind another task, and 9 is overdue. A task that is behind counts as overdue only if no wait in the
  * topic explains it.
  */
+import type { Member } from "../core/member/member.ts";
 import type { PartitionState } from "../core/member/partition/partition-state.ts";
 import { isFinal, LocalTaskState } from "../core/member/partition/task-life.ts";
 import { whyLaneWaits } from "../core/member/scheduler/reasons.ts";
@@ -38,8 +39,10 @@ type WaitKind = "planned" | "limited" | "back-off" | "behind" | "overdue";
 const BEHIND_IN_KEY: ReadonlySet<string | null> = new Set(["predecessor", "rival", "concurrency", "backlog", "round"]);
 
 /** It can look at every fetched task of the topic, so do not call it for a busy one. */
-export function findOverdue(state: MemberState, topic: number, now: number): OverdueTasks {
-  const partitions = [...state.partitions.values()].filter(({ partitionId }) => topicIndexOf(partitionId) === topic);
+export function findOverdue({ state, sweep }: Member, topic: number, now: number): OverdueTasks {
+  const partitions = [...sweep.partitions].filter(
+    (each) => topicIndexOf(each.partitionId) === topic && state.partitions.get(each.partitionId) === each,
+  );
   const duplicates = new WaitingDuplicates(state.table, topic);
   const found = partitions.map((partition) => ({
     partition,

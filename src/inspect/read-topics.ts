@@ -11,14 +11,34 @@ export interface CoreTopic extends Omit<TopicStatus, "oldest" | "waitTimes" | "r
   readonly firstUnfinished: readonly (readonly [PartitionId, offset: number])[];
 }
 
+export type TopicCounts = Pick<
+  CoreTopic,
+  "topic" | "started" | "failedAttempts" | "executed" | "dropped" | "redelivered" | "dead" | "parked"
+>;
+
 const UNFINISHED_STATES = Object.values(LocalTaskState).filter(
   (state) => state !== LocalTaskState.absent && !isFinal(state),
 );
 
+/** Unlike `coreTopics`, this visits no partition. */
+export function topicCounts({ ctx }: NodeCore): TopicCounts[] {
+  return ctx.topicCounters.map(({ started, failedAttempts, unknownEnds, executed, dropped, dead, parked }, number) => ({
+    topic: ctx.topics[number]!.name,
+    started,
+    failedAttempts: failedAttempts + unknownEnds,
+    executed,
+    dropped,
+    redelivered: ctx.redelivered[number]!,
+    dead,
+    parked,
+  }));
+}
+
 /** Returns one entry for each topic, in the order of the topics' indexes. */
-export function coreTopics({ ctx, member: { state } }: NodeCore): CoreTopic[] {
+export function coreTopics(core: NodeCore): CoreTopic[] {
+  const { state } = core.member;
   const owned = Map.groupBy(state.partitions.values(), ({ partitionId }) => topicIndexOf(partitionId));
-  return ctx.topicCounters.map(({ started, failedAttempts, unknownEnds, executed, dropped, dead, parked }, number) => {
+  return topicCounts(core).map((counts, number) => {
     const { running, used, slotsMax, health, share, backsOff } = state.slots.topics[number]!;
     const partitions = owned.get(number) ?? [];
     // `share` is this node's part of the topic's limits for the whole cell; null if it has none.
@@ -33,14 +53,7 @@ export function coreTopics({ ctx, member: { state } }: NodeCore): CoreTopic[] {
       if (!health.isSlowed && !isHeldBack && !isAtLimit) runnable += count - (partition.keys?.queued ?? 0);
     }
     return {
-      topic: ctx.topics[number]!.name,
-      started,
-      failedAttempts: failedAttempts + unknownEnds,
-      executed,
-      dropped,
-      redelivered: ctx.redelivered[number]!,
-      dead,
-      parked,
+      ...counts,
       running,
       slots: slotsMax,
       ...(share !== null && share.concurrency < Infinity && { cellSlots: share.concurrency }),

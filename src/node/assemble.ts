@@ -19,7 +19,7 @@ import { heldTasks } from "../inspect/held-tasks.ts";
 import { findBlockers, keyBacklogs } from "../inspect/find-blockers.ts";
 import { lookUpTask } from "../inspect/find-task.ts";
 import { findOverdue } from "../inspect/find-overdue.ts";
-import { coreTopics } from "../inspect/read-topics.ts";
+import { coreTopics, topicCounts } from "../inspect/read-topics.ts";
 import type { TaskType } from "../api/define.ts";
 import { defaultLinkSettings } from "../links/link-settings.ts";
 import type { Logger, RuntimeLog } from "../util/log.ts";
@@ -162,7 +162,8 @@ export function createCoreQueries(core: NodeCore): Omit<RunningCore, "step"> {
     partitionCounts: core.ctx.settings.topics.map(({ partitions }) => partitions),
     status: (at) => coreStatus(core, at),
     topics: () => coreTopics(core),
-    overdue: (topic, at) => findOverdue(core.member.state, topic, at),
+    topicCounts: () => topicCounts(core),
+    overdue: (topic, at) => findOverdue(core.member, topic, at),
     query: (query, at) => lookUpTask(core, query, at),
     deferringTopics: () =>
       core.ctx.topics.filter((_, i) => core.member.state.slots.topics[i]?.health.defersRetries).map(({ name }) => name),

@@ -10,12 +10,12 @@
 import { LATER_FROM, type PartitionId, toPartitionId } from "../../core/protocol/identity.ts";
 import type { TopicStatus } from "../../http-api/topic-status.ts";
 import type { OverdueTask, OverdueTasks } from "../../inspect/find-overdue.ts";
-import type { CoreTopic } from "../../inspect/read-topics.ts";
+import type { TopicCounts } from "../../inspect/read-topics.ts";
 import { readySinceMs, WAITING_PARTITION } from "../../records/later.ts";
 import type { RuntimeServices } from "../node-handle.ts";
 
 interface WatchedCore {
-  topics(): readonly CoreTopic[];
+  topicCounts(): readonly TopicCounts[];
   overdue(topic: number, now: number): OverdueTasks;
 }
 
@@ -34,7 +34,7 @@ export class StandstillMonitor {
   poll(core: WatchedCore, sources: Sources, now: number): void {
     if (now < this.#pollsAt) return;
     this.#pollsAt = now + POLL_MS;
-    for (const [number, topic] of core.topics().entries()) {
+    for (const [number, topic] of core.topicCounts().entries()) {
       const clock = this.#topics.getOrInsertComputed(topic.topic, () => new TopicClock());
       clock.finding = {};
       // In a rebalance the node has no partitions. It keeps their times, because it usually gets them back.
@@ -68,7 +68,7 @@ class TopicClock {
   #fronts = new Map<PartitionId, { readonly offset: number; readonly since: number }>();
 
   /** Returns how many tasks have ended since the last call. */
-  takeCounts({ started, failedAttempts, executed, dead, parked }: CoreTopic, now: number): number {
+  takeCounts({ started, failedAttempts, executed, dead, parked }: TopicCounts, now: number): number {
     const newlyEnded = executed + dead + parked - this.#ended;
     if (newlyEnded > 0 || started + failedAttempts > this.#attempts) this.#workedAt = now;
     this.#ended += newlyEnded;

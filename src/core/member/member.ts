@@ -64,7 +64,7 @@ export class Member {
   readonly #ctx: Context;
   readonly #send: (message: PeerMessage) => void;
   readonly #handOver: HandOver;
-  readonly #sweep: Sweep;
+  readonly sweep: Sweep;
   readonly #start: Start = (partition, lane, most) => start(this.state, partition, lane, most);
   /** The conditions that all partitions depend on, as bits. When one changes, all partitions are visited. */
   #conditions = 0;
@@ -82,7 +82,7 @@ export class Member {
     this.#handOver = new HandOver(this.state, this.commits, send);
     this.limits = this.state.scheduler.limits;
     this.reports = new Reports(this.state, send);
-    this.#sweep = new Sweep(this.state, this.commits, () => this.#pass());
+    this.sweep = new Sweep(this.state, this.commits, () => this.#pass());
   }
 
   /** A new leader has been elected. `epoch` is the number of its term. */
@@ -155,11 +155,12 @@ export class Member {
         state.ctx.setCellMs(event.cellMs);
         this.commits.assigned();
         assign(state, event.generation, event.partitions);
+        for (const { partitionId } of event.partitions) this.sweep.watch(partitionId);
         this.reports.queuePartitions(state.partitions.values());
         return;
       case "delivered":
         deliver(state, event.batch);
-        this.#sweep.watch(event.batch.partitionId);
+        this.sweep.watch(event.batch.partitionId);
         state.scheduler.keyGates(event.batch.partitionId).delivered(event.batch);
         return;
       case "memory-share":
@@ -342,7 +343,7 @@ export class Member {
     this.commits.setCutOff(this.#isCutOff);
     this.#pass();
     this.commits.commitIfDue();
-    if (!isRoutine) this.#sweep.runIfDue();
+    if (!isRoutine) this.sweep.runIfDue();
     this.#finishRevokeIfReady();
     this.#enforceIsolation();
     this.#handOver.advance();

@@ -75,7 +75,7 @@ export class Sweep {
   readonly #state: MemberState;
   readonly #commits: Commits;
   readonly #pass: () => void;
-  /** All partitions with unfinished tasks. Those that have none any more leave at the next sweep. */
+  /** All partitions with unfinished tasks or unfetched records. Those that have neither leave at the next sweep. */
   readonly #partitions = new Set<PartitionState>();
   #dueAt = 0;
   #loggedAt = -Infinity;
@@ -87,7 +87,12 @@ export class Sweep {
     this.#pass = pass;
   }
 
-  /** Call this for each delivery. */
+  /** Includes each owned partition that has a backlog. Those that were just revoked or finished may be among them. */
+  get partitions(): ReadonlySet<PartitionState> {
+    return this.#partitions;
+  }
+
+  /** Call this for each assignment and each delivery. */
   watch(partitionId: PartitionId): void {
     const partition = this.#state.partitions.get(partitionId);
     if (partition !== undefined) this.#partitions.add(partition);
@@ -98,18 +103,21 @@ export class Sweep {
     const { ctx, partitions, active, scheduler } = this.#state;
     if (ctx.now < this.#dueAt) return;
     this.#dueAt = ctx.now + SWEEP_INTERVAL_MS;
-    for (const partition of this.#partitions)
-      if (partitions.get(partition.partitionId) !== partition || !hasUnfinishedTasks(partition))
-        this.#partitions.delete(partition);
-    if (this.#partitions.size === 0) return;
+    const swept: PartitionState[] = [];
+    for (const partition of this.#partitions) {
+      const isOwned = partitions.get(partition.partitionId) === partition;
+      if (isOwned && hasUnfinishedTasks(partition)) swept.push(partition);
+      else if (!isOwned || partition.log.end <= partition.fetchPosition) this.#partitions.delete(partition);
+    }
+    if (swept.length === 0) return;
 
     const hasSettled = this.#settle();
-    const snapshots = Array.from(this.#partitions, (partition) => this.#snapshot(partition));
+    const snapshots = swept.map((partition) => this.#snapshot(partition));
     const firstEffect = ctx.effects.length;
     // The leader gets the progress of visited partitions, and a visit of the sweep is no progress.
     const visited = active.takeVisited();
-    for (const partition of this.#partitions) if (ctx.now >= partition.visitedAt + RECENT_MS) partition.touch();
-    scheduler.wakeTopicsOf(this.#partitions);
+    for (const partition of swept) if (ctx.now >= partition.visitedAt + RECENT_MS) partition.touch();
+    scheduler.wakeTopicsOf(swept);
     for (let count = 0; count < PASSES_MAX && scheduler.hasWoken; count++) {
       this.#pass();
       this.#commits.commitIfDue("urgent");
