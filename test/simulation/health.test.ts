@@ -135,9 +135,11 @@ describe("the headline names a standstill that no alarm knows:", () => {
 
   test("records are not fetched", () => {
     watch({ nodes: 1, minInSync: 1 }, {}, (watched) => {
-      // As if a response had given the log's end, and no fetch brought the records.
-      const [partition] = watched.cell.nodes.get("a")!.core!.member.state.partitions.values();
-      partition!.log.extendTo(5);
+      // A response gives the log's end, and no fetch brings the records.
+      const { member } = watched.cell.nodes.get("a")!.core!;
+      const { partitionId, ownership } = member.state.partitions.values().next().value!;
+      const batch = { partitionId, ownership, fetchedFrom: 0, nextPosition: 0, logEnd: 5, offsets: [] };
+      member.handle({ type: "delivered", batch: batch as never });
       expectStandstill(watched, FIRST_TOPIC, "its oldest task waits for its node to fetch offset 0 of ");
     });
   });
