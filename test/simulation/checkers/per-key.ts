@@ -131,9 +131,11 @@ class BusyKeys implements Observer {
     const { settings, runs, now } = this.#world;
     const name = nameOf(this.#world, { partition, offset });
     if (settings.perKey === null || name === null) return false;
+    // docs/tasks/retries.md: with limits per key and no order, all tasks of the key wait for a Retry-After.
+    const pauseMs = (run: Run): number => (settings.isOrdered ? 0 : DRIFT * (run.retryAfterMs ?? 0));
     return (
       now <= (this.#until.get(name) ?? 0) + POLL_MS ||
-      runs.some((run) => run.key === name && run.endedAt + POLL_MS > now)
+      runs.some((run) => run.key === name && run.endedAt + pauseMs(run) + POLL_MS > now)
     );
   }
 }

@@ -296,6 +296,15 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     bench.pass(200_000);
     bench.afterEvent();
   },
+  "V6: a task of a key with limits waits beyond the Retry-After of that key": (bench, isBad) => {
+    bench.configure({ perKey: { perSecond: 10 }, isOrdered: false });
+    const a = owner(bench);
+    bench.produce("", "");
+    for (const record of bench.log[0]!) Object.assign(record, { key: Buffer.from("shop") });
+    bench.finish(Object.assign(bench.run(a, 0, "shop"), { retryAfterMs: isBad ? 1_000 : 30_000 }), "failure");
+    bench.pass(20_000);
+    bench.afterEvent();
+  },
   "V10: a task is late, because its node has written a later time into its requeued record": (bench, isBad) => {
     const { name: node, process } = owner(bench);
     bench.produceOne({ taskId: "x", runAt: isBad ? 11_000 : 71_000 });
