@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { $ } from "bun";
 import { sharedServers } from "../support/cluster-servers.ts";
-import { namesOf, type NewPayment, PARTITIONS, PaymentCell, RELEASES, TODAY, vouchIn } from "./cell.ts";
+import { hasFormat5, namesOf, type NewPayment, PARTITIONS, PaymentCell, RELEASES, TODAY, vouchIn } from "./cell.ts";
 import { expectPaidOnce, lettersIn } from "./opens-whole.ts";
 import { BACKLOG, FEATURE_SUFFIXES, IMPORTED, IN_FLIGHT, PAUSED } from "./stored.ts";
 
@@ -107,7 +107,9 @@ test(
     for (const release of RELEASES) {
       const node = cell.start("n1", { root: await cell.checkOut(release), options: { singleNode: true } });
       expect([release, await node.exited]).toEqual([release, 2]);
-      await cell.waitFor(`the error of ${release}`, () => node.output().includes(notice));
+      // Older releases do not know the seal, and only quote it.
+      const error = hasFormat5(release) ? `has moved from ZooKeeper to the Kafka topic ${cell.name}.cell` : notice;
+      await cell.waitFor(`the error of ${release}`, () => node.output().includes(error));
     }
     const place = ["--cell", cell.name, "--zookeeper", cell.servers!.zookeeper.address];
     const old = vouchIn(await cell.checkOut("61f8ac31"));
