@@ -140,6 +140,21 @@ class FreeSlots implements Observer {
     return [...this.#tasks.byId.values()].filter((task) => this.#isSuspect(task) && isOfKey(task)).length;
   }
 
+  /**
+   * R15c: only the lost commit said that the records behind its position were finished. So those that had run are
+   * suspects too, and hold their key (R26, R28). Returns their offsets.
+   */
+  #finishedSuspects(partition: number, key: unknown): number[] {
+    const { now, runs, committed } = this.#world;
+    const { allLostAt } = this.#working;
+    if (this.#offsetsLostAt < allLostAt || now >= this.#working.quarantineEnd(allLostAt)) return [];
+    const ofKey = runs.filter((run) => run.partition === partition && run.key === key && run.endedAt <= allLostAt);
+    const finished = ofKey.filter(
+      ({ taskId, offset }) => !this.#tasks.byId.has(taskId) && offset >= (committed[partition] ?? 0),
+    );
+    return [...new Set(finished.map(({ offset }) => offset))];
+  }
+
   /** R12: a lost node may have the task, or slots that the task needs. */
   #mayAwaitQuarantine(task: UnfinishedTask): boolean {
     const { cellLimits, perKey } = this.#world.settings;
@@ -177,7 +192,10 @@ class FreeSlots implements Observer {
       if (key === null) return false;
       const ofKey = ofTopic.filter((use) => use.key === key);
       if (this.#tasks.isKeyBreakerOpen(task.topic, key, ofKey.length > 0)) return true;
-      if (ofKey.length + this.#suspectsOf(task.topic, key) >= (settings.perKey?.concurrency ?? Infinity)) return true;
+      const finished = this.#finishedSuspects(partition, key);
+      if (settings.isOrdered && finished.some((earlier) => earlier < offset)) return true;
+      const suspects = this.#suspectsOf(task.topic, key) + finished.length;
+      if (ofKey.length + suspects >= (settings.perKey?.concurrency ?? Infinity)) return true;
       return this.#isReached(settings.perKey, ofKey) || this.#order.isBehind(partition, offset);
     });
   }
