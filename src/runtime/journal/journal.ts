@@ -305,6 +305,7 @@ export class Journal {
         this.window.logStart = part.logStart;
         this.unread = part.logEnd - next;
         this.end = part.logEnd;
+        this.pace.recordEnd(this.end);
         if (this.#closed) break;
         const entries = this.#decodeEntries(part, this.search.blocks);
         if (next !== position) post({ type: "journal-read", entries, next, skipped: part.logStart > position });
@@ -347,6 +348,7 @@ export class Journal {
         const replayStart = await findReplayStart(topic, head.group, remember);
         const { ends, idCount } = replayStart;
         this.end = ends.logEnd;
+        this.pace.recordEnd(this.end);
         // Set the count now: this node can write records, which contain it, before it has read the journal.
         if (idCount > 0) {
           this.#idCount = idCount;

@@ -65,11 +65,15 @@ export class TailReadPacer {
     this.#nextDecision = Promise.withResolvers();
   }
 
+  /** A journal that was cut can end below the last decision. A caller that waits at its end must not spin then. */
+  recordEnd(end: number): void {
+    this.#decisionsTo = Math.min(this.#decisionsTo, end);
+  }
+
   /** Waits until a read beyond `position` may have had a decision's row, or for `withinMs`. */
   async decisionAfter(position: number, withinMs: number): Promise<void> {
     this.hurry();
-    // A journal that was cut back can end below `#decisionsTo`.
-    if (Math.min(this.#decisionsTo, this.#readTo) > position) await yieldToEventLoop();
+    if (this.#decisionsTo > position) await yieldToEventLoop();
     else await endsWithin(this.#nextDecision.promise, withinMs);
   }
 

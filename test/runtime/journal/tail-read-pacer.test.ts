@@ -71,3 +71,10 @@ test("other rows between those of a reschedule cause no pause, and the row of it
   read(pace, rows({ ends: [JournalOutcome.postponed] }));
   await waiting;
 });
+
+test("a decision that the journal has lost does not end the wait for the next", async () => {
+  const pace = calmPace();
+  read(pace, rows({ decision: {} }));
+  pace.recordEnd(4);
+  expect(await isShort(pace.decisionAfter(4, 100))).toBe(false);
+});
