@@ -42,7 +42,7 @@ export interface UnfinishedTask {
   isInDoubt: boolean;
 }
 
-/** A handler or a check. */
+/** A handler, a check or a deferral. */
 export interface SlotUse extends KeyedPosition {
   readonly taskId: string;
   readonly node: string;
@@ -61,8 +61,8 @@ export class UnfinishedTasks {
   readonly #world: World;
   /** A further record with one of these ids need not run. */
   readonly #known = new Set<string>();
-  /** By the number of the run, or the negative number of the check. */
-  readonly #uses = new Map<number, SlotUse>();
+  /** By the number of the run, the negative number of the check, or the id of the deferred task. */
+  readonly #uses = new Map<number | string, SlotUse>();
   /** By process and topic: the failures since the last success. */
   readonly #failures = new Map<string, number>();
   /** By topic and key, and by process: the failures since the last success, and until when they make the key wait. */
@@ -220,10 +220,19 @@ export class UnfinishedTasks {
     use.until = Math.max(this.#world.now, this.#hadOutage.has(use.topic) ? use.at + FAILING_PACE_MS : 0);
   }
 
-  #onSideTopicWrite({ taskId, kind }: HistoryEventOf<"set-aside">): void {
+  /** R23d: a retry that is deferred again counts as a start in the pace of a failing topic. */
+  #deferred(event: HistoryEventOf<"set-aside">, { topic }: UnfinishedTask): void {
+    if ((this.#failures.get(`${event.pid}|${topic}`) ?? 0) < OUTAGE_FAILURES) return;
+    const use = { ...event, key: null, topic, isCheck: false, generation: this.#world.groupGeneration };
+    this.#uses.set(event.taskId, { ...use, until: event.at + FAILING_PACE_MS });
+  }
+
+  #onSideTopicWrite(event: HistoryEventOf<"set-aside">): void {
+    const { taskId, kind } = event;
     const task = this.byId.get(taskId);
     if (kind === "later") this.moves++;
     if (task === undefined) return;
+    if (kind === "later" && task.hasMoved && !task.isBack && this.mayAwaitProbe(task)) this.#deferred(event, task);
     if (kind === "later") [task.hasMoved, task.isBack] = [true, false];
     else this.byId.delete(taskId);
     if (kind === "dead" && task.positions.length === 1) this.#known.delete(taskId); // its dead letter can be redriven
