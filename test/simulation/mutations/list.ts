@@ -587,6 +587,17 @@ export const seededBugs: readonly SeededBug[] = [
     bug: "a signal reads as aborted only when a timer has fired",
     find: "if (!this.aborted) this.#host.abortIfDue(this);",
     replace: "",
+    overrides: {
+      faults: ["C8 worker sleeps in its handler"],
+      trouble: null,
+      nodes: 3,
+      minInSync: 2,
+      hasCheck: true,
+      checkIsTruthful: true,
+      sinkChecksTokens: false,
+      operator: [],
+      cellLimits: [],
+    },
   },
   {
     id: "r13-kept",
