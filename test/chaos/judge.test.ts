@@ -212,6 +212,19 @@ test("an early retry is allowed, and counted, only if its node was killed right 
   expect(verdict).toMatchObject({ earlyAfterKill: 1, violations: { impatient: [1, 2] } });
 });
 
+test("an early retry is allowed if a fault has moved its task during the attempt", async () => {
+  const story = (at: number, node: string): Story => [
+    at,
+    ...throttledTask.slice(0, -1),
+    39_000,
+    throttled,
+    { ...start, node } as Happening,
+    effect,
+  ];
+  const verdict = await verdictOn([story(34_000, "node2"), story(34_000, "node1"), story(38_000, "node2")]);
+  expect(verdict.violations.impatient).toEqual([1, 2]);
+});
+
 test("a record without tasks is not clean", async () => {
   expect((await verdictOn([])).clean).toBe(false);
 });

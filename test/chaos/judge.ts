@@ -162,12 +162,17 @@ function faultsDuring({ from, to }: Period, run: Circumstances): FaultPeriod[] {
 
 /**
  * The retry delays that ended early. Only the task's node knows of a short delay, so a fault that moves the partition
- * may end it.
+ * may end it. So may one during the attempt, if the task then starts on another node: a handler that ends after the move
+ * cannot store its delay (docs/tasks/retries.md, "A retry that comes early").
  */
 function pausesCutShort(task: History): Period[] {
   const isShort = ({ from, to }: Period): boolean => to - from < task.sent.retryAfterMs! - ROUNDING_MS;
+  const exposure = (pause: Period): Period => {
+    const [before, after] = [pause.from, pause.to].map((time) => task.all("start").findLast(({ at }) => at <= time));
+    return before === undefined || before.node === after!.node ? pause : { ...pause, from: before.at };
+  };
   return [...task.periods("throttled", "start"), ...task.periods("snoozed", "start")].filter(
-    (pause) => isShort(pause) && faultsDuring(pause, task.run).length === 0,
+    (pause) => isShort(pause) && faultsDuring(exposure(pause), task.run).length === 0,
   );
 }
 
