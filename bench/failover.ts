@@ -19,7 +19,7 @@
  *     --coordinator C   zookeeper (default), or kafka: then no ZooKeeper runs
  *     --watch-ms N      how long new tasks still count once the cell has recovered (1000). With 20000, a row also
  *                       shows what happens when the sessions of a dead node expire
- *     --against COMMIT  also measures another commit
+ *     --against COMMIT  also measures another commit, in turns
  *     --keep            keeps the logs of the nodes. They are always kept after a failure
  *     --json FILE
  *
@@ -85,6 +85,8 @@ const faults = FAULTS.filter((fault) => fault.rows.some((row) => rows.includes(r
 const faultsByCell = Map.groupBy(faults, ({ cellKind = "plain" }) => cellKind);
 const sources = [{ name: "these sources", root: ROOT }];
 if (against !== undefined) sources.push({ name: against, root: await sourcesOf(against) });
+/** The servers get faster while they run. So two commits take turns, each with a new cell for each round. */
+const turns = against === undefined ? 1 : rounds;
 
 const folder = mkdtempSync(join(tmpdir(), "vouch-failover-"));
 const results: (CellResult & { readonly name: string })[] = [];
@@ -92,12 +94,12 @@ const results: (CellResult & { readonly name: string })[] = [];
   const building = Promise.all(sources.map(({ root }, index) => buildVouch(root, join(folder, `vouch-${index}`))));
   const [opened, executables] = await Promise.all([openServers(cluster, coordinator), building]);
   await using servers = opened;
-  for (const [index, { name }] of sources.entries()) {
-    const cells: CellResult[] = [];
-    for (const kind of faultsByCell.keys())
-      cells.push(await measure(servers, kind, `${kind}-${index}`, executables[index]!));
-    results.push({ name, ...combine(cells) });
-  }
+  const sides = sources.map(({ name }, index) => ({ name, index, cells: [] as CellResult[] }));
+  for (let turn = 0; turn < turns; turn++)
+    for (const { index, cells } of turn % 2 === 0 ? sides : sides.toReversed())
+      for (const kind of faultsByCell.keys())
+        cells.push(await measure(servers, kind, `${kind}-${index}-${turn}`, executables[index]!));
+  for (const { name, cells } of sides) results.push({ name, ...combine(cells) });
   for (const executable of executables) rmSync(executable);
 }
 
@@ -107,7 +109,7 @@ async function measure(servers: Servers, kind: CellKind, name: string, executabl
   let failure = "";
   try {
     await cell.heal();
-    for (let round = 0; round < rounds; round++)
+    for (let round = 0; round < rounds / turns; round++)
       for (const fault of faultsByCell.get(kind)!) {
         const from = cell.finished;
         const times = await fault.run(cell);
