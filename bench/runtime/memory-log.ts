@@ -6,7 +6,7 @@ import {
   type Assignment,
   type CommitOutcome,
   type ConsumerHandlers,
-  type JournalPart,
+  type LogPart,
   type DirectTopic,
   NO_HEADERS,
   type TaskConsumer,
@@ -69,7 +69,7 @@ class MemoryJournal implements DirectTopic {
     return this.#records.length;
   }
 
-  async read(position: number, maxWaitMs: number): Promise<JournalPart> {
+  async read(position: number, maxWaitMs: number): Promise<LogPart> {
     if (position === this.#records.length) await this.#wakeUp.wait(maxWaitMs);
     const records = this.#records.slice(position);
     return { records, next: position + records.length, ...(await this.ends()) };

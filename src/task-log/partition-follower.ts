@@ -3,7 +3,7 @@
  * table has become invalid. A new leader may lack records that were read, and may have given their offsets to other
  * records. So when the leader epoch changes, the last record is read again and compared.
  */
-import type { JournalPart, DirectTopic, TaskRecord } from "./task-log.ts";
+import type { LogPart, DirectTopic, TaskRecord } from "./task-log.ts";
 
 export class PartitionFollower {
   /** The next offset to read. */
@@ -24,7 +24,7 @@ export class PartitionFollower {
    * Passes each record of `part`, which was read from `position`, to `take`. Returns false, without passing any, if the
    * log has changed. The caller must then rebuild its table.
    */
-  async advance(part: JournalPart, take: (record: TaskRecord) => void): Promise<boolean> {
+  async advance(part: LogPart, take: (record: TaskRecord) => void): Promise<boolean> {
     const { records, leaderEpoch } = part;
     const mustCompare = this.mustCompare || (records.length > 0 && leaderEpoch !== this.#last?.leaderEpoch);
     this.mustCompare = false;

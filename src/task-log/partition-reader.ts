@@ -11,7 +11,7 @@ import { VouchError } from "../util/errors.ts";
 import { garbage } from "../util/garbage.ts";
 import { lowerBound } from "../util/typed-arrays.ts";
 import { yieldToEventLoop } from "../util/waiting.ts";
-import type { JournalPart, DirectTopic, TaskRecord } from "./task-log.ts";
+import type { LogPart, DirectTopic, TaskRecord } from "./task-log.ts";
 
 export interface NamedLog {
   readonly name: string;
@@ -49,7 +49,7 @@ export class PartitionReader {
   }
 
   /** `next` is beyond `position`, unless the log ends there and `mayEndEarly` is set. @throws VouchError */
-  async read(position: number, bytesMax?: number): Promise<JournalPart> {
+  async read(position: number, bytesMax?: number): Promise<LogPart> {
     const { name, topic } = this.#log;
     const { inBackground = false, mayEndEarly = false } = this.#options;
     for (let tries = 0; tries < TRIES; tries++) {
@@ -65,7 +65,7 @@ export class PartitionReader {
   }
 
   /** Yields the records from offset `from` on and below `to`, one read at a time. */
-  async *readRange(from: number, to: number): AsyncGenerator<JournalPart> {
+  async *readRange(from: number, to: number): AsyncGenerator<LogPart> {
     for (let position = from; position < to;) {
       const part = await this.read(position, this.#bytesFor(to - position));
       if (part.next === position) return;
@@ -104,6 +104,6 @@ export function backgroundReader(log: NamedLog, partition: number): PartitionRea
 }
 
 /** Returns `part` without the records from offset `to` on. */
-export function partBefore(to: number, part: JournalPart): JournalPart {
+export function partBefore(to: number, part: LogPart): LogPart {
   return part.next <= to ? part : { ...part, next: to, records: part.records.filter(({ offset }) => offset < to) };
 }

@@ -231,7 +231,7 @@ export interface TaskProducer {
   close(): Promise<void>;
 }
 
-export interface JournalEnds {
+export interface LogEnds {
   readonly logStart: number;
   readonly logEnd: number; // the high watermark, not the last stable offset
   /** A topic that was deleted and created again has another id. Absent if the log has no topic ids. */
@@ -242,7 +242,7 @@ export interface JournalEnds {
  * What `DirectTopic.read` found. If the asked position is outside of [logStart, logEnd], `records` is empty. The
  * records share their memory: copy what you keep.
  */
-export interface JournalPart extends Omit<JournalEnds, "topicId"> {
+export interface LogPart extends Omit<LogEnds, "topicId"> {
   readonly records: readonly TaskRecord[];
   readonly next: number; // the position for the next read
   /**
@@ -269,13 +269,13 @@ export interface DirectTopic {
    * @param bytesMax reads no more than this, except that the first batch of records always comes whole
    * @throws VouchError
    */
-  read(position: number, maxWaitMs: number, bytesMax?: number, partition?: number): Promise<JournalPart>;
+  read(position: number, maxWaitMs: number, bytesMax?: number, partition?: number): Promise<LogPart>;
   /**
    * Returns where the log begins and ends now. Every acknowledged record is below `logEnd`, unless the response comes
    * from a former leader of the partition that is cut off from its cluster.
    * @throws VouchError
    */
-  ends(partition?: number): Promise<JournalEnds>;
+  ends(partition?: number): Promise<LogEnds>;
   /** Waits for running appends. A `read` that waits for records fails. */
   close(): Promise<void>;
 }

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { randomUUID } from "node:crypto";
-import type { JournalPart, DirectTopic, TaskLog, TaskRecord } from "../../src/task-log/task-log.ts";
+import type { LogPart, DirectTopic, TaskLog, TaskRecord } from "../../src/task-log/task-log.ts";
 import { TopicMissingError } from "../../src/util/errors.ts";
 import { codeOf, range, type Suite, text } from "./task-log-member.ts";
 
@@ -37,7 +37,7 @@ class Journals implements AsyncDisposable {
 
 async function readUpTo(journal: DirectTopic, end: number): Promise<TaskRecord[]> {
   const records: TaskRecord[] = [];
-  for (let part: JournalPart | null = null; (part?.next ?? 0) < end;) {
+  for (let part: LogPart | null = null; (part?.next ?? 0) < end;) {
     part = await journal.read(part?.next ?? 0, LONG_MS);
     records.push(...part.records);
   }

@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
 import { PartitionFollower } from "../../src/task-log/partition-follower.ts";
-import type { JournalPart } from "../../src/task-log/task-log.ts";
+import type { LogPart } from "../../src/task-log/task-log.ts";
 
 /** Each character is the key of a record. */
-function partOf(keys: string, from: number, leaderEpoch: number): JournalPart {
+function partOf(keys: string, from: number, leaderEpoch: number): LogPart {
   const blank = { value: null, timestampMs: 0, headers: {}, headerList: () => [] };
   const records = Array.from(keys, (key, offset) => ({ ...blank, offset, key: Buffer.from(key) })).slice(from);
   return { records, next: from + records.length, logStart: 0, logEnd: keys.length, leaderEpoch };

@@ -14,7 +14,7 @@
  * Invariant: no record is applied between an error and the successful comparison. After a proof, or at a step that
  * this release does not know, the reader stops for good.
  */
-import type { JournalPart, DirectTopic } from "../../task-log/task-log.ts";
+import type { LogPart, DirectTopic } from "../../task-log/task-log.ts";
 import { TopicMissingError, VouchError } from "../../util/errors.ts";
 import { WakeUp } from "../../util/waiting.ts";
 import { describeTopicError } from "./cell-topic.ts";
@@ -178,7 +178,7 @@ export class LogReader {
     this.#isVerified = true;
   }
 
-  #take({ records, next, logStart, logEnd, leaderEpoch }: JournalPart): void {
+  #take({ records, next, logStart, logEnd, leaderEpoch }: LogPart): void {
     const { topic, onStep, onProgress, onWarning } = this.#options;
     if (logEnd < this.position) throw this.#shortLogError(logEnd);
     if (logStart > this.position) this.#isVerified = false;

@@ -5,7 +5,7 @@
  * A snapshot is the state "as of offset X", and lands later than X. For example, a node has applied all records below
  * 900, and its snapshot gets the offsets 903 and 905. A reader takes that state, and applies all records from 900 on.
  */
-import type { JournalEnds, DirectTopic } from "../../task-log/task-log.ts";
+import type { LogEnds, DirectTopic } from "../../task-log/task-log.ts";
 import { VouchError } from "../../util/errors.ts";
 import { type CellState, decodeState, emptyState } from "./state.ts";
 import { addPiece, decodeStep, type Unfinished } from "./steps.ts";
@@ -25,7 +25,7 @@ export interface Replay {
 }
 
 /** Returns null if the log has lost its beginning, and has no snapshot to replace it. */
-export async function findReplay(topic: DirectTopic, { logStart, logEnd }: JournalEnds): Promise<Replay | null> {
+export async function findReplay(topic: DirectTopic, { logStart, logEnd }: LogEnds): Promise<Replay | null> {
   let records: CopiedRecord[] = [];
   for (let to = logEnd; to > logStart;) {
     const from = Math.max(logStart, to - Math.max(FIRST_LOOK_RECORDS, logEnd - to));

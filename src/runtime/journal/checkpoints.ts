@@ -19,7 +19,7 @@ import { type JournalEntry, type ListedIds, type ListedTopic, countTaskIds } fro
 import { DedupClass, JournalOutcome, dedupClassAt } from "../../core/protocol/outcomes.ts";
 import { TIMES_MAX } from "../../core/journal/id-memory.ts";
 import { isAboutHang } from "../../core/journal/hanging-handlers.ts";
-import type { JournalEnds } from "../../task-log/task-log.ts";
+import type { LogEnds } from "../../task-log/task-log.ts";
 import type { DecodedRecord, Checkpoint, CheckpointDetails, NamedRows } from "../../wire/journal-record.ts";
 import { outcomeBit } from "./journal-blocks.ts";
 import type { RowTranslator } from "./journal-rows.ts";
@@ -179,7 +179,7 @@ export class Checkpoints {
   }
 
   /** Finds the checkpoints that this node can read. `begin`: the offset where it begins to read the journal. */
-  async find(begin: number, { logEnd, topicId = "" }: JournalEnds): Promise<void> {
+  async find(begin: number, { logEnd, topicId = "" }: LogEnds): Promise<void> {
     this.#collector.beginAt(begin);
     this.#newFrom = logEnd;
     this.#topicId = topicId;

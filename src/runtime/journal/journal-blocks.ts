@@ -8,7 +8,7 @@
  * row, and is empty if all tasks were executed. In a block or a filter it is a bit mask.
  */
 import { JournalOutcome } from "../../core/protocol/outcomes.ts";
-import type { JournalEnds } from "../../task-log/task-log.ts";
+import type { LogEnds } from "../../task-log/task-log.ts";
 import type { Contents, DecodedRecord, NamedRows } from "../../wire/journal-record.ts";
 import {
   ANY_TIME,
@@ -69,7 +69,7 @@ export class JournalBlocks {
   }
 
   /** Sets the offset where this node begins to read the journal. Call this before the first `add`. */
-  beginAt(offset: number, { logStart, logEnd }: JournalEnds): void {
+  beginAt(offset: number, { logStart, logEnd }: LogEnds): void {
     this.#next = offset;
     // Size the blocks for the journal's length now. Otherwise the large blocks that come from checkpoints would soon be
     // merged with each other.

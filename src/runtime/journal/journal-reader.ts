@@ -3,7 +3,7 @@
  * of reads, with a pause after each, so that they do not crowd out the node's own work.
  */
 import { PartitionReader } from "../../task-log/partition-reader.ts";
-import type { JournalPart, DirectTopic } from "../../task-log/task-log.ts";
+import type { LogPart, DirectTopic } from "../../task-log/task-log.ts";
 import { readJournalRecord } from "../../wire/journal-record.ts";
 import type { Chunk, OffsetRange } from "./journal-times.ts";
 
@@ -89,7 +89,7 @@ export class JournalReader {
     }
   }
 
-  #enqueueRead(position: number): Promise<JournalPart> {
+  #enqueueRead(position: number): Promise<LogPart> {
     const part = this.#reading.then(() => this.#reader.read(position));
     this.#reading = part.then(
       () => Bun.sleep(PAUSE_MS),

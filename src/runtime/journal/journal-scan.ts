@@ -6,7 +6,7 @@
 import type { EffectOf } from "../../core/protocol/effects.ts";
 import { dedupClassAt } from "../../core/protocol/outcomes.ts";
 import type { JournalEntry, SearchedRows } from "../../core/protocol/rows.ts";
-import type { JournalEnds, DirectTopic } from "../../task-log/task-log.ts";
+import type { LogEnds, DirectTopic } from "../../task-log/task-log.ts";
 import { decodeJournal } from "../../wire/journal-record.ts";
 import type { RowTranslator } from "./journal-rows.ts";
 import type { CellRecordReader } from "./journal-snapshot.ts";
@@ -31,7 +31,7 @@ export class JournalScan {
   }
 
   /** The journal's first and end offset. (The `ends` of rows are something else: the outcomes of their tasks.) */
-  ends(): Promise<JournalEnds> {
+  ends(): Promise<LogEnds> {
     return this.#topic.ends();
   }
 

@@ -8,7 +8,7 @@ import type { Coordinator, TopicRecord } from "../../coordinator/coordinator.ts"
 import type { RowsEnd } from "../../core/protocol/rows.ts";
 import { ConfigurationError, VouchError } from "../../util/errors.ts";
 import { type NamedLog, PartitionReader } from "../../task-log/partition-reader.ts";
-import type { DurableTopic, JournalEnds, DirectTopic, TaskAdmin } from "../../task-log/task-log.ts";
+import type { DurableTopic, LogEnds, DirectTopic, TaskAdmin } from "../../task-log/task-log.ts";
 import { type ShutdownMarker, readJournalRecord, type DecodedRecord } from "../../wire/journal-record.ts";
 import { REPLICAS_MIN } from "../topics/side-topics.ts";
 
@@ -113,7 +113,7 @@ export async function openJournalTopic(options: JournalTopicOptions): Promise<Jo
  * Whether the journal still lacks the record that `lacks` describes. False if the record is there, if a node wrote it
  * again soon after its loss, or if the topic's retention deleted it.
  */
-async function isMissing(journal: NamedLog, lacks: RowsEnd, { logStart, logEnd }: JournalEnds): Promise<boolean> {
+async function isMissing(journal: NamedLog, lacks: RowsEnd, { logStart, logEnd }: LogEnds): Promise<boolean> {
   const offset = lacks.end - 1;
   if (offset < logStart) return false;
   const to = Math.min(logEnd, offset + WRITTEN_AGAIN_WITHIN);
@@ -159,7 +159,7 @@ type Owner = Pick<JournalTopicOptions, "topic" | "name" | "group" | "dedupEpoch"
  */
 export async function refuseForeignJournal(
   owner: Owner,
-): Promise<{ readonly ends: JournalEnds; readonly tail: readonly TailRecord[] }> {
+): Promise<{ readonly ends: LogEnds; readonly tail: readonly TailRecord[] }> {
   const ends = await owner.topic.ends();
   const last = new PartitionReader(owner).readRange(Math.max(ends.logStart, ends.logEnd - TAIL_RECORDS), ends.logEnd);
   const tail = (

@@ -14,7 +14,7 @@
  */
 import { describeError, VouchError } from "../../util/errors.ts";
 import type { RuntimeLog } from "../../util/log.ts";
-import type { JournalEnds, DirectTopic, TaskRecord } from "../../task-log/task-log.ts";
+import type { LogEnds, DirectTopic, TaskRecord } from "../../task-log/task-log.ts";
 import { type DecodedRecord, encodeSnapshot, type JournalHead, type WindowStart } from "../../wire/journal-record.ts";
 import type { SnapshotEnd, SnapshotPart } from "../../wire/journal-snapshot.ts";
 import { garbage } from "../../util/garbage.ts";
@@ -115,7 +115,7 @@ export class JournalWindow {
    * Returns where the window begins, according to the newest record that says so. `skipsRecords`: the node would
    * otherwise not read the journal from offset 0, so it is worth looking further back.
    */
-  async #lastStart({ logEnd }: JournalEnds, skipsRecords: boolean): Promise<WindowStart | undefined> {
+  async #lastStart({ logEnd }: LogEnds, skipsRecords: boolean): Promise<WindowStart | undefined> {
     const { records } = this.#options;
     let start = (await records.at(logEnd - 1))?.window;
     if (start !== undefined || !skipsRecords) return start;
@@ -127,7 +127,7 @@ export class JournalWindow {
    * Finds the snapshot, and returns where the window begins; -Infinity if `start` cannot be trusted, and all must be
    * read.
    */
-  async #find(start: WindowStart, { logStart, logEnd }: JournalEnds): Promise<number> {
+  async #find(start: WindowStart, { logStart, logEnd }: LogEnds): Promise<number> {
     const { records } = this.#options;
     const { from, readOffset, readMs, snapshot } = start;
     const needsSnapshot = snapshot !== undefined || from < logStart;

@@ -23,7 +23,7 @@ import { RecentMap } from "../../core/collections/recent-map.ts";
 import { describeError, NewerFormatError, VouchError } from "../../util/errors.ts";
 import type { RuntimeLog } from "../../util/log.ts";
 import { partBefore } from "../../task-log/partition-reader.ts";
-import type { JournalPart, DirectTopic } from "../../task-log/task-log.ts";
+import type { LogPart, DirectTopic } from "../../task-log/task-log.ts";
 import {
   type ShutdownMarker,
   readJournalRecord,
@@ -395,7 +395,7 @@ export class Journal {
    * Converts this cell's records for the core. Only `#follow` passes `blocks`. Then each record is also fed to the
    * blocks, the window, the repair and the checkpoints, which must see it once and in order.
    */
-  #decodeEntries({ records }: JournalPart, blocks?: JournalBlocks): JournalEntry[] {
+  #decodeEntries({ records }: LogPart, blocks?: JournalBlocks): JournalEntry[] {
     const entries: JournalEntry[] = [];
     for (const each of records) {
       const { offset, value } = each;

@@ -5,7 +5,7 @@
  */
 import { endedElsewhere } from "../../core/protocol/outcomes.ts";
 import { hasFirstRun, countTaskIds } from "../../core/protocol/rows.ts";
-import type { JournalEnds, DirectTopic } from "../../task-log/task-log.ts";
+import type { LogEnds, DirectTopic } from "../../task-log/task-log.ts";
 import { decodeJournal, type NamedRows } from "../../wire/journal-record.ts";
 
 /** The core keeps up to 1.25 times `remember` task ids. Read more, because their count is not exact. */
@@ -13,7 +13,7 @@ const READ_FACTOR = 2;
 
 export interface ReplayStart {
   readonly offset: number;
-  readonly ends: JournalEnds;
+  readonly ends: LogEnds;
   readonly idCount: number; // about how many rows in the journal have a task id; 0 if unknown
 }
 

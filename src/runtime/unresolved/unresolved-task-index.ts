@@ -32,7 +32,7 @@ import { buildTombstone, WAITING_PARTITION } from "../../records/later.ts";
 import type { CellScope } from "../../records/redrive.ts";
 import {
   toHeaderList,
-  type JournalEnds,
+  type LogEnds,
   type DirectTopic,
   type OutgoingRecord,
   type TaskProducer,
@@ -194,7 +194,7 @@ export class UnresolvedTaskIndex {
    * Call this before the partition is read from its start. Returns false if the coordinator is unreachable: then call
    * it again later.
    */
-  async begin({ logStart, logEnd, topicId = "" }: JournalEnds): Promise<boolean> {
+  async begin({ logStart, logEnd, topicId = "" }: LogEnds): Promise<boolean> {
     const before = this.#isRead ? this.record : (this.#stored ?? (await this.#options.load()));
     if (before === null) return false;
     const isReplaced = topicId !== "" && (before.topicId ?? topicId) !== topicId;
@@ -239,7 +239,7 @@ export class UnresolvedTaskIndex {
   }
 
   /** Call this after each read. Returns the offsets of the delayed tasks that the topic's retention has deleted. */
-  afterRead(position: number, { logStart, logEnd }: JournalEnds): readonly number[] {
+  afterRead(position: number, { logStart, logEnd }: LogEnds): readonly number[] {
     this.#position = position;
     this.#detectLostTasks(position >= logEnd ? Infinity : position);
     const gone: number[] = [];
@@ -429,7 +429,7 @@ export class UnresolvedTaskIndex {
    * Call this after the last `flush`. The round has read the journal up to `logEnd`. `logStart` is the journal's start
    * after that read.
    */
-  endRound({ from, end, table }: Round, { logStart, logEnd }: JournalEnds): void {
+  endRound({ from, end, table }: Round, { logStart, logEnd }: LogEnds): void {
     if (table !== this.#table) return;
     const stored = this.#stored!;
     // If the journal's retention has deleted rows that this round should have read, the affected entries are added to

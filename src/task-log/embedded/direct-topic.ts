@@ -3,7 +3,7 @@
  * writes of this process.
  */
 import { TopicMissingError, VouchError } from "../../util/errors.ts";
-import type { JournalEnds, JournalPart, DirectTopic } from "../task-log.ts";
+import type { LogEnds, LogPart, DirectTopic } from "../task-log.ts";
 import { WakeUp } from "../../util/waiting.ts";
 import { limits } from "./limits.ts";
 import type { EmbeddedProducer } from "./producer.ts";
@@ -33,12 +33,7 @@ export class EmbeddedDirectTopic implements DirectTopic {
     );
   }
 
-  async read(
-    position: number,
-    maxWaitMs: number,
-    bytesMax?: number,
-    partition: number = PARTITION,
-  ): Promise<JournalPart> {
+  async read(position: number, maxWaitMs: number, bytesMax?: number, partition: number = PARTITION): Promise<LogPart> {
     const endsAtMs = performance.now() + maxWaitMs;
     const bytes = bytesMax ?? (maxWaitMs === 0 ? limits.journalLookUpBytesMax : limits.journalReadBytesMax);
     let idleMs: number = limits.pollMinMs;
@@ -54,7 +49,7 @@ export class EmbeddedDirectTopic implements DirectTopic {
     }
   }
 
-  async ends(partition: number = PARTITION): Promise<JournalEnds> {
+  async ends(partition: number = PARTITION): Promise<LogEnds> {
     this.#assertOpen();
     const store = await this.#open();
     const ends = await store.ends(this.#topic, partition);
@@ -82,7 +77,7 @@ export class EmbeddedDirectTopic implements DirectTopic {
   }
 }
 
-function toJournalPart({ records: found, logStart, logEnd }: FetchedRecords, position: number): JournalPart {
+function toJournalPart({ records: found, logStart, logEnd }: FetchedRecords, position: number): LogPart {
   const last = found.at(-1);
   return { records: found, next: last === undefined ? position : last.offset + 1, logStart, logEnd };
 }

@@ -12,7 +12,7 @@ import { formatAddress } from "../../util/address.ts";
 import { TopicMissingError, VouchError } from "../../util/errors.ts";
 import { partitionKey } from "../partition-positions.ts";
 import { formatAcl } from "../acls.ts";
-import type { JournalEnds, JournalPart, DirectTopic } from "../task-log.ts";
+import type { LogEnds, LogPart, DirectTopic } from "../task-log.ts";
 import type { KafkaTaskLogOptions } from "./client/client.ts";
 import { isAccessDenied, isStaleMetadata, isUnknownTopic, isUnreachable, toVouchError } from "./client/kafka-errors.ts";
 import { EARLIEST, LATEST, listOffsets } from "./client/kafkajs-hooks.ts";
@@ -33,7 +33,7 @@ const LEADER_WITHIN_MS = 2_000;
 const LEADER_POLL_MS = 100;
 const VERIFY_LEADER_EVERY_MS = 30_000;
 
-interface JournalTopicOptions extends KafkaTaskLogOptions {
+interface DirectTopicOptions extends KafkaTaskLogOptions {
   /** Whether reads leave out the records of aborted transactions. */
   readonly skipsAborted: boolean;
 }
@@ -54,7 +54,7 @@ export class KafkaDirectTopic implements DirectTopic {
   readonly #calls = new Set<(error: Error) => void>();
   #closing: Promise<void> | null = null;
 
-  constructor(topic: string, options: JournalTopicOptions, pool: ReadPool, onEnded: () => void) {
+  constructor(topic: string, options: DirectTopicOptions, pool: ReadPool, onEnded: () => void) {
     this.#topic = topic;
     this.#skipsAborted = options.skipsAborted;
     this.#pool = pool;
@@ -77,13 +77,13 @@ export class KafkaDirectTopic implements DirectTopic {
     return end;
   }
 
-  read(position: number, maxWaitMs: number, bytesMax?: number, partition: number = PARTITION): Promise<JournalPart> {
+  read(position: number, maxWaitMs: number, bytesMax?: number, partition: number = PARTITION): Promise<LogPart> {
     const bytes = bytesMax ?? (maxWaitMs === 0 ? LOOK_UP_BYTES_MAX : FETCH_BYTES_MAX);
     const read = { topic: this.#topic, partition, position, maxWaitMs, bytesMax: bytes };
     return this.#untilClosed(this.#requestAtLeader(partition, (leader) => this.#fetch(leader, read)));
   }
 
-  ends(partition: number = PARTITION): Promise<JournalEnds> {
+  ends(partition: number = PARTITION): Promise<LogEnds> {
     return this.#untilClosed(this.#requestAtLeader(partition, ({ broker }) => this.#ends(broker, partition)));
   }
 
@@ -150,7 +150,7 @@ export class KafkaDirectTopic implements DirectTopic {
     );
   }
 
-  async #fetch({ broker, reads }: Leader, read: Read): Promise<JournalPart> {
+  async #fetch({ broker, reads }: Leader, read: Read): Promise<LogPart> {
     const { partition, position } = read;
     const fetched = await (this.#skipsAborted ? reads.readWithAborted(read) : reads.read(read));
     const { errorCode, highWatermark, logStart } = fetched;
@@ -170,7 +170,7 @@ export class KafkaDirectTopic implements DirectTopic {
     };
   }
 
-  async #ends(leader: Broker, partition: number): Promise<JournalEnds> {
+  async #ends(leader: Broker, partition: number): Promise<LogEnds> {
     const asked = [{ topic: this.#topic, partition }];
     const [starts, ends] = await Promise.all([
       listOffsets(leader, asked, EARLIEST),
@@ -180,7 +180,7 @@ export class KafkaDirectTopic implements DirectTopic {
     return { logStart: starts.get(key)!, logEnd: ends.get(key)!, ...(await this.#identity(leader)) };
   }
 
-  async #identity(leader: Broker): Promise<Pick<JournalEnds, "topicId">> {
+  async #identity(leader: Broker): Promise<Pick<LogEnds, "topicId">> {
     const byTopic = await requestTopicMetadata(leader, [this.#topic]);
     if (byTopic === null) return {};
     const metadata = byTopic.get(this.#topic);

@@ -2,7 +2,7 @@
  * One connection of a node to the cell's topic. It has all troubles of a journal's connection, and also those that the
  * faults of the coordinator switch on.
  */
-import type { JournalEnds } from "../../../src/task-log/task-log.ts";
+import type { LogEnds } from "../../../src/task-log/task-log.ts";
 import type { Random } from "../random.ts";
 import type { Brokers } from "../task-log/brokers.ts";
 import { SimulatedDirectTopic } from "../task-log/direct-topic.ts";
@@ -70,7 +70,7 @@ export class CellTopicClient extends SimulatedDirectTopic {
     return super.isAway || this.#partition.health !== "well";
   }
 
-  protected override endsOf({ start, end }: PartitionLog): JournalEnds {
+  protected override endsOf({ start, end }: PartitionLog): LogEnds {
     const logEnd = Math.min(end, this.#formerLeader()?.logEnd ?? end);
     return { logStart: start, logEnd, topicId: this.#partition.topicId };
   }

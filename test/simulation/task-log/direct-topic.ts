@@ -1,6 +1,6 @@
 /** A node's client for a journal in the simulated Kafka. Its calls can fail, be slow, or lose their response. */
 import { TopicMissingError, VouchError } from "../../../src/util/errors.ts";
-import type { JournalEnds, JournalPart, DirectTopic } from "../../../src/task-log/task-log.ts";
+import type { LogEnds, LogPart, DirectTopic } from "../../../src/task-log/task-log.ts";
 import type { Random } from "../random.ts";
 import type { SimulatedProcess } from "../virtual-time.ts";
 import type { Brokers } from "./brokers.ts";
@@ -42,7 +42,7 @@ export class SimulatedDirectTopic implements DirectTopic {
     return appended;
   }
 
-  read(position: number, maxWaitMs: number, bytesMax = READ_BYTES_MAX, partition = 0): Promise<JournalPart> {
+  read(position: number, maxWaitMs: number, bytesMax = READ_BYTES_MAX, partition = 0): Promise<LogPart> {
     this.#brokers.link.requests.fetch++;
     return this.#ask(maxWaitMs, partition, (log, answer) => {
       if (this.endsOf(log).logEnd !== position || maxWaitMs === 0)
@@ -59,7 +59,7 @@ export class SimulatedDirectTopic implements DirectTopic {
     });
   }
 
-  ends(partition = 0): Promise<JournalEnds> {
+  ends(partition = 0): Promise<LogEnds> {
     return this.#ask(0, partition, (log, answer) => answer({ value: this.endsOf(log) }));
   }
 
@@ -97,7 +97,7 @@ export class SimulatedDirectTopic implements DirectTopic {
     return this.#brokers.isJournalAway;
   }
 
-  protected endsOf({ start, end }: PartitionLog): JournalEnds {
+  protected endsOf({ start, end }: PartitionLog): LogEnds {
     return { logStart: start, logEnd: end };
   }
 
@@ -134,7 +134,7 @@ export class SimulatedDirectTopic implements DirectTopic {
     return { value: log.end, lateMs: this.#random.chance(journalTrouble.lostAnswer) ? Infinity : 0 };
   }
 
-  #partAt(log: PartitionLog, position: number, bytesMax: number): JournalPart {
+  #partAt(log: PartitionLog, position: number, bytesMax: number): LogPart {
     const [low, high] = this.#brokers.link.settings.batchRecords;
     const ends = this.endsOf(log);
     const recordsMax = Math.min(this.#random.between(low, high), ends.logEnd - position);
