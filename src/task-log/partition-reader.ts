@@ -11,7 +11,7 @@ import { VouchError } from "../util/errors.ts";
 import { garbage } from "../util/garbage.ts";
 import { lowerBound } from "../util/typed-arrays.ts";
 import { yieldToEventLoop } from "../util/waiting.ts";
-import type { LogPart, DirectTopic, TaskRecord } from "./task-log.ts";
+import type { DirectTopic, LogEnds, LogPart, TaskRecord } from "./task-log.ts";
 
 export interface NamedLog {
   readonly name: string;
@@ -101,6 +101,19 @@ export class PartitionReader {
 
 export function backgroundReader(log: NamedLog, partition: number): PartitionReader {
   return new PartitionReader(log, partition, { inBackground: true });
+}
+
+/**
+ * Yields the ranges in which to search a log from its end, because Kafka reads only forwards. Each is twice as long as
+ * the one before, so the cost depends on how far back the wanted records lie, and not on the log's size. For offsets 0
+ * to 99 and a first length of 16, they are [84, 100), [52, 84) and [0, 52).
+ */
+export function* rangesBackwards(
+  { logStart, logEnd }: LogEnds,
+  firstLength: number,
+): Generator<{ readonly from: number; readonly to: number }, void> {
+  for (let to = logEnd, length = firstLength; to > logStart; to -= length, length *= 2)
+    yield { from: Math.max(logStart, to - length), to };
 }
 
 /** Returns `part` without the records from offset `to` on. */

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { type NamedLog, PartitionReader } from "../../src/task-log/partition-reader.ts";
+import { type NamedLog, PartitionReader, rangesBackwards } from "../../src/task-log/partition-reader.ts";
 import type { TaskRecord } from "../../src/task-log/task-log.ts";
 
 /**
@@ -53,4 +53,14 @@ test("a new leader whose high watermark lags for a second is waited for", async 
     ((nowMs += 1 + maxWaitMs) < 1_000 ? lagging : ready).topic.read(position, maxWaitMs);
   const reader = new PartitionReader({ ...ready, topic: { ...ready.topic, read } });
   expect(await offsetsBetween(reader, 3, 12)).toEqual([3]);
+});
+
+test("the ranges of a backward search double, and cover the log once", () => {
+  expect([...rangesBackwards({ logStart: 5, logEnd: 100 }, 16)]).toEqual([
+    { from: 84, to: 100 },
+    { from: 52, to: 84 },
+    { from: 5, to: 52 },
+  ]);
+  expect([...rangesBackwards({ logStart: 84, logEnd: 100 }, 16)]).toEqual([{ from: 84, to: 100 }]);
+  expect([...rangesBackwards({ logStart: 100, logEnd: 100 }, 16)]).toEqual([]);
 });

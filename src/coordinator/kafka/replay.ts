@@ -5,6 +5,7 @@
  * A snapshot is the state "as of offset X", and lands later than X. For example, a node has applied all records below
  * 900, and its snapshot gets the offsets 903 and 905. A reader takes that state, and applies all records from 900 on.
  */
+import { rangesBackwards } from "../../task-log/partition-reader.ts";
 import type { LogEnds, DirectTopic } from "../../task-log/task-log.ts";
 import { VouchError } from "../../util/errors.ts";
 import { type CellState, decodeState, emptyState } from "./state.ts";
@@ -25,18 +26,17 @@ export interface Replay {
 }
 
 /** Returns null if the log has lost its beginning, and has no snapshot to replace it. */
-export async function findReplay(topic: DirectTopic, { logStart, logEnd }: LogEnds): Promise<Replay | null> {
+export async function findReplay(topic: DirectTopic, ends: LogEnds): Promise<Replay | null> {
   let records: CopiedRecord[] = [];
-  for (let to = logEnd; to > logStart;) {
-    const from = Math.max(logStart, to - Math.max(FIRST_LOOK_RECORDS, logEnd - to));
+  for (const { from, to } of rangesBackwards(ends, FIRST_LOOK_RECORDS)) {
     records = (await readRange(topic, from, to)).concat(records);
     const state = findSnapshot(records, from);
     if (state !== null) return { state, records: records.filter(({ offset }) => offset >= state.next) };
-    to = from;
   }
-  return logStart === 0 ? { state: emptyState(), records } : null;
+  return ends.logStart === 0 ? { state: emptyState(), records } : null;
 }
 
+/** `PartitionReader` would skip what the retention has deleted meanwhile, and the state needs every record. */
 async function readRange(topic: DirectTopic, from: number, to: number): Promise<CopiedRecord[]> {
   const copies: CopiedRecord[] = [];
   for (let position = from; position < to;) {

@@ -7,7 +7,7 @@
  * The search reads only the end of each due partition. A record that it misses moves twice, and then the leader's
  * deduplication keeps the task from being executed twice (J13).
  */
-import { type NamedLog, PartitionReader } from "../../task-log/partition-reader.ts";
+import { type NamedLog, PartitionReader, rangesBackwards } from "../../task-log/partition-reader.ts";
 import { movedFromOffset } from "../../records/later.ts";
 import type { TaskRecord } from "../../task-log/task-log.ts";
 
@@ -63,11 +63,10 @@ export class UnconfirmedMoves {
     const reader = new PartitionReader(this.#log, partition);
     const lowest = Math.max(logStart, logEnd - OFFSETS_MAX);
     let bytes = 0;
-    let isConfirmed = false;
-    for (let to = logEnd, step = FIRST_STEP; to > lowest && bytes < BYTES_MAX && !isConfirmed; to -= step, step *= 2) {
+    for (const { from, to } of rangesBackwards({ logStart: lowest, logEnd }, FIRST_STEP)) {
       let hasMoves = false;
       let hasWaiting = false;
-      for await (const { records } of reader.readRange(Math.max(lowest, to - step), to))
+      for await (const { records } of reader.readRange(from, to))
         for (const record of records) {
           // The offset in partition 0 at which the record waited; -1 if this cell has not moved it, as for a tombstone.
           const offset = movedFromOffset(record, this.#group);
@@ -78,7 +77,8 @@ export class UnconfirmedMoves {
           hasWaiting = true;
           this.#keys.set(offset, Uint8Array.from(record.key));
         }
-      isConfirmed = hasMoves && !hasWaiting;
+      const isConfirmed = hasMoves && !hasWaiting;
+      if (isConfirmed || bytes >= BYTES_MAX) return;
     }
   }
 }
