@@ -104,7 +104,7 @@ export function openCommandCoordinator(
   return stack.adopt(openKafkaCoordinator({ ...kafkaCoordinatorOptions(config, taskLog), onWarning }), close);
 }
 
-export function kafkaCoordinatorOptions(
+function kafkaCoordinatorOptions(
   config: Pick<NodeConfig, KafkaCoordinatorOption>,
   taskLog: KafkaCoordinatorOptions["taskLog"],
 ): KafkaCoordinatorOptions {

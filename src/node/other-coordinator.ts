@@ -29,7 +29,7 @@ export interface CoordinatedNode {
 }
 
 /** For the requests to the cell's topic. A node with ZooKeeper has no session there. */
-const READ_MS = 6_000;
+const REQUEST_MS = 2_000;
 
 /**
  * A node calls this once it is registered, and so does `vouch doctor`. Writes nothing, and does nothing on a log
@@ -80,7 +80,7 @@ async function readUuidInKafka({
   let exists = false;
   try {
     exists = (await admin.describeTopic(topic)) !== null;
-    return exists ? ((await readCell({ taskLog, topic, sessionMs: READ_MS }))?.uuid ?? null) : null;
+    return exists ? ((await readCell({ taskLog, topic, requestMs: REQUEST_MS }))?.uuid ?? null) : null;
   } catch (error) {
     if (!(error instanceof VouchError) || error.retriable) throw error;
     if (exists) onWarning(`whether the cell has moved to ${topic} is unknown: ${describeError(error)}`);

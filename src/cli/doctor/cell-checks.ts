@@ -2,7 +2,7 @@
 import { cellTopicOf } from "../../config/node-config.ts";
 import { refuseOtherCell } from "../../coordinator/kafka/cell-topic.ts";
 import { readCell } from "../../coordinator/kafka/kafka-coordinator.ts";
-import { kafkaCoordinatorOptions, newCellOf } from "../../node/backends.ts";
+import { newCellOf } from "../../node/backends.ts";
 import { refuseLostCell } from "../../runtime/compatibility/lost-cell.ts";
 import type { PartitionCommit, TaskLog } from "../../task-log/task-log.ts";
 import { answerWithin } from "../../util/waiting.ts";
@@ -24,8 +24,7 @@ export async function checkCellInKafka(
   const topic = cellTopicOf(config);
   let clusterUuid: string | null = null;
   const findings = await runCheck("topics", `reading ${topic} failed`, async () => {
-    // A request may take a third of `sessionMs`. The doctor has no session to keep, so its own time limit counts.
-    const options = { ...kafkaCoordinatorOptions(config, taskLog), sessionMs: 3 * timeoutMs };
+    const options = { taskLog, topic, cell: config.cell, requestMs: timeoutMs };
     const cell = await answerWithin(readCell(options), timeoutMs);
     refuseOtherCell(options, cell?.cell ?? null);
     if (cell === null) await answerWithin(refuseLostCell(newCellOf(config, taskLog, tasks), await commits), timeoutMs);

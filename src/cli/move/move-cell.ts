@@ -19,7 +19,7 @@
  */
 import {
   importCell,
-  type KafkaCoordinatorOptions,
+  type OneOffOptions,
   prepareCellTopic,
   readCell,
 } from "../../coordinator/kafka/kafka-coordinator.ts";
@@ -48,12 +48,12 @@ export interface MoveOptions {
 
 interface Move extends MoveOptions {
   readonly source: CellExport;
-  readonly target: KafkaCoordinatorOptions;
+  readonly target: OneOffOptions;
   readonly admin: TaskAdmin;
 }
 
-/** The command has no session in Kafka. Each step may take a third of this, also one with all records of a large cell. */
-const KAFKA_SESSION_MS = 60_000;
+/** Enough for a step with all records of a large cell. */
+const KAFKA_REQUEST_MS = 20_000;
 
 /**
  * Returns the records that were copied, or null if the topic had the cell already.
@@ -62,7 +62,7 @@ const KAFKA_SESSION_MS = 60_000;
 export async function moveCell(options: MoveOptions): Promise<CellRecords | null> {
   const { zookeeper, taskLog, topic, journalTopic } = options;
   const { connectString, root, cell, onWarning } = zookeeper;
-  const target = { taskLog, topic, cell, onWarning, sessionMs: KAFKA_SESSION_MS, like: [journalTopic] };
+  const target = { taskLog, topic, cell, onWarning, requestMs: KAFKA_REQUEST_MS, like: [journalTopic] };
   await using stack = new AsyncDisposableStack();
   const admin = stack.adopt(taskLog.admin(), (opened) => opened.close());
   const result = await exportFromZooKeeper(zookeeper, async (source) => ({
@@ -110,7 +110,7 @@ async function sealAndCopy(move: Move): Promise<CellRecords | null> {
 }
 
 /** A user who has had only ZooKeeper so far usually lacks all ACLs on the topic. */
-async function readUuid(target: KafkaCoordinatorOptions): Promise<string | null> {
+async function readUuid(target: OneOffOptions): Promise<string | null> {
   try {
     return (await readCell(target))?.uuid ?? null;
   } catch (error) {

@@ -50,6 +50,12 @@ export interface CellLogOptions extends CellTopicOptions {
   readonly onRisk?: ((message: string) => void) | undefined;
 }
 
+/** For a caller that has no session, and so never calls `keepAlive`. */
+export type WithoutSession<Options> = Omit<Options, "sessionMs"> & {
+  /** How long a request to Kafka may take. With a session, that is a third of `sessionMs`. */
+  readonly requestMs: number;
+};
+
 export interface CellLogListener {
   onWarning(message: string): void;
   /** A step of any writer was read. */
@@ -81,10 +87,12 @@ const WRITER_CHARACTERS = 16;
 
 export class CellLog {
   readonly writer: string;
-  readonly #options: CellLogOptions;
+  readonly #options: Omit<CellLogOptions, "sessionMs">;
   readonly #listener: CellLogListener;
   /** How long a request to Kafka may take, and how long a step may take to come back. */
   readonly #requestMs: number;
+  /** Infinity without a session. */
+  readonly #sessionMs: number;
   readonly #reader: LogReader;
   readonly #appender: DirectTopic;
   readonly #expiry: SessionExpiry;
@@ -107,15 +115,17 @@ export class CellLog {
   /** Why this log cannot be used any more; null while it can. */
   #ended: VouchError | null = null;
 
-  constructor(options: CellLogOptions, listener: CellLogListener) {
-    const { taskLog, topic, sessionMs, machine } = options;
-    const requestMs = Math.max(REQUEST_MIN_MS, Math.ceil(sessionMs / 3));
+  constructor(options: CellLogOptions | WithoutSession<CellLogOptions>, listener: CellLogListener) {
+    const { taskLog, topic, machine } = options;
+    const hasSession = !("requestMs" in options);
+    const requestMs = Math.max(REQUEST_MIN_MS, hasSession ? Math.ceil(options.sessionMs / 3) : options.requestMs);
     const open = (): DirectTopic => taskLog.journal(topic, undefined, requestMs);
     this.writer = machine.drawUuid().slice(-WRITER_CHARACTERS);
     this.#options = options;
     this.#listener = listener;
     this.#requestMs = requestMs;
-    this.#expiry = new SessionExpiry(sessionMs);
+    this.#sessionMs = hasSession ? options.sessionMs : Infinity;
+    this.#expiry = new SessionExpiry(this.#sessionMs);
     this.#appender = open();
     this.#reader = new LogReader({
       topic,
@@ -158,7 +168,7 @@ export class CellLog {
   /** Writes `beat()` whenever this process has written no step for a sixth of a session, until `close`. */
   keepAlive(beat: () => Request): void {
     if (this.#ended !== null) return;
-    const everyMs = this.#options.sessionMs / BEATS_PER_SESSION;
+    const everyMs = this.#sessionMs / BEATS_PER_SESSION;
     const leftMs = (): number => Math.floor(this.#sentAtMs + everyMs - this.#nowMs());
     if (leftMs() <= 0) this.post(beat());
     this.#beatTimer = setTimeout(() => this.keepAlive(beat), leftMs() > 0 ? leftMs() : everyMs);
@@ -333,7 +343,7 @@ export class CellLog {
   /** The oldest session writes the snapshot. The others wait up to twice as long, so that they need not. */
   #snapshotIfDue(): void {
     const { state } = this;
-    const { snapshotEveryBytes = SNAPSHOT_EVERY_BYTES, sessionMs } = this.#options;
+    const { snapshotEveryBytes = SNAPSHOT_EVERY_BYTES } = this.#options;
     const everyBytes = Math.max(snapshotEveryBytes, 2 * this.#reader.snapshot.length);
     const index = state.sessions.findIndex(({ writer }) => writer === this.writer);
     const patience = index < 0 ? 2 : 1 + index / state.sessions.length;
@@ -348,7 +358,7 @@ export class CellLog {
     const values = encodeSnapshot(header, state.bytes, encodeState(state));
     // The parts of a snapshot that fails use up the retention too.
     const bytes = values.reduce((sum, { length }) => sum + length, 0);
-    this.#snapshotNotBeforeMs = this.#nowMs() + sessionMs;
+    this.#snapshotNotBeforeMs = this.#nowMs() + this.#sessionMs;
     if (this.#bytesSinceSnapshot + bytes > (this.#retentionBytes * 3) / 4) return;
     this.#send(header, values).then(() => (this.#snapshotNotBeforeMs = Number.NEGATIVE_INFINITY), ignoreVouchError);
   }

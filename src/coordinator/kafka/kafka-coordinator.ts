@@ -8,7 +8,7 @@ import { BootClock } from "../../util/boot-clock.ts";
 import { ConfigurationError } from "../../util/errors.ts";
 import type { CellView, Coordinator } from "../coordinator.ts";
 import { SessionCoordinator } from "../session-coordinator.ts";
-import { CellLog, type Machine } from "./cell-log.ts";
+import { CellLog, type Machine, type WithoutSession } from "./cell-log.ts";
 import { refuseOtherCell } from "./cell-topic.ts";
 import { KafkaRecords, viewOf } from "./kafka-cell.ts";
 import { KafkaSession, type KafkaSessionOptions } from "./kafka-session.ts";
@@ -20,6 +20,9 @@ export interface KafkaCoordinatorOptions extends Omit<KafkaSessionOptions, "mach
   readonly onWarning?: ((message: string) => void) | undefined;
   readonly machine?: Machine | undefined;
 }
+
+/** For the functions that use the topic once, without joining the cell. */
+export type OneOffOptions = KafkaCoordinatorOptions | WithoutSession<KafkaCoordinatorOptions>;
 
 /** `records` has the texts of `records.ts`, by name: in-sync, watermarks, topic-list, pauses, and `topic/<name>`. */
 export interface CellContents {
@@ -67,7 +70,7 @@ export function openKafkaCoordinator(given: KafkaCoordinatorOptions): Coordinato
 }
 
 /** Returns null if there is no such topic, or no cell in it. It creates and writes nothing. */
-export function readCell(options: KafkaCoordinatorOptions): Promise<StoredCell | null> {
+export function readCell(options: OneOffOptions): Promise<StoredCell | null> {
   return withLog(options, async (log) => {
     await log.load();
     return toStoredCell(log.state);
@@ -78,7 +81,7 @@ export function readCell(options: KafkaCoordinatorOptions): Promise<StoredCell |
  * Creates or checks the topic, and proves that it can be written and read. Returns the cell in it, if there is one.
  * Only for a move: `begun-move.ts` takes this step for the trace of one.
  */
-export function prepareCellTopic(options: KafkaCoordinatorOptions): Promise<StoredCell | null> {
+export function prepareCellTopic(options: OneOffOptions): Promise<StoredCell | null> {
   return withLog(options, async (log) => {
     await log.open();
     await log.submit({ type: "read" });
@@ -90,7 +93,7 @@ export function prepareCellTopic(options: KafkaCoordinatorOptions): Promise<Stor
  * Creates the cell with all its records in one step. Changes nothing if the topic has this cell already.
  * @throws ConfigurationError if it has another
  */
-export function importCell(options: KafkaCoordinatorOptions, contents: CellContents): Promise<StoredCell> {
+export function importCell(options: OneOffOptions, contents: CellContents): Promise<StoredCell> {
   const { uuid, epoch, records } = contents;
   return withLog(options, async (log) => {
     // Such a step would be unknown, and would stop every reader of the topic.
@@ -105,7 +108,7 @@ export function importCell(options: KafkaCoordinatorOptions, contents: CellConte
   });
 }
 
-async function withLog<T>(options: KafkaCoordinatorOptions, use: (log: CellLog) => Promise<T>): Promise<T> {
+async function withLog<T>(options: OneOffOptions, use: (log: CellLog) => Promise<T>): Promise<T> {
   const log = new CellLog(withMachine(options), { onWarning: (message) => options.onWarning?.(message) });
   try {
     return await use(log);
@@ -114,7 +117,7 @@ async function withLog<T>(options: KafkaCoordinatorOptions, use: (log: CellLog) 
   }
 }
 
-function withMachine(options: KafkaCoordinatorOptions): KafkaSessionOptions {
+function withMachine<Options extends OneOffOptions>(options: Options): Options & { readonly machine: Machine } {
   return { ...options, machine: options.machine ?? realMachine() };
 }
 
