@@ -101,7 +101,7 @@ export function buildCommitContent(
   }
   carryOverLastCommit(state, partition, { position, finals, mayRun, attempts });
   // Tasks that wait for their key move to `<topic>.later` without a commit that lists them (R28).
-  const mayMove = partition.keys?.isLimited === true || partition.commits.moveMarker !== "none";
+  const mayMove = partition.keys?.isLimited === true || partition.commits.announcesMoves;
   // Merged ranges can reserve an unlisted task, and then it may start on this commit.
   const reservesUnlisted = unlisted.some((offset) => covers(mayRun.ranges, offset));
   const hasUnlistedSideRecords = mayMove || reservesUnlisted || partition.mayHaveUnlistedSideRecord(position);

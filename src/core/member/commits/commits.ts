@@ -66,6 +66,7 @@ interface SentPartition {
   readonly metadata: string; // only `checkInvariants` reads this and the next field
   readonly fetchPosition: number;
   readonly anchors: boolean; // it contains `from`, so the node may claim tasks once it is acknowledged
+  readonly announcesMoves: boolean; // it says that tasks may move to the backlogs of their keys unlisted (J6)
   readonly dead: number; // how many dead or delayed tasks, from the front of `commits.dead`, it marks as final
   readonly ends: readonly number[]; // with `order: "key"`: tasks whose keys go on only after this commit (R26)
 }
@@ -239,7 +240,9 @@ export class Commits {
       const anchors = assignment.hasLeaderInfo || assignment.anchored;
       const { fetchPosition } = partition;
       const dead = partition.commits.dead.length;
-      sent.push({ partition, position, metadata, fetchPosition, anchors, ends: findKeyEndsForCommit(partition), dead });
+      const { announcesMoves } = partition.commits;
+      const ends = findKeyEndsForCommit(partition);
+      sent.push({ partition, position, metadata, fetchPosition, anchors, announcesMoves, dead, ends });
     }
     if (commits.length === 0) return;
     this.#lastAt = this.#state.ctx.now;
@@ -259,7 +262,6 @@ export class Commits {
     const ahead = preReservation.size > 0 ? [fetchPosition, fetchPosition + preReservation.size] : NO_RANGES;
     const content = buildCommitContent(this.#state, partition, position, union(next.ranges, ahead));
     partition.reservedOffsets.sent(content.mayRun, next.count);
-    partition.commits.sent();
     return formatMetadata({
       position,
       dedupEpoch: settings.dedupEpoch,
@@ -312,7 +314,6 @@ export class Commits {
       // `except`: the partitions for which it is not certain that the commit was stored.
       const ownOutcome = except.includes(partition.partitionId) ? "unknown" : outcome;
       partition.reservedOffsets.answered(ownOutcome);
-      partition.commits.answered(ownOutcome === "committed");
       this.#state.poisonGuard.answered(partition, ownOutcome === "committed");
       if (ownOutcome === "committed") this.#committed(sent);
       else partition.commits.setChanged(true);
@@ -341,7 +342,7 @@ export class Commits {
     );
   }
 
-  #committed({ partition, position, anchors, dead, ends }: SentPartition): void {
+  #committed({ partition, position, anchors, announcesMoves, dead, ends }: SentPartition): void {
     const state = this.#state;
     // The side-topic records of these tasks may run now, so report them (J6). The state `recorded` means that a commit
     // marks the task as final. For tasks below the position, the leader sees the same from the position itself.
@@ -350,6 +351,7 @@ export class Commits {
       partition.set(offset, LocalTaskState.recorded);
       state.unreported.ended(partition.partitionId, offset, LocalTaskState.recorded);
     }
+    if (announcesMoves) partition.commits.movesAnnounced();
     releaseCommittedKeys(partition, ends);
     // How urgently the leader needs this commit: the first one at once, because the partition's first verdicts wait for
     // it (R15); a new position soon; an unchanged position not at all.

@@ -32,10 +32,12 @@ export class CommitProgress {
    */
   countsRuns = false;
   /**
-   * Whether commits say that tasks move to the backlogs of their keys without being listed (J6). Once that is "wanted",
-   * all commits of this assignment say so. It is "stored" when the first of them is acknowledged.
+   * Whether commits say that tasks move to the backlogs of their keys without being listed (J6). Once that is set, all
+   * commits of this assignment say so.
    */
-  moveMarker: "none" | "wanted" | "sent" | "stored" = "none";
+  announcesMoves = false;
+  /** One of those commits is acknowledged. */
+  hasAnnouncedMoves = false;
   blockedSince = Infinity; // since when the lowest unfinished task holds up commits; Infinity if there is none
   #blockedAt = -1; // the offset of that task
   readonly #partition: Pick<Tracked, "touch">;
@@ -71,17 +73,13 @@ export class CommitProgress {
   }
 
   announceMoves(): void {
-    if (this.moveMarker !== "none") return;
-    this.moveMarker = "wanted";
+    if (this.announcesMoves) return;
+    this.announcesMoves = true;
     this.setChanged(true);
   }
 
-  sent(): void {
-    if (this.moveMarker === "wanted") this.moveMarker = "sent";
-  }
-
-  answered(isCommitted: boolean): void {
-    if (this.moveMarker === "sent" && isCommitted) this.moveMarker = "stored";
+  movesAnnounced(): void {
+    this.hasAnnouncedMoves = true;
   }
 
   takeRows(rows: RowsEnd): void {

@@ -116,7 +116,7 @@ export class Overflow {
     const { keys, commits, reservedOffsets } = this.#partition;
     if (keys!.isLimited) return true; // there, all commits say so
     commits.announceMoves();
-    return commits.moveMarker === "stored" && !reservedOffsets.isUncertain;
+    return commits.hasAnnouncedMoves && !reservedOffsets.isUncertain;
   }
 
   /**
