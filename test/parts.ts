@@ -4,7 +4,7 @@
  */
 import { Glob } from "bun";
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 
 export interface Part {
   readonly name: string;
@@ -22,25 +22,29 @@ export interface Part {
 
 export type Lane = readonly Part[];
 
-const untaken = new Set([...new Glob("test/**/*.test.ts").scanSync(".")].sort());
+/** A file's name says what it needs, as in `outbox.servers.test.ts`. CONTRIBUTING.md explains each suffix. */
+type Suffix = "" | "isolated" | "processes" | "servers" | "long";
 
-/** A file belongs to the first call that matches its path, or else its text. */
-function take(path: RegExp, text?: RegExp): string[] {
-  const files = [...untaken].filter((file) => path.test(file) || text?.test(readFileSync(file, "utf8")));
-  for (const file of files) untaken.delete(file);
-  return files;
+export const TEST_FILES: readonly string[] = [...new Glob("test/**/*.test.ts").scanSync(".")].sort();
+
+export function filesWith(suffix: Suffix): string[] {
+  return TEST_FILES.filter((file) => basename(file).split(".").slice(1, -2).join(".") === suffix);
 }
 
-const longTests = take(/\.long\.test\.ts$/);
-const cases = take(/^test\/e2e\/cases\./);
-const e2e = take(/^test\/e2e\/(requirements|nodes|records|handlers)\//);
-const servers = take(/^test\/(?!simulation\/).*(kafka|zookeeper|servers)/);
-const processes = take(
-  /cli\/(application|demo|dev|run|cli|bun-variables|bad-|misread)|releases\/|several-processes|slow-member|conformance/,
-);
-/** These replace clocks, timers or other global state. */
-const isolated = take(/^test\/simulation\//, /useFakeTimers|setSystemTime|spyOn|otel-sdk|process\.env\[.*\] = /);
-const fast = take(/./);
+const fast = filesWith("");
+const isolated = filesWith("isolated");
+const processes = filesWith("processes");
+const longTests = filesWith("long");
+
+// The files with servers make three parts, so that the two lanes of the gate take about equally long.
+const {
+  cases = [],
+  e2e = [],
+  servers = [],
+} = Object.groupBy(filesWith("servers"), (file) => {
+  if (file === "test/e2e/cases.servers.test.ts") return "cases";
+  return file.startsWith("test/e2e/") && !file.startsWith("test/e2e/kafka/") ? "e2e" : "servers";
+});
 
 const dependOnBroker = [...e2e, ...servers, ...longTests].filter((file) =>
   /e2e\/kafka\/(offsets|topics|dead-letter-topics|damaged-log|java)|odd-records|s07|s10|task-log-kafka/.test(file),
@@ -58,7 +62,7 @@ const TAGGED = /\[long\]/;
 const UNTAGGED = /^(?!.*\[long\])/;
 
 /** These files take about half a minute or more. They start first, so that no process is left alone with one. */
-export const SLOW = /\/(models|checkpoints|traffic|misbehaving|releases\/embedded|broker-limits|page-servers)\.test/;
+export const SLOW = /\/(models|checkpoints|traffic|misbehaving|releases\/embedded|broker-limits|page)\.(?!long)/;
 
 export const EXECUTABLE = join(import.meta.dir, "../.cache/executable/vouch");
 

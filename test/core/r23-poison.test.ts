@@ -1,4 +1,4 @@
-/** How commits count the runs of suspicious tasks. `test/simulation/poison.test.ts` has whole crash loops. */
+/** How commits count the runs of suspicious tasks. `test/simulation/poison.isolated.test.ts` has whole crash loops. */
 import { expect, test } from "bun:test";
 import { BITMAP_BYTES_MAX, METADATA_BYTES_MAX, parseMetadata } from "../../src/core/member/partition/metadata.ts";
 import { GrantPhase, ClaimVerdict, LastRunEnd } from "../../src/core/protocol/messages.ts";

@@ -25,12 +25,12 @@ const FROM_A_CELL = {
 
 const FROM_OTHER_TESTS: Readonly<Record<string, readonly string[]>> = {
   "test/e2e/kafka/acls.long.test.ts": ["the Kafka user lacks the ACL "],
-  "test/cli/bad-input.test.ts": [
+  "test/cli/bad-input.processes.test.ts": [
     'onUnknown: expected "execute", "drop" or "park", got nothing;',
     "--kafka-brokers (KAFKA_BROKERS) and --zookeeper (ZOOKEEPER_CONNECT) need each other: expected both or neither, got ",
     " cannot be opened: another process has this port;",
   ],
-  "test/cli/bad-peers.test.ts": [
+  "test/cli/bad-peers.processes.test.ts": [
     "waiting for 1 more node (min-in-sync 2); start another, or --single-node on all",
     ": can it reach this node's --peer-listen, or its --advertise-host?",
     " cannot be reached: ",
@@ -38,20 +38,20 @@ const FROM_OTHER_TESTS: Readonly<Record<string, readonly string[]>> = {
   ],
   "test/admin/alarms/file-alarm.test.ts": ["no admin token is accepted for now: ", " expires at "],
   "test/config/addresses.test.ts": [" is a loopback address, so nodes on other machines cannot ask"],
-  "test/cli/bad-secrets.test.ts": [
+  "test/cli/bad-secrets.processes.test.ts": [
     ": it did not accept this node's proof: do the --cell-secret-file of both nodes have a secret in common?",
     ": it needs the cell's secret, and this node has no --cell-secret-file",
     ": it has no --cell-secret-file; give it one, or this node --insecure until all nodes have one",
     "it proved no secret that is in this node's --cell-secret-file",
     ", which are enough for a cell: leaving the leadership to them",
   ],
-  "test/config/relations.test.ts": [
+  "test/config/relations.isolated.test.ts": [
     "peers are not authenticated: expected --cell-secret-file, --peer-listen on a loopback address, or --insecure where only peers reach it; got ",
   ],
   "test/conformance/coordinator.ts": [
     " is still registered by another session, perhaps of its last run: waiting until that expires",
   ],
-  "test/e2e/kafka/broker-limits.test.ts": [
+  "test/e2e/kafka/broker-limits.servers.test.ts": [
     "another program uses the group with group.protocol=consumer",
     " has reached its quota (",
   ],
@@ -89,9 +89,9 @@ const FROM_OTHER_TESTS: Readonly<Record<string, readonly string[]>> = {
   "test/node/observed.test.ts": ["the event loop stood still for "],
   "test/admin/task/reasons.test.ts": [" is stalled: tasks of "],
   "test/admin/alarms/capacity-alarms.test.ts": ["too few nodes: only ", "no node has a handler for topic "],
-  "test/node/slow-member.test.ts": ["): each waits for the leader and for the slowest"],
+  "test/node/slow-member.processes.test.ts": ["): each waits for the leader and for the slowest"],
   "test/e2e/nodes/missing-servers.long.test.ts": [" cannot be opened yet: Kafka ", ": connect ECONNREFUSED "],
-  "test/task-log/kafka/start.test.ts": [
+  "test/task-log/kafka/start.servers.test.ts": [
     " lacks requests that Vouch needs, and that Kafka has since 2.3: ",
     " does not offer version 3 of the request OffsetForLeaderEpoch. ",
     "), so a task can vanish before it has run if a ",
@@ -100,7 +100,9 @@ const FROM_OTHER_TESTS: Readonly<Record<string, readonly string[]>> = {
     " cannot be read, so no warning comes if they lose records: ",
     " collides with existing topic: orders_dead; ",
   ],
-  "test/e2e/nodes/other-cells.test.ts": ["give this cell a group of its own (--kafka-group-id), or stop the other"],
+  "test/e2e/nodes/other-cells.servers.test.ts": [
+    "give this cell a group of its own (--kafka-group-id), or stop the other",
+  ],
   "test/runtime/compatibility/group-owner.test.ts": [" belongs to another cell, which has committed in topic "],
   "test/coordinator/zookeeper/secured.long.test.ts": [
     "it expects TLS at this port (--zookeeper-tls)",
@@ -108,9 +110,9 @@ const FROM_OTHER_TESTS: Readonly<Record<string, readonly string[]>> = {
     "because these nodes have no credentials for ZooKeeper, or other ones: ",
   ],
   "test/cli/coordinator-options.test.ts": ["a cell has one coordinator"],
-  "test/coordinator/kafka/real-brokers.test.ts": ["expected 1 partition"],
-  "test/e2e/nodes/kafka-alone.test.ts": ["holds no cell", "expected retention.ms=-1", "expected --cell "],
-  "test/e2e/nodes/zookeeper.test.ts": ["has no records of this cell any more"],
+  "test/coordinator/kafka/real-brokers.servers.test.ts": ["expected 1 partition"],
+  "test/e2e/nodes/kafka-alone.servers.test.ts": ["holds no cell", "expected retention.ms=-1", "expected --cell "],
+  "test/e2e/nodes/zookeeper.servers.test.ts": ["has no records of this cell any more"],
   "test/e2e/kafka/topics.long.test.ts": ["the log lost its end (", "was deleted and created again ("],
   "test/e2e/kafka/secured.long.test.ts": [
     "the broker speaks TLS at this port: expected --kafka-tls",
@@ -121,7 +123,7 @@ const FROM_OTHER_TESTS: Readonly<Record<string, readonly string[]>> = {
   ],
   "test/core/stopped-partition.test.ts": ["are deleted, but this node has read them, and runs their tasks"],
   "test/e2e/kafka/offsets.long.test.ts": ["were deleted from the log before they were read"],
-  "test/e2e/handlers/misbehaving.test.ts": [
+  "test/e2e/handlers/misbehaving.servers.test.ts": [
     "nobody stopped the node: ",
     "a promise was rejected and nobody awaited it: ",
     "; its record is in ",

@@ -1,4 +1,4 @@
-/** Helpers of network.test.ts: processes with peer links or plain sockets on a simulated network. */
+/** Helpers of network.isolated.test.ts: processes with peer links or plain sockets on a simulated network. */
 import { describeError } from "../../src/util/errors.ts";
 import type { Link } from "../../src/links/link.ts";
 import type { LinkSettings } from "../../src/links/link-settings.ts";

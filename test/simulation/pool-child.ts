@@ -1,4 +1,4 @@
-/** A fake worker for pool.test.ts. Some of its seeds crash, hang, throw, or give another hash each time. */
+/** A fake worker for pool.isolated.test.ts. Some of its seeds crash, hang, throw, or give another hash each time. */
 import { serve } from "./serve-seeds.ts";
 
 serve((seed) => {

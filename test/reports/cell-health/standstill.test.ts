@@ -1,4 +1,4 @@
-/** How the findings of the nodes combine. test/simulation/health.test.ts has real nodes. */
+/** How the findings of the nodes combine. test/simulation/health.isolated.test.ts has real nodes. */
 import { expect, test } from "bun:test";
 import { FakeNode, overview, silent } from "./cell-fixture.ts";
 

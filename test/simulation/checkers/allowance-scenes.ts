@@ -1,6 +1,6 @@
 /**
  * Scenes in which a checker must not make an allowance: only a node's own report supports it, or a fault that does not
- * concern the task. checkers.test.ts plays them.
+ * concern the task. checkers.isolated.test.ts plays them.
  */
 import { Flag, LocalTaskState } from "../../../src/core/member/partition/task-life.ts";
 import type { CoreEffect } from "../../../src/core/protocol/effects.ts";

@@ -11,7 +11,8 @@
  * after which it allows more, or stops checking. Such an allowance must rest on what really happened in the world, and
  * never only on what a node reports.
  *
- * Each invariant needs a scene in checkers.test.ts or in a `*-scenes.ts` file, which shows that its checker can fail.
+ * Each invariant needs a scene in checkers.isolated.test.ts or in a `*-scenes.ts` file, which shows that its checker
+ * can fail.
  */
 import type { ObserverFactory } from "../observer.ts";
 import {

@@ -1,4 +1,4 @@
-/** Scenes for the invariants that are named after a rule. checkers.test.ts plays them. */
+/** Scenes for the invariants that are named after a rule. checkers.isolated.test.ts plays them. */
 import { AttemptResult, type CoreEvent } from "../../../src/core/protocol/events.ts";
 import { JournalOutcome } from "../../../src/core/protocol/outcomes.ts";
 import type { JournalRows } from "../../../src/core/protocol/rows.ts";

@@ -143,7 +143,7 @@ describe("the span of an attempt ends once", () => {
     expect(sdk.spans[0]!.events[0]!.attributes).toEqual({
       "exception.type": "TypeError",
       "exception.message": "no card: expired",
-      "exception.stacktrace": expect.stringContaining("tracing.test.ts"),
+      "exception.stacktrace": expect.stringContaining("tracing.isolated.test.ts"),
     });
   });
 

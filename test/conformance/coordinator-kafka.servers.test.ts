@@ -51,7 +51,7 @@ function serviceOn(log: KafkaSpec["log"], cleanUp: () => Promise<void>): Coordin
   };
 }
 
-// The gate has the failures in virtual time, in `test/simulation/kafka-coordinator.test.ts`.
+// The gate has the failures in virtual time, in `test/simulation/kafka-coordinator.isolated.test.ts`.
 coordinatorConformance(
   "Kafka",
   async () => {

@@ -1,4 +1,7 @@
-/** `vouch abort` through the HTTP ports of two nodes. test/simulation/receivers/aborts.test.ts has the edge cases. */
+/**
+ * `vouch abort` through the HTTP ports of two nodes. test/simulation/receivers/aborts.isolated.test.ts has the edge
+ * cases.
+ */
 import { afterAll, expect, setDefaultTimeout, spyOn, test } from "bun:test";
 import { join } from "node:path";
 import { httpTasks } from "../../../src/api/http/http-tasks.ts";
