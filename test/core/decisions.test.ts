@@ -6,7 +6,7 @@ import { LocalTaskState } from "../../src/core/member/partition/task-life.ts";
 import { LATER_FROM } from "../../src/core/protocol/identity.ts";
 import { DIRTY_FLAG, FREE_FLAG, HAS_ID_FLAG, GrantPhase, ClaimVerdict } from "../../src/core/protocol/messages.ts";
 import { forRevision, whyDecisionsUnsupported } from "../../src/wire/revision.ts";
-import { OneLeader } from "./one-leader.ts";
+import { OneLeader, QUARANTINE_MS, SETTLE_MS } from "./one-leader.ts";
 import { metadataOf, OneMember } from "./one-member.ts";
 import { claimOf, doubtsOf, outcomeBatchOf, hashesOf, type Overrides, settingsOf } from "./support.ts";
 
@@ -129,6 +129,27 @@ test("J14: did-not-happen overrules the unknown rows that the operator had seen,
   expect([closed().ask(2), closed().row(FIRST, JournalOutcome.parked).ask(2)]).toEqual(["granted", "granted"]);
   expect(closed().row(7, JournalOutcome.parked).ask(2)).toBe("adopted");
   expect(closed().row(7, JournalOutcome.executed).ask(2)).toBe("duplicate");
+});
+
+test("J14: did-not-happen does not overrule a later hang whose row the dedup window has forgotten", () => {
+  const cell = Cell.after(JournalOutcome.parked, 2);
+  cell.recorded([7], [ID], { end: JournalOutcome.hanging, writer: "gone/1" });
+  cell.forget().row(1, JournalOutcome.notHappened, decisionOf("did-not-happen", 1));
+  expect(cell.ask(2)).toBe("wait");
+  cell.pass(QUARANTINE_MS + SETTLE_MS);
+  expect(cell.ask(2)).toBe("adopted");
+});
+
+test.each([
+  ["has all its records", "granted", 0],
+  ["has deleted records that were never compared", "adopted", 2],
+])("J14: after did-not-happen, if the journal %s, a requeued record is %s", (_, verdict, logStart) => {
+  const cell = Cell.after(JournalOutcome.postponed, 2).forget();
+  cell.row(1, JournalOutcome.notHappened, decisionOf("did-not-happen", 1));
+  cell.journalAnswers = false;
+  expect(cell.ask(2, COPY)).toBe("wait");
+  cell.step({ type: "rows-searched", number: cell.last("search-rows").number, found: { rows: [], logStart } });
+  expect(cell.ask(2, COPY)).toBe(verdict);
 });
 
 test("J14: a conflict is closed although its id has newer rows", () => {

@@ -256,7 +256,7 @@ export class Leader {
     const leader = this.state;
     const { dedup, journalBarrier } = leader;
     let mayGoOn = false;
-    if (event.type === "rows-found") dedup.recordFetched(event.offset, event.entries);
+    if (event.type === "rows-found") dedup.reader.recordFetched(event.offset, event.entries);
     else if (event.type === "rows-searched") dedup.fallbackSearch.searched(event);
     else if (event.type === "journal-end") {
       if (event.epoch !== leader.epoch) return;
@@ -266,9 +266,12 @@ export class Leader {
       // `again`: the journal lost records, and is read from its beginning. `skipped`: records were deleted unread.
       // `listed`: the event has only the task ids of the records.
       if (event.again === true) this.#readJournalAgain();
-      else if (dedup.isReady) dedup.cache.addNewest(event.entries);
+      else if (dedup.isReady) dedup.reader.cache.addNewest(event.entries);
       if (event.skipped === true || event.listed !== undefined) dedup.fallbackSearch.forget();
-      else dedup.read(event.entries);
+      else {
+        dedup.fallbackSearch.read(event.entries);
+        leader.openDecisions.read(event.entries);
+      }
       mayGoOn = journalBarrier.read();
     }
     if (mayGoOn || (!this.#wasReady && dedup.isReady)) this.#wakeAll("");
@@ -395,7 +398,7 @@ export class Leader {
       this.record.advance();
       leader.journalBarrier.advance();
     }
-    leader.dedup.cache.advance(this.#ctx.now);
+    leader.dedup.reader.cache.advance(this.#ctx.now);
     leader.dedup.fallbackSearch.advance();
     if (leader.replication.isDue(this.#ctx.now, leader.piggybackMs)) leader.flush();
     leader.nudge();

@@ -8,6 +8,7 @@
  * committed, and its `from` is where the cell began to read it (-1 if it has not).
  */
 import { IdMemory } from "../journal/id-memory.ts";
+import type { RecordPosition } from "../protocol/identity.ts";
 import {
   FRESH_FLAG,
   HAS_ID_FLAG,
@@ -19,6 +20,7 @@ import {
 } from "../protocol/messages.ts";
 import { LIMITS, type FilterSettings, type Limits } from "../protocol/settings.ts";
 import { GrantTable } from "./grant-table.ts";
+import { isFinalPhase } from "./partition-table.ts";
 
 /** A state transfer that is under way. Until its last chunk has arrived, this node acknowledges no delta. */
 interface Sync {
@@ -66,6 +68,13 @@ export class Replica {
   /** Marks the state as incomplete: the state must not be used before the next complete sync. */
   markPartial(): void {
     this.appliedEpoch = 0;
+  }
+
+  /** Whether the record at this position is committed, or final in the grant table. */
+  isFinished({ partitionId, offset }: RecordPosition): boolean {
+    const table = this.table.partition(partitionId);
+    const entry = table.read(offset);
+    return offset < table.watermark || (entry !== null && isFinalPhase(entry.phase));
   }
 
   watermarkRows(): WatermarkRow[] {

@@ -1232,7 +1232,7 @@ export const seededBugs: readonly SeededBug[] = [
   {
     id: "j14-cancelled-runs",
     bug: "a requeued record that was due when it was cancelled still runs",
-    find: 'if (cancels?.isCancelled === true) return "cancelled";',
+    find: 'if (isCancelled) return "cancelled";',
     replace: "",
     overrides: { ...CANCELS, faults: ["move"], nodes: 3, minInSync: 2, concurrency: 1 },
   },

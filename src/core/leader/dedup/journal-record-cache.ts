@@ -1,5 +1,5 @@
 /**
- * The leader's cache of journal records. The dedup index has only hashes, so `dedup-lookup.ts` needs the records
+ * The leader's cache of journal records. The dedup index has only hashes, so `row-reader.ts` needs the records
  * themselves to compare full task ids (J5). A record that is not here is fetched from Kafka.
  */
 import type { Incarnation } from "../../protocol/identity.ts";

@@ -1,7 +1,7 @@
 /**
  * Interprets the journal rows of one task for operators' decisions (J14): is a decision stale, is the task cancelled,
  * is a doubt overruled? A decision first has a row that announces it, and then one with its result. These are pure
- * functions for `decisions.ts` and `dedup-lookup.ts`. All lists of rows have the order of the journal.
+ * functions for `decisions.ts` and the dedup look-up. All lists of rows have the order of the journal.
  *
  * A decision's `since` is the journal offset as of which the operator saw the task. The outcome `decided` announces a
  * rerun or a close. The action "dismiss" closes a conflict, and has no bearing on the other task with that id.

@@ -24,7 +24,8 @@ import { HAS_ID_FLAG, GrantPhase, ClaimVerdict } from "../../protocol/messages.t
 import type { RecordPosition } from "../../protocol/identity.ts";
 import { isDonePhase, isFinalPhase } from "../../replica/partition-table.ts";
 import { isConflict } from "./conflicts.ts";
-import type { OverruledRow, PriorExecution } from "../dedup/dedup-lookup.ts";
+import type { PriorExecution } from "../dedup/dedup-lookup.ts";
+import type { OverruledRow } from "../dedup/row-reader.ts";
 import type { Question } from "./question.ts";
 import {
   type AskedDecision,
@@ -57,7 +58,7 @@ export function settleDecision(
   if (result?.end === JournalOutcome.rescheduled && !rows.some((row) => needsNoRequeue(question, row)))
     return !hold(question) ? ClaimVerdict.full : table.isDirty(offset) ? ClaimVerdict.adopted : ClaimVerdict.granted;
   if (result !== undefined) return ClaimVerdict.committed;
-  leader.dedup.waitForDecision(asker.incarnation, partitionId);
+  leader.openDecisions.waitForRow(asker.incarnation, partitionId);
   const announced = own.find(({ end }) => isAnnouncement(end));
   const others = rows.filter((row) => !isSamePosition(row, question));
   const before = announced === undefined ? others : rows.slice(0, rows.indexOf(announced));
@@ -67,7 +68,7 @@ export function settleDecision(
     const isCompeting = (row: TaskRow): boolean =>
       [decision.action, row.decision?.action].includes("reschedule") &&
       before.includes(row) &&
-      !leader.dedup.isFinished(row);
+      !leader.replica.isFinished(row);
     const { isCancelled, open } = summarizeCancels(others, decision.answers);
     return isCancelled || open.some(isCompeting)
       ? ClaimVerdict.stale
@@ -130,7 +131,7 @@ function hold(question: Question): boolean {
   const { leader, asker, partitionId, offset, table, hash } = question;
   if (!table.has(offset) && !leader.grants.hasRoomAt(table, offset)) return false;
   leader.grants.give(asker.incarnation, partitionId, table, offset, hash.hi, hash.lo, HAS_ID_FLAG);
-  leader.dedup.noteCancel(question);
+  leader.openDecisions.noteCancel(question);
   return true;
 }
 

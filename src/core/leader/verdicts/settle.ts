@@ -41,7 +41,8 @@ import type { Peer } from "../replication/peer.ts";
 import { queueVerdicts, mustRefuse, recordClaimedOffsets } from "./claims.ts";
 import { isSuspect } from "../grants/cold-start.ts";
 import { findConflictInDoubt, isConflict, toFirstRun } from "./conflicts.ts";
-import type { OverruledRow, PriorExecution } from "../dedup/dedup-lookup.ts";
+import type { PriorExecution } from "../dedup/dedup-lookup.ts";
+import type { OverruledRow } from "../dedup/row-reader.ts";
 import { isOverruled, settleDecision } from "./decisions.ts";
 import { findPriorInRequeuedFrom, findPriorInOriginal, type PriorOrPark } from "./original-record.ts";
 import { type Question, unpackQuestion } from "./question.ts";
@@ -118,7 +119,7 @@ function decide(question: Question): Answer {
   if (prior === "wait") return ClaimVerdict.wait;
   // The cancel's row in the journal covers every requeued record of the task, so this one needs only its commit (J14).
   if (prior === "cancelled") return decision === null ? ClaimVerdict.committed : ClaimVerdict.stale;
-  if (id !== null && typeof prior !== "object" && leader.dedup.isKeptForCancel(hash)) return ClaimVerdict.wait;
+  if (id !== null && typeof prior !== "object" && leader.openDecisions.isKeptForCancel(hash)) return ClaimVerdict.wait;
   if (prior === "park") {
     // The holder "" with `FREE_FLAG` means that no node holds the entry.
     ensureEntry(question, "", GrantPhase.granted, FREE_FLAG);
@@ -267,9 +268,9 @@ function findPriorInEntry(question: Question, id: string, partitionId: Partition
   const table = leader.replica.table.partition(partitionId);
   if (isSuspect(table, offset) && !leader.coldStart.mayBeAdopted(partitionId)) return "wait";
   const known = holders.idOf(partitionId, offset);
-  if (isHeld && isCancel(question)) leader.dedup.keepForCancel(question.hash);
+  if (isHeld && isCancel(question)) leader.openDecisions.keepForCancel(question.hash);
   // Two cancels of one task would revoke each other without an end.
-  const takesAway = isCancel(question) && !leader.dedup.isCancelAt({ partitionId, offset });
+  const takesAway = isCancel(question) && !leader.openDecisions.isCancelAt({ partitionId, offset });
   const revoke = takesAway || owners.of(partitionId).incarnation !== holder;
   if (known === undefined) {
     // If a dead node held the record and never started it, its id does not matter.
