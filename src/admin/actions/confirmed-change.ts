@@ -1,8 +1,9 @@
 /** What a pause and a limit share: a change is stored in the coordinator, and polled until the nodes confirm it. */
-import type { Coordinator, MemberRecord } from "../../coordinator/coordinator.ts";
+import type { Coordinator } from "../../coordinator/coordinator.ts";
 import { ANYBODY } from "../../core/leader/quarantine/evicted.ts";
 import { type Incarnation, nodeIdOf, toIncarnation } from "../../core/protocol/identity.ts";
-import type { ActionProgress } from "../../http-api/actions.ts";
+import type { ActionProgress, ActionRequest } from "../../http-api/actions.ts";
+import { type Acks, confirmedBy } from "../../runtime/pauses/acks.ts";
 import type { PauseManager } from "../../runtime/pauses/pause-manager.ts";
 import { describeError, VouchError } from "../../util/errors.ts";
 import { endsWithin } from "../../util/waiting.ts";
@@ -21,20 +22,11 @@ export interface ChangeOptions {
 }
 
 export interface ConfirmedChange {
-  /** The ids of the nodes whose confirmation is missing. */
-  readonly missing: readonly string[];
+  readonly progress: ChangeProgress;
   /** Stores the change if that is still needed, and looks at the confirmations. Returns the last line, or null. */
   step(elapsedMs: number): Promise<ActionProgress | null>;
   /** `error`: that of the last step; "" if it had none. */
   failureText(error: string): string;
-  line(state: ActionProgress["state"], text: string): ActionProgress;
-}
-
-interface CellNodes {
-  readonly members: readonly MemberRecord[];
-  /** The nodes that are registered, or in the in-sync set. */
-  readonly present: ReadonlySet<Incarnation>;
-  readonly evicted: readonly Incarnation[];
 }
 
 type ChangingNode = NodeWith<"options" | "cellClock" | "now", "pauses" | "self" | "settings">;
@@ -42,6 +34,33 @@ type ChangingNode = NodeWith<"options" | "cellClock" | "now", "pauses" | "self" 
 const WAIT_MS = 30_000;
 const POLL_MS = 100;
 const PROGRESS_MS = 1_000;
+
+export class ChangeProgress {
+  total = 0;
+  /** The ids of the nodes whose confirmation is missing. */
+  missing: readonly string[] = [];
+  readonly #request: ActionRequest;
+  #confirmed = 0;
+
+  constructor(request: ActionRequest) {
+    this.#request = request;
+  }
+
+  /** The lines count the nodes of `needed`. The change waits for those of `awaited`, which may have left the cell. */
+  count(acks: Acks, number: number, needed: readonly Incarnation[], awaited: readonly Incarnation[]): void {
+    const lacks = (node: Incarnation): boolean => confirmedBy(acks, node) < number;
+    this.total = needed.length;
+    this.#confirmed = needed.filter((node) => !lacks(node)).length;
+    // `ANYBODY` stands for the nodes that have left, if there are too many to name.
+    const ids = awaited.filter(lacks).map((node) => (node === ANYBODY ? "former nodes" : nodeIdOf(node)));
+    this.missing = [...new Set(ids)];
+  }
+
+  line(state: ActionProgress["state"], text: string): ActionProgress {
+    const { action, topic, dryRun = false } = this.#request;
+    return { action, topic, dryRun, total: this.total, sent: this.#confirmed, outcomes: {}, tasks: [], state, text };
+  }
+}
 
 export function changeOptions({ options, parts, cellClock, now }: ChangingNode): ChangeOptions {
   return {
@@ -59,6 +78,7 @@ export async function* runChange(
   { now, waitMs = WAIT_MS }: ChangeOptions,
   signal: AbortSignal,
 ): AsyncGenerator<ActionProgress, void> {
+  const { progress } = change;
   let lastError = "";
   const poll = async (): Promise<ActionProgress> => {
     const beganAt = now();
@@ -74,31 +94,12 @@ export async function* runChange(
       }
       await Bun.sleep(POLL_MS);
     }
-    return change.line("failed", change.failureText(lastError));
+    return progress.line("failed", change.failureText(lastError));
   };
   const end = poll();
   while (!(await endsWithin(end, PROGRESS_MS))) {
-    const waitsFor = change.missing.length > 0 && lastError === "" ? change.missing.join(", ") : "the coordinator";
-    yield change.line("running", `Waiting for ${waitsFor}.`);
+    const waitsFor = progress.missing.length > 0 && lastError === "" ? progress.missing.join(", ") : "the coordinator";
+    yield progress.line("running", `Waiting for ${waitsFor}.`);
   }
   yield await end;
-}
-
-/**
- * The order of the reads matters. A node that has lost its registration by the first is either in the in-sync set that
- * is read next, or has left that set, and then only its lease must run out.
- */
-export async function readNodes(coordinator: ChangeOptions["coordinator"]): Promise<CellNodes> {
-  const { members } = await coordinator.observe();
-  const { incarnations, evicted = [] } = (await coordinator.readInSync()).value;
-  return { members, present: new Set([...members.map(nameOf), ...incarnations]), evicted };
-}
-
-export function nameOf({ nodeId, bootId }: MemberRecord): Incarnation {
-  return toIncarnation(nodeId, bootId);
-}
-
-/** `ANYBODY` stands for the nodes that have left, if there are too many to name. */
-export function listNodeIds(nodes: readonly Incarnation[]): string[] {
-  return [...new Set(nodes.map((node) => (node === ANYBODY ? "former nodes" : nodeIdOf(node))))];
 }

@@ -3,22 +3,15 @@
  * this, and so does the command line if no node responds.
  */
 import type { LimitChange, MemberRecord, PausesRecord } from "../../coordinator/coordinator.ts";
-import type { Incarnation } from "../../core/protocol/identity.ts";
 import type { Limit } from "../../core/protocol/settings.ts";
 import { type ActionProgress, type ActionRequest, NOTHING_CHANGED_TEXT } from "../../http-api/actions.ts";
-import { limitConfirmedBy, newestLimitNumber } from "../../runtime/pauses/limit-changes.ts";
+import { nameOf, readNodes } from "../../runtime/pauses/acks.ts";
+import { newestLimitNumber } from "../../runtime/pauses/limit-changes.ts";
 import { RequiredAcks } from "../../runtime/pauses/required-acks.ts";
 import { counted, limitText } from "../../text/words.ts";
 import { VouchError } from "../../util/errors.ts";
 import { olderNodesText, OPERATOR_LIMITS_FROM } from "../../wire/revision.ts";
-import {
-  type ChangeOptions,
-  type ConfirmedChange,
-  listNodeIds,
-  nameOf,
-  readNodes,
-  runChange,
-} from "./confirmed-change.ts";
+import { type ChangeOptions, ChangeProgress, type ConfirmedChange, runChange } from "./confirmed-change.ts";
 
 export type LimitRequest = Extract<ActionRequest, { action: "limit" }>;
 
@@ -34,7 +27,7 @@ export function runLimit(
 }
 
 class LimitAction implements ConfirmedChange {
-  missing: readonly string[] = [];
+  readonly progress: ChangeProgress;
   readonly #options: ChangeOptions;
   readonly #request: LimitRequest;
   readonly #requiredAcks: RequiredAcks;
@@ -42,10 +35,9 @@ class LimitAction implements ConfirmedChange {
   #follows: number | null = null;
   /** The topic's last change after that write; null before it. */
   #storedNumber: number | null = null;
-  #total = 0;
-  #confirmed = 0;
 
   constructor(options: ChangeOptions, request: LimitRequest) {
+    this.progress = new ChangeProgress(request);
     this.#options = options;
     this.#request = request;
     this.#requiredAcks = new RequiredAcks(options.leaseMs);
@@ -59,13 +51,16 @@ class LimitAction implements ConfirmedChange {
       // A limit can always be cleared. Otherwise it would stay for as long as an older node that has joined since.
       const older = clear || this.#follows !== null ? "" : olderNodesText(members, OPERATOR_LIMITS_FROM);
       if (older !== "")
-        return this.line(
+        return this.progress.line(
           "failed",
           `limit needs this version of Vouch on all nodes; upgrade ${older} first; ${NOTHING_CHANGED_TEXT}`,
         );
       if (dryRun) {
         const wanted = this.#wanted(this.#lastChange(await coordinator.readPauses()));
-        return this.line("done", `${topic} would be ${stateText(wanted)} on ${counted(members.length, "node")}.`);
+        return this.progress.line(
+          "done",
+          `${topic} would be ${stateText(wanted)} on ${counted(members.length, "node")}.`,
+        );
       }
       this.#storedNumber = this.#lastChange(await coordinator.changePauses((now) => this.#changed(now)))?.number ?? 0;
       pauseManager?.readNow();
@@ -79,15 +74,10 @@ class LimitAction implements ConfirmedChange {
     if (dryRun) return `The limits cannot be read: ${why}.`;
     const verb = clear ? "cleared" : "stored";
     if (this.#storedNumber === null) return `The limit of ${topic} may not be ${verb}: ${why}.`;
-    if (error !== "" || this.missing.length === 0)
+    if (error !== "" || this.progress.missing.length === 0)
       return `The limit of ${topic} is ${verb}, but not confirmed: ${why}.`;
     const risk = clear ? "obey" : "exceed";
-    return `The limit of ${topic} is ${verb}, but ${this.missing.join(", ")} did not confirm it, and may still ${risk} it.`;
-  }
-
-  line(state: ActionProgress["state"], text: string): ActionProgress {
-    const { action, topic, dryRun = false } = this.#request;
-    return { action, topic, dryRun, total: this.#total, sent: this.#confirmed, outcomes: {}, tasks: [], state, text };
+    return `The limit of ${topic} is ${verb}, but ${this.progress.missing.join(", ")} did not confirm it, and may still ${risk} it.`;
   }
 
   async #readConfirmations(number: number): Promise<ActionProgress | null> {
@@ -97,21 +87,19 @@ class LimitAction implements ConfirmedChange {
     const record = await coordinator.readPauses();
     const change = this.#lastChange(record);
     if ((change?.number ?? 0) !== number || !this.#isAsWanted(change))
-      return this.line(
+      return this.progress.line(
         "failed",
         `${change?.by ?? "Somebody"} has changed the limit meanwhile: ${topic} is ${stateText(change)}.`,
       );
-    const lacks = (node: Incarnation): boolean => limitConfirmedBy(record, node) < number;
     const needed = clear ? members.filter(obeysLimits).map(nameOf) : [...present];
     const awaited = clear ? needed : this.#requiredAcks.requiredNodes(now(), present, evicted);
-    this.#total = needed.length;
-    this.#confirmed = needed.filter((node) => !lacks(node)).length;
-    this.missing = listNodeIds(awaited.filter(lacks));
-    if (this.missing.length > 0) return null;
+    this.progress.count(record.limitsConfirmed, number, needed, awaited);
+    if (this.progress.missing.length > 0) return null;
     const state = `${topic} is ${stateText(change)}`;
-    if (this.#total === 0) return this.line("done", `${state}. No node runs; each reads this when it starts.`);
+    if (this.progress.total === 0)
+      return this.progress.line("done", `${state}. No node runs; each reads this when it starts.`);
     const rest = clear ? "The limits of its definition still hold." : "Running handlers go on.";
-    return this.line("done", `${state}, confirmed by ${counted(this.#total, "node")}. ${rest}`);
+    return this.progress.line("done", `${state}, confirmed by ${counted(this.progress.total, "node")}. ${rest}`);
   }
 
   /** This can be called several times: after a conflict with another writer, and after a lost response. */

@@ -4,20 +4,14 @@
  * still start a task has confirmed. `POST /actions` uses this, and so does the command line if no node responds.
  */
 import type { PauseChange, PausesRecord } from "../../coordinator/coordinator.ts";
-import { type Incarnation, nodeIdOf } from "../../core/protocol/identity.ts";
+import { nodeIdOf } from "../../core/protocol/identity.ts";
 import type { ActionProgress, ActionRequest } from "../../http-api/actions.ts";
 import { counted } from "../../text/words.ts";
 import { VouchError } from "../../util/errors.ts";
-import { confirmedBy, newestNumber, obeysPauses } from "../../runtime/pauses/pause-manager.ts";
+import { nameOf, readNodes } from "../../runtime/pauses/acks.ts";
+import { newestNumber, obeysPauses } from "../../runtime/pauses/pause-manager.ts";
 import { RequiredAcks } from "../../runtime/pauses/required-acks.ts";
-import {
-  type ChangeOptions,
-  type ConfirmedChange,
-  listNodeIds,
-  nameOf,
-  readNodes,
-  runChange,
-} from "./confirmed-change.ts";
+import { type ChangeOptions, ChangeProgress, type ConfirmedChange, runChange } from "./confirmed-change.ts";
 
 export type PauseRequest = Extract<ActionRequest, { action: "pause" | "resume" }>;
 
@@ -35,7 +29,7 @@ export function runPause(
 }
 
 class PauseAction implements ConfirmedChange {
-  missing: readonly string[] = [];
+  readonly progress: ChangeProgress;
   readonly #options: ChangeOptions;
   readonly #request: PauseRequest;
   /** The change that this action has tried to make. Null if the topic was in the wanted state already. */
@@ -44,12 +38,11 @@ class PauseAction implements ConfirmedChange {
   #follows = 0;
   #isStored = false;
   readonly #requiredAcks: RequiredAcks;
-  #total = 0;
-  #confirmed = 0;
   /** The ids of the nodes whose release cannot pause. */
   #tooOld: readonly string[] = [];
 
   constructor(options: ChangeOptions, request: PauseRequest) {
+    this.progress = new ChangeProgress(request);
     this.#options = options;
     this.#request = request;
     this.#requiredAcks = new RequiredAcks(options.leaseMs);
@@ -69,25 +62,28 @@ class PauseAction implements ConfirmedChange {
     // A node of an older release cannot pause. That fails a pause, and does not matter to a resume.
     const old = action === "pause" ? members.filter((member) => !obeysPauses(member)).map(nameOf) : [];
     const needed = action === "pause" ? [...present] : members.filter(obeysPauses).map(nameOf);
-    this.#total = needed.length;
+    this.progress.total = needed.length;
     this.#tooOld = old.map(nodeIdOf);
-    if (dryRun) return this.line("done", this.#dryRunText(change));
+    if (dryRun) return this.progress.line("done", this.#dryRunText(change));
     // A topic that was never paused counts as resumed.
     if ((change?.action ?? "resume") !== action)
-      return this.line("failed", `${change?.by ?? "Somebody"} has ${change?.action ?? "resume"}d ${topic} meanwhile.`);
-    const lacks = (node: Incarnation): boolean => confirmedBy(record, node) < (change?.number ?? 0);
-    this.#confirmed = needed.filter((node) => !lacks(node)).length;
+      return this.progress.line(
+        "failed",
+        `${change?.by ?? "Somebody"} has ${change?.action ?? "resume"}d ${topic} meanwhile.`,
+      );
     // A pause also waits for nodes that have left, until their leases are over.
     const awaited =
       action === "pause" ? this.#requiredAcks.requiredNodes(this.#options.now(), present, evicted) : needed;
-    const missing = awaited.filter((node) => lacks(node) && !old.includes(node));
-    this.missing = listNodeIds(missing);
-    if (missing.length > 0) return null;
+    const able = awaited.filter((node) => !old.includes(node));
+    this.progress.count(record.confirmed, change?.number ?? 0, needed, able);
+    if (this.progress.missing.length > 0) return null;
     // `unwritten` has the changes that the journal does not have yet.
     const waitsForJournal = elapsedMs < JOURNAL_WAIT_MS;
     if (waitsForJournal && members.length > 0 && record.unwritten.some(([, { number }]) => number === change?.number))
       return null;
-    return old.length > 0 ? this.line("failed", this.failureText("")) : this.line("done", this.#doneText(change));
+    return old.length > 0
+      ? this.progress.line("failed", this.failureText(""))
+      : this.progress.line("done", this.#doneText(change));
   }
 
   /**
@@ -115,16 +111,16 @@ class PauseAction implements ConfirmedChange {
   #dryRunText(change: PauseChange | undefined): string {
     const { topic, action } = this.#request;
     if ((change?.action ?? "resume") === action) return `${topic} ${alreadyText(change)}: nothing would change.`;
-    return `${topic} would be ${action}d on ${counted(this.#total, "node")}${this.#tooOldText("; ")}.`;
+    return `${topic} would be ${action}d on ${counted(this.progress.total, "node")}${this.#tooOldText("; ")}.`;
   }
 
   #doneText(change: PauseChange | undefined): string {
     const { topic, action } = this.#request;
     const isOwn = change !== undefined && change.atMs === this.#own?.atMs && change.by === this.#own.by;
     if (!isOwn) return `${topic} ${alreadyText(change)}.`;
-    if (this.#total === 0) return `${topic} is ${action}d. No node runs; each reads this when it starts.`;
+    if (this.progress.total === 0) return `${topic} is ${action}d. No node runs; each reads this when it starts.`;
     const rest = action === "pause" ? ": running handlers finish, and nothing else starts" : "";
-    return `${topic} is ${action}d on ${counted(this.#total, "node")}${rest}.`;
+    return `${topic} is ${action}d on ${counted(this.progress.total, "node")}${rest}.`;
   }
 
   failureText(error: string): string {
@@ -134,19 +130,14 @@ class PauseAction implements ConfirmedChange {
     const stored = `The ${action} of ${topic} is stored, but`;
     if (error !== "") return `${stored} the confirmations cannot be read: ${error}.`;
     const risk = action === "pause" ? ", and may still start its tasks" : "";
-    if (this.missing.length > 0)
-      return `${stored} ${this.missing.join(", ")} did not confirm it${risk}${this.#tooOldText("; ")}.`;
+    if (this.progress.missing.length > 0)
+      return `${stored} ${this.progress.missing.join(", ")} did not confirm it${risk}${this.#tooOldText("; ")}.`;
     return `${stored}${this.#tooOldText(" ") || " the action was interrupted"}.`;
   }
 
   #tooOldText(before: string): string {
     if (this.#tooOld.length === 0) return "";
     return `${before}nodes of an older release know no pause, and go on until they are upgraded: ${this.#tooOld.join(", ")}`;
-  }
-
-  line(state: ActionProgress["state"], text: string): ActionProgress {
-    const { action, topic, dryRun = false } = this.#request;
-    return { action, topic, dryRun, total: this.#total, sent: this.#confirmed, outcomes: {}, tasks: [], state, text };
   }
 }
 

@@ -28,14 +28,7 @@ import { isLater } from "../protocol/identity.ts";
 import { LastRunEnd, GrantPhase, type PartitionInfo } from "../protocol/messages.ts";
 import { covers, intersect, RangeBuilder } from "../collections/ranges.ts";
 import { isFinalPhase } from "../replica/partition-table.ts";
-import {
-  bitAt,
-  bitsEnd,
-  reduceToDoubts,
-  RESERVED_RANGES_MAX,
-  parseMetadata,
-  type CommitMetadata,
-} from "./partition/metadata.ts";
+import { bitsEnd, reduceToDoubts, RESERVED_RANGES_MAX, parseMetadata } from "./partition/metadata.ts";
 import { applyCancelMarkers } from "./decisions.ts";
 import { compareOriginalRecords } from "./original-records.ts";
 import { queueByKey } from "./partition/order.ts";
@@ -247,13 +240,13 @@ function takeRecords(state: MemberState, partition: PartitionState, batch: Deliv
   restoreReservations(state, partition, batch.fetchedFrom, batch.nextPosition);
   const byBitmap: number[] = [];
   const revoked = state.revoked.partitions.get(partition.partitionId);
-  const { hasLeaderInfo, lastCommit } = partition.assignment;
+  const { hasLeaderInfo } = partition.assignment;
   // Add all records before the first task is settled: settling moves the committable position, which skips empty slots.
   for (let i = 0; i < offsets.length; i++) {
     const offset = offsets[i]!;
     const task = revoked?.get(offset);
     if (offset < partition.watermark && hasLeaderInfo) state.settleCommitted(partition, offset, "committed");
-    else if (lastCommit !== null && isFinalBy(lastCommit, offset) && task?.state !== LocalTaskState.executed) {
+    else if (partition.assignment.wasFinal(offset) && task?.state !== LocalTaskState.executed) {
       // Tasks that this node executed stay "executed", so that their duplicates are dropped.
       settleByBitmap(state, partition, offset);
       byBitmap.push(offset);
@@ -275,10 +268,6 @@ function takeRecords(state: MemberState, partition: PartitionState, batch: Deliv
   state.unreported.reportFinals(partition, byBitmap);
   state.ctx.counters.delivered += offsets.length;
   partition.advanceCommittable();
-}
-
-function isFinalBy({ finals, position }: CommitMetadata, offset: number): boolean {
-  return bitAt(finals, offset - position);
 }
 
 /**
@@ -303,7 +292,7 @@ function restoreReservations(state: MemberState, partition: PartitionState, begi
   }
   for (let offset = Math.max(begin, lastCommit.position); offset < Math.min(end, finalEnd); offset++) {
     if (
-      isFinalBy(lastCommit, offset) &&
+      partition.assignment.wasFinal(offset) &&
       partition.stateOf(offset) === LocalTaskState.absent &&
       !covers(reserved, offset)
     )
@@ -334,7 +323,8 @@ function resendCompletedOffsets(state: MemberState, partition: PartitionState): 
   const finals: number[] = [];
   const end = Math.min(partition.fetchPosition, lastCommit.position + bitsEnd(lastCommit.finals));
   for (let offset = Math.max(partition.base, lastCommit.position); offset < end; offset++) {
-    if (isFinalBy(lastCommit, offset) && partition.stateOf(offset) === LocalTaskState.dropped) finals.push(offset);
+    if (partition.assignment.wasFinal(offset) && partition.stateOf(offset) === LocalTaskState.dropped)
+      finals.push(offset);
   }
   state.unreported.reportFinals(partition, finals);
   state.unreported.reportGaps(partition.partitionId, partition.assignment.reservedGaps);

@@ -4,12 +4,11 @@
  * each pause, but obeys no limit.
  */
 import type { LimitChange, PausesRecord } from "../../coordinator/coordinator.ts";
-import { type Incarnation, nodeIdOf } from "../../core/protocol/identity.ts";
+import type { Incarnation } from "../../core/protocol/identity.ts";
 import type { NumberedLimit, OperatorLimits } from "../../core/protocol/shares.ts";
 import type { OperatorLimit } from "../../http-api/topic-status.ts";
 import type { RuntimeLog } from "../../util/log.ts";
-
-const CONFIRMED_MAX = 256;
+import { confirmedBy, withAck } from "./acks.ts";
 
 export class LimitChanges {
   readonly #incarnation: Incarnation;
@@ -76,9 +75,8 @@ export class LimitChanges {
   acknowledged(record: PausesRecord): PausesRecord {
     const incarnation = this.#incarnation;
     const number = newestLimitNumber(this.#changes);
-    if (!this.areReported || limitConfirmedBy(record, incarnation) === number) return record;
-    const others = (record.limitsConfirmed ?? []).filter(([name]) => nodeIdOf(name) !== nodeIdOf(incarnation));
-    return { ...record, limitsConfirmed: [...others, [incarnation, number] as const].slice(-CONFIRMED_MAX) };
+    if (!this.areReported || confirmedBy(record.limitsConfirmed, incarnation) === number) return record;
+    return { ...record, limitsConfirmed: withAck(record.limitsConfirmed, incarnation, number) };
   }
 }
 
@@ -89,9 +87,4 @@ export function hasLimit({ concurrency, perSecond }: LimitChange): boolean {
 
 export function newestLimitNumber(changes: readonly LimitChange[]): number {
   return changes.reduce((newest, { number }) => Math.max(newest, number), 0);
-}
-
-/** Returns the number of the newest change that this node has acknowledged; 0 if none. */
-export function limitConfirmedBy({ limitsConfirmed = [] }: PausesRecord, incarnation: Incarnation): number {
-  return limitsConfirmed.find(([name]) => name === incarnation)?.[1] ?? 0;
 }

@@ -20,19 +20,13 @@
  */
 import type { CancelMarker, Coordinator, PauseChange, PausesRecord } from "../../coordinator/coordinator.ts";
 import type { MarkedRecords, PausedTopicsEvent } from "../../core/protocol/events.ts";
-import {
-  type Incarnation,
-  toIncarnation,
-  nodeIdOf,
-  type PartitionId,
-  partitionOf,
-  topicIndexOf,
-} from "../../core/protocol/identity.ts";
+import { type Incarnation, type PartitionId, partitionOf, topicIndexOf } from "../../core/protocol/identity.ts";
 import type { Pause } from "../../http-api/topic-status.ts";
 import { describeError, NewerFormatError, VouchError } from "../../util/errors.ts";
 import type { RuntimeLog } from "../../util/log.ts";
 import { WakeUp } from "../../util/waiting.ts";
 import type { TaskRecord } from "../../task-log/task-log.ts";
+import { confirmedBy, nameOf, readNodes, withAck } from "./acks.ts";
 import { CancelMarkers, isCostlyToWrite } from "./cancel-markers.ts";
 import { LimitChanges } from "./limit-changes.ts";
 import { RequiredAcks } from "./required-acks.ts";
@@ -71,7 +65,6 @@ const AGAIN_MS = 250;
  */
 const MARKER_POLL_MS = 10;
 const MARKER_POLL_SHARE = 0.1;
-const CONFIRMED_MAX = 256;
 
 export class PauseManager {
   readonly limits: LimitChanges;
@@ -230,12 +223,8 @@ export class PauseManager {
   async #acknowledgePauses(record: PausesRecord): Promise<void> {
     const { coordinator, incarnation } = this.#options;
     const number = newestNumber(record);
-    if (confirmedBy(record, incarnation) === number) return;
-    await coordinator.changePauses((now) => {
-      // The node's earlier process is no longer registered, so its row is removed too.
-      const others = now.confirmed.filter(([name]) => nodeIdOf(name) !== nodeIdOf(incarnation));
-      return { ...now, confirmed: [...others, [incarnation, number] as const].slice(-CONFIRMED_MAX) };
-    });
+    if (confirmedBy(record.confirmed, incarnation) === number) return;
+    await coordinator.changePauses((now) => ({ ...now, confirmed: withAck(now.confirmed, incarnation, number) }));
   }
 
   #applyMarkers({ marks: markers = [] }: PausesRecord): void {
@@ -276,11 +265,7 @@ export class PauseManager {
     const known = this.#requiredAcks;
     const requiredAcks = new Map(unconfirmed.map(({ id }) => [id, known.get(id) ?? new RequiredAcks(leaseMs)]));
     if (this.#hooks !== null) this.#requiredAcks = requiredAcks;
-    // The order of these reads matters. A node that has lost its registration by the first read is still in the in-sync
-    // set at the second, or is listed there as evicted. So no node is overlooked.
-    const { members } = await coordinator.observe();
-    const { incarnations, evicted = [] } = (await coordinator.readInSync()).value;
-    const present = new Set([...members.map(({ nodeId, bootId }) => toIncarnation(nodeId, bootId)), ...incarnations]);
+    const { present, evicted } = await readNodes(coordinator);
     const obeyed = (marker: CancelMarker): CancelMarker => {
       const { obeyedBy, ...confirmed } = marker;
       const needed = requiredAcks.get(marker.id)?.requiredNodes(now(), present, evicted);
@@ -318,7 +303,7 @@ export class PauseManager {
     this.#isWriting = true;
     try {
       const able = (await coordinator.observe()).members.filter(obeysPauses);
-      const names = able.map(({ nodeId, bootId }) => toIncarnation(nodeId, bootId));
+      const names = able.map(nameOf);
       for (const [maker, change] of unwritten) {
         if ((names.includes(maker) ? maker : names[0]) !== incarnation || this.#closed) return;
         // Number and time are both compared, because numbers fall if the coordinator is restored from a backup.
@@ -350,11 +335,6 @@ export class PauseManager {
 
 export function newestNumber({ topics }: PausesRecord): number {
   return topics.reduce((newest, { number }) => Math.max(newest, number), 0);
-}
-
-/** Returns the number of the newest change that this node has acknowledged; 0 if none. */
-export function confirmedBy({ confirmed }: PausesRecord, incarnation: Incarnation): number {
-  return confirmed.find(([name]) => name === incarnation)?.[1] ?? 0;
 }
 
 /** Releases with protocol revision 0 do not know pauses. */

@@ -1211,8 +1211,8 @@ export const seededBugs: readonly SeededBug[] = [
   {
     id: "r25-unconfirmed",
     bug: "a pause is reported as done before all nodes have confirmed it",
-    find: "    if (missing.length > 0) return null;\n",
-    replace: "",
+    find: "awaited.filter((node) => !old.includes(node))",
+    replace: "[]",
     overrides: { operator: ["pause"], trouble: null },
   },
   {

@@ -21,7 +21,6 @@ import { LastRunEnd, GrantPhase } from "../../protocol/messages.ts";
 import { covers, NO_RANGES, RangeBuilder, rangesFrom, type Ranges } from "../../collections/ranges.ts";
 import { isDonePhase, isFinalPhase } from "../../replica/partition-table.ts";
 import {
-  bitAt,
   bitsEnd,
   RESERVED_RANGES_MAX,
   BITMAP_OFFSETS_MAX,
@@ -67,9 +66,10 @@ export function buildCommitContent(
     const taskState = partition.states[slot]!;
     if (taskState === LocalTaskState.absent) continue;
     const flags = partition.flags[slot]!;
+    // A node that gets its own executed task back writes its row again. Meanwhile the task must stay final.
     if (
       (flags & Flag.recorded) !== 0 ||
-      (at < formerEnd && taskState === LocalTaskState.executed && wasFinal(partition, at))
+      (at < formerEnd && taskState === LocalTaskState.executed && partition.assignment.wasFinal(at))
     ) {
       setBit(finals, at - position);
       continue;
@@ -110,14 +110,6 @@ export function buildCommitContent(
   return { finals: new Uint8Array(finals), mayRun: mayRun.ranges, attempts, dueTimes, hasUnlistedSideRecords };
 }
 
-/**
- * Whether the last commit before this assignment marks the task as final. A node that gets its own executed task back
- * writes its row again, and the task must stay final while the journal does not answer.
- */
-function wasFinal({ assignment: { lastCommit } }: PartitionState, offset: number): boolean {
-  return lastCommit !== null && bitAt(lastCommit.finals, offset - lastCommit.position);
-}
-
 /** Repeats what the former owner's commit says about records that this node has not fetched yet (rule C2). */
 function carryOverLastCommit(
   state: MemberState,
@@ -129,7 +121,7 @@ function carryOverLastCommit(
   if (lastCommit === null) return;
   const end = Math.min(lastCommit.position + bitsEnd(lastCommit.finals), position + BITMAP_OFFSETS_MAX);
   for (let at = Math.max(fetchPosition, position); at < end; at++) {
-    if (bitAt(lastCommit.finals, at - lastCommit.position)) setBit(finals, at - position);
+    if (partition.assignment.wasFinal(at)) setBit(finals, at - position);
   }
   const tried = new Map<number, number>();
   for (let i = 0; i < lastCommit.attempts.length; i += 2) {

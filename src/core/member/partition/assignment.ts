@@ -11,7 +11,7 @@
 import { OTHER_CELLS, type PartitionInfo } from "../../protocol/messages.ts";
 import type { CoreSettings, TopicSettings } from "../../protocol/settings.ts";
 import { intersect, NO_RANGES, union, type Ranges } from "../../collections/ranges.ts";
-import { bitsEnd, emptyCommit, type CommitMetadata } from "./metadata.ts";
+import { bitAt, bitsEnd, emptyCommit, type CommitMetadata } from "./metadata.ts";
 
 /** How many finished records a node reads again if both the commit and the grant table are lost. */
 const REREAD_MAX = 32;
@@ -121,6 +121,11 @@ export class Assignment {
     return this.lastCommit?.preReservation === undefined
       ? this.#lostWithCommit
       : union(this.#lostWithCommit, intersect(this.lastCommit.mayRun, this.lastCommit.preReservation));
+  }
+
+  /** Whether the last commit before this assignment marks the task as final. */
+  wasFinal(offset: number): boolean {
+    return this.lastCommit !== null && bitAt(this.lastCommit.finals, offset - this.lastCommit.position);
   }
 
   /** Whether the last commit reserves offsets that this node has not fetched yet. */
