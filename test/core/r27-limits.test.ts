@@ -9,6 +9,7 @@ import { coreTopics } from "../../src/inspect/read-topics.ts";
 import { forRevision, withAllUsages } from "../../src/wire/revision.ts";
 import { Cell, type CellOptions, type Run } from "../support/cell.ts";
 import { mostAtOnce, startsPerWindow } from "../support/limits.ts";
+import { OneLeader } from "./one-leader.ts";
 
 setDefaultTimeout(60_000);
 
@@ -42,6 +43,17 @@ const countsByNode = (runs: readonly Run[]): number[] =>
 
 function setPaused(cell: Cell, node: string): void {
   cell.tell(node, { type: "paused-topics", paused: new Set([0]), resumedAgoMs: new Map(), registeredUntil: Infinity });
+}
+
+/** The node "m/1" confirms its last share, and asks for the topic's only slot. Returns what it gets. */
+function slotsFrom(leader: OneLeader): number | undefined {
+  const lastShare = () => leader.messagesTo("m/1", "shares").at(-1)?.shares[0];
+  const { number = 0, slots = 0 } = lastShare() ?? {};
+  const demand = { used: 0, started: 0, slotsWanted: 1, tokensWanted: 0, isActive: true };
+  const usage: Usage = { topic: 0, concurrency: 1, perSecond: 0, number, slots, ...demand };
+  leader.acknowledge("m/1", { usages: [usage] });
+  leader.tick(10);
+  return lastShare()?.slots;
 }
 
 describe("concurrency", () => {
@@ -510,6 +522,33 @@ test.each(["drained", "crashed"])("a cell's first limit waits for a quarantine o
   cell.advance(1_000);
   cell.produce(0);
   expect(runsIn(cell, 2_000).length).toBe(how === "drained" ? 1 : 0);
+});
+
+test("a new cell whose first leader never became active gives out its slots at once", () => {
+  const cell = new Cell({ nodes: ["a"], partitions: 2, topic: { limits: { concurrency: 1 } } });
+  cell.until("an election", () => cell.epoch === 1);
+  cell.crash("a");
+  for (const name of ["b", "c"]) cell.start(name);
+  cell.until("an in-sync set", () => cell.inSync.incarnations.length > 0);
+  cell.produce(0);
+  expect([cell.epoch, runsIn(cell, 3_000).length]).toEqual([2, 1]);
+});
+
+test.each([
+  ["no commit", { hadCommit: false }, 1],
+  ["a commit of the cell", { hadCommit: true, ours: true, from: 0 }, 0],
+])("without a last set, slots depend on the topic's last partition: it has %s", (_, report, slots) => {
+  const leader = new OneLeader({ topic: { partitions: 2 } }).activate("m/1").own("m/1");
+  expect(slotsFrom(leader)).toBe(0);
+  expect(slotsFrom(leader.own("m/1", { partitionId: 1, ...report }))).toBe(slots);
+});
+
+test("without a last set and commits, a stored watermark withholds the slots for a quarantine", () => {
+  const watermarks = { partitions: [{ partitionId: 0, from: 0, watermark: 0 }] };
+  const leader = new OneLeader({ topic: { partitions: 1 }, watermarks }).activate("m/1").own("m/1");
+  expect(slotsFrom(leader)).toBe(0);
+  leader.pass(QUARANTINE_MS);
+  expect(slotsFrom(leader)).toBe(1);
 });
 
 test("a node that drains before it confirms its last share keeps no slots", () => {

@@ -252,6 +252,15 @@ export class ColdStart {
   }
 
   /**
+   * For a leader without a last in-sync set: whether no task of the topic can have started before. A start needs a
+   * commit of this cell and a stored watermark, and `restore` finds either one when the partition is reported.
+   */
+  isUntouched(topic: number): boolean {
+    const hasPartitions = (this.#leader.ctx.topics[topic]?.partitions ?? 0) > 0;
+    return hasPartitions && !this.#isUnclean && this.#stored.size === 0 && !this.#isUnreported(topic);
+  }
+
+  /**
    * Whether no node has reported some partition of the topic yet. A partition that the cell refused to take over counts
    * as reported, because none of its tasks was granted.
    */

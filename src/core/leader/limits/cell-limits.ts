@@ -9,6 +9,7 @@ import { PriorityQueue } from "../../collections/priority-queue.ts";
 import type { Incarnation } from "../../protocol/identity.ts";
 import type { ReportMessage } from "../../protocol/messages.ts";
 import type { Share, Usage } from "../../protocol/shares.ts";
+import type { ColdStart } from "../grants/cold-start.ts";
 import { type EvictionNeeds, isFirstQuarantineOver, settleMs } from "../quarantine/evicted.ts";
 import { hasStopped } from "../quarantine/quarantine.ts";
 import type { Peer } from "../replication/peer.ts";
@@ -16,7 +17,8 @@ import type { SharedState } from "../shared-state.ts";
 import { isHeard, TopicLimit } from "./topic-limit.ts";
 import { UnawareNodes } from "./unaware-nodes.ts";
 
-type Needs = Pick<SharedState, "epoch" | "sendTo" | "overlapEndsAt"> & EvictionNeeds;
+type Needs = Pick<SharedState, "epoch" | "sendTo" | "overlapEndsAt"> &
+  EvictionNeeds & { readonly coldStart: Pick<ColdStart, "isUntouched"> };
 
 /** Without a change, a topic's limit is divided again at most this often. */
 const ALLOCATE_EVERY_MS = 5;
@@ -115,10 +117,21 @@ export class CellLimits {
     const { last, lastEvicted } = leader.inSync;
     // After the quarantine, a node that this leader has never heard has certainly stopped.
     if (isFirstQuarantineOver(leader, topic)) return true;
-    // Without a last set the cell is new, or the coordinator has lost its records.
-    if (last.length === 0) return leader.epoch === 1;
+    if (last.length === 0) return this.#isNewCell(topic);
     return [...last, ...lastEvicted].every(
       (incarnation) => this.#heard.has(incarnation) || hasStopped(leader, incarnation, settleMs(leader.ctx, topic)),
     );
+  }
+
+  /**
+   * In a later epoch without a last set, either no leader has become active yet, or the coordinator's records were lost
+   * and restored by hand. Only the commits tell these apart.
+   */
+  #isNewCell(topic?: number): boolean {
+    const { ctx, epoch, coldStart } = this.#leader;
+    if (epoch === 1) return true;
+    return topic === undefined
+      ? ctx.topics.every((_, each) => coldStart.isUntouched(each))
+      : coldStart.isUntouched(topic);
   }
 }
