@@ -2,6 +2,7 @@
 import { describe, expect, setDefaultTimeout, test } from "bun:test";
 import { estimateBytesMax } from "../../src/core/protocol/message-size.ts";
 import type { Limit } from "../../src/core/protocol/settings.ts";
+import { UnawareNodes } from "../../src/core/leader/limits/unaware-nodes.ts";
 import { CellShare } from "../../src/core/member/slots/cell-share.ts";
 import { type Usage, USAGE_BYTES } from "../../src/core/protocol/shares.ts";
 import { topicWaits } from "../../src/inspect/task-waits.ts";
@@ -10,6 +11,7 @@ import { forRevision, withAllUsages } from "../../src/wire/revision.ts";
 import { Cell, type CellOptions, type Run } from "../support/cell.ts";
 import { mostAtOnce, startsPerWindow } from "../support/limits.ts";
 import { OneLeader } from "./one-leader.ts";
+import { reportOf } from "./support.ts";
 
 setDefaultTimeout(60_000);
 
@@ -572,4 +574,19 @@ test("R27a: a share that was on its way when an operator lowered the limit lets 
   expect([share.slots, share.tokens]).toEqual([0, 0]);
   share.take({ ...old, number: 6, concurrency: 2, perSecond: 1, tokens: 1 });
   expect([share.slots, share.tokens]).toEqual([2, 1]);
+});
+
+test("R27a: a crashed node holds up a new limit for its quarantine, and is forgotten afterwards", () => {
+  const leader = new OneLeader().activate("m/1", "n/1");
+  const unaware = new UnawareNodes(leader.leader.state);
+  const report = (node: string, limitNumber: number): void =>
+    unaware.reported(node, reportOf(leader.epoch, 1, { limitNumber }));
+  report("n/1", 0);
+  leader.detach("n/1");
+  leader.pass(QUARANTINE_MS - 1_000, "m/1");
+  report("m/1", 1);
+  expect([unaware.mayRun(0, 1), unaware.size]).toEqual([true, 2]);
+  leader.pass(1_000, "m/1");
+  report("m/1", 2);
+  expect([unaware.mayRun(0, 2), unaware.size]).toEqual([false, 1]);
 });

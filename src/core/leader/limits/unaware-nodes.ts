@@ -7,8 +7,14 @@
  */
 import type { Incarnation } from "../../protocol/identity.ts";
 import type { ReportMessage } from "../../protocol/messages.ts";
-import { quarantineWithSettleMs } from "../quarantine/evicted.ts";
-import { isProvenDead, isQuarantineOver, quarantineEnd, type QuarantineNeeds } from "../quarantine/quarantine.ts";
+import { quarantineWithSettleMs, settleMs as settleMsOf } from "../quarantine/evicted.ts";
+import {
+  hasStopped,
+  isProvenDead,
+  isQuarantineOver,
+  quarantineEnd,
+  type QuarantineNeeds,
+} from "../quarantine/quarantine.ts";
 import type { SharedState } from "../shared-state.ts";
 
 type Needs = Pick<SharedState, "peers"> & QuarantineNeeds;
@@ -22,9 +28,24 @@ export class UnawareNodes {
     this.#leader = leader;
   }
 
+  get size(): number {
+    return this.#numbers.size;
+  }
+
   reported(node: Incarnation, { limitNumber, runsNothing }: ReportMessage): void {
     if (runsNothing) this.#numbers.delete(node);
-    else if (limitNumber !== undefined) this.#numbers.set(node, limitNumber);
+    else if (limitNumber !== undefined) {
+      this.#forgetStopped();
+      this.#numbers.set(node, limitNumber);
+    }
+  }
+
+  /** A node that comes back repeats its number in its first report. */
+  #forgetStopped(): void {
+    const leader = this.#leader;
+    const settleMs = settleMsOf(leader.ctx);
+    for (const node of this.#numbers.keys())
+      if (!leader.peers.has(node) && hasStopped(leader, node, settleMs)) this.#numbers.delete(node);
   }
 
   /** Whether a node that has not reported this change may run handlers of the topic. */
