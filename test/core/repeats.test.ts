@@ -1,5 +1,7 @@
 import { expect, test } from "bun:test";
 import { ClaimVerdict } from "../../src/core/protocol/messages.ts";
+import { coreStatus } from "../../src/inspect/read-core-status.ts";
+import { Cell } from "../support/cell.ts";
 import { OneMember } from "./one-member.ts";
 
 const IDS = Array.from({ length: 900 }, (_, i) => `pay-${i}`);
@@ -22,4 +24,16 @@ test("in one second a node claims about 6,000 tasks that come a second time", ()
     }
   }
   expect(member.claimed.length - before).toBeWithin(5_500, 7_000);
+});
+
+test("a duplicate counts as in doubt while its task runs, and then ends without a check", () => {
+  const cell = new Cell({ nodes: ["a", "b"], handlerMs: 2_000 });
+  const inDoubt = (): number => coreStatus(cell.node(cell.assignment[0]!).core, cell.now).doubtful;
+  cell.produce(0, "pay-7");
+  cell.until("a start", () => cell.runs.length === 1);
+  cell.produce(0, "pay-7");
+  cell.advance(1_000);
+  expect(inDoubt()).toBe(1);
+  cell.until("the commit", () => cell.committed[0] === 2);
+  expect([inDoubt(), cell.runs.length, cell.checks.length]).toEqual([0, 1, 0]);
 });
