@@ -6,9 +6,8 @@
  *
  * Does not cover: elections, the watermark (memory-model), attempts (attempt-model), messages in flight.
  *
- * Differs from the code: the model has a flag `maybe` for a task that only an equal hash or a bit of the Bloom filter
- * puts in doubt. The code has no such flag: it compares the full ids in the grant table and the journal (J5). So the
- * model does not describe `settle.ts`. It shows only that such a hint must never count as evidence.
+ * As in `settle.ts`, a bit of a filter or an equal hash only makes the leader compare the full ids (J5). An entry is
+ * dirty only if a run of its own task may have had an effect, so the policy `drop` loses no task.
  */
 import type { ViolationKind } from "./explore.ts";
 import { defineModel, type Limits, needed, type NodeTurn } from "./model.ts";
@@ -43,15 +42,21 @@ const RULES = {
   ),
   r6FullIdDecides: needed(
     "comparing full task ids when hashes are equal",
-    different,
+    { ...different, crashes: 0 },
     "loss in 6 steps",
     "n0 reports r0 executed ... n0 tells the id of r0 ... r0 has its hash and executed: drops",
   ),
-  r6GivingMarksOthers: needed(
-    "marking other entries with the same hash dirty",
+  r6FreeEntryIsCompared: needed(
+    "comparing task ids again for an entry that was given back",
     equalChecked,
-    "double in 11 steps",
-    "n0 refuses r0: free ... r1 for n1: adopted ... n1 STARTS r1 ... n1 crashes after the effect ... r0 for n0: granted",
+    "double in 9 steps",
+    "refuses r0: free ... r1 for n1: granted ... r0 for n1: granted",
+  ),
+  r6DoubtOfAnEqualIdCounts: needed(
+    "doubting a record whose task has another dirty entry",
+    equalChecked,
+    "double in 8 steps",
+    "crashes after the effect ... is gone: free, dirty ... r1 for n1: granted",
   ),
   r20BitIsNoExactEvidence: needed(
     "treating a bit of the filter as a mere hint",
@@ -65,18 +70,17 @@ const RULES = {
     "loss in 3 steps",
     "a member has seen it ... policy drop",
   ),
-  r20MarkIsNoExactEvidence: needed(
-    "treating a dirty mark from an equal hash as a mere hint",
+  r20HashIsNoExactEvidence: needed(
+    "treating a dirty entry with an equal hash as a mere hint",
     different,
-    "loss in 7 steps",
-    "n0 refuses r0: free ... r1 for n1: adopted for a bit ... r0 for n1: adopted ... n1, r0: policy drop",
+    "loss in 6 steps",
+    "is gone: free, dirty ... r1 for n1: adopted ... n1, r1: policy drop",
   ),
-  r20MarkOfAnEqualIdIsNone: needed(
-    "treating a dirty mark from an equal full id as a mere hint",
+  r20UnstartedEqualIdIsNone: needed(
+    "ignoring an entry with an equal full id that was given back unstarted",
     equal,
-    "loss in 9 steps",
-    "n0 tells the id of r0 ... n0 refuses r0: free ... r1 for n1: adopted for a bit" +
-      " ... r0 for n1: adopted ... n1, r0: policy drop",
+    "loss in 5 steps",
+    "n0 refuses r0: free ... r1 for n1: adopted ... n1, r1: policy drop",
   ),
 };
 
@@ -86,14 +90,10 @@ const Status = values("absent free held executed dropped parked");
 const Phase = values("none waiting adopted executing executed parking");
 const isFinal = (status: number): boolean => status >= Status.executed;
 
-/**
- * `maybe`: a hint says that the record may have run, but there is no exact evidence.
- * `equalKnown`: the leader knows that the other record has the same task id and may have run.
- */
 const doubtLayout = layout({
   world: one("bit memberBit needless"),
   budget: one("crashes rebalances"),
-  record: many(2, "owner committed status holder dirty maybe idKnown equalKnown"),
+  record: many(2, "owner committed status holder dirty idKnown"),
   truth: many(2, "effects dropped unknownRuns"),
   node: many(2, "up"),
   copy: many(4, "phase"),
@@ -110,19 +110,19 @@ export const doubtModel = defineModel<State, Bounds, keyof typeof RULES>({
   layout: doubtLayout,
   rules: RULES,
   proofs: [
-    [keysSeen, 3_143],
-    [{ ...keysSeen, falseBit: "member" }, 3_287],
-    [different, 4_693],
-    [differentSeen, 2_579],
-    [differentAtAMember, 2_724],
-    [{ ...different, onUnknown: "park" }, 5_379],
-    [{ ...different, onUnknown: "execute" }, 10_373],
-    [{ ...different, check: "truthful" }, 8_657],
-    [equal, 2_927],
-    [{ ...equal, falseBit: "leader" }, 2_069],
-    [{ ...equal, onUnknown: "park" }, 3_075],
-    [{ ...equal, onUnknown: "execute" }, 3_051],
-    [equalChecked, 2_805],
+    [keysSeen, 2_164],
+    [{ ...keysSeen, falseBit: "member" }, 2_164],
+    [different, 5_385],
+    [differentSeen, 5_385],
+    [differentAtAMember, 5_634],
+    [{ ...different, onUnknown: "park" }, 6_073],
+    [{ ...different, onUnknown: "execute" }, 7_545],
+    [{ ...different, check: "truthful" }, 6_429],
+    [equal, 1_691],
+    [{ ...equal, falseBit: "leader" }, 1_691],
+    [{ ...equal, onUnknown: "park" }, 1_979],
+    [{ ...equal, onUnknown: "execute" }, 2_107],
+    [equalChecked, 1_899],
   ],
   start(state, { falseBit }) {
     Object.assign(state.world, { bit: falseBit === "leader" ? 1 : 0, memberBit: falseBit ? 1 : 0 });
@@ -150,15 +150,11 @@ function violationOf(state: State, bounds: Bounds): ViolationKind | undefined {
   for (const k of records) {
     const { effects, dropped, unknownRuns } = state.truth(taskOf(bounds, k));
     const licensed = bounds.check === "none" && bounds.onUnknown === "execute" ? unknownRuns : 0;
-    if (effects > 1 + licensed + repeats(bounds)) return "double";
+    if (effects > 1 + licensed) return "double";
     if (dropped && effects + unknownRuns === 0) return "loss";
   }
   return state.world.needless ? "broken" : undefined;
 }
-
-/** Without a check, the policy `execute` may run both records of one task. That is one more effect. */
-const repeats = (bounds: Bounds): number =>
-  bounds.ids === "equal" && bounds.check === "none" && bounds.onUnknown === "execute" ? 1 : 0;
 
 function faultMoves({ bounds, from, moves, i }: Turn): void {
   const running = records.filter((k) => copyOf(from, i, k).phase === Phase.executing);
@@ -186,7 +182,7 @@ function faultMoves({ bounds, from, moves, i }: Turn): void {
 }
 
 function end(to: State, k: number, status: number, holder = 0): void {
-  Object.assign(to.record(k), { status, holder, dirty: 0, maybe: 0 });
+  Object.assign(to.record(k), { status, holder, dirty: 0 });
 }
 
 function workMoves(turn: Turn, k: number): void {
@@ -218,8 +214,7 @@ function workMoves(turn: Turn, k: number): void {
   if (phase === Phase.adopted && owns) policyMoves(turn, k);
 }
 
-function policyMoves({ rules, bounds, from, moves, i }: Turn, k: number): void {
-  const { maybe } = from.record(k);
+function policyMoves({ bounds, from, moves, i }: Turn, k: number): void {
   const task = taskOf(bounds, k);
   const become = (label: string, phase: number): void =>
     moves.step(`n${i}, r${k}: ${label}`, (to) => (copyOf(to, i, k).phase = phase));
@@ -234,7 +229,6 @@ function policyMoves({ rules, bounds, from, moves, i }: Turn, k: number): void {
     else become("its check says not executed", Phase.waiting);
   } else if (bounds.onUnknown === "execute") become("policy execute", Phase.waiting);
   else if (bounds.onUnknown === "park") become("policy park", Phase.parking);
-  else if (maybe && rules.r20BitIsNoExactEvidence) become("no exact evidence for policy drop: parks", Phase.parking);
   else drop("policy drop");
 }
 
@@ -247,63 +241,57 @@ function settleMoves(turn: Turn, k: number): void {
   if (status === Status.held && holder !== i + 1) return releaseMoves(turn, k, say, true);
   const o = 1 - k;
   const other = from.record(o);
-  const matters = other.status === Status.held || other.status === Status.executed;
-  if (bounds.ids === "keys" || !matters) return give(turn, k, say);
-  if (!other.idKnown && from.node(other.holder - 1).up) {
-    return moves.step(say(`n${other.holder - 1} tells the id of r${o}`), (to) => (to.record(o).idKnown = 1));
+  const skipsComparison = status === Status.free && !rules.r6FreeEntryIsCompared;
+  if (bounds.ids === "keys" || other.status === Status.absent || skipsComparison) return give(turn, k, say, false);
+  if (other.status === Status.free && !other.dirty)
+    return give(turn, k, say, bounds.ids === "equal" && !rules.r20UnstartedEqualIdIsNone);
+  if (!other.idKnown) {
+    const knower = other.holder > 0 && from.node(other.holder - 1).up ? other.holder - 1 : other.owner;
+    return moves.step(say(`n${knower} tells the id of r${o}`), (to) => (to.record(o).idKnown = 1));
   }
-  const equal = bounds.ids === "equal" || !rules.r6FullIdDecides;
-  if (other.idKnown && !equal) return give(turn, k, say);
+  if (bounds.ids === "different" && rules.r6FullIdDecides)
+    return give(turn, k, say, other.dirty === 1 && !rules.r20HashIsNoExactEvidence);
   if (other.status === Status.held) return releaseMoves(turn, o, say, other.owner !== other.holder - 1);
-  if (!other.idKnown) return give(turn, k, say); // the node that ran the other record is gone: no exact evidence
+  if (other.status === Status.free || other.status === Status.parked)
+    return give(turn, k, say, rules.r6DoubtOfAnEqualIdCounts);
   moves.step(say(`r${o} has its ${rules.r6FullIdDecides ? "id" : "hash"} and executed: drops`), (to) => {
     end(to, k, Status.dropped);
     to.truth(taskOf(bounds, k)).dropped = 1;
   });
 }
 
-function give({ rules, bounds, from, moves, i }: Turn, k: number, say: (what: string) => string): void {
+/** `mayHaveRun`: the other record puts this one in doubt. */
+function give(turn: Turn, k: number, say: (what: string) => string, mayHaveRun: boolean): void {
+  const { rules, bounds, from, moves, i } = turn;
   const { world } = from;
   const own = from.record(k);
   const isKey = bounds.ids === "keys";
-  let { dirty, maybe } = own;
-  if (own.status === Status.absent) {
-    const noted = world.bit === 1 && (!isKey || !rules.r6BitOfAKeyIsNoEvidence);
-    dirty = noted || own.equalKnown ? 1 : 0;
-    maybe = noted && !own.equalKnown ? 1 : 0;
-    // If only a member's filter knows the hash, the leader takes the grant back before the node gets it.
-    if (world.bit === 0 && world.memberBit === 1) {
-      const isMaybe = rules.r20MembersBitIsNoExactEvidence ? 1 : 0;
-      moves.step(say("granted, but a member has seen it: free, dirty"), (to) => {
-        to.world.bit = 1;
-        Object.assign(to.record(k), { status: Status.free, dirty: 1, maybe: isMaybe });
-      });
-      return;
-    }
-  } else if (maybe && (isKey ? rules.r6BitOfAKeyIsNoEvidence : own.equalKnown)) {
-    dirty = isKey ? 0 : 1;
-    maybe = 0;
+  const isNew = own.status === Status.absent;
+  // If only a member's filter knows the hash, the leader takes the grant back before the node gets it.
+  if (isNew && !isKey && world.bit === 0 && world.memberBit === 1) {
+    return moves.step(say("granted, but a member has seen it: free"), (to) => {
+      to.world.bit = 1;
+      Object.assign(to.record(k), { status: Status.free, dirty: rules.r20MembersBitIsNoExactEvidence ? 0 : 1 });
+    });
   }
-  moves.step(say(dirty ? `adopted${maybe ? " for a bit" : ""}` : "granted"), (to) => {
-    to.world.bit = 1;
-    Object.assign(to.record(k), { status: Status.held, holder: i + 1, dirty, maybe });
+  const trustsBit =
+    isNew && world.bit === 1 && !(isKey ? rules.r6BitOfAKeyIsNoEvidence : rules.r20BitIsNoExactEvidence);
+  const dirty = mayHaveRun || trustsBit ? 1 : own.dirty;
+  moves.step(say(dirty ? `adopted${trustsBit ? " for a bit" : ""}` : "granted"), (to) => {
+    if (!isKey) to.world.bit = 1;
+    Object.assign(to.record(k), { status: Status.held, holder: i + 1, dirty });
     if (isKey && dirty && from.truth(k).unknownRuns === 0) to.world.needless = 1;
     copyOf(to, i, k).phase = dirty ? Phase.adopted : Phase.waiting;
-    const other = to.record(1 - k);
-    if (!rules.r6GivingMarksOthers || other.dirty || isFinal(other.status) || other.status === Status.absent) return;
-    const exact = bounds.ids === "equal" && other.idKnown === 1 && !rules.r20MarkOfAnEqualIdIsNone;
-    Object.assign(other, { dirty: 1, maybe: rules.r20MarkIsNoExactEvidence && !exact ? 1 : 0 });
   });
 }
 
 function releaseMoves(turn: Turn, o: number, say: (what: string) => string, mayRevoke: boolean): void {
-  const { bounds, from, moves } = turn;
+  const { from, moves } = turn;
   const { holder } = from.record(o);
   const j = holder - 1;
   if (!from.node(j).up) {
     moves.step(say(`n${j}, the holder of r${o}, is gone: free, dirty`), (to) => {
-      Object.assign(to.record(o), { status: Status.free, holder: 0, dirty: 1, maybe: 0 });
-      if (bounds.ids === "equal" && from.record(o).idKnown) to.record(1 - o).equalKnown = 1;
+      Object.assign(to.record(o), { status: Status.free, holder: 0, dirty: 1 });
     });
     return;
   }

@@ -5,6 +5,9 @@
  * Covers: R6, R11, R12 and R23b, with entries that are free, dirty, given back and given again.
  *
  * Does not cover: elections (merge-model), late verdicts (revoke-model), time (lease-model), attempts (attempt-model).
+ *
+ * Differs from the code: a grant marks the other entries of its task id as dirty. The code marks none, and compares them
+ * again before each grant (doubt-model).
  */
 import { defineModel, type Limits, needed, type NodeTurn } from "./model.ts";
 import { layout, many, one, type StateOf, values } from "./packed.ts";
