@@ -17,6 +17,8 @@ test("the sources have each bug's `find` text exactly once, and `replace` differ
 });
 
 test("test/simulation/mutations/found-by.md has every bug, with the seed that found it", async () => {
-  const rows = (await Bun.file(TABLE).text()).matchAll(/^\| ([a-z0-9]+-\S+) .*\| \d+ +\|$/gm);
-  expect([...rows].map(([, id]) => id)).toEqual(seededBugs.map(({ id }) => id));
+  const rows = (await Bun.file(TABLE).text()).matchAll(/^\| ([a-z0-9]+-\S+) .*\| (\d+|none) +\|$/gm);
+  expect([...rows].map(([, id, seed]) => [id, seed === "none"])).toEqual(
+    seededBugs.map(({ id, coreTest }) => [id, coreTest !== undefined]),
+  );
 });

@@ -12,6 +12,8 @@ export interface SeededBug {
   readonly find: string;
   readonly replace: string;
   readonly overrides?: SeedOptions["overrides"];
+  /** A file of `test/core` that must fail instead of the simulation. A comment says why seeds miss the bug. */
+  readonly coreTest?: string;
 }
 
 /** One node without faults: nothing but the bug can explain a wait. */
@@ -385,6 +387,30 @@ export const seededBugs: readonly SeededBug[] = [
     find: 'if (hangs.some((hang) => this.#mayRun(hang))) return "wait";',
     replace: "",
     overrides: { headerIds: 1, duplicateIds: 0.6 },
+  },
+  {
+    id: "j14-overrules-unseen",
+    bug: "a decision also overrules a run whose row is forgotten or deleted",
+    find: " && !mayLackRows",
+    replace: "",
+    // The simulated journal has no retention, and the checkers let a duplicate of a forgotten id run.
+    coreTest: "decisions",
+  },
+  {
+    id: "j13-skipped-origin",
+    bug: "a requeued record runs unchecked after its redriven origin was skipped",
+    find: 'return isSkippedRun(question, requeuedFrom) ? "unknown" : "nothing";',
+    replace: 'return "nothing";',
+    // The checkers allow a second run after another client's commit has skipped the first (R7).
+    coreTest: "j-journal",
+  },
+  {
+    id: "r15-drained-evicted",
+    bug: "a set that has drained is listed as evicted, so the next leader withholds slots",
+    find: "return followsDrain ? [] : inSync.last;",
+    replace: "return inSync.last;",
+    // A seed would need a clean stop of all nodes, and then a further leader within one quarantine.
+    coreTest: "r15-evicted",
   },
   {
     id: "j10-not-repaired",

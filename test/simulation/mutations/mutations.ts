@@ -1,6 +1,6 @@
 /**
  * `bun run mutations [--json] [id or rule...]` puts each bug of `list.ts` into the product, and runs the simulation
- * until an invariant is violated. Exit code 1: a bug was not found.
+ * until an invariant is violated, or else the bug's `coreTest`. Exit code 1: a bug was not found.
  *
  * `--table` writes `test/simulation/mutations/found-by.md`.
  */
@@ -10,6 +10,7 @@ import { runSeeds } from "../pool.ts";
 import { addOutcome, readGitCommit, newSummary } from "../summary.ts";
 import { seededBugs, type SeededBug } from "./list.ts";
 
+const ROOT = join(import.meta.dir, "..", "..", "..");
 const TABLE = join(import.meta.dir, "found-by.md");
 const AT_ONCE = 2;
 const SEEDS_MAX = 500;
@@ -21,6 +22,9 @@ interface Finding {
   readonly seed: number;
   readonly invariant: string;
 }
+
+const BY_CORE_TEST = { invariant: "core test", seed: "none" } as const;
+type Finder = Finding | typeof BY_CORE_TEST;
 
 async function firstViolation(
   { overrides }: SeededBug,
@@ -44,6 +48,18 @@ async function firstViolation(
   return found[0] ?? null;
 }
 
+/** The file must pass without the bug. With it, an expectation must fail: a file that does not load proves nothing. */
+async function failsCoreTest(bug: SeededBug): Promise<boolean> {
+  const run = async (...flags: string[]): Promise<Bun.$.ShellOutput> =>
+    Bun.$`${process.execPath} test --timeout=${SEED_MS_MAX} ${flags} ./test/core/${bug.coreTest}.test.ts`
+      .cwd(ROOT)
+      .env({ ...process.env, NO_COLOR: "1", SIMULATION_MUTATION: JSON.stringify(bug) })
+      .quiet()
+      .nothrow();
+  const { stderr } = await run("--preload", join(import.meta.dir, "plugin.ts"));
+  return stderr.includes("error: expect(") && (await run()).exitCode === 0;
+}
+
 const clean = new Map<string, Promise<boolean>>();
 
 function isClean(bug: SeededBug, seed: number): Promise<boolean> {
@@ -57,7 +73,8 @@ function isClean(bug: SeededBug, seed: number): Promise<boolean> {
 }
 
 /** `hint`: the seed that found the bug the last time, which is tried first. */
-async function find(bug: SeededBug, hint: number | undefined): Promise<Finding | null> {
+async function find(bug: SeededBug, hint: number | undefined): Promise<Finder | null> {
+  if (bug.coreTest !== undefined) return (await failsCoreTest(bug)) ? BY_CORE_TEST : null;
   const ranges: (readonly [number, number])[] = hint === undefined ? [] : [[hint, hint + 1]];
   for (const [start, end] of [...ranges, [0, SEEDS_MAX] as const]) {
     for (let from = start; ;) {
@@ -75,7 +92,7 @@ async function seedsOfTable(): Promise<ReadonlyMap<string, number>> {
   return new Map([...rows].map(([, id, seed]) => [id!, Number(seed)]));
 }
 
-async function tableOf(findings: ReadonlyMap<string, Finding | null>): Promise<string> {
+async function tableOf(findings: ReadonlyMap<string, Finder | null>): Promise<string> {
   const rows = seededBugs.map(({ id, bug }) => {
     const { invariant, seed } = findings.get(id) ?? { invariant: "MISSED", seed: "" };
     return `| ${id} | ${bug} | ${invariant} | ${seed} |`;
@@ -102,13 +119,13 @@ const chosen = seededBugs.filter(({ id }) => {
   return positionals.length === 0 || positionals.some((name) => name === id || name.toLowerCase() === rule);
 });
 const hints = await seedsOfTable();
-const findings = new Map<string, Finding | null>();
+const findings = new Map<string, Finder | null>();
 const left = [...chosen];
 const work = async (): Promise<void> => {
   for (let bug = left.shift(); bug !== undefined; bug = left.shift()) {
     const found = await find(bug, hints.get(bug.id));
     findings.set(bug.id, found);
-    console.error(`${bug.id.padEnd(26)} ${found === null ? "MISSED" : `${found.invariant} at seed ${found.seed}`}`);
+    console.error(`${bug.id.padEnd(26)} ${found === null ? "MISSED" : `${found.invariant}, seed ${found.seed}`}`);
   }
 };
 await Promise.all(Array.from({ length: AT_ONCE }, work));
