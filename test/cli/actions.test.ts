@@ -10,11 +10,11 @@ import { failureText } from "../../src/http-api/node-request.ts";
 import { VouchError } from "../../src/util/errors.ts";
 import { memberInfo } from "../conformance/coordinator-spec.ts";
 import { nodeStatus } from "../http-api/node-fixture.ts";
-import { until } from "../admin/http/port.ts";
 import { temporaryFolder } from "../support/servers/processes.ts";
 import { runHere } from "./run-here.ts";
 import { ScriptedNode } from "./scripted-node.ts";
 import { VOUCH } from "../support/program.ts";
+import { until } from "../support/until.ts";
 
 const UNDER_WAY = { total: 500, sent: 120, outcomes: { executed: 100 }, state: "running", text: "120 of 500" } as const;
 
@@ -228,7 +228,7 @@ test("Ctrl-C ends the action, says what was done, and ends the process by its si
   expect(err).toStartWith("120 of 500\n");
   expect(err).toContain("Interrupted by SIGINT. What the node has stored still takes effect.\nAt least 120 of 500");
   expect(err).toContain("It is safe to repeat the command");
-  await until(() => ended);
+  await until(() => ended, { timeoutMs: 10_000 });
 }, 60_000);
 
 test("the command gives up on a node that stops sending progress [long]", async () => {

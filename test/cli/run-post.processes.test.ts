@@ -12,6 +12,7 @@ import { rawService, reply } from "../api/raw-service.ts";
 import { temporaryFolder } from "../support/servers/processes.ts";
 import { runHere } from "./run-here.ts";
 import { VOUCH } from "../support/program.ts";
+import { until } from "../support/until.ts";
 
 const ROOT = join(import.meta.dir, "../..");
 const SECRET = "s3cret-s3cret";
@@ -21,11 +22,6 @@ afterAll(() => folder.remove());
 function fileWith(name: string, content: string): string {
   writeFileSync(join(folder.path, name), content);
   return join(folder.path, name);
-}
-
-async function until(holds: () => boolean | Promise<boolean>): Promise<void> {
-  for (const end = performance.now() + 30_000; performance.now() < end; await Bun.sleep(50)) if (await holds()) return;
-  throw new Error(`not within 30 s: ${String(holds)}`);
 }
 
 async function produce(dataDir: string, tasks: readonly object[]): Promise<void> {
@@ -117,7 +113,7 @@ test("without a check: a refused token uses no attempt and is read again, and a 
     await until(() => service.requests.length > 3);
     fileWith("headers", "Authorization: Bearer new\n");
     const ended = async () => Object.values(await node.outcomes()).filter((outcome) => outcome !== "later");
-    await until(async () => (await ended()).length === 3);
+    await until(async () => (await ended()).length === 3, { everyMs: 50 });
     expect(await node.outcomes()).toEqual({ "task-200": "executed", "task-422": "dead", "task-500": "parked" });
   }
   expect(taken.toSorted()).toEqual(["200", "422", "500"]);
@@ -146,7 +142,7 @@ test("examples/python: a node is killed while the service works; no payment is l
     await report(20);
   }
   await using node = startNode(dataDir, flags);
-  await until(async () => Object.keys(await node.outcomes()).length === count);
+  await until(async () => Object.keys(await node.outcomes()).length === count, { everyMs: 50 });
   const last = await report(0);
   expect(last).toMatchObject({ payments: count, "paid twice": 0, cents: (count * (count + 1)) / 2 });
   expect(last["checks: executed"]).toBeGreaterThan(0);

@@ -1,28 +1,18 @@
-import { afterEach, beforeEach, expect, test } from "bun:test";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { beforeEach, expect, test } from "bun:test";
+import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePorts } from "../../src/cli/demo/cell.ts";
 import { temporaryFolder } from "../support/servers/processes.ts";
+import { TestNode } from "../support/cluster-node.ts";
 
 const ENTRY = join(import.meta.dir, "../../node.ts");
 
 let folder = "";
-let child: Bun.Subprocess | null = null;
 beforeEach(async () => {
   folder = (await temporaryFolder("vouch-run")).path;
 });
-afterEach(async () => {
-  child?.kill("SIGKILL");
-  await child?.exited;
-  child = null;
-});
 
-async function until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
-  for (const end = performance.now() + 20_000; performance.now() < end; await Bun.sleep(20)) if (await holds()) return;
-  throw new Error(`${what} did not come within 20 s; log:\n${readFileSync(join(folder, "log"), "utf8")}`);
-}
-
-async function startCell(ms: number): Promise<{ node: Bun.Subprocess; http: string }> {
+async function startCell(ms: number): Promise<TestNode> {
   const module = join(folder, "tasks.ts");
   const touch = (name: string): string => `require("node:fs").writeFileSync(${JSON.stringify(join(folder, name))}, "")`;
   writeFileSync(
@@ -33,38 +23,34 @@ async function startCell(ms: number): Promise<{ node: Bun.Subprocess; http: stri
     stdio: ["ignore", "ignore", "ignore"],
   });
   expect(await produce.exited).toBe(0);
-  const [peer, http] = freePorts(2);
-  const listen = ["--peer-listen", `127.0.0.1:${peer}`, "--http-listen", `127.0.0.1:${http}`];
-  const argv = ["run", module, "--data-dir", folder, "--single-node", ...listen];
-  const log = Bun.file(join(folder, "log"));
-  const node = Bun.spawn([process.execPath, ENTRY, ...argv], { stdio: ["ignore", "ignore", log] });
-  child = node;
-  return { node, http: `http://127.0.0.1:${http}` };
+  const [peerPort = 0, httpPort = 0] = freePorts(2);
+  const listen = ["--peer-listen", `127.0.0.1:${peerPort}`, "--http-listen", `127.0.0.1:${httpPort}`];
+  const argv = [ENTRY, "run", module, "--data-dir", folder, "--single-node", ...listen];
+  return new TestNode({ name: "a", argv, environment: {}, peerPort, httpPort });
 }
 
 const touched = (name: string): boolean => existsSync(join(folder, name));
 
 test("R22: after SIGTERM a node lets its handler end and exits with 0, even if its module keeps a timer or ends the process on SIGTERM", async () => {
-  const { node, http } = await startCell(700);
-  await until("readiness", async () => (await fetch(`${http}/readyz`).catch(() => null))?.status === 200);
-  await until("the handler's start", () => touched("start"));
-  expect(await (await fetch(`${http}/metrics`)).text()).toContain('vouch_role{role="leader"} 1');
-  node.kill("SIGTERM");
-  expect(await node.exited).toBe(0);
+  await using node = await startCell(700);
+  await node.waitFor("readiness", async () => (await node.readyz()).code === 200);
+  await node.waitFor("the handler's start", () => touched("start"));
+  expect(await (await fetch(`${node.url}/metrics`)).text()).toContain('vouch_role{role="leader"} 1');
+  expect(await node.drain()).toBe(0);
   expect([touched("end"), touched("flushed")]).toEqual([true, true]);
-  expect(readFileSync(join(folder, "log"), "utf8")).toContain('"message":"drained"');
+  expect(node.log()).toContain('"message":"drained"');
 }, 60_000);
 
 test("several signals within 2 s start one drain, and a later signal ends the node at once with exit code 3", async () => {
-  const { node } = await startCell(60_000);
-  await until("the handler's start", () => touched("start"));
-  node.kill("SIGINT");
-  await until("the drain", () => readFileSync(join(folder, "log"), "utf8").includes("SIGINT: draining"));
-  node.kill("SIGINT");
-  node.kill("SIGHUP");
+  await using node = await startCell(60_000);
+  await node.waitFor("the handler's start", () => touched("start"));
+  process.kill(node.pid, "SIGINT");
+  await node.waitFor("the drain", () => node.log().includes("SIGINT: draining"));
+  process.kill(node.pid, "SIGINT");
+  process.kill(node.pid, "SIGHUP");
   await Bun.sleep(2_100);
-  expect(node.exitCode).toBeNull();
-  node.kill("SIGINT");
+  expect(node.alive()).toBe(true);
+  process.kill(node.pid, "SIGINT");
   expect(await node.exited).toBe(3);
   expect(touched("end")).toBe(false);
 }, 60_000);

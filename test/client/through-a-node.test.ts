@@ -4,8 +4,8 @@ import { type ClientOptions, createClient, type SendError } from "../../src/clie
 import { Nodes } from "../../src/client/nodes.ts";
 import type { Task } from "../../src/definitions.ts";
 import { runHere } from "../cli/run-here.ts";
-import { until } from "../runtime/unresolved/support.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../support/embedded-cell.ts";
+import { until } from "../support/until.ts";
 import { runInNode } from "./in-node.ts";
 
 setDefaultTimeout(120_000);

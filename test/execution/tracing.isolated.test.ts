@@ -18,7 +18,7 @@ import { Bench, executeEffect, PID, record } from "./support.ts";
 
 const CHECK = { type: "check", partitionId: PID, offset: 1, epoch: 7, grantNumber: 1 } as CheckEffect;
 
-const until = (what: string, condition: () => boolean): Promise<void> => waitUntil(what, condition, 10_000);
+const WAIT_MS = 10_000;
 const throwing = (thrown: unknown) => (): never => {
   throw thrown;
 };
@@ -183,10 +183,10 @@ describe("the span of an attempt ends once", () => {
     const bank = Promise.withResolvers<void>();
     await using bench = new Bench({ execute: () => bank.promise, handlerTimeoutMs: 100, abortGraceMs: 1 });
     bench.runner.execute(executeEffect([1]));
-    await until("the hang", () => bench.hangs.length > 0);
+    await waitUntil("the hang", () => bench.hangs.length > 0, WAIT_MS);
     expect(sdk.spans).toHaveLength(1);
     bank.reject(new Error("late"));
-    await until("the outcome", () => bench.batches.length > 0);
+    await waitUntil("the outcome", () => bench.batches.length > 0, WAIT_MS);
     expect(sdk.spans.map(endOf)).toEqual([["hangs", "TimeoutError", ["TimeoutError"]]]);
   });
 
@@ -230,7 +230,7 @@ describe("the span of a check", () => {
     await using bench = new Bench({ check: check as () => "executed", checkTimeoutMs: 100 }, { now: () => now });
     bench.runner.check(CHECK);
     now = 101;
-    await until("the answer", () => bench.checks.length > 0 && bench.overdue.length !== 1);
+    await waitUntil("the answer", () => bench.checks.length > 0 && bench.overdue.length !== 1, WAIT_MS);
     expect(sdk.spans.map(endOf)).toEqual([expected]);
   });
 });

@@ -10,8 +10,9 @@ import { MessageEncoder } from "../../src/wire/codec.ts";
 import { encodeHello, type Hello } from "../../src/wire/hello.ts";
 import { claimOf, reportOf } from "../core/support.ts";
 import { frame } from "../support/raw-peer.ts";
-import { identity, RawSocket, Recorder, until } from "./support.ts";
+import { identity, RawSocket, Recorder } from "./support.ts";
 import { expectFasterThan } from "../support/speed.ts";
+import { until } from "../support/until.ts";
 
 function rejection(promise: Promise<unknown>): Promise<VouchError> {
   return promise.then(

@@ -6,8 +6,9 @@ import type { LinkSettings } from "../../src/links/link-settings.ts";
 import { CHALLENGE_BYTES, MAGIC } from "../../src/links/proof.ts";
 import { claimOf, doubtsOf, reportOf } from "../core/support.ts";
 import { helloFrame } from "../support/raw-peer.ts";
+import { until } from "../support/until.ts";
 import { Relay } from "./relay.ts";
-import { identity, RawSocket, Recorder, type Security, until } from "./support.ts";
+import { identity, RawSocket, Recorder, type Security } from "./support.ts";
 
 const [OLD, NEW, OTHER] = ["0", "1", "2"].map((digit) => digit.repeat(64)) as [string, string, string];
 const CHALLENGE = Buffer.concat([MAGIC, Buffer.alloc(CHALLENGE_BYTES - MAGIC.length, 7)]);

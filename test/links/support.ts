@@ -106,7 +106,3 @@ export class RawSocket implements Disposable {
     this.#socket?.terminate();
   }
 }
-
-export async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await Bun.sleep(2);
-}

@@ -7,8 +7,9 @@ import { FailedForGood, NothingHappened, OutcomeUnknown } from "../../src/api/ou
 import { openEmbeddedTaskLog } from "../../src/task-log/embedded/embedded-task-log.ts";
 import type { OutgoingRecord } from "../../src/task-log/task-log.ts";
 import { type FoundRecord, readTopicOf } from "../support/read-topic.ts";
-import { buildRequeuedRecord, until } from "../runtime/unresolved/support.ts";
+import { buildRequeuedRecord } from "../runtime/unresolved/support.ts";
 import { EmbeddedCell, tasksOf } from "../support/embedded-cell.ts";
+import { until } from "../support/until.ts";
 
 setDefaultTimeout(30_000);
 

@@ -9,9 +9,9 @@ import { FailedForGood } from "../../src/api/outcome-errors.ts";
 import type { NodeConfig } from "../../src/config/option-table.ts";
 import { openEmbeddedTaskLog } from "../../src/task-log/embedded/embedded-task-log.ts";
 import { RECORDS_FILE } from "../../src/task-log/embedded/stored-names.ts";
-import { until } from "../runtime/unresolved/support.ts";
 import { EmbeddedCell, tasksOf } from "../support/embedded-cell.ts";
 import { readTopicOf } from "../support/read-topic.ts";
+import { until } from "../support/until.ts";
 
 setDefaultTimeout(60_000);
 

@@ -11,6 +11,7 @@ import type { RunningNode } from "../../src/node/node.ts";
 import type { OutgoingRecord } from "../../src/task-log/task-log.ts";
 import { type FoundRecord, readTopicOf } from "../support/read-topic.ts";
 import { EmbeddedCell, tasksOf } from "../support/embedded-cell.ts";
+import { until } from "../support/until.ts";
 
 setDefaultTimeout(30_000);
 
@@ -21,14 +22,6 @@ const RUN = { "vouch-decision": "run" };
 /** Each retry goes through `.later`. */
 const RETRIES = { retryBackoffMs: 20, retryBackoffMaxMs: 20, effectSettleMs: 0, outageMaxMs: 0 };
 const OPTIONS = { retryInPlaceMs: 1, doubtIntervalMs: 50 };
-
-async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
-  const endMs = Date.now() + 20_000;
-  while (!(await condition())) {
-    if (Date.now() > endMs) throw new Error(`never true: ${condition.toString()}`);
-    await Bun.sleep(20);
-  }
-}
 
 /** A handler that takes these steps with the task whose payload is 0, and succeeds in all other runs. */
 class Service {
@@ -62,7 +55,7 @@ function textsOf(headers: Readonly<Record<string, Buffer>>): Headers {
 async function readDeadLetters(cell: EmbeddedCell, topic: string, count = 0): Promise<FoundRecord[]> {
   const log = openEmbeddedTaskLog({ directory: cell.path });
   let letters: FoundRecord[] = [];
-  await until(async () => (letters = await readTopicOf(log, topic)).length >= count);
+  await until(async () => (letters = await readTopicOf(log, topic)).length >= count, { everyMs: 20 });
   await log.close();
   return letters;
 }
@@ -77,7 +70,7 @@ async function committed(cell: EmbeddedCell, group = "vouch"): Promise<void> {
   const log = openEmbeddedTaskLog({ directory: cell.path });
   const isDone = async (): Promise<boolean> =>
     (await log.admin().groupOffsets(group, "orders")).every(({ committed: at, logEnd }) => at === logEnd);
-  await until(isDone);
+  await until(isDone, { everyMs: 20 });
   await log.close();
 }
 
@@ -167,7 +160,7 @@ test.concurrent(
     await Promise.all([committed(cell, "billing"), committed(cell, "mail")]);
     expect([billing.runs.length, billing.effects.length, mail.runs.length, mail.effects.length]).toEqual([5, 2, 4, 2]);
     const question = { id: "orders:0:2", topic: "" };
-    await until(async () => (await node.task(question))!.journal.ends.length > 0);
+    await until(async () => (await node.task(question))!.journal.ends.length > 0, { everyMs: 20 });
     const answer = await node.task(question);
     const report = mergeTask(question, [{ nodeId: "mail", url: "", error: "", answer }], null);
     expect(report.state).toBe("passed-by");
@@ -211,7 +204,9 @@ for (const [which, headers] of IDS) {
       await service.start(cell);
       const decided = back((await readDeadLetters(cell, "orders.parked", 1))[0]!, RUN, without);
       await cell.produce("orders", [decided]);
-      await until(async () => service.effects.length > 0 || (await readDeadLetters(cell, "orders.parked")).length > 1);
+      await until(async () => service.effects.length > 0 || (await readDeadLetters(cell, "orders.parked")).length > 1, {
+        everyMs: 20,
+      });
       expect(service.effects).toEqual([service.runs[0]!.id]);
       await cell.produce("orders", [decided]);
       await committed(cell);

@@ -3,15 +3,12 @@ import { isLater } from "../../src/core/protocol/identity.ts";
 import type { TaskDefinition } from "../../src/api/define.ts";
 import type { RunningNode } from "../../src/node/node.ts";
 import { EmbeddedCell, tasksOf } from "../support/embedded-cell.ts";
+import { until } from "../support/until.ts";
 
 setDefaultTimeout(60_000);
 
 const MAILS = Array.from({ length: 30 }, (_, index) => ({ value: `${index}` }));
 const IN_A_CELL = { singleNode: false, drainTimeoutMs: 6_000 };
-
-async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await Bun.sleep(5);
-}
 
 function owned(node: RunningNode): number {
   return node.status()!.core.partitions.filter(({ pid }) => !isLater(pid)).length;

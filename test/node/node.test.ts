@@ -7,6 +7,7 @@ import { httpTasks } from "../../src/api/http/http-tasks.ts";
 import { type RunningNode, runtimeOptions } from "../../src/node/node.ts";
 import { startRuntime } from "../../src/node/running-node.ts";
 import { EmbeddedCell, tasksOf } from "../support/embedded-cell.ts";
+import { until } from "../support/until.ts";
 
 setDefaultTimeout(60_000);
 
@@ -14,10 +15,6 @@ const numbered = (count: number) => Array.from({ length: count }, (_, index) => 
 
 async function committed(cell: EmbeddedCell): Promise<number> {
   return (await cell.offsets("orders")).reduce((sum, { committed: position }) => sum + (position ?? 0), 0);
-}
-
-async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await Bun.sleep(5);
 }
 
 class Effects {

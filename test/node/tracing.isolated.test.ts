@@ -11,7 +11,7 @@ import { EmbeddedCell, tasksOf } from "../support/embedded-cell.ts";
 
 setDefaultTimeout(60_000);
 
-const until = (what: string, condition: () => boolean): Promise<void> => waitUntil(what, condition, 50_000);
+const WAIT_MS = 50_000;
 const START = { startAt: "earliest" } as const;
 
 test("the link survives a delay, a retry through `.later`, and a dead letter that is sent back", async () => {
@@ -25,13 +25,17 @@ test("the link survives a delay, a retry through `.later`, and a dead letter tha
   };
   const retries = { attemptsMax: 2, retryBackoffMs: 20, retryBackoffMaxMs: 20 };
   await cell.start(tasksOf({ execute, ...retries }), { ...START, retryInPlaceMs: 1 });
-  await until("the dead letter", () => cell.logged.some((line) => JSON.stringify(line).includes("a task is dead")));
+  await waitUntil(
+    "the dead letter",
+    () => cell.logged.some((line) => JSON.stringify(line).includes("a task is dead")),
+    WAIT_MS,
+  );
   const log = openEmbeddedTaskLog({ directory: cell.path });
   await waitUntil("the stored letter", async () => (await readTopicOf(log, "orders.dead")).length > 0, 50_000);
   const deadLetters = await readTopicOf(log, "orders.dead");
   await log.close();
   await cell.produce("orders", [{ value: "{}", headers: deadLetters[0]!.headers }]);
-  await until("the third span", () => sdk.spans.length === 3);
+  await waitUntil("the third span", () => sdk.spans.length === 3, WAIT_MS);
   expect(sdk.spans.map(({ attributes }) => attributes)).toMatchObject([
     { "messaging.destination.name": "orders", "messaging.kafka.offset": 0, "vouch.attempt": 1 },
     { "messaging.destination.partition.id": "0", "messaging.kafka.offset": 0, "vouch.attempt": 2 },
@@ -56,7 +60,7 @@ test("with hashed ids, no span has the readable id, although the key and the err
     effectSettleMs: 0,
   });
   await cell.start(tasks, { ...START, journalIds: "hashed" });
-  await until("an attempt and a check", () => sdk.spans.length === 2);
+  await waitUntil("an attempt and a check", () => sdk.spans.length === 2, WAIT_MS);
   expect(sdk.spans.map(({ attributes }) => attributes)).toMatchObject([
     { "messaging.message.id": hashedTaskId(id), "error.type": "RangeError" },
     { "messaging.message.id": hashedTaskId(id), "vouch.check.answer": "executed" },
@@ -81,7 +85,7 @@ test("a node that has stopped has exported the spans that the SDK held back", as
   await cell.produce("orders", Array(3).fill({ value: "{}" }));
   let ran = 0;
   const node = await cell.start(tasksOf({ execute: () => void ran++ }), START);
-  await until("the tasks", () => ran === 3);
+  await waitUntil("the tasks", () => ran === 3, WAIT_MS);
   expect(sdk.spans).toHaveLength(0);
   await node.stop();
   expect(sdk.spans).toHaveLength(3);
@@ -108,7 +112,7 @@ test("a handler hangs: the node begins a flush when it stops, but does not wait 
   await cell.produce("orders", [{ value: "{}" }]);
   const tasks = tasksOf({ execute: () => bank.promise, handlerTimeoutMs: 100, abortGraceMs: 5_000 });
   const node = await cell.start(tasks, START);
-  await until("the hang", () => node.status()!.hanging.length > 0);
+  await waitUntil("the hang", () => node.status()!.hanging.length > 0, WAIT_MS);
   await node.stop();
   expect(flushes).toBe(1);
   expect(JSON.stringify(cell.logged)).not.toContain("did not export");

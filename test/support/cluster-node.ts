@@ -4,13 +4,14 @@ import { join } from "node:path";
 import type { NodeStatus } from "../../src/http-api/node-status.ts";
 import { getStatus } from "../../src/http-api/cell-status.ts";
 import type { PeerProxy } from "./proxy.ts";
-import { type ChildProcess, startProcess } from "./servers/processes.ts";
+import { type ChildProcess, startProcess, waitUntil } from "./servers/processes.ts";
 import { VOUCH } from "./program.ts";
 
 export const ROOT = join(import.meta.dir, "../..");
 
 const STATUS_TIMEOUT_MS = 5_000;
 const PAUSED_STATUS_TIMEOUT_MS = 1_000;
+const WAIT_MS = 20_000;
 const LOG_TAIL_CHARS = 5_000;
 
 export interface NodeSpec {
@@ -91,6 +92,10 @@ export class TestNode {
     return `--- ${this.name} (pid ${this.pid}, ${this.alive() ? "alive" : "ended"})\n${this.log().slice(-LOG_TAIL_CHARS)}`;
   }
 
+  waitFor(what: string, condition: () => boolean | Promise<boolean>): Promise<void> {
+    return waitUntil(() => `${this.logTail()}\n${what}`, condition, WAIT_MS);
+  }
+
   async status(): Promise<NodeStatus | null> {
     if (!this.alive()) return null;
     const { status } = await getStatus(this.url, this.#paused ? PAUSED_STATUS_TIMEOUT_MS : STATUS_TIMEOUT_MS);
@@ -152,6 +157,10 @@ export class TestNode {
   async stop(): Promise<void> {
     this.expectEnd();
     await this.#process.stop();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
   }
 
   #start(): ChildProcess {

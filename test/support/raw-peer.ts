@@ -9,7 +9,8 @@ import { KEY_FORMAT } from "../../src/runtime/hashing/batch-hasher.ts";
 import { CODEC_NAME } from "../../src/wire/codec.ts";
 import { LENGTH_BYTES, writeLength } from "../../src/wire/frame.ts";
 import { decodeHello, encodeHello } from "../../src/wire/hello.ts";
-import { RawSocket, until } from "../links/support.ts";
+import { RawSocket } from "../links/support.ts";
+import { until } from "./until.ts";
 
 export function frame(body: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(LENGTH_BYTES + body.length);

@@ -11,15 +11,15 @@ import { TokenCache } from "../../src/task-log/kafka/access/token-cache.ts";
 import type { TokenSource } from "../../src/task-log/kafka/access/token.ts";
 import { openKafkaTaskLog } from "../../src/task-log/kafka/index.ts";
 import { newAuthority } from "../support/certificates.ts";
-import { temporaryFolder, waitUntil } from "../support/servers/processes.ts";
+import { temporaryFolder } from "../support/servers/processes.ts";
 import { secretOf, TokenService } from "../support/servers/token-service.ts";
+import { until } from "../support/until.ts";
 
 const folder = await temporaryFolder("vouch-tokens");
 afterAll(() => folder.remove());
 afterEach(() => void setSystemTime());
 
 const skip = (seconds: number): void => void setSystemTime(Date.now() + seconds * 1_000);
-const until = (done: () => boolean | Promise<boolean>): Promise<void> => waitUntil("the change", done, 10_000, 5);
 const failureOf = (source: TokenSource): Promise<VouchError> =>
   source.token().then(
     () => Promise.reject(new Error("there is a token")),
@@ -51,7 +51,7 @@ test("many logins share one token, which is renewed in the middle of its life", 
   expect(service.requests.map(String)).toEqual(["grant_type=client_credentials&scope=a+b&audience=kafka"]);
   skip(200);
   source.renewIfDue!();
-  await until(async () => (await source.token()).value === service.issued[1]);
+  await until(async () => (await source.token()).value === service.issued[1], { timeoutMs: 10_000 });
 });
 
 test("while the service is down the old token serves until it expires, and the service is not flooded", async () => {
@@ -76,7 +76,7 @@ test("a token that a broker has refused is replaced after a pause", async () => 
   source.refused!(first);
   expect([await source.token(), service.requests.length]).toEqual([first, 1]);
   skip(6);
-  await until(async () => (await source.token()) !== first);
+  await until(async () => (await source.token()) !== first, { timeoutMs: 10_000 });
 });
 
 test("a service that wants the secret in the body gets it there", async () => {
@@ -116,7 +116,7 @@ test("a wrong secret is refused and not shown, and the next one in its file is u
   expect([error.code, error.message]).toEqual(["refused", expect.stringContaining("shop (HTTP 401: invalid_client")]);
   expect(inspect(error)).not.toContain("hush");
   file("secret", secretOf("shop"));
-  await until(() => (skip(5), source.token().then(Boolean, () => false)));
+  await until(() => (skip(5), source.token().then(Boolean, () => false)), { timeoutMs: 10_000 });
 });
 
 test.each<[string, () => Response]>([
@@ -182,7 +182,7 @@ test("a client that closes aborts the running token request, which would keep it
     timeoutMs: 200,
   });
   await client.send("jobs", { value: 1 }).catch(() => undefined);
-  await until(() => signals.length > 0);
+  await until(() => signals.length > 0, { timeoutMs: 10_000 });
   await client.close();
   expect(signals[0]!.reason).toMatchObject({ message: "the client is closed" });
 }, 60_000);
@@ -192,7 +192,7 @@ test("a token file is read again, and an expired token in it is named", async ()
   const source = sourceOf({ kafkaOauthTokenFile: file("token", `${service.token("shop", { exp: 60 })}\n`) });
   expect((await failureOf(source)).message).toEndWith("/token expired at 1970-01-01T00:01:00.000Z");
   file("token", "opaque");
-  await until(() => source.token().then(Boolean, () => false));
+  await until(() => source.token().then(Boolean, () => false), { timeoutMs: 10_000 });
 });
 
 test("a provider returns a string, or a token with its expiry; a module can export such a provider", async () => {

@@ -14,7 +14,8 @@ import { startTestCell } from "../../src/testing/index.ts";
 import { OneMember } from "../core/one-member.ts";
 import { record } from "../execution/support.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../support/embedded-cell.ts";
-import { committed, errorsIn, readDeadLetters, until } from "./support.ts";
+import { until } from "../support/until.ts";
+import { committed, errorsIn, readDeadLetters } from "./support.ts";
 
 setDefaultTimeout(120_000);
 
@@ -104,7 +105,7 @@ test.concurrent("J15: skipped records need no id, use up none, and leave no line
   expect(node.status()!.core).toMatchObject({ tasksDropped: { filtered: 5_002 }, counters: { dead: 0, parked: 0 } });
   expect(cell.logged.filter(({ message }) => /passed by|filter/.test(message!))).toEqual([]);
   const reportOf = async (id: string) => {
-    await until(async () => (await node.task({ id, topic: "" }))!.journal.ends.length > 0);
+    await until(async () => (await node.task({ id, topic: "" }))!.journal.ends.length > 0, { everyMs: 25 });
     const answer = await node.task({ id, topic: "" });
     return mergeTask({ id, topic: "" }, [{ nodeId: "a", url: "", error: "", answer }], null);
   };
@@ -143,6 +144,7 @@ test.concurrent(
     const url = `http://${node.httpAddress}`;
     await until(
       async () => (await (await fetch(`${url}/failed/tasks?topic=orders`)).text()).split('"asOf"').length > 3,
+      { everyMs: 25 },
     );
     const body = JSON.stringify({ action: "rerun", topic: "orders", by: "ann", ids: Object.keys(wrong) });
     const answer = await fetch(`${url}/actions`, {
@@ -166,7 +168,7 @@ test.concurrent("J15: a narrower filter makes a delayed task dead when it is due
   };
   const tasks = tasksOf({ taskId: "key", filter: (record) => filter!(record), execute, retryBackoffMs: 20 });
   await cell.start(tasks, { ...OPTIONS, retryInPlaceMs: 1 });
-  await until(async () => (await readDeadLetters(cell, "orders.dead")).length > 0);
+  await until(async () => (await readDeadLetters(cell, "orders.dead")).length > 0, { everyMs: 25 });
   expect([await errorsIn(cell, "orders.dead"), runs]).toEqual([[SINCE], 1]);
 });
 

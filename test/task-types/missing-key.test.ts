@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { until } from "../runtime/unresolved/support.ts";
 import { EmbeddedCell, tasksOf } from "../support/embedded-cell.ts";
+import { until } from "../support/until.ts";
 
 test("a node warns once of records without a key, in each topic that goes by keys", async () => {
   await using cell = await EmbeddedCell.open();

@@ -5,6 +5,7 @@ import type { OutgoingRecord } from "../../src/task-log/task-log.ts";
 import { loadTaskModules } from "../../src/task-types/load.ts";
 import { EmbeddedCell } from "../support/embedded-cell.ts";
 import { temporaryFolder } from "../support/servers/processes.ts";
+import { until } from "../support/until.ts";
 import { RECIPES, ROOT, writeRecipes } from "./recipes.ts";
 import {
   binaryEvent,
@@ -14,7 +15,6 @@ import {
   errorsIn,
   outboxEvent,
   structuredEvent,
-  until,
   wireFormat,
 } from "./support.ts";
 
@@ -203,7 +203,7 @@ test.concurrent("a task waits while its schema registry is down, and is dead onl
   await committed(cell, "shipments", 5);
   // A record that could not be decoded at once is committed before its task ends.
   await until(() => Object.keys(handledIn("shipments")).length >= 2);
-  await until(async () => (await errorsIn(cell, "shipments.dead")).length >= 3);
+  await until(async () => (await errorsIn(cell, "shipments.dead")).length >= 3, { everyMs: 25 });
   const payload = { to: "ann", ts_ns: 1_766_000_000_142_317_209n, parcels: 3n };
   expect(handledIn("shipments")).toEqual({ a: payload, b: payload });
   expect(await errorsIn(cell, "shipments.dead")).toEqual([

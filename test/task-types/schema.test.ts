@@ -7,7 +7,8 @@ import { AttemptResult } from "../../src/core/protocol/events.ts";
 import { OutcomeUnknown, type StandardSchema } from "../../src/definitions.ts";
 import { Bench, PID, record } from "../execution/support.ts";
 import { EmbeddedCell, tasksOf } from "../support/embedded-cell.ts";
-import { committed, readDeadLetters, until } from "./support.ts";
+import { until } from "../support/until.ts";
+import { committed, readDeadLetters } from "./support.ts";
 
 setDefaultTimeout(120_000);
 
@@ -125,7 +126,7 @@ test.concurrent(
     );
     await cell.start(tasksOf({ ...common, schema, check: () => (checks++, "not-executed") }), options);
     await committed(cell, "orders", 51);
-    await until(async () => (await readDeadLetters(cell, "orders.parked")).length > 0);
+    await until(async () => (await readDeadLetters(cell, "orders.parked")).length > 0, { everyMs: 25 });
     expect(await readDeadLetters(cell, "orders.parked")).toMatchObject([
       {
         headers: {

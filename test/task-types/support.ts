@@ -3,17 +3,10 @@ import { openEmbeddedTaskLog } from "../../src/task-log/embedded/embedded-task-l
 import type { OutgoingRecord } from "../../src/task-log/task-log.ts";
 import type { EmbeddedCell } from "../support/embedded-cell.ts";
 import { type FoundRecord, readTopicOf } from "../support/read-topic.ts";
-
-export async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
-  const endMs = Date.now() + 30_000;
-  while (!(await condition())) {
-    if (Date.now() > endMs) throw new Error(`never true: ${condition.toString()}`);
-    await Bun.sleep(25);
-  }
-}
+import { until } from "../support/until.ts";
 
 export function committed(cell: EmbeddedCell, topic: string, count: number): Promise<void> {
-  return until(async () => (await cell.offsets(topic))[0]?.committed === count);
+  return until(async () => (await cell.offsets(topic))[0]?.committed === count, { everyMs: 25 });
 }
 
 export async function readDeadLetters(cell: EmbeddedCell, topic: string): Promise<FoundRecord[]> {

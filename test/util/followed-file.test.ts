@@ -3,6 +3,7 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { FollowedFile, readFileAs } from "../../src/util/files/followed-file.ts";
 import { temporaryFolder } from "../support/servers/processes.ts";
+import { until } from "../support/until.ts";
 
 const folder = await temporaryFolder("vouch-followed");
 afterAll(() => folder.remove());
@@ -14,10 +15,6 @@ const NUMBER = {
     return { number: Number(text) };
   },
 };
-
-async function until(isDone: () => boolean): Promise<void> {
-  while (!isDone()) await Bun.sleep(20);
-}
 
 test("a file that is wrong at first is refused with its option and path", () => {
   const path = join(folder.path, "wrong");

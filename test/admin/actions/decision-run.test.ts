@@ -12,8 +12,8 @@ import { VouchError } from "../../../src/util/errors.ts";
 import { parseDecisionKey } from "../../../src/records/decision-key.ts";
 import { rerunRecord, closeRecord } from "../../../src/records/decision.ts";
 import { toHeaderList, type OutgoingRecord } from "../../../src/task-log/task-log.ts";
-import { until } from "../../runtime/unresolved/support.ts";
 import { CELL } from "../failed/support.ts";
+import { until } from "../../support/until.ts";
 
 setDefaultTimeout(120_000);
 

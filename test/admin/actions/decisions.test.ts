@@ -4,8 +4,9 @@ import type { NodeConfig } from "../../../src/config/option-table.ts";
 import { FailedForGood, OutcomeUnknown } from "../../../src/definitions.ts";
 import type { Action, ActionProgress } from "../../../src/http-api/actions.ts";
 import type { FailedReport } from "../../../src/http-api/failures.ts";
-import { buildRequeuedRecord, until } from "../../runtime/unresolved/support.ts";
+import { buildRequeuedRecord } from "../../runtime/unresolved/support.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../../support/embedded-cell.ts";
+import { until } from "../../support/until.ts";
 
 setDefaultTimeout(240_000);
 

@@ -24,9 +24,7 @@ async function journalled(node: RunningNode): Promise<string[]> {
   return (page!.pauses ?? []).map(({ action, by, why }) => `${action} ${by} ${why}`);
 }
 
-function until(what: string, condition: () => boolean | Promise<boolean>): Promise<unknown> {
-  return waitUntil(what, condition, 60_000);
-}
+const WAIT_MS = 60_000;
 
 test("a pause that is asked for twice takes effect once, outlasts a restart, and holds due tasks back", async () => {
   await using cell = await EmbeddedCell.open();
@@ -43,7 +41,7 @@ test("a pause that is asked for twice takes effect once, outlasts a restart, and
   await cell.produce("orders", [{ key: null, value: "decoding" }]);
   await cell.produce("mails", []);
   const first = await cell.start(tasks, config);
-  await until("the first task is being decoded", () => decodes === 1);
+  await waitUntil("the first task is being decoded", () => decodes === 1, WAIT_MS);
 
   expect(await act(first, { ...PAUSE, dryRun: true })).toMatchObject({ text: "orders would be paused on 1 node." });
   expect(first.status()!.pauses).toEqual({});
@@ -53,17 +51,21 @@ test("a pause that is asked for twice takes effect once, outlasts a restart, and
   decoding.resolve();
   const dueAt = Date.now() + 1_000;
   await cell.produce("orders", [{ key: null, value: "due", headers: { "run-at": new Date(dueAt).toISOString() } }]);
-  await until("the delayed task has left its record", () => {
-    return first.status()!.core.counters.later === 1 || Date.now() > dueAt;
-  });
+  await waitUntil(
+    "the delayed task has left its record",
+    () => {
+      return first.status()!.core.counters.later === 1 || Date.now() > dueAt;
+    },
+    WAIT_MS,
+  );
   expect(await first.stop()).toMatchObject({ clean: true });
 
   const second = await cell.start(tasks, config);
   await cell.produce("mails", [{ key: null, value: '"mail"' }]);
-  await until("the other topic has run", () => ran.length > 0 && Date.now() > dueAt + 200);
+  await waitUntil("the other topic has run", () => ran.length > 0 && Date.now() > dueAt + 200, WAIT_MS);
   const due = (await cell.offsets("orders.later")).filter(({ partition }) => partition > 0);
   expect(due.map(({ logEnd }) => logEnd)).toEqual([0, 0, 0]);
-  await until("the node is ready", () => readiness(second.status()).every(({ ok }) => ok));
+  await waitUntil("the node is ready", () => readiness(second.status()).every(({ ok }) => ok), WAIT_MS);
   const status = second.status()!;
   expect(ran).toEqual(["mail"]);
   const text = cellText({ leader: null, members: [{ nodeId: "a", url: "", status, error: "" }] });
@@ -77,9 +79,9 @@ test("a pause that is asked for twice takes effect once, outlasts a restart, and
 
   expect(await act(second, RESUME)).toMatchObject({ state: "done", text: "orders is resumed on 1 node." });
   expect(await act(second, RESUME)).toMatchObject({ state: "done", text: "orders is not paused." });
-  await until("all have run", () => ran.length === 3);
+  await waitUntil("all have run", () => ran.length === 3, WAIT_MS);
   expect(ran.toSorted()).toEqual(["decoding", "due", "mail"]);
-  await until("the journal has the resume", async () => (await journalled(second)).length >= 2);
+  await waitUntil("the journal has the resume", async () => (await journalled(second)).length >= 2, WAIT_MS);
   expect(await journalled(second)).toEqual([`pause ann ${status.pauses!["orders"]!.why}`, "resume bob "]);
 }, 120_000);
 

@@ -7,8 +7,8 @@ import { NO_PROGRESS } from "../../../src/runtime/unresolved/unresolved-task-ind
 import { TaskSelector } from "../../../src/admin/actions/task-selector.ts";
 import { type DecisionRequest, Tally } from "../../../src/admin/actions/tally.ts";
 import { offsetsOf, ONE_ROW } from "../../core/support.ts";
-import { until } from "../../runtime/unresolved/support.ts";
 import { CELL, openFailed } from "../failed/support.ts";
+import { until } from "../../support/until.ts";
 
 setDefaultTimeout(60_000);
 

@@ -7,19 +7,14 @@ import { mergeTask } from "../../../src/reports/task-state/task-merge.ts";
 import type { RunningNode } from "../../../src/node/node.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../../support/embedded-cell.ts";
 import { LiveCell } from "../../e2e/harness/cell.ts";
+import { waitUntil } from "../../support/servers/processes.ts";
 
 setDefaultTimeout(90_000);
 
 const IN_A_CELL = { singleNode: false, minInSync: 2, httpListen: LOCAL, leaseMs: 2_000 };
 const TOO_FEW = "too few nodes: only 1 runs, and --min-in-sync is 2, so no task starts. Start 1 more";
 
-async function until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
-  const end = performance.now() + 40_000;
-  while (!(await holds())) {
-    if (performance.now() > end) throw new Error(`waited in vain for ${what}`);
-    await Bun.sleep(50);
-  }
-}
+const WAIT_MS = 40_000;
 
 async function readyz(node: RunningNode): Promise<{ code: number; checks: ReadinessCheck[]; notes: string[] }> {
   const response = await fetch(`http://${node.httpAddress}/readyz`);
@@ -51,10 +46,10 @@ test("three nodes are scaled down to one: status, /readyz, task and an alarm say
   const start = (nodeId: string) => cell.start(tasksOf({ execute: () => void ran++ }), { ...IN_A_CELL, nodeId });
   const [a, b, c] = await Promise.all([start("a"), start("b"), start("c")]);
   const url = `http://${a.httpAddress}`;
-  await until("readiness", () => areReady(a, b, c));
+  await waitUntil("readiness", () => areReady(a, b, c), WAIT_MS, 50);
   await c.stop();
   await b.stop();
-  await until("the alarm", () => isRaised(url, "too-few-nodes"));
+  await waitUntil("the alarm", () => isRaised(url, "too-few-nodes"), WAIT_MS, 50);
   await cell.produce("orders", [{ value: "1", headers: { "task-id": "order-1" } }]);
   await Bun.sleep(4_000); // longer than the alarm `verdicts` needs
   const { code, checks } = await readyz(a);
@@ -66,7 +61,7 @@ test("three nodes are scaled down to one: status, /readyz, task and an alarm say
   expect(ran).toBe(0);
 
   const again = await start("b");
-  await until("the task", async () => ran === 1 && (await areReady(a, again)));
+  await waitUntil("the task", async () => ran === 1 && (await areReady(a, again)), WAIT_MS, 50);
   expect(await isRaised(url, "too-few-nodes")).toBe(false);
   const lines = cell.logged.filter(({ alarm, node }) => alarm === "too-few-nodes" && node === "a");
   expect(lines.map(({ level }) => level)).toEqual(["error", "info"]);
@@ -79,7 +74,7 @@ test("two of three nodes are killed: the last one blames their absence, not the 
   const restarted = cell.restartOnlyAt(0);
   await Promise.all(cell.nodes.filter((node) => node !== last).map((node) => node.kill()));
   await cell.produce([0, 1, 2].map((partition) => ({ partition, id: `t${partition}` })));
-  await until("the alarm", () => isRaised(last.url, "too-few-nodes"));
+  await waitUntil("the alarm", () => isRaised(last.url, "too-few-nodes"), WAIT_MS, 50);
   const { code, failing } = await last.readyz();
   expect(code).toBe(503);
   expect(failing["nodes"]).toStartWith(TOO_FEW);
@@ -96,16 +91,16 @@ test("the only node with a handler for a topic stops: the others name the topic 
   const [a, b, c] = await Promise.all([start("a"), start("b"), start("c", both)]);
   const url = `http://${a.httpAddress}`;
   await cell.produce("mails", [{ value: "1" }]);
-  await until("the first mail", async () => (await cell.offsets("mails"))[0]!.committed === 1);
-  await until("readiness", () => areReady(a, b, c));
-  await until("the topic to be known", () => a.status()!.topics.includes("mails"));
+  await waitUntil("the first mail", async () => (await cell.offsets("mails"))[0]!.committed === 1, WAIT_MS, 50);
+  await waitUntil("readiness", () => areReady(a, b, c), WAIT_MS, 50);
+  await waitUntil("the topic to be known", () => a.status()!.topics.includes("mails"), WAIT_MS, 50);
   await Bun.sleep(1_000); // the alarms are looked at twice a second
   await c.stop();
-  await until("the note", () => statusText(a).includes("mails: no node has a handler for this topic"));
+  await waitUntil("the note", () => statusText(a).includes("mails: no node has a handler for this topic"), WAIT_MS, 50);
   expect(await isRaised(url, "no-handler")).toBe(false);
 
   await cell.produce("mails", [{ value: "2", headers: { "task-id": "mail-2" } }, { value: "3" }]);
-  await until("the alarm", () => isRaised(url, "no-handler"));
+  await waitUntil("the alarm", () => isRaised(url, "no-handler"), WAIT_MS, 50);
   const reason = "no node has a handler for topic mails, which has 2 unfinished records.";
   expect(await readyz(a)).toMatchObject({ code: 200, notes: [expect.stringContaining(reason)] });
   expect(statusText(a)).toContain(reason);
@@ -113,7 +108,7 @@ test("the only node with a handler for a topic stops: the others name the topic 
   expect((await report(a, "orders:0:0")).text).not.toContain("mails");
 
   await start("c", both);
-  await until("the mails", async () => (await cell.offsets("mails"))[0]!.committed === 3);
-  await until("the end of the alarm", async () => !(await isRaised(url, "no-handler")));
+  await waitUntil("the mails", async () => (await cell.offsets("mails"))[0]!.committed === 3, WAIT_MS, 50);
+  await waitUntil("the end of the alarm", async () => !(await isRaised(url, "no-handler")), WAIT_MS, 50);
   expect(statusText(a)).not.toContain("no node has a handler");
 });

@@ -3,8 +3,8 @@ import { expect, test } from "bun:test";
 import { dedupWindowTexts } from "../../../src/text/node-notes.ts";
 import { metricRows } from "../../../src/admin/metrics/metric-rows.ts";
 import type { OutgoingRecord } from "../../../src/task-log/task-log.ts";
-import { until } from "../../links/support.ts";
 import { EmbeddedCell, tasksOf } from "../../support/embedded-cell.ts";
+import { until } from "../../support/until.ts";
 
 function task(id: string): OutgoingRecord {
   return { value: "{}", headers: { "task-id": id } };

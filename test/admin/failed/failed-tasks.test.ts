@@ -6,8 +6,9 @@ import { DEAD_LETTER_GONE } from "../../../src/http-api/failures.ts";
 import { PartitionNames } from "../../../src/runtime/topics/partition-names.ts";
 import { buildTombstone } from "../../../src/records/later.ts";
 import { hashedTaskId } from "../../../src/records/task-id.ts";
-import { buildRequeuedRecord, until } from "../../runtime/unresolved/support.ts";
+import { buildRequeuedRecord } from "../../runtime/unresolved/support.ts";
 import { tasksOf } from "../../support/embedded-cell.ts";
+import { until } from "../../support/until.ts";
 import { CELL, entryFor, failures, deadLetterFor, openFailed, type Failure } from "./support.ts";
 
 setDefaultTimeout(120_000);

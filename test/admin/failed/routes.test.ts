@@ -3,8 +3,8 @@ import { openEmbeddedCoordinator } from "../../../src/coordinator/embedded/embed
 import { FailedForGood } from "../../../src/definitions.ts";
 import type { FailedPage, FailedReport } from "../../../src/http-api/failures.ts";
 import { memberInfo } from "../../conformance/coordinator-spec.ts";
-import { until } from "../../runtime/unresolved/support.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../../support/embedded-cell.ts";
+import { until } from "../../support/until.ts";
 
 setDefaultTimeout(120_000);
 

@@ -3,7 +3,8 @@ import { getJson } from "../../../src/http-api/node-request.ts";
 import { BURST, Limits, REQUESTS_PER_SECOND, STREAMS_MAX } from "../../../src/admin/http/limits.ts";
 import { HttpError, json, type Route } from "../../../src/admin/http/route.ts";
 import { VouchError } from "../../../src/util/errors.ts";
-import { TestPort, until } from "./port.ts";
+import { until } from "../../support/until.ts";
+import { TestPort } from "./port.ts";
 
 const FOREIGN = { origin: "https://shop.example" };
 
@@ -30,11 +31,14 @@ test("a caller gets a burst and then a steady rate, whatever others do", () => {
 test("a flood gets 429, and neither the probes, the status nor an operator's action do", async () => {
   await using port = new TestPort();
   let refused: Response | undefined;
-  await until(async () => {
-    const answers = await Promise.all(Array.from({ length: 100 }, () => port.fetch("/look", { headers: FOREIGN })));
-    refused = answers.find(({ ok }) => !ok);
-    return refused !== undefined;
-  });
+  await until(
+    async () => {
+      const answers = await Promise.all(Array.from({ length: 100 }, () => port.fetch("/look", { headers: FOREIGN })));
+      refused = answers.find(({ ok }) => !ok);
+      return refused !== undefined;
+    },
+    { timeoutMs: 10_000 },
+  );
   expect([refused!.status, refused!.headers.get("retry-after")]).toEqual([429, "1"]);
   const paths = ["/livez", "/readyz", "/status"].flatMap((path) => Array<string>(20).fill(path));
   const answers = await Promise.all([
@@ -67,7 +71,7 @@ test("open streams are limited, and a caller who leaves makes room", async () =>
   expect([refused.status, refused.headers.get("retry-after"), port.streams]).toEqual([429, "5", STREAMS_MAX]);
   expect((await port.fetch("/watch", { signal: leaving.signal })).status).toBe(200);
   leaving.abort();
-  await until(() => port.streams === 0);
+  await until(() => port.streams === 0, { timeoutMs: 10_000 });
   const again = await port.fetch("/watch", { headers: FOREIGN });
   expect(again.status).toBe(200);
   await again.body!.cancel();
@@ -80,7 +84,7 @@ test("closing the port ends its streams, and HEAD begins none", async () => {
   expect(port.streams).toBe(1);
   await port[Symbol.asyncDispose]();
   await reading;
-  await until(() => port.streams === 0);
+  await until(() => port.streams === 0, { timeoutMs: 10_000 });
 });
 
 test("a stream that fails before its first chunk answers with the error, and takes no room", async () => {

@@ -79,8 +79,3 @@ export class TestPort implements AsyncDisposable {
 async function answerOf(response: Response): Promise<Answer> {
   return { code: response.status, body: await response.text() };
 }
-
-export async function until(holds: () => boolean | Promise<boolean>): Promise<void> {
-  for (const endsAt = Date.now() + 10_000; !(await holds()); await Bun.sleep(10))
-    if (Date.now() > endsAt) throw new Error(`this never held: ${String(holds)}`);
-}

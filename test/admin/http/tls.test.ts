@@ -19,7 +19,8 @@ import { runInNode } from "../../client/in-node.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../../support/embedded-cell.ts";
 import { type Certificate, newAuthority } from "../../support/certificates.ts";
 import { waitUntil } from "../../support/servers/processes.ts";
-import { JSON_TYPE, TestPort, until } from "./port.ts";
+import { until } from "../../support/until.ts";
+import { JSON_TYPE, TestPort } from "./port.ts";
 
 setDefaultTimeout(120_000);
 
@@ -62,12 +63,12 @@ test("a new certificate is served once its key has come; open streams go on, and
   })().catch(() => undefined);
 
   copyFileSync(second.certFile, own.certFile);
-  await until(() => tls.problems().length > 0);
+  await until(() => tls.problems().length > 0, { timeoutMs: 10_000 });
   expect(await servedName(port.port)).toBe("first");
   copyFileSync(second.keyFile, own.keyFile);
   await waitUntil("the new certificate", async () => (await servedName(port.port)) === "second", 60_000, 100);
   const before = ticks;
-  await until(() => ticks > before + 2);
+  await until(() => ticks > before + 2, { timeoutMs: 10_000 });
   await port[Symbol.asyncDispose]();
   await ended;
   expect(await servedName(port.port)).toMatchObject({ code: "ECONNREFUSED" });

@@ -5,9 +5,9 @@ import type { Overview } from "../../../src/http-api/overview.ts";
 import type { RunningNode } from "../../../src/node/node.ts";
 import { runHere } from "../../cli/run-here.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../../support/embedded-cell.ts";
-import { until } from "../../task-types/support.ts";
 import { Events } from "./events.ts";
 import { readJson } from "../../support/typed.ts";
+import { until } from "../../support/until.ts";
 
 setDefaultTimeout(90_000);
 
@@ -85,8 +85,10 @@ test("a task topic that does not exist is a problem until somebody creates it", 
   expect((await runHere(["status", "--node", `http://${node.httpAddress}`])).out).toContain(
     "mails: this topic does not exist",
   );
-  await until(async () => (await get(node, "/readyz")).ok);
+  await until(async () => (await get(node, "/readyz")).ok, { everyMs: 25 });
 
   await cell.produce("mails", []);
-  await until(async () => (await overview()).problems.every(({ text }) => !text.includes("not exist")));
+  await until(async () => (await overview()).problems.every(({ text }) => !text.includes("not exist")), {
+    everyMs: 25,
+  });
 });

@@ -3,8 +3,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { openEmbeddedCoordinator } from "../../../src/coordinator/embedded/embedded-coordinator.ts";
 import { getJson } from "../../../src/http-api/node-request.ts";
-import { until } from "../../runtime/unresolved/support.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../../support/embedded-cell.ts";
+import { until } from "../../support/until.ts";
 
 const token = "0123456789abcdef0123456789abcdef";
 await using cell = await EmbeddedCell.open();

@@ -5,8 +5,9 @@ import { dirname, join } from "node:path";
 import { freePorts } from "../../../src/cli/demo/cell.ts";
 import type { CommandResult } from "../../support/vouch-command.ts";
 import { VOUCH } from "../../support/program.ts";
+import { waitUntil } from "../../support/servers/processes.ts";
 
-const WAIT_MS = 60_000;
+export const WAIT_MS = 60_000;
 
 export const PAYMENTS = `import { existsSync, appendFileSync } from "node:fs";
 import { defineTasks, FailedForGood } from "vouch";
@@ -29,11 +30,6 @@ export default defineTasks({
   },
 });
 `;
-
-export async function until(what: () => string, holds: () => boolean): Promise<void> {
-  for (const endsAt = performance.now() + WAIT_MS; !holds(); await Bun.sleep(10))
-    if (performance.now() > endsAt) throw new Error(`waited in vain for ${what()}`);
-}
 
 export function isAlive(pid: number): boolean {
   try {
@@ -121,9 +117,11 @@ export class Dev {
 
   /** Waits for a text that comes after the last one that was waited for. */
   async next(text: string): Promise<void> {
-    await until(
+    await waitUntil(
       () => `"${text}" in:\n${this.log}`,
       () => this.log.includes(text, this.#seen) || this.#isClosed,
+      WAIT_MS,
+      10,
     );
     if (!this.log.includes(text, this.#seen)) throw new Error(`it ended without "${text}":\n${this.log}`);
     this.#seen = this.log.indexOf(text, this.#seen) + text.length;

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { renameSync, rmSync } from "node:fs";
-import { isAlive, PAYMENTS, Project, until } from "./project.ts";
+import { waitUntil } from "../../support/servers/processes.ts";
+import { isAlive, PAYMENTS, Project, WAIT_MS } from "./project.ts";
 
 const TEST_MS = 180_000;
 
@@ -103,19 +104,17 @@ test.concurrent(
     project.write("lib/version.ts", 'export const version = "v2";');
     await dev.next("working on payments");
     await dev.send({ id: "new", value: {} }, { id: "slow", value: { says: "begun", until: "go" } });
-    await until(
+    await waitUntil(
       () => dev.log,
       () => dev.log.includes("duplicate  slow") && dev.log.includes("executed   new"),
+      WAIT_MS,
     );
     expect(project.lines("paid")).toEqual(["slow v1", "new v2"]);
     expect(dev.log).not.toMatch(/parked|(?<!onError: ")unknown/);
 
     dev.process.kill("SIGKILL");
     await dev.closed;
-    await until(
-      () => "the end of the node",
-      () => !project.lines("pids").map(Number).some(isAlive),
-    );
+    await waitUntil("the end of the node", () => !project.lines("pids").map(Number).some(isAlive), WAIT_MS);
   },
   TEST_MS,
 );
@@ -162,9 +161,10 @@ test.concurrent(
         project.write("lib/version.ts", `export const version = "${version}"; // ${save}`);
       await dev.next("working on payments");
     }
-    await until(
+    await waitUntil(
       () => dev.log,
       () => project.lines("paid").length >= 8_000,
+      WAIT_MS,
     );
     expect(await dev.stop()).toBe(0);
     expect(

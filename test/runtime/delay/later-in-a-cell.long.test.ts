@@ -9,7 +9,7 @@ setDefaultTimeout(120_000);
 
 const HOUR_MS = 3_600_000;
 
-const until = (what: string, condition: () => boolean): Promise<void> => waitUntil(what, condition, 100_000);
+const WAIT_MS = 100_000;
 
 test.each(["hangs, hangs, hangs", "throws, throws, hangs, throws"])(
   "a task %s: it goes on, and never runs beside itself",
@@ -22,7 +22,7 @@ test.each(["hangs, hangs, hangs", "throws, throws, hangs, throws"])(
       const step = steps[runs++];
       most = Math.max(most, ++running);
       const { later } = (await started).status()!.core.counters;
-      if (step === "hangs") await until("the move", () => node.status()!.core.counters.later > later);
+      if (step === "hangs") await waitUntil("the move", () => node.status()!.core.counters.later > later, WAIT_MS);
       running--;
       if (step !== undefined) throw new Error("no");
     };
@@ -36,7 +36,7 @@ test.each(["hangs, hangs, hangs", "throws, throws, hangs, throws"])(
     });
     const started = cell.start(tasks, { retryInPlaceMs: 1, doubtIntervalMs: 50, unknownMax: 10 });
     const node = await started;
-    await until("the last run", () => node.status()!.core.counters.executed === 1);
+    await waitUntil("the last run", () => node.status()!.core.counters.executed === 1, WAIT_MS);
     expect([runs, most]).toEqual([steps.length + 1, 1]);
   },
 );
@@ -60,13 +60,17 @@ test("the clock of the node that moves due tasks jumps an hour ahead: it moves n
   };
   const nodes = await Promise.all(["a", "b", "c"].map(start));
   const mover = (): number => nodes.findIndex((node) => node.status()!.waitingTasks["orders.later"] === 1);
-  await until("a waiting task", () => nodes.every((node) => node.status()!.groupJoined) && mover() >= 0);
+  await waitUntil("a waiting task", () => nodes.every((node) => node.status()!.groupJoined) && mover() >= 0, WAIT_MS);
   await produce(1_500);
-  await until("a due task", () => earlyMs.length >= 1 && mover() >= 0);
+  await waitUntil("a due task", () => earlyMs.length >= 1 && mover() >= 0, WAIT_MS);
   wrong = mover();
-  await until("the alarm", () => nodes.every((node) => node.status()!.raised!.some(({ alarm }) => alarm === "clock")));
+  await waitUntil(
+    "the alarm",
+    () => nodes.every((node) => node.status()!.raised!.some(({ alarm }) => alarm === "clock")),
+    WAIT_MS,
+  );
   await produce(1_500);
-  await until("another due task", () => earlyMs.length >= 2);
+  await waitUntil("another due task", () => earlyMs.length >= 2, WAIT_MS);
   expect(Math.max(...earlyMs)).toBeLessThanOrEqual(0);
-  await until("the same mover, with the task that still waits", () => mover() === wrong);
+  await waitUntil("the same mover, with the task that still waits", () => mover() === wrong, WAIT_MS);
 });

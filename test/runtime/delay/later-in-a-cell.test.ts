@@ -8,8 +8,7 @@ import { EmbeddedCell, tasksOf } from "../../support/embedded-cell.ts";
 
 setDefaultTimeout(60_000);
 
-const until = (what: string, condition: () => boolean | Promise<boolean>): Promise<void> =>
-  waitUntil(what, condition, 50_000);
+const WAIT_MS = 50_000;
 
 /** Each retry goes through `.later`. */
 const RETRIES = { retryBackoffMs: 20, retryBackoffMaxMs: 20, effectSettleMs: 0, outageMaxMs: 0 };
@@ -29,21 +28,21 @@ test.concurrent(
       const options = runtimeOptions(config, tasksOf(), { logger: cell.logger });
       const node = await startRuntime({ ...options, taskLog: reads.watch(options.taskLog) });
       stack.defer(async () => void (await node.stop()));
-      await until(`${nodeId} in the group`, () => node.status()!.groupJoined);
+      await waitUntil(`${nodeId} in the group`, () => node.status()!.groupJoined, WAIT_MS);
       return node;
     };
     const hasAll = (node: RunningNode): boolean => node.status()!.waitingTasks["orders.later"] === TASKS;
     const nodes = await Promise.all([start("a"), start("b")]);
     // For the age of the oldest task, an owner reads that task's batch once more.
     const hasAge = (node: RunningNode): boolean => (node.status()!.oldestOpenMs!.orders?.delayed ?? 0) > 0;
-    await until("waiting tasks", () => nodes.some((node) => hasAll(node) && hasAge(node)));
+    await waitUntil("waiting tasks", () => nodes.some((node) => hasAll(node) && hasAge(node)), WAIT_MS);
     const [owner, before] = [nodes.find(hasAll)!, reads.recordsAgain];
     nodes.push(await start("c"));
-    await until("the same owner", () => hasAll(owner));
+    await waitUntil("the same owner", () => hasAll(owner), WAIT_MS);
     // If the owner missed a group generation, it compares its last record.
     expect(reads.recordsAgain - before).toBeLessThanOrEqual(1);
     await owner.stop();
-    await until("a new owner", () => nodes.some((node) => node !== owner && hasAll(node)));
+    await waitUntil("a new owner", () => nodes.some((node) => node !== owner && hasAll(node)), WAIT_MS);
     expect(reads.recordsAgain - before).toBeGreaterThanOrEqual(TASKS);
   },
 );
@@ -55,7 +54,7 @@ test.concurrent("a task fails in `.later`, and is dead in the end: the log shows
     throw new Error("no");
   };
   const node = await cell.start(tasksOf({ execute, attemptsMax: 3, ...RETRIES }), OPTIONS);
-  await until("the dead letter", () => node.status()!.core.counters.dead === 1);
+  await waitUntil("the dead letter", () => node.status()!.core.counters.dead === 1, WAIT_MS);
   const log = JSON.stringify(cell.logged);
   expect(log).toMatch(/orders\.later:[1-3]:\d/);
   expect(log).not.toMatch(/orders[:/#]327\d\d|"partition":"?327\d\d/);
@@ -72,13 +71,17 @@ test.concurrent("at rest no partition has a lag, and a new owner still finds the
   const tasks = tasksOf({ execute, ...RETRIES });
   const first = await cell.start(tasks, OPTIONS);
   // Partition 0 gets three tasks and one tombstone, another partition one task and its tombstone.
-  await until("a lag of 0", async () => {
-    const offsets = await cell.offsets("orders.later");
-    const records = offsets.reduce((sum, { logEnd }) => sum + logEnd, 0);
-    return records >= 6 && offsets.every(({ committed, logEnd }) => (committed ?? 0) === logEnd);
-  });
+  await waitUntil(
+    "a lag of 0",
+    async () => {
+      const offsets = await cell.offsets("orders.later");
+      const records = offsets.reduce((sum, { logEnd }) => sum + logEnd, 0);
+      return records >= 6 && offsets.every(({ committed, logEnd }) => (committed ?? 0) === logEnd);
+    },
+    WAIT_MS,
+  );
   await first.stop();
   const second = await cell.start(tasks, { ...OPTIONS, nodeId: "b" });
-  await until("the waiting tasks", () => second.status()!.waitingTasks["orders.later"] === 2);
+  await waitUntil("the waiting tasks", () => second.status()!.waitingTasks["orders.later"] === 2, WAIT_MS);
   expect(runs).toBe(2);
 });

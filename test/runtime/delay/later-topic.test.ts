@@ -8,6 +8,7 @@ import { LaterTopic, type Ownership } from "../../../src/runtime/delay/later-top
 import { DelayedTasks } from "../../../src/runtime/delay/delayed-tasks.ts";
 import { toHeaderList, type OutgoingRecord, type TaskRecord } from "../../../src/task-log/task-log.ts";
 import { sizeOf } from "../../../src/admin/lists/node-share.ts";
+import { until } from "../../support/until.ts";
 
 const bytesOf = (value: OutgoingRecord["value"] | undefined): Uint8Array | null =>
   typeof value === "string" ? new TextEncoder().encode(value) : (value ?? null);
@@ -129,10 +130,6 @@ function start(
   });
   topic.own(ownership(1));
   return topic;
-}
-
-async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await Bun.sleep(5);
 }
 
 test("the late tombstone of a task's earlier requeued record does not delete its newer one", async () => {

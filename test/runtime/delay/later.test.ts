@@ -6,14 +6,11 @@ import { LaterTopic } from "../../../src/runtime/delay/later-topic.ts";
 import type { DirectTopic } from "../../../src/task-log/task-log.ts";
 import { EmbeddedCell, tasksOf } from "../../support/embedded-cell.ts";
 import { expectFasterThan } from "../../support/speed.ts";
+import { until } from "../../support/until.ts";
 
 setDefaultTimeout(30_000);
 
 const numbered = (count: number) => Array.from({ length: count }, (_, index) => ({ value: `${index}` }));
-
-async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await condition())) await Bun.sleep(10);
-}
 
 async function committed(cell: EmbeddedCell): Promise<number> {
   return (await cell.offsets("orders")).reduce((sum, { committed: position }) => sum + (position ?? 0), 0);

@@ -16,6 +16,7 @@ import {
 import { buildDeadLetter } from "../../../src/records/dead-letter.ts";
 import type { DirectTopic, OutgoingRecord, TaskRecord } from "../../../src/task-log/task-log.ts";
 import { temporaryFolder } from "../../support/servers/processes.ts";
+import { until } from "../../support/until.ts";
 
 const NAME = "orders.later";
 const DUE = [1, 2];
@@ -43,10 +44,6 @@ function requeuedRecord(offset: number) {
   const record = { offset, key: null, value: Buffer.from("{}"), headers: {}, timestampMs: 1 };
   const letter = buildDeadLetter({ ...ABOUT, record, taskId: `t${offset}`, error: null, conflict: null, parked: null });
   return toWaitingRecord(record, letter, { dueAtMs: Date.parse("2020-01-01T00:00:00Z") });
-}
-
-async function until(condition: () => Promise<boolean>) {
-  while (!(await condition())) await Bun.sleep(5);
 }
 
 async function laterTopicWith(copies: Records) {

@@ -11,8 +11,8 @@ import { PartitionNames } from "../../../src/runtime/topics/partition-names.ts";
 import { hashedTopics } from "../../support/named-topics.ts";
 import type { DirectTopic } from "../../../src/task-log/task-log.ts";
 import { encodeJournal } from "../../../src/wire/journal-record.ts";
-import { until } from "../../links/support.ts";
 import { temporaryFolder } from "../../support/servers/processes.ts";
+import { until } from "../../support/until.ts";
 
 const HEAD = { group: "vouch", dedupEpoch: 0, hashing: "seed 0", named: 0 };
 const NO_WORDS = new Uint32Array(0);

@@ -16,9 +16,9 @@ import { PartitionNames } from "../../../src/runtime/topics/partition-names.ts";
 import type { DirectTopic, TopicDurability } from "../../../src/task-log/task-log.ts";
 import { decodeJournal } from "../../../src/wire/journal-record.ts";
 import { ONE_ROW } from "../../core/support.ts";
-import { until } from "../../links/support.ts";
 import { hashedTopics } from "../../support/named-topics.ts";
 import { temporaryFolder, type TemporaryFolder } from "../../support/servers/processes.ts";
+import { until } from "../../support/until.ts";
 
 const TOPICS = ["payments", "clicks"];
 const [PAYMENTS, CLICKS] = [0, 1];
@@ -60,7 +60,7 @@ class Node {
 
   async readAll(): Promise<this> {
     const { logEnd } = await this.#topic.ends();
-    await until(() => this.ids.readTo >= logEnd);
+    await until(() => this.ids.readTo >= logEnd, { everyMs: 2 });
     this.journal.poll(this.ids, null);
     return this;
   }
@@ -104,10 +104,13 @@ class Node {
   /** Lets the node lead until it has written a snapshot. */
   async snapshot(retention = SMALL): Promise<void> {
     const before = this.journal.window.start?.snapshot;
-    await until(() => {
-      this.journal.poll(this.ids, retention);
-      return this.journal.window.start?.snapshot !== before;
-    });
+    await until(
+      () => {
+        this.journal.poll(this.ids, retention);
+        return this.journal.window.start?.snapshot !== before;
+      },
+      { everyMs: 2 },
+    );
   }
 
   /** The records with the rows of this id, read as the leader reads them to compare the full id (J5). */
@@ -337,7 +340,9 @@ test("an operator lowers the retention while the cell runs: the leader warns onc
   for (; now < 100_000; now += 10_000, await Bun.sleep(1)) look(now);
   expect([warnings, leader.journal.window.start?.snapshot]).toEqual([[], undefined]);
   settings.retentionMs = 200;
-  await until(() => look((now += 60_000)).length > 0 || leader.journal.window.start?.snapshot !== undefined);
+  await until(() => look((now += 60_000)).length > 0 || leader.journal.window.start?.snapshot !== undefined, {
+    everyMs: 2,
+  });
   expect(warnings).toEqual([
     "the journal journal deletes rows early, so task ids are written forward more often: retention.ms is 200, should be -1",
   ]);

@@ -12,8 +12,8 @@ import { PartitionNames } from "../../../src/runtime/topics/partition-names.ts";
 import { hashedTopics } from "../../support/named-topics.ts";
 import type { DirectTopic } from "../../../src/task-log/task-log.ts";
 import { encodeJournal } from "../../../src/wire/journal-record.ts";
-import { until } from "../../links/support.ts";
 import { temporaryFolder, type TemporaryFolder } from "../../support/servers/processes.ts";
+import { until } from "../../support/until.ts";
 
 const NAME = "vouch.journal";
 const HEAD = { group: "vouch", dedupEpoch: 0, node: "n1", hashing: "seed 0" };

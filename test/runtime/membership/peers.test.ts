@@ -6,7 +6,8 @@ import { defaultLinkSettings } from "../../../src/links/link-settings.ts";
 import { CellClock } from "../../../src/runtime/membership/cell-clock.ts";
 import { Peers, bootIdOf } from "../../../src/runtime/membership/peers.ts";
 import { outcomeBatchOf, reportOf } from "../../core/support.ts";
-import { identity, until } from "../../links/support.ts";
+import { identity } from "../../links/support.ts";
+import { until } from "../../support/until.ts";
 
 class PeerNode implements AsyncDisposable {
   readonly events: CoreEvent[] = [];

@@ -3,12 +3,9 @@ import { expect, test } from "bun:test";
 import { runtimeOptions } from "../../../src/node/node.ts";
 import { type RunningNode, startRuntime } from "../../../src/node/running-node.ts";
 import { EmbeddedCell, tasksOf } from "../../support/embedded-cell.ts";
+import { until } from "../../support/until.ts";
 
 const HOUR = 3_600_000;
-
-async function until(isTrue: () => boolean): Promise<void> {
-  while (!isTrue()) await Bun.sleep(20);
-}
 
 const clockAlarmsOf = (node: RunningNode): string =>
   node
@@ -41,14 +38,16 @@ test.each([
       const config = cell.config({ nodeId: `n${i}`, singleNode: false, startAt: "earliest", retryInPlaceMs: 200 });
       const options = runtimeOptions(config, tasks, { logger: cell.logger });
       nodes.push(await startRuntime({ ...options, self: { ...options.self, wallMs: () => Date.now() + errorMs } }));
-      await until(() => nodes[0]!.status()!.core.leader !== "");
+      await until(() => nodes[0]!.status()!.core.leader !== "", { everyMs: 20 });
     }
-    await until(() => nodes.every((node) => clockAlarmsOf(node) === "n0" && node.status()!.groupJoined));
+    await until(() => nodes.every((node) => clockAlarmsOf(node) === "n0" && node.status()!.groupJoined), {
+      everyMs: 20,
+    });
     await produce(1_500);
-    await until(() => earlyMs.length >= 3);
+    await until(() => earlyMs.length >= 3, { everyMs: 20 });
     expect(Math.max(...earlyMs)).toBeLessThanOrEqual(0);
     const waiting = (): number[] => nodes.flatMap((node) => Object.values(node.status()!.waitingTasks));
-    await until(() => waiting().join() === "3");
+    await until(() => waiting().join() === "3", { everyMs: 20 });
     expect(earlyMs).toHaveLength(3);
   },
   30_000,

@@ -10,9 +10,7 @@ import { startRuntime } from "../../../src/node/running-node.ts";
 import { waitUntil } from "../../support/servers/processes.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../../support/embedded-cell.ts";
 
-function until(what: string, condition: () => boolean | Promise<boolean>): Promise<unknown> {
-  return waitUntil(what, condition, 60_000);
-}
+const WAIT_MS = 60_000;
 
 test("after a jump of the clock the newest missed tick runs, whatever filter and taskId say", async () => {
   await using cell = await EmbeddedCell.open();
@@ -29,7 +27,11 @@ test("after a jump of the clock the newest missed tick runs, whatever filter and
   const options = runtimeOptions(cell.config({ httpListen: LOCAL }), tasks, { logger: cell.logger });
   let aheadMs = Date.parse("2027-01-01T12:00:00Z") - Date.now();
   await using node = await startRuntime({ ...options, self: { ...options.self, wallMs: () => Date.now() + aheadMs } });
-  await until("the schedule is known", () => cell.logged.some((line) => JSON.stringify(line).includes("is new")));
+  await waitUntil(
+    "the schedule is known",
+    () => cell.logged.some((line) => JSON.stringify(line).includes("is new")),
+    WAIT_MS,
+  );
   const text = cellText({ leader: null, members: [{ nodeId: "a", url: "", status: node.status(), error: "" }] });
   expect(text.replace(/\s+/g, " ")).toMatch(
     /orders: the schedule nightly \(0 3 \* \* \* in Europe\/Berlin\) is due next in .*, at 2027-01-02T02:00:00Z/,
@@ -39,7 +41,7 @@ test("after a jump of the clock the newest missed tick runs, whatever filter and
   const get = async (path: string): Promise<Overview & TaskStory> =>
     (await fetch(`http://${node.httpAddress}/${path}`)).json() as never;
   const id = "nightly:2027-06-01T01:00:00Z";
-  await until("the tick is dead", () => node.status()!.openLetters?.["orders"]?.dead === 1);
+  await waitUntil("the tick is dead", () => node.status()!.openLetters?.["orders"]?.dead === 1, WAIT_MS);
   expect(await get(`task/story?id=${id}`)).toMatchObject({ state: "dead", open: [{ kind: "dead" }] });
   expect((await get("task/story?id=nightly")).text).toEndWith(`at 2027-06-02T01:00:00Z; its last tick is ${id}`);
   expect((await get("task/story?id=nightly:2027-06-02T01:00:00Z")).text).toStartWith("not sent yet; orders: ");
@@ -49,5 +51,9 @@ test("after a jump of the clock the newest missed tick runs, whatever filter and
   expect((await cell.offsets("orders")).map(({ logEnd }) => logEnd)).toEqual([0, 0, 0]);
 
   aheadMs -= 86_400_000;
-  await until("the alarm is raised", () => node.status()!.raised!.some(({ alarm }) => alarm === "schedule"));
+  await waitUntil(
+    "the alarm is raised",
+    () => node.status()!.raised!.some(({ alarm }) => alarm === "schedule"),
+    WAIT_MS,
+  );
 }, 120_000);

@@ -16,9 +16,7 @@ import { EmbeddedCell, LOCAL, tasksOf } from "../../support/embedded-cell.ts";
 const TEST_MS = 180_000;
 const cron = "* * * * * *";
 
-function until(what: string, condition: () => boolean | Promise<boolean>): Promise<unknown> {
-  return waitUntil(what, condition, 60_000);
-}
+const WAIT_MS = 60_000;
 
 async function storyOf(node: RunningNode, id: string): Promise<TaskStory> {
   return (await fetch(`http://${node.httpAddress}/task/story?id=${id}`)).json() as never;
@@ -46,17 +44,24 @@ test(
       },
     });
     const node = await cell.start(tasks, { httpListen: LOCAL });
-    await until("the first tick", () => steps.length > 0);
+    await waitUntil("the first tick", () => steps.length > 0, WAIT_MS);
     const third = `often:${new Date(Date.parse(steps[0]!.slice(6)) + 2_000).toISOString().slice(0, 19)}Z`;
-    await until("the third tick waits", async () =>
-      (await storyOf(node, third)).text.endsWith(`waits for ${steps[0]} from .later, which comes before it`),
+    await waitUntil(
+      "the third tick waits",
+      async () =>
+        (await storyOf(node, third)).text.endsWith(`waits for ${steps[0]} from .later, which comes before it`),
+      WAIT_MS,
     );
     expect(steps).toHaveLength(1);
     slow.resolve();
-    await until("the backlog has run", () => steps.length > 6);
+    await waitUntil("the backlog has run", () => steps.length > 6, WAIT_MS);
     expect(steps[1]).toBe(steps[0]!);
     expectEverySecond(steps.slice(1));
-    await until("the third tick has its row", async () => (await storyOf(node, third)).state === "executed");
+    await waitUntil(
+      "the third tick has its row",
+      async () => (await storyOf(node, third)).state === "executed",
+      WAIT_MS,
+    );
   },
   TEST_MS,
 );
@@ -82,7 +87,7 @@ test.each<Partial<TaskDefinition>>([{ limits: { concurrency: 1 } }, { limits: { 
     );
     const first = (): string[] => ran.toSorted().slice(0, 6);
     const spanMs = (): number => Date.parse(first()[5]?.slice(6) ?? "") - Date.parse(first()[0]?.slice(6) ?? "");
-    await until("six ticks in a row", () => spanMs() <= 5_000);
+    await waitUntil("six ticks in a row", () => spanMs() <= 5_000, WAIT_MS);
     expectEverySecond(first());
     expect(others).toEqual([]);
   },
@@ -107,7 +112,7 @@ test(
     const definition = httpTasks({ topic: "orders", onUnknown: "park", execute: server.url, schedules });
     await cell.start(tasksOf(definition), { retryInPlaceMs: 100 });
     const ofFirst = (): unknown[] => requests.filter(([key]) => key === requests[0]![0]);
-    await until("the second attempt", () => ofFirst().length === 2);
+    await waitUntil("the second attempt", () => ofFirst().length === 2, WAIT_MS);
     const request = [expect.stringMatching(/^orders\/often:\d{4}-.*Z$/), '{"kind":"sales"}'];
     expect(ofFirst()).toEqual([request, request]);
   },
@@ -136,17 +141,21 @@ test.each(["readable", "hashed"] as const)(
     const sendUntil = async (outcome: string): Promise<void> => {
       const record = tickRecord({ ...tick, dedupEpoch: 0, checked: checkedHeader(0, 0) }, Date.now());
       await cell.produce("orders.later", [record]);
-      await until(`a row says ${outcome}`, async () => (await history(outcome)).includes(stored));
+      await waitUntil(`a row says ${outcome}`, async () => (await history(outcome)).includes(stored), WAIT_MS);
     };
     await sendUntil("dead");
     await sendUntil("executed");
     expect((await storyOf(node, id)).state).toBe("executed");
 
-    await until("it is forgotten", async () => {
-      const others = Array.from({ length: 30 }, () => ({ key: crypto.randomUUID(), value: "{}" }));
-      await cell.produce("orders", others);
-      return (await storyOf(node, id)).state === "unknown";
-    });
+    await waitUntil(
+      "it is forgotten",
+      async () => {
+        const others = Array.from({ length: 30 }, () => ({ key: crypto.randomUUID(), value: "{}" }));
+        await cell.produce("orders", others);
+        return (await storyOf(node, id)).state === "unknown";
+      },
+      WAIT_MS,
+    );
     expect((await storyOf(node, id)).text).toMatch(/not among the last \d+ remembered .*`vouch history`/);
     await sendUntil("duplicate");
     expect(ran).toEqual([tickMs, tickMs]);

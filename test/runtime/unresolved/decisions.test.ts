@@ -19,7 +19,8 @@ import { readHeaderText } from "../../../src/records/headers.ts";
 import { DueRecord, deletedOffset, toDueRecord } from "../../../src/records/later.ts";
 import { decodeJournal } from "../../../src/wire/journal-record.ts";
 import { EmbeddedCell, tasksOf } from "../../support/embedded-cell.ts";
-import { buildRequeuedRecord, until } from "./support.ts";
+import { until } from "../../support/until.ts";
+import { buildRequeuedRecord } from "./support.ts";
 
 setDefaultTimeout(240_000);
 

@@ -6,7 +6,8 @@ import { expect, setDefaultTimeout, test } from "bun:test";
 import { FailedForGood } from "../../../src/definitions.ts";
 import { metricRows } from "../../../src/admin/metrics/metric-rows.ts";
 import { EmbeddedCell, tasksOf } from "../../support/embedded-cell.ts";
-import { buildRequeuedRecord, until } from "./support.ts";
+import { until } from "../../support/until.ts";
+import { buildRequeuedRecord } from "./support.ts";
 
 setDefaultTimeout(240_000);
 

@@ -32,7 +32,3 @@ export function buildRequeuedRecord(
   });
   return toWaitingRecord(record, letter, { dueAtMs });
 }
-
-export async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await condition())) await Bun.sleep(10);
-}

@@ -18,7 +18,8 @@ import { offsetsOf, ONE_ROW } from "../../core/support.ts";
 import { readTopicOf } from "../../support/read-topic.ts";
 import { temporaryFolder, type TemporaryFolder } from "../../support/servers/processes.ts";
 import { tasksOf } from "../../support/embedded-cell.ts";
-import { buildRequeuedRecord, until } from "./support.ts";
+import { until } from "../../support/until.ts";
+import { buildRequeuedRecord } from "./support.ts";
 
 const NAME = "orders.later";
 const DUE = Date.now() + 86_400_000;

@@ -206,15 +206,18 @@ function removeAtTheEnd(path: string): void {
   void sweeper.stdin.flush();
 }
 
+/** `what` goes into the error. A function is called only then, so it can quote a log. */
 export async function waitUntil(
-  what: string,
+  what: string | (() => string),
   condition: () => boolean | Promise<boolean>,
   timeoutMs: number,
   everyMs = 20,
 ): Promise<void> {
-  const startedMs = performance.now();
+  // Some tests move `performance.now` or `Date.now` ahead.
+  const deadlineNs = Bun.nanoseconds() + timeoutMs * 1e6;
   while (!(await condition())) {
-    if (performance.now() - startedMs > timeoutMs) throw new Error(`${what}: not within ${timeoutMs} ms`);
+    if (Bun.nanoseconds() > deadlineNs)
+      throw new Error(`${typeof what === "string" ? what : what()}: not within ${timeoutMs} ms`);
     await Bun.sleep(everyMs);
   }
 }

@@ -5,6 +5,7 @@ import { decodeFetchResponse } from "../../../src/task-log/kafka/fetch/fetch-res
 import { PartitionFetcher } from "../../../src/task-log/kafka/fetch/partition-fetcher.ts";
 import { PartitionPositions } from "../../../src/task-log/partition-positions.ts";
 import type { Assignment, RecordBatch } from "../../../src/task-log/task-log.ts";
+import { until } from "../../support/until.ts";
 import { type BatchSpec, bodyOf, encodeFetchResponse, type PartitionSpec, recordBatch } from "./fetch-bytes.ts";
 import { quickOptions } from "./recorder.ts";
 
@@ -150,11 +151,6 @@ function setUp(count = 1) {
       return fetching;
     },
   };
-}
-
-/** Waits until the condition holds. The time limit of the test ends the wait. */
-async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await Bun.sleep(1);
 }
 
 /**
@@ -489,7 +485,7 @@ test("a partition that resumes during a fetch is read at once, up to its end", a
   const fetching = fetch();
   await Bun.sleep(1);
   resume(1, three);
-  await until(() => requestsAtOnce.length === 2); // the second finds no records, so the next request may wait for some
+  await until(() => requestsAtOnce.length === 2, { everyMs: 1 }); // the second finds no records, so the next request may wait for some
   expect(withRecords(batches)).toMatchObject([{ partition: 1, fetchedFrom: 0, nextPosition: 3 }]);
   answer({ records: three });
   await fetching;
@@ -505,7 +501,7 @@ test("partitions that resume together are all read at once", async () => {
   await Bun.sleep(1);
   resume(1, three);
   resume(2, three);
-  await until(() => withRecords(batches).length === 2);
+  await until(() => withRecords(batches).length === 2, { everyMs: 1 });
   expect(new Set(withRecords(batches).map(({ partition }) => partition))).toEqual(new Set([1, 2]));
   answer({});
   await fetching;
@@ -518,7 +514,7 @@ test("R14: after a seek back during a fetch, the response for the old position i
   await Bun.sleep(1);
   positions.seek("t", 0, 0);
   resume(0); // finds no records, as if the client had used up its quota
-  await until(() => requestsAtOnce.length === 1);
+  await until(() => requestsAtOnce.length === 1, { everyMs: 1 });
   await Bun.sleep(1);
   answer({ records: records({ baseOffset: 3, deltas: [0] }) });
   await fetching;
