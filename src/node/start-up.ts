@@ -37,6 +37,7 @@ import { TopicIdentity } from "../runtime/topics/topic-identity.ts";
 import { openTopics } from "../runtime/topics/open-topics.ts";
 import { computeJournalBytes, openJournalTopic, recordMove } from "../runtime/journal/journal-topic.ts";
 import { retry } from "../util/retry.ts";
+import { cellTagOf } from "../runtime/compatibility/group-owner.ts";
 import { refuseLostWatermarks } from "../runtime/compatibility/lost-cell.ts";
 import { inspectStoredData, keepOldIds } from "../runtime/compatibility/upgrade.ts";
 import { refuseOtherCoordinator } from "./other-coordinator.ts";
@@ -333,6 +334,7 @@ async function register(
   const admin = taskLog.admin();
   const giveUp = (): void => void coordinator.close();
   signal.addEventListener("abort", giveUp, { once: true });
+  let delayBegun: Promise<void> | undefined;
   try {
     // Kafka as the coordinator would fail at an old broker or at the first missing ACL, before these checks name them.
     const joinsFirst = options.coordinatorKind !== "kafka";
@@ -360,6 +362,9 @@ async function register(
     await retry(options, "the task log", async () => admin.warnOfLimits?.(groupId, name, METADATA_BYTES_MAX));
     const hasMoved = moved !== null;
     const journal = { name, sources: taskTopics, bytesMin: computeJournalBytes(options.remember) };
+    const cellTag = cellTagOf(node.clusterUuid, options.coordinatorKind);
+    // Not earlier: the group must be known to be this cell's, and `warnOfLimits` may need it empty.
+    delayBegun = admin.beginInitialDelay?.({ ...consumer, cellTag });
     const topics = await openTopics({ ...options, admin, groupId, journal, hasMoved });
     if (hasMoved) await retry(options, "the move", () => recordMove(coordinator, moved));
     // An abort closes the coordinator. A node that still went on starting would wait for the coordinator forever.
@@ -367,6 +372,7 @@ async function register(
     return { topics, journalTopic, lost, oldIds };
   } finally {
     signal.removeEventListener("abort", giveUp);
+    await delayBegun;
     await admin.close();
   }
 }

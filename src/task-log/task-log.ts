@@ -378,8 +378,15 @@ export interface TaskAdmin {
    * or if its members have another `cellTag` (see `ConsumerOptions`).
    */
   removeFromGroup?(groupId: string, nodeId: string, cellTag: string): Promise<boolean>;
+  /**
+   * Only for a log whose empty groups delay their first rebalance. Lets that delay begin now, before any consumer joins.
+   * Never rejects: after a failure, the first join only takes longer.
+   */
+  beginInitialDelay?(group: CellGroup): Promise<void>;
   close(): Promise<void>;
 }
+
+export type CellGroup = Required<Pick<ConsumerOptions, "groupId" | "cellTag" | "sessionTimeoutMs">>;
 
 /**
  * Each partition of `topic` must have the same owner as its co-partition: the partition of `laterTopic` through which

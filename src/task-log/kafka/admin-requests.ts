@@ -60,6 +60,8 @@ export async function findGroupCoordinator(cluster: Brokers, groupId: string): P
 }
 
 export interface GroupDescription {
+  /** True if the broker says that the group has no members, and that no rebalance is under way. */
+  readonly isUnused: boolean;
   /** The name of the members' assigner; "" if there are no members, or during a rebalance. */
   readonly assigner: string;
   readonly members: readonly { readonly memberId: string; readonly clientId: string }[];
@@ -71,8 +73,8 @@ export async function describeGroup(coordinator: Broker, groupId: string): Promi
     if (isUnknownGroup(thrown) || isNotOffered(thrown)) return { groups: [] };
     throw thrown;
   });
-  const { protocol = "", members = [] } = groups[0] ?? {};
-  return { assigner: members.length > 0 ? protocol : "", members };
+  const { state, protocol = "", members = [] } = groups[0] ?? {};
+  return { isUnused: state === "Empty" || state === "Dead", assigner: members.length > 0 ? protocol : "", members };
 }
 
 export function requestMetadata(broker: Broker, topics: readonly string[]): Promise<MetadataResponse> {

@@ -9,6 +9,7 @@ import { endsWithin } from "../../util/waiting.ts";
 import { partitionKey } from "../partition-positions.ts";
 import { type Acl, formatAcl } from "../acls.ts";
 import {
+  type CellGroup,
   clientIdOf,
   type DurableTopic,
   type GroupMembers,
@@ -50,6 +51,7 @@ import {
 import { offersEpochEnds } from "./client/metadata-requests.ts";
 import { creationAdvice } from "./creation-advice.ts";
 import { createPlainTopic, TopicCreator } from "./durable-topics.ts";
+import { beginInitialDelay } from "./group/initial-delay.ts";
 import { removeMembers } from "./group/remove-members.ts";
 import { cellTagIn } from "./group/sticky-assigner.ts";
 import { checkAcls } from "./inspection/acl-check.ts";
@@ -194,6 +196,12 @@ export class KafkaAdmin implements TaskAdmin {
     const remove = (cluster: Cluster): Promise<boolean> =>
       removeMembers(cluster, groupId, { clientId: clientIdOf(nodeId), cellTag });
     return this.#groupRequest(groupId, `removing ${nodeId} from group ${groupId} failed`, remove, 0);
+  }
+
+  async beginInitialDelay(group: CellGroup): Promise<void> {
+    // The error is dropped inside the request, which would otherwise close the connection that others share.
+    const begin = (cluster: Cluster): Promise<void> => beginInitialDelay(cluster, this.#options, group).catch(() => {});
+    await Promise.allSettled([this.#request(`joining group ${group.groupId} failed`, begin, 0)]);
   }
 
   close(): Promise<void> {

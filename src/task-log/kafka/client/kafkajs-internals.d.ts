@@ -140,10 +140,17 @@ declare module "kafkajs/src/broker" {
     describeAcls(filter: import("kafkajs").AclFilter): Promise<unknown>;
     describeGroups(request: { groupIds: readonly string[] }): Promise<{
       readonly groups: readonly {
+        readonly state: string;
         readonly protocol: string;
         readonly members: readonly { readonly memberId: string; readonly clientId: string }[];
       }[];
     }>;
+    joinGroup(request: {
+      groupId: string;
+      sessionTimeout: number;
+      rebalanceTimeout: number;
+      groupProtocols: readonly { name: string; metadata: Buffer }[];
+    }): Promise<unknown>;
     leaveGroup(request: { groupId: string; memberId: string }): Promise<unknown>;
     offsetFetch(request: {
       groupId: string;

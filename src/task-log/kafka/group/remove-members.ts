@@ -8,7 +8,10 @@ import { withCode } from "../client/kafka-errors.ts";
 import { newCluster } from "../client/kafkajs-hooks.ts";
 import { assignerName } from "./sticky-assigner.ts";
 
-/** One member, or each that a node of this cell has in the group. */
+/** See `initial-delay.ts`. No node has this client id. */
+export const PLACEHOLDER_CLIENT_ID = "vouch.placeholder";
+
+/** One member, or each that a node of this cell has in the group, together with all placeholders. */
 export type Members = { readonly memberId: string } | NodeClient;
 
 interface NodeClient {
@@ -47,5 +50,7 @@ export async function connectAndRemove(kafka: Kafka, groupId: string, members: M
 async function findMemberIds(coordinator: Broker, groupId: string, client: NodeClient): Promise<readonly string[]> {
   const { assigner, members } = await describeGroup(coordinator, groupId);
   if (assigner !== "" && assigner !== assignerName(client.cellTag)) return [];
-  return members.filter(({ clientId }) => clientId === client.clientId).map(({ memberId }) => memberId);
+  return members
+    .filter(({ clientId }) => clientId === client.clientId || clientId === PLACEHOLDER_CLIENT_ID)
+    .map(({ memberId }) => memberId);
 }

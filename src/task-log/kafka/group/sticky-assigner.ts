@@ -31,7 +31,7 @@ const PROTOCOL_NAME = "vouch-sticky";
  * is wanted: a broker that could parse it would mix Vouch with members that have `group.protocol=consumer`, and would
  * then ignore the assigner's name, which is what keeps other programs out of the group.
  */
-const VERSION = 1;
+export const SUBSCRIPTION_VERSION = 1;
 
 /**
  * `cellTag` becomes part of the assigner's name. All members of a group need the same assigner, so Kafka refuses
@@ -49,12 +49,12 @@ export function stickyAssigner(
     onCluster(cluster);
     return {
       name,
-      version: VERSION,
+      version: SUBSCRIPTION_VERSION,
       protocol({ topics }) {
         const userData = Buffer.from(JSON.stringify(owned()));
         return {
           name,
-          metadata: AssignerProtocol.MemberMetadata.encode({ version: VERSION, topics, userData }),
+          metadata: AssignerProtocol.MemberMetadata.encode({ version: SUBSCRIPTION_VERSION, topics, userData }),
         };
       },
       async assign({ members, topics }) {
@@ -67,7 +67,7 @@ export function stickyAssigner(
         return [...assigned].map(([memberId, assignment]) => ({
           memberId,
           memberAssignment: AssignerProtocol.MemberAssignment.encode({
-            version: VERSION,
+            version: SUBSCRIPTION_VERSION,
             assignment: Object.fromEntries([...assignment].map(([topic, partitions]) => [topic, [...partitions]])),
             userData: Buffer.alloc(0),
           }),
