@@ -366,7 +366,8 @@ test("rule C3: quick handlers need few commits, and commits without a response d
   const member = granted(1_000, { settings: { concurrency: 10 } });
   let ended = 0;
   const endAll = (): void => {
-    while (ended < member.started.length) member.end(member.started[ended++]!, "success");
+    for (let { started } = member; ended < started.length; { started } = member)
+      while (ended < started.length) member.end(started[ended++]!, "success");
   };
   endAll();
   member.commitDone("unknown"); // this one was sent when the first handler had ended

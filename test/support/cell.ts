@@ -175,6 +175,7 @@ export class Cell {
   readonly journal = new MemoryJournal();
   journalDown = false;
 
+  readonly #runsByTask = new Map<string, Run[]>();
   readonly #timers = new Heap<Timer>(isBefore);
   #order = 0;
   #connection = 1;
@@ -475,7 +476,7 @@ export class Cell {
   }
 
   effects(taskId: string): number {
-    return this.runs.filter((run) => run.taskId === taskId && run.effect).length;
+    return this.#runsOfTask(taskId).filter((run) => run.effect).length;
   }
 
   runsOf(partition: number, offset: number): Run[] {
@@ -489,7 +490,7 @@ export class Cell {
     for (const id of new Set(ids)) {
       const effects = this.effects(id);
       if (effects === 1) continue;
-      const runs = this.runs.filter((run) => run.taskId === id).map((run) => JSON.stringify(run));
+      const runs = this.#runsOfTask(id).map((run) => JSON.stringify(run));
       throw new Error([`task ${id} has ${effects} effects`, ...runs, this.describe()].join("\n"));
     }
   }
@@ -992,6 +993,10 @@ export class Cell {
     if (readTo < this.journal.end && !node.cut && !node.paused) this.#event(node, this.journal.readFrom(readTo));
   }
 
+  #runsOfTask(taskId: string): readonly Run[] {
+    return this.#runsByTask.get(taskId) ?? [];
+  }
+
   #openRuns(name: string): Run[] {
     return this.runs.filter((run) => run.node === name && run.endedAt === Infinity);
   }
@@ -1002,9 +1007,8 @@ export class Cell {
       if (this.now >= effect.validUntil)
         throw new Error(`started after its lease: ${node.name} ${effect.partitionId}:${offset}`);
       const taskId = this.taskIdOf(this.#partitionOf(effect.partitionId), offset);
-      const overlap = this.runs.find(
-        (run) => run.taskId === taskId && run.endedAt === Infinity && !this.node(run.node).paused,
-      );
+      const earlier = this.#runsOfTask(taskId);
+      const overlap = earlier.find((run) => run.endedAt === Infinity && !this.node(run.node).paused);
       const run: Run = {
         node: node.name,
         partition: this.#partitionOf(effect.partitionId),
@@ -1018,6 +1022,7 @@ export class Cell {
         outcome: "running",
       };
       this.runs.push(run);
+      this.#runsByTask.set(taskId, [...earlier, run]);
       if (overlap !== undefined)
         throw new Error(
           `two handlers run ${taskId}: ${JSON.stringify(overlap)} and ${JSON.stringify(run)}\n${this.describe()}`,
