@@ -1,5 +1,5 @@
 /**
- * What `npm test` and `npm run test:long` run. Each is a list of stages. The lanes of a stage run side by side if
+ * What `npm test`, `test:fast` and `test:long` run. Each is a list of stages. The lanes of a stage run side by side if
  * two cores are free, and the parts of a lane one after another.
  */
 import { Glob } from "bun";
@@ -31,7 +31,7 @@ export function filesWith(suffix: Suffix): string[] {
   return TEST_FILES.filter((file) => basename(file).split(".").slice(1, -2).join(".") === suffix);
 }
 
-const fast = filesWith("");
+const plain = filesWith("");
 const isolated = filesWith("isolated");
 const processes = filesWith("processes");
 const longTests = filesWith("long");
@@ -51,7 +51,7 @@ const dependOnBroker = [...e2e, ...servers, ...longTests].filter((file) =>
 );
 
 function having(text: string): string[] {
-  return [...e2e, ...servers, ...processes, ...isolated, ...fast].filter((file) =>
+  return [...e2e, ...servers, ...processes, ...isolated, ...plain].filter((file) =>
     readFileSync(file, "utf8").includes(text),
   );
 }
@@ -84,14 +84,14 @@ const LATE_COMPILERS = {
 };
 
 /**
- * `fast` and `isolated` compute, so each runs alone, and a third process fills its gaps. The others often wait for
+ * `plain` and `isolated` compute, so each runs alone, and a third process fills its gaps. The others often wait for
  * sessions and leases to end. Two lanes of them fill two cores: with a third, nodes are starved for longer than the
  * tests' leases.
  */
 export const GATE: readonly (readonly Lane[])[] = [
   [
     [
-      { ...quick("fast", [...IN_THREE, "--no-isolate"], fast), needsNoServers: true },
+      { ...quick("plain", [...IN_THREE, "--no-isolate"], plain), needsNoServers: true },
       { ...quick("isolated", IN_THREE, isolated), needsNoServers: true },
     ],
   ],
@@ -99,6 +99,24 @@ export const GATE: readonly (readonly Lane[])[] = [
     [{ ...quick("processes", IN_TWO, processes), needsNoServers: true }, quick("e2e", SHARING, e2e)],
     [quick("cases", [...TEST, "--max-concurrency=2"], cases), quick("servers", SHARING, servers)],
   ],
+];
+
+/** `test:fast` must answer within a minute on two cores, and `test/core` takes most of that. */
+export const FAST_PATHS: readonly string[] = [
+  "test/core/",
+  "test/inspect/",
+  "test/reports/",
+  "test/text/",
+  "test/docs/rules.test.ts",
+  "test/parts.test.ts",
+  "test/simulation/mutations/list.test.ts",
+];
+
+const fast = plain.filter((file) => FAST_PATHS.some((path) => file.startsWith(path)));
+
+/** A selection from the gate's part `plain`. It needs no executable. */
+export const FAST: readonly (readonly Lane[])[] = [
+  [[{ ...quick("fast", SHARING, fast), environment: LATE_COMPILERS, needsNoServers: true }]],
 ];
 
 function quick(name: string, argv: readonly string[], files: readonly string[]): Part {

@@ -1,6 +1,6 @@
 /**
- * `bun run test/run.ts [--long] [PART]...` runs the parts of `parts.ts`, by default all. Each part is one process with
- * its own time limit. The last line is "N passed, N failed".
+ * `bun run test/run.ts [--fast | --long] [PART]...` runs the parts of `parts.ts`, by default all. Each part is one
+ * process with its own time limit. The last line is "N passed, N failed".
  */
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 import { buildExecutable } from "../scripts/build.ts";
-import { EXECUTABLE, GATE, type Lane, LONG, type Part, SLOW } from "./parts.ts";
+import { EXECUTABLE, FAST, GATE, type Lane, LONG, type Part, SLOW } from "./parts.ts";
 import { sharedServers } from "./support/cluster-servers.ts";
 import { makeClassArchive } from "./support/servers/class-archive.ts";
 
@@ -33,8 +33,8 @@ const failureTitles = new Set<string>();
 process.exit(await main(process.argv.slice(2)));
 
 async function main(argv: readonly string[]): Promise<number> {
-  const stages = argv.includes("--long") ? LONG : GATE;
-  const wanted = argv.filter((word) => word !== "--long");
+  const stages = argv.includes("--long") ? LONG : argv.includes("--fast") ? FAST : GATE;
+  const wanted = argv.filter((word) => word !== "--long" && word !== "--fast");
   const parts = stages.flat(2);
   const names = parts.map(({ name }) => name);
   const unknown = wanted.filter((name) => !names.includes(name));

@@ -1,7 +1,8 @@
 /**
  * Counts what a healthy cell of three sends for a given workload, in virtual time. traffic.isolated.test.ts bounds the
- * counts, and running this file prints them. The tasks have ids, the topic has six partitions and a check, and the options are
- * the defaults. Computing takes no time here, and a message takes 0.1 to 0.5 ms, unless the work `hasDelays`.
+ * counts, and running this file prints them. The tasks have ids, the topic has six partitions and a check, and the
+ * options are the defaults. Computing takes no time here, and a message takes 0.1 to 0.5 ms, unless the work
+ * `hasDelays`.
  */
 import { loadKeyHash } from "../../native-ish/key-hash.ts";
 import { nodeConfig } from "../../src/config/node-config.ts";
