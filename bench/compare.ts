@@ -8,8 +8,7 @@
  *     --delays KIND=MS   for these two; default: kafka=10,redis=1,peers=1
  *     --only NAMES       plain, lock, bullmq, vouch-check, vouch (without a check); default: all
  *     --targets          of these, only plain kafkajs and the samples that a target needs
- *     --against COMMIT   each chosen cell also runs with the sources of that commit; can be repeated.
- *                        It gets the settings of Bun of this commit
+ *     --against COMMIT   each chosen cell also runs with the sources of that commit; can be repeated
  *     --rounds N         default: 3
  *     --tasks N          for each work, instead of its own number
  *     --quick            one round with a thirtieth of the tasks: it only shows that the benchmark works

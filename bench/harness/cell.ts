@@ -56,7 +56,9 @@ export function startCell(stage: Stage, job: Job, shape: CellShape): Cell {
   const listeners = shape.listeners ?? Array.from({ length: nodes }, freeListeners);
   const run = [join(root, "node.ts"), "run", module ?? join(import.meta.dir, "tasks.ts")];
   const commands = listeners.map((own, index) => [...run, "--node-id", `n${index + 1}`, ...own.flags, ...common]);
-  const team = consumerTeam(stage, new Crew(stage, job, commands), { kafka: kafka.pid, zookeeper: zookeeper.pid });
+  // The nodes of another commit give themselves their own settings of Bun.
+  const crew = new Crew(stage, job, commands, root === ROOT ? undefined : {});
+  const team = consumerTeam(stage, crew, { kafka: kafka.pid, zookeeper: zookeeper.pid });
   const traffic = async (): Promise<Traffic> => {
     const statuses = await Promise.all(listeners.map(({ url }) => answerOf(url)));
     return {

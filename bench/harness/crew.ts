@@ -1,4 +1,4 @@
-/** The measured processes of one sample. All get the settings of Bun that a node would give itself. */
+/** The measured processes of one sample. By default, they get the settings of Bun that a node would give itself. */
 import { join } from "node:path";
 import { childEnvironment } from "../../src/cli/demo/cell.ts";
 import { bunVariables } from "../../src/config/bun-variables.ts";
@@ -23,6 +23,7 @@ export class Crew implements AsyncDisposable {
     { folder, isProfiled }: Pick<Stage, "folder" | "isProfiled">,
     job: Job,
     commands: readonly (readonly string[])[],
+    variables: Readonly<Record<string, string>> = bunVariables(),
   ) {
     this.job = job;
     this.#isProfiled = isProfiled;
@@ -35,7 +36,7 @@ export class Crew implements AsyncDisposable {
       const profile = isProfiled
         ? ["--cpu-prof", "--cpu-prof-md", "--cpu-prof-dir", folder, "--cpu-prof-name", name]
         : [];
-      const env = { ...bunVariables(), [JOB_VARIABLE]: JSON.stringify({ job, meterFile }) };
+      const env = { ...variables, [JOB_VARIABLE]: JSON.stringify({ job, meterFile }) };
       const options = { cwd: ROOT, env, logFile: join(folder, `${name}.log`) };
       this.#children.push(startProcess(name, ["env", ...unset, process.execPath, ...profile, ...command], options));
     }

@@ -1,4 +1,5 @@
 /** Measures one contestant on one job. */
+import { PLACEHOLDER_CLIENT_ID } from "../../src/task-log/kafka/group/remove-members.ts";
 import { say, sum } from "../report.ts";
 import { cpuMs, megabytesOf } from "../vouch-process.ts";
 import type { Crew } from "./crew.ts";
@@ -75,7 +76,8 @@ export function consumerTeam({ groups, admin }: Stage, crew: Crew, servers: Team
   const { name, topic, tasks, isPaced = false } = crew.job;
   const isComplete = async (): Promise<boolean> => {
     const { members, state } = (await groups.describeGroups([name])).groups[0]!;
-    if (members.length < crew.pids.length && crew.handled === 0) return false;
+    const joined = members.filter(({ clientId }) => clientId !== PLACEHOLDER_CLIENT_ID).length;
+    if (joined < crew.pids.length && crew.handled === 0) return false;
     if (isPaced) return state === "Stable";
     if (crew.handled > 0) throw new LateJoin(`${name}: tasks ran before all processes had joined the group`);
     return true;
