@@ -1,5 +1,5 @@
-/** `bun run bench NAME [options]`: runs one benchmark. */
-import { helpOf, refuseFolders, UsageError } from "./options.ts";
+/** `bun run bench NAME [options]`: runs one benchmark. Each has a folder, and `harness` has what they share. */
+import { helpOf, refuseFolders, UsageError } from "./harness/options.ts";
 
 const benchmarks = {
   batched: "inserts into PostgreSQL, one by one and in batches",
@@ -37,7 +37,7 @@ if (rest.includes("--help") || rest.includes("-h")) {
 process.argv.splice(2, process.argv.length - 2, ...rest);
 try {
   refuseFolders(rest);
-  await import(`./${name}.ts`);
+  await import(`./${name}/main.ts`);
 } catch (error) {
   const isUnparsed = error instanceof TypeError && "code" in error && String(error.code).startsWith("ERR_PARSE_ARGS");
   if (!(isUnparsed || error instanceof UsageError)) throw error;

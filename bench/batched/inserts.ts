@@ -5,7 +5,7 @@ import { startPostgres } from "../../test/support/servers/postgres.ts";
 import { type Cell, startCell } from "../harness/cell.ts";
 import type { Job } from "../harness/job.ts";
 import type { Stage } from "../harness/stage.ts";
-import { BENCH_TOPIC } from "../throughput/topic.ts";
+import { BENCH_TOPIC } from "../harness/topic.ts";
 
 export const INSERT_SLOTS = 400;
 

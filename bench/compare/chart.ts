@@ -1,5 +1,5 @@
 /** The results of `bench compare` as one SVG: a row of two bar charts for each work. */
-import { median, numberText, spreadOf } from "../report.ts";
+import { median, numberText, spreadOf } from "../harness/report.ts";
 import { type Figure, figuresOf, type Row, type WorkResult } from "./results.ts";
 
 const MARGIN = 20;

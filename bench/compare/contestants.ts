@@ -6,7 +6,7 @@ import { Crew } from "../harness/crew.ts";
 import type { Job } from "../harness/job.ts";
 import { consumerTeam, type Team } from "../harness/sample.ts";
 import type { Stage } from "../harness/stage.ts";
-import { BENCH_PARTITIONS, payloadOf, recordOf } from "../throughput/topic.ts";
+import { BENCH_PARTITIONS, payloadOf, recordOf } from "../harness/topic.ts";
 import { startRedis } from "./redis.ts";
 import { PROCESSES } from "./works.ts";
 

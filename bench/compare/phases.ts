@@ -1,7 +1,7 @@
 /** Divides a sample into a cold and a warm phase, by the share of its tasks that have ended. */
 import type { Team } from "../harness/sample.ts";
-import { sum } from "../report.ts";
-import { cpuMs } from "../vouch-process.ts";
+import { sum } from "../harness/report.ts";
+import { cpuMs } from "../harness/vouch-process.ts";
 
 export const COLD_TO = 1 / 3;
 /** Otherwise a longer sample would have a warmer cold phase. */

@@ -1,7 +1,7 @@
 /** What a run of `bench compare` has found, and the figures that follow from one sample. */
 import type { Traffic } from "../harness/cell.ts";
 import type { Sample } from "../harness/sample.ts";
-import { percentile, sum } from "../report.ts";
+import { percentile, sum } from "../harness/report.ts";
 import { COLD_TO, type Phases, WARM_FROM } from "./phases.ts";
 import type { Work } from "./works.ts";
 

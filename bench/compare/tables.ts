@@ -1,6 +1,6 @@
 /** The results of `bench compare` as tables in Markdown. */
 import type { Traffic } from "../harness/cell.ts";
-import { median, numberText, spreadText, tableText } from "../report.ts";
+import { median, numberText, spreadText, tableText } from "../harness/report.ts";
 import { type Figure, figuresOf, type Row, type WorkResult } from "./results.ts";
 import { judge, TARGETS } from "./targets.ts";
 import { PROCESSES, type Work } from "./works.ts";

@@ -1,5 +1,5 @@
 /** The targets for Vouch. Each compares its median with that of a peer in the same run. */
-import { median } from "../report.ts";
+import { median } from "../harness/report.ts";
 import { type Figure, figuresOf, type WorkResult } from "./results.ts";
 
 export interface Target {

@@ -1,7 +1,7 @@
 /** Every task dies of one of three errors, until the node's working folder has a file named "repaired". */
 import { existsSync } from "node:fs";
 import { defineTasks, FailedForGood } from "../../src/index.ts";
-import { BENCH_TOPIC } from "../throughput/topic.ts";
+import { BENCH_TOPIC } from "../harness/topic.ts";
 
 export default defineTasks<{ readonly n: number }>({
   topic: BENCH_TOPIC,

@@ -5,7 +5,7 @@ import type { CoreStatus } from "../../src/http-api/core-status.ts";
 import { toError } from "../../src/util/errors.ts";
 import { JOB_VARIABLE } from "../harness/job.ts";
 import { now } from "../harness/meter.ts";
-import { recordOf } from "../throughput/topic.ts";
+import { recordOf } from "../harness/topic.ts";
 import { Ledger, TASKS_MAX } from "./ledger.ts";
 import { ContainedNode } from "./node.ts";
 import type { Servers } from "./servers.ts";

@@ -7,8 +7,8 @@ import { AUTHORIZER } from "../../test/support/acls.ts";
 import { type KafkaServer, startKafka, startKafkaCluster } from "../../test/support/servers/kafka.ts";
 import { allow, nodeAcls } from "../../test/support/servers/secured-kafka.ts";
 import { startEnsemble } from "../../test/support/servers/zookeeper.ts";
-import type { CoordinatorKind } from "../options.ts";
-import { say } from "../report.ts";
+import type { CoordinatorKind } from "../harness/options.ts";
+import { say } from "../harness/report.ts";
 import "../harness/calm-kafkajs.ts";
 
 /** ZooKeeper's usual tickTime. A session ends up to one tick late. */

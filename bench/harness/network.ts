@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { freePorts } from "../../test/support/servers/processes.ts";
-import { UsageError } from "../options.ts";
+import { UsageError } from "./options.ts";
 
 /** The milliseconds that are added to each round trip. */
 export type Delays = Readonly<Record<"kafka" | "redis" | "peers", number>>;

@@ -10,8 +10,8 @@ import { NEVER_KILLED } from "../../test/support/cluster-servers.ts";
 import { type KafkaServer, startKafka } from "../../test/support/servers/kafka.ts";
 import { temporaryFolder } from "../../test/support/servers/processes.ts";
 import { startZooKeeper, type ZooKeeperServer } from "../../test/support/servers/zookeeper.ts";
-import { UsageError } from "../options.ts";
-import { say } from "../report.ts";
+import { UsageError } from "./options.ts";
+import { say } from "./report.ts";
 import { type Delays, Network, NO_DELAYS } from "./network.ts";
 import "./calm-kafkajs.ts";
 

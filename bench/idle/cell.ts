@@ -3,8 +3,8 @@ import { join } from "node:path";
 import type { TaskLog } from "../../src/task-log/task-log.ts";
 import { temporaryFolder } from "../../test/support/servers/processes.ts";
 import type { Network } from "../harness/network.ts";
-import { fillTopic } from "../throughput/topic.ts";
-import { cpuPercents, untilReady, VouchProcesses } from "../vouch-process.ts";
+import { fillTopic } from "../harness/topic.ts";
+import { cpuPercents, untilReady, VouchProcesses } from "../harness/vouch-process.ts";
 
 /** Of all topics together. They give the cell commits and a journal to start from. */
 const TASKS = 1_000;

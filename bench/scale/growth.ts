@@ -3,8 +3,8 @@ import { nodeConfig } from "../../src/config/node-config.ts";
 import { SLOTS, startCell, type Traffic } from "../harness/cell.ts";
 import { measure, type ProcessCost, type Sample, takeSample } from "../harness/sample.ts";
 import type { Stage } from "../harness/stage.ts";
-import { numberText, say, sum, tableText } from "../report.ts";
-import { fillTopic } from "../throughput/topic.ts";
+import { numberText, say, sum, tableText } from "../harness/report.ts";
+import { fillTopic } from "../harness/topic.ts";
 import { GOAL_PER_SECOND, type Limits, limitsOf, type PartitionSpeed } from "./limits.ts";
 import { partitionSpeed } from "./partition-speed.ts";
 

@@ -1,7 +1,7 @@
 /** What a cell could do if each node and each server had a machine of its own. All of it is computed from unit costs. */
 import type { Traffic } from "../harness/cell.ts";
 import type { Sample } from "../harness/sample.ts";
-import { sum } from "../report.ts";
+import { sum } from "../harness/report.ts";
 
 export const GOAL_PER_SECOND = 1_000_000;
 

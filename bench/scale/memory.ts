@@ -1,5 +1,5 @@
 /** The resident memory of each node, along a long backlog. */
-import { median, numberText, tableText } from "../report.ts";
+import { median, numberText, tableText } from "../harness/report.ts";
 
 const TARGET_TASKS = 10_000_000;
 const TARGET_MEGABYTES = 350;

@@ -1,6 +1,6 @@
 /** Measures what one Kafka partition can take from one writer, for `bench scale`. */
 import type { Stage } from "../harness/stage.ts";
-import { median } from "../report.ts";
+import { median } from "../harness/report.ts";
 import type { PartitionSpeed } from "./limits.ts";
 
 const TOPIC = "speed";

@@ -1,6 +1,6 @@
 /** The loads of `bench stages`, as the record batches that Kafka would send. */
 import { recordBatch } from "../../test/task-log/kafka/fetch-bytes.ts";
-import { BENCH_PARTITIONS, payloadOf } from "../throughput/topic.ts";
+import { BENCH_PARTITIONS, payloadOf } from "../harness/topic.ts";
 
 export interface Load {
   readonly name: string;

@@ -8,7 +8,7 @@ import type { CoreEffect } from "../../src/core/protocol/effects.ts";
 import { type CoreEvent, type DeliveredBatch, AttemptResult } from "../../src/core/protocol/events.ts";
 import { settingsOf } from "../../test/core/support.ts";
 import { isForJournal, MemoryJournal } from "../../test/support/journal.ts";
-import { BENCH_PARTITIONS, BENCH_TOPIC } from "../throughput/topic.ts";
+import { BENCH_PARTITIONS, BENCH_TOPIC } from "../harness/topic.ts";
 
 export const LEADER = 0;
 export const BOOT_ID = "b".repeat(32);

@@ -4,10 +4,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { freeListeners } from "../../src/cli/demo/cell.ts";
-import { BENCH_TOPIC } from "../throughput/topic.ts";
-import { megabytesOf, statusOf, VouchProcesses } from "../vouch-process.ts";
+import { BENCH_TOPIC } from "../harness/topic.ts";
+import { megabytesOf, statusOf, VouchProcesses } from "../harness/vouch-process.ts";
 
-const TASKS = join(import.meta.dir, "..", "throughput", "noop-tasks.ts");
+const TASKS = join(import.meta.dir, "../harness/noop-tasks.ts");
 const READY_MS = 900_000;
 
 export interface Megabytes {

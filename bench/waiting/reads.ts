@@ -9,7 +9,7 @@ import { EmbeddedCell, tasksOf } from "../../test/support/embedded-cell.ts";
 import { LaterReads } from "../../test/support/later-reads.ts";
 import { startKafka } from "../../test/support/servers/kafka.ts";
 import { waitUntil } from "../../test/support/servers/processes.ts";
-import { BENCH_PARTITIONS, BENCH_TOPIC } from "../throughput/topic.ts";
+import { BENCH_PARTITIONS, BENCH_TOPIC } from "../harness/topic.ts";
 
 const HOST = "127.0.0.1";
 const PATIENCE_MS = 900_000;

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { startInserts } from "../../bench/batched/inserts.ts";
 import { openStage } from "../../bench/harness/stage.ts";
-import { fillTopic } from "../../bench/throughput/topic.ts";
+import { fillTopic } from "../../bench/harness/topic.ts";
 import { waitUntil } from "../support/servers/processes.ts";
 
 test("100,000 rows go into PostgreSQL in batches through the kill of a node, each once", async () => {

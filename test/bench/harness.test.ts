@@ -6,9 +6,9 @@ import { join } from "node:path";
 import { Ledger } from "../../bench/failover/ledger.ts";
 import { Crew } from "../../bench/harness/crew.ts";
 import { assertEachRanOnce, Meter } from "../../bench/harness/meter.ts";
-import { chosen, wholeNumber } from "../../bench/options.ts";
-import { median, percentile, spreadText } from "../../bench/report.ts";
-import { payloadOf, VALUE_BYTES } from "../../bench/throughput/topic.ts";
+import { chosen, wholeNumber } from "../../bench/harness/options.ts";
+import { median, percentile, spreadText } from "../../bench/harness/report.ts";
+import { payloadOf, VALUE_BYTES } from "../../bench/harness/topic.ts";
 import { bunVariables } from "../../src/config/bun-variables.ts";
 import { temporaryFolder } from "../support/servers/processes.ts";
 

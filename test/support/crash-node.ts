@@ -1,9 +1,9 @@
 import { join } from "node:path";
-import { VouchProcesses } from "../../bench/vouch-process.ts";
+import { VouchProcesses } from "../../bench/harness/vouch-process.ts";
 import { freeListeners } from "../../src/cli/demo/cell.ts";
 import { waitUntil } from "./servers/processes.ts";
 
-const TASKS = join(import.meta.dir, "../../bench/steady-tasks.ts");
+const TASKS = join(import.meta.dir, "../../bench/harness/steady-tasks.ts");
 
 /** Starts the node "a" as a process on the embedded cell in `dataDir`, and kills it as soon as it has started. */
 export async function crashNode(dataDir: string, ...more: readonly string[]): Promise<void> {

@@ -1,14 +1,14 @@
 /** What the dashboard sees while the processes of a cell on Kafka and ZooKeeper freeze, die and stop. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { untilReady, VouchProcesses } from "../../../bench/vouch-process.ts";
+import { untilReady, VouchProcesses } from "../../../bench/harness/vouch-process.ts";
 import { freeListeners } from "../../../src/cli/demo/cell.ts";
 import { startKafka } from "../../support/servers/kafka.ts";
 import { temporaryFolder } from "../../support/servers/processes.ts";
 import { startZooKeeper } from "../../support/servers/zookeeper.ts";
 import { Events } from "./events.ts";
 
-const TASKS = join(import.meta.dir, "../../../bench/steady-tasks.ts");
+const TASKS = join(import.meta.dir, "../../../bench/harness/steady-tasks.ts");
 
 test("the stream goes on, and stays correct, through a frozen node, a kill, a stop and the loss of ZooKeeper", async () => {
   await using stack = new AsyncDisposableStack();

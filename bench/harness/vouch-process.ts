@@ -1,10 +1,10 @@
 /** Starts `vouch` processes for the benchmarks, and reads their status, CPU time and memory. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { childEnvironment } from "../src/cli/demo/cell.ts";
-import type { NodeStatus } from "../src/http-api/node-status.ts";
+import { childEnvironment } from "../../src/cli/demo/cell.ts";
+import type { NodeStatus } from "../../src/http-api/node-status.ts";
 
-export const ROOT = join(import.meta.dir, "..");
+export const ROOT = join(import.meta.dir, "../..");
 /** The unit of CPU times in /proc: 100 per second on Linux. */
 const TICKS_A_SECOND = 100;
 const READY_MS = 60_000;

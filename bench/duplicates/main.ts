@@ -15,13 +15,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { freeListeners } from "../src/cli/demo/cell.ts";
-import { generatedTasks } from "../src/cli/produce/task-object.ts";
-import { openKafkaTaskLog } from "../src/task-log/kafka/index.ts";
-import { startKafka } from "../test/support/servers/kafka.ts";
-import { startZooKeeper } from "../test/support/servers/zookeeper.ts";
-import { writeReport } from "./report.ts";
-import { statusOf, VouchProcesses } from "./vouch-process.ts";
+import { freeListeners } from "../../src/cli/demo/cell.ts";
+import { generatedTasks } from "../../src/cli/produce/task-object.ts";
+import { openKafkaTaskLog } from "../../src/task-log/kafka/index.ts";
+import { startKafka } from "../../test/support/servers/kafka.ts";
+import { startZooKeeper } from "../../test/support/servers/zookeeper.ts";
+import { writeReport } from "../harness/report.ts";
+import { statusOf, VouchProcesses } from "../harness/vouch-process.ts";
 
 const LIMIT_MS = 300_000;
 const POLL_MS = 100;
@@ -71,7 +71,7 @@ async function startNode(cell: string, topics: readonly string[]) {
   const module = join(folder, "tasks.ts");
   await Bun.write(
     module,
-    `import { defineTasks } from ${JSON.stringify(join(import.meta.dir, "..", "src", "index.ts"))};
+    `import { defineTasks } from ${JSON.stringify(join(import.meta.dir, "../../src/index.ts"))};
 export default ${JSON.stringify(topics)}.map((topic) => defineTasks({ topic, onUnknown: "park", execute() {} }));
 `,
   );

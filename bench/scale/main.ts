@@ -10,15 +10,15 @@
  *     --json FILE
  */
 import { parseArgs } from "node:util";
-import { SLOTS, startCell } from "./harness/cell.ts";
-import { measure, takeSample } from "./harness/sample.ts";
-import { openStage, type Stage } from "./harness/stage.ts";
-import { chosen, UsageError, wholeNumber } from "./options.ts";
-import { machine, machineText, numberText, say, writeReport } from "./report.ts";
-import { growthText, measureGrowth, type Shape, SHAPES } from "./scale/growth.ts";
-import { judgeMemory, type MemoryRun, memoryText, type Reading } from "./scale/memory.ts";
-import { BENCH_TOPIC, fillTopic } from "./throughput/topic.ts";
-import { megabytesOf } from "./vouch-process.ts";
+import { SLOTS, startCell } from "../harness/cell.ts";
+import { measure, takeSample } from "../harness/sample.ts";
+import { openStage, type Stage } from "../harness/stage.ts";
+import { chosen, UsageError, wholeNumber } from "../harness/options.ts";
+import { machine, machineText, numberText, say, writeReport } from "../harness/report.ts";
+import { growthText, measureGrowth, type Shape, SHAPES } from "./growth.ts";
+import { judgeMemory, type MemoryRun, memoryText, type Reading } from "./memory.ts";
+import { BENCH_TOPIC, fillTopic } from "../harness/topic.ts";
+import { megabytesOf } from "../harness/vouch-process.ts";
 
 /** Seven nodes that start on few cores reach their group far apart. */
 const JOIN_MS = 1_500;

@@ -8,7 +8,7 @@ export class UsageError extends Error {}
 
 /** A benchmark's help is the comment at the top of its file. */
 export async function helpOf(name: string): Promise<string> {
-  const source = await Bun.file(join(import.meta.dir, `${name}.ts`)).text();
+  const source = await Bun.file(join(import.meta.dir, "..", name, "main.ts")).text();
   const comment = source.slice("/**".length, source.indexOf("*/"));
   return comment.replaceAll(/^ \* ?/gm, "").trim();
 }

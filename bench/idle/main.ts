@@ -15,15 +15,15 @@
  *     --json FILE           all samples
  */
 import { parseArgs } from "node:util";
-import { openEmbeddedTaskLog } from "../src/task-log/embedded/embedded-task-log.ts";
-import { temporaryFolder } from "../test/support/servers/processes.ts";
-import { serverFlags } from "./harness/cell.ts";
-import { delaysOf, delaysText, Network, NO_DELAYS } from "./harness/network.ts";
-import { openStage, sourcesOf } from "./harness/stage.ts";
-import { type IdleCell, type IdleSample, measureIdleCell } from "./idle/cell.ts";
-import { chosen, coordinatorOf, wholeNumber } from "./options.ts";
-import { machineText, median, numberText, say, spreadText, tableText, writeReport } from "./report.ts";
-import { ROOT } from "./vouch-process.ts";
+import { openEmbeddedTaskLog } from "../../src/task-log/embedded/embedded-task-log.ts";
+import { temporaryFolder } from "../../test/support/servers/processes.ts";
+import { serverFlags } from "../harness/cell.ts";
+import { delaysOf, delaysText, Network, NO_DELAYS } from "../harness/network.ts";
+import { openStage, sourcesOf } from "../harness/stage.ts";
+import { type IdleCell, type IdleSample, measureIdleCell } from "./cell.ts";
+import { chosen, coordinatorOf, wholeNumber } from "../harness/options.ts";
+import { machineText, median, numberText, say, spreadText, tableText, writeReport } from "../harness/report.ts";
+import { ROOT } from "../harness/vouch-process.ts";
 
 type Backends = Pick<IdleCell, "log" | "network" | "flags">;
 

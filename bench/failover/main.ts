@@ -30,16 +30,16 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { describeError } from "../src/util/errors.ts";
-import { buildVouch, type CellKind, LoadedCell } from "./failover/cell.ts";
-import { FAULTS, ROWS } from "./failover/faults.ts";
-import type { EffectCount } from "./failover/ledger.ts";
-import { openServers, type Servers } from "./failover/servers.ts";
-import { sourcesOf } from "./harness/stage.ts";
-import { chosen, coordinatorOf, wholeNumber } from "./options.ts";
-import { machine, machineText, median, say, sum, tableText, writeReport } from "./report.ts";
-import { BENCH_PARTITIONS } from "./throughput/topic.ts";
-import { ROOT } from "./vouch-process.ts";
+import { describeError } from "../../src/util/errors.ts";
+import { buildVouch, type CellKind, LoadedCell } from "./cell.ts";
+import { FAULTS, ROWS } from "./faults.ts";
+import type { EffectCount } from "./ledger.ts";
+import { openServers, type Servers } from "./servers.ts";
+import { sourcesOf } from "../harness/stage.ts";
+import { chosen, coordinatorOf, wholeNumber } from "../harness/options.ts";
+import { machine, machineText, median, say, sum, tableText, writeReport } from "../harness/report.ts";
+import { BENCH_PARTITIONS } from "../harness/topic.ts";
+import { ROOT } from "../harness/vouch-process.ts";
 
 interface Sample extends EffectCount {
   readonly row: string;

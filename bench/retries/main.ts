@@ -11,12 +11,21 @@
  *     --json FILE
  */
 import { parseArgs } from "node:util";
-import { SLOTS, startCell, type Traffic } from "./harness/cell.ts";
-import { measure, type Sample, takeSample } from "./harness/sample.ts";
-import { openStage, sourcesOf, type Stage } from "./harness/stage.ts";
-import { wholeNumber } from "./options.ts";
-import { machine, machineText, median, numberText, say, spreadText, tableText, writeReport } from "./report.ts";
-import { BENCH_PARTITIONS, BENCH_TOPIC, fillTopic } from "./throughput/topic.ts";
+import { SLOTS, startCell, type Traffic } from "../harness/cell.ts";
+import { measure, type Sample, takeSample } from "../harness/sample.ts";
+import { openStage, sourcesOf, type Stage } from "../harness/stage.ts";
+import { wholeNumber } from "../harness/options.ts";
+import {
+  machine,
+  machineText,
+  median,
+  numberText,
+  say,
+  spreadText,
+  tableText,
+  writeReport,
+} from "../harness/report.ts";
+import { BENCH_PARTITIONS, BENCH_TOPIC, fillTopic } from "../harness/topic.ts";
 
 const HANDLER_MS = 5;
 const FAILS_ONE_IN = 100;

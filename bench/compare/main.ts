@@ -18,21 +18,21 @@
  *     --from FILE        measures nothing, and prints and draws the samples that `--json` has written
  */
 import { parseArgs } from "node:util";
-import { chartOf } from "./compare/chart.ts";
-import { type Contestant, PEERS, vouch } from "./compare/contestants.ts";
-import { type Phases, PHASES_TEXT, watchPhases } from "./compare/phases.ts";
-import { REDIS_PROGRAM } from "./compare/redis.ts";
-import { type CompareSample, latencyOf, type Row, type WorkResult } from "./compare/results.ts";
-import { sendPaced } from "./compare/sender.ts";
-import { resultsText } from "./compare/tables.ts";
-import { isNeeded, judge } from "./compare/targets.ts";
-import { PROCESSES, type Work, WORKS } from "./compare/works.ts";
-import { type Delays, delaysOf, delaysText, USUAL_DELAYS } from "./harness/network.ts";
-import { measure, takeSample } from "./harness/sample.ts";
-import { openStage, sourcesOf, type Stage, withoutDelays } from "./harness/stage.ts";
-import { chosen, UsageError, wholeNumber } from "./options.ts";
-import { machine, machineText, numberText, say, writeReport } from "./report.ts";
-import { BENCH_PARTITIONS, fillTopic, VALUE_BYTES } from "./throughput/topic.ts";
+import { chartOf } from "./chart.ts";
+import { type Contestant, PEERS, vouch } from "./contestants.ts";
+import { type Phases, PHASES_TEXT, watchPhases } from "./phases.ts";
+import { REDIS_PROGRAM } from "./redis.ts";
+import { type CompareSample, latencyOf, type Row, type WorkResult } from "./results.ts";
+import { sendPaced } from "./sender.ts";
+import { resultsText } from "./tables.ts";
+import { isNeeded, judge } from "./targets.ts";
+import { PROCESSES, type Work, WORKS } from "./works.ts";
+import { type Delays, delaysOf, delaysText, USUAL_DELAYS } from "../harness/network.ts";
+import { measure, takeSample } from "../harness/sample.ts";
+import { openStage, sourcesOf, type Stage, withoutDelays } from "../harness/stage.ts";
+import { chosen, UsageError, wholeNumber } from "../harness/options.ts";
+import { machine, machineText, numberText, say, writeReport } from "../harness/report.ts";
+import { BENCH_PARTITIONS, fillTopic, VALUE_BYTES } from "../harness/topic.ts";
 
 /** BullMQ gets this share of the no-op tasks. All of them would take it minutes. */
 const BULLMQ_NOOP_SHARE = 0.1;

@@ -6,15 +6,15 @@
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { Client } from "pg";
-import { enqueue, OUTBOX_SQL } from "../src/adapters/postgres/index.ts";
-import { freeListeners } from "../src/cli/demo/cell.ts";
-import { startPostgres } from "../test/support/servers/postgres.ts";
-import { startProcess, waitUntil } from "../test/support/servers/processes.ts";
-import { now } from "./harness/meter.ts";
-import { openStage } from "./harness/stage.ts";
-import { wholeNumber } from "./options.ts";
-import { machineText, median, numberText, percentile, tableText } from "./report.ts";
-import { ROOT } from "./vouch-process.ts";
+import { enqueue, OUTBOX_SQL } from "../../src/adapters/postgres/index.ts";
+import { freeListeners } from "../../src/cli/demo/cell.ts";
+import { startPostgres } from "../../test/support/servers/postgres.ts";
+import { startProcess, waitUntil } from "../../test/support/servers/processes.ts";
+import { now } from "../harness/meter.ts";
+import { openStage } from "../harness/stage.ts";
+import { wholeNumber } from "../harness/options.ts";
+import { machineText, median, numberText, percentile, tableText } from "../harness/report.ts";
+import { ROOT } from "../harness/vouch-process.ts";
 
 const PACED_TASKS = 30;
 /** The relay is back at its slowest pace before most tasks come. */
@@ -33,7 +33,7 @@ const tx = stack.adopt(new Client({ connectionString }), (client) => client.end(
 await tx.connect();
 await tx.query(OUTBOX_SQL);
 
-const run = [process.execPath, join(ROOT, "node.ts"), "run", join(import.meta.dir, "outbox/tasks.ts"), "--single-node"];
+const run = [process.execPath, join(ROOT, "node.ts"), "run", join(import.meta.dir, "tasks.ts"), "--single-node"];
 const servers = ["--kafka-brokers", kafka.brokers, "--zookeeper", zookeeper.address, "--start-at", "earliest"];
 const env = { DATABASE_URL: connectionString, BACKLOG: String(tasks) };
 const node = stack.use(startProcess("node", [...run, ...servers, ...freeListeners().flags], { env }));

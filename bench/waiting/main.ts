@@ -4,9 +4,9 @@
  * Reads: on real Kafka, a node joins while the tasks wait, and then `--due` more tasks become due in scattered order.
  */
 import { parseArgs } from "node:util";
-import { writeReport } from "./report.ts";
-import { megabytesWith } from "./waiting/memory.ts";
-import { measureReads } from "./waiting/reads.ts";
+import { writeReport } from "../harness/report.ts";
+import { megabytesWith } from "./memory.ts";
+import { measureReads } from "./reads.ts";
 
 const { values } = parseArgs({
   options: {

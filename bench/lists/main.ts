@@ -4,18 +4,18 @@
  * `--delayed` more. Then its handlers stand still before a backlog.
  */
 import { parseArgs } from "node:util";
-import { OutcomeUnknown } from "../src/index.ts";
-import { LIST_LIMIT, LIST_STATES, type ListPage } from "../src/http-api/task-list.ts";
-import { runtimeOptions } from "../src/node/node.ts";
-import { startRuntime } from "../src/node/running-node.ts";
-import { openKafkaTaskLog } from "../src/task-log/kafka/index.ts";
-import type { TaskLog } from "../src/task-log/task-log.ts";
-import { EmbeddedCell, LOCAL, tasksOf } from "../test/support/embedded-cell.ts";
-import { startKafka } from "../test/support/servers/kafka.ts";
-import { waitUntil } from "../test/support/servers/processes.ts";
-import { writeReport } from "./report.ts";
-import { BENCH_TOPIC, fillTopic } from "./throughput/topic.ts";
-import { CountingProxy, produce } from "./waiting/reads.ts";
+import { OutcomeUnknown } from "../../src/index.ts";
+import { LIST_LIMIT, LIST_STATES, type ListPage } from "../../src/http-api/task-list.ts";
+import { runtimeOptions } from "../../src/node/node.ts";
+import { startRuntime } from "../../src/node/running-node.ts";
+import { openKafkaTaskLog } from "../../src/task-log/kafka/index.ts";
+import type { TaskLog } from "../../src/task-log/task-log.ts";
+import { EmbeddedCell, LOCAL, tasksOf } from "../../test/support/embedded-cell.ts";
+import { startKafka } from "../../test/support/servers/kafka.ts";
+import { waitUntil } from "../../test/support/servers/processes.ts";
+import { writeReport } from "../harness/report.ts";
+import { BENCH_TOPIC, fillTopic } from "../harness/topic.ts";
+import { CountingProxy, produce } from "../waiting/reads.ts";
 
 const PATIENCE_MS = 1_800_000;
 const WEEK_MS = 7 * 24 * 3_600_000;

@@ -8,12 +8,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { freeListeners } from "../src/cli/demo/cell.ts";
-import { writeReport } from "./report.ts";
-import { BENCH_TOPIC } from "./throughput/topic.ts";
-import { megabytesOf, statusOf, VouchProcesses } from "./vouch-process.ts";
+import { freeListeners } from "../../src/cli/demo/cell.ts";
+import { writeReport } from "../harness/report.ts";
+import { BENCH_TOPIC } from "../harness/topic.ts";
+import { megabytesOf, statusOf, VouchProcesses } from "../harness/vouch-process.ts";
 
-const TASKS = join(import.meta.dir, "throughput", "noop-tasks.ts");
+const TASKS = join(import.meta.dir, "../harness/noop-tasks.ts");
 const LIMIT_MS = 900_000;
 const REST_MS = 20_000;
 const FEW = 10;

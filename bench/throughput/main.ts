@@ -8,12 +8,21 @@
  * records for much longer.
  */
 import { parseArgs } from "node:util";
-import { type CellShape, SLOTS, startCell, type Traffic } from "./harness/cell.ts";
-import { measure, type Sample, takeSample } from "./harness/sample.ts";
-import { openStage, sourcesOf, type Stage } from "./harness/stage.ts";
-import { chosen, coordinatorOf, wholeNumber } from "./options.ts";
-import { machine, machineText, median, numberText, say, spreadText, tableText, writeReport } from "./report.ts";
-import { BENCH_PARTITIONS, BENCH_TOPIC, fillTopic, VALUE_BYTES } from "./throughput/topic.ts";
+import { type CellShape, SLOTS, startCell, type Traffic } from "../harness/cell.ts";
+import { measure, type Sample, takeSample } from "../harness/sample.ts";
+import { openStage, sourcesOf, type Stage } from "../harness/stage.ts";
+import { chosen, coordinatorOf, wholeNumber } from "../harness/options.ts";
+import {
+  machine,
+  machineText,
+  median,
+  numberText,
+  say,
+  spreadText,
+  tableText,
+  writeReport,
+} from "../harness/report.ts";
+import { BENCH_PARTITIONS, BENCH_TOPIC, fillTopic, VALUE_BYTES } from "../harness/topic.ts";
 
 interface Contestant extends CellShape {
   readonly name: string;

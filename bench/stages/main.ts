@@ -10,12 +10,12 @@
  */
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { sourcesOf } from "./harness/stage.ts";
-import { chosen, wholeNumber } from "./options.ts";
-import { machineText, numberText, sum, tableText } from "./report.ts";
-import { splitIntoBatches, LOADS } from "./stages/loads.ts";
-import * as ownReplays from "./stages/replays.ts";
-import { BUDGET_NS, type StageName, Stopwatch } from "./stages/stopwatch.ts";
+import { sourcesOf } from "../harness/stage.ts";
+import { chosen, wholeNumber } from "../harness/options.ts";
+import { machineText, numberText, sum, tableText } from "../harness/report.ts";
+import { splitIntoBatches, LOADS } from "./loads.ts";
+import * as ownReplays from "./replays.ts";
+import { BUDGET_NS, type StageName, Stopwatch } from "./stopwatch.ts";
 
 const { values } = parseArgs({
   options: { load: { type: "string", multiple: true }, against: { type: "string" }, runs: { type: "string" } },

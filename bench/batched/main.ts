@@ -3,13 +3,13 @@
  * `batched`. It needs Debian's package `postgresql`. Default: 200,000 tasks.
  */
 import { parseArgs } from "node:util";
-import { INSERT_SLOTS, startInserts } from "./batched/inserts.ts";
-import { type Phases, watchPhases } from "./compare/phases.ts";
-import { measure, takeSample } from "./harness/sample.ts";
-import { openStage } from "./harness/stage.ts";
-import { wholeNumber } from "./options.ts";
-import { machineText, numberText, tableText } from "./report.ts";
-import { fillTopic } from "./throughput/topic.ts";
+import { INSERT_SLOTS, startInserts } from "./inserts.ts";
+import { type Phases, watchPhases } from "../compare/phases.ts";
+import { measure, takeSample } from "../harness/sample.ts";
+import { openStage } from "../harness/stage.ts";
+import { wholeNumber } from "../harness/options.ts";
+import { machineText, numberText, tableText } from "../harness/report.ts";
+import { fillTopic } from "../harness/topic.ts";
 
 const { values } = parseArgs({ options: { tasks: { type: "string" } } });
 const tasks = wholeNumber("tasks", values.tasks, 200_000);

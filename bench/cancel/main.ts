@@ -6,16 +6,16 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { freeListeners } from "../src/cli/demo/cell.ts";
-import { createClient } from "../src/client/index.ts";
-import { startKafka } from "../test/support/servers/kafka.ts";
-import { startZooKeeper } from "../test/support/servers/zookeeper.ts";
-import { wholeNumber } from "./options.ts";
-import { machine, machineText, median, writeReport } from "./report.ts";
-import { BENCH_PARTITIONS, BENCH_TOPIC } from "./throughput/topic.ts";
-import { untilReady, VouchProcesses } from "./vouch-process.ts";
+import { freeListeners } from "../../src/cli/demo/cell.ts";
+import { createClient } from "../../src/client/index.ts";
+import { startKafka } from "../../test/support/servers/kafka.ts";
+import { startZooKeeper } from "../../test/support/servers/zookeeper.ts";
+import { wholeNumber } from "../harness/options.ts";
+import { machine, machineText, median, writeReport } from "../harness/report.ts";
+import { BENCH_PARTITIONS, BENCH_TOPIC } from "../harness/topic.ts";
+import { untilReady, VouchProcesses } from "../harness/vouch-process.ts";
 
-const TASKS = join(import.meta.dir, "throughput", "noop-tasks.ts");
+const TASKS = join(import.meta.dir, "../harness/noop-tasks.ts");
 const AT_ONCE = 1_000;
 const HOUR_MS = 3_600_000;
 /** By then the nodes have committed what the calls before did. */

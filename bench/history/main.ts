@@ -3,8 +3,8 @@
  * `history` and `task` read, on the embedded log. The old rows are from the last hour, and from three clocks that differ.
  */
 import { parseArgs } from "node:util";
-import { type Cost, FOLLOWED, LongJournal } from "../test/support/long-journal.ts";
-import { writeReport } from "./report.ts";
+import { type Cost, FOLLOWED, LongJournal } from "../../test/support/long-journal.ts";
+import { writeReport } from "../harness/report.ts";
 
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;

@@ -4,14 +4,14 @@
  * `--quick` only shows that the benchmark works.
  */
 import { parseArgs } from "node:util";
-import { Random } from "../test/simulation/random.ts";
-import { SLOTS, startCell } from "./harness/cell.ts";
-import type { Crew } from "./harness/crew.ts";
-import { measure, type Sample, takeSample } from "./harness/sample.ts";
-import { openStage, type Stage } from "./harness/stage.ts";
-import { wholeNumber } from "./options.ts";
-import { machine, machineText, median, say, spreadText, writeReport } from "./report.ts";
-import { BENCH_PARTITIONS, fillTopic } from "./throughput/topic.ts";
+import { Random } from "../../test/simulation/random.ts";
+import { SLOTS, startCell } from "../harness/cell.ts";
+import type { Crew } from "../harness/crew.ts";
+import { measure, type Sample, takeSample } from "../harness/sample.ts";
+import { openStage, type Stage } from "../harness/stage.ts";
+import { wholeNumber } from "../harness/options.ts";
+import { machine, machineText, median, say, spreadText, writeReport } from "../harness/report.ts";
+import { BENCH_PARTITIONS, fillTopic } from "../harness/topic.ts";
 
 const KEYS = 10_000;
 const NODES = 3;

@@ -3,9 +3,9 @@
  * "Filter" is the additional time that `testAndAddMany` takes per key.
  */
 import { parseArgs } from "node:util";
-import { type EstimatedParameters, estimateParameters, BloomFilter } from "../native-ish/bloom.ts";
-import { type KeyHash, KeyTag, loadKeyHash } from "../native-ish/key-hash.ts";
-import { machine, machineText, median, writeReport } from "./report.ts";
+import { type EstimatedParameters, estimateParameters, BloomFilter } from "../../native-ish/bloom.ts";
+import { type KeyHash, KeyTag, loadKeyHash } from "../../native-ish/key-hash.ts";
+import { machine, machineText, median, writeReport } from "../harness/report.ts";
 
 const BATCH_KEYS = 2048;
 const SAMPLES = 15;
