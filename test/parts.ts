@@ -47,7 +47,9 @@ const {
 });
 
 const dependOnBroker = [...e2e, ...servers, ...longTests].filter((file) =>
-  /e2e\/kafka\/(offsets|topics|dead-letter-topics|damaged-log|java)|odd-records|s07|s10|task-log-kafka/.test(file),
+  /e2e\/kafka\/(offsets|topics|dead-letter-topics|damaged-log|java)|odd-records|s07|s10|task-log-kafka|initial-delay/.test(
+    file,
+  ),
 );
 
 function having(text: string): string[] {
