@@ -4486,10 +4486,9 @@ function createClient(connection, onWarning) {
     const socket = connection.tls ? import_node_tls.connect({ host, port, ...serverName, ...connection.tls.options() }, onConnect) : import_node_net2.connect({ host, port }, onConnect);
     socket.setKeepAlive(true, KEEP_ALIVE_MS).setNoDelay(true);
     sockets.add(socket);
-    socket.once("close", () => {
-      sockets.delete(socket);
-      socket.unref = () => socket;
-    });
+    socket.once("close", () => sockets.delete(socket));
+    const unref = socket.unref.bind(socket);
+    socket.unref = () => socket.destroyed ? socket : unref();
     return socket;
   };
   const { health = new BrokerHealth(connection.brokers) } = connection;

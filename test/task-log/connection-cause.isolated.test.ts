@@ -64,3 +64,24 @@ test("a closed socket gathers no listeners, however often kafkajs disconnects it
   for (let i = 0; i < 20; i++) socket.end().unref();
   expect(socket.listenerCount("connect")).toBe(before);
 });
+
+test("a destroyed socket gathers no listeners before it has emitted its close", async () => {
+  using opened = spyOn(Socket.prototype, "setKeepAlive");
+  using silent = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
+  const client = createClient({ brokers: [`127.0.0.1:${silent.port}`], clientId: "test" }, () => {});
+  client.kafka
+    .admin()
+    .connect()
+    .catch(() => undefined);
+  await waitUntil(
+    "the connection",
+    () => (opened.mock.contexts[0] as Socket | undefined)?.connecting === false,
+    10_000,
+    5,
+  );
+  const socket = opened.mock.contexts[0] as Socket;
+  client.closeSockets();
+  const before = socket.listenerCount("connect");
+  for (let i = 0; i < 20; i++) socket.end().unref();
+  expect(socket.listenerCount("connect")).toBe(before);
+});

@@ -54,11 +54,10 @@ export function createClient(connection: KafkaConnection, onWarning: (message: s
       : connect({ host, port }, onConnect);
     socket.setKeepAlive(true, KEEP_ALIVE_MS).setNoDelay(true);
     sockets.add(socket);
-    socket.once("close", () => {
-      sockets.delete(socket);
-      // kafkajs calls this at each disconnect. On a closed socket, each call would add a listener for "connect".
-      socket.unref = () => socket;
-    });
+    socket.once("close", () => sockets.delete(socket));
+    // kafkajs calls this at each disconnect. On a destroyed socket, each call would add a listener for "connect".
+    const unref = socket.unref.bind(socket);
+    socket.unref = () => (socket.destroyed ? socket : unref());
     return socket;
   };
   const { health = new BrokerHealth(connection.brokers) } = connection;
