@@ -78,6 +78,19 @@ test.each(TOPICS)("after one task's Retry-After of an hour, 200 others start wit
   expect(cell.failure).toBeNull();
 });
 
+test.each([{ perSecond: 4 }, { concurrency: 2 }])(
+  "a probe starts while tasks wait for their keys, under %j",
+  (limit) => {
+    const cell = batchedTopic({ isOrdered: true, cellLimits: [limit] });
+    cell.within(() => {
+      refuseOne(cell);
+      for (let i = 0; i < 20; i++) cell.produce(0, `healthy${i}`, 1, { key: `key${i % 10}` });
+      expect(cell.until(() => cell.runs[1]?.outcome === "success", 6_000)).toBe(true);
+    });
+    expect(cell.failure).toBeNull();
+  },
+);
+
 test("the refused task keeps its time, although a probe has ended the pause [long]", () => {
   const cell = batchedTopic({});
   cell.within(() => {

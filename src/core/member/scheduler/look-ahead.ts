@@ -126,12 +126,14 @@ export class LookAhead {
   ): void {
     const state = this.#state;
     const { untried } = this.#queue.lanes;
-    const { isSlowed } = this.#queue.topic.health;
+    const { health, nextProbe } = this.#queue.topic;
+    // A probe can lie anywhere in the backlog. The successors of keys are found from its front, and would displace it.
+    const onlyQueued = health.isSlowed || nextProbe !== null;
     const promised = untried.front(untried.promised);
     const queued = untried.front(room);
     const all = new Set([...partitions, ...queued.keys()]);
     const expectsMore = ({ keys, log, fetchPosition }: PartitionState): boolean =>
-      !isSlowed && ((keys?.upcoming ?? 0) > 0 || log.end > fetchPosition);
+      !onlyQueued && ((keys?.upcoming ?? 0) > 0 || log.end > fetchPosition);
     let expecting = [...all].filter(expectsMore).length;
     let spare = room - untried.length;
     for (const partition of all) {
