@@ -246,8 +246,9 @@ export class Bench implements World {
     for (const taskId of taskIds) this.produceOne({ taskId });
   }
 
-  produceOne({ taskId = "", runAt = 0, isTroubled = false }): void {
-    const offset = this.log[0]!.push({ taskId, payload: 1, isGap: false }) - 1;
+  produceOne({ taskId = "", runAt = 0, isTroubled = false, key = "" }): void {
+    const offset =
+      this.log[0]!.push({ taskId, payload: 1, isGap: false, ...(key !== "" && { key: Buffer.from(key) }) }) - 1;
     const task = { taskId: this.taskIdOf(0, offset), payload: 1, runAt, isTroubled };
     this.emit({ type: "produced", partition: 0, offset, ...task });
   }

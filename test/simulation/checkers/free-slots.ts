@@ -48,6 +48,10 @@ class FreeSlots implements Observer {
   readonly #movedAhead = new Set<number>();
   /** By partition: the cell's own last commit, while that of another client has replaced it. */
   readonly #replacedCommits = new Map<number, number>();
+  /** The records that have ended without a run, such as duplicates. */
+  readonly #drops: HistoryEventOf<"dropped">[] = [];
+  /** By partition: when a commit of the cell last found none before it. */
+  readonly #lackedCommitAt = new Map<number, number>();
   #starts = 0;
   #hasClockJumped = false;
   #offsetsLostAt = -Infinity;
@@ -73,16 +77,18 @@ class FreeSlots implements Observer {
       this.#paused[event.action === "pause" ? "add" : "delete"](event.topic === FIRST_TOPIC ? 0 : 1);
     else if (event.type === "fault") this.#hasClockJumped ||= event.kind === "clock-jump";
     else if (event.type === "committed") this.#onCommit(event);
+    else if (event.type === "dropped") this.#drops.push(event);
     if (event.type === "handler-start" || event.type === "check-start") this.#starts++;
     if (event.type === "fault" && event.kind === "offsets-lost") this.#offsetsLostAt = event.at;
     this.#tasks.note(event);
   }
 
-  #onCommit({ node, partition, position, before }: HistoryEventOf<"committed">): void {
+  #onCommit({ node, partition, position, before, at }: HistoryEventOf<"committed">): void {
     if (node === "") {
       if (position > (before ?? 0)) this.#movedAhead.add(partition);
       this.#replacedCommits.getOrInsert(partition, before ?? 0);
     } else {
+      if (before === null) this.#lackedCommitAt.set(partition, at);
       this.#movedAhead.delete(partition);
       this.#replacedCommits.delete(partition);
     }
@@ -156,15 +162,21 @@ class FreeSlots implements Observer {
   }
 
   /**
-   * R15c: only the lost commit said that the records behind its position were finished. So those that had run are
-   * suspects too, and hold their key (R26, R28). Returns their offsets.
+   * R15c: only the lost commit said that the records behind its position were finished. So those that had run or were
+   * dropped are suspects too, and hold their key (R26, R28). Returns their offsets.
    */
   #finishedSuspects(partition: number, key: unknown): number[] {
-    const { now, runs, committed } = this.#world;
+    const { now, runs, log, committed } = this.#world;
     const { allLostAt } = this.#working;
-    if (this.#offsetsLostAt < allLostAt || now >= this.#working.quarantineEnd(allLostAt)) return [];
+    // `allLostAt` is the poll that saw the in-sync set replaced. Offsets that expire during the stop are lost earlier.
+    const goneUntil = Math.max(this.#offsetsLostAt, (this.#lackedCommitAt.get(partition) ?? -Infinity) + POLL_MS);
+    if (goneUntil < allLostAt || now >= this.#working.quarantineEnd(allLostAt)) return [];
     const ofKey = runs.filter((run) => run.partition === partition && run.key === key && run.endedAt <= allLostAt);
-    const finished = ofKey.filter(
+    const dropped = this.#drops.filter((drop) => {
+      const bytes = drop.partition === partition && drop.at <= allLostAt ? log[partition]?.[drop.offset]?.key : null;
+      return bytes != null && Buffer.from(bytes).toString() === key;
+    });
+    const finished = [...ofKey, ...dropped].filter(
       ({ taskId, offset }) => !this.#tasks.byId.has(taskId) && offset >= (committed[partition] ?? 0),
     );
     return [...new Set(finished.map(({ offset }) => offset))];

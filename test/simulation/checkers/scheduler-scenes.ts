@@ -347,6 +347,35 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     bench.commit(null, 0);
     watch(bench);
   },
+  "V10: after a stop of all nodes, a task waits behind a dropped duplicate whose commit is not lost": (
+    bench,
+    isBad,
+  ) => {
+    bench.configure({ isOrdered: true, effectSettleMs: 60_000 });
+    const a = owner(bench);
+    const { inSync } = bench;
+    bench.produceOne({ taskId: "x", key: "shop" });
+    bench.emit({
+      type: "dropped",
+      reason: "duplicate",
+      taskId: "x",
+      partition: 0,
+      offset: 0,
+      node: a.name,
+      pid: a.process.pid,
+    });
+    bench.afterEvent();
+    bench.emit({ type: "fault", kind: "offsets-lost", node: "", detail: "" });
+    if (isBad) bench.commit(a, 0);
+    bench.pass(bench.settings.timing.sessionMs);
+    bench.set();
+    bench.afterEvent();
+    bench.inSync = inSync;
+    bench.commit(a, 0);
+    bench.pass(1);
+    bench.produceOne({ taskId: "y", key: "shop" });
+    watch(bench);
+  },
   "V10: a node reports that the journal lacks rows, and none were lost": (bench, isBad) => {
     const a = owner(bench);
     bench.produce("x");
