@@ -1,12 +1,10 @@
 /**
- * Changes settings that Bun reads only from environment variables, at the start of the process. To set them, the
+ * Changes two settings that Bun reads only from environment variables, at the start of the process. To set them, the
  * command restarts itself with `execve`. The defaults that a node must avoid:
  *
  * - Bun queues the calls of `fetch` beyond 256, and a handler's time limit runs while its request waits.
  * - Bun collects garbage every second, however little there is. A pause of any node delays the grants of the whole
  *   cell.
- * - Bun gives a function to its last and most expensive compiler, the FTL, after a few thousand calls. For a node's
- *   code that takes seconds of CPU, which a new node needs for its backlog (decision 074).
  */
 import { readFileSync } from "node:fs";
 
@@ -15,9 +13,6 @@ const BUN_DEFAULT = 256;
 const BUN_MAX = 65_535;
 const GC_VARIABLE = "BUN_GC_TIMER_INTERVAL";
 const GC_EVERY_MS = 10_000;
-const FTL_VARIABLE = "BUN_JSC_thresholdForFTLOptimizeAfterWarmUp";
-/** The default is 64,000. */
-const FTL_THRESHOLD = 1_000_000;
 /** The limit of `fetch` with which this process was started. It is set after a restart, so there is no second one. */
 const fetchLimitAtStart = process.env[VARIABLE] || undefined;
 
@@ -26,7 +21,6 @@ export function bunVariables(): Record<string, string> {
   return {
     [VARIABLE]: process.env[VARIABLE] || String(BUN_MAX),
     [GC_VARIABLE]: process.env[GC_VARIABLE] || String(GC_EVERY_MS),
-    [FTL_VARIABLE]: process.env[FTL_VARIABLE] || String(FTL_THRESHOLD),
   };
 }
 

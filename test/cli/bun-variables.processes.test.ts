@@ -1,7 +1,6 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { buildExecutable } from "../../scripts/build.ts";
-import { VOUCH } from "../support/program.ts";
 import { temporaryFolder } from "../support/servers/processes.ts";
 
 const ROOT = join(import.meta.dir, "../..");
@@ -107,21 +106,6 @@ test.each([
     await Bun.write(join(folder.path, "tasks.ts"), "console.log(process.env.BUN_GC_TIMER_INTERVAL); process.exit();");
     await using node = Bun.spawn([...command, ...RUN], { cwd: folder.path, env: { ...env, ...own }, stderr: "ignore" });
     expect(await node.stdout.text()).toStartWith(`${ms}\n`);
-  },
-  60_000,
-);
-
-test.each([
-  ["the command", VOUCH],
-  ["the package [long]", [join(ROOT, "bin/vouch")]],
-])(
-  "the engine takes the threshold of its last compiler under %s",
-  async (_, command) => {
-    await using folder = await temporaryFolder("vouch-ftl");
-    await Bun.write(join(folder.path, "tasks.ts"), "process.exit();");
-    const variables = { ...env, BUN_JSC_dumpOptions: "1" };
-    await using node = Bun.spawn([...command, ...RUN], { cwd: folder.path, env: variables, stderr: "pipe" });
-    expect(await node.stderr.text()).toContain("thresholdForFTLOptimizeAfterWarmUp=1000000");
   },
   60_000,
 );
