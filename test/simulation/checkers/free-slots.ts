@@ -13,14 +13,14 @@
 import type { Limit } from "../../../src/core/protocol/settings.ts";
 import { isTickOffset } from "../../../src/records/tick.ts";
 import type { HistoryEvent, HistoryEventOf } from "../history.ts";
-import type { Observer, World } from "../observer.ts";
+import type { Observer, Run, World } from "../observer.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
 import { shared, violated } from "./checker.ts";
 import { DueRecords } from "./due-records.ts";
 import { waitAt } from "./liveness.ts";
 import { type UnfinishedTask, UnfinishedTasks, type SlotUse } from "./unfinished-tasks.ts";
 import { operatorLimitsOf } from "./operator-limits.ts";
-import { keyWaitsOf } from "./order.ts";
+import { isCommitted, keyWaitsOf } from "./order.ts";
 import { refusedCallsOf } from "./refused-calls.ts";
 import { stoppedPartitions } from "./stopped.ts";
 import { type Loss, workingOf } from "./working.ts";
@@ -52,6 +52,8 @@ class FreeSlots implements Observer {
   readonly #drops: HistoryEventOf<"dropped">[] = [];
   /** By partition: when a commit of the cell last found none before it. */
   readonly #lackedCommitAt = new Map<number, number>();
+  /** The runs that had succeeded when their process was killed, and that no commit had marked as final. */
+  readonly #uncommittedAtKill: Run[] = [];
   #starts = 0;
   #hasClockJumped = false;
   #offsetsLostAt = -Infinity;
@@ -78,9 +80,16 @@ class FreeSlots implements Observer {
     else if (event.type === "fault") this.#hasClockJumped ||= event.kind === "clock-jump";
     else if (event.type === "committed") this.#onCommit(event);
     else if (event.type === "dropped") this.#drops.push(event);
+    else if (event.type === "process" && event.what === "killed") this.#onKill(event.pid);
     if (event.type === "handler-start" || event.type === "check-start") this.#starts++;
     if (event.type === "fault" && event.kind === "offsets-lost") this.#offsetsLostAt = event.at;
     this.#tasks.note(event);
+  }
+
+  #onKill(pid: number): void {
+    for (const run of this.#world.runs)
+      if (run.pid === pid && run.outcome === "success" && !isCommitted(this.#world, run))
+        this.#uncommittedAtKill.push(run);
   }
 
   #onCommit({ node, partition, position, before, at }: HistoryEventOf<"committed">): void {
@@ -162,17 +171,20 @@ class FreeSlots implements Observer {
   }
 
   /**
-   * R15c: only the lost commit said that the records behind its position were finished. So those that had run or were
-   * dropped are suspects too, and hold their key (R26, R28). Returns their offsets.
+   * After a loss of all nodes, only the commit says that records behind its position are finished. So they are suspects
+   * too if that commit is lost (R15c), or if a kill came before it (R15d). They hold their key (R26, R28). Returns their
+   * offsets.
    */
   #finishedSuspects(partition: number, key: unknown): number[] {
     const { now, runs, log, committed } = this.#world;
     const { allLostAt } = this.#working;
+    if (now >= this.#working.quarantineEnd(allLostAt)) return [];
     // `allLostAt` is the poll that saw the in-sync set replaced. Offsets that expire during the stop are lost earlier.
     const goneUntil = Math.max(this.#offsetsLostAt, (this.#lackedCommitAt.get(partition) ?? -Infinity) + POLL_MS);
-    if (goneUntil < allLostAt || now >= this.#working.quarantineEnd(allLostAt)) return [];
-    const ofKey = runs.filter((run) => run.partition === partition && run.key === key && run.endedAt <= allLostAt);
-    const dropped = this.#drops.filter((drop) => {
+    const isCommitLost = goneUntil >= allLostAt;
+    const unmarked = isCommitLost ? runs : this.#uncommittedAtKill.filter((run) => !isCommitted(this.#world, run));
+    const ofKey = unmarked.filter((run) => run.partition === partition && run.key === key && run.endedAt <= allLostAt);
+    const dropped = (isCommitLost ? this.#drops : []).filter((drop) => {
       const bytes = drop.partition === partition && drop.at <= allLostAt ? log[partition]?.[drop.offset]?.key : null;
       return bytes != null && Buffer.from(bytes).toString() === key;
     });

@@ -15,6 +15,13 @@ const FORGETTING: readonly FaultKind[] = [
   "stale-commit-accepted",
 ];
 
+/** Whether the stored commit has the task as finished. If not, it would be a suspect if all nodes died now (R15d). */
+export function isCommitted(world: World, { partition, offset }: Run): boolean {
+  const position = world.committed[partition] ?? 0;
+  const finals = parseMetadata(world.metadata[partition] ?? "", position)?.finals;
+  return offset < position || (finals !== undefined && bitAt(finals, offset - position));
+}
+
 /**
  * R26: no handler starts beside another one of its key, or after one of a later record. Reruns are exempt from the
  * order.
@@ -35,16 +42,6 @@ export function keysKeepTheirOrder(world: World): Observer {
   const mayComeLate = ({ taskId }: Run): boolean =>
     world.effects(taskId) > 0 || (world.settings.hasCheck && !world.settings.checkIsTruthful);
 
-  /**
-   * Whether the stored commit has the task as finished. If not, it would run again after later tasks if all nodes died
-   * now.
-   */
-  const isCommitted = ({ partition, offset }: Run): boolean => {
-    const position = world.committed[partition] ?? 0;
-    const finals = parseMetadata(world.metadata[partition] ?? "", position)?.finals;
-    return offset < position || (finals !== undefined && bitAt(finals, offset - position));
-  };
-
   const judge = (run: Run, before: readonly Run[]): void => {
     for (const other of before) {
       if (zombies.has(other.number)) continue;
@@ -53,7 +50,7 @@ export function keysKeepTheirOrder(world: World): Observer {
       if (other.hasWaited || run.hasWaited) continue;
       if (other.offset > run.offset && !mayComeLate(run))
         violated("R26", `the key ${run.key} goes back at ${world.now}: ${both}`);
-      if (other.offset < run.offset && !mayComeLate(other) && !isCommitted(other))
+      if (other.offset < run.offset && !mayComeLate(other) && !isCommitted(world, other))
         violated("R26", `the key ${run.key} goes on at ${world.now}, and no commit ends its failed task: ${both}`);
     }
   };

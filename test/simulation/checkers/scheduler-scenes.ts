@@ -376,6 +376,22 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     bench.produceOne({ taskId: "y", key: "shop" });
     watch(bench);
   },
+  "V10: after a loss of all nodes, a task waits behind one that was committed before the kill": (bench, isBad) => {
+    bench.configure({ isOrdered: true, effectSettleMs: 60_000 });
+    const a = owner(bench);
+    const { inSync } = bench;
+    bench.produceOne({ taskId: "x", key: "shop" });
+    bench.finish(bench.run(a, 0, "shop"), "success");
+    bench.metadata[0] = metadataOf({ position: 0, mayRun: [0, 1], finals: Uint8Array.of(isBad ? 1 : 0) });
+    bench.process(a, "killed");
+    bench.afterEvent();
+    bench.set();
+    bench.afterEvent();
+    bench.inSync = inSync;
+    bench.pass(1);
+    bench.produceOne({ taskId: "y", key: "shop" });
+    watch(bench);
+  },
   "V10: a node reports that the journal lacks rows, and none were lost": (bench, isBad) => {
     const a = owner(bench);
     bench.produce("x");
