@@ -104,6 +104,9 @@ test("the cell's topic is deleted under a running node: the commands and the nod
     await cell.waitFor("the group", () => node.status()!.groupJoined);
     const topic = `${cell.name}.cell`;
     await deleteTopic({ servers: cell.servers, topic });
+    // The controller confirms a deletion before the broker has applied it.
+    await using admin = await adminOf(cell.servers);
+    await cell.waitFor("the deletion", async () => !(await admin.listTopics()).includes(topic));
 
     for (const argv of [["status"], ["failed"], ["pause", cell.topic, "--why", "repairs"]])
       expect(await vouch(cell, ...argv)).toMatchObject({
