@@ -62,7 +62,7 @@ export class JournalWindow {
   readonly ages = new JournalAges();
   /**
    * Where the dedup window begins, for the head of the records that this node writes. Until the node has read the
-   * journal, it repeats the value that it found there.
+   * journal, it repeats the value that it found there. If it found none, it names the first record that it has read.
    */
   start: WindowStart | undefined;
   /** The journal's first offset at the last read. `Journal` updates it. */
@@ -150,6 +150,8 @@ export class JournalWindow {
     this.ages.add(offset, record?.snapshot === undefined ? storedBytesOf(stored) : 0, timestampMs);
     if (record === null) return;
     this.#lastRead = { offset, record };
+    // Do not wait for `poll`. A starting node would have only the records' counts of ids, which can lag far behind.
+    this.start ??= { from: offset, readOffset: offset, readMs: record.atMs };
     const end = record.snapshot;
     if (end === undefined || !("parts" in end) || offset < this.#adoptsSnapshotsFrom) return;
     if (end.to < (this.#snapshot?.to ?? 0) || offset === this.#snapshot?.at) return;

@@ -35,6 +35,7 @@ function hashOf(topic: number, id: string): [number, number] {
 class Node {
   readonly ids = new IdMemory(FILTER);
   readonly journal: Journal;
+  polls = true;
   readonly #topic: DirectTopic;
   #answer: (event: CoreEvent) => void = () => undefined;
 
@@ -61,7 +62,7 @@ class Node {
   async readAll(): Promise<this> {
     const { logEnd } = await this.#topic.ends();
     await until(() => this.ids.readTo >= logEnd, { everyMs: 2 });
-    this.journal.poll(this.ids, null);
+    if (this.polls) this.journal.poll(this.ids, null);
     return this;
   }
 
@@ -189,6 +190,15 @@ class Log implements AsyncDisposable {
 test("a node that starts knows a payment that came before many times more clicks than the cell remembers", async () => {
   await using log = await Log.open();
   const first = await log.start();
+  await first.ended(PAYMENTS, ["pay-7"]);
+  await first.clicks(0, 800);
+  expect(await (await log.start()).endsOf(PAYMENTS, "pay-7")).toEqual([JournalOutcome.executed]);
+});
+
+test("the first records of a journal say where the window begins, although their writer has not polled", async () => {
+  await using log = await Log.open();
+  const first = await log.start();
+  first.polls = false;
   await first.ended(PAYMENTS, ["pay-7"]);
   await first.clicks(0, 800);
   expect(await (await log.start()).endsOf(PAYMENTS, "pay-7")).toEqual([JournalOutcome.executed]);

@@ -337,11 +337,13 @@ test("J10: a node notices that the journal was created again, even if the old on
   expect((await node.read(1)).map(({ ids }) => ids)).toEqual([["new"]]);
 });
 
+// In the next two tests the records have no `window`, as in format 2. So only their counts of ids guide the reader.
 test("a node begins to read near the end, if the journal has far more task ids than the cell remembers", async () => {
   await using embedded = await EmbeddedJournal.open();
   const writer = embedded.node();
   for (let number = 1; number <= 40; number++) {
     const ids = Array.from({ length: 10 }, (_, i) => `${number}-${i}`);
+    writer.journal.window.start = undefined;
     void writer.journal.write({
       type: "write-rows",
       number,
@@ -364,6 +366,7 @@ test("a node begins early enough, although many rows are about duplicates", asyn
   const ends = new Uint8Array(10).fill(JournalOutcome.duplicate);
   for (let number = 1; number <= 40; number++) {
     const ids = Array.from({ length: 10 }, (_, i) => `${number <= 10 ? number : 10}-${i}`);
+    writer.journal.window.start = undefined;
     void writer.journal.write({ type: "write-rows", number, rows: [rowsOf(ids, number <= 10 ? {} : { ends })] });
     await writer.read(number);
   }
