@@ -17,19 +17,24 @@ const cell = await EmbeddedCell.open();
 afterAll(() => cell[Symbol.asyncDispose]());
 await cell.produce("orders", []);
 const node = `http://${(await cell.start(tasksOf(), { httpListen: LOCAL })).httpAddress}`;
-const direct = createClient({ node, timeoutMs: 90_000 });
 const authority = await newAuthority(cell.path);
 const { certFile, keyFile } = await authority.issue("proxy");
 
-async function sendDelayed(count: number): Promise<string[]> {
+async function sendDelayed(count: number, url = node): Promise<string[]> {
+  const direct = createClient({ node: url, timeoutMs: 90_000 });
   const sent = await direct.sendMany("orders", Array(count).fill({ payload: 1, runAt: Date.now() + HOUR_MS }));
   await waitUntil("the move", async () => (await direct.task(sent.at(-1)!.id)).state === "later", 90_000, 200);
   return sent.map(({ id }) => id);
 }
 
-async function act(body: string): Promise<string> {
+async function act(body: string, url = node): Promise<string> {
   const headers = { "content-type": "application/json" };
-  return (await fetch(`${node}/actions`, { method: "POST", headers, body })).text();
+  return (await fetch(`${url}/actions`, { method: "POST", headers, body })).text();
+}
+
+async function rescheduleAll(ids: readonly string[], url = node): Promise<ActionProgress> {
+  const body = JSON.stringify({ action: "reschedule", topic: "orders", ids, runAt: new Date(TOMORROW_MS), by: "ann" });
+  return JSON.parse((await act(body, url)).trimEnd().split("\n").at(-1)!);
 }
 
 function proxyOf(lines: (body: string) => AsyncGenerator<string>, hasTls = false): Bun.Server<undefined> {
@@ -105,10 +110,18 @@ test.concurrent("timeoutMs ends a call although it shares its request with a you
 // A client of 0.4.0 repeats each request that takes 10 s, while the decisions of the first one take effect.
 test.concurrent("the repeat of a reschedule is never too late, and does not move its tasks again", async () => {
   const ids = await sendDelayed(50);
-  const runAt = new Date(TOMORROW_MS).toJSON();
-  const body = JSON.stringify({ action: "reschedule", topic: "orders", ids, runAt, by: "ann" });
-  const reschedule = async (): Promise<ActionProgress> => JSON.parse((await act(body)).trimEnd().split("\n").at(-1)!);
+  const reschedule = (): Promise<ActionProgress> => rescheduleAll(ids);
   const repeats = await Promise.all(Array.from({ length: 12 }, (_, i) => Bun.sleep(40 * i).then(reschedule)));
   expect(repeats.flatMap(({ tasks }) => tasks).find(({ outcome }) => outcome === "too-late")).toBeUndefined();
   expect(await reschedule()).toMatchObject({ sent: 0, outcomes: { rescheduled: 50 } });
+});
+
+test.concurrent("a reschedule that has lost to another does not count, although it is not committed yet", async () => {
+  await using slow = await EmbeddedCell.open();
+  await slow.produce("orders", []);
+  const { httpAddress } = await slow.start(tasksOf(), { httpListen: LOCAL, commitIntervalMs: 3_000 });
+  const url = `http://${httpAddress}`;
+  const ids = await sendDelayed(5, url);
+  await Promise.all([1, 2, 3].map(() => rescheduleAll(ids, url)));
+  expect(await rescheduleAll(ids, url)).toMatchObject({ sent: 0, total: 5, outcomes: { rescheduled: 5 } });
 });

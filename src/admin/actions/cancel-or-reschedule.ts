@@ -25,6 +25,7 @@ import { sideTopicForOutcome, DedupClass, toDedupClass, JournalOutcome } from ".
 import {
   summarizeCancels,
   isOverruledByOperator,
+  isSamePosition,
   putsInDoubt,
   type TaskRow,
 } from "../../core/leader/dedup/task-rows.ts";
@@ -269,12 +270,12 @@ export class CancelOrReschedule {
    * another partition of that topic when it is due. `due` is its position there, or null before. `task` is null for a
    * dead or parked task.
    */
-  async #selectForDecision(laterRecords: readonly LaterRecord[], commits: Commits): Promise<SelectedTask[]> {
+  async #selectForDecision(found: readonly LaterRecord[], commits: Commits): Promise<SelectedTask[]> {
     const { records, request, tally } = this.#options;
     const { node, topic, cell, lazyIndex } = records;
-    const rows = await this.#readRows(
-      laterRecords.map(({ unresolved }) => lazyIndex.index.storedId(unresolved.taskId)),
-    );
+    const storedIdOf = ({ unresolved }: LaterRecord): string => lazyIndex.index.storedId(unresolved.taskId);
+    const rows = await this.#readRows(found.map(storedIdOf));
+    const laterRecords = found.filter((each) => !this.#isLostReschedule(each, rows.get(storedIdOf(each))!));
     const markers = node.parts.pauses.markersOf(topic);
     const newTimes = newTimesById(request);
     // A cancel marker spares tasks whose `run-at` lies after its own time. The new time must stay after every marker,
@@ -342,6 +343,14 @@ export class CancelOrReschedule {
       });
     }
     return [...chosen.values()];
+  }
+
+  /** Whether another decision came before this reschedule. Its record has no effect, but stays until the next commit. */
+  #isLostReschedule({ task, due }: LaterRecord, rows: readonly TaskRow[]): boolean {
+    if (task?.decision?.action !== "reschedule" || due === null) return false;
+    const own = { partitionId: this.#options.records.partitionIdOf(due[0]), offset: due[1] };
+    const hasWon = rows.some((row) => row.end === JournalOutcome.rescheduled && isSamePosition(row, own));
+    return !hasWon && this.#isCancelled(rows, task.decision.answers);
   }
 
   /** Whether the task has not run, and all that is left of its records belongs to one reschedule. */
