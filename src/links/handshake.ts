@@ -10,6 +10,9 @@ import type { Hello, HelloFrame, HelloParameter } from "../wire/hello.ts";
 import { PROTOCOL_VERSION } from "../wire/limits.ts";
 import { parameterAdvice } from "./parameter-advice.ts";
 
+/** Begins the reason of a refusal. The refused node recognises it, so all releases must use the same words. */
+export const DIFFERENT_PARAMETERS = "different parameters";
+
 export type PeerIdentity = Omit<Hello, "expectedNodeId" | "expectedBootId">;
 
 export interface ExpectedPeer {
@@ -70,7 +73,7 @@ export function judgeHello(
   }
   const differing = differingParameters(self.parameters, hello.parameters, names);
   if (differing.size === 0) return { accepted: true, hello };
-  const peerReason = `different parameters: ${[...differing.keys()].join(", ")}; the log of ${self.nodeId} has both values`;
+  const peerReason = `${DIFFERENT_PARAMETERS}: ${[...differing.keys()].join(", ")}; the log of ${self.nodeId} has both values`;
   const advice = parameterAdvice([...differing.keys()], [self, hello]);
   return refuse([...differing.values(), ...advice].join("; "), [peerReason, ...advice].join("; "));
 }

@@ -5,6 +5,7 @@
  * must stop a rolling update.
  */
 import type { CoreStatus } from "../http-api/core-status.ts";
+import { DIFFERENT_PARAMETERS } from "../links/handshake.ts";
 import type { Coordination } from "../runtime/membership/coordination.ts";
 import type { Peers } from "../runtime/membership/peers.ts";
 
@@ -16,5 +17,8 @@ interface Membership {
 /** Whether the node is registered, and has tried in vain to link to the leader. A node that gets a link joins as usual. */
 export function waitsBehindLeader(core: CoreStatus, { coordination, peers }: Membership): boolean {
   if (core.role !== "observer" && core.role !== "isolated") return false;
-  return coordination.registered?.includes(core.incarnation) === true && peers.failureOf(core.leader) !== "";
+  const failure = peers.failureOf(core.leader);
+  // A deploy must not hand the cell to a node with a mistyped group or journal, which could run finished tasks again.
+  if (failure.includes(DIFFERENT_PARAMETERS)) return false;
+  return coordination.registered?.includes(core.incarnation) === true && failure !== "";
 }

@@ -4,11 +4,16 @@ import { waitsBehindLeader } from "../../src/node/standby.ts";
 import { coreStatus } from "../http-api/node-fixture.ts";
 
 const BOTH = ["old/1", "new/1"];
-const peers = { failureOf: (peer: string): string => (peer === "old/1" ? "cannot be reached" : "") };
+const FAILURES: Record<string, string> = {
+  "old/1": "cannot be reached",
+  "strict/1": "no link to strict: the other end refused: different parameters: group, journal",
+};
+const peers = { failureOf: (peer: string): string => FAILURES[peer] ?? "" };
 
 test.each<[string, boolean, Partial<CoreStatus>, string[] | null]>([
   ["cannot reach the leader", true, {}, BOTH],
   ["has not failed to reach the leader", false, { leader: "other/1" }, BOTH],
+  ["has other parameters than the leader", false, { leader: "strict/1" }, BOTH],
   ["knows no leader", false, { leader: "" }, BOTH],
   ["drains", false, { role: "draining" }, BOTH],
   ["is not registered", false, {}, ["old/1"]],
