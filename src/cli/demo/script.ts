@@ -31,10 +31,16 @@ export interface ScriptOptions {
 const RUNNING_AT_KILL_MIN = 3;
 /**
  * The first half of the tasks may be finished before the new node has joined. So the kill waits until this share of all
- * tasks has ended after the join. The leader then leaves tasks that are finished but not committed, and the demo can
- * show that other nodes resolve them by attestation.
+ * tasks has ended after the join.
  */
 const AFTER_JOIN_SHARE = 0.1;
+/**
+ * The kill also waits until this many of the leader's tasks have overtaken a slow handler. The committed offset cannot
+ * pass that handler, so they are delivered again, and other nodes can attest to them.
+ */
+const OVERTAKEN_BY_MIN = 25;
+/** If the leader has fewer tasks left, the kill does not wait for that: the leader could run out of work. */
+const FEW_TASKS_LEFT = 75;
 const SAMPLE_EVERY_MS = 100;
 /** Handlers are short, so the moment to kill the leader may pass quickly. */
 const WATCH_EVERY_MS = 2;
@@ -118,7 +124,7 @@ export class Script implements Disposable {
       }
       const leader = this.#leader();
       this.#read();
-      if (leader !== null && this.#running.of(leader.process.pid).size >= RUNNING_AT_KILL_MIN) {
+      if (leader !== null && this.#isTimeToKill(leader)) {
         leader.process.kill("SIGKILL");
         await leader.process.exited;
         this.#read();
@@ -132,6 +138,18 @@ export class Script implements Disposable {
       }
       await sleep(WATCH_EVERY_MS);
     }
+  }
+
+  #isTimeToKill({ name, process: { pid } }: DemoNode): boolean {
+    if (this.#running.of(pid).size < RUNNING_AT_KILL_MIN) return false;
+    return this.#countOvertakers(pid) >= OVERTAKEN_BY_MIN || this.#sampled.get(name)!.core.inFlight < FEW_TASKS_LEFT;
+  }
+
+  /** How many tasks this process has finished since its oldest running handler began. */
+  #countOvertakers(pid: number): number {
+    const [oldest] = this.#running.of(pid);
+    const start = this.#lines.findLastIndex(({ taskId }) => taskId === oldest);
+    return this.#lines.slice(start).filter((line) => line.kind === "effect" && line.pid === pid).length;
   }
 
   #leader(): DemoNode | null {
