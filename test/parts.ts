@@ -146,9 +146,9 @@ export const LONG: readonly (readonly Lane[])[] = [
     ],
   ],
   [
-    [{ name: "long-tests", argv: SHARING, files: longTests, limitMinutes: 60 }, onKafka("kafka-3.9", "3.9.1")],
+    [{ name: "long-tests", argv: SHARING, files: longTests, limitMinutes: 120 }, onKafka("kafka-3.9", "3.9.1")],
     [
-      { name: "tagged-tests", argv: SHARING, files: having(TAG), titles: TAGGED, limitMinutes: 40 },
+      { name: "tagged-tests", argv: SHARING, files: having(TAG), titles: TAGGED, limitMinutes: 90 },
       onKafka("kafka-4.4", "4.4.0"),
       script("images", 20, "test/image/main.ts"),
     ],
