@@ -214,10 +214,8 @@ test.concurrent(
     ]);
     const moved = async () => (await cell.offsets("tenants.later"))[0]!.logEnd > 100;
     await waitUntil("moves", moved, 90_000);
-    expect((await act("cancel", "tenants", "--waiting", "--key", "big")).outcomes).toEqual({
-      cancelled: count - 1,
-      "too-late": 1,
-    });
+    const { outcomes, text } = await act("cancel", "tenants", "--waiting", "--key", "big");
+    expect(outcomes, text).toEqual({ cancelled: count - 1, "too-late": 1 });
     gates["tenants"]!.resolve();
     await client.send("tenants", 1, { id: "next", key: "big" });
     for (const id of ["small", "next"]) await hasRun("tenants", id);
