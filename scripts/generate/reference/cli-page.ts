@@ -121,7 +121,10 @@ const ROUTES: readonly (readonly [path: string, answer: string])[] = [
     "/failed",
     "the groups of unresolved dead and parked tasks. Takes `topic`. While `complete` is false, ask again. `counting`: the newest failures are missing",
   ],
-  ["/failed/tasks?topic=…", "a page of these tasks. Takes `group`, `limit`, and as `from` the last page's `next`"],
+  [
+    "/failed/tasks?topic=…",
+    "a page of these tasks. Takes `group`, `limit`, and as `from` the last page's `next`. A task with `deadLetterGone` can only be closed",
+  ],
   [
     "/list?state=…",
     "a page of [a list](../operate/dashboard.md#lists): `tasks`, `next`, `searched` and `troubles`. Takes `topic`, `prefix`, `limit`, and as `from` the last page's `next`",
