@@ -119,6 +119,46 @@ test("J2: the row of a dead task has the class failed", () => {
   expect(endsOf(member)).toEqual({ 0: JournalOutcome.executed, 1: JournalOutcome.dead });
 });
 
+/** Task 0 has its dead letter, and the journal has not acknowledged its row. */
+function deadWithoutRow(): OneMember {
+  const member = withoutJournal(1);
+  member.end(0, "failure");
+  member.step({ type: "side-topic-result", partitionId: 0, offset: 0, acknowledged: true });
+  return member;
+}
+
+function reportsDead(member: OneMember): boolean {
+  member.tick(200);
+  member.acknowledge();
+  member.tick(200);
+  return member.reports.some(({ finished }) => finished.some(({ phase }) => phase === GrantPhase.dead));
+}
+
+test.each([
+  ["nothing else happens", () => {}],
+  ["its partition moves away", (member: OneMember) => member.lose()],
+  ["a new leader wants all outcomes", (member: OneMember) => member.followNext()],
+])("J2: the leader learns that a task is dead only when the journal has its row, also if %s", (_, meanwhile) => {
+  const member = deadWithoutRow();
+  meanwhile(member);
+  expect(reportsDead(member)).toBe(false);
+  expect([member.ask(0, 1, false), member.ask(0, 1, true)]).toEqual(["absent", "absent"]);
+  rowsWritten(member, 1);
+  expect(reportsDead(member)).toBe(true);
+  expect(member.ask(0, 1, true)).toBe("dead");
+});
+
+test("J2: the row of a dead task comes when the task runs here again: the leader is not told that it is dead", () => {
+  const member = deadWithoutRow();
+  member.tick(200);
+  member.lose();
+  member.own().deliver(0, 1).answerAll();
+  member.commitAll();
+  expect(member.stateOf(0)).toBe(LocalTaskState.executing);
+  rowsWritten(member, 1);
+  expect(reportsDead(member)).toBe(false);
+});
+
 test("J3: a task that waits for its check is dropped if the row of its earlier run comes late", () => {
   const leader = voting();
   leader.claim("m/1", claimOf(1, [0], PAY_7));

@@ -221,6 +221,26 @@ test("J2: a node dies between the effect and the row: the next owner writes the 
   ended(cell, { runs: 1, checks: 0 });
 });
 
+test.each([
+  ["dead", "failure"],
+  ["parked", "unknown"],
+] as const)(
+  "J2: a node dies between the letter and the row of a %s task: a row still names a letter",
+  (end, outcome) => {
+    const cell = stage({ topic: { attemptsMax: 1, hasCheck: end === "dead", onUnknown: "park" } });
+    cell.journalDown = true;
+    cell.handler = () => ({ ms: 5, outcome });
+    cell.produce(0, ID);
+    untilState(cell, "owner", end);
+    cell.advance(500);
+    crashProven(cell, "owner");
+    cell.journalDown = false;
+    cell.move(0, "other");
+    cell.drain();
+    expect(rowsOf(cell)).toEqual([`0:0 ${end}`]);
+  },
+);
+
 test("J2: a node dies as the only one that knows of an effect: the check answers, and a later duplicate is dropped", () => {
   const cell = stage();
   hangs(cell);

@@ -41,7 +41,7 @@ export function answerQuestion(state: MemberState, item: QuestionItem): AnswerIt
   // The node must still read this record. Perhaps it can do so only after it has committed earlier records, and these
   // may wait for the leader's decision about this task. So the node gives the task back.
   const isUnread = partition !== undefined && item.offset >= partition.fetchPosition;
-  const settled = task === undefined ? null : settledStatus(task.state, task.openRun);
+  const settled = task === undefined ? null : settledStatus(state, item, task.state, task.openRun);
   const status = settled ?? (item.revoke || isUnread ? refuse(state, item) : "absent");
   return buildAnswer(item, status, task ?? UNKNOWN_TASK, task !== undefined);
 }
@@ -68,7 +68,7 @@ function attestFetchedTask(state: MemberState, partition: PartitionState, item: 
   const { offset } = item;
   const current = partition.stateOf(offset);
   const doubt = partition.doubts.get(offset);
-  const status = settledStatus(current, doubt?.openRun ?? LastRunEnd.none);
+  const status = settledStatus(state, item, current, doubt?.openRun ?? LastRunEnd.none);
   // This node has asked about the task (`pendingQuestion` is not 0), so the leader may be granting the task to this
   // node right now. The leader would think that the answer "unknown" is about a run after this grant.
   if (status !== null && OPEN_RUNS.includes(status) && !item.revoke && doubt?.pendingQuestion !== 0) return "absent";
@@ -124,7 +124,14 @@ function wasReplaced({ table }: MemberState, { partitionId, offset, hashHi, hash
 const OPEN_RUNS: readonly (Attestation | null)[] = [null, "unknown", "threw", "aborted"];
 
 /** The attestation for a task that runs or has run. Null for an unstarted task: only such a task can be revoked. */
-function settledStatus(current: number, openRun: LastRunEnd): Attestation | null {
+function settledStatus(
+  { unreported }: MemberState,
+  { partitionId, offset }: QuestionItem,
+  current: number,
+  openRun: LastRunEnd,
+): Attestation | null {
+  // The task is dead or parked, and the leader may learn that only when the journal has its row (J2).
+  if (unreported.isWithheld(partitionId, offset)) return "absent";
   if (current === LocalTaskState.executing || current === LocalTaskState.writing || current === LocalTaskState.hanging)
     return "running";
   return isFinal(current) ? (STATE_NAMES[current] as FinalState) : (OPEN_RUNS[openRun] ?? null);

@@ -198,7 +198,7 @@ export class Member {
         takeResults(state, event);
         return;
       case "rows-written":
-        state.rows.takeWriteResult(event);
+        state.unreported.rowsWritten(state.rows.takeWriteResult(event));
         return;
       case "check-result":
         takeCheckResult(state, event);

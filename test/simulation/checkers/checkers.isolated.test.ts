@@ -162,6 +162,13 @@ const scenes: Readonly<Record<string, Scene>> = {
     bench.step(a, { type: "rows-written", number: 1, rows: isBad ? null : { end: 1, atMs: 0 } });
     bench.commit(a, 1);
   },
+  "I42: the only row of a dead task says that it failed elsewhere": (bench, isBad) => {
+    const task = { partition: 0, offset: 0, taskId: "t" };
+    bench.produce("t");
+    bench.emit({ type: "set-aside", kind: "dead", dueAt: 0, reason: "attempts", node: "a", pid: 1, ...task });
+    if (!isBad) bench.emit({ type: "row", end: "dead", ...task });
+    bench.emit({ type: "row", end: "failedElsewhere", ...task });
+  },
   "J4: the watermark passes a task whose row the leader's index has not read": (bench, isBad) => {
     const [a] = bench.cell();
     bench.produce("x");

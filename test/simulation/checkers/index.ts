@@ -59,7 +59,7 @@ import { electionsHaveReasons } from "./replacements.ts";
 import { fewAreReserved } from "./reserved.ts";
 import { nothingLeaks, trafficFollowsWork, withinBounds } from "./resources.ts";
 import { replicasAreEqual, executedIsKnown, noFalseNegative } from "./table.ts";
-import { executedIsExecuted, indexTakesOver, rowsComeFirst } from "./rows.ts";
+import { deadLettersAreListed, executedIsExecuted, indexTakesOver, rowsComeFirst } from "./rows.ts";
 import { nothingBeforeItsTime } from "./run-at.ts";
 import { ticksRunOnce } from "./ticks.ts";
 import { failingTopicsSlowDown, withinItsShare } from "./topics.ts";
@@ -130,6 +130,7 @@ export const invariants: readonly Row[] = [
     "a session in the cell's topic expires only after its node has stopped relying on it",
     sessionsOutlastTheirUse,
   ],
+  ["I42", "a dead task gets a row that lists it as unresolved", deadLettersAreListed],
   ["V1", "at rest the cell has one leader, and all live nodes are in the in-sync set", cellIsWhole],
   ["V2", "at rest everything is finished", everythingIsFinished],
   ["V3", "no partition stands still", noStandstill],

@@ -2,7 +2,7 @@
  * J2 to J4: rows are written before their records are committed, and a task with a row "executed" is not granted again.
  */
 import { partitionOf } from "../partition-numbers.ts";
-import { JournalOutcome, DedupClass, toDedupClass } from "../../../src/core/protocol/outcomes.ts";
+import { JournalOutcome, DedupClass, isDeadOrParked, toDedupClass } from "../../../src/core/protocol/outcomes.ts";
 import type { JournalRows } from "../../../src/core/protocol/rows.ts";
 import { bitAt, parseMetadata, type FullCommitMetadata } from "../../../src/core/member/partition/metadata.ts";
 import type { CoreEffect } from "../../../src/core/protocol/effects.ts";
@@ -56,6 +56,28 @@ export function rowsComeFirst(world: World): Observer {
       }
       for (const effect of effects)
         if (effect.type === "write-rows") writing.set(`${node.incarnation}|${effect.number}`, effect.rows);
+    },
+  };
+}
+
+/**
+ * I42: only a row that names a dead letter puts its task on the list of unresolved tasks. So a row that says no more than
+ * "it failed elsewhere" must follow such a row.
+ */
+export function deadLettersAreListed(): Observer {
+  const unlisted = new Set<string>();
+  const listed = new Set<string>();
+  return {
+    onHistory(event) {
+      if (event.type === "fault" && CLEARING.includes(event.kind)) unlisted.clear();
+      if (event.type !== "set-aside" && event.type !== "row") return;
+      const key = keyOf(event.partition, event.offset);
+      if (event.type === "set-aside") {
+        if (event.kind === "dead") unlisted.add(key);
+        else unlisted.delete(key);
+      } else if (isDeadOrParked(JournalOutcome[event.end as keyof typeof JournalOutcome])) listed.add(key);
+      else if (event.end === "failedElsewhere" && unlisted.has(key) && !listed.has(key))
+        violated("I42", `${key} ends as "failed elsewhere" at ${event.at}, and no row names its dead letter`);
     },
   };
 }

@@ -269,6 +269,14 @@ export const seededBugs: readonly SeededBug[] = [
       '    if (outcome.endsWith("Elsewhere")) return this.dropCommitted(partition, offset);\n    this.finish(partition, offset, JournalOutcome[outcome]);\n',
   },
   {
+    id: "j2-reported-first",
+    bug: "the leader learns that a task is dead before the journal has its row",
+    find: "else if (isDeadOrParked(outcome)) this.unreported.withhold(",
+    replace: "else if (false) this.unreported.withhold(",
+    // A seed would need a kill in the moment between the report of a dead task and its row.
+    coreTest: "j-journal",
+  },
+  {
     id: "j2-word-of-another",
     bug: "a dead task counts as executed when its partition has moved",
     find: "[GrantPhase.dead]: ClaimVerdict.failed,",

@@ -253,16 +253,18 @@ export class Rows {
     ctx.emit({ type: "write-rows", number: ++this.#number, rows });
   }
 
-  takeWriteResult({ number, rows: at }: EventOf<"rows-written">): void {
+  /** Returns the rows that the journal has acknowledged with this result. */
+  takeWriteResult({ number, rows: at }: EventOf<"rows-written">): readonly JournalRows[] {
     const writing = this.#writing;
-    if (writing === null || number !== this.#number) return;
+    if (writing === null || number !== this.#number) return [];
     if (at === null) {
       writing.againAt = this.#state.ctx.now + WRITE_AGAIN_MS;
-      return;
+      return [];
     }
     this.#writing = null;
     for (const rows of writing.rows) this.#written.push({ rows, at, ownership: writing.ownership });
     this.#applyWritten();
+    return writing.rows;
   }
 
   /**

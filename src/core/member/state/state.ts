@@ -19,7 +19,7 @@
 import type { Context } from "../../context.ts";
 import type { DoubtsSettled, DropReason } from "../../counters.ts";
 import type { PartitionId } from "../../protocol/identity.ts";
-import { JournalOutcome, endedElsewhere, sideTopicForOutcome } from "../../protocol/outcomes.ts";
+import { JournalOutcome, endedElsewhere, isDeadOrParked, sideTopicForOutcome } from "../../protocol/outcomes.ts";
 import type { FirstRun } from "../../protocol/rows.ts";
 import { type CommitReport, LastRunEnd, type PartitionReport } from "../../protocol/messages.ts";
 import type { FrameBudget } from "../../protocol/message-size.ts";
@@ -301,6 +301,7 @@ export class MemberState implements SharedState {
     // A task that has moved to a side topic has an id there, even without one of its own. Its row gets that id.
     this.rows.ended(partitionId, offset, outcome, runMs, hasId || sideTopic !== undefined || endedElsewhere(outcome));
     if (outcome === JournalOutcome.hanging) this.hangs.rowWritten(partitionId, offset);
+    else if (isDeadOrParked(outcome)) this.unreported.withhold(partitionId, offset, stateAfter(outcome));
     else this.unreported.ended(partitionId, offset, stateAfter(outcome));
     const counters = this.ctx.countersOf(partitionId);
     if (outcome === JournalOutcome.executed) counters.executed++;

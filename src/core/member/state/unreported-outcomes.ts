@@ -15,6 +15,11 @@
  * Invariant: `complete` is true only if this leader has been sent all that `queueAll` found. Until then, the leader
  * must not conclude from a missing outcome that a task has not run here.
  *
+ * The outcome of a dead or parked task is *withheld* until the journal has its row (J2). Suppose that task 20 were
+ * reported at once, and this node died before it wrote the row. The next owner would commit 20 with a row that says
+ * only "it failed elsewhere". The list of unresolved tasks is made from rows that name a dead letter, so no operator
+ * would ever see the task.
+ *
  * `MemberState` calls `ended`, and `reports.ts` decides when to `take` the batches.
  *
  * A task *in doubt* may have run before, and the user's *check* says whether it was done. The *watermark* is the offset
@@ -22,11 +27,14 @@
  * `recorded` means that a commit marks the task as final. A `delayed` task waits in `<topic>.later`.
  */
 
+import { PositionMap } from "../../collections/position-map.ts";
 import { NO_WORDS } from "../../protocol/empty-columns.ts";
 import type { PartitionId } from "../../protocol/identity.ts";
 import { GrantPhase, type OutcomeBatch } from "../../protocol/messages.ts";
 import type { FrameBudget } from "../../protocol/message-size.ts";
 import { offsetAt, OffsetList, type Offsets, packOffsets, sliceOffsets } from "../../protocol/offsets.ts";
+import { isDeadOrParked } from "../../protocol/outcomes.ts";
+import type { JournalRows } from "../../protocol/rows.ts";
 import { allowsLateSuccessReport, reportBytesMax } from "../../protocol/settings.ts";
 import type { Doubt } from "../partition/doubt.ts";
 import { LocalTaskState } from "../partition/task-life.ts";
@@ -82,6 +90,8 @@ export class UnreportedOutcomes {
   readonly #workUpdates = new Map<PartitionId, Map<number, GrantPhase>>();
   /** Batches of such updates that did not fit into the last report. */
   #workUpdatesLeft: OutcomeBatch[] = [];
+  /** The final states of the dead and parked tasks whose rows the journal has not acknowledged. */
+  readonly #withheld = new PositionMap<LocalTaskState>();
 
   constructor(state: SharedState) {
     this.#state = state;
@@ -173,6 +183,32 @@ export class UnreportedOutcomes {
     this.hurry();
   }
 
+  /** Like `ended`, for a dead or parked task: the leader learns of it after `rowsWritten`. */
+  withhold(partitionId: PartitionId, offset: number, state: LocalTaskState): void {
+    this.#withheld.set(partitionId, offset, state);
+  }
+
+  /** False also if the task has left that state: after a rebalance, it may have been granted to this node again. */
+  isWithheld(partitionId: PartitionId, offset: number): boolean {
+    const withheld = this.#withheld.get(partitionId, offset);
+    if (withheld === undefined) return false;
+    const { partitions, revoked } = this.#state;
+    return (revoked.get(partitionId, offset)?.state ?? partitions.get(partitionId)?.stateOf(offset)) === withheld;
+  }
+
+  /** The journal has acknowledged these rows, so the outcomes that waited for them are reported. */
+  rowsWritten(written: readonly JournalRows[]): void {
+    if (this.#withheld.size === 0) return;
+    for (const { partitionId, offsets, ends } of written)
+      for (let i = 0; i < ends.length; i++) {
+        if (!isDeadOrParked(ends[i]!)) continue;
+        const offset = offsetAt(offsets, i);
+        if (this.isWithheld(partitionId, offset))
+          this.ended(partitionId, offset, this.#withheld.get(partitionId, offset)!);
+        this.#withheld.delete(partitionId, offset);
+      }
+  }
+
   /** The tasks that have ended so far do not wait for the next claim. Those that end after their report do again. */
   stopPiggybacking(): void {
     if (this.finishedCount > 0) this.mayPiggyback = false;
@@ -235,15 +271,22 @@ export class UnreportedOutcomes {
     for (const partition of this.#state.partitions.values()) {
       this.reportGaps(partition.partitionId, partition.assignment.reservedGaps);
       const offsets = Array.from({ length: partition.fetchPosition - partition.base }, (_, i) => partition.base + i);
-      const byState = Map.groupBy(offsets, (offset) => partition.stateOf(offset));
-      for (const each of REPORTED)
-        this.#add(partition.partitionId, each, byState.get(each.state) ?? [], hashIn(partition));
+      this.#addByState(partition.partitionId, offsets, (offset) => partition.stateOf(offset), hashIn(partition));
     }
     for (const [partitionId, tasks] of this.#state.revoked.partitions) {
-      const byState = Map.groupBy([...tasks.keys()].sort(ascending), (offset) => tasks.get(offset)!.state);
       const hashOf: HashOf = (offset) => [tasks.get(offset)!.hashHi, tasks.get(offset)!.hashLo];
-      for (const each of REPORTED) this.#add(partitionId, each, byState.get(each.state) ?? [], hashOf);
+      this.#addByState(partitionId, [...tasks.keys()].sort(ascending), (offset) => tasks.get(offset)!.state, hashOf);
     }
+  }
+
+  #addByState(
+    partitionId: PartitionId,
+    offsets: readonly number[],
+    stateOf: (offset: number) => number,
+    hashOf: HashOf,
+  ): void {
+    const byState = Map.groupBy(offsets, (offset) => (this.isWithheld(partitionId, offset) ? null : stateOf(offset)));
+    for (const each of REPORTED) this.#add(partitionId, each, byState.get(each.state) ?? [], hashOf);
   }
 
   /**
