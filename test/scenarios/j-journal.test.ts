@@ -241,6 +241,39 @@ test.each([
   },
 );
 
+test("J2: a parked task without an id stays reserved through a rebalance until it has its row", () => {
+  const cell = stage({ topic: { hasCheck: false, onUnknown: "park" } });
+  cell.journalDown = true;
+  cell.handler = () => ({ ms: 5, outcome: "unknown" });
+  cell.produce(0);
+  untilState(cell, "owner", "parked");
+  cell.advance(500);
+  cell.move(0, "owner");
+  cell.advance(8_000);
+  crashProven(cell, "owner");
+  cell.journalDown = false;
+  cell.move(0, "other");
+  cell.drain();
+  expect(cell.journal.rows().map(({ ends }) => [...ends])).toEqual([[JournalOutcome.parked]]);
+});
+
+test("J2: a node dies before the row of a dead task, in a topic that drops tasks in doubt: a resend runs", () => {
+  const cell = stage({ topic: { attemptsMax: 1, hasCheck: false, onUnknown: "drop" } });
+  cell.journalDown = true;
+  cell.handler = () => ({ ms: 5, outcome: "failure" });
+  cell.produce(0, ID);
+  untilState(cell, "owner", "dead");
+  cell.advance(500);
+  crashProven(cell, "owner");
+  cell.journalDown = false;
+  cell.move(0, "other");
+  cell.drain();
+  hangsNoMore(cell);
+  cell.produce(0, ID);
+  cell.drain();
+  expect(rowsOf(cell)).toEqual(["0:0 failedElsewhere", "0:1 executed"]);
+});
+
 test("J2: a node dies as the only one that knows of an effect: the check answers, and a later duplicate is dropped", () => {
   const cell = stage();
   hangs(cell);

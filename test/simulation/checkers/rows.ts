@@ -62,9 +62,10 @@ export function rowsComeFirst(world: World): Observer {
 
 /**
  * I42: only a row that names a dead letter puts its task on the list of unresolved tasks. So a row that says no more than
- * "it failed elsewhere" must follow such a row.
+ * "it failed elsewhere" must follow such a row. J2 exempts topics that drop their tasks in doubt without a check.
  */
-export function deadLettersAreListed(): Observer {
+export function deadLettersAreListed({ settings }: World): Observer {
+  if (!settings.hasCheck && settings.onUnknown === "drop") return {};
   const unlisted = new Set<string>();
   const listed = new Set<string>();
   return {

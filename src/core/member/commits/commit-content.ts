@@ -163,7 +163,9 @@ function findUnfetchedOutcome(
   // `revoked` has the tasks that ran here before a rebalance took their partition away.
   const task = state.revoked.get(partitionId, offset);
   // A commit may call a task with an id final only when the journal has its row (J2). Here that is not certain.
-  if (task !== undefined && isFinal(task.state)) return task.id === null && !mayHaveSideRecord ? "final" : null;
+  // A withheld task has a dead letter, and no row yet.
+  if (task !== undefined && isFinal(task.state))
+    return task.id === null && !mayHaveSideRecord && !state.unreported.isWithheld(partitionId, offset) ? "final" : null;
   // The grant table is the leader's record of who runs what. Only a member of the in-sync set with a lease has an
   // up-to-date copy: no grant counts before that member has it (R3). All tasks below its watermark are committed.
   const isCurrent = state.admitted && state.lease.valid(state.ctx.now);

@@ -110,8 +110,8 @@ export class HandOver {
   }
 
   /**
-   * What has ended by now is in the table, so the last commit of each new owner has it. But a task that still runs here
-   * may end after its new owner, which drains too, has gone.
+   * What this node has reported is in the table, so the last commit of each new owner has it. But a task that still
+   * runs here, or whose outcome waits for its row, may be reported after its new owner, which drains too, has gone.
    */
   #assigned(): void {
     this.#ownership = this.#state.group.ownership;
@@ -180,14 +180,16 @@ export class HandOver {
   }
 
   #noteTasksLeftBehind(): void {
-    const { ctx, partitions, revoked } = this.#state;
+    const { ctx, partitions, revoked, unreported } = this.#state;
     const offsetsLeftIn = (partitionId: PartitionId): Set<number> =>
       this.#leftBehind.getOrInsert(partitionId, { offsets: new Set(), quietSince: ctx.now }).offsets;
     for (const partition of partitions.values())
       for (let at = partition.committable; at < partition.fetchPosition; at++)
         if (isUnderWay(partition.stateOf(at))) offsetsLeftIn(partition.partitionId).add(at);
     for (const [partitionId, tasks] of revoked.partitions)
-      for (const [offset, task] of tasks) if (isUnderWay(task.state)) offsetsLeftIn(partitionId).add(offset);
+      for (const [offset, task] of tasks)
+        if (isUnderWay(task.state) || unreported.isWithheld(partitionId, offset))
+          offsetsLeftIn(partitionId).add(offset);
   }
 
   /** While the node is away: comes back if a task has ended here and no other node will commit it. */
