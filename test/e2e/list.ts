@@ -28,8 +28,8 @@ export const gateCases = named("power-cut missing-rights kill-all open-transacti
 export const busyCases = named(`kill-all kill-with-backlog large-memory false-positives quick-restarts slow-check
   large-records mixed-sizes many-partitions full-table slow-links letters-behind-backlog due-at-once computing-handlers`);
 
-/** These need the machine for themselves until they call `world.measured`, and then wait long. */
-export const measuringCases = named("slow-topic cell-concurrency");
+/** These need the machine for themselves until they end, or call `world.measured` before a long wait. */
+export const measuringCases = named("slow-topic slow-failures cell-concurrency cell-rate");
 
 /** At full size these take longest in their groups. The longest is first. */
 export const longestCases = named(`deploys pauses troubled-topics long-drain lost-answers outage repeated-pauses

@@ -22,6 +22,7 @@ defineCase({
     await cell.started(1);
     await Bun.sleep(calmMs);
     const calm = startsPerWindow(cell.spans(), WINDOW_MS);
+    world.measured();
     const reason = /waits? for the limit of 50 per second/;
     const task = cell.positionOf(`task-${tasks - 1}`);
     const [status] = await Promise.all([cell.ask("status"), expectReason(world, cell, { task, reason })]);
