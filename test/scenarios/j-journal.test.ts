@@ -15,6 +15,7 @@ import {
   loses,
   losesNothing,
   onlyRun,
+  ownerCommits,
   parks,
   stage,
   stateAt,
@@ -240,6 +241,25 @@ test.each([
     expect(rowsOf(cell)).toEqual([`0:0 ${end}`]);
   },
 );
+
+test("J2: a node dies between the row and the report of a dead task without an id: its next row has the letter's id", () => {
+  const cell = stage({ topic: { attemptsMax: 1 } });
+  cell.handler = () => ({ ms: 5, outcome: "failure" });
+  loses(cell, "outcomes", { from: "owner" });
+  ownerCommits(cell, "lost");
+  cell.produce(0);
+  cell.until("the row is written", () => cell.journal.rows().length === 1);
+  crashProven(cell, "owner");
+  hangsNoMore(cell);
+  cell.move(0, "other");
+  cell.drain();
+  // Only a row with that id takes the task off the list of unresolved tasks.
+  const rows = cell.journal.rows().map(({ ends, ids }) => [ends[0] ?? JournalOutcome.executed, ids.length]);
+  expect(rows).toEqual([
+    [JournalOutcome.dead, 1],
+    [JournalOutcome.executed, 1],
+  ]);
+});
 
 test("J2: a parked task without an id stays reserved through a rebalance until it has its row", () => {
   const cell = stage({ topic: { hasCheck: false, onUnknown: "park" } });

@@ -61,23 +61,23 @@ export function rowsComeFirst(world: World): Observer {
 }
 
 /**
- * I42: only a row that names a dead letter puts its task on the list of unresolved tasks. So a row that says no more than
- * "it failed elsewhere" must follow such a row. J2 exempts topics that drop their tasks in doubt without a check.
+ * I42: only a row that names a dead letter puts its task on the list of unresolved tasks. So a row that says no more
+ * than "it failed elsewhere" must follow such a row. J2 exempts topics that drop their tasks in doubt without a check.
  */
 export function deadLettersAreListed({ settings }: World): Observer {
   if (!settings.hasCheck && settings.onUnknown === "drop") return {};
-  const unlisted = new Set<string>();
+  const withDeadLetter = new Set<string>();
   const listed = new Set<string>();
   return {
     onHistory(event) {
-      if (event.type === "fault" && CLEARING.includes(event.kind)) unlisted.clear();
+      if (event.type === "fault" && CLEARING.includes(event.kind)) withDeadLetter.clear();
       if (event.type !== "set-aside" && event.type !== "row") return;
       const key = keyOf(event.partition, event.offset);
       if (event.type === "set-aside") {
-        if (event.kind === "dead") unlisted.add(key);
-        else unlisted.delete(key);
+        if (event.kind === "dead") withDeadLetter.add(key);
+        else withDeadLetter.delete(key);
       } else if (isDeadOrParked(JournalOutcome[event.end as keyof typeof JournalOutcome])) listed.add(key);
-      else if (event.end === "failedElsewhere" && unlisted.has(key) && !listed.has(key))
+      else if (event.end === "failedElsewhere" && withDeadLetter.has(key) && !listed.has(key))
         violated("I42", `${key} ends as "failed elsewhere" at ${event.at}, and no row names its dead letter`);
     },
   };

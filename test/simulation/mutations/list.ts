@@ -271,7 +271,7 @@ export const seededBugs: readonly SeededBug[] = [
   {
     id: "j2-reported-first",
     bug: "the leader learns that a task is dead before the journal has its row",
-    find: "else if (isDeadOrParked(outcome)) this.unreported.withhold(",
+    find: "else if (this.#awaitsRow(partitionId, outcome)) this.unreported.withhold(",
     replace: "else if (false) this.unreported.withhold(",
     // A seed would need a kill in the moment between the report of a dead task and its row.
     coreTest: "j-journal",

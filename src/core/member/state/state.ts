@@ -301,12 +301,20 @@ export class MemberState implements SharedState {
     // A task that has moved to a side topic has an id there, even without one of its own. Its row gets that id.
     this.rows.ended(partitionId, offset, outcome, runMs, hasId || sideTopic !== undefined || endedElsewhere(outcome));
     if (outcome === JournalOutcome.hanging) this.hangs.rowWritten(partitionId, offset);
-    else if (isDeadOrParked(outcome)) this.unreported.withhold(partitionId, offset, stateAfter(outcome));
+    else if (this.#awaitsRow(partitionId, outcome)) this.unreported.withhold(partitionId, offset, stateAfter(outcome));
     else this.unreported.ended(partitionId, offset, stateAfter(outcome));
     const counters = this.ctx.countersOf(partitionId);
     if (outcome === JournalOutcome.executed) counters.executed++;
     else if (sideTopic !== undefined) counters[sideTopic]++;
     else counters.dropped++;
+  }
+
+  /** Whether the leader learns of this outcome only after the journal has its row (J2). */
+  #awaitsRow(partitionId: PartitionId, outcome: JournalOutcome): boolean {
+    if (!isDeadOrParked(outcome)) return false;
+    const { hasCheck, onUnknown } = this.ctx.topic(partitionId);
+    // If this node died, a dead task would be dropped in doubt. That lists it no better, and drops its redrive too.
+    return stateAfter(outcome) !== LocalTaskState.dead || hasCheck || onUnknown !== "drop";
   }
 
   /** Ends a task without running it. `first`: for a duplicate, the record with the same task id that came first. */

@@ -185,10 +185,7 @@ export class UnreportedOutcomes {
 
   /** Like `ended`, for a dead or parked task: the leader learns of it after `rowsWritten`. */
   withhold(partitionId: PartitionId, offset: number, state: LocalTaskState): void {
-    const { hasCheck, onUnknown } = this.#state.ctx.topic(partitionId);
-    // If this node died, such a task would be dropped in doubt. That lists it no better, and drops its redrive too.
-    if (state === LocalTaskState.dead && !hasCheck && onUnknown === "drop") this.ended(partitionId, offset, state);
-    else this.#withheld.set(partitionId, offset, state);
+    this.#withheld.set(partitionId, offset, state);
   }
 
   /** False also if the task has left that state: after a rebalance, it may have been granted to this node again. */
