@@ -20,10 +20,11 @@ export const PROTOCOL_VERSION = 5;
  * 6. The burst of a rate (R27), reschedules (J14) and cancel markers (J16).
  * 7. Whether an earlier dead letter's original record is still at its position (J6), and the message `regroup` (R22).
  *    These nodes are also prepared for the leader to remove them from the consumer group (R16).
- * 8. Release 0.5.0. Runs that an operator has aborted, in doubts and attestations (R23h).
- *    Reports have the numbers of operators' limits (R27a).
+ * 8. Runs that an operator has aborted, in doubts and attestations (R23h). Reports have the numbers of operators'
+ *    limits (R27a).
+ * 9. Release 0.5.0. Reports and verdicts have what is left of a `Retry-After` (R23d).
  */
-export const PROTOCOL_REVISION = 8;
+export const PROTOCOL_REVISION = 9;
 
 export const CONTROL_BYTES_MAX = 64 * 1024;
 export const BULK_BYTES_MAX = LIMITS.frameBytesMax;

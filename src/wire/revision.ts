@@ -27,6 +27,7 @@ const ORIGINAL_RECORDS_FROM = 7;
 const REGROUP_FROM = 7;
 export const OPERATOR_LIMITS_FROM = 8;
 const ABORTS_FROM = 8;
+const RETRY_AFTERS_FROM = 9;
 
 type Members = readonly { readonly nodeId: string; readonly protocolRevision?: number }[];
 
@@ -78,8 +79,11 @@ export function forRevision(message: PeerMessage, revision: number): PeerMessage
     const finished =
       revision === 0 ? message.finished.map((each) => ({ ...each, delayed: undefined })) : message.finished;
     const limitNumber = revision < OPERATOR_LIMITS_FROM ? undefined : message.limitNumber;
-    return { ...message, doubts, finished, limitNumber, usages: usagesFor(message.usages, revision) };
+    const retryAfters = revision < RETRY_AFTERS_FROM ? undefined : message.retryAfters;
+    return { ...message, doubts, finished, limitNumber, retryAfters, usages: usagesFor(message.usages, revision) };
   }
+  if (message.kind === "verdicts" && revision < RETRY_AFTERS_FROM)
+    return { ...message, batches: message.batches.map((batch) => ({ ...batch, retryAfterMs: undefined })) };
   if (message.kind === "partitions" && revision < PRE_RESERVATION_FROM)
     return { ...message, partitions: message.partitions.map((info) => ({ ...info, grantedEnd: undefined })) };
   if (message.kind === "answer") return { ...message, items: message.items.map((item) => answerFor(item, revision)) };

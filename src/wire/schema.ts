@@ -27,6 +27,7 @@ import {
   type PeerMessage,
   type ProgressRow,
   type QuestionItem,
+  type RetryAfter,
   type FilterHit,
   type TableRows,
   type VerdictBatch,
@@ -183,6 +184,8 @@ const progress = field.record<ProgressRow>({
 
 const seen = field.record<FilterHit>({ seq: counter, batch: u32, index: u32 });
 
+const retryAfter = field.record<RetryAfter>({ partitionId, hi: u32, lo: u32, ms: u32 });
+
 const verdictBatch = field.record<VerdictBatch>(
   {
     number: counter,
@@ -192,6 +195,7 @@ const verdictBatch = field.record<VerdictBatch>(
     grantNumbers: field.integers64(tasksMax),
     attempts: counts,
     firsts: field.integers64(FIRST_RUN_WORDS * tasksMax),
+    retryAfterMs: field.addition(field.words32(tasksMax)),
   },
   (value) => {
     let given = 0;
@@ -205,6 +209,8 @@ const verdictBatch = field.record<VerdictBatch>(
       return `${value.grantNumbers.length} grantNumbers for ${given} given tasks`;
     if (value.firsts.length !== FIRST_RUN_WORDS * firsts)
       return `${value.firsts.length} words for ${firsts} duplicates and conflicts`;
+    if (value.retryAfterMs !== undefined && value.retryAfterMs.length !== value.results.length)
+      return `${value.retryAfterMs.length} waits for ${value.results.length} verdicts`;
     return emptyOr(value.attempts.length, given) ? null : `${value.attempts.length} attempts for ${given} given tasks`;
   },
 );
@@ -350,6 +356,7 @@ export const schemas: { readonly [K in Kind]: MessageSchema<K> } = {
       runsNothing: field.flag,
       usages: field.addition(field.list(usage)),
       limitNumber: field.addition(counter),
+      retryAfters: field.addition(field.list(retryAfter)),
     },
   },
   ack: {

@@ -169,6 +169,7 @@ const verdicts = fc.array(fc.constantFrom(...Object.values(ClaimVerdict)), { max
     grantNumbers: doubles(given),
     attempts: optional(bytesOf(given), none8),
     firsts: doubles(FIRST_RUN_WORDS * firsts),
+    retryAfterMs: fc.option(words(results.length), { nil: undefined }),
   });
 });
 const entry = size.chain((count) =>
@@ -267,6 +268,7 @@ const fields: { readonly [K in Kind]: Fields<MessageOf<K>> } = {
     draining: fc.boolean(),
     runsNothing: fc.boolean(),
     limitNumber,
+    retryAfters: fc.option(some(fc.record({ partitionId, hi: u32, lo: u32, ms: u32 })), { nil: undefined }),
   },
   ack: {
     number,

@@ -20,6 +20,7 @@ import { Waiting } from "./waiting.ts";
 import { ColdStart } from "./grants/cold-start.ts";
 import { DedupLookup } from "./dedup/dedup-lookup.ts";
 import { OpenDecisions } from "./dedup/open-decisions.ts";
+import { RetryAfters } from "./dedup/retry-afters.ts";
 import { JournalBarrier } from "./grants/journal-barrier.ts";
 import type { RowsEnd } from "../protocol/rows.ts";
 import { Owners } from "./grants/owners.ts";
@@ -81,6 +82,7 @@ export class LeaderState implements SharedState {
   readonly dedup = new DedupLookup(this);
   readonly journalBarrier = new JournalBarrier(this);
   readonly limits: CellLimits;
+  readonly retryAfters: RetryAfters;
 
   constructor(
     ctx: Context,
@@ -99,6 +101,7 @@ export class LeaderState implements SharedState {
     this.grants = new Grants(this);
     this.followsDrain = watermarks.idleEpoch === epoch - 1;
     this.limits = new CellLimits(this);
+    this.retryAfters = new RetryAfters(ctx);
   }
 
   setRegistered(registered: readonly Incarnation[]): void {

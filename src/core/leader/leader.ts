@@ -179,6 +179,7 @@ export class Leader {
     peer.setDraining(report.draining);
     if (!leader.mayAct()) return;
     peer.reported(report);
+    if (report.retryAfters !== undefined) for (const each of report.retryAfters) leader.retryAfters.reported(each);
     for (const batch of finished) outcomesReported(leader, peer, batch);
     if (finished.some((batch) => this.#isUrgent(peer, batch))) leader.replication.hurry();
     for (const note of report.commits) commitReported(leader, peer, note);

@@ -215,7 +215,7 @@ export class Reports {
     const state = this.#state;
     if (this.#hasWorkUpdates) return true;
     // `isBehind`: outcomes wait for room in a report, or a new leader still lacks some.
-    if (state.leaderActive && state.unreported.isBehind) return true;
+    if (state.leaderActive && (state.unreported.isBehind || state.unreported.hasRetryAfters)) return true;
     if (state.leaderActive && !this.#hasPromptSuccesses && this.#finishedDue()) return true;
     if (
       state.leaderActive &&
@@ -302,6 +302,8 @@ export class Reports {
     const seen = room.take(this.#filterHits);
     const commits = active ? state.takeCommitNotes(room) : [];
     const partitions = state.admitted ? room.take(state.partitionReports) : [];
+    // These come before the outcomes, after which the leader grants a task's other records.
+    const retryAfters = active && state.unreported.hasRetryAfters ? state.unreported.takeRetryAfters(room) : undefined;
     const finished = active ? state.unreported.take(room) : [];
     const runsNothing = state.drained && active;
     if (runsNothing) this.#hasReportedDrained = true;
@@ -319,6 +321,7 @@ export class Reports {
     };
     if (usages !== undefined) report = { ...report, usages };
     if (limitNumber !== undefined) report = { ...report, limitNumber };
+    if (retryAfters !== undefined) report = { ...report, retryAfters };
     this.#lastReportAt = now;
     state.lease.sent(report.number, now);
     this.#send(report);

@@ -49,6 +49,8 @@ interface TaskVerdict {
   attempts: number;
   /** For a duplicate or a conflict: the record with the same task id that came first. */
   first: FirstRun | null;
+  /** What is left of a `Retry-After` that a record with the same task id has got, or 0. */
+  retryAfterMs: number;
 }
 
 /** How this node ends a record whose task is finished already. */
@@ -72,7 +74,14 @@ export function applyVerdicts(state: MemberState, batch: VerdictBatch): void {
   partition.touch();
   const doubtsBefore = partition.doubts.size;
   const plainAbove = asked.doubts ? Infinity : plainGrantsAbove(state, partition, batch);
-  const answer: TaskVerdict = { offset: 0, verdict: ClaimVerdict.refused, grantNumber: 0, attempts: 0, first: null };
+  const answer: TaskVerdict = {
+    offset: 0,
+    verdict: ClaimVerdict.refused,
+    grantNumber: 0,
+    attempts: 0,
+    first: null,
+    retryAfterMs: 0,
+  };
   // `results` has an entry for each task. The other columns have entries only for the verdicts that need them, so
   // `given` counts the grants and adoptions, and `firsts` the duplicates and conflicts.
   for (let i = 0, given = 0, firsts = 0; i < Math.min(asked.offsets.count, batch.results.length); i++) {
@@ -91,6 +100,7 @@ export function applyVerdicts(state: MemberState, batch: VerdictBatch): void {
     answer.attempts = givesTask(verdict) && batch.attempts.length > 0 ? batch.attempts[given]! : 0;
     answer.grantNumber = givesTask(verdict) ? batch.grantNumbers[given++]! : 0;
     answer.first = namesOtherRecord ? readFirstRun(batch.firsts, firsts++) : null;
+    answer.retryAfterMs = batch.retryAfterMs?.[i] ?? 0;
     const isExpected = asked.doubts
       ? partition.stateOf(offset) === LocalTaskState.doubtful &&
         partition.doubts.get(offset)?.pendingQuestion === batch.number
@@ -150,6 +160,7 @@ function applyVerdict(state: MemberState, partition: PartitionState, answer: Tas
     // The attempt ended after its owner's last commit, so no commit counts it yet (R15a).
     partition.commits.setChanged(true);
   }
+  if (answer.retryAfterMs > 0) partition.waits.shareRetryAfter(offset, now + answer.retryAfterMs);
   if (doubt !== undefined && takeDecisionVerdict(state, partition, doubt, answer)) return;
   switch (verdict) {
     case ClaimVerdict.granted:

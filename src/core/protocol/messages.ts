@@ -12,7 +12,7 @@
  * Fields that recur: `generation` is that of the Kafka consumer group, `ownership` changes with each assignment of a
  * partition to a node, and `logEpoch` is Kafka's partition leader epoch, which shows whether a log was truncated.
  */
-import type { Incarnation, PartitionId, RecordPosition } from "./identity.ts";
+import type { Hash, Incarnation, PartitionId, RecordPosition } from "./identity.ts";
 import type { RowsEnd } from "./rows.ts";
 import type { Offsets } from "./offsets.ts";
 import type { SharesMessage, Usage } from "./shares.ts";
@@ -164,6 +164,12 @@ export interface OutcomeBatch {
   readonly hashes: Uint32Array; // 2 words per task; empty if the leader knows the hashes
 }
 
+/** The service has asked the task with this hash of its id to wait, and `ms` of that are left (R23d). */
+export interface RetryAfter extends Hash {
+  readonly partitionId: PartitionId;
+  readonly ms: number;
+}
+
 /** A commit that the task log has acknowledged. Only such commits raise the watermark (R7). */
 export interface CommitReport {
   readonly partitionId: PartitionId;
@@ -238,6 +244,7 @@ export interface ReportMessage {
   readonly usages?: readonly Usage[] | undefined; // those that have changed, if any (R27)
   /** The newest change of the operators' limits that the node obeys. Only if new on this connection (R27a). */
   readonly limitNumber?: number | undefined;
+  readonly retryAfters?: readonly RetryAfter[] | undefined; // those that are new, if any
 }
 
 /** Renews the lease of the node (R17). */
@@ -257,6 +264,8 @@ export interface VerdictBatch {
   readonly attempts: Uint8Array; // earlier attempts, one value per grant number; empty if all are 0
   /** For each duplicate and each conflict, in order: the executed record (`FirstRun` in `rows.ts`). */
   readonly firsts: Float64Array;
+  /** Per task, what is left of a `Retry-After` that a record with its id has got (R23d); missing if all are 0. */
+  readonly retryAfterMs?: Uint32Array | undefined;
 }
 
 export interface VerdictsMessage {

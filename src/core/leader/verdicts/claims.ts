@@ -111,7 +111,7 @@ export function recordClaimedOffsets(leader: LeaderState, { partitionId, offsets
   if (offsets.count > 0) leader.relyOn(partitionId, offsetAt(offsets, offsets.count - 1) + 1, logEpoch);
 }
 
-type Answers = Pick<VerdictBatch, "results" | "grantNumbers" | "attempts" | "firsts">;
+type Answers = Pick<VerdictBatch, "results" | "grantNumbers" | "attempts" | "firsts" | "retryAfterMs">;
 
 /** Queues the verdicts. They are sent when the in-sync set has acknowledged the changes so far. */
 export function queueVerdicts(leader: LeaderState, peer: Peer, claim: ClaimBatch, answers: Answers): void {
@@ -131,6 +131,7 @@ export function queueVerdicts(leader: LeaderState, peer: Peer, claim: ClaimBatch
     grantNumbers: answers.grantNumbers,
     attempts: answers.attempts,
     firsts: answers.firsts,
+    retryAfterMs: answers.retryAfterMs,
   });
 }
 

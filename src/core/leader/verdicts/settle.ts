@@ -58,6 +58,7 @@ export function settleDoubts(leader: LeaderState, asker: Peer, page: DoubtPage):
   const grantNumbers: number[] = [];
   const attempts: number[] = [];
   const firsts: number[] = [];
+  let retryAfterMs: Uint32Array | undefined;
   if (!mustRefuse(leader, asker, page)) {
     recordClaimedOffsets(leader, page);
     for (let i = 0; i < count; i++) {
@@ -66,9 +67,12 @@ export function settleDoubts(leader: LeaderState, asker: Peer, page: DoubtPage):
       const verdict = typeof found === "number" ? found : found.verdict;
       results[i] = verdict;
       if (typeof found !== "number") pushFirstRun(firsts, found.first);
+      if (question.decision !== null) leader.retryAfters.forget(page.partitionId, question.hash);
       if (!givesTask(verdict)) continue;
       grantNumbers.push(table.grantNumberOf(question.offset));
       attempts.push(table.attemptsOf(question.offset));
+      const waitMs = leader.retryAfters.remainingMs(page.partitionId, question.hash);
+      if (waitMs > 0) (retryAfterMs ??= new Uint32Array(count))[i] = waitMs;
     }
   }
   queueVerdicts(leader, asker, page, {
@@ -76,6 +80,7 @@ export function settleDoubts(leader: LeaderState, asker: Peer, page: DoubtPage):
     grantNumbers: Float64Array.from(grantNumbers),
     attempts: attempts.some((n) => n > 0) ? Uint8Array.from(attempts) : new Uint8Array(0),
     firsts: Float64Array.from(firsts),
+    retryAfterMs,
   });
 }
 

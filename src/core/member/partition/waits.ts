@@ -219,6 +219,14 @@ export class Waits {
     if (waitsForStart(this.#partition.stateOf(offset))) this.lineUp(offset);
   }
 
+  /** The task has got a `Retry-After` that ends at `at`, as another record or on another node (R23d). */
+  shareRetryAfter(offset: number, at: number): void {
+    if (at <= (this.startsAt.get(offset) ?? 0)) return;
+    // Without an entry here, a start time that is far off would count as proof that the task has never run (R23c).
+    this.runs.getOrInsert(offset, NO_RUNS);
+    this.startAt(offset, at);
+  }
+
   /** The task keeps its grant, and makes its next attempt at `at`. */
   retry(offset: number, at: number): void {
     this.startAt(offset, at);

@@ -86,7 +86,10 @@ export function attemptFailed(state: MemberState, partition: PartitionState, off
   } else partition.waits.attemptFailed(offset);
   const retryAfterMs = errorHint?.retryAfterMs ?? 0;
   const at = retryTime(state, partition, offset, retryAfterMs);
-  if (retryAfterMs > 0) storePause(state, partition, offset, at);
+  if (retryAfterMs > 0) {
+    storePause(state, partition, offset, at);
+    state.unreported.addRetryAfter(partition, offset, at);
+  }
   const isOften = isUncounted && partition.waits.uncountedRetries.get(offset)!.count >= UNCOUNTED_IN_PLACE;
   const moves = isOften || (isUncounted && retryAfterMs > RETRY_AFTER_IN_PLACE_MS_MAX);
   if (isUnknown) {

@@ -1,6 +1,6 @@
 /**
- * What a node must still report to its leader about tasks: how they ended (R13), and on which tasks in doubt it works
- * (R23g).
+ * What a node must still report to its leader about tasks: how they ended (R13), on which tasks in doubt it works
+ * (R23g), and which tasks have got a `Retry-After` (R23d).
  *
  * Between the end of a task and its commit, only this node knows the outcome. If the partition moved now, the new owner
  * would get the record again. So the outcome goes into the leader's grant table. There are three queues, in this order:
@@ -30,7 +30,7 @@
 import { PositionMap } from "../../collections/position-map.ts";
 import { NO_WORDS } from "../../protocol/empty-columns.ts";
 import type { PartitionId } from "../../protocol/identity.ts";
-import { GrantPhase, type OutcomeBatch } from "../../protocol/messages.ts";
+import { GrantPhase, type OutcomeBatch, type RetryAfter } from "../../protocol/messages.ts";
 import type { FrameBudget } from "../../protocol/message-size.ts";
 import { offsetAt, OffsetList, type Offsets, packOffsets, sliceOffsets } from "../../protocol/offsets.ts";
 import { isDeadOrParked } from "../../protocol/outcomes.ts";
@@ -92,6 +92,8 @@ export class UnreportedOutcomes {
   #workUpdatesLeft: OutcomeBatch[] = [];
   /** The final states of the dead and parked tasks whose rows the journal has not acknowledged. */
   readonly #withheld = new PositionMap<LocalTaskState>();
+  /** `at`: when the wait ends. */
+  readonly #retryAfters: (Omit<RetryAfter, "ms"> & { readonly at: number })[] = [];
 
   constructor(state: SharedState) {
     this.#state = state;
@@ -103,6 +105,10 @@ export class UnreportedOutcomes {
 
   get hasWorkUpdatesLeft(): boolean {
     return this.#workUpdatesLeft.length > 0;
+  }
+
+  get hasRetryAfters(): boolean {
+    return this.#retryAfters.length > 0;
   }
 
   /** Whether batches wait for room in a report, or a new leader still lacks outcomes. */
@@ -261,6 +267,19 @@ export class UnreportedOutcomes {
 
   reportWork(partitionId: PartitionId, offset: number, phase: GrantPhase): void {
     this.#workUpdates.getOrInsert(partitionId, new Map()).set(offset, phase);
+  }
+
+  /** The leader passes the wait on to the task's other records. A task without an id of its own has none. */
+  addRetryAfter(partition: PartitionState, offset: number, at: number): void {
+    if (!partition.hasId(offset)) return;
+    const [hi, lo] = hashIn(partition)(offset);
+    this.#retryAfters.push({ partitionId: partition.partitionId, hi, lo, at });
+  }
+
+  /** Removes and returns those that fit into the next report. */
+  takeRetryAfters(room: FrameBudget): RetryAfter[] {
+    const { now } = this.#state.ctx;
+    return room.take(this.#retryAfters).map(({ at, ...task }) => ({ ...task, ms: Math.max(0, Math.ceil(at - now)) }));
   }
 
   /** Queues all outcomes again, with hashes, for a leader that has not got them (R5). */

@@ -1,0 +1,108 @@
+/**
+ * A `Retry-After` holds for all records of its task, on any node (R23d). Whole nodes run in virtual time, under all
+ * checkers.
+ */
+import { beforeAll, expect, test } from "bun:test";
+import { loadKeyHash } from "../../native-ish/key-hash.ts";
+import { JournalOutcome } from "../../src/core/protocol/outcomes.ts";
+import type { RunPlan } from "./handlers.ts";
+import type { SimulationSettings } from "./observer.ts";
+import { act, oneNode } from "./one-node.ts";
+import type { Simulation } from "./simulation.ts";
+import { SHORT } from "./swarm.ts";
+
+beforeAll(loadKeyHash);
+
+const ID = "pay-7";
+const QUICK = { beforeMs: 5, afterMs: 0, landMs: 1, throwsExplicitError: false, stoppedMs: 0, blockMs: 0 };
+
+/** Two nodes with a partition each. The first runs of `ID` end as `failures` says. */
+function inCell(
+  failures: readonly Partial<RunPlan>[],
+  own: Partial<SimulationSettings>,
+  body: (cell: Simulation) => void,
+): void {
+  const cell = oneNode({
+    ...({ nodes: 2, partitions: 2, hasCheck: false, onUnknown: "park", onError: "retry", attemptsMax: 3 } as const),
+    ...({ isOrdered: false, perKey: null, cellLimits: [], hasSchedules: false, keys: 0, drifts: false } as const),
+    ...({ operator: ["cancel"], throwsAfterEffect: false, outageMaxMs: 3_600_000, timing: SHORT } as const),
+    retryInPlaceMs: 10_000,
+    ...own,
+  });
+  const left = [...failures];
+  cell.handlers.behaviour = {
+    checkPlan: () => ({ ms: 0, answer: "truth" }),
+    runPlan: ({ taskId }) =>
+      taskId === ID && left.length > 0
+        ? { ...QUICK, outcome: "failure", ...left.shift() }
+        : { ...QUICK, outcome: "success" },
+  };
+  cell.within(() => {
+    for (const name of cell.names) cell.start(name);
+    cell.advance(6_000);
+    expect(cell.owner[0]).not.toBe(cell.owner[1]);
+    body(cell);
+  });
+}
+
+const refusal = (retryAfterMs: number) => ({ trouble: "throttled", retryAfterMs }) as const;
+const hasSucceeded = ({ runsByTask }: Simulation) => runsByTask.get(ID)?.at(-1)!.outcome === "success";
+
+/** The times between the runs of the task. */
+function gaps({ runsByTask }: Simulation): number[] {
+  const runs = runsByTask.get(ID)!;
+  return runs.slice(1).map(({ startedAt }, i) => startedAt - runs[i]!.endedAt);
+}
+
+test.each([
+  ["both wait in place", 4_000, 1, 0, false],
+  ["the first record moves", 7_000, 0, 0, false],
+  ["the duplicate comes later, to another node", 7_000, 1, 3_000, false],
+  ["both records move", 15_000, 1, 0, false],
+  ["both records move, with a check [long]", 15_000, 1, 0, true],
+])(
+  "a task that was sent twice waits for each Retry-After: %s",
+  (_, pauseMs, partition, sentAgainMs, hasCheck) => {
+    inCell([refusal(pauseMs), refusal(pauseMs)], { hasCheck }, (cell) => {
+      cell.produce(0, ID, 1);
+      cell.advance(sentAgainMs);
+      cell.produce(partition, ID, 1);
+      expect(cell.until(() => hasSucceeded(cell), 2 * pauseMs + 10_000)).toBe(true);
+      cell.advance(5_000);
+      expect(gaps(cell)).toHaveLength(2);
+      for (const gap of gaps(cell)) expect(gap).toBeWithin(pauseMs, pauseMs + 3_000);
+    });
+  },
+  120_000,
+);
+
+test("a duplicate that waits for a long Retry-After holds up no commit, and a reschedule ends the wait", () => {
+  inCell([refusal(3_600_000)], {}, (cell) => {
+    for (const partition of [0, 1]) cell.produce(partition, ID, 1);
+    cell.produce(1, "next", 1);
+    expect(cell.until(() => cell.committed[0] === 1 && cell.committed[1] === 2, 10_000)).toBe(true);
+    cell.advance(2_000);
+    expect(gaps(cell)).toEqual([]);
+    expect(act(cell, "a", { action: "reschedule", ids: [ID], runAt: "now" })().outcomes).toEqual({ rescheduled: 2 });
+    expect(cell.until(() => hasSucceeded(cell), 5_000)).toBe(true);
+  });
+}, 120_000);
+
+test("a task that is cancelled during its Retry-After, and sent again, runs at once", () => {
+  inCell([refusal(3_600_000)], {}, (cell) => {
+    cell.produce(0, ID, 1);
+    cell.advance(4_000);
+    expect(act(cell, "a", { action: "cancel", ids: [ID] })().outcomes).toEqual({ cancelled: 1 });
+    cell.produce(1, ID, 1);
+    expect(cell.until(() => hasSucceeded(cell), 5_000)).toBe(true);
+  });
+}, 120_000);
+
+test("a duplicate that waits for the Retry-After of a run in doubt is not taken for a task that never ran", () => {
+  inCell([refusal(3_600_000)], { hasCheck: true }, (cell) => {
+    for (const partition of [0, 1]) cell.produce(partition, ID, 1);
+    expect(cell.until(() => cell.rows.length === 2, 20_000)).toBe(true);
+    expect(cell.rows.map(({ end }) => end)).toEqual(Array(2).fill(JournalOutcome.postponedUnclear));
+    expect(cell.runs).toHaveLength(1);
+  });
+}, 120_000);
