@@ -55,11 +55,11 @@ function gaps({ runsByTask }: Simulation): number[] {
 }
 
 test.each([
-  ["both wait in place", 4_000, 1, 0, false],
-  ["the first record moves", 7_000, 0, 0, false],
+  ["the first record waits in place", 4_000, 1, 0, false],
+  ["the duplicate is in the same partition", 7_000, 0, 0, false],
   ["the duplicate comes later, to another node", 7_000, 1, 3_000, false],
-  ["both records move", 15_000, 1, 0, false],
-  ["both records move, with a check [long]", 15_000, 1, 0, true],
+  ["the wait is long", 15_000, 1, 0, false],
+  ["the topic has a check [long]", 15_000, 1, 0, true],
 ])(
   "a task that was sent twice waits for each Retry-After: %s",
   (_, pauseMs, partition, sentAgainMs, hasCheck) => {
@@ -76,27 +76,38 @@ test.each([
   120_000,
 );
 
-test("a duplicate that waits for a long Retry-After holds up no commit, and a reschedule ends the wait", () => {
-  inCell([refusal(3_600_000)], {}, (cell) => {
-    for (const partition of [0, 1]) cell.produce(partition, ID, 1);
-    cell.produce(1, "next", 1);
-    expect(cell.until(() => cell.committed[0] === 1 && cell.committed[1] === 2, 10_000)).toBe(true);
-    cell.advance(2_000);
-    expect(gaps(cell)).toEqual([]);
-    expect(act(cell, "a", { action: "reschedule", ids: [ID], runAt: "now" })().outcomes).toEqual({ rescheduled: 2 });
-    expect(cell.until(() => hasSucceeded(cell), 5_000)).toBe(true);
-  });
-}, 120_000);
+test.each([28_000, 3_600_000])(
+  "a duplicate that must wait %d ms holds up no commit, and can be rescheduled",
+  (pauseMs) => {
+    inCell([refusal(pauseMs)], { retryInPlaceMs: 30_000 }, (cell) => {
+      for (const partition of [0, 1]) cell.produce(partition, ID, 1);
+      cell.produce(1, "next", 1);
+      expect(cell.until(() => cell.committed[0] === 1 && cell.committed[1] === 2, 10_000)).toBe(true);
+      cell.advance(2_000);
+      expect(gaps(cell)).toEqual([]);
+      expect(act(cell, "a", { action: "reschedule", ids: [ID], runAt: "now" })().outcomes).toEqual({ rescheduled: 2 });
+      expect(cell.until(() => hasSucceeded(cell), 5_000)).toBe(true);
+    });
+  },
+  120_000,
+);
 
-test("a task that is cancelled during its Retry-After, and sent again, runs at once", () => {
-  inCell([refusal(3_600_000)], {}, (cell) => {
-    cell.produce(0, ID, 1);
-    cell.advance(4_000);
-    expect(act(cell, "a", { action: "cancel", ids: [ID] })().outcomes).toEqual({ cancelled: 1 });
-    cell.produce(1, ID, 1);
-    expect(cell.until(() => hasSucceeded(cell), 5_000)).toBe(true);
-  });
-}, 120_000);
+test.each([
+  ["in <topic>.later", false],
+  ["in its ordered topic", true],
+])(
+  "a task that is cancelled while it waits %s, and is sent again, runs at once",
+  (_, isOrdered) => {
+    inCell([refusal(3_600_000)], { isOrdered }, (cell) => {
+      cell.produce(0, ID, 1, { key: "account" });
+      cell.advance(4_000);
+      expect(act(cell, "a", { action: "cancel", ids: [ID] })().outcomes).toEqual({ cancelled: 1 });
+      cell.produce(0, ID, 1, { key: "account" });
+      expect(cell.until(() => hasSucceeded(cell), 5_000)).toBe(true);
+    });
+  },
+  120_000,
+);
 
 test("a duplicate that waits for the Retry-After of a run in doubt is not taken for a task that never ran", () => {
   inCell([refusal(3_600_000)], { hasCheck: true }, (cell) => {

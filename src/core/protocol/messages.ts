@@ -164,7 +164,7 @@ export interface OutcomeBatch {
   readonly hashes: Uint32Array; // 2 words per task; empty if the leader knows the hashes
 }
 
-/** The service has asked the task with this hash of its id to wait, and `ms` of that are left (R23d). */
+/** What is left of the `Retry-After` of the task whose id has this hash; 0 if the task was cancelled (R23d). */
 export interface RetryAfter extends Hash {
   readonly partitionId: PartitionId;
   readonly ms: number;

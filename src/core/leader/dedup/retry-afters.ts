@@ -25,6 +25,7 @@ export class RetryAfters {
   }
 
   reported({ partitionId, hi, lo, ms }: RetryAfter): void {
+    if (ms === 0) return this.forget(partitionId, { hi, lo });
     const end = this.#ctx.now + ms;
     this.#ends.set(keyOf(partitionId, { hi, lo }), end);
     this.#lastEnd = Math.max(this.#lastEnd, end);
@@ -37,7 +38,7 @@ export class RetryAfters {
     return Math.max(0, Math.ceil((this.#ends.get(keyOf(partitionId, hash)) ?? now) - now));
   }
 
-  /** An operator's decision, such as a reschedule, overrules the service. */
+  /** An operator who cancels or reschedules the task overrules the service. */
   forget(partitionId: PartitionId, hash: Hash): void {
     if (this.remainingMs(partitionId, hash) > 0) this.#ends.set(keyOf(partitionId, hash), this.#ctx.now);
   }

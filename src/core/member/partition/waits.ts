@@ -63,7 +63,7 @@ export class Waits {
    * For a task that snoozes in its partition: its entry in `startsAt` at that moment. It is only shown to operators.
    */
   readonly snoozes = new Map<number, number>();
-  /** The tasks whose records ask to wait in `<topic>.later`, where they can be cancelled or rescheduled. */
+  /** The tasks that prefer to wait in `<topic>.later`, where they can be cancelled or rescheduled. */
   readonly cancellable = new Map<number, true>();
   /**
    * For tasks with an order (`order: "key"`): the due times that commits hand to the next owner, by the cell's clock
@@ -224,6 +224,8 @@ export class Waits {
     if (at <= (this.startsAt.get(offset) ?? 0)) return;
     // Without an entry here, a start time that is far off would count as proof that the task has never run (R23c).
     this.runs.getOrInsert(offset, NO_RUNS);
+    // A reschedule reaches only the records in `<topic>.later`. In place, this one would run at the old time.
+    this.cancellable.set(offset, true);
     this.startAt(offset, at);
   }
 

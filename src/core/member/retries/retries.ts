@@ -288,7 +288,7 @@ export function isFar({ ctx }: MemberState, at: number): boolean {
  */
 function waitUntil(state: MemberState, partition: PartitionState, offset: number, at: number): void {
   // Only a task that waits in `<topic>.later` can be rescheduled (J14). `cancellable` has the tasks whose records ask
-  // for that with the header `vouch-cancellable`.
+  // for that with the header `vouch-cancellable`, and those that wait for the `Retry-After` of another record.
   const asksToMove = at - state.ctx.now > CANCELLABLE_MS && partition.waits.cancellable.delete(offset);
   const moves = (asksToMove || isFar(state, at)) && !staysInPlace(partition, offset);
   if (moves) moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.postponed, at });
