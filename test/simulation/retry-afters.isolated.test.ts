@@ -117,3 +117,15 @@ test("a duplicate that waits for the Retry-After of a run in doubt is not taken 
     expect(cell.runs).toHaveLength(1);
   });
 }, 120_000);
+
+test("a cancel that comes too late leaves the Retry-After in force", () => {
+  inCell([refusal(3_600_000)], { hasCheck: true }, (cell) => {
+    cell.produce(0, ID, 1);
+    expect(cell.until(() => cell.rows.length === 1, 20_000)).toBe(true);
+    cell.advance(2_000);
+    expect(act(cell, "a", { action: "cancel", ids: [ID] })().outcomes).toEqual({ "too-late": 1 });
+    cell.produce(1, ID, 1);
+    cell.advance(10_000);
+    expect(cell.runs).toHaveLength(1);
+  });
+}, 120_000);

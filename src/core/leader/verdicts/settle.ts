@@ -67,7 +67,8 @@ export function settleDoubts(leader: LeaderState, asker: Peer, page: DoubtPage):
       const verdict = typeof found === "number" ? found : found.verdict;
       results[i] = verdict;
       if (typeof found !== "number") pushFirstRun(firsts, found.first);
-      if (question.decision !== null) leader.retryAfters.forget(page.partitionId, question.hash);
+      const isDecided = question.decision !== null && (verdict === ClaimVerdict.counts || givesTask(verdict));
+      if (isDecided) leader.retryAfters.forget(page.partitionId, question.hash);
       if (!givesTask(verdict)) continue;
       grantNumbers.push(table.grantNumberOf(question.offset));
       attempts.push(table.attemptsOf(question.offset));
