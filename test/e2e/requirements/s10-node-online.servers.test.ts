@@ -46,13 +46,15 @@ test("S10: a new node takes no tasks before it has the leader's state", async ()
     await cell.waitFor("the new node waits", async () => (await joiner.status())?.core.role === "learner");
     const before = cell.judgement().executed;
     await cell.waitFor("the others go on meanwhile", () => cell.judgement().executed > before + 500);
-    const learning = await joiner.status();
-    expect(learning?.groupJoined).toBe(false);
-    expect(learning?.core).toMatchObject({ role: "learner", member: false, partitions: [] });
-    expect(learning?.core.waitingFor).not.toBe("");
-    const seen = (await leader.status())?.core.leaderStatus;
-    expect(seen?.inSync.map(nodeIdOf).toSorted()).toEqual(["n1", "n2", "n3"]);
-    expect(seen?.peers.find((peer) => nodeIdOf(peer.incarnation) === "n4")?.standing).toBe("learner");
+    // The hold silences the link. On a slow machine it has timed out by now, and the new node must first dial again.
+    await cell.waitFor("both ends still see a learner", async () => {
+      const [learning, seen] = [await joiner.status(), (await leader.status())?.core.leaderStatus];
+      expect(learning).toMatchObject({ groupJoined: false, core: { member: false, partitions: [] } });
+      expect(learning?.core.waitingFor).not.toBe("");
+      expect(seen?.inSync.map(nodeIdOf).toSorted()).toEqual(["n1", "n2", "n3"]);
+      const peer = seen?.peers.find(({ incarnation }) => nodeIdOf(incarnation) === "n4");
+      return learning?.core.role === "learner" && peer?.standing === "learner";
+    });
     expect((await groupMembers(cell)).members).toBe(3);
 
     sync.release();
