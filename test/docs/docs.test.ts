@@ -160,7 +160,8 @@ test("the times of the crash in docs/concepts/how-it-works.md and its picture ar
   const labels = picture.replace(/(\s|<[^>]*>)+/g, " ");
   for (const row of marks) expect(labels).toContain(row.join(" "));
   const page = documents.get("docs/concepts/how-it-works.md")!.replace(/\s+/g, " ");
-  expect(page).toContain(`wait ${marks[0]!.at(-1)} with ZooKeeper, and ${marks[1]!.at(-1)} with Kafka alone`);
+  for (const row of marks)
+    expect(page).toContain(`wait about ${Math.ceil(Number.parseFloat(row.at(-1)!))} s with either coordinator`);
 });
 
 test("the figures in docs/concepts/checks.md are the defaults", () => {
