@@ -3,11 +3,19 @@
  * order, its limits and its circuit breaker let them start. `key-gates.ts` opens and closes the gate.
  */
 import type { PartitionId } from "../../../protocol/identity.ts";
+import type { Limit } from "../../../protocol/settings.ts";
 import type { KeyQueue } from "../../partition/key-queues.ts";
 import type { PartitionState } from "../../partition/partition-state.ts";
-import type { TokenBucket } from "../../slots/token-bucket.ts";
+import { TokenBucket } from "../../slots/token-bucket.ts";
 import { RoundRobin, startCost } from "../round-robin.ts";
 import { Backlog } from "./backlog.ts";
+
+/** A key saves up its burst, and the tokens of this time: a node that is idle looks at its keys only so often. */
+const SAVED_MS = 100;
+
+export function newKeyBucket({ perSecond = Infinity, burst = 1 }: Limit): TokenBucket {
+  return new TokenBucket(perSecond, burst + SAVED_MS * (perSecond / 1_000));
+}
 
 export class KeyGate {
   /** The hash of the record key. */

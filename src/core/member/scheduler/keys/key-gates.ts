@@ -17,7 +17,8 @@
  * Invariant: after `serve`, no gate has a task that could pass. A topic without order or limits has no gate and no
  * queue while no key is held back or has a backlog, so its tasks cost nothing here.
  *
- * The scheduler calls `serve` before tasks start.
+ * The scheduler calls `serve` before tasks start. `GateTable` knows which gates exist and are due, and `HeldBackKeys`
+ * which of them a circuit breaker holds back.
  *
  * A key is the hash of a Kafka record's key. A lane holds the tasks of a partition that wait only for a slot, and
  * `waits.lineUp` puts a task where it belongs now: into a lane, or into its key's queue. To "pull" is to fetch a key's
@@ -27,18 +28,19 @@ import type { PriorityQueue } from "../../../collections/priority-queue.ts";
 import type { Tracked } from "../../../collections/tracked.ts";
 import { type DeliveredBatch, type EventOf, NO_KEY } from "../../../protocol/events.ts";
 import { isLater } from "../../../protocol/identity.ts";
-import { type Limit, usesKeys } from "../../../protocol/settings.ts";
+import { usesKeys } from "../../../protocol/settings.ts";
 import { KeyQueues, NO_OFFSET } from "../../partition/key-queues.ts";
 import type { Lane } from "../../partition/lanes.ts";
 import { isFinal, LocalTaskState, waitsForStart } from "../../partition/task-life.ts";
 import type { PartitionState } from "../../partition/partition-state.ts";
 import type { SharedState } from "../../shared-state.ts";
 import { TokenBucket } from "../../slots/token-bucket.ts";
-import { RoundRobin } from "../round-robin.ts";
 import type { TopicSlots } from "../../slots/slots.ts";
 import { type Backlog, PULL_MS } from "./backlog.ts";
 import { BreakerCondition, breakerKey, type BreakerWait } from "./breaker-condition.ts";
-import { KeyGate } from "./key-gate.ts";
+import { GateTable } from "./gate-table.ts";
+import { HeldBackKeys } from "./held-back-keys.ts";
+import { type KeyGate, newKeyBucket } from "./key-gate.ts";
 import { LimitCondition, type LimitWait } from "./limit-condition.ts";
 import { OrderCondition, type OrderWait } from "./order-condition.ts";
 import { Overflow } from "./overflow.ts";
@@ -60,8 +62,6 @@ const QUICK_POLL_MS = 40;
 const QUICK_POLL_GATES_MAX = 256;
 /** A key pulls at most this many tasks at once from its backlog in `<topic>.later`. */
 const PORTION_MAX = 2_000;
-/** A key saves up its burst, and the tokens of this time: a node that is idle looks at its keys only so often. */
-const SAVED_MS = 100;
 const NO_RATE = new TokenBucket(Infinity);
 
 export class KeyGates {
@@ -74,29 +74,17 @@ export class KeyGates {
   readonly #wakers: Wakers;
   /** False if the topic has neither order nor limits per key. Then only the keys that fail have gates. */
   readonly #gatesAllKeys: boolean;
-  readonly #gates = new Map<number, KeyGate>();
+  readonly #gates: GateTable;
+  readonly #heldBack: HeldBackKeys;
   #partitions: readonly PartitionState[] = [];
   readonly #overflows = new WeakMap<PartitionState, Overflow>();
   readonly #changedPartitions = new Set<PartitionState>();
-  readonly #changed = new Set<KeyGate>();
-  /** The gates that may open, or have to make room, without an event of their key. */
-  readonly #polled = new Set<KeyGate>();
-  /** The gates without work, the longest first. They are kept until their buckets are full. */
-  readonly #idle = new Set<KeyGate>();
-  /** The keys that a circuit breaker holds back, and the order in which they probe in an outage. */
-  readonly #heldBack = new Set<number>();
-  readonly #probeOrder = new RoundRobin<KeyGate>(() => 1);
-  readonly #probePartitions = new RoundRobin<PartitionState>(() => 1);
   #isPollDue = false;
   readonly #poll = {
     touch: (): void => {
       this.#isPollDue = true;
       this.#wakers.busy.add(this);
     },
-  };
-  readonly #wake = (gate: KeyGate): void => {
-    this.#changed.add(gate);
-    this.#wakers.busy.add(this);
   };
 
   constructor(state: SharedState, topic: TopicSlots, wakers: Wakers) {
@@ -106,17 +94,23 @@ export class KeyGates {
     this.#topic = topic;
     this.#wakers = wakers;
     this.#gatesAllKeys = usesKeys(settings);
+    this.#gates = new GateTable({
+      newRate: () => (limit?.perSecond === undefined ? NO_RATE : newKeyBucket(limit)),
+      onWake: () => wakers.busy.add(this),
+      deadlines: wakers.deadlines,
+    });
+    this.#heldBack = new HeldBackKeys(topic);
     this.#breaker = new BreakerCondition(state, topic);
     this.order = settings.order === undefined ? null : new OrderCondition(state);
     this.limits = limit === undefined ? null : new LimitCondition(state, settings, limit);
-    const bucket = (key: number): TokenBucket => this.#touch(key).rate;
+    const bucket = (key: number): TokenBucket => this.#gates.touch(key).rate;
     this.rates = limit?.perSecond === undefined ? null : new RateHandover(state, limit.perSecond, bucket);
-    topic.health.watchKeys((key) => this.#touch(key));
+    topic.health.watchKeys((key) => this.#gates.touch(key));
   }
 
   /** How many keys of the topic have a gate. */
   get size(): number {
-    return this.#gates.size;
+    return this.#gates.byKey.size;
   }
 
   /** Why this queued task does not pass its gate, or null if it may. */
@@ -131,7 +125,7 @@ export class KeyGates {
 
   /** The gate at which the task is queued. */
   findGate({ keys }: PartitionState, offset: number): KeyGate | undefined {
-    return keys?.isQueued(offset) === true ? this.#gates.get(keys.keyAt(offset)) : undefined;
+    return keys?.isQueued(offset) === true ? this.#gates.byKey.get(keys.keyAt(offset)) : undefined;
   }
 
   /** `partitions`: all that this node owns of the topic now. */
@@ -141,13 +135,13 @@ export class KeyGates {
     this.limits?.assigned(partitions);
     this.rates?.assigned(partitions);
     // After a rebalance, one task of each backlog comes back without a pull, and opens that backlog again.
-    for (const gate of this.#gates.values()) gate.closeBacklog();
+    for (const gate of this.#gates.byKey.values()) gate.closeBacklog();
     for (const partition of partitions) this.#watch(partition);
     this.wakeAll();
   }
 
   wakeAll(): void {
-    for (const gate of this.#gates.values()) if (!this.#idle.has(gate)) gate.touch();
+    this.#gates.wakeAll();
   }
 
   /** Call this after the partition has taken the batch. */
@@ -155,7 +149,8 @@ export class KeyGates {
     const { partitionId, offsets, keys, keyAt, waits, fetchedFrom } = batch;
     const partition = this.#state.partitions.get(partitionId);
     if (partition === undefined || this.order !== null) return;
-    if (!this.#gatesAllKeys && this.#heldBack.size > 0) this.#pullOutOfLanes(partition, this.#heldBack, fetchedFrom);
+    if (!this.#gatesAllKeys && this.#heldBack.keys.size > 0)
+      this.#pullOutOfLanes(partition, this.#heldBack.keys, fetchedFrom);
     this.rates?.delivered(partition, batch);
     if (!isLater(partitionId)) return;
     for (const [i, offset] of offsets.entries())
@@ -176,8 +171,8 @@ export class KeyGates {
     const { now } = this.#state.ctx;
     partition.keys!.start(offset, now);
     const key = partition.keys!.keyAt(offset);
-    if (key === NO_KEY || (this.limits === null && !this.#heldBack.has(key))) return;
-    const gate = this.#touch(key);
+    if (key === NO_KEY || (this.limits === null && !this.#heldBack.keys.has(key))) return;
+    const gate = this.#gates.touch(key);
     this.limits?.began(gate, partition.partitionId, offset);
     if (!takesToken) return;
     // The bucket may go below zero: a token that is missing now is owed.
@@ -189,46 +184,34 @@ export class KeyGates {
   serve(): void {
     const { ctx, partitions } = this.#state;
     const { busy, deadlines } = this.#wakers;
-    if (this.#heldBack.size > 0 || this.#topic.health.hasFailedKeys) this.#applyBreakers();
+    if (this.#heldBack.keys.size > 0 || this.#topic.health.hasFailedKeys) this.#applyBreakers();
     for (const partition of this.#changedPartitions)
       if (partitions.get(partition.partitionId) === partition) this.#takeChanges(partition);
     this.#changedPartitions.clear();
     const hasOrderChanged = this.order?.refresh() === true;
     const polls = this.limits?.refresh() === true || hasOrderChanged || this.#isPollDue;
     this.#isPollDue = false;
-    if (polls) for (const gate of this.#polled) this.#changed.add(gate);
-    for (const gate of this.#changed) this.#serveGate(gate);
-    this.#changed.clear();
+    if (polls) this.#gates.wakePolled();
+    this.#gates.serveWoken((gate) => this.#serveGate(gate), ctx.now);
     if (polls) {
       // First the probe. Otherwise a partition that stays full would move each task before it could probe.
       this.#breaker.offerOutageProbe(() => this.#admitOutageProbe());
       this.#makeRoom();
-      this.#forgetIdle();
+      this.#gates.forgetIdle(ctx.now);
     }
-    if (!this.#gatesAllKeys && this.#heldBack.size === 0) this.#dropQueues();
+    if (!this.#gatesAllKeys && this.#heldBack.keys.size === 0) this.#dropQueues();
     // Without order or limits, only a key that fails, or has just recovered, has a gate.
-    const hasFailingKeys = (this.#heldBack.size > 0 || !this.#gatesAllKeys) && !this.#topic.health.breaker.isOpen;
-    const isQuick = hasFailingKeys && this.#polled.size <= QUICK_POLL_GATES_MAX;
-    if (this.#polled.size + this.#idle.size > 0 && !deadlines.has(this.#poll))
+    const hasFailingKeys = (this.#heldBack.keys.size > 0 || !this.#gatesAllKeys) && !this.#topic.health.breaker.isOpen;
+    const isQuick = hasFailingKeys && this.#gates.polled.size <= QUICK_POLL_GATES_MAX;
+    if (this.#gates.needsPoll && !deadlines.has(this.#poll))
       deadlines.set(this.#poll, ctx.now + (isQuick ? QUICK_POLL_MS : POLL_MS));
-    // "Settling": after a rebalance, the conditions still watch for tasks that may run on a former owner.
+    // After a rebalance, tasks may still run on a former owner, and their end wakes no gate.
     const isSettling = this.order?.isSettling === true || this.limits?.isSettling === true;
-    if (!isSettling && this.#changed.size + this.#changedPartitions.size === 0) busy.delete(this);
-  }
-
-  /** Returns the key's gate, which it creates if necessary, and wakes it. */
-  #touch(key: number): KeyGate {
-    let gate = this.#gates.get(key);
-    if (gate === undefined) {
-      gate = new KeyGate(key, this.rates === null ? NO_RATE : newBucket(this.limits!.limit), this.#wake);
-      this.#gates.set(key, gate);
-    }
-    gate.touch();
-    return gate;
+    if (!isSettling && this.#gates.woken.size + this.#changedPartitions.size === 0) busy.delete(this);
   }
 
   #backlog(key: number): Backlog {
-    return this.#touch(key).openBacklog();
+    return this.#gates.touch(key).openBacklog();
   }
 
   #watch(partition: PartitionState): void {
@@ -244,29 +227,17 @@ export class KeyGates {
   #takeChanges(partition: PartitionState): void {
     this.limits?.changed(partition);
     for (const key of partition.keys?.takeChanged() ?? []) {
-      const gate = this.#touch(key);
+      const gate = this.#gates.touch(key);
       if (gate.partitions.includes(partition)) continue;
       gate.partitions.push(partition);
       this.rates?.joined(gate, partition);
     }
   }
 
-  /**
-   * Closes the gates of the keys that a breaker has begun to hold back, and opens those that it has let go.
-   * `#probeOrder` is a round-robin of gates, and needs only one lane, so it always uses "untried".
-   */
+  /** Closes the gates of the keys that a breaker has begun to hold back, and opens those that it has let go. */
   #applyBreakers(): void {
-    const closed = new Set<number>();
-    for (const gate of this.#isPollDue ? this.#changed.union(this.#polled) : this.#changed) {
-      const isHeldBack = this.#topic.health.holdsBack(gate.key);
-      if (isHeldBack === gate.isHeldBack) continue;
-      gate.setThrottle(isHeldBack ? newBucket({ perSecond: this.#topic.slotsMax }) : null);
-      this.#probeOrder.setWaiting(gate, "untried", isHeldBack);
-      if (isHeldBack) {
-        closed.add(gate.key);
-        this.#heldBack.add(gate.key);
-      } else this.#heldBack.delete(gate.key);
-    }
+    const { woken, polled } = this.#gates;
+    const closed = this.#heldBack.update(this.#isPollDue ? woken.union(polled) : woken);
     if (closed.size > 0) for (const partition of this.#ownedPartitions) this.#pullOutOfLanes(partition, closed, 0);
   }
 
@@ -299,34 +270,28 @@ export class KeyGates {
    */
   #dropQueues(): void {
     for (const partition of this.#partitions) if (partition.keys?.queued === 0) partition.setKeys(null);
-    for (const gate of this.#gates.values())
-      if (gate.count("queued") === 0 && gate.backlog === null) this.#forget(gate);
+    for (const gate of this.#gates.byKey.values())
+      if (gate.count("queued") === 0 && gate.backlog === null) this.#gates.forget(gate);
   }
 
-  #serveGate(gate: KeyGate): void {
+  /** Returns whether the gate must be polled. */
+  #serveGate(gate: KeyGate): boolean {
     const { ctx, partitions } = this.#state;
     gate.prunePartitions(partitions);
     if (gate.backlog !== null) this.#pull(gate, gate.backlog);
     while (this.#admitNext(gate));
     const hasQueue = gate.count("queued") > 0;
     if (gate.isHeldBack && gate.partitions.length > 0) this.#topic.health.openKeyBreaker(gate.key)?.keepOpen(ctx.now);
-    if (gate.isHeldBack || gate.backlog !== null || (hasQueue && !this.#awaitsOwnPartition(gate)))
-      this.#polled.add(gate);
-    else this.#polled.delete(gate);
     if (hasQueue && (gate.isHeldBack || this.rates !== null)) {
       const at = Math.max(gate.isHeldBack ? this.#breaker.opensAt(gate) : 0, this.limits?.opensAt(gate) ?? 0);
       if (at > ctx.now) this.#wakers.deadlines.set(gate, at);
     }
-    this.#idle.delete(gate);
-    if (gate.partitions.length > 0 || gate.running > 0 || this.#polled.has(gate)) return;
-    if (gate.rate.isFull(ctx.now)) this.#forget(gate);
-    else this.#idle.add(gate);
+    return gate.isHeldBack || gate.backlog !== null || (hasQueue && !this.#awaitsOwnPartition(gate));
   }
 
   /** With an order, most gates wait for a task of their own queue, whose end wakes them. */
   #awaitsOwnPartition(gate: KeyGate): boolean {
     if (this.order === null || gate.partitions.length > 1) return false;
-    // `holders`: the task whose turn it is. `uncommitted`: tasks that ended without success, and wait for a commit.
     const { holders, uncommitted } = gate.queueIn(gate.partitions[0]!)!;
     return holders + uncommitted > 0;
   }
@@ -363,7 +328,7 @@ export class KeyGates {
   #passing(gate: KeyGate, partition: PartitionState): number {
     const queue = gate.queueIn(partition);
     if (queue === undefined || queue.queued === 0 || partition.stopped !== "") return NO_OFFSET;
-    // `priority` has the tasks that may overtake the others of a failing key, such as an operator's rerun.
+    // Some tasks may overtake the others of a failing key, such as an operator's rerun.
     if (queue.priority !== null && (gate.isHeldBack || this.order !== null))
       for (const offset of queue.priority) {
         const why = this.whyWaits(gate, partition, offset);
@@ -383,23 +348,9 @@ export class KeyGates {
     return true;
   }
 
-  /** Partitions take turns, and then their keys. Otherwise one with few keys would stand still for many probes. */
   #admitOutageProbe(): void {
-    const { health } = this.#topic;
-    const canProbe = (gate: KeyGate, partition: PartitionState): boolean =>
-      health.isInOutage(gate.key) &&
-      gate.partitions.includes(partition) &&
-      this.#passing(gate, partition) !== NO_OFFSET;
-    const gates = this.#probeOrder.waitingIn("untried").map(({ partition: gate }) => gate);
-    const ready = new Set(gates.flatMap((gate) => gate.partitions.filter((partition) => canProbe(gate, partition))));
-    for (const partition of ready) this.#probePartitions.setWaiting(partition, "untried", true);
-    const partition = this.#probePartitions.next(() => true)?.partition;
-    if (partition === undefined) return;
-    const gate = gates.find((each) => canProbe(each, partition))!;
-    this.#probePartitions.charge(partition, "untried", 1);
-    this.#probeOrder.charge(gate, "untried", 1);
-    for (const each of ready) this.#probePartitions.remove(each); // each keeps its turn
-    this.#admitNext(gate);
+    const gate = this.#heldBack.takeProbeTurn((each, partition) => this.#passing(each, partition) !== NO_OFFSET);
+    if (gate !== null) this.#admitNext(gate);
   }
 
   /** Asks for the next tasks of the key's backlog in `<topic>.later`, if the key can start one soon. */
@@ -417,29 +368,10 @@ export class KeyGates {
   /** Lets each full partition get rid of the tasks that wait at their gates (`overflow.ts`). */
   #makeRoom(): void {
     const waiting = new Map<PartitionState, KeyGate[]>();
-    for (const gate of this.#polled)
+    for (const gate of this.#gates.polled)
       for (const partition of gate.partitions)
         if ((gate.queueIn(partition)?.queued ?? 0) > 0) waiting.getOrInsertComputed(partition, () => []).push(gate);
     for (const [partition, gates] of waiting)
       this.#overflows.getOrInsertComputed(partition, () => new Overflow(this.#state, partition)).makeRoom(gates);
   }
-
-  #forgetIdle(): void {
-    for (const gate of this.#idle) {
-      if (!gate.rate.isFull(this.#state.ctx.now)) return;
-      this.#forget(gate);
-    }
-  }
-
-  #forget(gate: KeyGate): void {
-    this.#gates.delete(gate.key);
-    this.#changed.delete(gate);
-    this.#polled.delete(gate);
-    this.#idle.delete(gate);
-    this.#wakers.deadlines.delete(gate);
-  }
-}
-
-function newBucket({ perSecond = Infinity, burst = 1 }: Limit): TokenBucket {
-  return new TokenBucket(perSecond, burst + SAVED_MS * (perSecond / 1_000));
 }
