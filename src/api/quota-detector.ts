@@ -10,7 +10,7 @@
  * - Within a recent `Retry-After`, the service took as many rows as it had refused. No quota does that.
  * - No call has returned for minutes, although each pause was obeyed.
  */
-import { type KeyedRun, readKey } from "./failing-keys.ts";
+import { type KeyedRun, readKey } from "./marked-keys.ts";
 
 /** The longest pause without probes. */
 export const QUOTA_PAUSE_MS_MAX = 120_000;

@@ -14,12 +14,12 @@
  *
  * Invariant: a rate limit that holds for as long as it says isolates no key, because no call returns in that time.
  */
+import { PROBE_INTERVAL_MS } from "../core/protocol/settings.ts";
 import { groupBy } from "../util/group-by.ts";
-import { type KeyedRun, readKey } from "./failing-keys.ts";
+import { type KeyedRun, KEYS_MAX, MarkedKeys, readKey } from "./marked-keys.ts";
 import { findServiceFailure } from "./outcome-errors.ts";
 import { QUOTA_PAUSE_MS_MAX } from "./quota-detector.ts";
 
-const KEYS_MAX = 10_000;
 /** How long a refusal holds if the receiver was unreachable, and so has named no time. */
 const UNREACHABLE_MS = 60_000;
 /**
@@ -27,8 +27,6 @@ const UNREACHABLE_MS = 60_000;
  * So then a key is suspected only if it has several tasks, and this share of its call.
  */
 const UNREACHABLE_SHARE = 0.2;
-/** A shorter pause has no probe, and costs the other tasks of its call little. */
-const LONG_REFUSAL_MS = 5_000;
 /** If so many isolated keys are refused and no call returns in between, the refusals are not those of their receivers. */
 const REFUSED_IN_A_ROW_MAX = 20;
 
@@ -36,12 +34,10 @@ const REFUSED_IN_A_ROW_MAX = 20;
 export class RefusedKeys {
   /** The keys of the refused calls, each with the time at which its refusal ends. */
   readonly #suspected = new Map<string, number>();
-  readonly #isolated = new Set<string>();
+  readonly #isolated = new MarkedKeys();
   /** The isolated keys that were refused since the last call that returned. */
   readonly #refusedInARow = new Set<string | null>();
   #refusedAtMs = -Infinity;
-  /** When the last refusal ends. After that, keys are no longer read. */
-  #untilMs = -Infinity;
   /** When the last long `Retry-After` ends, and whether a call has returned in spite of it. */
   #longRefusal: { readonly untilMs: number; isPartial: boolean } | null = null;
 
@@ -50,8 +46,8 @@ export class RefusedKeys {
     const now = performance.now();
     const retryAfterMs = findServiceFailure(thrown)?.retryAfterMs ?? null;
     const untilMs = now + (retryAfterMs ?? UNREACHABLE_MS);
-    this.#untilMs = Math.max(this.#untilMs, untilMs);
-    if (runs.every((run) => this.#isolatedKeyOf(run) !== null)) {
+    this.#isolated.keepUntil(untilMs);
+    if (runs.every(({ task }) => this.#isolated.find(task) !== null)) {
       if (retryAfterMs === null || retryAfterMs > QUOTA_PAUSE_MS_MAX) return true;
       if (this.#refusedInARow.add(readKey(runs[0]!.task)).size < REFUSED_IN_A_ROW_MAX) return true;
       this.#isolated.clear();
@@ -61,7 +57,8 @@ export class RefusedKeys {
     for (const [key, { length }] of groupBy(runs, ({ task }) => readKey(task))) {
       if (key !== null && length >= tasksMin && this.#suspected.size < KEYS_MAX) this.#suspected.set(key, untilMs);
     }
-    if (retryAfterMs === null || retryAfterMs <= LONG_REFUSAL_MS) return false;
+    // A shorter pause has no probe, and costs the other tasks of its call little.
+    if (retryAfterMs === null || retryAfterMs <= PROBE_INTERVAL_MS) return false;
     const previous = this.#longRefusal;
     this.#longRefusal = { untilMs, isPartial: false };
     return previous !== null && previous.isPartial && now < previous.untilMs;
@@ -72,26 +69,16 @@ export class RefusedKeys {
     if (this.#refusedInARow.size > 0) this.#refusedInARow.clear();
     if (this.#longRefusal !== null && beganAtMs > this.#refusedAtMs) this.#longRefusal.isPartial = true;
     if (this.#suspected.size > 0 && beganAtMs > this.#refusedAtMs) {
-      if (this.#isolated.size >= KEYS_MAX) this.#isolated.clear();
-      for (const [key, untilMs] of this.#suspected) if (performance.now() < untilMs) this.#isolated.add(key);
+      const now = performance.now();
+      this.#isolated.add([...this.#suspected].flatMap(([key, untilMs]) => (now < untilMs ? key : [])));
       this.#suspected.clear();
     }
-    if (this.#isolated.size === 0) return;
-    for (const run of runs) {
-      const key = this.#isolatedKeyOf(run);
-      if (key !== null) this.#isolated.delete(key);
-    }
+    if (!this.#isolated.isEmpty) for (const { task } of runs) this.#isolated.delete(task);
   }
 
   /** Returns the runs for each call. */
   split<Run extends KeyedRun>(runs: Run[]): Run[][] {
-    if (this.#isolated.size === 0) return [runs];
-    if (performance.now() > this.#untilMs) this.#isolated.clear();
-    return [...groupBy(runs, (run) => this.#isolatedKeyOf(run)).values()];
-  }
-
-  #isolatedKeyOf({ task }: KeyedRun): string | null {
-    const key = readKey(task);
-    return key !== null && this.#isolated.has(key) ? key : null;
+    this.#isolated.clearIfExpired();
+    return this.#isolated.isEmpty ? [runs] : [...groupBy(runs, ({ task }) => this.#isolated.find(task)).values()];
   }
 }

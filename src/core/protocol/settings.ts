@@ -1,5 +1,8 @@
 /** The configuration of the core, and the values that are derived from it. The runtime builds it from the options. */
 
+/** While a refused batch pauses its topic, one task starts this often to see whether the service is back (R23d). */
+export const PROBE_INTERVAL_MS = 5_000;
+
 /** What to do with a task that may have run, if no check can find out whether it did. */
 export type OnUnknown = "execute" | "drop" | "park";
 

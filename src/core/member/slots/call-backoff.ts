@@ -13,8 +13,7 @@
  * `TopicSlots` owns it. The ready queue chooses the probe.
  */
 import type { Context } from "../../context.ts";
-
-const PROBE_INTERVAL_MS = 5_000;
+import { PROBE_INTERVAL_MS } from "../../protocol/settings.ts";
 
 export class CallBackoff {
   /** When the pause ends, unless a probe succeeds. */
