@@ -125,7 +125,6 @@ function execute(state: MemberState, partition: PartitionState, lane: Lane, afte
 /** Without a check, `onUnknown` parks or drops an adopted task. That needs no slot. */
 export function endWithoutStart(state: MemberState, partition: PartitionState): void {
   if (partition.lanes.checks.size === 0 || partition.stopped !== "" || !state.mayStart()) return;
-  // `parksOrDropsUnknownRuns`: the topic has no check, and `onUnknown` is not "execute".
   if (!parksOrDropsUnknownRuns(state.ctx.topic(partition.partitionId))) return;
   for (const offset of partition.lanes.checks) {
     if (!doubtAgainIfEnded(state, partition, offset)) decideByPolicy(state, partition, partition.doubts.get(offset)!);
@@ -218,7 +217,6 @@ export function decideByPolicy(state: MemberState, partition: PartitionState, do
   // An operator who reruns a task has not said that its earlier run had no effect. So the task is parked again (J14).
   const isRerun = partition.requeued.decisionAt(offset) !== undefined && !partition.waits.wasTried(offset);
   const onUnknown = isRerun || doubt.mustPark ? "park" : effectiveOnUnknown(state, partition, offset);
-  // `isRerunWithoutDoubt`: an operator reruns a task that had no effect, and the check was asked only as a precaution.
   const runs = doubt.isRerunWithoutDoubt || onUnknown === "execute";
   if (runs && hasNoAttemptLeft(state, partition, offset)) {
     state.settleDoubt(partition, offset, "byPolicy");

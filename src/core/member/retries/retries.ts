@@ -50,8 +50,9 @@ export interface Failure {
    */
   readonly isGuess: boolean;
   /**
-   * Only the error's code speaks against an effect, or nothing does: the topic has no check, the handler has not thrown
-   * `NothingHappened`, and the service has named no pause.
+   * A retry may repeat an effect, because nobody has ruled one out: the topic has no check, the handler has not thrown
+   * `NothingHappened`, and the service has named no pause. A refused connection, for example, says nothing about the
+   * calls that the handler has made before it.
    */
   readonly mayRepeatEffect?: boolean;
   /** Part of a failed batch, which counts as one failure. */
@@ -75,7 +76,6 @@ const UNSEEN_FAILURE: Failure = { outcome: AttemptResult.failure, runMs: 0, erro
 
 export function attemptFailed(state: MemberState, partition: PartitionState, offset: number, failure: Failure): void {
   const { outcome, errorHint } = failure;
-  const isUnknown = outcome === AttemptResult.threw || outcome === AttemptResult.unknown;
   if (outcome === AttemptResult.failedForGood) {
     if (errorHint !== undefined) recordFailure(state, partition, offset, failure);
     partition.waits.attemptFailed(offset);
@@ -96,6 +96,25 @@ export function attemptFailed(state: MemberState, partition: PartitionState, off
     state.doubt(partition, offset, { openRun: LastRunEnd.unknown });
     return;
   } else partition.waits.attemptFailed(offset);
+  scheduleRetry(state, partition, offset, { failure, isInOutage, isBounded, earliest });
+}
+
+/** A failure whose cost is settled. */
+interface CountedFailure extends Pick<RecordedFailure, "failure" | "isBounded"> {
+  readonly isInOutage: boolean;
+  /** The end of the task's stretched wait, or 0 if it has none. */
+  readonly earliest: number;
+}
+
+/** Decides when the task goes on, and where it waits. A clean failure of its last attempt makes it dead. */
+function scheduleRetry(
+  state: MemberState,
+  partition: PartitionState,
+  offset: number,
+  { failure, isInOutage, isBounded, earliest }: CountedFailure,
+): void {
+  const { outcome, errorHint } = failure;
+  const isUnknown = outcome === AttemptResult.threw || outcome === AttemptResult.unknown;
   const isLast = hasNoAttemptLeft(state, partition, offset) && (!isInOutage || isBounded);
   const retryAfterMs = errorHint?.retryAfterMs ?? 0;
   const at = Math.max(earliest, retryTime(state, partition, offset, retryAfterMs));
@@ -107,7 +126,6 @@ export function attemptFailed(state: MemberState, partition: PartitionState, off
   const moves =
     isInOutage && !isLast && (pauseMs > PAUSE_IN_PLACE_MS_MAX || !mayRetryInPlace(state, partition, offset, isBounded));
   if (isUnknown) {
-    // `checksAreSilent`: the topic's last check on this node gave no answer.
     const hasNoCheckHere = isInOutage && state.slots.of(partition.partitionId).health.checksAreSilent;
     // The attempt may have had an effect. The check is asked at `at`, and decides whether the task runs again.
     partition.waits.startAt(offset, at); // also for a task that moves: a rebalance can come before its write
@@ -349,8 +367,7 @@ function hasFailedElsewhere({ ctx }: MemberState, partition: PartitionState, off
 /** A task that was just granted must wait if its record says so, or if an attempt on another node has failed. */
 export function waitIfEarly(state: MemberState, partition: PartitionState, offset: number): void {
   if (partition.lanes.isUntried(offset) || partition.waits.cancelMarkers.has(offset)) return;
-  // Its last attempt ended while the partition moved, or its dead letter was not written. `parksOrDropsUnknownRuns`
-  // means that the topic has no check, and parks or drops a task that may have run.
+  // Its last attempt ended while the partition moved, or its dead letter was not written.
   if (hasNoAttemptLeft(state, partition, offset) && parksOrDropsUnknownRuns(state.ctx.topic(partition.partitionId))) {
     moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.dead });
     return;
