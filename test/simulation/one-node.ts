@@ -1,12 +1,40 @@
 /** Helpers for tests that stage an operator's actions in a simulated cell of one node. */
 import type { Action, ActionProgress } from "../../src/http-api/actions.ts";
 import { checkers } from "./checkers/index.ts";
+import type { RunPlan } from "./handlers.ts";
 import type { SimulationSettings } from "./observer.ts";
 import { FIRST_TOPIC } from "./partition-numbers.ts";
 import { Random } from "./random.ts";
 import { Simulation } from "./simulation.ts";
-import { swarmSettings } from "./swarm.ts";
+import { SHORT, swarmSettings } from "./swarm.ts";
 import { Workload } from "./workload.ts";
+
+export const QUICK: RunPlan = {
+  beforeMs: 5,
+  afterMs: 0,
+  landMs: 1,
+  outcome: "success",
+  throwsExplicitError: false,
+  stoppedMs: 0,
+  blockMs: 0,
+};
+
+/** A topic that retries its errors, and has no check, order, limit or schedule. */
+export const PLAIN_RETRIES: Partial<SimulationSettings> = {
+  hasCheck: false,
+  onUnknown: "park",
+  onError: "retry",
+  outageMaxMs: 3_600_000,
+  isOrdered: false,
+  perKey: null,
+  cellLimits: [],
+  hasSchedules: false,
+  keys: 0,
+  drifts: false,
+  operator: ["cancel"],
+  throwsAfterEffect: false,
+  timing: SHORT,
+};
 
 /** A cell of one node without faults, under all checkers. */
 export function oneNode(own: Partial<SimulationSettings> = {}): Simulation {

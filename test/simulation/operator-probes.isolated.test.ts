@@ -6,24 +6,13 @@ import { beforeAll, expect, test } from "bun:test";
 import { loadKeyHash } from "../../native-ish/key-hash.ts";
 import type { RunPlan } from "./handlers.ts";
 import type { SimulationSettings } from "./observer.ts";
-import { act, oneNode } from "./one-node.ts";
+import { act, oneNode, PLAIN_RETRIES, QUICK } from "./one-node.ts";
 import { FIRST_TOPIC } from "./partition-numbers.ts";
 import { BEGINS_AT_MS } from "./schedules.ts";
 import type { Simulation } from "./simulation.ts";
-import { SHORT } from "./swarm.ts";
 import { TROUBLED_KEY } from "./troubles.ts";
 
 beforeAll(loadKeyHash);
-
-const QUICK: RunPlan = {
-  beforeMs: 5,
-  afterMs: 0,
-  landMs: 1,
-  outcome: "success",
-  throwsExplicitError: false,
-  stoppedMs: 0,
-  blockMs: 0,
-};
 
 interface Outage {
   readonly cell: Simulation;
@@ -36,18 +25,7 @@ function inOutage(
   body: (outage: Outage) => void,
 ): void {
   const { count, key, failure, tried = count, ...settings } = own;
-  const cell = oneNode({
-    ...({ hasCheck: false, onUnknown: "park", onError: "retry", attemptsMax: 2, outageMaxMs: 3_600_000 } as const),
-    ...({ isOrdered: false, perKey: null, cellLimits: [], hasSchedules: false, keys: 0, drifts: false } as const),
-    ...({
-      operator: ["cancel"],
-      throwsAfterEffect: false,
-      concurrency: 32,
-      topicConcurrency: 32,
-      timing: SHORT,
-    } as const),
-    ...settings,
-  });
+  const cell = oneNode({ ...PLAIN_RETRIES, attemptsMax: 2, concurrency: 32, topicConcurrency: 32, ...settings });
   let isFixed = false;
   cell.handlers.behaviour = {
     checkPlan: () => ({ ms: 0, answer: "truth" }),

@@ -9,16 +9,14 @@ import { DeadLetterHeader } from "../../src/records/dead-letter.ts";
 import { readHeaderText } from "../../src/records/headers.ts";
 import type { RunPlan } from "./handlers.ts";
 import type { SimulationSettings } from "./observer.ts";
-import { act, oneNode } from "./one-node.ts";
+import { act, oneNode, PLAIN_RETRIES, QUICK } from "./one-node.ts";
 import { FIRST_TOPIC } from "./partition-numbers.ts";
 import { BEGINS_AT_MS } from "./schedules.ts";
 import type { Simulation } from "./simulation.ts";
-import { SHORT } from "./swarm.ts";
 
 beforeAll(loadKeyHash);
 
 const ID = "pay-7";
-const QUICK = { beforeMs: 5, afterMs: 0, landMs: 1, throwsExplicitError: false, stoppedMs: 0, blockMs: 0 };
 
 /** Two nodes with a partition each. The first runs of `ID` end as `failures` says. */
 function inCell(
@@ -26,20 +24,12 @@ function inCell(
   own: Partial<SimulationSettings>,
   body: (cell: Simulation) => void,
 ): void {
-  const cell = oneNode({
-    ...({ nodes: 2, partitions: 2, hasCheck: false, onUnknown: "park", onError: "retry", attemptsMax: 3 } as const),
-    ...({ isOrdered: false, perKey: null, cellLimits: [], hasSchedules: false, keys: 0, drifts: false } as const),
-    ...({ operator: ["cancel"], throwsAfterEffect: false, outageMaxMs: 3_600_000, timing: SHORT } as const),
-    retryInPlaceMs: 10_000,
-    ...own,
-  });
+  const cell = oneNode({ ...PLAIN_RETRIES, nodes: 2, partitions: 2, attemptsMax: 3, retryInPlaceMs: 10_000, ...own });
   const left = [...failures];
   cell.handlers.behaviour = {
     checkPlan: () => ({ ms: 0, answer: "truth" }),
     runPlan: ({ taskId }) =>
-      taskId === ID && left.length > 0
-        ? { ...QUICK, outcome: "failure", ...left.shift() }
-        : { ...QUICK, outcome: "success" },
+      taskId === ID && left.length > 0 ? { ...QUICK, outcome: "failure", ...left.shift() } : QUICK,
   };
   cell.within(() => {
     for (const name of cell.names) cell.start(name);
