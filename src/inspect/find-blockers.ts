@@ -11,7 +11,8 @@ import type { PartitionState } from "../core/member/partition/partition-state.ts
 import type { NodeCore } from "../core/node.ts";
 import { nodeIdOf, type PartitionId } from "../core/protocol/identity.ts";
 import { isFinalPhase } from "../core/replica/partition-table.ts";
-import { describeWait } from "./task-waits.ts";
+import { describeWaitWith } from "./task-waits.ts";
+import { WaitFinder } from "./why-waits.ts";
 import type { PartitionBlocker, BlockedPartition, NodeBlockers } from "../http-api/partition-blockers.ts";
 
 /** A blocker is reported only after this time: runs and retries are ordinary work, but a doubt is usually brief. */
@@ -22,24 +23,23 @@ const BACKLOG_SHARE = 0.1;
 
 export function findBlockers(node: NodeCore, now: number): NodeBlockers {
   const partitions = [...node.member.state.partitions.values()];
+  const finder = new WaitFinder(node.member.state, now);
   return {
-    own: partitions.flatMap((partition) => findOwnBlocker(node, partition, now) ?? []),
+    own: partitions.flatMap((partition) => findOwnBlocker(node, partition, finder) ?? []),
     leader: node.leader === null ? [] : findLeaderBlockers(node.leader, now),
   };
 }
 
 /** Returns null for a task that only waits to be scheduled. `topicWaits` gives one reason for all such tasks. */
-function findOwnBlocker(node: NodeCore, partition: PartitionState, now: number): BlockedPartition | null {
-  // `committable` is the lowest unfinished offset. `stopped`, below, is the reason for a stop, or "".
+function findOwnBlocker(node: NodeCore, partition: PartitionState, finder: WaitFinder): BlockedPartition | null {
   const { partitionId, committable: offset, commits } = partition;
-  const forMs = Math.round(now - commits.blockedSince);
+  const forMs = Math.round(finder.now - commits.blockedSince);
   const isInDoubt = partition.doubts.has(offset);
   if (partition.stopped !== "" || forMs < (isInDoubt ? NOTABLE_DOUBT_MS : NOTABLE_MS)) return null;
   const state = partition.stateOf(offset);
-  // `timed` has the tasks that wait for a point in time. A task in the state `writing` is moving to a side topic.
   const isRetried = partition.lanes.timed.has(offset) && partition.waits.wasTried(offset);
   if (!isInDoubt && !isRetried && state !== LocalTaskState.executing && state !== LocalTaskState.writing) return null;
-  const { waitsFor, withinMs } = describeWait(node.member.state, partition, offset, now);
+  const { waitsFor, withinMs } = describeWaitWith(finder, partition, offset);
   const why =
     state === LocalTaskState.executing ? `it runs on ${nodeIdOf(node.incarnation)}` : `it waits for ${waitsFor}`;
   const { uncommittedSpanMax } = node.ctx.settings;

@@ -8,7 +8,8 @@ import { isFinal, LocalTaskState } from "../core/member/partition/task-life.ts";
 import type { PartitionState } from "../core/member/partition/partition-state.ts";
 import type { MemberState } from "../core/member/state/state.ts";
 import type { PartitionId } from "../core/protocol/identity.ts";
-import { describeWait, describeRevokedWait, describeUnfetchedWait } from "./task-waits.ts";
+import { describeWaitWith, describeRevokedWait, describeUnfetchedWait } from "./task-waits.ts";
+import { WaitFinder } from "./why-waits.ts";
 import type { Wait } from "../http-api/task-view.ts";
 import { isDelayed } from "./read-topics.ts";
 import type { ListState } from "../http-api/task-list.ts";
@@ -36,6 +37,7 @@ export interface HeldTasks {
 /** Returns the tasks that belong on the list `wanted`, in the order of the partition ids. */
 export function heldTasks(member: MemberState, wanted: ListState, now: number): HeldTasks[] {
   const { partitions, revoked } = member;
+  const finder = new WaitFinder(member, now);
   const ids = new Set([...partitions.keys(), ...(wanted === "running" ? revoked.partitions.keys() : [])]);
   return [...ids]
     .sort((a, b) => a - b)
@@ -45,18 +47,13 @@ export function heldTasks(member: MemberState, wanted: ListState, now: number): 
       const unfetched = {
         from: partition.fetchPosition,
         to: partition.log.end,
-        waitsFor: describeUnfetchedWait(member, partition, now),
+        waitsFor: describeUnfetchedWait(finder, partition),
       };
-      return { partitionId, tasks: tasksInPartition(member, partition, wanted, now), unfetched };
+      return { partitionId, tasks: tasksInPartition(finder, partition, wanted), unfetched };
     });
 }
 
-function* tasksInPartition(
-  member: MemberState,
-  partition: PartitionState,
-  wanted: ListState,
-  now: number,
-): Generator<HeldTask> {
+function* tasksInPartition(finder: WaitFinder, partition: PartitionState, wanted: ListState): Generator<HeldTask> {
   for (let offset = partition.committable; offset < partition.fetchPosition; offset++) {
     if (listOf(partition, offset) !== wanted) continue;
     yield {
@@ -64,7 +61,7 @@ function* tasksInPartition(
       id: partition.idOf(offset),
       attempts: partition.attemptsOf(offset),
       inDoubtSince: partition.doubts.get(offset)?.since,
-      wait: () => describeWait(member, partition, offset, now),
+      wait: () => describeWaitWith(finder, partition, offset),
     };
   }
 }

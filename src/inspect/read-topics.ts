@@ -4,6 +4,8 @@ import type { PartitionState } from "../core/member/partition/partition-state.ts
 import type { NodeCore } from "../core/node.ts";
 import { type PartitionId, topicIndexOf } from "../core/protocol/identity.ts";
 import type { TopicStatus } from "../http-api/topic-status.ts";
+import { HOLDS_ALL_NODES, type WaitReason } from "./wait-reasons.ts";
+import { WaitFinder } from "./why-waits.ts";
 
 /** The part of a `TopicStatus` that the core can give. The core has neither the records nor a wall clock. */
 export interface CoreTopic extends Omit<TopicStatus, "oldest" | "waitTimes" | "runTimes"> {
@@ -37,20 +39,18 @@ export function topicCounts({ ctx }: NodeCore): TopicCounts[] {
 /** Returns one entry for each topic, in the order of the topics' indexes. */
 export function coreTopics(core: NodeCore): CoreTopic[] {
   const { state } = core.member;
+  const finder = new WaitFinder(state, core.ctx.now);
   const owned = Map.groupBy(state.partitions.values(), ({ partitionId }) => topicIndexOf(partitionId));
   return topicCounts(core).map((counts, number) => {
-    const { running, used, slotsMax, health, share, backsOff } = state.slots.topics[number]!;
+    const { running, slotsMax, health, share } = state.slots.topics[number]!;
     const partitions = owned.get(number) ?? [];
-    // `share` is this node's part of the topic's limits for the whole cell; null if it has none.
-    const isAtLimit = share !== null && (share.lacksSlots(used) || share.lacksTokens);
     let backlog = 0;
-    // The part of the backlog that more nodes would finish sooner: no pause, failure, limit or key holds it back.
     let runnable = 0;
     for (const partition of partitions) {
       const count = countBacklog(partition);
       backlog += count;
-      const isHeldBack = backsOff || partition.stopped !== "" || state.slots.paused.has(partition.partitionId);
-      if (!health.isSlowed && !isHeldBack && !isAtLimit) runnable += count - (partition.keys?.queued ?? 0);
+      if (count === 0 || health.isSlowed || HOLDS_ALL_NODES.has(finder.ofLane(partition, "untried"))) continue;
+      runnable += count - (partition.keys?.queued ?? 0);
     }
     return {
       ...counts,
@@ -62,6 +62,30 @@ export function coreTopics(core: NodeCore): CoreTopic[] {
       firstUnfinished: partitions.flatMap((partition) => findFirstUnfinished(partition)),
     };
   });
+}
+
+export interface LimitedTopic {
+  readonly topic: number;
+  /** False if it has only limits per key. */
+  readonly hasCellLimit: boolean;
+  /** Why its next task does not start; null if none waits. */
+  readonly reason: WaitReason | null;
+}
+
+/** The topics that have `limits`, or an operator's limit. */
+export function limitedTopics({ ctx, member: { state, sweep } }: NodeCore, now: number): LimitedTopic[] {
+  const limited = state.slots.topics.filter(
+    ({ number, share }) => share !== null || ctx.topics[number]!.limits?.perKey !== undefined,
+  );
+  if (limited.length === 0) return [];
+  const finder = new WaitFinder(state, now);
+  const active = [...sweep.partitions].filter((each) => state.partitions.get(each.partitionId) === each);
+  const byTopic = Map.groupBy(active, ({ partitionId }) => topicIndexOf(partitionId));
+  return limited.map(({ number: topic, share }) => ({
+    topic,
+    hasCellLimit: share !== null,
+    reason: finder.ofTopic(byTopic.get(topic) ?? [])?.reason ?? null,
+  }));
 }
 
 /** Counts a partition's unfinished tasks that are due. Each offset that is not fetched yet counts as one task. */
@@ -85,6 +109,5 @@ function findFirstUnfinished(partition: PartitionState): CoreTopic["firstUnfinis
  * Whether the task waits for its `run-at`. One that waits for a retry or a check is not delayed, but in the backlog.
  */
 export function isDelayed(partition: PartitionState, offset: number): boolean {
-  // `timed` has all tasks that wait for a point in time.
   return partition.lanes.timed.has(offset) && !partition.waits.wasTried(offset) && !partition.doubts.has(offset);
 }

@@ -1,38 +1,33 @@
 /**
- * Puts into words why a task, or the next task of a topic, does not start or finish on this node. Each text continues
- * "waits for …". The reasons come from the scheduler itself, so they agree with what it does. `vouch task`, `vouch
- * status`, the lists and the overview show them.
- *
- * Of a task's states, `asked` waits for the leader's verdict on its claim. `doubtful` and `adopted` may have run
- * before: the first waits for the leader, and the second is this node's to check. `writing` is moving to a side topic.
+ * Puts each reason of `wait-reasons.ts` into words that continue "waits for …". `vouch task`, `vouch status`, the lists
+ * and the overview show them.
  */
-import { topicIndexOf } from "../core/protocol/identity.ts";
+import { isLater, topicIndexOf } from "../core/protocol/identity.ts";
 import type { SideTopicKind } from "../core/protocol/outcomes.ts";
-import { type Lane, LANES } from "../core/member/partition/lanes.ts";
-import { type Reason, whyLaneWaits, whyNodeWaits } from "../core/member/scheduler/reasons.ts";
 import { checksMax, type TopicSlots } from "../core/member/slots/slots.ts";
 import type { MemberState } from "../core/member/state/state.ts";
-import { Flag, LocalTaskState } from "../core/member/partition/task-life.ts";
+import { LocalTaskState } from "../core/member/partition/task-life.ts";
 import type { PartitionState } from "../core/member/partition/partition-state.ts";
-import type { Doubt } from "../core/member/partition/doubt.ts";
+import type { KeyGates } from "../core/member/scheduler/keys/key-gates.ts";
 import { ClaimVerdict } from "../core/protocol/messages.ts";
-import { CIRCUIT_BREAKER_TEXT, describeKeyWait, findKeyWaitEnd, rateLimitText, topicKeyWait } from "./key-waits.ts";
-import { timeText } from "../text/words.ts";
+import { DUPLICATE_WAIT, limitText, timeText, TURN_WAIT } from "../text/words.ts";
 import type { TopicWait } from "../http-api/core-status.ts";
 import type { Wait } from "../http-api/task-view.ts";
+import { idText } from "../util/escape.ts";
+import type { WaitReason } from "./wait-reasons.ts";
+import { countWaiting, type LaneWait, WaitFinder } from "./why-waits.ts";
 
 /** What the text of a reason is built from. */
-interface WaitContext {
+interface WaitContext extends LaneWait {
+  readonly finder: WaitFinder;
   readonly state: MemberState;
-  readonly partition: PartitionState;
   readonly topic: TopicSlots;
-  readonly lane: Lane;
+  /** -1 for the reason of a whole lane. */
+  readonly offset: number;
   readonly now: number;
 }
 
-const NOTHING: Wait = { waitsFor: "", withinMs: null };
-
-const REASONS: Readonly<Record<Reason, (context: WaitContext) => string>> = {
+const TEXTS: Readonly<Record<WaitReason, (context: WaitContext) => string>> = {
   draining: () => "another node: this one drains",
   rebalance: () => "the end of a rebalance of the consumer group",
   "not-admitted": () => "this node to join the in-sync set",
@@ -45,13 +40,13 @@ const REASONS: Readonly<Record<Reason, (context: WaitContext) => string>> = {
   "partition-unknown": () => "what the leader knows about the partition",
   "read-ahead": ({ partition }) =>
     `the task at offset ${partition.committable}: commits cannot pass it (--uncommitted-span-max)`,
-  key: ({ state, partition }) => topicKeyWait(state, partition),
-  "circuit-breaker": () => CIRCUIT_BREAKER_TEXT,
+  key: oldestQueuedText,
+  "circuit-breaker": () => "a turn: the topic is failing with unknown outcomes, so one task runs at a time",
   failing: (context) => `a turn: the topic is failing, so this node starts ${paceText(context)} per second`,
   "limits-unknown": () => "this node's share of the topic's limits: a leader of an older release assigns none",
-  "cell-slots": ({ topic: { share } }) =>
-    `the limit of ${share!.concurrency} at a time${share!.isWithheld ? ": a silent node may still use a part of it" : ""}`,
-  "cell-rate": ({ topic }) => rateLimitText(topic.share!.perSecond),
+  "cell-slots": cellSlotsText,
+  "cell-slots-withheld": (context) => `${cellSlotsText(context)}: a silent node may still use a part of it`,
+  "cell-rate": cellRateText,
   "topic-slots": ({ topic }) => `a free handler of its topic: ${topic.used} of ${topic.slotsMax} run (concurrency)`,
   "slow-start": ({ topic: { slowStart, used }, now }) =>
     `a free handler: ${used} run, and ${slowStart.isWary(now) ? "more would block the event loop" : "the topic gains slots gradually"}`,
@@ -69,180 +64,104 @@ const REASONS: Readonly<Record<Reason, (context: WaitContext) => string>> = {
   "leader-silent": () => "the leader's verdict, which is late",
   "table-full": () => "room in the leader's table (--table-slots-max)",
   repeats: () => "a turn: the tasks before it are duplicates, which are dropped first",
+  turn: ({ state, partition, topic: { slotsMax, used } }) =>
+    slotsMax < state.slots.concurrency && used + partition.lanes.size > slotsMax
+      ? `${TURN_WAIT}, ${slotsMax} at a time (concurrency)`
+      : TURN_WAIT,
+  "turn-under-rate": cellRateText,
+  "turn-under-slots": cellSlotsText,
+  verdict: () => "the leader's verdict",
+
+  handler: () => "its handler to end",
+  check: () => "its check to answer",
+  "side-write": () => "the log to acknowledge its record in a side topic",
+  "side-write-failed": () => "the next try to write its record to a side topic: the last one was not acknowledged",
+  "settling-before-move": () => "its last attempt to settle (effectSettleMs); then it moves to .later",
+  commit: () => "its commit",
+
+  "run-at": () => "its time (run-at)",
+  snooze: ({ state, partition, offset, now }) =>
+    `its time: it is snoozed until ${timeText(state.ctx.cellMs + partition.waits.snoozes.get(offset)! - now)}`,
+  "inherited-time": () => "the time that its handler has asked for",
+  "back-off": (context) => `${attemptText(context)}, after a back-off`,
+  "back-off-in-doubt": ({ state, partition }) => {
+    const { hasCheck, onUnknown } = state.ctx.topic(partition.partitionId);
+    const end = onUnknown === "drop" ? "dropped" : "parked";
+    const next = hasCheck ? "its check, after a back-off" : `a back-off, and is then ${end}`;
+    return `${next}: its last attempt may have had an effect`;
+  },
+  "service-down": (context) => `${attemptText(context)}, after a back-off: its service is down or busy`,
+  outage: (context) => `${attemptText(context)}, after a success of another task: all fail`,
+  "check-undecided": nextCheckText,
+  "check-unanswered": nextCheckText,
+
+  "key-rate": (context) =>
+    `the limit of ${limitText({ perSecond: gatesOf(context).limits!.limit.perSecond })} for its key`,
+  "key-concurrency": keySlotsText,
+  "key-former-owner": (context) => `${keySlotsText(context)}: some may still run on the partition's former owner`,
+  "key-predecessor": (context) => {
+    const { partition, offset } = context;
+    // If a task holds the key, it is the one that was admitted last. Otherwise the front of the queue comes first.
+    const { holders, lastAdmitted, first } = gatesOf(context).findGate(partition, offset)!.queueIn(partition)!;
+    return `${taskName(partition, holders > 0 ? lastAdmitted : first)}, which comes before it`;
+  },
+  "key-rival": (context) => {
+    const gates = gatesOf(context);
+    const rival = gates.order!.findRival(gates.findGate(context.partition, context.offset)!, context.partition)!;
+    return `${taskName(rival.partition, rival.offset)}, which has the same key`;
+  },
+  "key-backlog": () => "the tasks that have waited longer for its key, in .later",
+  "key-round": () => "a turn: the tasks of other keys have waited longer",
+  "key-breaker": () => "a turn: the tasks of its key fail, or their service has asked for a pause",
+  "key-commit": () => "a commit: a task with its key was moved to a side topic",
+  "key-unread": () => "this node to read the other tasks that may have its key",
+
+  duplicate: () => DUPLICATE_WAIT,
+  settling: (context) =>
+    context.partition.doubts.get(context.offset)!.followsFailure
+      ? "its last attempt to settle (effectSettleMs)"
+      : nextQuestionText(context),
+  "first-commit": () => "the first commit of this node in the partition",
+  "leader-answer": () => "the leader's answer",
+  "next-question": nextQuestionText,
+  "poison-guard": () => "a turn: tasks that may have killed a process run few at a time",
 };
 
 /** Returns what one task of a partition that this node owns waits for. */
 export function describeWait(state: MemberState, partition: PartitionState, offset: number, now: number): Wait {
-  const current = partition.stateOf(offset);
-  const lane = current === LocalTaskState.adopted ? "checks" : partition.waits.wasTried(offset) ? "retries" : "untried";
-  const context: WaitContext = { state, partition, topic: state.slots.of(partition.partitionId), lane, now };
-  const doubt = partition.doubts.get(offset);
-  if (current === LocalTaskState.executing) return wait("its handler to end");
-  if (current === LocalTaskState.writing) return describeWriteWait(partition, offset, now);
-  // The states from `executed` on are the final ones.
-  if (current >= LocalTaskState.executed) return offset >= partition.committed ? wait("its commit") : NOTHING;
-  if (current === LocalTaskState.absent) return NOTHING;
-  if (partition.stopped !== "") return wait(REASONS.stopped(context));
-  const isPaused = state.slots.paused.has(partition.partitionId);
-  if (!isPaused && partition.keys?.isQueued(offset) === true)
-    return wait(describeKeyWait(state, partition, offset), findKeyWaitEnd(state, partition, offset), now);
-  // A task in doubt that has given its grant back waits for whatever made it do so, such as a pause or a back-off.
-  if (current === LocalTaskState.doubtful && !partition.claims.givenBack.has(offset))
-    return describeDoubtWait(context, doubt!);
-  if (doubt?.checking === true) return wait("its check to answer");
-  if (isPaused) return wait(REASONS.paused(context));
-  if (state.poisonGuard.holdsBack(partition, offset))
-    return wait("a turn: tasks that may have killed a process run few at a time");
-  const dueAt = current === LocalTaskState.doubtful ? doubt!.askAt : partition.lanes.timed.get(offset);
-  if (dueAt !== undefined) return wait(timedWaitText(context, offset), dueAt, now);
-  const reason = offset >= state.claimsEnd(partition) ? "read-ahead" : whyLaneWaits(state, partition, lane, now);
-  if (context.topic.backsOff && (reason === "call-refused" || reason === "read-ahead"))
-    return wait(REASONS["call-refused"](context), context.topic.backoff.until, now);
-  // With `awaitsLeader`, the merged report adds which members the leader is waiting for.
-  if (current === LocalTaskState.asked && (reason === null || reason === "leader-silent"))
-    return { ...wait("the leader's verdict"), awaitsLeader: true };
-  return wait(reason === null ? queueText(context) : REASONS[reason](context));
+  return describeWaitWith(new WaitFinder(state, now), partition, offset);
+}
+
+/** For many tasks at once: their finder reads the grant table only once. */
+export function describeWaitWith(finder: WaitFinder, partition: PartitionState, offset: number): Wait {
+  const found = finder.ofTask(partition, offset);
+  if (found === null) return wait("");
+  const { reason, until = Infinity } = found;
+  return {
+    waitsFor: reasonText(finder, { reason, partition, lane: partition.waits.laneFor(offset) }, offset),
+    withinMs: until === Infinity ? null : Math.max(0, until - finder.now),
+    ...((reason === "verdict" || reason === "leader-answer") && { awaitsLeader: true }),
+  };
 }
 
 /** Returns what the records that this node has not fetched yet are waiting for. */
-export function describeUnfetchedWait(state: MemberState, partition: PartitionState, now: number): string {
-  const context: WaitContext = { state, partition, topic: state.slots.of(partition.partitionId), lane: "untried", now };
-  if (partition.stopped !== "") return REASONS.stopped(context);
-  return state.slots.paused.has(partition.partitionId)
-    ? REASONS.paused(context)
-    : "the tasks before it in its partition";
+export function describeUnfetchedWait(finder: WaitFinder, partition: PartitionState): string {
+  const reason = finder.ofLane(partition, "untried");
+  if (reason !== "stopped" && reason !== "paused") return "the tasks before it in its partition";
+  return reasonText(finder, { reason, partition, lane: "untried" });
 }
 
 /** One entry for each topic of which this node owns partitions. */
 export function topicWaits(state: MemberState, now: number): TopicWait[] {
+  const finder = new WaitFinder(state, now);
   const byTopic = Map.groupBy(state.partitions.values(), ({ partitionId }) => topicIndexOf(partitionId));
-  return [...byTopic].map(([number, partitions]) => {
-    const topic = state.slots.of(partitions[0]!.partitionId);
+  return [...byTopic].map(([topic, partitions]) => {
     const waiting = partitions.reduce((sum, partition) => sum + countWaiting(partition), 0);
-    const lanes = LANES.flatMap((lane) => partitions.map((partition) => ({ partition, lane })));
-    const next =
-      lanes.find(({ partition, lane }) => partition.lanes.sizeOf(lane) > 0) ??
-      lanes.find(({ partition }) => countWaiting(partition) > countTimed(partition));
+    const next = finder.ofTopic(partitions);
     const timed = waiting > 0 ? "a back-off or a run-at" : "";
-    const waitsFor = next === undefined ? timed : laneWait({ state, ...next, topic, now });
-    return { topic: number, running: topic.running, waiting, waitsFor };
+    const waitsFor = next === null ? timed : reasonText(finder, next);
+    return { topic, running: state.slots.topics[topic]!.running, waiting, waitsFor };
   });
-}
-
-/**
- * Counts the partition's waiting tasks. The lanes and key queues are not enough: a task without a grant can be in none
- * of them, if it was tried before (R11) or has limits per key (R28). So the tasks are also counted by state.
- */
-function countWaiting(partition: PartitionState): number {
-  const { lanes, keys } = partition;
-  const linedUp = lanes.size + lanes.timed.size + (keys?.queued ?? 0);
-  return (
-    Math.max(linedUp, partition.held + partition.countOf(LocalTaskState.asked) + partition.granted) +
-    doubtsWithoutGrant(partition).length
-  );
-}
-
-/** Counts the waiting tasks that wait for a point in time. */
-function countTimed(partition: PartitionState): number {
-  return partition.lanes.timed.size + doubtsWithoutGrant(partition).filter(({ askAt }) => askAt < Infinity).length;
-}
-
-/** The tasks in doubt whose grant this node has released, without those that are queued behind their key. */
-function doubtsWithoutGrant({ claims, doubts, keys }: PartitionState): Doubt[] {
-  return [...claims.givenBack].flatMap((offset) => (keys?.isQueued(offset) === true ? [] : (doubts.get(offset) ?? [])));
-}
-
-function laneWait(context: WaitContext): string {
-  const reason = whyLaneWaits(context.state, context.partition, context.lane, context.now);
-  return reason === null ? queueText(context) : REASONS[reason](context);
-}
-
-/** The reason when no limit is reached at this very moment. A limit may still set the pace of the tasks ahead. */
-function queueText(context: WaitContext): string {
-  const { state, partition, topic } = context;
-  if (topic.health.isSlowed) return REASONS[topic.health.breaker.isOpen ? "circuit-breaker" : "failing"](context);
-  const { perSecond = Infinity, concurrency = Infinity } = topic.share ?? {};
-  if (partition.lanes.size > perSecond) return REASONS["cell-rate"](context);
-  if (concurrency <= topic.slotsMax && topic.used + partition.lanes.size > concurrency)
-    return REASONS["cell-slots"](context);
-  const isLimited = topic.slotsMax < state.slots.concurrency && topic.used + partition.lanes.size > topic.slotsMax;
-  return `a turn: tasks before it are being started${isLimited ? `, ${topic.slotsMax} at a time (concurrency)` : ""}`;
-}
-
-function paceText({ state, topic, lane }: WaitContext): string {
-  const isCheck = lane === "checks" && topic.hasCheck;
-  return isCheck ? `${Math.min(topic.slotsMax, checksMax(state.ctx.settings))} checks` : `${topic.slotsMax} attempts`;
-}
-
-/** The reason of a task that waits for a point in time: a check's retry, a snooze, its `run-at`, or a back-off. */
-function timedWaitText({ state, partition, now }: WaitContext, offset: number): string {
-  const { checkAttemptsMax } = state.ctx.settings;
-  const doubt = partition.doubts.get(offset);
-  if (doubt !== undefined && doubt.checks > 0)
-    return `check ${doubt.checkAttempts + 1} of ${checkAttemptsMax}: the last one gave no usable answer`;
-  const snoozedUntil = partition.waits.snoozes.get(offset);
-  if (snoozedUntil !== undefined && snoozedUntil === partition.waits.startsAt.get(offset))
-    return `its time: it is snoozed until ${timeText(state.ctx.cellMs + snoozedUntil - now)}`;
-  if (!partition.waits.wasTried(offset))
-    return partition.waits.runs.has(offset) ? "the time that its handler has asked for" : "its time (run-at)";
-  // `isRerunWithoutDoubt`: an operator's rerun of a task none of whose earlier runs is in doubt.
-  if (doubt?.lastVerdict === ClaimVerdict.adopted && !doubt.isRerunWithoutDoubt) {
-    const { hasCheck, onUnknown } = state.ctx.topic(partition.partitionId);
-    const why = "its last attempt may have had an effect";
-    if (hasCheck) return `its check, after a back-off: ${why}`;
-    if (onUnknown !== "execute")
-      return `a back-off, and is then ${onUnknown === "drop" ? "dropped" : "parked"}: ${why}`;
-  }
-  // The time comes from a former owner's commit, which does not record whether a snooze or `Retry-After` set it.
-  if (!partition.has(offset, Flag.failedHere) && partition.waits.storedDueTime(offset) > state.ctx.cellMs)
-    return "the time that its handler has asked for";
-  const attempt = `attempt ${partition.attemptsOf(offset) + 1} of ${state.ctx.topic(partition.partitionId).attemptsMax}`;
-  if (partition.waits.uncountedRetries.get(offset)?.count === 0)
-    return `${attempt}, after a success of another task: all fail`;
-  return `${attempt}, after a back-off${partition.waits.uncountedRetries.has(offset) ? ": its service is down or busy" : ""}`;
-}
-
-/** `until` is when the wait ends, if that is known. */
-function wait(waitsFor: string, until: number = Infinity, now = 0): Wait {
-  return { waitsFor, withinMs: until === Infinity ? null : Math.max(0, until - now) };
-}
-
-/** By the leader's last verdict: why a task is still in doubt. */
-const VERDICT_TEXTS: Readonly<Record<number, string>> = {
-  [ClaimVerdict.wait]: "another node may still run it",
-  [ClaimVerdict.doubtful]: "the leader could not decide yet",
-  [ClaimVerdict.refused]: "the leader takes another node for the partition's owner",
-};
-
-function describeDoubtWait(context: WaitContext, doubt: Doubt): Wait {
-  const { state, partition, now } = context;
-  const reason = whyNodeWaits(state, now) ?? (partition.assignment.hasLeaderInfo ? null : "partition-unknown");
-  if (reason !== null) return wait(REASONS[reason](context));
-  if (!partition.assignment.anchored) return wait("the first commit of this node in the partition");
-  if (doubt.offset >= state.claimsEnd(partition)) return wait(REASONS["read-ahead"](context));
-  // 0: no question about this task is under way.
-  if (doubt.pendingQuestion !== 0) return { ...wait("the leader's answer"), awaitsLeader: true };
-  const verdictText = VERDICT_TEXTS[doubt.lastVerdict];
-  return wait(
-    verdictText === undefined ? "the leader to be asked" : `the next question: ${verdictText}`,
-    doubt.askAt,
-    now,
-  );
-}
-
-/** The reason of a task whose record is being written to a side topic. */
-function describeWriteWait(partition: PartitionState, offset: number, now: number): Wait {
-  const write = partition.writes.get(offset);
-  // A `retryAt` of Infinity means that the write is under way.
-  if (write === undefined || write.retryAt === Infinity)
-    return wait("the log to acknowledge its record in a side topic");
-  if (!write.hasFailed)
-    return wait("its last attempt to settle (effectSettleMs); then it moves to .later", write.retryAt, now);
-  return wait(
-    "the next try to write its record to a side topic: the last one was not acknowledged",
-    write.retryAt,
-    now,
-  );
 }
 
 /** The reason of a task that this node still has, although its partition has moved to another node. */
@@ -252,4 +171,68 @@ export function describeRevokedWait(current: number, kind: SideTopicKind | null)
     return wait(`the log to acknowledge it as ${kind ?? "parked"}; the partition has moved`);
   if (current >= LocalTaskState.executed) return wait("the commit of the partition's new owner");
   return wait("the partition's new owner to ask for it");
+}
+
+function wait(waitsFor: string): Wait {
+  return { waitsFor, withinMs: null };
+}
+
+function reasonText(finder: WaitFinder, found: LaneWait, offset: number = -1): string {
+  const { state, now } = finder;
+  const topic = state.slots.of(found.partition.partitionId);
+  return TEXTS[found.reason]({ ...found, finder, state, topic, offset, now });
+}
+
+function oldestQueuedText({ finder, partition, lane }: WaitContext): string {
+  let offset = partition.committable;
+  while (offset < partition.fetchPosition - 1 && !partition.keys!.isQueued(offset)) offset++;
+  return reasonText(finder, { reason: finder.atKey(partition, offset).reason, partition, lane }, offset);
+}
+
+function cellSlotsText({ topic }: WaitContext): string {
+  return `the limit of ${topic.share!.concurrency} at a time`;
+}
+
+function cellRateText({ topic }: WaitContext): string {
+  return `the limit of ${limitText({ perSecond: topic.share!.perSecond })}`;
+}
+
+function keySlotsText(context: WaitContext): string {
+  return `the limit of ${gatesOf(context).limits!.limit.concurrency} at a time for its key`;
+}
+
+function gatesOf({ state, partition }: WaitContext): KeyGates {
+  return state.scheduler.keyGates(partition.partitionId);
+}
+
+function paceText({ state, topic, lane }: WaitContext): string {
+  const isCheck = lane === "checks" && topic.hasCheck;
+  return isCheck ? `${Math.min(topic.slotsMax, checksMax(state.ctx.settings))} checks` : `${topic.slotsMax} attempts`;
+}
+
+function attemptText({ state, partition, offset }: WaitContext): string {
+  return `attempt ${partition.attemptsOf(offset) + 1} of ${state.ctx.topic(partition.partitionId).attemptsMax}`;
+}
+
+function nextCheckText({ state, partition, offset }: WaitContext): string {
+  const next = partition.doubts.get(offset)!.checkAttempts + 1;
+  return `check ${next} of ${state.ctx.settings.checkAttemptsMax}: the last one gave no usable answer`;
+}
+
+/** By the leader's last verdict: why a task is still in doubt. */
+const VERDICT_TEXTS: Readonly<Record<number, string>> = {
+  [ClaimVerdict.wait]: "another node may still run it",
+  [ClaimVerdict.doubtful]: "the leader could not decide yet",
+  [ClaimVerdict.refused]: "the leader takes another node for the partition's owner",
+};
+
+function nextQuestionText({ partition, offset }: WaitContext): string {
+  const verdictText = VERDICT_TEXTS[partition.doubts.get(offset)!.lastVerdict];
+  return verdictText === undefined ? "the leader to be asked" : `the next question: ${verdictText}`;
+}
+
+function taskName(partition: PartitionState, offset: number): string {
+  const id = partition.idOf(offset);
+  if (id === null) return `the task at offset ${offset}`;
+  return isLater(partition.partitionId) ? `${idText(id)} from .later` : idText(id);
 }

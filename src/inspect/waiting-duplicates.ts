@@ -15,25 +15,24 @@ import { isFinalPhase, type PartitionTable } from "../core/replica/partition-tab
 /** It reads the grant table at most once, so use it for one search. */
 export class WaitingDuplicates {
   readonly #table: GrantTable;
-  readonly #topic: number;
-  #hashes: ReadonlySet<string> | undefined;
+  readonly #hashesByTopic = new Map<number, ReadonlySet<string>>();
 
-  constructor(table: GrantTable, topic: number) {
+  constructor(table: GrantTable) {
     this.#table = table;
-    this.#topic = topic;
   }
 
   has(partition: PartitionState, offset: number): boolean {
     if (partition.doubts.get(offset)?.lastVerdict !== ClaimVerdict.wait) return false;
     const own = this.#table.partitions.get(partition.partitionId);
     if (own !== undefined && isHeld(own, offset)) return false;
-    this.#hashes ??= new Set(this.#readHashes());
-    return this.#hashes.has(hashText(partition.taskAt(offset)));
+    const topic = topicIndexOf(partition.partitionId);
+    const hashes = this.#hashesByTopic.getOrInsertComputed(topic, () => new Set(this.#readHashes(topic)));
+    return hashes.has(hashText(partition.taskAt(offset)));
   }
 
-  *#readHashes(): Generator<string> {
+  *#readHashes(topic: number): Generator<string> {
     for (const [partitionId, table] of this.#table.partitions) {
-      if (topicIndexOf(partitionId) !== this.#topic) continue;
+      if (topicIndexOf(partitionId) !== topic) continue;
       for (let offset = table.watermark; offset < table.top; offset++)
         if (isHeld(table, offset)) yield hashText(table.read(offset)!);
     }

@@ -19,7 +19,7 @@ import { heldTasks } from "../inspect/held-tasks.ts";
 import { findBlockers, keyBacklogs } from "../inspect/find-blockers.ts";
 import { lookUpTask } from "../inspect/find-task.ts";
 import { findOverdue } from "../inspect/find-overdue.ts";
-import { coreTopics, topicCounts } from "../inspect/read-topics.ts";
+import { coreTopics, limitedTopics, topicCounts } from "../inspect/read-topics.ts";
 import type { TaskType } from "../api/define.ts";
 import { defaultLinkSettings } from "../links/link-settings.ts";
 import type { Logger, RuntimeLog } from "../util/log.ts";
@@ -165,6 +165,7 @@ export function createCoreQueries(core: NodeCore): Omit<RunningCore, "step"> {
     status: (at) => coreStatus(core, at),
     topics: () => coreTopics(core),
     topicCounts: () => topicCounts(core),
+    limitedTopics: (at) => limitedTopics(core, at),
     overdue: (topic, at) => findOverdue(core.member, topic, at),
     query: (query, at) => lookUpTask(core, query, at),
     reportedLimitNumber: () => core.member.limits.reportedNumber,

@@ -7,7 +7,7 @@ import type { CoreSettings, TopicSettings } from "../core/protocol/settings.ts";
 import type { CoreStatus } from "../http-api/core-status.ts";
 import type { TaskQuery, TaskView } from "../http-api/task-view.ts";
 import type { OverdueTasks } from "../inspect/find-overdue.ts";
-import type { CoreTopic, TopicCounts } from "../inspect/read-topics.ts";
+import type { CoreTopic, LimitedTopic, TopicCounts } from "../inspect/read-topics.ts";
 import type { KernelTimer, MissingTimer } from "../execution/watchdog/kill-timer.ts";
 import type { WatchdogOptions } from "../execution/watchdog/watchdog.ts";
 import type { CellSecrets } from "../links/cell-secrets.ts";
@@ -31,6 +31,7 @@ export interface RunningCore extends DrivenCore, InspectedCore {
   status(now: number): CoreStatus;
   topics(): readonly CoreTopic[];
   topicCounts(): readonly TopicCounts[];
+  limitedTopics(now: number): readonly LimitedTopic[];
   overdue(topic: number, now: number): OverdueTasks;
   /** Searches whole tables, so call it only when an operator asks. */
   query(query: TaskQuery, now: number): TaskView;

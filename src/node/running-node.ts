@@ -404,6 +404,7 @@ export class RunningNode implements AsyncDisposable {
     if (!this.#stopping) this.#alarms.pollCell(parts, this.incarnation, now);
     this.#alarms.poll(core, parts, now);
     this.#standstills.poll(core, parts, now);
+    this.#sampler.limits.poll(core, parts.consumption.joined, now);
     this.#adminServices?.monitor.poll(now);
     const text = this.#waits.poll(waitText(core.waits(), parts.peers), now);
     if (text !== "") this.#log("info", text, {});

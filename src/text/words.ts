@@ -2,6 +2,10 @@
 
 const NAMES_MAX = 3;
 
+// Reports recognise these two waits by their words, because that is all that a node's JSON has of a reason.
+export const TURN_WAIT = "a turn: tasks before it are being started";
+export const DUPLICATE_WAIT = "the end of another record with the same task id";
+
 export function numberText(count: number): string {
   return count.toLocaleString("en-US");
 }

@@ -9,6 +9,7 @@ import type { CoreTopic } from "../../inspect/read-topics.ts";
 import { readySinceMs } from "../../records/later.ts";
 import type { Consumption } from "../../runtime/consumer/consumption.ts";
 import type { ScheduleManager } from "../../runtime/schedules/schedule-manager.ts";
+import { LimitMonitor } from "./limit-monitor.ts";
 
 export interface TopicSources {
   readonly consumption: Pick<Consumption, "joined" | "record">;
@@ -22,6 +23,7 @@ type Backlog = Pick<TopicStatus, "backlog" | "runnable">;
 const HOLD_MS = 60_000;
 
 export class TopicSampler {
+  readonly limits = new LimitMonitor();
   readonly #cellMs: () => number;
   /** By topic number: the last sample from inside the group. */
   readonly #held = new Map<number, Backlog & { readonly at: number }>();
@@ -36,7 +38,8 @@ export class TopicSampler {
     return topics.flatMap(({ firstUnfinished, ...topic }, number) => {
       const times = sources.runner.timesOf(number);
       if (times === undefined) return [];
-      const { backlog, runnable } = this.#backlogOf(number, topic, sources.consumption.joined, now);
+      const counts = { backlog: topic.backlog, runnable: this.limits.runnable(number, topic) };
+      const { backlog, runnable } = this.#backlogOf(number, counts, sources.consumption.joined, now);
       const open = firstUnfinished.flatMap(
         (position) => describeUnfinished(topic.topic, position, sources, cellMs) ?? [],
       );

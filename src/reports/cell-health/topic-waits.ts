@@ -7,11 +7,9 @@ import { idText } from "../../util/escape.ts";
 import { rangesText } from "../../text/layout.ts";
 import { partitionName, stoppedPartitions } from "../../http-api/node-status.ts";
 import { type CellFacts, type Census, historyOf } from "./cell-facts.ts";
-import { counted, durationText, listText } from "../../text/words.ts";
+import { counted, durationText, listText, TURN_WAIT } from "../../text/words.ts";
 
 const LINES_OF_A_KIND_MAX = 3;
-/** The scheduler's reason while nothing is in the way. It must equal the text in `task-waits.ts` and `key-waits.ts`. */
-const NO_REASON = "a turn: tasks before it are being started";
 /** The ending of two reasons between which a topic alternates while it runs at its concurrency. They count as one. */
 const LIMITED = "(concurrency)";
 
@@ -82,12 +80,12 @@ function blockerTexts(topic: string, facts: CellFacts, { answered }: Census): st
 function schedulerTexts(topic: string, { answered }: Census): string[] {
   const waits = answered.flatMap(({ nodeId, topics, core: { topicWaits = [] } }) =>
     topicWaits
-      .filter((wait) => topics[wait.topic] === topic && wait.waiting > 0 && wait.waitsFor !== NO_REASON)
+      .filter((wait) => topics[wait.topic] === topic && wait.waiting > 0 && wait.waitsFor !== TURN_WAIT)
       .map(({ waitsFor }) => ({ nodeId, waitsFor })),
   );
   const kindOf = (reason: string): string => (reason.endsWith(LIMITED) ? LIMITED : reason.replace(/\d+/g, ""));
   return [...Map.groupBy(waits, ({ waitsFor }) => kindOf(waitsFor)).values()].map((same) => {
-    const { waitsFor } = same.find((wait) => !wait.waitsFor.startsWith(NO_REASON)) ?? same[0]!;
+    const { waitsFor } = same.find((wait) => !wait.waitsFor.startsWith(TURN_WAIT)) ?? same[0]!;
     const isEverywhere = same.length > 2 && same.length === answered.length;
     return `On ${isEverywhere ? "every node" : listText(same.map(({ nodeId }) => nodeId))}, the next task waits for ${waitsFor}`;
   });

@@ -6,7 +6,8 @@ import type { MemberState } from "../../core/member/state/state.ts";
 import type { NodeCore } from "../../core/node.ts";
 import { partitionOf, topicIndexOf } from "../../core/protocol/identity.ts";
 import { lookUpTask } from "../../inspect/find-task.ts";
-import { describeWait } from "../../inspect/task-waits.ts";
+import { describeWaitWith } from "../../inspect/task-waits.ts";
+import { WaitFinder } from "../../inspect/why-waits.ts";
 import { ageText } from "../../text/words.ts";
 import type { TrackedTask, TaskTracker } from "./task-tracker.ts";
 
@@ -23,7 +24,7 @@ export interface TaskWait {
 const PACE_STEP_MS = 100;
 
 export function* listTaskWaits(core: NodeCore, tracker: TaskTracker): Generator<TaskWait> {
-  const now = performance.now();
+  const finder = new WaitFinder(core.member.state, performance.now());
   const seen = new Set<TrackedTask>();
   for (const partition of core.member.state.partitions.values()) {
     const topic = core.ctx.settings.topics[topicIndexOf(partition.partitionId)]!.name;
@@ -32,7 +33,7 @@ export function* listTaskWaits(core: NodeCore, tracker: TaskTracker): Generator<
       const entry = tracker.at(topic, partitionOf(partition.partitionId), offset);
       if (state === LocalTaskState.absent || state >= LocalTaskState.executed || entry === undefined) continue;
       seen.add(entry);
-      yield { entry, ...waitInNode(core, partition, offset, now) };
+      yield { entry, ...waitInNode(core, partition, offset, finder) };
     }
   }
   for (const entry of tracker.unfinished) {
@@ -50,10 +51,10 @@ function waitsForAnother({ scheduler }: MemberState, partition: PartitionState, 
   return why === "predecessor" || why === "rival";
 }
 
-function waitInNode(core: NodeCore, partition: PartitionState, offset: number, now: number): Omit<TaskWait, "entry"> {
-  const { state } = core.member;
+function waitInNode(core: NodeCore, partition: PartitionState, offset: number, finder: WaitFinder): Omit<TaskWait, "entry"> {
+  const { state, now } = finder;
   const { partitionId } = partition;
-  const { waitsFor, withinMs } = describeWait(state, partition, offset, now);
+  const { waitsFor, withinMs } = describeWaitWith(finder, partition, offset);
   if (whyNodeWaits(state, now) !== null) return { waitsFor, ms: 0 };
   if (waitsForAnother(state, partition, offset)) return { waitsFor, ms: Infinity };
   const { backoff } = state.slots.of(partitionId);

@@ -2,7 +2,7 @@
  * Finds out why the tasks of a lane do not start. Operators see this reason in the status of a task or a topic. If
  * tasks wait and there is none, `stall-monitor.ts` raises an alarm. Nothing here changes the state.
  *
- * `inspect/task-waits.ts` has a sentence for each reason. A lane holds a partition's tasks of one kind: untried tasks,
+ * `inspect/wait-reasons.ts` adds those of single tasks. A lane holds a partition's tasks of one kind: untried tasks,
  * retries, checks or ticks.
  */
 import type { PartitionState } from "../partition/partition-state.ts";
@@ -80,7 +80,7 @@ export function whyLaneWaits(state: SharedState, partition: PartitionState, lane
   return partition.claims.hasMostlyRepeats ? "repeats" : null;
 }
 
-function whyNoSlot({ slots }: SharedState, topic: TopicSlots, lane: Lane): Reason | null {
+export function whyNoSlot({ slots }: SharedState, topic: TopicSlots, lane: Lane): Reason | null {
   const isCheck = topic.isCheck(lane);
   if (topic.share?.isKnown === false) return "limits-unknown";
   if (topic.share?.lacksSlots(topic.used) === true) return "cell-slots";
