@@ -2,9 +2,18 @@
  * Logs the errors of handlers and checks, and keeps each task's last error for the headers of its dead letter. A
  * repeated error is logged only every ten seconds, because a service that is down fails every task.
  */
+import { findHttpStatus } from "../api/ambiguous-errors.ts";
 import { AttemptResult } from "../core/protocol/events.ts";
 import { type PartitionId, topicIndexOf } from "../core/protocol/identity.ts";
-import { bunAdvice, classOf, describeRootCause, formatStack, summarizeError, toError } from "../util/errors.ts";
+import {
+  bunAdvice,
+  causeChain,
+  classOf,
+  describeRootCause,
+  formatStack,
+  summarizeError,
+  toError,
+} from "../util/errors.ts";
 import { LogThrottle } from "../util/log-throttle.ts";
 import type { LogFields, RuntimeLog } from "../util/log.ts";
 import type { Attempt } from "./attempt.ts";
@@ -64,7 +73,7 @@ export class FailureLog {
     this.#lastErrors.set(key, error);
     if (this.#lastErrors.size > REMEMBERED_MAX) this.#lastErrors.delete(this.#lastErrors.keys().next().value!);
     const recent = this.#recent.getOrInsertComputed(topicIndexOf(partitionId), () => []);
-    if (recent.push({ error, at: this.#now() }) > RECENT_MAX) recent.shift();
+    if (recent.push({ error: withRateLimit(error, thrown), at: this.#now() }) > RECENT_MAX) recent.shift();
   }
 
   /** The topic's latest errors within the last minute, for the overview. */
@@ -89,4 +98,15 @@ export class FailureLog {
   forget(partitionId: PartitionId, offset: number): void {
     this.#lastErrors.delete(`${partitionId}:${offset}`);
   }
+}
+
+/** The overview offers a limit after a 429. It has only an error's text, and many clients keep the status out of that. */
+function withRateLimit(error: TaskError, thrown: unknown): TaskError {
+  try {
+    if (!causeChain(thrown).some((each) => findHttpStatus(Object(each)) === 429)) return error;
+  } catch {
+    return error; // a getter of the user's error has thrown
+  }
+  const text = error.cause ?? `${error.name}: ${error.message}`;
+  return /(?:HTTP|status|code) 429/.test(text) ? error : { ...error, cause: `${text} (HTTP 429)` };
 }

@@ -52,9 +52,11 @@ const REASONS: Readonly<Record<string, string>> = {
   conflict: "its task id was executed with another payload",
 };
 
-export function describeDeadLetter({ kind, target, reason, conflict }: SideTopicRequest): string {
+export function describeDeadLetter({ kind, target, reason, conflict, error }: SideTopicRequest): string {
+  const isAborted = reason === "poison" && error?.name === "AbortError" && error.message.startsWith("aborted by ");
+  const why = isAborted ? "an operator aborted it" : (REASONS[reason] ?? reason);
   const first = conflict === null ? "" : ` (${conflict.origin}), or may have been`;
-  return `a task is ${kind}: ${REASONS[reason] ?? reason}${first}; its record is in ${target}`;
+  return `a task is ${kind}: ${why}${first}; its record is in ${target}`;
 }
 
 /**

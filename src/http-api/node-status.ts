@@ -5,6 +5,7 @@
 import { type PartitionId, formatPartition, partitionOf, topicIndexOf } from "../core/protocol/identity.ts";
 import type { RaisedAlarm } from "./alarm-names.ts";
 import type { CoreStatus } from "./core-status.ts";
+import type { LongWait } from "./long-waits.ts";
 import type { OpenAges, OperatorLimit, Pause, TopicStatus } from "./topic-status.ts";
 
 export interface NodeStatus {
@@ -38,6 +39,10 @@ export interface NodeStatus {
   readonly delayedTasks?: Readonly<Record<string, number>>;
   /** The part of `delayedTasks` that is due, and waits only for the limit of its key. */
   readonly keyBacklogs?: Readonly<Record<string, number>>;
+  /** Missing if there are none. 0.5.0 and older lack this field and the next. */
+  readonly longWaits?: readonly LongWait[];
+  /** The part of `core.doubtful` that only waits for another record with the same task id. Missing if it is 0. */
+  readonly waitingDuplicates?: number;
   /** For the topics of `openLetters`: the age of the oldest unresolved task of each kind. */
   readonly oldestOpenMs?: Readonly<Record<string, OpenAges>>;
   /** The topics of the cell. A partition id refers to its topic by the index in this list. */

@@ -55,6 +55,8 @@ export type OpenAges = Readonly<Record<"delayed" | "dead" | "parked", number>>;
 export interface OperatorLimit {
   readonly concurrency?: number | undefined;
   readonly perSecond?: number | undefined;
+  /** The values of the topic's definition that are lower, and so hold instead. 0.5.0 and older lack this field. */
+  readonly defined?: { readonly concurrency?: number | undefined; readonly perSecond?: number | undefined };
   readonly by: string;
   /** ISO 8601. */
   readonly at: string;

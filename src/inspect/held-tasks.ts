@@ -67,7 +67,7 @@ function* tasksInPartition(finder: WaitFinder, partition: PartitionState, wanted
 }
 
 /** Returns the list on which the task belongs, or null if it is finished. */
-function listOf(partition: PartitionState, offset: number): ListState | null {
+export function listOf(partition: PartitionState, offset: number): ListState | null {
   const state = partition.stateOf(offset);
   if (state === LocalTaskState.absent || isFinal(state)) return null;
   if (state === LocalTaskState.executing) return "running";

@@ -120,3 +120,30 @@ export const LACKS_CAPACITY: ReadonlySet<WaitReason | null> = new Set([
   "turn",
   "turn-under-rate",
 ]);
+
+/** A task whose service is down or busy passes through these between two attempts. A lack of slots is not among them. */
+export const FOLLOWS_FAILURE: ReadonlySet<WaitReason> = new Set([
+  "service-down",
+  "outage",
+  "back-off-in-doubt",
+  "call-refused",
+  "circuit-breaker",
+  "failing",
+  "key-breaker",
+  "settling",
+  "settling-before-move",
+  "side-write",
+  "leader-answer",
+  "check",
+]);
+
+/** These keep a doubt open. "next-question" is not among them, because it mostly means a long handler on another node. */
+export const KEEPS_DOUBT: ReadonlySet<WaitReason> = new Set([
+  "check-undecided",
+  "check-slots",
+  "poison-guard",
+  "first-commit",
+  "circuit-breaker",
+  "failing",
+  "key-breaker",
+]);

@@ -48,7 +48,7 @@ export class WaitFinder {
     if (current === LocalTaskState.writing) return findWriteWait(partition, offset);
     if (partition.stopped !== "") return { reason: "stopped" };
     const doubt = partition.doubts.get(offset);
-    if (this.#duplicates.has(partition, offset)) return { reason: "duplicate", until: doubt!.askAt };
+    if (this.isDuplicate(partition, offset)) return { reason: "duplicate", until: doubt!.askAt };
     const isPaused = this.state.slots.paused.has(partition.partitionId);
     if (!isPaused && partition.keys?.isQueued(offset) === true) return this.atKey(partition, offset);
     const isDoubtful = current === LocalTaskState.doubtful;
@@ -60,6 +60,10 @@ export class WaitFinder {
     const until = isDoubtful ? doubt!.askAt : partition.lanes.timed.get(offset);
     if (until !== undefined && until < Infinity) return { reason: this.#whyTimed(partition, offset), until };
     return this.#inLane(partition, offset);
+  }
+
+  isDuplicate(partition: PartitionState, offset: number): boolean {
+    return this.#duplicates.has(partition, offset);
   }
 
   /** Why the next task of a topic's partitions does not start. Returns null if none waits, except for its time. */

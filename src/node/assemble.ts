@@ -18,6 +18,7 @@ import { coreStatus } from "../inspect/read-core-status.ts";
 import { heldTasks } from "../inspect/held-tasks.ts";
 import { findBlockers, keyBacklogs } from "../inspect/find-blockers.ts";
 import { lookUpTask } from "../inspect/find-task.ts";
+import { findLongWaits } from "../inspect/find-long-waits.ts";
 import { findOverdue } from "../inspect/find-overdue.ts";
 import { coreTopics, limitedTopics, topicCounts } from "../inspect/read-topics.ts";
 import type { TaskType } from "../api/define.ts";
@@ -166,6 +167,7 @@ export function createCoreQueries(core: NodeCore): Omit<RunningCore, "step"> {
     topics: () => coreTopics(core),
     topicCounts: () => topicCounts(core),
     limitedTopics: (at) => limitedTopics(core, at),
+    longWaits: (at) => findLongWaits(core, at),
     overdue: (topic, at) => findOverdue(core.member, topic, at),
     query: (query, at) => lookUpTask(core, query, at),
     reportedLimitNumber: () => core.member.limits.reportedNumber,

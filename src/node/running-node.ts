@@ -39,6 +39,7 @@ import { Relays, relaysOf } from "./relays.ts";
 import { openParts, type NodeParts } from "./start-up.ts";
 import { answerAtOnce, answerTask, type InstantAnswer, withRunning } from "../admin/task/task-query.ts";
 import { StandstillMonitor } from "../admin/overview/standstill-monitor.ts";
+import { withDefinedLimits } from "../text/operator-limits.ts";
 import { TopicSampler } from "../admin/overview/topic-sampler.ts";
 import { waitsBehindLeader } from "./standby.ts";
 import { WaitNotice } from "./wait-notice.ts";
@@ -172,6 +173,7 @@ export class RunningNode implements AsyncDisposable {
       openLetters: this.#parts.unresolvedTasks.openLetters,
       delayedTasks: this.#parts.unresolvedTasks.delayedTasks,
       keyBacklogs: this.#parts.later.keyBacklogs,
+      ...this.#sampler.waits(this.#core, this.#parts.later, this.#clock.now()),
       oldestOpenMs: this.#parts.unresolvedTasks.oldestOpenMs,
       dedupWindows: this.#alarms.dedupWindows(this.#core),
       topics: this.#names.topics,
@@ -180,7 +182,7 @@ export class RunningNode implements AsyncDisposable {
         this.#parts!.topics.begun.includes(this.#names.topics[number]!) ? count : 0,
       ),
       pauses: this.#parts.pauses.all,
-      operatorLimits: this.#parts.pauses.limits.all,
+      operatorLimits: withDefinedLimits(this.#parts.pauses.limits.all, this.#parts.settings.topics),
       crashes: this.#parts.crashes.recent,
       topicStatus: this.#standstills.complete(
         this.#sampler.sample(this.#core.topics(), this.#parts, this.#clock.now()),

@@ -1,7 +1,8 @@
 /** Sentences about one node's status: pauses, limits, waiting tasks and dedup windows. For `status` and `/readyz`. */
 import { escapeText } from "../util/escape.ts";
 import { countText } from "./layout.ts";
-import { ageText, limitText } from "./words.ts";
+import { limitedText } from "./operator-limits.ts";
+import { ageText } from "./words.ts";
 import type { NodeStatus } from "../http-api/node-status.ts";
 
 export function pauseTexts({ pauses = {} }: NodeStatus): readonly string[] {
@@ -12,7 +13,7 @@ export function pauseTexts({ pauses = {} }: NodeStatus): readonly string[] {
 
 export function limitTexts({ operatorLimits = {} }: NodeStatus): readonly string[] {
   return Object.entries(operatorLimits).map(([topic, limit]) =>
-    escapeText(`${topic}: limited to ${limitText(limit)} by ${limit.by} at ${limit.at.slice(0, 19)}Z`),
+    escapeText(`${topic}: ${limitedText(limit)} by ${limit.by} at ${limit.at.slice(0, 19)}Z`),
   );
 }
 

@@ -25,7 +25,7 @@ import {
 import { dedupWindowTexts, limitTexts, pauseTexts, topicWaitTexts } from "./node-notes.ts";
 import { newestSchedules, schedulesOfNode } from "../http-api/schedules.ts";
 import { scheduleText } from "./schedule-text.ts";
-import { ageText } from "./words.ts";
+import { ageText, counted, withoutLaterTopic } from "./words.ts";
 import type { MemberStatus, CellView } from "../http-api/cell-status.ts";
 
 const PARTITION_ROWS_MAX = 32;
@@ -47,6 +47,7 @@ export function cellText(view: CellView, allPartitions = false, only?: string): 
     ...new Set(answered.flatMap(limitTexts)),
     ...leaderNotes(view, leading, answered),
     ...sharedAlarmNotes(view),
+    ...laterAlarmNotes(answered),
     ...view.members.flatMap(memberNotes),
     ...partitionNotes(rows),
     ...unownedNotes(rows, answered),
@@ -88,7 +89,7 @@ function nodeRow({ nodeId, url, status }: MemberStatus): string[] {
     countText(core.counters.executed),
     countText(core.running),
     countText(core.inFlight),
-    countText(core.doubtful),
+    countText(Math.max(0, core.doubtful - (status.waitingDuplicates ?? 0))),
     ageText(core.oldestUnfinishedMs),
   ];
 }
@@ -143,12 +144,25 @@ function sharedAlarmNotes({ members }: CellView): string[] {
   });
 }
 
-/** A stopped partition has a note of its own, so its alarm is left out. */
+/** One note for each cause. A broker that is down raises the alarm `later` for every topic. */
+function laterAlarmNotes(answered: readonly NodeStatus[]): string[] {
+  const alarms = answered.flatMap(({ nodeId, raised = [] }) =>
+    raised.flatMap(({ alarm, message }) => (alarm === "later" ? { nodeId, message } : [])),
+  );
+  return [...Map.groupBy(alarms, ({ message }) => withoutLaterTopic(message)).values()].map((same) => {
+    const nodes = [...new Set(same.map(({ nodeId }) => nodeId))].join(", ");
+    const others = same.length === 1 ? "" : ` (and so in ${counted(same.length - 1, "more topic")})`;
+    return `${nodes}: ${same[0]!.message}${others}`;
+  });
+}
+
+/** Stopped partitions and the alarm `later` have notes of their own. */
 function alarmNotes(status: NodeStatus): readonly string[] {
   if (status.raised === undefined) return status.alarms;
   const stopped = stoppedPartitions(status);
   const shown = status.raised.filter(
-    ({ subject, message }) => !stopped.some(({ name, why }) => name === subject && message.endsWith(why)),
+    ({ alarm, subject, message }) =>
+      alarm !== "later" && !stopped.some(({ name, why }) => name === subject && message.endsWith(why)),
   );
   return [...Map.groupBy(shown, ({ alarm }) => alarm)].flatMap(([alarm, all]) => [
     ...all.slice(0, NOTES_MAX).map(({ message }) => message),

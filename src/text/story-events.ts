@@ -1,7 +1,7 @@
 /**
  * Turns a `TaskStory` into one list of events (sends, attempts, checks and ends), for the dashboard and `vouch task`.
  */
-import { counted, durationText, measuredText } from "./words.ts";
+import { counted, durationText, isWaitingDuplicate, measuredText } from "./words.ts";
 import type { TaskRun } from "../http-api/task-runs.ts";
 import type { FirstWait, SentRecord, TaskEvent, TaskStatus, TaskStory } from "../http-api/task-story.ts";
 
@@ -87,7 +87,8 @@ export function waitText({ since, ms, hasStarted }: FirstWait): string {
 }
 
 /** The one word for a status, such as "waiting" or "dead". */
-export function statusWord({ state, outcome }: TaskStatus): string {
+export function statusWord({ state, outcome, text }: TaskStatus): string {
+  if (state === "in-doubt" && isWaitingDuplicate({ text })) return "waiting";
   return outcome === "checked" ? "executed" : (outcome ?? state);
 }
 

@@ -7,7 +7,7 @@ import { idText } from "../util/escape.ts";
 import { TERMINAL_COLUMNS, wrap } from "./layout.ts";
 import { newestSchedules } from "../http-api/schedules.ts";
 import { scheduleText } from "./schedule-text.ts";
-import { ageText, timeText } from "./words.ts";
+import { ageText, DUPLICATE_WAIT, isWaitingDuplicate, timeText } from "./words.ts";
 import type {
   NodeTaskAnswer,
   TaskMemberAnswer,
@@ -31,6 +31,7 @@ const PHASES: Partial<Record<OwnState, string>> = {
 export function liveText(state: TaskState, live: LiveReport, leader: LeaderView | null): string {
   const waits = waitText(live);
   const { owner, ageMs } = live;
+  if (live.waitsFor === DUPLICATE_WAIT) return `a duplicate${ownerText(owner)}; waits for ${DUPLICATE_WAIT}`;
   if (state === "doubtful") return `in doubt${ownerText(owner)}${forText(ageMs)}: an earlier run may exist${waits}`;
   if (state === "adopted") return `adopted by ${owner}, in doubt${forText(ageMs)}${checksText(live)}${waits}`;
   return `${inFlightText(live, leader)}${waits}`;
@@ -118,7 +119,7 @@ function stateText({ records, state, text, folder }: TaskReport): string {
   if (state !== records[0]!.state) return text; // `text` is about a record that no node has read
   const states = new Map<string, TaskState>();
   for (const record of records) if (record.asked && !states.has(record.topic)) states.set(record.topic, record.state);
-  if (states.size < 2) return state;
+  if (states.size < 2) return isWaitingDuplicate(records[0]!) ? "a duplicate that waits" : state;
   return [...states].map(([topic, each]) => `${each} in ${topic}`).join(", ");
 }
 

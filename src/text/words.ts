@@ -74,3 +74,19 @@ export function limitText({
   const rate = perSecond && `${Number(perSecond < 1 ? perSecond.toPrecision(3) : perSecond.toFixed(3))} per second`;
   return [rate, concurrency && `${concurrency} at a time`].filter(Boolean).join(" and ");
 }
+
+/** Returns a message of the alarm `later` without its topic's name, so that those of one cause are equal. */
+export function withoutLaterTopic(message: string): string {
+  const name = / due in (\S+) must wait: /.exec(message)?.[1];
+  return name === undefined ? message : message.replaceAll(name, "");
+}
+
+/** Records and JSON give an aborted task the reason "poison". People read "aborted". */
+export function reasonWord({ reason, error }: { readonly reason: string; readonly error: string }): string {
+  return reason === "poison" && error.startsWith("AbortError: aborted by ") ? "aborted" : reason;
+}
+
+/** JSON gives a waiting duplicate the state of a task in doubt, although it has never run. */
+export function isWaitingDuplicate({ text }: { readonly text: string }): boolean {
+  return text.includes(`waits for ${DUPLICATE_WAIT}`);
+}

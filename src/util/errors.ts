@@ -168,7 +168,7 @@ const SUMMARY_LENGTH_MAX = 500;
 const STACK_LENGTH_MAX = 2_000;
 
 /** The thrown value and its causes, the outermost first. Never throws. */
-function causeChain(thrown: unknown): readonly unknown[] {
+export function causeChain(thrown: unknown): readonly unknown[] {
   const chain: unknown[] = [thrown];
   try {
     while (chain.length < CAUSES_MAX) {

@@ -8,11 +8,14 @@ import type { PauseManager } from "../../runtime/pauses/pause-manager.ts";
 import { describeError, VouchError } from "../../util/errors.ts";
 import { endsWithin } from "../../util/waiting.ts";
 import type { NodeWith } from "../node-handle.ts";
+import type { DefinedLimits } from "../../text/operator-limits.ts";
 
 export interface ChangeOptions {
   readonly coordinator: Pick<Coordinator, "readPauses" | "changePauses" | "observe" | "readInSync">;
   /** Lets this node apply the change at once. Missing if the action does not run in a node. */
   readonly pauseManager?: Pick<PauseManager, "readNow">;
+  /** Missing too if the action does not run in a node. */
+  readonly topics?: DefinedLimits;
   readonly incarnation: Incarnation;
   readonly leaseMs: number;
   /** How long the nodes have to confirm. */
@@ -66,6 +69,7 @@ export function changeOptions({ options, parts, cellClock, now }: ChangingNode):
   return {
     coordinator: options.coordinator,
     pauseManager: parts.pauses,
+    topics: parts.settings.topics,
     incarnation: toIncarnation(parts.self.nodeId, parts.self.bootId),
     leaseMs: parts.settings.leaseMs,
     now,

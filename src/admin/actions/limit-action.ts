@@ -8,6 +8,7 @@ import { type ActionProgress, type ActionRequest, NOTHING_CHANGED_TEXT } from ".
 import { nameOf, readNodes } from "../../runtime/pauses/acks.ts";
 import { newestLimitNumber } from "../../runtime/pauses/limit-changes.ts";
 import { RequiredAcks } from "../../runtime/pauses/required-acks.ts";
+import { findLowerLimit, limitedText } from "../../text/operator-limits.ts";
 import { counted, limitText } from "../../text/words.ts";
 import { VouchError } from "../../util/errors.ts";
 import { olderNodesText, OPERATOR_LIMITS_FROM } from "../../wire/revision.ts";
@@ -59,7 +60,7 @@ class LimitAction implements ConfirmedChange {
         const wanted = this.#wanted(this.#lastChange(await coordinator.readPauses()));
         return this.progress.line(
           "done",
-          `${topic} would be ${stateText(wanted)} on ${counted(members.length, "node")}.`,
+          `${topic} would be ${this.#stateText(wanted)} on ${counted(members.length, "node")}.`,
         );
       }
       this.#storedNumber = this.#lastChange(await coordinator.changePauses((now) => this.#changed(now)))?.number ?? 0;
@@ -89,17 +90,21 @@ class LimitAction implements ConfirmedChange {
     if ((change?.number ?? 0) !== number || !this.#isAsWanted(change))
       return this.progress.line(
         "failed",
-        `${change?.by ?? "Somebody"} has changed the limit meanwhile: ${topic} is ${stateText(change)}.`,
+        `${change?.by ?? "Somebody"} has changed the limit meanwhile: ${topic} is ${this.#stateText(change)}.`,
       );
     const needed = clear ? members.filter(obeysLimits).map(nameOf) : [...present];
     const awaited = clear ? needed : this.#requiredAcks.requiredNodes(now(), present, evicted);
     this.progress.count(record.limitsConfirmed, number, needed, awaited);
     if (this.progress.missing.length > 0) return null;
-    const state = `${topic} is ${stateText(change)}`;
+    const state = `${topic} is ${this.#stateText(change)}`;
+    const caveat = clear || this.#options.topics !== undefined ? "" : " A lower limit in its definition still holds.";
     if (this.progress.total === 0)
-      return this.progress.line("done", `${state}. No node runs; each reads this when it starts.`);
+      return this.progress.line("done", `${state}. No node runs; each reads this when it starts.${caveat}`);
     const rest = clear ? "The limits of its definition still hold." : "Running handlers go on.";
-    return this.progress.line("done", `${state}, confirmed by ${counted(this.progress.total, "node")}. ${rest}`);
+    return this.progress.line(
+      "done",
+      `${state}, confirmed by ${counted(this.progress.total, "node")}. ${rest}${caveat}`,
+    );
   }
 
   /** This can be called several times: after a conflict with another writer, and after a lost response. */
@@ -116,6 +121,11 @@ class LimitAction implements ConfirmedChange {
     if (!clear && Buffer.byteLength(JSON.stringify(changed.limits)) > LIMITS_BYTES_MAX)
       throw new VouchError("refused", "the coordinator's record of limits is full");
     return changed;
+  }
+
+  #stateText(limit: Limit = {}): string {
+    if (limitText(limit) === "") return "without an operator's limit";
+    return limitedText({ ...limit, ...findLowerLimit(this.#request.topic, limit, this.#options.topics ?? []) });
   }
 
   #lastChange({ limits }: PausesRecord): LimitChange | undefined {
@@ -136,9 +146,4 @@ class LimitAction implements ConfirmedChange {
 
 function obeysLimits({ protocolRevision = 0 }: MemberRecord): boolean {
   return protocolRevision >= OPERATOR_LIMITS_FROM;
-}
-
-function stateText(limit: Limit = {}): string {
-  const text = limitText(limit);
-  return text === "" ? "without an operator's limit" : `limited to ${text}`;
 }

@@ -5,6 +5,7 @@
 import { formatPartition, partitionOf, type PartitionId } from "../../core/protocol/identity.ts";
 import type { Runner } from "../../execution/runner.ts";
 import type { TopicStatus } from "../../http-api/topic-status.ts";
+import type { CoreWaits } from "../../inspect/find-long-waits.ts";
 import type { CoreTopic } from "../../inspect/read-topics.ts";
 import { readySinceMs } from "../../records/later.ts";
 import type { Consumption } from "../../runtime/consumer/consumption.ts";
@@ -21,12 +22,16 @@ type Backlog = Pick<TopicStatus, "backlog" | "runnable">;
 
 /** After this time outside of the group, other nodes probably report this node's former partitions. */
 const HOLD_MS = 60_000;
+/** A search for long waits visits every failed task, and each question about a task builds a status. */
+const WAITS_FRESH_MS = 1_000;
 
 export class TopicSampler {
   readonly limits = new LimitMonitor();
   readonly #cellMs: () => number;
   /** By topic number: the last sample from inside the group. */
   readonly #held = new Map<number, Backlog & { readonly at: number }>();
+  #waits: Partial<CoreWaits> = {};
+  #waitsAt = -Infinity;
 
   constructor(cellMs: () => number) {
     this.#cellMs = cellMs;
@@ -49,6 +54,20 @@ export class TopicSampler {
       const schedules = sources.schedules?.statusOf(topic.topic) ?? [];
       return { ...topic, backlog, runnable, oldest, waitTimes, runTimes, ...(schedules.length > 0 && { schedules }) };
     });
+  }
+
+  /** The fields of `NodeStatus` about waits that the core and `<topic>.later` know. */
+  waits(
+    core: { longWaits(now: number): CoreWaits },
+    later: Pick<CoreWaits, "longWaits">,
+    now: number,
+  ): Partial<CoreWaits> {
+    if (now < this.#waitsAt + WAITS_FRESH_MS) return this.#waits;
+    const { longWaits: inPlace, waitingDuplicates } = core.longWaits(now);
+    const longWaits = [...inPlace, ...later.longWaits];
+    this.#waits = { ...(longWaits.length > 0 && { longWaits }), ...(waitingDuplicates > 0 && { waitingDuplicates }) };
+    this.#waitsAt = now;
+    return this.#waits;
   }
 
   /**

@@ -66,7 +66,8 @@ const ENDS: Partial<Record<TaskEnd["end"], (end: TaskEnd) => string>> = {
   invalid: () => "not run",
   failedForGood: () => "failed for good",
   parked: () => "nobody knows whether it ran",
-  poison: () => "its runs took the process down, did not end, or were aborted",
+  poison: ({ abortedBy }) =>
+    abortedBy !== undefined ? "an operator aborted it" : "its runs took the process down, did not end, or were aborted",
 };
 
 export class TaskLines {

@@ -11,7 +11,7 @@ import {
 } from "../../http-api/failures.ts";
 import { keyColumn } from "../../text/key-text.ts";
 import { TERMINAL_COLUMNS, wrap } from "../../text/layout.ts";
-import { ageText, counted, numberText, timeText } from "../../text/words.ts";
+import { ageText, counted, numberText, reasonWord, timeText } from "../../text/words.ts";
 import { escapeText, idText } from "../../util/escape.ts";
 import { flagWith, type NextCommand } from "./next-command.ts";
 
@@ -51,7 +51,7 @@ export function failedText(
 }
 
 function groupText(group: FailureGroup, next: NextCommand): string {
-  const { topic, kind, reason, error, count, exampleId, key } = group;
+  const { topic, kind, error, count, exampleId, key } = group;
   const oldest = agoText(group.oldestAt);
   const newest = agoText(group.newestAt);
   const when = oldest === newest ? oldest : `from ${oldest} to ${newest}`;
@@ -65,7 +65,7 @@ function groupText(group: FailureGroup, next: NextCommand): string {
   if (count > 1 && group.rerunNeeds === "nothing" && error !== DEAD_LETTER_GONE)
     steps.push(["run all again", next("rerun", [topic], inGroup)]);
   else steps.push(...decisionSteps({ ...group, id: exampleId }, next));
-  const head = wrap(`${numberText(count)} ${kind} in ${topic} (${reason}), ${when}`, TERMINAL_COLUMNS);
+  const head = wrap(`${numberText(count)} ${kind} in ${topic} (${reasonWord(group)}), ${when}`, TERMINAL_COLUMNS);
   return [head, ...quoted(error), ...lostErrorLines(group), ...stepLines(steps)].join("\n");
 }
 
@@ -76,8 +76,8 @@ export function failedTaskLine({ id, key, at, attempts, error }: FailedTask): st
 
 export function unresolvedTaskText(shown: OpenTask, next: NextCommand): string {
   const task: OpenTask = shown.deadLetterGone ? { ...shown, error: DEAD_LETTER_GONE } : shown;
-  const { id, topic, kind, reason, attempts, error, stack, dueAt } = task;
-  const state = dueAt === null ? `${kind} in ${topic} (${reason})` : `delayed in ${topic}`;
+  const { id, topic, kind, attempts, error, stack, dueAt } = task;
+  const state = dueAt === null ? `${kind} in ${topic} (${reasonWord(task)})` : `delayed in ${topic}`;
   const time = dueAt === null ? `since ${timeText(task.at)}` : `due at ${timeText(dueAt)} (${dueText(dueAt)})`;
   const when = task.waitsForKey ? "due when its key has room" : time;
   const head = wrap(

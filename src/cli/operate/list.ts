@@ -90,7 +90,8 @@ async function list(context: CliContext): Promise<ExitCode> {
     for await (const page of listPages({ topic, state, prefix, from: "", limit }, ask)) {
       progress[Symbol.dispose](); // erases the progress line before more is printed
       const lines = page.tasks.map(
-        (task) => `${json ? escapedJson({ state, ...task }) : formatLine(state.padEnd(8), task)}\n`,
+        (task) =>
+          `${json ? escapedJson({ state, ...task }) : formatLine(statusWord({ state, text: task.text }).padEnd(8), task)}\n`,
       );
       if (lines.length > 0) await stream(lines.join(""));
       count += lines.length;

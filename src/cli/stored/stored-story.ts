@@ -34,6 +34,7 @@ import { FailedTasks, type OpenTasks } from "../../admin/failed/failed-tasks.ts"
 import type { StoredCell } from "./stored-cell.ts";
 import { readSentRecords } from "../../admin/task/sent-records.ts";
 import type { RelatedTask, TaskDetails } from "../../http-api/task-runs.ts";
+import { reasonWord } from "../../text/words.ts";
 
 /** topic:partition:offset. The topic may be followed by "@…", as in the id of a task that is named by its position. */
 const POSITION = /^([^:@]+)(?:@[^:]+)?:(\d{1,5}):(\d{1,15})$/;
@@ -208,9 +209,8 @@ async function deriveState(
     const name = `${topic}.${state}`;
     const deadLetter = await findDeadLetter(cell, name, { topic, partition, offset });
     if (deadLetter === null) continue;
-    const why = [DeadLetterHeader.reason, DeadLetterHeader.error].map((header) =>
-      readHeaderText(deadLetter.headers, header),
-    );
+    const error = readHeaderText(deadLetter.headers, DeadLetterHeader.error);
+    const why = [reasonWord({ reason: readHeaderText(deadLetter.headers, DeadLetterHeader.reason), error }), error];
     return { state, text: `${state} (${why.filter(Boolean).join(": ")}); its record is in ${name}` };
   }
   return { state: "finished", text: "finished or skipped: it is committed, and the journal has no row of it" };

@@ -5,6 +5,7 @@ import type { DeadLetterSelection } from "../proposal.ts";
 import { type Polled, usePolling } from "../node/polling.ts";
 import { withQuery } from "../route.ts";
 import { RequestStatus, Badge, Notice, Notices } from "./layout.tsx";
+import { reasonWord } from "../../text/words.ts";
 
 const REASONS: Readonly<Record<string, string>> = {
   attempts: "All attempts failed",
@@ -12,10 +13,12 @@ const REASONS: Readonly<Record<string, string>> = {
   invalid: "The record is not usable",
   unknown: "It may have run, and no check could say",
   poison: "It was aborted, or its runs timed out or killed their process",
+  aborted: "An operator aborted it",
   conflict: "Its id belongs to a task with another payload; to run, it needs a new id",
 };
 
-export function reasonText(reason: string): string {
+export function reasonText(failure: Pick<OpenTask, "reason" | "error">): string {
+  const reason = reasonWord(failure);
   return Object.hasOwn(REASONS, reason) ? REASONS[reason]! : reason;
 }
 

@@ -124,6 +124,7 @@ export function waitReasonItems({ topic, pause, limit, waits }: TopicOverview): 
         <Sign tone="busy" />
         <span>
           <Text of={limit.by} /> limited <Text of={topic} /> to {limitText(limit)}, <Ago at={limit.at} />
+          {limit.defined && `, but its definition allows only ${limitText(limit.defined)}`}
         </span>
       </li>,
     );

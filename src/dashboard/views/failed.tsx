@@ -77,10 +77,10 @@ function TopicGroups({ topic, groups, report }: TopicProps): VNode {
             </p>
             <div>
               <a class="group-error" href={linkTo("group", { topic, key: group.key })}>
-                <Text of={group.error || reasonText(group.reason)} />
+                <Text of={group.error || reasonText(group)} />
               </a>
               <p class="muted">
-                {group.error !== "" && <Text of={`${reasonText(group.reason)} · `} />}
+                {group.error !== "" && <Text of={`${reasonText(group)} · `} />}
                 newest <Ago at={group.newestAt} /> · oldest <Ago at={group.oldestAt} />
               </p>
             </div>

@@ -46,7 +46,7 @@ export function GroupView({ query }: ViewProps): VNode {
         {group.error !== "" && <Lines of={group.error} />}
         <dl class="facts">
           <Fact name="Why">
-            <Text of={reasonText(group.reason)} />
+            <Text of={reasonText(group)} />
           </Fact>
           <Fact name="Oldest">
             <Ago at={group.oldestAt} />

@@ -3,7 +3,7 @@ import type { VNode } from "preact";
 import { DEAD_LETTER_GONE, type OpenTask, type ShownBytes } from "../../http-api/failures.ts";
 import { idForUrl } from "../../http-api/id-for-url.ts";
 import type { SentRecord, TaskEvent, TaskStory } from "../../http-api/task-story.ts";
-import { counted } from "../../text/words.ts";
+import { counted, isWaitingDuplicate } from "../../text/words.ts";
 import { ActionButton, DeadLetterButtons, WaitingButtons } from "../actions/buttons.tsx";
 import { useCell } from "../cell.ts";
 import { count, indentJson } from "../format.ts";
@@ -214,7 +214,7 @@ function Summary({ story, task: { topic, id }, sent }: SummaryProps): VNode {
   const record = story.records.find((each) => each.topic === topic);
   const open = mainUnresolvedRecord(story, topic);
   const state =
-    sent?.isUnread === true
+    sent?.isUnread === true || (record !== undefined && isWaitingDuplicate(record))
       ? "in-flight"
       : (record?.state ?? (open?.kind === "delayed" ? "later" : open?.kind) ?? story.state);
   const isRunning = Boolean(record?.runsOn);
@@ -360,7 +360,7 @@ function UnresolvedCard({ task, hasButtons }: { readonly task: OpenTask; readonl
         <h2>
           <Kind of={kind} />{" "}
           {dueAt === null ? (
-            <Text of={waitsForKey ? "Due when its key has room" : reasonText(task.reason)} />
+            <Text of={waitsForKey ? "Due when its key has room" : reasonText(task)} />
           ) : (
             <>Due {<Ago at={dueAt} />}</>
           )}

@@ -89,11 +89,7 @@ const ALARM_DESCRIPTIONS: Readonly<Record<AlarmName, AlarmDescription>> = {
     "A topic has older records, and waits to be told where to begin",
     "Set startAt in its definition, and restart the nodes.",
   ],
-  "topic-fails": [
-    "error",
-    "All tasks of {subjects} fail on {nodes}",
-    "Repair the handler, its service or the producer. {errors}",
-  ],
+  "topic-fails": ["error", "All tasks of {subjects} fail on {nodes}", "{errors}"],
   "handler-hangs": [
     "error",
     "A handler or a check hangs on {nodes}",
@@ -178,13 +174,13 @@ export interface ProblemWithCost extends Problem {
 }
 
 /**
- * `tasksIn` counts the tasks that wait or fail in some topics. `errorsOf` returns the advice on where to find the
- * errors of some topics, which replaces `{errors}`.
+ * `tasksIn` counts the tasks that wait or fail in some topics. `errorsOf` returns the advice for the errors of
+ * some topics, which replaces `{errors}`.
  */
 export function alarmProblems(
   answered: readonly NodeStatus[],
   tasksIn: (topics: readonly string[]) => number,
-  errorsOf: (topics: readonly string[]) => string,
+  errorsOf: (topics: readonly string[], message: string) => string,
 ): ProblemWithCost[] {
   const all = answered.flatMap(({ nodeId, alarms, raised }) =>
     (raised ?? alarms.map((message) => ({ alarm: UNNAMED, subject: "", message }))).map((each) => ({
@@ -207,7 +203,7 @@ export function alarmProblems(
         level,
         text,
         detail: raised[0]!.message,
-        advice: advice.replace("{errors}", () => errorsOf(topics)),
+        advice: advice.replace("{errors}", () => errorsOf(topics, raised[0]!.message)),
       };
       if (TOPIC_ALARMS.has(name)) return { ...problem, tasks: tasksIn(topics) };
       return SINGLE_TASK_ALARMS.has(name) ? { ...problem, tasks: raised.length } : problem;

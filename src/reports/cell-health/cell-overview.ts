@@ -68,7 +68,8 @@ function topicOverview(topic: string, facts: CellFacts, census: Census, rates: R
   const keyBacklog = Math.max(0, ...answered.map(({ keyBacklogs }) => ownEntry(keyBacklogs, topic) ?? 0));
   const due = left + keyBacklog;
   const pause = answered.map(({ pauses }) => ownEntry(pauses, topic)).find((each) => each !== undefined) ?? null;
-  const limit = answered.map(({ operatorLimits }) => ownEntry(operatorLimits, topic)).find(Boolean);
+  const limits = answered.flatMap(({ operatorLimits }) => ownEntry(operatorLimits, topic) ?? []);
+  const limit = limits.find(({ defined }) => defined !== undefined) ?? limits[0];
   const backlog = { topic, left, running: sum("running"), oldest, ...(limit !== undefined && { limit }) };
   const schedules = newestSchedules(schedulesOfNode({ topicStatus: shares })).map(
     ({ skippedTotal: _ofOneNode, ...schedule }) => schedule,

@@ -6,12 +6,22 @@
  * which left without a clean stop. An absent node is "hidden" if it seems to be alive, and otherwise "silent" or
  * "starting".
  */
-import { type Crash, missingTopics, stoppedPartitions, waitsForCoordinator } from "../../http-api/node-status.ts";
+import {
+  type Crash,
+  missingTopics,
+  type NodeStatus,
+  stoppedPartitions,
+  waitsForCoordinator,
+} from "../../http-api/node-status.ts";
+import { nodeIdOf } from "../../core/protocol/identity.ts";
 import { alarmProblems, type ProblemWithCost } from "./alarm-problems.ts";
 import type { CellFacts, Census } from "./cell-facts.ts";
 import { commonestError } from "./commonest-error.ts";
 import { dueTasks, type Problem, type TopicOverview } from "../../http-api/overview.ts";
+import type { OperatorLimit } from "../../http-api/topic-status.ts";
 import type { Rates } from "./rates.ts";
+import { longWaitProblems } from "./long-waits.ts";
+import { limitedText } from "../../text/operator-limits.ts";
 import { standstillProblem } from "./standstill.ts";
 import { counted, durationText, limitText, listText, numberText } from "../../text/words.ts";
 
@@ -26,6 +36,11 @@ const CRASHES_MIN = 2;
 const USUAL_CELL_SIZE = 3;
 /** For this long, the loss of a node explains slow answers of the leader. */
 const AFTERMATH_MS = 90_000;
+/** A node that has just started needs a few seconds for its link. */
+const JOIN_MS = 10_000;
+const RATE_LIMITED = /\b429\b|too ?many ?requests|rate.?limit|throttl|resource.exhausted|slow ?down/i;
+/** What `core/role.ts` and `core/leader-monitor.ts` say on a node that does not hear its leader. */
+const LACKS_LINK = /^waiting for (?:a link to the leader |the leader .*, which is suspected)/;
 const COORDINATOR_ADVICE =
   "Look at the network, and at the coordinator: Kafka with --coordinator kafka, or else ZooKeeper.";
 
@@ -38,13 +53,15 @@ export function findProblems(
   const topicsIn = (names: readonly string[]): TopicOverview[] => topics.filter(({ topic }) => names.includes(topic));
   const tasksIn = (names: readonly string[]): number =>
     topicsIn(names).reduce((sum, each) => sum + dueTasks(each) + countFailures(each.topic, rates), 0);
-  const errorsOf = (names: readonly string[]): string => {
+  const errorsOf = (names: readonly string[], message: string): string => {
     const error = commonestError(names, facts);
-    return `${error === "" ? "" : `The commonest error is ${error}. `}${errorsAdvice(topicsIn(names), rates)}`;
+    const repair = repairAdvice(names, error || message, "Repair the handler, its service or the producer.");
+    return `${repair} ${error === "" ? "" : `The commonest error is ${error}. `}${errorsAdvice(topicsIn(names), rates)}`;
   };
   const crashes = crashProblem(facts, census);
   const all: ProblemWithCost[] = [
     ...cellTopicProblems(facts),
+    ...linkProblems(census),
     ...leaderProblems(census),
     ...alarmProblems(census.answered, tasksIn, errorsOf),
     ...stoppedProblems(census),
@@ -59,7 +76,8 @@ export function findProblems(
   ];
   all.sort((a, b) => LEVELS.indexOf(a.level) - LEVELS.indexOf(b.level));
   // A frozen node delays the leader's answers, and their alarm lasts a minute longer. The headline is for the cause.
-  const isConsequence = ({ alarm }: ProblemWithCost): boolean => alarm === "verdicts" && hasJustLostNode(census);
+  const isConsequence = ({ alarm }: ProblemWithCost): boolean =>
+    alarm === "verdicts" && (hasJustLostNode(census) || findUnlinked(census).length > 0);
   const [costliest] = all
     .filter((each) => each.level !== "notice" && each !== crashes && !isConsequence(each))
     .sort((a, b) => costOf(b) - costOf(a));
@@ -104,6 +122,28 @@ function cellTopicProblems({ missingTopic, members }: CellFacts): Problem[] {
   if (missingTopic === undefined) return [];
   const text = `No task starts: the cell's topic ${missingTopic} is gone${members.length === 0 ? ", or was never created" : ""}`;
   return [problem("error", text, `See "The cell's topic is lost or cut" in docs/operate/data-loss.md.`)];
+}
+
+/** The nodes that do not hear their leader, although both run. The moment after an ordinary election does not count. */
+function findUnlinked({ answered }: Census): NodeStatus[] {
+  const leaders = answered.flatMap(({ core }) => (core.leaderStatus === null ? [] : core.incarnation));
+  const suspicions = answered.flatMap(({ core }) => core.suspicions ?? []).filter(({ agoMs }) => agoMs < AFTERMATH_MS);
+  return answered.filter(({ nodeId, core, uptimeMs }) => {
+    const hasLasted = core.leaseRemainingMs <= 0 || suspicions.some((each) => each.nodeId === nodeId);
+    return hasLasted && uptimeMs >= JOIN_MS && leaders.includes(core.leader) && LACKS_LINK.test(core.waitingFor);
+  });
+}
+
+function linkProblems(census: Census): Problem[] {
+  const unlinked = findUnlinked(census);
+  if (unlinked.length === 0) return [];
+  const { nodeId, core } = unlinked[0]!;
+  const text = `The link from ${idsText(unlinked)} to the leader ${nodeIdOf(core.leader)} is down`;
+  const advice = "Both ends run. Look at the network between their peer ports, and at their certificates.";
+  // Until the leader can do without these nodes, no task starts anywhere.
+  const { active, inSync } = census.answered.find((node) => node.core.incarnation === core.leader)!.core.leaderStatus!;
+  const stopsAll = !active || unlinked.some((node) => inSync.includes(node.core.incarnation));
+  return [problem(stopsAll ? "error" : "warning", text, advice, `${nodeId}: ${core.waitingFor}`)];
 }
 
 function leaderProblems(census: Census): Problem[] {
@@ -179,7 +219,10 @@ function memberProblems({ cutOff }: CellFacts, census: Census): Problem[] {
     const text = `${idsText(outside)} cannot join the consumer group`;
     problems.push(problem("error", text, "Look at the brokers and the ACLs.", outside[0]!.groupTrouble));
   }
-  const idle = hasLeader(census) ? working.filter(({ core }) => core.leaseRemainingMs <= 0) : [];
+  const unlinked = findUnlinked(census);
+  const idle = hasLeader(census)
+    ? working.filter((node) => node.core.leaseRemainingMs <= 0 && !unlinked.includes(node))
+    : [];
   if (idle.length > 0) {
     const advice = "A node that joins needs a few seconds. If this lasts, look at its log.";
     const text = `No task starts on ${idsText(idle)}: not in touch with the leader`;
@@ -205,6 +248,7 @@ function topicProblems(overview: TopicOverview, facts: CellFacts, census: Census
   const hasAlarm = answered.some(({ raised }) => raised?.some((a) => a.alarm === "topic-fails" && a.subject === topic));
   const { all, failingShare } = rates.attempts(topic);
   const standstill = standstillProblem(overview, facts, census);
+  problems.push(...longWaitProblems(overview, census));
   if (standstill !== undefined) problems.push(standstill);
   else if (pause !== null) {
     const advice = `To go on: vouch resume ${topic}`;
@@ -217,7 +261,7 @@ function topicProblems(overview: TopicOverview, facts: CellFacts, census: Census
   } else if (!hasAlarm && all >= ATTEMPTS_MIN && failingShare >= FAILING_SHARE) {
     const error = commonestError([topic], facts);
     const text = `${Math.round(100 * failingShare)} % of the attempts in ${topic} fail${error === "" ? "" : `, most often with ${error}`}`;
-    const advice = `Repair the handler or its service. ${errorsAdvice([overview], rates)}`;
+    const advice = `${repairAdvice([topic], error, "Repair the handler or its service.")} ${errorsAdvice([overview], rates)}`;
     problems.push({ ...problem("warning", text, advice), tasks: countFailures(topic, rates) });
   } else if (!hasAlarm && stuck && !unowned.has(topic)) {
     const text = `The backlog of ${topic} does not fall: ${counted(left, "task")} left`;
@@ -226,7 +270,7 @@ function topicProblems(overview: TopicOverview, facts: CellFacts, census: Census
         ? "Most wait for their keys: look at limits.perKey, and whether a key fails."
         : limit === undefined
           ? "If all handlers are busy, raise the concurrency or add nodes."
-          : `${limit.by} has limited it to ${limitText(limit)}. ${clearAdvice(topic)}`;
+          : limitAdvice(topic, limit);
     problems.push({ ...problem("warning", text, advice, waits[0]), tasks: left });
   }
   problems.push(...limitProblems(overview, census));
@@ -241,11 +285,23 @@ function topicProblems(overview: TopicOverview, facts: CellFacts, census: Census
 
 function limitProblems({ topic, limit }: TopicOverview, { answered }: Census): Problem[] {
   if (limit === undefined) return [];
-  const text = `${topic} is limited to ${limitText(limit)} by ${limit.by}`;
+  const text = `${topic} is ${limitedText(limit)} by ${limit.by}`;
   const older = answered.filter((node) => node.operatorLimits === undefined && node.topics.includes(topic));
   if (older.length === 0) return [problem("notice", text, clearAdvice(topic))];
   const advice = `Upgrade or stop ${idsText(older)}, or pause the topic.`;
   return [problem("error", `${text}, but runs without that limit on ${idsText(older)} (older release)`, advice)];
+}
+
+function limitAdvice(topic: string, limit: OperatorLimit): string {
+  if (limit.defined !== undefined) return `It is ${limitedText(limit)} by ${limit.by}. Raise limits in its definition.`;
+  return `${limit.by} has limited it to ${limitText(limit)}. ${clearAdvice(topic)}`;
+}
+
+/** A service that answers 429 is not broken, and neither is the handler. */
+function repairAdvice(topics: readonly string[], error: string, otherwise: string): string {
+  if (!RATE_LIMITED.test(error)) return otherwise;
+  const topic = new Set(topics).size === 1 ? topics[0] : "TOPIC";
+  return `The service asks for fewer requests. Set a limit that it allows: vouch limit ${topic} --per-second N.`;
 }
 
 function clearAdvice(topic: string): string {

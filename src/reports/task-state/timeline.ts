@@ -7,6 +7,7 @@ import { isSecondHand, type DisplayOutcome, type TaskEnd } from "../../http-api/
 import { endText } from "../../text/task-end-text.ts";
 import type { TaskEvent } from "../../http-api/task-story.ts";
 import { mergeDetails, type TaskDetails } from "../../http-api/task-runs.ts";
+import { reasonWord } from "../../text/words.ts";
 
 const KINDS: Readonly<Record<DisplayOutcome, TaskEvent["kind"]>> = {
   executed: "done",
@@ -87,8 +88,13 @@ function rowEvent(end: TaskEnd): TaskEvent {
   return { at: end.at, topic: end.topic, kind: hasFailed ? "failed" : KINDS[end.outcome], text: endText(end) };
 }
 
-function unresolvedEvent({ topic, kind, reason, at }: OpenTask): TaskEvent {
-  return { at, topic, kind: kind === "delayed" ? "waiting" : "failed", text: `${kind} (${reason})` };
+function unresolvedEvent({ topic, kind, reason, error, at }: OpenTask): TaskEvent {
+  return {
+    at,
+    topic,
+    kind: kind === "delayed" ? "waiting" : "failed",
+    text: `${kind} (${reasonWord({ reason, error })})`,
+  };
 }
 
 /** `live` is null unless the record is still being worked on. A record with a row (`end`) is in the past already. */

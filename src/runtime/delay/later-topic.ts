@@ -50,6 +50,8 @@ import { garbage } from "../../util/garbage.ts";
 import type { UnresolvedTaskIndex } from "../unresolved/unresolved-task-index.ts";
 import { Backlogs, type HashKey } from "./backlogs.ts";
 import { DelayedTasks, WHEN_PULLED } from "./delayed-tasks.ts";
+import type { FailedWaits } from "./failed-waits.ts";
+import { MoveErrorLog } from "./move-errors.ts";
 import { UnconfirmedMoves } from "./unconfirmed-moves.ts";
 
 export interface LaterTopicOptions {
@@ -77,6 +79,9 @@ export interface LaterTopicOptions {
   readonly unresolved?: UnresolvedTaskIndex | undefined;
   /** True while an operator has paused the topic. Then due records stay, so that they can be cancelled (R25). */
   readonly isTopicPaused?: () => boolean;
+  readonly failed?: FailedWaits;
+  /** Shared by all topics of the node. */
+  readonly errorLog?: MoveErrorLog;
   readonly onFatal?: (error: Error) => void;
   readonly log: RuntimeLog;
 }
@@ -113,6 +118,7 @@ export class LaterTopic {
   readonly #options: LaterTopicOptions;
   #waiting = new DelayedTasks();
   readonly #backlogs: Backlogs | undefined;
+  readonly #errorLog: MoveErrorLog;
   readonly #unconfirmed: UnconfirmedMoves;
   readonly #dueReader: ScatteredReader;
   /** While it pauses, due records stay where they are, and the partition is still read. */
@@ -141,6 +147,7 @@ export class LaterTopic {
 
   constructor(options: LaterTopicOptions) {
     this.#options = options;
+    this.#errorLog = options.errorLog ?? new MoveErrorLog(options.log);
     this.#follower = new PartitionFollower(options.topic, -1);
     this.#unconfirmed = new UnconfirmedMoves(options, options.group, (offset) => this.#waiting.has(offset));
     this.#dueReader = new ScatteredReader(new PartitionReader(options, WAITING_PARTITION, { mayEndEarly: true }));
@@ -156,6 +163,10 @@ export class LaterTopic {
 
   get waiting(): Pick<DelayedTasks, "due" | "forEach" | "keyBacklog"> {
     return this.#waiting;
+  }
+
+  get failed(): FailedWaits | undefined {
+    return this.#options.failed;
   }
 
   get isOwned(): boolean {
@@ -184,6 +195,7 @@ export class LaterTopic {
 
   async close(): Promise<void> {
     this.#closed = true;
+    this.#errorLog.forget(this.#options.name);
     this.pause();
     this.#wakeUp.wake();
     await this.#options.topic.close();
@@ -276,6 +288,7 @@ export class LaterTopic {
   #startOver(): void {
     this.#waiting = new DelayedTasks();
     this.#backlogs?.clear();
+    this.failed?.clear();
     this.#hasCaughtUp = false;
     this.#readAhead = null;
     this.#refused.clear();
@@ -296,9 +309,9 @@ export class LaterTopic {
 
   /** Logs when an error begins and when it is over. "" means no error. */
   #reportError(lastError: string): void {
-    if (lastError !== "" && this.lastError === "") this.#options.log("error", lastError, { alarm: "later" });
-    if (lastError === "" && this.lastError !== "")
-      this.#options.log("info", `${this.#options.name} works again`, { alarm: "later", over: true });
+    if (this.#closed) return;
+    if (lastError === "") this.#errorLog.works(this.#options.name);
+    else this.#errorLog.failed(this.#options.name, lastError);
     this.lastError = lastError;
   }
 
@@ -310,9 +323,12 @@ export class LaterTopic {
     // The offset of an older record with the same key, or -1.
     const replaced = this.#options.unresolved?.take(record, dueAtMs) ?? -1;
     if (replaced >= 0) this.#forget(replaced);
-    if (dueAtMs !== null)
-      this.#waiting.add(record.offset, this.#backlogs?.add(record) ? WHEN_PULLED : roundUpToMoveTime(dueAtMs));
-    else this.#forget(deletedOffset(record));
+    if (dueAtMs === null) this.#forget(deletedOffset(record));
+    else if (this.#backlogs?.add(record)) this.#waiting.add(record.offset, WHEN_PULLED);
+    else {
+      this.#waiting.add(record.offset, roundUpToMoveTime(dueAtMs));
+      this.failed?.take(record, dueAtMs, this.#options.nowMs());
+    }
     this.#backlogs?.takePull(record);
   }
 
@@ -392,6 +408,7 @@ export class LaterTopic {
   #forget(offset: number): void {
     this.#waiting.delete(offset);
     this.#refused.delete(offset);
+    this.failed?.delete(offset);
     this.#options.unresolved?.forget(offset);
   }
 }

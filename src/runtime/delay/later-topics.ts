@@ -25,6 +25,9 @@ import type { OpenedTopic } from "../topics/opened-topic.ts";
 import { type HashKey, buildPullRecord } from "./backlogs.ts";
 import type { CellClock } from "../membership/cell-clock.ts";
 import type { UnresolvedTaskReconciler } from "../unresolved/reconciler.ts";
+import type { LongWait } from "../../http-api/long-waits.ts";
+import { FailedWaits } from "./failed-waits.ts";
+import { MoveErrorLog } from "./move-errors.ts";
 import { LaterTopic } from "./later-topic.ts";
 import type { PartitionNames } from "../topics/partition-names.ts";
 import { isTickOffset } from "../../records/tick.ts";
@@ -51,6 +54,7 @@ type Waits = NonNullable<DeliveredBatch["waits"]>;
 export class LaterTopics {
   readonly #options: LaterTopicsOptions;
   readonly #producer: TaskProducer;
+  readonly #errorLog: MoveErrorLog;
   /** The topics whose tasks run in order per key (`order: "key"`). */
   readonly #ordered: ReadonlySet<string>;
   readonly #open = new Map<string, LaterTopic>();
@@ -59,6 +63,7 @@ export class LaterTopics {
 
   constructor(options: LaterTopicsOptions) {
     this.#options = options;
+    this.#errorLog = new MoveErrorLog(options.log);
     this.#ordered = new Set(options.topics.flatMap(({ task }) => (task.order === undefined ? [] : task.topic)));
     this.#producer = options.taskLog.producer();
   }
@@ -81,6 +86,14 @@ export class LaterTopics {
     return Object.fromEntries(
       this.#owned().map(([name, { waiting }]) => [this.#findByLaterTopic(name).task.topic, waiting.keyBacklog]),
     );
+  }
+
+  get longWaits(): readonly LongWait[] {
+    const nowMs = this.#options.clock.nowMs();
+    return this.topics.flatMap(({ task }) => {
+      const open = this.#open.get(task.laterTopic);
+      return open?.isOwned === true ? open.failed!.longWaits(task.topic, nowMs) : [];
+    });
   }
 
   /** The first record of the user's topic that this node should have moved by now; null if there is none. */
@@ -258,6 +271,8 @@ export class LaterTopics {
       nowMs,
       unresolved,
       isTopicPaused: () => this.#options.isPaused?.(task.topic) ?? false,
+      failed: new FailedWaits(task),
+      errorLog: this.#errorLog,
       onFatal,
       log,
     });

@@ -43,9 +43,9 @@ class KafkaTaskLog implements TaskLog {
   }
 
   get slowdowns(): readonly string[] {
-    return this.#health.quotasReached.map(
-      (quota) => `Kafka makes this node wait: client ${this.#options.clientId} has reached its quota (${quota})`,
-    );
+    const quota = this.#health.quotaReached;
+    if (quota === "") return [];
+    return [`Kafka makes this node wait: client ${this.#options.clientId} has reached its quota (${quota})`];
   }
 
   get loginErrors(): readonly string[] {

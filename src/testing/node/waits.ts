@@ -51,7 +51,12 @@ function waitsForAnother({ scheduler }: MemberState, partition: PartitionState, 
   return why === "predecessor" || why === "rival";
 }
 
-function waitInNode(core: NodeCore, partition: PartitionState, offset: number, finder: WaitFinder): Omit<TaskWait, "entry"> {
+function waitInNode(
+  core: NodeCore,
+  partition: PartitionState,
+  offset: number,
+  finder: WaitFinder,
+): Omit<TaskWait, "entry"> {
   const { state, now } = finder;
   const { partitionId } = partition;
   const { waitsFor, withinMs } = describeWaitWith(finder, partition, offset);

@@ -64,6 +64,15 @@ test("a node aborts a task that another node runs, and the story names the opera
   expect(answer).toEqual([0, expect.stringMatching(/e-1: aborted: it is parked.* 1 aborted $/)]);
   expect(signal.reason).toMatchObject({ name: "AbortError", message: "aborted by ann" });
   expect((await vouch(url, "task", "e-1"))[1]).toMatch(/parked by [ab]: its last run may have .*; aborted by ann/);
+  for (const command of [
+    ["failed", "exports"],
+    ["task", "e-1"],
+  ])
+    await waitUntil(
+      "the reason",
+      async () => (await vouch(url, ...command))[1].includes("parked in exports (aborted)"),
+      30_000,
+    );
 });
 
 test("over HTTP, an abort closes the request, and says that the service may be at work", async () => {

@@ -1,6 +1,6 @@
 /** R28: limits per key, on one busy node. */
 import { expect, test } from "bun:test";
-import { rateLimitText } from "../../../src/inspect/key-waits.ts";
+import { limitText } from "../../../src/text/words.ts";
 import type { Limit, TopicSettings } from "../../../src/core/protocol/settings.ts";
 import { describeWait, topicWaits } from "../../../src/inspect/task-waits.ts";
 import { BusyNode, endsOf, type Ending, startsIn, type Task } from "./busy-node.ts";
@@ -330,5 +330,5 @@ test.each([
   [100 / 60, "1.667"],
   [12_345, "12345"],
 ])("a rate of %d is shown as %s", (rate, shown) => {
-  expect(rateLimitText(rate)).toBe(`the limit of ${shown} per second`);
+  expect(limitText({ perSecond: rate })).toBe(`${shown} per second`);
 });

@@ -64,7 +64,7 @@ test.concurrent("a node reaches its fetch quota: it waits, its status names the 
     await cell.waitFor("every task", isDone, 150_000);
     expect(cell.executed().toSorted()).toEqual(ids.toSorted());
     expect([...alarms].filter((alarm) => /quota|journal|later/.test(alarm))).toEqual([
-      "Kafka makes this node wait: client vouch-limited has reached its quota (consumer_byte_rate)",
+      "Kafka makes this node wait: client vouch-limited has reached its quota (consumer_byte_rate or request_percentage)",
     ]);
     expect(cell.output()).not.toMatch(/"alarm":"(journal|later)"|cannot be read|must wait/);
   });

@@ -63,7 +63,7 @@ test("at 100 kB/s, 3,000 delayed tasks of 2 kB leave and return: no election, an
       await Bun.sleep(300);
     }
     expect(cell.judgement()).toMatchObject({ executedTwice: 0, lost: 0 });
-    expect(cell.output()).toContain("has reached its quota (producer_byte_rate)");
+    expect(cell.output()).toContain("has reached its quota (producer_byte_rate or request_percentage)");
     expect(cell.output()).not.toContain("set-aside-refused");
   }));
 

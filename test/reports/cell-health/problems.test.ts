@@ -334,3 +334,14 @@ test("the commonest error is that of most attempts in the cell, not of most node
   const { problems } = overview([], { members: nodes.map((node) => node.answer()), histories });
   expect(problems[0]!.advice).toContain("The commonest error is Error: $& {nodes}. ");
 });
+
+test.each([
+  ["AxiosError: Request failed with status code 429", "vouch limit payments --per-second"],
+  ["ThrottlingException: Rate exceeded", "vouch limit payments --per-second"],
+  ["Error: HTTP 500", "Repair the handler"],
+])("if half of the attempts fail with %j, the advice is %j", (error, advice) => {
+  const node = new FakeNode("n1").run(60, { executes: 20, fails: 20 });
+  const histories = [{ ...node.history(), errors: [{ topic: "payments", error, share: 1 }] }];
+  const { problems } = overview([], { members: [node.answer()], histories });
+  expect(problems.find(({ text }) => text.includes("attempts"))!.advice).toContain(advice);
+});

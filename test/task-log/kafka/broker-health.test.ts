@@ -12,3 +12,15 @@ test("an advertised broker with an IPv6 address is asked before one that has fai
     { host: "kafka", port: 9092 },
   ]);
 });
+
+test.each([
+  [[], ""],
+  [["Fetch"], "consumer_byte_rate or request_percentage"],
+  [["Produce", "Fetch"], "consumer_byte_rate, producer_byte_rate or request_percentage"],
+  [["CreateTopics"], "controller_mutation_rate or request_percentage"],
+  [["Fetch", "Heartbeat", "Produce"], "request_percentage"],
+])("throttled requests %j name no quota as certain unless it is", (requests, quota) => {
+  const health = new BrokerHealth([]);
+  for (const request of requests) health.recordThrottling(request, 100);
+  expect(health.quotaReached).toBe(quota);
+});

@@ -23,6 +23,7 @@
  * (an abort) may have had an effect, and `notYet` means that the record cannot be decoded yet. `postponedUnclear` moves
  * a task to `<topic>.later` with its doubt, and `from` delays that write.
  */
+import { backoffAfterMs, JITTER_MAX } from "../../protocol/back-off.ts";
 import { JournalOutcome } from "../../protocol/outcomes.ts";
 import { NO_RUNS } from "../../protocol/runs.ts";
 import { AttemptResult, type ServiceErrorHint } from "../../protocol/events.ts";
@@ -69,8 +70,6 @@ const UNCOUNTED_IN_PLACE = 3;
 const PAUSE_IN_PLACE_MS_MAX = 5_000;
 /** For this long after its first uncounted retry, a task whose check gives no answer is offered to other nodes. */
 const UNCHECKED_MOVES_MS = 300_000;
-/** The jitter of a back-off is from half of it up to this factor. */
-const JITTER_MAX = 1.5;
 /** A failure on a former owner, of which this node knows nothing but the count of attempts. */
 const UNSEEN_FAILURE: Failure = { outcome: AttemptResult.failure, runMs: 0, errorHint: undefined, isGuess: true };
 
@@ -300,8 +299,7 @@ function lastAttemptAt(state: MemberState, partition: PartitionState, offset: nu
 }
 
 function backoffMs({ ctx }: MemberState, { partitionId }: PartitionState, failures: number): number {
-  const { retryBackoffMs, retryBackoffMaxMs } = ctx.topic(partitionId);
-  return Math.min(retryBackoffMaxMs, retryBackoffMs * 2 ** Math.min(failures - 1, 64));
+  return backoffAfterMs(ctx.topic(partitionId), failures);
 }
 
 /** Returns when the next attempt may begin. `retryAfterMs`: the pause that the service asked for, or 0. */

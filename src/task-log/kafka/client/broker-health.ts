@@ -10,7 +10,15 @@ const QUOTA_REACHED_MS = 15_000;
 /** A rejection of the credentials is forgotten if no new connection has run into it for this long. */
 const REFUSED_MS = 30_000;
 
-const QUOTAS: Readonly<Record<string, string>> = { Fetch: "consumer_byte_rate", Produce: "producer_byte_rate" };
+/** Any request can run into this quota. Those of `QUOTAS` can run into a second one. */
+const REQUEST_QUOTA = "request_percentage";
+const QUOTAS: Readonly<Record<string, string>> = {
+  Fetch: "consumer_byte_rate",
+  Produce: "producer_byte_rate",
+  CreateTopics: "controller_mutation_rate",
+  CreatePartitions: "controller_mutation_rate",
+  DeleteTopics: "controller_mutation_rate",
+};
 
 export function hostAndPort(address: string): Address {
   const colon = address.lastIndexOf(":");
@@ -38,9 +46,15 @@ export class BrokerHealth {
     return [...new Set([...this.#configured, ...this.#setAdvertised])].sort((a, b) => failedAtMs(a) - failedAtMs(b));
   }
 
-  get quotasReached(): readonly string[] {
+  /**
+   * Names the quota that throttles, or those that may; "" if none does. A response does not say which it is, so only a
+   * request that has no other quota proves anything.
+   */
+  get quotaReached(): string {
     const nowMs = performance.now();
-    return [...this.#reachedUntilMs].filter(([, untilMs]) => nowMs < untilMs).map(([quota]) => quota);
+    const quotas = [...this.#reachedUntilMs].filter(([, untilMs]) => nowMs < untilMs).map(([quota]) => quota);
+    if (quotas.includes(REQUEST_QUOTA)) return REQUEST_QUOTA;
+    return quotas.length === 0 ? "" : `${quotas.sort().join(", ")} or ${REQUEST_QUOTA}`;
   }
 
   /** True once a broker has accepted these credentials and this protocol. */
@@ -93,9 +107,8 @@ export class BrokerHealth {
     this.#failedAtMs.set(address, performance.now());
   }
 
-  /** A response does not name the quota. For fetches and writes, it is nearly always their byte rate. */
   recordThrottling(apiName: string, throttleMs: number): void {
-    const quota = QUOTAS[apiName] ?? "request_percentage";
+    const quota = QUOTAS[apiName] ?? REQUEST_QUOTA;
     const untilMs = performance.now() + throttleMs + QUOTA_REACHED_MS;
     this.#reachedUntilMs.set(quota, Math.max(untilMs, this.#reachedUntilMs.get(quota) ?? 0));
   }

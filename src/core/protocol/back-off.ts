@@ -1,0 +1,26 @@
+/** The back-off that a task definition asks for: it doubles with each failure, up to a maximum, and has a jitter. */
+import type { TopicSettings } from "./settings.ts";
+
+export type BackOff = Pick<TopicSettings, "retryBackoffMs" | "retryBackoffMaxMs">;
+
+/** The jitter of a back-off is from half of it up to this factor. */
+export const JITTER_MAX = 1.5;
+/** A shorter back-off explains no wait of minutes: the task must have failed again and again. */
+const LONG_BACKOFF_MS = 30_000;
+/** For the attempts themselves, and the moves between them. */
+const SLACK_MS = 60_000;
+
+export function backoffAfterMs({ retryBackoffMs, retryBackoffMaxMs }: BackOff, failures: number): number {
+  return Math.min(retryBackoffMaxMs, retryBackoffMs * 2 ** Math.min(failures - 1, 64));
+}
+
+/**
+ * Whether the definition's own back-off explains that a retry is due `waitMs` after the task's first uncounted retry, or
+ * without any after its last failure. If not, its service has asked for that time, or an outage has set it. Only reports
+ * depend on this.
+ */
+export function isOwnBackOff(backOff: BackOff, attempts: number, uncounted: number | null, waitMs: number): boolean {
+  const backoffMs = backoffAfterMs(backOff, attempts + (uncounted ?? 0));
+  if (uncounted !== null && backoffMs < LONG_BACKOFF_MS) return false;
+  return waitMs <= (uncounted || 1) * JITTER_MAX * backoffMs + SLACK_MS;
+}

@@ -1,0 +1,63 @@
+/**
+ * The records in partition 0 of `<topic>.later` that wait because their service is down or busy, for the overview.
+ * Delays, snoozes, reschedules and the definition's own back-offs are not kept, so the table is empty in a healthy topic.
+ */
+import { type BackOff, isOwnBackOff } from "../../core/protocol/back-off.ts";
+import { LONG_WAIT_MS, type LongWait } from "../../http-api/long-waits.ts";
+import { DeadLetterHeader } from "../../records/dead-letter.ts";
+import { peekHeaderText } from "../../records/headers.ts";
+import { parseRunAt, parseTime } from "../../records/later.ts";
+import type { TaskRecord } from "../../task-log/task-log.ts";
+import { OffsetTable } from "../../util/offset-table.ts";
+
+const COLUMNS = { sinceMs: Float64Array, dueAtMs: Float64Array, cause: Uint8Array };
+const CAUSES = ["service-down", "outage"] as const;
+
+export class FailedWaits {
+  readonly #backOff: BackOff;
+  #table = new OffsetTable(COLUMNS);
+
+  constructor(backOff: BackOff) {
+    this.#backOff = backOff;
+  }
+
+  /** Call this for each waiting record, in the order of their offsets. */
+  take(record: TaskRecord, dueAtMs: number, nowMs: number): void {
+    const countText = peekHeaderText(record, DeadLetterHeader.uncountedRetries);
+    if (countText === "" && peekHeaderText(record, DeadLetterHeader.error) === "") return;
+    const uncounted = countText === "" ? null : Number(countText);
+    // Only uncounted retries store the time of a failure.
+    const sinceMs = parseTime(peekHeaderText(record, DeadLetterHeader.uncountedSince)) || nowMs;
+    const attempts = Number(peekHeaderText(record, DeadLetterHeader.attempts)) || 0;
+    const isRescheduled = dueAtMs === parseRunAt(record);
+    if (isRescheduled || isOwnBackOff(this.#backOff, attempts, uncounted, dueAtMs - sinceMs)) return;
+    const row = this.#table.add(record.offset);
+    const { columns } = this.#table;
+    columns.sinceMs[row] = sinceMs;
+    columns.dueAtMs[row] = dueAtMs;
+    columns.cause[row] = CAUSES.indexOf(uncounted === 0 ? "outage" : "service-down");
+  }
+
+  delete(offset: number): void {
+    const row = this.#table.rowOf(offset);
+    if (row >= 0) this.#table.remove(row);
+  }
+
+  clear(): void {
+    this.#table = new OffsetTable(COLUMNS);
+  }
+
+  longWaits(topic: string, nowMs: number): LongWait[] {
+    const table = this.#table;
+    const groups = CAUSES.map((cause) => ({ cause, count: 0, forMs: 0, withinMs: Infinity }));
+    for (let row = table.from(0); row >= 0; row = table.after(row)) {
+      const forMs = Math.round(nowMs - table.columns.sinceMs[row]!);
+      if (forMs < LONG_WAIT_MS) continue;
+      const group = groups[table.columns.cause[row]!]!;
+      group.count++;
+      group.forMs = Math.max(group.forMs, forMs);
+      group.withinMs = Math.min(group.withinMs, Math.max(0, Math.round(table.columns.dueAtMs[row]! - nowMs)));
+    }
+    return groups.filter(({ count }) => count > 0).map((group) => ({ topic, list: "delayed", ...group }));
+  }
+}

@@ -1,0 +1,16 @@
+import { expect, test } from "bun:test";
+import { findCommonErrors } from "../../../src/admin/overview/common-errors.ts";
+import { toPartitionId } from "../../../src/core/protocol/identity.ts";
+import { FailureLog } from "../../../src/execution/failure-log.ts";
+
+test.each([
+  Object.assign(new Error("try again tomorrow"), { statusCode: 429 }),
+  new Error("not sent", { cause: new Response(null, { status: 429 }) }),
+])("the commonest error names a 429 that its message leaves out (%#)", (thrown) => {
+  const failures = new FailureLog(
+    () => undefined,
+    () => 0,
+  );
+  failures.remember(toPartitionId(0, 0), 0, thrown);
+  expect(findCommonErrors("mails", failures.recentErrors(0))[0]!.error).toContain("429");
+});
