@@ -58,9 +58,9 @@ function firstOfEachKind(finder: WaitFinder, partition: PartitionState): { [kind
   if (finder.state.slots.paused.has(partition.partitionId)) return first;
   const { committable, fetchPosition, fetching, log } = partition;
   for (let offset = committable; offset < fetchPosition; offset++) {
-    const reason = finder.ofTask(partition, offset)?.reason;
+    const { reason, until = Infinity } = finder.ofTask(partition, offset) ?? {};
     if (reason === undefined || reason === "commit") continue;
-    const kind = WAIT_KINDS[reason];
+    const kind = until < finder.now && reason !== "duplicate" ? "overdue" : WAIT_KINDS[reason];
     first[kind] ??= offset;
     if (kind === "overdue" || kind === "limited") return first;
   }

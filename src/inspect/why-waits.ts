@@ -102,7 +102,8 @@ export class WaitFinder {
   }
 
   #whyNoSlot(partition: PartitionState): WaitReason {
-    return this.#refine(partition, whyNoSlot(this.state, this.state.slots.of(partition.partitionId), "untried"));
+    const topic = this.state.slots.of(partition.partitionId);
+    return topic.backsOff ? "call-refused" : this.#refine(partition, whyNoSlot(this.state, topic, "untried"));
   }
 
   #inLane(partition: PartitionState, offset: number): TaskWait {

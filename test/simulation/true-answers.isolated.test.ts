@@ -88,7 +88,10 @@ describe("a warning has the number and the reason of the tasks that wait for min
     });
   });
 
-  test.each([true, false])("30 handlers and their checks time out; other tasks run: %p", (hasOthers) => {
+  test.each([
+    ["in an idle topic", false],
+    ["while other tasks run [long]", true],
+  ])("30 handlers and their checks time out %s", (_, hasOthers) => {
     const slow = { ...timing, handlerTimeoutMs: 60_000, checkRetryMs: HOUR_MS };
     watch({ timing: slow, concurrency: 100, topicConcurrency: 100 }, {}, (watched) => {
       failWith(watched, { outcome: "hang" });
@@ -104,8 +107,8 @@ describe("a warning has the number and the reason of the tasks that wait for min
   test.each<[string, Settings, Plan]>([
     ["a day's Retry-After", UNCHECKED, FOR_A_DAY],
     ["a day's Retry-After, with a check", ALONE, FOR_A_DAY],
-    ["a day's Retry-After, with outageMaxMs 0", { ...UNCHECKED, outageMaxMs: 0 }, FOR_A_DAY],
-    ["one 429 after the other", UNCHECKED, { ...FOR_A_DAY, retryAfterMs: 30_000 }],
+    ["a day's Retry-After, with outageMaxMs 0 [long]", { ...UNCHECKED, outageMaxMs: 0 }, FOR_A_DAY],
+    ["one 429 after the other [long]", UNCHECKED, { ...FOR_A_DAY, retryAfterMs: 30_000 }],
   ])("one ordered key waits behind %s", (_, settings, plan) => {
     watch({ ...settings, isOrdered: true }, {}, (watched) => {
       failWith(watched, plan);
