@@ -48,7 +48,10 @@ export function outagesKillNothing(world: World): Observer {
   /** By task id: when its first run joined a batch. The attempt begins then, before the call. */
   const joinedAt = new Map<string, number>();
   let hasClockJumped = false;
-  const processAndTopicOf = ({ pid, partition }: Run): string => `${pid}|${topicOf(partition, world.settings)}`;
+  /** By number: the checks of batched tasks that were tried. Their answer "executed" counts as a success (R23d). */
+  const batchChecks = new Map<number, HistoryEventOf<"check-start">>();
+  const processAndTopicOf = ({ pid, partition }: Pick<Run, "pid" | "partition">): string =>
+    `${pid}|${topicOf(partition, world.settings)}`;
   /** By process: when Kafka took its partitions. The failure of a run that spans such a time counts for no key. */
   const revokedAt = new Map<number, number[]>();
   const countsForKey = ({ trouble, pid, call, startedAt, endedAt }: Run): boolean =>
@@ -111,6 +114,9 @@ export function outagesKillNothing(world: World): Observer {
       else if (event.type === "action" && event.runAt !== undefined) for (const id of event.ids!) rescheduled.add(id);
       else if (event.type === "batch-join" && !world.runsByTask.has(event.taskId)) joinedAt.set(event.taskId, event.at);
       else if (event.type === "handler-end") ended(world.runs[event.run - 1]!);
+      else if (event.type === "check-start" && joinedAt.has(event.taskId)) batchChecks.set(event.check, event);
+      else if (event.type === "check-end" && event.answer === "executed" && batchChecks.has(event.check))
+        successes.getOrInsert(processAndTopicOf(batchChecks.get(event.check)!), []).push(event.at);
       else if (event.type === "set-aside" && event.reason === "attempts" && !hasClockJumped) judge(event);
     },
   };

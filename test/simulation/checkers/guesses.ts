@@ -90,7 +90,8 @@ export function guessesUseAttempts(world: World): Observer {
     const sent = Math.max(1, records.of(run.taskId).length);
     const runs = world.runsByTask.get(run.taskId)!;
     const last = runs.at(-2);
-    if (last?.snoozeMs !== undefined && sent === 1) {
+    // A run that died with its process never threw the snooze that was planned for it.
+    if (last?.snoozeMs !== undefined && last.outcome !== "died" && sent === 1) {
       const isEarly = world.now < last.endedAt + OUTAGE_SHARE * last.snoozeMs && !moves.mayCutShort(last, run);
       if (isEarly || run.attempt > last.attempt)
         violated("I36", `after a snooze of ${last.snoozeMs} ms in ${describeRun(last)} comes ${describeRun(run)}`);

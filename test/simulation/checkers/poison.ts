@@ -73,6 +73,8 @@ class CutOffRuns {
  */
 export function onlyKillersArePoison(world: World): Observer {
   const killers = new Set<string>();
+  /** A task whose attempt an operator aborts is parked with the reason "poison" too (R23h). */
+  const aborted = new Set<string>();
   /**
    * By task: the processes that it has killed since it was last cancelled, or moved to a side topic for another reason
    * than poison.
@@ -104,7 +106,7 @@ export function onlyKillersArePoison(world: World): Observer {
     if (world.runsByTask.get(taskId)?.some(({ outcome }) => outcome === "unknown") === true) return;
     const pid = lastStarts.get(taskId)?.pid ?? cutOff.lastProcess(taskId);
     if (pid === undefined) violated("I34", `${taskId} is poison at ${world.now}, and has never begun`);
-    if (victims.has(pid))
+    if (victims.has(pid) && !aborted.has(taskId))
       violated("I34", `${taskId} is poison at ${world.now}: a task that had killed before ended process ${pid}`);
   };
   return {
@@ -123,6 +125,7 @@ export function onlyKillersArePoison(world: World): Observer {
       else if (event.type === "decision" && event.action !== "cancel" && event.action !== "reschedule")
         requests.set(event.taskId, (requests.get(event.taskId) ?? 0) + 1);
       else if (event.type === "row" && event.end === "cancelled") deaths.delete(event.taskId);
+      else if (event.type === "action" && event.action === "abort") for (const id of event.ids!) aborted.add(id);
       else if (event.type === "set-aside") onSideTopicWrite(event);
       else if (event.type === "process" && event.what === "killed" && !victims.has(event.pid)) victims.clear();
       else if (event.type === "fault" && event.detail.startsWith(KILLED_BY))

@@ -37,6 +37,13 @@ interface Topic {
   isFailing: boolean;
 }
 
+function succeeded(node: SimulatedNode, topic: Topic): void {
+  topic.firsts.clear();
+  topic.succeededAt = node.process.monotonicMs();
+  topic.failed = 0;
+  topic.failedKeys.clear();
+}
+
 /**
  * I27: a node notices that all tasks of a topic or of a key fail, and then starts about one attempt per slot and
  * second.
@@ -98,11 +105,7 @@ export function failingTopicsSlowDown(world: World): Observer {
         topic.failed++;
         topic.failedKeys.getOrInsert(recordKeyOf(partitionId, offset), { failed: 0, starts: [] }).failed++;
       }
-      if (outcomes[i] !== AttemptResult.success) return;
-      topic.firsts.clear();
-      topic.succeededAt = node.process.monotonicMs();
-      topic.failed = 0;
-      topic.failedKeys.clear();
+      if (outcomes[i] === AttemptResult.success) succeeded(node, topic);
     });
   };
 
@@ -135,9 +138,12 @@ export function failingTopicsSlowDown(world: World): Observer {
   };
 
   return {
-    quietSteps: ["results"],
+    quietSteps: ["results", "check-result"],
     onStep(node, event, effects) {
       if (event.type === "results") ended(node, event);
+      // R23d: a task that had its effect in a failed batch counts as a success.
+      if (event.type === "check-result" && event.answer === "executed" && world.settings.batches !== undefined)
+        if (tried.has(keyOf(event.partitionId, event.offset))) succeeded(node, topicOf(node, event.partitionId));
       for (const effect of effects) {
         if (effect.type === "execute") started(node, effect);
         else if (effect.type === "check") {
