@@ -19,7 +19,7 @@ export interface AppsOptions {
 export type CloseApps = () => Promise<void>;
 
 /** A task type, or an outbox relay, which has no topic. */
-type AppOwner = Partial<Pick<TaskType, "topic" | "app" | "ignoresSetup" | "appViolation">>;
+type AppOwner = Partial<Pick<TaskType, "topic" | "app" | "ignoredMethods" | "appViolation">>;
 type WithApp = AppOwner & { readonly app: AppSlot };
 
 const CLOSE_TIMEOUT_MS = 30_000;
@@ -34,10 +34,11 @@ export function hasApp(type: AppOwner): type is WithApp {
  * earlier ones are closed.
  */
 export async function openApps(types: readonly AppOwner[], options: AppsOptions): Promise<CloseApps> {
-  for (const { topic } of types.filter(({ ignoresSetup }) => ignoresSetup))
-    options.warn?.(
-      `the setup of topic ${topic} is not called: expected a field (setup = () => …), got a class's method`,
-    );
+  for (const { topic, ignoredMethods = [] } of types)
+    for (const name of ignoredMethods)
+      options.warn?.(
+        `the ${name} of topic ${topic} is not called: expected a field (${name} = () => …), got a class's method`,
+      );
   const all = types.filter(hasApp).sort((a, b) => a.app.rank - b.app.rank);
   const opened: WithApp[] = [];
   let closing: Promise<void> | undefined;

@@ -35,6 +35,22 @@ export interface Task<T> extends RecordBytes {
   readonly header: (name: string) => string | null;
 }
 
+/** A task that has ended dead or parked, as `onFailed` sees it. */
+export interface TaskFailure<T = unknown> {
+  /** The task's `id`. If its record had no usable id: the record's position, as `topic:partition:offset`. */
+  readonly id: string;
+  readonly key: Buffer | null;
+  /** What `decode` and `schema` make of the record; undefined if one of them refuses it. */
+  readonly payload: T | undefined;
+  /** A parked task may have had its effect. */
+  readonly outcome: "dead" | "parked";
+  /**
+   * A plain `Error` with the name, message, stack and innermost cause of the task's last error. If there was none, as
+   * after a crash, it says why the task has ended. The name "Conflict" means that the id belongs to another task.
+   */
+  readonly error: Error;
+}
+
 /**
  * Writes to the node's log and adds the task's name to each line. `details`: more fields, or an error. While an attempt
  * runs, the task's story shows its last lines.
@@ -179,6 +195,11 @@ export interface TaskDefinition<T = unknown, Topic extends string = string, Cont
    * "unknown", `onUnknown` decides.
    */
   check?(task: Task<T>, context: Context): CheckAnswer | PromiseLike<CheckAnswer>;
+  /**
+   * Is called at least once for each task that ends dead or parked, and again if a rerun fails. The call is a task of
+   * its own, in `<topic>.dead` or `<topic>.parked`, and is retried if it throws. The failed task stays unresolved.
+   */
+  onFailed?(failure: TaskFailure<T>, context: Context): unknown;
   /** What happens to a task if nobody can tell whether it ran. */
   readonly onUnknown: OnUnknown;
   /**
@@ -319,12 +340,15 @@ export interface TaskType extends TaskDefaults {
   readonly hints?: RecordHints;
   /** Only for a definition with `setup` or `close`. */
   readonly app?: AppSlot | undefined;
-  /** The definition only inherits its `setup`, so that is not called. */
-  readonly ignoresSetup?: boolean;
+  /** The functions that the definition only inherits, and that are therefore not called. */
+  readonly ignoredMethods?: readonly string[];
   /** Is called at the start, after each `setup`. Returns why no task could run with this `context.app`, or null. */
   readonly appViolation?: ((app: unknown, warn: (message: string) => void) => string | null) | undefined;
   readonly execute: (task: Task<unknown>, context: TaskContext) => unknown;
   readonly check: ((task: Task<unknown>, context: TaskContext) => unknown) | null;
+  readonly onFailed?: ((failure: TaskFailure, context: TaskContext) => unknown) | undefined;
+  /** Only if `topic` has dead letters, and its tasks are calls of `onFailed`: the topics whose `onFailed` is called. */
+  readonly failuresOf?: readonly string[];
   /** The handler stores its follow-ups before its effect, so the check need not send them. */
   readonly sendsBeforeEffect?: boolean;
   /** The outbox relays that can bring tasks into this topic, which are all relays of the modules. */
@@ -343,6 +367,11 @@ export interface AppSlot {
   readonly rank: number;
   /** `context.app`. `openApps` sets it. */
   value: unknown;
+}
+
+/** False for the types whose tasks are calls of `onFailed`. Nobody sends to their topics, and a node creates them. */
+export function isUserDefined({ failuresOf }: Pick<TaskType, "failuresOf">): boolean {
+  return failuresOf === undefined;
 }
 
 /** True if an error that Vouch does not recognise is taken to mean that nothing happened (R23b). */

@@ -254,6 +254,7 @@ export class Runner implements AsyncDisposable {
       dedupEpoch: kind === "later" && record instanceof DueRecord ? record.dedupEpoch : this.#options.dedupEpoch,
       firstEpoch: findOriginalEpoch(record, topic, this.#options),
       group: this.#options.group,
+      onFailedAtMs: kind !== "later" && maker.type.onFailed ? Math.floor(this.#options.cellMs()) : undefined,
       parked: findParkedReference(effect, record, maker.type, this.#options),
       keepsTime: !this.#options.topicsWithTimeRetention.has(target),
       waiting,

@@ -25,7 +25,12 @@ import type { OutgoingRecord, TaskProducer, TaskRecord, WritePacer } from "../ta
 import type { RuntimeLog } from "../util/log.ts";
 import { formatTaskPosition } from "./attempt.ts";
 import { batchesByDueTime, RECORD_BYTES_MIN, toWaitingRecord, type WaitingState } from "../records/later.ts";
-import { type DeadLetterConflict, type DeadLetterContent, buildDeadLetter } from "../records/dead-letter.ts";
+import {
+  type DeadLetterConflict,
+  type DeadLetterContent,
+  buildDeadLetter,
+  describeReason,
+} from "../records/dead-letter.ts";
 
 const BATCH_RECORDS_MAX = 200;
 const BATCH_BYTES_MAX = 512 * 1_024;
@@ -43,18 +48,9 @@ export function conflictHeaders(topic: string, conflict: PayloadConflict): DeadL
   };
 }
 
-const REASONS: Readonly<Record<string, string>> = {
-  attempts: "every attempt failed",
-  invalid: "its record has no usable task id or payload, and its handler was not started",
-  "failed-for-good": "its handler said that no attempt can succeed",
-  poison: "its runs took their process down, or did not end when they were told to, or an operator aborted one",
-  unknown: "nobody can say whether it ran",
-  conflict: "its task id was executed with another payload",
-};
-
 export function describeDeadLetter({ kind, target, reason, conflict, error }: SideTopicRequest): string {
   const isAborted = reason === "poison" && error?.name === "AbortError" && error.message.startsWith("aborted by ");
-  const why = isAborted ? "an operator aborted it" : (REASONS[reason] ?? reason);
+  const why = isAborted ? "an operator aborted it" : describeReason(reason);
   const first = conflict === null ? "" : ` (${conflict.origin}), or may have been`;
   return `a task is ${kind}: ${why}${first}; its record is in ${target}`;
 }

@@ -21,7 +21,7 @@ import { lookUpTask } from "../inspect/find-task.ts";
 import { findLongWaits } from "../inspect/find-long-waits.ts";
 import { findOverdue } from "../inspect/find-overdue.ts";
 import { coreTopics, limitedTopics, topicCounts } from "../inspect/read-topics.ts";
-import type { TaskType } from "../api/define.ts";
+import { isUserDefined, type TaskType } from "../api/define.ts";
 import { defaultLinkSettings } from "../links/link-settings.ts";
 import type { Logger, RuntimeLog } from "../util/log.ts";
 import { LogThrottle } from "../util/log-throttle.ts";
@@ -74,7 +74,7 @@ export function assemble(
     startAt: config.startAt === "wait" && config.kafkaBrokers.length === 0 ? "earliest" : config.startAt,
     tasks: tasks
       // Hints warn of records in a well-known form that the definition does not handle.
-      .map((task) => withHints(task, warn))
+      .map((task) => (isUserDefined(task) ? withHints(task, warn) : task))
       .map((task) => withIdWarnings(task, warn))
       .map((task) => (config.journalIds === "hashed" ? withHashedIds(task) : task)),
     settings: (clusterUuid, bootId, topics, own) => {

@@ -4,7 +4,7 @@
  * the part again. Several callbacks here use parts that are created further down, and are called only later.
  */
 import type { RuntimeServices } from "../admin/node-handle.ts";
-import { guessesFromErrors } from "../api/define.ts";
+import { guessesFromErrors, isUserDefined } from "../api/define.ts";
 import { loadKeyHash } from "../../native-ish/key-hash.ts";
 import type { CellTopic, MemberInfo, OldIds, Succession } from "../coordinator/coordinator.ts";
 import { toIncarnation, nodeIdOf } from "../core/protocol/identity.ts";
@@ -367,7 +367,7 @@ async function register(
     if (options.coordinatorKind === "zookeeper")
       await retry(options, "the cell's stored data", () => refuseLostWatermarks(node));
     const journalTopic = taskLog.journal(options.journalTopic);
-    const taskTopics = tasks.map((task) => task.topic);
+    const taskTopics = tasks.filter(isUserDefined).map((task) => task.topic);
     const name = options.journalTopic;
     // `lost` says what is wrong with the journal, or is "". `moved` is set if the cell has moved to another Kafka
     // cluster with its whole journal.

@@ -2,6 +2,7 @@
  * Creates and wires the task pipeline: the parts of a node that fetch, run, delay and record tasks. `start-up.ts` calls
  * this when the node is registered and its topics are open.
  */
+import { isUserDefined } from "../api/define.ts";
 import type { CoreEvent } from "../core/protocol/events.ts";
 import type { PartitionId } from "../core/protocol/identity.ts";
 import { type CoreSettings, usesKeys } from "../core/protocol/settings.ts";
@@ -169,6 +170,7 @@ export function createTaskPipeline(
         cellTag,
       }),
     later,
+    failureTopics: new Set(tasks.flatMap((task) => (isUserDefined(task) ? [] : task.topic))),
     identity,
     groupId: group,
     names,

@@ -25,6 +25,7 @@ export const DeadLetterHeader = {
   dedupEpoch: "vouch-dedup-epoch",
   firstEpoch: "vouch-first-epoch", // the dedup epoch of the original record, if that is an earlier one (J6)
   group: "vouch-group", // the consumer group of the cell; other groups skip the record when it is redriven (J6)
+  onFailed: "vouch-on-failed", // when the task failed; only if its definition had an `onFailed`
   // The next three are only for a conflict, a record with a known task id and another payload: its own hash, then the
   // hash and the position of the earlier record.
   payloadHash: "vouch-payload-hash",
@@ -59,6 +60,20 @@ export const STACK_HEADER = `${CONNECT_PREFIX}exception.stacktrace`;
 
 const OWN_HEADERS: ReadonlySet<string> = new Set(Object.values(DeadLetterHeader));
 
+const REASONS: Readonly<Record<string, string>> = {
+  attempts: "every attempt failed",
+  invalid: "its record has no usable task id or payload, and its handler was not started",
+  "failed-for-good": "its handler said that no attempt can succeed",
+  poison: "its runs took their process down, or did not end when they were told to, or an operator aborted one",
+  unknown: "nobody can say whether it ran",
+  conflict: "its task id was executed with another payload",
+};
+
+/** Explains a value of the header `vouch-reason`. */
+export function describeReason(reason: string): string {
+  return REASONS[reason] ?? reason;
+}
+
 export interface TaskError {
   readonly name: string; // the error's class
   readonly message: string;
@@ -86,6 +101,8 @@ export interface DeadLetterContent {
   /** The dedup epoch of the task's original record, if that is an earlier one. */
   readonly firstEpoch?: string | undefined;
   readonly group: string;
+  /** The time of the failure, if the definition has an `onFailed`. */
+  readonly onFailedAtMs?: number | undefined;
   /** The position of the parked record, and whether an operator has decided that its task runs (J8). */
   readonly parked: { readonly at: string; readonly isDecided: boolean } | null;
   /** True if the dead letter keeps the timestamp of its record. Otherwise it gets the present time. */
@@ -112,6 +129,7 @@ export function buildDeadLetter(content: DeadLetterContent): OutgoingRecord {
     [DeadLetterHeader.dedupEpoch, dedupEpoch],
     [DeadLetterHeader.firstEpoch, content.firstEpoch],
     [DeadLetterHeader.group, group],
+    [DeadLetterHeader.onFailed, content.onFailedAtMs],
     [DeadLetterHeader.decision, parked?.isDecided === true ? "run" : undefined],
     [DeadLetterHeader.overruled, wasOverruled(record) ? "true" : undefined],
     [DeadLetterHeader.parkedAt, parked?.at],

@@ -24,7 +24,7 @@ export interface TaskName {
 
 /** A longer id is replaced by its SHA-256 digest. */
 const TASK_ID_BYTES_MAX = 256;
-const DEFAULT_HEADER = "task-id";
+export const DEFAULT_HEADER = "task-id";
 
 const BYTES_DIGEST = "sha256:";
 const UNITS_DIGEST = "sha256-utf16:";

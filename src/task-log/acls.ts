@@ -7,9 +7,10 @@ export type Operation = "Read" | "Write" | "Create" | "DescribeConfigs" | "Idemp
 
 /**
  * "deadLetters": the topics `.dead` and `.parked`. "cell": the topic of `--coordinator kafka`. "destinations" get tasks
- * from `context.send`, HTTP or the outbox.
+ * from `context.send`, HTTP or the outbox. "failures": the dead-letter topics of definitions with `onFailed`.
  */
-export type Resource = "tasks" | "later" | "deadLetters" | "journal" | "cell" | "destinations" | "group" | "cluster";
+export type Resource =
+  "tasks" | "later" | "deadLetters" | "failures" | "journal" | "cell" | "destinations" | "group" | "cluster";
 
 export interface AclRequirement {
   /** A sender is `vouch produce`, or the client with `kafkaBrokers`. */
@@ -41,6 +42,7 @@ export const ACL_REQUIREMENTS: readonly AclRequirement[] = [
   always("Read", ["later"], "delayed tasks, long retries and reruns wait"),
   always("Write", ["later"], "no task is delayed or rerun, and schedules wait"),
   always("Write", ["deadLetters"], "dead or parked tasks hold up their partitions"),
+  always("Read", ["failures"], "the calls of onFailed wait"),
   always("Write", ["destinations"], "no task can be sent to it"),
   advised("Read", ["deadLetters"], "vouch failed shows no errors, and vouch rerun refuses"),
   advised("DescribeConfigs", ["tasks", ...OWN], "its settings are neither copied nor checked"),

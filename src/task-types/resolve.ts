@@ -13,6 +13,7 @@ import { START_RELAY } from "../api/relay.ts";
 import { resolveSchedules, scheduleViolations } from "../api/schedules/schedules.ts";
 import { choiceViolations, integerViolations } from "../api/violations.ts";
 import { wrapFilter } from "./filter.ts";
+import { buildFailureTypes, FAILED_CALLS_SUFFIX } from "./on-failed.ts";
 import { isStandardSchema, withSchema } from "./schema.ts";
 import { undecodableTicks } from "../records/tick.ts";
 import { taskIdReader } from "../records/task-id.ts";
@@ -51,7 +52,15 @@ const CHOICES = {
   startAt: ["earliest", "latest", "committed"],
 };
 /** The keys whose values are functions, each with whether it is required. */
-const FUNCTIONS = { execute: true, check: false, decode: false, filter: false, setup: false, close: false };
+const FUNCTIONS = {
+  execute: true,
+  check: false,
+  onFailed: false,
+  decode: false,
+  filter: false,
+  setup: false,
+  close: false,
+};
 const NUMBERS: Readonly<Record<keyof TaskDefaults | "dedupWindowMs", readonly [min: number, max: number]>> = {
   concurrency: [1, CONCURRENCY_MAX],
   attemptsMax: [1, ATTEMPTS_MAX],
@@ -84,7 +93,7 @@ export interface TaskSource {
 }
 
 /**
- * Returns all task types, sorted by topic.
+ * Returns all task types, including those that call `onFailed`, sorted by topic.
  * @throws TaskModuleError with every violation
  */
 export function resolveTasks(
@@ -116,6 +125,10 @@ export function resolveTasks(
     }
   }
   violations.push(...types.flatMap((type) => sideTopicViolations(type, sourceOfTopic)));
+  const failureTypes = resolveFailureTypes(types, defaults).filter(({ topic }) => !sourceOfTopic.has(topic));
+  for (const { topic, failuresOf } of failureTypes) sourceOfTopic.set(topic, `onFailed of ${failuresOf!.join(", ")}`);
+  violations.push(...failureTypes.flatMap((type) => failureTypeViolations(type, sourceOfTopic)));
+  types.push(...failureTypes);
   violations.push(...laterTopicViolations(types, sourceOfTopic));
   if (sources.length === 0) violations.push("no task module was given");
   if (violations.length === 0 && types.length === 0)
@@ -123,6 +136,18 @@ export function resolveTasks(
   if (violations.length > 0) throw new TaskModuleError(violations);
   types.sort((a, b) => (a.topic < b.topic ? -1 : 1));
   return relays.length === 0 ? types : types.map((type) => ({ ...type, relays }));
+}
+
+/** A call of `onFailed` is retried even on a node whose own tasks must not be. */
+function resolveFailureTypes(types: readonly TaskType[], defaults: TaskDefaults): readonly TaskType[] {
+  const attemptsMax = Math.max(defaults.attemptsMax, TASK_DEFAULTS.attemptsMax);
+  return buildFailureTypes(types, (definition) => buildTaskType({ ...definition, attemptsMax }, defaults, 0));
+}
+
+function failureTypeViolations(type: TaskType, sourceOfTopic: ReadonlyMap<string, string>): string[] {
+  const where = `${sourceOfTopic.get(type.topic)}: deadTopic and parkedTopic`;
+  const lengthMax = SIDE_TOPIC_LENGTH_MAX - FAILED_CALLS_SUFFIX.length;
+  return [...topicViolations(where, type.topic, lengthMax), ...sideTopicViolations(type, sourceOfTopic)];
 }
 
 /** `outboxRelay` has validated its options itself. */
@@ -138,7 +163,8 @@ function sideTopicViolations(type: TaskType, sourceOfTopic: ReadonlyMap<string, 
   return SIDE_TOPIC_KEYS.filter((key) => sourceOfTopic.has(type[key])).map(
     (key) =>
       `${sourceOfTopic.get(type.topic)}: ${key} "${type[key]}" has tasks of its own, in ${sourceOfTopic.get(type[key])}; ` +
-      "choose another topic, or work on that one in a cell of its own",
+      "choose another topic, or work on that one in a cell of its own" +
+      (key === "laterTopic" || type.failuresOf !== undefined ? "" : ", or move its handler into onFailed"),
   );
 }
 
@@ -178,6 +204,7 @@ function definitionViolations(value: unknown, defaults: TaskDefaults): string[] 
   for (const [key, required] of Object.entries(FUNCTIONS)) {
     const given = definition[key];
     if (given === undefined && !required) continue;
+    if (key === "onFailed" && !Object.hasOwn(definition, key)) continue;
     if (typeof given !== "function") found.push(`${key}: expected a function, got ${shownField(given)}`);
     else found.push(...shapeViolations(key, given));
   }
@@ -251,9 +278,10 @@ function buildTaskType(
 ): TaskType {
   const retryBackoffMs = definition.retryBackoffMs ?? defaults.retryBackoffMs;
   const { schema, topic } = definition;
-  // Only own properties count. A definition that is a class instance may inherit methods named `setup` or `close` that
-  // have another purpose.
+  // Only own properties count. A definition that is a class instance may inherit methods named `setup`, `close` or
+  // `onFailed` that have another purpose.
   const hasApp = (["setup", "close"] as const).some((key) => Object.hasOwn(definition, key) && definition[key]);
+  const isUsed = { setup: hasApp, onFailed: Object.hasOwn(definition, "onFailed") };
   // Call the methods on the definition, so that `this` is the user's object.
   const decode: TaskType["decode"] =
     definition.decode === undefined ? decodeJson : (record) => definition.decode?.(record as OwnRecord);
@@ -277,10 +305,11 @@ function buildTaskType(
     decode: schema === undefined ? decode : withSchema(decode, schema),
     decodedBy: decode !== decodeJson ? "decode" : schema === undefined ? "json" : "schema",
     app: hasApp ? { definition, rank, value: undefined } : undefined,
-    ...(!hasApp && definition.setup !== undefined && { ignoresSetup: true }),
+    ignoredMethods: (["setup", "onFailed"] as const).filter((key) => !isUsed[key] && definition[key] !== undefined),
     appViolation: Reflect.get(definition, APP_VIOLATION) as TaskType["appViolation"],
     execute: (task, context) => definition.execute(task, context),
     check: definition.check === undefined ? null : (task, context) => definition.check?.(task, context),
+    onFailed: isUsed.onFailed ? definition.onFailed?.bind(definition) : undefined,
     sendsBeforeEffect: SENDS_BEFORE_EFFECT in definition,
     concurrency: definition.concurrency ?? defaults.concurrency,
     attemptsMax: definition.attemptsMax ?? defaults.attemptsMax,

@@ -16,7 +16,7 @@ export type NodeSettings = Partial<
 /** A task type without its functions, which stay in the test's process. */
 export type TypeData = Omit<
   TaskType,
-  "idRule" | "taskId" | "filter" | "hints" | "app" | "relays" | "decode" | "execute" | "check"
+  "idRule" | "taskId" | "filter" | "hints" | "app" | "relays" | "decode" | "execute" | "check" | "onFailed"
 > & {
   readonly idRule?: Exclude<TaskIdRule, Function> | "function" | undefined;
   readonly hasFilter: boolean;

@@ -2,7 +2,7 @@
  * `startTestCell`, with which users test their task modules. A real node runs in a child process (`cell-process.ts`),
  * and calls the definition's functions back in the test's process (`handlers.ts`), where mocks and breakpoints work.
  */
-import type { TaskLogger, TaskType } from "../api/define.ts";
+import { isUserDefined, type TaskLogger, type TaskType } from "../api/define.ts";
 import type { AnyDefinition, AnyTasks, PayloadOf, SendOptions, Sent, TopicOf } from "../api/send.ts";
 import { outgoingTask, SEND_OPTIONS } from "../client/outgoing-task.ts";
 import { idByRule } from "../client/rule-id.ts";
@@ -36,7 +36,7 @@ export interface TestSendOptions extends SendOptions {
 
 /** The functions do not use `this`, so they can be destructured. `send` and `sendMany` are those of a client. */
 export interface TestCell<Tasks extends AnyTasks = AnyDefinition> extends AsyncDisposable {
-  /** Sends a task, and waits for its end. */
+  /** Sends a task, and waits for its end. If it fails, this also waits for its `onFailed`. */
   readonly run: <Topic extends TopicOf<Tasks>>(
     topic: Topic,
     payload: PayloadOf<Tasks, Topic>,
@@ -134,7 +134,8 @@ function checkDuration(what: string, ms: number): number {
   throw badInput(what, "a number of milliseconds", shown(ms));
 }
 
-function typeOf(types: readonly TaskType[], topic: string): TaskType {
+function typeOf(all: readonly TaskType[], topic: string): TaskType {
+  const types = all.filter(isUserDefined);
   const type = types.find((each) => each.topic === topic);
   if (type !== undefined) return type;
   throw badInput("topic", `one of this cell (${types.map((each) => each.topic).join(", ")})`, shown(topic));

@@ -92,6 +92,18 @@ test.each<[string, Definition["execute"]]>([
   expect([await effects(), await ask(tasksOf()), pool.idleCount]).toEqual([[], "not-executed", pool.totalCount]);
 });
 
+test("onFailed runs after the rollback, and writes through the pool", async () => {
+  await using cell = await EmbeddedCell.open();
+  const exported = tasksOf(() => Promise.reject(new FailedForGood("sold out")), {
+    setup: () => pool,
+    onFailed: ({ id }, { app }) => (app as Pool).query("INSERT INTO effects VALUES ($1)", [`${id} failed`]),
+  });
+  await cell.produce("orders", [{ value: "{}", headers: { "task-id": "t-1" } }]);
+  await cell.start(resolveTasks([{ name: "test", exported }]));
+  await waitUntil("the call", async () => (await effects()).length > 0, 90_000);
+  expect([await effects(), (await pool.query("SELECT FROM vouch_tasks")).rowCount]).toEqual([["t-1 failed"], 0]);
+});
+
 test("progress and log show while the transaction is open", async () => {
   await using cell = await EmbeddedCell.open();
   const [reported, mayEnd] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];

@@ -164,6 +164,23 @@ test("--print needs no connection, and each name stays one argument", async () =
   expect(withoutPrincipal).toMatchObject({ stdout: Buffer.alloc(0) });
 });
 
+test("--print adds four topics for onFailed, and lets no sender write dead letters", async () => {
+  const reporting = file(
+    "reporting.ts",
+    'export default { topic: "orders", onUnknown: "park", execute() {}, onFailed() {} };',
+  );
+  const print = async (module: string) => (await runHere(["doctor", module, "--print"])).out;
+  const created = (script: string) => new Set(script.match(/(?<=--if-not-exists --topic )\S+/g));
+  const [without, script] = [await print(tasks), await print(reporting)];
+  expect([...created(script).difference(created(without))].sort()).toEqual([
+    "orders.dead.failed",
+    "orders.dead.later",
+    "orders.parked.failed",
+    "orders.parked.later",
+  ]);
+  expect(script.split("# SENDER is")[1]).toBe(without.split("# SENDER is")[1]!);
+});
+
 test("--print says which numbers of partitions are guesses", async () => {
   const { out, err } = await runHere(["doctor", tasks, "--print"]);
   for (const name of ["orders.dead", "orders.parked"])

@@ -7,6 +7,7 @@ const RESOURCES: Readonly<Record<Resource, string>> = {
   tasks: "the task topic",
   later: "`.later`",
   deadLetters: "`.dead`, `.parked`",
+  failures: "`.dead`, `.parked` of a topic with `onFailed`",
   journal: "the journal",
   cell: "`<group>.cell`",
   destinations: "topics of `context.send`, `POST /tasks` and the outbox",

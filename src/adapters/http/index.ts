@@ -7,7 +7,15 @@ import { createHash, randomUUID, timingSafeEqual } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type CloseApps, openApps } from "../../api/apps.ts";
-import type { GroupContext, SendingContext, TaskDefinition, TaskLogger, Tasks, TaskType } from "../../api/define.ts";
+import {
+  isUserDefined,
+  type GroupContext,
+  type SendingContext,
+  type TaskDefinition,
+  type TaskLogger,
+  type Tasks,
+  type TaskType,
+} from "../../api/define.ts";
 import {
   type ServiceResponse,
   errorToResponse,
@@ -105,7 +113,7 @@ class TaskServer {
       const got = secret === undefined || secret === "" ? "nothing" : "something else";
       throw new ConfigurationError([`createHandler: secret: expected ASCII characters without spaces, got ${got}`]);
     }
-    this.#types = resolveTasks([{ name: "createHandler(tasks)", exported: tasks }]);
+    this.#types = resolveTasks([{ name: "createHandler(tasks)", exported: tasks }]).filter(isUserDefined);
     this.#definitions = [tasks].flat();
     this.#secretHash = sha256(secret.trim());
     this.#log = logger;

@@ -2,7 +2,6 @@
  * Raises `too-few-nodes` while fewer nodes run than `--min-in-sync`, and `no-handler` while a topic has tasks but no
  * node has its handler. Nothing is broken in either case, but tasks wait.
  */
-import type { CellTopic } from "../../coordinator/coordinator.ts";
 import { type Incarnation, nodeIdOf } from "../../core/protocol/identity.ts";
 import type { CoreSettings } from "../../core/protocol/settings.ts";
 import { describeError } from "../../util/errors.ts";
@@ -88,7 +87,7 @@ export class CapacityAlarms {
     return now >= this.#alarmAt.get(subject)!;
   }
 
-  async #countBacklogs(unhandled: readonly CellTopic[], now: number): Promise<void> {
+  async #countBacklogs(unhandled: readonly TopicHandlers[], now: number): Promise<void> {
     const { settings, groupId, log } = this.#options;
     const topics = unhandled.map(({ topic }) => topic).join();
     const isFresh = topics === this.#counted.topics && now < this.#counted.at + COUNT_EVERY_LEASES * settings.leaseMs;
@@ -118,7 +117,7 @@ export class CapacityAlarms {
   }
 
   /** Returns false if the topic was deleted, and has left no delayed task in its `<topic>.later`. */
-  async #recount({ topic, laterTopic }: CellTopic, backlog: Backlog): Promise<boolean> {
+  async #recount({ topic, laterTopic, hasDeadLetters }: TopicHandlers, backlog: Backlog): Promise<boolean> {
     const admin = this.#options.taskLog.admin();
     const offsetsOf = async (name: string): Promise<readonly GroupOffset[] | null> =>
       (await admin.describeTopic(name)) === null ? null : admin.groupOffsets(this.#options.groupId, name);
@@ -127,7 +126,9 @@ export class CapacityAlarms {
       const laterOffsets = await offsetsOf(laterTopic);
       // Partition 0 of `<topic>.later` is left out: its offsets do not show how many tasks still wait there.
       const due = (laterOffsets ?? []).filter(({ partition }) => partition !== WAITING_PARTITION);
-      backlog.records = [...(offsets ?? []), ...due].reduce(
+      // Dead letters keep coming after `onFailed` was removed, and wait for no handler.
+      const unread = hasDeadLetters === true ? [] : (offsets ?? []);
+      backlog.records = [...unread, ...due].reduce(
         (sum, { committed, logStart, logEnd }) => sum + Math.max(0, logEnd - Math.max(committed ?? 0, logStart)),
         0,
       );

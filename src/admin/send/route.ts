@@ -1,4 +1,5 @@
 /** The route `POST /tasks`. It takes tasks from applications, and responds once Kafka has acknowledged them. */
+import { isUserDefined } from "../../api/define.ts";
 import type { SendQueue } from "../../client/send-queue.ts";
 import { checkedTopic, type OutgoingTask } from "../../client/outgoing-task.ts";
 import { idByRule } from "../../client/rule-id.ts";
@@ -31,7 +32,11 @@ export const tasksRoute: Route<RouteContext> = {
     const body = parseObject(bytes);
     try {
       const topic = checkedTopic(knownFields("the body", body, ["topic", "tasks"])["topic"]);
-      requireTopic(topic, node.names.topics);
+      const failureTopics = node.options.tasks.flatMap((each) => (isUserDefined(each) ? [] : each.topic));
+      requireTopic(
+        topic,
+        node.names.topics.filter((name) => !failureTopics.includes(name)),
+      );
       const tasks = requestedTasks(body["tasks"], bytes);
       const type = node.options.tasks.find((each) => each.topic === topic);
       const ids = tasks.map((task) => idByRule(task, type));

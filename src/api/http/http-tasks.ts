@@ -1,6 +1,7 @@
 /** A task definition whose handler and check are a service's URLs. docs/tasks/http-handlers.md has the protocol. */
 import { TaskModuleError } from "../../util/errors.ts";
 import type { TaskDefinition } from "../define.ts";
+import { parseJson } from "../json.ts";
 import type { OwnRecord } from "../own-record.ts";
 import type { OutputOf, StandardSchema } from "../standard-schema.ts";
 import { type HttpHeaders, headerViolations, findNodeOnlyKeys } from "./headers.ts";
@@ -62,10 +63,19 @@ export function httpTasks(definition: HttpTaskDefinition): TaskDefinition {
   const tasks: TaskDefinition = {
     ...rest,
     onError: rest.onError ?? "unknown", // the service's errors are Vouch's own classes, so nothing is guessed
-    ...(!needsPayload && { decode: () => undefined }),
+    ...(!needsPayload && { decode: rest.onFailed === undefined ? () => undefined : jsonIfAny }),
     execute: (task, context) => service.execute(executeUrl, task, context),
   };
   return checkUrl === null ? tasks : { ...tasks, check: (task, context) => service.check(checkUrl, task, context) };
+}
+
+/** The payload for `onFailed`. A value in another format is no error, because the service may understand it. */
+function jsonIfAny({ value }: OwnRecord): unknown {
+  try {
+    return parseJson(value ?? "");
+  } catch {
+    return undefined;
+  }
 }
 
 /** Never quotes the URL, because it can hold a secret. */

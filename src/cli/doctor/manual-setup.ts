@@ -56,7 +56,7 @@ async function planWithKafka(target: DoctorTarget): Promise<Topics> {
   if (kafka.size === 0) throw new Error(kafka.brokers.map(({ address, cause }) => `${address}: ${cause}`).join("; "));
   const reports = await kafka.topics(listResourceNames(target).tasks);
   const topics = await Promise.all(
-    plannedTopics(target, (name) => reports.get(name)!.partitions).map(async (each) => {
+    plannedTopics(target, (name) => reports.get(name)?.partitions ?? 0).map(async (each) => {
       return { ...each, ...(await kafka.settingsByHand(each.name, each.partitions, each.durable)) };
     }),
   );

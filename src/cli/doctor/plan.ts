@@ -1,5 +1,5 @@
 /** What the checks of `vouch doctor` share: their input, the topics that a node needs, and the connection to Kafka. */
-import type { TaskType } from "../../api/define.ts";
+import { isUserDefined, type TaskType } from "../../api/define.ts";
 import { cellTopicOf, journalTopicOf } from "../../config/node-config.ts";
 import type { NodeConfig } from "../../config/option-table.ts";
 import { durableCellTopic } from "../../coordinator/kafka/cell-topic.ts";
@@ -38,7 +38,7 @@ export interface OwnTopic {
 }
 
 export function listResourceNames({ config, tasks, sendsTo }: DoctorTarget): ResourceNames {
-  const relayed = tasks.flatMap(({ topic, relays }) => (relays === undefined ? [] : topic));
+  const relayed = tasks.filter(isUserDefined).flatMap(({ topic, relays }) => (relays === undefined ? [] : topic));
   const topics = { journalTopic: journalTopicOf(config), cellTopic: cellTopicOf(config) };
   const consumer = { groupId: config.kafkaGroupId };
   return resourceNames({ tasks, consumer, coordinatorKind: config.coordinator, ...topics }, [...sendsTo, ...relayed]);
@@ -54,7 +54,7 @@ export function planOwnTopics(
 ): readonly OwnTopic[] {
   const sideTopics = listSideTopics(tasks.map((task) => ({ task, partitions: partitionsOf(task.topic) })));
   const name = journalTopicOf(config);
-  const sources = tasks.map(({ topic }) => topic);
+  const sources = tasks.filter(isUserDefined).map(({ topic }) => topic);
   const needs = { name, sources, bytesMin: computeJournalBytes(config.remember) };
   return [
     ...sideTopics.map((each) => ({ ...each, durable: sideTopicDurability(each), needs: each })),

@@ -38,6 +38,7 @@ import { DeliveredRecords } from "./delivered-records.ts";
 import { FetchBudget } from "./fetch-budget.ts";
 import { garbage } from "../../util/garbage.ts";
 import type { LaterTopics } from "../delay/later-topics.ts";
+import { toFailureCall } from "../../records/failure-call.ts";
 import { defaultIdPrefix } from "../../records/task-id.ts";
 import { replacedText, type TopicIdentity } from "../topics/topic-identity.ts";
 import { refuseNewerCommits } from "../compatibility/upgrade.ts";
@@ -49,6 +50,8 @@ export interface ConsumptionOptions {
   readonly names: PartitionNames;
   readonly hasher: BatchHasher;
   readonly later: Pick<LaterTopics, "own" | "pause" | "restoreRecords" | "computeWaits" | "deleteFinished">;
+  /** The dead-letter topics whose records are calls of `onFailed`. */
+  readonly failureTopics?: ReadonlySet<string>;
   readonly post: (event: CoreEvent) => void;
   readonly onFatal: (error: Error) => void;
   /** Knows the recorded id of each topic, and so notices a topic that was deleted and created again. */
@@ -366,8 +369,10 @@ export class Consumption {
     const isLarge = batch.bytes > LARGE_RECORD_BYTES * batch.records.length;
     if (isLarge) batch.copyOutOfResponse?.();
     const copyOutLater = isLarge ? undefined : batch.copyOutOfResponse;
-    const { later, hasher } = this.#options;
-    const all = later.restoreRecords(partitionId, batch.records);
+    const { later, hasher, failureTopics } = this.#options;
+    const all = failureTopics?.has(batch.topic)
+      ? batch.records.map((letter) => toFailureCall(letter, batch.topic))
+      : later.restoreRecords(partitionId, batch.records);
     const wasTask = (offset: number): boolean => this.#options.wasTask?.(partitionId, offset) ?? false;
     // A large batch is posted in several parts.
     let fetchedFrom = batch.fetchedFrom;

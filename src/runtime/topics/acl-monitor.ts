@@ -2,7 +2,7 @@
  * Reports the Kafka ACLs that this node lacks. It asks at the start and then regularly, so that an operator learns of a
  * missing ACL before the node needs it.
  */
-import type { TaskType } from "../../api/define.ts";
+import { isUserDefined, type TaskType } from "../../api/define.ts";
 import type { RuntimeLog } from "../../util/log.ts";
 import { missingAclText, type ResourceNames, type Acl, listRequiredAcls, formatAcl } from "../../task-log/acls.ts";
 import type { TaskAdmin, TaskLog } from "../../task-log/task-log.ts";
@@ -21,7 +21,8 @@ interface CellNames {
 export function resourceNames(names: CellNames, destinations: readonly string[] = []): ResourceNames {
   const { tasks } = names;
   return {
-    tasks: tasks.map(({ topic }) => topic),
+    tasks: tasks.filter(isUserDefined).map(({ topic }) => topic),
+    failures: tasks.flatMap((task) => (isUserDefined(task) ? [] : task.topic)),
     later: tasks.map(({ laterTopic }) => laterTopic),
     deadLetters: tasks.flatMap(({ deadTopic, parkedTopic }) => [deadTopic, parkedTopic]),
     journal: [names.journalTopic],

@@ -8,6 +8,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { CellTopic, TopicList } from "../../coordinator/coordinator.ts";
 import { toIncarnation, nodeIdOf, type Incarnation } from "../../core/protocol/identity.ts";
+import { FAILED_CALLS_SUFFIX } from "../../task-types/on-failed.ts";
 import { ConfigurationError, describeError } from "../../util/errors.ts";
 import type { RuntimeLog } from "../../util/log.ts";
 import type { OpenedTopic } from "./opened-topic.ts";
@@ -29,6 +30,8 @@ export interface CellTopicsOptions {
 
 export interface TopicHandlers extends CellTopic {
   readonly isHandled: boolean;
+  /** It takes the dead letters of another topic, and its tasks are calls of `onFailed`. */
+  readonly hasDeadLetters?: boolean;
 }
 
 const POLL_MS = 2_000;
@@ -62,11 +65,13 @@ export class CellTopics {
 
   /** Whether one of these nodes has a handler, for each topic. A node of an older release may have all. */
   handlers(nodes: readonly Incarnation[]): readonly TopicHandlers[] {
-    const { topics, known } = this.#list;
+    const { topics, known, letterTopics = [] } = this.#list;
     const rows = known.filter(([node]) => nodes.includes(node));
+    const takesLetters = (topic: string): boolean => letterTopics.some(({ name }) => name === topic);
     return topics.map((topic, at) => ({
       ...topic,
       isHandled: rows.some(([, , , handled]) => handled?.includes(at) ?? true),
+      ...(takesLetters(topic.topic) && takesLetters(topic.topic + FAILED_CALLS_SUFFIX) && { hasDeadLetters: true }),
     }));
   }
 

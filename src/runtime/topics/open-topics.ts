@@ -10,7 +10,7 @@ import type { Coordinator, TopicRecord } from "../../coordinator/coordinator.ts"
 import { PARTITIONS_PER_TOPIC_MAX } from "../../core/protocol/identity.ts";
 import { parseMetadata } from "../../core/member/partition/metadata.ts";
 import { ConfigurationError, VouchError } from "../../util/errors.ts";
-import type { TaskType } from "../../api/define.ts";
+import { isUserDefined, type TaskType } from "../../api/define.ts";
 import type { RuntimeLog } from "../../util/log.ts";
 import type { TaskAdmin } from "../../task-log/task-log.ts";
 import {
@@ -44,11 +44,23 @@ export interface TopicsOptions {
 const FIRST_GENERATION = 1;
 
 /**
- * Opens all topics together. Keeps trying while a server does not answer.
+ * Opens all topics. Keeps trying while a server does not answer.
  * @throws ConfigurationError if the configuration contradicts what the cell recorded
  */
 export async function openTopics(options: TopicsOptions): Promise<readonly OpenedTopic[]> {
-  const opened = await mapConcurrently(options.tasks, (task) => openTaskTopic(task, options));
+  const { tasks, journal } = options;
+  const topics = await openTogether(tasks.filter(isUserDefined), [journal], options);
+  // The calls of `onFailed` come from side topics, which exist only now. Their ends are stored before any task runs.
+  const failureTypes = tasks.filter((task) => !isUserDefined(task));
+  return failureTypes.length === 0 ? topics : [...topics, ...(await openTogether(failureTypes, [], options))];
+}
+
+async function openTogether(
+  tasks: readonly TaskType[],
+  alsoChecked: readonly JournalNeeds[],
+  options: TopicsOptions,
+): Promise<readonly OpenedTopic[]> {
+  const opened = await mapConcurrently(tasks, (task) => openTaskTopic(task, options));
   const violations = opened.flatMap((each) => [
     ...dedupEpochViolations(each, options.dedupEpoch),
     ...partitionViolations(each.task.topic, each.partitions),
@@ -60,7 +72,7 @@ export async function openTopics(options: TopicsOptions): Promise<readonly Opene
   const small = opened.flatMap(({ task }) => laterViolations(task.laterTopic, found.get(task.laterTopic)!.partitions));
   if (small.length > 0) throw new ConfigurationError(small);
   const weaknesses = await retry(options, "the side topics and the journal", () =>
-    checkDurability([...sideTopics, options.journal], options.admin),
+    checkDurability([...sideTopics, ...alsoChecked], options.admin),
   );
   for (const { warning, notice } of weaknesses) {
     if (warning !== "") options.log("warn", warning, {});

@@ -4,7 +4,7 @@
  * records come from, and must not delete by age, unless `.dead` or `.parked` itself was given a `retention.ms`.
  * A starting node and `vouch doctor` use this.
  */
-import type { TaskType } from "../../api/define.ts";
+import { isUserDefined, type TaskType } from "../../api/define.ts";
 import { PARTITIONS_PER_TOPIC_MAX } from "../../core/protocol/identity.ts";
 import { usesKeys } from "../../core/protocol/settings.ts";
 import type { DurableTopic, TaskAdmin, TopicDurability } from "../../task-log/task-log.ts";
@@ -43,8 +43,8 @@ export function listSideTopics(opened: readonly Pick<OpenedTopic, "task" | "part
   const names = new Set(opened.flatMap(({ task }) => [task.deadTopic, task.parkedTopic]));
   const later = opened.map(({ task, partitions }) => ({
     name: task.laterTopic,
-    namedBy: `laterTopic in the definition of ${task.topic}`,
-    sources: [task.topic],
+    namedBy: describeNaming("laterTopic", task),
+    sources: sourcesOf(task),
     partitions: laterPartitionsFor(task, partitions),
     isCompacted: true,
   }));
@@ -53,12 +53,22 @@ export function listSideTopics(opened: readonly Pick<OpenedTopic, "task" | "part
     const { task: first } = sources[0]!;
     return {
       name,
-      namedBy: `${first.deadTopic === name ? "deadTopic" : "parkedTopic"} in the definition of ${first.topic}`,
-      sources: sources.map(({ task }) => task.topic),
-      partitions: Math.max(1, ...sources.map(({ partitions }) => partitions)),
+      namedBy: describeNaming(first.deadTopic === name ? "deadTopic" : "parkedTopic", first),
+      sources: sources.flatMap(({ task }) => sourcesOf(task)),
+      partitions: Math.max(1, ...sources.map(({ task, partitions }) => (isUserDefined(task) ? partitions : 1))),
     };
   });
   return [...later, ...others];
+}
+
+function describeNaming(key: string, { topic, failuresOf }: TaskType): string {
+  if (failuresOf === undefined) return `${key} in the definition of ${topic}`;
+  return `deadTopic and parkedTopic in the definition of ${failuresOf.join(", ")}`;
+}
+
+/** The calls of `onFailed` carry the records of the failed tasks. Their own topic may not exist yet. */
+function sourcesOf({ topic, failuresOf }: TaskType): readonly string[] {
+  return failuresOf ?? [topic];
 }
 
 export function sideTopicNames({ deadTopic, parkedTopic, laterTopic }: TaskType): readonly string[] {

@@ -4,7 +4,7 @@
  * The tracker replaces the node's producer, so every record passes through `send`, also those for the side topics. Each
  * task topic has one partition. So offsets are known by counting, and an offset identifies a task.
  */
-import type { TaskType } from "../../api/define.ts";
+import { isUserDefined, type TaskType } from "../../api/define.ts";
 import { sideTopicForOutcome, reasonForOutcome, JournalOutcome } from "../../core/protocol/outcomes.ts";
 import type { JournalRows } from "../../core/protocol/rows.ts";
 import { LATER_FROM } from "../../core/protocol/identity.ts";
@@ -26,6 +26,8 @@ export interface TrackedTask {
   dueAtMs: number;
   lastError: string | undefined;
   end: End | null;
+  /** The task that calls `onFailed` for this one. */
+  failureCall?: TrackedTask | undefined;
 }
 
 export class TaskTracker implements TaskProducer {
@@ -58,11 +60,12 @@ export class TaskTracker implements TaskProducer {
   ): Promise<void> {
     const types = this.#types;
     const requeuingType = types.find(({ laterTopic }) => laterTopic === topic);
-    if (types.some((type) => type.topic === topic)) for (const record of records) this.#add(topic, record, record.lose);
+    if (types.some((type) => type.topic === topic && isUserDefined(type)))
+      for (const record of records) this.#add(topic, record, record.lose);
     else if (requeuingType !== undefined)
       for (const record of records) this.#trackRequeued(requeuingType.topic, record);
     else if (types.some(({ deadTopic, parkedTopic }) => deadTopic === topic || parkedTopic === topic))
-      for (const record of records) this.#trackDeadLetter(record);
+      for (const record of records) this.#trackDeadLetter(topic, record);
     else return;
     await this.#producer.send(topic, records);
   }
@@ -130,10 +133,15 @@ export class TaskTracker implements TaskProducer {
         : 0;
   }
 
-  #trackDeadLetter(deadLetter: OutgoingRecord): void {
+  #trackDeadLetter(topic: string, deadLetter: OutgoingRecord): void {
     const entry = this.#originOf(deadLetter);
-    if (entry !== undefined)
-      entry.lastError = headerText(deadLetter, DeadLetterHeader.error).replace(/^.*?: /, "") || undefined;
+    const { failuresOf = [] } = this.#types.find((type) => type.topic === topic) ?? {};
+    const hasCall = entry !== undefined && failuresOf.includes(entry.topic);
+    const call = hasCall ? this.#track(topic, this.nextOffset(topic), "") : undefined;
+    this.#recordsOf(topic, 0).push(call);
+    if (entry === undefined) return;
+    entry.failureCall = call;
+    entry.lastError = headerText(deadLetter, DeadLetterHeader.error).replace(/^.*?: /, "") || undefined;
   }
 
   #originOf(record: OutgoingRecord): TrackedTask | undefined {

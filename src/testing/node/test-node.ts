@@ -130,7 +130,7 @@ export class TestNode implements NodeCalls {
 
   async endOf(topic: string, offset: number): Promise<End> {
     const entry = this.#tracker.at(topic, 0, offset)!;
-    await this.#until(() => entry.end !== null, this.#settings.skipWaits);
+    await this.#until(() => entry.end !== null && entry.failureCall?.end !== null, this.#settings.skipWaits);
     return entry.end!;
   }
 

@@ -4,7 +4,7 @@
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { writeFileSync } from "node:fs";
-import type { Task, TaskType } from "../../api/define.ts";
+import { isUserDefined, type Task, type TaskType } from "../../api/define.ts";
 import { outgoingTask } from "../../client/outgoing-task.ts";
 import { Attempt, type AttemptHost, type Parent } from "../../execution/attempt.ts";
 import { FollowUps } from "../../execution/follow-ups.ts";
@@ -75,7 +75,7 @@ function die(): never {
 }
 
 async function answer(request: Request & { readonly number: number }, types: readonly TaskType[]): Promise<unknown> {
-  if (request.type === "topics") return types.map(factsOf);
+  if (request.type === "topics") return types.filter(isUserDefined).map(factsOf);
   if (request.type === "close") return closeApps();
   const type = types.find(({ topic }) => topic === request.task.topic)!;
   const maker = new TaskMaker(type, 0, request.task.id);

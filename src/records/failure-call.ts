@@ -1,0 +1,106 @@
+/**
+ * The record of a call of `onFailed`. A node makes it from each dead letter that it fetches for that purpose.
+ *
+ * The letter's headers describe the failed task, and must not steer the call. Say that `orders:3:17` died because its
+ * `run-at` is no time. The call would die of the same header, and its own dead letter would overwrite `vouch-error`.
+ * So each header that Vouch acts on gets a prefix, as in `vouch-failed-run-at`. The call is then an ordinary task
+ * without an id, and those headers stay with it through retries and reruns, like a user's.
+ */
+import type { TaskFailure } from "../api/define.ts";
+import { ownBytes, type OwnRecord } from "../api/own-record.ts";
+import type { RecordHeader, TaskRecord } from "../task-log/task-log.ts";
+import {
+  CONNECT_PREFIX,
+  DeadLetterHeader,
+  describeReason,
+  isBookkeepingHeader,
+  listHeaders,
+  STACK_HEADER,
+} from "./dead-letter.ts";
+import { hasVouchPrefix, isSameName, readHeaderText, RUN_AT } from "./headers.ts";
+import { DEFAULT_HEADER } from "./task-id.ts";
+
+const PREFIX = "vouch-failed-";
+const DEAD_REASONS: ReadonlySet<string> = new Set(["attempts", "invalid", "failed-for-good"]);
+
+/** `topic` is where the letter is stored. */
+export function toFailureCall(letter: TaskRecord, topic: string): TaskRecord {
+  const isRedrivenCall = readHeaderText(letter.headers, DeadLetterHeader.origin).startsWith(`${topic}:`);
+  if (isRedrivenCall) return letter;
+  const headers = listHeaders(letter).map(([name, value]): RecordHeader => [callHeaderName(name), ownBytes(value)]);
+  if (readHeaderText(letter.headers, DeadLetterHeader.timestamp) === "")
+    headers.push([PREFIX + DeadLetterHeader.timestamp, Buffer.from(String(letter.timestampMs))]);
+  return {
+    offset: letter.offset,
+    // A letter keeps the time of its task, which can be days ago. The call has waited only since the failure.
+    timestampMs: Number(readHeaderText(letter.headers, DeadLetterHeader.onFailed)) || letter.timestampMs,
+    get key(): Uint8Array | null {
+      return letter.key;
+    },
+    get value(): Uint8Array | null {
+      return letter.value;
+    },
+    headers: Object.fromEntries(headers.map(([name, value]) => [name, value ?? Buffer.alloc(0)])),
+    headerList: () => headers,
+  };
+}
+
+function callHeaderName(name: string): string {
+  const isActedOn =
+    hasVouchPrefix(name) || isBookkeepingHeader(name) || isSameName(name, RUN_AT) || isSameName(name, DEFAULT_HEADER);
+  return isActedOn ? PREFIX + name : name;
+}
+
+export interface FailureSource {
+  readonly topic: string;
+  readonly group: string;
+  /** The node on which the task failed had an `onFailed` for it. */
+  readonly expectsCall: boolean;
+}
+
+/** Whose failure this is. It also takes the letter itself, because searches read that from the log. */
+export function readFailureSource({ headers }: TaskRecord): FailureSource {
+  const text = (name: string): string => readHeaderText(headers, PREFIX + name) || readHeaderText(headers, name);
+  return {
+    topic: text(DeadLetterHeader.origin).split(":")[0]!,
+    group: text(DeadLetterHeader.group),
+    expectsCall: text(DeadLetterHeader.onFailed) !== "",
+  };
+}
+
+export function readFailure(call: OwnRecord): Omit<TaskFailure, "payload"> {
+  return {
+    id: letterText(call, DeadLetterHeader.taskId) || letterText(call, DeadLetterHeader.origin),
+    key: call.key,
+    outcome: DEAD_REASONS.has(letterText(call, DeadLetterHeader.reason)) ? "dead" : "parked",
+    error: readError(call),
+  };
+}
+
+/** Returns the failed task's own record, for its `decode`. */
+export function readFailedRecord(call: OwnRecord): OwnRecord {
+  const headers = Object.entries(call.headers)
+    .map(([name, value]) => [name.startsWith(PREFIX) ? name.slice(PREFIX.length) : name, value] as const)
+    .filter(([name]) => !isBookkeepingHeader(name));
+  return {
+    offset: Number(letterText(call, `${CONNECT_PREFIX}offset`)),
+    timestampMs: Number(letterText(call, DeadLetterHeader.timestamp)),
+    key: ownBytes(call.key),
+    value: call.value,
+    headers: Object.fromEntries(headers),
+  };
+}
+
+function readError(call: OwnRecord): Error {
+  const reason = letterText(call, DeadLetterHeader.reason);
+  const thrownName = letterText(call, `${CONNECT_PREFIX}exception.class.name`);
+  const name = reason === "conflict" ? "Conflict" : thrownName || "Error";
+  const message = letterText(call, `${CONNECT_PREFIX}exception.message`) || describeReason(reason);
+  const cause = letterText(call, DeadLetterHeader.cause);
+  const stack = letterText(call, STACK_HEADER) || `${name}: ${message}`;
+  return Object.assign(new Error(message, cause === "" ? {} : { cause }), { name, stack });
+}
+
+function letterText({ headers }: OwnRecord, name: string): string {
+  return readHeaderText(headers, PREFIX + name);
+}

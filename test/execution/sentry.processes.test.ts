@@ -1,0 +1,62 @@
+/** Runs the recipe for Sentry as docs/tasks/on-failed.md prints it, with the real SDK and a receiver on loopback. */
+import { expect, test } from "bun:test";
+import { symlink } from "node:fs/promises";
+import { join } from "node:path";
+import type { Event } from "@sentry/bun";
+import { blocks } from "../docs/markdown.ts";
+import { PaymentCell, TODAY } from "../releases/cell.ts";
+
+const CUSTOMERS = ["anna", "ben", "cleo", "uncaught"];
+/** All handlers wait for each other, so that their scopes overlap. */
+const INVOICES = `import * as Sentry from "@sentry/bun";
+import { FailedForGood } from "vouch";
+const all = Promise.withResolvers();
+let running = 0;
+export async function sendInvoice(customer) {
+  Sentry.addBreadcrumb({ category: "invoice", message: customer });
+  if (++running === ${CUSTOMERS.length}) all.resolve();
+  await all.promise;
+  Sentry.captureMessage(customer);
+  if (customer !== "uncaught") throw new FailedForGood("no address");
+  await new Promise((resolve) => setTimeout(() => { setTimeout(resolve); throw new Error("in a timer"); }));
+}`;
+
+test("each failed task is an event with its handler's stack, and concurrent tasks share no scope", async () => {
+  const events: Event[] = [];
+  await using sentry = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    async fetch(request) {
+      const [, item, event] = (await request.text()).split("\n");
+      if (JSON.parse(item!).type === "event") events.push(JSON.parse(event!));
+      return Response.json({});
+    },
+  });
+  await using cell = await PaymentCell.open("invoices", null);
+  const module = join(cell.folder, "tasks.ts");
+  await Bun.write(module, blocks(await Bun.file(join(TODAY, "docs/tasks/on-failed.md")).text(), "ts").at(-1)!);
+  await Bun.write(join(cell.folder, "invoices.ts"), INVOICES);
+  await symlink(join(TODAY, "node_modules"), join(cell.folder, "node_modules"));
+  await cell.admin.createTopic("invoices", 1);
+  const records = CUSTOMERS.map((customer) => ({
+    value: JSON.stringify({ customer }),
+    headers: { "task-id": customer },
+  }));
+  await cell.log.producer().send("invoices", records);
+  const variables = { SENTRY_DSN: `http://key@127.0.0.1:${sentry.port}/1` };
+  cell.start("n1", { module, variables, options: { singleNode: true, effectSettleMs: 0 } });
+  await cell.waitFor("two events for each task", () => events.length >= 2 * CUSTOMERS.length);
+  expect(await cell.stop("SIGTERM")).toEqual([0]);
+
+  expect(events).toHaveLength(2 * CUSTOMERS.length);
+  for (const customer of CUSTOMERS) {
+    const own = events.filter(({ tags }) => tags?.["task"] === customer);
+    const { breadcrumbs } = own.find(({ message }) => message === customer)!;
+    expect(breadcrumbs!.filter(({ category }) => category === "invoice")).toMatchObject([{ message: customer }]);
+    const { tags, exception } = own.find(
+      (event) => event.exception?.values?.[0]?.type !== undefined && !event.message,
+    )!;
+    expect(tags).toMatchObject({ topic: "invoices", outcome: customer === "uncaught" ? "parked" : "dead" });
+    if (customer !== "uncaught") expect(JSON.stringify(exception)).toContain('"function":"sendInvoice"');
+  }
+});

@@ -1,0 +1,152 @@
+/** What `onFailed` gets, and how its calls run, in a test cell. test/node/on-failed.test.ts has deploys and reruns. */
+import { expect, test } from "bun:test";
+import { createServer } from "node:http";
+import { z } from "zod";
+import { createHandler } from "../../src/adapters/http/index.ts";
+import {
+  batched,
+  defineTasks,
+  FailedForGood,
+  httpTasks,
+  NothingHappened,
+  type TaskFailure,
+} from "../../src/definitions.ts";
+import { startTestCell } from "../../src/testing/index.ts";
+import { listen, SILENT } from "../adapters/support.ts";
+
+const OPTIONS = { timeoutMs: 60_000 };
+const DYING = {
+  topic: "orders",
+  onUnknown: "park",
+  execute: () => Promise.reject(new FailedForGood("sold out")),
+} as const;
+
+test("a dead, a refused, a parked and a conflicting task each get a call, and an executed one gets none", async () => {
+  const seen: unknown[] = [];
+  const orders = defineTasks({
+    topic: "orders",
+    onUnknown: "park",
+    schema: z.object({ count: z.coerce.number() }),
+    execute({ payload }) {
+      if (payload.count === 0) throw new RangeError("no items");
+    },
+    onFailed: ({ id, key, payload, outcome, error }) =>
+      void seen.push([id, key?.toString(), payload?.count, outcome, String(error)]),
+  });
+  await using cell = await startTestCell(orders, OPTIONS);
+  await cell.run("orders", { count: 1 }, { id: "good" });
+  await cell.run("orders", { count: "0" }, { id: "dead", key: "anna" });
+  await cell.run("orders", { count: "many" }, { id: "refused" });
+  await cell.run("orders", { count: 2 }, { id: "lost", lose: "answer" });
+  await cell.run("orders", { count: 3 }, { id: "good" });
+  expect(seen).toEqual([
+    ["dead", "anna", 0, "dead", "RangeError: no items"],
+    ["refused", undefined, undefined, "dead", expect.stringMatching(/^InvalidRecord: .*schema: payload.count/)],
+    ["lost", undefined, 2, "parked", expect.stringContaining("lost the answer")],
+    ["good", undefined, 3, "parked", "Conflict: its task id was executed with another payload"],
+  ]);
+});
+
+test("a call is retried although its task is not, and its own failure calls no handler", async () => {
+  const attempts: number[] = [];
+  const orders = defineTasks({
+    ...DYING,
+    attemptsMax: 1,
+    onFailed(_, { attempt }) {
+      attempts.push(attempt);
+      throw new Error("a bug");
+    },
+  });
+  await using cell = await startTestCell(orders, OPTIONS);
+  await cell.send("orders", 1);
+  expect(await cell.settle()).toMatchObject([
+    { topic: "orders", result: "dead" },
+    { topic: "orders.dead", result: "dead", error: { message: "a bug" } },
+  ]);
+  expect(attempts).toEqual([1, 2, 3, 4, 5]);
+});
+
+test("topics with one dead-letter topic each get their own failures and app, and can send follow-ups", async () => {
+  const mails: unknown[] = [];
+  const shared = { ...DYING, deadTopic: "failures", parkedTopic: "failures" };
+  const reporting = (topic: string) =>
+    defineTasks({
+      ...shared,
+      topic,
+      setup: () => `app of ${topic}`,
+      onFailed: ({ payload, outcome }, { app, send }) => send("mails", [app, payload, outcome]),
+    });
+  const mailing = defineTasks({
+    topic: "mails",
+    onUnknown: "park",
+    execute: ({ payload }) => void mails.push(payload),
+  });
+  await using cell = await startTestCell([shared, reporting("a"), reporting("b"), mailing], OPTIONS);
+  await cell.run("orders", 0);
+  await cell.run("a", 1);
+  await cell.run("b", 2, { lose: "request" });
+  await cell.settle();
+  expect(mails).toEqual([
+    ["app of a", 1, "dead"],
+    ["app of b", 2, "parked"],
+  ]);
+});
+
+test("a call waits for the server that decode needs, and comes without the payload if that stays down", async () => {
+  const payloads: unknown[] = [];
+  let refusals = 0;
+  const orders = defineTasks<number>({
+    ...DYING,
+    decode({ headers }) {
+      if (refusals-- > 0) throw new NothingHappened("the registry is down");
+      return Number(headers["task-id"]);
+    },
+    execute({ payload }) {
+      refusals = payload;
+      return DYING.execute();
+    },
+    onFailed: ({ payload }) => void payloads.push(payload),
+  });
+  await using cell = await startTestCell(orders, OPTIONS);
+  for (const id of ["2", "1000"]) await cell.run("orders", 0, { id });
+  expect(payloads).toEqual([2, undefined]);
+});
+
+test("each failed task of a batch gets a call of its own", async () => {
+  const payloads: unknown[] = [];
+  const orders = defineTasks<number>({
+    ...DYING,
+    execute: batched(
+      (tasks) =>
+        Promise.allSettled(tasks.map(async ({ payload }) => (payload % 2 === 0 ? DYING.execute() : undefined))),
+      { size: 4, waitMs: 50 },
+    ),
+    onFailed: ({ payload }) => void payloads.push(payload),
+  });
+  await using cell = await startTestCell(orders, OPTIONS);
+  await cell.sendMany(
+    "orders",
+    [1, 2, 3, 4].map((payload) => ({ payload })),
+  );
+  await cell.settle();
+  expect(payloads.toSorted()).toEqual([2, 4]);
+});
+
+test("over HTTP, the node's onFailed is called, and createHandler warns that its own is not", async () => {
+  const [inNode, inService, warnings]: [TaskFailure[], TaskFailure[], string[]] = [[], [], []];
+  const logger = { ...SILENT, warn: (message: string) => void warnings.push(message) };
+  const handler = createHandler({ ...DYING, onFailed: (failure) => inService.push(failure) }, { secret: "s", logger });
+  await using server = createServer((request, response) => void handler(request, response));
+  const orders = httpTasks({
+    ...DYING,
+    execute: `http://127.0.0.1:${await listen(server)}`,
+    headers: { authorization: "Bearer s" },
+    onFailed: (failure) => void inNode.push(failure),
+  });
+  await using cell = await startTestCell(orders, OPTIONS);
+  await cell.run("orders", { item: "tea" });
+  expect((await cell.run("orders", Buffer.from("<tea/>"))).attempts).toBe(1);
+  expect(inNode.map(({ payload }) => payload)).toEqual([{ item: "tea" }, undefined]);
+  expect(inNode[0]!.error.message).toContain("sold out");
+  expect([inService, warnings]).toEqual([[], [expect.stringContaining("onFailed has no effect here")]]);
+});
