@@ -2,13 +2,13 @@
 import { expect, test } from "bun:test";
 import { symlink } from "node:fs/promises";
 import { join } from "node:path";
-import type { Event } from "@sentry/bun";
+import type { Event } from "@sentry/node-core/light";
 import { blocks } from "../docs/markdown.ts";
 import { PaymentCell, TODAY } from "../releases/cell.ts";
 
 const CUSTOMERS = ["anna", "ben", "cleo", "uncaught"];
 /** All handlers wait for each other, so that their scopes overlap. */
-const INVOICES = `import * as Sentry from "@sentry/bun";
+const INVOICES = `import * as Sentry from "@sentry/node-core/light";
 import { FailedForGood } from "vouch";
 const all = Promise.withResolvers();
 let running = 0;

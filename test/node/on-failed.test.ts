@@ -81,11 +81,11 @@ test("the task stays unresolved, its failed rerun gets a second call, and the ov
   await cell.produce("orders", [order("a")]);
   const node = await start(cell, [{ onFailed }]);
   await committed(cell, "orders.dead", 1);
-  await listed(node, "orders", "sold out");
+  await listed(node, "orders", "RangeError");
   await command(node, "rerun", "orders", "a");
   await committed(cell, "orders.dead", 2);
   expect(ids()).toEqual(["a", "a"]);
-  expect(await (await fetch(`http://${node.httpAddress}/cell`)).text()).toContain('"orders.dead"');
+  expect(await (await fetch(`http://${node.httpAddress}/overview`)).text()).toContain('"orders.dead"');
 });
 
 test("a call keeps its failure through .later, its own death and its rerun", async () => {
@@ -122,8 +122,9 @@ test("the call for an old task has not waited since that task was sent, and deco
 test("a client cannot send to the topic of the calls", async () => {
   await using cell = await EmbeddedCell.open();
   const node = await start(cell, [{ onFailed() {} }]);
-  await using client = createClient({ node: `http://${node.httpAddress}` });
+  const client = createClient({ node: `http://${node.httpAddress}` });
   expect(await client.send("orders.dead", 1).catch(String)).toContain("orders.dead");
+  await client.close();
 });
 
 test("what made a record invalid neither stops nor delays its call", async () => {
