@@ -157,7 +157,7 @@ test("a node that lacks the onFailed of a topic with a shared dead-letter topic 
   ];
   for (const topic of ["orders", "mails"]) await cell.produce(topic, []);
   const first = await start(cell, [orders, mails]);
-  await until(async () => (await command(first, "pause", "dead")).code === 0, { everyMs: 100 });
+  await until(async () => (await command(first, "pause", "dead", "--why", "a deploy")).code === 0, { everyMs: 100 });
   await cell.produce("orders", [order("a")]);
   await committed(cell, "orders", 1);
   await first.stop();
