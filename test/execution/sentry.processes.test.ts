@@ -23,7 +23,7 @@ export async function sendInvoice(customer) {
 
 test("each failed task is an event with its handler's stack, and concurrent tasks share no scope", async () => {
   const events: Event[] = [];
-  await using sentry = Bun.serve({
+  using sentry = Bun.serve({
     hostname: "127.0.0.1",
     port: 0,
     async fetch(request) {

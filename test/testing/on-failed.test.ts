@@ -129,7 +129,7 @@ test("each failed task of a batch gets a call of its own", async () => {
     [1, 2, 3, 4].map((payload) => ({ payload })),
   );
   await cell.settle();
-  expect(payloads.toSorted()).toEqual([2, 4]);
+  expect(payloads.map(String).sort()).toEqual(["2", "4"]);
 });
 
 test("over HTTP, the node's onFailed is called, and createHandler warns that its own is not", async () => {

@@ -92,3 +92,20 @@ test("doctor finds no problem before the first start, and names the topics that 
   expect(script.out).toContain(`${cell.name}.parked.failed --partitions 1`);
   expect(script.out).not.toContain("could not be seen");
 });
+
+test("a definition for the dead letters in a cell of its own still gets each one beside onFailed", async () => {
+  await using cell = await PaymentCell.open(`failed-${crypto.randomUUID().slice(0, 8)}`, await sharedServers());
+  for (const suffix of ["", "-more", ".dead"]) await cell.admin.createTopic(cell.name + suffix, PARTITIONS);
+  const reader = join(cell.folder, "reader.ts");
+  const execute = 'execute: (task) => console.log("read", task.header("vouch-reason"))';
+  await Bun.write(
+    reader,
+    `export default { topic: "${cell.name}.dead", startAt: "earliest", onUnknown: "park", ${execute} };`,
+  );
+  const name = `${cell.name}-reader`;
+  cell.start("reader", { module: reader, options: { singleNode: true, cell: name, kafkaGroupId: name } });
+  cell.start("n1", { module, variables: { ON_FAILED: "true" }, options: { singleNode: true } });
+  await cell.send(tasksNamed("both"));
+  await cell.waitForPayments(tasksNamed("both"));
+  await cell.waitFor("12 read letters", () => cell.output().match(/read failed-for-good/g)?.length === 12);
+});
