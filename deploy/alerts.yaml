@@ -1,12 +1,29 @@
 # Prometheus alerting rules for Vouch. Name this file in `rule_files`, and change the thresholds to fit your tasks.
-# Only vouch_node_info has the labels `cell` and `node`, so the rules take them from there.
+# Two services can have cells of one name, so the rules also group by `group_id`, `job` and `namespace`.
+# They take `cell` and `group_id` from vouch_cell_info. Nodes of 0.5.0 and older have only vouch_node_info.
 groups:
   - name: vouch
     rules:
       - alert: VouchNoLeader
         expr: |
-          max by (cell) (max_over_time(vouch_node_info[1d]))
-          unless on (cell) (vouch_node_info and on (job, instance) vouch_in_sync_size)
+          max by (cell, group_id, job, namespace) (
+            (
+              max_over_time(vouch_cell_info{cell_uuid!=""}[1d])
+              # Its leader may be a target of another job.
+              unless on (cell_uuid) (vouch_cell_info and on (job, instance) vouch_in_sync_size)
+              # It may have been made anew, with another UUID.
+              unless on (cell, group_id, job, namespace) (vouch_cell_info and on (job, instance) vouch_in_sync_size)
+              # A cell that has had only older nodes.
+              or on (cell, job, namespace) (
+                max_over_time(vouch_node_info[1d])
+                unless on (cell, job, namespace) max_over_time(vouch_cell_info{cell_uuid!=""}[1d])
+              )
+            )
+            # Its leader may be an older node.
+            unless on (cell, job, namespace) (
+              vouch_node_info and on (job, instance) vouch_in_sync_size unless on (job, instance) vouch_cell_info
+            )
+          )
         for: 2m
         labels:
           severity: critical
@@ -18,21 +35,46 @@ groups:
       # A node that is no longer a target of Prometheus, such as after scaling in, does not count.
       - alert: VouchNodeDown
         expr: |
-          max by (cell, job, instance) (max_over_time(vouch_node_info[1d]))
-          and on (job, instance) (up unless on (job, instance) vouch_node_info)
+          max by (cell, job, namespace, instance) (
+            (
+              # The target has been a node, or has begun to start as one.
+              max_over_time(vouch_node_info[1d])
+              or on (job, instance) max_over_time(vouch_cell_info[1d])
+              # Or its pod has been a node, at another address.
+              or on (job, instance) (
+                up * on (job, namespace, pod) group_left (cell)
+                topk by (job, namespace, pod) (1, max_over_time(vouch_node_info{pod!=""}[1d]))
+              )
+              # Or it is new in a job that had nodes before, and in which no other program answers. ALERTS remembers it.
+              or on (job, instance) (
+                (
+                  (up unless up offset 5m) and on (job, namespace) max_over_time(vouch_node_info[1d] offset 5m)
+                  or on (job, instance) ALERTS{alertname="VouchNodeDown"}
+                )
+                unless on (job, namespace) (up == 1 unless on (job, instance) (vouch_heap_bytes or vouch_node_info))
+              )
+            )
+            # It is still a target, and no running node. A pod's other ports, such as the peer port, do not count.
+            and on (job, instance) (
+              up unless on (job, instance) vouch_node_info unless on (job, namespace, pod) vouch_node_info{pod!=""}
+            )
+          )
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: "The node at {{ $labels.instance }} of the cell {{ $labels.cell }} is down, or does not get through its start."
+          summary: "The node at {{ $labels.instance }}{{ with $labels.cell }} of the cell {{ . }}{{ end }} is down, or does not get through its start."
           action: "Read the end of its log, and start it again. With fewer nodes than --min-in-sync, no task starts."
           docs: "docs/operate/troubleshooting.md#a-node-ends"
 
       # One loss of three nodes does not fire. `max_over_time` bridges the moments in which all nodes are down.
       - alert: VouchNodesCrashing
         expr: |
-          max by (cell) (
-            max_over_time(vouch_recent_crashes[2m]) * on (job, instance) group_left (cell) max by (cell, job, instance) (max_over_time(vouch_node_info[2m]))
+          max by (cell, group_id, job, namespace) (
+            max_over_time(vouch_recent_crashes[2m])
+            * on (job, instance) group_left (cell, group_id) max by (cell, group_id, job, instance) (
+              max_over_time(vouch_cell_info[2m]) or on (job, instance) max_over_time(vouch_node_info[2m])
+            )
           ) > 3
         labels:
           severity: warning
@@ -44,7 +86,9 @@ groups:
       # The levels are those of the overview: `npm run generate` writes the list of warnings.
       - alert: VouchAlarm
         expr: |
-          max by (cell, node, alarm) (vouch_alarm * on (job, instance) group_left (cell, node) vouch_node_info) == 1
+          max by (cell, job, namespace, node, alarm) (
+            vouch_alarm * on (job, instance) group_left (cell, node) vouch_node_info
+          ) == 1
         for: 2m
         labels:
           severity: '{{ if match "^(clock|dedup-window|event-loop|file|foreign-commit|offsets-lost|order|quota|ticks-skipped|twins-apart|verdicts)$" $labels.alarm }}warning{{ else }}critical{{ end }}'
@@ -56,10 +100,13 @@ groups:
       # A node knows only its own partitions, so the rule also asks whether any node has worked on the topic.
       - alert: VouchTopicStandsStill
         expr: |
-          max by (cell, topic) (vouch_topic_standstill_seconds * on (job, instance) group_left (cell) vouch_node_info) >= 60
-          unless on (cell, topic) (
+          max by (cell, group_id, job, namespace, topic) (
+            vouch_topic_standstill_seconds
+            * on (job, instance) group_left (cell, group_id) (vouch_cell_info or on (job, instance) vouch_node_info)
+          ) >= 60
+          unless on (cell, group_id, job, namespace, topic) (
             (vouch_topic_running > 0 or increase(vouch_topic_run_seconds_count[2m]) > 0)
-            * on (job, instance) group_left (cell) vouch_node_info
+            * on (job, instance) group_left (cell, group_id) (vouch_cell_info or on (job, instance) vouch_node_info)
           )
         for: 1m
         labels:
@@ -71,10 +118,14 @@ groups:
 
       - alert: VouchTasksLate
         expr: |
-          max by (cell, topic) (
-            vouch_topic_oldest_unfinished_seconds * on (job, instance) group_left (cell) vouch_node_info
+          max by (cell, group_id, job, namespace, topic) (
+            vouch_topic_oldest_unfinished_seconds
+            * on (job, instance) group_left (cell, group_id) (vouch_cell_info or on (job, instance) vouch_node_info)
           ) > 900
-          unless on (cell, topic) (vouch_topic_paused * on (job, instance) group_left (cell) vouch_node_info) == 1
+          unless on (cell, group_id, job, namespace, topic) (
+            vouch_topic_paused
+            * on (job, instance) group_left (cell, group_id) (vouch_cell_info or on (job, instance) vouch_node_info)
+          ) == 1
         for: 5m
         labels:
           severity: critical
@@ -85,12 +136,14 @@ groups:
 
       - alert: VouchTopicFailing
         expr: |
-          sum by (cell, topic) (
-            rate(vouch_topic_attempts_failed_total[5m]) * on (job, instance) group_left (cell) vouch_node_info
+          sum by (cell, group_id, job, namespace, topic) (
+            rate(vouch_topic_attempts_failed_total[5m])
+            * on (job, instance) group_left (cell, group_id) (vouch_cell_info or on (job, instance) vouch_node_info)
           )
           /
-          sum by (cell, topic) (
-            rate(vouch_topic_attempts_total[5m]) * on (job, instance) group_left (cell) vouch_node_info
+          sum by (cell, group_id, job, namespace, topic) (
+            rate(vouch_topic_attempts_total[5m])
+            * on (job, instance) group_left (cell, group_id) (vouch_cell_info or on (job, instance) vouch_node_info)
           ) > 0.5
         for: 10m
         labels:
@@ -103,8 +156,9 @@ groups:
       # `max_over_time` bridges a rebalance, in which no node has the series.
       - alert: VouchFailedTasksOpen
         expr: |
-          max by (cell, topic, kind) (
-            max_over_time(vouch_letters_oldest_seconds[5m]) * on (job, instance) group_left (cell) vouch_node_info
+          max by (cell, group_id, job, namespace, topic, kind) (
+            max_over_time(vouch_letters_oldest_seconds[5m])
+            * on (job, instance) group_left (cell, group_id) (vouch_cell_info or on (job, instance) vouch_node_info)
           ) > 3600
         labels:
           severity: warning
@@ -115,7 +169,10 @@ groups:
 
       - alert: VouchTopicPaused
         expr: |
-          max by (cell, topic) (vouch_topic_paused * on (job, instance) group_left (cell) vouch_node_info) == 1
+          max by (cell, group_id, job, namespace, topic) (
+            vouch_topic_paused
+            * on (job, instance) group_left (cell, group_id) (vouch_cell_info or on (job, instance) vouch_node_info)
+          ) == 1
         for: 12h
         labels:
           severity: warning

@@ -260,6 +260,7 @@ export class RunningNode implements AsyncDisposable {
           () => this.#startingOn,
         ),
         vitals: { alarms: this.#alarms.alarms, health: this.#alarms.health, takeLagMaxMs: () => lag.takeMaxMs() },
+        cellUuid: () => this.#parts?.settings.clusterUuid ?? "",
         // The lock file passes the ZooKeeper sessions of this node from one process to the next.
         succession: lock ?? undefined,
         startingOn: () => this.#startingOn,

@@ -48,7 +48,9 @@ import { logStart } from "./start-log.ts";
 export interface NodeHooks extends PipelineHooks {
   readonly status: () => NodeStatus | null;
   readonly routes: readonly Route[];
-  readonly vitals: Vitals;
+  readonly vitals: Omit<Vitals, "cell">;
+  /** "" while the node is starting. */
+  readonly cellUuid: () => string;
   /** The node's lock file, which can prove that its earlier process (the predecessor) is dead. */
   readonly succession: Succession | undefined;
   /** What the start is waiting for; "" if nothing is known. */
@@ -307,7 +309,10 @@ function openKillTimer(
 function serveHttp(options: RuntimeOptions, hooks: NodeHooks, stack: AsyncDisposableStack): string {
   const { httpListen } = options;
   if (httpListen === null) return "";
-  const metrics = new NodeMetrics(hooks.vitals);
+  const metrics = new NodeMetrics({
+    ...hooks.vitals,
+    cell: () => ({ name: options.cell, groupId: options.consumer.groupId, uuid: hooks.cellUuid() }),
+  });
   const http = stack.use(
     openHttp({
       listen: httpListen,

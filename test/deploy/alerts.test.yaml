@@ -27,7 +27,7 @@ tests:
       - alertname: VouchNoLeader
         eval_time: 30m
         exp_alerts:
-          - exp_labels: { severity: critical, cell: shop }
+          - exp_labels: { severity: critical, cell: shop, job: vouch }
             exp_annotations:
               summary: "No node leads the cell shop, so no task starts."
               action: "Check that the nodes run and reach their coordinator: ZooKeeper, or Kafka. /readyz of each node says what it waits for."
@@ -81,12 +81,12 @@ tests:
       - alertname: VouchAlarm
         eval_time: 10m
         exp_alerts:
-          - exp_labels: { severity: warning, cell: shop, node: a, alarm: clock }
+          - exp_labels: { severity: warning, cell: shop, job: vouch, node: a, alarm: clock }
             exp_annotations:
               summary: "The node a of the cell shop has raised the alarm clock."
               action: "Run `vouch status`. It shows the alarm's message, which says what to do."
               docs: "docs/reference/alarms.md#clock"
-          - exp_labels: { severity: critical, cell: shop, node: a, alarm: truncated }
+          - exp_labels: { severity: critical, cell: shop, job: vouch, node: a, alarm: truncated }
             exp_annotations:
               summary: "The node a of the cell shop has raised the alarm truncated."
               action: "Run `vouch status`. It shows the alarm's message, which says what to do."
@@ -124,7 +124,7 @@ tests:
       - alertname: VouchTopicStandsStill
         eval_time: 2m
         exp_alerts:
-          - exp_labels: { severity: critical, cell: shop, topic: orders }
+          - exp_labels: { severity: critical, cell: shop, job: vouch, topic: orders }
             exp_annotations:
               summary: "orders in the cell shop has due tasks, but none runs."
               action: "Run `vouch status`. It says what the oldest task waits for."
@@ -157,7 +157,7 @@ tests:
       - alertname: VouchTasksLate
         eval_time: 25m
         exp_alerts:
-          - exp_labels: { severity: critical, cell: shop, topic: orders }
+          - exp_labels: { severity: critical, cell: shop, job: vouch, topic: orders }
             exp_annotations:
               summary: "A task of orders in the cell shop has been unfinished for 25m 0s."
               action: "Run `vouch status`. It says what the tasks wait for. If all slots are in use, add nodes or raise the concurrency."
@@ -193,7 +193,7 @@ tests:
       - alertname: VouchTopicFailing
         eval_time: 20m
         exp_alerts:
-          - exp_labels: { severity: warning, cell: shop, topic: webhooks }
+          - exp_labels: { severity: warning, cell: shop, job: vouch, topic: webhooks }
             exp_annotations:
               summary: "More than half of the attempts of webhooks in the cell shop fail."
               action: "`vouch failed` shows the errors of dead tasks, and the nodes' logs those of retries. Repair the handler or its service, and pause the topic if that takes long."
@@ -219,7 +219,7 @@ tests:
       - alertname: VouchFailedTasksOpen
         eval_time: 72m
         exp_alerts:
-          - exp_labels: { severity: warning, cell: shop, topic: orders, kind: parked }
+          - exp_labels: { severity: warning, cell: shop, job: vouch, topic: orders, kind: parked }
             exp_annotations:
               summary: "A parked task of orders in the cell shop has waited for a person for 1h 10m 0s."
               action: "`vouch failed orders` shows the errors. Then run the tasks again, or close them."
@@ -244,7 +244,7 @@ tests:
       - alertname: VouchTopicPaused
         eval_time: 13h
         exp_alerts:
-          - exp_labels: { severity: warning, cell: shop, topic: mails }
+          - exp_labels: { severity: warning, cell: shop, job: vouch, topic: mails }
             exp_annotations:
               summary: "mails in the cell shop has been paused for 12 hours or more."
               action: "`vouch status` says who paused it, and why. Resume it before Kafka's retention deletes its records."
@@ -264,7 +264,7 @@ tests:
       - alertname: VouchNodesCrashing
         eval_time: 10m
         exp_alerts:
-          - exp_labels: { severity: warning, cell: shop }
+          - exp_labels: { severity: warning, cell: shop, job: vouch }
             exp_annotations:
               summary: "The nodes of the cell shop have crashed 55 times in 10 minutes."
               action: "Read the end of their logs, and look at the memory limit. A task may kill its process."

@@ -7,7 +7,7 @@ import { fullScrape } from "../../scripts/generate/reference/metrics-page.ts";
 import { FakeNode, overview } from "../reports/cell-health/cell-fixture.ts";
 import { ALERTS, AUTOSCALING_QUERY, DASHBOARD, PANEL_QUERIES, read } from "./files.ts";
 
-const ADDED_BY_PROMETHEUS = ["job", "instance"];
+const ADDED_BY_PROMETHEUS = ["job", "instance", "namespace", "pod"];
 
 const samples = [...(await fullScrape()).matchAll(/^(\w+)(?:{(.*)})? /gm)];
 

@@ -8,17 +8,10 @@ import { crashNode } from "../support/crash-node.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../support/embedded-cell.ts";
 import { freePort, startProcess, temporaryFolder, waitUntil } from "../support/servers/processes.ts";
 import { ALERTS, AUTOSCALING_QUERY, DASHBOARD, PANEL_QUERIES, read } from "./files.ts";
+import { filled, program } from "./prometheus.ts";
 
 const CELL = "payments";
 const WAIT_MS = 90_000;
-
-function program(name: "prometheus" | "promtool"): string {
-  const path = Bun.which(name);
-  if (path !== null) return path;
-  throw new Error(
-    `this test needs "${name}" on the PATH. On Debian or Ubuntu: apt-get install --no-install-recommends prometheus (from Debian 13 on also promtool)`,
-  );
-}
 
 interface Series {
   readonly metric: Readonly<Record<string, string>>;
@@ -55,22 +48,9 @@ async function startPrometheus(nodes: readonly RunningNode[]) {
   return Object.assign(stack.move(), { query, until });
 }
 
-/** Fills in the variables as Grafana does. */
-function filled(query: string, cell = CELL): string {
-  return query.replaceAll("$cell", cell).replaceAll("$topic", ".+").replaceAll("$__rate_interval", "1m");
-}
-
 function tasks(count: number, value = "0") {
   return Array.from({ length: count }, (_, index) => ({ partition: index % 3, value }));
 }
-
-test("promtool finds that each alert fires when it should, and only then", async () => {
-  const { exitCode, stdout, stderr } = await $`${program("promtool")} test rules alerts.test.yaml`
-    .cwd(import.meta.dir)
-    .quiet()
-    .nothrow();
-  expect(exitCode, `${stdout.toString()}${stderr.toString()}`).toBe(0);
-});
 
 test("every panel has data from a real cell, and every alert detects its fault", async () => {
   const promtool = program("promtool");
@@ -127,9 +107,9 @@ test("every panel has data from a real cell, and every alert detects its fault",
 
   for (const { title, expr } of PANEL_QUERIES) {
     await until(filled(expr));
-    expect([title, await query(filled(expr, "another"))]).toEqual([title, []]);
+    expect([title, await query(filled(expr, { cell: "another" }))]).toEqual([title, []]);
   }
-  const [, cells, topics] = DASHBOARD.templating.list;
+  const [cells, topics] = ["cell", "topic"].map((name) => DASHBOARD.templating.list.find((each) => each.name === name));
   const [, metric, label] = /^label_values\((\w+), (\w+)\)$/.exec(cells!.query)!;
   expect((await query(`count by (${label}) (${metric})`)).map((series) => series.metric)).toEqual([{ cell: CELL }]);
   const offered = await query(filled(/^query_result\((.*)\)$/.exec(topics!.query)![1]!));

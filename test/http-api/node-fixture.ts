@@ -17,6 +17,7 @@ export function vitals(takeLagMaxMs: () => number = () => 0): Vitals {
     ),
     health,
     takeLagMaxMs,
+    cell: () => ({ name: "default", groupId: "vouch", uuid: "0123" }),
   };
 }
 

@@ -15,6 +15,8 @@ export interface Vitals {
   readonly health: Health;
   /** Returns the longest stall of the event loop since the last call. */
   readonly takeLagMaxMs: () => number;
+  /** The UUID is "" while the node is starting. */
+  readonly cell: () => { readonly name: string; readonly groupId: string; readonly uuid: string };
 }
 
 export class NodeMetrics {
@@ -54,7 +56,13 @@ export class NodeMetrics {
     const memory = process.memoryUsage();
     const { alarms, health, takeLagMaxMs } = this.#vitals;
     const raised = new Set(alarms.raised.map(({ alarm }) => alarm));
+    const cell = this.#vitals.cell();
     return [
+      gauge("vouch_cell_info", "Always 1; tells cells of one name apart. A starting node has no UUID yet", 1, {
+        cell: cell.name,
+        group_id: cell.groupId,
+        cell_uuid: cell.uuid,
+      }),
       counter("process_cpu_seconds_total", "CPU time of this process, user and system", (cpu.user + cpu.system) / 1e6),
       gauge("process_resident_memory_bytes", "Resident memory of this process", memory.rss),
       gauge("vouch_heap_bytes", "Bytes in use on the JavaScript heap", memory.heapUsed),
