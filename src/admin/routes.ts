@@ -1,6 +1,6 @@
 /** Lists the routes of the HTTP port, besides the probes, the metrics and the status. Add a new route here. */
 import { startingText } from "../reports/readiness.ts";
-import { HttpError, type Route } from "./http/route.ts";
+import { NotServing, type Route } from "./http/route.ts";
 import { PAGE_ROUTES } from "./dashboard/routes.ts";
 import type { AdminServices } from "./admin-services.ts";
 import { abortSignalRoute } from "./actions/abort.ts";
@@ -21,7 +21,7 @@ export function adminRoutes(services: () => AdminServices | null, startingOn: ()
     ...route,
     respond(call) {
       const started = services();
-      if (started === null) throw new HttpError(503, startingText(startingOn()));
+      if (started === null) throw new NotServing(startingText(startingOn()));
       return route.respond(call, started);
     },
   });

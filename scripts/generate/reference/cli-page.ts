@@ -341,6 +341,8 @@ The answer \`{ "ids": […] }\` means that all tasks are stored. After a 400, or
 - A 422 means that the log refused a task.
 - After a 503 or without an answer, send the request again. A task without \`id\` gets a new one
   each time, so it can then run twice.
+- If an error has \`"mayBeStored": false\`, as that of a starting node has, no task is stored.
+- A 5xx has \`Connection: close\`, so a retry through a load balancer can reach another node.
 
 On the embedded log, a send creates a missing topic of the node, with 6 partitions.
 

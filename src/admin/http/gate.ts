@@ -6,7 +6,7 @@ import { type Access, NO_TOKEN } from "../../http-api/access.ts";
 import type { BearerToken } from "../bearer-token.ts";
 import type { CallerName } from "./access-log.ts";
 import { type Scheme, whyNotLocal } from "./local-caller.ts";
-import { HttpError, type Route } from "./route.ts";
+import { HttpError, NotServing, type Route } from "./route.ts";
 
 const UNCHECKED: Access = { needsToken: false, mayAct: false, why: "an open route does not ask who calls it" };
 
@@ -79,12 +79,12 @@ function accessByToken(token: BearerToken, { clientToken, readToken }: Tokens, h
   // The files can change while the node runs. A token that is then in two of them gets the lesser permissions, so the
   // admin token is tried last. Of the other two, neither is the lesser.
   if (given.some((each) => clientToken?.accepts(each) && readToken?.accepts(each)))
-    throw new HttpError(503, "this node's --read-token-file and --client-token-file have the same token");
+    throw new NotServing("this node's --read-token-file and --client-token-file have the same token");
   if (given.some((each) => readToken?.accepts(each))) return READER;
   if (given.some((each) => clientToken?.accepts(each))) return CLIENT;
   if (given.some((each) => token.accepts(each))) return { needsToken: true, mayAct: true, why: "" };
   if (token.current() === "")
-    throw new HttpError(503, "this node's --admin-token-file has no valid token; its log says why");
+    throw new NotServing("this node's --admin-token-file has no valid token; its log says why");
   const expected =
     'its admin token (--admin-token-file, or the header "Authorization: Bearer TOKEN" or "Vouch-Token: TOKEN")';
   const got = given.length === 0 ? "none" : "another one";

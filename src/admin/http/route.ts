@@ -55,6 +55,13 @@ export class HttpError extends Error {
   }
 }
 
+/** This node cannot serve the request at present, and has done nothing with it. Another node may be able to. */
+export class NotServing extends HttpError {
+  constructor(message: string) {
+    super(503, message);
+  }
+}
+
 export function json(body: unknown, status = 200, more: HttpError["headers"] = {}): Response {
   const headers = { "content-type": "application/json;charset=utf-8", ...more };
   return new Response(escapedJson(body), { status, headers });

@@ -8,11 +8,12 @@ import { describeError, VouchError } from "../../util/errors.ts";
 import type { TlsFiles } from "../../util/files/tls-files.ts";
 import type { RuntimeLog } from "../../util/log.ts";
 import { AccessLog } from "./access-log.ts";
+import { readBody } from "./body.ts";
 import { admit, callerName, CLIENT, type Gate, TokenRefused, type Tokens } from "./gate.ts";
 import { Limits } from "./limits.ts";
 import { HttpListener, type Server } from "./listener.ts";
 import { nodeRoutes, type NodeState } from "./node-routes.ts";
-import { HttpError, json, type Route } from "./route.ts";
+import { HttpError, json, NotServing, type Route } from "./route.ts";
 import { streamed } from "./stream.ts";
 import type { Address } from "../../util/address.ts";
 
@@ -59,7 +60,7 @@ export function openHttp(options: HttpOptions): HttpServer {
   const limits = new Limits(() => performance.now());
   const accessLog = new AccessLog(options.log);
   const respond = async (request: Request, server: Server): Promise<Response> =>
-    secured(await handleRequest(request, { routes, gate, limits, accessLog, server }).catch(errorResponse));
+    withHeaders(await handleRequest(request, { routes, gate, limits, accessLog, server }).catch(errorResponse));
   return new HttpListener(options.listen, respond, tls);
 }
 
@@ -76,7 +77,10 @@ async function handleRequest(request: Request, port: Port): Promise<Response> {
     return await callRoute(route, { request, search, address }, port);
   } catch (error) {
     if (error instanceof TokenRefused) accessLog.refused({ caller: error.caller, path: route.path, address });
-    throw error;
+    if (!(error instanceof NotServing) || route.access !== "act") throw error;
+    // Discard the body first: the response closes the connection, so a caller that still writes would get EPIPE.
+    await readBody(request, 0).catch(() => undefined);
+    return json({ error: error.message, mayBeStored: false }, error.status);
   }
 }
 
@@ -126,8 +130,10 @@ function errorResponse(error: unknown): Response {
   return error instanceof HttpError ? json(body, error.status, error.headers) : json(body, 500);
 }
 
-function secured(response: Response): Response {
+function withHeaders(response: Response): Response {
   for (const [name, value] of SECURITY_HEADERS) response.headers.set(name, value);
   if (!response.headers.has("cache-control")) response.headers.set("cache-control", "no-store");
+  // A Kubernetes Service chooses a node for each connection. On this one, every retry would reach this node again.
+  if (response.status >= 500) response.headers.set("connection", "close");
   return response;
 }
