@@ -63,7 +63,7 @@ test("enqueue refuses a pool and bad input, and leaves the transaction usable", 
   expect(await left()).toEqual([]);
   await tx.query("COMMIT");
   expect(await left()).toEqual([id]);
-  expect(OUTBOX_SQL.replace(/\s+/g, " ")).toContain(tableSql!.replace(/\s+/g, " "));
+  expect(OUTBOX_SQL.replace(/\s+/g, " ")).toBe(tableSql!.trim().replace(/\s+/g, " "));
 });
 
 test("outboxRelay refuses bad options, and the tools that run no node accept it", async () => {

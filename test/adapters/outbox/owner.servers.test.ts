@@ -90,6 +90,45 @@ test.concurrent.each([
   if (isOnKafka) expect(restarted.logged).toEqual(["info: this cell owns public.vouch_outbox"]);
 });
 
+const INDEX_COUNT = "SELECT count(*)::int FROM pg_indexes WHERE tablename = 'vouch_outbox'";
+
+test.concurrent.each([
+  ["of 0.4.0", AS_OF_0_4_0],
+  [
+    "without any index",
+    `${AS_OF_0_4_0}; DROP INDEX vouch_outbox_key_idx, vouch_outbox_position_idx;
+    ALTER TABLE vouch_outbox DROP CONSTRAINT vouch_outbox_pkey`,
+  ],
+])("the migration for a table %s runs twice, and in a new database, and doubles no index", async (_, makeOld) => {
+  await using stack = new AsyncDisposableStack();
+  const [old, fresh] = [await newDatabase(stack, serverUrl), await newDatabase(stack, serverUrl)];
+  await old.pool.query(makeOld);
+  const migration = await watchRelay(stack, old.pool, "shop").says(/Run this migration: (.*)/);
+  for (const { pool, column } of [old, fresh]) {
+    for (const sql of [migration, OUTBOX_SQL, migration, sqlOfPage("CREATE TABLE")]) await pool.query(sql);
+    expect(await column(INDEX_COUNT)).toEqual([4]);
+    expect(await column("SELECT group_id FROM vouch_outbox_owner")).toEqual(["shop"]);
+  }
+});
+
+test.concurrent("a migration adds its index once, although another index has the default name", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { pool, column } = await newDatabase(stack, serverUrl);
+  await pool.query("DROP INDEX vouch_outbox_key_idx; CREATE INDEX vouch_outbox_key_idx ON vouch_outbox (key)");
+  await pool.query((await watchRelay(stack, pool, "shop").says(/Run this migration: (.*)/)).repeat(2));
+  expect(await column(INDEX_COUNT)).toEqual([5]);
+});
+
+test.concurrent("the policy that a relay prints for its user can be created twice", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { url, pool } = await newDatabase(stack, serverUrl);
+  await pool.query("ALTER TABLE vouch_outbox ENABLE ROW LEVEL SECURITY");
+  const shop = watchRelay(stack, openPool(stack, await newRelayUser(pool, url)), "shop");
+  await pool.query((await shop.says(/has no policy.* Run: (.*)/)).repeat(2));
+  await insert(pool, ["a"]);
+  await until("the row", () => shop.sent.length > 0);
+});
+
 test.concurrent.each(["alarm", "page"])(
   "a service that finds another's table in its search_path gets its own as the %s says",
   async (source) => {
@@ -102,7 +141,8 @@ test.concurrent.each(["alarm", "page"])(
     expect(await column("SELECT to_regclass('billing.vouch_outbox')")).toEqual([null]);
     const billing = watchRelay(stack, own, "billing");
     const printed = await billing.says(/alarm: .*group "shop".* run in that cell.* table of its own: (.*) Only if/);
-    await own.query(source === "alarm" ? printed : sqlOfPage("CREATE SCHEMA") + OUTBOX_SQL);
+    const migration = source === "alarm" ? printed : sqlOfPage("CREATE SCHEMA") + OUTBOX_SQL;
+    for (const sql of [migration, OUTBOX_SQL, migration]) await own.query(sql);
     await Promise.all([insert(pool, numbered("a", 100), "mails"), insert(own, numbered("b", 100), "mails")]);
     await until("the mails", () => shop.sent.length + billing.sent.length >= 200);
     expect([shop.sent, billing.sent]).toEqual([numbered("a", 100), numbered("b", 100)]);
@@ -155,7 +195,7 @@ test.concurrent.each([
   await pool.query(hide);
   await insert(pool, ["a"]);
   const dev = watchRelay(stack, own, "dev", false);
-  await pool.query(await dev.says(/alarm: .* its owner.* Run: (.*)/));
+  await pool.query((await dev.says(/alarm: .* its owner.* Run: (.*)/)).repeat(2));
   await dev.says(HAND_OVER);
   expect(dev.sent).toEqual([]);
 });

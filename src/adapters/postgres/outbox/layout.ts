@@ -4,7 +4,13 @@
  */
 import type { PostgresClient } from "../transaction.ts";
 import { INDEXES, type IndexName, OUTBOX, OWNER_TABLE, READ_POLICY } from "./schema.ts";
-import { BEGIN, REQUIRE_WRITABLE, select } from "./sql.ts";
+import { BEGIN, select } from "./sql.ts";
+
+/**
+ * Fails on a read-only server, so that the connection is closed. After a database has moved, the old server's table
+ * stays empty, and a relay that only reads would poll it for ever.
+ */
+export const REQUIRE_WRITABLE = `SELECT FROM ${OUTBOX} WHERE false FOR UPDATE`;
 
 /** Where the outbox is. Names are quoted for SQL. */
 export interface Location {
@@ -29,6 +35,8 @@ export interface Location {
 
 export interface Layout extends Location {
   readonly missingIndexes: readonly IndexName[];
+  /** The tables and indexes of the outbox's schema whose names begin like the outbox's. */
+  readonly takenNames: readonly string[];
   /** The relay's database user, quoted for SQL. */
   readonly user: string;
   /** Whether row-level security applies to that user, and whether any policy then lets it read. */
@@ -50,6 +58,7 @@ const LOCATION = `'schema', relnamespace::regnamespace::text, 'firstSchema', quo
 /** The role 0 is PUBLIC. */
 const LAYOUT = `${LOCATION}, 'user', quote_ident(current_user),
   'indexes', ARRAY(SELECT pg_get_indexdef(indexrelid) FROM pg_index WHERE indrelid = outbox.oid AND indisvalid),
+  'takenNames', ARRAY(SELECT relname FROM pg_class WHERE relnamespace = outbox.relnamespace AND relname ~ '^${OUTBOX}'),
   'rowSecurity', CASE WHEN NOT row_security_active(oid) THEN 'off' WHEN EXISTS (
     SELECT FROM pg_policy, unnest(polroles) AS role WHERE polrelid = outbox.oid AND polpermissive
       AND polcmd IN ('r', '*') AND (role = 0 OR pg_has_role(role, 'USAGE'))

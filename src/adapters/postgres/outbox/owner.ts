@@ -9,7 +9,7 @@ import type { RelayCell } from "../../../api/relay.ts";
 import type { PostgresClient } from "../transaction.ts";
 import { type Location, readLocation } from "./layout.ts";
 import { findRestoreSign } from "./restore.ts";
-import { OWNER_TABLE, readPolicySql } from "./schema.ts";
+import { addReadPolicySql, OWNER_TABLE } from "./schema.ts";
 import { BEGIN, literal, select } from "./sql.ts";
 
 /** Only the UUID counts. The consumer group tells people which cell that is. */
@@ -37,7 +37,7 @@ export async function readOwners(client: PostgresClient, { schema, ownerTable }:
   if (!ownerTable.mayRead) throw new Error(`its owner cannot be read. Run: GRANT SELECT ON ${table} TO PUBLIC;`);
   const owners = await select<Owner>(client, `SELECT cell_uuid AS uuid, group_id AS "group" FROM ${table}`);
   if (owners.length === 0 && ownerTable.mayHideRow)
-    throw new Error(`row-level security may hide its owner. Run: ${readPolicySql(table)}`);
+    throw new Error(`row-level security may hide its owner. Run: ${addReadPolicySql(table)}`);
   return owners;
 }
 

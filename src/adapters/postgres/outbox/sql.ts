@@ -1,14 +1,7 @@
 /** What the relay's queries share. Nothing outlives a transaction, as PgBouncer's transaction mode requires. */
 import type { PostgresClient } from "../transaction.ts";
-import { OUTBOX } from "./schema.ts";
 
 export const BEGIN = "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = 2000; SET LOCAL jit = off";
-
-/**
- * Fails on a read-only server, so that the connection is closed. After a database has moved, the old server's table
- * stays empty, and a relay that only reads would poll it for ever.
- */
-export const REQUIRE_WRITABLE = `SELECT FROM ${OUTBOX} WHERE false FOR UPDATE`;
 
 /** Sends several statements as one query, and returns the rows of their last `SELECT`. */
 export async function select<Result>(client: PostgresClient, statements: string): Promise<readonly Result[]> {

@@ -16,7 +16,15 @@ import {
   readOwners,
   readOwnership,
 } from "./owner.ts";
-import { createIndexSql, createOutboxSql, createOwnerTableSql, INDEXES, OUTBOX, OWNER_TABLE } from "./schema.ts";
+import {
+  addIndexSql,
+  addOwnerTableSql,
+  addRelayPolicySql,
+  createOutboxSql,
+  INDEXES,
+  OUTBOX,
+  OWNER_TABLE,
+} from "./schema.ts";
 import { oneLine } from "./sql.ts";
 
 const REFRESH_MS = 5_000;
@@ -111,14 +119,14 @@ export class TableMonitor {
 function firstOwnerSql(location: Location, cell: Owner): string {
   const insert = claimSql(location, cell);
   if (location.ownerTable !== null) return insert;
-  return `${oneLine(createOwnerTableSql(`${location.schema}.${OWNER_TABLE}`))} ${insert}`;
+  return `${oneLine(addOwnerTableSql(`${location.schema}.${OWNER_TABLE}`))} ${insert}`;
 }
 
 /** Names what the table lacks, and ends with the SQL that adds it. Returns "" if it lacks nothing. */
 function describeMigration(layout: Layout, newOwner: Owner | undefined): string {
   const table = `${layout.schema}.${OUTBOX}`;
   const lacks = layout.missingIndexes.map((name) => INDEXES[name].description);
-  const statements = layout.missingIndexes.map((name) => createIndexSql(table, name));
+  const statements = layout.missingIndexes.map((name) => addIndexSql(table, name, layout.takenNames));
   if (newOwner !== undefined) {
     lacks.unshift("an owner (any other cell on this database, such as vouch dev, takes its rows)");
     statements.unshift(firstOwnerSql(layout, newOwner));
@@ -155,6 +163,5 @@ function describeRowSecurity({ schema, user, rowSecurity }: Layout): string {
   const table = `${schema}.${OUTBOX}`;
   const applies = `row-level security on ${table} applies to the relay's user ${user}`;
   if (rowSecurity === "with-policy") return `${applies}: a row that its policies hide is neither sent nor counted`;
-  const policy = `CREATE POLICY relay_rows ON ${table} TO ${user} USING (true);`;
-  return `${applies}, which has no policy, so no row is sent or counted. Run: ${policy}`;
+  return `${applies}, which has no policy, so no row is sent or counted. Run: ${addRelayPolicySql(table, user)}`;
 }

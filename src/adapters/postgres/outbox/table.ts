@@ -6,8 +6,9 @@
  */
 import { TASK_BYTES_MAX } from "../../../client/payload.ts";
 import type { PostgresClient } from "../transaction.ts";
+import { REQUIRE_WRITABLE } from "./layout.ts";
 import { type IndexName, OUTBOX } from "./schema.ts";
-import { BEGIN, literal, REQUIRE_WRITABLE, select } from "./sql.ts";
+import { BEGIN, literal, select } from "./sql.ts";
 
 export type InsertValues = [
   topic: string,
