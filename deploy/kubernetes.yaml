@@ -10,8 +10,10 @@ spec:
   clusterIP: None
   publishNotReadyAddresses: true
   selector: { app.kubernetes.io/name: vouch }
+  # A service mesh such as Istio learns from this list which ports pods call on each other, and from a name its protocol.
   ports:
-    - { name: http, port: 7480, targetPort: http }
+    - { name: tcp-peer, port: 7400, targetPort: peer }
+    - { name: https, port: 7480, targetPort: http }
 ---
 # For the page, the commands and the client: any node answers for the cell.
 apiVersion: v1
@@ -32,6 +34,8 @@ metadata:
   name: vouch
 spec:
   serviceName: vouch
+  # CHANGE: with KEDA or an HPA, delete the next line, or each `kubectl apply` resets their number of pods.
+  # If the cell runs already, first read "Autoscaling" in docs/operate/kubernetes.md.
   replicas: 3
   # No node is ready until two run. With OrderedReady, the first pod would wait for the second for ever.
   podManagementPolicy: Parallel
@@ -96,7 +100,7 @@ spec:
             - { name: KAFKA_CERT_FILE, value: /secrets/kafka/tls.crt }
             - { name: KAFKA_KEY_FILE, value: /secrets/kafka/tls.key }
             # One certificate for all pods, with the name of the Service vouch-http. It needs no pod's address.
-            # For plain HTTP, drop these three, their volume, and the scheme of the probes.
+            # For plain HTTP, drop these three, their volume, and the scheme of the probes. Rename the Services' `https` to `http`.
             - { name: VOUCH_HTTP_CA_FILE, value: /secrets/http/ca.crt }
             - { name: VOUCH_HTTP_CERT_FILE, value: /secrets/http/tls.crt }
             - { name: VOUCH_HTTP_KEY_FILE, value: /secrets/http/tls.key }

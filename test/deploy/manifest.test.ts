@@ -88,3 +88,10 @@ test("the manual's ScaledObject scales the manifest's StatefulSet", async () => 
   const { kind, name } = spec.scaleTargetRef;
   expect(await read("deploy/kubernetes.yaml")).toContain(`kind: ${kind}\nmetadata:\n  name: ${name}\n`);
 });
+
+test("the headless Service has both ports, under names that keep a mesh from parsing them as plain HTTP", () => {
+  expect(specsOf("Service").find((service) => service["clusterIP"] === "None")!["ports"]).toEqual([
+    { name: "tcp-peer", port: portNamed("peer"), targetPort: "peer" },
+    { name: "https", port: portNamed("http"), targetPort: "http" },
+  ]);
+});
