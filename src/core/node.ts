@@ -29,7 +29,7 @@ import { mayStop, type Stop } from "./drain.ts";
 import { Election } from "./election.ts";
 import { LeaderLink } from "./leader-link.ts";
 import { LeaderMonitor } from "./leader-monitor.ts";
-import { hasSuccessor, isNeededByDrainingPeer } from "./leader/leader-drain.ts";
+import { hasSuccessor, isNeededByDrainingPeer, mustCommitForPeers } from "./leader/leader-drain.ts";
 import { Leader } from "./leader/leader.ts";
 import { isRoutine } from "./protocol/routine.ts";
 import { Member } from "./member/member.ts";
@@ -469,6 +469,7 @@ export class NodeCore {
     const { leader, member } = this;
     const alone = this.#members.every((other) => other === this.incarnation);
     member.state.group.setOthersMayWork(!alone && (leader?.state.active !== true || hasSuccessor(leader.state)));
+    member.state.group.setCommitsForOthers(leader !== null && mustCommitForPeers(leader.state));
     // `record.last` is the final write of the watermarks, which the leader makes when all nodes have drained.
     const wroteLastWatermarks = leader?.record.last === "done" && leader.state.peers.size === 1;
     const stop = mayStop({

@@ -1,6 +1,7 @@
-/** All nodes drain at once, and a handler fails cleanly after the rebalance that the drains cause (R22). */
+/** All nodes drain at about the same time (R22). */
 import { beforeAll, expect, test } from "bun:test";
 import { loadKeyHash } from "../../native-ish/key-hash.ts";
+import { underLoad } from "./failover.ts";
 import { oneNode } from "./one-node.ts";
 import { DEFAULTS } from "./swarm.ts";
 
@@ -37,4 +38,25 @@ test.each([
     expect(cell.until(() => cell.runs.every(({ taskId }) => cell.effects(taskId) === 1), 120_000)).toBe(true);
   });
   expect(cell.history.events.some(({ type }) => type === "check-start")).toBe(!hasCoordinator);
+});
+
+// On a busy machine, signals that are sent within 30 ms are handled further apart.
+test.each([
+  [30, "leader"],
+  [80, "leader"],
+  [150, "member"],
+  [150, "leader"],
+] as const)("with handlers of 200 ms, all stop within 4 s if the signal is %d ms late at a %s", (lateMs, role) => {
+  underLoad({ handlerMs: 200 }, (loaded) => {
+    const { cell, [role]: late } = loaded;
+    for (const name of [...cell.names.filter((each) => each !== late), late]) {
+      if (name === late) cell.advance(lateMs);
+      cell.fault("drain", name, "full stop");
+      cell.drain(name);
+    }
+    expect(cell.until(() => !cell.names.some((name) => cell.isAlive(name)), 4_000)).toBe(true);
+    for (const name of cell.names) cell.start(name);
+    loaded.finish();
+    expect([cell.runs.length, loaded.events("check-start")]).toEqual([loaded.sentAt.size, []]);
+  });
 });

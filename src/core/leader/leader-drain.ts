@@ -73,6 +73,11 @@ export function isNeededByDrainingPeer({ peers }: LeaderState): boolean {
   return false;
 }
 
+/** Whether a node may wait for a new owner of its partitions, although all nodes drain. Only the leader knows that. */
+export function mustCommitForPeers(leader: LeaderState): boolean {
+  return leader.active && isNeededByDrainingPeer(leader) && leader.peers.values().every(({ draining }) => draining);
+}
+
 /** Whether another node has the whole state and does not drain, so that it could lead. */
 export function hasSuccessor({ peers }: LeaderState): boolean {
   for (const peer of peers.values())

@@ -71,6 +71,8 @@ export class HandOver {
   #leaselessAt = -Infinity;
   /** Since when only writes to side topics have kept the node in the group. */
   #idleSince = Infinity;
+  /** Until then, a draining leader stays in the group for the other nodes. */
+  #standInUntil = Infinity;
 
   constructor(state: MemberState, commits: Commits, send: (message: PeerMessage) => void) {
     this.#state = state;
@@ -103,12 +105,27 @@ export class HandOver {
     if (!lease.valid(ctx.now)) this.#leaselessAt = ctx.now;
     this.#leaveWithin(LEAVE_AFTER_MS);
     if (group.standing === "in" && group.ownership !== this.#ownership) this.#assigned();
-    if (group.standing === "away") this.#comeBackIfNeeded();
+    this.#standInUntil = Math.min(this.#standInUntil, ctx.now + this.#waitMs);
+    if (group.commitsForOthers && ctx.now < this.#standInUntil) this.#standIn();
+    else if (group.standing === "away") this.#comeBackIfNeeded();
     else if (group.isMember && this.#mayLeave()) {
       // The node has not read what it got at the rebalances since its drain began, and it may be the last to commit.
       if (!group.readsToCommit && this.#state.handlersToEnd === 0 && this.#lacksRecords) group.readAgain();
       else this.#leave();
     }
+  }
+
+  /**
+   * When all nodes drain, the leader stands in for the new owner that the others expect. Suppose that its signal comes
+   * last, so that it has told them to hand over. If it left too, they would wait 5 s, and then join an empty group, which
+   * Kafka delays by up to 6 s. So it stays, reads their records, and commits the outcomes that they report.
+   */
+  #standIn(): void {
+    const { group } = this.#state;
+    if (group.standing === "away") return this.#comeBack();
+    if (group.standing !== "in" || group.barrier) return;
+    if (this.#lacksRecords) group.readAgain();
+    takeOutcomesFromTable(this.#state);
   }
 
   /**

@@ -15,6 +15,8 @@ export class Group {
   ownership = 0;
   /** False if it is certain that no other node would work on this node's partitions. */
   othersMayWork = false;
+  /** All nodes drain, this one leads, and another has not finished. That one may have left tasks for it to commit. */
+  commitsForOthers = false;
   /** A draining (stopping) node reads the records that its last commit needs. It starts nothing. */
   readsToCommit = false;
   /** After it has left, the node is "away" instead of "out". */
@@ -47,6 +49,10 @@ export class Group {
 
   setOthersMayWork(mayWork: boolean): void {
     this.othersMayWork = mayWork;
+  }
+
+  setCommitsForOthers(commits: boolean): void {
+    this.commitsForOthers = commits;
   }
 
   /** Kafka has begun a rebalance. `epoch`: the term of the cell's leader. */
