@@ -1,8 +1,17 @@
 /** The entry point of the `vouch` command. It prepares the process, and then hands over to `src/cli`. */
 import { plugin } from "bun";
-import { prepareProcess } from "./src/cli/own-process.ts";
+import { ExitCode } from "./src/cli/exit-code.ts";
 import { refuseNamesake } from "./src/task-types/own-imports.ts";
+import { whyBunIsTooOld } from "./src/util/bun-version.ts";
 
+// An old Bun may not even load the imports below. The commands that start no node can still work on it.
+const tooOld = whyBunIsTooOld();
+if (tooOld !== "") {
+  process.stderr.write(`${tooOld}\n`);
+  if (["run", "dev", "demo"].includes(process.argv[2] ?? "")) process.exit(ExitCode.usage);
+}
+
+const { prepareProcess } = await import("./src/cli/own-process.ts");
 prepareProcess(process.argv.slice(2), import.meta.main);
 // `prepareProcess` may restart the process. These imports come after it, so that they are not loaded twice.
 const { runCli } = await import("./src/cli/cli.ts");

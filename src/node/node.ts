@@ -7,6 +7,7 @@ import { addressWarnings } from "../config/advertised.ts";
 import { retiredOptionWarnings } from "../config/node-config.ts";
 import type { NodeConfig } from "../config/option-table.ts";
 import { readUptimeMs } from "../util/boot-clock.ts";
+import { whyBunIsTooOld } from "../util/bun-version.ts";
 import { ConfigurationError, describeError } from "../util/errors.ts";
 import { FileMonitor } from "../util/files/file-monitor.ts";
 import { lockFile } from "../util/files/locked-file.ts";
@@ -76,6 +77,8 @@ export function runtimeOptions(
   tasks: readonly TaskType[],
   { logger = standardLogger(config.logLevel), signal }: StartOptions = {},
 ): RuntimeOptions {
+  const tooOld = whyBunIsTooOld();
+  if (tooOld !== "") throw new ConfigurationError([tooOld]);
   const own = (config.journalIds === "hashed" ? withHashedIdFields(logger) : logger).with({ node: config.nodeId });
   const log = createThrottledLog(own);
   const warn = (message: string): void => log("warn", message, {});

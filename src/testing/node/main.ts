@@ -1,9 +1,16 @@
 /** The entry point of the process in which a test cell's node runs. Its argument is the folder for its files. */
 import { rmSync } from "node:fs";
+import { whyBunIsTooOld } from "../../util/bun-version.ts";
 import { Channel, type Message } from "../channel.ts";
 import type { TestCalls } from "../messages.ts";
 import { SkippingClock } from "./clock.ts";
 import { TestNode } from "./test-node.ts";
+
+const tooOld = whyBunIsTooOld();
+if (tooOld !== "") {
+  process.stderr.write(tooOld);
+  process.exit(1);
+}
 
 const folder = process.argv[2]!;
 const node = new TestNode(folder, new SkippingClock(), () => channel);
