@@ -43,6 +43,15 @@ declare const VOUCH_COMMIT: string | undefined;
 
 const HELP = new Set(["help", "--help", "-h"]);
 
+const SCRIPT_ADVICE =
+  "child_process.fork and process.execPath start Vouch's executable. It runs a script if the child has the variable\n" +
+  'BUN_BE_BUN=1: fork(file, { env: { ...process.env, BUN_BE_BUN: "1" } }). For a task module, use "vouch run FILE".\n';
+
+/** Whether the caller seems to expect a JavaScript runtime. A child of `fork` has `process.send`. */
+function isTakenForBun(firstArgument: string): boolean {
+  return Bun.isStandaloneExecutable && (process.send !== undefined || /\.[cm]?[jt]s$/.test(firstArgument));
+}
+
 /** Never throws: each error becomes an exit code. */
 export async function runCli(context: CliContext): Promise<ExitCode> {
   const [name, ...argv] = context.argv;
@@ -63,7 +72,8 @@ export async function runCli(context: CliContext): Promise<ExitCode> {
   if (command === undefined) {
     const names = COMMANDS.map((candidate) => candidate.name);
     const hint = suggestClosest(wanted ?? "", names);
-    context.err(`"${escapeText(wanted ?? "")}" is no command${hint === "" ? "." : hint}\n\n${overviewText()}`);
+    const help = isTakenForBun(name) ? SCRIPT_ADVICE : overviewText();
+    context.err(`"${escapeText(wanted ?? "")}" is no command${hint === "" ? "." : hint}\n\n${help}`);
     return ExitCode.usage;
   }
   const flags = beforeDashes(argv);

@@ -37,6 +37,7 @@ import { PENDING, valueNow, whenSettled } from "../util/settled.ts";
 import { InvalidRecord, type TaskMaker } from "../task-types/task-maker.ts";
 import { endsWithin, rejectOnAbort } from "../util/waiting.ts";
 import type { FailureLog } from "./failure-log.ts";
+import { explainFetchTimeout } from "./fetch-timeout.ts";
 import type { FollowUps } from "./follow-ups.ts";
 import { type AbortReply, OperatorAborts } from "./operator-aborts.ts";
 import type { ResultBatcher } from "./result-batcher.ts";
@@ -428,6 +429,7 @@ export class Attempts implements AttemptHost {
       this.reportNotStarted(attempt.partitionId, attempt.offset);
       return;
     }
+    explainFetchTimeout(thrown, attempt.ranMs);
     const retryAfterMs = snoozeMsOf(thrown);
     if (retryAfterMs !== null && !attempt.poll()) {
       this.#end(attempt, isNothingHappened(thrown) ? AttemptResult.snoozed : AttemptResult.snoozedInDoubt);

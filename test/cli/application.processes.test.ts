@@ -118,6 +118,61 @@ test.each(PROGRAMS)("decorators get their metadata from the folder above, under 
   expect(said).toEqual([`Pool false true ${unset} commonjs commonjs`]);
 });
 
+const NEST = '{ "compilerOptions": { "experimentalDecorators": true, "emitDecoratorMetadata": true } }';
+const SHARED = "node_modules/@shop/config";
+
+test.each<[string, string | string[], Record<string, string>]>([
+  ["a package's file", "@shop/config/nest.json", { [`${SHARED}/nest.json`]: NEST }],
+  ["a list", ["./strict.json", "./nest.json"], { "strict.json": "{}", "nest.json": NEST }],
+  ["a path [long]", "./nest.json", { "nest.json": NEST }],
+  ["a path without .json [long]", "./nest", { "nest.json": NEST }],
+  [
+    "a package by way of a path [long]",
+    "./a.json",
+    { "a.json": '{ "extends": "@shop/config" }', [`${SHARED}/tsconfig.json`]: NEST },
+  ],
+  [
+    "a package's export [long]",
+    "@shop/config/nest",
+    { [`${SHARED}/package.json`]: '{ "exports": { "./*": "./lib/*.json" } }', [`${SHARED}/lib/nest.json`]: NEST },
+  ],
+  [
+    "a package's field tsconfig [long]",
+    "@shop/config",
+    { [`${SHARED}/package.json`]: '{ "tsconfig": "nest.json" }', [`${SHARED}/nest.json`]: NEST },
+  ],
+])("decorators get their metadata if the working directory's tsconfig.json extends %s", async (_, base, files) => {
+  const { said } = await run([...SOURCES, ...RUN], {
+    ...files,
+    "tsconfig.json": JSON.stringify({ extends: base }),
+    ...saying(
+      'Mailer["design:paramtypes"]?.[0].name',
+      `Reflect.metadata = (key, value) => (target) => void (target[key] = value);
+       const Injectable = () => {};
+       class Pool {}
+       @Injectable class Mailer { constructor(readonly pool: Pool) {} }`,
+    ),
+  });
+  expect(said).toEqual(["Pool"]);
+});
+
+test("under the executable, fork fails with a remedy, and that works [long]", async () => {
+  const { said, log } = await run([...(await (executable ??= built())), ...RUN], {
+    "child.js": "process.send(process.argv[2], () => process.exit());",
+    ...moduleWith(
+      `async setup() {
+         say((await once(fork("child.js"), "exit"))[0]);
+         process.env.BUN_BE_BUN = "1";
+         say((await once(fork("child.js", ["hello"]), "message"))[0]);
+         throw new Error("enough");
+       }`,
+      'import { fork } from "node:child_process"; import { once } from "node:events";',
+    ),
+  });
+  expect(log).toMatch(/"child.js" is no command.*BUN_BE_BUN/s);
+  expect(said).toEqual(["2", "hello"]);
+});
+
 test("the errors for entities that refer to each other, and for better-sqlite3, suggest a workaround", async () => {
   const entity = (own: string, other: string): string =>
     `import { ${other} } from "./${other}"; const Relation = () => {}; export class ${own} { @Relation other: ${other} }`;
@@ -169,4 +224,28 @@ test("a rehearsal gives the app to handlers and checks, and closes that of its c
      check: ({ id }, { app }) => (app.existsSync(id) ? "executed" : "not-executed")`,
   );
   expect(await run([...SOURCES, ...REHEARSE, "--kills", "1"], files)).toMatchObject({ code: 0, said: ["close"] });
+});
+
+test("a fetch that Bun ends for its silence fails with a remedy, and that works [long]", async () => {
+  const answer = Promise.withResolvers<void>();
+  const fetch = () => answer.promise.then(() => new Response("late"));
+  using service = Bun.serve({ hostname: "127.0.0.1", port: 0, idleTimeout: 0, fetch });
+  const files = moduleWith(`async execute(_, { signal }) {
+    const patient = fetch("${service.url.href}", { signal, timeout: false });
+    const error = await fetch("${service.url.href}", { signal }).catch((error) => error);
+    say(error.name);
+    say(await (await patient).text());
+    throw error;
+  }`);
+  const address = `127.0.0.1:${await freePort()}`;
+  const command = [...SOURCES, "run", "app/tasks.ts", ...ALONE, "--http-listen", address];
+  const { child, said, ended } = await start(command, files, { BUN_CONFIG_HTTP_IDLE_TIMEOUT: "2" });
+  await using node = child;
+  const client = createClient({ node: `http://${address}`, timeoutMs: 60_000 });
+  await client.send("t", 1);
+  await client.close();
+  await waitUntil("the timeout", async () => (await said()).length > 0, 60_000);
+  answer.resolve();
+  node.kill("SIGTERM");
+  expect(await ended).toMatchObject({ said: ["TimeoutError", "late"], log: expect.stringContaining("timeout: false") });
 });
