@@ -29,18 +29,37 @@ export interface Refusals {
   readonly lastError: TaskError | null;
 }
 
+/** How errors reach the next owner of their partition. See `runtime/journal/error-hand-over.ts`. */
+export interface ErrorExchange {
+  /** Whether this node owns the record's partition, and has not committed the record. */
+  readonly hasRecord: (partitionId: PartitionId, offset: number) => boolean;
+  readonly handOver: (partitionId: PartitionId, offset: number, error: TaskError) => void;
+  readonly find: (partitionId: PartitionId, offset: number) => TaskError | null;
+  /** Waits until an error that another node has just handed over should have arrived. */
+  readonly catchUp: () => Promise<void>;
+}
+
+interface LastError {
+  readonly partitionId: PartitionId;
+  readonly offset: number;
+  readonly error: TaskError;
+  isHandedOver: boolean;
+}
+
 export class FailureLog {
   /** By topic number. */
   readonly refusals = new Map<number, Refusals>();
   readonly #log: RuntimeLog;
   readonly #throttle: LogThrottle;
   /** By `partitionId:offset`, oldest first. */
-  readonly #lastErrors = new Map<string, TaskError>();
+  readonly #lastErrors = new Map<string, LastError>();
   /** By topic number, oldest first. */
   readonly #recent = new Map<number, { readonly error: TaskError; readonly at: number }[]>();
   readonly #now: () => number;
+  readonly #exchange: ErrorExchange | undefined;
 
-  constructor(log: RuntimeLog, now: () => number) {
+  constructor(log: RuntimeLog, now: () => number, exchange?: ErrorExchange) {
+    this.#exchange = exchange;
     this.#log = log;
     this.#now = now;
     this.#throttle = new LogThrottle(now);
@@ -70,10 +89,23 @@ export class FailureLog {
       cause: describeRootCause(own),
       stack: formatStack(thrown),
     };
-    this.#lastErrors.set(key, error);
+    const last = { partitionId, offset, error, isHandedOver: false };
+    this.#lastErrors.set(key, last);
+    if (this.#exchange?.hasRecord(partitionId, offset) === false) this.#handOver(last);
     if (this.#lastErrors.size > REMEMBERED_MAX) this.#lastErrors.delete(this.#lastErrors.keys().next().value!);
     const recent = this.#recent.getOrInsertComputed(topicIndexOf(partitionId), () => []);
     if (recent.push({ error: withRateLimit(error, thrown), at: this.#now() }) > RECENT_MAX) recent.shift();
+  }
+
+  /** Call this before the node loses its partitions. */
+  handOverAll(): void {
+    for (const last of this.#lastErrors.values())
+      if (!last.isHandedOver && this.#exchange?.hasRecord(last.partitionId, last.offset) === true) this.#handOver(last);
+  }
+
+  #handOver(last: LastError): void {
+    last.isHandedOver = true;
+    this.#exchange?.handOver(last.partitionId, last.offset, last.error);
   }
 
   /** The topic's latest errors within the last minute, for the overview. */
@@ -92,7 +124,7 @@ export class FailureLog {
   }
 
   errorOf(partitionId: PartitionId, offset: number): TaskError | null {
-    return this.#lastErrors.get(`${partitionId}:${offset}`) ?? null;
+    return this.#lastErrors.get(`${partitionId}:${offset}`)?.error ?? this.#exchange?.find(partitionId, offset) ?? null;
   }
 
   forget(partitionId: PartitionId, offset: number): void {

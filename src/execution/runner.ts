@@ -31,7 +31,7 @@ import { type AttemptCounters, Attempts, type HangingCall } from "./attempts.ts"
 import { checkedHeader } from "../records/checked-header.ts";
 import { type CheckCounters, type CheckEffect, Checks } from "./checks.ts";
 import type { TaskType } from "../api/define.ts";
-import { FailureLog, type Refusals } from "./failure-log.ts";
+import { type ErrorExchange, FailureLog, type Refusals } from "./failure-log.ts";
 import { FollowUps } from "./follow-ups.ts";
 import { handlerContext } from "./handler-context.ts";
 import { DueRecord, computeWaitingState } from "../records/later.ts";
@@ -89,6 +89,7 @@ export interface RunnerOptions {
   readonly post: (event: CoreEvent) => void;
   readonly tracing: Tracing;
   readonly notes: TaskNotes;
+  readonly errorExchange?: ErrorExchange;
   readonly log: RuntimeLog;
 }
 
@@ -126,7 +127,7 @@ export class Runner implements AsyncDisposable {
 
   constructor(options: RunnerOptions) {
     this.#options = options;
-    this.#failures = new FailureLog(options.log, options.now);
+    this.#failures = new FailureLog(options.log, options.now, options.errorExchange);
     this.#batcher = new ResultBatcher(options.post, () => this.#onFlushed());
     this.#makers = new TaskMakers(options.tasks, options.identityOf);
     this.#followUps = new FollowUps(options);
@@ -237,7 +238,7 @@ export class Runner implements AsyncDisposable {
     const isReschedule = record instanceof DueRecord && record.decision?.action === "reschedule";
     const moveReason = waiting && this.#options.notes.recordMove({ ...effect, dueAtMs: waiting.dueAtMs, isReschedule });
     const error = this.#failures.errorOf(partitionId, offset) ?? (record instanceof DueRecord ? record.error : null);
-    this.#writer.add({
+    this.#write({
       ...(journalEnd >= 0 && { checked: checkedHeader(this.#options.dedupEpoch, journalEnd) }),
       kind,
       target,
@@ -259,6 +260,20 @@ export class Runner implements AsyncDisposable {
       keepsTime: !this.#options.topicsWithTimeRetention.has(target),
       waiting,
     });
+  }
+
+  /** An attempt can end on the former owner after a rebalance. Its result then comes here faster than its error. */
+  #write(request: SideTopicRequest): void {
+    const { kind, attempts, error, partitionId, record } = request;
+    const { errorExchange } = this.#options;
+    if (error !== null || attempts === 0 || kind === "later" || !errorExchange) return this.#writer.add(request);
+    void errorExchange.catchUp().then(() => {
+      if (!this.#closed) this.#writer.add({ ...request, error: errorExchange.find(partitionId, record.offset) });
+    });
+  }
+
+  handOverErrors(): void {
+    this.#failures.handOverAll();
   }
 
   /** Aborts the signals of all running handlers and checks. */

@@ -4,7 +4,7 @@
  */
 import { isUserDefined } from "../api/define.ts";
 import type { CoreEvent } from "../core/protocol/events.ts";
-import type { PartitionId } from "../core/protocol/identity.ts";
+import { type PartitionId, partitionOf } from "../core/protocol/identity.ts";
 import { type CoreSettings, usesKeys } from "../core/protocol/settings.ts";
 import type { OpenedTopic } from "../runtime/topics/opened-topic.ts";
 import { DueRecord } from "../records/later.ts";
@@ -76,6 +76,9 @@ export interface PipelineInputs {
   readonly isPaused: (topic: string) => boolean;
   readonly limitedAt: (topic: string) => number;
 }
+
+/** The time for one node's write to the journal, and another's read of it. */
+const ERROR_ARRIVES_MS = 1_000;
 
 export function createTaskPipeline(
   options: RuntimeOptions,
@@ -185,6 +188,7 @@ export function createTaskPipeline(
     recordBytesMax,
     isPaused,
     wasTask,
+    beforeRevoke: (): void => runner.handOverErrors(),
   });
   stack.defer(() => consumption.close());
   const record = consumption.record.bind(consumption);
@@ -212,6 +216,17 @@ export function createTaskPipeline(
     guard: watchdog,
     killTimer,
     notes,
+    errorExchange: {
+      hasRecord: (partitionId, offset) => record(partitionId, offset) !== null,
+      handOver: (partitionId, offset, error) =>
+        journal.taskErrors.add([names.topicOf(partitionId), partitionOf(partitionId), offset], error),
+      find: (partitionId, offset) =>
+        journal.taskErrors.find([names.topicOf(partitionId), partitionOf(partitionId), offset]),
+      catchUp() {
+        journal.pace.hurry();
+        return Bun.sleep(ERROR_ARRIVES_MS);
+      },
+    },
     post,
     identityOf: (topic) => identity.idOf(topic),
     dedupEpoch,

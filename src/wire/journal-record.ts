@@ -22,6 +22,7 @@ import { type Decision, parseDecision } from "../core/protocol/decisions.ts";
 import { JournalOutcome } from "../core/protocol/outcomes.ts";
 import type { JournalRows } from "../core/protocol/rows.ts";
 import { NewerFormatError } from "../util/errors.ts";
+import { type JournalError, parseErrors } from "./journal-errors.ts";
 import { type JournalPause, parsePause } from "./journal-pause.ts";
 import { type SnapshotEnd, parseSnapshot, type SnapshotPart } from "./journal-snapshot.ts";
 import {
@@ -133,6 +134,7 @@ export interface DecodedRecord extends JournalHead {
   readonly list: Checkpoint | null;
   readonly snapshot?: SnapshotPart | SnapshotEnd;
   readonly pause?: JournalPause;
+  readonly errors?: readonly JournalError[];
 }
 
 type Writable<T> = { -readonly [K in keyof T]: T[K] };
@@ -234,6 +236,10 @@ export function encodeShutdownMarker(head: JournalHead, closing: ShutdownMarker)
 
 export function encodePause(head: JournalHead, pause: JournalPause): Uint8Array {
   return encodeRecord(head, [], { pause });
+}
+
+export function encodeErrors(head: JournalHead, errors: readonly JournalError[]): Uint8Array {
+  return encodeRecord(head, [], { errors });
 }
 
 export function encodeCheckpoint(head: JournalHead, { hashes, rows, contents, ...list }: Checkpoint): Uint8Array {
@@ -357,6 +363,7 @@ function parseRecord(record: Readonly<Record<string, unknown>>): DecodedRecord |
     list,
   };
   if (pause !== null) decoded.pause = pause;
+  if (record["errors"] !== undefined) decoded.errors = parseErrors(record["errors"]);
   if (window !== null) decoded.window = window;
   if (snapshot !== null) decoded.snapshot = snapshot;
   if (isCount(newestList)) decoded.newestList = newestList;

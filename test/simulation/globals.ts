@@ -18,12 +18,14 @@ class Timer {
   #item: Scheduled | null = null;
   readonly #time: VirtualTime;
   readonly #process: SimulatedProcess | null;
+  readonly #ms: number;
   readonly #everyMs: number | null;
   readonly #fire: () => void;
 
   constructor(time: VirtualTime, run: () => void, ms: number, repeats: boolean) {
     this.#time = time;
     this.#process = time.current;
+    this.#ms = ms;
     this.#everyMs = repeats ? Math.max(1, ms) : null;
     this.#fire = () => {
       this.#item = null;
@@ -42,6 +44,12 @@ class Timer {
   clear(): void {
     if (this.#item !== null) this.#time.cancel(this.#item);
     this.#item = null;
+  }
+
+  refresh(): this {
+    this.clear();
+    this.#arm(this.#ms);
+    return this;
   }
 
   ref(): this {

@@ -53,6 +53,8 @@ export interface ConsumptionOptions {
   /** The dead-letter topics whose records are calls of `onFailed`. */
   readonly failureTopics?: ReadonlySet<string>;
   readonly post: (event: CoreEvent) => void;
+  /** Called while `record` still returns the records of the partitions that a rebalance takes away. */
+  readonly beforeRevoke?: () => void;
   readonly onFatal: (error: Error) => void;
   /** Knows the recorded id of each topic, and so notices a topic that was deleted and created again. */
   readonly identity?: TopicIdentity;
@@ -198,6 +200,7 @@ export class Consumption {
   }
 
   revokeDone(): void {
+    this.#options.beforeRevoke?.();
     this.#forgetPartitions();
     this.#generation = -1;
     this.#revoked?.resolve();

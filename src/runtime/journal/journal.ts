@@ -29,6 +29,7 @@ import {
   readJournalRecord,
   encodeShutdownMarker,
   encodeCheckpoint,
+  encodeErrors,
   encodeJournal,
   encodePause,
   type DecodedRecord,
@@ -40,6 +41,8 @@ import { findReplayStart, countNewIds } from "./replay-start.ts";
 import { JournalRepair, type RecordStamp } from "./journal-repair.ts";
 import { Checkpoints, type NewCheckpoint } from "./checkpoints.ts";
 import { RowTranslator, type RowTranslatorOptions } from "./journal-rows.ts";
+import { ErrorHandOver } from "./error-hand-over.ts";
+import { HASHED_SUFFIX } from "./journal-topic.ts";
 import { JournalScan } from "./journal-scan.ts";
 import { CellRecordReader, type RecordWithOffset } from "./journal-snapshot.ts";
 import type { Remembered } from "../../core/journal/id-memory.ts";
@@ -80,6 +83,7 @@ export class Journal {
   /** The journal's end offset at the last read; -1 until the broker has responded. */
   end = -1;
   readonly scan: JournalScan;
+  readonly taskErrors: ErrorHandOver;
   /** The incarnations whose shutdown markers this node has read lately. */
   readonly stopped = new RecentMap<string, true>(1_024);
   readonly #options: JournalOptions;
@@ -116,6 +120,11 @@ export class Journal {
     this.window = new JournalWindow({ ...options, rows, records, head: () => this.#head() });
     this.scan = new JournalScan(options.topic, records, rows, options.head);
     this.#repair = new JournalRepair(options.topic, options.head.node);
+    this.taskErrors = new ErrorHandOver({
+      write: (errors) => this.#appendUnlessClosing(encodeErrors(this.#head(), errors)),
+      hashesIds: options.head.hashing.endsWith(HASHED_SUFFIX),
+      log: options.log,
+    });
     if (options.lost !== "") options.log("error", options.lost, { alarm: "journal" });
     this.#following = this.#follow();
   }
@@ -187,9 +196,13 @@ export class Journal {
     await this.#options.topic.append([encodeCheckpoint(this.#head(), { ...list, contents })]).catch(() => undefined);
   }
 
-  async writePause(pause: JournalPause): Promise<void> {
+  writePause(pause: JournalPause): Promise<void> {
+    return this.#appendUnlessClosing(encodePause(this.#head(), pause));
+  }
+
+  async #appendUnlessClosing(record: Uint8Array): Promise<void> {
     if (this.#isClosing) throw new VouchError("closed", "this node has written its shutdown marker");
-    await this.#options.topic.append([encodePause(this.#head(), pause)]);
+    await this.#options.topic.append([record]);
   }
 
   /**
@@ -197,6 +210,7 @@ export class Journal {
    * complete (J11).
    */
   async writeShutdownMarker(closing: ShutdownMarker): Promise<number> {
+    await this.taskErrors.written;
     // A shutdown marker claims that the journal is complete, so lost records are written again first.
     await this.#repair.writeLost();
     if (this.#lacksRows) throw new VouchError("refused", "the journal lacks rows");
@@ -407,6 +421,7 @@ export class Journal {
       const isOurs = record !== null && this.#isOurs(record);
       if (blocks !== undefined) this.window.read(each, isOurs ? record : null);
       if (!isOurs) continue;
+      if (blocks !== undefined && record.errors !== undefined) this.taskErrors.recordRead(record.errors);
       // `closing` is a shutdown marker.
       if (record.closing !== null) this.stopped.set(record.closing.incarnation, true);
       if (blocks !== undefined && record.list === null && record.snapshot === undefined)
