@@ -4,8 +4,8 @@
  *
  * - A rerun carries the task: it is the dead letter, turned into a requeued record that is due now.
  * - A reschedule carries the task too: it is the waiting record, with another `run-at`.
- * - A close and a cancel carry no task. They have no header `vouch-due`, so an older release that does not know
- *   decisions ignores them and runs nothing.
+ * - A close carries no task, and a cancel only for its check. They have no header `vouch-due`, so an older release
+ *   that does not know decisions ignores them and runs nothing.
  *
  * The decision itself is in the record's key: see `decision-key.ts`.
  */
@@ -104,10 +104,7 @@ export function rerunRecord(
     ),
     // "later-unclear" marks a task that may have run, so that it is not simply run again.
     [DeadLetterHeader.reason, mayHaveRun(entry.reason) && !didNotHappen ? "later-unclear" : "later"],
-    [
-      DeadLetterHeader.timestamp,
-      readHeaderText(deadLetter.headers, DeadLetterHeader.timestamp) || String(deadLetter.timestampMs),
-    ],
+    timestampHeader(deadLetter),
     [DeadLetterHeader.due, new Date().toISOString()],
     ...(deadLetter.key === null ? [] : [[DeadLetterHeader.key, deadLetter.key] as const]),
     ...(deadLetter.value === null ? [[DeadLetterHeader.noValue, "true"] as const] : []),
@@ -155,6 +152,29 @@ export function cancelRecord(
   });
 }
 
+/** What `DueRecord` needs to restore the task, besides the user's headers. */
+const TASK_HEADERS: ReadonlySet<string> = new Set([
+  ...HISTORY_HEADERS,
+  DeadLetterHeader.key,
+  DeadLetterHeader.noValue,
+  DeadLetterHeader.rescheduled,
+]);
+
+/** Like `cancelRecord`, for a task that may be in doubt. */
+export function checkableCancelRecord(
+  requeued: DecisionTarget & { readonly record: TaskRecord },
+  sender: DecisionSender,
+): DecisionRecord {
+  const { record } = requeued;
+  const kept = listHeaders(record).filter(([name]) => TASK_HEADERS.has(name) || !isBookkeepingHeader(name));
+  const headers = [...kept, timestampHeader(record)];
+  return buildDecisionRecord("cancel", requeued, sender, { headers, value: record.value, isCheckable: true });
+}
+
+function timestampHeader({ headers, timestampMs }: TaskRecord): OutgoingHeader {
+  return [DeadLetterHeader.timestamp, readHeaderText(headers, DeadLetterHeader.timestamp) || String(timestampMs)];
+}
+
 /** The headers of the waiting record that a reschedule drops or writes anew. */
 const REPLACED_BY_RESCHEDULE: ReadonlySet<string> = new Set([
   RUN_AT,
@@ -182,10 +202,7 @@ export function rescheduleRecord(
     ...listHeaders(record).filter(([name]) => !REPLACED_BY_RESCHEDULE.has(name.toLowerCase())),
     [RUN_AT, new Date(sender.runAtMs).toISOString()],
     [DeadLetterHeader.reason, reason],
-    [
-      DeadLetterHeader.timestamp,
-      readHeaderText(record.headers, DeadLetterHeader.timestamp) || String(record.timestampMs),
-    ],
+    timestampHeader(record),
   ];
   return buildDecisionRecord("reschedule", { ...requeued, checkedTo }, sender, { headers, value: record.value });
 }
@@ -195,13 +212,25 @@ function buildDecisionRecord(
   action: DecisionAction,
   { taskId, origin, checkedTo }: DecisionTarget,
   { topic, group, dedupEpoch, by, partition }: DecisionSender,
-  content: { readonly headers: readonly OutgoingHeader[]; readonly value?: Uint8Array | null },
+  content: {
+    readonly headers: readonly OutgoingHeader[];
+    readonly value?: Uint8Array | null;
+    readonly isCheckable?: true;
+  },
 ): DecisionRecord {
   // `answers` is the position of the record that the decision is about. `since` is the journal offset from which the
   // leader looks for rows that make the decision stale.
   const answers = parseAnyPosition(origin, topic);
   if (answers === null) throw new VouchError("usage", `expected a position in ${topic}, got ${JSON.stringify(origin)}`);
-  const decision = { id: crypto.randomUUID(), action, by, answers, since: checkedTo ?? 0 };
+  const { isCheckable } = content;
+  const decision = {
+    id: crypto.randomUUID(),
+    action,
+    by,
+    answers,
+    since: checkedTo ?? 0,
+    ...(isCheckable && { isCheckable }),
+  };
   const headers: OutgoingHeader[] = [
     ...content.headers,
     [DeadLetterHeader.taskId, taskId],

@@ -342,9 +342,11 @@ export class DueRecord implements TaskRecord {
    */
   static of(record: TaskRecord, topic: string, group: string, partition: number = 0): DueRecord | null {
     const decision = record.value === null ? null : parseDecisionKey(record.key, group);
-    // A close or a cancel has no task to run. Its origin is the record that the decision is about (`answers`).
-    if (decision !== null && !carriesTask(decision.action)) return new DueRecord(record, decision.answers, 0, decision);
-    const dueAtMs = parseDueTime(record, group);
+    // A close or a plain cancel has no task. Its origin is the record that the decision is about (`answers`).
+    const isCheckable = decision?.isCheckable === true;
+    if (decision !== null && !carriesTask(decision.action) && !isCheckable)
+      return new DueRecord(record, decision.answers, 0, decision);
+    const dueAtMs = isCheckable ? 0 : parseDueTime(record, group);
     if (dueAtMs === null) return null;
     const origin = parsePosition(readHeaderText(record.headers, DeadLetterHeader.origin), topic);
     if (origin === null) return null;

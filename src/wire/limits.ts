@@ -23,8 +23,9 @@ export const PROTOCOL_VERSION = 5;
  * 8. Runs that an operator has aborted, in doubts and attestations (R23h). Reports have the numbers of operators'
  *    limits (R27a).
  * 9. Release 0.5.0. Reports and verdicts have what is left of a `Retry-After` (R23d).
+ * 10. Cancels that ask the check (J14).
  */
-export const PROTOCOL_REVISION = 9;
+export const PROTOCOL_REVISION = 10;
 
 export const CONTROL_BYTES_MAX = 64 * 1024;
 export const BULK_BYTES_MAX = LIMITS.frameBytesMax;

@@ -28,6 +28,7 @@ const REGROUP_FROM = 7;
 export const OPERATOR_LIMITS_FROM = 8;
 const ABORTS_FROM = 8;
 const RETRY_AFTERS_FROM = 9;
+const CHECKED_CANCELS_FROM = 10;
 
 type Members = readonly { readonly nodeId: string; readonly protocolRevision?: number }[];
 
@@ -118,6 +119,10 @@ function answerFor(item: AnswerItem, revision: number): AnswerItem {
 
 function doubtsFor(newest: DoubtPage, revision: number): DoubtPage {
   let page = newest;
+  if (revision < CHECKED_CANCELS_FROM && page.requeued !== undefined) {
+    const actions = page.requeued.actions.map((each) => (each < ACTIONS.length ? each : ACTIONS.indexOf("cancel")));
+    page = { ...page, requeued: { ...page.requeued, actions } };
+  }
   if (revision < ABORTS_FROM && page.openRuns.includes(LastRunEnd.aborted))
     page = { ...page, openRuns: page.openRuns.map((end) => (end === LastRunEnd.aborted ? LastRunEnd.unknown : end)) };
   if (revision < ORIGINAL_RECORDS_FROM && page.firstRecords !== undefined) page = { ...page, firstRecords: undefined };

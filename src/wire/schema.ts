@@ -33,7 +33,7 @@ import {
   type VerdictBatch,
   type WatermarkRow,
 } from "../core/protocol/messages.ts";
-import { ACTIONS } from "../core/protocol/decisions.ts";
+import { ASKED_ACTIONS } from "../core/protocol/decisions.ts";
 import { FIRST_RUN_WORDS, type RowsEnd } from "../core/protocol/rows.ts";
 import { RESERVED_RANGES_MAX } from "../core/member/partition/metadata.ts";
 import { share, usage } from "./share-fields.ts";
@@ -89,7 +89,7 @@ const claimFields: Fields<ClaimBatch> = {
 const claim = field.record<ClaimBatch>(claimFields, checkQuestion);
 
 const positions = field.integers64(2 * tasksMax);
-const actions = field.bytes(tasksMax, (each) => each < ACTIONS.length, "an action");
+const actions = field.bytes(tasksMax, (each) => each < ASKED_ACTIONS.length, "an action");
 
 const doubts = field.record<DoubtPage>(
   {

@@ -1,6 +1,11 @@
 /** An operator's decision (rerun, close, cancel, reschedule) goes through the leader, and takes effect once (J14). */
 import { expect, test } from "bun:test";
-import { ACTIONS, type Decision, type DecisionAction } from "../../src/core/protocol/decisions.ts";
+import {
+  ASKED_ACTIONS,
+  type AskedAction,
+  type Decision,
+  type DecisionAction,
+} from "../../src/core/protocol/decisions.ts";
 import { JournalOutcome } from "../../src/core/protocol/outcomes.ts";
 import { LocalTaskState } from "../../src/core/member/partition/task-life.ts";
 import { LATER_FROM } from "../../src/core/protocol/identity.ts";
@@ -46,14 +51,14 @@ class Cell extends OneLeader {
   }
 
   /** Asks as a node does: again after each "wait". Without `copy`, the record is in the user's topic. */
-  ask(offset: number, copy?: Decision | { readonly origin: number }): string {
+  ask(offset: number, copy?: Decision | { readonly origin: number }, askedAs?: AskedAction): string {
     const decision = copy !== undefined && "action" in copy ? [copy] : [];
     const asked = copy && {
       checkedTo: Float64Array.of(decision[0]?.since ?? 0),
       ...(this.inDoubtByHeader.has(offset) && { earlier: Uint8Array.of(EarlierDeadLetterKind.unclearInThisEpoch) }),
       requeued: {
         origins: Float64Array.of(0, "origin" in copy ? copy.origin : FIRST),
-        actions: Uint8Array.from(decision, ({ action }) => ACTIONS.indexOf(action)),
+        actions: Uint8Array.from(decision, ({ action }) => ASKED_ACTIONS.indexOf(askedAs ?? action)),
         answers: Float64Array.from(decision.flatMap(({ answers }) => answers)),
       },
     };
@@ -438,4 +443,36 @@ test.each([
   }
   cell.inDoubtByHeader.add(2);
   expect(cell.row(7, JournalOutcome.postponedUnclear).ask(2, RESCHEDULE)).toBe(verdict);
+});
+
+test("J14: a cancel in doubt is granted for its check, both before and after its announcement", () => {
+  const cell = waitingInDoubt();
+  expect([cell.ask(2, CANCEL, "unchecked-cancel"), cell.ask(1, COPY)]).toEqual(["granted", "wait"]);
+  expect(cell.ask(2, CANCEL, "checked-cancel")).toBe("announce");
+  expect(cell.row(2, JournalOutcome.cancelling, CANCEL).ask(2, CANCEL, "checked-cancel")).toBe("granted");
+  cell.row(2, JournalOutcome.cancelled, CANCEL);
+  expect([cell.ask(2, CANCEL, "checked-cancel"), cell.ask(1, COPY)]).toEqual(["committed", "committed"]);
+});
+
+test.each(["dropped", "parked", "executed"] as const)("J14: no check is asked to cancel a task that is %s", (end) =>
+  expect(waitingInDoubt().row(7, JournalOutcome[end]).ask(2, CANCEL, "unchecked-cancel")).toBe("tooLate"),
+);
+
+test("J14: a cancel whose check may have killed a node is too late", () => {
+  const cell = waitingInDoubt();
+  cell.ask(2, CANCEL, "unchecked-cancel");
+  cell.suspect(2);
+  expect(cell.ask(2, CANCEL, "unchecked-cancel")).toBe("tooLate");
+});
+
+test.each([
+  ["not-executed", []],
+  ["executed", [JournalOutcome.tooLate]],
+  ["unknown", [JournalOutcome.tooLate]],
+] as const)("J14: the first check of a cancel answers %s, and no handler follows it", (answer, outcomes) => {
+  const member = withDecision({ ...CANCEL, isCheckable: true }, { topic: { hasCheck: true, onUnknown: "execute" } });
+  tell(member, ClaimVerdict.granted);
+  member.answerCheck(answer);
+  member.tick(100);
+  expect([member.started, rowsOf(member).map(({ ends }) => ends[0])]).toEqual([[], [...outcomes]]);
 });

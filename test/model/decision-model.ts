@@ -4,7 +4,8 @@
  * journal late.
  *
  * Covers: J14, which decision takes effect, and which result its sender reads in the journal. A copy that waits in
- * doubt keeps its doubt and its counts through a reschedule, also with an owner or a leader of 0.5.0.
+ * doubt keeps its doubt and its counts through a reschedule, also with an owner or a leader of 0.5.0. Its cancel
+ * counts only if its check finds no effect.
  *
  * Does not cover: the dedup window and the index of unresolved tasks (J13), what "did not happen" overrules (J8:
  * dead-letter-model), and the further life of a rescheduled task, whose new record is requeued like the first.
@@ -16,6 +17,8 @@ type Bounds = Limits<State> & {
   readonly actions: readonly ("rerun" | "close" | "cancel" | "reschedule")[];
   /** The copy has moved in doubt. Its row lies at or after the decisions' journal offset, or before it (0.5.0). */
   readonly doubtRow?: "covered" | "passed";
+  /** The topic has a check, so a cancel of the copy in doubt can count. */
+  readonly hasCheck?: true;
 };
 
 const twice: Bounds = { actions: ["rerun", "rerun"], silences: 1 };
@@ -28,6 +31,8 @@ const opposed: Bounds = { actions: ["reschedule", "cancel"], silences: 1, restar
 const inDoubt: Bounds = { ...reschedule, doubtRow: "covered", oldLeaders: 1, failures: 1 };
 const opposedInDoubt: Bounds = { ...inDoubt, ...opposed };
 const oldSender: Bounds = { ...inDoubt, doubtRow: "passed" };
+const checkedCancel: Bounds = { ...inDoubt, actions: ["cancel"], hasCheck: true, silences: 1, uselessChecks: 1 };
+const checkedOpposed: Bounds = { ...checkedCancel, actions: ["reschedule", "cancel"], restarts: 0, oldLeaders: 0 };
 
 const RULES = {
   j14AnnouncesFirst: needed("announcing a decision before it takes effect", mixed, "broken in 3 steps"),
@@ -97,6 +102,12 @@ const RULES = {
     "broken in 7 steps",
     "fails in doubt ... gets the row counted",
   ),
+  j14ChecksAgain: needed(
+    "asking the check again after the announcement of a cancel in doubt",
+    checkedCancel,
+    "broken in 8 steps",
+    "finds no effect ... after its effect ... gets the row counted",
+  ),
 };
 
 const Row = values("none announced counted stale tooLate ended moved");
@@ -107,16 +118,17 @@ const ROWS_MAX = 10;
 /**
  * - `decision`: `writes` is the row that its node is writing, and `late` that of a node that fell silent. `wrote` is
  *   the last row of its present node. `runs` counts the runs of a rerun, each of which fails cleanly. `wasRequeued`: a
- *   reschedule has requeued the task with the new time.
+ *   reschedule has requeued the task with the new time. `checks`: how often its present node has heard "not-executed".
  * - `journal`: the leader has `read` so many of its rows.
- * - `copy`: with `hasFailed`, it has had a run that the records of the decisions do not count.
+ * - `copy`: with `hasFailed`, it has had a run that the records of the decisions do not count. With `hasEffect`,
+ *   that run had its effect, and only the check knows.
  */
 const decisionLayout = layout({
-  budget: one("silences restarts oldLeaders failures"),
+  budget: one("silences restarts oldLeaders failures uselessChecks"),
   journal: one("end read"),
   row: many(ROWS_MAX, "of says"),
-  decision: many(2, "writes late wrote runs hasCopy isDone"),
-  copy: one("phase isDirty hasFailed"),
+  decision: many(2, "writes late wrote runs hasCopy isDone checks"),
+  copy: one("phase isDirty hasFailed hasEffect"),
 });
 type State = StateOf<typeof decisionLayout>;
 type Turn = ModelTurn<State, keyof typeof RULES, Bounds>;
@@ -136,6 +148,8 @@ export const decisionModel = defineModel({
     [inDoubt, 16_565],
     [opposedInDoubt, 63_104],
     [oldSender, 840],
+    [checkedCancel, 9_824],
+    [checkedOpposed, 212_025],
   ],
   moves(turn: Turn) {
     const { bounds, from, moves } = turn;
@@ -157,7 +171,7 @@ export const decisionModel = defineModel({
         if (results[i] === Row.counted && state.copy.hasFailed) return "broken";
       }
       if (results.every((result) => result === Row.stale)) return "loss";
-      if (counted > 0) return state.copy.phase === Copy.executed ? "broken" : undefined;
+      if (counted > 0) return state.copy.phase === Copy.executed || state.copy.hasEffect ? "broken" : undefined;
       return state.copy.phase === Copy.dropped ? "loss" : undefined;
     }
     const runs = all.reduce((sum, i) => sum + state.decision(i).runs, 0);
@@ -204,7 +218,7 @@ function decisionMoves(turn: Turn, i: number): void {
   // modelled.
   if (late === Row.none && writes !== Row.ended)
     moves.fault("silences", `the node of ${name} falls silent`, (to) => {
-      Object.assign(to.decision(i), { late: writes, writes: Row.none, wrote: Row.none });
+      Object.assign(to.decision(i), { late: writes, writes: Row.none, wrote: Row.none, checks: 0 });
       // The next node gets a task that has run only as a doubt, long after its row was written (R12, J4).
       if (from.decision(i).runs > 0) to.journal.read = to.journal.end;
     });
@@ -239,11 +253,12 @@ function verdictMoves(turn: Turn, i: number, name: string): void {
     const hasOpenRival = rivals.some(({ of }) => of !== i && resultsOf(from, of, from.journal.read).length === 0);
     if (hasOpenRival && bounds.actions.includes("reschedule") && rules.j14NoRivalOfReschedule) return write(Row.stale);
     if (bounds.doubtRow !== undefined && !isCancelled(turn)) {
-      if (action === "cancel" || !keepsDoubt(turn)) return write(Row.tooLate);
+      if (action === "cancel" ? !bounds.hasCheck : !keepsDoubt(turn)) return write(Row.tooLate);
       if (wrote === Row.none || wrote === Row.announced)
         moves.fault("oldLeaders", `a leader of 0.5.0 tells ${name} to write tooLate`, (to) => {
           Object.assign(to.decision(i), { writes: Row.tooLate, wrote: Row.tooLate });
         });
+      if (action === "cancel") return checkMoves(turn, i, own >= 0, write);
     }
     return cancelMoves(turn, own >= 0, write);
   }
@@ -255,6 +270,24 @@ function verdictMoves(turn: Turn, i: number, name: string): void {
 function keepsDoubt({ rules, bounds, from }: Turn): boolean {
   if (bounds.doubtRow === "passed" && rules.j14CoversDoubt) return false;
   return from.copy.phase !== Copy.granted && !(from.copy.hasFailed && rules.j14NoNewerRun);
+}
+
+/** Nothing holds the copy back before the announcement here, because a cancel can lose its grant at any time. */
+function checkMoves({ rules, from, moves }: Turn, i: number, isAnnounced: boolean, write: (row: number) => void): void {
+  const { checks, wrote } = from.decision(i);
+  if (wrote !== Row.none && wrote !== Row.announced) return;
+  // The node writes the result of the second check without asking the leader again.
+  if (checks === 2) return write(Row.counted);
+  if (from.copy.phase === Copy.granted)
+    return moves.step("the copy is revoked", (to) => (to.copy.phase = Copy.unasked));
+  if (from.copy.phase === Copy.executed) return write(Row.tooLate);
+  if (checks === 1 && !isAnnounced) return write(Row.announced);
+  if (checks === 1 && !rules.j14ChecksAgain) return write(Row.counted);
+  if (from.copy.hasEffect) return write(Row.tooLate);
+  moves.step(`the check of cancel ${i} finds no effect`, (to) => to.decision(i).checks++);
+  moves.fault("uselessChecks", `the check of cancel ${i} cannot tell`, (to) => {
+    Object.assign(to.decision(i), { writes: Row.tooLate, wrote: Row.tooLate });
+  });
 }
 
 function cancelMoves(turn: Turn, isAnnounced: boolean, write: (row: number) => void): void {
@@ -285,6 +318,10 @@ function copyMoves(turn: Turn): void {
   if (phase === Copy.granted)
     moves.fault("failures", "the copy fails in doubt, and is requeued", (to) => {
       Object.assign(to.copy, { phase: Copy.unasked, hasFailed: 1 });
+    });
+  if (phase === Copy.granted && turn.bounds.hasCheck)
+    moves.fault("failures", "the copy fails after its effect, and is requeued", (to) => {
+      Object.assign(to.copy, { phase: Copy.unasked, hasFailed: 1, hasEffect: 1 });
     });
   if (phase === Copy.granted) return moves.step("the copy runs", (to) => (to.copy.phase = Copy.executed));
   if (isCancelled(turn)) return moves.step("the copy is dropped", (to) => (to.copy.phase = Copy.dropped));

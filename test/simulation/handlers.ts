@@ -4,6 +4,7 @@
  * Each run follows a `RunPlan` from workload.ts. Its start, effect and end go into the history and into a `Run`. So the
  * checkers know what really happened, whatever the nodes believe.
  */
+import { Attempt } from "../../src/execution/attempt.ts";
 import type { CheckAnswer } from "../../src/core/protocol/events.ts";
 import type { CoreEffect } from "../../src/core/protocol/effects.ts";
 import { isLater } from "../../src/core/protocol/identity.ts";
@@ -58,6 +59,7 @@ export class Handlers {
   readonly runs: Run[] = [];
   readonly runsByTask = new Map<string, Run[]>();
   behaviour: Behaviour;
+  isCancelAt: (process: SimulatedProcess, record: Attempt) => boolean = () => false;
   onKill: ((node: string, taskId: string) => void) | null = null;
   readonly #time: VirtualTime;
   readonly #history: History;
@@ -358,7 +360,7 @@ export class Handlers {
     return true;
   }
 
-  async #check(task: Task<unknown>, _context: TaskContext): Promise<CheckAnswer> {
+  async #check(task: Task<unknown>, context: TaskContext): Promise<CheckAnswer> {
     const process = this.#time.current!;
     const check = ++this.#checks;
     const plan = this.behaviour.checkPlan(shortIdOf(task));
@@ -366,6 +368,7 @@ export class Handlers {
       type: "check-start",
       at: this.#time.now,
       check,
+      ...(context instanceof Attempt && this.isCancelAt(process, context) && { isForCancel: true }),
       node: process.name,
       pid: process.pid,
       partition: partitionNumberOf(task),

@@ -103,7 +103,13 @@ export type HistoryEvent = At &
       }
     // The node has called a `batched` handler. "handler-start" follows when the user's function gets the task.
     | ({ readonly type: "batch-join"; readonly taskId: string } & Where & Who)
-    | ({ readonly type: "check-start"; readonly check: number; readonly taskId: string } & Where & Who)
+    | ({
+        readonly type: "check-start";
+        readonly check: number;
+        readonly taskId: string;
+        readonly isForCancel?: true;
+      } & Where &
+        Who)
     | {
         readonly type: "check-end";
         readonly check: number;

@@ -82,10 +82,12 @@ test.each([28_000, 3_600_000])(
 );
 
 test.each([
-  ["in <topic>.later", false],
-  ["in its ordered topic", true],
-])("a task that is cancelled while it waits %s, and is sent again, runs at once", (_, isOrdered) => {
-  inCell([refusal(3_600_000)], { isOrdered }, (cell) => {
+  ["in <topic>.later", false, false],
+  ["in its ordered topic", true, false],
+  ["in doubt in <topic>.later", false, true],
+  ["in doubt in its ordered topic", true, true],
+])("a task that is cancelled while it waits %s, and is sent again, runs at once", (_, isOrdered, hasCheck) => {
+  inCell([refusal(3_600_000)], { isOrdered, hasCheck }, (cell) => {
     cell.produce(0, ID, 1, { key: "account" });
     cell.advance(4_000);
     expect(act(cell, "a", { action: "cancel", ids: [ID] })().outcomes).toEqual({ cancelled: 1 });
@@ -108,7 +110,10 @@ test("a cancel that comes too late leaves the Retry-After in force", () => {
     cell.produce(0, ID, 1);
     expect(cell.until(() => cell.rows.length === 1, 20_000)).toBe(true);
     cell.advance(2_000);
+    const { behaviour } = cell.handlers;
+    cell.handlers.behaviour = { ...behaviour, checkPlan: () => ({ ms: 0, answer: "unknown" }) };
     expect(act(cell, "a", { action: "cancel", ids: [ID] })().outcomes).toEqual({ "too-late": 1 });
+    cell.handlers.behaviour = behaviour;
     cell.produce(1, ID, 1);
     cell.advance(10_000);
     expect(cell.runs).toHaveLength(1);

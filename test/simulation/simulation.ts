@@ -181,6 +181,9 @@ export class Simulation implements World {
         this.#failed(error);
       }
     };
+    this.handlers.isCancelAt = ({ name }, { partitionId, offset }) =>
+      this.nodes.get(name)?.core?.member.state.partitions.get(partitionId)?.requeued.decisionAt(offset)?.action ===
+      "cancel";
     this.handlers.onKill = (node, taskId) => {
       this.fault("kill", node, KILLED_BY + taskId);
       this.kill(node);

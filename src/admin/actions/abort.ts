@@ -27,6 +27,7 @@ import { readBody } from "../http/body.ts";
 import { HttpError, json, type Route } from "../http/route.ts";
 import { type NodeWith, peerRequestOptions } from "../node-handle.ts";
 import type { ActionContext } from "./cancel-marker-store.ts";
+import { adviceInDoubt } from "./too-late.ts";
 
 export type AbortingNode = NodeWith<"options" | "names" | "task", "runner">;
 type AbortRequest = Extract<ActionRequest, { action: "abort" }>;
@@ -136,8 +137,14 @@ export class Abort {
         "unavailable",
         `node ${silent.nodeId} may run the task, and gave no answer: ${silent.error}`,
       );
-    const why = `no node runs a task with this id in ${request.topic} now; \`vouch cancel\` ends one that waits`;
-    tally.count(request.id, "refused", why);
+    const { hasCheck, node } = this.#options.records;
+    const isPaused = node.parts.pauses.has(request.topic);
+    const isDelayed = record?.end?.end === "postponedUnclear";
+    const isInDoubt = isDelayed || record?.state === "adopted" || record?.state === "doubtful";
+    const advice = isInDoubt
+      ? adviceInDoubt({ action: "abort", hasCheck, isPaused, isDelayed })
+      : "`vouch cancel` ends one that waits";
+    tally.count(request.id, "refused", `no node runs a task with this id in ${request.topic} now; ${advice}`);
   }
 
   async #watch(aborted: TaskRecordReport, before: TaskReport): Promise<void> {

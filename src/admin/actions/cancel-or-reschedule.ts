@@ -6,6 +6,7 @@
  * - A task that still waits in its own topic gets a cancel marker (J16). It cannot be rescheduled there.
  * - A task whose handler runs gets neither, so that it keeps its further attempts if the cancel is too late. A cancel
  *   waits for the end of that attempt. If the attempt had no effect, a second pass cancels the task.
+ * - A task in doubt is cancelled only if its check answers "not-executed". The owner of its record asks that.
  *
  * Example: reminder-7 is at payments:0:700, with a `run-at` of tomorrow. The cancel finds nothing in `.later`, and then
  * finds offset 700 in the backlog. Before the marker is confirmed, the owner moves the task to `.later`. So offset 700
@@ -20,20 +21,12 @@
  * A "stored id" is a task id as the journal has it, which can be a hash. The `tally` counts the results for the
  * operator.
  */
-import { isDecisionRow } from "../../core/protocol/decisions.ts";
-import { sideTopicForOutcome, DedupClass, toDedupClass, JournalOutcome } from "../../core/protocol/outcomes.ts";
-import {
-  summarizeCancels,
-  isOverruledByOperator,
-  isSamePosition,
-  putsInDoubt,
-  type TaskRow,
-} from "../../core/leader/dedup/task-rows.ts";
+import { DedupClass, JournalOutcome } from "../../core/protocol/outcomes.ts";
+import { summarizeCancels, isSamePosition, type TaskRow } from "../../core/leader/dedup/task-rows.ts";
 import type { PositionInTopic } from "../../core/protocol/events.ts";
-import type { TaskActionResult } from "../../http-api/actions.ts";
 import { VouchError } from "../../util/errors.ts";
 import { parseZonedTime } from "../../util/iso-time.ts";
-import { cancelRecord, mayHaveRun as reasonMayHaveRun, rescheduleRecord } from "../../records/decision.ts";
+import { cancelRecord, checkableCancelRecord, rescheduleRecord } from "../../records/decision.ts";
 import { parseRunAt } from "../../records/later.ts";
 import { isTickOffset } from "../../records/tick.ts";
 import type { FoundRecord } from "./backlog-index.ts";
@@ -50,6 +43,15 @@ import {
 import { type Commits, type LaterRecord, isUntouched } from "./unfinished-records.ts";
 import type { RunningAttempt, RunningAttempts, TooLate } from "./running-attempts.ts";
 import type { DecisionRequest } from "./tally.ts";
+import {
+  ENDED_OR_IN_DOUBT,
+  HAS_HUNG,
+  isExecuted,
+  lastKnownFate,
+  mayHaveRun,
+  tooLateText,
+  whyTooLate,
+} from "./too-late.ts";
 
 export interface CancelOrRescheduleOptions extends ActionContext {
   readonly request: Extract<DecisionRequest, { action: "cancel" | "reschedule" }>;
@@ -82,13 +84,7 @@ const NOT_OPEN = {
   unknown: "no task that waits has this id, and the cell remembers no other",
   undefined: "no task that waits has this id",
 } as const;
-const TOO_LATE: Readonly<Record<TooLate, string>> = {
-  running: "an attempt still runs, and the task may run again if that one fails or snoozes; `vouch abort` stops it",
-  "in-doubt": "an attempt may have had its effect; the task may run again, as its check or onUnknown decides",
-  done: "it has ended, and will not run again",
-  failed: "it is dead or parked, and runs again only if it is rerun",
-};
-const ENDED_OR_IN_DOUBT = "it has ended, or an attempt may have had its effect; unless it has ended, it may run again";
+const UNDECIDED = "it does not start any more, but it may have begun";
 
 export class CancelOrReschedule {
   readonly #options: CancelOrRescheduleOptions;
@@ -103,6 +99,7 @@ export class CancelOrReschedule {
   readonly #marked = new Set<string>();
   /** The attempts that run, by stored id. No record with such an id gets a decision or a marker in this pass. */
   readonly #running = new Map<string, RunningAttempt>();
+  readonly #idsJustInDoubt = new Set<string>();
 
   constructor(options: CancelOrRescheduleOptions) {
     const { request, records } = (this.#options = options);
@@ -147,10 +144,15 @@ export class CancelOrReschedule {
     // Step 4: the ids that were not found, and the tasks that run.
     for (const id of this.#running.keys()) this.#takeRequestedId(id);
     await this.#countNotFound(laterRecords);
-    if (this.#running.size === 0) return;
+    const awaited: RunningAttempt[] = [];
+    for (const attempt of this.#running.values())
+      if (request.action === "cancel" || attempt.isSettling) awaited.push(attempt);
+      else this.#countTooLate(attempt.question.id, "running");
+    if (awaited.length === 0) return;
     const { activity } = tally;
     tally.activity = AWAITS_ATTEMPTS;
-    await this.#options.attempts!.awaitEnds([...this.#running.values()], {
+    await this.#options.attempts!.awaitEnds(awaited, {
+      takesMovedDoubts: records.hasCheck || request.action === "reschedule",
       waitMs: this.#options.waitMs,
       signal,
       onNoEffect: (ids) => this.#runSecondPass(ids),
@@ -166,8 +168,14 @@ export class CancelOrReschedule {
     await secondPass.run(await records.commits());
   }
 
+  #tooLateText(state: TooLate, isDelayed: boolean): string {
+    const { records, request } = this.#options;
+    const isPaused = records.node.parts.pauses.has(request.topic);
+    return tooLateText(state, { action: request.action, hasCheck: records.hasCheck, isPaused, isDelayed });
+  }
+
   #countTooLate(id: string, state: TooLate): void {
-    this.#options.tally.count(id, "too-late", TOO_LATE[state], {
+    this.#options.tally.count(id, "too-late", this.#tooLateText(state, false), {
       ...((state === "running" || state === "in-doubt") && { mayStillRun: true }),
       ...(state === "running" && { isRunning: true }),
     });
@@ -192,8 +200,9 @@ export class CancelOrReschedule {
     for (const each of found) {
       const { id, partition, record } = each;
       if (this.#running.has(id) || this.#isCancelled(rows.get(id)!, positionOf(each))) continue;
-      // A dirty entry in the grant table means that the task may have run.
-      if (mayHaveRun(rows.get(id)!) || records.tableOf(partition)?.isDirty(record.offset) === true)
+      const isInDoubt = this.#idsJustInDoubt.has(id) || records.tableOf(partition)?.isDirty(record.offset) === true;
+      const asksCheck = isInDoubt && request.action === "cancel" && records.hasCheck && !isExecuted(rows.get(id)!);
+      if ((isInDoubt || mayHaveRun(rows.get(id)!)) && !asksCheck)
         this.#countTooLate(this.#takeRequestedId(id), whyTooLate(rows.get(id)!));
       else if (request.action === "reschedule" && markers.findMarker(record, partition) !== undefined)
         tally.count(this.#takeRequestedId(id), "too-late", NOT_OPEN.cancelled);
@@ -261,8 +270,7 @@ export class CancelOrReschedule {
     for (const id of cancelled)
       if (mayHaveRun(rows.get(id)!)) this.#countTooLate(this.#takeRequestedId(id), whyTooLate(rows.get(id)!));
       else tally.count(this.#takeRequestedId(id), "cancelled");
-    for (const { id } of awaited.values())
-      tally.count(this.#takeRequestedId(id), "pending", "it does not start any more, but it may have begun");
+    for (const { id } of awaited.values()) tally.count(this.#takeRequestedId(id), "pending", UNDECIDED);
   }
 
   /**
@@ -323,7 +331,6 @@ export class CancelOrReschedule {
         tally.count(this.#takeRequestedId(id), "refused", this.#options.refusal, { mayStillRun: true });
         continue;
       }
-      const recordOf = request.action === "cancel" ? cancelRecord : rescheduleRecord;
       const runAtMs = Math.max(earliestMs, newTimes.get(this.#requestedIds.get(id)!) ?? 0);
       // A repeated reschedule finds its work done. Otherwise a caller who gives up each slow request would never see it
       // succeed. If the id has any other record, such as another decision, the leader must judge.
@@ -335,12 +342,17 @@ export class CancelOrReschedule {
       }
       const sender = { ...cell, topic, by: request.by, runAtMs };
       const target = { ...unresolved, doubtFrom: findDoubtOffset(task, rows.get(id)!, cell.dedupEpoch) };
+      // A due task can be in doubt by a run that no header or row shows yet.
+      const mayNeedCheck = records.mayHaveCheck && (target.doubtFrom !== undefined || due !== null);
+      const recordOf =
+        request.action === "reschedule" ? rescheduleRecord : mayNeedCheck ? checkableCancelRecord : cancelRecord;
       // -1: the task has left partition 0, so it has no entry there.
       const entry = due === null ? unresolved.record.offset : -1;
+      const inDoubtText = unresolved.reason === "hangs" ? HAS_HUNG : this.#tooLateText("in-doubt", due === null);
       chosen.set(name, {
         id: this.#takeRequestedId(id),
         entry,
-        tooLateText: reasonMayHaveRun(unresolved.reason) ? TOO_LATE["in-doubt"] : ENDED_OR_IN_DOUBT,
+        tooLateText: target.doubtFrom === undefined ? ENDED_OR_IN_DOUBT : inDoubtText,
         decide: (partition) => recordOf(target, { ...sender, partition }),
       });
     }
@@ -402,7 +414,8 @@ export class CancelOrReschedule {
     );
     const find = async (id: string): Promise<void> => {
       const attempt = await attempts.find({ id: this.#requestedIds.get(id)!, topic: records.topic }, signal);
-      if (attempt !== null) this.#running.set(id, attempt);
+      if (attempt === "in-doubt") this.#idsJustInDoubt.add(id);
+      else if (attempt !== null) this.#running.set(id, attempt);
     };
     await Promise.all([...reserved].slice(0, ASKED_MAX).map(find));
   }
@@ -464,24 +477,4 @@ function positionOf({ partition, record }: FoundRecord): PositionInTopic {
 /** "partition,offset" of the task's original record; only "," for a dead or parked task. */
 function originOf({ task }: LaterRecord): string {
   return [task?.origin.partition, task?.origin.offset].join();
-}
-
-function mayHaveRun(rows: readonly TaskRow[]): boolean {
-  return rows.some(
-    (row) => toDedupClass(row.end) === DedupClass.executed || (putsInDoubt(row) && !isOverruledByOperator(row, rows)),
-  );
-}
-
-/** For a task that has run, or may have. */
-function whyTooLate(rows: readonly TaskRow[]): TooLate {
-  return rows.some(({ end }) => toDedupClass(end) === DedupClass.executed) ? "done" : "in-doubt";
-}
-
-/** What became of a task that was not found. Undefined if its rows suggest that it should be in `<topic>.later`. */
-function lastKnownFate(rows: readonly TaskRow[]): TaskActionResult["was"] {
-  const last = rows.findLast(({ end }) => end === JournalOutcome.cancelled || !isDecisionRow(end));
-  if (mayHaveRun(rows)) return "ended";
-  if (last === undefined) return rows.length === 0 ? "unknown" : undefined;
-  if (last.end === JournalOutcome.cancelled) return "cancelled";
-  return sideTopicForOutcome(last.end) === "later" ? undefined : "ended";
 }

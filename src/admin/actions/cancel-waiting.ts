@@ -17,7 +17,7 @@ import type { ActionOutcome } from "../../http-api/actions.ts";
 import { counted, numberText } from "../../text/words.ts";
 import { idText } from "../../util/escape.ts";
 import type { TaskRecord } from "../../task-log/task-log.ts";
-import { cancelRecord } from "../../records/decision.ts";
+import { cancelRecord, checkableCancelRecord } from "../../records/decision.ts";
 import { reasonMeansMayHaveRun } from "../../records/redrive.ts";
 import { CancelMarkers } from "../../runtime/pauses/cancel-markers.ts";
 import type { SelectedTask } from "./task-selector.ts";
@@ -185,8 +185,10 @@ export class CancelWaiting {
         const mayRun = reasonMeansMayHaveRun(unresolved.reason) || standings.has(first.join());
         standings.set(first.join(), mayRun ? "may-run" : records.statusOf(due, commits));
       } else if (this.#decided.add(first)) {
+        const recordOf =
+          records.mayHaveCheck && reasonMeansMayHaveRun(unresolved.reason) ? checkableCancelRecord : cancelRecord;
         const decide: SelectedTask["decide"] = (partition) =>
-          cancelRecord(unresolved, { ...cell, topic, by: marker.by, partition });
+          recordOf(unresolved, { ...cell, topic, by: marker.by, partition });
         yield { id: unresolved.taskId, entry: unresolved.record.offset, decide };
       }
     }

@@ -203,7 +203,7 @@ export class Decisions {
           request,
           refusal: whyNewActionUnsupported("the cancel of a task that is not delayed", members),
           attempts: this.#attempts,
-          waitMs: action === "cancel" && !dryRun ? waitMs : 0,
+          waitMs: dryRun ? 0 : waitMs,
         }).run(commits!);
       case "trigger": {
         // A dry run comes first, so that an unknown schedule is refused before anything can have been stored.

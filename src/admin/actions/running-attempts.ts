@@ -18,6 +18,7 @@
 import { LATER_FROM } from "../../core/protocol/identity.ts";
 import type { TaskQuestion, TaskRecordReport, TaskReport } from "../../http-api/task-answer.ts";
 import { positionText } from "../../http-api/task-end.ts";
+import type { RecordView } from "../../http-api/task-view.ts";
 import { endsWithin } from "../../util/waiting.ts";
 
 export interface RunningAttempt {
@@ -31,6 +32,8 @@ export interface RunningAttempt {
   readonly failedBefore: number;
   /** The attempt had begun by this time, by `performance.now`. */
   readonly beganAtMs: number;
+  /** Its handler has ended in doubt, and the task moves to `<topic>.later` after `effectSettleMs`. */
+  readonly isSettling?: boolean;
 }
 
 /**
@@ -48,6 +51,8 @@ export type TooLate = Exclude<AttemptState, "no-effect">;
 export interface AttemptWatch {
   /** With 0, all tasks are too late at once. */
   readonly waitMs: number;
+  /** `onNoEffect` also gets the tasks that have moved to `<topic>.later` in doubt. */
+  readonly takesMovedDoubts?: boolean;
   readonly signal: AbortSignal;
   readonly onNoEffect: (ids: readonly string[]) => Promise<void>;
   readonly onTooLate: (id: string, state: TooLate) => void;
@@ -74,24 +79,28 @@ export class RunningAttempts {
     this.#ask = ask;
   }
 
-  async find(question: TaskQuestion, signal: AbortSignal): Promise<RunningAttempt | null> {
-    const { records } = await this.#ask(question, signal);
+  /** "in-doubt": an attempt has just ended in doubt, which the grant table shows only after `effectSettleMs`. */
+  async find(question: TaskQuestion, signal: AbortSignal): Promise<RunningAttempt | "in-doubt" | null> {
+    const { records, nodes } = await this.#ask(question, signal);
     const known = new Set(records.map(positionText));
     for (const record of records) {
       const { live } = record;
-      // `live` is null for a record that has ended. `runsOn` is the node whose handler runs it, or "".
-      if (live === null || live.runsOn === "") continue;
+      if (live === null) continue;
+      const isSettling = live.phase === "writing" && live.withinMs !== null;
+      if (live.runsOn === "" && !isSettling) continue;
       const beganAtMs = performance.now() - (live.ageMs ?? 0);
       return {
         question,
         position: positionText(record),
         known,
-        nodeId: live.runsOn,
+        nodeId: live.runsOn || live.owner,
+        isSettling,
         failedBefore: live.attempts,
         beganAtMs,
       };
     }
-    return null;
+    const views = nodes.flatMap(({ answer }) => answer?.records ?? []);
+    return views.some(hasJustEndedInDoubt) ? "in-doubt" : null;
   }
 
   /** Resolves when each task has been given to `watch`, and the calls of `onNoEffect` have ended. */
@@ -110,8 +119,8 @@ export class RunningAttempts {
       cancels = Promise.all([cancels, watch.onNoEffect(ids)]);
       cancels.catch(() => undefined); // thrown below
     }
-    for (const [{ question }, waitsSinceMs] of watched)
-      watch.onTooLate(question.id, waitsSinceMs === Infinity ? "running" : "in-doubt");
+    for (const [{ question, isSettling }, waitsSinceMs] of watched)
+      watch.onTooLate(question.id, waitsSinceMs === Infinity && !isSettling ? "running" : "in-doubt");
     await cancels;
   }
 
@@ -123,7 +132,7 @@ export class RunningAttempts {
   }
 
   /** One round. Removes the attempts that have ended, and returns the task ids of those that had no effect. */
-  async #lookUp(watched: Watched, { signal, onTooLate }: AttemptWatch): Promise<string[]> {
+  async #lookUp(watched: Watched, { signal, onTooLate, takesMovedDoubts }: AttemptWatch): Promise<string[]> {
     const askedAtMs = performance.now();
     const withoutEffect: string[] = [];
     const lookUps = [...watched].map(async ([attempt, waitsSinceMs]) => {
@@ -133,8 +142,10 @@ export class RunningAttempts {
         watched.set(attempt, Math.min(waitsSinceMs, askedAtMs));
       else {
         watched.delete(attempt);
-        if (state === "no-effect") withoutEffect.push(attempt.question.id);
-        else onTooLate(attempt.question.id, state === "verdict-wait" ? "in-doubt" : state);
+        if (state === "no-effect" || (state === "moved-in-doubt" && takesMovedDoubts))
+          withoutEffect.push(attempt.question.id);
+        else
+          onTooLate(attempt.question.id, state === "verdict-wait" || state === "moved-in-doubt" ? "in-doubt" : state);
       }
     });
     await Promise.all(lookUps);
@@ -142,11 +153,18 @@ export class RunningAttempts {
   }
 }
 
+/** After a throw, the task is in doubt on a node that still has the grant of that attempt. */
+function hasJustEndedInDoubt({ own, entry }: Pick<RecordView, "own" | "entry">): boolean {
+  if (own?.state !== "doubtful" || own.doubt === null) return false;
+  const hasGrant = entry !== null && entry.holder !== "" && entry.stamp === own.stamp && !own.doubt.verdictLost;
+  return own.doubt.ranUnknown || (own.attempts > 0 && hasGrant);
+}
+
 function attemptState(
   attempt: RunningAttempt,
   { records, nodes }: TaskReport,
   askedAtMs: number,
-): AttemptState | "verdict-wait" {
+): AttemptState | "verdict-wait" | "moved-in-doubt" {
   const record = records.find((each) => positionText(each) === attempt.position);
   // In the dedup index, each snooze of a task soon replaces the one before it. So after the next poll this attempt's
   // row is not found, and only the row of a newer record shows that the task has gone on.
@@ -158,7 +176,7 @@ function attemptState(
   if (record === undefined || (record.live === null && record.end === null))
     return records.some(isNewer) ? "no-effect" : "running";
   const { live, state } = record;
-  if (live === null) return stateAfterEnd(record);
+  if (live === null) return record.end?.end === "postponedUnclear" ? "moved-in-doubt" : stateAfterEnd(record);
   // The task may have run: the leader has given it to a node for its check.
   if (state === "adopted") return "in-doubt";
   if (state === "doubtful" && live.verdict === "wait") return "verdict-wait";
@@ -179,7 +197,7 @@ function attemptState(
  */
 function stateAfterEnd({ end }: TaskRecordReport): AttemptState {
   if (end === null || end.outcome === "decided") return "running"; // its row is on the way
-  if (end.end === "postponedUnclear" || end.end === "hanging" || end.outcome === "unclear") return "in-doubt";
+  if (end.end === "hanging" || end.outcome === "unclear") return "in-doubt";
   if (end.outcome === "later" || end.outcome === "cancelled") return "no-effect";
   return end.outcome === "dead" || end.outcome === "parked" ? "failed" : "done";
 }

@@ -31,6 +31,7 @@ import { DEAD_LETTER_UNREAD, type LoadedEntry } from "../failed/failure-index.ts
 import type { LazyFailureIndex } from "../failed/lazy-failure-index.ts";
 import type { Listing } from "../failed/listing-lag.ts";
 import type { DecisionRequest, Tally } from "./tally.ts";
+import { adviceForDelayed } from "./too-late.ts";
 import { PendingDeadLetters } from "./pending-dead-letters.ts";
 
 /** A task that gets a decision. */
@@ -193,7 +194,10 @@ export class TaskSelector {
       const id = asked.get(unresolved.record.offset)!.find((each) => lazyIndex.index.isTask(unresolved, each));
       if (id === undefined) continue;
       if (loaded.group === null)
-        misses.set(id, ["refused", "it is neither dead nor parked, but delayed: it can be cancelled"]);
+        misses.set(id, [
+          "refused",
+          `it is neither dead nor parked, but delayed: ${adviceForDelayed(unresolved.reason)}`,
+        ]);
       // `checkedTo` is the journal offset of the failure's row.
       else if ((unresolved.checkedTo ?? -1) > asOf)
         misses.set(id, ["stale", "it has failed again since: look at it again"]);

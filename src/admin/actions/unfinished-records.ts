@@ -98,6 +98,9 @@ export class UnfinishedRecords {
   readonly topic: string;
   readonly lazyIndex: LazyFailureIndex;
   readonly cell: CellScope;
+  readonly hasCheck: boolean;
+  /** Also true if this node lacks the topic's definition. */
+  readonly mayHaveCheck: boolean;
   /** False for a record that the cell skips: it is filtered out, or is a redriven dead letter of another consumer. */
   readonly isTask: (record: TaskRecord) => boolean;
   /** Returns the task id as the journal stores it. A node without the topic's definition uses the header `task-id`. */
@@ -115,6 +118,8 @@ export class UnfinishedRecords {
     const { consumer, dedupEpoch, tasks } = node.options;
     const type = tasks.find((each) => each.topic === topic);
     const taskId = type?.taskId ?? taskIdReader(undefined, topic);
+    this.mayHaveCheck = type?.check !== null;
+    this.hasCheck = type !== undefined && this.mayHaveCheck;
     this.node = node;
     this.topic = topic;
     this.lazyIndex = lazyIndex;

@@ -58,7 +58,8 @@ const close = actionCommand({
 const cancel = actionCommand({
   name: "cancel",
   summary: "ends tasks that have not started",
-  details: "It waits up to 30 s for an attempt that runs. For a task that may have had its effect, it is too late.",
+  details:
+    "It waits up to 30 s for an attempt that runs. For a task that may have had its effect, it is too late, unless the check finds none.",
   positionals: ["<topic>", "[id…]"],
   options: {
     waiting: switchFlag(WHICH, "all that wait now, but no ticks, no reruns, and no tasks whose run-at lies ahead"),

@@ -76,7 +76,7 @@ export function failedTaskLine({ id, key, at, attempts, error }: FailedTask): st
 
 export function unresolvedTaskText(shown: OpenTask, next: NextCommand): string {
   const task: OpenTask = shown.deadLetterGone ? { ...shown, error: DEAD_LETTER_GONE } : shown;
-  const { id, topic, kind, attempts, error, stack, dueAt } = task;
+  const { topic, kind, attempts, error, stack, dueAt } = task;
   const state = dueAt === null ? `${kind} in ${topic} (${reasonWord(task)})` : `delayed in ${topic}`;
   const time = dueAt === null ? `since ${timeText(task.at)}` : `due at ${timeText(dueAt)} (${dueText(dueAt)})`;
   const when = task.waitsForKey ? "due when its key has room" : time;
@@ -86,9 +86,16 @@ export function unresolvedTaskText(shown: OpenTask, next: NextCommand): string {
   );
   // A stack usually begins with the error.
   const errorWithStack = stack.startsWith(error) ? stack : `${error}\n${stack}`;
-  const steps: readonly Step[] =
-    kind === "delayed" ? [["cancel it", next("cancel", [topic, id])]] : decisionSteps(task, next);
-  return [head, ...quoted(errorWithStack), ...lostErrorLines(task), ...stepLines(steps)].join("\n");
+  const steps: readonly Step[] = kind === "delayed" ? delayedSteps(task, next) : decisionSteps(task, next);
+  // A rerun of a parked task asks its check, which may be what has parked it.
+  const fallback =
+    kind === "parked" && task.rerunNeeds === "nothing" && !task.deadLetterGone
+      ? [
+          "if its check cannot tell, find out yourself:",
+          ...stepLines(decisionSteps({ ...task, rerunNeeds: "did-not-happen" }, next)),
+        ]
+      : [];
+  return [head, ...quoted(errorWithStack), ...lostErrorLines(task), ...stepLines(steps), ...fallback].join("\n");
 }
 
 /**
@@ -101,6 +108,13 @@ function lostErrorLines({ reason, error }: Pick<OpenTask, "reason" | "error">): 
 }
 
 type Step = readonly [label: string, command: string];
+
+/** The cancel of a task in doubt can be too late, and no command helps while a handler hangs. */
+function delayedSteps({ id, topic, reason }: OpenTask, next: NextCommand): Step[] {
+  if (reason === "hangs") return [];
+  if (reason !== "later-unclear") return [["cancel it", next("cancel", [topic, id])]];
+  return [["let its check or onUnknown decide now", next("reschedule", [topic, id], ["--now"])]];
+}
 
 /** Returns the commands that can resolve one dead or parked task. */
 function decisionSteps(

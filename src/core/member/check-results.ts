@@ -13,6 +13,7 @@
 import { JournalOutcome } from "../protocol/outcomes.ts";
 import type { EventOf } from "../protocol/events.ts";
 import { hasNoAttemptLeft } from "./attempts.ts";
+import { endCancelCheck } from "./cancel-check.ts";
 import { moveIfCheckUnreachable } from "./retries/retries.ts";
 import { breakerKey } from "./scheduler/keys/breaker-condition.ts";
 import { moveToSideTopic } from "./side-topics.ts";
@@ -35,6 +36,8 @@ export function takeCheckResult(state: MemberState, result: EventOf<"check-resul
   if (partition.stateOf(offset) !== LocalTaskState.adopted || partition.grantNumberOf(offset) !== grantNumber) return;
   doubt.checkEnded(answer);
   partition.keys?.makeIdle(offset);
+  if (partition.requeued.decisionAt(offset)?.action === "cancel")
+    return endCancelCheck(state, partition, doubt, answer);
   if (answer === "executed") {
     countEffectOfFailedBatch(state, partition, offset);
     state.settleDoubt(partition, offset, "checkedExecuted");

@@ -18,6 +18,7 @@ import { type Decision, endsRequeuedRecords, isAnnouncement, isRerun } from "../
 import { JournalOutcome } from "../protocol/outcomes.ts";
 import { partitionOf } from "../protocol/identity.ts";
 import { givesTask, ClaimVerdict } from "../protocol/messages.ts";
+import { beginCancelCheck } from "./cancel-check.ts";
 import type { Doubt } from "./partition/doubt.ts";
 import { LocalTaskState, Flag } from "./partition/task-life.ts";
 import type { PartitionState } from "./partition/partition-state.ts";
@@ -54,6 +55,15 @@ export function takeDecisionVerdict(
     state.settleDoubt(partition, offset, "regranted");
     const keepsDoubt = partition.requeued.earlierDeadLetters.get(offset)?.isUnknown === true;
     moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.postponed, at: now, keepsDoubt });
+    return true;
+  }
+  if (
+    decision.isCheckable &&
+    decision.action === "cancel" &&
+    verdict === ClaimVerdict.granted &&
+    mustWrite(state, doubt, JournalOutcome.cancelled)
+  ) {
+    beginCancelCheck(state, partition, doubt, grantNumber);
     return true;
   }
   const outcome = outcomeForVerdict(verdict, decision);
@@ -94,13 +104,10 @@ function outcomeForVerdict(verdict: ClaimVerdict, { action }: Decision): Journal
   return verdict === ClaimVerdict.tooLate ? JournalOutcome.tooLate : undefined;
 }
 
-/**
- * The leader repeats its verdict until it has read the row, so the same verdict does not always need a new row. `row`
- * is the outcome that this node last wrote about the decision, at `rowAt`; 0 if it has written none.
- */
-function mustWrite({ ctx, rows }: MemberState, { row, rowAt }: Doubt, outcome: JournalOutcome): boolean {
-  if (row === 0 || (isAnnouncement(row) && row !== outcome)) return true;
-  return ctx.now >= rowAt + WRITE_AGAIN_MS && rows.waiting === 0;
+/** The leader repeats its verdict until it has read the row, so the same verdict does not always need a new row. */
+function mustWrite({ ctx, rows }: MemberState, { writtenOutcome, writtenAt }: Doubt, outcome: JournalOutcome): boolean {
+  if (writtenOutcome === 0 || (isAnnouncement(writtenOutcome) && writtenOutcome !== outcome)) return true;
+  return ctx.now >= writtenAt + WRITE_AGAIN_MS && rows.waiting === 0;
 }
 
 /**

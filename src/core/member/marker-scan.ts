@@ -90,9 +90,18 @@ export function applyCancelMarkers(state: MemberState, partition: PartitionState
     // A coordinator that is restored from a backup can lack a marker. No node would ever confirm it, so its tasks go on.
     if (marker === undefined) waits.cancelMarkers.delete(offset);
     else byOffset.set(offset, marker);
+    if (marker?.isConfirmed === true) hurryCheck(state, partition, offset);
     // `lineUp` takes a task with a marker out of the scheduler's queues, and puts one that has lost its marker back.
     if (waitsForStart(here) && (here !== LocalTaskState.adopted || partition.keys?.isQueued(offset) === true))
       waits.lineUp(offset);
   }
   return found;
+}
+
+/** A cancelled task in doubt will not run again, so its check need not wait for the time of its next attempt. */
+function hurryCheck({ ctx }: MemberState, partition: PartitionState, offset: number): void {
+  const doubt = partition.doubts.get(offset);
+  if (doubt === undefined || doubt.checking || !ctx.topic(partition.partitionId).hasCheck) return;
+  if (partition.stateOf(offset) === LocalTaskState.adopted) partition.waits.startAt(offset, 0);
+  else doubt.nudge(ctx.now);
 }

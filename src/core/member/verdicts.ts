@@ -275,7 +275,10 @@ function adopt(state: MemberState, partition: PartitionState, doubt: Doubt, gran
   if (abortedBefore > 0 && abortedBefore + unknownRuns >= state.ctx.settings.unknownMax)
     return moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.poison });
   // With `order: "key"`, a task never moves: its key would go on without it.
-  if (staysInPlace(partition, offset)) return;
+  if (staysInPlace(partition, offset)) {
+    if (partition.waits.cancelMarkers.has(offset)) partition.waits.startAt(offset, 0);
+    return;
+  }
   const at = partition.waits.startsAt.get(offset) ?? 0;
   // Other nodes may not know the time of a task that has run. Any other task cannot have started while its time is far
   // off, so its doubt ends here.

@@ -19,6 +19,13 @@ export const ACTIONS = [
 ] as const;
 export type DecisionAction = (typeof ACTIONS)[number];
 
+/**
+ * The actions as a node names them to the leader. The last two are a cancel for which the node can ask the check: before
+ * and after its first "not-executed" (`member/cancel-check.ts`).
+ */
+export const ASKED_ACTIONS: readonly AskedAction[] = [...ACTIONS, "unchecked-cancel", "checked-cancel"];
+export type AskedAction = DecisionAction | "unchecked-cancel" | "checked-cancel";
+
 export interface Decision {
   /** Chosen by the sender, who finds the decision's rows by it. */
   readonly id: string;
@@ -38,13 +45,15 @@ export interface Decision {
    * name.
    */
   readonly isMark?: true;
+  /** Set for a cancel whose record contains the task, so that its check can be asked. */
+  readonly isCheckable?: true;
 }
 
 export function isRerun(action: DecisionAction): boolean {
   return action === "rerun" || action === "rerun-did-not-happen";
 }
 
-/** Whether the decision's record has the key, value and headers of its task. */
+/** Whether the decision's record is a record of its task, which runs or is requeued. */
 export function carriesTask(action: DecisionAction): boolean {
   return isRerun(action) || action === "reschedule";
 }
@@ -71,7 +80,7 @@ export function isAnnouncement(end: number): boolean {
 
 /** Returns null unless `value` is a valid decision. It comes from a Kafka record, which anyone may have written. */
 export function parseDecision(value: unknown): Decision | null {
-  const { id, action, by, answers, since, isMark } = (value ?? {}) as Partial<Decision>;
+  const { id, action, by, answers, since, isMark, isCheckable } = (value ?? {}) as Partial<Decision>;
   if (
     typeof id !== "string" ||
     typeof by !== "string" ||
@@ -81,7 +90,8 @@ export function parseDecision(value: unknown): Decision | null {
   )
     return null;
   if (!Array.isArray(answers) || answers.length !== 2 || !answers.every(isCount) || answers[0] > 65_535) return null;
-  return { id, action: action!, by, answers, since, ...(isMark === true && { isMark }) };
+  const flags = { ...(isMark === true && { isMark }), ...(isCheckable === true && { isCheckable }) };
+  return { id, action: action!, by, answers, since, ...flags };
 }
 
 /** Any safe integer is allowed, because a scheduled task has a made-up offset beyond every real one (R29). */

@@ -151,7 +151,7 @@ export interface DoubtPage extends ClaimBatch {
  */
 export interface RequeuedColumns {
   readonly origins: Float64Array; // `DueRequeuedRecord.origin`
-  readonly actions: Uint8Array; // an index into `ACTIONS` per decision
+  readonly actions: Uint8Array; // an index into `ASKED_ACTIONS` per decision
   readonly answers: Float64Array; // `Decision.answers`
 }
 

@@ -1,6 +1,6 @@
 /** The rules of the wait, on prepared reports. `test/client/cancel-polling.long.test.ts` has real tasks. */
 import { expect, test } from "bun:test";
-import { RunningAttempts } from "../../../src/admin/actions/running-attempts.ts";
+import { type RunningAttempt, RunningAttempts } from "../../../src/admin/actions/running-attempts.ts";
 import { LATER_FROM } from "../../../src/core/protocol/identity.ts";
 import type { TaskReport } from "../../../src/http-api/task-answer.ts";
 
@@ -20,7 +20,7 @@ test.each([
   const { signal } = new AbortController();
   const found = await Array.fromAsync(
     { length: 300 },
-    async (_, i) => (await attempts.find({ id: `t${i}`, topic: "orders" }, signal))!,
+    async (_, i) => (await attempts.find({ id: `t${i}`, topic: "orders" }, signal)) as RunningAttempt,
   );
   records = afterwards;
   const passes: number[] = [];

@@ -87,7 +87,7 @@ export function keysKeepTheirLimits(world: World): Observer {
       } else if (event.type === "process" && event.what === "stopped") frozen.add(event.node);
       if (event.type !== "handler-start" && event.type !== "batch-join" && event.type !== "check-start") return;
       const name = countedAs(world, event);
-      if (name === null) return;
+      if (name === null || (event.type === "check-start" && event.isForCancel)) return;
       const task = `${event.pid} ${event.partition}:${event.offset}`;
       if (event.type === "check-start") checked.add(task);
       if (event.type === "check-start" || (event.type === startEventOf(world) && !checked.delete(task)))

@@ -31,7 +31,8 @@ export function nothingBeforeItsTime(world: World): Observer {
       } else if (event.type === "fault" && event.kind === "clock-jump")
         setForwardMs += Math.max(0, Number.parseInt(event.detail));
       else if (event.type === "handler-start") judge(event.taskId, `starts on ${event.node}`, 0);
-      else if (event.type === "check-start") judge(event.taskId, `is checked on ${event.node}`, 0);
+      else if (event.type === "check-start" && !event.isForCancel)
+        judge(event.taskId, `is checked on ${event.node}`, 0);
       else if (event.type === "set-aside" && event.kind !== "later")
         judge(event.taskId, `is ${event.kind} (${event.reason})`, CLOCKS_DIFFER_MS);
       else if (event.type === "dropped" && event.reason === "unknown")

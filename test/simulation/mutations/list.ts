@@ -1293,6 +1293,20 @@ export const seededBugs: readonly SeededBug[] = [
     coreTest: "decisions",
   },
   {
+    id: "j14-check-ignored",
+    bug: "the cancel of a task in doubt counts whatever its check answers",
+    find: 'if (answer !== "not-executed") writeResult(',
+    replace: "if (false) writeResult(",
+    coreTest: "decisions",
+  },
+  {
+    id: "j14-one-check",
+    bug: "the cancel of a task in doubt trusts the check from before its announcement",
+    find: '(isAnnounced || question.cancelCheck === "due")',
+    replace: 'question.cancelCheck === "due"',
+    coreTest: "decisions",
+  },
+  {
     id: "j16-unread-runs",
     bug: "a cancel marker misses the records that a node reads after it",
     find: "applyCancelMarkers(state, partition, batch.fetchedFrom, partition.fetchPosition);",

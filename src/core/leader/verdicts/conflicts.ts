@@ -60,6 +60,8 @@ function findDoubtInRows(rows: readonly TaskRow[]): TaskRow | null {
   );
   // `deadUnclear`: the task is dead, although an earlier run may have had an effect.
   if (last === undefined || last.end === JournalOutcome.deadUnclear) return null;
+  // A task in doubt is cancelled only after its check has found no effect, and then its id is free (J14).
+  if (rows.some(({ at, end }) => at > last.at && end === JournalOutcome.cancelled)) return null;
   return putsInDoubt(last) && !isOverruledByOperator(last, rows) ? last : null;
 }
 

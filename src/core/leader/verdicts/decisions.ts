@@ -13,8 +13,8 @@
  *     journal 503   B: stale          (after `stale`: A's announcement lies before B's)
  *
  * Once the leader has read a decision's result, the verdict is `committed`. A cancel must also make sure that the task
- * has not run and does not start; otherwise its result is "too late". A reschedule can take a doubt along instead
- * (`reschedule-in-doubt.ts`).
+ * has not run and does not start; otherwise its result is "too late". For a task in doubt, a cancel asks the
+ * check, and a reschedule takes the doubt along (`decisions-in-doubt.ts`).
  *
  * Invariant: the winner follows from the journal alone. So a crash at any point changes nothing, and the next leader
  * comes to the same result. `settle.ts` calls `settleDecision`; `task-rows.ts` interprets the rows.
@@ -28,7 +28,7 @@ import { isConflict } from "./conflicts.ts";
 import type { PriorExecution } from "../dedup/dedup-lookup.ts";
 import type { OverruledRow } from "../dedup/row-reader.ts";
 import type { Question } from "./question.ts";
-import { isTakenUp, settleRescheduleInDoubt } from "./reschedule-in-doubt.ts";
+import { isTakenUp, mayAskCheck, settleCancelInDoubt, settleRescheduleInDoubt } from "./decisions-in-doubt.ts";
 import {
   type AskedDecision,
   summarizeCancels,
@@ -117,15 +117,21 @@ function settleCancel(
   const { leader, partitionId, isInDoubtByHeader } = question;
   const decision = question.decision!;
   const hasEnded = others.some((row) => row.at >= decision.since && endsTask(row));
-  // `isInDoubtByHeader`: the record's headers state that the task may have run.
-  if (hasEnded || (isInDoubtByHeader && decision.action === "cancel")) return ClaimVerdict.tooLate;
-  if (isInDoubtByHeader && isTakenUp(question, others)) return ClaimVerdict.tooLate;
+  const keepsDoubt = isInDoubtByHeader && decision.action === "reschedule";
+  const isCheckable = mayAskCheck(question);
+  if (hasEnded || (isInDoubtByHeader && !keepsDoubt && !isCheckable)) return ClaimVerdict.tooLate;
+  if (keepsDoubt && isTakenUp(question, others)) return ClaimVerdict.tooLate;
   // After a restart of all nodes, a record that may have run and whose id is not read yet may be this task's (R15e).
   const past = leader.coldStart.mayBeSuspectId(partitionId) ? "wait" : findPrior();
   if (past === "wait") return ClaimVerdict.wait;
-  if (past !== (isInDoubtByHeader ? "unknown" : "nothing")) return ClaimVerdict.tooLate;
-  const obstacle = isInDoubtByHeader ? settleRescheduleInDoubt(question, others) : null;
+  const asksCheck = isCheckable && past === "unknown";
+  if (past !== (isInDoubtByHeader || asksCheck ? "unknown" : "nothing")) return ClaimVerdict.tooLate;
+  const obstacle =
+    past === "nothing" ? null : (asksCheck ? settleCancelInDoubt : settleRescheduleInDoubt)(question, others);
   if (obstacle !== null) return obstacle;
+  // The grant of a cancel means "ask the check". After the second "not-executed", the node writes the result.
+  if (asksCheck && (isAnnounced || question.cancelCheck === "due"))
+    return hold(question) ? ClaimVerdict.granted : ClaimVerdict.full;
   if (isAnnounced) return ClaimVerdict.counts;
   // Until the leader has read the announcement, this entry makes the task's requeued records wait. Otherwise one of
   // them could be requeued again with a `vouch-checked` offset beyond the announcement, and would never see it (J13).

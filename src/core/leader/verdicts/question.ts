@@ -2,7 +2,7 @@
  * A node's question about one task in doubt, which is a task that may have run before (R6). Nodes send such questions
  * in columns, as a `DoubtPage`. This file unpacks one of them into an object, for `settle.ts` and its helpers.
  */
-import { ACTIONS } from "../../protocol/decisions.ts";
+import { ASKED_ACTIONS } from "../../protocol/decisions.ts";
 import {
   isLater,
   toPartitionId,
@@ -57,6 +57,8 @@ export interface Question {
   readonly requeuedFrom: RecordPosition | null;
   /** Set if the record is an operator's decision about a task. */
   readonly decision: AskedDecision | null;
+  /** For a cancel: whether the asker can ask the task's check, and whether that has answered "not-executed" once. */
+  readonly cancelCheck: "impossible" | "due" | "passed";
 }
 
 export function unpackQuestion(leader: LeaderState, asker: Peer, page: DoubtPage, i: number): Question {
@@ -66,7 +68,8 @@ export function unpackQuestion(leader: LeaderState, asker: Peer, page: DoubtPage
   const checkedTo = page.checkedTo?.[i] ?? Infinity;
   // What the headers of a redriven dead letter state. "unclear", and the kind after it, mean that it may have run.
   const earlier = page.earlier[i] ?? EarlierDeadLetterKind.none;
-  const action = ACTIONS[page.requeued?.actions[i] ?? -1];
+  const asked = ASKED_ACTIONS[page.requeued?.actions[i] ?? -1];
+  const action = asked === "unchecked-cancel" || asked === "checked-cancel" ? "cancel" : asked;
   const answers = page.requeued && readPosition(page.requeued.answers, i, partitionId, offset);
   return {
     leader,
@@ -87,6 +90,7 @@ export function unpackQuestion(leader: LeaderState, asker: Peer, page: DoubtPage
     checkedTo,
     requeuedFrom: readRequeuedFrom(page, i, offset, original),
     decision: action === undefined ? null : { action, answers: answers ?? { partitionId, offset }, since: checkedTo },
+    cancelCheck: asked === "unchecked-cancel" ? "due" : asked === "checked-cancel" ? "passed" : "impossible",
   };
 }
 

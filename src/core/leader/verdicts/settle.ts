@@ -67,7 +67,10 @@ export function settleDoubts(leader: LeaderState, asker: Peer, page: DoubtPage):
       const verdict = typeof found === "number" ? found : found.verdict;
       results[i] = verdict;
       if (typeof found !== "number") pushFirstRun(firsts, found.first);
-      const isDecided = question.decision !== null && (verdict === ClaimVerdict.counts || givesTask(verdict));
+      // A cancel is granted only for its check, and can still be too late.
+      const takesEffect =
+        verdict === ClaimVerdict.counts || (givesTask(verdict) && question.cancelCheck === "impossible");
+      const isDecided = question.decision !== null && takesEffect;
       if (isDecided) leader.retryAfters.forget(page.partitionId, question.hash);
       if (!givesTask(verdict)) continue;
       grantNumbers.push(table.grantNumberOf(question.offset));

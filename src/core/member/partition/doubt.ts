@@ -70,11 +70,13 @@ export class Doubt {
    * For a record that carries an operator's decision (J14): the `JournalOutcome` of the last row that this node wrote
    * about it, and when. 0 if there is none.
    */
-  row = 0;
-  rowAt = 0;
+  writtenOutcome = 0;
+  writtenAt = 0;
   gaveWay = false; // the task gave its grant back while it waited for its key, and asks again when it has the key (R26)
   /** A rerun with no earlier run in doubt: it runs unless the check finds that it was done (J14). */
   isRerunWithoutDoubt = false;
+  /** For the record of a cancel: the check has answered "not-executed" on this node (J14). */
+  hasPassedCancelCheck = false;
   // The fields from here on are only shown to operators. No decision depends on them.
   asks = 0;
   lastVerdict = 0; // the last `ClaimVerdict`; 0 before the first
@@ -173,13 +175,17 @@ export class Doubt {
     this.openRun = LastRunEnd.none; // the leader has counted that run: do not report it again
   }
 
-  wrote(row: number, now: number): void {
-    this.row = row;
-    this.rowAt = now;
+  wrote(outcome: number, now: number): void {
+    this.writtenOutcome = outcome;
+    this.writtenAt = now;
   }
 
   setRerunWithoutDoubt(isRerunWithoutDoubt: boolean): void {
     this.isRerunWithoutDoubt = isRerunWithoutDoubt;
+  }
+
+  passCancelCheck(): void {
+    this.hasPassedCancelCheck = true;
   }
 
   checkBegins(): void {

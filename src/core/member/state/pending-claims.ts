@@ -20,7 +20,7 @@
  */
 import { NO_BYTES, NO_NUMBERS } from "../../protocol/empty-columns.ts";
 import type { EarlierDeadLetter, PositionInTopic } from "../../protocol/events.ts";
-import { ACTIONS } from "../../protocol/decisions.ts";
+import { ASKED_ACTIONS, type AskedAction } from "../../protocol/decisions.ts";
 import { partitionOf, type PartitionId } from "../../protocol/identity.ts";
 import {
   EarlierDeadLetterKind,
@@ -235,12 +235,18 @@ export class PendingClaims {
     // record that an operator's decision is about.
     if (dueRecords.size === 0) return page;
     const decisions = doubts.flatMap(({ offset }) => partition.requeued.decisionAt(offset) ?? []);
+    const { hasCheck } = this.#state.ctx.topic(partition.partitionId);
+    const actions = doubts.flatMap(({ offset, hasPassedCancelCheck }): AskedAction | [] => {
+      const decision = partition.requeued.decisionAt(offset);
+      if (decision?.action !== "cancel" || !decision.isCheckable || !hasCheck) return decision?.action ?? [];
+      return hasPassedCancelCheck ? "checked-cancel" : "unchecked-cancel";
+    });
     return {
       ...page,
       checkedTo: Float64Array.from(offsets, (offset) => dueRecords.get(offset)?.checkedTo ?? BEYOND),
       requeued: {
         origins: packPositions(tasks, ({ offset }) => dueRecords.get(offset)?.origin ?? null),
-        actions: Uint8Array.from(decisions, ({ action }) => ACTIONS.indexOf(action)),
+        actions: Uint8Array.from(actions, (action) => ASKED_ACTIONS.indexOf(action)),
         answers: Float64Array.from(decisions.flatMap(({ answers }) => answers)),
       },
     };

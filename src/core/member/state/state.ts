@@ -351,7 +351,7 @@ export class MemberState implements SharedState {
       if (partition.doubts.has(offset)) this.settleDoubt(partition, offset, "committed");
       partition.waits.cancelMarkers.delete(offset);
       // If the task is sent again, it must not wait for a `Retry-After` that this record has waited for (R23d).
-      if ((partition.waits.startsAt.get(offset) ?? 0) > this.ctx.now)
+      if ((partition.waits.startsAt.get(offset) ?? 0) > this.ctx.now || partition.waits.wasTried(offset))
         this.unreported.addRetryAfter(partition, offset, this.ctx.now);
       partition.finish(offset, LocalTaskState.recorded);
       this.#dropped(partition, offset, "cancelled");

@@ -83,7 +83,7 @@ export class BreakerCondition {
   isExempt(partition: PartitionState, offset: number): boolean {
     const state = this.#state;
     if (offset < partition.fetching.keylessBelow) return true;
-    // The record carries an operator's decision, such as a rerun.
+    if (partition.waits.cancelMarkers.has(offset)) return true;
     if (partition.requeued.dueRecords.size > 0 && partition.requeued.decisionAt(offset) !== undefined) return true;
     // An adopted task is one in doubt that the leader has given to this node. Without a check, it is parked or dropped
     // unless it may run again.

@@ -1,5 +1,7 @@
 /**
- * Decides whether a task that waits in `<topic>.later` in doubt may get another time (J14). Its new record must be in
+ * Decides whether a task that waits in `<topic>.later` in doubt may be cancelled, or get another time (J14).
+ *
+ * A cancel ends the doubt by asking the check. A reschedule takes the doubt along: the task's new record must be in
  * doubt too, but an owner of 0.5.0 writes it without that header. Every owner gives it the decision's journal offset,
  * though, and every leader counts the rows from there on (J13). So the row of the doubt must be among those.
  *
@@ -35,6 +37,19 @@ export function settleRescheduleInDoubt(question: Question, rows: readonly TaskR
   if (listOthers(question).some((other) => lacksRow(question, other, rows)))
     return doubts.length === 0 ? ClaimVerdict.wait : ClaimVerdict.tooLate;
   return showOneMove(doubts) && !wouldHideDoubt(question, rows) ? null : ClaimVerdict.tooLate;
+}
+
+/** A handler that hangs may never end. And if the cancel's own entry is dirty, its check may have killed a node. */
+export function mayAskCheck({ leader, partitionId, offset, table, hash, id, cancelCheck }: Question): boolean {
+  if (cancelCheck === "impossible" || id === null || table.isDirty(offset)) return false;
+  return leader.replica.ids.hangs.findForTask(topicIndexOf(partitionId), hash.hi, hash.lo, id).length === 0;
+}
+
+/** Call this when no record of the task is held any more. Returns null if the check decides. */
+export function settleCancelInDoubt(question: Question, rows: readonly TaskRow[]): ClaimVerdict | null {
+  if (listOthers(question).some((other) => lacksRow(question, other, rows))) return ClaimVerdict.wait;
+  const isDropped = rows.some(({ at, end }) => at >= question.decision!.since && end === JournalOutcome.dropped);
+  return isDropped || wouldHideDoubt(question, rows) ? ClaimVerdict.tooLate : null;
 }
 
 function listOthers({ leader, partitionId, offset, hash }: Question): Generator<RecordPosition> {

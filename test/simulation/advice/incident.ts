@@ -1,0 +1,66 @@
+/** A cell with the default options, in which the task `ID` gets into trouble. The test can repair its service. */
+import type { Task, TaskContext } from "../../../src/api/define.ts";
+import type { CheckAnswer } from "../../../src/core/protocol/events.ts";
+import { FIRST_TOPIC } from "../partition-numbers.ts";
+import { inDefaultCell } from "../receivers/default-cell.ts";
+import type { Simulation } from "../simulation.ts";
+
+export const ID = "pay-7";
+export const DAY_MS = 86_400_000;
+
+export interface Trouble {
+  /** Of the task definition. */
+  readonly options?: object;
+  /** What handlers and checks do until the repair. By default they succeed, and tell the truth. */
+  readonly work?: (context: TaskContext) => unknown;
+  readonly check?: () => CheckAnswer | Promise<CheckAnswer>;
+  readonly refusesPayloads?: true;
+  readonly nodes?: number;
+}
+
+export interface Service {
+  isRepaired: boolean;
+  /** The calls of the handler and the check for `ID`. */
+  readonly calls: { readonly kind: "run" | "check"; readonly task: Task<unknown> }[];
+}
+
+export function inIncident<T>(trouble: Trouble, hasCheck: boolean, use: (cell: Simulation, service: Service) => T): T {
+  const service: Service = { isRepaired: false, calls: [] };
+  const done = new Set<string>();
+  const execute = async (task: Task<unknown>, context: TaskContext): Promise<void> => {
+    if (task.id === ID) service.calls.push({ kind: "run", task });
+    if (!service.isRepaired) await trouble.work?.(context);
+    done.add(task.id);
+  };
+  const check = (task: Task<unknown>): CheckAnswer | Promise<CheckAnswer> => {
+    if (task.id === ID) service.calls.push({ kind: "check", task });
+    if (!service.isRepaired && trouble.check) return trouble.check();
+    return done.has(task.id) ? "executed" : "not-executed";
+  };
+  const validate = (value: unknown) =>
+    service.isRepaired ? { value } : { issues: [{ message: "expected an order" }] };
+  const schema = trouble.refusesPayloads && { schema: { "~standard": { version: 1, vendor: "test", validate } } };
+  const definition = {
+    ...schema,
+    topic: FIRST_TOPIC,
+    onUnknown: "park",
+    execute,
+    ...(hasCheck && { check }),
+    ...trouble.options,
+  };
+  return inDefaultCell({ definitions: [definition], nodes: trouble.nodes }, (cell) => use(cell, service));
+}
+
+export const countRuns = ({ calls }: Service): number => calls.filter(({ kind }) => kind === "run").length;
+
+export function throttleForADay(): never {
+  throw new Error("HTTP 429", { cause: new Response(null, { status: 429, headers: { "Retry-After": "86400" } }) });
+}
+
+export function refuseConnection(): never {
+  throw Object.assign(new Error("connect ECONNREFUSED"), { code: "ECONNREFUSED" });
+}
+
+export function hitBug(): never {
+  throw new TypeError("order.total is undefined");
+}
