@@ -164,7 +164,7 @@ function sideTopicViolations(type: TaskType, sourceOfTopic: ReadonlyMap<string, 
     (key) =>
       `${sourceOfTopic.get(type.topic)}: ${key} "${type[key]}" has tasks of its own, in ${sourceOfTopic.get(type[key])}; ` +
       "choose another topic, or work on that one in a cell of its own" +
-      (key === "laterTopic" || type.failuresOf !== undefined ? "" : ", or move its handler into onFailed"),
+      (key !== "laterTopic" && type.onFailed !== undefined ? ", or move its handler into onFailed" : ""),
   );
 }
 
