@@ -15,6 +15,8 @@ import { askCell } from "./task/cell-task.ts";
 import { CellMonitor } from "./overview/cell-monitor.ts";
 import type { NodeHandle } from "./node-handle.ts";
 import { KeySearch } from "./search/key-search.ts";
+import { StatusRounds } from "./status/rounds.ts";
+import { StatusSearch } from "./status/status-search.ts";
 import { ResultSearch } from "./task/result-search.ts";
 
 export class AdminServices implements AsyncDisposable {
@@ -22,6 +24,7 @@ export class AdminServices implements AsyncDisposable {
   readonly failed: FailedTasks;
   readonly decisions: Decisions;
   readonly results: ResultSearch;
+  readonly statuses: StatusRounds;
   readonly monitor: CellMonitor;
   readonly keySearch: KeySearch;
   /** Writes the tasks that applications send through this node. */
@@ -52,6 +55,8 @@ export class AdminServices implements AsyncDisposable {
     this.#stack.defer(() => this.sendQueue.abort("the node stops"));
     this.monitor = this.#stack.use(new CellMonitor(node));
     this.keySearch = new KeySearch(this);
+    const statusSearch = new StatusSearch(this);
+    this.statuses = new StatusRounds((topic, ids) => statusSearch.find(topic, ids));
   }
 
   [Symbol.asyncDispose](): Promise<void> {

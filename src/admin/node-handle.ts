@@ -11,6 +11,7 @@ import type { PartitionTable } from "../core/replica/partition-table.ts";
 import type { Runner } from "../execution/runner.ts";
 import type { HistoryPage, HistoryQuery } from "../http-api/history.ts";
 import type { HeldTasks } from "../inspect/held-tasks.ts";
+import type { TaskInMemory } from "../inspect/tasks-by-id.ts";
 import type { ListState } from "../http-api/task-list.ts";
 import type { NodeStatus } from "../http-api/node-status.ts";
 import type { NodeTrust } from "../http-api/node-trust.ts";
@@ -85,6 +86,7 @@ export interface InspectedCore {
   heldTasks(state: ListState, now: number): readonly HeldTasks[];
   keyBacklogs(): readonly KeyBacklog[];
   blockers(now: number): NodeBlockers;
+  tasksById(topic: number, ids: ReadonlySet<string>): readonly TaskInMemory[];
   /** The task ids that this node remembers from the journal. */
   readonly ids: Remembered;
   /** This node's replica of a partition's grant table. Undefined unless it is up to date. */
@@ -114,7 +116,7 @@ export type NodeWith<Field extends keyof NodeHandle, Part extends keyof RuntimeS
 /** Returns the options for a request from this node to another node. */
 export function peerRequestOptions(
   { adminToken, trust }: Pick<AdminOptions, "adminToken" | "trust">,
-  signal: AbortSignal,
+  signal?: AbortSignal,
 ): RequestOptions {
   return { token: adminToken?.current(), trust, signal, isDirect: true };
 }

@@ -10,6 +10,7 @@ import { failedRoute, failedTasksRoute } from "./failed/routes.ts";
 import { listRoute, shareRoute } from "./lists/routes.ts";
 import { cellRoute, eventsRoute, overviewRoute, samplesRoute } from "./overview/routes.ts";
 import { searchRoute } from "./search/route.ts";
+import { statusShareRoute, taskStatusRoute } from "./status/routes.ts";
 import { activityRoute } from "./task/activity.ts";
 import { taskStoryRoute } from "./task/story-route.ts";
 import { historyRoute, taskResultsRoute, taskRoute } from "./task/routes.ts";
@@ -31,6 +32,6 @@ export function adminRoutes(services: () => AdminServices | null, startingOn: ()
     ...[overviewRoute, eventsRoute, cellRoute, samplesRoute].map(whenStarted),
     ...[taskRoute, taskStoryRoute, activityRoute, historyRoute, listRoute, shareRoute, searchRoute].map(whenStarted),
     ...[failedRoute, failedTasksRoute, actionsRoute, abortSignalRoute, tasksRoute, taskResultsRoute].map(whenStarted),
-    whenStarted(entryLocationsRoute),
+    ...[taskStatusRoute, statusShareRoute, entryLocationsRoute].map(whenStarted),
   ];
 }

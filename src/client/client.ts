@@ -3,6 +3,7 @@
  * a node. Look-ups, cancels, reschedules and waits always go to a node's HTTP port.
  */
 import type { AnyDefinition, AnyTasks, PayloadOf, SendOptions, Sent, TextOrInteger, TopicOf } from "../api/send.ts";
+import type { PolledStatus } from "../http-api/polled-status.ts";
 import type { TaskResult } from "../http-api/task-answer.ts";
 import type { TaskStory } from "../http-api/task-story.ts";
 import { VouchError } from "../util/errors.ts";
@@ -15,6 +16,7 @@ import { SendQueue } from "./send-queue.ts";
 import { checkedId, checkedTopic, type OutgoingTask, outgoingTask, SEND_OPTIONS } from "./outgoing-task.ts";
 import { fetchStory, type Cancellation, type Change, Changes, type Rescheduling } from "./task-actions.ts";
 import { badInput, knownFields } from "./send-error.ts";
+import { StatusCalls } from "./status-calls.ts";
 import { parseRunAtOption } from "./task-fields.ts";
 import { withTrace } from "./trace-headers.ts";
 import { Waits } from "./waits.ts";
@@ -45,6 +47,11 @@ export interface Client<Tasks extends AnyTasks = AnyDefinition> {
   ) => Promise<Sent[]>;
   /** What the cell knows of a task. Needs `node`. */
   readonly task: (id: TextOrInteger, options?: { readonly topic?: TopicOf<Tasks> }) => Promise<TaskStory>;
+  /**
+   * The task's state and progress, for a page that polls. Needs `node`. `createClient` always gives it. It is optional,
+   * so that a test's own client need not have it.
+   */
+  readonly status?: (topic: TopicOf<Tasks>, id: TextOrInteger) => Promise<PolledStatus>;
   /** Gives a delayed task another time, in one step. Needs `node`. */
   readonly reschedule: (
     topic: TopicOf<Tasks>,
@@ -73,12 +80,15 @@ const NEW_TASK_FIELDS = ["payload", ...SEND_OPTIONS];
  * Makes a client, which connects when it is first used. `Tasks` is the type of a task module's default export.
  * @throws ConfigurationError
  */
-export function createClient<Tasks extends AnyTasks = AnyDefinition>(options: ClientOptions): Client<Tasks> {
+export function createClient<Tasks extends AnyTasks = AnyDefinition>(
+  options: ClientOptions,
+): Client<Tasks> & Required<Pick<Client<Tasks>, "status">> {
   const sender = new ClientState(clientSettings(options));
   return {
     send: async (topic, payload, more) => (await sender.send(topic, [outgoingTask(payload, more)]))[0]!,
     sendMany: async (topic, tasks) => sender.send(topic, outgoingTasks(tasks)),
     task: async (id, more = {}) => sender.task(id, knownFields("options", more, ["topic"])["topic"]),
+    status: async (topic, id) => sender.status(checkedTaskName(topic, id)),
     reschedule: async (topic, id, runAt) =>
       sender.change({
         action: "reschedule",
@@ -105,11 +115,12 @@ function outgoingTasks(tasks: unknown): readonly OutgoingTask[] {
   });
 }
 
-/** The state behind a `Client`. `#nodes` and `#waits` are null if the client was given only Kafka brokers. */
+/** The state behind a `Client`. What asks a node is null if the client was given only Kafka brokers. */
 class ClientState {
   readonly #timeoutMs: number;
   readonly #nodes: Nodes | null;
   readonly #waits: Waits | null;
+  readonly #statuses: StatusCalls | null;
   readonly #sendQueue: SendQueue<OutgoingTask>;
   /** The calls to nodes that are under way. `close` waits for them. */
   readonly #nodeCalls = new Set<Promise<unknown>>();
@@ -125,6 +136,7 @@ class ClientState {
     this.#timeoutMs = settings.timeoutMs;
     this.#nodes = settings.node.length === 0 ? null : new Nodes(settings);
     this.#waits = this.#nodes && new Waits(new Nodes(settings));
+    this.#statuses = this.#nodes && new StatusCalls(settings);
     let warning = { text: "", atMs: 0 };
     const destination =
       settings.kafkaBrokers.length === 0
@@ -149,6 +161,10 @@ class ClientState {
     return this.#ask("task", (nodes, deadlineMs) => fetchStory(nodes, name, deadlineMs));
   }
 
+  status(name: TaskName): Promise<PolledStatus> {
+    return this.#ask("status", () => this.#statuses!.ask(name));
+  }
+
   change(change: Change): Promise<Cancellation | Rescheduling> {
     const isStored = this.#delayed.has(`${change.topic}/${change.id}`);
     return this.#ask(change.action, (nodes, deadlineMs) =>
@@ -166,6 +182,7 @@ class ClientState {
     this.#waits?.close();
     this.#isClosed = true;
     await Promise.allSettled([...this.#nodeCalls, this.#sendQueue.close()]);
+    this.#statuses?.abort();
   }
 
   async #ask<Answer>(what: string, ask: (nodes: Nodes, deadlineMs: number) => Promise<Answer>): Promise<Answer> {

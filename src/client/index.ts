@@ -1,5 +1,6 @@
 /** The exports of "vouch/client". They load no code of a node, and use nothing that Node.js 18 lacks. */
 export type { PayloadOf, SendOptions, Sent, TopicOf } from "../api/send.ts";
+export type { PolledStatus } from "../http-api/polled-status.ts";
 export type { TaskResult } from "../http-api/task-answer.ts";
 export type { TaskStory } from "../http-api/task-story.ts";
 export { ConfigurationError, VouchError } from "../util/errors.ts";

@@ -29,6 +29,8 @@ const CODES: Readonly<Record<number, ErrorCode>> = {
   429: "unavailable",
 };
 
+export const LACKS_ROUTE = "lacks this route: is it an older Vouch?";
+
 export interface NodeRequest<Answer> {
   /** Without the first slash. */
   readonly path: string;
@@ -160,8 +162,7 @@ function errorForResponse(
   hasOthers: boolean,
 ): SendError {
   const { error, mayBeStored, paths } = fields;
-  if (paths !== undefined)
-    return new SendError(hasOthers ? "unavailable" : "protocol", `${url.host} lacks this route: is it an older Vouch?`);
+  if (paths !== undefined) return new SendError(hasOthers ? "unavailable" : "protocol", `${url.host} ${LACKS_ROUTE}`);
   const code = status >= 500 ? "unavailable" : (CODES[status] ?? "protocol");
   const why = typeof error === "string" ? `: ${error}` : ", but not as a node of Vouch does";
   const advice = code === "refused" ? "; the client's option is adminToken or clientToken" : "";

@@ -195,8 +195,12 @@ export class Attempts implements AttemptHost {
 
   /** Returns the task's attempt if its handler runs or hangs. */
   find(partitionId: PartitionId, offset: number): Attempt | undefined {
-    const { running = [], hanging = [] } = this.#byTopic.get(topicIndexOf(partitionId)) ?? {};
-    return [...running, ...hanging].find((each) => each.partitionId === partitionId && each.offset === offset);
+    return this.inTopic(topicIndexOf(partitionId)).find((it) => it.partitionId === partitionId && it.offset === offset);
+  }
+
+  inTopic(topicNumber: number): Attempt[] {
+    const { running = [], hanging = [] } = this.#byTopic.get(topicNumber) ?? {};
+    return [...running, ...hanging];
   }
 
   /** Decodes the record and calls the handler. Errors of user code become results, and are not thrown. */

@@ -20,6 +20,8 @@
  * - The outcome of an aborted handler is unknown, however the handler ends (R23b).
  * - A signal reads as aborted as soon as another node may run the task, even if timers are late (R12).
  */
+import { PositionMap } from "../core/collections/position-map.ts";
+import type { Activity } from "./activity.ts";
 import { assert } from "../core/assert.ts";
 import type { EffectOf } from "../core/protocol/effects.ts";
 import type { CoreEvent } from "../core/protocol/events.ts";
@@ -327,6 +329,14 @@ export class Runner implements AsyncDisposable {
 
   activityOf(partitionId: PartitionId, offset: number): Attempt["activity"] {
     return this.#attempts.find(partitionId, offset)?.activity ?? null;
+  }
+
+  /** Returns the progress of all running attempts of a topic. */
+  progressIn(topicNumber: number): PositionMap<Activity["progress"]> {
+    const found = new PositionMap<Activity["progress"]>();
+    for (const { partitionId, offset, activity } of this.#attempts.inTopic(topicNumber))
+      if (activity !== null) found.set(partitionId, offset, activity.progress);
+    return found;
   }
 
   errorOf(partitionId: PartitionId, offset: number): TaskError | null {

@@ -64,7 +64,7 @@ export async function getFromMember(
   member: MemberInfo,
   path: string,
   ms: number,
-  options?: RequestOptions,
+  options?: RequestOptions & { readonly body?: string },
 ): Promise<NodeReply> {
   const { nodeId } = member;
   const url = memberUrl(member);

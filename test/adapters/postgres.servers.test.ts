@@ -19,6 +19,7 @@ import { endText } from "../../src/text/task-end-text.ts";
 import { describeError } from "../../src/util/errors.ts";
 import { resolveTasks } from "../../src/task-types/resolve.ts";
 import { runHere } from "../cli/run-here.ts";
+import { createClient } from "../../src/client/index.ts";
 import { EmbeddedCell, LOCAL } from "../support/embedded-cell.ts";
 import { startPostgres } from "../support/servers/postgres.ts";
 import { waitUntil } from "../support/servers/processes.ts";
@@ -117,10 +118,14 @@ test("progress and log show while the transaction is open", async () => {
   const node = await cell.start(resolveTasks([{ name: "test", exported }]), { httpListen: LOCAL });
   await reported.promise;
   const { out } = await runHere(["task", "t-1", "--node", `http://${node.httpAddress}`]);
+  const client = createClient({ node: `http://${node.httpAddress}` });
+  const status = await client.status("orders", "t-1");
   const before = await effects();
   mayEnd.resolve();
+  expect(status).toEqual({ state: "running", progress: { fraction: 0.5, text: "half" } });
   expect([out, before]).toEqual([expect.stringMatching(/50 % half\n.*info +written/), []]);
-  await waitUntil("the commit", async () => (await effects()).length === 1, 60_000);
+  await waitUntil("the end", async () => (await client.status("orders", "t-1")).state === "executed", 60_000);
+  expect(await effects()).toHaveLength(1);
 });
 
 test("an abort rolls the transaction back, and a rerun has the only effect", async () => {

@@ -212,6 +212,7 @@ test.each([
   ["/tasks", 4_000_000],
   ["/actions", 1_048_576],
   ["/tasks/results", 1_048_576],
+  ["/tasks/status", 262_144],
 ])("%s says that it takes %d bytes, however large the body is and however it comes", async (path, bytesMax) => {
   const headers = { "content-type": "application/json", authorization: `Bearer ${adminToken}` };
   const post = (body: Blob | ReadableStream) => fetch(node + path, { method: "POST", headers, body });

@@ -10,7 +10,7 @@ import {
   type PostgresTaskDefinition,
   postgresTasks,
 } from "../../src/adapters/postgres/index.ts";
-import { createClient } from "../../src/client/index.ts";
+import { type Client, createClient } from "../../src/client/index.ts";
 import {
   type AppContext,
   type BatchContext,
@@ -66,6 +66,14 @@ export async function sends(): Promise<void> {
   // @ts-expect-error
   await createClient<typeof unnamed>({}).send("any", { n: "1" });
   await createClient({}).send("any", new Date());
+}
+
+export async function polls(own: Omit<Client<typeof list>, "status">): Promise<Client<typeof list>[]> {
+  const client: Required<Client<typeof list>> = createClient<typeof list>({});
+  await client.status("payments", 1);
+  // @ts-expect-error
+  await client.status("payment", 1);
+  return [client, own];
 }
 
 export function ownContext(task: Task<{ cents: number }>, parts: Pick<TaskContext, "signal" | "token" | "log">): void {

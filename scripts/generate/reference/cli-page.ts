@@ -141,6 +141,7 @@ const ROUTES: readonly (readonly [path: string, answer: string])[] = [
     "/tasks/results",
     "POST `{ topic, ids }`: `results` has, for each id, [how it ended](../tasks/sending.md#waiting-for-a-task) or `null`",
   ],
+  ["/tasks/status", "POST `{ topic, ids }`: `statuses` has, for each id, [its state and progress](../tasks/status.md)"],
 ];
 
 /** A command's section. Options that it shares with `run`, or with all commands that query a cell, are only linked. */

@@ -70,11 +70,13 @@ export class BacklogIndex {
       this.#blocks.set(partition, blocks);
       for await (const block of this.#read(partition, [blocks.at(-1)?.to ?? start, end], signal)) blocks.push(block);
       for (const { from, to } of blocks.flatMap((block) => rangeWithMatches(wanted, block) ?? []))
-        for await (const { records } of backgroundReader(this.#log, partition).readRange(Math.max(from, start), to))
+        for await (const { records } of backgroundReader(this.#log, partition).readRange(Math.max(from, start), to)) {
+          signal.throwIfAborted();
           for (const record of records) {
             const id = this.#idOf(record, partition);
             if (id !== null && ids.has(id)) yield { id, partition, record };
           }
+        }
     }
   }
 

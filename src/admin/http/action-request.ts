@@ -65,7 +65,7 @@ export function readActionRequest(bytes: Uint8Array): ActionRequest {
   return body as unknown as ActionRequest;
 }
 
-/** Reads the body of `POST /tasks/results`. @throws HttpError */
+/** Reads the body of `POST /tasks/results` or `/tasks/status`. @throws HttpError */
 export function readResultsRequest(bytes: Uint8Array): { readonly topic: string; readonly ids: readonly string[] } {
   const body = parseObject(bytes);
   requireFields(body, { topic: COMMON.topic, ids });

@@ -291,7 +291,7 @@ export class NodeShare {
 }
 
 /** Whether the record is a cancel or a close. Those pass through a due partition like tasks, but are not listed. */
-function isBareDecision(record: TaskRecord | null): boolean {
+export function isBareDecision(record: TaskRecord | null): boolean {
   return record instanceof DueRecord && record.decision !== null && !carriesTask(record.decision.action);
 }
 

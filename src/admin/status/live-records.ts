@@ -1,0 +1,105 @@
+/** Asks all nodes which records of some tasks they have in memory. That takes one request to each other node. */
+import type { TaskType } from "../../api/define.ts";
+import type { MemberInfo } from "../../coordinator/coordinator.ts";
+import { formatTaskPosition } from "../../execution/attempt.ts";
+import { getFromMember } from "../../http-api/node-request.ts";
+import type { PolledStatus } from "../../http-api/polled-status.ts";
+import type { TaskInMemory } from "../../inspect/tasks-by-id.ts";
+import { DeadLetterHeader } from "../../records/dead-letter.ts";
+import { readHeaderText } from "../../records/headers.ts";
+import { isInBacklog } from "../../records/later.ts";
+import { candidateTaskIds } from "../../records/task-id.ts";
+import type { UnresolvedEntry } from "../../runtime/unresolved/entry-records.ts";
+import { isBareDecision } from "../lists/node-share.ts";
+import { type NodeWith, peerRequestOptions } from "../node-handle.ts";
+
+export type RecordsNode = NodeWith<"options" | "core" | "names", "consumption" | "runner" | "self" | "unresolvedTasks">;
+
+/** Nodes send this to each other as JSON. */
+export interface LiveRecord extends Pick<PolledStatus, "progress"> {
+  /** As the request has it. */
+  readonly id: string;
+  /** "" for an entry in the index of unresolved tasks. */
+  readonly position: string;
+  /** "ending": only the record's journal row will say what has become of it. */
+  readonly state: PolledStatus["state"] | "ending";
+}
+
+export interface RecordsQuestion {
+  readonly topic: string;
+  readonly ids: readonly string[];
+  /** This many of the first ids are also looked for among the unresolved tasks. Each hit costs a read from Kafka. */
+  readonly unresolved: number;
+}
+
+export const SHARE_PATH = "/tasks/status/share";
+const REQUEST_TIMEOUT_MS = 2_000;
+const UNRESOLVED_MS = 500;
+const NOT_FOUND = 404;
+
+export async function collectRecords(
+  node: RecordsNode,
+  members: readonly MemberInfo[],
+  question: RecordsQuestion,
+): Promise<{ readonly records: LiveRecord[]; readonly troubles: string[] }> {
+  const { unresolved, ...body } = question;
+  const path = `${SHARE_PATH}?unresolved=${unresolved}`;
+  const options = { ...peerRequestOptions(node.options), body: JSON.stringify(body) };
+  const troubles: string[] = [];
+  const shares = members.map(async (member) => {
+    if (member === node.parts.self) return findOwnRecords(node, question);
+    const reply = await getFromMember(member, path, REQUEST_TIMEOUT_MS, options);
+    if (reply.error === "") return (reply.body as { readonly records?: LiveRecord[] }).records ?? [];
+    const why = reply.refusal === NOT_FOUND ? "it is of an older release" : reply.error;
+    troubles.push(`node ${member.nodeId} may have the task, and gave no answer: ${why}`);
+    return [];
+  });
+  return { records: (await Promise.all(shares)).flat(), troubles };
+}
+
+export async function findOwnRecords(node: RecordsNode, question: RecordsQuestion): Promise<LiveRecord[]> {
+  const { core, names, options, parts } = node;
+  const { topic, ids, unresolved } = question;
+  const topicNumber = names.topics.indexOf(topic);
+  const type = options.tasks.find((each) => each.topic === topic);
+  if (type === undefined) return [];
+  const forms = ids.flatMap((id) => candidateTaskIds(id).map((stored) => ({ id, stored })));
+  const askedAs = Map.groupBy(forms, ({ stored }) => stored);
+  const progresses = parts.runner.progressIn(topicNumber);
+  const found = core.tasksById(topicNumber, new Set(askedAs.keys())).flatMap((task): LiveRecord[] => {
+    const { partitionId, offset } = task;
+    if (isBareDecision(parts.consumption.record(partitionId, offset))) return [];
+    const position = formatTaskPosition(topic, partitionId, offset);
+    const state = stateInMemory(task, type);
+    const progress = (state === "running" && progresses.get(partitionId, offset)) || null;
+    return askedAs.get(task.id)!.map(({ id }) => ({ id, position, state, progress }));
+  });
+  return [...found, ...(await findUnresolved(node, topic, ids.slice(0, unresolved)))];
+}
+
+function stateInMemory({ list, wasTried }: TaskInMemory, { check, onUnknown }: TaskType): LiveRecord["state"] {
+  if (list === null) return "ending";
+  if (list === "running" || list === "delayed") return list;
+  const mayRunAgain = list !== "in-doubt" || check !== null || onUnknown === "execute";
+  return wasTried && mayRunAgain ? "retrying" : "waiting";
+}
+
+/** One node has the topic's index. The tasks that it has no time to read count as ending, and are read next time. */
+async function findUnresolved({ parts }: RecordsNode, topic: string, ids: readonly string[]): Promise<LiveRecord[]> {
+  const index = parts.unresolvedTasks.indexes.get(topic);
+  if (index === undefined) return [];
+  const endsAt = performance.now() + UNRESOLVED_MS;
+  const found: LiveRecord[] = [];
+  for (const id of ids) {
+    const add = (state: LiveRecord["state"]): void => void found.push({ id, position: "", state, progress: null });
+    if (performance.now() > endsAt) add("ending");
+    else for (const entry of await index.find(id)) if (entry.reason !== "conflict") add(stateOfEntry(entry));
+  }
+  return found;
+}
+
+function stateOfEntry({ kind, record: { headers } }: UnresolvedEntry): PolledStatus["state"] {
+  if (kind !== "later") return kind;
+  if (readHeaderText(headers, DeadLetterHeader.error) !== "") return "retrying";
+  return isInBacklog(headers) ? "waiting" : "delayed";
+}

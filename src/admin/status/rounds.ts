@@ -1,0 +1,69 @@
+/**
+ * Lets the requests to `POST /tasks/status` share their work, and bounds it. A search costs nearly the same for one id
+ * as for hundreds. So each topic has one search at a time, a "round", and the requests that come meanwhile share the
+ * next. A round is small enough to block the event loop only briefly, and a pause follows it. Too many requests thus
+ * make the queue longer, until they are refused, but cannot keep the node from renewing its lease.
+ */
+import type { PolledStatus } from "../../http-api/polled-status.ts";
+import { HttpError } from "../http/route.ts";
+
+type Statuses = ReadonlyMap<string, PolledStatus>;
+type Search = (topic: string, ids: readonly string[]) => Promise<Statuses>;
+
+interface Request extends PromiseWithResolvers<Statuses> {
+  readonly ids: readonly string[];
+  readonly weight: number;
+}
+
+/** The weight of a request is the number of its ids, or more if they are very few or very long. */
+const WEIGHT_MIN = 5;
+const BYTES_PER_WEIGHT = 256;
+const ROUND_WEIGHT_MAX = 1_000;
+const OPEN_WEIGHT_MAX = 10_000;
+const PAUSE_MS = 50;
+
+export class StatusRounds {
+  readonly #search: Search;
+  readonly #queues = new Map<string, Request[]>();
+  #openWeight = 0;
+
+  constructor(search: Search) {
+    this.#search = search;
+  }
+
+  /** Call this before a request is read, so that a refusal is cheap. @throws HttpError 429 */
+  requireRoom(): void {
+    if (this.#openWeight < OPEN_WEIGHT_MAX) return;
+    const expected = `at most ${OPEN_WEIGHT_MAX / WEIGHT_MIN} requests or ${OPEN_WEIGHT_MAX} task ids at once`;
+    throw new HttpError(429, `expected ${expected}, got more`, { "retry-after": "1" });
+  }
+
+  /** `bytes`: the size of the request's body. */
+  ask(topic: string, ids: readonly string[], bytes: number): Promise<Statuses> {
+    const weight = Math.max(WEIGHT_MIN, ids.length, Math.ceil(bytes / BYTES_PER_WEIGHT));
+    const request = { ids, weight, ...Promise.withResolvers<Statuses>() };
+    this.#openWeight += weight;
+    const queue = this.#queues.get(topic);
+    if (queue === undefined) void this.#serve(topic, [request]);
+    else queue.push(request);
+    return request.promise;
+  }
+
+  async #serve(topic: string, queue: Request[]): Promise<void> {
+    this.#queues.set(topic, queue);
+    while (queue.length > 0) {
+      const round: Request[] = [];
+      let weight = 0;
+      while (queue.length > 0 && weight < ROUND_WEIGHT_MAX) {
+        weight += queue[0]!.weight;
+        round.push(queue.shift()!);
+      }
+      const found = this.#search(topic, [...new Set(round.flatMap(({ ids }) => ids))]);
+      for (const { resolve } of round) resolve(found);
+      await Promise.allSettled([found]);
+      this.#openWeight -= weight;
+      await Bun.sleep(PAUSE_MS);
+    }
+    this.#queues.delete(topic);
+  }
+}

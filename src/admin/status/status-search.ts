@@ -1,0 +1,172 @@
+/**
+ * Finds the status of many tasks of one topic. `StatusRounds` calls it, once at a time for each topic.
+ *
+ * A task moves from its topic's backlog into a node's memory, and from there into the journal. A search that looks in
+ * this order cannot miss it. But the backlog is the dearest place to look, so there are two passes:
+ *
+ * 1. The nodes' memory, then the journal. That settles a task that is in memory, has succeeded, or waits in `.later`.
+ * 2. For the others: the backlog, and then memory and journal again. This includes a task that has failed, because its
+ *    id may have been sent again.
+ *
+ * Example: "pay-7" is still in the backlog during pass 1, and has run before pass 2 reads the backlog. Its node has it
+ * in memory until its row is written, and the journal is read to its end after that. So it is never called unknown.
+ */
+import type { MemberInfo } from "../../coordinator/coordinator.ts";
+import { RecentMap } from "../../core/collections/recent-map.ts";
+import type { PolledStatus } from "../../http-api/polled-status.ts";
+import { positionText } from "../../http-api/task-end.ts";
+import { candidateTaskIds } from "../../records/task-id.ts";
+import { stateFromRows } from "../../reports/task-state/task-result.ts";
+import { answerWithin, yieldToEventLoop } from "../../util/waiting.ts";
+import type { Decisions } from "../actions/decisions.ts";
+import type { NodeWith } from "../node-handle.ts";
+import { type IndexingNode, lookUpInIndex, readRows, readsToEnd } from "../task/indexed-rows.ts";
+import { collectRecords, type LiveRecord, type RecordsNode } from "./live-records.ts";
+
+type State = PolledStatus["state"];
+
+interface Sources {
+  readonly node: IndexingNode & RecordsNode & NodeWith<"now", "pauses">;
+  readonly monitor: { members(): readonly MemberInfo[] };
+  readonly decisions: Pick<Decisions, "inBacklog">;
+}
+
+/** What is kept of a task from poll to poll. It is replaced when the task gets another journal row. */
+interface Known {
+  /** What the rows alone say. */
+  readonly state: State;
+  /** The positions of the records that have a row. */
+  readonly ended: readonly string[];
+  /** The last answer. It holds while a record is ending, so that a page does not go back from running to waiting. */
+  last?: PolledStatus;
+  /** What pass 2 has read from Kafka. It holds for a while, or until the topic's cancel markers change. */
+  read?: { readonly state: State; readonly until: number; readonly markers: unknown } | undefined;
+}
+
+interface Round {
+  readonly topic: string;
+  readonly markers: unknown;
+  /** Computed once, because each id costs a SHA-256. */
+  readonly storedIds: ReadonlyMap<string, readonly string[]>;
+  /** The tasks without an answer so far, by id. */
+  readonly open: Map<string, Known>;
+  readonly answers: Map<string, PolledStatus>;
+  readonly troubles: Set<string>;
+}
+
+const KNOWN_MAX = 50_000;
+const REREAD_MS = 30_000;
+/** After a search of the backlog has run out of time. Otherwise a long backlog would slow every round. */
+const BACKLOG_PAUSE_MS = 10_000;
+const JOURNAL_MS = 1_500;
+const UNFINISHED: readonly State[] = ["running", "retrying", "delayed", "waiting"];
+/** If a task has several records, the state that comes first here counts. */
+const PRECEDENCE: readonly LiveRecord["state"][] = [...UNFINISHED, "ending", "parked", "dead"];
+
+export class StatusSearch {
+  readonly #sources: Sources;
+  /** By `IndexedTask.key`. */
+  readonly #known = new RecentMap<string, Known>(KNOWN_MAX);
+  /** By topic. */
+  readonly #nextBacklogSearch = new Map<string, number>();
+
+  constructor(sources: Sources) {
+    this.#sources = sources;
+  }
+
+  async find(topic: string, ids: readonly string[]): Promise<ReadonlyMap<string, PolledStatus>> {
+    const markers = this.#sources.node.parts.pauses.markersOf(topic);
+    const storedIds = new Map(ids.map((id) => [id, candidateTaskIds(id)]));
+    const round: Round = { topic, markers, storedIds, open: new Map(), answers: new Map(), troubles: new Set() };
+    await this.#readRows(round, ids);
+    if (round.open.size > 0) await this.#searchMemoryAndJournal(round, false);
+    if (round.open.size > 0) await this.#searchBacklog(round);
+    if (round.open.size > 0) await this.#searchMemoryAndJournal(round, true);
+    for (const [id, { state }] of round.open) answer(round, id, state);
+    return round.answers;
+  }
+
+  /** Brings `round.open` up to date with the index of the journal. Only a success is final, and answered at once. */
+  async #readRows(round: Round, ids: readonly string[]): Promise<void> {
+    const { node } = this.#sources;
+    const tasks = ids.map((id) => lookUpInIndex(node, round.topic, id, round.storedIds.get(id)));
+    const unread = tasks.filter(({ id, key }) => {
+      const known = this.#known.get(key);
+      if (known !== undefined) round.open.set(id, known);
+      return known === undefined;
+    });
+    for (const [index, rows] of (await readRows(node, round.topic, unread)).entries()) {
+      const { id, key, offsets } = unread[index]!;
+      // A rerun has a row "decided" before it runs.
+      const ended = rows.filter(({ end }) => end !== "decided").map(positionText);
+      const known = { state: stateFromRows(rows), ended };
+      round.open.set(id, known);
+      if (rows.length > 0 || offsets.length === 0) this.#known.set(key, known, 1 + ended.length);
+    }
+    for (const [id, { state }] of round.open) if (state === "executed") answer(round, id, state);
+  }
+
+  async #searchMemoryAndJournal(round: Round, isLastPass: boolean): Promise<void> {
+    const { node, monitor } = this.#sources;
+    const { topic, open } = round;
+    await yieldToEventLoop();
+    // A task can be delayed, dead or parked for longer than the cell remembers its rows.
+    const withoutRows = isLastPass ? [...open].flatMap(([id, { state }]) => (state === "unknown" ? id : [])) : [];
+    const question = { topic, ids: [...new Set([...withoutRows, ...open.keys()])], unresolved: withoutRows.length };
+    const { records, troubles } = await collectRecords(node, monitor.members(), question);
+    for (const trouble of troubles) round.troubles.add(trouble);
+    for (const { id, state, progress } of records)
+      if (state === "running" && open.has(id)) answer(round, id, state, progress);
+    if (open.size === 0) return;
+
+    if (!(await answerWithin(readsToEnd(node), JOURNAL_MS).catch(() => false)))
+      round.troubles.add("this node has not read the journal to its end");
+    await this.#readRows(round, [...open.keys()]);
+    const recordsOf = Map.groupBy(records, ({ id }) => id);
+    for (const [id, known] of open) {
+      const { state, ended, last, read } = known;
+      const [live] = (recordsOf.get(id) ?? [])
+        .filter(({ position }) => (position === "" ? state === "unknown" : !ended.includes(position)))
+        .sort((a, b) => PRECEDENCE.indexOf(a.state) - PRECEDENCE.indexOf(b.state));
+      if (live === undefined) {
+        if (UNFINISHED.includes(state)) answer(round, id, state);
+        else if (read && read.markers === round.markers && node.now() < read.until) answer(round, id, read.state);
+      } else if (live.state === "ending") {
+        if (last !== undefined && UNFINISHED.includes(last.state)) answer(round, id, last.state, last.progress);
+        else answer(round, id, "waiting");
+      } else if (live.position === "") this.#answerAndKeep(round, id, live.state);
+      else answer(round, id, live.state);
+    }
+  }
+
+  async #searchBacklog(round: Round): Promise<void> {
+    const { node, decisions } = this.#sources;
+    const maySearch = node.now() >= (this.#nextBacklogSearch.get(round.topic) ?? -Infinity);
+    const found = maySearch ? await decisions.inBacklog(round.topic, [...round.open.keys()]) : null;
+    if (found === null) {
+      if (maySearch) this.#nextBacklogSearch.set(round.topic, node.now() + BACKLOG_PAUSE_MS);
+      round.troubles.add("a part of the backlog was not searched, and the task may wait there");
+      for (const [id, { state }] of round.open) answer(round, id, state === "unknown" ? "waiting" : state);
+      return;
+    }
+    const unfinished = found.filter(({ id, position }) => round.open.get(id)?.ended.includes(position) === false);
+    for (const [id, records] of Map.groupBy(unfinished, ({ id }) => id)) {
+      if (records.some(({ cancelledBy }) => cancelledBy === null)) this.#answerAndKeep(round, id, "waiting");
+      // This is not kept, because the id can be sent again at any time.
+      else answer(round, id, "cancelled");
+    }
+  }
+
+  #answerAndKeep(round: Round, id: string, state: State): void {
+    round.open.get(id)!.read = { state, until: this.#sources.node.now() + REREAD_MS, markers: round.markers };
+    answer(round, id, state);
+  }
+}
+
+function answer(round: Round, id: string, state: State, progress: PolledStatus["progress"] = null): void {
+  const isCertain = round.troubles.size === 0 || state === "executed" || state === "running";
+  const status = { state, progress, ...(!isCertain && { troubles: [...round.troubles] }) };
+  round.open.get(id)!.last = status;
+  round.open.delete(id);
+  round.answers.set(id, status);
+}
