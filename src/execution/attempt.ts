@@ -13,6 +13,7 @@ import type { SendFollowUp, Sent } from "../api/send.ts";
 import type { OutgoingTask } from "../client/outgoing-task.ts";
 import type { TaskRecord } from "../task-log/task-log.ts";
 import type { TaskMaker } from "../task-types/task-maker.ts";
+import { percentText } from "../util/percent.ts";
 import { Activity } from "./activity.ts";
 import { toLogLine } from "./log-line.ts";
 
@@ -90,6 +91,8 @@ export class Attempt implements HandlerContext, BatchingContext, Clocked {
   killAtMs: number;
   /** May be out of date: `poll()` compares the clock first. */
   aborted = false;
+  /** Is appended to the error of an aborted attempt, such as " (at 40 % progress)". "" if it has reported none. */
+  progressNote = "";
   ranMs = 0;
   wasSkipped = false;
   isOverHttp = false;
@@ -262,11 +265,11 @@ export class Attempt implements HandlerContext, BatchingContext, Clocked {
   }
 
   /** Aborts the attempt because its time is over, and returns the reason as a text. */
-  timeOut(): string {
+  timeOut(hint: string = ""): string {
     const isCheck = this.attempt === 0;
     const what = isCheck ? "check" : "handler";
     const ms = isCheck ? this.#type.checkTimeoutMs : this.#type.handlerTimeoutMs;
-    const reason = `the ${what} ran longer than ${ms} ms (${what}TimeoutMs)`;
+    const reason = `the ${what} ran longer than ${ms} ms (${what}TimeoutMs)${hint}`;
     this.abort(new DOMException(reason, "TimeoutError"), this.killAtMs);
     return reason;
   }
@@ -277,6 +280,9 @@ export class Attempt implements HandlerContext, BatchingContext, Clocked {
     if (this.aborted) return;
     this.aborted = true;
     this.#reason = reason;
+    // The reason itself cannot have the progress, because the tasks of a batch share it. The text is left out, because
+    // errors are also shown to those who may not see payloads.
+    if (this.#activity?.progress) this.progressNote = ` (at ${percentText(this.#activity.progress)} progress)`;
     // Listeners run in the async context of whoever aborts. What one throws, as `spawn` does without a listener for
     // "error", would count as an error of the node itself, and end the process.
     if (this.#controller !== null) this.runInContext(() => this.#controller!.abort(reason));

@@ -31,7 +31,7 @@ import { guessesFromErrors, type Task, type TaskType } from "../api/define.ts";
 import { ABORTED, endingFor, toHistoryResult, SENT_OWN_ID, findServiceErrorHint } from "./endings.ts";
 import { currentAttempt, type handlerContext } from "./handler-context.ts";
 import { classifyThrown, isNothingHappened, isNotStarted, isShared, snoozeMsOf } from "../api/outcome-errors.ts";
-import { errorForReturnValue, responseStatus } from "./return-value.ts";
+import { errorForReturnValue, responseStatus, returnValueWarning } from "./return-value.ts";
 import { TaskTimes } from "./task-times.ts";
 import { PENDING, valueNow, whenSettled } from "../util/settled.ts";
 import { InvalidRecord, type TaskMaker } from "../task-types/task-maker.ts";
@@ -331,7 +331,7 @@ export class Attempts implements AttemptHost {
   /** An invalid record will never be decoded. Any other error is temporary, such as a schema registry that is down. */
   #onDecodeError(attempt: Attempt, thrown: unknown): void {
     const { failures, count } = this.#options;
-    failures.remember(attempt.partitionId, attempt.offset, thrown);
+    failures.remember(attempt, thrown);
     count.failed++;
     if (thrown instanceof InvalidRecord) return this.#end(attempt, AttemptResult.invalid, thrown);
     this.#end(attempt, AttemptResult.notYet, thrown);
@@ -396,16 +396,13 @@ export class Attempts implements AttemptHost {
   #onReturned(topicAttempts: TopicAttempts, attempt: Attempt, value: unknown): void {
     if (value !== undefined) {
       const failure = errorForReturnValue(value, attempt.hasCheck);
-      if (failure !== null) {
-        this.#onThrown(topicAttempts.type, attempt, failure);
-        return;
-      }
+      if (failure !== null) return this.#onThrown(topicAttempts.type, attempt, failure);
       if (!topicAttempts.hasWarnedOfReturnValue && responseStatus(value) === null)
         this.#warnOfReturnValue(topicAttempts, value);
     }
     if (attempt.aborted) {
-      this.#endAsFailed(attempt, ABORTED, undefined);
-      return;
+      if (!attempt.hasTimedOut) this.#options.failures.remember(attempt, attempt.abortReason);
+      return this.#endAsFailed(attempt, ABORTED, undefined);
     }
     this.#options.count.succeeded++;
     if (attempt.wasSkipped) this.#options.notes.recordSkipped(attempt);
@@ -415,11 +412,7 @@ export class Attempts implements AttemptHost {
   #warnOfReturnValue(topicAttempts: TopicAttempts, value: unknown): void {
     topicAttempts.hasWarnedOfReturnValue = true;
     const { topic } = topicAttempts.type;
-    const what = ["string", "number", "boolean"].includes(typeof value)
-      ? JSON.stringify(value).slice(0, 60)
-      : `a value of type ${typeof value}`;
-    const message = `a handler of ${topic} returned ${what}, which means nothing: throw to report a failure`;
-    this.log("warn", message, { topic });
+    this.log("warn", returnValueWarning(topic, value), { topic });
   }
 
   /**
@@ -442,12 +435,14 @@ export class Attempts implements AttemptHost {
       return;
     }
     // After a time-out, the stored error names the limit. What the abort has made the handler throw is only logged.
-    if (!attempt.hasTimedOut) this.#options.failures.remember(attempt.partitionId, attempt.offset, thrown);
+    const { hasTimedOut } = attempt;
+    const isAborted = attempt.poll();
+    if (!hasTimedOut) this.#options.failures.remember(attempt, thrown);
     const mayHaveActed = !guessesFromErrors(type) || this.#options.followUps.hasFailed(attempt);
     const end = classifyThrown(thrown, mayHaveActed);
     const ending =
       end === "threw" && this.#options.followUps.hasSentOwnId(attempt) ? SENT_OWN_ID : endingFor(end, type, thrown);
-    this.#endAsFailed(attempt, attempt.poll() ? ABORTED : ending, thrown);
+    this.#endAsFailed(attempt, isAborted ? ABORTED : ending, thrown);
   }
 
   /** Ends a failed attempt, and adds the hints by which the core decides whether the failure counts (R23d). */
@@ -486,11 +481,11 @@ export class Attempts implements AttemptHost {
   }
 
   #timeOut(attempt: Attempt): void {
-    const reason = attempt.timeOut();
+    const reason = attempt.timeOut(this.#options.followUps.timeoutHint(attempt));
     // Code that a finished handler has left behind can still read the signal. That is not counted as a time-out.
     if (!this.#topicAttempts(attempt.partitionId).running.has(attempt)) return;
     this.#options.count.timedOut++;
-    this.#options.failures.remember(attempt.partitionId, attempt.offset, attempt.abortReason);
+    this.#options.failures.remember(attempt, attempt.abortReason);
     this.#logFailure(`${reason}; it is aborted`, attempt);
   }
 

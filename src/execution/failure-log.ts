@@ -46,6 +46,8 @@ interface LastError {
   isHandedOver: boolean;
 }
 
+export type FailedCall = Pick<Attempt, "partitionId" | "offset"> & Partial<Pick<Attempt, "progressNote">>;
+
 export class FailureLog {
   /** By topic number. */
   readonly refusals = new Map<number, Refusals>();
@@ -79,13 +81,13 @@ export class FailureLog {
     });
   }
 
-  remember(partitionId: PartitionId, offset: number, thrown: unknown): void {
+  remember({ partitionId, offset, progressNote = "" }: FailedCall, thrown: unknown): void {
     const key = `${partitionId}:${offset}`;
     this.#lastErrors.delete(key); // `set` alone would not move the key to the end of the map's order
     const own = classOf(thrown) === "InvalidRecord" ? toError(thrown).cause : thrown; // what the user's code threw
     const error: TaskError = {
       name: classOf(thrown),
-      message: summarizeError(thrown),
+      message: summarizeError(thrown) + progressNote,
       cause: describeRootCause(own),
       stack: formatStack(thrown),
     };

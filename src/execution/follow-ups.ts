@@ -59,6 +59,10 @@ interface Run {
   readonly failures: Map<string, unknown>;
   /** Rejects when the run's signal is aborted. */
   readonly aborted: Promise<never>;
+  /** How many sends are stored. */
+  stored: number;
+  /** The stored sends that had no other send beside them, and their time. */
+  readonly serial: { count: number; ms: number };
 }
 
 const OPTIONS = ["name", ...SEND_OPTIONS];
@@ -66,6 +70,10 @@ const OPTIONS = ["name", ...SEND_OPTIONS];
 const QUEUE_BYTES_MAX = 268_435_456;
 /** A send gives up this much before its run is aborted, so that the error names the true reason. */
 const BEFORE_ABORT_MS = 250;
+/** So many serial sends, which took this share of the time limit, explain a time-out. */
+const SERIAL_SENDS_MIN = 20;
+const SERIAL_SHARE_MIN = 0.25;
+const SERIAL_HINT = "; it awaited each context.send alone: start up to 1000 at once, and await Promise.all";
 
 export class FollowUps {
   readonly #options: FollowUpsOptions;
@@ -129,6 +137,12 @@ export class FollowUps {
     return this.#ownIdError.has(attempt);
   }
 
+  /** Returns what to add to the error of a run whose time is over, or "". Each serial send costs a write to Kafka. */
+  timeoutHint(attempt: Attempt): string {
+    const { count = 0, ms = 0 } = this.#runs.get(attempt)?.serial ?? {};
+    return count >= SERIAL_SENDS_MIN && ms >= SERIAL_SHARE_MIN * attempt.handlerTimeoutMs ? SERIAL_HINT : "";
+  }
+
   /** Call this when user code has returned `value`. Waits for its sends, and rejects if one has failed. */
   async finish(attempt: Attempt, value: unknown): Promise<unknown> {
     const { pending, failures } = this.#runs.get(attempt)!;
@@ -161,7 +175,14 @@ export class FollowUps {
     const known = this.#runs.get(attempt);
     if (known !== undefined) return known;
     const aborted = rejectOnAbort(attempt.signal);
-    const run: Run = { pending: new Set(), usedKeys: new Set(), failures: new Map(), aborted };
+    const run: Run = {
+      pending: new Set(),
+      usedKeys: new Set(),
+      failures: new Map(),
+      aborted,
+      stored: 0,
+      serial: { count: 0, ms: 0 },
+    };
     this.#runs.set(attempt, run);
     return run;
   }
@@ -190,17 +211,23 @@ export class FollowUps {
         this.#ownIdError.add(attempt);
         throw ownIdError(parent.maker.type, id);
       }
-      const timeoutMs = Math.max(1, attempt.deadlineMs - this.#options.now() - BEFORE_ABORT_MS);
+      const [beganMs, storedBefore] = [this.#options.now(), run.stored];
+      const timeoutMs = Math.max(1, attempt.deadlineMs - beganMs - BEFORE_ABORT_MS);
       const traced = withTrace(task, parseProducerSpan(parent.record));
       await Promise.race([this.#sendQueue.send(topic, [traced], timeoutMs), run.aborted]);
       run.failures.delete(key);
+      if (run.stored++ === storedBefore && run.pending.size === 1) {
+        run.serial.count++;
+        run.serial.ms += this.#options.now() - beganMs;
+      }
       const source = task.isIdGenerated && id === task.id ? { parentId: sender.id, name } : undefined;
       this.#options.notes?.recordFollowUp(attempt, topic, id, source);
       return { id };
     } catch (cause) {
       attempt.signal.throwIfAborted();
+      const hint = this.#options.now() >= attempt.deadlineMs - BEFORE_ABORT_MS ? this.timeoutHint(attempt) : "";
       // The effect may have happened. Without a check, an ordinary error would make the task run again.
-      const error = new OutcomeUnknown(`context.send failed: ${describeError(cause)}`, { cause });
+      const error = new OutcomeUnknown(`context.send failed: ${describeError(cause)}${hint}`, { cause });
       run.usedKeys.delete(key);
       run.failures.set(key, error);
       throw error;

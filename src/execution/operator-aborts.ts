@@ -55,7 +55,7 @@ export class OperatorAborts {
   recordError(attempt: Attempt, hasReturned: boolean): DOMException {
     const warning = hasReturned ? "; its handler returned without an error, so its work may be complete" : "";
     const error = new DOMException(`aborted by ${this.#operators.get(attempt)}${warning}`, "AbortError");
-    this.#options.failures.remember(attempt.partitionId, attempt.offset, error);
+    this.#options.failures.remember(attempt, error);
     return error;
   }
 
@@ -66,6 +66,7 @@ export class OperatorAborts {
     attempt.log.info("an operator aborts an attempt", { by });
     // The handler keeps its time limit. With a shorter one, the watchdog would kill the process, and all tasks in it,
     // for a handler that does not read its signal.
-    attempt.abort(this.recordError(attempt, false), attempt.killAtMs);
+    attempt.abort(new DOMException(`aborted by ${by}`, "AbortError"), attempt.killAtMs);
+    this.recordError(attempt, false);
   }
 }

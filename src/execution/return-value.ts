@@ -39,3 +39,10 @@ export function responseStatus(returned: unknown): number | null {
     return null;
   }
 }
+
+export function returnValueWarning(topic: string, value: unknown): string {
+  const what = ["string", "number", "boolean"].includes(typeof value)
+    ? JSON.stringify(value).slice(0, 60)
+    : `a value of type ${typeof value}`;
+  return `a handler of ${topic} returned ${what}, which means nothing: throw to report a failure`;
+}

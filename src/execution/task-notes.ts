@@ -19,6 +19,7 @@ import type { JournalRows } from "../core/protocol/rows.ts";
 import { classOf, summarizeError } from "../util/errors.ts";
 import { boundedTaskId, hashedTaskId, isPositionId } from "../records/task-id.ts";
 import type { Attempt } from "./attempt.ts";
+import type { FailedCall } from "./failure-log.ts";
 
 /** If a task has more calls than this, its note keeps the first ten and the last ten. */
 const CALLS_MAX = 20;
@@ -73,14 +74,14 @@ export class TaskNotes {
   }
 
   /** Records a run that did not succeed, or a check (attempt 0). */
-  recordCall(call: Task & Pick<Attempt, "attempt">, tookMs: number, result: string, thrown?: unknown): void {
+  recordCall(call: FailedCall & Pick<Attempt, "attempt">, tookMs: number, result: string, thrown?: unknown): void {
     const note = this.#getOrCreateDraft(call);
     note.isServiceDown = false;
     const calls = (note.calls ??= []);
     const ms = Math.max(0, Math.round(tookMs));
     // Rounding must not put a call before the last one.
     const atMs = Math.max(calls.at(-1)?.[0] ?? 0, Math.floor(Date.now()) - ms);
-    calls.push([atMs, ms, call.attempt, result, this.#formatError(thrown)]);
+    calls.push([atMs, ms, call.attempt, result, this.#formatError(thrown, call.progressNote)]);
     if (calls.length > CALLS_MAX) calls.splice(CALLS_MAX / 2, 1);
     else this.#countEntry();
   }
@@ -156,10 +157,11 @@ export class TaskNotes {
     return taken;
   }
 
-  #formatError(thrown: unknown): string {
+  #formatError(thrown: unknown, suffix: string = ""): string {
     if (thrown === undefined) return "";
     const name = classOf(thrown).slice(0, ERROR_LENGTH_MAX / 2);
-    return this.#hashesIds ? name : `${name}: ${summarizeError(thrown, ERROR_LENGTH_MAX - name.length - 2)}`;
+    if (this.#hashesIds) return name + suffix;
+    return `${name}: ${summarizeError(thrown, ERROR_LENGTH_MAX - name.length - 2 - suffix.length)}${suffix}`;
   }
 
   #getOrCreateDraft({ partitionId, offset }: Task): Draft {

@@ -1,13 +1,9 @@
 /** The words for a running attempt's progress and log, in the command line and the dashboard. Nothing is escaped. */
 import type { TaskActivity, TaskProgress } from "../http-api/task-activity.ts";
+import { percentText } from "../util/percent.ts";
 import { counted } from "./words.ts";
 
 const BAR_COLUMNS = 20;
-
-/** Only the fraction 1 is "100 %". */
-export function percentText({ fraction }: TaskProgress): string {
-  return `${Math.min(Math.round(100 * fraction), fraction < 1 ? 99 : 100)} %`;
-}
 
 /** For example `[#####---------------] 25 % page 3 of 12`. */
 export function progressBarText(progress: TaskProgress): string {

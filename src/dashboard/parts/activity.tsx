@@ -1,7 +1,8 @@
 /** The progress bar and the last log lines of a running attempt. */
 import type { VNode } from "preact";
 import type { TaskActivity, TaskProgress } from "../../http-api/task-activity.ts";
-import { lastLinesText, percentText } from "../../text/activity-text.ts";
+import { lastLinesText } from "../../text/activity-text.ts";
+import { percentText } from "../../util/percent.ts";
 import { Section } from "./layout.tsx";
 import { Clock, Text } from "./text.tsx";
 

@@ -11,6 +11,6 @@ test.each([
     () => undefined,
     () => 0,
   );
-  failures.remember(toPartitionId(0, 0), 0, thrown);
+  failures.remember({ partitionId: toPartitionId(0, 0), offset: 0 }, thrown);
   expect(findCommonErrors("mails", failures.recentErrors(0))[0]!.error).toContain("429");
 });

@@ -1227,7 +1227,7 @@ export const seededBugs: readonly SeededBug[] = [
   {
     id: "shell-unknown-is-failure",
     bug: "a handler that threw after its time counts as failed",
-    find: "attempt.poll() ? ABORTED : ",
+    find: "isAborted ? ABORTED : ",
     replace: "",
     overrides: { hasCheck: false },
   },
