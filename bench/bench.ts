@@ -16,7 +16,7 @@ const benchmarks = {
   lists: "how many bytes the first page of each list of tasks reads from real Kafka",
   order: "what order by key costs on real Kafka, and how fast one single key runs",
   outbox: "the outbox on PostgreSQL: the rate of a backlog, the time from commit to start, and an idle relay's queries",
-  pages: "the CPU time that ten open pages cost the nodes of a cell",
+  pages: "the CPU time that ten open dashboards, and 500 pollers, cost the nodes of a cell",
   retries: "what a failure costs: a backlog in which 1 % of the tasks fail once, beside one without failures",
   runtime: "what a no-op task costs the node itself, without any broker",
   scale: "what a task costs with more partitions, more nodes or a larger window, and the memory along a long run",
