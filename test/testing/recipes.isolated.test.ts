@@ -1,9 +1,10 @@
-/** Runs the recipes "A task that expires" and "A debounce" as docs/tasks/recipes.md prints them, in a test cell. */
+/** Runs recipes as docs/tasks/recipes.md prints them, mostly in a test cell. */
 import { afterAll, afterEach, describe, expect, setSystemTime, test } from "bun:test";
 import { join } from "node:path";
 import { startTestCell } from "../../src/testing/index.ts";
 import { blocks } from "../docs/markdown.ts";
-import { temporaryFolder } from "../support/servers/processes.ts";
+import { EmbeddedCell, tasksOf } from "../support/embedded-cell.ts";
+import { temporaryFolder, waitUntil } from "../support/servers/processes.ts";
 
 const ROOT = join(import.meta.dir, "../..");
 const OPTIONS = { timeoutMs: 60_000 };
@@ -34,6 +35,7 @@ async function importRecipe(topic: string) {
 
 const codes = await importRecipe("codes");
 const indexing = await importRecipe("indexing");
+const prompts = await importRecipe("prompts");
 
 describe("a task that expires", () => {
   /** Runs a task that has an hour left. The provider's response to a POST is 500, and comes after that hour. */
@@ -115,5 +117,47 @@ describe("a debounce", () => {
     await indexing.save(cell, "race", "old");
     await cell.settle();
     expect(stored).toEqual(["old", "new"]);
+  });
+});
+
+describe("a long, paid call", () => {
+  const rowOf = async (id: string) => (await prompts.sql`select state, body from answers where id = ${id}`)[0];
+
+  test.each([
+    ["is repeated after a 429", [429, 200], "executed", "done"],
+    ["is dead after a 400", [400], "dead", "dead"],
+    ["is parked after a 503", [503], "parked", "parked"],
+  ])("%s, and the table says so", async (id, statuses, result, state) => {
+    let calls = 0;
+    respond = async () => new Response("an answer", { status: statuses[calls++] });
+    await using cell = await startTestCell(prompts.default, OPTIONS);
+    expect(await cell.run("prompts", { prompt: "" }, { id })).toMatchObject({ result });
+    await cell.settle();
+    expect([calls, (await rowOf(id)).state]).toEqual([statuses.length, state]);
+  });
+
+  test("keeps an answer that was stored before a crash, and does not pay for it again", async () => {
+    let calls = 0;
+    respond = async () => new Response(`answer ${++calls}`);
+    for (const [options, result] of [
+      [{ lose: "answer" }, "parked"],
+      [{}, "executed"],
+    ] as const) {
+      await using cell = await startTestCell(prompts.default, OPTIONS);
+      expect(await cell.run("prompts", { prompt: "" }, { id: "crash", ...options })).toMatchObject({ result });
+      await cell.settle();
+      expect([calls, await rowOf("crash")]).toEqual([1, { state: "done", body: "answer 1" }]);
+    }
+  });
+
+  test("is parked with its progress when its answer stalls", async () => {
+    let calls = 0;
+    respond = async () => (calls++, new Response(new ReadableStream({ start: (it) => it.enqueue("x".repeat(2_000)) })));
+    await using cell = await EmbeddedCell.open();
+    await cell.produce("prompts", [{ value: "{}", headers: { "task-id": "stalls" } }]);
+    await cell.start(tasksOf({ ...prompts.default, handlerTimeoutMs: 2_000, effectSettleMs: 0 }));
+    await waitUntil("the failure", async () => (await rowOf("stalls")) !== undefined, 60_000);
+    const body = "the handler ran longer than 2000 ms (handlerTimeoutMs) (at 25 % progress)";
+    expect([calls, await rowOf("stalls")]).toEqual([1, { state: "parked", body }]);
   });
 });
