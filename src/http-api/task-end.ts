@@ -116,9 +116,10 @@ export function isSecondHand({ end }: Pick<TaskEnd, "end">): boolean {
   return end.endsWith("Elsewhere");
 }
 
-export type RecordPosition = Pick<TaskEnd, "topic" | "partition" | "offset">;
+/** A record's position, with its topic's name. The core numbers its topics, and uses `RecordPosition`. */
+export type NamedPosition = Pick<TaskEnd, "topic" | "partition" | "offset">;
 
 /** Returns "topic:partition:offset", which `vouch task` accepts in place of an id. */
-export function positionText({ topic, partition, offset }: RecordPosition): string {
+export function positionText({ topic, partition, offset }: NamedPosition): string {
   return `${formatPartition(topic, partition)}:${offset}`;
 }

@@ -7,7 +7,7 @@ import type { DecisionAction } from "../core/protocol/decisions.ts";
 import { NO_RUNS } from "../core/protocol/runs.ts";
 import { escapeText, idText } from "../util/escape.ts";
 import { counted, measuredText, timeText } from "./words.ts";
-import { type RecordPosition, type TaskEnd, positionText } from "../http-api/task-end.ts";
+import { type NamedPosition, type TaskEnd, positionText } from "../http-api/task-end.ts";
 import type { PauseEntry } from "../http-api/history.ts";
 
 /** Says how the task ended, without the time. */
@@ -166,7 +166,7 @@ export function historyLine(end: TaskEnd): string {
 }
 
 /** Returns the record's position, and its task id if the record has an id of its own. */
-export function nameText(record: RecordPosition & Pick<TaskEnd, "taskId">): string {
+export function nameText(record: NamedPosition & Pick<TaskEnd, "taskId">): string {
   const { topic, partition, offset, taskId } = record;
   const position = positionText(record);
   const isDefault = taskId?.startsWith(`${topic}@`) === true && taskId.endsWith(`:${partition}:${offset}`);

@@ -32,7 +32,7 @@ import { adviceInDoubt } from "./too-late.ts";
 export type AbortingNode = NodeWith<"options" | "names" | "task", "runner">;
 type AbortRequest = Extract<ActionRequest, { action: "abort" }>;
 
-interface AbortOptions extends Pick<ActionContext, "records" | "tally" | "signal"> {
+interface AbortOptions extends Pick<ActionContext, "view" | "records" | "tally" | "signal"> {
   readonly node: AbortingNode;
   readonly members: readonly MemberInfo[];
   readonly request: AbortRequest;
@@ -137,7 +137,7 @@ export class Abort {
         "unavailable",
         `node ${silent.nodeId} may run the task, and gave no answer: ${silent.error}`,
       );
-    const { hasCheck, node } = this.#options.records;
+    const { hasCheck, node } = this.#options.view;
     const isPaused = node.parts.pauses.has(request.topic);
     const isDelayed = record?.end?.end === "postponedUnclear";
     const isInDoubt = isDelayed || record?.state === "adopted" || record?.state === "doubtful";

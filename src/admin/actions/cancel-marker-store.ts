@@ -27,12 +27,17 @@ import { CancelMarkers } from "../../runtime/pauses/cancel-markers.ts";
 import type { MarkerWriter } from "./marker-writer.ts";
 import type { SelectedTask } from "./task-selector.ts";
 import type { Commits, UnfinishedRecords } from "./unfinished-records.ts";
+import type { LocalTopicView } from "./topic-view.ts";
 import type { Tally } from "./tally.ts";
 
-/** What a cancel or a reschedule needs: the topic's records, the tally, and a way to store decisions. */
-export interface ActionContext {
+export interface TopicReaders {
+  readonly view: LocalTopicView;
   readonly records: UnfinishedRecords;
-  readonly recordsOf: (topic: string) => UnfinishedRecords;
+}
+
+/** What a cancel or a reschedule needs: the topic's records, the tally, and a way to store decisions. */
+export interface ActionContext extends TopicReaders {
+  readonly open: (otherTopic: string) => TopicReaders;
   readonly tally: Tally;
   readonly markerWriter: MarkerWriter;
   /** Stores a decision for each task (J14), and counts the results in the given tally. */
@@ -58,7 +63,7 @@ export function backOff(beganAtMs: number): Promise<void> {
 }
 
 export function newMarker(
-  { node, topic, cell }: Pick<UnfinishedRecords, "node" | "topic" | "cell">,
+  { node, topic, cell }: Pick<LocalTopicView, "node" | "topic" | "cell">,
   which: Pick<CancelMarker, "by" | "below" | "key" | "places">,
 ): CancelMarker {
   return {
@@ -77,15 +82,15 @@ export function newMarker(
 
 /** Stores the marker, and waits until it is confirmed. From then on, no node starts a task that it covers. */
 export async function storeMarker(context: ActionContext, marker: CancelMarker, commits: Commits): Promise<void> {
-  const { records, tally, markerWriter, signal } = context;
-  const { options, parts } = records.node;
+  const { view, tally, markerWriter, signal } = context;
+  const { options, parts } = view.node;
   const add = (stored: readonly CancelMarker[]): CancelMarker[] => {
     signal.throwIfAborted();
     const all = withMarker(
       stored,
       marker,
-      (position) => needsMarker(records, commits, position),
-      records.finishedMarkerIds,
+      (position) => needsMarker(view, commits, position),
+      markerWriter.releasedIdsOf(marker.topic),
     );
     // Cancels by id leave a tenth of the room, so that `cancel --waiting` is still possible when they have filled it.
     if (Buffer.byteLength(JSON.stringify(all)) > MARKERS_BYTES_MAX * (marker.below === undefined ? 0.9 : 1))
@@ -118,9 +123,7 @@ export async function storeMarker(context: ActionContext, marker: CancelMarker, 
     marks = parts.pauses.markersOf(marker.topic).all;
     if (!marks.some(({ id }) => id === marker.id)) ({ marks = [] } = await options.coordinator.readPauses());
   }
-  // This action no longer needs the marker's id, so the next cancel may merge it at once. Otherwise a quick series of
-  // cancels would fill the record, which every node reads several times for each cancel.
-  records.finishedMarkerIds = records.finishedMarkerIds.intersection(new Set(marks.map(({ id }) => id))).add(marker.id);
+  markerWriter.release(marker, marks);
   tally.activity = "";
 }
 
@@ -128,14 +131,14 @@ export async function storeMarker(context: ActionContext, marker: CancelMarker, 
  * Whether the record can still be delivered: the commit or the watermark has not passed it yet. The watermark is the
  * committed position as far as the cell's leader knows it.
  */
-function needsMarker(records: UnfinishedRecords, commits: Commits, [partition, offset]: PositionInTopic): boolean {
-  return offset >= Math.min(commits.all.get(partition)?.committed ?? 0, records.tableOf(partition)?.watermark ?? 0);
+function needsMarker(view: LocalTopicView, commits: Commits, [partition, offset]: PositionInTopic): boolean {
+  return offset >= Math.min(commits.all.get(partition)?.committed ?? 0, view.tableOf(partition)?.watermark ?? 0);
 }
 
 /** Trims the markers of all topics, which share the record. A topic that cannot be read keeps its markers. */
-async function dropUnusedMarkers({ records, recordsOf, signal }: ActionContext, newest: CancelMarker): Promise<void> {
-  const { coordinator, log } = records.node.options;
-  const { generations } = records.node.parts.coordination;
+async function dropUnusedMarkers({ view, open, signal }: ActionContext, newest: CancelMarker): Promise<void> {
+  const { coordinator, log } = view.node.options;
+  const { generations } = view.node.parts.coordination;
   const settled = ((await coordinator.readPauses()).marks ?? []).filter(
     (marker) =>
       isSettled(marker, newest) &&
@@ -144,7 +147,7 @@ async function dropUnusedMarkers({ records, recordsOf, signal }: ActionContext, 
   );
   for (const [topic, marks] of Map.groupBy(settled, (marker) => marker.topic))
     try {
-      const trim = await createTrimmer(recordsOf(topic), marks, signal);
+      const trim = await createTrimmer(open(topic), marks, signal);
       await coordinator.changePauses((record) => ({ ...record, marks: (record.marks ?? []).flatMap(trim) }));
     } catch (error) {
       signal.throwIfAborted();
@@ -157,12 +160,12 @@ async function dropUnusedMarkers({ records, recordsOf, signal }: ActionContext, 
  * leaves any other marker as it is, so it can be applied to a newer version of the record.
  */
 async function createTrimmer(
-  records: UnfinishedRecords,
+  { view, records }: TopicReaders,
   markers: readonly CancelMarker[],
   signal: AbortSignal,
 ): Promise<(marker: CancelMarker) => CancelMarker[]> {
   // Keeps the topic's index of unresolved tasks from being dropped meanwhile.
-  using _ = records.lazyIndex.hold();
+  using _ = view.lazyIndex.hold();
   const commits = await records.commits();
   // A marker with `below` is taken out of this set, and so kept whole, if it covers any unfinished record.
   const ids = new Set(markers.map(({ id }) => id));
@@ -173,7 +176,7 @@ async function createTrimmer(
     );
   return (marker) => {
     if (!ids.has(marker.id)) return [marker];
-    const places = (marker.places ?? []).filter((position) => needsMarker(records, commits, position));
+    const places = (marker.places ?? []).filter((position) => needsMarker(view, commits, position));
     return places.length === 0 ? [] : [{ ...marker, places }];
   };
 }
@@ -217,15 +220,14 @@ export function withMarker(
  * with the position of the task's original record and the `JournalOutcome`.
  */
 export async function readCancels(
-  records: UnfinishedRecords,
+  view: LocalTopicView,
   [from, to]: readonly [number, number],
   take: (first: PositionInTopic, end: number) => void,
 ): Promise<number> {
-  const { scan } = records.node.parts.journal;
+  const { scan } = view.node.parts.journal;
   for await (const { rows } of scan.between(from, to))
     for (const { partitionId, offsets, ends, decision } of rows) {
-      if (decision?.action !== "cancel" || topicIndexOf(partitionId) !== topicIndexOf(records.partitionIdOf(0)))
-        continue;
+      if (decision?.action !== "cancel" || topicIndexOf(partitionId) !== topicIndexOf(view.partitionIdOf(0))) continue;
       for (const [i, end] of ends.entries())
         if (!isAnnouncement(end)) take(findDecidedRecord(decision, partitionId, offsetAt(offsets, i)), end);
     }

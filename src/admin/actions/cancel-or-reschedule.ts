@@ -102,14 +102,14 @@ export class CancelOrReschedule {
   readonly #idsJustInDoubt = new Set<string>();
 
   constructor(options: CancelOrRescheduleOptions) {
-    const { request, records } = (this.#options = options);
-    this.#requestedIds = records.lazyIndex.index.byStoredId(request.ids);
+    const { request, view } = (this.#options = options);
+    this.#requestedIds = view.lazyIndex.index.byStoredId(request.ids);
     this.#ids = new Set(this.#requestedIds.keys());
     this.#withoutResult = new Set(request.ids);
   }
 
   async run(commits: Commits): Promise<void> {
-    const { records, request, tally, decide, signal } = this.#options;
+    const { view, records, request, tally, decide, signal } = this.#options;
     tally.activity = `reading the unresolved tasks of ${request.topic}`;
     const readLaterRecords = (): Promise<LaterRecord[]> =>
       Array.fromAsync(records.inLaterTopic(this.#ids, commits, signal));
@@ -131,7 +131,7 @@ export class CancelOrReschedule {
     };
     if (unmoved().length > 0) {
       const willMove = ({ record }: FoundRecord): boolean =>
-        request.action === "reschedule" && parseRunAt(record) > records.node.cellClock.nowMs();
+        request.action === "reschedule" && parseRunAt(record) > view.node.cellClock.nowMs();
       for (const atMs = performance.now(); unmoved().some(willMove) && performance.now() < atMs + MOVED_WITHIN_MS;)
         laterRecords = await backOff(atMs).then(readLaterRecords);
       await this.#handleBacklogRecords(unmoved(), commits);
@@ -152,7 +152,7 @@ export class CancelOrReschedule {
     const { activity } = tally;
     tally.activity = AWAITS_ATTEMPTS;
     await this.#options.attempts!.awaitEnds(awaited, {
-      takesMovedDoubts: records.hasCheck || request.action === "reschedule",
+      takesMovedDoubts: view.hasCheck || request.action === "reschedule",
       waitMs: this.#options.waitMs,
       signal,
       onNoEffect: (ids) => this.#runSecondPass(ids),
@@ -169,9 +169,9 @@ export class CancelOrReschedule {
   }
 
   #tooLateText(state: TooLate, isDelayed: boolean): string {
-    const { records, request } = this.#options;
-    const isPaused = records.node.parts.pauses.has(request.topic);
-    return tooLateText(state, { action: request.action, hasCheck: records.hasCheck, isPaused, isDelayed });
+    const { view, request } = this.#options;
+    const isPaused = view.node.parts.pauses.has(request.topic);
+    return tooLateText(state, { action: request.action, hasCheck: view.hasCheck, isPaused, isDelayed });
   }
 
   #countTooLate(id: string, state: TooLate): void {
@@ -186,9 +186,9 @@ export class CancelOrReschedule {
    * others.
    */
   async #handleBacklogRecords(found: readonly FoundRecord[], commits: Commits): Promise<void> {
-    const { records, request, tally, refusal } = this.#options;
+    const { view, request, tally, refusal } = this.#options;
     const rows = await this.#readRows(found.map(({ id }) => id));
-    const markers = records.node.parts.pauses.markersOf(request.topic);
+    const markers = view.node.parts.pauses.markersOf(request.topic);
     // A task under an earlier marker has lost its further attempts anyway, so there is no use in waiting for its
     // attempt.
     const unmarked = found.filter(({ record, partition }) => markers.findMarker(record, partition) === undefined);
@@ -200,13 +200,13 @@ export class CancelOrReschedule {
     for (const each of found) {
       const { id, partition, record } = each;
       if (this.#running.has(id) || this.#isCancelled(rows.get(id)!, positionOf(each))) continue;
-      const isInDoubt = this.#idsJustInDoubt.has(id) || records.tableOf(partition)?.isDirty(record.offset) === true;
-      const asksCheck = isInDoubt && request.action === "cancel" && records.hasCheck && !isExecuted(rows.get(id)!);
+      const isInDoubt = this.#idsJustInDoubt.has(id) || view.tableOf(partition)?.isDirty(record.offset) === true;
+      const asksCheck = isInDoubt && request.action === "cancel" && view.hasCheck && !isExecuted(rows.get(id)!);
       if ((isInDoubt || mayHaveRun(rows.get(id)!)) && !asksCheck)
         this.#countTooLate(this.#takeRequestedId(id), whyTooLate(rows.get(id)!));
       else if (request.action === "reschedule" && markers.findMarker(record, partition) !== undefined)
         tally.count(this.#takeRequestedId(id), "too-late", NOT_OPEN.cancelled);
-      else if (request.action === "reschedule" && !(parseRunAt(record) > records.node.cellClock.nowMs()))
+      else if (request.action === "reschedule" && !(parseRunAt(record) > view.node.cellClock.nowMs()))
         tally.count(
           this.#takeRequestedId(id),
           "too-late",
@@ -226,9 +226,9 @@ export class CancelOrReschedule {
    * no result here: the later steps of `run` find it.
    */
   async #cancelWithMarker(found: readonly FoundRecord[], before: Commits): Promise<void> {
-    const { records, request, tally, signal } = this.#options;
-    const { journal } = records.node.parts;
-    const marker = newMarker(records, { by: request.by, places: found.map(positionOf) });
+    const { view, records, request, tally, signal } = this.#options;
+    const { journal } = view.node.parts;
+    const marker = newMarker(view, { by: request.by, places: found.map(positionOf) });
     await storeMarker(this.#options, marker, before);
     tally.sent += found.length;
     for (const { id } of found) this.#marked.add(id);
@@ -252,7 +252,7 @@ export class CancelOrReschedule {
         asksAtMs = performance.now() + COMMITS_EVERY_MS;
       }
       position = await readCancels(
-        records,
+        view,
         [position, commits === null ? journal.end : await journal.scan.end()],
         (first, end) => end === JournalOutcome.cancelled && this.#cancelledOrigins.add(first.join()),
       );
@@ -280,8 +280,8 @@ export class CancelOrReschedule {
    * dead or parked task.
    */
   async #selectForDecision(found: readonly LaterRecord[], commits: Commits): Promise<SelectedTask[]> {
-    const { records, request, tally } = this.#options;
-    const { node, topic, cell, lazyIndex } = records;
+    const { view, request, tally } = this.#options;
+    const { node, topic, cell, lazyIndex } = view;
     const storedIdOf = ({ unresolved }: LaterRecord): string => lazyIndex.index.storedId(unresolved.taskId);
     const rows = await this.#readRows(found.map(storedIdOf));
     const laterRecords = found.filter((each) => !this.#isLostReschedule(each, rows.get(storedIdOf(each))!));
@@ -343,7 +343,7 @@ export class CancelOrReschedule {
       const sender = { ...cell, topic, by: request.by, runAtMs };
       const target = { ...unresolved, doubtFrom: findDoubtOffset(task, rows.get(id)!, cell.dedupEpoch) };
       // A due task can be in doubt by a run that no header or row shows yet.
-      const mayNeedCheck = records.mayHaveCheck && (target.doubtFrom !== undefined || due !== null);
+      const mayNeedCheck = view.mayHaveCheck && (target.doubtFrom !== undefined || due !== null);
       const recordOf =
         request.action === "reschedule" ? rescheduleRecord : mayNeedCheck ? checkableCancelRecord : cancelRecord;
       // -1: the task has left partition 0, so it has no entry there.
@@ -362,14 +362,14 @@ export class CancelOrReschedule {
   /** Whether another decision came before this reschedule. Its record has no effect, but stays until the next commit. */
   #isLostReschedule({ task, due }: LaterRecord, rows: readonly TaskRow[]): boolean {
     if (task?.decision?.action !== "reschedule" || due === null) return false;
-    const own = { partitionId: this.#options.records.partitionIdOf(due[0]), offset: due[1] };
+    const own = { partitionId: this.#options.view.partitionIdOf(due[0]), offset: due[1] };
     const hasWon = rows.some((row) => row.end === JournalOutcome.rescheduled && isSamePosition(row, own));
     return !hasWon && this.#isCancelled(rows, task.decision.answers);
   }
 
   /** Whether the task has not run, and all that is left of its records belongs to one reschedule. */
   #waitsAlone(ofId: readonly LaterRecord[], rows: readonly TaskRow[]): boolean {
-    const { topic } = this.#options.records;
+    const { topic } = this.#options.view;
     const left = ofId.filter(
       ({ task }) => task === null || task.decision !== null || !this.#isCancelled(rows, task.originalPosition(topic)),
     );
@@ -382,13 +382,13 @@ export class CancelOrReschedule {
 
   /** Gives a result to each id that has none yet, with what the journal remembers of it. */
   async #countNotFound(laterRecords: readonly LaterRecord[]): Promise<void> {
-    const { records, tally } = this.#options;
-    const { index } = records.lazyIndex;
+    const { view, tally } = this.#options;
+    const { index } = view.lazyIndex;
     if (this.#withoutResult.size > 0) await this.#catchUp();
     const failed = new Set(
       laterRecords.flatMap(({ unresolved, task }) => (task === null ? index.storedId(unresolved.taskId) : [])),
     );
-    const rows = await records.readRows(new Set([...this.#withoutResult].flatMap((id) => index.storedIdsOf(id))));
+    const rows = await view.readRows(new Set([...this.#withoutResult].flatMap((id) => index.storedIdsOf(id))));
     for (const id of this.#withoutResult) {
       const stored = index.storedIdsOf(id);
       const was = lastKnownFate(stored.flatMap((each) => rows.get(each)!));
@@ -407,13 +407,13 @@ export class CancelOrReschedule {
     found: readonly (readonly [id: string, position: PositionInTopic])[],
     commits: Commits,
   ): Promise<void> {
-    const { records, attempts, signal } = this.#options;
+    const { view, records, attempts, signal } = this.#options;
     if (attempts === null) return;
     const reserved = new Set(
       found.flatMap(([id, position]) => (records.statusOf(position, commits) === "may-run" ? id : [])),
     );
     const find = async (id: string): Promise<void> => {
-      const attempt = await attempts.find({ id: this.#requestedIds.get(id)!, topic: records.topic }, signal);
+      const attempt = await attempts.find({ id: this.#requestedIds.get(id)!, topic: view.topic }, signal);
       if (attempt === "in-doubt") this.#idsJustInDoubt.add(id);
       else if (attempt !== null) this.#running.set(id, attempt);
     };
@@ -425,13 +425,13 @@ export class CancelOrReschedule {
    * class unknown or executed.
    */
   #readRows(ids: readonly string[]): Promise<Map<string, TaskRow[]>> {
-    return this.#options.records.readRows(new Set(ids), DedupClass.unknown);
+    return this.#options.view.readRows(new Set(ids), DedupClass.unknown);
   }
 
   /** Waits until this node has read the journal up to `end`. By default, that is where it ends now. */
   async #catchUp(end?: number): Promise<void> {
-    const { records, signal } = this.#options;
-    const { core, parts } = records.node;
+    const { view, signal } = this.#options;
+    const { core, parts } = view.node;
     const logEnd = end ?? (await parts.journal.scan.end());
     const beganAtMs = performance.now();
     while (core.ids.readTo < logEnd) {
@@ -444,7 +444,7 @@ export class CancelOrReschedule {
   }
 
   #isCancelled(rows: readonly TaskRow[], [partition, offset]: PositionInTopic): boolean {
-    return summarizeCancels(rows, { partitionId: this.#options.records.partitionIdOf(partition), offset }).isCancelled;
+    return summarizeCancels(rows, { partitionId: this.#options.view.partitionIdOf(partition), offset }).isCancelled;
   }
 
   /**

@@ -64,15 +64,15 @@ export class CancelWaiting {
   constructor(context: ActionContext, request: Request) {
     this.#context = context;
     this.#request = request;
-    this.#position = Math.max(0, context.records.node.parts.journal.end);
+    this.#position = Math.max(0, context.view.node.parts.journal.end);
   }
 
   async run(): Promise<void> {
-    const { records, tally, signal } = this.#context;
+    const { view, records, tally, signal } = this.#context;
     const { by, key, dryRun = false, topic } = this.#request;
-    const older = records.node.parts.pauses.markersOf(topic).all.filter(({ below }) => below !== undefined);
+    const older = view.node.parts.pauses.markersOf(topic).all.filter(({ below }) => below !== undefined);
     const commits = await records.commits();
-    const marker = newMarker(records, {
+    const marker = newMarker(view, {
       by,
       below: commits.topic.map(({ logEnd }) => logEnd),
       ...(key !== undefined && { key }),
@@ -85,7 +85,7 @@ export class CancelWaiting {
     // Older markers are removed if they cover no unfinished task, are confirmed, and their actions no longer need them.
     const unused = new Set(older.flatMap((each) => (isSettled(each, marker) && !used.has(each.id) ? each.id : [])));
     if (unused.size > 0)
-      await records.node.options.coordinator.changePauses((record) => ({
+      await view.node.options.coordinator.changePauses((record) => ({
         ...record,
         marks: (record.marks ?? []).filter(({ id }) => !unused.has(id)),
       }));
@@ -132,9 +132,9 @@ export class CancelWaiting {
   }
 
   async #readRows(): Promise<void> {
-    const { records } = this.#context;
-    const { logEnd } = await records.node.parts.journal.scan.ends();
-    this.#position = await readCancels(records, [this.#position, logEnd], (first, end) =>
+    const { view } = this.#context;
+    const { logEnd } = await view.node.parts.journal.scan.ends();
+    this.#position = await readCancels(view, [this.#position, logEnd], (first, end) =>
       this.#count(
         first,
         end === JournalOutcome.cancelled ? "cancelled" : end === JournalOutcome.stale ? "stale" : "too-late",
@@ -172,8 +172,8 @@ export class CancelWaiting {
     commits: Commits,
     standings: Map<string, RecordStatus>,
   ): AsyncGenerator<SelectedTask> {
-    const { records, signal } = this.#context;
-    const { topic, cell } = records;
+    const { view, records, signal } = this.#context;
+    const { topic, cell } = view;
     const own = new CancelMarkers([marker]);
     for await (const { unresolved, task, due } of records.inLaterTopic(null, commits, signal)) {
       // `task` is null for a dead or parked task. `due` is null while the task waits in partition 0.
@@ -186,7 +186,7 @@ export class CancelWaiting {
         standings.set(first.join(), mayRun ? "may-run" : records.statusOf(due, commits));
       } else if (this.#decided.add(first)) {
         const recordOf =
-          records.mayHaveCheck && reasonMeansMayHaveRun(unresolved.reason) ? checkableCancelRecord : cancelRecord;
+          view.mayHaveCheck && reasonMeansMayHaveRun(unresolved.reason) ? checkableCancelRecord : cancelRecord;
         const decide: SelectedTask["decide"] = (partition) =>
           recordOf(unresolved, { ...cell, topic, by: marker.by, partition });
         yield { id: unresolved.taskId, entry: unresolved.record.offset, decide };

@@ -21,9 +21,10 @@ import { createListing } from "../failed/listing-lag.ts";
 import { Abort, type AbortingNode } from "./abort.ts";
 import { TaskSelector } from "./task-selector.ts";
 import { DecisionRun } from "./decision-run.ts";
-import type { ActionContext } from "./cancel-marker-store.ts";
+import type { ActionContext, TopicReaders } from "./cancel-marker-store.ts";
 import { CancelOrReschedule } from "./cancel-or-reschedule.ts";
-import { isUntouched, UnfinishedRecords, type ActingNode } from "./unfinished-records.ts";
+import { isUntouched, UnfinishedRecords } from "./unfinished-records.ts";
+import { type ActingNode, LocalTopicView } from "./topic-view.ts";
 import { MarkerWriter } from "./marker-writer.ts";
 import { RunningAttempts } from "./running-attempts.ts";
 import { type DecisionRequest, Tally } from "./tally.ts";
@@ -65,7 +66,7 @@ export class Decisions {
   readonly #closing = new AbortController();
   readonly #running = new Set<Promise<ActionProgress>>();
   /** By the index of a topic, so that an entry is released when its idle index is dropped. */
-  readonly #records = new WeakMap<LazyFailureIndex, UnfinishedRecords>();
+  readonly #topics = new WeakMap<LazyFailureIndex, TopicReaders>();
   #producer: TaskProducer | null = null;
   #admin: ReturnType<TaskLog["admin"]> | null = null;
 
@@ -108,16 +109,16 @@ export class Decisions {
    * time; the next search then continues where this one stopped.
    */
   async inBacklog(topic: string, ids: readonly string[]): Promise<BacklogRecord[] | null> {
-    const records = this.recordsOf(topic);
+    const { view, records } = this.#open(topic);
     const stop = new AbortController();
     const search = async (): Promise<BacklogRecord[]> => {
       // Keeps the topic's index of unresolved tasks from being dropped meanwhile.
-      using _ = records.lazyIndex.hold();
+      using _ = view.lazyIndex.hold();
       // Read the markers before the commits. A task under a confirmed marker does not start any more, so if a later
       // commit shows it as untouched, it has never run.
-      const markers = records.node.parts.pauses.markersOf(topic);
+      const markers = view.node.parts.pauses.markersOf(topic);
       const commits = await records.commits();
-      const asked = records.lazyIndex.index.byStoredId(ids);
+      const asked = view.lazyIndex.index.byStoredId(ids);
       const found = await records.inBacklog(new Set(asked.keys()), commits, stop.signal);
       return found.map(({ id, partition, record }) => {
         const marker = markers.findMarker(record, partition);
@@ -136,8 +137,8 @@ export class Decisions {
 
   /** Returns one of these ticks that still waits or runs, or null. A schedule asks this to avoid overlapping ticks. */
   async findUnfinishedTick(topic: string, ids: readonly string[]): Promise<string | null> {
-    const records = this.recordsOf(topic);
-    using _ = records.lazyIndex.hold();
+    const { view, records } = this.#open(topic);
+    using _ = view.lazyIndex.hold();
     return await records.findUnfinished(ids, this.#closing.signal);
   }
 
@@ -149,23 +150,24 @@ export class Decisions {
     await Promise.all([this.#producer?.close(), this.#admin?.close()]);
   }
 
-  /** Returns the topic's `UnfinishedRecords`, which it creates at the first use. */
-  recordsOf(topic: string): UnfinishedRecords {
+  viewOf(topic: string): LocalTopicView {
+    return this.#open(topic).view;
+  }
+
+  #open(topic: string): TopicReaders {
     const { node, failed } = this.#options;
     this.#closing.signal.throwIfAborted();
-    const lazyIndex = failed.indexOf(topic);
-    const records =
-      this.#records.get(lazyIndex) ??
-      new UnfinishedRecords(node, topic, lazyIndex, (this.#admin ??= node.options.taskLog.admin()));
-    this.#records.set(lazyIndex, records);
-    return records;
+    return this.#topics.getOrInsertComputed(failed.indexOf(topic), (lazyIndex) => {
+      const view = new LocalTopicView(node, topic, lazyIndex);
+      return { view, records: new UnfinishedRecords(view, (this.#admin ??= node.options.taskLog.admin())) };
+    });
   }
 
   async #act(request: DecisionRequest, tally: Tally, signal: AbortSignal, waitMs: number): Promise<void> {
     const { node, failed } = this.#options;
     const { topic, action, dryRun = false } = request;
-    const records = this.recordsOf(topic);
-    using _ = records.lazyIndex.hold();
+    const { view, records } = this.#open(topic);
+    using _ = view.lazyIndex.hold();
     const [{ members }, commits] = await Promise.all([
       node.options.coordinator.observe(),
       action === "cancel" || action === "reschedule" ? records.commits() : null,
@@ -174,14 +176,14 @@ export class Decisions {
     const refusal =
       newAction === undefined ? whyDecisionsUnsupported(members) : whyNewActionUnsupported(newAction, members);
     if (refusal !== null) throw new VouchError("refused", refusal);
-    const recordsOf = (other: string): UnfinishedRecords => this.recordsOf(other);
     const context: ActionContext = {
+      view,
       records,
-      recordsOf,
+      open: (other) => this.#open(other),
       tally,
       markerWriter: this.#markerWriter,
       signal,
-      decide: this.#decider(request, records, signal),
+      decide: this.#decider(request, view, signal),
     };
     switch (request.action) {
       case "abort":
@@ -218,9 +220,9 @@ export class Decisions {
       case "rerun":
       case "close": {
         const selector = new TaskSelector({
-          ...records.cell,
+          ...view.cell,
           request,
-          lazyIndex: records.lazyIndex,
+          lazyIndex: view.lazyIndex,
           tally,
           journal: node.parts.journal,
           listing: createListing(node),
@@ -237,7 +239,7 @@ export class Decisions {
   /** Returns the function that writes a decision for each task, and waits for the results. */
   #decider(
     request: DecisionRequest,
-    { node: { parts, options }, topic, lazyIndex }: UnfinishedRecords,
+    { node: { parts, options }, topic, lazyIndex }: LocalTopicView,
     signal: AbortSignal,
   ): ActionContext["decide"] {
     return (tasks, tally) =>

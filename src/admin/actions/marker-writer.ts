@@ -32,6 +32,7 @@ const WRITES_WITHOUT_LINGER = 8;
 export class MarkerWriter {
   readonly #coordinator: Pick<Coordinator, "changePauses">;
   readonly #waiting: WaitingChange[] = [];
+  readonly #releasedIds = new Map<string, ReadonlySet<string>>();
   #isWriting = false;
   #isCostly = false;
   #writesWithoutLinger = 0;
@@ -47,6 +48,19 @@ export class MarkerWriter {
     if (this.#isWriting) this.#writesWithoutLinger = 0;
     else void this.#writeAll();
     return result.promise;
+  }
+
+  /**
+   * The marker's action no longer looks it up by its id, so the next cancel may merge it at once. Otherwise a quick series
+   * of cancels would fill the record, which every node reads several times for each cancel.
+   */
+  release({ topic, id }: CancelMarker, stored: readonly CancelMarker[]): void {
+    const storedIds = new Set(stored.map((marker) => marker.id));
+    this.#releasedIds.set(topic, this.releasedIdsOf(topic).intersection(storedIds).add(id));
+  }
+
+  releasedIdsOf(topic: string): ReadonlySet<string> {
+    return this.#releasedIds.get(topic) ?? new Set();
   }
 
   async #writeAll(): Promise<void> {

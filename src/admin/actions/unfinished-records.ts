@@ -2,45 +2,25 @@
  * Finds the records of one topic that may still run: in the topic's own backlog, in partition 0 of `<topic>.later`
  * (where delayed tasks wait, and dead and parked ones have an entry), and in the other, "due" partitions of that topic.
  * It works on any node, from Kafka, the group's commits and the node's replica of the grant table. Cancels,
- * reschedules, schedules and the lists use it; `Decisions` keeps one instance for each topic.
+ * reschedules and schedules use it; `Decisions` keeps one instance for each topic.
  */
 import type { UnresolvedTasksRecord } from "../../coordinator/coordinator.ts";
 import { covers } from "../../core/collections/ranges.ts";
-import { DedupClass, JournalOutcome } from "../../core/protocol/outcomes.ts";
-import type { TaskRow } from "../../core/leader/dedup/task-rows.ts";
 import { bitAt, type CommitMetadata, parseMetadata } from "../../core/member/partition/metadata.ts";
 import type { PositionInTopic } from "../../core/protocol/events.ts";
-import { LATER_FROM, type PartitionId, toPartitionId, topicIndexOf } from "../../core/protocol/identity.ts";
-import { offsetAt } from "../../core/protocol/offsets.ts";
+import { LATER_FROM } from "../../core/protocol/identity.ts";
 import { isDonePhase } from "../../core/replica/partition-table.ts";
 import { backgroundReader } from "../../task-log/partition-reader.ts";
 import type { TaskLog, TaskRecord } from "../../task-log/task-log.ts";
 import { readHeaderText } from "../../records/headers.ts";
 import { DueRecord, WAITING_PARTITION } from "../../records/later.ts";
 import { DeadLetterHeader } from "../../records/dead-letter.ts";
-import { type CellScope, mustSkipRedrive, parseRedriveHeaders } from "../../records/redrive.ts";
-import { boundedTaskId, defaultIdPrefix, taskIdReader } from "../../records/task-id.ts";
 import { parseEntry, type UnresolvedEntry } from "../../runtime/unresolved/entry-records.ts";
 import { verifiedJournalOffset } from "../../runtime/unresolved/verified-journal-offset.ts";
-import type { LazyFailureIndex } from "../failed/lazy-failure-index.ts";
-import type { NodeWith } from "../node-handle.ts";
 import { BacklogIndex, type FoundRecord, type PartitionRange, uncommittedRange } from "./backlog-index.ts";
 import { lookUpEntries } from "./entry-lookup.ts";
 import { IndexOwner } from "./index-owner.ts";
-
-export type ActingNode = NodeWith<
-  "options" | "core" | "names" | "cellClock" | "now",
-  | "coordination"
-  | "unresolvedTasks"
-  | "hasher"
-  | "identityOf"
-  | "journal"
-  | "pauses"
-  | "schedules"
-  | "self"
-  | "settings"
-  | "topics"
->;
+import type { LocalTopicView } from "./topic-view.ts";
 
 /** The consumer group's commits at one moment. */
 export interface Commits {
@@ -94,19 +74,7 @@ interface WaitingEntries {
 const LOADED_MAX = 500;
 
 export class UnfinishedRecords {
-  readonly node: ActingNode;
-  readonly topic: string;
-  readonly lazyIndex: LazyFailureIndex;
-  readonly cell: CellScope;
-  readonly hasCheck: boolean;
-  /** Also true if this node lacks the topic's definition. */
-  readonly mayHaveCheck: boolean;
-  /** False for a record that the cell skips: it is filtered out, or is a redriven dead letter of another consumer. */
-  readonly isTask: (record: TaskRecord) => boolean;
-  /** Returns the task id as the journal stores it. A node without the topic's definition uses the header `task-id`. */
-  readonly idOf: (record: TaskRecord, partition: number) => string;
-  /** The ids of this node's cancel markers whose actions no longer look them up. They may be merged at once. */
-  finishedMarkerIds = new Set<string>();
+  readonly #view: LocalTopicView;
   readonly #admin: Admin;
   readonly #backlog: BacklogIndex;
   readonly #owner: IndexOwner;
@@ -114,45 +82,18 @@ export class UnfinishedRecords {
   /** How many partitions the topic and `<topic>.later` had at the last look, by topic name. */
   readonly #partitions = new Map<string, number>();
 
-  constructor(node: ActingNode, topic: string, lazyIndex: LazyFailureIndex, admin: Admin) {
-    const { consumer, dedupEpoch, tasks } = node.options;
-    const type = tasks.find((each) => each.topic === topic);
-    const taskId = type?.taskId ?? taskIdReader(undefined, topic);
-    this.mayHaveCheck = type?.check !== null;
-    this.hasCheck = type !== undefined && this.mayHaveCheck;
-    this.node = node;
-    this.topic = topic;
-    this.lazyIndex = lazyIndex;
+  constructor(view: LocalTopicView, admin: Admin) {
+    const { node, topic, lazyIndex } = view;
+    this.#view = view;
     this.#admin = admin;
     this.#owner = new IndexOwner(node, topic);
-    this.cell = { group: consumer.groupId, dedupEpoch };
-    this.isTask = (record) => {
-      const deadLetter = parseRedriveHeaders(record.headers, topic);
-      return deadLetter === null ? type?.filter?.(record) !== false : !mustSkipRedrive(deadLetter, this.cell);
-    };
-    this.idOf = (record, partition) => {
-      const id = taskId(record);
-      if (typeof id === "string") return lazyIndex.index.storedId(id);
-      return lazyIndex.index.storedId(
-        boundedTaskId(`${defaultIdPrefix(topic, node.parts.identityOf(topic))}${partition}:${record.offset}`),
-      );
-    };
     this.#backlog = new BacklogIndex(lazyIndex.open(topic), (record, partition) =>
-      this.isTask(record) ? this.idOf(record, partition) : null,
+      this.#view.isTask(record) ? this.#view.idOf(record, partition) : null,
     );
   }
 
-  partitionIdOf(partition: number): PartitionId {
-    return toPartitionId(this.node.names.topics.indexOf(this.topic), partition);
-  }
-
-  /** This node's replica of the leader's grant table for the partition. */
-  tableOf(partition: number): ReturnType<ActingNode["core"]["tableOf"]> {
-    return this.node.core.tableOf(this.partitionIdOf(partition), this.node.now());
-  }
-
   async commits(): Promise<Commits> {
-    const { topic, lazyIndex, cell } = this;
+    const { topic, lazyIndex, cell } = this.#view;
     if (this.#partitions.size < 2) await Promise.all([this.#fetchEnds(topic), this.#fetchEnds(lazyIndex.later.name)]);
     const known = new Map(this.#partitions);
     const needed = [...known].flatMap(([name, length]) =>
@@ -178,7 +119,7 @@ export class UnfinishedRecords {
 
   statusOf([partition, offset]: PositionInTopic, commits: Commits): RecordStatus {
     const commitMetadata = commits.all.get(partition)?.commitMetadata ?? null;
-    const table = this.tableOf(partition);
+    const table = this.#view.tableOf(partition);
     if (commitMetadata === null) return "claimed";
     if (offset < commitMetadata.position || bitAt(commitMetadata.finals, offset - commitMetadata.position))
       return "final";
@@ -188,7 +129,9 @@ export class UnfinishedRecords {
     // may have run without an entry.
     if (table === undefined || table.from < 0 || offset < Math.max(table.watermark, table.lostEnd) || table.has(offset))
       return "claimed";
-    return offset < commitMetadata.position + this.node.parts.settings.uncommittedSpanMax ? "unclaimed" : "unread";
+    return offset < commitMetadata.position + this.#view.node.parts.settings.uncommittedSpanMax
+      ? "unclaimed"
+      : "unread";
   }
 
   /** Returns the unfinished records in the task topic itself that have one of these stored ids. */
@@ -208,9 +151,9 @@ export class UnfinishedRecords {
     commits: Commits,
     signal: AbortSignal,
   ): AsyncGenerator<LaterRecord> {
-    const { lazyIndex, topic, cell } = this;
+    const { lazyIndex, topic, cell } = this.#view;
     // Read the owner's stored progress first. It is only true for entries that still exist in a later read (J13).
-    const stored = await this.node.parts.unresolvedTasks.stored(topic);
+    const stored = await this.#view.node.parts.unresolvedTasks.stored(topic);
     const { entries, version, ends } =
       (ids && (await this.#searchThroughOwner(ids, stored, signal))) ??
       (await this.#searchOwnIndex(ids, stored, signal));
@@ -236,14 +179,14 @@ export class UnfinishedRecords {
     stored: UnresolvedTasksRecord,
     signal: AbortSignal,
   ): Promise<WaitingEntries | null> {
-    const { index, later, updatedAtMs } = this.lazyIndex;
+    const { index, later, updatedAtMs } = this.#view.lazyIndex;
     const answer = updatedAtMs === -Infinity ? await this.#owner.locate(ids, signal) : null;
     signal.throwIfAborted();
     if (answer === null) return null;
     const ends = await this.#fetchEnds(later.name);
     const { logEnd } = ends[WAITING_PARTITION]!;
     const isWanted = (taskId: string): boolean => ids.has(index.storedId(taskId));
-    const found = await lookUpEntries(answer, { later, cell: this.cell, logEnd, isWanted, signal });
+    const found = await lookUpEntries(answer, { later, cell: this.#view.cell, logEnd, isWanted, signal });
     if (found === null) return null;
     return {
       entries: found.entries.map((entry) => ({ ...entry, checkedTo: verifiedJournalOffset(entry, stored) })),
@@ -258,8 +201,8 @@ export class UnfinishedRecords {
     stored: UnresolvedTasksRecord,
     signal: AbortSignal,
   ): Promise<WaitingEntries> {
-    const { index } = this.lazyIndex;
-    await this.lazyIndex.update();
+    const { index } = this.#view.lazyIndex;
+    await this.#view.lazyIndex.update();
     index.requireEntries();
     const { version } = index;
     const offsets = ids === null ? index.delayed() : [...new Set([...ids].flatMap((id) => index.find(id)))];
@@ -277,7 +220,7 @@ export class UnfinishedRecords {
 
   async *#readDue(ranges: readonly PartitionRange[], signal: AbortSignal): AsyncGenerator<Omit<FoundRecord, "id">[]> {
     for (const range of ranges)
-      for await (const { records } of backgroundReader(this.lazyIndex.later, range.partition).readRange(
+      for await (const { records } of backgroundReader(this.#view.lazyIndex.later, range.partition).readRange(
         ...uncommittedRange(range),
       )) {
         signal.throwIfAborted();
@@ -293,13 +236,13 @@ export class UnfinishedRecords {
     if (this.#due?.version !== version)
       this.#due = {
         version,
-        backlog: new BacklogIndex(this.lazyIndex.later, (record) => this.#idOfLaterRecord(record)),
+        backlog: new BacklogIndex(this.#view.lazyIndex.later, (record) => this.#idOfLaterRecord(record)),
       };
     return this.#due.backlog;
   }
 
   #idOfLaterRecord({ headers }: TaskRecord): string {
-    return this.lazyIndex.index.storedId(readHeaderText(headers, DeadLetterHeader.taskId));
+    return this.#view.lazyIndex.index.storedId(readHeaderText(headers, DeadLetterHeader.taskId));
   }
 
   /**
@@ -311,7 +254,7 @@ export class UnfinishedRecords {
     signal: AbortSignal,
     take: (record: TaskRecord, first: PositionInTopic, id: () => string) => void,
   ): Promise<void> {
-    const { topic, lazyIndex } = this;
+    const { topic, lazyIndex } = this.#view;
     for (const each of commits.topic)
       for await (const part of backgroundReader(lazyIndex.open(topic), each.partition).readRange(
         ...uncommittedRange(each),
@@ -319,8 +262,8 @@ export class UnfinishedRecords {
         signal.throwIfAborted();
         for (const record of part.records) {
           const position = [each.partition, record.offset] as const;
-          if (this.statusOf(position, commits) !== "final" && this.isTask(record))
-            take(record, position, () => this.idOf(record, each.partition));
+          if (this.statusOf(position, commits) !== "final" && this.#view.isTask(record))
+            take(record, position, () => this.#view.idOf(record, each.partition));
         }
       }
     for await (const { task, unresolved } of this.inLaterTopic(null, commits, signal))
@@ -329,7 +272,7 @@ export class UnfinishedRecords {
 
   /** Returns one of these ids whose task waits in `<topic>.later` or runs from there, or null if there is none. */
   async findUnfinished(ids: readonly string[], signal: AbortSignal): Promise<string | null> {
-    const { index } = this.lazyIndex;
+    const { index } = this.#view.lazyIndex;
     const byStoredId = new Map(ids.map((id) => [index.storedId(id), id]));
     for await (const { unresolved, task, due } of this.inLaterTopic(
       new Set(byStoredId.keys()),
@@ -337,36 +280,10 @@ export class UnfinishedRecords {
       signal,
     )) {
       // -1: the grant table has no entry for the record.
-      const phase = due === null ? -1 : (this.tableOf(due[0])?.phaseOf(due[1]) ?? -1);
+      const phase = due === null ? -1 : (this.#view.tableOf(due[0])?.phaseOf(due[1]) ?? -1);
       if (task !== null && !isDonePhase(phase)) return byStoredId.get(index.storedId(unresolved.taskId))!;
     }
     return null;
-  }
-
-  /**
-   * Reads the journal rows that the dedup window has for these stored ids, in the journal's order. It looks only for
-   * rows of the class `lowest` or above, but may return others that are in the same journal records.
-   */
-  async readRows(ids: ReadonlySet<string>, lowest: DedupClass = DedupClass.failed): Promise<Map<string, TaskRow[]>> {
-    const { core, parts } = this.node;
-    const topic = topicIndexOf(this.partitionIdOf(0));
-    const indexed = [...ids].flatMap((id) => core.ids.find(...parts.hasher.taskIdPair(topic, id), topic));
-    const found = new Map([...ids].map((id) => [id, [] as TaskRow[]]));
-    const wanted = new Set(indexed.flatMap(({ offset, outcomeClass }) => (outcomeClass >= lowest ? offset : [])));
-    for (const at of [...wanted].sort((a, b) => a - b))
-      for await (const { rows } of parts.journal.scan.between(at, at + 1))
-        for (const { partitionId, offsets, ends, decision, ids: named } of rows)
-          for (const [i, id] of topicIndexOf(partitionId) === topic ? named.entries() : [])
-            found.get(id!)?.push({
-              partitionId,
-              offset: offsetAt(offsets, i),
-              at,
-              end: ends[i] ?? JournalOutcome.executed,
-              decision,
-              payloadHi: 0,
-              payloadLo: 0,
-            });
-    return found;
   }
 
   async #fetchEnds(name: string): Promise<Ends> {

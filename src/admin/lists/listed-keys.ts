@@ -4,30 +4,30 @@
  */
 import { LATER_FROM, toPartitionId } from "../../core/protocol/identity.ts";
 import type { ShownBytes } from "../../http-api/failures.ts";
-import { positionText, type RecordPosition } from "../../http-api/task-end.ts";
+import { positionText, type NamedPosition } from "../../http-api/task-end.ts";
 import type { ListedTask, ListPage } from "../../http-api/task-list.ts";
 import { DueRecord } from "../../records/later.ts";
 import { PartitionReader } from "../../task-log/partition-reader.ts";
 import { endsWithin } from "../../util/waiting.ts";
-import type { UnfinishedRecords } from "../actions/unfinished-records.ts";
+import type { LocalTopicView } from "../actions/topic-view.ts";
 import { shownKey } from "../failed/shown-tasks.ts";
 import { PAGE_MS } from "./paging.ts";
 
 /** A page whose tasks still have the positions of their records. */
 export interface PlacedPage extends Omit<ListPage, "tasks"> {
-  readonly rows: readonly { readonly task: ListedTask; readonly position: RecordPosition }[];
+  readonly rows: readonly { readonly task: ListedTask; readonly position: NamedPosition }[];
 }
 
 /** A task gets no `key` if its record is gone, or was not read in time. The list is complete without it. */
 export async function withKeys(
   rows: PlacedPage["rows"],
-  recordsOf: (topic: string) => UnfinishedRecords,
+  viewOf: (topic: string) => LocalTopicView,
 ): Promise<ListedTask[]> {
   const keys = new Map<string, ShownBytes | null>();
   const endsAt = performance.now() + PAGE_MS;
   const read = async (some: PlacedPage["rows"]): Promise<void> => {
     const { topic, partition } = some[0]!.position;
-    const { lazyIndex, cell, node, idOf } = recordsOf(topic);
+    const { lazyIndex, cell, node, idOf } = viewOf(topic);
     const stored = node.names.toTopicPartition(toPartitionId(node.names.topics.indexOf(topic), partition));
     const reader = new PartitionReader(lazyIndex.open(stored.topic), stored.partition, {
       inBackground: true,

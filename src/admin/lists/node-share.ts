@@ -29,7 +29,7 @@ import { DueRecord, isInBacklog, readySinceMs, WAITING_PARTITION } from "../../r
 import { DeadLetterHeader } from "../../records/dead-letter.ts";
 import { isTickOffset } from "../../records/tick.ts";
 import { reasonMeansMayHaveRun } from "../../records/redrive.ts";
-import type { UnfinishedRecords } from "../actions/unfinished-records.ts";
+import type { LocalTopicView } from "../actions/topic-view.ts";
 import type { NodeWith } from "../node-handle.ts";
 import { compare, type Cursor, idMatcher, PAGE_BYTES, PAGE_MS, parseCursor } from "./paging.ts";
 
@@ -55,7 +55,7 @@ export interface ShareSources {
     "options" | "core" | "names" | "cellClock" | "now",
     "self" | "consumption" | "unresolvedTasks" | "later" | "pauses" | "runner"
   >;
-  readonly recordsOf: (topic: string) => UnfinishedRecords;
+  readonly viewOf: (topic: string) => LocalTopicView;
 }
 
 /** A search reads at most this many delayed tasks for one page. No more would fit into `PAGE_BYTES`. */
@@ -64,7 +64,7 @@ const ERROR_LENGTH_MAX = 200;
 
 export class NodeShare {
   readonly #node: ShareSources["node"];
-  readonly #recordsOf: ShareSources["recordsOf"];
+  readonly #viewOf: ShareSources["viewOf"];
   readonly #question: ListRequest;
   readonly #after: Cursor;
   readonly #matches: (id: string) => boolean;
@@ -72,9 +72,9 @@ export class NodeShare {
   readonly #rows: Share["rows"][number][] = [];
   #bytesRead = 0;
 
-  constructor({ node, recordsOf }: ShareSources, question: ListRequest) {
+  constructor({ node, viewOf }: ShareSources, question: ListRequest) {
     this.#node = node;
-    this.#recordsOf = recordsOf;
+    this.#viewOf = viewOf;
     this.#question = question;
     this.#after = parseCursor(question.from);
     this.#matches = idMatcher(question.prefix);
@@ -89,7 +89,7 @@ export class NodeShare {
     const held = core.heldTasks(state, now()).filter(({ partitionId }) => isAsked(names.topicOf(partitionId)));
     // The topics whose partition 0 of `<topic>.later` this node owns.
     const delaying = state === "delayed" ? [...parts.unresolvedTasks.indexes.keys()].filter(isAsked) : [];
-    const later = delaying.map((name) => this.#recordsOf(name).partitionIdOf(LATER_FROM + WAITING_PARTITION));
+    const later = delaying.map((name) => this.#viewOf(name).partitionIdOf(LATER_FROM + WAITING_PARTITION));
     const owned = [...held.flatMap(({ partitionId, unfetched }) => (unfetched === null ? [] : partitionId)), ...later];
     const stop = (await this.#addHeld(held)) ?? (await this.#addDelayed(later));
     return { rows: this.#rows, stop, owned, bytesRead: this.#bytesRead };
@@ -137,7 +137,7 @@ export class NodeShare {
     const { names, parts } = this.#node;
     const topic = names.topicOf(partitionId);
     const { partition } = names.toTopicPartition(partitionId);
-    const records = this.#recordsOf(topic);
+    const view = this.#viewOf(topic);
     const markers = parts.pauses.markersOf(topic);
     for await (const part of this.#readerOf(partitionId).readRange(from, to)) {
       // `restoreRecords` gives the records of `<topic>.later` the keys and values of their tasks again.
@@ -145,7 +145,7 @@ export class NodeShare {
         // Left out: an operator's cancels and closes, records that the cell skips, and cancelled tasks.
         if (
           isBareDecision(record) ||
-          !records.isTask(record) ||
+          !view.isTask(record) ||
           markers.findMarker(record, partition)?.isConfirmed === true
         )
           continue;
@@ -174,7 +174,7 @@ export class NodeShare {
     let done = 0;
     let searched = "a part of the delayed tasks";
     for (const { partitionId, offsets } of risingRuns(cursors)) {
-      const { topic, cell } = this.#recordsOf(this.#node.names.topicOf(partitionId));
+      const { topic, cell } = this.#viewOf(this.#node.names.topicOf(partitionId));
       for await (const found of this.#readerOf(partitionId).readOffsets(offsets)) {
         for (const [, record] of found) {
           const cursor = cursors[done++]!;
@@ -263,7 +263,7 @@ export class NodeShare {
 
   #idOf(partitionId: PartitionId, record: TaskRecord): string {
     if (record instanceof DueRecord) return readHeaderText(record.laterHeaders, DeadLetterHeader.taskId);
-    return this.#recordsOf(this.#node.names.topicOf(partitionId)).idOf(record, partitionOf(partitionId));
+    return this.#viewOf(this.#node.names.topicOf(partitionId)).idOf(record, partitionOf(partitionId));
   }
 
   #positionText(partitionId: PartitionId, offset: number): string {
@@ -280,7 +280,7 @@ export class NodeShare {
   #readerOf(partitionId: PartitionId): PartitionReader {
     const { names } = this.#node;
     const { topic: name, partition } = names.toTopicPartition(partitionId);
-    const { topic } = this.#recordsOf(names.topicOf(partitionId)).lazyIndex.open(name);
+    const { topic } = this.#viewOf(names.topicOf(partitionId)).lazyIndex.open(name);
     const read: typeof topic.read = async (...asked) => {
       const part = await topic.read(...asked);
       for (const record of part.records) this.#bytesRead += sizeOf(record);

@@ -21,7 +21,7 @@ import { SHARE_PATH, unfinishedTasks } from "./unfinished-tasks.ts";
 interface RouteContext {
   readonly node: ShareSources["node"] & NodeWith<never, "journal">;
   readonly monitor: Pick<CellMonitor, "members">;
-  readonly decisions: Pick<Decisions, "recordsOf">;
+  readonly decisions: Pick<Decisions, "viewOf">;
 }
 
 const HASHED = "this cell stores hashes of task ids (--journal-ids), so only a whole id matches";
@@ -38,16 +38,14 @@ export const listRoute: Route<RouteContext> = {
       throw new HttpError(400, `expected a topic of this cell (${topics.join(", ")}), got ${escapedJson(topic)}`);
     const sources = {
       node,
-      recordsOf: (name: string) => decisions.recordsOf(name),
+      viewOf: (name: string) => decisions.viewOf(name),
       members: monitor.members(),
       signal,
     };
     const { rows, ...rest } = await (state === "finished"
       ? finishedTasks(node.parts.journal.search, question)
       : unfinishedTasks(sources, question));
-    const tasks = seesPayloads
-      ? await withKeys(rows, sources.recordsOf)
-      : rows.map(({ task }) => withoutProgress(task));
+    const tasks = seesPayloads ? await withKeys(rows, sources.viewOf) : rows.map(({ task }) => withoutProgress(task));
     const page: ListPage = { tasks, ...rest };
     const isHashed = prefix !== "" && node.options.journalIds === "hashed";
     return json(isHashed ? { ...page, troubles: [...page.troubles, HASHED] } : page);
@@ -59,7 +57,7 @@ export const shareRoute: Route<RouteContext> = {
   path: SHARE_PATH,
   access: "read",
   async respond({ query, seesPayloads }, { node, decisions }) {
-    const share = new NodeShare({ node, recordsOf: (name) => decisions.recordsOf(name) }, parseListRequest(query));
+    const share = new NodeShare({ node, viewOf: (name) => decisions.viewOf(name) }, parseListRequest(query));
     const { rows, ...rest } = await share.read();
     const visible = seesPayloads ? rows : rows.map((row) => ({ ...row, task: withoutProgress(row.task) }));
     return json({ ...rest, rows: visible, bootId: node.parts.self.bootId });

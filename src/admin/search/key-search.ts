@@ -28,7 +28,7 @@ interface Sources {
   readonly node: AskingNode & NodeWith<"names">;
   readonly monitor: Pick<CellMonitor, "members">;
   readonly failed: Pick<FailedTasks, "handles" | "partitionsOf" | "offsetsOf" | "logEndsOf">;
-  readonly decisions: Pick<Decisions, "recordsOf">;
+  readonly decisions: Pick<Decisions, "viewOf">;
 }
 
 const SEARCHES_MAX = 4;
@@ -111,11 +111,11 @@ export class KeySearch {
     const topics = new Map<string, SearchedTopic>();
     const troubles: string[] = [];
     const ends = names.map((name) => {
-      const records = decisions.recordsOf(name);
+      const view = decisions.viewOf(name);
       const open = async (): Promise<ScanPosition[]> => {
         // A topic without a handler may have been deleted.
         if (!failed.handles(name) && (await failed.partitionsOf(name)) === 0) return [];
-        const topic = new SearchedTopic(records, await failed.offsetsOf(name));
+        const topic = new SearchedTopic(view, await failed.offsetsOf(name));
         topics.set(name, topic);
         return from === "" ? topic.ends(failed) : [];
       };

@@ -9,17 +9,17 @@ import { DeadLetterHeader } from "../../records/dead-letter.ts";
 import { readHeaderText } from "../../records/headers.ts";
 import { DueRecord, parseRunAt } from "../../records/later.ts";
 import { parsePosition } from "../../records/redrive.ts";
-import type { RecordPosition } from "../../http-api/task-end.ts";
+import type { NamedPosition } from "../../http-api/task-end.ts";
 import type { SampleKey } from "../../http-api/task-search.ts";
 import type { NamedLog } from "../../task-log/partition-reader.ts";
 import type { GroupOffset, TaskRecord } from "../../task-log/task-log.ts";
-import type { UnfinishedRecords } from "../actions/unfinished-records.ts";
+import type { LocalTopicView } from "../actions/topic-view.ts";
 import type { FailedTasks } from "../failed/failed-tasks.ts";
 import { shownKey } from "../failed/shown-tasks.ts";
 import { type ScanPosition, UNREAD } from "./backward-scan.ts";
 
 /** A task with the key. The position is that of its original record. */
-export interface KeyMatch extends RecordPosition {
+export interface KeyMatch extends NamedPosition {
   readonly id: string;
   readonly sentMs: number;
   /** Its header `run-at`; 0 if it has none. */
@@ -38,18 +38,18 @@ export class SearchedTopic {
   /** Different keys of the first tasks that did not match. A record that is no task of this cell gives none. */
   readonly sampleKeys: SampleKey[] = [];
   #sampledRecords = 0;
-  readonly #records: UnfinishedRecords;
+  readonly #view: LocalTopicView;
   /** By partition. */
   readonly #offsets: ReadonlyMap<number, GroupOffset>;
 
-  constructor(records: UnfinishedRecords, offsets: readonly GroupOffset[]) {
-    this.#records = records;
+  constructor(view: LocalTopicView, offsets: readonly GroupOffset[]) {
+    this.#view = view;
     this.#offsets = new Map(offsets.map((each) => [each.partition, each]));
   }
 
   /** The ends of all partitions that a new search reads. */
   async ends(failed: Pick<FailedTasks, "logEndsOf">): Promise<ScanPosition[]> {
-    const { topic, lazyIndex } = this.#records;
+    const { topic, lazyIndex } = this.#view;
     const offsets = [...this.#offsets.values()];
     const at = (log: NamedLog, partition: number, below: number): ScanPosition => ({
       topic,
@@ -70,7 +70,7 @@ export class SearchedTopic {
 
   /** Returns the topic itself or one of its side topics, or undefined for any other name. */
   logNamed(name: string): NamedLog | undefined {
-    const { topic, lazyIndex } = this.#records;
+    const { topic, lazyIndex } = this.#view;
     return name === topic ? lazyIndex.open(topic) : lazyIndex.sideLogs.find((log) => log.name === name);
   }
 
@@ -79,7 +79,7 @@ export class SearchedTopic {
     { log, partition }: ScanPosition,
     isKey: (key: Uint8Array | null) => boolean,
   ): KeyMatch | null {
-    const { topic, lazyIndex, cell } = this.#records;
+    const { topic, lazyIndex, cell } = this.#view;
     const task = log.name === lazyIndex.later.name ? DueRecord.of(record, topic, cell.group) : record;
     if (task === null) return null;
     const hasKey = isKey(task.key);
@@ -93,7 +93,7 @@ export class SearchedTopic {
   }
 
   #matchOriginal(record: TaskRecord, partition: number): KeyMatch | null {
-    const { topic, node, isTask, idOf } = this.#records;
+    const { topic, node, isTask, idOf } = this.#view;
     if (!isTask(record)) return null;
     const { offset, timestampMs: sentMs } = record;
     const marker = node.parts.pauses.markersOf(topic).findMarker(record, partition);
@@ -110,7 +110,7 @@ export class SearchedTopic {
   }
 
   #matchCopy(copy: TaskRecord): KeyMatch | null {
-    const { topic, lazyIndex, cell } = this.#records;
+    const { topic, lazyIndex, cell } = this.#view;
     const text = (name: string): string => readHeaderText(copy.laterHeaders ?? copy.headers, name);
     // Topics and cells can share a dead letter topic.
     const origin =

@@ -9,7 +9,7 @@ import { toPartitionId } from "../../core/protocol/identity.ts";
 import { getFromMember } from "../../http-api/node-request.ts";
 import type { TaskActivity } from "../../http-api/task-activity.ts";
 import type { TaskReport } from "../../http-api/task-answer.ts";
-import { positionText, type RecordPosition } from "../../http-api/task-end.ts";
+import { positionText, type NamedPosition } from "../../http-api/task-end.ts";
 import { parseAnyPosition } from "../../records/redrive.ts";
 import { shown } from "../../util/values.ts";
 import { HttpError, json, requireTopic, type Route } from "../http/route.ts";
@@ -66,7 +66,7 @@ export async function collectActivity(
 }
 
 /** Empty if the task does not run here, or its handler has reported nothing. */
-function ownActivity({ names, parts, options }: ActivityNode, position: RecordPosition): TaskActivity[] {
+function ownActivity({ names, parts, options }: ActivityNode, position: NamedPosition): TaskActivity[] {
   const { topic, partition, offset } = position;
   const activity = parts.runner.activityOf(toPartitionId(names.topics.indexOf(topic), partition), offset);
   if (activity === null) return [];

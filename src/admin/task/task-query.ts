@@ -19,13 +19,12 @@ import {
   type NodeTaskAnswer,
   type TaskQuestion,
 } from "../../http-api/task-answer.ts";
-import type { TaskEnd } from "../../http-api/task-end.ts";
+import type { NamedPosition, TaskEnd } from "../../http-api/task-end.ts";
 import type { IdInTopic, TaskQuery, TaskView } from "../../http-api/task-view.ts";
 import { answerWithin } from "../../util/waiting.ts";
 import type { BatchHasher } from "../../runtime/hashing/batch-hasher.ts";
 import type { SideTopicMonitor } from "../alarms/side-topic-monitor.ts";
 import type { Journal } from "../../runtime/journal/journal.ts";
-import type { RecordPosition } from "../../runtime/journal/journal-blocks.ts";
 import type { PartitionNames } from "../../runtime/topics/partition-names.ts";
 import { noteToDetails, mergeDetails, type TaskDetails } from "../../http-api/task-runs.ts";
 import type { TaskNotes } from "../../execution/task-notes.ts";
@@ -185,7 +184,7 @@ async function markIfLost<End extends TaskEnd>(
   return (await sideTopics.isGone(topic, taskId, Date.parse(at))) ? { ...end, isGone: true } : end;
 }
 
-function toPosition({ partitionId, offset }: NonNullable<TaskQuery["record"]>, names: PartitionNames): RecordPosition {
+function toPosition({ partitionId, offset }: NonNullable<TaskQuery["record"]>, names: PartitionNames): NamedPosition {
   return { topic: names.topicOf(partitionId), partition: partitionOf(partitionId), offset };
 }
 

@@ -27,7 +27,7 @@ import { type GroupOffset, type TaskRecord, TASKS_POOL } from "../../task-log/ta
 import { readHeaderText } from "../../records/headers.ts";
 import { DeadLetterHeader } from "../../records/dead-letter.ts";
 import { ruleReader, candidateTaskIds } from "../../records/task-id.ts";
-import type { RecordPosition } from "../../runtime/journal/journal-blocks.ts";
+import type { NamedPosition } from "../../http-api/task-end.ts";
 import { JournalReader } from "../../runtime/journal/journal-reader.ts";
 import { PartitionNames } from "../../runtime/topics/partition-names.ts";
 import { FailedTasks, type OpenTasks } from "../../admin/failed/failed-tasks.ts";
@@ -51,7 +51,7 @@ const headerIdOf = ruleReader(undefined);
 interface Wanted {
   readonly topics: readonly string[];
   readonly ids: readonly string[];
-  readonly position: RecordPosition | null;
+  readonly position: NamedPosition | null;
 }
 
 export async function storedStory(cell: StoredCell, question: TaskQuestion): Promise<TaskStory> {
@@ -118,7 +118,7 @@ function unknownText({ topics }: StoredCell, { topic }: TaskQuestion): string {
   return "unknown: no such task has ended, and no waiting record has this id in its header task-id";
 }
 
-function parsePosition(text: string, topics: readonly string[]): RecordPosition | null {
+function parsePosition(text: string, topics: readonly string[]): NamedPosition | null {
   const [, name, partition, offset] = POSITION.exec(text) ?? [];
   const topic = topics.find((each) => each === name) ?? topics.find((each) => `${each}.later` === name);
   if (topic === undefined) return null;
@@ -169,7 +169,7 @@ async function recordsWithoutRow(
   for (const topic of topics.filter((name) => cell.logTopics.includes(name))) {
     for (const offsets of await cell.log.admin().groupOffsets(cell.group, topic)) {
       const { partition, logStart, logEnd } = offsets;
-      const isAt = (other: RecordPosition | null, offset: number): boolean =>
+      const isAt = (other: NamedPosition | null, offset: number): boolean =>
         other?.topic === topic && other.partition === partition && other.offset === offset;
       // If the journal knows the task, its committed records have rows, so the scan starts at the commit. Otherwise it
       // reads the whole partition, because an older release may have run the task without a row.
@@ -193,7 +193,7 @@ async function recordsWithoutRow(
 /** Derives the state of a record without a journal row from the last commit, and from `.dead` and `.parked`. */
 async function deriveState(
   cell: StoredCell,
-  { topic, partition, offset }: RecordPosition,
+  { topic, partition, offset }: NamedPosition,
   { committed, metadata }: GroupOffset,
 ): Promise<Pick<TaskRecordReport, "state" | "text">> {
   const commit = committed === null ? null : parseMetadata(metadata, committed);
@@ -228,7 +228,7 @@ async function withError(cell: StoredCell, record: TaskRecordReport): Promise<Ta
 async function findDeadLetter(
   cell: StoredCell,
   name: string,
-  { topic, partition, offset }: RecordPosition,
+  { topic, partition, offset }: NamedPosition,
 ): Promise<TaskRecord | null> {
   if (!cell.logTopics.includes(name)) return null;
   for (const each of await cell.log.admin().groupOffsets(cell.group, name))

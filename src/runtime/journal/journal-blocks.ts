@@ -8,6 +8,7 @@
  * row, and is empty if all tasks were executed. In a block or a filter it is a bit mask.
  */
 import { JournalOutcome } from "../../core/protocol/outcomes.ts";
+import type { NamedPosition } from "../../http-api/task-end.ts";
 import type { LogEnds } from "../../task-log/task-log.ts";
 import type { Contents, DecodedRecord, NamedRows } from "../../wire/journal-record.ts";
 import {
@@ -30,12 +31,6 @@ interface Block {
   ends: number; // the outcomes that the block's rows have, one bit per `JournalOutcome`
   firstMs: number;
   lastMs: number;
-}
-
-export interface RecordPosition {
-  readonly topic: string;
-  readonly partition: number;
-  readonly offset: number;
 }
 
 export interface RowFilter extends Period {
@@ -172,7 +167,7 @@ export class JournalBlocks {
   }
 
   /** Returns the blocks that can have a row about the record at this position, the newest first. */
-  blocksWith({ topic, partition, offset }: RecordPosition): readonly OffsetRange[] {
+  blocksWith({ topic, partition, offset }: NamedPosition): readonly OffsetRange[] {
     const offsets = this.#offsets.get(`${topic}:${partition}`) ?? noOffsets();
     const blocks = this.#blocks.map(({ from }, i) => ({ from, to: this.#endOf(i) }));
     return blocks.filter((_, i) => offsets[2 * i]! <= offset && offset <= offsets[2 * i + 1]!).toReversed();

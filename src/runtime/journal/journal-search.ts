@@ -29,10 +29,17 @@ import {
   type HistoryQuery,
   type PauseEntry,
 } from "../../http-api/history.ts";
-import { endName, isSecondHand, type DisplayOutcome, toDisplayOutcome, type TaskEnd } from "../../http-api/task-end.ts";
+import {
+  type NamedPosition,
+  endName,
+  isSecondHand,
+  type DisplayOutcome,
+  toDisplayOutcome,
+  type TaskEnd,
+} from "../../http-api/task-end.ts";
 import type { DirectTopic } from "../../task-log/task-log.ts";
 import type { DecodedRecord, NamedRows } from "../../wire/journal-record.ts";
-import { outcomeBit, type RowFilter, JournalBlocks, PAUSE_BIT, type RecordPosition } from "./journal-blocks.ts";
+import { outcomeBit, type RowFilter, JournalBlocks, PAUSE_BIT } from "./journal-blocks.ts";
 import { JournalReader } from "./journal-reader.ts";
 import { bisect, type Chunk, type OffsetRange } from "./journal-times.ts";
 import { noteToDetails, type TaskDetails } from "../../http-api/task-runs.ts";
@@ -85,7 +92,7 @@ export class JournalSearch {
    * of the rows.
    */
   async findByPosition(
-    position: RecordPosition,
+    position: NamedPosition,
     isCommitted = true,
     details?: TaskDetails[],
   ): Promise<readonly TaskEnd[]> {
@@ -117,7 +124,7 @@ export class JournalSearch {
   /**
    * Reads in both directions from where the row probably is: the offsets of a partition rise roughly in the journal.
    */
-  async *#outwards(position: RecordPosition, part: OffsetRange): AsyncGenerator<readonly Chunk[]> {
+  async *#outwards(position: NamedPosition, part: OffsetRange): AsyncGenerator<readonly Chunk[]> {
     const sampleAt = async (from: number): Promise<OffsetRange & { readonly isBefore: boolean }> => {
       let reads = 0;
       for await (const { to, records } of this.#reader.forwards({ from, to: part.to })) {
@@ -331,12 +338,12 @@ function addPause(pauses: PauseEntry[], { pause }: DecodedRecord, within: RowFil
   if (pause.at >= sinceMs && pause.at <= untilMs) pauses.push({ ...pause, at: formatTime(pause.at) });
 }
 
-function isIn({ topic, partition }: NamedRows, position: RecordPosition): boolean {
+function isIn({ topic, partition }: NamedRows, position: NamedPosition): boolean {
   return topic === position.topic && partition === position.partition;
 }
 
 /** Returns the index of the row about the record at this position, or -1. */
-function findRowIndex(rows: NamedRows, position: RecordPosition): number {
+function findRowIndex(rows: NamedRows, position: NamedPosition): number {
   if (!isIn(rows, position)) return -1;
   // The tasks' offsets are `base` plus each of `deltas`. Without deltas, they are `count` offsets in a row.
   const { base, count, deltas } = rows.offsets;
