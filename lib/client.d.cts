@@ -10,6 +10,7 @@ export {
   type ClientOptions,
   type NewTask,
   type PayloadOf,
+  type PolledStatus,
   type Rescheduling,
   type SendOptions,
   type Sent,

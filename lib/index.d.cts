@@ -34,6 +34,7 @@ export {
   type Task,
   type TaskContext,
   type TaskDefinition,
+  type TaskFailure,
   type TaskIdRule,
   type TaskLogger,
   type Tasks,

@@ -387,6 +387,9 @@ var init_errors = __esm(() => {
 function defineTasks(definition) {
   return definition;
 }
+function isUserDefined({ failuresOf }) {
+  return failuresOf === undefined;
+}
 function guessesFromErrors({ check, onError }) {
   return check === null && onError !== "unknown";
 }
@@ -472,6 +475,49 @@ var init_clocked_signal = __esm(() => {
     }
   });
 });
+
+// src/api/marked-keys.ts
+function readKey(task) {
+  try {
+    return task.key?.join() ?? null;
+  } catch {
+    return null;
+  }
+}
+
+class MarkedKeys {
+  #keys = new Set;
+  #untilMs = -Infinity;
+  get isEmpty() {
+    return this.#keys.size === 0;
+  }
+  add(keys) {
+    if (this.#keys.size >= KEYS_MAX)
+      this.clear();
+    for (const key of keys)
+      this.#keys.add(key);
+  }
+  find(task) {
+    const key = this.isEmpty ? null : readKey(task);
+    return key !== null && this.#keys.has(key) ? key : null;
+  }
+  delete(task) {
+    const key = this.find(task);
+    if (key !== null)
+      this.#keys.delete(key);
+  }
+  keepUntil(untilMs) {
+    this.#untilMs = Math.max(this.#untilMs, untilMs);
+  }
+  clearIfExpired() {
+    if (!this.isEmpty && performance.now() > this.#untilMs)
+      this.clear();
+  }
+  clear() {
+    this.#keys.clear();
+  }
+}
+var KEYS_MAX = 1e4;
 
 // src/api/retry-after.ts
 function clampPauseMs(ms) {
@@ -888,43 +934,30 @@ var init_outcome_errors = __esm(() => {
 });
 
 // src/api/failing-keys.ts
-function readKey(task) {
-  try {
-    return task.key?.join() ?? null;
-  } catch {
-    return null;
-  }
-}
-
 class FailingKeys {
-  #keys = new Set;
-  #failedAtMs = 0;
+  #keys = new MarkedKeys;
   failed(task, error) {
     const key = readKey(task);
     if (key === null || findServiceFailure(error)?.retryAfterMs !== null)
       return;
-    if (this.#keys.size >= KEYS_MAX)
-      this.#keys.clear();
-    this.#keys.add(key);
-    this.#failedAtMs = performance.now();
+    this.#keys.add([key]);
+    this.#keys.keepUntil(performance.now() + KEPT_MS);
   }
   succeeded(task) {
-    if (this.#keys.size > 0 && task.key)
-      this.#keys.delete(task.key.join());
+    this.#keys.delete(task);
   }
   split(runs) {
-    if (this.#keys.size > 0 && performance.now() > this.#failedAtMs + KEPT_MS)
-      this.#keys.clear();
-    if (this.#keys.size === 0)
+    this.#keys.clearIfExpired();
+    if (this.#keys.isEmpty)
       return [runs];
     const healthy = [];
     const failing = [];
     for (const run of runs)
-      (run.task.key && this.#keys.has(run.task.key.join()) ? failing : healthy).push(run);
+      (this.#keys.find(run.task) === null ? healthy : failing).push(run);
     return [healthy, failing];
   }
 }
-var KEYS_MAX = 1e4, KEPT_MS = 60000;
+var KEPT_MS = 60000;
 var init_failing_keys = __esm(() => {
   init_outcome_errors();
 });
@@ -968,9 +1001,7 @@ class QuotaDetector {
   }
 }
 var QUOTA_PAUSE_MS_MAX = 120000, STANDSTILL_MS_MAX = 300000, LARGE_CALL_ROWS = 10, RECENT_MS = 180000, DISPROVED_MS = 600000, ROUNDING_MS = 2000;
-var init_quota_detector = __esm(() => {
-  init_failing_keys();
-});
+var init_quota_detector = () => {};
 
 // src/api/refused-batches.ts
 class RefusedBatches {
@@ -1045,6 +1076,20 @@ var init_refused_batches = __esm(() => {
   NO_REFUSAL = { refusals: 0, strikes: 0, returnedCalls: -1 };
 });
 
+// src/core/protocol/settings.ts
+var PROBE_INTERVAL_MS = 5000, LIMITS;
+var init_settings = __esm(() => {
+  LIMITS = {
+    frameBytesMax: 1024 * 1024,
+    inflightBytesMax: 2 * 1024 * 1024,
+    slotsMax: 65536,
+    slowStartSlots: 4,
+    grantsMin: 64,
+    quickHandlerMs: 75,
+    lingerMs: 20
+  };
+});
+
 // src/util/group-by.ts
 function groupBy(items, keyOf) {
   const groups = new Map;
@@ -1059,17 +1104,16 @@ function groupBy(items, keyOf) {
 // src/api/refused-keys.ts
 class RefusedKeys {
   #suspected = new Map;
-  #isolated = new Set;
+  #isolated = new MarkedKeys;
   #refusedInARow = new Set;
   #refusedAtMs = -Infinity;
-  #untilMs = -Infinity;
   #longRefusal = null;
   callRefused(runs, thrown) {
     const now = performance.now();
     const retryAfterMs = findServiceFailure(thrown)?.retryAfterMs ?? null;
     const untilMs = now + (retryAfterMs ?? UNREACHABLE_MS);
-    this.#untilMs = Math.max(this.#untilMs, untilMs);
-    if (runs.every((run) => this.#isolatedKeyOf(run) !== null)) {
+    this.#isolated.keepUntil(untilMs);
+    if (runs.every(({ task }) => this.#isolated.find(task) !== null)) {
       if (retryAfterMs === null || retryAfterMs > QUOTA_PAUSE_MS_MAX)
         return true;
       if (this.#refusedInARow.add(readKey(runs[0].task)).size < REFUSED_IN_A_ROW_MAX)
@@ -1079,10 +1123,10 @@ class RefusedKeys {
     this.#refusedAtMs = now;
     const tasksMin = retryAfterMs === null ? Math.max(2, UNREACHABLE_SHARE * runs.length) : 1;
     for (const [key, { length }] of groupBy(runs, ({ task }) => readKey(task))) {
-      if (key !== null && length >= tasksMin && this.#suspected.size < KEYS_MAX2)
+      if (key !== null && length >= tasksMin && this.#suspected.size < KEYS_MAX)
         this.#suspected.set(key, untilMs);
     }
-    if (retryAfterMs === null || retryAfterMs <= LONG_REFUSAL_MS)
+    if (retryAfterMs === null || retryAfterMs <= PROBE_INTERVAL_MS)
       return false;
     const previous = this.#longRefusal;
     this.#longRefusal = { untilMs, isPartial: false };
@@ -1094,36 +1138,22 @@ class RefusedKeys {
     if (this.#longRefusal !== null && beganAtMs > this.#refusedAtMs)
       this.#longRefusal.isPartial = true;
     if (this.#suspected.size > 0 && beganAtMs > this.#refusedAtMs) {
-      if (this.#isolated.size >= KEYS_MAX2)
-        this.#isolated.clear();
-      for (const [key, untilMs] of this.#suspected)
-        if (performance.now() < untilMs)
-          this.#isolated.add(key);
+      const now = performance.now();
+      this.#isolated.add([...this.#suspected].flatMap(([key, untilMs]) => now < untilMs ? key : []));
       this.#suspected.clear();
     }
-    if (this.#isolated.size === 0)
-      return;
-    for (const run of runs) {
-      const key = this.#isolatedKeyOf(run);
-      if (key !== null)
-        this.#isolated.delete(key);
-    }
+    if (!this.#isolated.isEmpty)
+      for (const { task } of runs)
+        this.#isolated.delete(task);
   }
   split(runs) {
-    if (this.#isolated.size === 0)
-      return [runs];
-    if (performance.now() > this.#untilMs)
-      this.#isolated.clear();
-    return [...groupBy(runs, (run) => this.#isolatedKeyOf(run)).values()];
-  }
-  #isolatedKeyOf({ task }) {
-    const key = readKey(task);
-    return key !== null && this.#isolated.has(key) ? key : null;
+    this.#isolated.clearIfExpired();
+    return this.#isolated.isEmpty ? [runs] : [...groupBy(runs, ({ task }) => this.#isolated.find(task)).values()];
   }
 }
-var KEYS_MAX2 = 1e4, UNREACHABLE_MS = 60000, UNREACHABLE_SHARE = 0.2, LONG_REFUSAL_MS = 5000, REFUSED_IN_A_ROW_MAX = 20;
+var UNREACHABLE_MS = 60000, UNREACHABLE_SHARE = 0.2, REFUSED_IN_A_ROW_MAX = 20;
 var init_refused_keys = __esm(() => {
-  init_failing_keys();
+  init_settings();
   init_outcome_errors();
   init_quota_detector();
 });
@@ -1457,6 +1487,105 @@ var init_batched = __esm(() => {
   init_violations();
   RANGES = { size: [1, 1e5], waitMs: [0, 3600000] };
   USE_SNOOZE = "batched: the service has refused a batch. Without a check, each of its tasks now runs alone, because the error may " + "be one task's. If no task of the call had an effect, throw Snooze, which keeps a batch together";
+});
+
+// src/util/utf8.ts
+function decodeUtf8Strictly(bytes) {
+  const text = decoder.decode(bytes);
+  return text.includes(REPLACEMENT) && !import_node_buffer.isUtf8(bytes) ? null : text;
+}
+function withoutByteOrderMark(text) {
+  return text.startsWith("\uFEFF") ? text.slice(1) : text;
+}
+function isUtf16(bytes) {
+  return bytes[0] === 255 && bytes[1] === 254 || bytes[0] === 254 && bytes[1] === 255;
+}
+function notUtf8(bytes) {
+  if (isUtf16(bytes))
+    return "expected UTF-8, got UTF-16";
+  const at = utf8Length(bytes);
+  const byte = bytes[at]?.toString(16).toUpperCase();
+  return `expected UTF-8, got 0x${byte} as byte ${at + 1} (Windows-1252, Latin-1 or binary data?)`;
+}
+function utf8Length(bytes) {
+  for (let cut = 1;cut < SEQUENCE_BYTES_MAX && cut <= bytes.length; cut++)
+    if (import_node_buffer.isUtf8(bytes.subarray(0, -cut)) && sequenceLength(bytes, bytes.length - cut) === 0)
+      return bytes.length - cut;
+  let at = 0;
+  while (at < bytes.length && sequenceLength(bytes, at) > 0)
+    at += sequenceLength(bytes, at);
+  return at;
+}
+function toReadableText(bytes) {
+  const whole = decodeUtf8Strictly(bytes);
+  if (whole !== null)
+    return whole;
+  let text = "";
+  for (let at = 0;at < bytes.length; ) {
+    const length = sequenceLength(bytes, at);
+    text += length > 0 ? decoder.decode(bytes.subarray(at, at + length)) : `\\x${bytes[at].toString(16).toUpperCase()}`;
+    at += length || 1;
+  }
+  return text;
+}
+function sequenceLength(bytes, at) {
+  if (bytes[at] < 128)
+    return 1;
+  for (let length = 2;length <= SEQUENCE_BYTES_MAX; length++)
+    if (import_node_buffer.isUtf8(bytes.subarray(at, at + length)))
+      return length;
+  return 0;
+}
+var import_node_buffer, REPLACEMENT = "�", decoder, SEQUENCE_BYTES_MAX = 4;
+var init_utf8 = __esm(() => {
+  import_node_buffer = require("node:buffer");
+  decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+});
+
+// src/api/json.ts
+function parseJson(json) {
+  const text = typeof json === "string" ? json : decodeText(json);
+  return MAY_BE_LARGE.test(text) ? JSON.parse(text, keepExact) : JSON.parse(text);
+}
+function decodeText(bytes) {
+  if (!ArrayBuffer.isView(bytes))
+    throw new TypeError(`parseJson: expected bytes or a text, got ${bytes === null ? "null" : typeof bytes}`);
+  const text = decodeUtf8Strictly(bytes);
+  if (text === null)
+    throw new SyntaxError(notUtf8(bytes));
+  return withoutByteOrderMark(text);
+}
+function keepExact(key, value, context) {
+  if (typeof value !== "number" || Math.abs(value) <= Number.MAX_SAFE_INTEGER)
+    return value;
+  const field = key === "" ? "the value" : `the field ${JSON.stringify(key.slice(0, 60))}`;
+  const source = context?.source;
+  if (source === undefined)
+    throw new RangeError(`${field} is so large that only Bun or Node.js 22 can read it exactly`);
+  if (!INTEGER.test(source))
+    return value;
+  const digits = source.length - (value < 0 ? 1 : 0);
+  if (digits > DIGITS_MAX)
+    throw new RangeError(`${field} has ${digits} digits, expected at most ${DIGITS_MAX}`);
+  if (!Object.hasOwn(this, "toJSON"))
+    Object.defineProperty(this, "toJSON", WITH_DIGITS);
+  return BigInt(source);
+}
+var MAY_BE_LARGE, INTEGER, DIGITS_MAX = 1000, WITH_DIGITS;
+var init_json = __esm(() => {
+  init_exact_numbers();
+  init_utf8();
+  MAY_BE_LARGE = /\d{16}/;
+  INTEGER = /^-?\d+$/;
+  WITH_DIGITS = {
+    configurable: true,
+    writable: true,
+    value() {
+      if (Array.isArray(this))
+        return this.map(asDigits);
+      return Object.fromEntries(Object.entries(this).map(([key, value]) => [key, asDigits(value)]));
+    }
+  };
 });
 
 // src/api/trace-context.ts
@@ -1911,12 +2040,19 @@ function httpTasks(definition) {
   const tasks = {
     ...rest,
     onError: rest.onError ?? "unknown",
-    ...!needsPayload && { decode: () => {
+    ...!needsPayload && { decode: rest.onFailed === undefined ? () => {
       return;
-    } },
+    } : jsonIfAny },
     execute: (task, context) => service.execute(executeUrl, task, context)
   };
   return checkUrl === null ? tasks : { ...tasks, check: (task, context) => service.check(checkUrl, task, context) };
+}
+function jsonIfAny({ value }) {
+  try {
+    return parseJson(value ?? "");
+  } catch {
+    return;
+  }
 }
 function urlViolations(name, given) {
   const expected = `${name}: expected a URL that begins with http:// or https://`;
@@ -1936,107 +2072,9 @@ function urlViolations(name, given) {
 }
 var init_http_tasks = __esm(() => {
   init_errors();
+  init_json();
   init_headers();
   init_service();
-});
-
-// src/util/utf8.ts
-function decodeUtf8Strictly(bytes) {
-  const text = decoder.decode(bytes);
-  return text.includes(REPLACEMENT) && !import_node_buffer.isUtf8(bytes) ? null : text;
-}
-function withoutByteOrderMark(text) {
-  return text.startsWith("\uFEFF") ? text.slice(1) : text;
-}
-function isUtf16(bytes) {
-  return bytes[0] === 255 && bytes[1] === 254 || bytes[0] === 254 && bytes[1] === 255;
-}
-function notUtf8(bytes) {
-  if (isUtf16(bytes))
-    return "expected UTF-8, got UTF-16";
-  const at = utf8Length(bytes);
-  const byte = bytes[at]?.toString(16).toUpperCase();
-  return `expected UTF-8, got 0x${byte} as byte ${at + 1} (Windows-1252, Latin-1 or binary data?)`;
-}
-function utf8Length(bytes) {
-  for (let cut = 1;cut < SEQUENCE_BYTES_MAX && cut <= bytes.length; cut++)
-    if (import_node_buffer.isUtf8(bytes.subarray(0, -cut)) && sequenceLength(bytes, bytes.length - cut) === 0)
-      return bytes.length - cut;
-  let at = 0;
-  while (at < bytes.length && sequenceLength(bytes, at) > 0)
-    at += sequenceLength(bytes, at);
-  return at;
-}
-function toReadableText(bytes) {
-  const whole = decodeUtf8Strictly(bytes);
-  if (whole !== null)
-    return whole;
-  let text = "";
-  for (let at = 0;at < bytes.length; ) {
-    const length = sequenceLength(bytes, at);
-    text += length > 0 ? decoder.decode(bytes.subarray(at, at + length)) : `\\x${bytes[at].toString(16).toUpperCase()}`;
-    at += length || 1;
-  }
-  return text;
-}
-function sequenceLength(bytes, at) {
-  if (bytes[at] < 128)
-    return 1;
-  for (let length = 2;length <= SEQUENCE_BYTES_MAX; length++)
-    if (import_node_buffer.isUtf8(bytes.subarray(at, at + length)))
-      return length;
-  return 0;
-}
-var import_node_buffer, REPLACEMENT = "�", decoder, SEQUENCE_BYTES_MAX = 4;
-var init_utf8 = __esm(() => {
-  import_node_buffer = require("node:buffer");
-  decoder = new TextDecoder("utf-8", { ignoreBOM: true });
-});
-
-// src/api/json.ts
-function parseJson(json) {
-  const text = typeof json === "string" ? json : decodeText(json);
-  return MAY_BE_LARGE.test(text) ? JSON.parse(text, keepExact) : JSON.parse(text);
-}
-function decodeText(bytes) {
-  if (!ArrayBuffer.isView(bytes))
-    throw new TypeError(`parseJson: expected bytes or a text, got ${bytes === null ? "null" : typeof bytes}`);
-  const text = decodeUtf8Strictly(bytes);
-  if (text === null)
-    throw new SyntaxError(notUtf8(bytes));
-  return withoutByteOrderMark(text);
-}
-function keepExact(key, value, context) {
-  if (typeof value !== "number" || Math.abs(value) <= Number.MAX_SAFE_INTEGER)
-    return value;
-  const field = key === "" ? "the value" : `the field ${JSON.stringify(key.slice(0, 60))}`;
-  const source = context?.source;
-  if (source === undefined)
-    throw new RangeError(`${field} is so large that only Bun or Node.js 22 can read it exactly`);
-  if (!INTEGER.test(source))
-    return value;
-  const digits = source.length - (value < 0 ? 1 : 0);
-  if (digits > DIGITS_MAX)
-    throw new RangeError(`${field} has ${digits} digits, expected at most ${DIGITS_MAX}`);
-  if (!Object.hasOwn(this, "toJSON"))
-    Object.defineProperty(this, "toJSON", WITH_DIGITS);
-  return BigInt(source);
-}
-var MAY_BE_LARGE, INTEGER, DIGITS_MAX = 1000, WITH_DIGITS;
-var init_json = __esm(() => {
-  init_exact_numbers();
-  init_utf8();
-  MAY_BE_LARGE = /\d{16}/;
-  INTEGER = /^-?\d+$/;
-  WITH_DIGITS = {
-    configurable: true,
-    writable: true,
-    value() {
-      if (Array.isArray(this))
-        return this.map(asDigits);
-      return Object.fromEntries(Object.entries(this).map(([key, value]) => [key, asDigits(value)]));
-    }
-  };
 });
 
 // src/api/fencing-token.ts
@@ -3503,9 +3541,12 @@ class BrokerHealth {
     const failedAtMs = (address) => this.#failedAtMs.get(address) ?? 0;
     return [...new Set([...this.#configured, ...this.#setAdvertised])].sort((a, b) => failedAtMs(a) - failedAtMs(b));
   }
-  get quotasReached() {
+  get quotaReached() {
     const nowMs = performance.now();
-    return [...this.#reachedUntilMs].filter(([, untilMs]) => nowMs < untilMs).map(([quota]) => quota);
+    const quotas = [...this.#reachedUntilMs].filter(([, untilMs]) => nowMs < untilMs).map(([quota]) => quota);
+    if (quotas.includes(REQUEST_QUOTA))
+      return REQUEST_QUOTA;
+    return quotas.length === 0 ? "" : `${quotas.sort().join(", ")} or ${REQUEST_QUOTA}`;
   }
   get hasWorked() {
     return this.#hasWorked;
@@ -3542,14 +3583,20 @@ class BrokerHealth {
     this.#failedAtMs.set(address, performance.now());
   }
   recordThrottling(apiName, throttleMs) {
-    const quota = QUOTAS[apiName] ?? "request_percentage";
+    const quota = QUOTAS[apiName] ?? REQUEST_QUOTA;
     const untilMs = performance.now() + throttleMs + QUOTA_REACHED_MS;
     this.#reachedUntilMs.set(quota, Math.max(untilMs, this.#reachedUntilMs.get(quota) ?? 0));
   }
 }
-var QUOTA_REACHED_MS = 15000, REFUSED_MS = 30000, QUOTAS;
+var QUOTA_REACHED_MS = 15000, REFUSED_MS = 30000, REQUEST_QUOTA = "request_percentage", QUOTAS;
 var init_broker_health = __esm(() => {
-  QUOTAS = { Fetch: "consumer_byte_rate", Produce: "producer_byte_rate" };
+  QUOTAS = {
+    Fetch: "consumer_byte_rate",
+    Produce: "producer_byte_rate",
+    CreateTopics: "controller_mutation_rate",
+    CreatePartitions: "controller_mutation_rate",
+    DeleteTopics: "controller_mutation_rate"
+  };
 });
 
 // src/task-log/acls.ts
@@ -3576,6 +3623,7 @@ var init_acls = __esm(() => {
     always("Read", ["later"], "delayed tasks, long retries and reruns wait"),
     always("Write", ["later"], "no task is delayed or rerun, and schedules wait"),
     always("Write", ["deadLetters"], "dead or parked tasks hold up their partitions"),
+    always("Read", ["failures"], "the calls of onFailed wait"),
     always("Write", ["destinations"], "no task can be sent to it"),
     advised("Read", ["deadLetters"], "vouch failed shows no errors, and vouch rerun refuses"),
     advised("DescribeConfigs", ["tasks", ...OWN], "its settings are neither copied nor checked"),
@@ -5677,7 +5725,7 @@ async function readLastLine({ body }, onChunk) {
 function errorForResponse(url, status, fields, hasOthers) {
   const { error, mayBeStored, paths } = fields;
   if (paths !== undefined)
-    return new SendError(hasOthers ? "unavailable" : "protocol", `${url.host} lacks this route: is it an older Vouch?`);
+    return new SendError(hasOthers ? "unavailable" : "protocol", `${url.host} ${LACKS_ROUTE}`);
   const code = status >= 500 ? "unavailable" : CODES[status] ?? "protocol";
   const why = typeof error === "string" ? `: ${error}` : ", but not as a node of Vouch does";
   const advice = code === "refused" ? "; the client's option is adminToken or clientToken" : "";
@@ -5692,7 +5740,7 @@ function errorForNoResponse(url, why, thrown) {
   const message = found === undefined ? `${url.host}: ${why}` : `no connection to ${url.host} (${found})`;
   return new SendError("unavailable", message, { mayBeStored: found === undefined && code !== NO_HANDSHAKE });
 }
-var import_promises4, SILENCE_MS = 1e4, PAUSE_MIN_MS = 50, PAUSE_MAX_MS2 = 1000, NOT_CONNECTED, CODES;
+var import_promises4, SILENCE_MS = 1e4, PAUSE_MIN_MS = 50, PAUSE_MAX_MS2 = 1000, NOT_CONNECTED, CODES, LACKS_ROUTE = "lacks this route: is it an older Vouch?";
 var init_nodes = __esm(() => {
   init_node_request();
   init_node_trust();
@@ -5919,6 +5967,94 @@ var init_task_actions = __esm(() => {
   };
 });
 
+// src/http-api/polled-status.ts
+var STATUS_REQUEST_LIMITS;
+var init_polled_status = __esm(() => {
+  STATUS_REQUEST_LIMITS = { countMax: 1000, bytesMax: 262144 };
+});
+
+// src/client/status-calls.ts
+class StatusCalls {
+  #settings;
+  #nodes;
+  #topics = new Map;
+  constructor(settings) {
+    this.#settings = settings;
+    this.#nodes = new Nodes(settings);
+  }
+  ask({ topic, id }) {
+    const { timeoutMs } = this.#settings;
+    const open = this.#topics.get(topic) ?? { calls: new Set, errors: [] };
+    if (!this.#topics.has(topic))
+      this.#serve(topic, open);
+    return new Promise((resolve, reject) => {
+      const end = (how) => {
+        clearTimeout(timer);
+        open.calls.delete(call);
+        if (how instanceof Error)
+          reject(how);
+        else
+          resolve(how);
+      };
+      const timer = setTimeout(() => {
+        const why = open.errors.at(-1) ?? "no answer yet";
+        end(new VouchError("unavailable", `the task's status is not known after ${timeoutMs} ms: ${why}`));
+      }, timeoutMs);
+      const call = { id: idForUrl(id), end };
+      open.calls.add(call);
+    });
+  }
+  abort() {
+    this.#nodes.abort();
+  }
+  async#serve(topic, open) {
+    this.#topics.set(topic, open);
+    let pauseMs = PAUSE_MIN_MS2;
+    await import_promises6.setImmediate();
+    while (open.calls.size > 0) {
+      for (const calls of split([...open.calls], ({ id }) => Buffer.byteLength(JSON.stringify(id)) + 1, LIMITS2)) {
+        await this.#request(topic, calls, open);
+        if (open.errors.length > 0)
+          break;
+      }
+      pauseMs = open.errors.length === 0 ? PAUSE_MIN_MS2 : Math.min(PAUSE_MAX_MS3, 2 * pauseMs);
+      await (open.errors.length === 0 ? import_promises6.setImmediate() : import_promises6.setTimeout(pauseMs, undefined, { ref: false }));
+    }
+    this.#topics.delete(topic);
+  }
+  async#request(topic, calls, open) {
+    try {
+      const found = await this.#nodes.requestOnce({
+        path: "tasks/status",
+        body: { topic, ids: calls.map(({ id }) => id) },
+        read: ({ statuses }) => Array.isArray(statuses) && statuses.length === calls.length ? statuses : undefined
+      });
+      open.errors = [];
+      for (const [index, status] of found.entries())
+        calls[index].end(status);
+    } catch (thrown) {
+      const { code, message, retriable } = thrown;
+      const nodeCount = this.#settings.node.length;
+      open.errors = [...open.errors, message].slice(-nodeCount);
+      const areAllOlder = open.errors.filter((error) => error.endsWith(LACKS_ROUTE)).length === nodeCount;
+      if (retriable && !areAllOlder)
+        return;
+      const why = areAllOlder ? `status() needs a node of 0.6.0 or later, and ${message}` : message;
+      for (const { end } of calls)
+        end(new VouchError(areAllOlder ? "protocol" : code, why));
+    }
+  }
+}
+var import_promises6, LIMITS2, PAUSE_MIN_MS2 = 25, PAUSE_MAX_MS3 = 1000;
+var init_status_calls = __esm(() => {
+  init_polled_status();
+  init_split();
+  init_errors();
+  init_nodes();
+  import_promises6 = require("node:timers/promises");
+  LIMITS2 = { ...STATUS_REQUEST_LIMITS, bytesMax: STATUS_REQUEST_LIMITS.bytesMax - 1024 };
+});
+
 // src/client/trace-headers.ts
 function withTrace(task, fallback = null) {
   const span = activeSpan() ?? fallback;
@@ -5979,7 +6115,7 @@ class Waits {
   async#poll(key, group) {
     const { topic, pace, waits, wakeUp } = group;
     const { pauseMs } = PACES[pace];
-    await (pace === 0 ? import_promises6.setTimeout(0) : wakeUp.wait(pauseMs));
+    await (pace === 0 ? import_promises7.setTimeout(0) : wakeUp.wait(pauseMs));
     while (waits.size > 0) {
       for (const some of split([...waits], bytesOf, REQUEST_LIMITS2)) {
         if (waits.size === 0)
@@ -6026,11 +6162,11 @@ class Waits {
 function bytesOf({ id }) {
   return Buffer.byteLength(JSON.stringify(id));
 }
-var import_promises6, REQUEST_LIMITS2, PACES;
+var import_promises7, REQUEST_LIMITS2, PACES;
 var init_waits = __esm(() => {
   init_errors();
   init_split();
-  import_promises6 = require("node:timers/promises");
+  import_promises7 = require("node:timers/promises");
   REQUEST_LIMITS2 = { countMax: 2000, bytesMax: 900000 };
   PACES = [
     { pauseMs: 25, ageMaxMs: 300 },
@@ -6047,6 +6183,7 @@ function createClient2(options) {
     send: async (topic, payload, more) => (await sender.send(topic, [outgoingTask(payload, more)]))[0],
     sendMany: async (topic, tasks) => sender.send(topic, outgoingTasks(tasks)),
     task: async (id, more = {}) => sender.task(id, knownFields("options", more, ["topic"])["topic"]),
+    status: async (topic, id) => sender.status(checkedTaskName(topic, id)),
     reschedule: async (topic, id, runAt) => sender.change({
       action: "reschedule",
       ...checkedTaskName(topic, id),
@@ -6073,6 +6210,7 @@ class ClientState {
   #timeoutMs;
   #nodes;
   #waits;
+  #statuses;
   #sendQueue;
   #nodeCalls = new Set;
   #delayed = new Set;
@@ -6082,6 +6220,7 @@ class ClientState {
     this.#timeoutMs = settings.timeoutMs;
     this.#nodes = settings.node.length === 0 ? null : new Nodes(settings);
     this.#waits = this.#nodes && new Waits(new Nodes(settings));
+    this.#statuses = this.#nodes && new StatusCalls(settings);
     let warning = { text: "", atMs: 0 };
     const destination = settings.kafkaBrokers.length === 0 ? throughNodes(new Nodes(settings)) : throughKafka(settings, (text) => warning = { text, atMs: performance.now() });
     const describeProblem = () => performance.now() - warning.atMs < 2 * this.#timeoutMs ? warning.text : "";
@@ -6100,6 +6239,9 @@ class ClientState {
     const name = { id: checkedId(id, "id"), topic: topic === undefined ? "" : checkedTopic(topic) };
     return this.#ask("task", (nodes, deadlineMs) => fetchStory(nodes, name, deadlineMs));
   }
+  status(name) {
+    return this.#ask("status", () => this.#statuses.ask(name));
+  }
   change(change) {
     const isStored = this.#delayed.has(`${change.topic}/${change.id}`);
     return this.#ask(change.action, (nodes, deadlineMs) => (this.#changes ??= new Changes(nodes)).make(change, isStored, deadlineMs));
@@ -6114,6 +6256,7 @@ class ClientState {
     this.#waits?.close();
     this.#isClosed = true;
     await Promise.allSettled([...this.#nodeCalls, this.#sendQueue.close()]);
+    this.#statuses?.abort();
   }
   async#ask(what, ask) {
     if (this.#isClosed)
@@ -6146,6 +6289,7 @@ var init_client2 = __esm(() => {
   init_outgoing_task();
   init_task_actions();
   init_send_error();
+  init_status_calls();
   init_task_fields();
   init_trace_headers();
   init_waits();
@@ -6171,8 +6315,9 @@ function hasApp(type) {
   return type.app !== undefined;
 }
 async function openApps(types, options) {
-  for (const { topic } of types.filter(({ ignoresSetup }) => ignoresSetup))
-    options.warn?.(`the setup of topic ${topic} is not called: expected a field (setup = () => …), got a class's method`);
+  for (const { topic, ignoredMethods = [] } of types)
+    for (const name of ignoredMethods)
+      options.warn?.(`the ${name} of topic ${topic} is not called: expected a field (${name} = () => …), got a class's method`);
   const all = types.filter(hasApp).sort((a, b) => a.app.rank - b.app.rank);
   const opened = [];
   let closing;
@@ -6591,13 +6736,16 @@ var init_identity = __esm(() => {
 });
 
 // src/records/dead-letter.ts
+function describeReason(reason) {
+  return REASONS[reason] ?? reason;
+}
 function listHeaders(record) {
   return record.headerList?.() ?? Object.entries(record.headers);
 }
 function isBookkeepingHeader(name) {
   return OWN_HEADERS.has(name.toLowerCase()) || name.startsWith(CONNECT_PREFIX);
 }
-var DeadLetterHeader, CONNECT_PREFIX = "__connect.errors.", STACK_HEADER, OWN_HEADERS;
+var DeadLetterHeader, CONNECT_PREFIX = "__connect.errors.", STACK_HEADER, OWN_HEADERS, REASONS;
 var init_dead_letter = __esm(() => {
   init_identity();
   init_headers2();
@@ -6614,6 +6762,7 @@ var init_dead_letter = __esm(() => {
     dedupEpoch: "vouch-dedup-epoch",
     firstEpoch: "vouch-first-epoch",
     group: "vouch-group",
+    onFailed: "vouch-on-failed",
     payloadHash: "vouch-payload-hash",
     conflictPayloadHash: "vouch-conflict-payload-hash",
     conflictOrigin: "vouch-conflict-origin",
@@ -6635,6 +6784,14 @@ var init_dead_letter = __esm(() => {
   };
   STACK_HEADER = `${CONNECT_PREFIX}exception.stacktrace`;
   OWN_HEADERS = new Set(Object.values(DeadLetterHeader));
+  REASONS = {
+    attempts: "every attempt failed",
+    invalid: "its record has no usable task id or payload, and its handler was not started",
+    "failed-for-good": "its handler said that no attempt can succeed",
+    poison: "its runs took their process down, or did not end when they were told to, or an operator aborted one",
+    unknown: "nobody can say whether it ran",
+    conflict: "its task id was executed with another payload"
+  };
 });
 
 // src/records/redrive.ts
@@ -6714,7 +6871,7 @@ var init_redrive = __esm(() => {
 });
 
 // src/core/protocol/outcomes.ts
-var JournalOutcome, DedupClass, CLASSES, CLASS_OF, DEAD, PARKED, REASONS;
+var JournalOutcome, DedupClass, CLASSES, CLASS_OF, DEAD, PARKED, REASONS2;
 var init_outcomes = __esm(() => {
   JournalOutcome = {
     executed: 1,
@@ -6793,7 +6950,7 @@ var init_outcomes = __esm(() => {
     JournalOutcome.failedForGood
   ]);
   PARKED = new Set([JournalOutcome.parked, JournalOutcome.poison, JournalOutcome.conflict]);
-  REASONS = {
+  REASONS2 = {
     [JournalOutcome.invalid]: "invalid",
     [JournalOutcome.failedForGood]: "failed-for-good",
     [JournalOutcome.parked]: "unknown",
@@ -6813,17 +6970,18 @@ function carriesTask(action) {
   return isRerun(action) || action === "reschedule";
 }
 function parseDecision(value) {
-  const { id, action, by, answers, since, isMark } = value ?? {};
+  const { id, action, by, answers, since, isMark, isCheckable } = value ?? {};
   if (typeof id !== "string" || typeof by !== "string" || !ACTIONS.includes(action) || !isCount(since) || since >= 2 ** 47)
     return null;
   if (!Array.isArray(answers) || answers.length !== 2 || !answers.every(isCount) || answers[0] > 65535)
     return null;
-  return { id, action, by, answers, since, ...isMark === true && { isMark } };
+  const flags = { ...isMark === true && { isMark }, ...isCheckable === true && { isCheckable } };
+  return { id, action, by, answers, since, ...flags };
 }
 function isCount(value) {
   return Number.isSafeInteger(value) && value >= 0;
 }
-var ACTIONS;
+var ACTIONS, ASKED_ACTIONS;
 var init_decisions = __esm(() => {
   init_identity();
   init_outcomes();
@@ -6836,6 +6994,7 @@ var init_decisions = __esm(() => {
     "cancel",
     "reschedule"
   ];
+  ASKED_ACTIONS = [...ACTIONS, "unchecked-cancel", "checked-cancel"];
 });
 
 // src/core/protocol/runs.ts
@@ -6913,9 +7072,10 @@ class DueRecord {
   }
   static of(record, topic, group, partition = 0) {
     const decision = record.value === null ? null : parseDecisionKey(record.key, group);
-    if (decision !== null && !carriesTask(decision.action))
+    const isCheckable = decision?.isCheckable === true;
+    if (decision !== null && !carriesTask(decision.action) && !isCheckable)
       return new DueRecord(record, decision.answers, 0, decision);
-    const dueAtMs = parseDueTime(record, group);
+    const dueAtMs = isCheckable ? 0 : parseDueTime(record, group);
     if (dueAtMs === null)
       return null;
     const origin = parsePosition(readHeaderText(record.headers, DeadLetterHeader.origin), topic);
@@ -7068,66 +7228,6 @@ var init_filter = __esm(() => {
   init_settled();
   init_redrive();
   init_tick();
-});
-
-// src/task-types/schema.ts
-function isStandardSchema(given) {
-  const standard = given?.["~standard"];
-  return standard?.version === 1 && typeof standard.validate === "function";
-}
-function withSchema(decode, schema) {
-  const standard = schema["~standard"];
-  const validate = (value) => {
-    const result = standard.validate(value);
-    return isThenable(result) ? Promise.resolve(result).then(unwrapResult) : unwrapResult(result);
-  };
-  return (record) => {
-    const value = decode(record);
-    return isThenable(value) ? Promise.resolve(value).then(validate) : validate(value);
-  };
-}
-function unwrapResult(result) {
-  if (result?.issues)
-    throw new SchemaMismatch(describeIssues(result.issues));
-  if (typeof result === "object" && result !== null && "value" in result)
-    return result.value;
-  throw new TypeError("the schema's validate returned neither { value } nor { issues }");
-}
-function describeIssues(issues) {
-  if (issues.length === 0)
-    return "it names no issue";
-  let text = issueText(issues[0]);
-  for (let i = 1;i < issues.length; i++) {
-    const longer = `${text}; ${issueText(issues[i])}`;
-    if (longer.length > ISSUES_LENGTH_MAX)
-      return `${text}; and ${issues.length - i} more`;
-    text = longer;
-  }
-  return text;
-}
-function issueText({ path, message }) {
-  let fieldPath = "payload";
-  for (let i = 0;i < Math.min(path?.length ?? 0, PATH_KEYS_MAX); i++)
-    fieldPath += stepText(path[i]);
-  return `${cut(fieldPath, PATH_LENGTH_MAX)}: ${cut(String(message), MESSAGE_LENGTH_MAX2)}`;
-}
-function stepText(step) {
-  const key = typeof step === "object" ? step.key : step;
-  if (typeof key !== "string")
-    return `[${String(key)}]`;
-  const name = key.slice(0, PATH_LENGTH_MAX);
-  return PLAIN_KEY.test(name) ? `.${name}` : `[${JSON.stringify(name)}]`;
-}
-function cut(text, lengthMax) {
-  return text.length <= lengthMax ? text : `${text.slice(0, lengthMax - 3).replace(/[\ud800-\udbff]$/, "")}...`;
-}
-var PATH_LENGTH_MAX = 120, MESSAGE_LENGTH_MAX2 = 200, ISSUES_LENGTH_MAX = 400, PATH_KEYS_MAX = 64, PLAIN_KEY, SCHEMA_MISMATCH = "SchemaMismatch", SchemaMismatch;
-var init_schema = __esm(() => {
-  init_settled();
-  PLAIN_KEY = /^[\p{L}_$][\p{L}\p{N}_$]*$/u;
-  SchemaMismatch = class SchemaMismatch extends Error {
-    name = SCHEMA_MISMATCH;
-  };
 });
 
 // src/records/damaged-id.ts
@@ -7307,6 +7407,169 @@ var init_task_id = __esm(() => {
   NO_ID_LENGTH_MAX = Math.max(...[...NO_IDS].map(({ length }) => length));
 });
 
+// src/records/failure-call.ts
+function readFailureSource({ headers }) {
+  const text = (name) => readHeaderText(headers, PREFIX + name) || readHeaderText(headers, name);
+  return {
+    topic: text(DeadLetterHeader.origin).split(":")[0],
+    group: text(DeadLetterHeader.group),
+    expectsCall: text(DeadLetterHeader.onFailed) !== ""
+  };
+}
+function readFailure(call) {
+  return {
+    id: letterText(call, DeadLetterHeader.taskId) || letterText(call, DeadLetterHeader.origin),
+    key: call.key,
+    outcome: DEAD_REASONS.has(letterText(call, DeadLetterHeader.reason)) ? "dead" : "parked",
+    error: readError(call)
+  };
+}
+function readFailedRecord(call) {
+  const headers = Object.entries(call.headers).map(([name, value]) => [name.startsWith(PREFIX) ? name.slice(PREFIX.length) : name, value]).filter(([name]) => !isBookkeepingHeader(name));
+  return {
+    offset: Number(letterText(call, `${CONNECT_PREFIX}offset`)),
+    timestampMs: Number(letterText(call, DeadLetterHeader.timestamp)),
+    key: ownBytes(call.key),
+    value: call.value,
+    headers: Object.fromEntries(headers)
+  };
+}
+function readError(call) {
+  const reason = letterText(call, DeadLetterHeader.reason);
+  const thrownName = letterText(call, `${CONNECT_PREFIX}exception.class.name`);
+  const name = reason === "conflict" ? "Conflict" : thrownName || "Error";
+  const message = letterText(call, `${CONNECT_PREFIX}exception.message`) || describeReason(reason);
+  const cause = letterText(call, DeadLetterHeader.cause);
+  const stack = letterText(call, STACK_HEADER) || `${name}: ${message}`;
+  return Object.assign(new Error(message, cause === "" ? {} : { cause }), { name, stack });
+}
+function letterText({ headers }, name) {
+  return readHeaderText(headers, PREFIX + name);
+}
+var PREFIX = "vouch-failed-", DEAD_REASONS;
+var init_failure_call = __esm(() => {
+  init_own_record();
+  init_dead_letter();
+  init_headers2();
+  init_task_id();
+  DEAD_REASONS = new Set(["attempts", "invalid", "failed-for-good"]);
+});
+
+// src/task-types/on-failed.ts
+function buildFailureTypes(types, build) {
+  const handled = types.filter(({ onFailed }) => onFailed !== undefined);
+  const letterTopics = new Set(handled.flatMap(({ deadTopic, parkedTopic }) => [deadTopic, parkedTopic]));
+  return [...letterTopics].map((topic) => {
+    const sources = handled.filter(({ deadTopic, parkedTopic }) => deadTopic === topic || parkedTopic === topic);
+    const type = build({
+      topic,
+      deadTopic: topic + FAILED_CALLS_SUFFIX,
+      parkedTopic: topic + FAILED_CALLS_SUFFIX,
+      startAt: "latest",
+      onUnknown: "execute",
+      effectSettleMs: 0,
+      decode: () => {
+        return;
+      },
+      execute: (call, context) => callOnFailed(sources, call, context)
+    });
+    const failuresOf = sources.map((source) => source.topic);
+    const filter = (record) => isCall(record, type.group, failuresOf);
+    return { ...type, failuresOf, filter, taskId: taskIdReader(() => null, topic) };
+  });
+}
+function isCall(record, ownGroup, failuresOf) {
+  const { topic, group, expectsCall } = readFailureSource(record);
+  if (ownGroup !== undefined && group !== ownGroup)
+    return false;
+  return expectsCall || failuresOf.includes(topic) || record.laterHeaders !== undefined;
+}
+async function callOnFailed(sources, call, context) {
+  const { topic } = readFailureSource(call);
+  const source = sources.find((each) => each.topic === topic);
+  if (source?.onFailed === undefined)
+    throw new NothingHappened(`expected an onFailed for topic ${topic}, but this node has none`, { retryAfterMs: 0 });
+  const payload = await readPayload(source, call, context);
+  const app = source.app?.value;
+  const withApp = new Proxy(context, { get: (_, name) => name === "app" ? app : Reflect.get(context, name) });
+  return source.onFailed({ ...readFailure(call), payload }, withApp);
+}
+async function readPayload(source, call, context) {
+  try {
+    return await source.decode(readFailedRecord(call));
+  } catch (cause) {
+    if (context.isLastAttempt || !isTemporaryFailure(cause))
+      return;
+    throw new NothingHappened("the payload of the failed task cannot be decoded yet", { cause });
+  }
+}
+var FAILED_CALLS_SUFFIX = ".failed";
+var init_on_failed = __esm(() => {
+  init_outcome_errors();
+  init_failure_call();
+  init_task_id();
+});
+
+// src/task-types/schema.ts
+function isStandardSchema(given) {
+  const standard = given?.["~standard"];
+  return standard?.version === 1 && typeof standard.validate === "function";
+}
+function withSchema(decode, schema) {
+  const standard = schema["~standard"];
+  const validate = (value) => {
+    const result = standard.validate(value);
+    return isThenable(result) ? Promise.resolve(result).then(unwrapResult) : unwrapResult(result);
+  };
+  return (record) => {
+    const value = decode(record);
+    return isThenable(value) ? Promise.resolve(value).then(validate) : validate(value);
+  };
+}
+function unwrapResult(result) {
+  if (result?.issues)
+    throw new SchemaMismatch(describeIssues(result.issues));
+  if (typeof result === "object" && result !== null && "value" in result)
+    return result.value;
+  throw new TypeError("the schema's validate returned neither { value } nor { issues }");
+}
+function describeIssues(issues) {
+  if (issues.length === 0)
+    return "it names no issue";
+  let text = issueText(issues[0]);
+  for (let i = 1;i < issues.length; i++) {
+    const longer = `${text}; ${issueText(issues[i])}`;
+    if (longer.length > ISSUES_LENGTH_MAX)
+      return `${text}; and ${issues.length - i} more`;
+    text = longer;
+  }
+  return text;
+}
+function issueText({ path, message }) {
+  let fieldPath = "payload";
+  for (let i = 0;i < Math.min(path?.length ?? 0, PATH_KEYS_MAX); i++)
+    fieldPath += stepText(path[i]);
+  return `${cut(fieldPath, PATH_LENGTH_MAX)}: ${cut(String(message), MESSAGE_LENGTH_MAX2)}`;
+}
+function stepText(step) {
+  const key = typeof step === "object" ? step.key : step;
+  if (typeof key !== "string")
+    return `[${String(key)}]`;
+  const name = key.slice(0, PATH_LENGTH_MAX);
+  return PLAIN_KEY.test(name) ? `.${name}` : `[${JSON.stringify(name)}]`;
+}
+function cut(text, lengthMax) {
+  return text.length <= lengthMax ? text : `${text.slice(0, lengthMax - 3).replace(/[\ud800-\udbff]$/, "")}...`;
+}
+var PATH_LENGTH_MAX = 120, MESSAGE_LENGTH_MAX2 = 200, ISSUES_LENGTH_MAX = 400, PATH_KEYS_MAX = 64, PLAIN_KEY, SCHEMA_MISMATCH = "SchemaMismatch", SchemaMismatch;
+var init_schema = __esm(() => {
+  init_settled();
+  PLAIN_KEY = /^[\p{L}_$][\p{L}\p{N}_$]*$/u;
+  SchemaMismatch = class SchemaMismatch extends Error {
+    name = SCHEMA_MISMATCH;
+  };
+});
+
 // src/task-types/resolve.ts
 function resolveTasks(sources, defaults = TASK_DEFAULTS) {
   const violations = [];
@@ -7335,6 +7598,11 @@ function resolveTasks(sources, defaults = TASK_DEFAULTS) {
     }
   }
   violations.push(...types.flatMap((type) => sideTopicViolations(type, sourceOfTopic)));
+  const failureTypes = resolveFailureTypes(types, defaults).filter(({ topic }) => !sourceOfTopic.has(topic));
+  for (const { topic, failuresOf } of failureTypes)
+    sourceOfTopic.set(topic, `onFailed of ${failuresOf.join(", ")}`);
+  violations.push(...failureTypes.flatMap((type) => failureTypeViolations(type, sourceOfTopic)));
+  types.push(...failureTypes);
   violations.push(...laterTopicViolations(types, sourceOfTopic));
   if (sources.length === 0)
     violations.push("no task module was given");
@@ -7345,6 +7613,15 @@ function resolveTasks(sources, defaults = TASK_DEFAULTS) {
   types.sort((a, b) => a.topic < b.topic ? -1 : 1);
   return relays.length === 0 ? types : types.map((type) => ({ ...type, relays }));
 }
+function resolveFailureTypes(types, defaults) {
+  const attemptsMax = Math.max(defaults.attemptsMax, TASK_DEFAULTS.attemptsMax);
+  return buildFailureTypes(types, (definition) => buildTaskType({ ...definition, attemptsMax }, defaults, 0));
+}
+function failureTypeViolations(type, sourceOfTopic) {
+  const where = `${sourceOfTopic.get(type.topic)}: deadTopic and parkedTopic`;
+  const lengthMax = SIDE_TOPIC_LENGTH_MAX - FAILED_CALLS_SUFFIX.length;
+  return [...topicViolations(where, type.topic, lengthMax), ...sideTopicViolations(type, sourceOfTopic)];
+}
 function buildRelayType(definition, rank) {
   return {
     start: Reflect.get(definition, START_RELAY),
@@ -7353,7 +7630,7 @@ function buildRelayType(definition, rank) {
   };
 }
 function sideTopicViolations(type, sourceOfTopic) {
-  return SIDE_TOPIC_KEYS.filter((key) => sourceOfTopic.has(type[key])).map((key) => `${sourceOfTopic.get(type.topic)}: ${key} "${type[key]}" has tasks of its own, in ${sourceOfTopic.get(type[key])}; ` + "choose another topic, or work on that one in a cell of its own");
+  return SIDE_TOPIC_KEYS.filter((key) => sourceOfTopic.has(type[key])).map((key) => `${sourceOfTopic.get(type.topic)}: ${key} "${type[key]}" has tasks of its own, in ${sourceOfTopic.get(type[key])}; ` + "choose another topic, or work on that one in a cell of its own" + (key !== "laterTopic" && type.onFailed !== undefined ? ", or move its handler into onFailed" : ""));
 }
 function laterTopicViolations(types, sourceOfTopic) {
   const isUsedBy = (name, own) => types.some(({ topic, deadTopic, parkedTopic, laterTopic }) => {
@@ -7384,6 +7661,8 @@ function definitionViolations(value, defaults) {
   for (const [key, required] of Object.entries(FUNCTIONS)) {
     const given = definition[key];
     if (given === undefined && !required)
+      continue;
+    if (key === "onFailed" && !Object.hasOwn(definition, key))
       continue;
     if (typeof given !== "function")
       found.push(`${key}: expected a function, got ${shownField(given)}`);
@@ -7448,6 +7727,7 @@ function buildTaskType(definition, defaults, rank) {
   const retryBackoffMs = definition.retryBackoffMs ?? defaults.retryBackoffMs;
   const { schema, topic } = definition;
   const hasApp = ["setup", "close"].some((key) => Object.hasOwn(definition, key) && definition[key]);
+  const isUsed = { setup: hasApp, onFailed: Object.hasOwn(definition, "onFailed") };
   const decode = definition.decode === undefined ? decodeJson : (record) => definition.decode?.(record);
   return {
     topic: definition.topic,
@@ -7469,10 +7749,11 @@ function buildTaskType(definition, defaults, rank) {
     decode: schema === undefined ? decode : withSchema(decode, schema),
     decodedBy: decode !== decodeJson ? "decode" : schema === undefined ? "json" : "schema",
     app: hasApp ? { definition, rank, value: undefined } : undefined,
-    ...!hasApp && definition.setup !== undefined && { ignoresSetup: true },
+    ignoredMethods: ["setup", "onFailed"].filter((key) => !isUsed[key] && definition[key] !== undefined),
     appViolation: Reflect.get(definition, APP_VIOLATION),
     execute: (task, context) => definition.execute(task, context),
     check: definition.check === undefined ? null : (task, context) => definition.check?.(task, context),
+    onFailed: isUsed.onFailed ? definition.onFailed?.bind(definition) : undefined,
     sendsBeforeEffect: SENDS_BEFORE_EFFECT in definition,
     concurrency: definition.concurrency ?? defaults.concurrency,
     attemptsMax: definition.attemptsMax ?? defaults.attemptsMax,
@@ -7495,6 +7776,7 @@ var init_resolve = __esm(() => {
   init_schedules();
   init_violations();
   init_filter();
+  init_on_failed();
   init_schema();
   init_tick();
   init_task_id();
@@ -7520,7 +7802,15 @@ var init_resolve = __esm(() => {
     onConflict: ["park", "drop"],
     startAt: ["earliest", "latest", "committed"]
   };
-  FUNCTIONS = { execute: true, check: false, decode: false, filter: false, setup: false, close: false };
+  FUNCTIONS = {
+    execute: true,
+    check: false,
+    onFailed: false,
+    decode: false,
+    filter: false,
+    setup: false,
+    close: false
+  };
   NUMBERS = {
     concurrency: [1, CONCURRENCY_MAX],
     attemptsMax: [1, ATTEMPTS_MAX],
@@ -7911,7 +8201,7 @@ class TaskServer {
       const got = secret === undefined || secret === "" ? "nothing" : "something else";
       throw new ConfigurationError([`createHandler: secret: expected ASCII characters without spaces, got ${got}`]);
     }
-    this.#types = resolveTasks([{ name: "createHandler(tasks)", exported: tasks }]);
+    this.#types = resolveTasks([{ name: "createHandler(tasks)", exported: tasks }]).filter(isUserDefined);
     this.#definitions = [tasks].flat();
     this.#secretHash = sha2562(secret.trim());
     this.#log = logger;
@@ -7942,7 +8232,7 @@ class TaskServer {
       if (waitMs <= 0)
         return;
       leftMs -= waitMs;
-      await import_promises7.setTimeout(waitMs);
+      await import_promises8.setTimeout(waitMs);
       await yieldToEventLoop();
     }
   }
@@ -8075,7 +8365,7 @@ function refuseToSend() {
 function sha2562(text) {
   return import_node_crypto8.createHash("sha256").update(text).digest();
 }
-var import_node_crypto8, import_promises7, STILL_RUNS, NOT_OPEN, OWN_KEYS, QUIET_MS = 500, QUIET_WAIT_MAX_MS = 3000, NO_SEND = "context.send needs a node; under createHandler, use a client and an id made from task.reference", running, overtaken;
+var import_node_crypto8, import_promises8, STILL_RUNS, NOT_OPEN, OWN_KEYS, QUIET_MS = 500, QUIET_WAIT_MAX_MS = 3000, NO_SEND = "context.send needs a node; under createHandler, use a client and an id made from task.reference", running, overtaken;
 var init_http = __esm(() => {
   init_apps();
   init_responses();
@@ -8088,7 +8378,7 @@ var init_http = __esm(() => {
   init_request();
   init_escape();
   import_node_crypto8 = require("node:crypto");
-  import_promises7 = require("node:timers/promises");
+  import_promises8 = require("node:timers/promises");
   STILL_RUNS = { status: 409, text: "this task still runs in this process" };
   NOT_OPEN = {
     status: 503,
@@ -8190,9 +8480,37 @@ var init_conflict_queue = __esm(() => {
   init_errors2();
 });
 
+// src/adapters/postgres/outbox/sql.ts
+async function select(client, statements) {
+  const results = [await client.query(statements)].flat();
+  return results.findLast(({ command }) => command === "SELECT").rows;
+}
+function literal(text) {
+  const quoted = `'${text.replaceAll("'", "''")}'`;
+  return text.includes("\\") ? `E${quoted.replaceAll("\\", "\\\\")}` : quoted;
+}
+function oneLine(sql) {
+  return sql.replace(/\n\s*/g, " ");
+}
+var BEGIN = "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = 2000; SET LOCAL jit = off";
+
 // src/adapters/postgres/outbox/schema.ts
 function createIndexSql(table, name) {
   return `CREATE INDEX ON ${table} ${INDEXES[name].definition};`;
+}
+function addIndexSql(table, name, takenNames) {
+  const { defaultName, definition } = INDEXES[name];
+  let freeName = defaultName;
+  for (let number = 1;takenNames.includes(freeName); number++)
+    freeName = `${defaultName}${number}`;
+  return `CREATE INDEX IF NOT EXISTS ${freeName} ON ${table} ${definition};`;
+}
+function addRelayPolicySql(table, user) {
+  const policy = `${user.replace(/^"?/, "$&relay_rows_")} ON ${table}`;
+  return `DROP POLICY IF EXISTS ${policy}; CREATE POLICY ${policy} TO ${user} USING (true);`;
+}
+function addReadPolicySql(table) {
+  return `DROP POLICY IF EXISTS ${READ_POLICY} ON ${table}; ${readPolicySql(table)}`;
 }
 function readPolicySql(table) {
   return `CREATE POLICY ${READ_POLICY} ON ${table} FOR SELECT USING (true);`;
@@ -8207,9 +8525,21 @@ function createOwnerTableSql(table) {
     ${readPolicySql(table)}
     CREATE POLICY anyone_claims ON ${table} FOR INSERT WITH CHECK (true);`;
 }
+function addOwnerTableSql(table) {
+  return unlessExists(table, createOwnerTableSql(table));
+}
+function unlessExists(table, statements) {
+  return `DO $$ BEGIN
+  PERFORM pg_advisory_xact_lock(hashtext('${OUTBOX}'));
+  IF to_regclass(${literal(table)}) IS NULL THEN
+    ${statements}
+  END IF;
+END $$;`;
+}
 function createOutboxSql(prefix) {
   const table = prefix + OUTBOX;
-  return `CREATE TABLE ${table} (
+  const statements = `DROP TABLE IF EXISTS ${prefix}${OWNER_TABLE};
+    CREATE TABLE ${table} (
       position bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
       topic text NOT NULL,
       payload bytea NOT NULL,
@@ -8225,56 +8555,75 @@ function createOutboxSql(prefix) {
     ${createIndexSql(table, "refused")}
     ${createIndexSql(table, "topics")}
     ${createOwnerTableSql(prefix + OWNER_TABLE)}`;
+  return unlessExists(table, statements);
 }
 var OUTBOX = "vouch_outbox", OWNER_TABLE = "vouch_outbox_owner", READ_POLICY = "anyone_reads", INDEXES, OUTBOX_SQL;
 var init_schema2 = __esm(() => {
   INDEXES = {
     primary: {
+      defaultName: `${OUTBOX}_pkey`,
       definition: "(position)",
       pattern: /USING btree \("position"[^)]*\)$/,
       description: "the index on position (each batch reads the whole table)"
     },
     waiting: {
+      defaultName: `${OUTBOX}_position_idx`,
       definition: "(position) WHERE error IS NULL",
       pattern: /USING btree \("position"\) WHERE \(error IS NULL\)$/,
       description: "the index on the position of waiting rows (refused rows can slow the relay)"
     },
     refused: {
+      defaultName: `${OUTBOX}_key_idx`,
       definition: "USING hash (key) WHERE error IS NOT NULL",
       pattern: /USING (hash|btree) \(key\) WHERE \(error IS NOT NULL\)$/,
       description: "the index on the key of refused rows (each batch reads the whole table)"
     },
     topics: {
+      defaultName: `${OUTBOX}_topic_position_idx`,
       definition: "(topic, position) WHERE error IS NULL",
       pattern: /USING btree \(topic, "position"\)( WHERE \(error IS NULL\))?$/,
       description: "the index on topic and position (one topic's backlog delays all others)"
     }
   };
-  OUTBOX_SQL = `DO $$ BEGIN
-  PERFORM pg_advisory_xact_lock(hashtext('${OUTBOX}'));
-  IF to_regclass('${OUTBOX}') IS NULL THEN
-    DROP TABLE IF EXISTS ${OWNER_TABLE};
-    ${createOutboxSql("")}
-  END IF;
-END $$;`;
+  OUTBOX_SQL = createOutboxSql("");
 });
 
-// src/adapters/postgres/outbox/sql.ts
-async function select(client, statements) {
-  const results = [await client.query(statements)].flat();
-  return results.findLast(({ command }) => command === "SELECT").rows;
+// src/adapters/postgres/outbox/layout.ts
+function catalogQuery(fields) {
+  return `SELECT json_build_object(${fields})::text AS found FROM pg_class AS outbox WHERE oid = '${OUTBOX}'::regclass`;
 }
-function literal(text) {
-  const quoted = `'${text.replaceAll("'", "''")}'`;
-  return text.includes("\\") ? `E${quoted.replaceAll("\\", "\\\\")}` : quoted;
+async function readLocation(client) {
+  const [row] = await select(client, catalogQuery(LOCATION));
+  return JSON.parse(row.found);
 }
-function oneLine(sql) {
-  return sql.replace(/\n\s*/g, " ");
+async function readLayout(client) {
+  const query = `${BEGIN}; ${REQUIRE_WRITABLE}; ${catalogQuery(LAYOUT)}; COMMIT`;
+  const [row] = await select(client, query);
+  const { indexes, ...rest } = JSON.parse(row.found);
+  const isMissing = (name) => !indexes.some((index) => INDEXES[name].pattern.test(index));
+  return { ...rest, missingIndexes: Object.keys(INDEXES).filter(isMissing) };
 }
-var BEGIN = "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = 2000; SET LOCAL jit = off", REQUIRE_WRITABLE;
-var init_sql = __esm(() => {
+var REQUIRE_WRITABLE, LOCATION, LAYOUT;
+var init_layout = __esm(() => {
   init_schema2();
   REQUIRE_WRITABLE = `SELECT FROM ${OUTBOX} WHERE false FOR UPDATE`;
+  LOCATION = `'schema', relnamespace::regnamespace::text, 'firstSchema', quote_ident(current_schema()),
+  'hasIndex', EXISTS (SELECT FROM pg_index WHERE indrelid = outbox.oid),
+  'maySeeSessions', has_table_privilege('pg_stat_activity', 'SELECT')
+    AND has_function_privilege('pg_stat_get_activity(integer)', 'EXECUTE'),
+  'ownerTable', (SELECT json_build_object('mayRead', has_table_privilege(oid, 'SELECT'),
+      'hasCheck', relchecks > 0, 'isBare', NOT EXISTS (SELECT FROM pg_index WHERE indrelid = owner.oid)
+        AND NOT EXISTS (SELECT FROM pg_policy WHERE polrelid = owner.oid),
+      'mayClaim', has_table_privilege(oid, 'INSERT'), 'mayHideRow', row_security_active(oid)
+        AND NOT EXISTS (SELECT FROM pg_policy WHERE polrelid = owner.oid AND polname = '${READ_POLICY}'))
+    FROM pg_class AS owner WHERE relname = '${OWNER_TABLE}' AND relnamespace = outbox.relnamespace)`;
+  LAYOUT = `${LOCATION}, 'user', quote_ident(current_user),
+  'indexes', ARRAY(SELECT pg_get_indexdef(indexrelid) FROM pg_index WHERE indrelid = outbox.oid AND indisvalid),
+  'takenNames', ARRAY(SELECT relname FROM pg_class WHERE relnamespace = outbox.relnamespace AND relname ~ '^${OUTBOX}'),
+  'rowSecurity', CASE WHEN NOT row_security_active(oid) THEN 'off' WHEN EXISTS (
+    SELECT FROM pg_policy, unnest(polroles) AS role WHERE polrelid = outbox.oid AND polpermissive
+      AND polcmd IN ('r', '*') AND (role = 0 OR pg_has_role(role, 'USAGE'))
+  ) THEN 'with-policy' ELSE 'without-policy' END`;
 });
 
 // src/adapters/postgres/outbox/table.ts
@@ -8366,8 +8715,8 @@ var INSERT, LOCK_MS = 5000, BATCH_ROWS = 1000, CANDIDATE_ROWS, BATCH_BYTES2 = 20
   SELECT FROM refused WHERE key = own.key AND topic = own.topic AND position + 0 < own.position OFFSET 0)`;
 var init_table = __esm(() => {
   init_payload();
+  init_layout();
   init_schema2();
-  init_sql();
   INSERT = `INSERT INTO ${OUTBOX} (topic, payload, id, has_own_id, key, run_at, headers)
   VALUES ($1::text, decode($2::text, 'base64'), $3::text, $4::text::boolean, decode($5::text, 'base64'),
     $6::text::timestamptz, $7::text::json)`;
@@ -8868,7 +9217,7 @@ class BatchSender {
     return this.#producer ??= this.#node.producer();
   }
   #beginPause(topic, error, failures) {
-    const untilMs = performance.now() + Math.min(PAUSE_MAX_MS3, PAUSE_MIN_MS2 * 2 ** Math.max(0, failures - 1));
+    const untilMs = performance.now() + Math.min(PAUSE_MAX_MS4, PAUSE_MIN_MS3 * 2 ** Math.max(0, failures - 1));
     this.#outages.set(topic, { message: summarizeError(error), failures, state: "pausing", untilMs });
   }
   async#probe(topic, outage) {
@@ -8877,7 +9226,7 @@ class BatchSender {
       await this.#openProducer().prepare?.(topic);
       outage.state = "open";
     } catch (error) {
-      const untilMs = performance.now() + PAUSE_MIN_MS2;
+      const untilMs = performance.now() + PAUSE_MIN_MS3;
       Object.assign(outage, { state: "pausing", untilMs, message: summarizeError(error) });
     }
   }
@@ -8927,7 +9276,7 @@ async function writeInOrder(write, all) {
     await writeInOrder(write, rows.slice(rows.length >> 1));
   }
 }
-var WRITE_MS = 7000, RETRY, PART_LIMITS, PAUSE_MIN_MS2 = 500, PAUSE_MAX_MS3 = 30000;
+var WRITE_MS = 7000, RETRY, PART_LIMITS, PAUSE_MIN_MS3 = 500, PAUSE_MAX_MS4 = 30000;
 var init_batch_sender = __esm(() => {
   init_split();
   init_errors();
@@ -8979,43 +9328,6 @@ var init_lock = __esm(() => {
   init_table();
 });
 
-// src/adapters/postgres/outbox/layout.ts
-function catalogQuery(fields) {
-  return `SELECT json_build_object(${fields})::text AS found FROM pg_class AS outbox WHERE oid = '${OUTBOX}'::regclass`;
-}
-async function readLocation(client) {
-  const [row] = await select(client, catalogQuery(LOCATION));
-  return JSON.parse(row.found);
-}
-async function readLayout(client) {
-  const query = `${BEGIN}; ${REQUIRE_WRITABLE}; ${catalogQuery(LAYOUT)}; COMMIT`;
-  const [row] = await select(client, query);
-  const { indexes, ...rest } = JSON.parse(row.found);
-  const isMissing = (name) => !indexes.some((index) => INDEXES[name].pattern.test(index));
-  return { ...rest, missingIndexes: Object.keys(INDEXES).filter(isMissing) };
-}
-var LOCATION, LAYOUT;
-var init_layout = __esm(() => {
-  init_schema2();
-  init_sql();
-  LOCATION = `'schema', relnamespace::regnamespace::text, 'firstSchema', quote_ident(current_schema()),
-  'hasIndex', EXISTS (SELECT FROM pg_index WHERE indrelid = outbox.oid),
-  'maySeeSessions', has_table_privilege('pg_stat_activity', 'SELECT')
-    AND has_function_privilege('pg_stat_get_activity(integer)', 'EXECUTE'),
-  'ownerTable', (SELECT json_build_object('mayRead', has_table_privilege(oid, 'SELECT'),
-      'hasCheck', relchecks > 0, 'isBare', NOT EXISTS (SELECT FROM pg_index WHERE indrelid = owner.oid)
-        AND NOT EXISTS (SELECT FROM pg_policy WHERE polrelid = owner.oid),
-      'mayClaim', has_table_privilege(oid, 'INSERT'), 'mayHideRow', row_security_active(oid)
-        AND NOT EXISTS (SELECT FROM pg_policy WHERE polrelid = owner.oid AND polname = '${READ_POLICY}'))
-    FROM pg_class AS owner WHERE relname = '${OWNER_TABLE}' AND relnamespace = outbox.relnamespace)`;
-  LAYOUT = `${LOCATION}, 'user', quote_ident(current_user),
-  'indexes', ARRAY(SELECT pg_get_indexdef(indexrelid) FROM pg_index WHERE indrelid = outbox.oid AND indisvalid),
-  'rowSecurity', CASE WHEN NOT row_security_active(oid) THEN 'off' WHEN EXISTS (
-    SELECT FROM pg_policy, unnest(polroles) AS role WHERE polrelid = outbox.oid AND polpermissive
-      AND polcmd IN ('r', '*') AND (role = 0 OR pg_has_role(role, 'USAGE'))
-  ) THEN 'with-policy' ELSE 'without-policy' END`;
-});
-
 // src/adapters/postgres/outbox/restore.ts
 async function findRestoreSign(client, location) {
   const { ownerTable, hasIndex, maySeeSessions } = location;
@@ -9029,9 +9341,7 @@ async function findRestoreSign(client, location) {
     WHERE datname = current_database() AND application_name IN (${programs.map(literal).join(", ")}) LIMIT 1`);
   return session === undefined ? null : `${session.program} is connected`;
 }
-var init_restore = __esm(() => {
-  init_sql();
-});
+var init_restore = () => {};
 
 // src/adapters/postgres/outbox/owner.ts
 async function readOwnership(client, location) {
@@ -9049,7 +9359,7 @@ async function readOwners(client, { schema, ownerTable }) {
     throw new Error(`its owner cannot be read. Run: GRANT SELECT ON ${table} TO PUBLIC;`);
   const owners = await select(client, `SELECT cell_uuid AS uuid, group_id AS "group" FROM ${table}`);
   if (owners.length === 0 && ownerTable.mayHideRow)
-    throw new Error(`row-level security may hide its owner. Run: ${readPolicySql(table)}`);
+    throw new Error(`row-level security may hide its owner. Run: ${addReadPolicySql(table)}`);
   return owners;
 }
 function isUnclaimed({ owners, restoreSign }) {
@@ -9074,7 +9384,6 @@ var init_owner = __esm(() => {
   init_layout();
   init_restore();
   init_schema2();
-  init_sql();
 });
 
 // src/adapters/postgres/outbox/table-monitor.ts
@@ -9159,12 +9468,12 @@ function firstOwnerSql(location, cell) {
   const insert = claimSql(location, cell);
   if (location.ownerTable !== null)
     return insert;
-  return `${oneLine(createOwnerTableSql(`${location.schema}.${OWNER_TABLE}`))} ${insert}`;
+  return `${oneLine(addOwnerTableSql(`${location.schema}.${OWNER_TABLE}`))} ${insert}`;
 }
 function describeMigration(layout, newOwner) {
   const table = `${layout.schema}.${OUTBOX}`;
   const lacks = layout.missingIndexes.map((name) => INDEXES[name].description);
-  const statements = layout.missingIndexes.map((name) => createIndexSql(table, name));
+  const statements = layout.missingIndexes.map((name) => addIndexSql(table, name, layout.takenNames));
   if (newOwner !== undefined) {
     lacks.unshift("an owner (any other cell on this database, such as vouch dev, takes its rows)");
     statements.unshift(firstOwnerSql(layout, newOwner));
@@ -9188,8 +9497,7 @@ function describeRowSecurity({ schema, user, rowSecurity }) {
   const applies = `row-level security on ${table} applies to the relay's user ${user}`;
   if (rowSecurity === "with-policy")
     return `${applies}: a row that its policies hide is neither sent nor counted`;
-  const policy = `CREATE POLICY relay_rows ON ${table} TO ${user} USING (true);`;
-  return `${applies}, which has no policy, so no row is sent or counted. Run: ${policy}`;
+  return `${applies}, which has no policy, so no row is sent or counted. Run: ${addRelayPolicySql(table, user)}`;
 }
 var REFRESH_MS = 5000;
 var init_table_monitor = __esm(() => {
@@ -9197,7 +9505,6 @@ var init_table_monitor = __esm(() => {
   init_layout();
   init_owner();
   init_schema2();
-  init_sql();
 });
 
 // src/adapters/postgres/outbox/undeleted-rows.ts
@@ -9212,7 +9519,7 @@ class UndeletedRows {
         this.#pauses.delete(topic);
     for (const topic of undeleted) {
       const last = this.#pauses.get(topic);
-      const lengthMs = last === undefined ? PAUSE_MIN_MS3 : Math.min(PAUSE_MAX_MS4, 2 * last.lengthMs);
+      const lengthMs = last === undefined ? PAUSE_MIN_MS4 : Math.min(PAUSE_MAX_MS5, 2 * last.lengthMs);
       this.#pauses.set(topic, { lengthMs, untilMs: performance.now() + lengthMs });
     }
   }
@@ -9223,7 +9530,7 @@ class UndeletedRows {
     return [["undeleted rows", message]];
   }
 }
-var PAUSE_MIN_MS3 = 2000, PAUSE_MAX_MS4 = 60000;
+var PAUSE_MIN_MS4 = 2000, PAUSE_MAX_MS5 = 60000;
 var init_undeleted_rows = __esm(() => {
   init_schema2();
 });
@@ -9317,7 +9624,7 @@ class Relay {
     if (hasSqlState(error, SQLSTATE.readOnly)) {
       this.#readOnlySinceMs ??= nowMs;
       if (nowMs - this.#readOnlySinceMs < READ_ONLY_GRACE_MS)
-        return PAUSE_MAX_MS5;
+        return PAUSE_MAX_MS6;
     }
     this.#failure = round.aborted ? summarizeError(round.reason) + this.#table.indexAdvice : describeFailure(error);
     if (nowMs >= this.#censusDueAtMs)
@@ -9329,7 +9636,7 @@ class Relay {
       return FAILURE_PAUSE_MS;
     if (rows === BATCH_ROWS)
       return 0;
-    const usualMs = rows > 0 ? PAUSE_MIN_MS4 : Math.min(PAUSE_MAX_MS5, Math.max(PAUSE_MIN_MS4, 2 * lastMs));
+    const usualMs = rows > 0 ? PAUSE_MIN_MS5 : Math.min(PAUSE_MAX_MS6, Math.max(PAUSE_MIN_MS5, 2 * lastMs));
     return Math.max(usualMs, Math.min(SLOW_POLL.pauseMaxMs, SLOW_POLL.factor * this.#pollMs));
   }
   #watchedPool() {
@@ -9421,7 +9728,7 @@ function describeFailure(error) {
     return "the database is read-only, also on new connections; let the pool's address lead to the primary";
   return summarizeError(error);
 }
-var PAUSE_MIN_MS4 = 20, PAUSE_MAX_MS5 = 250, SLOW_POLL, FAILURE_PAUSE_MS = 1000, READ_ONLY_GRACE_MS = 5000, CONNECTION_WAIT_MS = 1e4, ROUND_MS = 30000, STOP_MS = 1000, CENSUS_MS = 2000, CENSUS_SHARE = 0.05, LATE_MS = 60000;
+var PAUSE_MIN_MS5 = 20, PAUSE_MAX_MS6 = 250, SLOW_POLL, FAILURE_PAUSE_MS = 1000, READ_ONLY_GRACE_MS = 5000, CONNECTION_WAIT_MS = 1e4, ROUND_MS = 30000, STOP_MS = 1000, CENSUS_MS = 2000, CENSUS_SHARE = 0.05, LATE_MS = 60000;
 var init_relay2 = __esm(() => {
   init_errors();
   init_values();
@@ -9533,7 +9840,7 @@ async function insertRow(client, begin, row) {
   } catch (cause) {
     if (isConflict(cause))
       throw conflictError(cause);
-    const reason = REASONS2[String(cause.code)];
+    const reason = REASONS3[String(cause.code)];
     throw new NothingHappened(reason ?? `no row could be written to ${TABLE2}`, { cause, retryAfterMs: 0 });
   }
 }
@@ -9576,7 +9883,7 @@ function findViolations2(definition) {
 var TABLE2 = "vouch_tasks", ISOLATION_LEVELS, TABLE_SQL, INSERT2, WATCH_CLIENT = `SELECT set_config('client_connection_check_interval', '1s', true)
   WHERE current_setting('client_connection_check_interval', true) = '0' AND version() LIKE '%linux%'`, PROBE_CLIENT = `SELECT set_config('tcp_keepalives_idle', '3', true),
   set_config('tcp_keepalives_interval', '1', true), set_config('tcp_user_timeout', '9000', true)
-  WHERE current_setting('tcp_user_timeout', true) = '0' AND version() LIKE '%linux%'`, PRUNE_ROWS = 1e4, PRUNE, CHECK_LOCK_MS = 1000, NO_GROUP = "postgresTasks: expected the header Vouch-Run, got none: upgrade the node to 0.3.0, or set service", REASONS2;
+  WHERE current_setting('tcp_user_timeout', true) = '0' AND version() LIKE '%linux%'`, PRUNE_ROWS = 1e4, PRUNE, CHECK_LOCK_MS = 1000, NO_GROUP = "postgresTasks: expected the header Vouch-Run, got none: upgrade the node to 0.3.0, or set service", REASONS3;
 var init_postgres = __esm(() => {
   init_outcome_errors();
   init_violations();
@@ -9609,7 +9916,7 @@ END $$;`;
   PRUNE = `DELETE FROM ${TABLE2} WHERE (service, reference) IN (SELECT service, reference FROM ${TABLE2}
   WHERE executed_at < now() - $1::float8 * interval '1 millisecond' AND ($2::text IS NULL OR service = $2)
   LIMIT ${PRUNE_ROWS})`;
-  REASONS2 = {
+  REASONS3 = {
     [SQLSTATE.undefinedTable]: `the table ${TABLE2} is missing; create it with TABLE_SQL of "vouch/postgres"`,
     [SQLSTATE.lockNotAvailable]: "another run of the task may still have an open transaction"
   };
@@ -10215,7 +10522,8 @@ function checkDuration(what, ms) {
     return ms;
   throw badInput(what, "a number of milliseconds", shown(ms));
 }
-function typeOf(types, topic) {
+function typeOf(all, topic) {
+  const types = all.filter(isUserDefined);
   const type = types.find((each) => each.topic === topic);
   if (type !== undefined)
     return type;

@@ -145,6 +145,11 @@ export declare interface Client<Tasks extends AnyTasks = AnyDefinition> {
     readonly task: (id: TextOrInteger, options?: {
         readonly topic?: TopicOf<Tasks>;
     }) => Promise<TaskStory>;
+    /**
+     * The task's state and progress, for a page that polls. Needs `node`. `createClient` always gives it. It is optional,
+     * so that a test's own client need not have it.
+     */
+    readonly status?: (topic: TopicOf<Tasks>, id: TextOrInteger) => Promise<PolledStatus>;
     /** Gives a delayed task another time, in one step. Needs `node`. */
     readonly reschedule: (topic: TopicOf<Tasks>, id: TextOrInteger, runAt: NonNullable<SendOptions["runAt"]>) => Promise<Rescheduling>;
     /** Cancels a task that has not started. Needs `node`. */
@@ -246,7 +251,7 @@ export declare interface Crash {
  * Makes a client, which connects when it is first used. `Tasks` is the type of a task module's default export.
  * @throws ConfigurationError
  */
-export declare function createClient<Tasks extends AnyTasks = AnyDefinition>(options: ClientOptions): Client<Tasks>;
+export declare function createClient<Tasks extends AnyTasks = AnyDefinition>(options: ClientOptions): Client<Tasks> & Required<Pick<Client<Tasks>, "status">>;
 
 /**
  * Serves task definitions to a node that has `httpTasks` or `--post`. One URL serves all topics and their checks.
@@ -836,6 +841,20 @@ export declare type LocalTaskState = (typeof LocalTaskState)[keyof typeof LocalT
 
 export declare type LogDetails = unknown;
 
+/** The tasks of one topic that wait for the same cause, and are on the same list. */
+export declare interface LongWait {
+    readonly topic: string;
+    readonly cause: "service-down" | "outage" | "check-unanswered" | "doubt" | "quarantine";
+    readonly list: ListState;
+    readonly count: number;
+    /** For how long the oldest has waited. */
+    readonly forMs: number;
+    /** How long until the first of them goes on, or until the quarantine ends. 0 if that is not known. */
+    readonly withinMs: number;
+    /** Only for the quarantine of a known node. */
+    readonly nodeId?: string;
+}
+
 /** Why a task has moved to `<topic>.later`. A task that only waits for its `run-at` has no reason. */
 export declare const MOVE_REASONS: readonly ["snooze", "failure", "service-down", "outage", "no-check-answer", "key", "reschedule"];
 
@@ -1310,6 +1329,10 @@ export declare interface NodeStatus {
     readonly delayedTasks?: Readonly<Record<string, number>>;
     /** The part of `delayedTasks` that is due, and waits only for the limit of its key. */
     readonly keyBacklogs?: Readonly<Record<string, number>>;
+    /** Missing if there are none. 0.5.0 and older lack this field and the next. */
+    readonly longWaits?: readonly LongWait[];
+    /** The part of `core.doubtful` that only waits for another record with the same task id. Missing if it is 0. */
+    readonly waitingDuplicates?: number;
     /** For the topics of `openLetters`: the age of the oldest unresolved task of each kind. */
     readonly oldestOpenMs?: Readonly<Record<string, OpenAges>>;
     /** The topics of the cell. A partition id refers to its topic by the index in this list. */
@@ -1394,7 +1417,6 @@ export declare class NothingHappened extends Error {
     });
 }
 
-/** The configuration of the core, and the values that are derived from it. The runtime builds it from the options. */
 /** What to do with a task that may have run, if no check can find out whether it did. */
 export declare type OnUnknown = "execute" | "drop" | "park";
 
@@ -1425,6 +1447,11 @@ export declare interface OpenTask extends Omit<FailedTask, "kind" | "key"> {
 export declare interface OperatorLimit {
     readonly concurrency?: number | undefined;
     readonly perSecond?: number | undefined;
+    /** The values of the topic's definition that are lower, and so hold instead. 0.5.0 and older lack this field. */
+    readonly defined?: {
+        readonly concurrency?: number | undefined;
+        readonly perSecond?: number | undefined;
+    };
     readonly by: string;
     /** ISO 8601. */
     readonly at: string;
@@ -1622,6 +1649,15 @@ export declare interface PeerStatus {
     readonly standing: "learner" | "member" | "draining";
     readonly lag: number;
     readonly progress: readonly PeerProgress[];
+}
+
+export declare interface PolledStatus {
+    /** "unknown": the id was never sent, or the cell has forgotten it. */
+    readonly state: "waiting" | "delayed" | "running" | "retrying" | TaskResult["outcome"] | "unknown";
+    /** Null unless the task runs and has called `context.progress`. Its text is "" for who may not see payloads. */
+    readonly progress: TaskProgress | null;
+    /** Only if the state may be out of date: why, such as a node that gave no answer. */
+    readonly troubles?: readonly string[];
 }
 
 /** The part of pg's `PoolClient` that Vouch needs. */
@@ -2081,6 +2117,11 @@ export declare interface TaskDefinition<T = unknown, Topic extends string = stri
      * "unknown", `onUnknown` decides.
      */
     check?(task: Task<T>, context: Context): CheckAnswer | PromiseLike<CheckAnswer>;
+    /**
+     * Is called at least once for each task that ends dead or parked, and again if a rerun fails. The call is a task of
+     * its own, in `<topic>.dead` or `<topic>.parked`, and is retried if it throws. The failed task stays unresolved.
+     */
+    onFailed?(failure: TaskFailure<T>, context: Context): unknown;
     /** What happens to a task if nobody can tell whether it ran. */
     readonly onUnknown: OnUnknown;
     /**
@@ -2201,6 +2242,22 @@ export declare interface TaskEvent {
     readonly topic: string;
     readonly kind: "done" | "failed" | "waiting" | "running" | "decision" | "skipped";
     readonly text: string;
+}
+
+/** A task that has ended dead or parked, as `onFailed` sees it. */
+export declare interface TaskFailure<T = unknown> {
+    /** The task's `id`. If its record had no usable id: the record's position, as `topic:partition:offset`. */
+    readonly id: string;
+    readonly key: Buffer | null;
+    /** What `decode` and `schema` make of the record; undefined if one of them refuses it. */
+    readonly payload: T | undefined;
+    /** A parked task may have had its effect. */
+    readonly outcome: "dead" | "parked";
+    /**
+     * A plain `Error` with the name, message, stack and innermost cause of the task's last error. If there was none, as
+     * after a crash, it says why the task has ended. The name "Conflict" means that the id belongs to another task.
+     */
+    readonly error: Error;
 }
 
 /**
@@ -2367,7 +2424,7 @@ export declare interface TaskStory extends TaskReport, Partial<TaskDetails> {
 
 /** The functions do not use `this`, so they can be destructured. `send` and `sendMany` are those of a client. */
 export declare interface TestCell<Tasks extends AnyTasks = AnyDefinition> extends AsyncDisposable {
-    /** Sends a task, and waits for its end. */
+    /** Sends a task, and waits for its end. If it fails, this also waits for its `onFailed`. */
     readonly run: <Topic extends TopicOf<Tasks>>(topic: Topic, payload: PayloadOf<Tasks, Topic>, options?: TestSendOptions) => Promise<TaskOutcome<Topic>>;
     readonly send: <Topic extends TopicOf<Tasks>>(topic: Topic, payload: PayloadOf<Tasks, Topic>, options?: TestSendOptions) => Promise<Sent>;
     readonly sendMany: <Topic extends TopicOf<Tasks>>(topic: Topic, tasks: readonly (TestSendOptions & {
