@@ -21,6 +21,8 @@ import type { Simulation } from "./simulation.ts";
 /** Reruns are limited, because a cell with tasks that always fail must still come to rest in time. */
 const RERUNS_MAX = 30;
 const FIND_RUN_AGAIN_MS = 20;
+const FIND_DOUBT_AGAIN_MS = 250;
+const CANCELS_IN_DOUBT_MAX = 8;
 const DUE_SOON_MS = 10_000;
 const RESUME_AGAIN_MS = 2_000;
 
@@ -51,6 +53,25 @@ export class SimulatedOperator {
         left--
       )
         time.after(random.below(settings.faultMs), () => this.#begin(action, random.pick(this.#topics)));
+    if (settings.hasCheck && settings.operator.includes("cancel")) this.#cancelInDoubt(new Set());
+  }
+
+  /** Few tasks wait in doubt, and not for long, so a cancel at a random time would seldom have to ask the check. */
+  #cancelInDoubt(asked: Set<string>): void {
+    const { kafka, time } = this.#simulation;
+    if (this.#isOver || asked.size >= CANCELS_IN_DOUBT_MAX) return;
+    time.after(FIND_DOUBT_AGAIN_MS, () => {
+      const newest = kafka
+        .journal(`${FIRST_TOPIC}.later`)
+        .slice(-12)
+        .findLast(({ headers }) => readHeaderText(headers, DeadLetterHeader.reason) === "later-unclear");
+      const id = newest && readHeaderText(newest.headers, DeadLetterHeader.taskId);
+      if (id !== undefined && !asked.has(id)) {
+        asked.add(id);
+        this.#repeat(FIRST_TOPIC, { action: "cancel", ids: [id] });
+      }
+      this.#cancelInDoubt(asked);
+    });
   }
 
   /** Call this regularly after the last fault. Resumes what is paused, and returns whether all actions have ended. */

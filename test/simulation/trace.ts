@@ -88,7 +88,7 @@ function describeEvent(event: HistoryEvent): string {
     case "batch-join":
       return `${event.node}: ${event.taskId}, record ${event.partition}:${event.offset}, joins a batch`;
     case "check-start":
-      return `${event.node}: checks ${event.taskId} for record ${event.partition}:${event.offset} (check ${event.check})`;
+      return `${event.node}: checks ${event.taskId} for ${event.isForCancel ? "the cancel of " : ""}record ${event.partition}:${event.offset} (check ${event.check})`;
     case "check-end":
       return `check ${event.check} says ${event.answer}; in truth ${event.truth ? "executed" : "not executed"} at that moment`;
     case "set-aside":
