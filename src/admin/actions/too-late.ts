@@ -1,5 +1,10 @@
 /** Why a cancel or a reschedule did not reach its task, and what the operator can do instead. */
-import { isOverruledByOperator, putsInDoubt, type TaskRow } from "../../core/leader/dedup/task-rows.ts";
+import {
+  isClearedByCancel,
+  isOverruledByOperator,
+  putsInDoubt,
+  type TaskRow,
+} from "../../core/leader/dedup/task-rows.ts";
 import { isDecisionRow } from "../../core/protocol/decisions.ts";
 import { DedupClass, JournalOutcome, sideTopicForOutcome, toDedupClass } from "../../core/protocol/outcomes.ts";
 import type { TaskActionResult } from "../../http-api/actions.ts";
@@ -42,10 +47,11 @@ export function adviceForDelayed(reason: string): string {
   return reason === "later-unclear" ? `it may have had its effect; ${DECIDE_NOW}` : "it can be cancelled";
 }
 
-/** A cancel ends the doubts before it, because it counts only if the check has found no effect. */
 export function mayHaveRun(rows: readonly TaskRow[]): boolean {
-  const sinceCancel = rows.slice(rows.findLastIndex(({ end }) => end === JournalOutcome.cancelled) + 1);
-  return isExecuted(rows) || sinceCancel.some((row) => putsInDoubt(row) && !isOverruledByOperator(row, rows));
+  return (
+    isExecuted(rows) ||
+    rows.some((row) => putsInDoubt(row) && !isOverruledByOperator(row, rows) && !isClearedByCancel(row, rows))
+  );
 }
 
 export function isExecuted(rows: readonly TaskRow[]): boolean {

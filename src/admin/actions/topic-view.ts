@@ -83,7 +83,7 @@ export class LocalTopicView {
     const wanted = new Set(indexed.flatMap(({ offset, outcomeClass }) => (outcomeClass >= lowest ? offset : [])));
     for (const at of [...wanted].sort((a, b) => a - b))
       for await (const { rows } of parts.journal.scan.between(at, at + 1))
-        for (const { partitionId, offsets, ends, decision, ids: named } of rows)
+        for (const { partitionId, offsets, ends, decision, payloads, ids: named } of rows)
           for (const [i, id] of topicIndexOf(partitionId) === topic ? named.entries() : [])
             found.get(id!)?.push({
               partitionId,
@@ -91,8 +91,8 @@ export class LocalTopicView {
               at,
               end: ends[i] ?? JournalOutcome.executed,
               decision,
-              payloadHi: 0,
-              payloadLo: 0,
+              payloadHi: payloads[2 * i] ?? 0,
+              payloadLo: payloads[2 * i + 1] ?? 0,
             });
     return found;
   }

@@ -4,7 +4,7 @@ import { loadKeyHash } from "../../../native-ish/key-hash.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
 import { act } from "../one-node.ts";
 import type { Simulation } from "../simulation.ts";
-import { countRuns, ID, inIncident, refuseConnection, throttleForADay, type Trouble } from "./incident.ts";
+import { countRuns, hitBug, ID, inIncident, refuseConnection, throttleForADay, type Trouble } from "./incident.ts";
 import { vouch } from "./terminal.ts";
 
 beforeAll(loadKeyHash);
@@ -93,5 +93,26 @@ test.each([
     expect(vouch(cell, "reschedule", FIRST_TOPIC, ID, "--now")).toMatchObject({ code: 0 });
     cell.advance(5_000);
     expect(service.calls.map(({ kind }) => kind)).toEqual(["check", "run"]);
+  });
+});
+
+test.each([
+  [1, "cancelled", 2],
+  [2, "ended", 1],
+])("a task with payload 1 is parked, and a record with its id and payload %d is cancelled", (payload, was, runs) => {
+  inIncident({ work: hitBug, check: () => "unknown" }, true, (cell, service) => {
+    sendAndWait(cell, 60_000);
+    service.isRepaired = true;
+    vouch(cell, "pause", FIRST_TOPIC, "--why", "a wrong send");
+    cell.produce(1, ID, payload, { key: "acme" });
+    cell.advance(2_000);
+    vouch(cell, "cancel", FIRST_TOPIC, "--waiting");
+    vouch(cell, "resume", FIRST_TOPIC);
+    cell.advance(10_000);
+    const [answer] = act(cell, "a", { action: "cancel", ids: [ID] })().tasks;
+    // Only the same payload was checked. Otherwise the doubt remains, so a third payload is a conflict.
+    cell.produce(1, ID, 3);
+    cell.advance(10_000);
+    expect([answer!.was, countRuns(service)]).toEqual([was, runs]);
   });
 });

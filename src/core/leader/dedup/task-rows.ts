@@ -76,6 +76,20 @@ export function isOverruledByOperator(row: TaskRow, rows: readonly TaskRow[]): b
   );
 }
 
+/**
+ * Whether a later cancel has ended this row's doubt, which it does only if the check has found no effect (J14). But a
+ * marker also cancels a conflict, without any check, and that says nothing about the task with the other payload.
+ */
+export function isClearedByCancel(row: TaskRow, rows: readonly TaskRow[]): boolean {
+  const lacksHash = row.payloadHi === 0 && row.payloadLo === 0;
+  return rows.some(
+    ({ at, end, decision, payloadHi, payloadLo }) =>
+      at > row.at &&
+      end === JournalOutcome.cancelled &&
+      (decision?.isMark !== true || lacksHash || (payloadHi === row.payloadHi && payloadLo === row.payloadLo)),
+  );
+}
+
 /** Whether the row belongs to a cancel or a reschedule that names the record `target`. */
 export function isCancelOf(row: TaskRow, target: RecordPosition): boolean {
   return endsRequeuedRecords(row.decision?.action) && isDecisionAbout(row, target);

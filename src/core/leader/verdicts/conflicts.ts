@@ -11,7 +11,13 @@ import { endedElsewhere, JournalOutcome } from "../../protocol/outcomes.ts";
 import { LastRunEnd, GrantPhase } from "../../protocol/messages.ts";
 import { isFinalPhase } from "../../replica/partition-table.ts";
 import type { Question } from "./question.ts";
-import { isOverruledByOperator, isSamePosition, putsInDoubt, type TaskRow } from "../dedup/task-rows.ts";
+import {
+  isClearedByCancel,
+  isOverruledByOperator,
+  isSamePosition,
+  putsInDoubt,
+  type TaskRow,
+} from "../dedup/task-rows.ts";
 
 type PayloadHash = Pick<TaskRow, "payloadHi" | "payloadLo">;
 type HashedRecord = RecordPosition & PayloadHash;
@@ -60,9 +66,7 @@ function findDoubtInRows(rows: readonly TaskRow[]): TaskRow | null {
   );
   // `deadUnclear`: the task is dead, although an earlier run may have had an effect.
   if (last === undefined || last.end === JournalOutcome.deadUnclear) return null;
-  // A task in doubt is cancelled only after its check has found no effect, and then its id is free (J14).
-  if (rows.some(({ at, end }) => at > last.at && end === JournalOutcome.cancelled)) return null;
-  return putsInDoubt(last) && !isOverruledByOperator(last, rows) ? last : null;
+  return putsInDoubt(last) && !isOverruledByOperator(last, rows) && !isClearedByCancel(last, rows) ? last : null;
 }
 
 /** Returns another record of the task that may have run and has no journal row yet. */

@@ -218,7 +218,9 @@ export class Rows {
         runMs: NO_WORDS,
         agoMs: NO_WORDS,
         hashes: Uint32Array.from(tasks.flatMap(({ hashHi, hashLo }) => [hashHi, hashLo])),
-        payloads: new Uint32Array(2 * tasks.length),
+        payloads: decision?.isMark
+          ? Uint32Array.from(tasks.flatMap(({ payloadHi, payloadLo }) => [payloadHi, payloadLo]))
+          : new Uint32Array(2 * tasks.length),
         ids: tasks.map(({ id }) => id),
         firsts: NO_NUMBERS,
         ...(decision && { decision }),
