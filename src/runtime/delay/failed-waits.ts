@@ -47,17 +47,24 @@ export class FailedWaits {
     this.#table = new OffsetTable(COLUMNS);
   }
 
+  /** Each status calls this, and an outage can leave a million rows. So the loop only compares local numbers. */
   longWaits(topic: string, nowMs: number): LongWait[] {
     const table = this.#table;
-    const groups = CAUSES.map((cause) => ({ cause, count: 0, forMs: 0, withinMs: Infinity }));
-    for (let row = table.from(0); row >= 0; row = table.after(row)) {
-      const forMs = Math.round(nowMs - table.columns.sinceMs[row]!);
-      if (forMs < LONG_WAIT_MS) continue;
-      const group = groups[table.columns.cause[row]!]!;
-      group.count++;
-      group.forMs = Math.max(group.forMs, forMs);
-      group.withinMs = Math.min(group.withinMs, Math.max(0, Math.round(table.columns.dueAtMs[row]! - nowMs)));
-    }
-    return groups.filter(({ count }) => count > 0).map((group) => ({ topic, list: "delayed", ...group }));
+    const { length } = table;
+    const { sinceMs, dueAtMs, cause: causes } = table.columns;
+    return CAUSES.flatMap((cause, index): LongWait[] => {
+      let count = 0;
+      let oldestMs = Infinity;
+      let nextDueMs = Infinity;
+      for (let row = 0; row < length; row++) {
+        if (causes[row] !== index || nowMs - sinceMs[row]! < LONG_WAIT_MS || !table.has(row)) continue;
+        count++;
+        if (sinceMs[row]! < oldestMs) oldestMs = sinceMs[row]!;
+        if (dueAtMs[row]! < nextDueMs) nextDueMs = dueAtMs[row]!;
+      }
+      if (count === 0) return [];
+      const withinMs = Math.max(0, Math.round(nextDueMs - nowMs));
+      return [{ topic, list: "delayed", cause, count, forMs: Math.round(nowMs - oldestMs), withinMs }];
+    });
   }
 }
