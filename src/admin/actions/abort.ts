@@ -58,6 +58,7 @@ const STILL_RUNNING =
   "still running: its handler has not obeyed its signal yet; the task is parked when it ends, but may run again if its node dies before that";
 const NOT_PARKED = "no commit marks it as parked yet; after a crash or a rebalance, it may run again";
 const RUNS_AGAIN = "another attempt has started since, as after a crash or a rebalance; the task may run again";
+const IS_MOVING = "it is being moved to a side topic, and `vouch task` shows where it ends";
 const OVER_HTTP = "the request is closed, but the service may still be at work";
 const KEY_GOES_ON = "its key goes on: once it is parked, the later tasks of that key run without it";
 
@@ -141,9 +142,9 @@ export class Abort {
     const isPaused = node.parts.pauses.has(request.topic);
     const isDelayed = record?.end?.end === "postponedUnclear";
     const isInDoubt = isDelayed || record?.state === "adopted" || record?.state === "doubtful";
-    const advice = isInDoubt
-      ? adviceInDoubt({ action: "abort", hasCheck, isPaused, isDelayed })
-      : "`vouch cancel` ends one that waits";
+    let advice = "`vouch cancel` ends one that waits";
+    if (record?.live?.phase === "writing") advice = IS_MOVING;
+    else if (isInDoubt) advice = adviceInDoubt({ action: "abort", hasCheck, isPaused, isDelayed });
     tally.count(request.id, "refused", `no node runs a task with this id in ${request.topic} now; ${advice}`);
   }
 

@@ -210,7 +210,7 @@ export class CancelOrReschedule {
         tally.count(
           this.#takeRequestedId(id),
           "too-late",
-          "it is not delayed, but waits in its topic: it can be cancelled",
+          "it is not delayed, but waits in its topic: it can be cancelled, unless it is about to be dead or parked",
         );
       else if (request.action === "reschedule")
         tally.count(this.#takeRequestedId(id), "not-open", NOT_MOVED, { mayStillRun: true });

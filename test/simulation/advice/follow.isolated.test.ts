@@ -6,10 +6,11 @@ import { beforeAll, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../native-ish/key-hash.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
 import { JournalOutcome } from "../../../src/core/protocol/outcomes.ts";
+import { FOLLOWS_FAILURE, KEEPS_DOUBT } from "../../../src/inspect/wait-reasons.ts";
 import { WaitFinder } from "../../../src/inspect/why-waits.ts";
 import type { Simulation } from "../simulation.ts";
 import { countRuns, ID, inIncident, type Service } from "./incident.ts";
-import { ENDS, type Scene, send, type Staging, WAITS } from "./scenes.ts";
+import { ENDS, NO_ADVICE, type Scene, send, type Staging, WAITS } from "./scenes.ts";
 import { vouch } from "./terminal.ts";
 
 beforeAll(loadKeyHash);
@@ -29,11 +30,13 @@ const ARGUMENT = `${FIRST_TOPIC}|${ID}|t\\d+|--(?:topic|group|as-of|state|per-se
 const COMMAND = new RegExp(`vouch ([a-z]+)((?: (?:${ARGUMENT}))*)`, "g");
 
 /** A sentence can name a command without its arguments, which the operator then fills in. */
-function findCommands(output: string): string[] {
+function findCommands(output: string, { isAboutToEnd }: Scene = {}): string[] {
   const text = output
     .replaceAll(/\s+/g, " ")
+    .replaceAll("it can be cancelled, unless it is about to be dead or parked", isAboutToEnd ? "" : "vouch cancel")
     .replaceAll("it can be cancelled", "vouch cancel")
     .replaceAll("it can be closed", "vouch close --did-not-happen")
+    .replaceAll("`vouch task`", `vouch task ${ID}`)
     .replaceAll("--per-second N", "--per-second 5");
   return [...text.matchAll(COMMAND)].map(([whole, name, rest]) => {
     if (rest!.includes(FIRST_TOPIC) || !(name! in PROMISES)) return whole;
@@ -61,14 +64,16 @@ const PROMISES: Readonly<Record<string, (after: Aftermath) => boolean>> = {
   limit: ({ status, command }) => /limited/i.test(status) !== command.includes("--clear"),
 };
 
-function follow(cell: Simulation, service: Service, command: string): void {
+function follow(cell: Simulation, service: Service, command: string, { repairCell }: Scene): void {
   const argv = command.split(" ").slice(1);
   const runsBefore = countRuns(service);
   const { code, text } = vouch(cell, ...argv);
-  expect(code, `${command}\n${text}`).toBe(0);
+  const awaitsRepair = repairCell !== undefined && text.includes("1 pending");
+  if (!awaitsRepair) expect(code, `${command}\n${text}`).toBe(0);
   const isKept = PROMISES[argv[0]!];
   if (isKept === undefined) return;
   service.isRepaired = true;
+  repairCell?.(cell);
   cell.advance(8_000);
   const [story, status] = [vouch(cell, "task", ID).text, vouch(cell, "status").text];
   const runs = countRuns(service) - runsBefore;
@@ -86,7 +91,7 @@ function followAll(scene: Scene, hasCheck: boolean, reach: (cell: Simulation) =>
   for (const tries of FIRST_TRIES)
     inScene((cell) => {
       for (const [i, argv] of tries.entries())
-        for (const command of findCommands(vouch(cell, ...argv).text))
+        for (const command of findCommands(vouch(cell, ...argv).text, scene))
           triesBefore.getOrInsert(command, tries.slice(0, i + 1));
     });
   for (const [command, tries] of triesBefore)
@@ -94,36 +99,51 @@ function followAll(scene: Scene, hasCheck: boolean, reach: (cell: Simulation) =>
       for (const argv of tries) vouch(cell, ...argv);
       // A repair lets the backlog run, and would overtake a cancel. But a cancel may need the check.
       service.isRepaired = scene.check !== undefined || !command.startsWith("vouch cancel");
-      follow(cell, service, command);
+      follow(cell, service, command, scene);
     });
 }
 
 function declare(
   what: string,
   all: Readonly<Record<string, Staging>>,
-  reach: (cell: Simulation, name: string) => void,
+  reach: (cell: Simulation, name: string, scene: Scene) => void,
 ): void {
   for (const [name, staging] of Object.entries(all))
     for (const [i, scene] of (typeof staging === "string" ? [] : [staging].flat()).entries())
       for (const hasCheck of scene.hasCheck === undefined ? [true, false] : [scene.hasCheck]) {
         const tag = IN_THE_GATE.includes(name) ? "" : " [long]";
         test(`the advice works for the ${what} "${name}" (${i + 1}), ${hasCheck ? "with" : "without"} a check${tag}`, () =>
-          followAll(scene, hasCheck, (cell) => reach(cell, name)));
+          followAll(scene, hasCheck, (cell) => reach(cell, name, scene)));
       }
 }
 
-declare("wait", WAITS, (cell, name) => {
+declare("wait", WAITS, (cell, name, { isBrief }) => {
   const offset = cell.log[0]!.findLastIndex(({ taskId }) => taskId === ID);
   const seen = new Set<string | undefined>();
   const waits = (): boolean => {
-    const { core, process } = cell.nodes.get("a")!;
-    const { state } = core!.member;
-    const partition = state.partitions.get(cell.partitionIdOf(0));
-    const wait = partition && new WaitFinder(state, process.monotonicMs()).ofTask(partition, offset);
-    return seen.add(wait?.reason).has(name);
+    for (const { core, process } of cell.nodes.values()) {
+      const partition = core?.member.state.partitions.get(cell.partitionIdOf(0));
+      if (partition === undefined) continue;
+      const finder = new WaitFinder(core!.member.state, process.monotonicMs());
+      // "key" is the reason of a topic. Its tasks have more exact ones.
+      seen.add((name === "key" ? finder.ofTopic([partition]) : finder.ofTask(partition, offset))?.reason);
+    }
+    return seen.has(name);
   };
-  cell.until(waits, 60_000, 250);
+  cell.until(waits, 60_000, isBrief ? 0.25 : 250);
   expect([...seen]).toContain(name);
+});
+
+test("no sentence for a reason to wait suggests a command", async () => {
+  for (const path of ["inspect/task-waits.ts", "inspect/find-blockers.ts", "text/words.ts"]) {
+    const source = await Bun.file(`${import.meta.dir}/../../../src/${path}`).text();
+    const withoutComments = new Bun.Transpiler({ loader: "ts" }).transformSync(source);
+    expect(findCommands(withoutComments), path).toEqual([]);
+  }
+});
+
+test("each reason for which `vouch status` reports a long wait, and suggests `vouch list`, has a scene", () => {
+  expect([...FOLLOWS_FAILURE, ...KEEPS_DOUBT].filter((reason) => WAITS[reason] === NO_ADVICE)).toEqual([]);
 });
 
 declare("end", ENDS, (cell, name) => {

@@ -1,4 +1,5 @@
 /** A cell with the default options, in which the task `ID` gets into trouble. The test can repair its service. */
+import { batched } from "../../../src/api/batched.ts";
 import type { Task, TaskContext } from "../../../src/api/define.ts";
 import type { CheckAnswer } from "../../../src/core/protocol/events.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
@@ -12,9 +13,10 @@ export interface Trouble {
   /** Of the task definition. */
   readonly options?: object;
   /** What handlers and checks do until the repair. By default they succeed, and tell the truth. */
-  readonly work?: (context: TaskContext) => unknown;
+  readonly work?: (context: TaskContext, task: Task<unknown>, callsBefore: number) => unknown;
   readonly check?: () => CheckAnswer | Promise<CheckAnswer>;
   readonly refusesPayloads?: true;
+  readonly isBatched?: true;
   readonly nodes?: number;
 }
 
@@ -27,9 +29,10 @@ export interface Service {
 export function inIncident<T>(trouble: Trouble, hasCheck: boolean, use: (cell: Simulation, service: Service) => T): T {
   const service: Service = { isRepaired: false, calls: [] };
   const done = new Set<string>();
+  let handlerCalls = 0;
   const execute = async (task: Task<unknown>, context: TaskContext): Promise<void> => {
     if (task.id === ID) service.calls.push({ kind: "run", task });
-    if (!service.isRepaired) await trouble.work?.(context);
+    if (!service.isRepaired) await trouble.work?.(context, task, handlerCalls++);
     done.add(task.id);
   };
   const check = (task: Task<unknown>): CheckAnswer | Promise<CheckAnswer> => {
@@ -44,7 +47,7 @@ export function inIncident<T>(trouble: Trouble, hasCheck: boolean, use: (cell: S
     ...schema,
     topic: FIRST_TOPIC,
     onUnknown: "park",
-    execute,
+    execute: trouble.isBatched ? batched(([task], { contexts }) => execute(task!, contexts[0]!), { size: 1 }) : execute,
     ...(hasCheck && { check }),
     ...trouble.options,
   };

@@ -1,7 +1,9 @@
 /** How to bring the task `ID` to each wait and each end. A new `WaitReason` or `JournalOutcome` needs an entry here. */
 import type { TaskContext } from "../../../src/api/define.ts";
 import { FailedForGood, NothingHappened, OutcomeUnknown, Snooze } from "../../../src/api/outcome-errors.ts";
+import type { NodeConfig } from "../../../src/config/option-table.ts";
 import type { JournalOutcome } from "../../../src/core/protocol/outcomes.ts";
+import { LONG_WAIT_MS } from "../../../src/http-api/long-waits.ts";
 import type { WaitReason } from "../../../src/inspect/wait-reasons.ts";
 import { rejectOnAbort } from "../../../src/util/waiting.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
@@ -9,27 +11,38 @@ import type { Simulation } from "../simulation.ts";
 import { DAY_MS, hitBug, ID, refuseConnection, throttleForADay, type Trouble } from "./incident.ts";
 import { vouch } from "./terminal.ts";
 
+type Step = (cell: Simulation) => void;
+
 export interface Scene extends Trouble {
   /** By default, it sends the task. */
-  readonly begin?: (cell: Simulation) => void;
+  readonly begin?: Step;
   /** Set if the wait or the end exists only with a check, or only without one. */
   readonly hasCheck?: boolean;
+  /** The wait lasts only for one round trip, so the test must look for it often. */
+  readonly isBrief?: true;
+  /** The task is about to be dead or parked, so advice that excepts such a task does not apply. */
+  readonly isAboutToEnd?: true;
+  /** Ends a fault that keeps the node from storing a result. Until then, a command may answer "pending". */
+  readonly repairCell?: Step;
 }
 
 /** The scenes, or why there is none. */
 export type Staging = Scene | readonly Scene[] | string;
 
-const BRIEF = "it is over before a command could be typed";
-const OF_THE_CELL = "it is about the node or its servers, and no command about a task ends it";
-const UNTRIED = 'the commands treat it like "topic-slots"';
-const RETRY = 'the commands treat it like "back-off" or "back-off-in-doubt"';
+/** `follow.isolated.test.ts` checks this claim. */
+export const NO_ADVICE = "no text about this reason suggests a command";
 const NO_END = "the row is a step, and another one says what has become of the task";
 
 export const send = (cell: Simulation): void => void cell.produce(0, ID, 1, { key: "acme" });
-const behind =
+const others =
   (count: number, key?: string) =>
   (cell: Simulation): void => {
     for (let i = 0; i < count; i++) cell.produce(0, `t${i}`, i, { key: key ?? `k${i}` });
+  };
+const behind =
+  (count: number, key?: string) =>
+  (cell: Simulation): void => {
+    others(count, key)(cell);
     send(cell);
   };
 const delayed =
@@ -41,21 +54,55 @@ const command =
   (cell: Simulation): void =>
     void vouch(cell, name, FIRST_TOPIC, ...words);
 const inTurn =
-  (...steps: ((cell: Simulation) => void)[]) =>
+  (...steps: Step[]) =>
   (cell: Simulation): void => {
     for (const step of steps) {
       step(cell);
       cell.advance(5_000);
     }
   };
+/** Unlike `inTurn`, it lets no time pass after the last step. */
+const after =
+  (first: Step, last: Step): Step =>
+  (cell) => {
+    inTurn(first)(cell);
+    last(cell);
+  };
+const awaitHandler = (cell: Simulation): void =>
+  void cell.until(() => (cell.nodes.get("a")!.core?.member.state.slots.topics[0]?.running ?? 0) > 0, 120_000);
 const restart = (cell: Simulation): void => {
   cell.drain("a");
   cell.until(() => !cell.isAlive("a"), 60_000);
   cell.start("a");
 };
+const restartWith =
+  (config: Partial<NodeConfig>) =>
+  (cell: Simulation): void => {
+    cell.configure("a", config);
+    restart(cell);
+  };
+const crash = (cell: Simulation): void => {
+  cell.kill("a");
+  cell.start("a");
+};
+const moveTo =
+  (node: string) =>
+  (cell: Simulation): void =>
+    cell.kafka.move(0, node);
+const refuseCommits = (cell: Simulation): void => void (cell.kafka.brokers.commitTrouble.fatal = 1);
+const loseCommits = (cell: Simulation): void => void (cell.kafka.brokers.commitTrouble.unknownLost = 1);
+const repairKafka = ({ kafka: { brokers } }: Simulation): void => {
+  Object.assign(brokers.commitTrouble, { fatal: 0, unknownLost: 0 });
+};
+const failWrites = (cell: Simulation): void => void (cell.kafka.brokers.sendTrouble.failed = 1);
+/** Waits until `vouch status` reports a long wait. */
+const linger = (cell: Simulation): void => cell.advance(LONG_WAIT_MS);
+const sendHealthy = (cell: Simulation): void => void cell.produce(0, "healthy", 1, { key: "other" });
 const sendAnother = (cell: Simulation): void => void cell.produce(1, ID, 2);
 
+const takes = (ms: number) => () => Bun.sleep(ms);
 const failCleanly = () => Promise.reject(new NothingHappened("not sent"));
+const failForGood = () => Promise.reject(new FailedForGood("no such account"));
 const loseAnswer = () => Promise.reject(new OutcomeUnknown("no answer"));
 const snooze = () => Promise.reject(new Snooze(DAY_MS));
 const askForPause = () =>
@@ -68,9 +115,11 @@ const busy = (options: object = {}): Scene => ({
 const ORDER = { order: "key" };
 const SLOW_RETRY = { retryBackoffMs: 3_600_000, retryBackoffMaxMs: 3_600_000 };
 const UNDECIDED: Scene = { work: loseAnswer, check: () => "unknown" };
-const HOPELESS: Scene = { work: () => Promise.reject(new FailedForGood("no such account")) };
+const HOPELESS: Scene = { work: failForGood };
+const SLOW_CHECK: Scene = { work: hitBug, check: () => Bun.sleep(5_000).then(() => "not-executed"), hasCheck: true };
+const SHORT_READ_AHEAD = { uncommittedSpanMax: 16, claimBatchMax: 16 };
 
-export const WAITS: Readonly<Record<WaitReason, Staging>> = {
+export const WAITS: Readonly<Record<WaitReason, Scene | typeof NO_ADVICE>> = {
   paused: { begin: inTurn(command("pause", "--why", "repairs"), send) },
   "cell-slots": { ...busy(), begin: inTurn(command("limit", "--concurrency", "1"), behind(1)) },
   "cell-rate": { begin: inTurn(command("limit", "--per-second", "1"), behind(100)) },
@@ -87,7 +136,7 @@ export const WAITS: Readonly<Record<WaitReason, Staging>> = {
   },
   failing: { work: refuseConnection, options: { concurrency: 2 }, begin: behind(300) },
   handler: busy(),
-  check: { work: hitBug, check: () => Bun.sleep(5_000).then(() => "not-executed"), hasCheck: true },
+  check: SLOW_CHECK,
   settling: { work: loseAnswer },
   "settling-before-move": { work: throttleForADay, hasCheck: true },
   "run-at": { begin: delayed(25_000) },
@@ -102,47 +151,94 @@ export const WAITS: Readonly<Record<WaitReason, Staging>> = {
   "key-concurrency": { ...busy({ limits: { perKey: { concurrency: 1 } } }), begin: behind(1, "acme") },
   "key-predecessor": { work: throttleForADay, options: ORDER, begin: behind(1, "acme") },
   duplicate: { ...busy(), begin: inTurn(send, send) },
+  "read-ahead": { work: takes(10_000), begin: inTurn(restartWith(SHORT_READ_AHEAD), behind(16)) },
+  key: { ...busy(ORDER), begin: behind(1, "acme") },
+  "call-refused": { work: askForPause, isBatched: true, begin: inTurn(others(3), send) },
+  "key-breaker": {
+    work: (_, { key }) => String(key) === "acme" && refuseConnection(),
+    options: { concurrency: 2 },
+    begin: inTurn(others(100, "acme"), sendHealthy, send),
+  },
+  "key-rival": {
+    ...busy(ORDER),
+    work: ({ signal }, _, callsBefore) => (callsBefore === 0 ? failForGood() : rejectOnAbort(signal)),
+    begin: inTurn(others(1, "acme"), command("rerun", "t0"), send),
+  },
+  "key-backlog": {
+    work: takes(6_000),
+    options: { limits: { perKey: { concurrency: 4 } } },
+    begin: after(inTurn(restartWith(SHORT_READ_AHEAD), others(40, "acme")), send),
+    isBrief: true,
+  },
+  outage: { work: hitBug, options: ORDER, begin: inTurn(behind(120), linger), hasCheck: false },
+  "retry-slots": {
+    ...busy({ concurrency: 10 }),
+    work: ({ attempt, signal }) => (attempt === 1 ? failCleanly() : rejectOnAbort(signal)),
+    begin: inTurn(others(9), send),
+  },
+  "check-slots": { ...SLOW_CHECK, begin: inTurn(restartWith({ checkConcurrency: 1 }), others(3), send) },
+  "poison-guard": {
+    work: takes(15_000),
+    options: { onUnknown: "execute" },
+    begin: inTurn(restartWith({ unknownMax: 2 }), behind(1), crash, awaitHandler, crash),
+  },
+  "next-question": { ...busy(), begin: after(send, crash) },
+  "leader-answer": { work: loseAnswer, nodes: 3, begin: after(inTurn(restart, moveTo("a")), send), isBrief: true },
+  "first-commit": {
+    work: loseAnswer,
+    options: { effectSettleMs: 10_000 },
+    begin: after(send, (cell) => {
+      loseCommits(cell);
+      cell.kafka.rebalance();
+    }),
+    repairCell: repairKafka,
+  },
+  "side-write": { ...HOPELESS, isBrief: true, isAboutToEnd: true },
+  "side-write-failed": { ...HOPELESS, begin: inTurn(failWrites, send), isAboutToEnd: true },
+  "turn-under-rate": {
+    begin: after(command("limit", "--per-second", "5"), (cell) => {
+      // The node gets its tokens, but no task starts before a commit has reserved it.
+      cell.kafka.setGroupAway(true);
+      behind(100)(cell);
+      cell.advance(700);
+      cell.kafka.setGroupAway(false);
+    }),
+    isBrief: true,
+  },
+  "turn-under-slots": { ...busy(), begin: after(command("limit", "--concurrency", "1"), behind(5)), isBrief: true },
+  "cell-slots-withheld": {
+    ...busy(),
+    nodes: 3,
+    begin: inTurn(moveTo("c"), command("limit", "--concurrency", "1"), behind(5), (cell) => cell.stop("c")),
+  },
+  stopped: {
+    work: takes(1_000),
+    options: { concurrency: 1 },
+    begin: inTurn(behind(30), refuseCommits),
+    repairCell: inTurn(repairKafka, restart),
+  },
 
-  "read-ahead": UNTRIED,
-  key: UNTRIED,
-  "call-refused": UNTRIED,
-  "key-breaker": UNTRIED,
-  "key-rival": UNTRIED,
-  "key-backlog": UNTRIED,
-  outage: RETRY,
-  "retry-slots": RETRY,
-  "check-slots": RETRY,
-  "poison-guard": RETRY,
-  "next-question": RETRY,
-  "slow-start": BRIEF,
-  "over-reserved": BRIEF,
-  repeats: BRIEF,
-  turn: BRIEF,
-  "turn-under-rate": BRIEF,
-  "turn-under-slots": BRIEF,
-  verdict: BRIEF,
-  "side-write": BRIEF,
-  commit: BRIEF,
-  "key-round": BRIEF,
-  "key-commit": BRIEF,
-  "key-unread": BRIEF,
-  "first-commit": BRIEF,
-  "leader-answer": BRIEF,
-  draining: OF_THE_CELL,
-  rebalance: OF_THE_CELL,
-  "not-admitted": OF_THE_CELL,
-  "no-lease": OF_THE_CELL,
-  watchdog: OF_THE_CELL,
-  "pauses-unknown": OF_THE_CELL,
-  stopped: OF_THE_CELL,
-  "partition-unknown": OF_THE_CELL,
-  "limits-unknown": OF_THE_CELL,
-  "commits-unanswered": OF_THE_CELL,
-  "leader-silent": OF_THE_CELL,
-  "table-full": OF_THE_CELL,
-  "cell-slots-withheld": OF_THE_CELL,
-  "side-write-failed": OF_THE_CELL,
-  "key-former-owner": OF_THE_CELL,
+  "slow-start": NO_ADVICE,
+  "over-reserved": NO_ADVICE,
+  repeats: NO_ADVICE,
+  turn: NO_ADVICE,
+  verdict: NO_ADVICE,
+  commit: NO_ADVICE,
+  "key-round": NO_ADVICE,
+  "key-commit": NO_ADVICE,
+  "key-unread": NO_ADVICE,
+  draining: NO_ADVICE,
+  rebalance: NO_ADVICE,
+  "not-admitted": NO_ADVICE,
+  "no-lease": NO_ADVICE,
+  watchdog: NO_ADVICE,
+  "pauses-unknown": NO_ADVICE,
+  "partition-unknown": NO_ADVICE,
+  "limits-unknown": NO_ADVICE,
+  "commits-unanswered": NO_ADVICE,
+  "leader-silent": NO_ADVICE,
+  "table-full": NO_ADVICE,
+  "key-former-owner": NO_ADVICE,
 };
 
 export const ENDS: Readonly<Record<keyof typeof JournalOutcome, Staging>> = {
