@@ -17,12 +17,17 @@ export interface PendingDeadLettersOptions {
   readonly from: number;
 }
 
+interface Failure {
+  readonly end: number;
+  /** The "partition:offset" of the failed record. */
+  readonly position: string;
+  readonly journalOffset: number;
+}
+
 export class PendingDeadLetters {
   readonly #options: PendingDeadLettersOptions;
-  /**
-   * By the operator's id: the outcome of the task's newest failure, and the "partition:offset" of the failed record.
-   */
-  readonly #deadLetters = new Map<string, { readonly end: number; readonly position: string }>();
+  /** Each task's newest failure, by the operator's id. */
+  readonly #deadLetters = new Map<string, Failure>();
   #position: number;
   #isRead = false;
 
@@ -36,19 +41,24 @@ export class PendingDeadLetters {
     return !this.#isRead || this.#deadLetters.has(id);
   }
 
+  /** The journal offset of the task's newest failure without a decision; -1 if none was read. */
+  journalOffsetOf(id: string): number {
+    return this.#deadLetters.get(id)?.journalOffset ?? -1;
+  }
+
   /** Reads the rows that have come since the last call. */
   async read(mustStop: () => boolean): Promise<void> {
     const { scan, topicIndex } = this.#options;
     const { logEnd } = await scan.ends();
     for await (const { offset, rows } of scan.between(this.#position, logEnd)) {
-      for (const some of rows) if (topicIndexOf(some.partitionId) === topicIndex) this.#take(some);
+      for (const some of rows) if (topicIndexOf(some.partitionId) === topicIndex) this.#take(some, offset);
       this.#position = offset + 1;
       if (mustStop()) return;
     }
     this.#isRead = true;
   }
 
-  #take({ partitionId, ids, ends, offsets, decision }: JournalRows): void {
+  #take({ partitionId, ids, ends, offsets, decision }: JournalRows, journalOffset: number): void {
     for (let i = 0; i < ids.length; i++) {
       const id = this.#options.ids.get(ids[i]!);
       if (id === undefined) continue;
@@ -61,7 +71,11 @@ export class PendingDeadLetters {
       const isDone = toDedupClass(end) === DedupClass.executed && deadLetter?.end !== JournalOutcome.conflict;
       if (isDecided || isDone) this.#deadLetters.delete(id);
       else if (isDeadOrParked(end))
-        this.#deadLetters.set(id, { end, position: `${partitionOf(partitionId)}:${offsetAt(offsets, i)}` });
+        this.#deadLetters.set(id, {
+          end,
+          position: `${partitionOf(partitionId)}:${offsetAt(offsets, i)}`,
+          journalOffset,
+        });
     }
   }
 }

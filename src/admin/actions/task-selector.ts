@@ -188,7 +188,7 @@ export class TaskSelector {
     for (const id of await this.#awaitEntries(ids)) misses.set(id, ["refused", NOT_LISTED]);
     const conflicts = new Map<string, string>(); // the key of the group, by id
     const tasks = new Map<string, string>(); // the key of the group, by id
-    const asked = this.#findCandidates(ids);
+    const asked = this.#findCandidates(ids.filter((id) => !misses.has(id)));
     for await (const loaded of lazyIndex.index.load([...asked.keys()], { withDeadLetters: error !== undefined })) {
       const { unresolved } = loaded;
       const id = asked.get(unresolved.record.offset)!.find((each) => lazyIndex.index.isTask(unresolved, each));
@@ -229,16 +229,21 @@ export class TaskSelector {
 
   /**
    * Waits for the entries of tasks that have just failed. Returns the ids that still lack one, and may get it later.
+   *
+   * A task that was sent again and has just failed again still has the entry of its first failure, and a decision about
+   * that one is stale. So a plain rerun waits for the newer entry. A close or "did not happen" does not, because the
+   * operator's word about one run must not pass to a run that no list has shown yet.
    */
   async #awaitEntries(ids: readonly string[]): Promise<string[]> {
-    const { lazyIndex, journal, topicIndex, tally, signal, entryWaits = ENTRY_WAITS } = this.#options;
+    const { request, lazyIndex, journal, topicIndex, tally, signal, entryWaits = ENTRY_WAITS } = this.#options;
     const { end } = journal;
     const beganAtMs = performance.now();
     const isOver = (waitMs: number): boolean => signal.aborted || performance.now() >= beganAtMs + waitMs;
     const isLacking = (id: string): boolean => lazyIndex.index.find(id).length === 0;
     const look = (): Promise<void> => Bun.sleep(entryWaits.lookMs).then(() => this.#catchUp());
     while (this.#stored!.listedTo < end && !isOver(entryWaits.usualMs) && ids.some(isLacking)) await look();
-    if (!ids.some(isLacking)) return [];
+    const wantsNewest = request.action === "rerun" && request.didNotHappen !== true;
+    if (!wantsNewest && !ids.some(isLacking)) return [];
     // Failures in rows below `listedTo` had their entries before the index was updated, so only later rows are read.
     const pending = new PendingDeadLetters({
       scan: journal.scan,
@@ -246,10 +251,14 @@ export class TaskSelector {
       ids: lazyIndex.index.byStoredId(ids),
       from: this.#stored!.listedTo,
     });
+    const isOutdated = (id: string): boolean =>
+      wantsNewest &&
+      lazyIndex.index.find(id).every((entry) => lazyIndex.index.journalOffsetOf(entry) < pending.journalOffsetOf(id));
     for (;;) {
-      await pending.read(() => isOver(entryWaits.longestMs));
+      const readMs = ids.some(isLacking) ? entryWaits.longestMs : entryWaits.usualMs;
+      await pending.read(() => isOver(readMs));
       signal.throwIfAborted();
-      const unlisted = ids.filter((id) => isLacking(id) && pending.mayHave(id));
+      const unlisted = ids.filter((id) => (isLacking(id) ? pending.mayHave(id) : isOutdated(id)));
       if (unlisted.length === 0 || isOver(entryWaits.longestMs)) return unlisted;
       tally.activity = `waiting until ${unlisted[0]} is listed: it has failed, but the list of unresolved tasks is behind`;
       await look();

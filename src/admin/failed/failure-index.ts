@@ -181,6 +181,11 @@ export class FailureIndex {
       .sort((a, b) => a - b);
   }
 
+  /** The journal offset of the row for which this entry was written; -1 if the task is neither dead nor parked. */
+  journalOffsetOf(entry: number): number {
+    return this.#failures.columns.row[this.#failures.rowOf(entry)] ?? -1;
+  }
+
   isTask({ taskId }: Pick<UnresolvedEntry, "taskId">, id: string): boolean {
     return this.storedIdsOf(id).includes(this.storedId(taskId));
   }

@@ -31,6 +31,7 @@ function choose(
   rows: JournalRows[],
   longestMs: number,
   more = {},
+  usualMs = 0,
 ) {
   const request: DecisionRequest = { action: "rerun", ids, topic: "orders", by: "ann", ...more };
   const tally = new Tally(request);
@@ -50,7 +51,7 @@ function choose(
     journal: { end: rows.length, scan },
     topicIndex: 0,
     signal: new AbortController().signal,
-    entryWaits: { usualMs: 0, longestMs, lookMs: 5 },
+    entryWaits: { usualMs, longestMs, lookMs: 5 },
   });
   return { tally, chosen: Array.fromAsync(choice.tasks(), ({ id }) => id) };
 }
@@ -102,4 +103,19 @@ test("a close of an id that a parked task and a conflict share is refused, and n
   const groups = [...tally.done().text.matchAll(/--group (\w+)/g)].map(([, key]) => key);
   expect(new Set(groups).size).toBe(2);
   for (const group of groups) expect(await close(group).chosen).toEqual(["pay-1"]);
+});
+
+test("a rerun right after a second death waits for its entry, but an operator's word stays with the first", async () => {
+  await using cell = await openFailed();
+  await cell.fail([{ id: "pay-1", offset: 2, row: 0 }]);
+  const rows = [{ ...row("pay-1", JournalOutcome.dead), offsets: offsetsOf(2) }, row("pay-1", JournalOutcome.dead)];
+  for (const word of [{ didNotHappen: true }, { action: "close", happened: false }])
+    expect(await choose(cell, ["pay-1"], rows, Infinity, word).chosen).toEqual(["pay-1"]);
+
+  const impatient = choose(cell, ["pay-1"], rows, 0, {}, Infinity);
+  const patient = choose(cell, ["pay-1"], rows, Infinity, {}, Infinity);
+  expect([await impatient.chosen, impatient.tally.done().outcomes]).toEqual([[], { refused: 1 }]);
+  await until(() => patient.tally.running().text.includes("waiting until pay-1 is listed"));
+  await cell.fail([{ id: "pay-1", offset: 3, row: 1 }]);
+  expect(await patient.chosen).toEqual(["pay-1"]);
 });
