@@ -48,6 +48,7 @@ import {
   HAS_HUNG,
   isExecuted,
   lastKnownFate,
+  MARKED_IN_DOUBT,
   mayHaveRun,
   tooLateText,
   whyTooLate,
@@ -321,8 +322,11 @@ export class CancelOrReschedule {
         this.#isCancelled(rows.get(id)!, task.originalPosition(topic))
       )
         continue;
-      if (request.action === "reschedule" && markers.findMarker(task, 0) !== undefined) {
-        tally.count(this.#takeRequestedId(id), "too-late", NOT_OPEN.cancelled);
+      const isMarked = markers.findMarker(task, 0) !== undefined;
+      const doubtFrom = findDoubtOffset(task, rows.get(id)!, cell.dedupEpoch);
+      if (request.action === "reschedule" && isMarked) {
+        const text = doubtFrom === undefined ? NOT_OPEN.cancelled : MARKED_IN_DOUBT;
+        tally.count(this.#takeRequestedId(id), "too-late", text);
         continue;
       }
       // An older leader cannot read a decision about a tick (a task that a schedule creates), and would let the tick
@@ -341,14 +345,15 @@ export class CancelOrReschedule {
         continue;
       }
       const sender = { ...cell, topic, by: request.by, runAtMs };
-      const target = { ...unresolved, doubtFrom: findDoubtOffset(task, rows.get(id)!, cell.dedupEpoch) };
+      const target = { ...unresolved, doubtFrom };
       // A due task can be in doubt by a run that no header or row shows yet.
       const mayNeedCheck = view.mayHaveCheck && (target.doubtFrom !== undefined || due !== null);
       const recordOf =
         request.action === "reschedule" ? rescheduleRecord : mayNeedCheck ? checkableCancelRecord : cancelRecord;
       // -1: the task has left partition 0, so it has no entry there.
       const entry = due === null ? unresolved.record.offset : -1;
-      const inDoubtText = unresolved.reason === "hangs" ? HAS_HUNG : this.#tooLateText("in-doubt", due === null);
+      const waitsText = isMarked ? MARKED_IN_DOUBT : this.#tooLateText("in-doubt", due === null);
+      const inDoubtText = unresolved.reason === "hangs" ? HAS_HUNG : waitsText;
       chosen.set(name, {
         id: this.#takeRequestedId(id),
         entry,

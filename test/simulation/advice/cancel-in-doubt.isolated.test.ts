@@ -116,3 +116,14 @@ test.each([
     expect([answer!.was, countRuns(service)]).toEqual([was, runs]);
   });
 });
+
+test("a task whose effect --waiting came too late for is not called cancelled, and is offered no reschedule", () => {
+  inIncident({ work: throttleForADay, check: () => "executed" }, true, (cell) => {
+    sendAndWait(cell, 10_000);
+    vouch(cell, "cancel", FIRST_TOPIC, "--waiting");
+    for (const request of [{ action: "reschedule", runAt: "now" }, { action: "cancel" }] as const) {
+      const { tasks } = act(cell, "a", { ...request, ids: [ID] })();
+      expect(tasks).toMatchObject([{ outcome: "too-late", text: expect.stringContaining("gets no further attempt") }]);
+    }
+  });
+});
