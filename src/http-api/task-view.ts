@@ -53,6 +53,8 @@ export interface OwnView {
   readonly withinMs: number | null;
   /** the task waits for a verdict, so the leader may know why that is late */
   readonly awaitsLeader?: boolean;
+  /** a confirmed cancel marker covers this record, which waits for its key and certainly has not started */
+  readonly isUnstartedInQueue?: true;
   readonly doubt: DoubtView | null;
   /** why the task is being moved to a side topic; "" if it is not */
   readonly reason: string;

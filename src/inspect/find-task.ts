@@ -24,6 +24,7 @@ import type {
 } from "../http-api/task-view.ts";
 import { leaderView } from "./leader-view.ts";
 import { describeWait, describeRevokedWait } from "./task-waits.ts";
+import { isUnstartedInQueue } from "./unstarted-in-queue.ts";
 
 const RECORDS_MAX = 100;
 
@@ -144,6 +145,7 @@ function ownView(node: NodeCore, partitionId: PartitionId, offset: number, now: 
     const doubt = partition.doubts.get(offset);
     return own(partition.states[slot]!, true, partition.attempts[slot]!, partition.grantNumbers[slot]!, {
       ...describeWait(state, partition, offset, now),
+      ...(isUnstartedInQueue(partition, offset) && { isUnstartedInQueue: true }),
       doubt: doubt === undefined ? null : doubtView(doubt, now),
       reason: moveReason(partition.writes.get(offset)?.outcome, doubt?.openRun),
     });
@@ -168,7 +170,7 @@ function own(
   owned: boolean,
   attempts: number,
   grantNumber: number,
-  more: Wait & Pick<OwnView, "doubt" | "reason">,
+  more: Wait & Pick<OwnView, "doubt" | "reason" | "isUnstartedInQueue">,
 ): OwnView {
   const ageMs = more.doubt?.ageMs ?? null;
   return {

@@ -60,12 +60,14 @@ export function oneNode(own: Partial<SimulationSettings> = {}): Simulation {
 }
 
 /** Sends an action to a node. Returns a function that waits for the last line of the response. */
-export function act(cell: Simulation, name: string, action: Action): () => ActionProgress {
+export function act(cell: Simulation, name: string, action: Action, waitMs?: number): () => ActionProgress {
   const { process, operator } = cell.nodes.get(name)!;
   let lines: ActionProgress[] = [];
   const request = { ...action, topic: FIRST_TOPIC, by: `ann at ${cell.now}` };
   process.enter(
-    () => void (async () => (lines = await Array.fromAsync(operator!.act(request, new AbortController().signal))))(),
+    () =>
+      void (async () =>
+        (lines = await Array.fromAsync(operator!.act(request, new AbortController().signal, waitMs))))(),
   );
   return () => (cell.until(() => lines.length > 0, 60_000), lines.at(-1)!);
 }

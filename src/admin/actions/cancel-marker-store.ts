@@ -172,7 +172,7 @@ async function createTrimmer(
   const withEnds = new CancelMarkers(markers.filter(({ below }) => below !== undefined));
   if (withEnds.all.length > 0)
     await records.forEachUnfinished(commits, signal, (record, [partition]) =>
-      ids.delete(withEnds.findMarker(record, partition)?.id ?? ""),
+      ids.delete(withEnds.findNeededMarker(record, partition)?.id ?? ""),
     );
   return (marker) => {
     if (!ids.has(marker.id)) return [marker];

@@ -15,7 +15,7 @@
  *
  * Two things always hold:
  * - "cancelled" is reported only after the journal has that row, or if a commit that was read after the marker's
- *   confirmation shows that the task has never started.
+ *   confirmation shows that the task has never started. For a queued duplicate, its owner can show that too.
  * - Every id gets a result. One that is found nowhere is explained from the journal, in `#countNotFound`.
  *
  * A "stored id" is a task id as the journal has it, which can be a hash. The `tally` counts the results for the
@@ -25,7 +25,6 @@ import { DedupClass, JournalOutcome } from "../../core/protocol/outcomes.ts";
 import { summarizeCancels, isSamePosition, type TaskRow } from "../../core/leader/dedup/task-rows.ts";
 import type { PositionInTopic } from "../../core/protocol/events.ts";
 import { VouchError } from "../../util/errors.ts";
-import { parseZonedTime } from "../../util/iso-time.ts";
 import { cancelRecord, checkableCancelRecord, rescheduleRecord } from "../../records/decision.ts";
 import { parseRunAt } from "../../records/later.ts";
 import { isTickOffset } from "../../records/tick.ts";
@@ -41,13 +40,16 @@ import {
   storeMarker,
 } from "./cancel-marker-store.ts";
 import { type Commits, type LaterRecord, isUntouched } from "./unfinished-records.ts";
-import type { RunningAttempt, RunningAttempts, TooLate } from "./running-attempts.ts";
+import { findCoveredTime, newTimesById } from "./new-times.ts";
+import { findQueuedDuplicates } from "./queued-duplicates.ts";
+import { ASKED_MAX, type RunningAttempt, type RunningAttempts, type TooLate } from "./running-attempts.ts";
 import type { DecisionRequest } from "./tally.ts";
 import {
   ENDED_OR_IN_DOUBT,
   HAS_HUNG,
   isExecuted,
   lastKnownFate,
+  MARKED_AND_DUE,
   MARKED_IN_DOUBT,
   mayHaveRun,
   tooLateText,
@@ -58,21 +60,23 @@ export interface CancelOrRescheduleOptions extends ActionContext {
   readonly request: Extract<DecisionRequest, { action: "cancel" | "reschedule" }>;
   /** Why the cell cannot use cancel markers (some nodes are of an older release), or null if it can. */
   readonly refusal: string | null;
+  readonly attempts: RunningAttempts;
   /**
-   * Null in a second pass, which does not look for running attempts again. After a short snooze the next attempt may
+   * A second pass does not look for running attempts again. After a short snooze the next attempt may
    * already have begun, so a task that runs at each look could otherwise never be cancelled.
    */
-  readonly attempts: RunningAttempts | null;
+  readonly isSecondPass?: true;
   /** How long the action waits for running attempts. */
   readonly waitMs: number;
 }
 
-/**
- * At most this many tasks are looked up to see whether they run, because each costs a request to every node. Any
- * further task gets its decision or marker at once, and the result of that waits for its attempt.
- */
-const ASKED_MAX = 100;
 const COMMITS_EVERY_MS = 250;
+const DUPLICATES_EVERY_MS = 1_000;
+/**
+ * A caller with a `waitMs` below this, such as the client, gets "pending" once no marked record has ended for so long.
+ * It then repeats the cancel for those, and the other tasks of its request have their results in time.
+ */
+const QUIET_MS = 3_000;
 /** How long a reschedule waits for a task with a future `run-at` to be moved to `<topic>.later`. */
 const MOVED_WITHIN_MS = 2_000;
 const SEARCHES = "searching the backlog";
@@ -152,7 +156,7 @@ export class CancelOrReschedule {
     if (awaited.length === 0) return;
     const { activity } = tally;
     tally.activity = AWAITS_ATTEMPTS;
-    await this.#options.attempts!.awaitEnds(awaited, {
+    await this.#options.attempts.awaitEnds(awaited, {
       takesMovedDoubts: view.hasCheck || request.action === "reschedule",
       waitMs: this.#options.waitMs,
       signal,
@@ -165,7 +169,7 @@ export class CancelOrReschedule {
   /** `ids` are as the operator gave them. */
   async #runSecondPass(ids: readonly string[]): Promise<void> {
     const { records, request } = this.#options;
-    const secondPass = new CancelOrReschedule({ ...this.#options, request: { ...request, ids }, attempts: null });
+    const secondPass = new CancelOrReschedule({ ...this.#options, request: { ...request, ids }, isSecondPass: true });
     await secondPass.run(await records.commits());
   }
 
@@ -244,8 +248,16 @@ export class CancelOrReschedule {
     // An owner at once writes the rows of marked records that it has read. For an untouched record (unread or
     // unclaimed) no row may come soon, so the commits are fetched without waiting.
     if (found.some((each) => isUntouched(records.statusOf(positionOf(each), before)))) asksAtMs = 0;
-    while (awaited.size > 0 && performance.now() < beganAtMs + ACTION_TIMEOUT_MS) {
+    const quietMs = this.#options.waitMs < QUIET_MS ? QUIET_MS : Infinity;
+    let endedAtMs = beganAtMs;
+    let lookedAtMs = beganAtMs;
+    while (awaited.size > 0 && performance.now() < Math.min(beganAtMs + ACTION_TIMEOUT_MS, endedAtMs + quietMs)) {
       signal.throwIfAborted();
+      let duplicates: ReadonlySet<FoundRecord> | undefined;
+      if (performance.now() >= Math.max(endedAtMs, lookedAtMs) + DUPLICATES_EVERY_MS) {
+        duplicates = await findQueuedDuplicates(this.#options, [...awaited.values()], this.#requestedIds);
+        lookedAtMs = performance.now();
+      }
       // `decisionAfter` waits until the journal may have a new row of a decision, or until the time is over.
       if (performance.now() < asksAtMs) await journal.pace.decisionAfter(position, asksAtMs - performance.now());
       else {
@@ -259,9 +271,11 @@ export class CancelOrReschedule {
       );
       for (const [position, each] of awaited) {
         const status = commits && records.statusOf(positionOf(each), commits);
-        if (this.#cancelledOrigins.has(position) || isUntouched(status)) cancelled.push(each.id);
+        if (this.#cancelledOrigins.has(position) || isUntouched(status) || duplicates?.has(each))
+          cancelled.push(each.id);
         else if (status !== "final") continue;
         awaited.delete(position);
+        endedAtMs = performance.now();
       }
       commits = null;
     }
@@ -324,7 +338,11 @@ export class CancelOrReschedule {
         continue;
       const isMarked = markers.findMarker(task, 0) !== undefined;
       const doubtFrom = findDoubtOffset(task, rows.get(id)!, cell.dedupEpoch);
-      if (request.action === "reschedule" && isMarked) {
+      const askedMs = newTimes.get(this.#requestedIds.get(id)!) ?? 0;
+      // A marked task in doubt can be made due now, so that its check or `onUnknown` ends it.
+      const coveredMs =
+        isMarked && doubtFrom !== undefined && askedMs === 0 ? findCoveredTime(markers, task) : undefined;
+      if (request.action === "reschedule" && isMarked && coveredMs === undefined) {
         const text = doubtFrom === undefined ? NOT_OPEN.cancelled : MARKED_IN_DOUBT;
         tally.count(this.#takeRequestedId(id), "too-late", text);
         continue;
@@ -335,7 +353,7 @@ export class CancelOrReschedule {
         tally.count(this.#takeRequestedId(id), "refused", this.#options.refusal, { mayStillRun: true });
         continue;
       }
-      const runAtMs = Math.max(earliestMs, newTimes.get(this.#requestedIds.get(id)!) ?? 0);
+      const runAtMs = coveredMs ?? Math.max(earliestMs, askedMs);
       // A repeated reschedule finds its work done. Otherwise a caller who gives up each slow request would never see it
       // succeed. If the id has any other record, such as another decision, the leader must judge.
       const hasNewTime =
@@ -358,6 +376,7 @@ export class CancelOrReschedule {
         id: this.#takeRequestedId(id),
         entry,
         tooLateText: target.doubtFrom === undefined ? ENDED_OR_IN_DOUBT : inDoubtText,
+        rescheduledText: isMarked ? MARKED_AND_DUE : undefined,
         decide: (partition) => recordOf(target, { ...sender, partition }),
       });
     }
@@ -413,7 +432,7 @@ export class CancelOrReschedule {
     commits: Commits,
   ): Promise<void> {
     const { view, records, attempts, signal } = this.#options;
-    if (attempts === null) return;
+    if (this.#options.isSecondPass) return;
     const reserved = new Set(
       found.flatMap(([id, position]) => (records.statusOf(position, commits) === "may-run" ? id : [])),
     );
@@ -461,18 +480,6 @@ export class CancelOrReschedule {
     if (!this.#withoutResult.delete(id)) this.#options.tally.total++;
     return id;
   }
-}
-
-/** In milliseconds, with 0 for "now". Of an id that is named twice, the last time counts. */
-function newTimesById(request: CancelOrRescheduleOptions["request"]): ReadonlyMap<string, number> {
-  if (request.action === "cancel") return new Map();
-  const { ids, runAt } = request;
-  return new Map(
-    ids.map((id, index) => {
-      const time = typeof runAt === "string" ? runAt : runAt[index]!;
-      return [id, time === "now" ? 0 : parseZonedTime(time)];
-    }),
-  );
 }
 
 function positionOf({ partition, record }: FoundRecord): PositionInTopic {

@@ -112,7 +112,7 @@ export class CancelWaiting {
     const delayed = new PositionSet();
     const delayedIds: string[] = [];
     const take = (record: TaskRecord, first: PositionInTopic, id: () => string): void => {
-      const other = others.findMarker(record, first[0]);
+      const other = others.findNeededMarker(record, first[0]);
       if (other !== undefined) used.add(other.id);
       if (own.findMarker(record, first[0]) === undefined) {
         const isDelayed = withDelayed.findMarker(record, first[0]) !== undefined;

@@ -203,8 +203,8 @@ export class DecisionRun {
       else for (const one of batch) await this.#send([one]);
       return;
     }
-    for (const { id, entry, tooLateText, decision } of batch)
-      this.#inFlight.set(decision.id, { id, entry, tooLateText });
+    for (const { id, entry, tooLateText, rescheduledText, decision } of batch)
+      this.#inFlight.set(decision.id, { id, entry, tooLateText, rescheduledText });
     tally.sent += batch.length;
   }
 
@@ -233,7 +233,8 @@ export class DecisionRun {
     const sent = this.#inFlight.get(id);
     if (sent === undefined) return;
     this.#inFlight.delete(id);
-    tally.count(sent.id, outcome, outcome === "too-late" ? sent.tooLateText : undefined);
+    if (outcome === "rescheduled") tally.count(sent.id, outcome, sent.rescheduledText);
+    else tally.count(sent.id, outcome, outcome === "too-late" ? sent.tooLateText : undefined);
     // "stale": another decision came first, or the task has ended in another way since.
     // An entry of -1: the task had left partition 0 already, so there is nothing to forget.
     if (outcome === "too-late" || outcome === "stale" || sent.entry < 0) return;

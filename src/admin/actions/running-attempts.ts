@@ -58,6 +58,11 @@ export interface AttemptWatch {
   readonly onTooLate: (id: string, state: TooLate) => void;
 }
 
+/**
+ * At most this many tasks are looked up to see whether they run, because each costs a request to every node. Any
+ * further task gets its decision or marker at once, and the result of that waits for its attempt.
+ */
+export const ASKED_MAX = 100;
 /** Each look-up puts off the node's next round by this time, because it makes every node scan its tables. */
 const PAUSE_PER_ATTEMPT_MS = 50;
 const PAUSE_MAX_MS = 2_000;
@@ -101,6 +106,13 @@ export class RunningAttempts {
     }
     const views = nodes.flatMap(({ answer }) => answer?.records ?? []);
     return views.some(hasJustEndedInDoubt) ? "in-doubt" : null;
+  }
+
+  /** The positions of the task's records whose owners report `isUnstartedInQueue`. */
+  async findUnstarted(question: TaskQuestion, signal: AbortSignal): Promise<string[]> {
+    const { nodes } = await this.#ask(question, signal);
+    const views = nodes.flatMap(({ answer }) => answer?.records ?? []);
+    return views.filter(({ own }) => own?.isUnstartedInQueue === true).map(positionText);
   }
 
   /** Resolves when each task has been given to `watch`, and the calls of `onNoEffect` have ended. */

@@ -127,9 +127,23 @@ export class Tally {
     return counts.join(", ");
   }
 
+  /** An id that was sent twice has two results, and the client passes on only the one that is too late. */
+  #mentionOtherRecord(result: TaskActionResult): TaskActionResult {
+    if (result.outcome !== "too-late") return result;
+    const other = this.#asAsked.find(
+      ({ id, outcome }) => id === result.id && (outcome === "cancelled" || outcome === "rescheduled"),
+    );
+    if (other === undefined) return result;
+    const advice = `repeat the ${this.#request.action} for this one, unless it has ended`;
+    return { ...result, text: `${result.text}; another record with this id was ${other.outcome}: ${advice}` };
+  }
+
   #progress(state: ActionProgress["state"], parts: readonly string[]): ActionProgress {
     const { action, topic, dryRun = false } = this.#request;
-    const tasks = state === "running" ? [] : [...this.#others, ...this.#asAsked].slice(0, TASKS_MAX);
+    const tasks =
+      state === "running"
+        ? []
+        : [...this.#others.map((each) => this.#mentionOtherRecord(each)), ...this.#asAsked].slice(0, TASKS_MAX);
     const text = parts.filter((part) => part !== "").join("; ");
     const { total, sent } = this;
     return { action, topic, dryRun, total, sent, outcomes: { ...this.#outcomes }, tasks, state, text };

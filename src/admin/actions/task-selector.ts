@@ -43,6 +43,8 @@ export interface SelectedTask {
   readonly decide: (partition: number) => DecisionRecord;
   /** What the response reports about the task if the decision is too late. */
   readonly tooLateText?: string | undefined;
+  /** Replaces the usual sentence about a task that is rescheduled. */
+  readonly rescheduledText?: string | undefined;
 }
 
 export interface TaskSelectorOptions extends CellScope {

@@ -27,11 +27,10 @@ const TEXTS: Readonly<Record<TooLate, string>> = {
 export const ENDED_OR_IN_DOUBT =
   "it has ended, or an attempt may have had its effect; unless it has ended, it may run again";
 export const HAS_HUNG = "its handler has hung, and the task waits for its end, or for a restart of its node";
-/** Under a cancel marker, a task cannot be rescheduled. */
-export const MARKED_IN_DOUBT =
-  "an attempt may have had its effect; after an earlier cancel, the task gets no further attempt, and its check or " +
-  "onUnknown ends it when it is due";
 const DECIDE_NOW = "`vouch reschedule --now` lets its check or onUnknown decide at once";
+const NO_ATTEMPT = "after an earlier cancel, the task gets no further attempt";
+export const MARKED_IN_DOUBT = `an attempt may have had its effect; ${NO_ATTEMPT}; ${DECIDE_NOW}`;
+export const MARKED_AND_DUE = `its check or onUnknown ends it now; ${NO_ATTEMPT}`;
 
 export function tooLateText(state: TooLate, circumstances: Circumstances): string {
   return state === "in-doubt" ? `${TEXTS[state]}; ${adviceInDoubt(circumstances)}` : TEXTS[state];

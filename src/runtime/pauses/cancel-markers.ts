@@ -50,16 +50,26 @@ export class CancelMarkers {
     const named = this.#byPosition.get(origin.partition)?.get(origin.offset);
     // In another dedup epoch, the same position can mean another task.
     const isOtherEpoch = record instanceof DueRecord && record.dedupEpoch !== named?.dedupEpoch;
-    const marker =
-      (isOtherEpoch ? undefined : named) ??
-      this.#ranges.find(
-        ({ marker, key }) =>
-          origin.offset < (marker.below![origin.partition] ?? 0) &&
-          (key === null || (record.key !== null && key.equals(record.key))) &&
-          // A range does not cover a task whose `run-at` lies after the time of the cancel.
-          !(parseRunAt(record) > marker.atMs),
-      )?.marker;
+    const marker = (isOtherEpoch ? undefined : named) ?? this.findRangeMarker(record, partition);
     return marker !== undefined && record instanceof DueRecord && isDecided(record, marker.topic) ? undefined : marker;
+  }
+
+  /** Returns the marker that must be kept for this record. A reschedule is not covered, but its new record can be. */
+  findNeededMarker(record: TaskRecord, partition: number): LoadedCancelMarker | undefined {
+    const isReschedule = record instanceof DueRecord && record.decision?.action === "reschedule";
+    return isReschedule ? this.findRangeMarker(record, partition) : this.findMarker(record, partition);
+  }
+
+  /** Returns the oldest marker with ends that fits the record's original position, key and `run-at`. */
+  findRangeMarker(record: TaskRecord, partition: number): LoadedCancelMarker | undefined {
+    const origin = record.origin ?? { partition, offset: record.offset };
+    return this.#ranges.find(
+      ({ marker, key }) =>
+        origin.offset < (marker.below![origin.partition] ?? 0) &&
+        (key === null || (record.key !== null && key.equals(record.key))) &&
+        // A range does not cover a task whose `run-at` lies after the time of the cancel.
+        !(parseRunAt(record) > marker.atMs),
+    )?.marker;
   }
 
   /**

@@ -117,11 +117,11 @@ test.each([
   });
 });
 
-test("a task whose effect --waiting came too late for is not called cancelled, and is offered no reschedule", () => {
+test("a task whose effect --waiting came too late for is not called cancelled, and gets no later time", () => {
   inIncident({ work: throttleForADay, check: () => "executed" }, true, (cell) => {
     sendAndWait(cell, 10_000);
     vouch(cell, "cancel", FIRST_TOPIC, "--waiting");
-    for (const request of [{ action: "reschedule", runAt: "now" }, { action: "cancel" }] as const) {
+    for (const request of [{ action: "reschedule", runAt: "2099-01-01T00:00:00Z" }, { action: "cancel" }] as const) {
       const { tasks } = act(cell, "a", { ...request, ids: [ID] })();
       expect(tasks).toMatchObject([{ outcome: "too-late", text: expect.stringContaining("gets no further attempt") }]);
     }
