@@ -152,8 +152,8 @@ export class StatusSearch {
     const unfinished = found.filter(({ id, position }) => round.open.get(id)?.ended.includes(position) === false);
     for (const [id, records] of Map.groupBy(unfinished, ({ id }) => id)) {
       if (records.some(({ cancelledBy }) => cancelledBy === null)) this.#answerAndKeep(round, id, "waiting");
-      // This is not kept, because the id can be sent again at any time.
-      else answer(round, id, "cancelled");
+      // This is not kept, because the id can be sent again at any time. A parked record outlives the cancel.
+      else answer(round, id, round.open.get(id)!.state === "parked" ? "parked" : "cancelled");
     }
   }
 

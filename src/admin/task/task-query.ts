@@ -172,7 +172,7 @@ async function findRowsOfUnresolved(
   return ends.flat().filter(({ taskId }) => taskId === id);
 }
 
-/** Sets `isGone` if the task's newest row says that it waits in `<topic>.later`, and that topic has lost its record. */
+/** Sets `isGone` if the task's current row says that it waits in `<topic>.later`, and that topic has lost its record. */
 async function markIfLost<End extends TaskEnd>(
   end: End,
   all: readonly End[],
@@ -180,7 +180,8 @@ async function markIfLost<End extends TaskEnd>(
 ): Promise<End> {
   const { topic, taskId, outcome, at } = end;
   if (outcome !== "later" || taskId === null) return end;
-  if (all.some((other) => other.topic === topic && other.taskId === taskId && other.at > at)) return end;
+  const hasNewer = all.some((other) => other.topic === topic && other.taskId === taskId && other.at > at);
+  if (hasNewer && end.isOpen !== true) return end;
   return (await sideTopics.isGone(topic, taskId, Date.parse(at))) ? { ...end, isGone: true } : end;
 }
 

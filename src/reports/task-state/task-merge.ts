@@ -133,9 +133,13 @@ function findOutdated(records: readonly TaskRecordReport[]): ReadonlySet<TaskRec
   const outdated = new Set<TaskRecordReport>();
   for (const ofTask of Map.groupBy(named, ({ topic, taskId }) => `${topic} ${taskId}`).values()) {
     const newest = Math.max(...ofTask.map(timeOf));
+    // A cancel ends only its own record, so it does not hide one that still waits or is parked.
+    const hasOpen = ofTask.some(({ end }) => end?.isOpen === true);
+    const outlivesCancel = hasOpen && ofTask.some((each) => each.state === "cancelled" && timeOf(each) === newest);
     for (const record of ofTask) {
       const { live, end } = record;
-      if (live === null && end !== null && leavesIdFree(end) && Date.parse(end.at) < newest) outdated.add(record);
+      if (live !== null || end === null || !leavesIdFree(end)) continue;
+      if (outlivesCancel ? end.isOpen !== true : Date.parse(end.at) < newest) outdated.add(record);
     }
   }
   return outdated;
@@ -186,7 +190,8 @@ function pickBestRow(ends: readonly AskedEnd[]): AskedEnd | null {
   const rank = (end: AskedEnd): number =>
     (isSecondHand(end) || end.outcome === "decided" ? DISPLAY_OUTCOMES.length : 0) +
     DISPLAY_OUTCOMES.indexOf(end.outcome);
-  const knows = ({ isGone, moved }: AskedEnd): number => (isGone === true ? 2 : Number(moved !== undefined));
+  const knows = ({ isGone, isOpen, moved }: AskedEnd): number =>
+    isGone === true ? 3 : isOpen === true ? 2 : Number(moved !== undefined);
   return ends.toSorted((a, b) => rank(a) - rank(b) || knows(b) - knows(a))[0] ?? null;
 }
 
