@@ -25,6 +25,7 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   "src/config/env-files.ts": "reads files into the environment",
   "src/config/dotenv-differences.ts": "warns about those files",
   "src/coordinator/zookeeper/connection.ts": "the client library on a socket; the simulated ensemble is in its place",
+  "src/util/bun-version.ts": "refuses an old Bun before anything else is loaded",
   "src/util/boot-clock.ts": "reads /proc/uptime",
   "src/config/bun-variables.ts": "restarts the process",
   "src/task-log/kafka":
