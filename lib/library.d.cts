@@ -1554,6 +1554,8 @@ export declare interface OwnView {
     readonly withinMs: number | null;
     /** the task waits for a verdict, so the leader may know why that is late */
     readonly awaitsLeader?: boolean;
+    /** a confirmed cancel marker covers this record, which waits for its key and certainly has not started */
+    readonly isUnstartedInQueue?: true;
     readonly doubt: DoubtView | null;
     /** why the task is being moved to a side topic; "" if it is not */
     readonly reason: string;
@@ -2234,6 +2236,8 @@ export declare interface TaskEnd {
     };
     /** Only in the report about one task: it moved to `<topic>.later`, and that topic has lost its record. */
     readonly isGone?: true;
+    /** Only in the report about one task: another record of its id was cancelled, and this one waits or is parked. */
+    readonly isOpen?: true;
 }
 
 export declare interface TaskEvent {
