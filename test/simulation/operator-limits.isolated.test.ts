@@ -119,7 +119,9 @@ test("the smaller of the definition's and the operator's value holds, and a valu
     send(400, 200);
     limit({ concurrency: 50 });
     expect(watch(2_000).most).toBe(3);
-    expect(limit({ perSecond: 0.5 })).toContain("limited to 0.5 per second and 50 at a time, confirmed by 3 nodes");
+    expect(limit({ perSecond: 0.5 })).toContain(
+      "limited to 0.5 per second and 3 at a time, as its definition allows less than the 0.5 per second and 50 at a time asked for, confirmed by 3 nodes",
+    );
     expect(watch(10_000).starts).toBeWithin(4, 7);
     limit({ perSecond: 1_000, concurrency: 1 });
     expect(watch(2_000).most).toBe(1);
