@@ -174,7 +174,6 @@ export class NodeCore {
         return;
       case "death-proven":
         this.#deaths.add(event.incarnation, this.ctx.now);
-        // `hasItsLock`: this node has made the proof itself, about its own previous process.
         if (event.hasItsLock === true)
           this.ctx.listSuspicion({
             nodeId: nodeIdOf(event.incarnation),
@@ -386,7 +385,6 @@ export class NodeCore {
     }
     const { active, epoch, inSync } = this.leader.state;
     if (active) this.member.state.lease.partners.set(epoch, this.incarnation, inSync.certainlyStored());
-    // `selfMerged`: this node brought a complete table into its term.
     const complete = this.leader.state.active || this.leader.activation.selfMerged;
     this.leader = null;
     this.election.deposed();

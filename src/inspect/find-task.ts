@@ -192,7 +192,6 @@ function doubtView(doubt: Doubt, now: number): DoubtView {
     verdictAgeMs: doubt.lastVerdict === 0 ? null : now - doubt.lastVerdictAt,
     // The leader may have granted the task to this node, but no grant has arrived.
     verdictLost: doubt.verdictLost,
-    // `openRun`: how the last run on this node ended, if it may have had an effect.
     ranUnknown: doubt.openRun === LastRunEnd.unknown || doubt.openRun === LastRunEnd.aborted,
     checks: doubt.checks,
     // The checks that answered "unknown", and the latest ones that threw or timed out.

@@ -214,7 +214,6 @@ function describeSlowestMember({ leaderStatus }: CoreStatus): string {
   const here = new Set(leaderStatus.peers.map(({ incarnation }) => incarnation));
   const gone = leaderStatus.inSync.find((incarnation) => !here.has(incarnation));
   if (gone !== undefined) return `${nodeIdOf(gone)}, which is not connected`;
-  // `lag`: how many of the leader's changes the member has not acknowledged yet.
   const peers = leaderStatus.peers.filter(({ standing, lag }) => standing === "member" && lag > 0);
   const [slowest] = peers.toSorted((a, b) => b.lag - a.lag);
   if (slowest === undefined) return "";

@@ -1,7 +1,7 @@
 /**
  * The record of a call of `onFailed`. A node makes it from each dead letter that it fetches for that purpose.
  *
- * The letter's headers describe the failed task, and must not steer the call. Say that `orders:3:17` died because its
+ * The dead letter's headers describe the failed task, and must not steer the call. Say `orders:3:17` died because its
  * `run-at` is no time. The call would die of the same header, and its own dead letter would overwrite `vouch-error`.
  * So each header that Vouch acts on gets a prefix, as in `vouch-failed-run-at`. The call is then an ordinary task
  * without an id, and those headers stay with it through retries and reruns, like a user's.
@@ -23,7 +23,7 @@ import { DEFAULT_HEADER } from "./task-id.ts";
 const PREFIX = "vouch-failed-";
 const DEAD_REASONS: ReadonlySet<string> = new Set(["attempts", "invalid", "failed-for-good"]);
 
-/** `topic` is where the letter is stored. */
+/** `topic` is where the dead letter is stored. */
 export function toFailureCall(letter: TaskRecord, topic: string): TaskRecord {
   const isRedrivenCall = readHeaderText(letter.headers, DeadLetterHeader.origin).startsWith(`${topic}:`);
   if (isRedrivenCall) return letter;
@@ -32,7 +32,7 @@ export function toFailureCall(letter: TaskRecord, topic: string): TaskRecord {
     headers.push([PREFIX + DeadLetterHeader.timestamp, Buffer.from(String(letter.timestampMs))]);
   return {
     offset: letter.offset,
-    // A letter keeps the time of its task, which can be days ago. The call has waited only since the failure.
+    // A dead letter keeps the time of its task, which can be days ago. The call has waited only since the failure.
     timestampMs: Number(readHeaderText(letter.headers, DeadLetterHeader.onFailed)) || letter.timestampMs,
     get key(): Uint8Array | null {
       return letter.key;
@@ -58,7 +58,7 @@ export interface FailureSource {
   readonly expectsCall: boolean;
 }
 
-/** Whose failure this is. It also takes the letter itself, because searches read that from the log. */
+/** Whose failure this is. It also takes the dead letter itself, because searches read that from the log. */
 export function readFailureSource({ headers }: TaskRecord): FailureSource {
   const text = (name: string): string => readHeaderText(headers, PREFIX + name) || readHeaderText(headers, name);
   return {

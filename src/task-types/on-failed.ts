@@ -39,7 +39,7 @@ export function buildFailureTypes(
 
 /**
  * Topics can share a dead-letter topic, and this node may lack the `onFailed` of one of them, as in a rolling deploy.
- * It must not skip a letter that another node would handle, or has begun with: the call's retries find that node.
+ * It must not skip a dead letter that another node would handle, or has begun with: the call's retries find that node.
  */
 function isCall(record: TaskRecord, ownGroup: string | undefined, failuresOf: readonly string[]): boolean {
   const { topic, group, expectsCall } = readFailureSource(record);

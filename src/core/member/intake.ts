@@ -391,7 +391,6 @@ function rejoin(state: MemberState, partition: PartitionState, offset: number, t
   state.revoked.forget(partition.partitionId, offset);
   if (partition.stateOf(offset) !== LocalTaskState.held) return;
   if (mayHaveRunElsewhere(state, partition, offset, task)) return;
-  // `openRun`: how the task's last run here ended, if that run may have had an effect.
   const { openRun } = task;
   const mayHaveRun = openRun !== LastRunEnd.none || task.state === LocalTaskState.executing;
   const isTried = task.attempts > 0 || task.sideWrite !== null;

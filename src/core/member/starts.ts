@@ -226,7 +226,6 @@ export function decideByPolicy(state: MemberState, partition: PartitionState, do
   if (runs && !startAdopted(state, partition, doubt)) return false;
   state.settleDoubt(partition, offset, "byPolicy");
   if (doubt.isRerunWithoutDoubt) return true;
-  // `reranAfterUnknown`: the task runs although an earlier run may have had an effect.
   if (runs) partition.setFlags(offset, Flag.reranAfterUnknown);
   else if (onUnknown === "drop" && !doubt.hasReturnedError) state.drop(partition, offset, "dropped");
   else moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.parked });

@@ -169,7 +169,6 @@ function recordReport(
     offset,
     taskId: views.find((view) => view.record.taskId !== null)?.record.taskId ?? end?.taskId ?? null,
     asked: views.some((view) => view.record.asked) || ends.some(({ asked }) => asked),
-    // `isGone`: the task waited in `<topic>.later`, and that topic has lost its record.
     state: isLive || end === null ? state : end.isGone === true ? "unknown" : end.outcome,
     end,
     live,
@@ -284,7 +283,6 @@ function describeWait({ running, owner, formerOwner, entry, leader }: Sources, s
   const own = (running ?? owner ?? formerOwner)?.record.own;
   if (own === null || own === undefined) return { waitsFor: "", withinMs: null };
   const { waitsFor, withinMs, awaitsLeader } = own;
-  // `behind`: the members that have not acknowledged the leader's newest changes.
   if (awaitsLeader !== true || leader === null || leader.behind.length === 0) return { waitsFor, withinMs };
   return { waitsFor: `${waitsFor}, which ${leader.behind.map(nodeIdOf).join(", ")} must acknowledge`, withinMs };
 }

@@ -83,7 +83,6 @@ function rowEvent(end: TaskEnd): TaskEvent {
     end.moved === undefined
       ? end.outcome === "later" && end.end !== "rescheduled" && end.attempts > 0
       : end.moved.reason === "failure" || end.moved.reason === "service-down";
-  // `isGone`: `<topic>.later` has lost the task's record.
   const hasFailed = end.isGone === true || isRetry;
   return { at: end.at, topic: end.topic, kind: hasFailed ? "failed" : KINDS[end.outcome], text: endText(end) };
 }

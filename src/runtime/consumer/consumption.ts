@@ -367,7 +367,6 @@ export class Consumption {
       this.staleBatches++;
       return;
     }
-    // `mayFollowElection`: the partition may have got another leading broker since the previous record.
     const { nextPosition, leaderEpoch: logEpoch, logEnd, mayFollowElection = false } = batch;
     const isLarge = batch.bytes > LARGE_RECORD_BYTES * batch.records.length;
     if (isLarge) batch.copyOutOfResponse?.();

@@ -306,8 +306,7 @@ export class UnresolvedTaskIndex {
   withVerifiedOffset(waiting: TaskRecord, due: OutgoingRecord): OutgoingRecord {
     const { dedupEpoch } = this.#options;
     const flags = this.#table.at(waiting.offset)?.flags ?? SETTLED;
-    // `SETTLED`: a row has already changed the entry. `KEEPS_CHECKED`: a cancel was announced. In both cases the leader
-    // must still find that row.
+    // The leader must still find the row that has changed the entry, or has announced its cancel.
     const keepsOwnOffset = (flags & (SETTLED | KEEPS_CHECKED)) !== 0;
     if (keepsOwnOffset) return due;
     const own = parseCheckedHeader(waiting.headers, dedupEpoch);

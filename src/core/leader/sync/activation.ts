@@ -97,6 +97,7 @@ export class Activation {
     return `no link from ${apart.join(", ")}: can it reach this node's --peer-listen, or its --advertise-host?`;
   }
 
+  /** Whether this node brought a complete table into its term. */
   get selfMerged(): boolean {
     return this.#leader.peers.get(this.#leader.ctx.incarnation)?.merged === true;
   }

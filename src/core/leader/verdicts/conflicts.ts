@@ -64,7 +64,6 @@ function findDoubtInRows(rows: readonly TaskRow[]): TaskRow | null {
   const last = rows.findLast(
     (row) => isKnown(row) && !isDecisionRow(row.end) && !conflicts.some((conflict) => isSamePosition(row, conflict)),
   );
-  // `deadUnclear`: the task is dead, although an earlier run may have had an effect.
   if (last === undefined || last.end === JournalOutcome.deadUnclear) return null;
   return putsInDoubt(last) && !isOverruledByOperator(last, rows) && !isClearedByCancel(last, rows) ? last : null;
 }

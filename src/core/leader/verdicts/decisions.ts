@@ -90,7 +90,6 @@ export function settleDecision(
  * crash between the requeue and its row, the requeued record can run before the reschedule is settled.
  */
 function needsNoRequeue(question: Question, row: TaskRow): boolean {
-  // `postponed`: the task was written to `<topic>.later`.
   if (isSamePosition(row, question)) return row.end === JournalOutcome.postponed;
   return toDedupClass(row.end) === DedupClass.executed && !isConflict(question, row);
 }

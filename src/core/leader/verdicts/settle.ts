@@ -187,7 +187,7 @@ function settleHolder(question: Question, own: Entry): ClaimVerdict | null {
   if (holder === "") return null;
   if (holder !== asker.incarnation)
     return mustWaitForHolder(question, own, partitionId, true) ? ClaimVerdict.wait : null;
-  // The asker is the holder. `none`: it has had no run of the task that may have had an effect.
+  // The asker is the holder.
   if (lastRunEnd === LastRunEnd.none) {
     // The task may have run. Decide again, because the journal may have got the row of that run since the last grant.
     if (own.dirty) return null;

@@ -179,10 +179,8 @@ export class Commits {
   /** Call this for each partition that has changed. */
   update(partition: PartitionState): void {
     const { assignment, stopped, committable, committed } = partition;
+    // Commit early, because a partition stops fetching at `uncommittedSpanMax` offsets beyond its commit.
     const isFar = committable - committed >= this.#state.ctx.settings.uncommittedSpanMax / 4;
-    // `needsProof`: after a change of the leader, only an acknowledged commit proves that this node is still the owner.
-    // `isFar`: a partition stops fetching when it is `uncommittedSpanMax` offsets ahead of its commit. `stopped` is ""
-    // unless the partition waits for an operator.
     if (assignment.needsProof || (assignment.hasLeaderInfo && stopped === "" && (!assignment.anchored || isFar)))
       this.#pressing.add(partition);
     else this.#pressing.delete(partition);
@@ -224,7 +222,7 @@ export class Commits {
       // `cutAt` is set if `limitOverReservation` has cut the plan. The interval then begins anew even without a commit.
       // Otherwise every pass would cut the plan again, which is too costly.
       if (partition.reservedOffsets.cutAt !== null) this.#lastAt = state.ctx.now;
-      // `readsToCommit`: a draining node has joined or fetched again, only to commit what its handlers have done (R22).
+      // A draining node may have joined or fetched again only to commit what its handlers have done (R22).
       const isOwed = isLast && state.group.readsToCommit && assignment.isOwnCellsCommit && partition.stopped === "";
       // The last commit also hands the token buckets of rate-limited keys (`emptyTimes`) to the next owner.
       if (isLast && state.scheduler.keyGates(partitionId).rates?.isNeeded(partition) === true)
@@ -313,7 +311,6 @@ export class Commits {
         partition.fetching.paused
       )
         partition.touch();
-      // `except`: the partitions for which it is not certain that the commit was stored.
       const ownOutcome = except.includes(partition.partitionId) ? "unknown" : outcome;
       partition.reservedOffsets.answered(ownOutcome);
       this.#state.poisonGuard.answered(partition, ownOutcome === "committed");

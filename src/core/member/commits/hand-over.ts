@@ -256,7 +256,7 @@ export class HandOver {
     if (isFinal(task.state)) return true;
     if (wasAbortedHere(this.#state, partitionId, offset))
       return known === undefined || !isFinalPhase(known.phaseOf(offset));
-    // `none`: no run here may have had an effect. So the attempt has failed cleanly, and a commit can say so.
+    // If no run here can have had an effect, the attempt has failed cleanly, and a commit can say so.
     return task.openRun === LastRunEnd.none && known?.isHeldByAnother(offset, ctx.incarnation) !== true;
   }
 

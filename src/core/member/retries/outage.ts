@@ -32,13 +32,11 @@ export function timeInOutageMs({ ctx, slots }: MemberState, partition: Partition
  */
 export function awaitsRecovery(state: MemberState, partition: PartitionState, offset: number): boolean {
   const topic = state.ctx.topic(partition.partitionId);
-  // `parksOrDropsUnknownRuns`: the topic has no check, and parks or drops a task that may have run instead of repeating
-  // it.
   if (!parksOrDropsUnknownRuns(topic) || !partition.waits.restsOnGuess(offset)) return false;
   if (partition.waits.isRescheduled(offset) || timeInOutageMs(state, partition, offset) >= topic.outageMaxMs)
     return false;
   const { isFailing, succeededAt } = state.slots.of(partition.partitionId).health;
-  // An entry with the count 0 marks a task that `deferRetry` has put off. `isFailing`: all tasks of the topic fail.
+  // An entry with the count 0 marks a task that `deferRetry` has put off.
   const uncounted = partition.waits.uncountedRetries.get(offset);
   return isFailing || (uncounted?.count === 0 && succeededAt < uncounted.since);
 }

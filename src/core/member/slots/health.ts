@@ -56,6 +56,7 @@ interface FirstFailure {
 }
 
 export class Health {
+  /** Whether all tasks of the topic fail on this node. */
   isFailing = false;
   succeededAt = -Infinity;
   /** The last check gave no answer. */

@@ -112,7 +112,6 @@ function hasLazyRows({ ctx, partitions, slots }: SharedState, partitionId: Parti
   // The next task of a key can wait for a commit (R26), and so for a row.
   if (partition?.keys !== null || isLater(partitionId) || slots.of(partitionId).share !== null) return false;
   const topic = ctx.topic(partitionId);
-  // `allowsPreReservation`: the topic has no limits, and still runs a task that a crash has put in doubt without cause.
   const hasBacklog = partition.fetchPosition < partition.log.end || partition.lanes.untried >= LAZY_ROWS_MAX;
   return partition.preReservation.isLazy || (hasBacklog && topic.hasCheck && allowsPreReservation(topic));
 }
@@ -253,7 +252,6 @@ export class Rows {
 
   #isDue(): boolean {
     const { ctx, group, draining } = this.#state;
-    // `barrier`: a rebalance waits for this node's last commit.
     if (group.barrier || draining || this.#isAwaited) return true;
     const { rowDelayMs, uncommittedSpanMax } = ctx.settings;
     if (this.#count >= uncommittedSpanMax / 2) return true; // a partition that cannot commit pauses at that limit
@@ -303,7 +301,6 @@ export class Rows {
       if (!hasId || ids.hasRead(partition.commits.journalEnd)) {
         partition.touch();
         takeWritten(partition, rows, hasId ? at : NO_ROWS);
-        // `isMark`: these are the rows of tasks that a cancel marker has cancelled. They end now.
         if (rows.decision?.isMark) this.#state.cancelled(partition, rows.offsets);
         continue;
       }

@@ -184,7 +184,6 @@ export class MemberState implements SharedState {
     this.partitionReports.length = 0;
     for (const partition of this.partitions.values()) {
       partition.assignment.setReported(false);
-      // `anchored`: a commit of this owner was acknowledged.
       if (partition.assignment.anchored) this.reportCommitted(partition, -Infinity);
     }
   }
