@@ -61,6 +61,12 @@ test("a file of the gate that replaces global state does not share its globals",
   expect(matching([...filesWith(""), ...filesWith("servers")], replacesGlobals)).toEqual([]);
 });
 
+test("the files of the simulation share a process, so their spies end with their block", () => {
+  const outlivesItsTest = /useFakeTimers|setSystemTime|(?<!using \w+ = )spyOn\(|otel-sdk|process\.env\[.*\] = /;
+  const simulated = filesWith("isolated").filter((file) => file.startsWith("test/simulation/"));
+  expect(matching(simulated, outlivesItsTest)).toEqual([]);
+});
+
 test("a file that runs the simulation, which replaces clocks and timers, has a suffix", () => {
   const plain = filesWith("").filter((file) => file.startsWith("test/simulation/"));
   expect(plain).toEqual(["test/simulation/mutations/list.test.ts"]); // only reads the sources

@@ -71,7 +71,7 @@ const UNTAGGED = /^(?!.*\[long\])/;
 
 /** These files take longest in their parts. They start first, so that no process is left alone with one. */
 export const STARTS_FIRST =
-  /\/(crash|requirements|slow-node|models|checkpoints|traffic|misbehaving|releases\/embedded|broker-limits|page)\.(?!long)/;
+  /\/(crash|requirements|slow-node|models|checkpoints|failover|misbehaving|releases\/embedded|broker-limits|page)\.(?!long)/;
 
 export const EXECUTABLE = join(import.meta.dir, "../.cache/executable/vouch");
 
@@ -83,18 +83,24 @@ const SHARING = [...IN_TWO, "--no-isolate"];
 
 /**
  * Most code of the gate runs for seconds, too short to pay for Bun's optimizing compilers. So they wait ten times as
- * long as by default. `test:long` keeps the defaults.
+ * long as by default, and inline less. `test:long` keeps the defaults.
  */
 const LATE_COMPILERS = {
   BUN_JSC_thresholdForOptimizeAfterWarmUp: "10000",
   BUN_JSC_thresholdForOptimizeAfterLongWarmUp: "10000",
   BUN_JSC_thresholdForOptimizeSoon: "10000",
   BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "640000",
+  BUN_JSC_maximumInliningDepth: "2",
 };
 
 const basic = new Set([...plain, ...isolated, ...processes].filter(isBasic));
 const inBasic = (files: readonly string[]): string[] => files.filter((file) => basic.has(file));
 const inRest = (files: readonly string[]): string[] => files.filter((file) => !basic.has(file));
+
+// The simulation restores the globals that it replaces, so its files can share a process and its compiled code.
+const { simulated = [], moreIsolated = [] } = Object.groupBy(inRest(isolated), (file) =>
+  file.startsWith("test/simulation/") ? "simulated" : "moreIsolated",
+);
 
 /** `npm test`. Its parts compute, so each runs alone, and a third process fills its gaps. */
 export const BASIC: Suite = [
@@ -107,21 +113,26 @@ export const BASIC: Suite = [
 ];
 
 /**
- * What the gate runs after `npm test`. The simulation runs as many seeds as fit, so it has both cores. `more-plain`
- * mostly waits for nodes, and `more-isolated` computes meanwhile. The others often wait for sessions and leases to end.
- * Two lanes of them fill two cores: with a third, nodes are starved for longer than the tests' leases.
+ * What the gate runs after `npm test`. `more-plain` mostly waits for nodes, and `virtual-time` computes meanwhile. The
+ * parts of the second stage often wait for sessions and leases to end. Two lanes of them fill two cores: with a third,
+ * nodes are starved for longer than the tests' leases. The last files of `servers` leave the cores mostly idle, so the
+ * random simulation and the lint run beside them.
  */
 export const REST: Suite = [
-  [[{ ...script("simulation", 20, "simulate", "--minutes", "0.5", "--json"), needsNoServers: true }]],
   [
-    [{ ...quick("more-plain", [...IN_THREE, "--no-isolate"], inRest(plain)), needsNoServers: true }],
     [
-      { ...quick("more-isolated", IN_TWO, inRest(isolated)), needsNoServers: true },
-      { ...script("lint", 20, "lint"), needsNoServers: true },
+      { ...quick("more-plain", [...IN_THREE, "--no-isolate"], inRest(plain)), needsNoServers: true },
+      { ...quick("more-isolated", IN_TWO, moreIsolated), needsNoServers: true },
     ],
+    [{ ...quick("virtual-time", SHARING, simulated), needsNoServers: true }],
   ],
   [
-    [{ ...quick("processes", IN_TWO, inRest(processes)), needsNoServers: true }, quick("e2e", SHARING, e2e)],
+    [
+      { ...quick("processes", IN_TWO, inRest(processes)), needsNoServers: true },
+      quick("e2e", SHARING, e2e),
+      { ...script("simulation", 20, "simulate", "--minutes", "0.5", "--json"), needsNoServers: true },
+      { ...script("lint", 20, "lint"), needsNoServers: true },
+    ],
     [quick("cases", [...TEST, "--max-concurrency=2"], cases), quick("servers", SHARING, servers)],
   ],
 ];
