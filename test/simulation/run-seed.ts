@@ -16,6 +16,7 @@
  */
 import { coreStatus } from "../../src/inspect/read-core-status.ts";
 import { quarantineMs } from "../../src/core/protocol/settings.ts";
+import { TAIL_WAIT_MS } from "../../src/runtime/journal/journal.ts";
 import { Simulation } from "./simulation.ts";
 import { DIES_BEFORE_REQUEUE_ROW } from "./aimed-faults.ts";
 import { describeFault, planFaults } from "./fault-plan.ts";
@@ -187,10 +188,12 @@ const UNANSWERED = [
   "broker-restart",
 ] as const;
 
-/** How long the last faults still have consequences: sessions expire, and commits without a response time out. */
+/** How long the last faults still have consequences: sessions expire, and requests without a response time out. */
 function settleMs({ settings, kafka }: Simulation, { counts }: Faults): number {
   const unanswered = UNANSWERED.some((kind) => (counts[kind] ?? 0) > 0);
-  return Math.max(1.5 * settings.timing.sessionMs, unanswered ? kafka.settings.commitTimeoutMs : 0);
+  // A broker may hold a read at the journal's end, so the loss of that request shows latest.
+  const timeoutMs = Math.max(kafka.settings.commitTimeoutMs, kafka.settings.requestTimeoutMs + TAIL_WAIT_MS);
+  return Math.max(1.5 * settings.timing.sessionMs, unanswered ? timeoutMs : 0);
 }
 
 const WORK: ReadonlySet<HistoryEvent["type"]> = new Set([

@@ -68,7 +68,7 @@ export interface JournalOptions extends RowTranslatorOptions {
 }
 
 /** How long a read at the journal's end waits for new records. */
-const WAIT_MS = 2_000;
+export const TAIL_WAIT_MS = 2_000;
 const AGAIN_MS = 250;
 /** How often the node checks that the journal has not lost records. */
 const CHECK_MS = 10_000;
@@ -298,7 +298,7 @@ export class Journal {
           post({ type: "journal-read", entries: [], next: position, listed });
           continue;
         }
-        const waitMs = this.#repair.isDone && !this.pace.isAwaited ? WAIT_MS : 1;
+        const waitMs = this.#repair.isDone && !this.pace.isAwaited ? TAIL_WAIT_MS : 1;
         const part = partBefore(list?.from ?? Infinity, await topic.read(position, waitMs));
         if (part.logEnd < position) checkAt = 0;
         if (part.leaderEpoch !== undefined && part.leaderEpoch > leaderEpoch) {
