@@ -116,3 +116,13 @@ test("a key's failure is older than outageMaxMs: its next task is on its own aga
     node.run(3 * MINUTE_MS);
   }
 });
+
+test("tasks without uncounted retries left show a node that their topic fails: they get no attempt back", () => {
+  const node = nodeWith(EXECUTE);
+  const uncountedRetries = { count: 5, agoMs: 61 * MINUTE_MS };
+  const stored = { uncountedRetries, runs: { ...NO_RUNS, count: 8 } };
+  const tasks = node.send(30, () => LATE_ANSWER, { isDue: true, attempts: 3, stored });
+  node.run(5 * MINUTE_MS);
+  expect(tasks.map(({ starts }) => 8 + starts.length)).toEqual(tasks.map(() => 10));
+  expect(endsOf(tasks)).toEqual({ attempts: 30 });
+});

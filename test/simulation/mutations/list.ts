@@ -1154,7 +1154,7 @@ export const seededBugs: readonly SeededBug[] = [
   {
     id: "r23-unbounded-effects",
     bug: "an outage adds runs without a bound, although each may repeat an effect",
-    find: "const isBounded = failure.mayRepeatEffect === true && !staysInPlace(partition, offset);",
+    find: "const isBounded = hasBoundedRetries(partition, offset, failure);",
     replace: "const isBounded = false;",
     overrides: { ...BAD_DEPLOY, trouble: { scope: "key", kind: "refused", ms: 2, tasks: 5, hasOneKey: true } },
   },

@@ -252,11 +252,17 @@ export class Waits {
     this.#setAttempts(offset, this.#partition.attempts[this.#partition.slot(offset)]! + 1);
   }
 
-  /** Gives the task back the attempts that it used up before its whole topic counted as failing. */
-  refundAttempts(offset: number, attemptsBefore: number): void {
+  /**
+   * Gives the task back the attempts that it used up before its whole topic counted as failing. Their runs become
+   * uncounted, and at most `uncountedMax` may be: after 9 runs and with a bound of 5, the task keeps 4 attempts used.
+   */
+  refundAttempts(offset: number, attemptsBefore: number, uncountedMax: number): void {
     const state = this.#partition.stateOf(offset);
     const isOpen = state === LocalTaskState.executing || (isUnstarted(state) && state !== LocalTaskState.absent);
-    if (isOpen && !this.restsOnGuess(offset)) this.#setAttempts(offset, attemptsBefore);
+    if (!isOpen || this.restsOnGuess(offset)) return;
+    const used = this.#partition.attempts[this.#partition.slot(offset)]!;
+    const kept = Math.min(used, (this.runs.get(offset)?.count ?? 0) - uncountedMax);
+    this.#setAttempts(offset, Math.max(attemptsBefore, kept));
   }
 
   /** The next commit must store the count: after a stop of all nodes, nothing else has it (R15a). */

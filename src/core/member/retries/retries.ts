@@ -84,7 +84,7 @@ export function attemptFailed(state: MemberState, partition: PartitionState, off
   const wasInOutage = partition.waits.uncountedRetries.has(offset);
   const isWithoutSuccess = recordFailure(state, partition, offset, failure);
   const isKeyDown = showsKeyOutage(state, partition, offset, failure);
-  const isBounded = failure.mayRepeatEffect === true && !staysInPlace(partition, offset);
+  const isBounded = hasBoundedRetries(partition, offset, failure);
   const isInOutage = belongsToOutage(state, partition, offset, { failure, isWithoutSuccess, isKeyDown, isBounded });
   const earliest = isInOutage && isBounded ? countAndStretch(state, partition, offset) : 0;
   if (isInOutage) partition.waits.addUncountedRetry(offset, state.ctx.now, isKeyDown);
@@ -96,6 +96,10 @@ export function attemptFailed(state: MemberState, partition: PartitionState, off
     return;
   } else partition.waits.attemptFailed(offset);
   scheduleRetry(state, partition, offset, { failure, isInOutage, isBounded, earliest });
+}
+
+function hasBoundedRetries(partition: PartitionState, offset: number, failure: Failure): boolean {
+  return failure.mayRepeatEffect === true && !staysInPlace(partition, offset);
 }
 
 /** A failure whose cost is settled. */
@@ -225,6 +229,7 @@ function recordFailure(state: MemberState, partition: PartitionState, offset: nu
   const isFirst = !partition.has(offset, Flag.failedHere) && (partition.attemptsOf(offset) === 0 || wasInOutage);
   partition.setFlags(offset, failure.isGuess ? Flag.failedHere | Flag.guessed : Flag.failedHere);
   const isNeutral = failure === UNSEEN_FAILURE || failure.outcome === AttemptResult.failedForGood;
+  const { attemptsMax } = state.ctx.topic(partition.partitionId);
   health.recordFailure(partition, offset, {
     key: breakerKey(partition, offset),
     isFirst,
@@ -232,6 +237,7 @@ function recordFailure(state: MemberState, partition: PartitionState, offset: nu
     isShared: failure.isShared === true,
     cost: isNeutral ? "neutral" : parksOrDrops(state, partition, failure) ? "costly" : "harmless",
     retryAfterMs: failure.errorHint?.retryAfterMs ?? 0,
+    uncountedMax: hasBoundedRetries(partition, offset, failure) ? attemptsMax : Infinity,
   });
   return isWithoutSuccess;
 }

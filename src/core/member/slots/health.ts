@@ -47,9 +47,11 @@ export interface FailureEvidence {
   /** "costly": it parks or drops its task. "neutral": it says nothing about what the next failure would cost. */
   readonly cost: "costly" | "harmless" | "neutral";
   readonly retryAfterMs: number;
+  /** How many runs of the task may use no attempt. */
+  readonly uncountedMax: number;
 }
 
-interface FirstFailure {
+interface FirstFailure extends Pick<FailureEvidence, "uncountedMax"> {
   readonly partition: PartitionState;
   readonly offset: number;
   readonly attemptsBefore: number;
@@ -164,20 +166,21 @@ export class Health {
   }
 
   #countForTopic(partition: PartitionState, offset: number, failure: FailureEvidence): void {
-    const { key, isFirst, isWithoutSuccess, isShared } = failure;
+    const { key, isFirst, isWithoutSuccess, isShared, uncountedMax } = failure;
     const isEvidence = isFirst && isWithoutSuccess;
     const { size } = this.#failedKeys;
     if ((isEvidence || this.breaker.isOpen) && size < (key === NO_KEY ? FAILURES_MIN : KEYS_MAX))
       this.#failedKeys.add(key === NO_KEY ? -1 - size : key);
     if (isEvidence && !this.isFailing)
-      this.#failures.push({ partition, offset, attemptsBefore: partition.attemptsOf(offset) });
+      this.#failures.push({ partition, offset, attemptsBefore: partition.attemptsOf(offset), uncountedMax });
     if (isShared) this.hasFailedBatches = true;
     else this.#failedCalls++;
     if (this.#failures.length < FAILURES_MIN || this.#failedCalls < FAILED_CALLS_MIN) return;
     const failures = this.#failures.splice(0);
     // With an `outageMaxMs` of 0, the topic's retries use attempts even in an outage.
     if (this.#outageMaxMs > 0)
-      for (const each of failures) each.partition.waits.refundAttempts(each.offset, each.attemptsBefore);
+      for (const each of failures)
+        each.partition.waits.refundAttempts(each.offset, each.attemptsBefore, each.uncountedMax);
     this.isFailing = true;
     this.#ctx.emit({ type: "topic-fails", partitionId: partition.partitionId, offset, isOver: false });
   }
