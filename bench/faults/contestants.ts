@@ -33,6 +33,7 @@ export interface Contestant {
   readonly isVouch: boolean;
   readonly usesRedis: boolean;
   readonly lookUp: LookUp;
+  readonly failsStalled?: boolean;
   /** What it starts ends with `stack`. */
   fill(setting: Setting, name: string, stack: AsyncDisposableStack): Promise<Backlog>;
   createWorker(setting: Setting, job: WorkerJob): Container;
@@ -120,13 +121,17 @@ const vouch: Contestant = {
   },
 };
 
-/** `lookUp` is that of the peers that have one. */
-export function listContestants(lookUp: LookUp): Contestant[] {
-  const peers = [plain, lock, bullmq];
-  return [
-    ...peers,
-    vouch,
-    ...peers.map((peer) => ({ ...peer, name: `${peer.name}-look-up`, title: `${peer.title} with a look-up`, lookUp })),
-    { ...vouch, name: "vouch-check", title: "Vouch with a check", lookUp: "in-doubt" },
-  ];
+function withLookUp(peer: Contestant): Contestant {
+  return { ...peer, name: `${peer.name}-look-up`, title: `${peer.title} with a look-up`, lookUp: "always" };
 }
+
+export const CONTESTANTS: readonly Contestant[] = [
+  plain,
+  lock,
+  bullmq,
+  { ...bullmq, name: "bullmq-no-restart", title: "BullMQ with `maxStalledCount: 0`", failsStalled: true },
+  vouch,
+  ...[plain, lock, bullmq].map(withLookUp),
+  { ...bullmq, name: "bullmq-restart-look-up", title: "BullMQ with a look-up on restarts", lookUp: "restarted" },
+  { ...vouch, name: "vouch-check", title: "Vouch with a check", lookUp: "in-doubt" },
+];

@@ -4,12 +4,14 @@
  * It needs Linux, `unshare`, and `redis-server` 7 or later. docs/operate/performance.md has the method.
  *
  *     --only NAME,...    plain, lock, bullmq, vouch, plain-look-up, lock-look-up, bullmq-look-up, vouch-check
+ *                        bullmq-no-restart: `maxStalledCount: 0`, so a stalled job fails
+ *                        bullmq-restart-look-up: a look-up only from a job's second start on
  *     --faults NAME,...  kill: one of three workers gets SIGKILL, and does not come back
  *                        freeze: one gets SIGSTOP, and SIGCONT when the others have finished the backlog
  *                        deploy: each in turn gets SIGTERM, and is replaced when it has exited
  *     --rounds N         (3)
  *     --payments N       in each sample (1200)
- *     --late-look-up     the peers look up inside the handler, just before its request, instead of before the handler
+ *     --late-look-up     has no effect: a look-up always comes right before its payment
  *     --coordinator C    zookeeper (default), or kafka
  *     --json FILE
  *
@@ -26,9 +28,9 @@ import { openServers } from "../failover/servers.ts";
 import { chosen, coordinatorOf, UsageError, wholeNumber } from "../harness/options.ts";
 import { machine, machineText, say, sum, writeReport } from "../harness/report.ts";
 import { ROOT } from "../harness/vouch-process.ts";
-import { type Contestant, listContestants, type Setting } from "./contestants.ts";
+import { type Contestant, CONTESTANTS, type Setting } from "./contestants.ts";
 import { FAULTS, takeSample } from "./sample.ts";
-import { listWhereVouchIsWorse, resultTable, type Row } from "./table.ts";
+import { listWhereVouchIsWorse, resultTable, type Row, summaryTable } from "./table.ts";
 
 /** The contestants begin this far apart, so that their processes do not all load their code at once. */
 const STAGGER_MS = 5_000;
@@ -44,8 +46,7 @@ const { values } = parseArgs({
     json: { type: "string" },
   },
 });
-const lookUp = values["late-look-up"] ? "before-request" : "before-handler";
-const contestants = chosen("only", values.only, listContestants(lookUp));
+const contestants = chosen("only", values.only, CONTESTANTS);
 const faults = chosen("faults", values.faults, FAULTS);
 const rounds = wholeNumber("rounds", values.rounds, 3);
 const payments = wholeNumber("payments", values.payments, 1_200, 200);
@@ -93,6 +94,7 @@ const worse = listWhereVouchIsWorse(rows);
 console.log(`${machineText}. The run took ${(tookMs / 60_000).toFixed(1)} minutes; the CPU was ${busyPercent} % busy.`);
 console.log(`Each sample has ${payments} payments. Counts are by round; times are medians, with their range.\n`);
 console.log(resultTable(rows));
+console.log(`\nThe sums of all rounds:\n\n${summaryTable(rows)}`);
 if (worse.length > 0) console.log(`\nWhere Vouch is worse (counts of all rounds together):\n\n${worse.join("\n")}`);
 if (failedSamples.length > 0) console.log(`\nThese samples have failed, and are missing: ${failedSamples.join("; ")}`);
 await writeReport(values.json, { machine, coordinator, payments, tookMs, busyPercent, rows, failedSamples });

@@ -8,8 +8,11 @@ export const SLOTS = 10;
 /** kafkajs runs one handler for each partition, so this gives it as many as the others have. */
 export const PARTITIONS = WORKERS * SLOTS;
 
-/** When a worker asks the bank whether a payment was made. "in-doubt" is the check of Vouch. */
-export type LookUp = "never" | "in-doubt" | "before-handler" | "before-request";
+/**
+ * When a worker asks the bank whether a payment was made. "in-doubt" is the check of Vouch. "restarted" is for BullMQ,
+ * which tells a handler whether its job has been started before.
+ */
+export type LookUp = "never" | "in-doubt" | "restarted" | "always";
 
 export interface WorkerJob {
   /** Of the sample's topic, consumer group, cell or queue. */
@@ -17,6 +20,8 @@ export interface WorkerJob {
   readonly worker: string;
   readonly bankUrl: string;
   readonly lookUp: LookUp;
+  /** Whether BullMQ fails a stalled job instead of starting it again. */
+  readonly failsStalled: boolean;
   readonly brokers: string;
   readonly redisPort: number | null;
 }
@@ -27,11 +32,12 @@ export function readWorkerJob(): WorkerJob {
   return JSON.parse(process.env[JOB_VARIABLE]!) as WorkerJob;
 }
 
-export async function makePayment(access: BankAccess, payload: Payload): Promise<void> {
-  if (access.lookUp === "before-handler" && (await isPaid(access, payload))) return;
+/** Nothing waits between the look-up and the payment, so a freeze has the least chance to come between them. */
+export async function makePayment(access: BankAccess, payload: Payload, isRestarted: boolean = false): Promise<void> {
+  const looksUp = access.lookUp === "always" || (access.lookUp === "restarted" && isRestarted);
   await callBank(access, "begin", payload);
   await Bun.sleep(waitMs("before", payload));
-  if (access.lookUp === "before-request" && (await isPaid(access, payload))) return;
+  if (looksUp && (await isPaid(access, payload))) return;
   await callBank(access, "pay", payload);
   await Bun.sleep(waitMs("after", payload));
 }

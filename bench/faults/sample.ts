@@ -119,7 +119,8 @@ export async function takeSample(
   const bank = stack.use(new Bank(setting.payments));
   const backlog = await contestant.fill(setting, name, stack);
   const brokers = setting.servers.environment["KAFKA_BROKERS"]!;
-  const job = { name, lookUp: contestant.lookUp, bankUrl: bank.url, brokers, redisPort: backlog.redisPort };
+  const { lookUp, failsStalled = false } = contestant;
+  const job = { name, lookUp, failsStalled, bankUrl: bank.url, brokers, redisPort: backlog.redisPort };
   const sample = new Sample(bank, backlog, (worker) =>
     stack.adopt(contestant.createWorker(setting, { ...job, worker }), (own) => own.end("SIGKILL")),
   );

@@ -1,4 +1,4 @@
-/** The results as Markdown: one table, and a list of the figures in which a peer beats Vouch. */
+/** The results as Markdown: a table by round, one of sums, and a list of the figures in which a peer beats Vouch. */
 import { median, spreadText, sum, tableText } from "../harness/report.ts";
 import type { Counts } from "./bank.ts";
 import type { Contestant } from "./contestants.ts";
@@ -48,6 +48,20 @@ export function resultTable(rows: readonly Row[]): string {
     ["fault", "contestant", ...COLUMNS.map(({ heading }) => heading)],
     ...rows.map((row) => [row.fault, row.contestant.title, ...COLUMNS.map((column) => column.text(row))]),
   ]);
+}
+
+/** A line for each contestant. The columns that name no fault add up all faults. */
+export function summaryTable(rows: readonly Row[]): string {
+  const faults = [...new Set(rows.map(({ fault }) => fault))];
+  const total = (own: readonly Row[], count: "paidTwice" | "lost" | "parked" | "lookUps"): string =>
+    own.length === 0 ? "missing" : String(sum(own.flatMap(({ rounds }) => rounds.map((counts) => counts[count]))));
+  const lines = [...Map.groupBy(rows, ({ contestant }) => contestant.title)].map(([title, own]) => {
+    const byFault = Map.groupBy(own, ({ fault }) => fault);
+    const paidTwice = faults.map((fault) => total(byFault.get(fault) ?? [], "paidTwice"));
+    return [title, ...paidTwice, total(own, "lost"), total(own, "parked"), total(own, "lookUps")];
+  });
+  const headings = [...faults.map((fault) => `paid twice, ${fault}`), "lost", "left to an operator", "look-ups"];
+  return tableText([["contestant", ...headings], ...lines]);
 }
 
 /** Vouch with a check is compared with the peers that look up, and Vouch without one with the others. */

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { Bank, type Counts } from "../../bench/faults/bank.ts";
 import { type LookUp, makePayment } from "../../bench/faults/payment.ts";
-import { listWhereVouchIsWorse, resultTable, type Row } from "../../bench/faults/table.ts";
+import { listWhereVouchIsWorse, resultTable, type Row, summaryTable } from "../../bench/faults/table.ts";
 
 test("after a fault, the bank tells lost, repeated, parked and interrupted payments apart", async () => {
   let nowMs = 1_000;
@@ -34,16 +34,17 @@ test("after a fault, the bank tells lost, repeated, parked and interrupted payme
 });
 
 test.concurrent.each([
-  ["never", 1, 0],
-  ["in-doubt", 1, 0],
-  ["before-handler", 0, 1],
-  ["before-request", 0, 1],
+  ["never", true, 1, 0],
+  ["in-doubt", true, 1, 0],
+  ["restarted", false, 1, 0],
+  ["restarted", true, 0, 1],
+  ["always", false, 0, 1],
 ] as const)(
-  "with the look-up %p, a repeated handler pays %d twice and asks %d times",
-  async (lookUp, paidTwice, lookUps) => {
+  "with the look-up %p, a repeated handler (told of a restart: %p) pays %d twice and asks %d times",
+  async (lookUp, isRestarted, paidTwice, lookUps) => {
     await using bank = new Bank(1);
     await fetch(`${bank.url}/pay/0/w1`, { method: "POST" });
-    await makePayment({ bankUrl: bank.url, worker: "w2", lookUp }, { n: 0 });
+    await makePayment({ bankUrl: bank.url, worker: "w2", lookUp }, { n: 0 }, isRestarted);
     expect(bank.count(new Set())).toMatchObject({ lost: 0, paidTwice, lookUps });
   },
 );
@@ -58,12 +59,16 @@ test("the table has the counts of each round, and the list has each figure in wh
   const rows = [
     row("peer", "never", { paidTwice: 4, delaysMs: [1_000, 9_000] }, { paidTwice: 6, delaysMs: [2_000] }),
     row("Vouch", "never", { parked: 10 }, { parked: 11 }),
-    row("asking peer", "before-handler", { lookUps: 900, delaysMs: [5_000] }),
+    row("asking peer", "always", { lookUps: 900, delaysMs: [5_000] }),
     row("Vouch with a check", "in-doubt", { lookUps: 10, delaysMs: [20_000] }),
   ];
   expect(resultTable(rows).replaceAll(/ +/g, " ")).toContain(
     "| peer | 0, 0 | 4, 6 | 0, 0 | 0, 0 | 0, 0 | 2.0 (1.0 to 9.0) |",
   );
+  const frozen = { ...row("Vouch", "never", { parked: 9, paidTwice: 1 }), fault: "freeze" };
+  const sums = summaryTable([...rows, frozen]).replaceAll(/ +/g, " ");
+  expect(sums).toContain("| Vouch | 0 | 1 | 0 | 30 | 0 |");
+  expect(sums).toContain("| peer | 10 | missing | 0 | 0 | 0 |");
   expect(listWhereVouchIsWorse(rows)).toEqual([
     "- kill, parked: Vouch 21; peer 0",
     "- kill, delay in s: Vouch with a check 20; asking peer 5",
