@@ -105,6 +105,20 @@ let batchCount = 0;
  * if the definition has no check.
  *
  * @throws VouchError "task-module" if an argument is not usable
+ * @example
+ * ```ts
+ * import { sql } from "bun";
+ * import { batched, defineTasks } from "vouch";
+ *
+ * export default defineTasks<{ degrees: number }>({
+ *   topic: "readings",
+ *   execute: batched(async (tasks) => {
+ *     const rows = tasks.map(({ reference, payload }) => ({ reference, degrees: payload.degrees }));
+ *     await sql`insert into readings ${sql(rows)}`;
+ *   }),
+ *   onUnknown: "park",
+ * });
+ * ```
  */
 export function batched<T = unknown, App = unknown>(
   handler: BatchHandler<T, App>,

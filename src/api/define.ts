@@ -200,7 +200,13 @@ export interface TaskDefinition<T = unknown, Topic extends string = string, Cont
    * its own, in `<topic>.dead` or `<topic>.parked`, and is retried if it throws. The failed task stays unresolved.
    */
   onFailed?(failure: TaskFailure<T>, context: Context): unknown;
-  /** What happens to a task if nobody can tell whether it ran. */
+  /**
+   * What happens to a task that may have run, as after a crash, if there is no check or the check cannot tell.
+   *
+   * - `"park"`: it waits in `<topic>.parked` until an operator reruns or closes it. Choose this for payments.
+   * - `"execute"`: it runs again, so its effect can happen twice.
+   * - `"drop"`: it does not run again, so its effect can be missing.
+   */
   readonly onUnknown: OnUnknown;
   /**
    * What an error of `execute` means if there is no check. `NothingHappened` and `FailedForGood` keep their meaning.
@@ -233,8 +239,8 @@ export interface TaskDefinition<T = unknown, Topic extends string = string, Cont
   /**
    * Where to begin if the topic already has records when this cell first sees it: at the first record, after the last
    * record, or at the committed offsets of the consumer group. The cell records this when it begins with the topic.
-   * Default: `--start-at`. If that is not set either, no node reads the topic, and an alarm says so, because another
-   * program may have done these tasks.
+   * Default: the node's `--start-at`, which is `"earliest"` on the embedded log, and not set on Kafka. Then no node
+   * reads the topic, and an alarm says so, because another program may have done these tasks.
    */
   readonly startAt?: "earliest" | "latest" | "committed";
   /**
@@ -249,23 +255,39 @@ export interface TaskDefinition<T = unknown, Topic extends string = string, Cont
    * `task.timestampMs`. After a time without nodes, only the newest missed tick runs.
    */
   readonly schedules?: Readonly<Record<string, ScheduleDefinition>>;
-  /** How many handlers and checks of this topic may run at the same time on one node. Default: `--concurrency`. */
+  /**
+   * How many handlers and checks of this topic may run at the same time on one node.
+   * Default: 100, or the node's `--concurrency`.
+   */
   readonly concurrency?: number;
-  /** How many attempts a failing task gets before it becomes a dead letter. Default: `--attempts-max`. */
+  /** How many attempts a failing task gets before it is dead. Default: 5, or the node's `--attempts-max`. */
   readonly attemptsMax?: number;
-  /** The wait before the second attempt. It doubles with each further one. Default: `--retry-backoff-ms`. */
+  /**
+   * The wait before the second attempt. It doubles with each further one, up to `retryBackoffMaxMs`. So a wait of
+   * 10,000 never doubles unless you raise that too. Default: 200, or the node's `--retry-backoff-ms`.
+   */
   readonly retryBackoffMs?: number;
-  /** The longest wait between two attempts. Default: `--retry-backoff-max-ms`. */
+  /** Where the doubling of `retryBackoffMs` ends. Default: 10,000, or the node's `--retry-backoff-max-ms`. */
   readonly retryBackoffMaxMs?: number;
-  /** For how long the failures of a task use no attempts while its service is down or busy. 0: every failure counts. */
+  /**
+   * For how long a task is retried while its service is down or busy. Those failures use no attempts. But if a retry
+   * may repeat an effect, the task runs at most twice `attemptsMax` times, with waits that span this time. 0: every
+   * failure counts. Default: 3,600,000, or the node's `--outage-max-ms`.
+   */
   readonly outageMaxMs?: number;
-  /** A handler that runs longer is aborted, and its outcome is unknown. Default: `--handler-timeout-ms`. */
+  /**
+   * A handler that runs longer is aborted, and its outcome is unknown.
+   * Default: 60,000, or the node's `--handler-timeout-ms`.
+   */
   readonly handlerTimeoutMs?: number;
-  /** A handler that still runs this long after its abort counts as hanging. Default: `--abort-grace-ms`. */
+  /** A handler that still runs this long after its abort hangs. Default: 1,000, or the node's `--abort-grace-ms`. */
   readonly abortGraceMs?: number;
-  /** A check that takes longer is aborted and asked again. Default: `--check-timeout-ms`. */
+  /** A check that takes longer is aborted and asked again. Default: 10,000, or the node's `--check-timeout-ms`. */
   readonly checkTimeoutMs?: number;
-  /** How long the effect may still happen after a run has ended or its process has died. */
+  /**
+   * How long the effect may still happen after a run has ended or its process has died. The check waits for this time.
+   * Default: 2,000, or the node's `--effect-settle-ms`.
+   */
   readonly effectSettleMs?: number;
 }
 
@@ -282,7 +304,21 @@ export interface SchemaDefinition<
   readonly schema: Schema;
 }
 
-/** Gives a task definition its types and returns it unchanged. The payload has the type of the schema's output. */
+/**
+ * Gives a task definition its types and returns it unchanged. The payload has the type of the schema's output.
+ * @example
+ * ```ts
+ * import { defineTasks } from "vouch";
+ * import { z } from "zod";
+ *
+ * export default defineTasks({
+ *   topic: "greetings",
+ *   schema: z.object({ name: z.string() }),
+ *   execute: (task, { log }) => log.info(`Hello, ${task.payload.name}`),
+ *   onUnknown: "execute",
+ * });
+ * ```
+ */
 export function defineTasks<Schema extends StandardSchema, Topic extends string = string, App = unknown>(
   definition: SchemaDefinition<Schema, Topic, App>,
 ): TaskDefinition<OutputOf<Schema>, Topic, ContextFor<App>, App> & { readonly schema: Schema };
@@ -290,6 +326,27 @@ export function defineTasks<Schema extends StandardSchema, Topic extends string 
  * Gives a task definition its types and returns it unchanged. TypeScript infers all type arguments or none: for a
  * client that knows the topic, write `defineTasks<Payment, "payments">`, and with `setup`,
  * `defineTasks<Payment, "payments", Pool>`.
+ * @example
+ * ```ts
+ * import { defineTasks } from "vouch";
+ *
+ * const urlOf = (reference: string) => `https://bank.example/payments/${encodeURIComponent(reference)}`;
+ *
+ * export default defineTasks<{ cents: number }>({
+ *   topic: "payments",
+ *   async execute({ reference, payload }, { signal }) {
+ *     const response = await fetch(urlOf(reference), { method: "POST", body: JSON.stringify(payload), signal });
+ *     if (!response.ok) throw new Error(`the bank answered ${response.status}`);
+ *   },
+ *   async check({ reference }, { signal }) {
+ *     const response = await fetch(urlOf(reference), { signal });
+ *     if (response.status === 404) return "not-executed";
+ *     if (!response.ok) throw new Error(`the bank answered ${response.status}`);
+ *     return "executed";
+ *   },
+ *   onUnknown: "park",
+ * });
+ * ```
  */
 export function defineTasks<T = unknown, Topic extends string = string, App = unknown>(
   definition: TaskDefinition<T, Topic, HandlerContext<App>, App>,

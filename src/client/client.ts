@@ -79,6 +79,16 @@ const NEW_TASK_FIELDS = ["payload", ...SEND_OPTIONS];
 /**
  * Makes a client, which connects when it is first used. `Tasks` is the type of a task module's default export.
  * @throws ConfigurationError
+ * @example
+ * ```ts
+ * import { createClient } from "vouch/client";
+ * import type payments from "./payments.ts";
+ *
+ * const client = createClient<typeof payments>({ node: "http://127.0.0.1:7480" });
+ * await client.send("payments", { cents: 500 }, { id: "order-1" });
+ * console.log(await client.wait("payments", "order-1"));
+ * await client.close();
+ * ```
  */
 export function createClient<Tasks extends AnyTasks = AnyDefinition>(
   options: ClientOptions,

@@ -89,7 +89,7 @@ export interface CoreStatus {
   readonly partitions: readonly PartitionStatus[];
   /** Nodes of older releases lack this field. */
   readonly topicWaits?: readonly TopicWait[];
-  /** True while this node's commits wait for a record that the journal lost (J10). Older releases lack this field. */
+  /** True while this node's commits wait for a record that the journal lost. Older releases lack this field. */
   readonly lacksRows?: boolean;
   /** This node's suspicions of the last ten minutes, the oldest first. Nodes of older releases lack this field. */
   readonly suspicions?: readonly SuspicionStatus[];

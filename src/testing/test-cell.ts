@@ -76,6 +76,18 @@ const SILENT: TaskLogger = { info: () => undefined, warn: () => undefined, error
 /**
  * Starts a cell of one node on an embedded log of its own. `tasks` is a task module's default export; its functions
  * run in this process.
+ * @example
+ * ```ts
+ * import { expect, test } from "bun:test";
+ * import { startTestCell } from "vouch/test";
+ * import payments from "./payments.ts";
+ *
+ * test("a payment is made", async () => {
+ *   await using cell = await startTestCell(payments);
+ *   const outcome = await cell.run("payments", { cents: 500 }, { id: "order-1" });
+ *   expect(outcome.result).toBe("executed");
+ * });
+ * ```
  */
 export async function startTestCell<const Tasks extends AnyTasks>(
   tasks: Tasks,

@@ -115,7 +115,24 @@ interface PostgresSchemaDefinition<Schema extends StandardSchema, Topic extends 
   readonly schema: Schema;
 }
 
-/** Defines tasks whose effect is a transaction. The payload has the type of the schema's output. */
+/**
+ * Defines tasks whose effect is a transaction. The payload has the type of the schema's output.
+ * @example
+ * ```ts
+ * import { SQL } from "bun";
+ * import { postgresTasks } from "vouch/postgres";
+ * import { z } from "zod";
+ *
+ * export default postgresTasks({
+ *   topic: "deposits",
+ *   schema: z.object({ account: z.string(), cents: z.int() }),
+ *   pool: new SQL(process.env.DATABASE_URL!),
+ *   async execute({ payload }, { tx }) {
+ *     await tx`update accounts set cents = cents + ${payload.cents} where name = ${payload.account}`;
+ *   },
+ * });
+ * ```
+ */
 export function postgresTasks<
   Schema extends StandardSchema,
   Topic extends string,
@@ -127,6 +144,20 @@ export function postgresTasks<
 /**
  * Defines tasks whose effect is a transaction. Until the task's row is pruned, at most one of them commits.
  * @throws VouchError "task-module" if the definition is not usable
+ * @example
+ * ```ts
+ * import { SQL } from "bun";
+ * import type { Task } from "vouch";
+ * import { postgresTasks } from "vouch/postgres";
+ *
+ * export default postgresTasks({
+ *   topic: "deposits",
+ *   pool: new SQL(process.env.DATABASE_URL!),
+ *   async execute({ payload }: Task<{ account: string; cents: number }>, { tx }) {
+ *     await tx`update accounts set cents = cents + ${payload.cents} where name = ${payload.account}`;
+ *   },
+ * });
+ * ```
  */
 export function postgresTasks<
   T = unknown,

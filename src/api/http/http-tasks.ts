@@ -28,13 +28,34 @@ interface HttpSchemaDefinition<Schema extends StandardSchema, Topic extends stri
   readonly schema: Schema;
 }
 
-/** Defines tasks that a service runs. A record that does not fit the schema is dead, and the service never sees it. */
+/**
+ * Defines tasks that a service runs. A record that does not fit the schema is dead, and the service never sees it.
+ * @example
+ * ```ts
+ * import { httpTasks } from "vouch";
+ * import { z } from "zod";
+ *
+ * const schema = z.object({ to: z.email() });
+ * export default httpTasks({ topic: "emails", schema, execute: "http://127.0.0.1:8000/send", onUnknown: "drop" });
+ * ```
+ */
 export function httpTasks<Schema extends StandardSchema, Topic extends string = string>(
   definition: HttpSchemaDefinition<Schema, Topic>,
 ): TaskDefinition<OutputOf<Schema>, Topic> & { readonly schema: Schema };
 /**
  * Defines tasks that a service runs, in any language. The status of its response says how an attempt ended.
  * @throws VouchError "task-module" if a URL or a header is not usable
+ * @example
+ * ```ts
+ * import { httpTasks } from "vouch";
+ *
+ * export default httpTasks({
+ *   topic: "payments",
+ *   execute: "http://127.0.0.1:8000/pay",
+ *   check: "http://127.0.0.1:8000/check",
+ *   onUnknown: "park",
+ * });
+ * ```
  */
 export function httpTasks<T = unknown, Topic extends string = string>(
   definition: HttpTaskDefinition<T, Topic>,

@@ -13,7 +13,7 @@ import type { FirstRun, JournalRows, RowsEnd } from "./rows.ts";
 import type { PeerMessage } from "./messages.ts";
 import type { DropReason } from "../counters.ts";
 
-/** Where a node stands in its cell, for logs and `status`. `role.ts` derives it. */
+/** Where a node stands in its cell, for logs and `status`. */
 export type Role =
   | "observer" // the node has not joined a leader yet
   | "candidate" // there is no leader, and the node competes or is about to

@@ -2,7 +2,7 @@
 
 /**
  * A topic and a partition in one number: `topicIndex * 65_536 + partition`. It is the same on all nodes, because the
- * coordinator keeps one list of topics (R19).
+ * coordinator keeps one list of topics.
  */
 export type PartitionId = number;
 

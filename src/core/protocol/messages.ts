@@ -26,7 +26,7 @@ export const GrantPhase = {
   granted: 0, // the holder may run the task, and may have started it; with `FREE_FLAG`, there is no holder
   /**
    * The holder has reported that it works on the task; with `FREE_FLAG`, it may have run before the cell lost its grant
-   * table (`cold-start.ts`).
+   * table.
    */
   executing: 1,
   // All phases from here on are final.

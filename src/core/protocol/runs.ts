@@ -12,7 +12,7 @@ export interface Runs {
   /** How often it answered "unknown", or nothing. */
   readonly checkedUnknown: number;
   /**
-   * The runs that count towards poison, up to the task's last hanging handler (R23g). The leader counts by record, and
+   * The runs that count towards poison, up to the task's last hanging handler. The leader counts by record, and
    * each hang ends a record. The journal does not get this number.
    */
   readonly aborted?: number;

@@ -3,7 +3,10 @@
 /** While a refused batch pauses its topic, one task starts this often to see whether the service is back (R23d). */
 export const PROBE_INTERVAL_MS = 5_000;
 
-/** What to do with a task that may have run, if no check can find out whether it did. */
+/**
+ * What to do with a task that may have run, if no check can find out whether it did. `"park"` leaves it to an operator,
+ * `"execute"` risks a second effect, and `"drop"` risks a missing one.
+ */
 export type OnUnknown = "execute" | "drop" | "park";
 
 export interface Limit {
