@@ -7,6 +7,7 @@ export {
   type AppContext,
   defineTasks,
   type HandlerContext,
+  type RetryPolicy,
   type SendingContext,
   type Task,
   type TaskContext,

@@ -18,6 +18,8 @@
  * Invariants:
  * - A bad task costs the others of its batch at most one attempt, and never their last. So retries, last attempts and
  *   the tasks of a failed batch run alone. A refusal or a snooze uses no attempt, so it can leave a batch together.
+ *   With `retry` the costs are swapped: a refusal uses an attempt, and any other error of a whole batch none. So retries
+ *   are batched too, apart from new tasks, if a check can clear the neighbours of a bad one.
  * - A task that the user's function has received ends only when that function has ended, even after an abort.
  * - A failed call counts as one failure in the topic's health, however many tasks it had.
  */
@@ -29,6 +31,7 @@ import type { BatchingContext, ContextFor, HandlerContext, SendingContext, Task,
 import { FailingKeys } from "./failing-keys.ts";
 import {
   classifyThrown,
+  freeRepeat,
   interpretReturnedError,
   NothingHappened,
   notStarted,
@@ -223,17 +226,19 @@ class Batcher<T> {
     const isAlone = this.#mustRunAlone(run);
     if (this.#refused.has(task.id) && (hasCheck === true || isAlone)) return this.#addReturning(run);
     if (isAlone) return void this.#call([run]);
+    if (attempt > 1) return this.#addReturning(run);
     this.#newRuns.add(run, this.#refused.areCallsScarce ? this.#longerWait(run, REFILL_MS) : this.#waitMs);
     if (this.#newRuns.size >= this.#size) this.#callNew();
   }
 
   /** A bad task must cost its neighbours one attempt at most, and never their last. */
   #mustRunAlone({ task, context }: Run<T>): boolean {
-    return context.attempt > 1 || context.isLastAttempt || this.#suspects.get(task.id) === true;
+    const batchesRetries = context.hasRetryPolicy === true && context.hasCheck === true;
+    return (context.attempt > 1 && !batchesRetries) || context.isLastAttempt || this.#suspects.get(task.id) === true;
   }
 
   /**
-   * Queues a task whose earlier call was refused or has snoozed. Right after a refusal, it must not be called before
+   * Queues a retry, or a task whose call was refused or has snoozed. Right after a refusal, it must not be called before
    * the new tasks. Otherwise a bad task could be refused, and pause the topic again, each time before their batch
    * begins.
    */
@@ -341,7 +346,7 @@ class Batcher<T> {
     } else if (retryAfterMs !== null) rejectAll(runs, () => refusedInDoubt(unknown(), retryAfterMs));
     else {
       for (const { task } of runs) this.#suspects.set(task.id, true);
-      rejectAll(runs, unknown);
+      rejectAll(runs, () => freeRepeat(unknown()));
     }
   }
 
@@ -349,8 +354,9 @@ class Batcher<T> {
   #trustError(runs: readonly Run<T>[], thrown: unknown, retryAfterMs: number | null): void {
     if (snoozeMsOf(thrown) !== null) return runs.forEach((run) => run.reject(thrown));
     for (const { task } of runs) this.#suspects.set(task.id, true);
+    const unknown = (): OutcomeUnknown => new OutcomeUnknown(batchFailed(thrown), { cause: thrown });
     if (classifyThrown(thrown, true) === "threw")
-      rejectAll(runs, () => new OutcomeUnknown(batchFailed(thrown), { cause: thrown }));
+      rejectAll(runs, () => (retryAfterMs === null ? freeRepeat(unknown()) : unknown()));
     else if (retryAfterMs === null) for (const run of runs) void this.#call([run]);
     else {
       this.#warnOnce(runs[0]!, USE_SNOOZE);

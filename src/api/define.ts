@@ -75,9 +75,9 @@ export interface TaskContext {
   readonly signal: AbortSignal;
   /** Send the token with each write. A sink that refuses older tokens cannot be changed by an older run of the task. */
   readonly token: FencingToken;
-  /** 1 for the first attempt, 0 in a check. A failure in an outage may use no attempt, so a number can repeat. */
+  /** 1 for the first attempt, 0 in a check. A run that uses no attempt, as a snooze does, repeats its number. */
   readonly attempt: number;
-  /** True if a failure now makes the task a dead letter, unless it fails because of an outage. False in a check. */
+  /** True if a failure now makes the task a dead letter, unless that failure uses no attempt. False in a check. */
   readonly isLastAttempt: boolean;
   readonly log: TaskLogger;
   /** A node always gives it: see `HandlerContext`. It is optional, so that a test's own context need not have it. */
@@ -97,6 +97,7 @@ export interface GroupContext extends TaskContext {
 /** Not public: what `batched` needs of its node. A context that a test has made has none of it. */
 export interface BatchingContext extends TaskContext {
   readonly hasCheck?: boolean;
+  readonly hasRetryPolicy?: boolean;
   readonly handlerTimeoutMs?: number;
   /** Tells the node that this run shares one call of the user's function with all runs that give the same number. */
   joinBatch?(batch: number): void;
@@ -150,6 +151,18 @@ export type TaskIdRule =
   | "key"
   | { readonly header: string }
   | ((record: OwnRecord) => string | number | bigint | Uint8Array | null | undefined);
+
+/** When a failing task runs again, and how often. */
+export interface RetryPolicy {
+  /**
+   * The wait after the first failure, after the second, and so on. The last one repeats. Each can be up to 30 days, but
+   * with `order` all waits together at most a day. Jitter adds up to a quarter, and at most a minute. A longer
+   * `Retry-After` wins.
+   */
+  readonly delaysMs: readonly number[];
+  /** How many attempts the task gets before it is dead, up to 255. Default: one more than there are delays. */
+  readonly attempts?: number | undefined;
+}
 
 /** The definition of one topic's tasks. A number that is left out comes from the node's options. */
 export interface TaskDefinition<T = unknown, Topic extends string = string, Context = TaskContext, App = unknown> {
@@ -260,6 +273,17 @@ export interface TaskDefinition<T = unknown, Topic extends string = string, Cont
    * Default: 100, or the node's `--concurrency`.
    */
   readonly concurrency?: number;
+  /**
+   * When a failing task runs again. Each failure uses one attempt, also a refusal or a timeout; `Snooze` uses none.
+   * After a failure that may have had an effect, the check or `onUnknown` decides first.
+   *
+   * - `{ attempts: 30, delaysMs: [1_000, 10_000, 60_000, 300_000] }` tries for about two hours.
+   * - `{ delaysMs: [DAY, 3 * DAY, 7 * DAY] }` tries on days 0, 1, 4 and 11.
+   *
+   * It needs a `check` or an `onError` beside it. It replaces `attemptsMax`, `retryBackoffMs`, `retryBackoffMaxMs` and
+   * `outageMaxMs`, also those of the node. Without it, those four apply.
+   */
+  readonly retry?: RetryPolicy;
   /** How many attempts a failing task gets before it is dead. Default: 5, or the node's `--attempts-max`. */
   readonly attemptsMax?: number;
   /**
@@ -381,6 +405,8 @@ export interface TaskType extends TaskDefaults {
   readonly onConflict: "park" | "drop";
   readonly startAt: "earliest" | "latest" | "committed" | null;
   readonly dedupWindowMs: number;
+  /** Only for a definition with `retry`, whose attempts are in `attemptsMax`. */
+  readonly retryDelaysMs?: readonly number[] | undefined;
   readonly order?: "key" | undefined;
   readonly limits?: TopicLimits | undefined;
   readonly schedules?: readonly Schedule[];

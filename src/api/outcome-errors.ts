@@ -26,6 +26,7 @@ const OUTCOME_MARKER = Symbol.for("vouch.outcome");
 const SNOOZE = Symbol.for("vouch.snooze");
 const SHARED = Symbol.for("vouch.shared");
 const NOT_STARTED = Symbol.for("vouch.not-started");
+const FREE_REPEAT = Symbol.for("vouch.free-repeat");
 const RETURNED = Symbol.for("vouch.returned");
 const RETRY_AFTER = Symbol.for("vouch.retry-after");
 const SERVICE_AT_FAULT = Symbol.for("vouch.of-service");
@@ -37,8 +38,9 @@ export class NothingHappened extends Error {
   readonly retryAfterMs: number | undefined;
 
   /**
-   * `retryAfterMs`: the service is busy, and asks for this pause (at most a day). The task waits that long, and the
-   * failure uses no attempt, for up to `outageMaxMs`. A response as the `cause` does the same with its `Retry-After`.
+   * `retryAfterMs`: the service is busy, and asks for this pause (at most a day). The task waits at least that long.
+   * Without `retry`, the failure uses no attempt, for up to `outageMaxMs`. A response as the `cause` does the same with
+   * its `Retry-After`.
    */
   constructor(message?: string, options?: { readonly cause?: unknown; readonly retryAfterMs?: number | undefined }) {
     super(message, options);
@@ -104,12 +106,17 @@ export function notStarted(error: NothingHappened): Error {
   return Object.assign(error, { [NOT_STARTED]: true });
 }
 
+/** Flags a failure that is not the task's own, such as a lost conflict. With `retry` it costs no attempt and no delay. */
+export function freeRepeat<Flagged extends Error>(error: Flagged): Flagged {
+  return Object.assign(error, { [FREE_REPEAT]: true });
+}
+
 /** Flags the error so that the task waits as after `Snooze`. Then its check is asked. */
 export function snoozedInDoubt(error: OutcomeUnknown, ms: number): Error {
   return Object.assign(error, { [SNOOZE]: true, ms });
 }
 
-/** Flags the error so that the task waits as after a 429, which uses no attempt. Then its check is asked. */
+/** Flags the error so that the task waits as after a 429. Then its check is asked. */
 export function refusedInDoubt(error: OutcomeUnknown, retryAfterMs: number): Error {
   return Object.assign(error, { [RETRY_AFTER]: retryAfterMs });
 }
@@ -161,6 +168,7 @@ export interface Judgement {
   readonly isNothingHappened: boolean;
   readonly isShared: boolean;
   readonly isNotStarted: boolean;
+  readonly isFreeRepeat: boolean;
   readonly isReturned: boolean;
   readonly snoozeMs: number | null;
 }
@@ -176,6 +184,7 @@ export function judgeThrown(thrown: unknown, mayHaveActed: boolean): Judgement {
     isNothingHappened: isNothingHappened(thrown),
     isShared: isShared(thrown),
     isNotStarted: isNotStarted(thrown),
+    isFreeRepeat: isFreeRepeat(thrown),
     isReturned: isReturned(thrown),
     snoozeMs: snoozeMsOf(thrown),
   };
@@ -239,6 +248,10 @@ export function isShared(thrown: unknown): boolean {
 
 export function isNotStarted(thrown: unknown): boolean {
   return JUDGED.get(thrown as object)?.isNotStarted ?? orNull(() => NOT_STARTED in Object(thrown)) === true;
+}
+
+export function isFreeRepeat(thrown: unknown): boolean {
+  return JUDGED.get(thrown as object)?.isFreeRepeat ?? orNull(() => FREE_REPEAT in Object(thrown)) === true;
 }
 
 export function isReturned(thrown: unknown): boolean {

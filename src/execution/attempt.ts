@@ -172,6 +172,10 @@ export class Attempt implements HandlerContext, BatchingContext, Clocked {
     return this.#type.check !== null;
   }
 
+  get hasRetryPolicy(): boolean {
+    return this.#type.retryDelaysMs !== undefined;
+  }
+
   get handlerTimeoutMs(): number {
     return this.#type.handlerTimeoutMs;
   }

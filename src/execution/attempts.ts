@@ -28,7 +28,17 @@ import type { TaskRecord } from "../task-log/task-log.ts";
 import { type Attempt, type AttemptHost, type HangCost, computeHangCost } from "./attempt.ts";
 import { decodeJson } from "../task-types/decode-json.ts";
 import { guessesFromErrors, type Task, type TaskType } from "../api/define.ts";
-import { ABORTED, endingFor, toHistoryResult, SENT_OWN_ID, findServiceErrorHint } from "./endings.ts";
+import {
+  ATTEMPT_FAILED,
+  type Ending,
+  endingAfterAbort,
+  endingFor,
+  findRetryHint,
+  findServiceErrorHint,
+  SENT_OWN_ID,
+  toHistoryResult,
+  UNCAUGHT,
+} from "./endings.ts";
 import { currentAttempt, type handlerContext } from "./handler-context.ts";
 import { classifyThrown, isNothingHappened, isNotStarted, isShared, snoozeMsOf } from "../api/outcome-errors.ts";
 import { errorForReturnValue, responseStatus, returnValueWarning } from "./return-value.ts";
@@ -75,10 +85,6 @@ export interface AttemptsOptions extends SharedOptions {
   readonly count: AttemptCounters;
   readonly log: RuntimeLog;
 }
-
-// Reasons with which an attempt's signal is aborted.
-const ATTEMPT_FAILED = new DOMException("its attempt has failed", "AbortError");
-const UNCAUGHT = new DOMException("an error was thrown that nobody caught", "AbortError");
 
 /** A placeholder for the task argument of `call` while the record is still being decoded. */
 const NO_TASK = {} as Task<unknown>;
@@ -402,7 +408,7 @@ export class Attempts implements AttemptHost {
     }
     if (attempt.aborted) {
       if (!attempt.hasTimedOut) this.#options.failures.remember(attempt, attempt.abortReason);
-      return this.#endAsFailed(attempt, ABORTED, undefined);
+      return this.#endAsFailed(attempt, endingAfterAbort(attempt), undefined);
     }
     this.#options.count.succeeded++;
     if (attempt.wasSkipped) this.#options.notes.recordSkipped(attempt);
@@ -442,15 +448,11 @@ export class Attempts implements AttemptHost {
     const end = classifyThrown(thrown, mayHaveActed);
     const ending =
       end === "threw" && this.#options.followUps.hasSentOwnId(attempt) ? SENT_OWN_ID : endingFor(end, type, thrown);
-    this.#endAsFailed(attempt, isAborted ? ABORTED : ending, thrown);
+    this.#endAsFailed(attempt, isAborted ? endingAfterAbort(attempt) : ending, thrown);
   }
 
   /** Ends a failed attempt, and adds the hints by which the core decides whether the failure counts (R23d). */
-  #endAsFailed(
-    attempt: Attempt,
-    { outcome, message }: { outcome: AttemptResult; message: string },
-    thrown: unknown,
-  ): void {
+  #endAsFailed(attempt: Attempt, { outcome, message }: Ending, thrown: unknown): void {
     if (outcome === AttemptResult.unknown) this.#options.count.unknown++;
     else this.#options.count.failed++;
     this.#end(attempt, outcome, thrown);
@@ -460,6 +462,8 @@ export class Attempts implements AttemptHost {
     if (outcome === AttemptResult.failure && !isNothingHappened(thrown)) results.addGuess(attempt.offset);
     if (serviceError !== null) this.#options.notes.recordServiceDown(attempt);
     if (isShared(thrown)) results.addShared(attempt.offset);
+    const retryHint = findRetryHint(attempt, thrown);
+    if (retryHint !== null) results.addRetryHint(attempt.offset, retryHint);
     attempt.abort(ATTEMPT_FAILED, attempt.killAtMs); // cancels requests that the failed handler left open
     this.#logFailure(message, attempt, thrown);
   }

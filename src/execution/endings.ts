@@ -1,8 +1,24 @@
 /** For `Attempts`: the ways in which an attempt can fail, each with its result for the core and its log message. */
 import type { TaskType } from "../api/define.ts";
-import { isFailedForGood, isReturned, OUTAGE, findServiceFailure, type ThrownEnd } from "../api/outcome-errors.ts";
-import { AttemptResult, type ServiceErrorHint } from "../core/protocol/events.ts";
+import {
+  isFailedForGood,
+  isFreeRepeat,
+  isReturned,
+  OUTAGE,
+  findServiceFailure,
+  type ThrownEnd,
+} from "../api/outcome-errors.ts";
+import { AttemptResult, type RetryHint, type ServiceErrorHint } from "../core/protocol/events.ts";
 import type { Attempt } from "./attempt.ts";
+
+// Reasons with which an attempt's signal is aborted.
+export const ATTEMPT_FAILED: DOMException = new DOMException("its attempt has failed", "AbortError");
+export const UNCAUGHT: DOMException = new DOMException("an error was thrown that nobody caught", "AbortError");
+
+export interface Ending {
+  readonly outcome: AttemptResult;
+  readonly message: string;
+}
 
 /** By the return value of `classifyThrown`. */
 const ENDS = {
@@ -15,17 +31,24 @@ export const SENT_OWN_ID = {
   outcome: AttemptResult.threwForGood,
   message: "an attempt sent its own task id: it was the last",
 } as const;
-export const ABORTED = {
+const ABORTED = {
   outcome: AttemptResult.unknown,
   message: "an attempt ended unknown: it was aborted before it ended",
 } as const;
 
+/** With `retry`, an abort that the handler itself has caused is a failure like any error, and not poison (R23i). */
+export function endingAfterAbort({ hasRetryPolicy, hasTimedOut, abortReason }: Attempt): Ending {
+  return hasRetryPolicy && (hasTimedOut || abortReason === UNCAUGHT) ? ENDS.threw : ABORTED;
+}
+
+export function findRetryHint({ hasRetryPolicy, batch }: Attempt, thrown: unknown): RetryHint | null {
+  if (!hasRetryPolicy) return null;
+  if (isFreeRepeat(thrown)) return "free";
+  return batch === 0 ? null : "batched";
+}
+
 /** `onUnknown: "drop"` parks a task that has returned an error. */
-export function endingFor(
-  end: ThrownEnd,
-  { onUnknown }: TaskType,
-  thrown: unknown,
-): { outcome: AttemptResult; message: string } {
+export function endingFor(end: ThrownEnd, { onUnknown }: TaskType, thrown: unknown): Ending {
   if (onUnknown !== "drop" || !isReturned(thrown)) return ENDS[end];
   return { ...ENDS.threw, outcome: AttemptResult.returnedError };
 }

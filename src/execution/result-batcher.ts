@@ -1,5 +1,5 @@
 /** Carries the results of handlers, checks and side-topic writes from `Runner` to the core, in batches. */
-import type { CoreEvent, EventOf, AttemptResult, ServiceErrorHint } from "../core/protocol/events.ts";
+import type { CoreEvent, EventOf, AttemptResult, RetryHint, ServiceErrorHint } from "../core/protocol/events.ts";
 import type { PartitionId } from "../core/protocol/identity.ts";
 
 /** How handlers of one partition ended. The arrays have one entry per task. */
@@ -15,6 +15,7 @@ class PartitionResults {
   #serviceErrorHints: Map<number, ServiceErrorHint> | undefined;
   #guesses: Set<number> | undefined;
   #shared: Set<number> | undefined;
+  #retryHints: Map<number, RetryHint> | undefined;
   /** The batcher's list of the partitions that have results. The first result adds this object to it. */
   readonly #filled: PartitionResults[];
 
@@ -47,6 +48,10 @@ class PartitionResults {
     (this.#shared ??= new Set()).add(offset);
   }
 
+  addRetryHint(offset: number, hint: RetryHint): void {
+    (this.#retryHints ??= new Map()).set(offset, hint);
+  }
+
   take(): HandlerResults {
     const { partitionId, count, handlerMs } = this;
     const results: HandlerResults = {
@@ -59,6 +64,7 @@ class PartitionResults {
       errorHints: this.#serviceErrorHints,
       guesses: this.#guesses,
       shared: this.#shared,
+      retryHints: this.#retryHints,
     };
     for (let i = 0; i < count; i++) {
       results.offsets[i] = this.#ends[3 * i]!;
@@ -66,7 +72,7 @@ class PartitionResults {
       results.runMs[i] = this.#ends[3 * i + 2]!;
     }
     this.count = this.handlerMs = 0;
-    this.#serviceErrorHints = this.#guesses = this.#shared = undefined;
+    this.#serviceErrorHints = this.#guesses = this.#shared = this.#retryHints = undefined;
     return results;
   }
 }

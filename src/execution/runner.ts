@@ -236,9 +236,11 @@ export class Runner implements AsyncDisposable {
     const target = maker.type[`${kind}Topic`];
     const taskId = maker.idOf(record);
     const journalEnd = kind === "later" ? this.#options.journalEndOf(partitionId, offset) : -1;
-    const waiting = kind === "later" ? computeWaitingState(record, effect, this.#options.cellMs()) : null;
+    const followsPolicy = attempts > 0 && maker.type.retryDelaysMs !== undefined && effect.isBacklog !== true;
+    const move = { ...effect, followsPolicy };
+    const waiting = kind === "later" ? computeWaitingState(record, move, this.#options.cellMs()) : null;
     const isReschedule = record instanceof DueRecord && record.decision?.action === "reschedule";
-    const moveReason = waiting && this.#options.notes.recordMove({ ...effect, dueAtMs: waiting.dueAtMs, isReschedule });
+    const moveReason = waiting && this.#options.notes.recordMove({ ...move, dueAtMs: waiting.dueAtMs, isReschedule });
     const error = this.#failures.errorOf(partitionId, offset) ?? (record instanceof DueRecord ? record.error : null);
     this.#write({
       ...(journalEnd >= 0 && { checked: checkedHeader(this.#options.dedupEpoch, journalEnd) }),

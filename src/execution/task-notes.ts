@@ -58,6 +58,8 @@ type Task = Pick<Attempt, "partitionId" | "offset">;
 
 export interface Move
   extends Task, Pick<EffectOf<"side-topic-write">, "attempts" | "uncountedRetries" | "isBacklog" | "runs"> {
+  /** The task has used attempts of its definition's `retry`. */
+  readonly followsPolicy?: boolean;
   readonly dueAtMs: number;
   readonly isReschedule: boolean;
 }
@@ -194,13 +196,15 @@ export class TaskNotes {
 
 /** Infers why a task moves to `.later`. `last` is the task's last call since this node got the record. */
 function inferMoveReason(
-  { attempts, uncountedRetries, isBacklog, isReschedule }: Move,
+  { attempts, uncountedRetries, isBacklog, isReschedule, followsPolicy }: Move,
   last: NotedCall | undefined,
   isServiceDown: boolean,
 ): MoveReason | undefined {
   if (isBacklog === true) return "key";
   if (last === undefined && isReschedule) return "reschedule";
   if (uncountedRetries?.count === 0) return "outage";
+  // The last call can be the early check, and the failure can be a former owner's.
+  if (followsPolicy && uncountedRetries === undefined && last?.[3] !== "snoozed") return "failure";
   if (last === undefined) return undefined;
   const [, , attempt, result] = last;
   if (result === "snoozed") return "snooze";

@@ -152,6 +152,7 @@ function topicSettings(topic: CellTopic, own?: OpenedTopic): TopicSettings {
     retryBackoffMs: task.retryBackoffMs,
     retryBackoffMaxMs: task.retryBackoffMaxMs,
     outageMaxMs: task.outageMaxMs,
+    retryDelaysMs: task.retryDelaysMs,
     order: task.order,
     limits: task.limits,
   };

@@ -78,11 +78,10 @@ export interface WaitingState {
   readonly isBacklog?: boolean;
   /** How often the handler was called so far, and what the check has answered. */
   readonly runs?: Runs;
-  /**
-   * The task's uncounted retries: failures in an outage, which use no attempt. `sinceMs` is the time of the first.
-   * `turn` grows by 1 with each requeue, and chooses the due partition in a round-robin.
-   */
-  readonly uncountedRetries?: Omit<UncountedRetryCount, "agoMs"> & { readonly sinceMs: number; readonly turn: number };
+  /** The task's uncounted retries: failures in an outage, which use no attempt. `sinceMs` is the time of the first. */
+  readonly uncountedRetries?: Omit<UncountedRetryCount, "agoMs"> & { readonly sinceMs: number };
+  /** For a task that visits all nodes. It grows by 1 with each requeue, and chooses the due partition in a round-robin. */
+  readonly turn?: number;
 }
 
 /** With Vouch's headers, hardly any waiting record is smaller. */
@@ -123,8 +122,11 @@ export function computeWaitingState(
     uncountedRetries,
     runs,
     isBacklog,
+    followsPolicy = false,
   }: Pick<WaitingState, "runs" | "isBacklog"> & {
     readonly waitMs?: number;
+    /** The task has used attempts of its definition's `retry`. */
+    readonly followsPolicy?: boolean;
     readonly uncountedRetries?: UncountedRetryCount;
   },
   nowMs: number,
@@ -138,11 +140,12 @@ export function computeWaitingState(
     ...(runs && { runs }),
     ...(isBacklog && { isBacklog }),
   };
-  if (uncountedRetries === undefined) return waiting;
+  if (uncountedRetries === undefined && !followsPolicy) return waiting;
   const last = record instanceof DueRecord ? parseCountHeader(record.laterHeaders, DeadLetterHeader.turn) : null;
   const turn = last === null ? record.offset : last + 1;
+  if (uncountedRetries === undefined) return { ...waiting, turn };
   const { agoMs, ...retries } = uncountedRetries;
-  return { ...waiting, uncountedRetries: { ...retries, sinceMs: nowMs - agoMs, turn } };
+  return { ...waiting, turn, uncountedRetries: { ...retries, sinceMs: nowMs - agoMs } };
 }
 
 /**
@@ -168,7 +171,7 @@ function parseRuns(headers: TaskRecord["headers"]): { readonly runs: Runs; reado
 export function toWaitingRecord(
   record: TaskRecord,
   deadLetter: OutgoingRecord,
-  { dueAtMs, uncountedRetries, runs, isBacklog }: WaitingState,
+  { dueAtMs, uncountedRetries, runs, isBacklog, turn }: WaitingState,
 ): OutgoingRecord {
   const { key = null, value } = deadLetter;
   const vouchHeaders = toHeaderList(deadLetter.headers).filter(
@@ -192,9 +195,9 @@ export function toWaitingRecord(
     laterHeaderList.push(
       [DeadLetterHeader.uncountedRetries, String(uncountedRetries.count)],
       [DeadLetterHeader.uncountedSince, new Date(uncountedRetries.sinceMs).toISOString()],
-      [DeadLetterHeader.turn, String(uncountedRetries.turn)],
     );
   }
+  if (turn !== undefined) laterHeaderList.push([DeadLetterHeader.turn, String(turn)]);
   // A task can leave a backlog before its due time, so its next waiting record can have the same due time. The prefix
   // keeps the two keys apart.
   const until = isBacklog ? `backlog-${dueAtMs}` : dueAtMs;
@@ -237,7 +240,8 @@ export function isInBacklog(headers: TaskRecord["headers"]): boolean {
  * - The tasks of a key share one, as in the user's topic. On several nodes, each would look like a lone task while its
  *   receiver is down, and use up its attempts (R23d).
  * - Tasks without a key, and the portions of a key's backlog, are spread by their offsets.
- * - A task with uncounted retries visits all in a round-robin, because perhaps only some nodes cannot reach its service.
+ * - A task with uncounted retries, or with `retry`, visits all in a round-robin, because perhaps only some nodes cannot
+ *   reach its service.
  */
 export function chooseDuePartition({ headers, offset }: TaskRecord, duePartitions: number): number {
   const turn = parseCountHeader(headers, DeadLetterHeader.turn);

@@ -14,6 +14,7 @@ import { resolveSchedules, scheduleViolations } from "../api/schedules/schedules
 import { choiceViolations, integerViolations } from "../api/violations.ts";
 import { wrapFilter } from "./filter.ts";
 import { buildFailureTypes, FAILED_CALLS_SUFFIX } from "./on-failed.ts";
+import { ATTEMPTS_MAX, resolveRetry, retryViolations } from "./retry.ts";
 import { isStandardSchema, withSchema } from "./schema.ts";
 import { undecodableTicks } from "../records/tick.ts";
 import { taskIdReader } from "../records/task-id.ts";
@@ -43,7 +44,6 @@ const SIDE_TOPIC_KEYS = ["deadTopic", "parkedTopic", "laterTopic"] as const;
 const DURATION_MAX_MS = 86_400_000;
 const OUTAGE_MAX_MS = 2 ** 31 - 1; // as for the node's option: an outage can last a weekend
 const DEDUP_WINDOW_MAX_MS = 3_650 * DURATION_MAX_MS;
-const ATTEMPTS_MAX = 255; // messages have one byte for the number of attempts
 const CONCURRENCY_MAX = 100_000;
 const ON_UNKNOWN = ["execute", "drop", "park"];
 const CHOICES = {
@@ -80,6 +80,7 @@ const KEYS = new Set([
   ...Object.keys(CHOICES),
   "order",
   "limits",
+  "retry",
   "schedules",
   ...SIDE_TOPIC_KEYS,
   ...Object.keys(FUNCTIONS),
@@ -90,6 +91,8 @@ const KEYS = new Set([
 export interface TaskSource {
   readonly name: string;
   readonly exported: unknown;
+  /** Whoever runs these definitions treats their errors as `onError: "unknown"` does. */
+  readonly impliesOnError?: boolean;
 }
 
 /**
@@ -112,6 +115,7 @@ export function resolveTasks(
         continue;
       }
       const found = definitionViolations(value, defaults);
+      if (isObject(value)) found.push(...retryViolations(value, source.impliesOnError === true));
       if (found.length > 0) {
         violations.push(...found.map((violation) => `${where}: ${violation}`));
         continue;
@@ -320,5 +324,6 @@ function buildTaskType(
     abortGraceMs: definition.abortGraceMs ?? defaults.abortGraceMs,
     checkTimeoutMs: definition.checkTimeoutMs ?? defaults.checkTimeoutMs,
     effectSettleMs: definition.effectSettleMs ?? defaults.effectSettleMs,
+    ...resolveRetry(definition, TASK_DEFAULTS),
   };
 }

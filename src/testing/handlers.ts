@@ -176,7 +176,7 @@ export class Handlers implements TestCalls, BlockingCalls {
       return sent;
     };
     const { attempt, isLastAttempt, token } = call;
-    const { app, check, handlerTimeoutMs } = this.#types.get(call.topic)!;
+    const { app, check, handlerTimeoutMs, retryDelaysMs } = this.#types.get(call.topic)!;
     return {
       app: app?.value,
       signal,
@@ -187,6 +187,7 @@ export class Handlers implements TestCalls, BlockingCalls {
       progress: () => undefined, // a test cell has no story to show it in
       send,
       hasCheck: check !== null,
+      hasRetryPolicy: retryDelaysMs !== undefined,
       handlerTimeoutMs,
       // These calls fail only when the cell is closed.
       joinBatch: (batch) => void this.#node.call("joinBatch", call.number, batch).catch(() => undefined),

@@ -236,18 +236,22 @@ test("a conflict at the COMMIT uses no attempt", async () => {
 });
 
 test.each([
-  ["6", 6],
-  ["600 [long]", 600],
-])("in a node, serializable deposits on one account are all booked with one attempt each: %s", async (_, count) => {
-  await pool.query("DROP TABLE IF EXISTS account; CREATE TABLE account AS SELECT 0 AS cents");
-  const deposit: Definition["execute"] = (__, tx) => tx.query("UPDATE account SET cents = cents + 1");
-  const exported = tasksOf(deposit, { isolation: "serializable", concurrency: 8, attemptsMax: 1 });
-  await using cell = await EmbeddedCell.open();
-  await cell.produce("orders", Array(count).fill({ value: "1" }));
-  await cell.start(resolveTasks([{ name: "test", exported }]));
-  await waitUntil("all deposits", async () => (await effects()).length === count, 120_000);
-  expect((await pool.query("SELECT cents FROM account")).rows).toEqual([{ cents: count }]);
-});
+  ["6", 6, { attemptsMax: 1 }],
+  ["6, with retry", 6, { retry: { delaysMs: [86_400_000] } }],
+  ["600 [long]", 600, { attemptsMax: 1 }],
+])(
+  "in a node, serializable deposits on one account are all booked with one attempt each: %s",
+  async (_, count, keys) => {
+    await pool.query("DROP TABLE IF EXISTS account; CREATE TABLE account AS SELECT 0 AS cents");
+    const deposit: Definition["execute"] = (__, tx) => tx.query("UPDATE account SET cents = cents + 1");
+    const exported = tasksOf(deposit, { isolation: "serializable", concurrency: 8, ...keys });
+    await using cell = await EmbeddedCell.open();
+    await cell.produce("orders", Array(count).fill({ value: "1" }));
+    await cell.start(resolveTasks([{ name: "test", exported }]));
+    await waitUntil("all deposits", async () => (await effects()).length === count, 120_000);
+    expect((await pool.query("SELECT cents FROM account")).rows).toEqual([{ cents: count }]);
+  },
+);
 
 test.each([
   ["a run", run],
@@ -380,6 +384,7 @@ test("a run gives up its wait for a full pool before its time is over, and takes
   const failure = await run(tasksOf(undefined, { pool: small, handlerTimeoutMs: 200 }));
   taken.release();
   expect(String(failure)).toMatch(/^NothingHappened.*no free connection for 50 ms/);
+  expect(judgeThrown(failure, true).isFreeRepeat).toBe(true);
   expect(await ask(tasksOf(undefined, { pool: small }))).toBe("not-executed");
 });
 

@@ -93,19 +93,19 @@ export class Handlers {
 
   createDefinition(topic: string): TaskDefinition {
     const { onUnknown, hasCheck, attemptsMax, effectSettleMs, outageMaxMs, timing, topicConcurrency } = this.#settings;
-    const { cellLimits, perKey } = this.#settings;
+    const { cellLimits, perKey, onError = "retry", retryDelaysMs: delaysMs } = this.#settings;
+    const { retryBackoffMs, retryBackoffMaxMs } = timing;
     const limits = { ...cellLimits[topic === FIRST_TOPIC ? 0 : 1], ...(perKey !== null && { perKey }) };
     return defineTasks({
       topic,
       concurrency: topicConcurrency,
       ...(Object.keys(limits).length > 0 && { limits }),
       onUnknown,
-      ...(this.#settings.onError === "unknown" && { onError: "unknown" }),
-      attemptsMax,
+      onError,
       effectSettleMs,
-      outageMaxMs,
-      retryBackoffMs: timing.retryBackoffMs,
-      retryBackoffMaxMs: timing.retryBackoffMaxMs,
+      ...(delaysMs === undefined
+        ? { attemptsMax, outageMaxMs, retryBackoffMs, retryBackoffMaxMs }
+        : { retry: { attempts: attemptsMax, delaysMs } }),
       handlerTimeoutMs: timing.handlerTimeoutMs,
       abortGraceMs: timing.abortGraceMs,
       checkTimeoutMs: timing.checkTimeoutMs,

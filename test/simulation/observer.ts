@@ -171,6 +171,8 @@ export interface SimulationSettings {
   readonly headerIds: number; // share of records with a task id in the header, 0..1
   readonly duplicateIds: number; // share of the records with a task id that repeat an earlier id
   readonly attemptsMax: number;
+  readonly hasRetry?: boolean; // an override that gives all runs the key `retry`, or none
+  readonly retryDelaysMs?: readonly number[]; // of `retry`, whose attempts are `attemptsMax`
   readonly retryInPlaceMs: number;
   readonly outageMaxMs: number;
   readonly effectSettleMs: number;

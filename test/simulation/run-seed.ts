@@ -35,6 +35,7 @@ import { withKillers } from "./killers.ts";
 import { SimulatedOperator } from "./operator.ts";
 import { isPair, withPair } from "./pairs.ts";
 import { Random } from "./random.ts";
+import { withRetry } from "./retry-policies.ts";
 import type { SeedOptions, SeedResult } from "./seed-result.ts";
 import {
   drawCoordinator,
@@ -100,7 +101,8 @@ function run(seed: number, { set, overrides }: SeedOptions, withNotes: boolean) 
   const coordinator = overrides?.coordinator ?? (set && drawCoordinator(random.split("coordinator"))) ?? "zookeeper";
   const aimed = coordinator === "kafka" ? withPartners(random.split("partners"), drawn) : drawn;
   const world = withCoordinator(coordinator, set === undefined ? aimed : worldIn(set, aimed, random.split("set")));
-  const settings = { ...(set === "promise" ? withKillers(random.split("has killers"), world) : world), ...overrides };
+  const chosen = { ...(set === "promise" ? withKillers(random.split("has killers"), world) : world), ...overrides };
+  const settings = withRetry(random.split("retry"), chosen, set !== undefined);
   const plan = planFaults(random.split("faults"), settings);
   const workload = new Workload(random.split("workload"), settings);
   const simulation = new Simulation({ random, settings, behaviour: workload, observers: checkers, withNotes });

@@ -129,7 +129,7 @@ export class Simulation implements World {
     this.settings = settings;
     this.random = random;
     this.#withNotes = options.withNotes;
-    this.names = NODE_NAMES.slice(0, settings.nodes);
+    this.names = Array.from({ length: settings.nodes }, (_, i) => NODE_NAMES[i] ?? `n${i}`);
     this.time = new VirtualTime(random.split("time"));
     this.network = new SimulatedNetwork(this.time, random.split("network"));
     this.network.settings.latencyMs = settings.latencyMs;
@@ -289,6 +289,13 @@ export class Simulation implements World {
     while (this.time.step(end)) if (this.failure !== null) throw this.failure;
     this.time.now = end;
     if (this.failure !== null) throw this.failure;
+  }
+
+  /** Sets all wall clocks forward, so that a test need not simulate days of waiting in `<topic>.later`. */
+  skipWallTime(ms: number): void {
+    const { wallMs } = this.kafka.settings;
+    this.kafka.settings.wallMs = (nowMs) => wallMs(nowMs) + ms;
+    this.time.skippedMs += ms;
   }
 
   until(condition: () => boolean, limitMs: number, everyMs = 50): boolean {

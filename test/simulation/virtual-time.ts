@@ -56,7 +56,7 @@ export class SimulatedProcess {
   }
 
   wallMs(): number {
-    return 1_700_000_000_000 + this.#time.now + this.wallOffsetMs;
+    return 1_700_000_000_000 + this.#time.now + this.#time.skippedMs + this.wallOffsetMs;
   }
 
   /** Runs the callback now, or when the blocked or stopped process goes on. A dead process runs nothing. */
@@ -102,6 +102,8 @@ export class SimulatedProcess {
 
 export class VirtualTime {
   now = 0;
+  /** By how much the wall clocks of all processes were set forward. */
+  skippedMs = 0;
   /** The process whose callback runs now; null: outside of all processes. */
   current: SimulatedProcess | null = null;
   events = 0;

@@ -21,6 +21,7 @@ import {
   errorToResponse,
   SKIPPED_RESPONSE,
   unknownOutcomeResponse,
+  withAttemptHeader,
 } from "../../api/http/responses.ts";
 import { CLOSING_HEADER, findNodeOnlyKeys } from "../../api/http/headers.ts";
 import { classOf, ConfigurationError, formatStack, summarizeError } from "../../util/errors.ts";
@@ -113,7 +114,9 @@ class TaskServer {
       const got = secret === undefined || secret === "" ? "nothing" : "something else";
       throw new ConfigurationError([`createHandler: secret: expected ASCII characters without spaces, got ${got}`]);
     }
-    this.#types = resolveTasks([{ name: "createHandler(tasks)", exported: tasks }]).filter(isUserDefined);
+    this.#types = resolveTasks([{ name: "createHandler(tasks)", exported: tasks, impliesOnError: true }]).filter(
+      isUserDefined,
+    );
     this.#definitions = [tasks].flat();
     this.#secretHash = sha256(secret.trim());
     this.#log = logger;
@@ -225,13 +228,13 @@ class TaskServer {
       return response;
     } catch (thrown) {
       const response = signal.aborted || call.isCheck ? null : errorToResponse(thrown, type.check !== null);
-      if (response !== null) return response;
+      if (response !== null) return withAttemptHeader(response, thrown);
       const id = idText(call.reference.slice(call.topic.length + 1));
       this.#log.error(
         `a ${call.isCheck ? "check" : "handler"} of ${call.topic} failed, for the task ${id}`,
         bareError(thrown),
       );
-      return unknownOutcomeResponse(thrown);
+      return withAttemptHeader(unknownOutcomeResponse(thrown), thrown);
     } finally {
       clearTimeout(timer);
       calls.delete(call);

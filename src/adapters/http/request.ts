@@ -3,10 +3,10 @@
  * A field that it lacks throws when user code reads it, and is never made up.
  */
 import type { IncomingMessage } from "node:http";
-import type { GroupContext, Task, TaskType } from "../../api/define.ts";
+import type { BatchingContext, GroupContext, Task, TaskType } from "../../api/define.ts";
 import { FencingToken } from "../../api/fencing-token.ts";
 import type { ServiceResponse } from "../../api/http/responses.ts";
-import { isTemporaryFailure, FailedForGood, NothingHappened } from "../../api/outcome-errors.ts";
+import { isTemporaryFailure, FailedForGood, freeRepeat, NothingHappened } from "../../api/outcome-errors.ts";
 import type { TaskRecord } from "../../task-log/task-log.ts";
 
 const BODY_BYTES_MAX = 128 * 1_024 * 1_024;
@@ -27,7 +27,10 @@ export interface Call {
   readonly topic: string;
   readonly reference: string;
   readonly position: Partial<Pick<Task<unknown>, "partition" | "offset" | "timestampMs">>;
-  readonly context: Pick<GroupContext, "token" | "attempt" | "isLastAttempt" | "group">;
+  readonly context: Pick<
+    GroupContext & BatchingContext,
+    "token" | "attempt" | "isLastAttempt" | "group" | "hasRetryPolicy"
+  >;
   /** Which of the keys that only a node can apply are set in the node's definition. Null if the request omits them. */
   readonly nodeKeys: readonly string[] | null;
 }
@@ -56,7 +59,13 @@ export function parseCall(request: IncomingMessage, parsed: object): Call | Serv
     topic,
     reference,
     position: Object.fromEntries(numbers.map((name) => [name, Number(run.get(name))])),
-    context: { token, attempt, isLastAttempt: run.get("isLastAttempt") === "true", group },
+    context: {
+      token,
+      attempt,
+      isLastAttempt: run.get("isLastAttempt") === "true",
+      group,
+      hasRetryPolicy: run.has("retry"),
+    },
     nodeKeys: run.get("keys")?.split(" ") ?? null,
   };
 }
@@ -82,7 +91,7 @@ export async function buildTaskForHandler({ decode }: TaskType, call: Call): Pro
     return buildTask(call, { value, payload: await decode(record) });
   } catch (cause) {
     if (isTemporaryFailure(cause))
-      throw new NothingHappened("its payload cannot be decoded now", { cause, retryAfterMs: 0 });
+      throw freeRepeat(new NothingHappened("its payload cannot be decoded now", { cause, retryAfterMs: 0 }));
     throw new FailedForGood("its payload is not valid", { cause });
   }
 }

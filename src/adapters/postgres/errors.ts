@@ -1,5 +1,5 @@
 /** For `vouch/postgres`: decides what an error of PostgreSQL means for the task and for its connection. */
-import { isFailedForGood, NothingHappened, snoozeMsOf } from "../../api/outcome-errors.ts";
+import { freeRepeat, isFailedForGood, NothingHappened, snoozeMsOf } from "../../api/outcome-errors.ts";
 
 export const SQLSTATE = {
   notSupported: "0A000",
@@ -33,10 +33,10 @@ export function mayComeFromStandby(thrown: unknown): boolean {
   return hasSqlState(thrown, SQLSTATE.readOnly, SQLSTATE.notSupported);
 }
 
-/** PostgreSQL has rolled the transaction back in favour of another. With a pause, the failure uses no attempt. */
+/** PostgreSQL has rolled the transaction back in favour of another. The failure uses no attempt. */
 export function conflictError(cause: unknown): NothingHappened {
   const retryAfterMs = 1 + Math.random() * CONFLICT_PAUSE_MAX_MS;
-  return new NothingHappened("the transaction lost a conflict with another", { cause, retryAfterMs });
+  return freeRepeat(new NothingHappened("the transaction lost a conflict with another", { cause, retryAfterMs }));
 }
 
 /**

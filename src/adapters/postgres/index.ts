@@ -220,8 +220,8 @@ export function postgresTasks(definition: PostgresTaskDefinition): TaskDefinitio
 }
 
 /**
- * Begins the transaction and inserts the task's row. Returns false if the row exists already. A failure here is not the
- * task's fault, so it uses no attempt.
+ * Begins the transaction and inserts the task's row. Returns false if the row exists already. A failure here counts as
+ * a refusal by the database.
  */
 async function insertRow(client: PostgresClient, begin: string, row: string[]): Promise<boolean> {
   try {

@@ -1,7 +1,7 @@
 /** Builds and validates the headers of the requests that a node sends to a service (see `httpTasks`). */
 import { createHash } from "node:crypto";
 import { kindOf } from "../../util/values.ts";
-import type { GroupContext, Task, TaskContext, TaskDefinition } from "../define.ts";
+import type { BatchingContext, GroupContext, Task, TaskContext, TaskDefinition } from "../define.ts";
 import { activeSpan, parseTraceParent, TRACE_HEADER_LENGTH_MAX, formatTraceHeaders } from "../trace-context.ts";
 
 export type HeaderValues = Readonly<Record<string, string>>;
@@ -69,7 +69,11 @@ export function findNodeOnlyKeys(definition: Pick<TaskDefinition, (typeof NODE_K
 }
 
 /** The header `Vouch-Run`: what `createHandler` needs beyond the key and the token. */
-export function formatRunHeader(task: Task<unknown>, context: GroupContext, nodeKeys: readonly string[]): string {
+export function formatRunHeader(
+  task: Task<unknown>,
+  context: GroupContext & BatchingContext,
+  nodeKeys: readonly string[],
+): string {
   const { partition, offset, timestampMs } = task;
   const { attempt, isLastAttempt, group } = context;
   const reference = toIdempotencyKey(task.reference).includes("/") ? undefined : task.reference;
@@ -77,6 +81,7 @@ export function formatRunHeader(task: Task<unknown>, context: GroupContext, node
   const header = new URLSearchParams();
   for (const [name, value] of Object.entries(fields))
     if (value !== undefined && value !== null) header.set(name, String(value));
+  if (context.hasRetryPolicy === true) header.set("retry", "true");
   return header.toString();
 }
 

@@ -11,8 +11,11 @@ import {
   failedAtService,
   FailedForGood,
   flagAsReturned,
+  freeRepeat,
   isFailedForGood,
+  isFreeRepeat,
   isNothingHappened,
+  isNotStarted,
   isReturned,
   NothingHappened,
   OutcomeUnknown,
@@ -24,6 +27,7 @@ import {
   waitsInDoubt,
 } from "../outcome-errors.ts";
 import { parseRetryAfter } from "../retry-after.ts";
+import { CLOSING_HEADER } from "./headers.ts";
 
 /** A response header that says more than the status can, such as that a 503 is about this task and not the service. */
 const OUTCOME_HEADER = "vouch-outcome";
@@ -31,6 +35,8 @@ const OUTCOME_HEADER = "vouch-outcome";
 const SKIPPED = "skipped";
 /** A value of that header, with a 500: see `interpretReturnedError`. */
 const RETURNED_ERROR = "returned-error";
+/** A response header that says whether the failure uses an attempt of `retry`: "used" or "free". */
+const ATTEMPT_HEADER = "vouch-attempt";
 const BODY_BYTES_MAX = 16_384;
 const QUOTE_LENGTH_MAX = 300;
 /** A shorter word is no secret, and hiding it would garble the quote. */
@@ -98,8 +104,25 @@ export function unknownOutcomeResponse(thrown: unknown): ServiceResponse {
   return { status: 500, text, ...(isReturned(thrown) && { headers: { [OUTCOME_HEADER]: RETURNED_ERROR } }) };
 }
 
+/** The status of a handler's error does not show its cost: a 409 can be a provider's refusal, and a 503 a full pool. */
+export function withAttemptHeader(response: ServiceResponse, thrown: unknown): ServiceResponse {
+  const cost = isFreeRepeat(thrown) || isNotStarted(thrown) ? "free" : "used";
+  return { ...response, headers: { ...response.headers, [ATTEMPT_HEADER]: cost } };
+}
+
 /** Returns the error that tells the node how the attempt ended. `response` must not have a 2xx status. */
 export function responseToError(response: Response, message: string): Error {
+  const error = classifyResponse(response, message);
+  return isFree(response) ? freeRepeat(error) : error;
+}
+
+/** Whether the request was no attempt of `retry`, for example because an earlier one still runs or the service closes. */
+function isFree({ status, headers }: Response): boolean {
+  if (headers.has(ATTEMPT_HEADER)) return headers.get(ATTEMPT_HEADER) === "free";
+  return status === 409 || (status === 503 && headers.has(CLOSING_HEADER));
+}
+
+function classifyResponse(response: Response, message: string): Error {
   const { status } = response;
   const refusal = parseRefusal(response);
   const outcome = response.headers.get(OUTCOME_HEADER);

@@ -5,7 +5,7 @@
 import { randomUUID } from "node:crypto";
 import type { CheckAnswer } from "../../core/protocol/events.ts";
 import type { GroupContext, Task, TaskContext } from "../define.ts";
-import { isFailedForGood, isNothingHappened, NothingHappened } from "../outcome-errors.ts";
+import { freeRepeat, isFailedForGood, isNothingHappened, NothingHappened } from "../outcome-errors.ts";
 import {
   type Body,
   readBody,
@@ -126,7 +126,7 @@ export class Service<T> {
     };
     if (await this.#closing.probe(send).catch(() => false)) return;
     const message = `${requestText("POST", url)} was not sent: its handler was closed, and no new one has answered`;
-    throw new NothingHappened(message, { retryAfterMs: CLOSED_PAUSE_MS });
+    throw freeRepeat(new NothingHappened(message, { retryAfterMs: CLOSED_PAUSE_MS }));
   }
 
   /**

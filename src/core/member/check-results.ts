@@ -15,6 +15,7 @@ import type { EventOf } from "../protocol/events.ts";
 import { hasNoAttemptLeft } from "./attempts.ts";
 import { endCancelCheck } from "./cancel-check.ts";
 import { moveIfCheckUnreachable } from "./retries/retries.ts";
+import { endEarlyCheck } from "./retries/retry-policy.ts";
 import { breakerKey } from "./scheduler/keys/breaker-condition.ts";
 import { moveToSideTopic } from "./side-topics.ts";
 import { decideByPolicy, startAdopted } from "./starts.ts";
@@ -50,6 +51,7 @@ export function takeCheckResult(state: MemberState, result: EventOf<"check-resul
     return;
   }
   partition.waits.addToRuns(offset, answer === "not-executed" ? "checkedNotExecuted" : "checkedUnknown");
+  if (endEarlyCheck(state, partition, offset)) return;
   if (answer === "not-executed") {
     if (partition.waits.cancelMarkers.has(offset)) {
       // The task is cancelled. As a granted task it gets its row "cancelled" in `decisions.ts`.

@@ -309,8 +309,10 @@ function restoreReservations(state: MemberState, partition: PartitionState, begi
   // Due times are stored by the cell's wall clock (`cellMs`). `now` is this process's monotonic clock.
   const { now, cellMs } = state.ctx;
   for (const [offset, at] of lastCommit.dueTimes ?? [])
-    if (offset >= begin && partition.stateOf(offset) === LocalTaskState.held)
+    if (offset >= begin && partition.stateOf(offset) === LocalTaskState.held) {
+      partition.waits.markRetryPlanned(offset);
       partition.waits.startAt(offset, at > cellMs ? now + at - cellMs : 0);
+    }
 }
 
 /**

@@ -62,7 +62,7 @@ function readErrorDetails(
   { ctx }: MemberState,
   results: EventOf<"results">,
   i: number,
-): Required<Omit<Failure, "outcome" | "runMs">> {
+): Omit<Failure, "outcome" | "runMs"> {
   const topic = ctx.topic(results.partitionId);
   const offset = results.offsets[i]!;
   const errorHint = results.errorHints?.get(offset);
@@ -74,6 +74,7 @@ function readErrorDetails(
     isGuess: isAssumedClean && errorHint === undefined && parksOrDropsUnknownRuns(topic),
     mayRepeatEffect: isRetried && !topic.hasCheck && (errorHint?.retryAfterMs ?? 0) === 0,
     isShared: results.shared?.has(offset) === true,
+    retryHint: results.retryHints?.get(offset),
   };
 }
 
@@ -143,7 +144,9 @@ function isFailure(outcome: AttemptResult): boolean {
 function endRevokedAttempt(state: MemberState, results: EventOf<"results">, i: number): void {
   const { partitionId, offsets, outcomes, runMs } = results;
   const offset = offsets[i]!;
-  const outcome = hasThrown(outcomes[i]!) ? AttemptResult.threw : (outcomes[i]! as AttemptResult);
+  // With `retry`, a timeout comes as `threw`. But a handler that has hung counts towards poison (R23f).
+  const afterError = state.hangs.has(partitionId, offset) ? AttemptResult.unknown : AttemptResult.threw;
+  const outcome = hasThrown(outcomes[i]!) ? afterError : (outcomes[i]! as AttemptResult);
   const task = state.revoked.get(partitionId, offset);
   if (task?.state !== LocalTaskState.executing) return;
   if (outcome === AttemptResult.success) {
@@ -155,8 +158,8 @@ function endRevokedAttempt(state: MemberState, results: EventOf<"results">, i: n
     return state.revoked.change(partitionId, offset, { state: LocalTaskState.held, openRun: LastRunEnd.aborted });
   // A run that failed for good counts as one failed attempt here. If it was not the last, the new owner runs the
   // task again and sees the failure.
-  const hasFailed = isFailure(outcome) || outcome === AttemptResult.threw;
-  const { errorHint, isGuess, mayRepeatEffect } = readErrorDetails(state, results, i);
+  const { errorHint, isGuess, mayRepeatEffect, retryHint } = readErrorDetails(state, results, i);
+  const hasFailed = (isFailure(outcome) || outcome === AttemptResult.threw) && retryHint !== "free";
   const { attemptsMax, outageMaxMs, order } = state.ctx.topic(partitionId);
   const isOutage = errorHint !== undefined || state.slots.of(partitionId).health.isFailing;
   // A failure in an outage uses no attempt. But the new owner learns only of attempts, so a run that may have repeated

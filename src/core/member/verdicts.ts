@@ -30,6 +30,7 @@ import { isSparedFromDrop } from "./attempts.ts";
 import { cancelsConflict, takeDecisionVerdict } from "./decisions.ts";
 import { staysInPlace } from "./partition/order.ts";
 import { isFar, waitIfEarly } from "./retries/retries.ts";
+import { delayUnseenFailure } from "./retries/retry-policy.ts";
 import { moveToSideTopic } from "./side-topics.ts";
 import type { MemberState } from "./state/state.ts";
 import { LocalTaskState } from "./partition/task-life.ts";
@@ -274,6 +275,7 @@ function adopt(state: MemberState, partition: PartitionState, doubt: Doubt, gran
   const abortedBefore = partition.waits.runs.get(offset)?.aborted ?? 0;
   if (abortedBefore > 0 && abortedBefore + unknownRuns >= state.ctx.settings.unknownMax)
     return moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.poison });
+  if (!doubt.mustPark) delayUnseenFailure(state, partition, offset);
   // With `order: "key"`, a task never moves: its key would go on without it.
   if (staysInPlace(partition, offset)) {
     if (partition.waits.cancelMarkers.has(offset)) partition.waits.startAt(offset, 0);
@@ -290,6 +292,6 @@ function adopt(state: MemberState, partition: PartitionState, doubt: Doubt, gran
   } else if (partition.waits.cancelMarkers.has(offset)) partition.waits.startAt(offset, 0);
   // A record in `<topic>.later` could not say that its doubt comes only from a pre-reservation (a commit has reserved
   // the offset before the record existed), so such a task waits in place.
-  else if (isFar(state, at) && !isSparedFromDrop(state, partition, offset))
+  else if (isFar(state, at) && !isSparedFromDrop(state, partition, offset) && !partition.waits.awaitsEarlyCheck(offset))
     moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.postponedUnclear, at });
 }

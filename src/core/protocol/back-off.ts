@@ -10,6 +10,11 @@ const LONG_BACKOFF_MS = 30_000;
 /** For the attempts themselves, and the moves between them. */
 const SLACK_MS = 60_000;
 
+/** The delay of `retry` after this many failures, without its jitter. The last one repeats. */
+export function retryDelayMs(delaysMs: readonly number[], failures: number): number {
+  return delaysMs[Math.min(failures, delaysMs.length) - 1] ?? 0;
+}
+
 export function backoffAfterMs({ retryBackoffMs, retryBackoffMaxMs }: BackOff, failures: number): number {
   return Math.min(retryBackoffMaxMs, retryBackoffMs * 2 ** Math.min(failures - 1, 64));
 }

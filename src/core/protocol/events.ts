@@ -91,6 +91,12 @@ export interface ServiceErrorHint {
   readonly retryAfterMs: number | null;
 }
 
+/**
+ * What a topic with `retry` must know of a failure (R23i). "free": it is not the task's own, and Vouch repeats the run by
+ * itself. "batched": it counts, and the task has run in a batch.
+ */
+export type RetryHint = "free" | "batched";
+
 /** In place of the hash of a record's key: the record has no key. */
 export const NO_KEY = 0;
 
@@ -363,6 +369,7 @@ export type MemberEvent =
       readonly errorHints?: ReadonlyMap<number, ServiceErrorHint> | undefined; // by offset
       readonly shared?: ReadonlySet<number> | undefined; // all but one of the tasks that have failed in one call
       readonly guesses?: ReadonlySet<number> | undefined; // the failures whose errors do not rule out an effect
+      readonly retryHints?: ReadonlyMap<number, RetryHint> | undefined; // by offset
     }
   | {
       readonly type: "check-result";

@@ -253,10 +253,10 @@ export class Bench implements World {
     this.emit({ type: "produced", partition: 0, offset, ...task });
   }
 
-  run(node: SimulatedNode, offset: number, key: string | null = null): Run {
+  run(node: SimulatedNode, offset: number, key: string | null = null, attempt: number = 1): Run {
     const number = this.runs.length + 1;
     const who = { node: node.name, pid: node.process.pid, taskId: this.taskIdOf(0, offset) };
-    const where = { partition: 0, offset, key, epoch: 1, grantNumber: number, attempt: 1 };
+    const where = { partition: 0, offset, key, epoch: 1, grantNumber: number, attempt };
     const times = { startedAt: this.now, endedAt: Infinity, effectAt: Infinity };
     const run: Run = { number, ...who, ...where, ...times, hasWaited: false, outcome: "running", trouble: null };
     this.runs.push(run);

@@ -17,6 +17,7 @@ import { orderScenes } from "./order-scenes.ts";
 import { endsOf } from "./outcome.ts";
 import { poisonScenes } from "./poison-scenes.ts";
 import { perKeyScenes } from "./per-key-scenes.ts";
+import { retryScenes } from "./retry-scenes.ts";
 import { ruleScenes, type Scene } from "./rule-scenes.ts";
 import { schedulerScenes } from "./scheduler-scenes.ts";
 import { tickScenes } from "./tick-scenes.ts";
@@ -575,6 +576,7 @@ const all = Object.entries({
   ...orderScenes,
   ...perKeyScenes,
   ...poisonScenes,
+  ...retryScenes,
   ...tickScenes,
   ...operatorScenes,
   ...limitScenes,

@@ -10,6 +10,7 @@ import { violated } from "./checker.ts";
 import { clocksOf } from "./clocks.ts";
 import { failingTopicsOf } from "./failing.ts";
 import { hasBoundedRetries } from "./guesses.ts";
+import { mayBeFreeRepeat } from "./retry-policy.ts";
 
 /** Each clock may be wrong by 1 %. */
 const DRIFT = 0.98;
@@ -165,7 +166,7 @@ export function hopelessTasksDie(world: World): Observer {
     const runs = world.runsByTask.get(taskId)!;
     const { attempt } = runs.at(-1)!;
     const last = runs.findLastIndex((run, i) => run.attempt !== attempt || changesProcess(run, runs[i + 1]));
-    const repeated = runs.slice(last + 1, -1);
+    const repeated = runs.slice(last + 1, -1).filter((run) => !mayBeFreeRepeat(world.settings, run));
     const uncounted = repeated.filter(({ startedAt }) => startedAt > Math.max(givenBackAt, ...pauses.values()));
     if (uncounted.length === 0) return;
     const ms = uncounted.at(-1)!.endedAt - uncounted[0]!.endedAt;

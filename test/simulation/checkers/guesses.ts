@@ -8,7 +8,7 @@ import { recordsOf, describeRun, violated } from "./checker.ts";
 import { failingTopicsOf } from "./failing.ts";
 
 /** In these faults no node loses its state, and no task gets two requeued records. */
-const HARMLESS: ReadonlySet<FaultKind> = new Set([
+export const HARMLESS: ReadonlySet<FaultKind> = new Set([
   "drain",
   "move",
   "rebalance-storm",
@@ -29,7 +29,7 @@ const RUNNER_MS = 10;
  * so if the wait is at most 5 s and has no record in `<topic>.later` yet, if the handler ends after the move, or, with a
  * check, if the move comes within `effectSettleMs`. A process that gets its partition back still knows the wait.
  */
-class Moves {
+export class Moves {
   readonly #world: World;
   /** By process: when Kafka took its partitions. */
   readonly #revokedAt = new Map<number, number[]>();
@@ -51,6 +51,10 @@ class Moves {
 
   hasRevokedSince({ startedAt }: Run): boolean {
     return this.#revokedAt.values().some((times) => times.at(-1)! >= startedAt - RUNNER_MS);
+  }
+
+  hasRevokedDuring({ pid, startedAt, endedAt }: Run): boolean {
+    return (this.#revokedAt.get(pid) ?? []).some((at) => at >= startedAt - RUNNER_MS && at <= endedAt + RUNNER_MS);
   }
 
   mayCutShort(snoozed: Run, next: Run): boolean {

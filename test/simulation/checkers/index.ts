@@ -60,6 +60,7 @@ import { fewAreReserved } from "./reserved.ts";
 import { nothingLeaks, trafficFollowsWork, withinBounds } from "./resources.ts";
 import { replicasAreEqual, executedIsKnown, noFalseNegative } from "./table.ts";
 import { deadLettersAreListed, executedIsExecuted, indexTakesOver, rowsComeFirst } from "./rows.ts";
+import { retriesFollowTheirPolicy } from "./retry-policy.ts";
 import { nothingBeforeItsTime } from "./run-at.ts";
 import { ticksRunOnce } from "./ticks.ts";
 import { failingTopicsSlowDown, withinItsShare } from "./topics.ts";
@@ -182,6 +183,7 @@ export const invariants: readonly Row[] = [
   ["R20", "a task whose run ended unknown is checked before it runs again", checkedBeforeAnotherRun],
   ["R23", "an uncertain end is not a failure, and a task is dead only when its record is written", endsAreCertain],
   ["R23h", 'a task that was answered "aborted" is parked, and does not start by itself', abortedStaysParked],
+  ["R23i", "with `retry`, no retry is early, and no task is dead before its last attempt", retriesFollowTheirPolicy],
   ["R24", "a former owner is given nothing", formerOwnersGetNothing],
   ["R25", "nothing of a topic starts while its pause is confirmed", nothingStartsInAPause],
   ["R27", "a topic stays within its concurrency and its rate in the whole cell", withinCellLimits],

@@ -8,11 +8,13 @@ import { topicOf } from "../partition-numbers.ts";
 import { FAILING_PACE_MS } from "../troubles.ts";
 import type { RecordPosition } from "./checker.ts";
 import { hasBoundedRetries } from "./guesses.ts";
+import { delayAfter } from "./retry-policy.ts";
 
 /** R23d: so many failures in a row are an outage. */
 const OUTAGE_FAILURES = 20;
 const PROBE_PAUSE_MS = 10_000;
 const JITTER_MAX = 1.5;
+const DELAY_JITTER_MAX = 1.25;
 /** R23d, stretched waits: the first retry, the only one under `attemptsMax: 1`, and the jitter of the last. */
 const STRETCHED = { firstMs: 1_000, onlyMs: 55_000, lastFactor: 1.1 } as const;
 
@@ -106,8 +108,10 @@ export class UnfinishedTasks {
 
   backoffMs({ id }: UnfinishedTask): number {
     const { retryBackoffMs, retryBackoffMaxMs } = this.#world.settings.timing;
-    const runs = this.#world.runsByTask.get(id)?.length ?? 0;
-    return runs === 0 ? 0 : JITTER_MAX * Math.min(retryBackoffMaxMs, retryBackoffMs * 2 ** (runs - 1));
+    const runs = this.#world.runsByTask.get(id) ?? [];
+    if (runs.length === 0) return 0;
+    const delayMs = DELAY_JITTER_MAX * delayAfter(this.#world.settings, runs.at(-1)!.attempt);
+    return Math.max(delayMs, JITTER_MAX * Math.min(retryBackoffMaxMs, retryBackoffMs * 2 ** (runs.length - 1)));
   }
 
   /** R23d, R23e: where a failure can cost a task, retries wait for a probe in an outage. Behind a circuit breaker all tasks do. */

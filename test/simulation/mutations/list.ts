@@ -37,6 +37,19 @@ const CALM = {
 /** Only their offsets keep these tasks from a second run. */
 const WITHOUT_IDS = { ...CALM, trouble: null, timing: SHORT, headerIds: 0, onUnknown: "park" } as const;
 
+/** Tasks that are always refused, in a topic with `retry`. */
+const RETRIES = {
+  ...CALM,
+  timing: SHORT,
+  trouble: { scope: "tasks", kind: "refused", ms: 2, tasks: 5 },
+  hasCheck: true,
+  checkIsTruthful: true,
+  onError: "retry",
+  isOrdered: false,
+  attemptsMax: 3,
+  retryDelaysMs: [3_000],
+} as const;
+
 /** Many duplicates, which `onUnknown` would run. */
 const ABORTS = {
   ...CALM,
@@ -1183,7 +1196,7 @@ export const seededBugs: readonly SeededBug[] = [
   {
     id: "r23-unknown",
     bug: "a run that ended unknown counts as a failure",
-    find: "state.doubt(partition, offset, { openRun: LastRunEnd.unknown });",
+    find: "  state.doubt(partition, offset, { openRun: LastRunEnd.unknown });",
     replace: "partition.waits.retry(offset, 0);",
   },
   {
@@ -1227,7 +1240,7 @@ export const seededBugs: readonly SeededBug[] = [
   {
     id: "shell-unknown-is-failure",
     bug: "a handler that threw after its time counts as failed",
-    find: "isAborted ? ABORTED : ",
+    find: "isAborted ? endingAfterAbort(attempt) : ",
     replace: "",
     overrides: { hasCheck: false },
   },
@@ -1529,6 +1542,34 @@ export const seededBugs: readonly SeededBug[] = [
     find: "uncommittedSpanMax, waits.cancelMarkers.scannedTo);",
     replace: "uncommittedSpanMax);",
     coreTest: "r21-long-steps",
+  },
+  {
+    id: "r23i-early",
+    bug: "the jitter of `retry` shortens a delay",
+    find: "delayMs + jitterMs",
+    replace: "delayMs - jitterMs",
+    overrides: RETRIES,
+  },
+  {
+    id: "r23i-twice",
+    bug: "a failure uses two attempts of `retry`",
+    find: "const { at, checksEarly } = planRetry(",
+    replace: "waits.attemptFailed(offset); const { at, checksEarly } = planRetry(",
+    overrides: { ...RETRIES, attemptsMax: 2 },
+  },
+  {
+    id: "r23i-refusal",
+    bug: "a refusal uses no attempt of `retry`",
+    find: 'const mayRepeat = retryHint === "free"',
+    replace: "const mayRepeat = errorHint !== undefined",
+    overrides: RETRIES,
+  },
+  {
+    id: "r23i-early-check",
+    bug: "a task runs again right after its early check",
+    find: "if (endEarlyCheck(state, partition, offset)) return;",
+    replace: "",
+    overrides: { ...RETRIES, retryDelaysMs: [61_000, 500] },
   },
   {
     id: "r26-beside",

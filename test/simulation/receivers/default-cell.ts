@@ -15,6 +15,8 @@ export interface CellPlan {
   /** One for `FIRST_TOPIC`, and perhaps a second for `NEW_TOPIC`. */
   readonly definitions: readonly object[];
   readonly nodes?: number | undefined;
+  /** Only for a single definition. */
+  readonly partitions?: number;
   /** Gives the nodes the services through which a test can act. */
   readonly hasOperator?: boolean;
   readonly coordinator?: CoordinatorKind;
@@ -22,11 +24,11 @@ export interface CellPlan {
 
 /** Calls `use` when every node has its partitions. */
 export function inDefaultCell<T>(
-  { definitions, nodes = 1, hasOperator = false, coordinator = "zookeeper" }: CellPlan,
+  { definitions, nodes = 1, partitions = PARTITIONS, hasOperator = false, coordinator = "zookeeper" }: CellPlan,
   use: (cell: Simulation) => T,
 ): T {
   const config = nodeConfig({ zookeeper: "simulated:2181", kafkaBrokers: ["simulated:9092"] });
-  const work = { tasks: 0, handlerMs: 0, slots: config.concurrency, partitions: PARTITIONS };
+  const work = { tasks: 0, handlerMs: 0, slots: config.concurrency, partitions };
   const base = createSettings(work);
   // The simulation shortens some times of its own accord.
   const timing = { ...base.timing };

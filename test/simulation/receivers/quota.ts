@@ -3,6 +3,7 @@
  * A call that does not fit gets a 429, whose `Retry-After` says when the next minute begins.
  */
 import { batched } from "../../../src/api/batched.ts";
+import type { Task } from "../../../src/api/define.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
 import { inDefaultCell, PARTITIONS } from "./default-cell.ts";
 import { type Cost, Tally } from "./tally.ts";
@@ -17,13 +18,18 @@ export interface Quota {
   readonly rows?: number;
   readonly windowMs?: number;
   readonly nodes?: number;
+  /** With false, each task makes a call of its own. */
+  readonly isBulk?: boolean;
+  /** Further keys of the task definition. */
+  readonly options?: object;
 }
 
-export function playQuota({ hasCheck, keys, tasks = 5_000, rows = 1_000, windowMs = 60_000, nodes }: Quota): Cost {
+export function playQuota(quota: Quota): Cost {
+  const { hasCheck, keys, tasks = 5_000, rows = 1_000, windowMs = 60_000, nodes, isBulk = true, options } = quota;
   const tally = new Tally();
   const rowsByWindow: number[] = [];
   let readClock = (): number => 0;
-  const execute = batched(async (call) => {
+  const request = async (call: readonly Task<unknown>[]): Promise<void> => {
     tally.requests++;
     await Bun.sleep(REQUEST_MS);
     const window = Math.floor(readClock() / windowMs);
@@ -34,9 +40,10 @@ export function playQuota({ hasCheck, keys, tasks = 5_000, rows = 1_000, windowM
     }
     rowsByWindow[window] = used;
     tally.addEffects(call, { isConfirmed: true });
-  });
+  };
+  const execute = isBulk ? batched(request) : (task: Task<unknown>) => request([task]);
   const definition = { topic: FIRST_TOPIC, onUnknown: "park", execute, ...(hasCheck && { check: tally.check }) };
-  return inDefaultCell({ definitions: [definition], nodes }, (cell) => {
+  return inDefaultCell({ definitions: [{ ...definition, ...options }], nodes }, (cell) => {
     const sentAt = cell.now;
     readClock = () => cell.now - sentAt;
     for (let i = 0; i < tasks; i++) {

@@ -18,6 +18,7 @@
  */
 import type { PartitionId } from "../../protocol/identity.ts";
 import { LastRunEnd, GrantPhase } from "../../protocol/messages.ts";
+import { hasRetryPolicy } from "../../protocol/settings.ts";
 import { covers, NO_RANGES, RangeBuilder, rangesFrom, type Ranges } from "../../collections/ranges.ts";
 import { isDonePhase, isFinalPhase } from "../../replica/partition-table.ts";
 import {
@@ -106,7 +107,9 @@ export function buildCommitContent(
   const reservesUnlisted = unlisted.some((offset) => covers(mayRun.ranges, offset));
   const hasUnlistedSideRecords = mayMove || reservesUnlisted || partition.mayHaveUnlistedSideRecord(position);
   // For tasks that wait in this partition because of `order: "key"`. `cellMs` is the cluster's wall-clock time.
-  const dueTimes = partition.waits.dueAfter(state.ctx.cellMs);
+  const dueTimes = hasRetryPolicy(state.ctx.topic(partition.partitionId))
+    ? partition.waits.dueTimesOfUnfinished()
+    : partition.waits.dueAfter(state.ctx.cellMs);
   return { finals: new Uint8Array(finals), mayRun: mayRun.ranges, attempts, dueTimes, hasUnlistedSideRecords };
 }
 

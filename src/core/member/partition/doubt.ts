@@ -198,6 +198,12 @@ export class Doubt {
     this.lastCheckResult = answer;
   }
 
+  /** The last check was an early one, whose answer does not count (R23i). */
+  discardCheck(): void {
+    this.checks = 0;
+    this.lastCheckResult = "";
+  }
+
   setAwaitsSlot(awaitsSlot: boolean): void {
     this.awaitsSlot = awaitsSlot;
   }

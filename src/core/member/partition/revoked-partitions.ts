@@ -76,6 +76,7 @@ function toRevokedTask(partition: PartitionState, offset: number): RevokedTask |
     sideWrite,
     startsAt: hasFailed ? (partition.waits.startsAt.get(offset) ?? 0) : 0,
     uncountedRetries,
+    retryPlan: partition.waits.retryPlans.get(offset),
     runs: partition.waits.runs.get(offset),
   };
 }

@@ -166,6 +166,14 @@ export interface TaskFacts {
 /** Used in place of a task about which this node knows nothing. */
 export const UNKNOWN_TASK: TaskFacts = { id: "", hashHi: 0, hashLo: 0, payloadHi: 0, payloadLo: 0, attempts: 0 };
 
+/** What the policy of `retry` has arranged for a task's next attempt (R23i). */
+export interface RetryPlan {
+  /** How many failed attempts the task's start time accounts for. */
+  readonly attempts: number;
+  /** The check is still to be asked once before that time. */
+  readonly checksEarly: boolean;
+}
+
 /** What a node keeps of a task when it loses the task's partition. See `revoked-partitions.ts`. */
 export interface RevokedTask extends TaskFacts {
   readonly state: number;
@@ -176,6 +184,7 @@ export interface RevokedTask extends TaskFacts {
   readonly sideWrite: SideTopicWrite | null;
   readonly startsAt: number; // when its next attempt is due; 0 if it need not wait
   readonly uncountedRetries: UncountedRetries | undefined;
+  readonly retryPlan: RetryPlan | undefined;
   /** Counts of its runs and checks so far, for its journal row. */
   readonly runs: Runs | undefined;
 }

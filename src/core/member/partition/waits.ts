@@ -22,7 +22,9 @@ import type { StartConditions } from "../../protocol/events.ts";
 import type { CommitProgress } from "./commit-progress.ts";
 import {
   type UncountedRetries,
+  isFinal,
   isUnstarted,
+  type RetryPlan,
   type RevokedTask,
   LocalTaskState,
   waitsForStart,
@@ -54,6 +56,8 @@ export class Waits {
   readonly startsAt = new Map<number, number>();
   /** By offset: the failures that used no attempt, because the task's service was down. */
   readonly uncountedRetries = new Map<number, UncountedRetries>();
+  /** By offset, for the tasks that have used attempts. Only a topic with `retry` reads it. */
+  readonly retryPlans = new Map<number, RetryPlan>();
   /**
    * By offset: counts of the task's runs and checks, without a successful run. A snooze (the handler asks to be called
    * again later) makes an entry, and adds nothing.
@@ -111,6 +115,19 @@ export class Waits {
     );
   }
 
+  /** Whether the task is adopted, and its check is asked once although its time has not come (R23i). */
+  awaitsEarlyCheck(offset: number): boolean {
+    return (
+      this.#partition.stateOf(offset) === LocalTaskState.adopted && this.retryPlans.get(offset)?.checksEarly === true
+    );
+  }
+
+  /** The task's start time accounts for all attempts that it has used, and nothing is to be done before that time. */
+  markRetryPlanned(offset: number): void {
+    const attempts = this.#partition.attempts[this.#partition.slot(offset)]!;
+    if (attempts > 0) this.retryPlans.set(offset, { attempts, checksEarly: false });
+  }
+
   /** Puts a task that waits for its start into the lane where it belongs now. */
   lineUp(offset: number): void {
     if (this.cancelMarkers.has(offset) && this.#partition.stateOf(offset) !== LocalTaskState.adopted)
@@ -119,7 +136,7 @@ export class Waits {
     // With `order: "key"`, a task that is behind an earlier one of its key is lined up when its turn comes.
     if (keys?.isBehind(offset) === true) return;
     const state = this.#partition.stateOf(offset);
-    const at = this.startsAt.get(offset) ?? 0;
+    const at = this.awaitsEarlyCheck(offset) ? 0 : (this.startsAt.get(offset) ?? 0);
     const isAdmitted = keys?.lineUp(offset, at > 0 ? "not-ready" : this.#readiness(offset, keys)) ?? true;
     this.#partition.touch();
     if (state === LocalTaskState.held && (at > 0 || this.wasTried(offset))) this.#partition.claims.add(offset);
@@ -186,6 +203,7 @@ export class Waits {
     if (isCancellable) this.cancellable.set(offset, true);
     this.#leadMs = Math.max(this.#leadMs, leadMs);
     this.#partition.restoreHistory(offset, { attempts });
+    this.markRetryPlanned(offset);
     if (uncountedRetries !== undefined) {
       const { agoMs, ...retries } = uncountedRetries;
       this.uncountedRetries.set(offset, { ...retries, since: now - agoMs });
@@ -194,7 +212,9 @@ export class Waits {
   }
 
   /** Takes what this node knew about the task before a rebalance. */
-  restoreAfterRebalance(offset: number, { startsAt, uncountedRetries, runs }: RevokedTask): void {
+  restoreAfterRebalance(offset: number, { startsAt, uncountedRetries, runs, retryPlan }: RevokedTask): void {
+    if (retryPlan !== undefined && retryPlan.attempts >= (this.retryPlans.get(offset)?.attempts ?? 0))
+      this.retryPlans.set(offset, retryPlan);
     if (runs !== undefined) this.runs.set(offset, runs);
     if (uncountedRetries !== undefined) this.uncountedRetries.set(offset, uncountedRetries);
     if (startsAt > (this.startsAt.get(offset) ?? 0)) this.startAt(offset, startsAt);
@@ -215,6 +235,12 @@ export class Waits {
   dueAfter(cellMs: number): ReadonlyMap<number, number> {
     if (this.#dueTimes.size === 0) return this.#dueTimes;
     return new Map(this.#dueTimes.entries().filter(([, at]) => at > cellMs));
+  }
+
+  /** Like `dueAfter`, for a topic with `retry`. Without a time that has passed, the next owner would wait anew (R23i). */
+  dueTimesOfUnfinished(): ReadonlyMap<number, number> {
+    if (this.#dueTimes.size === 0) return this.#dueTimes;
+    return new Map(this.#dueTimes.entries().filter(([offset]) => !isFinal(this.#partition.stateOf(offset))));
   }
 
   startAt(offset: number, at: number): void {
@@ -290,6 +316,7 @@ export class Waits {
   forgetBelow(base: number): void {
     forgetBelow(this.startsAt, base);
     forgetBelow(this.uncountedRetries, base);
+    forgetBelow(this.retryPlans, base);
     forgetBelow(this.#dueTimes, base);
     forgetBelow(this.runs, base);
     forgetBelow(this.snoozes, base);

@@ -45,7 +45,7 @@ export function releaseIdleGrants(state: MemberState, partition: PartitionState)
   for (let offset = partition.committable; offset < partition.freshFrom && items.length < ITEMS_MAX; offset++) {
     if (offset === nextProbe || !mayGiveBack(partition, offset)) continue;
     const dueAt = waits.startsAt.get(offset) ?? 0;
-    const backsOff = dueAt > now + WAIT_MS_MIN && waits.wasTried(offset);
+    const backsOff = dueAt > now + WAIT_MS_MIN && waits.wasTried(offset) && !waits.awaitsEarlyCheck(offset);
     if (
       !backsOff &&
       !isPaused &&

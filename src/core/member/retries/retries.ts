@@ -17,6 +17,9 @@
  * with its doubt, so that the check or `onUnknown` decides first. (`outage.ts` has the failures that are only guessed
  * to be clean.)
  *
+ * These are the automatic rules. A definition with `retry` has `retry-policy.ts` instead, and uses only their uncounted
+ * retries, for what Vouch repeats by itself.
+ *
  * `results.ts` calls `attemptFailed` and the snoozes, and `verdicts.ts` calls `waitIfEarly` for each grant.
  *
  * The *check* is the user's function that says whether a task was done. The results `threw` (an error) and `unknown`
@@ -26,12 +29,13 @@
 import { backoffAfterMs, JITTER_MAX } from "../../protocol/back-off.ts";
 import { JournalOutcome } from "../../protocol/outcomes.ts";
 import { NO_RUNS } from "../../protocol/runs.ts";
-import { AttemptResult, type ServiceErrorHint } from "../../protocol/events.ts";
+import { AttemptResult, type RetryHint, type ServiceErrorHint } from "../../protocol/events.ts";
 import { isLater } from "../../protocol/identity.ts";
 import { LastRunEnd } from "../../protocol/messages.ts";
-import { parksOrDropsUnknownRuns } from "../../protocol/settings.ts";
+import { hasRetryPolicy, parksOrDropsUnknownRuns } from "../../protocol/settings.ts";
 import { hasNoAttemptLeft } from "../attempts.ts";
 import { awaitsRecovery, deferRetry, MOVED_WAIT_MS_MIN, timeInOutageMs } from "./outage.ts";
+import { delayUnseenFailure, retryAsDefined } from "./retry-policy.ts";
 import { countAndStretch, countUncountedLeft } from "./stretched-waits.ts";
 import { breakerKey } from "../scheduler/keys/breaker-condition.ts";
 import { staysInPlace } from "../partition/order.ts";
@@ -58,6 +62,7 @@ export interface Failure {
   readonly mayRepeatEffect?: boolean;
   /** Part of a failed batch, which counts as one failure. */
   readonly isShared?: boolean;
+  readonly retryHint?: RetryHint | undefined;
 }
 
 /**
@@ -70,6 +75,8 @@ const UNCOUNTED_IN_PLACE = 3;
 const PAUSE_IN_PLACE_MS_MAX = 5_000;
 /** For this long after its first uncounted retry, a task whose check gives no answer is offered to other nodes. */
 const UNCHECKED_MOVES_MS = 300_000;
+/** With `retry`, what Vouch repeats by itself uses no attempts for this long. */
+const FREE_REPEATS_MS = 3_600_000;
 /** A failure on a former owner, of which this node knows nothing but the count of attempts. */
 const UNSEEN_FAILURE: Failure = { outcome: AttemptResult.failure, runMs: 0, errorHint: undefined, isGuess: true };
 
@@ -81,6 +88,8 @@ export function attemptFailed(state: MemberState, partition: PartitionState, off
     moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.failedForGood });
     return;
   }
+  if (hasRetryPolicy(state.ctx.topic(partition.partitionId)))
+    return failedUnderPolicy(state, partition, offset, failure);
   const wasInOutage = partition.waits.uncountedRetries.has(offset);
   const isWithoutSuccess = recordFailure(state, partition, offset, failure);
   const isKeyDown = showsKeyOutage(state, partition, offset, failure);
@@ -96,6 +105,26 @@ export function attemptFailed(state: MemberState, partition: PartitionState, off
     return;
   } else partition.waits.attemptFailed(offset);
   scheduleRetry(state, partition, offset, { failure, isInOutage, isBounded, earliest });
+}
+
+/** Gives the task's own failures to the policy of `retry` (R23i). The topic's `Health` learns of all, and is not asked. */
+function failedUnderPolicy(state: MemberState, partition: PartitionState, offset: number, failure: Failure): void {
+  const { outcome, errorHint, retryHint } = failure;
+  recordFailure(state, partition, offset, failure);
+  // The node has aborted the run, because it was cut off or had to stop. A timeout comes as `threw`.
+  if (outcome === AttemptResult.unknown) return state.doubt(partition, offset, { openRun: LastRunEnd.unknown });
+  const mayRepeat = retryHint === "free" && !parksOrDrops(state, partition, failure);
+  if (outcome === AttemptResult.notYet || (mayRepeat && timeInOutageMs(state, partition, offset) < FREE_REPEATS_MS)) {
+    partition.waits.addUncountedRetry(offset, state.ctx.now, false);
+    return scheduleRetry(state, partition, offset, { failure, isInOutage: true, isBounded: false, earliest: 0 });
+  }
+  // While the same trouble lasts, a task does not get another free hour before each attempt.
+  if (!mayRepeat) partition.waits.uncountedRetries.delete(offset);
+  retryAsDefined(state, partition, offset, {
+    mayHaveActed: outcome === AttemptResult.threw,
+    retryAfterMs: errorHint?.retryAfterMs ?? 0,
+    isBatched: retryHint === "batched",
+  });
 }
 
 function hasBoundedRetries(partition: PartitionState, offset: number, failure: Failure): boolean {
@@ -328,7 +357,9 @@ function movedTime({ ctx }: MemberState, at: number): number {
 export function moveIfCheckUnreachable(state: MemberState, partition: PartitionState, offset: number): boolean {
   const { now, settings } = state.ctx;
   if (staysInPlace(partition, offset)) return false;
-  const { since, isKeyDown = false } = partition.waits.uncountedRetries.get(offset) ?? {};
+  // With `retry`, a failure leaves no uncounted retry. The first silent check after it begins them.
+  const hasFailed = hasRetryPolicy(state.ctx.topic(partition.partitionId)) && partition.attemptsOf(offset) > 0;
+  const { since = hasFailed ? now : undefined, isKeyDown = false } = partition.waits.uncountedRetries.get(offset) ?? {};
   if (since === undefined || state.slots.of(partition.partitionId).health.succeededAt >= since) return false;
   if (timeInOutageMs(state, partition, offset) >= Math.min(UNCHECKED_MOVES_MS, settings.checkRetryMs)) return false;
   partition.waits.addUncountedRetry(offset, now, isKeyDown);
@@ -376,6 +407,7 @@ export function waitIfEarly(state: MemberState, partition: PartitionState, offse
     moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.dead });
     return;
   }
+  delayUnseenFailure(state, partition, offset);
   if (hasFailedElsewhere(state, partition, offset)) recordFailure(state, partition, offset, UNSEEN_FAILURE);
   const at =
     partition.waits.startsAt.get(offset) ??

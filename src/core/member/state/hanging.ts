@@ -6,9 +6,12 @@
  * "hangEnded" when the handler has ended and its effects have settled. Then the task is in doubt.
  * That means that it may have run, so the user's check or `onUnknown` decides before it runs again.
  */
+import { retryDelayMs } from "../../protocol/back-off.ts";
 import { type PartitionId, positionKey } from "../../protocol/identity.ts";
 import { JournalOutcome } from "../../protocol/outcomes.ts";
 import { LastRunEnd } from "../../protocol/messages.ts";
+import { parksOrDropsUnknownRuns } from "../../protocol/settings.ts";
+import { hasNoAttemptLeft } from "../attempts.ts";
 import { staysInPlace } from "../partition/order.ts";
 import { moveToSideTopic } from "../side-topics.ts";
 import { LocalTaskState, type PositionedTask, UNKNOWN_TASK } from "../partition/task-life.ts";
@@ -94,6 +97,11 @@ export class Hangs {
     waits.addToRuns(offset, "aborted", unknownRuns + (isOutage ? 0 : 1));
   }
 
+  /** Whether the task's handler hangs, or has hung and its effects have not settled yet. */
+  has(partitionId: PartitionId, offset: number): boolean {
+    return this.#tasks.size > 0 && this.#tasks.has(positionKey(partitionId, offset));
+  }
+
   /** Whether the task's handler hangs after an operator's abort. */
   isAborted(partitionId: PartitionId, offset: number): boolean {
     return this.#tasks.size > 0 && this.#tasks.get(positionKey(partitionId, offset))?.isAborted === true;
@@ -113,8 +121,17 @@ export class Hangs {
     if (task.isAborted) partition.waits.addToRuns(offset, "aborted", ctx.settings.unknownMax);
     moveToSideTopic(this.#state, partition, offset, {
       outcome: JournalOutcome.hanging,
-      at: ctx.now + (task.isAborted ? 0 : ctx.settings.retryInPlaceMs),
+      at: ctx.now + (task.isAborted ? 0 : Math.max(ctx.settings.retryInPlaceMs, this.#delayMs(partition, offset))),
     });
+  }
+
+  /** A hang uses an attempt, so a delay of `retry` follows it, unless the task will not run again (R23i). */
+  #delayMs(partition: PartitionState, offset: number): number {
+    const { ctx } = this.#state;
+    const topic = ctx.topic(partition.partitionId);
+    const isPoison = (partition.waits.runs.get(offset)?.aborted ?? 0) >= ctx.settings.unknownMax;
+    if (isPoison || parksOrDropsUnknownRuns(topic) || hasNoAttemptLeft(this.#state, partition, offset)) return 0;
+    return retryDelayMs(topic.retryDelaysMs ?? [], partition.attemptsOf(offset));
   }
 
   /**

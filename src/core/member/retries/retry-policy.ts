@@ -1,0 +1,131 @@
+/**
+ * The retries of a definition with `retry` (R23i). Each failure uses one attempt, and the nth is followed by the nth
+ * delay. Nothing here reads the topic's health, so other tasks and the size of the cell change neither.
+ *
+ * With `delaysMs: [1 s, 1 day]` and a check, a task whose handler always throws goes through these steps:
+ *
+ *     0 s      attempt 1 fails. The task waits in its partition, in doubt
+ *     2 s      `effectSettleMs` is over. The check says "not-executed", and attempt 2 fails
+ *     4 s      the **early check** does not say "executed", so the task moves to `<topic>.later` with its doubt
+ *     1 day    the check says "not-executed", and attempt 3 fails. After one more check, the task is dead
+ *
+ * Invariants: a task starts only after the delay of the last attempt that its node knows of. A failure that may have
+ * had an effect stays in doubt until the task is due, unless the early check finds the effect.
+ *
+ * `retries.ts` brings the failures here, `verdicts.ts` the grants and adoptions, and `check-results.ts` the answers.
+ */
+import { retryDelayMs } from "../../protocol/back-off.ts";
+import { LastRunEnd } from "../../protocol/messages.ts";
+import { JournalOutcome } from "../../protocol/outcomes.ts";
+import { hasRetryPolicy, parksOrDropsUnknownRuns } from "../../protocol/settings.ts";
+import { hasNoAttemptLeft } from "../attempts.ts";
+import { staysInPlace } from "../partition/order.ts";
+import type { PartitionState } from "../partition/partition-state.ts";
+import type { RetryPlan } from "../partition/task-life.ts";
+import { moveToSideTopic } from "../side-topics.ts";
+import type { MemberState } from "../state/state.ts";
+
+const JITTER_SHARE = 0.25;
+const JITTER_MS_MAX = 60_000;
+/** Before a longer delay the check is asked once, so that a payment that was made does not wait for a week. */
+const UNCHECKED_DELAY_MS_MAX = 60_000;
+/** A longer wait is stored, so that it does not begin anew on the partition's next owner. */
+const UNSTORED_WAIT_MS_MAX = 5_000;
+/** A task that keeps failing moves for a short wait too, because perhaps only its node cannot reach the service. */
+const VISITS_NODES = { fromAttempts: 3, fromMs: 1_000 } as const;
+
+export interface FailedAttempt {
+  readonly mayHaveActed: boolean;
+  /** The pause that the service has asked for, or 0. */
+  readonly retryAfterMs: number;
+  /** The tasks of a batch get no jitter, which would bring them back one by one. */
+  readonly isBatched: boolean;
+}
+
+/** Counts the failure, and makes the task wait for its next attempt, or end. */
+export function retryAsDefined(
+  state: MemberState,
+  partition: PartitionState,
+  offset: number,
+  failed: FailedAttempt,
+): void {
+  const { now } = state.ctx;
+  const { waits, partitionId } = partition;
+  waits.attemptFailed(offset);
+  const { at, checksEarly } = planRetry(state, partition, offset, failed);
+  if (failed.retryAfterMs > 0 && at > now) state.unreported.addRetryAfter(partition, offset, now + failed.retryAfterMs);
+  const moves = !checksEarly && mustMove(state, partition, offset, at - now);
+  if (failed.mayHaveActed) {
+    // After the write, the check may be asked for another record of the task. So the effect must have settled before.
+    const settledAt = now + state.ctx.topic(partitionId).effectSettleMs;
+    if (!moves) state.doubt(partition, offset, { openRun: LastRunEnd.threw });
+    else moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.postponedUnclear, at, from: settledAt });
+  } else if (hasNoAttemptLeft(state, partition, offset))
+    moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.dead });
+  else if (moves) moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.postponed, at });
+  else waits.retry(offset, at);
+}
+
+/**
+ * Call this when the node is given a task. An attempt may have failed just before a rebalance or a crash, so that its
+ * count has come here, but not its time. Its delay then begins now.
+ */
+export function delayUnseenFailure(state: MemberState, partition: PartitionState, offset: number): void {
+  if (!hasRetryPolicy(state.ctx.topic(partition.partitionId))) return;
+  const { waits, doubts } = partition;
+  if (partition.attemptsOf(offset) <= (waits.retryPlans.get(offset)?.attempts ?? 0)) return;
+  const retryAfterMs = Math.max(0, (waits.startsAt.get(offset) ?? 0) - state.ctx.now);
+  planRetry(state, partition, offset, { mayHaveActed: doubts.has(offset), retryAfterMs, isBatched: false });
+}
+
+/**
+ * Call this for a check that has not found the effect. Returns true if it was the early check. Its answer will be out of
+ * date when the task is due, so the task keeps its doubt and begins to wait.
+ */
+export function endEarlyCheck(state: MemberState, partition: PartitionState, offset: number): boolean {
+  const { waits, doubts, partitionId } = partition;
+  if (!waits.awaitsEarlyCheck(offset)) return false;
+  waits.markRetryPlanned(offset);
+  const at = waits.startsAt.get(offset) ?? 0;
+  if (waits.cancelMarkers.has(offset) || at <= state.ctx.now) {
+    waits.startsAt.set(offset, 0);
+    return false;
+  }
+  const doubt = doubts.get(offset)!;
+  state.unreported.setAtWork(partitionId, doubt, false);
+  doubt.discardCheck();
+  if (staysInPlace(partition, offset)) waits.lineUp(offset);
+  else moveToSideTopic(state, partition, offset, { outcome: JournalOutcome.postponedUnclear, at });
+  return true;
+}
+
+/** Sets the time of the task's next attempt. A task that will get none goes on at once, to its end. */
+function planRetry(
+  state: MemberState,
+  partition: PartitionState,
+  offset: number,
+  { mayHaveActed, retryAfterMs, isBatched }: FailedAttempt,
+): RetryPlan & { readonly at: number } {
+  const { ctx } = state;
+  const topic = ctx.topic(partition.partitionId);
+  const attempts = partition.attemptsOf(offset);
+  const isOver = hasNoAttemptLeft(state, partition, offset) || (mayHaveActed && parksOrDropsUnknownRuns(topic));
+  const delayMs = retryDelayMs(topic.retryDelaysMs!, attempts);
+  const jitterMs = isBatched ? 0 : ctx.random() * Math.min(JITTER_MS_MAX, JITTER_SHARE * delayMs);
+  const waitMs = isOver ? 0 : Math.max(retryAfterMs, delayMs + jitterMs);
+  // A long `Retry-After` can pause the checks of the topic or the key. The task would hold up commits for that long.
+  const mayCheck = topic.hasCheck && retryAfterMs <= ctx.settings.retryInPlaceMs;
+  const plan = { attempts, checksEarly: mayHaveActed && mayCheck && !isOver && delayMs > UNCHECKED_DELAY_MS_MAX };
+  partition.waits.retryPlans.set(offset, plan);
+  partition.waits.startAt(offset, ctx.now + waitMs);
+  if (staysInPlace(partition, offset) && (waitMs > UNSTORED_WAIT_MS_MAX || partition.waits.storedDueTime(offset) > 0))
+    partition.waits.storeDueTime(offset, ctx.cellMs + waitMs);
+  return { ...plan, at: ctx.now + waitMs };
+}
+
+/** Whether the task waits in `<topic>.later`. One with an order never does, because its key must wait with it. */
+function mustMove({ ctx }: MemberState, partition: PartitionState, offset: number, waitMs: number): boolean {
+  if (staysInPlace(partition, offset)) return false;
+  if (waitMs > Math.min(UNSTORED_WAIT_MS_MAX, ctx.settings.retryInPlaceMs)) return true;
+  return partition.attemptsOf(offset) >= VISITS_NODES.fromAttempts && waitMs >= VISITS_NODES.fromMs;
+}

@@ -1,0 +1,98 @@
+/** `retry` in a test cell, alone and with each kind of handler. */
+import { expect, test } from "bun:test";
+import { createServer } from "node:http";
+import { createHandler } from "../../src/adapters/http/index.ts";
+import { batched, defineTasks, FailedForGood, httpTasks, Snooze } from "../../src/definitions.ts";
+import { startTestCell, type TaskOutcome } from "../../src/testing/index.ts";
+import { rejectOnAbort } from "../../src/util/waiting.ts";
+import { listen, SILENT } from "../adapters/support.ts";
+
+const HOUR = 3_600_000;
+const DAY = 24 * HOUR;
+const OPTIONS = { timeoutMs: 120_000 };
+const BASE = {
+  topic: "dues",
+  onUnknown: "park",
+  retry: { delaysMs: [DAY, 3 * DAY, 7 * DAY] },
+  check: () => "not-executed" as const,
+} as const;
+
+function summarize({ result, attempts, elapsedMs }: TaskOutcome): string {
+  return `${result} after ${attempts} runs and ${Math.floor(elapsedMs / DAY)} days`;
+}
+
+test("a timeout uses an attempt, a snooze none, and `FailedForGood` all; a lost answer is found at once", async () => {
+  let snoozes = 5;
+  const tasks = [
+    defineTasks({
+      ...BASE,
+      topic: "slow",
+      handlerTimeoutMs: 50,
+      abortGraceMs: 60_000,
+      execute: (_, { signal }) => rejectOnAbort(signal),
+    }),
+    defineTasks({
+      ...BASE,
+      topic: "early",
+      execute: () => (snoozes-- > 0 ? Promise.reject(new Snooze(HOUR)) : undefined),
+    }),
+    defineTasks({ ...BASE, topic: "hopeless", execute: () => Promise.reject(new FailedForGood("closed")) }),
+    defineTasks({ ...BASE, topic: "paid", execute() {}, check: () => "executed" }),
+  ];
+  await using cell = await startTestCell(tasks, OPTIONS);
+  expect(summarize(await cell.run("slow", {}))).toBe("dead after 4 runs and 11 days");
+  expect(summarize(await cell.run("early", {}))).toBe("executed after 6 runs and 0 days");
+  expect(summarize(await cell.run("hopeless", {}))).toBe("dead after 1 runs and 0 days");
+  expect(summarize(await cell.run("paid", {}, { lose: "answer" }))).toBe("checked after 1 runs and 0 days");
+});
+
+test("an ordered task holds up its key for its delay, and a tick is retried like any task", async () => {
+  const runs: string[] = [];
+  const tasks = defineTasks({
+    ...BASE,
+    order: "key",
+    retry: { delaysMs: [2 * HOUR] },
+    schedules: { daily: { cron: "0 0 * * *" } },
+    execute({ id }, { attempt }) {
+      runs.push(`${id.split(":")[0]} ${attempt}`);
+      if (attempt === 1 && id !== "second") throw new Error("declined");
+    },
+  });
+  await using cell = await startTestCell(tasks, OPTIONS);
+  for (const id of ["first", "second"]) await cell.send("dues", {}, { id, key: "account" });
+  await cell.settle();
+  await cell.skip(DAY);
+  expect((await cell.settle()).map(({ elapsedMs }) => Math.round(elapsedMs / HOUR))).toEqual([2, 2, 2]);
+  expect(runs).toEqual(["first 1", "first 2", "second 1", "daily 1", "daily 2"]);
+});
+
+test("under createHandler, a provider's 429 uses an attempt, and a batch's other error none", async () => {
+  const secret = "a-secret-of-this-test";
+  const busy = new Error("busy", { cause: new Response(null, { status: 429 }) });
+  const refused = defineTasks({ ...BASE, execute: () => Promise.reject(busy) });
+  const execute = batched((all) => (all.length > 1 ? Promise.reject(new Error("a bug")) : undefined), {
+    size: 2,
+    waitMs: 30_000,
+  });
+  const handler = createHandler([refused, { ...BASE, topic: "rows", execute }], { secret, logger: SILENT });
+  await using server = createServer((...call) => void handler(...call));
+  const url = `http://127.0.0.1:${await listen(server)}/`;
+  const headers = { authorization: `Bearer ${secret}` };
+  const tasks = ["dues", "rows"].map((topic) => httpTasks({ ...BASE, topic, execute: url, check: url, headers }));
+  await using cell = await startTestCell(tasks, OPTIONS);
+  await cell.sendMany("rows", [{ payload: 1 }, { payload: 2 }]);
+  expect((await cell.settle()).map(summarize)).toEqual(Array(2).fill("executed after 2 runs and 0 days"));
+  expect(summarize(await cell.run("dues", {}))).toBe("dead after 4 runs and 11 days");
+});
+
+test("over HTTP, a 409 and a closing service are free, and a 429 and a 500 are not", async () => {
+  const closing = { status: 503, headers: { "retry-after": "1", "vouch-closing": "old" } };
+  const answers = [{ status: 409 }, closing, { status: 429 }, { status: 500 }, { status: 200 }];
+  await using server = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch: ({ method }) => (method === "GET" ? new Response("not-executed") : new Response("", answers.shift())),
+  });
+  await using cell = await startTestCell(httpTasks({ ...BASE, execute: server.url, check: server.url }), OPTIONS);
+  expect(summarize(await cell.run("dues", {}))).toBe("executed after 5 runs and 4 days");
+});
