@@ -15,9 +15,10 @@ import { askCell } from "./task/cell-task.ts";
 import { CellMonitor } from "./overview/cell-monitor.ts";
 import type { NodeHandle } from "./node-handle.ts";
 import { KeySearch } from "./search/key-search.ts";
+import { FailureGate } from "./status/failure-gate.ts";
+import { ResultSearch } from "./status/result-search.ts";
 import { StatusRounds } from "./status/rounds.ts";
 import { StatusSearch } from "./status/status-search.ts";
-import { ResultSearch } from "./task/result-search.ts";
 
 export class AdminServices implements AsyncDisposable {
   readonly node: NodeHandle;
@@ -25,6 +26,7 @@ export class AdminServices implements AsyncDisposable {
   readonly decisions: Decisions;
   readonly results: ResultSearch;
   readonly statuses: StatusRounds;
+  readonly failureGate: FailureGate;
   readonly monitor: CellMonitor;
   readonly keySearch: KeySearch;
   /** Writes the tasks that applications send through this node. */
@@ -50,7 +52,8 @@ export class AdminServices implements AsyncDisposable {
     });
     node.parts.schedules.attach((topic, ids) => this.decisions.findUnfinishedTick(topic, ids));
     this.#stack.defer(() => this.decisions.close());
-    this.results = new ResultSearch(node, this.decisions);
+    this.results = new ResultSearch(this);
+    this.failureGate = new FailureGate(this);
     this.sendQueue = new SendQueue<OutgoingTask>(taskLog.producer());
     this.#stack.defer(() => this.sendQueue.abort("the node stops"));
     this.monitor = this.#stack.use(new CellMonitor(node));

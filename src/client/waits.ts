@@ -28,6 +28,13 @@ interface Wait {
   group: Group;
   /** What went wrong with its last request; "" if nothing did. */
   lastError: string;
+  /** The answer at the timeout, if the id's last try has ended and another of its records is delayed. */
+  knownEnd?: TaskResult | null | undefined;
+}
+
+interface Answer {
+  readonly results: readonly (TaskResult | null)[];
+  readonly knownEnds?: readonly (TaskResult | null)[];
 }
 
 interface Group {
@@ -61,7 +68,7 @@ export class Waits {
       const timer = setTimeout(() => {
         const why = wait.lastError === "" ? "" : ` (the last request: ${wait.lastError})`;
         const message = `no end of the task is known after ${timeoutMs} ms, and it may still run${why}`;
-        end(new VouchError("unavailable", message));
+        end(wait.knownEnd ?? new VouchError("unavailable", message));
       }, timeoutMs);
       const group = this.#groupFor(topic, 0);
       const wait: Wait = { id: idForUrl(id), sinceMs: performance.now(), end, group, lastError: "no answer yet" };
@@ -120,10 +127,13 @@ export class Waits {
       const found = await this.#nodes.requestOnce({
         path: "tasks/results",
         body: { topic, ids: waits.map(({ id }) => id) },
-        read: ({ results }) =>
-          Array.isArray(results) && results.length === waits.length ? (results as (TaskResult | null)[]) : undefined,
+        read: ({ results, knownEnds }) =>
+          Array.isArray(results) && results.length === waits.length ? ({ results, knownEnds } as Answer) : undefined,
       });
-      for (const [index, result] of found.entries()) if (result !== null) waits[index]!.end(result);
+      for (const [index, result] of found.results.entries()) {
+        waits[index]!.knownEnd = found.knownEnds?.[index];
+        if (result !== null) waits[index]!.end(result);
+      }
       return "";
     } catch (thrown) {
       const { code, message, retriable } = thrown as VouchError;

@@ -59,7 +59,7 @@ export interface TaskEnd {
   readonly moved?: { readonly reason: MoveReason; readonly dueAt: string | null };
   /** Only in the report about one task: it moved to `<topic>.later`, and that topic has lost its record. */
   readonly isGone?: true;
-  /** Only in the report about one task: another record of its id was cancelled, and this one waits or is parked. */
+  /** Only in the report about one task: another record of its id has ended since, and this one waits or is parked. */
   readonly isOpen?: true;
 }
 

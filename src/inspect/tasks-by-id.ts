@@ -4,6 +4,7 @@ import type { MemberState } from "../core/member/state/state.ts";
 import { type PartitionId, topicIndexOf } from "../core/protocol/identity.ts";
 import type { ListState } from "../http-api/task-list.ts";
 import { listOf } from "./held-tasks.ts";
+import { isUnstartedInQueue } from "./unstarted-in-queue.ts";
 
 export interface TaskInMemory {
   readonly id: string;
@@ -12,6 +13,7 @@ export interface TaskInMemory {
   /** Null if the record has ended or moves to a side topic, and its journal row may still be missing. */
   readonly list: ListState | null;
   readonly wasTried: boolean;
+  readonly isUnstartedInQueue?: true;
 }
 
 /** `ids` are in the form in which the journal stores them. */
@@ -25,7 +27,8 @@ export function tasksById(member: MemberState, topic: number, ids: ReadonlySet<s
       const state = partition.stateOf(offset);
       if (state === LocalTaskState.absent || (isFinal(state) && partition.has(offset, Flag.recorded))) continue;
       const list = isEnding(state) ? null : listOf(partition, offset);
-      found.push({ id, partitionId, offset, list, wasTried: partition.waits.wasTried(offset) });
+      const task = { id, partitionId, offset, list, wasTried: partition.waits.wasTried(offset) };
+      found.push(isUnstartedInQueue(partition, offset) ? { ...task, isUnstartedInQueue: true } : task);
     }
   }
   // Of a partition that has moved away, the new owner reports the tasks that wait.

@@ -252,6 +252,7 @@ export class RunningNode implements AsyncDisposable {
         clock: this.#cellClock,
         isCutOff: () => this.#isCutOff(),
         wasTask: (partitionId, offset) => this.#core?.wasTask(partitionId, offset) ?? false,
+        failureGate: () => this.#adminServices!.failureGate,
         post: (event) => this.#post(event),
         fail: (error) => this.#fail(error),
         status: () => this.status(),

@@ -20,6 +20,7 @@ import { OriginalRecordComparer } from "../runtime/consumer/original-records.ts"
 import { UnresolvedTaskReconciler } from "../runtime/unresolved/reconciler.ts";
 import { JournalEndsAtDelivery } from "../runtime/unresolved/journal-ends-at-delivery.ts";
 import { SideTopicMonitor } from "../admin/alarms/side-topic-monitor.ts";
+import { behindFailureGate, type FailureGate } from "../admin/status/failure-gate.ts";
 import { Runner } from "../execution/runner.ts";
 import { HASHED_SUFFIX, recordLoss } from "../runtime/journal/journal-topic.ts";
 import { Journal } from "../runtime/journal/journal.ts";
@@ -44,6 +45,7 @@ export interface PipelineHooks {
    * Whether the grant table shows that a node has treated this record as a task, perhaps under another filter (J15).
    */
   readonly wasTask: (partitionId: PartitionId, offset: number) => boolean;
+  readonly failureGate: () => FailureGate;
   readonly post: (event: CoreEvent) => void;
   readonly fail: (error: Error) => void;
 }
@@ -82,7 +84,7 @@ const ERROR_ARRIVES_MS = 1_000;
 
 export function createTaskPipeline(
   options: RuntimeOptions,
-  { names, now, clock, isCutOff, wasTask, post, fail }: PipelineHooks,
+  { names, now, clock, isCutOff, wasTask, failureGate, post, fail }: PipelineHooks,
   stack: AsyncDisposableStack,
   { settings, hasher, identity, watchdog, killTimer, topics, journalTopic, lost, isPaused, limitedAt }: PipelineInputs,
 ): TaskPipeline {
@@ -195,7 +197,7 @@ export function createTaskPipeline(
   const firstRecords = new OriginalRecordComparer({ taskLog, names, hasher, record, post, log });
   stack.defer(() => firstRecords.close());
   const runner = new Runner({
-    tasks: new Map(tasks.map((task) => [names.topics.indexOf(task.topic), task])),
+    tasks: new Map(tasks.map((task) => [names.topics.indexOf(task.topic), behindFailureGate(task, failureGate)])),
     now,
     cellMs: () => clock.nowMs(),
     isCutOff,

@@ -77,6 +77,29 @@ export function readFailure(call: OwnRecord): Omit<TaskFailure, "payload"> {
   };
 }
 
+export interface FailedRecordFacts {
+  readonly topic: string;
+  readonly id: string;
+  /** As the record's journal row has it. */
+  readonly position: string;
+  /** It is a conflict or is invalid, so its failure is not that of its task id. */
+  readonly isRefused: boolean;
+  /** No run of it is known, and no operator has asked for one. */
+  readonly isParkedWithoutRun: boolean;
+}
+
+export function readFailedRecordFacts(call: OwnRecord): FailedRecordFacts {
+  const { reason, taskId, laterPosition, origin, error, overruled } = DeadLetterHeader;
+  const text = (name: string): string => letterText(call, name);
+  return {
+    topic: readFailureSource(call).topic,
+    id: text(taskId),
+    position: text(laterPosition) || text(origin),
+    isRefused: text(reason) === "conflict" || text(reason) === "invalid",
+    isParkedWithoutRun: text(reason) === "unknown" && text(error) === "" && text(overruled) === "",
+  };
+}
+
 /** Returns the failed task's own record, for its `decode`. */
 export function readFailedRecord(call: OwnRecord): OwnRecord {
   const headers = Object.entries(call.headers)

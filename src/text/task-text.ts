@@ -55,6 +55,23 @@ export function endedText(end: TaskEnd, nowMs: number): string {
   return `${timeText(end.at)} (${ageText(agoMs)} ago): ${endText(end)}`;
 }
 
+/** Describes a record that gives its id its state, and that was found in Kafka. */
+export function storedRecordText(record: {
+  readonly position: string;
+  readonly state: string;
+  readonly isEntry?: boolean;
+  readonly markedBy?: string;
+}): string {
+  const { position, state, isEntry, markedBy } = record;
+  if (state === "cancelled") {
+    const who = markedBy === undefined ? "an operator" : idText(markedBy);
+    return `cancelled by ${who}: it gets its row when a node reads its record at ${position}`;
+  }
+  if (state === "dead" || state === "parked") return `${state}: its record at ${position} waits for an operator`;
+  if (isEntry) return `later: another record of its id has ended, but the one from ${position} waits, and may run`;
+  return `sent again: no node has read its record at ${position} yet, and that one may run`;
+}
+
 /** Describes a record that no node works on and that has no row in the journal. */
 export function lostText(
   { topic, partition, offset, state }: Pick<TaskRecordReport, "topic" | "partition" | "offset" | "state">,

@@ -12,7 +12,7 @@ import { usesKeys } from "../../core/protocol/settings.ts";
 import type { ActionProgress } from "../../http-api/actions.ts";
 import type { TaskQuestion, TaskReport } from "../../http-api/task-answer.ts";
 import { describeError, VouchError } from "../../util/errors.ts";
-import { answerWithin, endsWithin } from "../../util/waiting.ts";
+import { endsWithin } from "../../util/waiting.ts";
 import type { TaskLog, TaskProducer } from "../../task-log/task-log.ts";
 import { whyDecisionsUnsupported, whyNewActionUnsupported } from "../../wire/revision.ts";
 import type { FailedTasks } from "../failed/failed-tasks.ts";
@@ -23,10 +23,11 @@ import { TaskSelector } from "./task-selector.ts";
 import { DecisionRun } from "./decision-run.ts";
 import type { ActionContext, TopicReaders } from "./cancel-marker-store.ts";
 import { CancelOrReschedule } from "./cancel-or-reschedule.ts";
-import { isUntouched, UnfinishedRecords } from "./unfinished-records.ts";
+import { UnfinishedRecords } from "./unfinished-records.ts";
 import { type ActingNode, LocalTopicView } from "./topic-view.ts";
 import { MarkerWriter } from "./marker-writer.ts";
 import { RunningAttempts } from "./running-attempts.ts";
+import { findStoredRecords, type StoredQuestion, type StoredRecords } from "./stored-records.ts";
 import { type DecisionRequest, Tally } from "./tally.ts";
 import { CancelWaiting } from "./cancel-waiting.ts";
 
@@ -37,18 +38,7 @@ export interface DecisionsOptions {
   readonly task: (question: TaskQuestion, signal: AbortSignal) => Promise<TaskReport>;
 }
 
-/** An unfinished record in the task topic itself. */
-export interface BacklogRecord {
-  readonly id: string;
-  /** topic:partition:offset */
-  readonly position: string;
-  /** The operator who cancelled the task. Null unless a confirmed cancel marker covers it, and it has not started. */
-  readonly cancelledBy: string | null;
-}
-
 const PROGRESS_MS = 500;
-/** The time limit of `inBacklog`. It serves read requests, which cannot wait as long as an action. */
-const BACKLOG_SEARCH_MS = 2_000;
 /** How long a cancel waits for a running attempt by default. A client of release 0.3.0 gives up after 10 s. */
 const CANCEL_WAIT_MS = 5_000;
 const CLOSING_MS = 1_000;
@@ -104,35 +94,8 @@ export class Decisions {
     }
   }
 
-  /**
-   * Finds the unfinished records with these ids in the topic itself. Returns null if the backlog cannot be searched in
-   * time; the next search then continues where this one stopped.
-   */
-  async inBacklog(topic: string, ids: readonly string[]): Promise<BacklogRecord[] | null> {
-    const { view, records } = this.#open(topic);
-    const stop = new AbortController();
-    const search = async (): Promise<BacklogRecord[]> => {
-      // Keeps the topic's index of unresolved tasks from being dropped meanwhile.
-      using _ = view.lazyIndex.hold();
-      // Read the markers before the commits. A task under a confirmed marker does not start any more, so if a later
-      // commit shows it as untouched, it has never run.
-      const markers = view.node.parts.pauses.markersOf(topic);
-      const commits = await records.commits();
-      const asked = view.lazyIndex.index.byStoredId(ids);
-      const found = await records.inBacklog(new Set(asked.keys()), commits, stop.signal);
-      return found.map(({ id, partition, record }) => {
-        const marker = markers.findMarker(record, partition);
-        const status = records.statusOf([partition, record.offset], commits);
-        // "Untouched": no node has claimed the record, and no commit reserves it.
-        const isCancelled = marker?.isConfirmed === true && isUntouched(status);
-        return {
-          id: asked.get(id)!,
-          position: `${topic}:${partition}:${record.offset}`,
-          cancelledBy: isCancelled ? marker.by : null,
-        };
-      });
-    };
-    return answerWithin(search(), BACKLOG_SEARCH_MS).catch(() => (stop.abort(), null));
+  async findStored(topic: string, question: StoredQuestion): Promise<StoredRecords> {
+    return findStoredRecords(this.#open(topic), question);
   }
 
   /** Returns one of these ticks that still waits or runs, or null. A schedule asks this to avoid overlapping ticks. */

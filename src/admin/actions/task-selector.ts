@@ -169,11 +169,14 @@ export class TaskSelector {
   }
 
   /** Whether the task's error contains `text`. An operator may also paste a group's error, with its placeholders. */
-  #hasError({ deadLetter, group }: LoadedEntry, text: string): boolean {
+  #hasError({ deadLetter, errorHeaders, group }: LoadedEntry, text: string): boolean {
     if (group!.error === DEAD_LETTER_UNREAD)
       throw new VouchError("unavailable", this.#options.lazyIndex.index.troubles.join("; "));
     const names = [DeadLetterHeader.error, DeadLetterHeader.cause];
-    if (deadLetter !== null && names.some((name) => readHeaderText(deadLetter.headers, name).includes(text)))
+    if (
+      deadLetter !== null &&
+      names.some((name) => readHeaderText(errorHeaders ?? deadLetter.headers, name).includes(text))
+    )
       return true;
     return group!.error === text || (hasPlaceholder(text) && group!.error.includes(text));
   }

@@ -35,6 +35,8 @@ import { EntryTable } from "../../runtime/unresolved/entry-table.ts";
 import { toErrorPattern } from "./error-pattern.ts";
 import { FailureGroups, type GroupIdentity, kindOf } from "./failure-groups.ts";
 import { entryOutcome, type KeyRules, entryKeys, deadLetterKeys } from "./dead-letter-keys.ts";
+import { type FirstPark, FirstParks } from "./first-parks.ts";
+import { LetterPositions } from "./letter-positions.ts";
 import { searchBackwards } from "./search-backwards.ts";
 
 type Kind = "dead" | "parked";
@@ -55,6 +57,8 @@ export interface LoadedEntry {
   readonly unresolved: UnresolvedEntry;
   /** The dead letter, or the entry itself for a delayed task. null if it is gone, or was not looked for. */
   readonly deadLetter: TaskRecord | null;
+  /** The headers with the task's error, if those are not the ones of `deadLetter`. */
+  readonly errorHeaders?: TaskRecord["headers"] | undefined;
   /** null for a delayed task. */
   readonly group: GroupIdentity | null;
 }
@@ -71,7 +75,6 @@ interface GroupCount {
 // The key of a group of failures is a hash of its text, and users pass keys to commands. So this text must not change.
 export const DEAD_LETTER_UNREAD = "(the letter cannot be read)";
 const FAILURES_MAX = 1_000_000;
-const PARTITIONS_MAX = 65_536;
 /** A long scan yields to the event loop after this many entries. */
 const STEPS_PER_YIELD = 10_000;
 /** Looking for expired dead letters costs a request for each partition, so not every update does it. */
@@ -84,7 +87,7 @@ const COLUMNS = {
   idKey: Float64Array, // the same without the position, for older dead letters; 0 unless the task ended in `.later`
   end: Float64Array, // the `JournalOutcome` of its row
   group: Float64Array, // the number of its group; -1 until its dead letter was looked for
-  deadLetter: Float64Array, // the packed position of its dead letter (see `#partitions`); -1 if there is none
+  deadLetter: Float64Array, // the packed position of its dead letter (see `LetterPositions`); -1 if there is none
 };
 
 export class FailureIndex {
@@ -103,8 +106,8 @@ export class FailureIndex {
   #searchedBelow = { dead: 0, parked: 0 };
   /** The names of the topics that were searched. If they change, missing dead letters are looked for again. */
   readonly #searchedIn = { dead: "", parked: "" };
-  /** A dead letter's position is packed into one number: its offset times `PARTITIONS_MAX`, plus an index into this. */
-  readonly #partitions: { readonly log: NamedLog; readonly partition: number }[] = [];
+  readonly #positions = new LetterPositions();
+  readonly #firstParks: FirstParks;
   /** The offset up to which the last completed update has read; Infinity before the first. */
   #updatedBelow = Infinity;
   /** `#failures` was full when this entry came, and lacks the failures from here on. Infinity if it lacks none. */
@@ -119,6 +122,7 @@ export class FailureIndex {
 
   constructor(options: FailureIndexOptions) {
     this.#options = options;
+    this.#firstParks = new FirstParks(options);
     this.#failuresMax = options.failuresMax ?? FAILURES_MAX;
     this.#reader = backgroundReader(options.later, WAITING_PARTITION);
     this.#follower = new PartitionFollower(options.later.topic, 0);
@@ -168,6 +172,7 @@ export class FailureIndex {
   /** Removes an entry. An action may call this for a resolved task before the entry's tombstone is written. */
   forget(entry: number): void {
     this.#entries.remove(entry);
+    this.#firstParks.byEntry.delete(entry);
     const index = this.#failures.rowOf(entry);
     if (index < 0) return;
     this.#groups.leave(this.#failures.columns.group[index]!);
@@ -278,16 +283,9 @@ export class FailureIndex {
       if (packedPosition < 0 || !withDeadLetters) yield { unresolved, deadLetter: null, group };
       else located.push({ unresolved, deadLetter: null, group, packedPosition });
     }
-    located.sort((a, b) => a.packedPosition - b.packedPosition);
-    for (const [{ log, partition }, some] of Map.groupBy(
-      located,
-      ({ packedPosition }) => this.#partitions[packedPosition % PARTITIONS_MAX]!,
-    )) {
-      const offsetsThere = some.map(({ packedPosition }) => Math.floor(packedPosition / PARTITIONS_MAX));
-      let i = 0;
-      for await (const found of backgroundReader(log, partition).readOffsets(offsetsThere))
-        for (const [, deadLetter] of found) yield this.#withDeadLetter(some[i++]!, deadLetter);
-    }
+    const errors = await this.#firstParks.readHeaders(withDeadLetters ? offsets : [], this.#positions);
+    for await (const [each, deadLetter] of this.#positions.read(located))
+      yield { ...this.#withDeadLetter(each, deadLetter), errorHeaders: errors.get(each.unresolved.record.offset) };
   }
 
   /**
@@ -341,6 +339,7 @@ export class FailureIndex {
     this.#entries = new EntryTable();
     this.#failures = new OffsetTable(COLUMNS);
     this.#groups = new FailureGroups(this.#options.topic, this.#options.hasCheck);
+    this.#firstParks.byEntry.clear();
     this.version++;
     this.#log = { topicId };
     this.#follower = new PartitionFollower(this.#options.later.topic, 0);
@@ -366,6 +365,7 @@ export class FailureIndex {
 
   #add(unresolved: UnresolvedEntry): void {
     const index = this.#failures.add(unresolved.record.offset);
+    this.#firstParks.add(unresolved);
     const { columns } = this.#failures;
     const { key, idKey } = entryKeys(unresolved, this.#options);
     columns.row[index] = unresolved.checkedTo ?? -1;
@@ -390,6 +390,7 @@ export class FailureIndex {
     // The entries that still lack a dead letter, by `key` and by `idKey`.
     const byKey = new Map<number, number>();
     const byId = new Map<number, number>();
+    const firstParks = new Map<number, FirstPark>();
     const eachLacking = (visit: (index: number) => void): Promise<void> =>
       this.#visitFailures(from, (i) => {
         if (table.columns.deadLetter[i]! < 0 && kindOf(table.columns.end[i]!) === kind) visit(i);
@@ -397,12 +398,17 @@ export class FailureIndex {
     await eachLacking((i) => {
       byKey.set(table.columns.key[i]!, table.offsetAt(i));
       if (table.columns.idKey[i]! !== 0) byId.set(table.columns.idKey[i]!, table.offsetAt(i));
+      const first = this.#firstParks.byEntry.get(table.offsetAt(i));
+      if (first !== undefined) firstParks.set(first.key, first);
     });
+    const repeats = [...firstParks.values()];
     if (byKey.size === 0) return;
-    const take = (partitionIndex: number, deadLetter: TaskRecord): void => {
+    const take = (packedPosition: number, deadLetter: TaskRecord): void => {
       const keys = deadLetterKeys(deadLetter, this.#options);
       if (keys === null) return;
-      const packedPosition = deadLetter.offset * PARTITIONS_MAX + partitionIndex;
+      const first = firstParks.get(keys.key);
+      if (first !== undefined) Object.assign(first, { packedPosition, pattern: patternOf(deadLetter, keys.taskId) });
+      firstParks.delete(keys.key);
       const exact = byKey.get(keys.key);
       const entry = exact ?? (byId.size > 0 ? byId.get(keys.idKey()) : undefined);
       byKey.delete(keys.key);
@@ -411,23 +417,21 @@ export class FailureIndex {
       if (exact !== undefined) byId.delete(table.columns.idKey[index]!);
       // An inexact match must not replace a newer dead letter.
       else if (table.columns.deadLetter[index]! > packedPosition) return;
-      const error =
-        readHeaderText(deadLetter.headers, DeadLetterHeader.cause) ||
-        readHeaderText(deadLetter.headers, DeadLetterHeader.error);
-      this.#assign(entry!, packedPosition, toErrorPattern(error, keys.taskId), keys.taskId);
+      this.#assign(entry!, packedPosition, patternOf(deadLetter, keys.taskId), keys.taskId);
     };
-    const isDone = (): boolean => byKey.size === 0;
+    const isDone = (): boolean => byKey.size + firstParks.size === 0;
     const search = async (log: NamedLog): Promise<void> => {
       const partitions = await this.#options.partitionsOf(log.name);
-      const indexes = Array.from({ length: partitions }, (_, partition) => this.#indexOfPartition(log, partition));
+      const packers = Array.from({ length: partitions }, (_, partition) => this.#positions.packerOf(log, partition));
       await searchBackwards(
         log,
         { partitions, expected: byKey.size },
-        { take: (at, deadLetter) => take(indexes[at]!, deadLetter), isDone },
+        { take: (at, deadLetter) => take(packers[at]!(deadLetter.offset), deadLetter), isDone },
       );
     };
     const errors: unknown[] = [];
     for (const log of logs) if (!isDone()) await search(log).catch((error: unknown) => errors.push(error));
+    for (const { entry, pattern, packedPosition } of repeats) if (packedPosition >= 0) this.#regroup(entry, pattern);
     const isUnread = errors.length > 0 && !isDone();
     await eachLacking((i) => this.#assign(table.offsetAt(i), -1, isUnread ? DEAD_LETTER_UNREAD : DEAD_LETTER_GONE));
     if (!isUnread) return;
@@ -440,12 +444,11 @@ export class FailureIndex {
     const table = this.#failures;
     if (table.size === 0 || performance.now() < this.#expiryCheckedAtMs + EXPIRY_CHECK_MS) return;
     this.#expiryCheckedAtMs = performance.now();
-    const ends = await Promise.allSettled(this.#partitions.map(({ log, partition }) => log.topic.ends(partition)));
-    const starts = ends.map((each) => (each.status === "fulfilled" ? each.value.logStart : 0));
+    const isExpired = await this.#positions.fetchExpiry();
+    for (const { entry, packedPosition } of this.#firstParks.byEntry.values())
+      if (isExpired(packedPosition)) this.#regroup(entry, "");
     await this.#visitFailures(0, (i) => {
-      const packedPosition = table.columns.deadLetter[i]!;
-      if (packedPosition >= 0 && packedPosition / PARTITIONS_MAX < starts[packedPosition % PARTITIONS_MAX]!)
-        this.#assign(table.offsetAt(i), -1, DEAD_LETTER_GONE);
+      if (isExpired(table.columns.deadLetter[i]!)) this.#assign(table.offsetAt(i), -1, DEAD_LETTER_GONE);
     });
   }
 
@@ -461,9 +464,9 @@ export class FailureIndex {
     }
   }
 
-  #indexOfPartition(log: NamedLog, partition: number): number {
-    const index = this.#partitions.findIndex((each) => each.partition === partition && each.log.name === log.name);
-    return index >= 0 ? index : this.#partitions.push({ log, partition }) - 1;
+  #regroup(entry: number, pattern: string): void {
+    const packedPosition = this.#failures.columns.deadLetter[this.#failures.rowOf(entry)] ?? -1;
+    if (packedPosition >= 0) this.#assign(entry, packedPosition, pattern, this.#firstParks.byEntry.get(entry)!.taskId);
   }
 
   /**
@@ -481,6 +484,11 @@ export class FailureIndex {
     table.columns.group[index] = number;
     table.columns.deadLetter[index] = packedPosition;
   }
+}
+
+function patternOf({ headers }: TaskRecord, taskId: string): string {
+  const { cause, error } = DeadLetterHeader;
+  return toErrorPattern(readHeaderText(headers, cause) || readHeaderText(headers, error), taskId);
 }
 
 function hashOf(id: string): readonly [number, number] {

@@ -14,7 +14,7 @@ const LISTED_KEY_BYTES_MAX = 256;
 const CUT_BYTES_MAX = 3;
 
 /** `group` is the task's group of failures. It is null for a delayed task, and `deadLetter` is null if it is gone. */
-export function toFailedTask({ unresolved, deadLetter, group }: LoadedEntry, topic: string): FailedTask {
+export function toFailedTask({ unresolved, deadLetter, errorHeaders, group }: LoadedEntry, topic: string): FailedTask {
   const text = (name: string): string => readHeaderText(deadLetter?.headers ?? NO_HEADERS, name);
   // The group's error is "" while the dead letter has not been looked for.
   const isGone = deadLetter === null && group !== null && group.error !== "" && group.error !== DEAD_LETTER_UNREAD;
@@ -25,7 +25,7 @@ export function toFailedTask({ unresolved, deadLetter, group }: LoadedEntry, top
     reason: group?.reason ?? unresolved.reason,
     rerunNeeds: group?.rerunNeeds ?? "nothing",
     group: group?.key ?? "",
-    error: text(DeadLetterHeader.error),
+    error: readHeaderText(errorHeaders ?? deadLetter?.headers ?? NO_HEADERS, DeadLetterHeader.error),
     ...(isGone && { deadLetterGone: true }),
     attempts: Number(text(DeadLetterHeader.attempts)) || 0,
     origin: text(DeadLetterHeader.origin) || unresolved.origin,
@@ -45,7 +45,7 @@ export function toOpenTask(
   return {
     ...toFailedTask(loaded, topic),
     kind: unresolved.kind === "later" ? "delayed" : unresolved.kind,
-    stack: readHeaderText(deadLetter?.headers ?? NO_HEADERS, STACK_HEADER),
+    stack: readHeaderText(loaded.errorHeaders ?? deadLetter?.headers ?? NO_HEADERS, STACK_HEADER),
     // The task was moved to `<topic>.later` because its key is at its limit.
     ...(isInBacklog(unresolved.record.headers) && { waitsForKey: true }),
     dueAt: unresolved.dueAtMs === null ? null : new Date(unresolved.dueAtMs).toISOString(),

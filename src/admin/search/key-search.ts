@@ -28,7 +28,7 @@ interface Sources {
   readonly node: AskingNode & NodeWith<"names">;
   readonly monitor: Pick<CellMonitor, "members">;
   readonly failed: Pick<FailedTasks, "handles" | "partitionsOf" | "offsetsOf" | "logEndsOf">;
-  readonly decisions: Pick<Decisions, "viewOf">;
+  readonly decisions: Pick<Decisions, "viewOf" | "findStored">;
 }
 
 const SEARCHES_MAX = 4;
@@ -66,7 +66,7 @@ export class KeySearch {
     const { topics, positions, troubles } = await this.#begin(request);
     const isKey = keyMatcher(request.key);
     const scan = new BackwardScan(positions, (record, at) => topics.get(at.topic)!.match(record, at, isKey));
-    const lookUp = new TaskLookUp(node, monitor.members(), signal);
+    const lookUp = new TaskLookUp(this.#sources, monitor.members(), signal);
     const tasks = new Map<string, FoundTask>();
     let scanMs = 0;
     for (let position = scan.newest; position !== undefined && tasks.size < request.limit; position = scan.newest) {

@@ -5,11 +5,9 @@ import { formatTaskPosition } from "../../execution/attempt.ts";
 import { getFromMember } from "../../http-api/node-request.ts";
 import type { PolledStatus } from "../../http-api/polled-status.ts";
 import type { TaskInMemory } from "../../inspect/tasks-by-id.ts";
-import { DeadLetterHeader } from "../../records/dead-letter.ts";
-import { readHeaderText } from "../../records/headers.ts";
-import { isInBacklog } from "../../records/later.ts";
 import { candidateTaskIds } from "../../records/task-id.ts";
-import type { UnresolvedEntry } from "../../runtime/unresolved/entry-records.ts";
+import type { SeenRecord } from "../../reports/task-state/id-state.ts";
+import { stateOfEntry } from "../actions/stored-records.ts";
 import { isBareDecision } from "../lists/node-share.ts";
 import { type NodeWith, peerRequestOptions } from "../node-handle.ts";
 
@@ -21,8 +19,9 @@ export interface LiveRecord extends Pick<PolledStatus, "progress"> {
   readonly id: string;
   /** "" for an entry in the index of unresolved tasks. */
   readonly position: string;
-  /** "ending": only the record's journal row will say what has become of it. */
-  readonly state: PolledStatus["state"] | "ending";
+  readonly state: SeenRecord["state"];
+  /** See `inspect/unstarted-in-queue.ts`. Nodes before 0.7.0 do not report it. */
+  readonly isUnstartedInQueue?: true | undefined;
 }
 
 export interface RecordsQuestion {
@@ -67,12 +66,12 @@ export async function findOwnRecords(node: RecordsNode, question: RecordsQuestio
   const askedAs = Map.groupBy(forms, ({ stored }) => stored);
   const progresses = parts.runner.progressIn(topicNumber);
   const found = core.tasksById(topicNumber, new Set(askedAs.keys())).flatMap((task): LiveRecord[] => {
-    const { partitionId, offset } = task;
+    const { partitionId, offset, isUnstartedInQueue } = task;
     if (isBareDecision(parts.consumption.record(partitionId, offset))) return [];
     const position = formatTaskPosition(topic, partitionId, offset);
     const state = stateInMemory(task, type);
     const progress = (state === "running" && progresses.get(partitionId, offset)) || null;
-    return askedAs.get(task.id)!.map(({ id }) => ({ id, position, state, progress }));
+    return askedAs.get(task.id)!.map(({ id }) => ({ id, position, state, progress, isUnstartedInQueue }));
   });
   return [...found, ...(await findUnresolved(node, topic, ids.slice(0, unresolved)))];
 }
@@ -98,8 +97,15 @@ async function findUnresolved({ parts }: RecordsNode, topic: string, ids: readon
   return found;
 }
 
-function stateOfEntry({ kind, record: { headers } }: UnresolvedEntry): PolledStatus["state"] {
-  if (kind !== "later") return kind;
-  if (readHeaderText(headers, DeadLetterHeader.error) !== "") return "retrying";
-  return isInBacklog(headers) ? "waiting" : "delayed";
+/** A record can be seen both in Kafka and in its owner's memory. It is cancelled if either of them shows that. */
+export function withQueuedCancels<Seen extends SeenRecord>(
+  records: readonly Seen[],
+  live: readonly Pick<LiveRecord, "position" | "isUnstartedInQueue">[],
+): Seen[] {
+  const proofs = [
+    ...records.filter(({ state }) => state === "cancelled"),
+    ...live.filter((each) => each.isUnstartedInQueue),
+  ];
+  const cancelled = new Set(proofs.map(({ position }) => position));
+  return records.map((record) => (cancelled.has(record.position) ? { ...record, state: "cancelled" } : record));
 }

@@ -3,14 +3,15 @@
  * as for hundreds. So each topic has one search at a time, a "round", and the requests that come meanwhile share the
  * next. A round is small enough to block the event loop only briefly, and a pause follows it. Too many requests thus
  * make the queue longer, until they are refused, but cannot keep the node from renewing its lease.
+ *
+ * `FailureGate` has an instance of its own, so that polls do not hold up the calls of `onFailed`.
  */
 import type { PolledStatus } from "../../http-api/polled-status.ts";
 import { HttpError } from "../http/route.ts";
 
-type Statuses = ReadonlyMap<string, PolledStatus>;
-type Search = (topic: string, ids: readonly string[]) => Promise<Statuses>;
+type Search<Status> = (topic: string, ids: readonly string[]) => Promise<ReadonlyMap<string, Status>>;
 
-interface Request extends PromiseWithResolvers<Statuses> {
+interface Request<Status> extends PromiseWithResolvers<ReadonlyMap<string, Status>> {
   readonly ids: readonly string[];
   readonly weight: number;
 }
@@ -22,12 +23,14 @@ const ROUND_WEIGHT_MAX = 1_000;
 const OPEN_WEIGHT_MAX = 10_000;
 const PAUSE_MS = 50;
 
-export class StatusRounds {
-  readonly #search: Search;
-  readonly #queues = new Map<string, Request[]>();
+export class StatusRounds<Status = PolledStatus> {
+  readonly #search: Search<Status>;
+  readonly #pauseMs: number;
+  readonly #queues = new Map<string, Request<Status>[]>();
   #openWeight = 0;
 
-  constructor(search: Search) {
+  constructor(search: Search<Status>, pauseMs: number = PAUSE_MS) {
+    this.#pauseMs = pauseMs;
     this.#search = search;
   }
 
@@ -39,9 +42,9 @@ export class StatusRounds {
   }
 
   /** `bytes`: the size of the request's body. */
-  ask(topic: string, ids: readonly string[], bytes: number): Promise<Statuses> {
+  ask(topic: string, ids: readonly string[], bytes: number): Promise<ReadonlyMap<string, Status>> {
     const weight = Math.max(WEIGHT_MIN, ids.length, Math.ceil(bytes / BYTES_PER_WEIGHT));
-    const request = { ids, weight, ...Promise.withResolvers<Statuses>() };
+    const request = { ids, weight, ...Promise.withResolvers<ReadonlyMap<string, Status>>() };
     this.#openWeight += weight;
     const queue = this.#queues.get(topic);
     if (queue === undefined) void this.#serve(topic, [request]);
@@ -49,10 +52,10 @@ export class StatusRounds {
     return request.promise;
   }
 
-  async #serve(topic: string, queue: Request[]): Promise<void> {
+  async #serve(topic: string, queue: Request<Status>[]): Promise<void> {
     this.#queues.set(topic, queue);
     while (queue.length > 0) {
-      const round: Request[] = [];
+      const round: Request<Status>[] = [];
       let weight = 0;
       while (queue.length > 0 && weight < ROUND_WEIGHT_MAX) {
         weight += queue[0]!.weight;
@@ -62,7 +65,7 @@ export class StatusRounds {
       for (const { resolve } of round) resolve(found);
       await Promise.allSettled([found]);
       this.#openWeight -= weight;
-      await Bun.sleep(PAUSE_MS);
+      await Bun.sleep(this.#pauseMs);
     }
     this.#queues.delete(topic);
   }

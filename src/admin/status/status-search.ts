@@ -5,38 +5,32 @@
  * this order cannot miss it. But the backlog is the dearest place to look, so there are two passes:
  *
  * 1. The nodes' memory, then the journal. That settles a task that is in memory, has succeeded, or waits in `.later`.
- * 2. For the others: the backlog, and then memory and journal again. This includes a task that has failed, because its
- *    id may have been sent again.
+ * 2. For the others: the backlog and `.later`, and then memory and journal again. This includes a task that has failed,
+ *    because its id may have another record.
  *
  * Example: "pay-7" is still in the backlog during pass 1, and has run before pass 2 reads the backlog. Its node has it
  * in memory until its row is written, and the journal is read to its end after that. So it is never called unknown.
  */
-import type { MemberInfo } from "../../coordinator/coordinator.ts";
 import { RecentMap } from "../../core/collections/recent-map.ts";
 import type { PolledStatus } from "../../http-api/polled-status.ts";
-import { positionText } from "../../http-api/task-end.ts";
+import type { TaskEnd } from "../../http-api/task-end.ts";
 import { candidateTaskIds } from "../../records/task-id.ts";
-import { stateFromRows } from "../../reports/task-state/task-result.ts";
+import { deriveIdState, isUnfinished, type SeenRecord } from "../../reports/task-state/id-state.ts";
 import { answerWithin, yieldToEventLoop } from "../../util/waiting.ts";
-import type { Decisions } from "../actions/decisions.ts";
+import { listRecords, type StoredRecord } from "../actions/stored-records.ts";
 import type { NodeWith } from "../node-handle.ts";
-import { type IndexingNode, lookUpInIndex, readRows, readsToEnd } from "../task/indexed-rows.ts";
-import { collectRecords, type LiveRecord, type RecordsNode } from "./live-records.ts";
+import type { EndSources } from "./end-search.ts";
+import { lookUpInIndex, readRows, readsToEnd } from "./indexed-rows.ts";
+import { collectRecords, withQueuedCancels } from "./live-records.ts";
 
 type State = PolledStatus["state"];
-
-interface Sources {
-  readonly node: IndexingNode & RecordsNode & NodeWith<"now", "pauses">;
-  readonly monitor: { members(): readonly MemberInfo[] };
-  readonly decisions: Pick<Decisions, "inBacklog">;
-}
+type Sources = EndSources & { readonly node: NodeWith<"now", "pauses"> };
 
 /** What is kept of a task from poll to poll. It is replaced when the task gets another journal row. */
 interface Known {
   /** What the rows alone say. */
   readonly state: State;
-  /** The positions of the records that have a row. */
-  readonly ended: readonly string[];
+  readonly rows: readonly TaskEnd[];
   /** The last answer. It holds while a record is ending, so that a page does not go back from running to waiting. */
   last?: PolledStatus;
   /** What pass 2 has read from Kafka. It holds for a while, or until the topic's cancel markers change. */
@@ -45,7 +39,7 @@ interface Known {
 
 interface Round {
   readonly topic: string;
-  readonly markers: unknown;
+  readonly markers: { readonly all: readonly unknown[] };
   /** Computed once, because each id costs a SHA-256. */
   readonly storedIds: ReadonlyMap<string, readonly string[]>;
   /** The tasks without an answer so far, by id. */
@@ -59,9 +53,6 @@ const REREAD_MS = 30_000;
 /** After a search of the backlog has run out of time. Otherwise a long backlog would slow every round. */
 const BACKLOG_PAUSE_MS = 10_000;
 const JOURNAL_MS = 1_500;
-const UNFINISHED: readonly State[] = ["running", "retrying", "delayed", "waiting"];
-/** If a task has several records, the state that comes first here counts. */
-const PRECEDENCE: readonly LiveRecord["state"][] = [...UNFINISHED, "ending", "parked", "dead"];
 
 export class StatusSearch {
   readonly #sources: Sources;
@@ -79,10 +70,9 @@ export class StatusSearch {
     const storedIds = new Map(ids.map((id) => [id, candidateTaskIds(id)]));
     const round: Round = { topic, markers, storedIds, open: new Map(), answers: new Map(), troubles: new Set() };
     await this.#readRows(round, ids);
-    if (round.open.size > 0) await this.#searchMemoryAndJournal(round, false);
-    if (round.open.size > 0) await this.#searchBacklog(round);
-    if (round.open.size > 0) await this.#searchMemoryAndJournal(round, true);
-    for (const [id, { state }] of round.open) answer(round, id, state);
+    if (round.open.size > 0) await this.#searchMemoryAndJournal(round, null);
+    const stored = round.open.size > 0 ? await this.#searchKafka(round) : null;
+    if (round.open.size > 0) await this.#searchMemoryAndJournal(round, stored);
     return round.answers;
   }
 
@@ -97,21 +87,20 @@ export class StatusSearch {
     });
     for (const [index, rows] of (await readRows(node, round.topic, unread)).entries()) {
       const { id, key, offsets } = unread[index]!;
-      // A rerun has a row "decided" before it runs.
-      const ended = rows.filter(({ end }) => end !== "decided").map(positionText);
-      const known = { state: stateFromRows(rows), ended };
+      const known = { state: deriveIdState(rows).state, rows };
       round.open.set(id, known);
-      if (rows.length > 0 || offsets.length === 0) this.#known.set(key, known, 1 + ended.length);
+      if (rows.length > 0 || offsets.length === 0) this.#known.set(key, known, 1 + rows.length);
     }
     for (const [id, { state }] of round.open) if (state === "executed") answer(round, id, state);
   }
 
-  async #searchMemoryAndJournal(round: Round, isLastPass: boolean): Promise<void> {
+  /** `stored` is null in pass 1. Pass 2 answers all tasks. */
+  async #searchMemoryAndJournal(round: Round, stored: ReadonlyMap<string, StoredRecord[]> | null): Promise<void> {
     const { node, monitor } = this.#sources;
     const { topic, open } = round;
     await yieldToEventLoop();
     // A task can be delayed, dead or parked for longer than the cell remembers its rows.
-    const withoutRows = isLastPass ? [...open].flatMap(([id, { state }]) => (state === "unknown" ? id : [])) : [];
+    const withoutRows = stored ? [...open].flatMap(([id, { state }]) => (state === "unknown" ? id : [])) : [];
     const question = { topic, ids: [...new Set([...withoutRows, ...open.keys()])], unresolved: withoutRows.length };
     const { records, troubles } = await collectRecords(node, monitor.members(), question);
     for (const trouble of troubles) round.troubles.add(trouble);
@@ -123,38 +112,44 @@ export class StatusSearch {
       round.troubles.add("this node has not read the journal to its end");
     await this.#readRows(round, [...open.keys()]);
     const recordsOf = Map.groupBy(records, ({ id }) => id);
-    for (const [id, known] of open) {
-      const { state, ended, last, read } = known;
-      const [live] = (recordsOf.get(id) ?? [])
-        .filter(({ position }) => (position === "" ? state === "unknown" : !ended.includes(position)))
-        .sort((a, b) => PRECEDENCE.indexOf(a.state) - PRECEDENCE.indexOf(b.state));
-      if (live === undefined) {
-        if (UNFINISHED.includes(state)) answer(round, id, state);
-        else if (read && read.markers === round.markers && node.now() < read.until) answer(round, id, read.state);
-      } else if (live.state === "ending") {
-        if (last !== undefined && UNFINISHED.includes(last.state)) answer(round, id, last.state, last.progress);
-        else answer(round, id, "waiting");
-      } else if (live.position === "") this.#answerAndKeep(round, id, live.state);
-      else answer(round, id, live.state);
+    for (const [id, { rows, last, read, state: byRows }] of open) {
+      const live = (recordsOf.get(id) ?? []).filter(({ position }) => position !== "" || byRows === "unknown");
+      const seen = withQueuedCancels<SeenRecord>([...live, ...(stored?.get(id) ?? [])], live);
+      const { state, record } = deriveIdState(rows, seen);
+      // Only the commits show whether a marker has cancelled a record that waits in memory.
+      const mayBeCancelled = record !== null && rows.length > 0 && round.markers.all.length > 0;
+      if (record?.state === "ending" && last !== undefined && isUnfinished(last.state))
+        answer(round, id, last.state, last.progress);
+      else if (stored !== null && record?.position === "" && record.state !== "ending")
+        this.#answerAndKeep(round, id, state);
+      else if (stored !== null || (isUnfinished(state) && !mayBeCancelled)) answer(round, id, state);
+      else if (live.length === 0 && read?.markers === round.markers && node.now() < read.until)
+        answer(round, id, read.state);
     }
   }
 
-  async #searchBacklog(round: Round): Promise<void> {
+  /** Answers the new tasks that wait in the backlog, and returns the records that were found, by id. */
+  async #searchKafka(round: Round): Promise<ReadonlyMap<string, StoredRecord[]>> {
     const { node, decisions } = this.#sources;
-    const maySearch = node.now() >= (this.#nextBacklogSearch.get(round.topic) ?? -Infinity);
-    const found = maySearch ? await decisions.inBacklog(round.topic, [...round.open.keys()]) : null;
-    if (found === null) {
-      if (maySearch) this.#nextBacklogSearch.set(round.topic, node.now() + BACKLOG_PAUSE_MS);
-      round.troubles.add("a part of the backlog was not searched, and the task may wait there");
-      for (const [id, { state }] of round.open) answer(round, id, state === "unknown" ? "waiting" : state);
-      return;
+    const { topic, open, troubles } = round;
+    const inBacklog = [...open.keys()];
+    const inLater = inBacklog.filter((id) => open.get(id)!.state !== "unknown");
+    const maySearch = node.now() >= (this.#nextBacklogSearch.get(topic) ?? -Infinity);
+    const found = maySearch
+      ? await decisions.findStored(topic, { inBacklog, inLater })
+      : { backlog: null, later: null };
+    if (maySearch && (found.backlog === null || found.later === null))
+      this.#nextBacklogSearch.set(topic, node.now() + BACKLOG_PAUSE_MS);
+    if (found.backlog === null || found.later === null)
+      troubles.add("a part of the backlog was not searched, and the task may wait there");
+    const recordsOf = Map.groupBy(listRecords(found), ({ id }) => id);
+    for (const [id, { state }] of open) {
+      if (state !== "unknown") continue;
+      if (found.backlog === null) answer(round, id, "waiting");
+      else if (recordsOf.get(id)?.some(({ markedBy }) => markedBy === undefined))
+        this.#answerAndKeep(round, id, "waiting");
     }
-    const unfinished = found.filter(({ id, position }) => round.open.get(id)?.ended.includes(position) === false);
-    for (const [id, records] of Map.groupBy(unfinished, ({ id }) => id)) {
-      if (records.some(({ cancelledBy }) => cancelledBy === null)) this.#answerAndKeep(round, id, "waiting");
-      // This is not kept, because the id can be sent again at any time. A parked record outlives the cancel.
-      else answer(round, id, round.open.get(id)!.state === "parked" ? "parked" : "cancelled");
-    }
+    return recordsOf;
   }
 
   #answerAndKeep(round: Round, id: string, state: State): void {

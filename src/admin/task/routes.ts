@@ -1,11 +1,11 @@
-/** The routes about tasks that a node serves without asking other nodes: `/task`, `/history` and `/tasks/results`. */
+/** The routes `/task`, `/history` and `/tasks/results`. */
 import { parseHistoryPath } from "../../http-api/history.ts";
 import type { TaskQuestion } from "../../http-api/task-answer.ts";
 import { BODY_BYTES_MAX, readResultsRequest } from "../http/action-request.ts";
 import { readBody } from "../http/body.ts";
 import { HttpError, json, requireTopic, type Route } from "../http/route.ts";
 import type { NodeWith } from "../node-handle.ts";
-import type { ResultSearch } from "./result-search.ts";
+import type { ResultSearch } from "../status/result-search.ts";
 
 interface RouteContext {
   readonly node: NodeWith<"task" | "history" | "names">;
@@ -45,7 +45,8 @@ export const taskResultsRoute: Route<RouteContext> = {
     const { topic, ids } = readResultsRequest(await readBody(request, BODY_BYTES_MAX));
     requireTopic(topic, node.names.topics);
     const found = await results.find(topic, ids);
-    return json({ results: ids.map((id) => found.get(id) ?? null) });
+    const knownEnds = found.map(({ knownEnd }) => knownEnd);
+    return json({ results: found.map(({ result }) => result), ...(knownEnds.some(Boolean) && { knownEnds }) });
   },
 };
 

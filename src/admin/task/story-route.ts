@@ -9,25 +9,28 @@ import type { TaskStory } from "../../http-api/task-story.ts";
 import { collectDetails, buildTimeline } from "../../reports/task-state/timeline.ts";
 import { firstWaits } from "../../reports/task-state/first-waits.ts";
 import { type FollowUpFacts, followUpStates, foreignFollowUp } from "../../reports/task-state/follow-up-states.ts";
+import { deriveIdState } from "../../reports/task-state/id-state.ts";
 import { statusOfRecord, unreadStatus } from "../../reports/task-state/task-status.ts";
 import type { RelatedTask } from "../../http-api/task-runs.ts";
 import type { FailedTasks } from "../failed/failed-tasks.ts";
 import { json, type Route } from "../http/route.ts";
-import { idText } from "../../util/escape.ts";
-import type { BacklogRecord, Decisions } from "../actions/decisions.ts";
+import { storedRecordText } from "../../text/task-text.ts";
+import type { Decisions } from "../actions/decisions.ts";
+import { listRecords, type StoredRecord } from "../actions/stored-records.ts";
 import type { CellMonitor } from "../overview/cell-monitor.ts";
 import type { NodeWith } from "../node-handle.ts";
 import { type ActivityNode, collectActivity } from "./activity.ts";
 import { askCell, type AskingNode, TaskLookUp } from "./cell-task.ts";
 import { parseTaskQuestion } from "./routes.ts";
 import { readSentRecords, type WantedRecord } from "./sent-records.ts";
+import { mayHaveOtherState, withStoredRecords } from "./stored-state.ts";
 import { parsePosition } from "../../records/redrive.ts";
 
 interface RouteContext {
   readonly node: AskingNode & ActivityNode & NodeWith<"names", "waitingTopics">;
   readonly monitor: Pick<CellMonitor, "members">;
   readonly failed: Pick<FailedTasks, "open" | "indexOf" | "handles">;
-  readonly decisions: Pick<Decisions, "inBacklog">;
+  readonly decisions: Pick<Decisions, "findStored">;
 }
 
 const STILL_READS = "this node still reads the dead, parked and delayed tasks: ask again";
@@ -48,7 +51,7 @@ export const taskStoryRoute: Route<RouteContext> = {
       failed.open({ id, withRecord: seesPayloads, ...(topic === "" ? {} : { topic }) });
     const [report, byId] = await Promise.all([askCell(node, monitor.members(), question, signal), find(question)]);
     const details = collectDetails(report);
-    const lookUp = new TaskLookUp(node, monitor.members(), signal);
+    const lookUp = new TaskLookUp(context, monitor.members(), signal);
     lookUp.note(report);
     const root = { topic: report.records[0]?.topic ?? "", id: report.records[0]?.taskId ?? "", ...details };
     const followUps = followUpStates(root, (task) => lookUpFollowUp(task, lookUp, context));
@@ -59,16 +62,15 @@ export const taskStoryRoute: Route<RouteContext> = {
     const { tasks: open, complete, troubles } = isPosition ? await find({ id, topic }) : byId;
     const { tasks, consumer, self } = node.options;
     const { topics } = node.names;
-    // Search the backlog if no node knows the task, or if its id was cancelled and may have been sent again.
-    const searched =
-      report.state === "cancelled"
-        ? [report.records[0]!.topic]
-        : report.state === "unknown"
-          ? topics.filter((name) => (question.topic || name) === name)
-          : [];
-    const backlogs = await Promise.all(searched.map((name) => decisions.inBacklog(name, [question.id])));
+    // Search Kafka if no node knows the task, or if one record of its id has ended and another may still run.
+    const hasEnd = mayHaveOtherState(report);
+    const isSearched = (name: string): boolean =>
+      hasEnd ? name === root.topic : report.state === "unknown" && (question.topic || name) === name;
+    const searched = topics.filter(isSearched);
+    const wanted = { inBacklog: [question.id], inLater: hasEnd ? [question.id] : [] };
+    const stored = await Promise.all(searched.map((name) => decisions.findStored(name, wanted)));
     const known = new Set(report.records.map(positionText));
-    const unread = backlogs.flatMap((found) => found ?? []).filter(({ position }) => !known.has(position));
+    const unread = stored.flatMap(({ backlog }) => backlog ?? []).filter(({ position }) => !known.has(position));
     const { sent, troubles: unreadable } = await readSentRecords([...unread.map(toWantedRecord), ...report.records], {
       logOf: (name) => failed.indexOf(name).open(name),
       group: consumer.groupId,
@@ -78,13 +80,16 @@ export const taskStoryRoute: Route<RouteContext> = {
     });
     const notes = [...(complete || troubles.length > 0 ? troubles : [STILL_READS]), ...unreadable];
     // A topic without a handler can be deleted, and then its search always fails.
-    if (searched.some((name, i) => backlogs[i] === null && (report.state === "cancelled" || failed.handles(name))))
-      notes.push(report.state === "cancelled" ? NOT_SEARCHED : MAY_WAIT);
+    const lacksPart = stored.some(
+      ({ backlog, later }, i) => !(backlog && later) && (report.state === "cancelled" || failed.handles(searched[i]!)),
+    );
+    if (lacksPart) notes.push(hasEnd ? NOT_SEARCHED : MAY_WAIT);
     const running = seesPayloads ? await collectActivity(node, monitor.members(), report, signal) : null;
     const nowMs = self.wallMs();
     const story: TaskStory = {
-      ...report,
-      ...withBacklog(report, unread, node.parts.waitingTopics),
+      ...(hasEnd
+        ? withStoredRecords(report, stored.flatMap(listRecords))
+        : withBacklog(report, unread, node.parts.waitingTopics)),
       ...details,
       sent,
       timeline: buildTimeline(report, open, nowMs),
@@ -106,11 +111,12 @@ async function lookUpFollowUp(
   if (!node.names.topics.includes(task.topic)) return foreignFollowUp(task.topic);
   let report = await lookUp.report(task);
   if (report.records.length === 0) {
-    const backlog = await decisions.inBacklog(task.topic, [task.id]);
+    const { backlog } = await decisions.findStored(task.topic, { inBacklog: [task.id], inLater: [] });
     // A node may have read the record meanwhile.
     report = await lookUp.report(task);
     if (report.records.length === 0) {
-      if (backlog?.[0] !== undefined) return { status: unreadStatus(backlog[0].cancelledBy) };
+      const { state, record } = deriveIdState([], backlog ?? []);
+      if (record !== null) return { status: unreadStatus(state === "cancelled" ? record.markedBy! : null) };
       const text = backlog === null ? MAY_WAIT : NOT_IN_CELL;
       return { status: { state: "unknown", text: `unknown: ${text}` } };
     }
@@ -118,31 +124,21 @@ async function lookUpFollowUp(
   return { ...collectDetails(report), status: statusOfRecord(report.records[0]!) };
 }
 
-function toWantedRecord({ position, cancelledBy }: BacklogRecord): WantedRecord {
+function toWantedRecord({ position, state }: StoredRecord): WantedRecord {
   const [topic = ""] = position.split(":");
   const [partition, offset] = parsePosition(position, topic)!;
-  return { topic, partition, offset, taskId: null, isUnread: cancelledBy === null };
+  return { topic, partition, offset, taskId: null, isUnread: state !== "cancelled" };
 }
 
-/**
- * Corrects the report with the records that no node has read yet. A cancel frees the task id, so such a record makes
- * the state "cancelled" outdated, unless a marker cancels that record too.
- */
+/** Completes the report about a task that no node knows with the records that no node has read yet. */
 function withBacklog(
-  { state }: TaskReport,
-  unread: readonly BacklogRecord[],
+  report: TaskReport,
+  unread: readonly StoredRecord[],
   waitingTopics: ReadonlyMap<string, string>,
-): Partial<TaskReport> {
-  const record = unread.find((each) => each.cancelledBy === null) ?? unread[0];
-  if (record === undefined) return {};
-  const { position, cancelledBy } = record;
-  if (cancelledBy !== null)
-    return {
-      state: "cancelled",
-      text: `cancelled by ${idText(cancelledBy)}: it gets its row when a node reads its record at ${position}`,
-    };
+): TaskReport {
+  const { state, record } = deriveIdState([], unread);
+  if (record === null) return report;
+  if (state === "cancelled") return { ...report, state, text: storedRecordText(record) };
   const why = waitingTopics.get(toWantedRecord(record).topic);
-  if (state === "unknown")
-    return { text: `waiting: no node has read its record at ${position} yet${why ? `; ${why}` : ""}` };
-  return { state: "unknown", text: `sent again: no node has read its record at ${position} yet, and that one may run` };
+  return { ...report, text: `waiting: no node has read its record at ${record.position} yet${why ? `; ${why}` : ""}` };
 }

@@ -137,7 +137,11 @@ async function readJournal(
   const all = others.length === 0 ? view : sources.query({ ids, record });
   const wanted = ids.map(({ topic, id }) => ({ topic: names.topics[topic]!, id }));
   // `all.journal` has the offsets of the journal records that the dedup window has for these ids.
-  const remembered = await search.findByIds(all.journal, wanted, details);
+  const remembered = await search.findByIds(
+    all.journal.toSorted((a, b) => a - b),
+    wanted,
+    details,
+  );
   const forgotten = wanted.filter(({ topic }) => ![...here, ...remembered].some((end) => end.topic === topic));
   const found = [
     ...remembered,
@@ -181,7 +185,7 @@ async function markIfLost<End extends TaskEnd>(
   const { topic, taskId, outcome, at } = end;
   if (outcome !== "later" || taskId === null) return end;
   const hasNewer = all.some((other) => other.topic === topic && other.taskId === taskId && other.at > at);
-  if (hasNewer && end.isOpen !== true) return end;
+  if (hasNewer) return end;
   return (await sideTopics.isGone(topic, taskId, Date.parse(at))) ? { ...end, isGone: true } : end;
 }
 

@@ -2,6 +2,7 @@
  * `vouch task`: prints the "story" of one task: its state, its record, its runs and its errors. The story comes from
  * the nodes, or from the data folder if no node runs (`../stored/stored-story.ts`).
  */
+import { mayHaveOtherState } from "../../admin/task/stored-state.ts";
 import { loadOptions } from "../../config/load.ts";
 import { option } from "../../config/option.ts";
 import { text } from "../../config/option-types.ts";
@@ -113,9 +114,11 @@ async function fetchStory(
   const whole = await story;
   if (whole === null) return { ...report, timeline: [], open: [], troubles };
   if (cell.via === "node" && !isJson) return whole;
-  // Only the story searches the records that no node has fetched yet. If it has found one, or a cancel, its state wins.
+  // Only the story searches Kafka for the records that no node has in memory.
   const knowsMore =
-    ["cancelled", "unknown"].includes(report.state) &&
-    ((whole.records[0] ?? whole).state === "cancelled" || whole.sent?.some(({ isUnread }) => isUnread));
-  return { ...whole, ...report, ...(knowsMore && { state: whole.state, text: whole.text }) };
+    report.state === "unknown"
+      ? whole.state === "cancelled" || whole.sent?.some(({ isUnread }) => isUnread)
+      : mayHaveOtherState(report) && (whole.complete || report.records[0]!.live === null);
+  const { state, text, records } = whole;
+  return { ...whole, ...report, ...(knowsMore && { state, text, ...(cell.via !== "node" && { records }) }) };
 }

@@ -16,6 +16,7 @@ import { parseMetadata } from "../../core/member/partition/metadata.ts";
 import { LATER_FROM } from "../../core/protocol/identity.ts";
 import { flatFields } from "../../http-api/flat-fields.ts";
 import type { AskedEnd, TaskQuestion, TaskRecordReport } from "../../http-api/task-answer.ts";
+import { deriveIdState, isEndWithoutSuccess } from "../../reports/task-state/id-state.ts";
 import { reportsFromRows } from "../../reports/task-state/task-merge.ts";
 import type { TaskStory } from "../../http-api/task-story.ts";
 import { collectDetails, buildTimeline } from "../../reports/task-state/timeline.ts";
@@ -27,7 +28,7 @@ import { type GroupOffset, type TaskRecord, TASKS_POOL } from "../../task-log/ta
 import { readHeaderText } from "../../records/headers.ts";
 import { DeadLetterHeader } from "../../records/dead-letter.ts";
 import { ruleReader, candidateTaskIds } from "../../records/task-id.ts";
-import type { NamedPosition } from "../../http-api/task-end.ts";
+import { type NamedPosition, positionText } from "../../http-api/task-end.ts";
 import { JournalReader } from "../../runtime/journal/journal-reader.ts";
 import { PartitionNames } from "../../runtime/topics/partition-names.ts";
 import { FailedTasks, type OpenTasks } from "../../admin/failed/failed-tasks.ts";
@@ -85,10 +86,10 @@ async function readStory(cell: StoredCell, question: TaskQuestion): Promise<Task
     ends.find(({ asked }) => asked)?.taskId ?? question.id,
     topics,
   );
-  const ended = reportsFromRows(ends, nowMs);
+  const ended = reportsFromRows(withOpenRows(ends, tasks), nowMs);
   if (tasks.length === 0 && ended[0] !== undefined) ended[0] = await withError(cell, ended[0]);
   // A task that was executed stays so, even if another record with its id waits.
-  const isDone = ended[0]?.state === "executed" || ended[0]?.state === "checked";
+  const isDone = deriveIdState(ended[0]?.end ? [ended[0].end] : []).state === "executed";
   const records = isDone ? [...ended, ...open, ...finished] : [...open, ...ended, ...finished];
   const report = {
     ...question,
@@ -110,6 +111,22 @@ async function readStory(cell: StoredCell, question: TaskQuestion): Promise<Task
   const timeline = buildTimeline(report, tasks, nowMs, ends);
   const story = { ...report, ...collectDetails(report, details), sent, timeline, open: tasks, troubles };
   return { ...story, waits: firstWaits(story, ends, nowMs) };
+}
+
+/** If one record of the id has ended, marks the rows of those that are still delayed or parked. */
+function withOpenRows(ends: readonly AskedEnd[], unresolved: OpenTasks["tasks"]): readonly AskedEnd[] {
+  if (!isEndWithoutSuccess(deriveIdState(ends).state)) return ends;
+  // If the node has stopped right after a cancel, the cancelled record is still listed.
+  const originals = new Set(ends.filter(({ partition }) => partition < LATER_FROM).map(positionText));
+  const finished = ends.filter(({ outcome }) => isEndWithoutSuccess(outcome));
+  const mayWait = originals.size > new Set(finished.map(positionText)).size;
+  const isOpen = (end: AskedEnd): boolean =>
+    unresolved.some(({ kind, reason, origin }) =>
+      kind === "delayed"
+        ? mayWait && origin === positionText(end)
+        : kind === "parked" && reason !== "conflict" && end.outcome === kind,
+    );
+  return ends.map((end) => (isOpen(end) ? { ...end, isOpen: true } : end));
 }
 
 function unknownText({ topics }: StoredCell, { topic }: TaskQuestion): string {

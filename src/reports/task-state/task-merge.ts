@@ -9,9 +9,8 @@
  * 1. Each record (topic, partition, offset) gets one state. Example: payments:0:7 runs on n1, and a rebalance gives the
  *    partition to n2. n1 reports "executing", n2 "doubtful", and the leader has a grant for n1. The handler that runs
  *    counts most, so the state is "in-flight", with `runsOn` n1 and `owner` n2.
- * 2. A task id can have several records: duplicates, retries in `<topic>.later`, reruns. They are sorted, and the first
- *    one gives the report its state. Example: payments:0:7 failed and moved to `.later` at 10:00, and
- *    payments.later:1:3 was executed at 10:05. The original record is outdated, so the report is "executed".
+ * 2. A task id can have several records: duplicates, retries in `<topic>.later`, reruns. The one that `id-state.ts`
+ *    picks comes first, and gives the report its state.
  *
  * The invariant: a record is never reported as finished while a node reports that its handler runs, even if the journal
  * already has a row for it.
@@ -38,6 +37,7 @@ import {
 import { isSecondHand, DISPLAY_OUTCOMES, positionText, type TaskEnd } from "../../http-api/task-end.ts";
 import { endedText, liveText, lostText, unknownText } from "../../text/task-text.ts";
 import type { EntryView, LeaderView, OwnState, Wait } from "../../http-api/task-view.ts";
+import { deriveIdState, type SeenRecord } from "./id-state.ts";
 
 /** What one node reports about one record. */
 interface View extends Pick<NodeTaskAnswer, "nodeId" | "incarnation" | "epoch" | "leads"> {
@@ -52,10 +52,8 @@ export function mergeTask(
   const answers = members.flatMap(({ nodeId, answer }) => (answer === null ? [] : [{ ...answer, nodeId }]));
   const views = answers.flatMap((answer): View[] => answer.records.map((record) => ({ ...answer, record })));
   const viewsOf = Map.groupBy(views, ({ record }) => positionText(record));
-  const endsOf = Map.groupBy(
-    answers.flatMap(({ journal }) => journal.ends),
-    positionText,
-  );
+  const rows = answers.flatMap(({ journal }) => journal.ends);
+  const endsOf = Map.groupBy(rows, positionText);
   const positions = new Set([...viewsOf.keys(), ...endsOf.keys()]);
   const nowMs = Math.max(...answers.map(({ at }) => Date.parse(at)));
   // The alarms about a lack of nodes or handlers.
@@ -64,6 +62,7 @@ export function mergeTask(
     [...positions].map((position) =>
       recordReport(viewsOf.get(position) ?? [], endsOf.get(position) ?? [], shortages, nowMs),
     ),
+    rows,
   );
   const leading = answers.filter((answer) => answer.leads).sort((a, b) => b.epoch - a.epoch)[0];
   const [first] = records;
@@ -86,12 +85,16 @@ export function mergeTask(
 export function reportsFromRows(ends: readonly AskedEnd[], nowMs: number): TaskRecordReport[] {
   return sortedByInterest(
     [...Map.groupBy(ends, positionText).values()].map((some) => recordReport([], some, [], nowMs)),
+    ends,
   );
 }
 
 /** Returns the record that gives a task its state, whichever of its records was asked for. */
 export function currentRecord(records: readonly TaskRecordReport[]): TaskRecordReport | undefined {
-  const current = sortedByInterest(records.map((record) => ({ ...record, asked: true })))[0];
+  const current = sortedByInterest(
+    records.map((record) => ({ ...record, asked: true })),
+    records.flatMap(({ end }) => end ?? []),
+  )[0];
   return current && records.find((record) => positionText(record) === positionText(current));
 }
 
@@ -103,51 +106,50 @@ function shortageText(shortages: readonly RaisedAlarm[], topic: string): string 
   return [...new Map(concerning.map(({ subject, message }) => [subject, message])).values()].join("; ");
 }
 
-/**
- * Sorts the records that were asked for first, then the current ones by their state, and the outdated ones last.
- * `asked` is false only if the request gave the position of another record with the same task id.
- */
-function sortedByInterest(records: readonly TaskRecordReport[]): TaskRecordReport[] {
-  const outdated = findOutdated(records);
-  // Whoever asks about a record that has moved to `<topic>.later` wants to know what became of the task there.
-  const leads = (each: TaskRecordReport): boolean => each.asked && !(outdated.has(each) && each.state === "later");
-  return records.toSorted((a, b) => {
-    if (leads(a) !== leads(b)) return leads(a) ? -1 : 1;
-    if (outdated.has(a) !== outdated.has(b)) return outdated.has(a) ? 1 : -1;
-    if (outdated.has(a)) return Date.parse(b.end!.at) - Date.parse(a.end!.at);
-    return TASK_STATES.indexOf(a.state) - TASK_STATES.indexOf(b.state) || a.offset - b.offset;
+/** Returns those of the records that are unfinished, or are marked as unresolved. */
+export function toSeenRecords(records: readonly TaskRecordReport[]): SeenRecord[] {
+  return records.flatMap((record): SeenRecord | [] => {
+    const { state, live, end } = record;
+    const position = positionText(record);
+    if (live !== null) return { position, state: live.runsOn === "" ? "waiting" : "running" };
+    if (end?.isOpen === true) return { position, state: state === "parked" ? state : "waiting", isEntry: true };
+    return state === "finished" ? { position, state: "ending" } : [];
   });
 }
 
-/** Returns the records that ended without success, and whose task has continued in another record since. */
-function findOutdated(records: readonly TaskRecordReport[]): ReadonlySet<TaskRecordReport> {
-  const named = records.filter(({ taskId, end }) => taskId !== null && taskId !== "" && end?.end !== "conflict");
-  // Two kinds of rows must not make other records outdated: a row from another node, whose time is later than the real
-  // end, and the row of a decision that has changed nothing.
-  const timeOf = ({ live, end }: TaskRecordReport): number =>
-    live !== null
-      ? Infinity
-      : end === null || isSecondHand(end) || end.outcome === "decided"
-        ? -Infinity
-        : Date.parse(end.at);
-  const outdated = new Set<TaskRecordReport>();
-  for (const ofTask of Map.groupBy(named, ({ topic, taskId }) => `${topic} ${taskId}`).values()) {
-    const newest = Math.max(...ofTask.map(timeOf));
-    // A cancel ends only its own record, so it does not hide one that still waits or is parked.
-    const hasOpen = ofTask.some(({ end }) => end?.isOpen === true);
-    const outlivesCancel = hasOpen && ofTask.some((each) => each.state === "cancelled" && timeOf(each) === newest);
-    for (const record of ofTask) {
-      const { live, end } = record;
-      if (live !== null || end === null || !leavesIdFree(end)) continue;
-      if (outlivesCancel ? end.isOpen !== true : Date.parse(end.at) < newest) outdated.add(record);
-    }
+/**
+ * Sorts the records that were asked for first. Then come those that give an id its state, the others by their state, and
+ * last those after which the task has continued in another record. `asked` is false only if the request gave the
+ * position of another record with the same task id.
+ */
+function sortedByInterest(records: readonly TaskRecordReport[], rows: readonly TaskEnd[]): TaskRecordReport[] {
+  const byState = records.toSorted(
+    (a, b) => TASK_STATES.indexOf(a.state) - TASK_STATES.indexOf(b.state) || a.offset - b.offset,
+  );
+  const current = new Set<TaskRecordReport>();
+  for (const ofId of Map.groupBy(byState, ({ topic, taskId, end }) => `${topic} ${taskId || end?.taskId}`).values()) {
+    const byPosition = new Map(ofId.map((record) => [positionText(record), record]));
+    const ownRows = rows.filter((row) => byPosition.has(positionText(row)));
+    const { record, row } = deriveIdState(ownRows, toSeenRecords(ofId));
+    current.add(byPosition.get(record?.position ?? positionText(row ?? ofId[0]!))!);
   }
-  return outdated;
+  const isOutdated = (each: TaskRecordReport): boolean =>
+    !current.has(each) && each.live === null && each.end !== null && leavesIdFree(each.end);
+  // Whoever asks about a record that has moved to `<topic>.later` wants to know what became of the task there.
+  const leads = (each: TaskRecordReport): boolean => each.asked && !(isOutdated(each) && each.state === "later");
+  return byState.sort((a, b) => {
+    if (leads(a) !== leads(b)) return leads(a) ? -1 : 1;
+    if (current.has(a) !== current.has(b)) return current.has(a) ? -1 : 1;
+    if (isOutdated(a) !== isOutdated(b)) return isOutdated(a) ? 1 : -1;
+    return isOutdated(a) ? Date.parse(b.end!.at) - Date.parse(a.end!.at) : 0;
+  });
 }
 
 /** Whether the task id can still run after this end, in another record. */
 function leavesIdFree({ outcome, end }: TaskEnd): boolean {
-  return ["dead", "parked", "later", "cancelled", "closed"].includes(outcome) && end !== "happened";
+  return (
+    ["dead", "parked", "later", "cancelled", "closed"].includes(outcome) && end !== "happened" && end !== "conflict"
+  );
 }
 
 function recordReport(

@@ -17,9 +17,6 @@
  * A row records how one task ended. Its `end` is its `JournalOutcome`, and a `TaskEnd` is a row as an operator sees it.
  * But `topic.ends()` returns the first and the end offset of the log.
  */
-import { ROWS_PER_CLASS_MAX } from "../../core/journal/id-segment.ts";
-import { findDecidedRecord } from "../../core/protocol/decisions.ts";
-import { toPartitionId } from "../../core/protocol/identity.ts";
 import { JournalOutcome, sideTopicForOutcome, type SideTopicKind } from "../../core/protocol/outcomes.ts";
 import { findFirstRunOfRow } from "../../core/protocol/rows.ts";
 import { findRunsOfRow } from "../../core/protocol/runs.ts";
@@ -48,7 +45,6 @@ import { bisect, type Chunk, type OffsetRange } from "./journal-times.ts";
 import { noteToDetails, type TaskDetails } from "../../http-api/task-runs.ts";
 import { noteAt } from "../../wire/journal-notes.ts";
 import { readRowNote } from "./journal-rows.ts";
-import { findOpenRows, type LinkedRow, mayOutliveCancel } from "./open-records.ts";
 import type { TaskName } from "../../records/task-id.ts";
 
 export interface JournalSearchOptions {
@@ -70,7 +66,6 @@ interface FoundEnds {
 }
 
 const SEARCH_MS = 2_000;
-const UNINDEXED_MS = 1_000;
 const PAGE_MS = 500;
 const PAGE_TASKS_MAX = 1_000;
 /** A rebalance can add more rows about a record near its first row. This many reads in each direction find them. */
@@ -158,7 +153,7 @@ export class JournalSearch {
     ids: readonly TaskName[],
     details?: TaskDetails[],
   ): Promise<readonly TaskEnd[]> {
-    const found: LinkedRow[] = [];
+    const found: TaskEnd[] = [];
     const wanted = new Map(
       [...Map.groupBy(ids, ({ topic }) => topic)].map(([topic, some]) => [topic, new Set(some.map(({ id }) => id))]),
     );
@@ -170,58 +165,9 @@ export class JournalSearch {
       for (const rows of record?.rows ?? [])
         for (let i = 0; i < rows.ids.length; i++)
           if (wanted.get(rows.topic)?.has(rows.ids[i]!) === true)
-            found.push(linkRow(this.#describeRow(record!, rows, i, details), rows, offset));
+            found.push(this.#describeRow(record!, rows, i, details));
     }
-    const ends = found.map(({ row }) => row);
-    if (!ends.some(({ end }) => end === "cancelled")) return ends;
-    const tasks = [...Map.groupBy(found, ({ row }) => `${row.topic} ${row.taskId}`).values()]
-      .map((rows) => rows.toSorted((a, b) => a.journalOffset - b.journalOffset))
-      .filter(mayOutliveCancel);
-    const open = new Set((await this.#withUnindexedRows(tasks)).flatMap(findOpenRows));
-    const unindexed = open.difference(new Set(ends));
-    return [...unindexed, ...ends].map((row) => (open.has(row) ? { ...row, isOpen: true } : row));
-  }
-
-  /**
-   * The dedup index keeps only the first rows of an id and the newest. This adds those between them, in one pass for
-   * all tasks. If time runs out, a missing row may be a cancel. Then a task is left out, unless it was parked or a
-   * cancel was too late.
-   */
-  async #withUnindexedRows(tasks: readonly LinkedRow[][]): Promise<LinkedRow[][]> {
-    const gaps = new Map<string, { readonly rows: LinkedRow[]; readonly known: readonly number[] }>();
-    const complete: LinkedRow[][] = [];
-    const range = { from: Infinity, to: 0 };
-    for (const rows of tasks) {
-      const known = [...new Set(rows.map(({ journalOffset }) => journalOffset))];
-      if (known.length < ROWS_PER_CLASS_MAX) {
-        complete.push(rows);
-        continue;
-      }
-      gaps.set(`${rows[0]!.row.topic} ${rows[0]!.row.taskId}`, { rows: [...rows], known });
-      range.from = Math.min(range.from, known[ROWS_PER_CLASS_MAX - 2]!);
-      range.to = Math.max(range.to, known.at(-1)!);
-    }
-    if (gaps.size === 0) return complete;
-
-    const ends = buildOutcomeMask(["later", "decided", "cancelled", "dead", "parked", "dropped"]);
-    const within = { topic: "", sinceMs: -Infinity, untilMs: Infinity, ends };
-    const endsAt = performance.now() + UNINDEXED_MS;
-    let readTo = Infinity;
-    for await (const { to, records } of this.#chunks(range, within, "forwards")) {
-      for (const { offset, record } of records)
-        for (const [some, i] of rowsWithin(record, within)) {
-          const gap = gaps.get(`${some.topic} ${some.ids[i]}`);
-          if (gap !== undefined && offset > gap.known[0]! && offset < gap.known.at(-1)! && !gap.known.includes(offset))
-            gap.rows.push(linkRow(this.#describeRow(record, some, i), some, offset));
-        }
-      if (performance.now() < endsAt) continue;
-      readTo = to;
-      break;
-    }
-    for (const { rows, known } of gaps.values())
-      if (known.at(-1)! <= readTo || rows.some(({ row }) => row.end === "tooLate" || row.outcome === "parked"))
-        complete.push(rows.sort((a, b) => a.journalOffset - b.journalOffset));
-    return complete;
+    return found;
   }
 
   /** The offset of the next record that will be written. */
@@ -358,13 +304,6 @@ export class JournalSearch {
       ...(decision && { by: decision.by, action: decision.action }),
     };
   }
-}
-
-function linkRow(row: TaskEnd, { decision }: NamedRows, journalOffset: number): LinkedRow {
-  if (!decision) return { row, journalOffset, about: row };
-  // The number of the topic has no bearing on the result.
-  const [partition, offset] = findDecidedRecord(decision, toPartitionId(0, row.partition), row.offset);
-  return { row, journalOffset, about: { topic: row.topic, partition, offset } };
 }
 
 function formatTime(ms: number): string {

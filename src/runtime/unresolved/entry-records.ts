@@ -19,6 +19,8 @@ import { type EntryKind, KEEPS_CHECKED, SETTLED, TOO_LATE, UNKNOWN } from "./ent
 
 /** This header is only in the entry of a dead or parked task. Its value is "dead" or "parked". */
 const KIND_HEADER = "vouch-letter";
+/** See `readFirstPark`. Releases before 0.7.0 neither write nor read it. */
+const FIRST_PARK_HEADER = "vouch-first-park";
 /** A delayed task whose id was executed meanwhile gets this due time, so that the leader can drop it at once. */
 const STALE_DUE_MS = 0;
 /**
@@ -76,6 +78,14 @@ export function readSinceMs({ kind, record }: UnresolvedEntry): number {
   return /^\d{1,15}$/.test(text) ? Number(text) : record.timestampMs;
 }
 
+/**
+ * Returns the position of the record because of which the id is parked. That is the entry's origin, unless the id was
+ * sent again, and was parked again without a run. Only the dead letter of that first record has the error.
+ */
+export function readFirstPark({ record, origin }: UnresolvedEntry): string {
+  return peekHeaderText(record, FIRST_PARK_HEADER) || origin;
+}
+
 /** Derives the flags of `entry-table.ts` from an entry. */
 export function computeFlags(entry: Pick<UnresolvedEntry, "kind" | "reason" | "dueAtMs" | "record">): number {
   const { kind, reason, dueAtMs, record } = entry;
@@ -102,10 +112,12 @@ export interface DeadLetterRow {
   readonly payload: string;
   readonly offset: number;
   readonly atMs: number;
+  /** See `readFirstPark`. */
+  readonly firstPark?: string | undefined;
 }
 
 export function buildDeadLetterEntry(row: DeadLetterRow, { group, dedupEpoch }: CellScope): OutgoingRecord {
-  const { taskId, end, position, payload, offset, atMs } = row;
+  const { taskId, end, position, payload, offset, atMs, firstPark = position } = row;
   const kind = sideTopicForOutcome(end)!;
   const headers: OutgoingHeader[] = [
     [KIND_HEADER, kind],
@@ -116,6 +128,7 @@ export function buildDeadLetterEntry(row: DeadLetterRow, { group, dedupEpoch }: 
     [DeadLetterHeader.timestamp, String(atMs)],
     checkedHeader(dedupEpoch, offset),
   ];
+  if (firstPark !== position) headers.push([FIRST_PARK_HEADER, firstPark]);
   // The key makes a task's newest entry replace the one before. A conflict shares its id with other tasks, so its key
   // also has the hash of its payload. The word "letter" is part of stored keys, so it must not change.
   const what = end === JournalOutcome.conflict ? `conflict-${payload}` : "letter";

@@ -22,7 +22,7 @@
 import type { UnresolvedTasksRecord } from "../../coordinator/coordinator.ts";
 import { type PartitionId, toPartitionId, topicIndexOf } from "../../core/protocol/identity.ts";
 import { findDecidedRecord } from "../../core/protocol/decisions.ts";
-import { JournalOutcome, isDeadOrParked } from "../../core/protocol/outcomes.ts";
+import { JournalOutcome } from "../../core/protocol/outcomes.ts";
 import type { JournalEntry, JournalRows } from "../../core/protocol/rows.ts";
 import { offsetAt } from "../../core/protocol/offsets.ts";
 import { mayBeOneRecord, VouchError } from "../../util/errors.ts";
@@ -39,12 +39,12 @@ import {
   type TaskProducer,
   type TaskRecord,
 } from "../../task-log/task-log.ts";
+import { DeadLetterRows } from "./dead-letter-rows.ts";
 import {
   readEntries,
   parseEntry,
   buildDeadLetterEntry,
   computeFlags,
-  type DeadLetterRow,
   type UnresolvedEntry,
   replaceHeaders,
   rewriteEntry,
@@ -152,12 +152,13 @@ export class UnresolvedTaskIndex {
   #awaitsRound = false;
   #matches: Match[] = [];
   /** The rows of dead and parked tasks for which the next `flush` writes entries. */
-  #deadLetterRows: DeadLetterRow[] = [];
+  readonly #deadLetterRows: DeadLetterRows;
   /** The keys of the entries of dead and parked tasks that this node has written, but not read back yet. */
   readonly #unread = new Set<string>();
 
   constructor(options: UnresolvedTaskIndexOptions) {
     this.#options = options;
+    this.#deadLetterRows = new DeadLetterRows(options.formatPosition);
   }
 
   /** False until the partition has been read to its end once. Until then the index is incomplete. */
@@ -323,7 +324,7 @@ export class UnresolvedTaskIndex {
     if (from === journalEnd && checkedBelow >= this.#position) return null;
     this.#newFrom = Infinity;
     this.#matches = [];
-    this.#deadLetterRows = [];
+    this.#deadLetterRows.beginRound(this.hasUnread);
     return { from, end: this.#position, table: this.#table };
   }
 
@@ -341,14 +342,7 @@ export class UnresolvedTaskIndex {
     const { partitionId, hashes, ends, offsets } = rows;
     const { listedTo, checkedBelow, checkedTo } = this.#stored!;
     const table = this.#table;
-    if (row.offset >= listedTo)
-      for (let i = 0; i < ends.length; i++) {
-        const end = ends[i]!;
-        if (!isDeadOrParked(end) || !rows.ids[i]) continue;
-        const position = this.#options.formatPosition(partitionId, offsetAt(offsets, i));
-        const payload = rows.payloads.subarray(2 * i, 2 * i + 2).join("-");
-        this.#deadLetterRows.push({ taskId: rows.ids[i]!, end, position, payload, offset: row.offset, atMs: row.atMs });
-      }
+    if (row.offset >= listedTo) this.#deadLetterRows.add(row, rows);
     const seen = new Set<string>();
     for (let i = 0; table.size > 0 && 2 * i < hashes.length; i++) {
       const update = table.has(hashes[2 * i]!, hashes[2 * i + 1]!)
@@ -377,7 +371,7 @@ export class UnresolvedTaskIndex {
         });
       }
     }
-    return this.#deadLetterRows.length + this.#matches.length;
+    return this.#deadLetterRows.size + this.#matches.length;
   }
 
   /**
@@ -387,7 +381,12 @@ export class UnresolvedTaskIndex {
   async flush(round: Round): Promise<void> {
     const { name, dedupEpoch } = this.#options;
     const matches = Map.groupBy(this.#matches.splice(0), ({ entryOffset: entry }) => entry);
-    const entries = this.#deadLetterRows.splice(0).map((row) => buildDeadLetterEntry(row, this.#options));
+    const rows = await this.#deadLetterRows.take((ids) => {
+      const offsets = new Set(ids.flatMap((id) => this.#table.find(...this.#options.hashOf(id))));
+      const open = [...offsets].filter((offset) => (this.#table.at(offset)!.flags & SETTLED) === 0);
+      return this.#read(open.sort((a, b) => a - b));
+    });
+    const entries = rows.map((row) => buildDeadLetterEntry(row, this.#options));
     const tombstones: OutgoingRecord[] = [];
     const revisedOffsets: number[] = [];
     const revisions = new Map<number, OutgoingRecord>();

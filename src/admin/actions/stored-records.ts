@@ -1,0 +1,161 @@
+/**
+ * Finds the records of some task ids that Kafka has, and that may still run or wait for an operator. It serves read
+ * requests, which cannot wait as long as an action. A search that runs out of time is continued by the next.
+ */
+import { summarizeCancels } from "../../core/leader/dedup/task-rows.ts";
+import { formatPartition, topicIndexOf } from "../../core/protocol/identity.ts";
+import { DedupClass, JournalOutcome } from "../../core/protocol/outcomes.ts";
+import type { PolledStatus } from "../../http-api/polled-status.ts";
+import { DeadLetterHeader } from "../../records/dead-letter.ts";
+import { readHeaderText } from "../../records/headers.ts";
+import { isInBacklog } from "../../records/later.ts";
+import type { SeenRecord } from "../../reports/task-state/id-state.ts";
+import { readFirstPark, type UnresolvedEntry } from "../../runtime/unresolved/entry-records.ts";
+import { answerWithin } from "../../util/waiting.ts";
+import type { TopicReaders } from "./cancel-marker-store.ts";
+import type { LocalTopicView } from "./topic-view.ts";
+import { type Commits, isUntouched, type LaterRecord } from "./unfinished-records.ts";
+
+export interface StoredQuestion {
+  /** The ids to look for in the topic itself. */
+  readonly inBacklog: readonly string[];
+  /** The ids to look for in `<topic>.later`. */
+  readonly inLater: readonly string[];
+  /** Of a longer backlog, only the start of each partition is searched. */
+  readonly backlogMax?: number | undefined;
+}
+
+export interface StoredRecord extends SeenRecord {
+  /** As the question has it. */
+  readonly id: string;
+  /** Who has set a confirmed cancel marker that covers it. Its state is "cancelled" only if it has not started. */
+  readonly markedBy?: string;
+  /** Only for the entry of a parked task: see `readFirstPark`. */
+  readonly firstPark?: string;
+}
+
+/** A list is null if its search has failed, or has run out of time. */
+export interface StoredRecords {
+  readonly backlog: readonly StoredRecord[] | null;
+  readonly later: readonly StoredRecord[] | null;
+}
+
+const SEARCH_MS = 2_000;
+/** How many journal records before an id's newest cancel are searched for its other cancels. */
+const NEAR_RECORDS = 500;
+
+export async function findStoredRecords(readers: TopicReaders, question: StoredQuestion): Promise<StoredRecords> {
+  const { view, records } = readers;
+  // Keeps the topic's index of unresolved tasks from being dropped meanwhile.
+  using _ = view.lazyIndex.hold();
+  const stop = new AbortController();
+  // Read the markers before the commits. A task under a confirmed marker does not start any more, so if a later commit
+  // shows it as untouched, it has never run.
+  const markers = view.node.parts.pauses.markersOf(view.topic);
+  const searchBacklog = async (commits: Commits): Promise<StoredRecord[]> => {
+    const asked = view.lazyIndex.index.byStoredId(question.inBacklog);
+    const found = await records.inBacklog(new Set(asked.keys()), shorten(commits, question.backlogMax), stop.signal);
+    return found.map(({ id, partition, record }) => {
+      const stored = { id: asked.get(id)!, position: `${view.topic}:${partition}:${record.offset}` };
+      const marker = markers.findMarker(record, partition);
+      if (marker?.isConfirmed !== true) return { ...stored, state: "waiting" };
+      const isCancelled = isUntouched(records.statusOf([partition, record.offset], commits));
+      return { ...stored, state: isCancelled ? "cancelled" : "waiting", markedBy: marker.by };
+    });
+  };
+  const pendingCommits = records.commits();
+  const inTime = (search: typeof searchBacklog): Promise<StoredRecord[] | null> =>
+    answerWithin(pendingCommits.then(search), SEARCH_MS).catch(() => null);
+  const [backlog, later] = await Promise.all([
+    inTime(async (commits) => (question.inBacklog.length === 0 ? [] : searchBacklog(commits))),
+    inTime((commits) => searchLater(readers, question.inLater, commits, stop.signal)),
+  ]);
+  stop.abort();
+  return { backlog, later };
+}
+
+export function listRecords({ backlog, later }: StoredRecords): StoredRecord[] {
+  return [...(backlog ?? []), ...(later ?? [])];
+}
+
+export function stateOfEntry({ kind, record: { headers } }: UnresolvedEntry): PolledStatus["state"] {
+  if (kind !== "later") return kind;
+  if (readHeaderText(headers, DeadLetterHeader.error) !== "") return "retrying";
+  return isInBacklog(headers) ? "waiting" : "delayed";
+}
+
+function shorten(commits: Commits, backlogMax: number = Infinity): Commits {
+  const share = Math.ceil(backlogMax / commits.topic.length);
+  const topic = commits.topic.map((each) => ({
+    ...each,
+    logEnd: Math.min(each.logEnd, (each.committed ?? 0) + share),
+  }));
+  return { ...commits, topic };
+}
+
+async function searchLater(
+  { view, records }: TopicReaders,
+  ids: readonly string[],
+  commits: Commits,
+  signal: AbortSignal,
+): Promise<StoredRecord[]> {
+  if (ids.length === 0) return [];
+  const { index } = view.lazyIndex;
+  const asked = index.byStoredId(ids);
+  const all = await Array.fromAsync(records.inLaterTopic(new Set(asked.keys()), commits, signal));
+  const found = all.filter(({ unresolved }) => unresolved.reason !== "conflict");
+  return (await withoutCancelled(view, found)).map(({ unresolved, due }) => {
+    const stored = { id: asked.get(index.storedId(unresolved.taskId))!, state: stateOfEntry(unresolved) };
+    if (due !== null) return { ...stored, position: `${formatPartition(view.topic, due[0])}:${due[1]}` };
+    const entry = { ...stored, position: unresolved.origin, isEntry: true };
+    return unresolved.kind === "parked" ? { ...entry, firstPark: readFirstPark(unresolved) } : entry;
+  });
+}
+
+/**
+ * A record that a cancel or a reschedule has ended stays in `<topic>.later` for some seconds (J13). Meanwhile a newer
+ * decision about its id can push that row out of the dedup index, so the journal just before that one is read too.
+ */
+async function withoutCancelled(view: LocalTopicView, found: readonly LaterRecord[]): Promise<LaterRecord[]> {
+  const idOf = ({ unresolved }: LaterRecord): string => view.lazyIndex.index.storedId(unresolved.taskId);
+  const rowsById = await view.readRows(
+    new Set(found.filter(({ task }) => task !== null).map(idOf)),
+    DedupClass.unknown,
+  );
+  const unsure = new Map<LaterRecord, string>();
+  const near = { from: Infinity, to: 0 };
+  const left = found.filter((record) => {
+    if (record.task === null) return true;
+    const [partition, offset] = record.task.originalPosition(view.topic);
+    const checkedTo = record.unresolved.checkedTo ?? 0;
+    const rows = rowsById.get(idOf(record))!.filter(({ at }) => at >= checkedTo);
+    if (summarizeCancels(rows, { partitionId: view.partitionIdOf(partition), offset }).isCancelled) return false;
+    const newest = rows.findLast(({ end }) => isCancelResult(end));
+    if (newest === undefined) return true;
+    unsure.set(record, `${partition},${offset}`);
+    near.from = Math.min(near.from, checkedTo);
+    near.to = Math.max(near.to, newest.at);
+    return true;
+  });
+  if (unsure.size === 0) return left;
+
+  const topic = topicIndexOf(view.partitionIdOf(0));
+  const cancelled = new Set<string | undefined>();
+  for await (const { rows } of view.node.parts.journal.scan.between(
+    Math.max(near.from, near.to - NEAR_RECORDS),
+    near.to,
+  ))
+    for (const { partitionId, decision, ends } of rows)
+      if (
+        decision !== undefined &&
+        !decision.isMark &&
+        topicIndexOf(partitionId) === topic &&
+        ends.some(isCancelResult)
+      )
+        cancelled.add(decision.answers.join());
+  return left.filter((record) => !cancelled.has(unsure.get(record)));
+}
+
+function isCancelResult(end: number): boolean {
+  return end === JournalOutcome.cancelled || end === JournalOutcome.rescheduled;
+}

@@ -1,0 +1,66 @@
+/** Serves `POST /tasks/results`, which clients poll while they wait for tasks. */
+import { RecentMap } from "../../core/collections/recent-map.ts";
+import type { TaskResult } from "../../http-api/task-answer.ts";
+import { isEndWithoutSuccess } from "../../reports/task-state/id-state.ts";
+import { endText } from "../../text/task-end-text.ts";
+import { storedRecordText } from "../../text/task-text.ts";
+import { type EndSources, findEnds, type FoundEnd } from "./end-search.ts";
+import { lookUpInIndex } from "./indexed-rows.ts";
+
+export interface FoundResult {
+  /** Null unless the id has ended. */
+  readonly result: TaskResult | null;
+  /** How the id's last try has ended, while an earlier record waits in `<topic>.later`. For a wait that times out. */
+  readonly knownEnd: TaskResult | null;
+}
+
+const UNFINISHED_MAX = 50_000;
+/** A task that has not ended is looked at again only after this time, or when it gets another row. */
+const REREAD_MS = 10_000;
+/** The same for a task that only one of its records keeps open. That record can go without a row. */
+const RESEARCH_MS = 1_000;
+const NOT_ENDED: FoundResult = { result: null, knownEnd: null };
+
+export class ResultSearch {
+  readonly #sources: EndSources;
+  /** By `IndexedTask.key`. */
+  readonly #unfinished = new RecentMap<string, FoundResult & { readonly until: number }>(UNFINISHED_MAX);
+
+  constructor(sources: EndSources) {
+    this.#sources = sources;
+  }
+
+  /** Returns an answer for each id, in their order. */
+  async find(topic: string, ids: readonly string[]): Promise<FoundResult[]> {
+    const { node } = this.#sources;
+    await node.parts.journal.pace.catchUp();
+    const tasks = ids.map((id) => lookUpInIndex(node, topic, id));
+    const due = tasks.filter(
+      ({ offsets, key }) => offsets.length > 0 && node.now() > (this.#unfinished.get(key)?.until ?? -Infinity),
+    );
+    const ends = await findEnds(this.#sources, topic, due);
+    return tasks.map(({ id, key }) => {
+      const found = ends.get(id);
+      if (found === undefined) return this.#unfinished.get(key) ?? NOT_ENDED;
+      const answer = { result: toResult(found), knownEnd: toKnownEnd(found, topic) };
+      if (answer.result === null && found.gap === null)
+        this.#unfinished.set(key, { ...answer, until: node.now() + (found.record === null ? REREAD_MS : RESEARCH_MS) });
+      return answer;
+    });
+  }
+}
+
+function toResult({ state, record, row, gap }: FoundEnd): TaskResult | null {
+  if (gap !== null || !(state === "executed" || isEndWithoutSuccess(state))) return null;
+  return { outcome: state, text: record === null ? endText(row!) : storedRecordText(record) };
+}
+
+function toKnownEnd({ state, record, row, gap }: FoundEnd, topic: string): TaskResult | null {
+  if (row === null || !isEndWithoutSuccess(row.outcome) || gap === "journal" || gap === "backlog") return null;
+  const { outcome } = row;
+  if (record === null)
+    return gap && { outcome, text: `${endText(row)}; ${topic}.later was not searched for another record of its id` };
+  // "Cancelled" promises that nothing runs.
+  if (outcome === "cancelled" || isEndWithoutSuccess(state) || record.isEntry !== true) return null;
+  return { outcome, text: `${endText(row)}; another record of its id, ${record.position}, waits and may still run` };
+}
