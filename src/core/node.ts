@@ -66,6 +66,7 @@ export class NodeCore {
   /** The nodes that are registered in the coordinator. This is not the in-sync set. */
   #members: readonly Incarnation[] = [];
   #allSupportRegroup = false; // no node runs a release that is too old for the message "regroup" (`rebalances.ts`)
+  #allSupportRowKinds = false;
   #leadershipDeadline: LeadershipDeadline = { at: 0 };
   #drainBegan = Infinity; // when the graceful shutdown began; Infinity if there is none
   /** While the node drains: since when no handler runs that it must wait for. */
@@ -150,6 +151,7 @@ export class NodeCore {
         this.#members = event.members;
         for (const [incarnation, ms] of event.aloneGraces ?? []) this.ctx.aloneGraces.set(incarnation, ms);
         this.#allSupportRegroup = event.allSupportRegroup === true;
+        this.#allSupportRowKinds = event.allSupportRowKinds === true;
         this.member.commits.allowPreReservation(event.allSupportPreReservation === true);
         this.leader?.handleCoordinatorEvent(event);
         return;
@@ -370,6 +372,7 @@ export class NodeCore {
       type: "members",
       members: this.#members,
       allSupportRegroup: this.#allSupportRegroup,
+      allSupportRowKinds: this.#allSupportRowKinds,
     });
     // The member links to its own leader. The flags say that this is not active yet, and has not admitted the member.
     this.member.attach(false, false);

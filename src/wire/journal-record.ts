@@ -20,6 +20,7 @@
 import { Encoder } from "@msgpack/msgpack";
 import { type Decision, parseDecision } from "../core/protocol/decisions.ts";
 import { JournalOutcome } from "../core/protocol/outcomes.ts";
+import { isRowKind } from "../core/protocol/row-kinds.ts";
 import type { JournalRows } from "../core/protocol/rows.ts";
 import { NewerFormatError } from "../util/errors.ts";
 import { type JournalError, parseErrors } from "./journal-errors.ts";
@@ -116,6 +117,8 @@ export interface CheckpointDetails {
   readonly hangs: readonly number[]; // the offsets of the records with rows about handlers that hang
   readonly fromMs: number; // `atMs` of the first record
   readonly bytes: number; // of all records
+  /** The `RowKind` of each row, or empty if each kind equals the class. Releases before 0.7.0 do not write it. */
+  readonly kinds?: Uint8Array;
 }
 
 /**
@@ -251,7 +254,8 @@ export function encodeCheckpoint(head: JournalHead, { hashes, rows, contents, ..
 type PackedCheckpoint = Omit<Checkpoint, "hashes" | "rows" | "contents"> & Contents;
 
 function areDetails(value: unknown, count: number): value is CheckpointDetails {
-  const { topics, hangs, fromMs, bytes } = (value ?? {}) as Partial<CheckpointDetails>;
+  const { topics, hangs, fromMs, bytes, kinds } = (value ?? {}) as Partial<CheckpointDetails>;
+  if ((readByteColumn(kinds, count) ?? readByteColumn(kinds, 0))?.every(isRowKind) !== true) return false;
   if (!isCount(fromMs) || !isCount(bytes) || !Array.isArray(hangs) || !hangs.every(isCount)) return false;
   const isTopic = (each: unknown): boolean => Array.isArray(each) && typeof each[0] === "string" && isCount(each[1]);
   return Array.isArray(topics) && topics.every(isTopic) && topics.reduce((sum, [, ids]) => sum + ids, 0) === count;

@@ -23,9 +23,10 @@ export const PROTOCOL_VERSION = 5;
  * 8. Runs that an operator has aborted, in doubts and attestations (R23h). Reports have the numbers of operators'
  *    limits (R27a).
  * 9. Release 0.5.0. Reports and verdicts have what is left of a `Retry-After` (R23d).
- * 10. Cancels that ask the check (J14).
+ * 10. Release 0.6.0. Cancels that ask the check (J14).
+ * 11. No new message. In the dedup index of these nodes, no decision evicts a row in doubt (J4, J14).
  */
-export const PROTOCOL_REVISION = 10;
+export const PROTOCOL_REVISION = 11;
 
 export const CONTROL_BYTES_MAX = 64 * 1024;
 export const BULK_BYTES_MAX = LIMITS.frameBytesMax;

@@ -29,6 +29,7 @@ export const OPERATOR_LIMITS_FROM = 8;
 const ABORTS_FROM = 8;
 const RETRY_AFTERS_FROM = 9;
 const CHECKED_CANCELS_FROM = 10;
+const ROW_KINDS_FROM = 11;
 
 type Members = readonly { readonly nodeId: string; readonly protocolRevision?: number }[];
 
@@ -70,6 +71,10 @@ export function allSupportPreReservation(members: Members): boolean {
 
 export function allSupportRegroup(members: Members): boolean {
   return members.every(({ protocolRevision = 0 }) => protocolRevision >= REGROUP_FROM);
+}
+
+export function allSupportRowKinds(members: Members): boolean {
+  return members.every(({ protocolRevision = 0 }) => protocolRevision >= ROW_KINDS_FROM);
 }
 
 /** Returns the message as a node of this revision can read it. To a node of revision 0, a delayed task is dead. */

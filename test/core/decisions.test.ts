@@ -433,16 +433,47 @@ test("J14: a reschedule in doubt is too late once a node has adopted the task, a
 });
 
 test.each([
-  [[400], "announce"],
-  [[400, 401], "tooLate"],
-])("J14: a reschedule keeps a row in doubt in the index: after those of %j, it gets %s", (origins, verdict) => {
-  const cell = Cell.after(JournalOutcome.postponed);
-  for (const origin of origins) {
-    const earlier = decisionOf("reschedule", 0, origin);
-    cell.row(origin + 50, JournalOutcome.cancelling, earlier).row(origin + 50, JournalOutcome.rescheduled, earlier);
-  }
-  cell.inDoubtByHeader.add(2);
-  expect(cell.row(7, JournalOutcome.postponedUnclear).ask(2, RESCHEDULE)).toBe(verdict);
+  [[400], "announce", "0.6.0"],
+  [[400, 401], "tooLate", "0.6.0"],
+  [[400, 401, 402, 403], "announce", "0.7.0"],
+])(
+  "J14: a reschedule keeps a row in doubt in the index: after those of %j, it gets %s beside %s",
+  (origins, verdict, oldest) => {
+    const cell = Cell.after(JournalOutcome.postponed);
+    cell.step({ type: "members", members: [...cell.leader.state.registered], allSupportRowKinds: oldest === "0.7.0" });
+    for (const origin of origins) {
+      const earlier = decisionOf("reschedule", 0, origin);
+      cell.row(origin + 50, JournalOutcome.cancelling, earlier).row(origin + 50, JournalOutcome.rescheduled, earlier);
+    }
+    cell.inDoubtByHeader.add(2);
+    expect(cell.row(7, JournalOutcome.postponedUnclear).ask(2, RESCHEDULE)).toBe(verdict);
+  },
+);
+
+test.each(["cancelling", "cancelled", "rescheduled", "notHappened"] as const)(
+  "J4: no number of rows %s evicts a row in doubt from the index",
+  (end) => {
+    const cell = Cell.after(JournalOutcome.postponed);
+    for (let offset = 400; offset < 420; offset++) {
+      if (offset === 410) cell.row(7, JournalOutcome.parked);
+      cell.row(offset, JournalOutcome[end], end === "notHappened" ? decisionOf("did-not-happen") : CANCEL);
+    }
+    expect(cell.ask(3)).toBe("adopted");
+  },
+);
+
+test("J14: a reschedule passes a doubt from before its record, but no newer one, with or without a row", () => {
+  const verdicts = [
+    () => undefined,
+    (cell: Cell) => cell.row(7, JournalOutcome.postponedUnclear),
+    (cell: Cell) => (cell.ask(1, COPY), cell.suspect(1)),
+  ].map((meanwhile) => {
+    const cell = Cell.after(JournalOutcome.parked);
+    const reschedule = decisionOf("reschedule", cell.journal.end);
+    meanwhile(cell);
+    return cell.ask(2, reschedule);
+  });
+  expect(verdicts).toEqual(["announce", "tooLate", "tooLate"]);
 });
 
 test("J14: a cancel in doubt is granted for its check, both before and after its announcement", () => {

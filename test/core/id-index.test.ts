@@ -2,14 +2,14 @@ import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { estimateParameters } from "../../native-ish/bloom.ts";
 import { IdIndex } from "../../src/core/journal/id-index.ts";
-import { DedupClass } from "../../src/core/protocol/outcomes.ts";
+import { RowKind } from "../../src/core/protocol/row-kinds.ts";
 
 test("rows that are added together give the same index as rows that are added one by one", () => {
   const filter = estimateParameters({ capacity: 100, falsePositiveRate: 0.01, seed: 0 });
   const word = fc.nat(30).map((n) => n * 0x0888_8888); // few values, with zero and the highest bit
   const record = fc.record({
     pairs: fc.array(fc.tuple(word, word), { minLength: 1, maxLength: 150, size: "max" }),
-    outcomeClass: fc.constantFrom(...Object.values(DedupClass)),
+    kind: fc.constantFrom(...Object.values(RowKind)),
     gap: fc.constantFrom(1, 2 ** 28),
   });
   fc.assert(
@@ -17,9 +17,9 @@ test("rows that are added together give the same index as rows that are added on
       const [together, alone] = [true, false].map((areAlike) => {
         const index = new IdIndex(remember, filter);
         let end = 0;
-        for (const { pairs, outcomeClass, gap } of records) {
+        for (const { pairs, kind, gap } of records) {
           const [offset, hashes] = [(end += gap), Uint32Array.from(pairs.flat())];
-          index.add(0, { hashes, areAlike, offsetAt: () => offset, classAt: () => outcomeClass, timeAt: () => 0 });
+          index.add(0, { hashes, areAlike, offsetAt: () => offset, kindAt: () => kind, timeAt: () => 0 });
         }
         return [index.sizes, records.flatMap(({ pairs }) => pairs.map(([hi, lo]) => index.find(hi, lo)))];
       });

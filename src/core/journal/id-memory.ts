@@ -23,7 +23,7 @@ import { topicIndexOf } from "../protocol/identity.ts";
 import { filterParameters } from "../protocol/filter-size.ts";
 import { RecentMap } from "../collections/recent-map.ts";
 import type { FilterSettings } from "../protocol/settings.ts";
-import { dedupClassAt, type DedupClass } from "../protocol/outcomes.ts";
+import { type RowKind, rowKindAt } from "../protocol/row-kinds.ts";
 import { IdIndex, type IndexedRow, type WindowSize } from "./id-index.ts";
 import { HangingHandlers } from "./hanging-handlers.ts";
 import type { JournalEntry, JournalRows, ListedIds, RowsEnd } from "../protocol/rows.ts";
@@ -165,10 +165,10 @@ export class IdMemory {
    */
   readList({ from, to, topics, hangs }: ListedIds, next: number): void {
     this.#times.clear();
-    for (const { topic, hashes, rows } of topics) {
+    for (const { topic, hashes, rows, kinds } of topics) {
       const offsetAt = (i: number): number => from.offset + Math.floor(rows[i]! / 4);
       const timeAt = (i: number): number => timeBetween(from, to, offsetAt(i));
-      this.#index.add(topic, { hashes, offsetAt, classAt: (i) => (rows[i]! % 4) as DedupClass, timeAt });
+      this.#index.add(topic, { hashes, offsetAt, kindAt: (i) => (kinds?.[i] ?? rows[i]! % 4) as RowKind, timeAt });
     }
     for (const entry of hangs) this.hangs.read(entry);
     this.readTo = next;
@@ -194,7 +194,7 @@ export class IdMemory {
       hashes,
       areAlike: ends.length === 0,
       offsetAt: () => offset,
-      classAt: (i: number) => dedupClassAt(ends, i),
+      kindAt: (i: number) => rowKindAt(ends, i),
       timeAt: () => atMs,
     };
     this.#index.add(topicIndexOf(partitionId), rows);

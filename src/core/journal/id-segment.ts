@@ -18,16 +18,17 @@
  */
 import { BLOCK_BITS, BloomFilter, type EstimatedParameters } from "../../../native-ish/bloom.ts";
 import type { DedupClass } from "../protocol/outcomes.ts";
+import { classOfKind, RowKind } from "../protocol/row-kinds.ts";
 
 const LOAD_MAX = 0.8;
 const SLOT_WORDS = 3; // the two halves of the hash, and the row's journal offset with its class
 export const ROW_BYTES = (4 * SLOT_WORDS) / LOAD_MAX;
 /**
- * A segment keeps this many rows per hash and class: the first ones and the newest. So a task that comes again and
+ * A segment keeps this many rows per hash and kind: the first ones and the newest. So a task that comes again and
  * again does not fill it. One row would not be enough, because other ids may have the same hash.
  */
-export const ROWS_PER_CLASS_MAX = 4;
-const ROWS_PER_ID_MAX = 3 * ROWS_PER_CLASS_MAX;
+export const ROWS_PER_KIND_MAX = 4;
+const ROWS_PER_ID_MAX = Object.keys(RowKind).length * ROWS_PER_KIND_MAX;
 /** A slot stores a journal offset relative to the segment's `first`, in 30 bits. */
 export const RELATIVE_OFFSET_MAX = 2 ** 30;
 /** The tombstone of a row that has moved to a newer segment. It has no class, and searches go on behind it. */
@@ -42,6 +43,11 @@ const touchedSlots = new Int32Array(PREFETCHED_ROWS);
 export interface IndexedRow {
   readonly offset: number; // of the journal record
   readonly outcomeClass: DedupClass;
+}
+
+export interface NewRow {
+  readonly offset: number; // of the journal record
+  readonly kind: RowKind;
 }
 
 /** A record of the journal, and when it was written. */
@@ -75,6 +81,8 @@ export class IdSegment {
   readonly #rowsMax: number;
   readonly #slots: number;
   readonly #words: Int32Array<ArrayBuffer>;
+  /** By slot: the `RowKind` if it differs from the class, or else 0. Most segments have no such row, and no array. */
+  #decisionKinds: Uint8Array | null = null;
 
   constructor({ ids, rows, first, filter: { bitsPerKey, k, seed } }: SegmentSize, from: JournalPoint) {
     this.capacity = ids;
@@ -122,12 +130,13 @@ export class IdSegment {
   }
 
   /**
-   * The fast path of `add`, for the hashes from index `from` up to `to`, which all have the same offset and class.
+   * The fast path of `add`, for the hashes from index `from` up to `to`, which all have the same offset and kind.
    * Stops at a hash that the segment may have already, and when it is full. Returns the index of the next hash.
    */
-  addNew(hashes: Uint32Array, from: number, to: number, { offset, outcomeClass }: IndexedRow): number {
+  addNew(hashes: Uint32Array, from: number, to: number, { offset, kind }: NewRow): number {
+    if (kind !== classOfKind(kind)) return from;
     const words = this.#words;
-    const value = this.#packRow(offset, outcomeClass);
+    const value = this.#packRow(offset, kind);
     const end = Math.min(to, from + this.capacity - this.ids, from + this.#rowsMax - this.rows);
     let i = from;
     for (; i < end; i++) {
@@ -146,10 +155,10 @@ export class IdSegment {
     return i;
   }
 
-  /** Adds one row. If the hash has `ROWS_PER_CLASS_MAX` rows of this class, it replaces the newest of them. */
-  add(hi: number, lo: number, offset: number, outcomeClass: DedupClass): void {
+  /** Adds one row. If the hash has `ROWS_PER_KIND_MAX` rows of this kind, it replaces the newest of them. */
+  add(hi: number, lo: number, offset: number, kind: RowKind): void {
     const words = this.#words;
-    const value = this.#packRow(offset, outcomeClass);
+    const value = this.#packRow(offset, kind);
     this.#extendOffsetBounds(offset);
     let isKnown = false;
     let same = 0;
@@ -157,25 +166,26 @@ export class IdSegment {
     let at = this.#slotOf(hi, lo);
     for (; words[at + 2] !== 0; at = this.#next(at)) {
       if (words[at] !== lo || words[at + 1] !== hi || words[at + 2] === MOVED) continue;
-      if (words[at + 2] === value) return;
       isKnown = true;
-      if (this.#classAt(at) !== outcomeClass) continue;
+      if (this.#kindAt(at) !== kind) continue;
+      if (words[at + 2] === value) return;
       if (same++ === 0 || words[at + 2]! >>> 0 > words[newest + 2]! >>> 0) newest = at;
     }
-    if (same >= ROWS_PER_CLASS_MAX) {
+    if (same >= ROWS_PER_KIND_MAX) {
       words[newest + 2] = value;
       return;
     }
     words[at] = lo;
     words[at + 1] = hi;
     words[at + 2] = value;
+    if (kind !== classOfKind(kind)) (this.#decisionKinds ??= new Uint8Array(this.#slots))[at / SLOT_WORDS] = kind;
     this.rows++;
     if (!isKnown) this.ids++;
   }
 
   find(hi: number, lo: number, into: IndexedRow[]): void {
     for (let at = this.#slotOf(hi, lo); this.#words[at + 2] !== 0; at = this.#next(at))
-      if (this.#has(at, hi, lo)) into.push({ offset: this.#offsetAt(at), outcomeClass: this.#classAt(at) });
+      if (this.#has(at, hi, lo)) into.push({ offset: this.#offsetAt(at), outcomeClass: classOfKind(this.#kindAt(at)) });
   }
 
   /** Moves all rows with this hash into `newer`. */
@@ -183,7 +193,7 @@ export class IdSegment {
     const before = this.rows;
     for (let at = this.#slotOf(hi, lo); this.#words[at + 2] !== 0; at = this.#next(at)) {
       if (!this.#has(at, hi, lo)) continue;
-      newer.add(hi, lo, this.#offsetAt(at), this.#classAt(at));
+      newer.add(hi, lo, this.#offsetAt(at), this.#kindAt(at));
       this.#words[at + 2] = MOVED;
       this.rows--;
     }
@@ -230,21 +240,21 @@ export class IdSegment {
     for (let at = 0; at < words.length; at += SLOT_WORDS) {
       if (words[at + 2]! % 4 === 0) continue;
       if (this.#offsetAt(at) < from && this.#offsetAt(this.#findNewestSlot(at)) < from) continue;
-      other.add(words[at + 1]!, words[at]!, this.#offsetAt(at), this.#classAt(at));
+      other.add(words[at + 1]!, words[at]!, this.#offsetAt(at), this.#kindAt(at));
       hashes[end++] = words[at + 1]!;
       hashes[end++] = words[at]!;
     }
     other.filter.addMany(hashes.subarray(0, end));
   }
 
-  /** Returns the slot of the newest row that has the same hash as this slot. */
+  /** Returns the slot of the newest row that has the same hash as this slot. Of equal ones, it is the last. */
   #findNewestSlot(slot: number): number {
     const words = this.#words;
     const hi = words[slot + 1]!;
     const lo = words[slot]!;
     let newest = slot;
     for (let at = this.#slotOf(hi, lo); words[at + 2] !== 0; at = this.#next(at))
-      if (this.#has(at, hi, lo) && words[at + 2]! >>> 0 > words[newest + 2]! >>> 0) newest = at;
+      if (this.#has(at, hi, lo) && words[at + 2]! >>> 0 >= words[newest + 2]! >>> 0) newest = at;
     return newest;
   }
 
@@ -253,8 +263,8 @@ export class IdSegment {
     if (offset > this.highest) this.highest = offset;
   }
 
-  #packRow(offset: number, outcomeClass: DedupClass): number {
-    return ((offset - this.#first) << 2) | outcomeClass;
+  #packRow(offset: number, kind: RowKind): number {
+    return ((offset - this.#first) << 2) | classOfKind(kind);
   }
 
   #has(at: number, hi: number, lo: number): boolean {
@@ -265,8 +275,8 @@ export class IdSegment {
     return this.#first + (this.#words[at + 2]! >>> 2);
   }
 
-  #classAt(at: number): DedupClass {
-    return (this.#words[at + 2]! & 3) as DedupClass;
+  #kindAt(at: number): RowKind {
+    return (this.#decisionKinds?.[at / SLOT_WORDS] || this.#words[at + 2]! & 3) as RowKind;
   }
 
   #slotOf(hi: number, lo: number): number {

@@ -8,8 +8,15 @@
  * An id is stored as its 64-bit hash, in the halves `hi` and `lo`. Each segment has a Bloom filter of its hashes.
  */
 import type { EstimatedParameters } from "../../../native-ish/bloom.ts";
-import type { DedupClass } from "../protocol/outcomes.ts";
-import { IdSegment, type IndexedRow, type JournalPoint, RELATIVE_OFFSET_MAX, PREFETCHED_ROWS } from "./id-segment.ts";
+import type { RowKind } from "../protocol/row-kinds.ts";
+import {
+  IdSegment,
+  type IndexedRow,
+  type JournalPoint,
+  type NewRow,
+  RELATIVE_OFFSET_MAX,
+  PREFETCHED_ROWS,
+} from "./id-segment.ts";
 
 /** Each segment costs one look into a filter per task. Above this number, the two smallest neighbours are merged. */
 const SEGMENTS_MAX = 8;
@@ -21,9 +28,9 @@ const ROWS_PER_ID_MAX = 3;
 /** Rows of one topic, in the order of the journal. */
 export interface NewRows {
   readonly hashes: Uint32Array; // 2 per row
-  readonly areAlike?: boolean; // all have one offset and one class
+  readonly areAlike?: boolean; // all have one offset and one kind
   offsetAt(i: number): number;
-  classAt(i: number): DedupClass;
+  kindAt(i: number): RowKind;
   timeAt(i: number): number;
 }
 
@@ -78,7 +85,7 @@ export class TopicWindow {
     let i = begin;
     for (let prepared = begin; i < end && !open.isFull && open.fits(rows.offsetAt(i));) {
       if (i === prepared) open.prefetch(hashes, i, (prepared = Math.min(i + PREFETCHED_ROWS, end)));
-      const row = { offset: rows.offsetAt(i), outcomeClass: rows.classAt(i) };
+      const row = { offset: rows.offsetAt(i), kind: rows.kindAt(i) };
       // `addNew` is the fast path for a run of ids that no older segment has. A row that it does not take goes alone.
       let to = i;
       if (rows.areAlike === true) while (to < prepared && known[to - begin] === 0) to++;
@@ -91,11 +98,11 @@ export class TopicWindow {
     return i;
   }
 
-  #addOne(hi: number, lo: number, { offset, outcomeClass }: IndexedRow, isKnown: boolean): void {
+  #addOne(hi: number, lo: number, { offset, kind }: NewRow, isKnown: boolean): void {
     if (hi === 0 && lo === 0) return; // the node that wrote the row had forgotten the id
     const open = this.#segments.at(-1)!;
     if (isKnown) this.#moveTo(open, hi, lo);
-    open.add(hi, lo, offset, outcomeClass);
+    open.add(hi, lo, offset, kind);
   }
 
   #moveTo(open: IdSegment, hi: number, lo: number): void {

@@ -221,7 +221,7 @@ export class Leader {
   handleCoordinatorEvent(event: LeaderEvent): void {
     switch (event.type) {
       case "members":
-        this.state.setRegistered(event.members);
+        this.state.setRegistered(event.members, event.allSupportRowKinds === true);
         this.#rebalances.setEnabled(event.allSupportRegroup === true);
         return;
       case "member-removed":

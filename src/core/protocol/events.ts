@@ -256,6 +256,8 @@ export type LeaderEvent =
       readonly allSupportPreReservation?: boolean;
       /** Whether every member understands the message "regroup", which announces a rebalance. */
       readonly allSupportRegroup?: boolean;
+      /** Whether the dedup index of every member keeps rows in doubt apart from those of decisions. */
+      readonly allSupportRowKinds?: boolean;
     }
   | MemberRemovedEvent
   /**

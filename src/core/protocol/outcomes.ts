@@ -43,7 +43,7 @@ export type JournalOutcome = (typeof JournalOutcome)[keyof typeof JournalOutcome
 
 /**
  * A `JournalOutcome`, reduced to what deduplication needs: may another record with this task id run? The index of task
- * ids stores only this. If several rows have the same id, the highest class wins, whatever their order (J3).
+ * ids returns only this. If several rows have the same id, the highest class wins, whatever their order (J3).
  */
 export const DedupClass = {
   failed: 1, // the task had no effect, so another record may run
@@ -79,8 +79,7 @@ const CLASSES: Readonly<Record<keyof typeof JournalOutcome, DedupClass>> = {
   stale: DedupClass.failed,
   tooLate: DedupClass.failed,
   // These put no task in doubt. They have this class so that the leader sees them: for an ordinary record it skips rows
-  // of the class failed. `tooLate` must not be among them. It can follow a row that is really in doubt, and could push
-  // that row out of the index, which keeps only a few rows per class.
+  // of the class failed. In the index they have kinds of their own (`row-kinds.ts`), and so evict no row in doubt.
   notHappened: DedupClass.unknown,
   cancelling: DedupClass.unknown,
   cancelled: DedupClass.unknown,

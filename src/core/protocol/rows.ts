@@ -146,6 +146,8 @@ export interface ListedTopic {
   readonly hashes: Uint32Array; // 2 per task id; never empty
   /** One number per task id: 4 × (the record's offset − the offset of `from`) + the `DedupClass` of the row. */
   readonly rows: Uint32Array;
+  /** The `RowKind` of each row. If this is missing or empty, each kind equals the class. */
+  readonly kinds?: Uint8Array | undefined;
 }
 
 /** The result of a search of the journal by hash. `offset` is that of the journal record. */

@@ -16,7 +16,8 @@
  * A snapshot (`journal-snapshot.ts`) is something else: it preserves rows that the retention is about to delete.
  */
 import { type JournalEntry, type ListedIds, type ListedTopic, countTaskIds } from "../../core/protocol/rows.ts";
-import { DedupClass, JournalOutcome, dedupClassAt } from "../../core/protocol/outcomes.ts";
+import { JournalOutcome } from "../../core/protocol/outcomes.ts";
+import { classOfKind, DECISION_KINDS, RowKind, rowKindAt } from "../../core/protocol/row-kinds.ts";
 import { TIMES_MAX } from "../../core/journal/id-memory.ts";
 import { isAboutHang } from "../../core/journal/hanging-handlers.ts";
 import type { LogEnds } from "../../task-log/task-log.ts";
@@ -29,7 +30,7 @@ const IDS_PER_CHECKPOINT = 32_768;
 const RECORDS_PER_CHECKPOINT = 65_536;
 /** If the records have more task ids than this on average, they need no checkpoint: reading them is quick enough. */
 const FEW_IDS = 20;
-/** A checkpoint has 12 bytes per task id, and must fit into one journal record. */
+/** A checkpoint has up to 13 bytes per task id, and must fit into one journal record. */
 const IDS_MAX = 50_000;
 const CHECKPOINTS_MAX = 1_000;
 /**
@@ -47,7 +48,7 @@ class IdCollector {
   #from = 0;
   #count = 0;
   #hashes = new Uint32Array(0);
-  /** For each task id: 4 times its record's distance from `#from`, plus its `DedupClass` in the lowest two bits. */
+  /** For each task id: 8 times its record's distance from `#from`, plus its `RowKind` in the lowest three bits. */
   #rows = new Uint32Array(0);
   /** For each task id: the number of its topic in `#topics`. */
   #topicOf = new Uint16Array(0);
@@ -98,11 +99,10 @@ class IdCollector {
     this.#count += hashes.length / 2;
     this.#topicOf.fill(this.#topics.getOrInsert(topic, this.#topics.size), first, this.#count);
     if (this.#count > IDS_MAX) return; // so large a record needs no checkpoint
-    const distanceBits = 4 * (offset - this.#from);
+    const distanceBits = 8 * (offset - this.#from);
     this.#hashes.set(hashes, 2 * first);
-    // A `DedupClass` is what a row says about its task id: executed, failed or unknown.
-    this.#rows.fill(distanceBits + DedupClass.executed, first, this.#count);
-    for (let i = 0; i < ends.length; i++) this.#rows[first + i] = distanceBits + dedupClassAt(ends, i);
+    this.#rows.fill(distanceBits + RowKind.executed, first, this.#count);
+    for (let i = 0; i < ends.length; i++) this.#rows[first + i] = distanceBits + rowKindAt(ends, i);
   }
 
   /** Returns the collected ids, grouped by topic. */
@@ -112,21 +112,27 @@ class IdCollector {
     const counts = new Uint32Array(this.#topics.size);
     for (const topic of topicOf) counts[topic]!++;
     const topics = [...this.#topics].map(([name, topic]) => [name, counts[topic]!] as const);
+    const rows = Uint32Array.from(order, (at) => this.#rows[at]!);
+    const hasDecisions = rows.some((row) => row % 8 > RowKind.executed);
+    const kinds = Uint8Array.from(hasDecisions ? rows : [], (row) => row % 8);
     return {
       from: this.#from,
       hashes: new Uint32Array(2 * order.length).map((_, i) => this.#hashes[2 * order[i >> 1]! + (i & 1)]!),
-      rows: Uint32Array.from(order, (at) => this.#rows[at]!),
-      details: { topics, hangs: this.#hangs, fromMs: this.#fromMs ?? 0, bytes: this.#bytes },
+      rows: rows.map((row) => 4 * (row >>> 3) + classOfKind(row % 8)),
+      details: { topics, hangs: this.#hangs, fromMs: this.#fromMs ?? 0, bytes: this.#bytes, kinds },
     };
   }
 }
 
 /**
  * An older release writes checkpoints without `details`. These can be derived if all rows are of one topic, and none is
- * about a hanging handler. Otherwise the checkpoint cannot be used, and this returns null.
+ * about a hanging handler. Otherwise the checkpoint cannot be used, and this returns null. Nor can one be used that has
+ * decisions without their `kinds`: in the index, these rows could evict a row in doubt.
  */
 function withDetails(checkpoint: Checkpoint): UsableCheckpoint | null {
   const { details, contents, rows, from, to, toMs } = checkpoint;
+  const hasDecisions = DECISION_KINDS.keys().some((outcome) => (contents.ends & outcomeBit(outcome)) !== 0);
+  if (hasDecisions && details?.kinds === undefined) return null;
   if (details !== undefined) return { ...checkpoint, details };
   const names = new Set(contents.offsets.map(([partition]) => partition.slice(0, partition.lastIndexOf(":"))));
   if (
@@ -255,7 +261,12 @@ export class Checkpoints {
       const begin = end;
       end += count;
       if (topic !== null && count > 0)
-        topics.push({ topic, hashes: hashes.subarray(2 * begin, 2 * end), rows: rows.subarray(begin, end) });
+        topics.push({
+          topic,
+          hashes: hashes.subarray(2 * begin, 2 * end),
+          rows: rows.subarray(begin, end),
+          kinds: details.kinds?.subarray(begin, end),
+        });
     }
     this.#next = null;
     this.#collector.beginAt(to);

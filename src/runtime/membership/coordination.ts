@@ -22,7 +22,7 @@ import type { CoreEvent, InSyncState, SuspicionCount, WatermarksState } from "..
 import { toIncarnation, type Incarnation, type PartitionId } from "../../core/protocol/identity.ts";
 import { describeError, NewerFormatError, VouchError } from "../../util/errors.ts";
 import type { RuntimeLog } from "../../util/log.ts";
-import { allSupportPreReservation, allSupportRegroup } from "../../wire/revision.ts";
+import { allSupportPreReservation, allSupportRegroup, allSupportRowKinds } from "../../wire/revision.ts";
 import type { PartitionNames } from "../topics/partition-names.ts";
 import { GrantEnds } from "./grant-ends.ts";
 
@@ -103,6 +103,7 @@ export class Coordination {
           // The core uses these two features only if the release of every registered node has them.
           allSupportPreReservation: allSupportPreReservation(event.members),
           allSupportRegroup: allSupportRegroup(event.members),
+          allSupportRowKinds: allSupportRowKinds(event.members),
         });
         return;
       }

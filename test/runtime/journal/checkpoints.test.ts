@@ -157,18 +157,22 @@ test("J4: a starting node reads checkpoints and only the newest records, and kno
 });
 
 /**
- * Returns a node that starts on a journal with one checkpoint. `isOld`: the checkpoint has only the fields of release
- * b037386.
+ * Returns a node that starts on a journal with one checkpoint. A checkpoint of b037386 `lacks` its details, and one of
+ * 0.6.0 its kinds.
  */
-async function startOnCheckpoint(first: readonly Uint8Array[], isOld: boolean): Promise<Pick<Node, "ids" | "got">> {
+async function startOnCheckpoint(
+  first: readonly Uint8Array[],
+  lacks?: "details" | "kinds",
+): Promise<Pick<Node, "ids" | "got">> {
   await using folder = await temporaryFolder("vouch-id-lists");
   const log = openEmbeddedTaskLog({ directory: folder.path });
   await using _closesLast = { [Symbol.asyncDispose]: () => log.close() };
   await log.admin().createTopic("journal", 1);
   const topic = log.journal("journal");
   const toOld = (value: Uint8Array): Uint8Array => {
-    const record = decode(value) as { list?: { details?: unknown } };
-    if (isOld) delete record.list?.details;
+    const record = decode(value) as { list?: { details?: { kinds?: unknown } } };
+    if (lacks === "details") delete record.list?.details;
+    if (lacks === "kinds") delete record.list?.details?.kinds;
     return encode(record);
   };
   {
@@ -196,7 +200,7 @@ const MIXED = [
 for (const isOld of [false, true]) {
   const what = isOld ? "skips a list of b037386 with two topics" : "reads a list with two topics";
   test(`J12: a starting node ${what}, and has each id in its own window, and the open hang`, async () => {
-    const { ids, got } = await startOnCheckpoint(MIXED, isOld);
+    const { ids, got } = await startOnCheckpoint(MIXED, isOld ? "details" : undefined);
     expect(got.lists).toBe(isOld ? 0 : 1);
     expect(ids.windows).toMatchObject([
       { topic: 0, ids: PART - 2, offset: 0 },
@@ -209,7 +213,21 @@ for (const isOld of [false, true]) {
 }
 
 test("J12: a starting node reads a checkpoint of b037386 that has only one topic", async () => {
-  const { ids, got } = await startOnCheckpoint([], true);
+  const { ids, got } = await startOnCheckpoint([], "details");
   expect(got.lists).toBe(1);
   expect(ids.windows).toMatchObject([{ topic: 0, ids: PART }]);
+});
+
+test.each([
+  ["reads a checkpoint with decisions", undefined, 1],
+  ["skips a checkpoint of 0.6.0 with decisions", "kinds", 0],
+] as const)("J4: a starting node %s, and keeps the doubt between them", async (_, lacks, lists) => {
+  const { cancelling, rescheduled, parked, cancelled } = JournalOutcome;
+  const life = [cancelling, rescheduled, cancelling, rescheduled, parked, cancelled];
+  const { ids, got } = await startOnCheckpoint(
+    [recordOf(1, "n1"), ...life.map((end) => recordOf(10, "n1", 1, end))],
+    lacks,
+  );
+  expect(got.lists).toBe(lists);
+  expect(ids.find(...hasher.taskIdPair(1, "id-10"), 1)).toContainEqual({ offset: 5, outcomeClass: DedupClass.unknown });
 });

@@ -1320,6 +1320,13 @@ export const seededBugs: readonly SeededBug[] = [
     coreTest: "decisions",
   },
   {
+    id: "j4-decision-evicts-doubt",
+    bug: "in the index, the row of a decision evicts a row in doubt",
+    find: "DECISION_KINDS.get(outcome) ?? toDedupClass(outcome)",
+    replace: "toDedupClass(outcome)",
+    coreTest: "decisions",
+  },
+  {
     id: "j16-unread-runs",
     bug: "a cancel marker misses the records that a node reads after it",
     find: "applyCancelMarkers(state, partition, batch.fetchedFrom, partition.fetchPosition);",

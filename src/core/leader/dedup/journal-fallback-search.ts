@@ -21,7 +21,7 @@ import type { JournalEvent } from "../../protocol/events.ts";
 import { type PartitionId, topicIndexOf, type Hash } from "../../protocol/identity.ts";
 import { dedupClassAt } from "../../protocol/outcomes.ts";
 import type { IndexedRow } from "../../journal/id-index.ts";
-import { ROWS_PER_CLASS_MAX } from "../../journal/id-segment.ts";
+import { ROWS_PER_KIND_MAX } from "../../journal/id-segment.ts";
 import type { JournalEntry } from "../../protocol/rows.ts";
 import type { SharedState } from "../shared-state.ts";
 
@@ -92,9 +92,9 @@ export class JournalFallbackSearch {
     const task = this.#watch(hash.hi, hash.lo);
     const indexed = this.#leader.replica.ids.find(hash.hi, hash.lo, topic);
     const newer = indexed.filter(({ offset }) => offset >= since);
-    // The index keeps a limited number of rows per task and class of outcome. At that limit, some may be missing.
+    // The index keeps a limited number of rows per task and kind. If a class has that many, some may be missing.
     const mayHideOthers = (row: IndexedRow): boolean =>
-      indexed.filter(({ outcomeClass }) => outcomeClass === row.outcomeClass).length >= ROWS_PER_CLASS_MAX;
+      indexed.filter(({ outcomeClass }) => outcomeClass === row.outcomeClass).length >= ROWS_PER_KIND_MAX;
     if (since < task.searchedFrom && this.#dedupWindowStart(topic) <= since && !newer.some(mayHideOthers)) {
       for (const row of newer) this.#add(hash.hi, hash.lo, row);
       task.searchedFrom = since;

@@ -11,7 +11,7 @@
  *
  * `decisions.ts` calls this. It also waits for the task's other records and handlers, as for any cancel.
  */
-import { ROWS_PER_CLASS_MAX } from "../../journal/id-segment.ts";
+import { ROWS_PER_KIND_MAX } from "../../journal/id-segment.ts";
 import { topicIndexOf, type RecordPosition } from "../../protocol/identity.ts";
 import { ClaimVerdict, GrantPhase } from "../../protocol/messages.ts";
 import { DedupClass, JournalOutcome } from "../../protocol/outcomes.ts";
@@ -36,7 +36,18 @@ export function settleRescheduleInDoubt(question: Question, rows: readonly TaskR
   // A missing row is that of the move itself, or else that of a newer run.
   if (listOthers(question).some((other) => lacksRow(question, other, rows)))
     return doubts.length === 0 ? ClaimVerdict.wait : ClaimVerdict.tooLate;
-  return showOneMove(doubts) && !wouldHideDoubt(question, rows) ? null : ClaimVerdict.tooLate;
+  const keepsAllDoubts = question.isInDoubtByHeader ? showOneMove(doubts) : hasOnlyOlderDoubts(question, rows);
+  return keepsAllDoubts && !wouldHideDoubt(question, rows) ? null : ClaimVerdict.tooLate;
+}
+
+/**
+ * Whether the task's id has rows in doubt, and all lie before the waiting record's journal offset. For example, a parked
+ * task was rerun, passed its check, and has snoozed. Those rows count for the new record just as for the waiting one:
+ * for as long as the dedup window has them. So a reschedule has nothing to take along.
+ */
+export function hasOnlyOlderDoubts({ decision }: Question, rows: readonly TaskRow[]): boolean {
+  const newest = rows.findLast(putsInDoubt);
+  return newest !== undefined && newest.at < decision!.since;
 }
 
 /** A handler that hangs may never end. And if the cancel's own entry is dirty, its check may have killed a node. */
@@ -81,18 +92,19 @@ function showOneMove(doubts: readonly TaskRow[]): boolean {
 }
 
 /**
- * Of a task's rows of the class unknown, the index keeps the first three and the newest. Those of cancels have that
- * class too. So after two earlier reschedules, this one's rows would replace the only row in doubt, and a duplicate
- * would run without its check.
+ * A node before 0.7.0 can become the leader. Of all rows of the class unknown, its index keeps the first three and the
+ * newest, and those of cancels have that class too. So after two earlier reschedules, this one's rows would evict the
+ * only row in doubt there, and a duplicate would run without its check.
  */
 function wouldHideDoubt({ leader, partitionId, hash, decided }: Question, rows: readonly TaskRow[]): boolean {
-  const indexed = leader.replica.ids
+  if (leader.allSupportRowKinds) return false;
+  const offsets = leader.replica.ids
     .find(hash.hi, hash.lo, topicIndexOf(partitionId))
-    .flatMap(({ offset, outcomeClass }) => (outcomeClass === DedupClass.unknown ? offset : []))
-    .sort((a, b) => a - b);
+    .flatMap(({ offset, outcomeClass }) => (outcomeClass === DedupClass.unknown ? offset : []));
+  const indexed = [...new Set(offsets)].sort((a, b) => a - b);
   const hasDoubt = (at: number): boolean =>
     rows.some((row) => row.at === at && putsInDoubt(row) && !isOverruledByOperator(row, rows));
-  if (indexed.length < ROWS_PER_CLASS_MAX || !hasDoubt(indexed.at(-1)!)) return false;
+  if (indexed.length < ROWS_PER_KIND_MAX || !hasDoubt(indexed.at(-1)!)) return false;
   // A decision to run a parked record may have overruled all the first rows (J8).
-  return decided !== null || !indexed.slice(0, -1).some(hasDoubt);
+  return decided !== null || !indexed.slice(0, ROWS_PER_KIND_MAX - 1).some(hasDoubt);
 }

@@ -28,7 +28,13 @@ import { isConflict } from "./conflicts.ts";
 import type { PriorExecution } from "../dedup/dedup-lookup.ts";
 import type { OverruledRow } from "../dedup/row-reader.ts";
 import type { Question } from "./question.ts";
-import { isTakenUp, mayAskCheck, settleCancelInDoubt, settleRescheduleInDoubt } from "./decisions-in-doubt.ts";
+import {
+  hasOnlyOlderDoubts,
+  isTakenUp,
+  mayAskCheck,
+  settleCancelInDoubt,
+  settleRescheduleInDoubt,
+} from "./decisions-in-doubt.ts";
 import {
   type AskedDecision,
   summarizeCancels,
@@ -124,7 +130,8 @@ function settleCancel(
   const past = leader.coldStart.mayBeSuspectId(partitionId) ? "wait" : findPrior();
   if (past === "wait") return ClaimVerdict.wait;
   const asksCheck = isCheckable && past === "unknown";
-  if (past !== (isInDoubtByHeader || asksCheck ? "unknown" : "nothing")) return ClaimVerdict.tooLate;
+  const passesOldDoubt = past === "unknown" && decision.action === "reschedule" && hasOnlyOlderDoubts(question, others);
+  if (past !== (isInDoubtByHeader || asksCheck || passesOldDoubt ? "unknown" : "nothing")) return ClaimVerdict.tooLate;
   const obstacle =
     past === "nothing" ? null : (asksCheck ? settleCancelInDoubt : settleRescheduleInDoubt)(question, others);
   if (obstacle !== null) return obstacle;
