@@ -10,36 +10,28 @@
  * Each node that reads it adds itself to `obeyedBy`. When all have, that field is removed: the marker is confirmed, and
  * `storeMarker` returns. Later, the owner reaches offset 700, and writes the row "cancelled" instead of running it.
  *
- * The invariant: a marker stays as long as a record that it covers could be delivered again. Here that is until both
- * the commit and the watermark have passed 700.
- *
- * The coordinator's record is limited in size, and no timer cleans it up. So each cancel removes the positions of its
- * topic that are no longer needed. A cancel that finds the record full cleans up for all topics, and tries once more.
+ * No timer cleans the coordinator's record up. Each cancel removes positions of its topic that are no longer needed
+ * (`marker-cleaner.ts`). A cancel that finds the record full cleans up for all topics, and tries once more.
  */
 import type { CancelMarker } from "../../coordinator/coordinator.ts";
 import { findDecidedRecord, isAnnouncement } from "../../core/protocol/decisions.ts";
 import type { PositionInTopic } from "../../core/protocol/events.ts";
 import { topicIndexOf } from "../../core/protocol/identity.ts";
 import { offsetAt } from "../../core/protocol/offsets.ts";
-import { describeError, VouchError } from "../../util/errors.ts";
+import { VouchError } from "../../util/errors.ts";
 import { endsWithin } from "../../util/waiting.ts";
-import { CancelMarkers } from "../../runtime/pauses/cancel-markers.ts";
+import { isPassed, isSettled, type MarkerCleaner, type TopicReaders } from "./marker-cleaner.ts";
 import type { MarkerWriter } from "./marker-writer.ts";
 import type { SelectedTask } from "./task-selector.ts";
-import type { Commits, UnfinishedRecords } from "./unfinished-records.ts";
+import type { Commits } from "./unfinished-records.ts";
 import type { LocalTopicView } from "./topic-view.ts";
 import type { Tally } from "./tally.ts";
 
-export interface TopicReaders {
-  readonly view: LocalTopicView;
-  readonly records: UnfinishedRecords;
-}
-
 /** What a cancel or a reschedule needs: the topic's records, the tally, and a way to store decisions. */
 export interface ActionContext extends TopicReaders {
-  readonly open: (otherTopic: string) => TopicReaders;
   readonly tally: Tally;
   readonly markerWriter: MarkerWriter;
+  readonly markerCleaner: MarkerCleaner;
   /** Stores a decision for each task (J14), and counts the results in the given tally. */
   readonly decide: (tasks: AsyncIterable<SelectedTask> | Iterable<SelectedTask>, tally: Tally) => Promise<void>;
   readonly signal: AbortSignal;
@@ -50,8 +42,6 @@ export const ACTION_TIMEOUT_MS = 30_000;
 const POLL_MS = 250;
 /** The markers' share of the coordinator's record. The rest is for pauses. */
 const MARKERS_BYTES_MAX = 300_000;
-/** A confirmed marker is kept unchanged for this long, because the action that stored it may look it up by its id. */
-const KEPT_MS = 10_000;
 /** A marker with this many positions is worth a write of its own. It is a full request of the client. */
 const BULK_POSITIONS = 50;
 const FULL =
@@ -82,14 +72,14 @@ export function newMarker(
 
 /** Stores the marker, and waits until it is confirmed. From then on, no node starts a task that it covers. */
 export async function storeMarker(context: ActionContext, marker: CancelMarker, commits: Commits): Promise<void> {
-  const { view, tally, markerWriter, signal } = context;
+  const { view, tally, markerWriter, markerCleaner, signal } = context;
   const { options, parts } = view.node;
   const add = (stored: readonly CancelMarker[]): CancelMarker[] => {
     signal.throwIfAborted();
     const all = withMarker(
       stored,
       marker,
-      (position) => needsMarker(view, commits, position),
+      (position) => !isPassed(view, commits, position) || !markerCleaner.hasEnded(marker, position),
       markerWriter.releasedIdsOf(marker.topic),
     );
     // Cancels by id leave a tenth of the room, so that `cancel --waiting` is still possible when they have filled it.
@@ -103,7 +93,7 @@ export async function storeMarker(context: ActionContext, marker: CancelMarker, 
   let marks = await markerWriter.write(add, mayLinger).catch(async (error: unknown) => {
     if (!(error instanceof VouchError && error.message === FULL)) throw error;
     tally.activity = "making room in the record of cancelled tasks";
-    await dropUnusedMarkers(context, marker);
+    await markerCleaner.sweepAll(view, marker, signal);
     return markerWriter.write(add, false);
   });
   parts.pauses.readNow();
@@ -124,66 +114,8 @@ export async function storeMarker(context: ActionContext, marker: CancelMarker, 
     if (!marks.some(({ id }) => id === marker.id)) ({ marks = [] } = await options.coordinator.readPauses());
   }
   markerWriter.release(marker, marks);
+  markerCleaner.sweepIfDue(view, marker, commits);
   tally.activity = "";
-}
-
-/**
- * Whether the record can still be delivered: the commit or the watermark has not passed it yet. The watermark is the
- * committed position as far as the cell's leader knows it.
- */
-function needsMarker(view: LocalTopicView, commits: Commits, [partition, offset]: PositionInTopic): boolean {
-  return offset >= Math.min(commits.all.get(partition)?.committed ?? 0, view.tableOf(partition)?.watermark ?? 0);
-}
-
-/** Trims the markers of all topics, which share the record. A topic that cannot be read keeps its markers. */
-async function dropUnusedMarkers({ view, open, signal }: ActionContext, newest: CancelMarker): Promise<void> {
-  const { coordinator, log } = view.node.options;
-  const { generations } = view.node.parts.coordination;
-  const settled = ((await coordinator.readPauses()).marks ?? []).filter(
-    (marker) =>
-      isSettled(marker, newest) &&
-      marker.dedupEpoch === newest.dedupEpoch &&
-      marker.generation === generations.get(marker.topic),
-  );
-  for (const [topic, marks] of Map.groupBy(settled, (marker) => marker.topic))
-    try {
-      const trim = await createTrimmer(open(topic), marks, signal);
-      await coordinator.changePauses((record) => ({ ...record, marks: (record.marks ?? []).flatMap(trim) }));
-    } catch (error) {
-      signal.throwIfAborted();
-      log("warn", `the old cancels of ${topic} cannot be removed`, { error: describeError(error) });
-    }
-}
-
-/**
- * Returns a function that reduces each of these markers to what unfinished records still need, which may be nothing. It
- * leaves any other marker as it is, so it can be applied to a newer version of the record.
- */
-async function createTrimmer(
-  { view, records }: TopicReaders,
-  markers: readonly CancelMarker[],
-  signal: AbortSignal,
-): Promise<(marker: CancelMarker) => CancelMarker[]> {
-  // Keeps the topic's index of unresolved tasks from being dropped meanwhile.
-  using _ = view.lazyIndex.hold();
-  const commits = await records.commits();
-  // A marker with `below` is taken out of this set, and so kept whole, if it covers any unfinished record.
-  const ids = new Set(markers.map(({ id }) => id));
-  const withEnds = new CancelMarkers(markers.filter(({ below }) => below !== undefined));
-  if (withEnds.all.length > 0)
-    await records.forEachUnfinished(commits, signal, (record, [partition]) =>
-      ids.delete(withEnds.findNeededMarker(record, partition)?.id ?? ""),
-    );
-  return (marker) => {
-    if (!ids.has(marker.id)) return [marker];
-    const places = (marker.places ?? []).filter((position) => needsMarker(view, commits, position));
-    return places.length === 0 ? [] : [{ ...marker, places }];
-  };
-}
-
-/** Whether a marker is confirmed, and so much older than `newest` that its action no longer looks it up. */
-export function isSettled(marker: CancelMarker, newest: CancelMarker): boolean {
-  return marker.obeyedBy === undefined && marker.atMs < newest.atMs - KEPT_MS;
 }
 
 /**

@@ -22,14 +22,17 @@
  * operator.
  */
 import { DedupClass, JournalOutcome } from "../../core/protocol/outcomes.ts";
-import { summarizeCancels, isSamePosition, type TaskRow } from "../../core/leader/dedup/task-rows.ts";
+import { putsInDoubt, type TaskRow } from "../../core/leader/dedup/task-rows.ts";
 import type { PositionInTopic } from "../../core/protocol/events.ts";
 import { VouchError } from "../../util/errors.ts";
+import { endsWithin } from "../../util/waiting.ts";
 import { cancelRecord, checkableCancelRecord, rescheduleRecord } from "../../records/decision.ts";
 import { parseRunAt } from "../../records/later.ts";
 import { isTickOffset } from "../../records/tick.ts";
 import type { FoundRecord } from "./backlog-index.ts";
 import { findDoubtOffset } from "./doubt-offset.ts";
+import { isCancelled, isLostReschedule, waitsAlone } from "./earlier-decisions.ts";
+import { findOpenDeadLetters, OPEN_DEAD_LETTER } from "./open-dead-letters.ts";
 import type { SelectedTask } from "./task-selector.ts";
 import {
   type ActionContext,
@@ -45,6 +48,7 @@ import { findQueuedDuplicates } from "./queued-duplicates.ts";
 import { ASKED_MAX, type RunningAttempt, type RunningAttempts, type TooLate } from "./running-attempts.ts";
 import type { DecisionRequest } from "./tally.ts";
 import {
+  adviceToMark,
   ENDED_OR_IN_DOUBT,
   HAS_HUNG,
   isExecuted,
@@ -60,6 +64,8 @@ export interface CancelOrRescheduleOptions extends ActionContext {
   readonly request: Extract<DecisionRequest, { action: "cancel" | "reschedule" }>;
   /** Why the cell cannot use cancel markers (some nodes are of an older release), or null if it can. */
   readonly refusal: string | null;
+  /** Some nodes are of a release before 0.7.0. */
+  readonly hasOlderNodes: boolean;
   readonly attempts: RunningAttempts;
   /**
    * A second pass does not look for running attempts again. After a short snooze the next attempt may
@@ -76,7 +82,7 @@ const DUPLICATES_EVERY_MS = 1_000;
  * A caller with a `waitMs` below this, such as the client, gets "pending" once no marked record has ended for so long.
  * It then repeats the cancel for those, and the other tasks of its request have their results in time.
  */
-const QUIET_MS = 3_000;
+export const QUIET_MS = 3_000;
 /** How long a reschedule waits for a task with a future `run-at` to be moved to `<topic>.later`. */
 const MOVED_WITHIN_MS = 2_000;
 const SEARCHES = "searching the backlog";
@@ -105,6 +111,8 @@ export class CancelOrReschedule {
   /** The attempts that run, by stored id. No record with such an id gets a decision or a marker in this pass. */
   readonly #running = new Map<string, RunningAttempt>();
   readonly #idsJustInDoubt = new Set<string>();
+  /** The operator's ids that had nothing to cancel, and were not cancelled before. */
+  readonly #endedIds = new Set<string>();
 
   constructor(options: CancelOrRescheduleOptions) {
     const { request, view } = (this.#options = options);
@@ -124,7 +132,10 @@ export class CancelOrReschedule {
     search.catch(() => undefined);
     let [laterRecords] = await Promise.all([readLaterRecords(), this.#catchUp()]);
     tally.activity = "";
-    await decide(await this.#selectForDecision(laterRecords, commits), tally);
+    const deadLetters = this.#findOpenDeadLetters(laterRecords);
+    // A cancel can wait long for its check, and the tasks of the backlog could start meanwhile.
+    const decisions = decide(await this.#selectForDecision(laterRecords, commits), tally);
+    if (await endsWithin(decisions, QUIET_MS)) await decisions;
     // Step 2: the tasks that are still in their own topic.
     tally.activity ||= SEARCHES;
     const found = await search;
@@ -149,6 +160,20 @@ export class CancelOrReschedule {
     // Step 4: the ids that were not found, and the tasks that run.
     for (const id of this.#running.keys()) this.#takeRequestedId(id);
     await this.#countNotFound(laterRecords);
+    await Promise.all([decisions, this.#awaitRunning()]);
+    for (const id of await deadLetters) if (!this.#endedIds.has(id)) tally.warn(id, OPEN_DEAD_LETTER);
+  }
+
+  /** Returns the operator's ids. A cancel does not fail for want of this warning. */
+  async #findOpenDeadLetters(found: readonly LaterRecord[]): Promise<string[]> {
+    const { view, records, request, isSecondPass } = this.#options;
+    if (request.action !== "cancel" || isSecondPass) return [];
+    const ids = await findOpenDeadLetters(view, this.#ids, { found, listedTo: records.listedTo }).catch(() => []);
+    return ids.map((id) => this.#requestedIds.get(id)!);
+  }
+
+  async #awaitRunning(): Promise<void> {
+    const { view, request, tally, signal } = this.#options;
     const awaited: RunningAttempt[] = [];
     for (const attempt of this.#running.values())
       if (request.action === "cancel" || attempt.isSettling) awaited.push(attempt);
@@ -204,7 +229,7 @@ export class CancelOrReschedule {
     const waiting: FoundRecord[] = [];
     for (const each of found) {
       const { id, partition, record } = each;
-      if (this.#running.has(id) || this.#isCancelled(rows.get(id)!, positionOf(each))) continue;
+      if (this.#running.has(id) || isCancelled(view, rows.get(id)!, positionOf(each))) continue;
       const isInDoubt = this.#idsJustInDoubt.has(id) || view.tableOf(partition)?.isDirty(record.offset) === true;
       const asksCheck = isInDoubt && request.action === "cancel" && view.hasCheck && !isExecuted(rows.get(id)!);
       if ((isInDoubt || mayHaveRun(rows.get(id)!)) && !asksCheck)
@@ -271,9 +296,10 @@ export class CancelOrReschedule {
       );
       for (const [position, each] of awaited) {
         const status = commits && records.statusOf(positionOf(each), commits);
-        if (this.#cancelledOrigins.has(position) || isUntouched(status) || duplicates?.has(each))
+        if (this.#cancelledOrigins.has(position) || isUntouched(status) || duplicates?.has(each)) {
           cancelled.push(each.id);
-        else if (status !== "final") continue;
+          this.#options.markerCleaner.noteEnded(marker, positionOf(each));
+        } else if (status !== "final") continue;
         awaited.delete(position);
         endedAtMs = performance.now();
       }
@@ -295,11 +321,11 @@ export class CancelOrReschedule {
    * dead or parked task.
    */
   async #selectForDecision(found: readonly LaterRecord[], commits: Commits): Promise<SelectedTask[]> {
-    const { view, request, tally } = this.#options;
+    const { view, request, tally, hasOlderNodes } = this.#options;
     const { node, topic, cell, lazyIndex } = view;
     const storedIdOf = ({ unresolved }: LaterRecord): string => lazyIndex.index.storedId(unresolved.taskId);
     const rows = await this.#readRows(found.map(storedIdOf));
-    const laterRecords = found.filter((each) => !this.#isLostReschedule(each, rows.get(storedIdOf(each))!));
+    const laterRecords = found.filter((each) => !isLostReschedule(view, each, rows.get(storedIdOf(each))!));
     const markers = node.parts.pauses.markersOf(topic);
     const newTimes = newTimesById(request);
     // A cancel marker spares tasks whose `run-at` lies after its own time. The new time must stay after every marker,
@@ -326,24 +352,25 @@ export class CancelOrReschedule {
       if (
         task?.decision?.action === "reschedule" &&
         !origins.has(task.rescheduledAt!) &&
-        !this.#isCancelled(rows.get(id)!, due!)
+        !isCancelled(view, rows.get(id)!, due!)
       )
         tally.count(this.#takeRequestedId(id), "stale");
       if (
         task === null ||
         task.decision !== null ||
         chosen.has(name) ||
-        this.#isCancelled(rows.get(id)!, task.originalPosition(topic))
+        isCancelled(view, rows.get(id)!, task.originalPosition(topic))
       )
         continue;
       const isMarked = markers.findMarker(task, 0) !== undefined;
-      const doubtFrom = findDoubtOffset(task, rows.get(id)!, cell.dedupEpoch);
+      const doubtFrom = findDoubtOffset(task, rows.get(id)!, { ...cell, hasOlderNodes });
+      // Only the leader can tell whether an older row in doubt still counts.
+      const mayBeInDoubt = doubtFrom !== undefined || rows.get(id)!.some(putsInDoubt);
       const askedMs = newTimes.get(this.#requestedIds.get(id)!) ?? 0;
       // A marked task in doubt can be made due now, so that its check or `onUnknown` ends it.
-      const coveredMs =
-        isMarked && doubtFrom !== undefined && askedMs === 0 ? findCoveredTime(markers, task) : undefined;
+      const coveredMs = isMarked && mayBeInDoubt && askedMs === 0 ? findCoveredTime(markers, task) : undefined;
       if (request.action === "reschedule" && isMarked && coveredMs === undefined) {
-        const text = doubtFrom === undefined ? NOT_OPEN.cancelled : MARKED_IN_DOUBT;
+        const text = mayBeInDoubt ? MARKED_IN_DOUBT : NOT_OPEN.cancelled;
         tally.count(this.#takeRequestedId(id), "too-late", text);
         continue;
       }
@@ -358,50 +385,32 @@ export class CancelOrReschedule {
       // succeed. If the id has any other record, such as another decision, the leader must judge.
       const hasNewTime =
         request.action === "reschedule" && due === null && task.isRescheduled && task.dueAtMs === runAtMs;
-      if (hasNewTime && request.dryRun !== true && this.#waitsAlone(byId.get(unresolved.taskId)!, rows.get(id)!)) {
+      if (hasNewTime && request.dryRun !== true && waitsAlone(view, byId.get(unresolved.taskId)!, rows.get(id)!)) {
         tally.count(this.#takeRequestedId(id), "rescheduled");
         continue;
       }
       const sender = { ...cell, topic, by: request.by, runAtMs };
       const target = { ...unresolved, doubtFrom };
       // A due task can be in doubt by a run that no header or row shows yet.
-      const mayNeedCheck = view.mayHaveCheck && (target.doubtFrom !== undefined || due !== null);
+      const mayNeedCheck = view.mayHaveCheck && (mayBeInDoubt || due !== null);
       const recordOf =
         request.action === "reschedule" ? rescheduleRecord : mayNeedCheck ? checkableCancelRecord : cancelRecord;
       // -1: the task has left partition 0, so it has no entry there.
       const entry = due === null ? unresolved.record.offset : -1;
-      const waitsText = isMarked ? MARKED_IN_DOUBT : this.#tooLateText("in-doubt", due === null);
+      const needsCheck = request.action === "cancel" && view.mayHaveCheck && mayBeInDoubt;
+      const advice = needsCheck ? adviceToMark(task, view) : "";
+      const waitsText = isMarked ? MARKED_IN_DOUBT : this.#tooLateText("in-doubt", due === null) + advice;
       const inDoubtText = unresolved.reason === "hangs" ? HAS_HUNG : waitsText;
       chosen.set(name, {
         id: this.#takeRequestedId(id),
         entry,
-        tooLateText: target.doubtFrom === undefined ? ENDED_OR_IN_DOUBT : inDoubtText,
+        tooLateText: mayBeInDoubt ? inDoubtText : ENDED_OR_IN_DOUBT,
+        needsCheck,
         rescheduledText: isMarked ? MARKED_AND_DUE : undefined,
         decide: (partition) => recordOf(target, { ...sender, partition }),
       });
     }
     return [...chosen.values()];
-  }
-
-  /** Whether another decision came before this reschedule. Its record has no effect, but stays until the next commit. */
-  #isLostReschedule({ task, due }: LaterRecord, rows: readonly TaskRow[]): boolean {
-    if (task?.decision?.action !== "reschedule" || due === null) return false;
-    const own = { partitionId: this.#options.view.partitionIdOf(due[0]), offset: due[1] };
-    const hasWon = rows.some((row) => row.end === JournalOutcome.rescheduled && isSamePosition(row, own));
-    return !hasWon && this.#isCancelled(rows, task.decision.answers);
-  }
-
-  /** Whether the task has not run, and all that is left of its records belongs to one reschedule. */
-  #waitsAlone(ofId: readonly LaterRecord[], rows: readonly TaskRow[]): boolean {
-    const { topic } = this.#options.view;
-    const left = ofId.filter(
-      ({ task }) => task === null || task.decision !== null || !this.#isCancelled(rows, task.originalPosition(topic)),
-    );
-    return (
-      !mayHaveRun(rows) &&
-      new Set(left.map(({ task }) => task?.rescheduledAt)).size === 1 &&
-      left.every(({ task }) => task?.decision?.action !== "cancel")
-    );
   }
 
   /** Gives a result to each id that has none yet, with what the journal remembers of it. */
@@ -416,6 +425,7 @@ export class CancelOrReschedule {
     for (const id of this.#withoutResult) {
       const stored = index.storedIdsOf(id);
       const was = lastKnownFate(stored.flatMap((each) => rows.get(each)!));
+      if (was !== "cancelled") this.#endedIds.add(id);
       // The marker has ended the task after its move to `.later`.
       if (was === "cancelled" && stored.some((each) => this.#marked.has(each))) tally.count(id, "cancelled");
       else if (was !== "cancelled" && stored.some((each) => failed.has(each)))
@@ -465,10 +475,6 @@ export class CancelOrReschedule {
       parts.journal.pace.hurry();
       await backOff(beganAtMs);
     }
-  }
-
-  #isCancelled(rows: readonly TaskRow[], [partition, offset]: PositionInTopic): boolean {
-    return summarizeCancels(rows, { partitionId: this.#options.view.partitionIdOf(partition), offset }).isCancelled;
   }
 
   /**

@@ -21,14 +21,8 @@ import { cancelRecord, checkableCancelRecord } from "../../records/decision.ts";
 import { reasonMeansMayHaveRun } from "../../records/redrive.ts";
 import { CancelMarkers } from "../../runtime/pauses/cancel-markers.ts";
 import type { SelectedTask } from "./task-selector.ts";
-import {
-  type ActionContext,
-  isSettled,
-  newMarker,
-  ACTION_TIMEOUT_MS,
-  readCancels,
-  storeMarker,
-} from "./cancel-marker-store.ts";
+import { type ActionContext, newMarker, ACTION_TIMEOUT_MS, readCancels, storeMarker } from "./cancel-marker-store.ts";
+import { isSettled } from "./marker-cleaner.ts";
 import type { Commits, RecordStatus } from "./unfinished-records.ts";
 import { type DecisionRequest, Tally } from "./tally.ts";
 
@@ -37,6 +31,7 @@ type Request = Extract<DecisionRequest, { action: "cancel-waiting" }>;
 const POLL_MS = 100;
 const QUIET_MS = 500;
 const DELAYED_IDS_MAX = 20;
+const TOO_LATE = "it had begun or ended before the decision, but gets no further attempt";
 /**
  * The result of a task that has got no row, by the status of its record. It is given only after no row at all has come
  * for `quietMs`, because the row may still be on its way. The statuses are explained in `unfinished-records.ts`.
@@ -204,6 +199,7 @@ export class CancelWaiting {
       // With "" as its id, the task is counted but not listed.
       outcome === "cancelled" ? "" : `${formatPartition(this.#request.topic, first[0])}:${first[1]}`,
       outcome,
+      outcome === "too-late" ? TOO_LATE : undefined,
     );
   }
 }

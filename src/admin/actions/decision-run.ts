@@ -54,6 +54,8 @@ export interface DecisionRunOptions {
   readonly signal: AbortSignal;
   /** The action ends if everything is sent, and no result has come for this long. */
   readonly patienceMs?: number | undefined;
+  /** The same while only cancels are left that need their checks, and the action's other tasks wait for its response. */
+  readonly checkPatienceMs?: number;
   readonly listedWithinMs?: number;
 }
 
@@ -73,6 +75,9 @@ const LISTED_WITHIN_MS = 5_000;
 const LISTED_POLL_MS = 200;
 /** From this many tasks on, the operator is warned if the list is still behind: its owner can need a while for them. */
 const MANY_TASKS = 100;
+const AWAITS_CHECK =
+  "an attempt may have had its effect, and the check has not answered yet, perhaps for want of a free slot; " +
+  'the cancel is stored, and takes effect only if the check answers "not-executed"';
 const STILL_LISTED = "the tasks may be listed as unresolved a little longer";
 
 export class DecisionRun {
@@ -110,7 +115,8 @@ export class DecisionRun {
         if (request.action === "rerun" || request.action === "close") await this.#awaitListing();
       }
     } finally {
-      for (const { id } of this.#inFlight.values()) tally.count(id, "pending");
+      for (const { id, needsCheck } of this.#inFlight.values())
+        tally.count(id, "pending", needsCheck ? AWAITS_CHECK : undefined);
       this.#options.open.index.forget(this.#lastClosed);
     }
   }
@@ -203,8 +209,8 @@ export class DecisionRun {
       else for (const one of batch) await this.#send([one]);
       return;
     }
-    for (const { id, entry, tooLateText, rescheduledText, decision } of batch)
-      this.#inFlight.set(decision.id, { id, entry, tooLateText, rescheduledText });
+    for (const { id, entry, tooLateText, rescheduledText, needsCheck, decision } of batch)
+      this.#inFlight.set(decision.id, { id, entry, tooLateText, rescheduledText, needsCheck });
     tally.sent += batch.length;
   }
 
@@ -244,15 +250,27 @@ export class DecisionRun {
     if (outcome === "failed" && sideTopicForOutcome(end) !== undefined) this.#lastFailed = sent;
   }
 
+  /** A check can wait long for a slot. The client repeats such a cancel in a request of its own, which then waits. */
+  get #patienceMs(): number {
+    const { tally, patienceMs = PATIENCE_MS, checkPatienceMs = patienceMs } = this.#options;
+    const holdsUpOthers = tally.total > this.#inFlight.size;
+    return holdsUpOthers && this.#inFlight.values().every(({ needsCheck }) => needsCheck)
+      ? checkPatienceMs
+      : patienceMs;
+  }
+
   async #awaitResults(): Promise<void> {
-    const { tally, request, journal, patienceMs = PATIENCE_MS } = this.#options;
-    while (this.#inFlight.size > 0 && !this.#isPaused && performance.now() < this.#lastProgressMs + patienceMs) {
+    const { tally, request, journal } = this.#options;
+    while (this.#inFlight.size > 0 && !this.#isPaused && performance.now() < this.#lastProgressMs + this.#patienceMs) {
       // Waits until the journal may have a new row of a decision, for at most `POLL_MS`.
       await journal.pace.decisionAfter(this.#position, POLL_MS);
       await this.#readResults();
     }
     if (this.#inFlight.size === 0) return;
-    const when = this.#isPaused ? `when ${request.topic} is resumed` : "later";
+    const later = this.#inFlight.values().some(({ needsCheck }) => needsCheck)
+      ? "if their checks find no effect"
+      : "later";
+    const when = this.#isPaused ? `when ${request.topic} is resumed` : later;
     tally.activity = `the pending decisions are stored, and take effect ${when}`;
   }
 

@@ -14,17 +14,19 @@ import type { TaskQuestion, TaskReport } from "../../http-api/task-answer.ts";
 import { describeError, VouchError } from "../../util/errors.ts";
 import { endsWithin } from "../../util/waiting.ts";
 import type { TaskLog, TaskProducer } from "../../task-log/task-log.ts";
-import { whyDecisionsUnsupported, whyNewActionUnsupported } from "../../wire/revision.ts";
+import { allSupportRowKinds, whyDecisionsUnsupported, whyNewActionUnsupported } from "../../wire/revision.ts";
 import type { FailedTasks } from "../failed/failed-tasks.ts";
 import type { LazyFailureIndex } from "../failed/lazy-failure-index.ts";
 import { createListing } from "../failed/listing-lag.ts";
 import { Abort, type AbortingNode } from "./abort.ts";
 import { TaskSelector } from "./task-selector.ts";
 import { DecisionRun } from "./decision-run.ts";
-import type { ActionContext, TopicReaders } from "./cancel-marker-store.ts";
-import { CancelOrReschedule } from "./cancel-or-reschedule.ts";
+import type { ActionContext } from "./cancel-marker-store.ts";
+import { CancelOrReschedule, QUIET_MS } from "./cancel-or-reschedule.ts";
 import { UnfinishedRecords } from "./unfinished-records.ts";
 import { type ActingNode, LocalTopicView } from "./topic-view.ts";
+import { MarkerCleaner, type TopicReaders } from "./marker-cleaner.ts";
+import { wasCancelledSince } from "./open-dead-letters.ts";
 import { MarkerWriter } from "./marker-writer.ts";
 import { RunningAttempts } from "./running-attempts.ts";
 import { findStoredRecords, type StoredQuestion, type StoredRecords } from "./stored-records.ts";
@@ -54,6 +56,7 @@ export class Decisions {
   readonly #attempts: RunningAttempts;
   readonly #markerWriter: MarkerWriter;
   readonly #closing = new AbortController();
+  readonly #markerCleaner = new MarkerCleaner((topic) => this.#open(topic), this.#closing.signal);
   readonly #running = new Set<Promise<ActionProgress>>();
   /** By the index of a topic, so that an entry is released when its idle index is dropped. */
   readonly #topics = new WeakMap<LazyFailureIndex, TopicReaders>();
@@ -142,11 +145,11 @@ export class Decisions {
     const context: ActionContext = {
       view,
       records,
-      open: (other) => this.#open(other),
       tally,
       markerWriter: this.#markerWriter,
+      markerCleaner: this.#markerCleaner,
       signal,
-      decide: this.#decider(request, view, signal),
+      decide: this.#decider(request, view, signal, waitMs),
     };
     switch (request.action) {
       case "abort":
@@ -167,6 +170,7 @@ export class Decisions {
           ...context,
           request,
           refusal: whyNewActionUnsupported("the cancel of a task that is not delayed", members),
+          hasOlderNodes: !allSupportRowKinds(members),
           attempts: this.#attempts,
           waitMs: dryRun ? 0 : waitMs,
         }).run(commits!);
@@ -191,6 +195,7 @@ export class Decisions {
           listing: createListing(node),
           topicIndex: node.names.topics.indexOf(topic),
           knowsDefinition: failed.handles(topic),
+          wasCancelledSince: (entry) => wasCancelledSince(view, entry),
           stored: () => node.parts.unresolvedTasks.stored(topic),
           signal,
         });
@@ -204,6 +209,7 @@ export class Decisions {
     request: DecisionRequest,
     { node: { parts, options }, topic, lazyIndex }: LocalTopicView,
     signal: AbortSignal,
+    waitMs: number,
   ): ActionContext["decide"] {
     return (tasks, tally) =>
       new DecisionRun({
@@ -217,6 +223,7 @@ export class Decisions {
         send: (records) => (this.#producer ??= options.taskLog.producer()).send(lazyIndex.later.name, records),
         open: lazyIndex,
         isPaused: () => parts.pauses.has(topic),
+        checkPatienceMs: Math.max(QUIET_MS, waitMs),
         signal,
       }).run(tasks);
   }

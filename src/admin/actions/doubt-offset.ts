@@ -11,7 +11,11 @@ import { reasonMeansMayHaveRun } from "../../records/redrive.ts";
  * Returns a journal offset at or shortly before the row of the task's last move in doubt, or undefined if the task is
  * not in doubt. `rows` are those that the dedup window still has.
  */
-export function findDoubtOffset(task: DueRecord, rows: readonly TaskRow[], dedupEpoch: number): number | undefined {
+export function findDoubtOffset(
+  task: DueRecord,
+  rows: readonly TaskRow[],
+  { dedupEpoch, hasOlderNodes }: { readonly dedupEpoch: number; readonly hasOlderNodes: boolean },
+): number | undefined {
   // A waiting record's own offset lies before the row of its move, which the window may have forgotten.
   const own = parseCheckedHeader(task.laterHeaders, dedupEpoch) ?? 0;
   const move = rows.findLast(({ end }) => end === JournalOutcome.postponedUnclear);
@@ -19,5 +23,6 @@ export function findDoubtOffset(task: DueRecord, rows: readonly TaskRow[], dedup
     return Math.max(own, move?.at ?? 0);
   // The last run had no effect, but an earlier one can still be in doubt.
   if (move === undefined || isOverruledByOperator(move, rows)) return undefined;
-  return move.at < own && wasOverruled(task) ? undefined : move.at;
+  // A doubt from before the record's own offset need not be taken along, but a leader before 0.7.0 insists on it.
+  return move.at < own && (!hasOlderNodes || wasOverruled(task)) ? undefined : move.at;
 }

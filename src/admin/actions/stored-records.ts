@@ -12,7 +12,7 @@ import { isInBacklog } from "../../records/later.ts";
 import type { SeenRecord } from "../../reports/task-state/id-state.ts";
 import { readFirstPark, type UnresolvedEntry } from "../../runtime/unresolved/entry-records.ts";
 import { answerWithin } from "../../util/waiting.ts";
-import type { TopicReaders } from "./cancel-marker-store.ts";
+import type { TopicReaders } from "./marker-cleaner.ts";
 import type { LocalTopicView } from "./topic-view.ts";
 import { type Commits, isUntouched, type LaterRecord } from "./unfinished-records.ts";
 

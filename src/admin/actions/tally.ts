@@ -11,10 +11,18 @@ import {
   NOTHING_CHANGED_TEXT,
 } from "../../http-api/actions.ts";
 import { numberText } from "../../text/words.ts";
+import { idText } from "../../util/escape.ts";
 
 export type DecisionRequest = Exclude<ActionRequest, { action: "pause" | "resume" | "limit" }>;
 
+/** What an operator would not expect of some tasks: as an addition to one task's text, and before a list of ids. */
+export interface Warning {
+  readonly ofOne: string;
+  readonly ofAll: string;
+}
+
 const TASKS_MAX = 100;
+const NAMED_IDS_MAX = 20;
 
 /** For each outcome: the words that follow a count, and the sentence about a single task. */
 const TEXTS: Readonly<Record<ActionOutcome, readonly [counted: string, one: string]>> = {
@@ -72,6 +80,7 @@ export class Tally {
   readonly #others: TaskActionResult[] = [];
   readonly #asAsked: TaskActionResult[] = [];
   #firstRefusal = "";
+  #warned: { readonly warning: Warning; readonly ids: string[]; count: number } | null = null;
 
   constructor(request: DecisionRequest) {
     this.#request = request;
@@ -95,6 +104,12 @@ export class Tally {
     this.count(id, "pending", `it would ${WOULD_BE[this.#request.action]}`);
   }
 
+  /** An action has only one kind of warning. Call this once for an id, before or after it is counted. */
+  warn(id: string, warning: Warning): void {
+    this.#warned ??= { warning, ids: [], count: 0 };
+    if (this.#warned.count++ < TASKS_MAX) this.#warned.ids.push(id);
+  }
+
   running(): ActionProgress {
     const text = this.total === 0 ? "" : `${numberText(this.sent)} of ${numberText(this.total)} sent`;
     return this.#progress("running", [text, this.#counts(), this.activity]);
@@ -104,7 +119,7 @@ export class Tally {
     const { topic, action } = this.#request;
     const kind = action === "cancel-waiting" ? "waiting" : "dead or parked";
     if (this.total === 0) return this.#progress("done", [`no ${kind} task of ${topic} matches`, this.advice]);
-    return this.#progress("done", [this.#counts(), this.activity, this.advice]);
+    return this.#progress("done", [this.#counts(), this.activity, this.advice, this.#warningText()]);
   }
 
   failed(why: string): ActionProgress {
@@ -127,6 +142,20 @@ export class Tally {
     return counts.join(", ");
   }
 
+  #warningText(): string {
+    if (this.#warned === null) return "";
+    const { warning, ids, count } = this.#warned;
+    const names = ids.slice(0, NAMED_IDS_MAX).map((id) => idText(id));
+    const more = count > names.length ? `, and ${numberText(count - names.length)} more` : "";
+    return `${warning.ofAll}: ${names.join(", ")}${more}`;
+  }
+
+  #addWarning(result: TaskActionResult): TaskActionResult {
+    return this.#warned?.ids.includes(result.id)
+      ? { ...result, text: `${result.text}; ${this.#warned.warning.ofOne}` }
+      : result;
+  }
+
   /** An id that was sent twice has two results, and the client passes on only the one that is too late. */
   #mentionOtherRecord(result: TaskActionResult): TaskActionResult {
     if (result.outcome !== "too-late") return result;
@@ -143,7 +172,9 @@ export class Tally {
     const tasks =
       state === "running"
         ? []
-        : [...this.#others.map((each) => this.#mentionOtherRecord(each)), ...this.#asAsked].slice(0, TASKS_MAX);
+        : [...this.#others.map((each) => this.#mentionOtherRecord(each)), ...this.#asAsked]
+            .slice(0, TASKS_MAX)
+            .map((each) => this.#addWarning(each));
     const text = parts.filter((part) => part !== "").join("; ");
     const { total, sent } = this;
     return { action, topic, dryRun, total, sent, outcomes: { ...this.#outcomes }, tasks, state, text };

@@ -32,6 +32,7 @@ import type { LazyFailureIndex } from "../failed/lazy-failure-index.ts";
 import type { Listing } from "../failed/listing-lag.ts";
 import type { DecisionRequest, Tally } from "./tally.ts";
 import { adviceForDelayed } from "./too-late.ts";
+import { CANCELLED_SINCE } from "./open-dead-letters.ts";
 import { PendingDeadLetters } from "./pending-dead-letters.ts";
 
 /** A task that gets a decision. */
@@ -45,6 +46,8 @@ export interface SelectedTask {
   readonly tooLateText?: string | undefined;
   /** Replaces the usual sentence about a task that is rescheduled. */
   readonly rescheduledText?: string | undefined;
+  /** The decision is a cancel of a task in doubt, so it may have to wait for a slot, and for the check's answer. */
+  readonly needsCheck?: boolean | undefined;
 }
 
 export interface TaskSelectorOptions extends CellScope {
@@ -59,6 +62,8 @@ export interface TaskSelectorOptions extends CellScope {
   /** The topic's number in the rows of the journal. */
   readonly topicIndex: number;
   readonly signal: AbortSignal;
+  /** Whether another record with the id of this dead or parked task was cancelled after its failure. */
+  readonly wasCancelledSince?: (entry: LoadedEntry["unresolved"]) => Promise<boolean>;
   readonly listing?: Listing;
   readonly entryWaits?: typeof ENTRY_WAITS;
 }
@@ -108,6 +113,9 @@ export class TaskSelector {
         const { taskId: id, record } = loaded.unresolved;
         left.delete(record.offset);
         const refusal = request.action === "rerun" ? this.#whyRerunRefused(loaded, request) : null;
+        const isPreview = request.action === "rerun" && request.dryRun === true && refusal === null;
+        if (isPreview && (await this.#options.wasCancelledSince?.(loaded.unresolved)))
+          tally.warn(named?.get(record.offset) ?? id, CANCELLED_SINCE);
         if (refusal !== null) tally.count(named?.get(record.offset) ?? id, "refused", refusal);
         else
           yield {

@@ -1,4 +1,5 @@
 /** Why a cancel or a reschedule did not reach its task, and what the operator can do instead. */
+import { isUtf8 } from "node:buffer";
 import {
   isClearedByCancel,
   isOverruledByOperator,
@@ -8,7 +9,11 @@ import {
 import { isDecisionRow } from "../../core/protocol/decisions.ts";
 import { DedupClass, JournalOutcome, sideTopicForOutcome, toDedupClass } from "../../core/protocol/outcomes.ts";
 import type { TaskActionResult } from "../../http-api/actions.ts";
+import { type DueRecord, parseRunAt } from "../../records/later.ts";
+import { isTickOffset } from "../../records/tick.ts";
+import { isDecided } from "../../runtime/pauses/cancel-markers.ts";
 import type { TooLate } from "./running-attempts.ts";
+import type { LocalTopicView } from "./topic-view.ts";
 
 export interface Circumstances {
   readonly action: "cancel" | "reschedule" | "abort";
@@ -31,6 +36,21 @@ const DECIDE_NOW = "`vouch reschedule --now` lets its check or onUnknown decide 
 const NO_ATTEMPT = "after an earlier cancel, the task gets no further attempt";
 export const MARKED_IN_DOUBT = `an attempt may have had its effect; ${NO_ATTEMPT}; ${DECIDE_NOW}`;
 export const MARKED_AND_DUE = `its check or onUnknown ends it now; ${NO_ATTEMPT}`;
+
+/**
+ * For a requeued task whose check cannot answer now: a marker needs no answer to keep it from starting. Returns "" if
+ * `cancel --waiting` would spare the task, as it does a tick, a rerun, and a task whose `run-at` lies ahead.
+ */
+export function adviceToMark(task: DueRecord, { node, topic }: LocalTopicView): string {
+  // In a pause, the check was not asked, and `adviceInDoubt` has the remedy.
+  if (node.parts.pauses.has(topic)) return "";
+  if (isTickOffset(task.origin.offset) || isDecided(task, topic) || parseRunAt(task) > node.cellClock.nowMs())
+    return "";
+  return task.key !== null && isUtf8(task.key)
+    ? "; `vouch cancel --waiting --key KEY` stops its further attempts whatever the check says, and cancels all that wait with its key"
+    : "; `vouch cancel --waiting` stops its further attempts whatever the check says, and cancels all that wait in the topic " +
+        "(`cancel --waiting --key` needs a task with a text key)";
+}
 
 export function tooLateText(state: TooLate, circumstances: Circumstances): string {
   return state === "in-doubt" ? `${TEXTS[state]}; ${adviceInDoubt(circumstances)}` : TEXTS[state];

@@ -3,6 +3,7 @@
  * journal say about them. It keeps no state, and works also on a node that lacks the topic's definition.
  */
 import { DedupClass, JournalOutcome } from "../../core/protocol/outcomes.ts";
+import type { IndexedRow } from "../../core/journal/id-index.ts";
 import type { TaskRow } from "../../core/leader/dedup/task-rows.ts";
 import { type PartitionId, toPartitionId, topicIndexOf } from "../../core/protocol/identity.ts";
 import { offsetAt } from "../../core/protocol/offsets.ts";
@@ -71,14 +72,25 @@ export class LocalTopicView {
     return this.node.core.tableOf(this.partitionIdOf(partition), this.node.now());
   }
 
+  /** What the dedup index has for this stored id. It takes no request. */
+  locateRows(id: string): IndexedRow[] {
+    const topic = topicIndexOf(this.partitionIdOf(0));
+    return this.node.core.ids.find(...this.node.parts.hasher.taskIdPair(topic, id), topic);
+  }
+
   /**
    * Reads the journal rows that the dedup window has for these stored ids, in the journal's order. It looks only for
-   * rows of the class `lowest` or above, but may return others that are in the same journal records.
+   * rows of the class `lowest` or above, but may return others that are in the same journal records. Rows
+   * before the journal offset `from` are left out.
    */
-  async readRows(ids: ReadonlySet<string>, lowest: DedupClass = DedupClass.failed): Promise<Map<string, TaskRow[]>> {
-    const { core, parts } = this.node;
+  async readRows(
+    ids: ReadonlySet<string>,
+    lowest: DedupClass = DedupClass.failed,
+    from: number = -Infinity,
+  ): Promise<Map<string, TaskRow[]>> {
+    const { parts } = this.node;
     const topic = topicIndexOf(this.partitionIdOf(0));
-    const indexed = [...ids].flatMap((id) => core.ids.find(...parts.hasher.taskIdPair(topic, id), topic));
+    const indexed = [...ids].flatMap((id) => this.locateRows(id)).filter(({ offset }) => offset >= from);
     const found = new Map([...ids].map((id) => [id, [] as TaskRow[]]));
     const wanted = new Set(indexed.flatMap(({ offset, outcomeClass }) => (outcomeClass >= lowest ? offset : [])));
     for (const at of [...wanted].sort((a, b) => a - b))

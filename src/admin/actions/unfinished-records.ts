@@ -74,6 +74,8 @@ interface WaitingEntries {
 const LOADED_MAX = 500;
 
 export class UnfinishedRecords {
+  /** At the last search, partition 0 of `<topic>.later` had the entries of all failures below this journal offset. */
+  listedTo = 0;
   readonly #view: LocalTopicView;
   readonly #admin: Admin;
   readonly #backlog: BacklogIndex;
@@ -154,6 +156,7 @@ export class UnfinishedRecords {
     const { lazyIndex, topic, cell } = this.#view;
     // Read the owner's stored progress first. It is only true for entries that still exist in a later read (J13).
     const stored = await this.#view.node.parts.unresolvedTasks.stored(topic);
+    this.listedTo = stored.listedTo;
     const { entries, version, ends } =
       (ids && (await this.#searchThroughOwner(ids, stored, signal))) ??
       (await this.#searchOwnIndex(ids, stored, signal));

@@ -100,7 +100,7 @@ export class CancelMarkers {
  * True for an operator's decision, and for the retries of a rerun. These are recognised by their own headers, which
  * still have the origin of the dead letter.
  */
-function isDecided({ decision, headers, origin }: DueRecord, topic: string): boolean {
+export function isDecided({ decision, headers, origin }: DueRecord, topic: string): boolean {
   const deadLetterOrigin = parseRedriveHeaders(headers, topic)?.origin;
   return decision !== null || (deadLetterOrigin?.[0] === origin.partition && deadLetterOrigin[1] === origin.offset);
 }

@@ -26,7 +26,7 @@ const FIRST_TRIES = [
 ];
 const IN_THE_GATE = ["paused", "back-off-in-doubt", "dead", "parked", "postponedUnclear"];
 
-const ARGUMENT = `${FIRST_TOPIC}|${ID}|t\\d+|--(?:topic|group|as-of|state|per-second|why) [\\w,-]+|--[a-z-]+`;
+const ARGUMENT = `${FIRST_TOPIC}|${ID}|t\\d+|--(?:topic|group|as-of|state|per-second|why|key) [\\w,-]+|--[a-z-]+`;
 const COMMAND = new RegExp(`vouch ([a-z]+)((?: (?:${ARGUMENT}))*)`, "g");
 
 /** A sentence can name a command without its arguments, which the operator then fills in. */
@@ -37,6 +37,8 @@ function findCommands(output: string, { isAboutToEnd }: Scene = {}): string[] {
     .replaceAll("it can be cancelled", "vouch cancel")
     .replaceAll("it can be closed", "vouch close --did-not-happen")
     .replaceAll("`vouch task`", `vouch task ${ID}`)
+    .replaceAll("cancel --waiting", `cancel ${FIRST_TOPIC} --waiting`)
+    .replaceAll("--key KEY", "--key acme")
     .replaceAll("--per-second N", "--per-second 5");
   return [...text.matchAll(COMMAND)].map(([whole, name, rest]) => {
     if (rest!.includes(FIRST_TOPIC) || !(name! in PROMISES)) return whole;

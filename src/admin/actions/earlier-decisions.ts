@@ -1,0 +1,36 @@
+/** What earlier cancels and reschedules have done to a task's records, according to its journal rows (J14). */
+import { isSamePosition, summarizeCancels, type TaskRow } from "../../core/leader/dedup/task-rows.ts";
+import type { PositionInTopic } from "../../core/protocol/events.ts";
+import { JournalOutcome } from "../../core/protocol/outcomes.ts";
+import { mayHaveRun } from "./too-late.ts";
+import type { LocalTopicView } from "./topic-view.ts";
+import type { LaterRecord } from "./unfinished-records.ts";
+
+export function isCancelled(
+  view: LocalTopicView,
+  rows: readonly TaskRow[],
+  [partition, offset]: PositionInTopic,
+): boolean {
+  return summarizeCancels(rows, { partitionId: view.partitionIdOf(partition), offset }).isCancelled;
+}
+
+/** Whether another decision came before this reschedule. Its record has no effect, but stays until the next commit. */
+export function isLostReschedule(view: LocalTopicView, { task, due }: LaterRecord, rows: readonly TaskRow[]): boolean {
+  if (task?.decision?.action !== "reschedule" || due === null) return false;
+  const own = { partitionId: view.partitionIdOf(due[0]), offset: due[1] };
+  const hasWon = rows.some((row) => row.end === JournalOutcome.rescheduled && isSamePosition(row, own));
+  return !hasWon && isCancelled(view, rows, task.decision.answers);
+}
+
+/** Whether the task has not run, and all that is left of its records belongs to one reschedule. */
+export function waitsAlone(view: LocalTopicView, ofId: readonly LaterRecord[], rows: readonly TaskRow[]): boolean {
+  const { topic } = view;
+  const left = ofId.filter(
+    ({ task }) => task === null || task.decision !== null || !isCancelled(view, rows, task.originalPosition(topic)),
+  );
+  return (
+    !mayHaveRun(rows) &&
+    new Set(left.map(({ task }) => task?.rescheduledAt)).size === 1 &&
+    left.every(({ task }) => task?.decision?.action !== "cancel")
+  );
+}
