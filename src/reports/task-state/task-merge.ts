@@ -127,21 +127,25 @@ function sortedByInterest(records: readonly TaskRecordReport[], rows: readonly T
     (a, b) => TASK_STATES.indexOf(a.state) - TASK_STATES.indexOf(b.state) || a.offset - b.offset,
   );
   const current = new Set<TaskRecordReport>();
+  const outdated = new Set<TaskRecordReport>();
   for (const ofId of Map.groupBy(byState, ({ topic, taskId, end }) => `${topic} ${taskId || end?.taskId}`).values()) {
     const byPosition = new Map(ofId.map((record) => [positionText(record), record]));
     const ownRows = rows.filter((row) => byPosition.has(positionText(row)));
     const { record, row } = deriveIdState(ownRows, toSeenRecords(ofId));
     current.add(byPosition.get(record?.position ?? positionText(row ?? ofId[0]!))!);
+    for (const each of ofId) {
+      const { live, end } = each;
+      if (current.has(each) || live !== null || end === null || !leavesIdFree(end)) continue;
+      if (record !== null || (row !== null && end.at < row.at)) outdated.add(each);
+    }
   }
-  const isOutdated = (each: TaskRecordReport): boolean =>
-    !current.has(each) && each.live === null && each.end !== null && leavesIdFree(each.end);
   // Whoever asks about a record that has moved to `<topic>.later` wants to know what became of the task there.
-  const leads = (each: TaskRecordReport): boolean => each.asked && !(isOutdated(each) && each.state === "later");
+  const leads = (each: TaskRecordReport): boolean => each.asked && !(outdated.has(each) && each.state === "later");
   return byState.sort((a, b) => {
     if (leads(a) !== leads(b)) return leads(a) ? -1 : 1;
     if (current.has(a) !== current.has(b)) return current.has(a) ? -1 : 1;
-    if (isOutdated(a) !== isOutdated(b)) return isOutdated(a) ? 1 : -1;
-    return isOutdated(a) ? Date.parse(b.end!.at) - Date.parse(a.end!.at) : 0;
+    if (outdated.has(a) !== outdated.has(b)) return outdated.has(a) ? 1 : -1;
+    return outdated.has(a) ? Date.parse(b.end!.at) - Date.parse(a.end!.at) : 0;
   });
 }
 
