@@ -40,15 +40,22 @@ export interface TaskFailure<T = unknown> {
   /** The task's `id`. If its record had no usable id: the record's position, as `topic:partition:offset`. */
   readonly id: string;
   readonly key: Buffer | null;
-  /** What `decode` and `schema` make of the record; undefined if one of them refuses it. */
+  /** What `decode` and `schema` make of the record; undefined if one of them refuses it, or has killed a process. */
   readonly payload: T | undefined;
   /** A parked task may have had its effect. */
   readonly outcome: "dead" | "parked";
   /**
    * A plain `Error` with the name, message, stack and innermost cause of the task's last error. If there was none, as
-   * after a crash, it says why the task has ended. The name "Conflict" means that the id belongs to another task.
+   * after a crash, it says why the task has ended.
    */
   readonly error: Error;
+  /**
+   * Why the task has ended. With "invalid" and "conflict", only this record was refused, and another with the same id
+   * may have run. A node always gives it. It is optional, so that a test's own failure need not have it.
+   */
+  readonly reason?: "attempts" | "failed-for-good" | "invalid" | "unknown" | "poison" | "conflict";
+  /** The task's `headers`. A node always gives them. */
+  readonly headers?: Readonly<Record<string, Buffer>>;
 }
 
 /**
@@ -210,7 +217,8 @@ export interface TaskDefinition<T = unknown, Topic extends string = string, Cont
   check?(task: Task<T>, context: Context): CheckAnswer | PromiseLike<CheckAnswer>;
   /**
    * Is called at least once for each task that ends dead or parked, and again if a rerun fails. The call is a task of
-   * its own, in `<topic>.dead` or `<topic>.parked`, and is retried if it throws. The failed task stays unresolved.
+   * its own, in `<topic>.dead` or `<topic>.parked`, and is retried for about an hour if it throws. The failed task
+   * stays unresolved. A follow-up that it sends runs once for the task and its outcome, however many calls there are.
    */
   onFailed?(failure: TaskFailure<T>, context: Context): unknown;
   /**
@@ -427,7 +435,8 @@ export interface TaskType extends TaskDefaults {
   readonly ignoredMethods?: readonly string[];
   /** Is called at the start, after each `setup`. Returns why no task could run with this `context.app`, or null. */
   readonly appViolation?: ((app: unknown, warn: (message: string) => void) => string | null) | undefined;
-  readonly execute: (task: Task<unknown>, context: TaskContext) => unknown;
+  /** Only a call of `onFailed` gets `guard`. */
+  readonly execute: (task: Task<unknown>, context: TaskContext, guard?: GuardDecode) => unknown;
   readonly check: ((task: Task<unknown>, context: TaskContext) => unknown) | null;
   readonly onFailed?: ((failure: TaskFailure, context: TaskContext) => unknown) | undefined;
   /** Only if `topic` has dead letters, and its tasks are calls of `onFailed`: the topics whose `onFailed` is called. */
@@ -437,6 +446,9 @@ export interface TaskType extends TaskDefaults {
   /** The outbox relays that can bring tasks into this topic, which are all relays of the modules. */
   readonly relays?: readonly RelayType[];
 }
+
+/** Calls `decode`, unless a process has died in it for the task `reference`. Then it resolves to undefined. */
+export type GuardDecode = (reference: string, decode: () => Promise<unknown>) => Promise<unknown>;
 
 /** A validated `outboxRelay`. */
 export interface RelayType extends Pick<TaskType, "app" | "appViolation"> {

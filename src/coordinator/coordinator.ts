@@ -224,6 +224,10 @@ export interface TopicList {
   readonly letterTopics?: readonly DeadLetterTopicRecord[];
   /** In the order of their starts. Releases before 0.4.0 preserve the field, but do not add their own processes. */
   readonly processes?: readonly ProcessRecord[];
+  /** The dead-letter topics with calls of `onFailed` that were created again: Kafka's ids of each, the oldest first. */
+  readonly recreated?: readonly (readonly [topic: string, ids: readonly string[]])[];
+  /** The parked task whose payload a process decodes for `onFailed`, or was decoding when it died. */
+  readonly decoding?: readonly (readonly [bootId: string, taskHash: string])[];
 }
 
 /** A node's process that has started, and has not stopped cleanly. */

@@ -214,6 +214,8 @@ const isDeadLetterTopic = isShaped<DeadLetterTopicRecord>({
 export const decodeTopicList = createDecoder<TopicList>({
   letterTopics: orAbsent(listOf(isDeadLetterTopic)),
   processes: orAbsent(listOf(isShaped<ProcessRecord>({ incarnation: isName, lostAtMs: orAbsent(isCount) }))),
+  recreated: orAbsent(namedRows(listOf(isName))),
+  decoding: orAbsent(namedRows(isName)),
   schedules: orAbsent(listOf(isSchedule)),
   oldIds: orAbsent(namedRows(isOldIds)),
   topics: listOf(isCellTopic),

@@ -35,6 +35,7 @@ import {
   endingFor,
   findRetryHint,
   findServiceErrorHint,
+  hasAbortError,
   SENT_OWN_ID,
   toHistoryResult,
   UNCAUGHT,
@@ -318,6 +319,8 @@ export class Attempts implements AttemptHost {
     const attempt = currentAttempt();
     if (attempt === undefined) return false;
     this.#options.tracing.recordError(attempt, thrown);
+    if (!attempt.aborted && this.#topicAttempts(attempt.partitionId).running.has(attempt))
+      this.#options.failures.remember(attempt, thrown);
     // The handler may still be at work, so it counts as running. If its promise never settles, it is treated like any
     // other handler that hangs.
     attempt.abort(UNCAUGHT, attempt.killAtMs);
@@ -407,7 +410,7 @@ export class Attempts implements AttemptHost {
         this.#warnOfReturnValue(topicAttempts, value);
     }
     if (attempt.aborted) {
-      if (!attempt.hasTimedOut) this.#options.failures.remember(attempt, attempt.abortReason);
+      if (!hasAbortError(attempt)) this.#options.failures.remember(attempt, attempt.abortReason);
       return this.#endAsFailed(attempt, endingAfterAbort(attempt), undefined);
     }
     this.#options.count.succeeded++;
@@ -440,10 +443,9 @@ export class Attempts implements AttemptHost {
       attempt.abort(ATTEMPT_FAILED, attempt.killAtMs);
       return;
     }
-    // After a time-out, the stored error names the limit. What the abort has made the handler throw is only logged.
-    const { hasTimedOut } = attempt;
+    const hasError = hasAbortError(attempt);
     const isAborted = attempt.poll();
-    if (!hasTimedOut) this.#options.failures.remember(attempt, thrown);
+    if (!hasError) this.#options.failures.remember(attempt, thrown);
     const mayHaveActed = !guessesFromErrors(type) || this.#options.followUps.hasFailed(attempt);
     const end = classifyThrown(thrown, mayHaveActed);
     const ending =

@@ -71,3 +71,8 @@ export function toHistoryResult(outcome: AttemptResult): "snoozed" | "unknown" |
     ? "unknown"
     : "failed";
 }
+
+/** True if the cause of the abort is stored as the task's error. What the handler then throws is only logged. */
+export function hasAbortError({ hasTimedOut, abortReason }: Attempt): boolean {
+  return hasTimedOut || abortReason === UNCAUGHT;
+}

@@ -9,13 +9,14 @@
  * one run to one topic need different names, or ids of their own.
  *
  * Guarantees:
- * - A derived id is the same in every run of the parent, on every node.
+ * - A derived id is the same in every run of the parent, on every node. In `onFailed`, it is also the same in every
+ *   call for one task and outcome.
  * - A run counts as a success only if all its follow-ups are stored, even if user code did not await the send or has
  *   caught its error. A failed send is an `OutcomeUnknown`, because the parent's effect may have happened before it.
  * - Nothing is allocated for a run that sends no follow-up.
  */
 import { isUint8Array } from "node:util/types";
-import type { TaskType } from "../api/define.ts";
+import { isUserDefined, type TaskType } from "../api/define.ts";
 import { OutcomeUnknown } from "../api/outcome-errors.ts";
 import type { Sent } from "../api/send.ts";
 import { SendQueue } from "../client/send-queue.ts";
@@ -34,6 +35,7 @@ import { withTrace } from "../client/trace-headers.ts";
 import { describeError } from "../util/errors.ts";
 import { isJsonObject, shown } from "../util/values.ts";
 import type { TaskProducer, TaskRecord } from "../task-log/task-log.ts";
+import { findFollowUpSource, callHeaderName } from "../records/failure-call.ts";
 import { findHeader, PARENT_HEADER } from "../records/headers.ts";
 import { followUpId, isParentImpliedById } from "../records/follow-up.ts";
 import type { Attempt, FollowUpLink, Parent } from "./attempt.ts";
@@ -200,9 +202,11 @@ export class FollowUps {
       const sendKey = JSON.stringify([topic, name, String(options["id"])]);
       if (run.usedKeys.has(sendKey) && !("id" in options)) throw sentTwiceError(topic, name);
       run.usedKeys.add((key = sendKey));
+      const isCall = !isUserDefined(parent.maker.type);
       let task = buildFollowUp(parent.record, given.payload, options);
       const sender = { topic: parent.maker.type.topic, id: parent.maker.idOf(parent.record) as string };
-      if (task.isIdGenerated) task = withId(task, followUpId(sender, parent.record.value, this.#options.group, name));
+      const idSource = (isCall ? findFollowUpSource(parent.record) : null) ?? sender;
+      if (task.isIdGenerated) task = withId(task, followUpId(idSource, parent.record.value, this.#options.group, name));
       // The header is left out where a reader can derive the parent from the follow-up's id.
       if (!task.isIdGenerated || name !== "" || !isParentImpliedById(sender))
         task = { ...task, headers: [...task.headers, [PARENT_HEADER, `${sender.topic}:${sender.id}`]] };
@@ -220,7 +224,7 @@ export class FollowUps {
         run.serial.count++;
         run.serial.ms += this.#options.now() - beganMs;
       }
-      const source = task.isIdGenerated && id === task.id ? { parentId: sender.id, name } : undefined;
+      const source = task.isIdGenerated && id === task.id && !isCall ? { parentId: sender.id, name } : undefined;
       this.#options.notes?.recordFollowUp(attempt, topic, id, source);
       return { id };
     } catch (cause) {
@@ -249,9 +253,11 @@ export function buildFollowUp(
   const { headers } = options;
   if (!isJsonObject(headers)) return outgoingTask(payload, options);
   const kept = Object.entries(headers).filter(([name, value]) => {
-    const inherited = name === "" || RESERVED_HEADER.test(name) ? findHeader(parent.headers, name) : undefined;
+    if (name !== "" && !RESERVED_HEADER.test(name)) return true;
+    // `onFailed` passes on the headers of the failed task, which its call has under other names.
+    const inherited = [name, callHeaderName(name)].flatMap((each) => findHeader(parent.headers, each) ?? []);
     const isBytes = typeof value === "string" || isUint8Array(value);
-    return inherited === undefined || !isBytes || !Buffer.from(value).equals(inherited);
+    return !isBytes || !inherited.some((bytes) => Buffer.from(value).equals(bytes));
   });
   return outgoingTask(payload, { ...options, headers: Object.fromEntries(kept) });
 }

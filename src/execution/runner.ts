@@ -81,6 +81,8 @@ export interface RunnerOptions {
   readonly killTimer?: Pick<KillTimer, "setArmed">;
   /** Distinguishes a topic from an earlier one of the same name. A task without an id gets one that includes this. */
   readonly identityOf: (topic: string) => string;
+  /** See `DeadLetterContent`. */
+  readonly hasFollowUpsByTask?: () => boolean;
   readonly dedupEpoch: number;
   readonly group: string; // the consumer group of this cell
   /**
@@ -237,7 +239,8 @@ export class Runner implements AsyncDisposable {
     const taskId = maker.idOf(record);
     const journalEnd = kind === "later" ? this.#options.journalEndOf(partitionId, offset) : -1;
     const followsPolicy = attempts > 0 && maker.type.retryDelaysMs !== undefined && effect.isBacklog !== true;
-    const move = { ...effect, followsPolicy };
+    // A call of `onFailed` snoozes on a node that lacks the handler.
+    const move = { ...effect, followsPolicy, visitsNodes: followsPolicy || maker.type.failuresOf !== undefined };
     const waiting = kind === "later" ? computeWaitingState(record, move, this.#options.cellMs()) : null;
     const isReschedule = record instanceof DueRecord && record.decision?.action === "reschedule";
     const moveReason = waiting && this.#options.notes.recordMove({ ...move, dueAtMs: waiting.dueAtMs, isReschedule });
@@ -260,6 +263,7 @@ export class Runner implements AsyncDisposable {
       firstEpoch: findOriginalEpoch(record, topic, this.#options),
       group: this.#options.group,
       onFailedAtMs: kind !== "later" && maker.type.onFailed ? Math.floor(this.#options.cellMs()) : undefined,
+      hasFollowUpsByTask: kind !== "later" && this.#options.hasFollowUpsByTask?.() === true,
       parked: findParkedReference(effect, record, maker.type, this.#options),
       keepsTime: !this.#options.topicsWithTimeRetention.has(target),
       waiting,

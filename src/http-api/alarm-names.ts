@@ -4,6 +4,7 @@
  */
 
 export const ALARM_NAMES = [
+  "calls-lost",
   "clock",
   "commit-fatal",
   "copies-gone",

@@ -26,6 +26,9 @@ import { isUserDefined, type TaskType } from "../api/define.ts";
 import { defaultLinkSettings } from "../links/link-settings.ts";
 import type { Logger, RuntimeLog } from "../util/log.ts";
 import { LogThrottle } from "../util/log-throttle.ts";
+import { DecodeGuard } from "../runtime/failure-calls/decode-guard.ts";
+import { RecreatedTopics } from "../runtime/failure-calls/recreated-topics.ts";
+import { shiftedLog } from "../runtime/failure-calls/shifted-log.ts";
 import { NodeLock } from "../runtime/membership/node-lock.ts";
 import { scheduleWarnings } from "../runtime/schedules/schedule-warnings.ts";
 import type { RunningCore, RuntimeOptions, OwnProcess } from "./options.ts";
@@ -40,8 +43,13 @@ export function assemble(
 ): RuntimeOptions {
   const warn = (message: string): void => log("warn", message, {});
   for (const warning of scheduleWarnings(tasks, dependencies.self.wallMs())) warn(warning);
+  const { coordinator, taskLog, self } = dependencies;
+  const callTopics = tasks.flatMap((task) => (isUserDefined(task) ? [] : task.topic));
+  const recreatedTopics = new RecreatedTopics(coordinator, callTopics);
+  const decodeGuard = new DecodeGuard({ coordinator, bootId: self.bootId, log });
   return {
     ...dependencies,
+    ...(callTopics.length > 0 && { recreatedTopics, taskLog: shiftedLog(taskLog, recreatedTopics) }),
     takeLock: () => takeLock(config, dependencies.self, log),
     nodeId: config.nodeId,
     cell: config.cell,
@@ -75,7 +83,7 @@ export function assemble(
     startAt: config.startAt === "wait" && config.kafkaBrokers.length === 0 ? "earliest" : config.startAt,
     tasks: tasks
       // Hints warn of records in a well-known form that the definition does not handle.
-      .map((task) => (isUserDefined(task) ? withHints(task, warn) : task))
+      .map((task) => (isUserDefined(task) ? withHints(task, warn) : decodeGuard.protect(task)))
       .map((task) => withIdWarnings(task, warn))
       .map((task) => (config.journalIds === "hashed" ? withHashedIds(task) : task)),
     settings: (clusterUuid, bootId, topics, own) => {

@@ -12,7 +12,7 @@ import { Alarms, type Condition, toConditions } from "../admin/alarms/alarms.ts"
 import { Health } from "../admin/alarms/health.ts";
 import type { TaskAdmin } from "../task-log/task-log.ts";
 import type { CellClock } from "../runtime/membership/cell-clock.ts";
-import { CoreAlarms } from "../admin/alarms/core-alarms.ts";
+import { CoreAlarms, EVENT_SHOWN_MS } from "../admin/alarms/core-alarms.ts";
 import { DedupWindowMonitor } from "../admin/alarms/dedup-window-monitor.ts";
 import { CircuitBreakerAlarms } from "../admin/alarms/circuit-breaker-alarms.ts";
 import { hangTexts } from "./hanging-handlers.ts";
@@ -189,6 +189,7 @@ export class NodeAlarms {
       ...raised("file", this.#options.files?.problems()),
       ...raised("start-at", [...parts.waitingTopics.values()]),
       ...raised("partition-unavailable", parts.consumption.unreadableMessages),
+      ...raised("calls-lost", parts.consumption.lostCalls.messagesOfLast(EVENT_SHOWN_MS)),
       ...raised("journal", parts.journal.errors),
       ...raised("kafka-login", this.#options.taskLog.loginErrors),
       ...raised("later", parts.later.errors),

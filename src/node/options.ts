@@ -23,6 +23,7 @@ import type { TlsFiles } from "../util/files/tls-files.ts";
 import type { RuntimeLog } from "../util/log.ts";
 import type { HelloParameter } from "../wire/hello.ts";
 import type { DrivenCore } from "./driver.ts";
+import type { RecreatedTopics } from "../runtime/failure-calls/recreated-topics.ts";
 import type { NodeLock } from "../runtime/membership/node-lock.ts";
 import type { ProcessState } from "../runtime/membership/process-identity.ts";
 import type { Address } from "../util/address.ts";
@@ -70,6 +71,8 @@ export interface OwnProcess {
 
 export interface RuntimeOptions extends AdminOptions {
   readonly self: OwnProcess;
+  /** Only on a node with `onFailed`. `taskLog` gets its offsets in the dead-letter topics from this. */
+  readonly recreatedTopics?: RecreatedTopics;
   /**
    * Locks a file, by which the node's next process can prove that this one is dead. Returns null if this node runs
    * without a lock.

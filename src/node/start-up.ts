@@ -192,6 +192,7 @@ export async function openParts(
       hooks.names.deadLetterTopics = list.letterTopics ?? [];
       schedules.take(list);
       crashes.take(list);
+      options.recreatedTopics?.take(list);
     },
     log,
   });
@@ -230,6 +231,7 @@ export async function openParts(
     topics: own,
     isPaused: (topic) => pauses.has(topic),
     limitedAt: (topic) => pauses.limits.limitedAt(topic),
+    members: () => coordination.lastView.members,
   });
   const { consumption, journal, runner } = pipeline;
   pauses.attach({

@@ -3,6 +3,8 @@
  * this when the node is registered and its topics are open.
  */
 import { isUserDefined } from "../api/define.ts";
+import type { MemberInfo } from "../coordinator/coordinator.ts";
+import { allSupportFollowUpsByTask } from "../wire/revision.ts";
 import type { CoreEvent } from "../core/protocol/events.ts";
 import { type PartitionId, partitionOf } from "../core/protocol/identity.ts";
 import { type CoreSettings, usesKeys } from "../core/protocol/settings.ts";
@@ -77,6 +79,8 @@ export interface PipelineInputs {
   readonly lost: string;
   readonly isPaused: (topic: string) => boolean;
   readonly limitedAt: (topic: string) => number;
+  /** The nodes that the coordinator has reported last. */
+  readonly members: () => readonly MemberInfo[];
 }
 
 /** The time for one node's write to the journal, and another's read of it. */
@@ -86,7 +90,19 @@ export function createTaskPipeline(
   options: RuntimeOptions,
   { names, now, clock, isCutOff, wasTask, failureGate, post, fail }: PipelineHooks,
   stack: AsyncDisposableStack,
-  { settings, hasher, identity, watchdog, killTimer, topics, journalTopic, lost, isPaused, limitedAt }: PipelineInputs,
+  {
+    settings,
+    hasher,
+    identity,
+    watchdog,
+    killTimer,
+    topics,
+    journalTopic,
+    lost,
+    isPaused,
+    limitedAt,
+    members,
+  }: PipelineInputs,
 ): TaskPipeline {
   const { taskLog, tasks, log, workLog, consumer, coordinator, recordBytesMax, dedupEpoch, nodeId, version } = options;
   const group = consumer.groupId;
@@ -231,6 +247,7 @@ export function createTaskPipeline(
     },
     post,
     identityOf: (topic) => identity.idOf(topic),
+    hasFollowUpsByTask: () => allSupportFollowUpsByTask(members()),
     dedupEpoch,
     group,
     topicsWithTimeRetention: withTimeRetention,

@@ -26,6 +26,7 @@ export const DeadLetterHeader = {
   firstEpoch: "vouch-first-epoch", // the dedup epoch of the original record, if that is an earlier one (J6)
   group: "vouch-group", // the consumer group of the cell; other groups skip the record when it is redriven (J6)
   onFailed: "vouch-on-failed", // when the task failed; only if its definition had an `onFailed`
+  followUps: "vouch-follow-ups", // "by-task": the follow-ups of its `onFailed` get their ids from the task
   // The next three are only for a conflict, a record with a known task id and another payload: its own hash, then the
   // hash and the position of the earlier record.
   payloadHash: "vouch-payload-hash",
@@ -103,6 +104,8 @@ export interface DeadLetterContent {
   readonly group: string;
   /** The time of the failure, if the definition has an `onFailed`. */
   readonly onFailedAtMs?: number | undefined;
+  /** False while the cell has a node of 0.6.0 or older, which would give the call's follow-ups other ids. */
+  readonly hasFollowUpsByTask?: boolean;
   /** The position of the parked record, and whether an operator has decided that its task runs (J8). */
   readonly parked: { readonly at: string; readonly isDecided: boolean } | null;
   /** True if the dead letter keeps the timestamp of its record. Otherwise it gets the present time. */
@@ -130,6 +133,7 @@ export function buildDeadLetter(content: DeadLetterContent): OutgoingRecord {
     [DeadLetterHeader.firstEpoch, content.firstEpoch],
     [DeadLetterHeader.group, group],
     [DeadLetterHeader.onFailed, content.onFailedAtMs],
+    [DeadLetterHeader.followUps, content.hasFollowUpsByTask === true ? "by-task" : undefined],
     [DeadLetterHeader.decision, parked?.isDecided === true ? "run" : undefined],
     [DeadLetterHeader.overruled, wasOverruled(record) ? "true" : undefined],
     [DeadLetterHeader.parkedAt, parked?.at],

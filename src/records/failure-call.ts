@@ -17,8 +17,8 @@ import {
   listHeaders,
   STACK_HEADER,
 } from "./dead-letter.ts";
-import { hasVouchPrefix, isSameName, readHeaderText, RUN_AT } from "./headers.ts";
-import { DEFAULT_HEADER } from "./task-id.ts";
+import { hasVouchPrefix, isSameName, PARENT_HEADER, readHeaderText, RUN_AT } from "./headers.ts";
+import { DEFAULT_HEADER, type TaskName } from "./task-id.ts";
 
 const PREFIX = "vouch-failed-";
 const DEAD_REASONS: ReadonlySet<string> = new Set(["attempts", "invalid", "failed-for-good"]);
@@ -45,7 +45,7 @@ export function toFailureCall(letter: TaskRecord, topic: string): TaskRecord {
   };
 }
 
-function callHeaderName(name: string): string {
+export function callHeaderName(name: string): string {
   const isActedOn =
     hasVouchPrefix(name) || isBookkeepingHeader(name) || isSameName(name, RUN_AT) || isSameName(name, DEFAULT_HEADER);
   return isActedOn ? PREFIX + name : name;
@@ -68,13 +68,50 @@ export function readFailureSource({ headers }: TaskRecord): FailureSource {
   };
 }
 
-export function readFailure(call: OwnRecord): Omit<TaskFailure, "payload"> {
-  return {
-    id: letterText(call, DeadLetterHeader.taskId) || letterText(call, DeadLetterHeader.origin),
-    key: call.key,
-    outcome: DEAD_REASONS.has(letterText(call, DeadLetterHeader.reason)) ? "dead" : "parked",
-    error: readError(call),
-  };
+/** Returns the id of the task that has failed. Like `readFailureSource`, it also takes the dead letter itself. */
+export function readFailedId(record: TaskRecord): string {
+  const prefix = isFailureCall(record) ? PREFIX : "";
+  const text = (name: string): string => readHeaderText(record.headers, prefix + name);
+  return text(DeadLetterHeader.taskId) || text(DeadLetterHeader.origin);
+}
+
+export function readFailedTask(record: TaskRecord): TaskName {
+  return { topic: readFailureSource(record).topic, id: readFailedId(record) };
+}
+
+/** True for a call, and for its copies in `.later` and `.failed`. */
+export function isFailureCall(record: TaskRecord): boolean {
+  return letterText(record, DeadLetterHeader.origin) !== "";
+}
+
+export function readFailure(call: OwnRecord): Required<Omit<TaskFailure, "payload">> {
+  const reason = letterText(call, DeadLetterHeader.reason) as NonNullable<TaskFailure["reason"]>;
+  const { [PARENT_HEADER]: _, ...headers } = readFailedRecord(call).headers;
+  return { id: readFailedId(call), key: call.key, outcome: outcomeOf(reason), error: readError(call), reason, headers };
+}
+
+/**
+ * Returns the name from which the ids of the call's follow-ups are derived, or null if that is the call's own.
+ *
+ * `order-7` can have several dead letters: a kill repeats the write, it was sent twice, or its rerun fails. All their
+ * calls get the name `orders:dead` and `order-7`, and so send one refund. No topic has a colon, so the handler's own
+ * follow-ups have other ids. A conflict or an invalid record is not the task of that id. And the call of an older dead
+ * letter may have sent its follow-ups already, under its own name.
+ */
+export function findFollowUpSource(call: TaskRecord): TaskName | null {
+  const reason = letterText(call, DeadLetterHeader.reason);
+  if (letterText(call, DeadLetterHeader.followUps) === "" || reason === "conflict" || reason === "invalid") return null;
+  return { topic: `${readFailureSource(call).topic}:${outcomeOf(reason)}`, id: readFailedId(call) };
+}
+
+/** True if the task may be parked because its `decode` has killed a process. A crash leaves no error. */
+export function mayHaveCrashed(call: TaskRecord): boolean {
+  const reason = letterText(call, DeadLetterHeader.reason);
+  return reason === "poison" || (reason === "unknown" && letterText(call, DeadLetterHeader.error) === "");
+}
+
+function outcomeOf(reason: string): TaskFailure["outcome"] {
+  return DEAD_REASONS.has(reason) ? "dead" : "parked";
 }
 
 export interface FailedRecordFacts {
@@ -115,15 +152,17 @@ export function readFailedRecord(call: OwnRecord): OwnRecord {
 }
 
 function readError(call: OwnRecord): Error {
-  const reason = letterText(call, DeadLetterHeader.reason);
-  const thrownName = letterText(call, `${CONNECT_PREFIX}exception.class.name`);
+  // PostgreSQL refuses a text with a zero byte.
+  const text = (name: string): string => letterText(call, name).replaceAll("\0", "\ufffd");
+  const reason = text(DeadLetterHeader.reason);
+  const thrownName = text(`${CONNECT_PREFIX}exception.class.name`);
   const name = reason === "conflict" ? "Conflict" : thrownName || "Error";
-  const message = letterText(call, `${CONNECT_PREFIX}exception.message`) || describeReason(reason);
-  const cause = letterText(call, DeadLetterHeader.cause);
-  const stack = letterText(call, STACK_HEADER) || `${name}: ${message}`;
+  const message = text(`${CONNECT_PREFIX}exception.message`) || describeReason(reason);
+  const cause = text(DeadLetterHeader.cause);
+  const stack = text(STACK_HEADER) || `${name}: ${message}`;
   return Object.assign(new Error(message, cause === "" ? {} : { cause }), { name, stack });
 }
 
-function letterText({ headers }: OwnRecord, name: string): string {
+function letterText({ headers }: TaskRecord, name: string): string {
   return readHeaderText(headers, PREFIX + name);
 }

@@ -122,11 +122,11 @@ export function computeWaitingState(
     uncountedRetries,
     runs,
     isBacklog,
-    followsPolicy = false,
+    visitsNodes = false,
   }: Pick<WaitingState, "runs" | "isBacklog"> & {
     readonly waitMs?: number;
-    /** The task has used attempts of its definition's `retry`. */
-    readonly followsPolicy?: boolean;
+    /** Each requeue brings the task to another node, even without uncounted retries. */
+    readonly visitsNodes?: boolean;
     readonly uncountedRetries?: UncountedRetryCount;
   },
   nowMs: number,
@@ -140,7 +140,7 @@ export function computeWaitingState(
     ...(runs && { runs }),
     ...(isBacklog && { isBacklog }),
   };
-  if (uncountedRetries === undefined && !followsPolicy) return waiting;
+  if (uncountedRetries === undefined && !visitsNodes) return waiting;
   const last = record instanceof DueRecord ? parseCountHeader(record.laterHeaders, DeadLetterHeader.turn) : null;
   const turn = last === null ? record.offset : last + 1;
   if (uncountedRetries === undefined) return { ...waiting, turn };

@@ -159,6 +159,8 @@ export interface ConsumerHandlers {
    * partition can be read again.
    */
   onReadError(topic: string, partition: number, what: string): void;
+  /** A dead-letter topic was deleted and created again, and the consumer goes on in the new one. */
+  onRecreated?(topic: string): void;
   onWarning(message: string): void;
   onFatal(error: Error): void;
 }

@@ -3,14 +3,47 @@
  * become task topics of the cell, and each dead letter is one call. The core treats them like any other topic.
  * `records/failure-call.ts` has the format of their records.
  */
-import type { Task, TaskContext, TaskDefinition, TaskType } from "../api/define.ts";
-import { isTemporaryFailure, NothingHappened } from "../api/outcome-errors.ts";
-import { readFailedRecord, readFailure, readFailureSource } from "../records/failure-call.ts";
+import type { GuardDecode, Task, TaskContext, TaskDefaults, TaskDefinition, TaskType } from "../api/define.ts";
+import { isTemporaryFailure, NothingHappened, Snooze } from "../api/outcome-errors.ts";
+import { backoffAfterMs, JITTER_MAX } from "../core/protocol/back-off.ts";
+import {
+  mayHaveCrashed,
+  readFailedId,
+  readFailedRecord,
+  readFailure,
+  readFailureSource,
+} from "../records/failure-call.ts";
 import { taskIdReader } from "../records/task-id.ts";
 import type { TaskRecord } from "../task-log/task-log.ts";
+import { rejectOnAbort } from "../util/waiting.ts";
 
 /** A call that ends dead or parked goes to the topic with this suffix, which no handler reads. */
 export const FAILED_CALLS_SUFFIX = ".failed";
+
+const RETRY_FOR_MS = 3_600_000;
+const FIRST_DELAY_MS = 1_000;
+/** A test cell must get through all attempts of a broken call within seconds, so there are only a dozen. */
+const DELAY_FACTOR = 4;
+const LONG_DELAY_MS = 600_000;
+/** With the shorter delays before them, these stay below the limit of 255 attempts. */
+const LONG_DELAYS_MAX = 200;
+
+/**
+ * The delays between the attempts of a call: 1 s, 4 s, 16 s and so on up to 10 minutes, for an hour. If the node's
+ * options allow a task more attempts or more time, the call gets those.
+ */
+export function computeCallDelays(node: TaskDefaults): number[] {
+  let leftMs = Math.max(RETRY_FOR_MS, node.outageMaxMs);
+  for (let failures = 1; failures < node.attemptsMax; failures++) leftMs += JITTER_MAX * backoffAfterMs(node, failures);
+  const longestMs = Math.max(LONG_DELAY_MS, Math.ceil(leftMs / LONG_DELAYS_MAX));
+  const delaysMs: number[] = [];
+  while (leftMs > 0 || delaysMs.length + 1 < node.attemptsMax) {
+    const ms = Math.min(FIRST_DELAY_MS * DELAY_FACTOR ** delaysMs.length, longestMs);
+    delaysMs.push(ms);
+    leftMs -= ms;
+  }
+  return delaysMs;
+}
 
 /** Returns one type for each dead-letter topic of the types with `onFailed`. `build` fills in the defaults. */
 export function buildFailureTypes(
@@ -21,6 +54,7 @@ export function buildFailureTypes(
   const letterTopics = new Set(handled.flatMap(({ deadTopic, parkedTopic }) => [deadTopic, parkedTopic]));
   return [...letterTopics].map((topic) => {
     const sources = handled.filter(({ deadTopic, parkedTopic }) => deadTopic === topic || parkedTopic === topic);
+    const execute: TaskType["execute"] = (call, context, guard) => callOnFailed(sources, call, context, guard);
     const type = build({
       topic,
       deadTopic: topic + FAILED_CALLS_SUFFIX,
@@ -29,17 +63,17 @@ export function buildFailureTypes(
       onUnknown: "execute",
       effectSettleMs: 0,
       decode: () => undefined,
-      execute: (call, context) => callOnFailed(sources, call, context),
+      execute,
     });
     const failuresOf = sources.map((source) => source.topic);
     const filter = (record: TaskRecord): boolean => isCall(record, type.group, failuresOf);
-    return { ...type, failuresOf, filter, taskId: taskIdReader(() => null, topic) };
+    return { ...type, execute, failuresOf, filter, taskId: taskIdReader(() => null, topic) };
   });
 }
 
 /**
  * Topics can share a dead-letter topic, and this node may lack the `onFailed` of one of them, as in a rolling deploy.
- * It must not skip a dead letter that another node would handle, or has begun with: the call's retries find that node.
+ * It must not skip a dead letter that another node would handle, or has begun with: the call moves on until it finds that node.
  */
 function isCall(record: TaskRecord, ownGroup: string | undefined, failuresOf: readonly string[]): boolean {
   const { topic, group, expectsCall } = readFailureSource(record);
@@ -47,23 +81,41 @@ function isCall(record: TaskRecord, ownGroup: string | undefined, failuresOf: re
   return expectsCall || failuresOf.includes(topic) || record.laterHeaders !== undefined;
 }
 
-async function callOnFailed(sources: readonly TaskType[], call: Task<unknown>, context: TaskContext): Promise<unknown> {
+async function callOnFailed(
+  sources: readonly TaskType[],
+  call: Task<unknown>,
+  context: TaskContext,
+  guard?: GuardDecode,
+): Promise<unknown> {
   const { topic } = readFailureSource(call);
   const source = sources.find((each) => each.topic === topic);
-  if (source?.onFailed === undefined)
-    throw new NothingHappened(`expected an onFailed for topic ${topic}, but this node has none`, { retryAfterMs: 0 });
-  const payload = await readPayload(source, call, context);
+  if (source?.onFailed === undefined) {
+    context.log.warn(`expected an onFailed for topic ${topic}, but this node has none; the call waits for another`);
+    const waitedMs = Date.now() - call.timestampMs;
+    throw new Snooze(Math.min(Math.max(FIRST_DELAY_MS, waitedMs / 4), LONG_DELAY_MS));
+  }
+  const payload = await readPayload(source, call, context, guard);
   const app = source.app?.value;
   const withApp = new Proxy(context, { get: (_, name) => (name === "app" ? app : Reflect.get(context, name)) });
   return source.onFailed({ ...readFailure(call), payload }, withApp);
 }
 
 /** While a server that `decode` needs is down, the call is retried. Its last attempt does without the payload. */
-async function readPayload(source: TaskType, call: Task<unknown>, context: TaskContext): Promise<unknown> {
+async function readPayload(
+  source: TaskType,
+  call: Task<unknown>,
+  { signal, isLastAttempt }: TaskContext,
+  guard?: GuardDecode,
+): Promise<unknown> {
+  const decode = async (): Promise<unknown> => {
+    signal.throwIfAborted();
+    return Promise.race([rejectOnAbort(signal), source.decode(readFailedRecord(call))]);
+  };
+  const isSuspect = guard !== undefined && source.decodedBy !== "json" && mayHaveCrashed(call);
   try {
-    return await source.decode(readFailedRecord(call));
+    return await (isSuspect ? guard(`${source.topic}/${readFailedId(call)}`, decode) : decode());
   } catch (cause) {
-    if (context.isLastAttempt || !isTemporaryFailure(cause)) return undefined;
+    if (isLastAttempt || !(signal.aborted || isTemporaryFailure(cause))) return undefined;
     throw new NothingHappened("the payload of the failed task cannot be decoded yet", { cause });
   }
 }

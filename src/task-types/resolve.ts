@@ -13,7 +13,7 @@ import { START_RELAY } from "../api/relay.ts";
 import { resolveSchedules, scheduleViolations } from "../api/schedules/schedules.ts";
 import { choiceViolations, integerViolations } from "../api/violations.ts";
 import { wrapFilter } from "./filter.ts";
-import { buildFailureTypes, FAILED_CALLS_SUFFIX } from "./on-failed.ts";
+import { buildFailureTypes, computeCallDelays, FAILED_CALLS_SUFFIX } from "./on-failed.ts";
 import { ATTEMPTS_MAX, resolveRetry, retryViolations } from "./retry.ts";
 import { isStandardSchema, withSchema } from "./schema.ts";
 import { undecodableTicks } from "../records/tick.ts";
@@ -144,8 +144,8 @@ export function resolveTasks(
 
 /** A call of `onFailed` is retried even on a node whose own tasks must not be. */
 function resolveFailureTypes(types: readonly TaskType[], defaults: TaskDefaults): readonly TaskType[] {
-  const attemptsMax = Math.max(defaults.attemptsMax, TASK_DEFAULTS.attemptsMax);
-  return buildFailureTypes(types, (definition) => buildTaskType({ ...definition, attemptsMax }, defaults, 0));
+  const retry = { delaysMs: computeCallDelays(defaults) };
+  return buildFailureTypes(types, (definition) => buildTaskType({ ...definition, retry }, defaults, 0));
 }
 
 function failureTypeViolations(type: TaskType, sourceOfTopic: ReadonlyMap<string, string>): string[] {

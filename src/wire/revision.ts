@@ -27,6 +27,7 @@ const ORIGINAL_RECORDS_FROM = 7;
 const REGROUP_FROM = 7;
 export const OPERATOR_LIMITS_FROM = 8;
 const ABORTS_FROM = 8;
+const FOLLOW_UPS_BY_TASK_FROM = 11;
 const RETRY_AFTERS_FROM = 9;
 const CHECKED_CANCELS_FROM = 10;
 const ROW_KINDS_FROM = 11;
@@ -67,6 +68,10 @@ export function whyAbortUnsupported(members: Members): string | null {
  */
 export function allSupportPreReservation(members: Members): boolean {
   return members.every(({ protocolRevision = 0 }) => protocolRevision >= PRE_RESERVATION_FROM);
+}
+
+export function allSupportFollowUpsByTask(members: Members): boolean {
+  return members.every(({ protocolRevision = 0 }) => protocolRevision >= FOLLOW_UPS_BY_TASK_FROM);
 }
 
 export function allSupportRegroup(members: Members): boolean {

@@ -21,7 +21,8 @@ export async function sendInvoice(customer) {
   await new Promise((resolve) => setTimeout(() => { setTimeout(resolve); throw new Error("in a timer"); }));
 }`;
 
-test("each failed task is an event with its handler's stack, and concurrent tasks share no scope", async () => {
+/** Sends a task for each customer, and returns what Sentry has got when all calls have ended. */
+async function report(invoices: string, customers: readonly string[]): Promise<Event[]> {
   const events: Event[] = [];
   using sentry = Bun.serve({
     hostname: "127.0.0.1",
@@ -29,25 +30,33 @@ test("each failed task is an event with its handler's stack, and concurrent task
     async fetch(request) {
       const [, item, event] = (await request.text()).split("\n");
       if (JSON.parse(item!).type === "event") events.push(JSON.parse(event!));
+      await Bun.sleep(50);
       return Response.json({});
     },
   });
   await using cell = await PaymentCell.open("invoices", null);
   const module = join(cell.folder, "tasks.ts");
   await Bun.write(module, blocks(await Bun.file(join(TODAY, "docs/tasks/on-failed.md")).text(), "ts").at(-1)!);
-  await Bun.write(join(cell.folder, "invoices.ts"), INVOICES);
+  await Bun.write(join(cell.folder, "invoices.ts"), invoices);
   await symlink(join(TODAY, "node_modules"), join(cell.folder, "node_modules"));
   await cell.admin.createTopic("invoices", 1);
-  const records = CUSTOMERS.map((customer) => ({
+  const records = customers.map((customer) => ({
     value: JSON.stringify({ customer }),
     headers: { "task-id": customer },
   }));
   await cell.log.producer().send("invoices", records);
   const variables = { SENTRY_DSN: `http://key@127.0.0.1:${sentry.port}/1` };
   cell.start("n1", { module, variables, options: { singleNode: true, effectSettleMs: 0 } });
-  await cell.waitFor("two events for each task", () => events.length >= 2 * CUSTOMERS.length);
+  await cell.waitFor(
+    "an event for each failure",
+    () => events.filter(({ tags }) => tags?.["outcome"]).length >= customers.length,
+  );
   expect(await cell.stop("SIGTERM")).toEqual([0]);
+  return events;
+}
 
+test("each failed task is an event with its handler's stack, and concurrent tasks share no scope", async () => {
+  const events = await report(INVOICES, CUSTOMERS);
   expect(events).toHaveLength(2 * CUSTOMERS.length);
   for (const customer of CUSTOMERS) {
     const own = events.filter(({ tags }) => tags?.["task"] === customer);
@@ -57,6 +66,14 @@ test("each failed task is an event with its handler's stack, and concurrent task
       (event) => event.exception?.values?.[0]?.type !== undefined && !event.message,
     )!;
     expect(tags).toMatchObject({ topic: "invoices", outcome: customer === "uncaught" ? "parked" : "dead" });
-    if (customer !== "uncaught") expect(JSON.stringify(exception)).toContain('"function":"sendInvoice"');
+    if (customer === "uncaught") expect(exception!.values).toMatchObject([{ value: "in a timer" }]);
+    else expect(JSON.stringify(exception)).toContain('"function":"sendInvoice"');
   }
+});
+
+test("[long] 1,000 tasks that fail at once are 1,000 events", async () => {
+  const failing =
+    'import { FailedForGood } from "vouch"; export function sendInvoice() { throw new FailedForGood("no"); }';
+  const customers = Array.from({ length: 1_000 }, (_, i) => `customer-${i}`);
+  expect(await report(failing, customers)).toHaveLength(1_000);
 });

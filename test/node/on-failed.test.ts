@@ -2,9 +2,11 @@
 import { expect, test } from "bun:test";
 import { createClient } from "../../src/client/index.ts";
 import type { NodeConfig } from "../../src/config/option-table.ts";
-import { FailedForGood, type TaskDefinition, type TaskFailure } from "../../src/definitions.ts";
+import { FailedForGood, type SendingContext, type TaskDefinition, type TaskFailure } from "../../src/definitions.ts";
 import type { RunningNode } from "../../src/node/node.ts";
 import { resolveTasks } from "../../src/task-types/resolve.ts";
+import { listHeaders } from "../../src/records/dead-letter.ts";
+import { openEmbeddedTaskLog } from "../../src/task-log/embedded/embedded-task-log.ts";
 import { runHere } from "../cli/run-here.ts";
 import { EmbeddedCell, LOCAL } from "../support/embedded-cell.ts";
 import { until } from "../support/until.ts";
@@ -102,7 +104,14 @@ test("a call keeps its failure through .later, its own death and its rerun", asy
   expect((await command(node, "rerun", "orders.dead", "--all")).code).toBe(0);
   expect(failures).toHaveLength(3);
   for (const { error, ...rest } of failures) {
-    expect(rest).toEqual({ id: "a", key: Buffer.from("anna"), payload: 7, outcome: "dead" });
+    expect(rest).toEqual({
+      id: "a",
+      key: Buffer.from("anna"),
+      payload: 7,
+      outcome: "dead",
+      reason: "failed-for-good",
+      headers: { "task-id": Buffer.from("a") },
+    });
     expect([String(error), error.cause]).toEqual(["FailedForGood: sold out: 0 left", "RangeError: 0 left"]);
     expect(error.stack).toContain("at sellOut");
   }
@@ -161,10 +170,51 @@ test("a node that lacks the onFailed of a topic with a shared dead-letter topic 
   await cell.produce("orders", [order("a")]);
   await committed(cell, "orders", 1);
   await first.stop();
+  const refusals = () =>
+    cell.logged.filter(({ message }) => message!.includes("expected an onFailed for topic orders"));
   const lacking = await start(cell, [mails]);
   await until(async () => (await command(lacking, "resume", "dead")).code === 0, { everyMs: 100 });
-  await until(() => cell.logged.some(({ error }) => error?.includes("expected an onFailed for topic orders")));
+  await until(() => refusals().length >= 2);
+  expect(new Set(refusals().map(({ attempt }) => Number(attempt)))).toEqual(new Set([1]));
   await lacking.stop();
   await start(cell, [orders, mails]);
   await until(() => ids().includes("a"));
+});
+
+test("a rerun and a dead letter that is written twice repeat no follow-up, and one of 0.6.0 keeps its position's id", async () => {
+  await using cell = await EmbeddedCell.open();
+  const sent: string[] = [];
+  const onFailed: TaskDefinition["onFailed"] = async ({ id }, context) =>
+    void sent.push((await (context as SendingContext).send("refunds", id)).id);
+  await cell.produce("refunds", []);
+  await cell.produce("orders", [order("a")]);
+  const node = await start(cell, [{ onFailed }]);
+  await listed(node, "orders", "RangeError");
+  await command(node, "rerun", "orders", "a");
+  const log = openEmbeddedTaskLog({ directory: cell.path });
+  const headers = listHeaders((await log.journal("orders.dead").read(0, 0)).records[0]!);
+  await log.close();
+  await cell.produce("orders.dead", [{ value: "7", headers }]);
+  await until(() => sent.length === 3);
+  await cell.produce("orders.dead", [{ value: "7", headers: headers.filter(([name]) => name !== "vouch-follow-ups") }]);
+  await until(() => sent.length === 4);
+  expect([...new Set(sent)]).toEqual([expect.stringMatching(/^a~/), expect.stringMatching(/^orders\.dead@/)]);
+});
+
+test("[long] calls with keys find the one of two nodes that has their onFailed", async () => {
+  await using cell = await EmbeddedCell.open();
+  const { onFailed, ids } = recorder();
+  const mails = { topic: "mails", onFailed() {}, deadTopic: "dead" };
+  for (const topic of ["orders", "mails"]) await cell.produce(topic, [], 4);
+  const nodes = await Promise.all([
+    start(cell, [mails, { onFailed, deadTopic: "dead" }], { singleNode: false }),
+    start(cell, [mails], { singleNode: false, nodeId: "b" }),
+  ]);
+  await until(() => nodes.every((node) => node.status()!.core.partitions.length > 0), { everyMs: 100 });
+  await cell.produce(
+    "orders",
+    Array.from({ length: 24 }, (_, i) => ({ ...order(`order-${i}`), key: `buyer-${i}` })),
+  );
+  await until(() => new Set(ids()).size === 24, { everyMs: 100 });
+  expect(cell.logged.map(({ message }) => message).join()).toContain("the call waits for another");
 });

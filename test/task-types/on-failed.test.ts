@@ -32,8 +32,23 @@ test('the calls run under "execute", and inherit no check, limit, order or attem
     order: undefined,
     limits: undefined,
     concurrency: 100,
-    attemptsMax: 5,
+    attemptsMax: 12,
   });
+});
+
+const [HOUR, DAY] = [3_600_000, 86_400_000];
+
+test.each([
+  [{ outageMaxMs: 0, attemptsMax: 1 }, HOUR],
+  [{ outageMaxMs: 3 * DAY }, 3 * DAY],
+  [{ attemptsMax: 100 }, HOUR],
+  [{ retryBackoffMs: HOUR, retryBackoffMaxMs: DAY }, 15 * HOUR],
+  [{ attemptsMax: 255, retryBackoffMs: DAY, retryBackoffMaxMs: DAY, outageMaxMs: 24 * DAY }, 278 * DAY],
+])("with the options %j, a call gives up no sooner than a task", (options, totalMs) => {
+  const node = { ...TASK_DEFAULTS, ...options };
+  const { attemptsMax, retryDelaysMs } = resolveTasks([{ name: "test", exported: REPORTING }], node)[1]!;
+  expect(attemptsMax).toBeWithin(node.attemptsMax, 256);
+  expect(retryDelaysMs!.reduce((sum, ms) => sum + ms)).toBeGreaterThanOrEqual(totalMs);
 });
 
 test.each<[string, object[]]>([

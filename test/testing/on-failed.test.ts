@@ -9,6 +9,7 @@ import {
   FailedForGood,
   httpTasks,
   NothingHappened,
+  OutcomeUnknown,
   type TaskFailure,
 } from "../../src/definitions.ts";
 import { startTestCell } from "../../src/testing/index.ts";
@@ -47,7 +48,7 @@ test("a dead, a refused, a parked and a conflicting task each get a call, and an
   ]);
 });
 
-test("a call is retried although its task is not, and its own failure calls no handler", async () => {
+test("a call is retried for an hour although its task is not, and its own failure calls no handler", async () => {
   const attempts: number[] = [];
   const orders = defineTasks({
     ...DYING,
@@ -59,11 +60,13 @@ test("a call is retried although its task is not, and its own failure calls no h
   });
   await using cell = await startTestCell(orders, OPTIONS);
   await cell.send("orders", 1);
-  expect(await cell.settle()).toMatchObject([
+  const ends = await cell.settle();
+  expect(ends).toMatchObject([
     { topic: "orders", result: "dead" },
     { topic: "orders.dead", result: "dead", error: { message: "a bug" } },
   ]);
-  expect(attempts).toEqual([1, 2, 3, 4, 5]);
+  expect(attempts).toEqual(Array.from({ length: 12 }, (_, i) => i + 1));
+  expect(ends[1]!.elapsedMs).toBeWithin(3_600_000, 5_400_000);
 });
 
 test("topics with one dead-letter topic each get their own failures and app, and can send follow-ups", async () => {
@@ -149,4 +152,50 @@ test("over HTTP, the node's onFailed is called, and createHandler warns that its
   expect(inNode.map(({ payload }) => payload)).toEqual([{ item: "tea" }, undefined]);
   expect(inNode[0]!.error.message).toContain("sold out");
   expect([inService, warnings]).toEqual([[], [expect.stringContaining("onFailed has no effect here")]]);
+});
+
+test("a follow-up is one for each task and outcome, apart from the handler's own, and one for each refused record", async () => {
+  const mails: string[] = [];
+  const orders = defineTasks<string>({
+    ...DYING,
+    async execute({ payload }, { send }) {
+      await send("mails", "handler");
+      throw payload === "dies" ? new FailedForGood("sold out") : new OutcomeUnknown("no answer");
+    },
+    onFailed: ({ reason }, { send }) => send("mails", reason),
+  });
+  const mailing = defineTasks<string>({ ...DYING, topic: "mails", execute: ({ payload }) => void mails.push(payload) });
+  await using cell = await startTestCell([orders, mailing], OPTIONS);
+  for (const payload of [Buffer.from("{"), Buffer.from("{"), "dies", "dies", "is parked", "other", "other"])
+    await cell.run("orders", payload, { id: "a" });
+  await cell.settle();
+  expect(mails).toEqual(["invalid", "invalid", "handler", "failed-for-good", "unknown", "conflict", "conflict"]);
+});
+
+test("a failure has headers that can be passed on, a reason beside its error's name, and no zero byte", async () => {
+  const [failures, tenants]: [TaskFailure[], unknown[]] = [[], []];
+  class Conflict extends Error {
+    override name = "Conflict";
+  }
+  const orders = defineTasks({
+    ...DYING,
+    attemptsMax: 1,
+    execute: () => Promise.reject(new Conflict("seat\0taken", { cause: new Error("row\0") })),
+    async onFailed(failure, { send }) {
+      failures.push(failure);
+      await send("mails", 1, { headers: failure.headers });
+    },
+  });
+  const mailing = defineTasks({
+    ...DYING,
+    topic: "mails",
+    execute: ({ header }) => void tenants.push(header("tenant")),
+  });
+  await using cell = await startTestCell([orders, mailing], OPTIONS);
+  await cell.send("orders", 1, { id: "a", headers: { tenant: "acme" }, runAt: Date.now() + 60_000 });
+  await cell.settle();
+  expect(failures).toMatchObject([{ reason: "attempts", error: { name: "Conflict" } }]);
+  const { message, stack, cause } = failures[0]!.error;
+  expect([message, tenants]).toEqual(["seat\ufffdtaken: row\ufffd", ["acme"]]);
+  expect(`${stack} ${String(cause)}`).not.toContain("\0");
 });

@@ -83,3 +83,6 @@ export const EPOCH_MAX = 2 ** 31;
 export function compareGrants(epochA: number, sequenceA: number, epochB: number, sequenceB: number): number {
   return epochA === epochB ? sequenceA - sequenceB : epochA - epochB;
 }
+
+/** Each time that a topic with calls of `onFailed` is created again, its offsets go on at the next multiple (R7). */
+export const RECREATED_OFFSET_STEP = 1e12;

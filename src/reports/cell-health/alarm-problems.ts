@@ -137,6 +137,11 @@ const ALARM_DESCRIPTIONS: Readonly<Record<AlarmName, AlarmDescription>> = {
     "Move computing into a Worker, or give the node more CPU.",
   ],
   verdicts: ["warning", "The leader's answers are slow", "Look at the CPU and the network of the slowest node."],
+  "calls-lost": [
+    "warning",
+    "Dead letters were deleted, so some failures may get no call of onFailed",
+    "Look at the failed tasks whose dead letter is gone. Later failures get their calls.",
+  ],
   "offsets-lost": [
     "warning",
     "The committed offset of {subjects} was lost",

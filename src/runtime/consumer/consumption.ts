@@ -38,6 +38,7 @@ import { DeliveredRecords } from "./delivered-records.ts";
 import { FetchBudget } from "./fetch-budget.ts";
 import { garbage } from "../../util/garbage.ts";
 import type { LaterTopics } from "../delay/later-topics.ts";
+import { LostCalls } from "../failure-calls/lost-calls.ts";
 import { toFailureCall } from "../../records/failure-call.ts";
 import { defaultIdPrefix } from "../../records/task-id.ts";
 import { replacedText, type TopicIdentity } from "../topics/topic-identity.ts";
@@ -90,6 +91,7 @@ export class Consumption {
    * their first commit. A new partition changes where keys go, so the alarm about order reads this.
    */
   readonly addedPartitions = new Set<PartitionId>();
+  readonly lostCalls: LostCalls;
   readonly #budget: FetchBudget;
   /**
    * By partition: the offset up to which it is fetched even beyond the memory limit, because other tasks wait for these
@@ -119,6 +121,7 @@ export class Consumption {
 
   constructor(options: ConsumptionOptions) {
     this.#options = options;
+    this.lostCalls = new LostCalls(options.log);
     this.#unreadable = new UnreadablePartitions(options.log);
     this.#budget = new FetchBudget(options.recordBytesMax, {
       pause: (partitionId) => {
@@ -279,12 +282,15 @@ export class Consumption {
       onBatch: (batch) => this.#onBatch(batch),
       roomOf: (topic, partition) => this.#budget.roomOf(names.idOf(topic, partition)),
       onProblem: (topic, partition, problem, detail = "", logStart) => {
+        if (logStart !== undefined && this.#options.failureTopics?.has(topic) === true)
+          return this.#skipDeletedCalls(topic, partition, logStart);
         if (problem === "replaced")
           return this.#postPartitionProblem(topic, partition, { problem, detail: this.#replacedText(topic, detail) });
         // The core logs the problem of a partition if there is a detail. Log every other problem here.
         if (detail === "" || partition < 0) log("warn", problemText(topic, partition, problem), {});
         this.#postPartitionProblem(topic, partition, { problem, detail, logStart });
       },
+      onRecreated: (topic) => this.lostCalls.recreated(topic),
       onReadError: (topic, partition, what) => this.#unreadable.set(`${topic}/${partition}`, what),
       onWarning: (message) => {
         this.lastWarning = message;
@@ -358,6 +364,18 @@ export class Consumption {
     if (partitionId === null) return;
     const known = { ...(detail !== "" && { detail }), ...(logStart !== undefined && { logStart }) };
     this.#options.post({ type: "partition-problem", partitionId, problem, ...known });
+  }
+
+  /** The core gets the deleted dead letters as offsets without records, as in a compacted topic, and reads on (R7). */
+  #skipDeletedCalls(topic: string, partition: number, logStart: number): void {
+    const fetchedFrom = this.#partitions.get(this.#options.names.idOf(topic, partition)!)?.position;
+    if (fetchedFrom === undefined) return;
+    this.#consumer?.resume(topic, partition);
+    if (logStart <= fetchedFrom) return;
+    this.lostCalls.deleted(topic, partition, logStart - fetchedFrom);
+    this.#consumer?.seek(topic, partition, logStart);
+    const gap = { fetchedFrom, nextPosition: logStart, logEnd: logStart, leaderEpoch: -1, records: [], bytes: 0 };
+    this.#onBatch({ topic, partition, generation: this.#generation, ...gap });
   }
 
   #onBatch(batch: RecordBatch): void {

@@ -20,7 +20,7 @@
  * `leader.ts` calls `reported` for each report, and `retryRejectedReports` and `settleJumps` in each pass.
  */
 import type { Peer } from "../replication/peer.ts";
-import type { Incarnation, PartitionId } from "../../protocol/identity.ts";
+import { type Incarnation, type PartitionId, RECREATED_OFFSET_STEP } from "../../protocol/identity.ts";
 import { OTHER_CELLS, GrantPhase, type PartitionReport } from "../../protocol/messages.ts";
 import { NO_RANGES, RangeBuilder, type Ranges } from "../../collections/ranges.ts";
 import { isFinalPhase, type PartitionTable } from "../../replica/partition-table.ts";
@@ -193,7 +193,8 @@ export class Owners {
       return "";
     }
     if (!report.hadCommit) {
-      if (table.watermark > table.from || leader.persisted.has(report.partitionId)) {
+      const hasCommitted = table.watermark > table.from || leader.persisted.has(report.partitionId);
+      if (hasCommitted && !isInRecreatedTopic(report.logStart, table)) {
         leader.ctx.alarm(
           "offsets-lost",
           report.partitionId,
@@ -242,19 +243,26 @@ export class Owners {
       const skipped = jump.to - table.watermark;
       // A late report may have raised the watermark above `jump.to`. The watermark never falls.
       if (skipped > 0) {
-        leader.ctx.counters.skipped += skipped;
+        if (!isInRecreatedTopic(jump.to, table)) {
+          leader.ctx.counters.skipped += skipped;
+          leader.ctx.alarm(
+            "foreign-commit",
+            partitionId,
+            `${leader.ctx.partitionName(partitionId)}: ${skipped} offsets were skipped by a commit that is not this cell's; continues at ${jump.to}`,
+          );
+        }
         owner.skippedRuns = withRunsBelow(owner.skippedRuns, table, jump.to);
         table.restartAt(jump.to);
         leader.replication.builder.watermark(partitionId, table);
-        leader.ctx.alarm(
-          "foreign-commit",
-          partitionId,
-          `${leader.ctx.partitionName(partitionId)}: ${skipped} offsets were skipped by a commit that is not this cell's; continues at ${jump.to}`,
-        );
       }
       this.#queuePartitionInfo(jump.peer, partitionId, jump.ownership, "");
     }
   }
+}
+
+/** Such a topic has no commit, and the offsets before it never had records. Its owner raises an alarm of its own. */
+function isInRecreatedTopic(offset: number, { watermark }: PartitionTable): boolean {
+  return Math.floor(offset / RECREATED_OFFSET_STEP) > Math.floor(watermark / RECREATED_OFFSET_STEP);
 }
 
 function describeDoubts({ watermark, lostEnd }: PartitionTable, lost: LostPartition | null): string {

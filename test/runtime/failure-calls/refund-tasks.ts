@@ -1,0 +1,28 @@
+/** Every order fails for good, and `onFailed` sends its refund. Each refund is a line in the ledger. */
+import { appendFileSync, existsSync } from "node:fs";
+import { defineTasks, FailedForGood, NothingHappened } from "vouch";
+
+const { LEDGER: ledger = "", TOPIC: topic = "" } = process.env;
+
+export default [
+  defineTasks({
+    topic,
+    onUnknown: "park",
+    startAt: "earliest",
+    execute: () => Promise.reject(new FailedForGood("sold out")),
+    check: () => "not-executed",
+    async onFailed({ id }, { send, attempt }) {
+      if (id.startsWith("call-waits") && attempt === 1) throw new NothingHappened("closed", { retryAfterMs: 5_500 });
+      if (id.startsWith("call-fails") && !existsSync(`${ledger}.repaired`)) throw new FailedForGood("no such table");
+      await send(`${topic}-refunds`, id);
+    },
+  }),
+  // The check looks for the refund's own id, so a second refund of an order would show.
+  defineTasks<string>({
+    topic: `${topic}-refunds`,
+    onUnknown: "park",
+    startAt: "earliest",
+    execute: ({ id, payload: name }) => appendFileSync(ledger, `${JSON.stringify({ name, id })}\n`),
+    check: async ({ id }) => ((await Bun.file(ledger).text()).includes(`"${id}"`) ? "executed" : "not-executed"),
+  }),
+];
