@@ -25,3 +25,9 @@ export const CellContext = createContext<Cell | null>(null);
 export function useCell(): Cell {
   return useContext(CellContext)!;
 }
+
+/** Returns whether a topic's tasks are calls of `onFailed`. Their success must not look like that of the failed task. */
+export function useHasCalls(): (topic: string) => boolean {
+  const { topics } = useCell().overview;
+  return (topic) => topics.some((each) => each.topic === topic && each.failuresOf !== undefined);
+}

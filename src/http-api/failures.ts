@@ -2,6 +2,7 @@
  * The JSON of the routes below `/failed`: the dead and parked tasks that are unresolved, which means neither rerun nor
  * closed. Times are ISO 8601.
  */
+import type { RelatedTask } from "./task-runs.ts";
 
 /** The `error` of a group whose dead letters have expired or were deleted. Its `key` depends on this text. */
 export const DEAD_LETTER_GONE = "(the letter is gone)";
@@ -65,6 +66,8 @@ export interface FailedTask extends Pick<FailureGroup, "topic" | "kind" | "reaso
   readonly at: string;
   /** As in `FailureGroup`, for an action on this task alone. */
   readonly asOf: number;
+  /** Only for a call of `onFailed`: the task that it is about. */
+  readonly failedTask?: RelatedTask;
   /** As in `ListedTask`. */
   readonly key?: ShownBytes | null;
 }

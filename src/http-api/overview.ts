@@ -35,6 +35,8 @@ export interface Problem {
 
 export interface TopicOverview {
   readonly topic: string;
+  /** Only if the tasks of this topic are calls of `onFailed`: the topics whose dead letters it has. */
+  readonly failuresOf?: readonly string[];
   /** Tasks left to do, without delayed ones. */
   readonly left: number;
   /** How many delayed tasks are due, and wait only for the limit of their key. Missing if there are none. */
@@ -110,4 +112,10 @@ export interface NodeOverview {
 /** The topic's whole backlog: all tasks that are unfinished and due. */
 export function dueTasks({ left, keyBacklog = 0 }: TopicOverview): number {
   return left + keyBacklog;
+}
+
+/** True for a topic of calls of `onFailed` in which none waits or has failed. Its "0 left" would read as "0 dead". */
+export function hasOnlyFinishedCalls({ failuresOf, left, failingShare, open, pause, limit }: TopicOverview): boolean {
+  const isIdle = left === 0 && failingShare === 0 && Object.values(open ?? {}).every(({ count }) => count === 0);
+  return failuresOf !== undefined && isIdle && pause === null && limit === undefined;
 }

@@ -2,6 +2,7 @@
 import type { ShownBytes } from "./failures.ts";
 import type { TaskProgress } from "./task-activity.ts";
 import type { DisplayOutcome } from "./task-end.ts";
+import type { RelatedTask } from "./task-runs.ts";
 
 export const LIST_STATES = ["running", "waiting", "delayed", "in-doubt", "finished"] as const;
 export type ListState = (typeof LIST_STATES)[number];
@@ -35,6 +36,8 @@ export interface ListedTask {
   readonly outcome?: DisplayOutcome;
   /** null if the record has no key. Missing if the caller may not see payloads, or the record could not be read. */
   readonly key?: ShownBytes | null;
+  /** Only for a call of `onFailed`, and only with `key`: the task that the call is about. */
+  readonly failedTask?: RelatedTask;
   /** Only for a running task that has reported it, and a caller who may see payloads. */
   readonly progress?: TaskProgress;
 }

@@ -1,6 +1,7 @@
 /** The request and the response of `POST /tasks/search`, which finds the tasks that have one Kafka key. */
 import type { ShownBytes } from "./failures.ts";
 import type { ListPage } from "./task-list.ts";
+import type { RelatedTask } from "./task-runs.ts";
 import type { TaskStatus } from "./task-story.ts";
 
 export const SEARCH_PATH = "/tasks/search";
@@ -22,6 +23,8 @@ export interface FoundTask extends TaskStatus {
   readonly place: string;
   /** That record's timestamp, in ISO 8601; null if it has none. */
   readonly sentAt: string | null;
+  /** Only for a call of `onFailed`: the task that it is about. */
+  readonly failedTask?: RelatedTask;
 }
 
 /** The key of a task that did not match; null if it has none. */

@@ -59,6 +59,8 @@ export interface SentRecord {
   readonly isUnread: boolean;
   /** The task that sent it as a follow-up. */
   readonly parent: RelatedTask | null;
+  /** Only for a call of `onFailed`: the task that it is about. */
+  readonly failedTask?: RelatedTask;
   /** null if the caller may not see payloads. */
   readonly record: OpenTask["record"];
 }

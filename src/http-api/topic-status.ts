@@ -7,6 +7,8 @@ import type { ScheduleStatus } from "./schedules.ts";
 /** The counters count from the start of the node. */
 export interface TopicStatus {
   readonly topic: string;
+  /** Only if the tasks of this topic are calls of `onFailed`: the topics whose dead letters it has. */
+  readonly failuresOf?: readonly string[];
   /** How many attempts have started. */
   readonly started: number;
   /** Attempts that failed, or ended with an unknown outcome. */

@@ -185,7 +185,7 @@ export class RunningNode implements AsyncDisposable {
       operatorLimits: withDefinedLimits(this.#parts.pauses.limits.all, this.#parts.settings.topics),
       crashes: this.#parts.crashes.recent,
       topicStatus: this.#standstills.complete(
-        this.#sampler.sample(this.#core.topics(), this.#parts, this.#clock.now()),
+        this.#sampler.sample(this.#core.topics(), { ...this.#parts, tasks: this.#options.tasks }, this.#clock.now()),
       ),
       core: { ...core, waitingFor: waitText(core, this.#parts.peers) },
       records: this.#parts.consumption.memory,

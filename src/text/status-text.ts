@@ -39,7 +39,13 @@ export function cellText(view: CellView, allPartitions = false, only?: string): 
   const nodes = view.members.filter(({ nodeId }) => (only ?? nodeId) === nodeId);
   const parts = [summary(view, leader, answered), table(NODE_HEADINGS, nodes.map(nodeRow), TERMINAL_COLUMNS)];
   const rows = partitionRows(view, leader, answered);
-  const shown = rows.filter(({ owner }) => (only ?? owner) === owner);
+  const shares = answered.flatMap(({ topicStatus = [] }) => topicStatus);
+  const callTopics = new Set(shares.flatMap(({ topic, failuresOf }) => (failuresOf ? topic : [])));
+  const hasOnlyFinishedCalls = ({ topics, partitionId, lag, state }: PartitionRow): boolean =>
+    callTopics.has(topics[topicIndexOf(partitionId)]!) && lag === 0 && state === "";
+  const shown = rows.filter(
+    (row) => (only ?? row.owner) === row.owner && (allPartitions || !hasOnlyFinishedCalls(row)),
+  );
   if (shown.length > PARTITION_ROWS_MAX && !allPartitions) parts.push(ownerSummaryTable(shown));
   else if (shown.length > 0) parts.push(table(PARTITION_HEADINGS, shown.map(partitionCells), TERMINAL_COLUMNS));
   const notes = [

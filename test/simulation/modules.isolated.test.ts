@@ -45,6 +45,7 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   "src/http-api/id-for-url.ts": "shortens a URL, for the command line and the page",
   "src/reports/task-state/task-merge.ts": "joins what nodes answered about a task, for the command line",
   "src/text/activity-text.ts": "text for an operator",
+  "src/text/call-text.ts": "text for an operator",
   "src/text/key-text.ts": "text for an operator",
   "src/text/story-events.ts": "text for an operator",
   "src/text/task-text.ts": "text for an operator",

@@ -1,6 +1,8 @@
 /** Converts an unresolved task and its dead letter into the JSON of `/failed/tasks` and `/task/story`. */
 import type { FailedTask, OpenTask, ShownBytes } from "../../http-api/failures.ts";
 import { decodeUtf8Strictly } from "../../util/utf8.ts";
+import { isUserDefined, type TaskType } from "../../api/define.ts";
+import { isFailureCall, readFailedTask } from "../../records/failure-call.ts";
 import { readHeaderText } from "../../records/headers.ts";
 import { DueRecord, isInBacklog } from "../../records/later.ts";
 import { listHeaders, isBookkeepingHeader, DeadLetterHeader, STACK_HEADER } from "../../records/dead-letter.ts";
@@ -27,6 +29,7 @@ export function toFailedTask({ unresolved, deadLetter, errorHeaders, group }: Lo
     group: group?.key ?? "",
     error: readHeaderText(errorHeaders ?? deadLetter?.headers ?? NO_HEADERS, DeadLetterHeader.error),
     ...(isGone && { deadLetterGone: true }),
+    ...(deadLetter !== null && shownCall(deadLetter, topic, [])),
     attempts: Number(text(DeadLetterHeader.attempts)) || 0,
     origin: text(DeadLetterHeader.origin) || unresolved.origin,
     at: new Date(readSinceMs(unresolved)).toISOString(),
@@ -58,6 +61,19 @@ export function shownRecord(record: TaskRecord): OpenTask["record"] {
   const own = listHeaders(record).filter(([name]) => !isBookkeepingHeader(name));
   const headers = own.map(([name, value]) => [name, shownBytes(value)] as const);
   return { key: shownBytes(record.key), value: shownBytes(record.value), headers };
+}
+
+/**
+ * Names the failed task if this record of `topic` is a call of `onFailed`. A call that has been moved says so itself.
+ * Until then it is a plain dead letter, and only the node's `types` can tell.
+ */
+export function shownCall(
+  record: TaskRecord,
+  topic: string,
+  types: readonly Pick<TaskType, "topic" | "failuresOf">[],
+): Pick<FailedTask, "failedTask"> {
+  const isCall = isFailureCall(record) || types.some((type) => type.topic === topic && !isUserDefined(type));
+  return isCall ? { failedTask: readFailedTask(record) } : {};
 }
 
 /** A key as a list has it. */

@@ -3,14 +3,13 @@
  * the node that serves the page reads each task's record, and only for a caller who may see payloads.
  */
 import { LATER_FROM, toPartitionId } from "../../core/protocol/identity.ts";
-import type { ShownBytes } from "../../http-api/failures.ts";
 import { positionText, type NamedPosition } from "../../http-api/task-end.ts";
 import type { ListedTask, ListPage } from "../../http-api/task-list.ts";
 import { DueRecord } from "../../records/later.ts";
 import { PartitionReader } from "../../task-log/partition-reader.ts";
 import { endsWithin } from "../../util/waiting.ts";
 import type { LocalTopicView } from "../actions/topic-view.ts";
-import { shownKey } from "../failed/shown-tasks.ts";
+import { shownCall, shownKey } from "../failed/shown-tasks.ts";
 import { PAGE_MS } from "./paging.ts";
 
 /** A page whose tasks still have the positions of their records. */
@@ -23,7 +22,7 @@ export async function withKeys(
   rows: PlacedPage["rows"],
   viewOf: (topic: string) => LocalTopicView,
 ): Promise<ListedTask[]> {
-  const keys = new Map<string, ShownBytes | null>();
+  const keys = new Map<string, Pick<ListedTask, "key" | "failedTask">>();
   const endsAt = performance.now() + PAGE_MS;
   const read = async (some: PlacedPage["rows"]): Promise<void> => {
     const { topic, partition } = some[0]!.position;
@@ -43,15 +42,12 @@ export async function withKeys(
         if (task === null || (task instanceof DueRecord && task.decision !== null && task.key === null)) continue;
         // In a topic that was created again, another task can have the offset.
         if (partition >= LATER_FROM || !hasHandler || [idOf(task, partition), place].includes(ids.get(offset)!))
-          keys.set(place, shownKey(task.key));
+          keys.set(place, { key: shownKey(task.key), ...shownCall(task, topic, node.options.tasks) });
       }
       if (performance.now() >= endsAt) return;
     }
   };
   const byPartition = Map.groupBy(rows, ({ position }) => `${position.topic} ${position.partition}`);
   await endsWithin(Promise.allSettled([...byPartition.values()].map(read)), PAGE_MS);
-  return rows.map(({ task, position }) => {
-    const key = keys.get(positionText(position));
-    return key === undefined ? task : { ...task, key };
-  });
+  return rows.map(({ task, position }) => ({ ...task, ...keys.get(positionText(position)) }));
 }

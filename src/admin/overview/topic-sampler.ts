@@ -2,6 +2,7 @@
  * Builds `NodeStatus.topicStatus`. It adds to the core's numbers what only the runtime has: the age of the oldest
  * record, the histograms and the schedules. It reads a few numbers for each partition, and changes nothing in the core.
  */
+import type { TaskType } from "../../api/define.ts";
 import { formatPartition, partitionOf, type PartitionId } from "../../core/protocol/identity.ts";
 import type { Runner } from "../../execution/runner.ts";
 import type { TopicStatus } from "../../http-api/topic-status.ts";
@@ -15,6 +16,7 @@ import { LimitMonitor } from "./limit-monitor.ts";
 export interface TopicSources {
   readonly consumption: Pick<Consumption, "joined" | "record">;
   readonly runner: Pick<Runner, "timesOf">;
+  readonly tasks?: readonly TaskType[];
   readonly schedules?: Pick<ScheduleManager, "statusOf">;
 }
 
@@ -52,7 +54,9 @@ export class TopicSampler {
       const waitTimes = times.waiting.snapshot();
       const runTimes = times.running.snapshot();
       const schedules = sources.schedules?.statusOf(topic.topic) ?? [];
-      return { ...topic, backlog, runnable, oldest, waitTimes, runTimes, ...(schedules.length > 0 && { schedules }) };
+      const failuresOf = sources.tasks?.find((type) => type.topic === topic.topic)?.failuresOf;
+      const defined = { ...(schedules.length > 0 && { schedules }), ...(failuresOf && { failuresOf }) };
+      return { ...topic, backlog, runnable, oldest, waitTimes, runTimes, ...defined };
     });
   }
 

@@ -144,9 +144,10 @@ export class KeySearch {
 }
 
 async function describe(match: KeyMatch, lookUp: TaskLookUp, nowMs: number): Promise<FoundTask> {
-  const { topic, id, sentMs } = match;
+  const { topic, id, sentMs, failedTask } = match;
   const sentAt = sentMs > 0 ? new Date(sentMs).toJSON() : null;
-  return { topic, id, place: positionText(match), sentAt, ...(await statusOfMatch(match, lookUp, nowMs)) };
+  const status = await statusOfMatch(match, lookUp, nowMs);
+  return { topic, id, place: positionText(match), sentAt, ...(failedTask && { failedTask }), ...status };
 }
 
 function unsearchedText(what: string, error: unknown): string {

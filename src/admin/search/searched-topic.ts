@@ -10,16 +10,16 @@ import { readHeaderText } from "../../records/headers.ts";
 import { DueRecord, parseRunAt } from "../../records/later.ts";
 import { parsePosition } from "../../records/redrive.ts";
 import type { NamedPosition } from "../../http-api/task-end.ts";
-import type { SampleKey } from "../../http-api/task-search.ts";
+import type { FoundTask, SampleKey } from "../../http-api/task-search.ts";
 import type { NamedLog } from "../../task-log/partition-reader.ts";
 import type { GroupOffset, TaskRecord } from "../../task-log/task-log.ts";
 import type { LocalTopicView } from "../actions/topic-view.ts";
 import type { FailedTasks } from "../failed/failed-tasks.ts";
-import { shownKey } from "../failed/shown-tasks.ts";
+import { shownCall, shownKey } from "../failed/shown-tasks.ts";
 import { type ScanPosition, UNREAD } from "./backward-scan.ts";
 
 /** A task with the key. The position is that of its original record. */
-export interface KeyMatch extends NamedPosition {
+export interface KeyMatch extends NamedPosition, Pick<FoundTask, "failedTask"> {
   readonly id: string;
   readonly sentMs: number;
   /** Its header `run-at`; 0 if it has none. */
@@ -86,7 +86,8 @@ export class SearchedTopic {
     if (!hasKey && (this.sampleKeys.length === SAMPLES_MAX || ++this.#sampledRecords > SAMPLED_RECORDS_MAX))
       return null;
     const match = log.name === topic ? this.#matchOriginal(task, partition) : this.#matchCopy(task);
-    if (hasKey || match === null) return match;
+    if (match === null) return null;
+    if (hasKey) return { ...match, ...shownCall(task, topic, this.#view.node.options.tasks) };
     const key = shownKey(task.key);
     if (!this.sampleKeys.some((each) => each.key?.text === key?.text)) this.sampleKeys.push({ topic, key });
     return null;

@@ -13,7 +13,7 @@ import type { TaskRecord } from "../../task-log/task-log.ts";
 import { findParent } from "../../records/follow-up.ts";
 import { parseRunAt } from "../../records/later.ts";
 import { isPositionId } from "../../records/task-id.ts";
-import { shownRecord } from "../failed/shown-tasks.ts";
+import { shownCall, shownRecord } from "../failed/shown-tasks.ts";
 import { type NamedLog, PartitionReader } from "../../task-log/partition-reader.ts";
 
 const RECORDS_MAX = 8;
@@ -30,7 +30,7 @@ export interface SentSource {
   readonly logOf: (topic: string) => NamedLog;
   readonly group: string;
   readonly topics: readonly string[];
-  readonly tasks: readonly Pick<TaskType, "topic" | "taskId">[];
+  readonly tasks: readonly Pick<TaskType, "topic" | "taskId" | "failuresOf">[];
   /** Whether the caller may see the key, value and headers. */
   readonly withRecord: boolean;
 }
@@ -70,7 +70,11 @@ function isSameTask(record: TaskRecord, { topic, taskId }: WantedRecord, { tasks
   return type === undefined || !taskId || isPositionId(taskId) || type.taskId(record) === taskId;
 }
 
-function toSentRecord(record: TaskRecord, wanted: WantedRecord, { group, topics, withRecord }: SentSource): SentRecord {
+function toSentRecord(
+  record: TaskRecord,
+  wanted: WantedRecord,
+  { group, topics, tasks, withRecord }: SentSource,
+): SentRecord {
   const runAtMs = parseRunAt(record);
   return {
     topic: wanted.topic,
@@ -79,6 +83,7 @@ function toSentRecord(record: TaskRecord, wanted: WantedRecord, { group, topics,
     ...(runAtMs > 0 && { runAt: new Date(runAtMs).toJSON() }),
     isUnread: wanted.isUnread === true,
     parent: findParent(record, group, topics),
+    ...shownCall(record, wanted.topic, tasks),
     record: withRecord ? shownRecord(record) : null,
   };
 }

@@ -13,7 +13,7 @@
  * The type of a message is in its field `vouch`, because a task module may send IPC messages of its own.
  */
 import { relative } from "node:path";
-import type { TaskType } from "../../api/define.ts";
+import { isUserDefined, type TaskType } from "../../api/define.ts";
 import type { NodeConfig } from "../../config/option-table.ts";
 import { loggerTo } from "../../util/log.ts";
 import { type RunningNode, runtimeOptions, startWithApps } from "../../node/node.ts";
@@ -91,7 +91,8 @@ function work(
       });
       exit.node = node;
       stopping.addEventListener("abort", () => setTimeout(() => logRunningTasks(node, log), SLOW_MS));
-      log.print(`working on ${tasks.map(({ topic }) => topic).join(", ")}`, "strong");
+      const topics = tasks.filter(isUserDefined).map(({ topic }) => topic);
+      log.print(`working on ${topics.join(", ")}`, "strong");
       if (!isRestart) logLocations(config, log);
       if (dead.length > 0) setTimeout(() => logWhyIdle(node, config, log), JOIN_MS);
       supervisor.send({ vouch: "working", incarnation: node.incarnation });

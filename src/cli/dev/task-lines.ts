@@ -5,7 +5,7 @@
  * without changing either. So a production node pays nothing for this log. The end of a task is taken from the journal
  * row that the core asks to write, so the terminal and the journal agree. `dev-node.ts` installs it.
  */
-import type { TaskType } from "../../api/define.ts";
+import { isUserDefined, type TaskType } from "../../api/define.ts";
 import { JournalOutcome } from "../../core/protocol/outcomes.ts";
 import { findFirstRunOfRow, type JournalRows } from "../../core/protocol/rows.ts";
 import type { CoreEffect } from "../../core/protocol/effects.ts";
@@ -25,7 +25,8 @@ import { ageText } from "../../text/words.ts";
 import type { RuntimeOptions } from "../../node/options.ts";
 import { idText } from "../../util/escape.ts";
 import type { RuntimeLog } from "../../util/log.ts";
-import { isPositionId } from "../../records/task-id.ts";
+import { isFailureCall, readFailedTask } from "../../records/failure-call.ts";
+import { isPositionId, type TaskName } from "../../records/task-id.ts";
 import { clockText, type DevLog, fieldsText, LEVEL_TONES, sourceLocationText, type Tone } from "./dev-log.ts";
 
 /** Warnings of the node that this file replaces with its own lines, because they are throttled. */
@@ -175,7 +176,10 @@ export class TaskLines {
       const offset = offsetAt(offsets, i);
       const error = this.#errors.get(`${partitionId} ${offset}`) ?? "";
       this.#errors.delete(`${partitionId} ${offset}`);
-      this.#log.logTaskLimited(outcome, TONES[outcome] ?? "plain", () => {
+      // Below a dead task, a green "executed" would look like that task's success.
+      const isFinishedCall = outcome === "executed" && this.#typeOf(partitionId)?.failuresOf !== undefined;
+      const label = isFinishedCall ? "finished" : outcome;
+      this.#log.logTaskLimited(label, isFinishedCall ? "plain" : (TONES[outcome] ?? "plain"), () => {
         const end = this.#buildTaskEnd(rows, i);
         const text = ENDS[end.end]?.(end) ?? endText(end).replace(new RegExp(`^${outcome}:? `), "");
         return { name: this.#name(partitionId, offset, rows.ids[i]), details: text + error };
@@ -236,11 +240,16 @@ export class TaskLines {
     const { names, parts } = this.#node!;
     const topic = names.topicOf(partitionId);
     const record = parts.consumption.record(partitionId, offset);
+    if (record !== null && isFailureCall(record)) return `onFailed of ${this.#shownName(readFailedTask(record))}`;
     const id = known || (record && (record.knownId ?? this.#typeOf(partitionId)?.taskId(record)));
     if (typeof id !== "string") return `${formatPartition(topic, partitionOf(partitionId))}:${offset}`;
+    return this.#shownName({ topic, id });
+  }
+
+  #shownName({ topic, id }: TaskName): string {
     if (isPositionId(id) && id.startsWith(`${topic}@`)) return id.replace(/@[^:]*/, "");
     const shown = idText(id.length > ID_LENGTH_MAX ? `${id.slice(0, ID_LENGTH_MAX)}…` : id);
-    return this.#tasks.length > 1 ? `${topic}/${shown}` : shown;
+    return this.#tasks.filter(isUserDefined).length > 1 ? `${topic}/${shown}` : shown;
   }
 
   #errorText(partitionId: PartitionId, offset: number): string {

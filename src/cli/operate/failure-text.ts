@@ -9,6 +9,7 @@ import {
   type FailureGroup,
   type OpenTask,
 } from "../../http-api/failures.ts";
+import { callColumn } from "../../text/call-text.ts";
 import { keyColumn } from "../../text/key-text.ts";
 import { TERMINAL_COLUMNS, wrap } from "../../text/layout.ts";
 import { ageText, counted, numberText, reasonWord, timeText } from "../../text/words.ts";
@@ -70,8 +71,8 @@ function groupText(group: FailureGroup, next: NextCommand): string {
 }
 
 /** One line, with the id first. */
-export function failedTaskLine({ id, key, at, attempts, error }: FailedTask): string {
-  return `${idText(id)}  ${keyColumn(key)}${timeText(at)}  ${counted(attempts, "attempt")}  ${escapeText(error)}`.trimEnd();
+export function failedTaskLine({ id, failedTask, key, at, attempts, error }: FailedTask): string {
+  return `${idText(id)}  ${callColumn(failedTask)}${keyColumn(key)}${timeText(at)}  ${counted(attempts, "attempt")}  ${escapeText(error)}`.trimEnd();
 }
 
 export function unresolvedTaskText(shown: OpenTask, next: NextCommand): string {

@@ -15,6 +15,7 @@ import {
 } from "../../http-api/task-list.ts";
 import { mergePages, SEARCH_PATH, type SearchPage } from "../../http-api/task-search.ts";
 import { progressBarText } from "../../text/activity-text.ts";
+import { callColumn } from "../../text/call-text.ts";
 import { keyColumn, sampleKeyLines } from "../../text/key-text.ts";
 import { statusWord } from "../../text/story-events.ts";
 import { counted, timeText } from "../../text/words.ts";
@@ -141,8 +142,13 @@ async function listByKey(
   return found.troubles.length === 0 ? ExitCode.done : ExitCode.partly;
 }
 
-function formatLine(state: string, { at, topic, id, key, text, progress }: Omit<ListedTask, "attempts">): string {
+function formatLine(
+  state: string,
+  { at, topic, id, failedTask, key, text, progress }: Omit<ListedTask, "attempts">,
+): string {
   const time = at === null ? "-".padEnd(timeText(0).length) : timeText(at);
   const bar = progress === undefined ? "" : `  ${progressBarText(progress)}`;
-  return escapeText(`${state}  ${time}  ${topic}  ${idText(id)}  ${keyColumn(key)}${text}${bar}`);
+  return escapeText(
+    `${state}  ${time}  ${topic}  ${idText(id)}  ${callColumn(failedTask)}${keyColumn(key)}${text}${bar}`,
+  );
 }

@@ -79,6 +79,7 @@ function relatedTaskLines(story: TaskStory, next: NextCommand): string[] {
   const step = (label: string, { topic, id }: RelatedTask) => [label, next("task", [id], ["--topic", topic])] as const;
   const steps = [
     ...mainRecords(story).flatMap(({ parent }) => (parent === null ? [] : [step("sent by", parent)])),
+    ...mainRecords(story).flatMap(({ failedTask }) => (failedTask ? [step("onFailed of", failedTask)] : [])),
     // From a node of an older release, which does not say what became of them.
     ...(story.followUpStates === undefined ? (story.followUps ?? []) : []).map((task) => step("follow-up", task)),
   ];

@@ -3,6 +3,8 @@
  * right-to-left text from reordering what stands around it.
  */
 import type { VNode } from "preact";
+import type { ListedTask } from "../../http-api/task-list.ts";
+import { callText } from "../../text/call-text.ts";
 import type { RelatedTask } from "../../http-api/task-runs.ts";
 import { escapeText, idText } from "../../util/escape.ts";
 import { useCell } from "../cell.ts";
@@ -33,10 +35,11 @@ export function TaskLink({ id, topic }: { readonly id: string; readonly topic: s
 }
 
 /** Like `TaskLink`, for a list. The ids of a list often differ only at their ends, so a long one loses its middle. */
-export function ListedId({ id, topic }: RelatedTask): VNode {
-  const text = idText(id);
+export function ListedId({ id, topic, failedTask }: Pick<ListedTask, "id" | "topic" | "failedTask">): VNode {
+  const text = failedTask === undefined ? idText(id) : callText(failedTask);
   const characters = Array.from(text);
-  const tail = characters.length > 2 * TAIL_LENGTH ? characters.splice(-TAIL_LENGTH).join("") : "";
+  const isLong = Array.from(idText(failedTask?.id ?? id)).length > 2 * TAIL_LENGTH;
+  const tail = isLong ? characters.splice(-TAIL_LENGTH).join("") : "";
   return (
     <a class="task-link one-line" href={linkTo("task", { id, topic })} title={text}>
       <bdi class="id" dir="ltr">

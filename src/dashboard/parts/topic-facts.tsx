@@ -4,7 +4,7 @@ import { dueTasks, type TopicOverview } from "../../http-api/overview.ts";
 import { limitText } from "../../text/words.ts";
 import { count, duration, percent } from "../format.ts";
 import { linkTo } from "../route.ts";
-import { Sign } from "./layout.tsx";
+import { Badge, Sign } from "./layout.tsx";
 import { Ago, TaskLink, Text } from "./text.tsx";
 
 interface Props {
@@ -29,6 +29,10 @@ export const TOPIC_FACTS: readonly TopicFact[] = [
   { name: "Delayed", Value: Delayed, layout: "number" },
   { name: "Oldest unfinished", Value: Oldest, layout: "wide" },
 ];
+
+export function CallsBadge({ of }: Props): VNode | null {
+  return of.failuresOf === undefined ? null : <Badge tone="plain">onFailed</Badge>;
+}
 
 export function None(): VNode {
   return <span class="muted">–</span>;
@@ -93,7 +97,7 @@ function Oldest({ of: { oldest, topic } }: Props): VNode {
  */
 export function deadLetterLinks(topics: readonly TopicOverview[]): VNode[] {
   return (["parked", "dead"] as const).flatMap((kind) =>
-    topics.flatMap(({ topic, open }) => {
+    topics.flatMap(({ topic, open, failuresOf }) => {
       if (open === null || open[kind].count === 0) return [];
       return (
         <a key={`${kind} ${topic}`} class="card letters" href={linkTo("failed", { topic })}>
@@ -102,7 +106,8 @@ export function deadLetterLinks(topics: readonly TopicOverview[]): VNode[] {
             <b>
               {count(open[kind].count)} {kind}
             </b>{" "}
-            in <Text of={topic} /> <small>oldest {duration(open[kind].oldestMs)}</small>
+            {failuresOf && `${open[kind].count === 1 ? "call" : "calls"} of onFailed `}in <Text of={topic} />{" "}
+            <small>oldest {duration(open[kind].oldestMs)}</small>
           </span>
         </a>
       );

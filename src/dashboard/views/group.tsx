@@ -87,7 +87,7 @@ function Tasks({ topic, group, from }: Readonly<Record<"topic" | "group" | "from
             {tasks.map((task) => (
               <tr key={`${task.origin} ${task.id}`}>
                 <th scope="row">
-                  <ListedId id={task.id} topic={topic} />
+                  <ListedId id={task.id} topic={topic} failedTask={task.failedTask} />
                 </th>
                 {seesKeys && (
                   <td class="key" data-name="Key">

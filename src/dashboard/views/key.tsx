@@ -11,7 +11,7 @@ import { useCell } from "../cell.ts";
 import { readField, submitTo, VERBATIM } from "../forms.ts";
 import { describeRequestError, Refused, request } from "../node/request.ts";
 import { sleep } from "../node/while-visible.ts";
-import { Empty, Head, Notices, useTitle } from "../parts/layout.tsx";
+import { Badge, Empty, Head, Notices, useTitle } from "../parts/layout.tsx";
 import { StatusBadge } from "../parts/status.tsx";
 import { Clock, ListedId, Text } from "../parts/text.tsx";
 import { None } from "../parts/topic-facts.tsx";
@@ -139,14 +139,18 @@ function Table({ tasks }: { readonly tasks: readonly FoundTask[] }): VNode {
         {tasks.map((task) => (
           <tr key={task.place}>
             <th scope="row">
-              <ListedId id={task.id} topic={task.topic} />
+              <ListedId id={task.id} topic={task.topic} failedTask={task.failedTask} />
               <small>
                 <Text of={task.topic} />
               </small>
             </th>
             <td data-name="Sent">{task.sentAt === null ? <None /> : <Clock at={task.sentAt} />}</td>
             <td>
-              <StatusBadge of={task} />
+              {task.failedTask && task.outcome === "executed" ? (
+                <Badge tone="plain">finished</Badge>
+              ) : (
+                <StatusBadge of={task} />
+              )}
             </td>
             <td class="text">
               <span>

@@ -10,7 +10,7 @@ import {
   type ListState,
 } from "../../http-api/task-list.ts";
 import { WaitingButtons } from "../actions/buttons.tsx";
-import { useCell } from "../cell.ts";
+import { useCell, useHasCalls } from "../cell.ts";
 import { typedId } from "../format.ts";
 import { readField, submitTo, VERBATIM } from "../forms.ts";
 import { usePolling } from "../node/polling.ts";
@@ -152,6 +152,7 @@ function Tasks(question: ListRequest): VNode {
 function Table({ tasks, question }: { readonly tasks: readonly ListedTask[]; readonly question: ListRequest }): VNode {
   const { state } = question;
   const { seesPayloads: seesKeys, isReader } = useCell();
+  const hasCalls = useHasCalls();
   const hasButtons = !isReader && (state === "waiting" || state === "delayed");
   const Time = state === "finished" || state === "delayed" ? Clock : Ago;
   return (
@@ -170,10 +171,10 @@ function Table({ tasks, question }: { readonly tasks: readonly ListedTask[]; rea
         </tr>
       </thead>
       <tbody>
-        {tasks.map(({ topic, id, key, text, at, outcome, progress, canReschedule = false }, index) => (
+        {tasks.map(({ topic, id, failedTask, key, text, at, outcome, progress, canReschedule = false }, index) => (
           <tr key={hasButtons ? `${topic} ${id}` : index}>
             <th scope="row">
-              <ListedId id={id} topic={topic} />
+              <ListedId id={id} topic={topic} failedTask={failedTask} />
               {question.topic === "" && (
                 <small>
                   <Text of={topic} />
@@ -188,7 +189,9 @@ function Table({ tasks, question }: { readonly tasks: readonly ListedTask[]; rea
             <td data-name={WORDS[state].time}>{at === null ? <None /> : <Time at={at} />}</td>
             <td class="text">
               <span>
-                {outcome !== undefined && <Sign tone={toneOf(outcome)} />}
+                {outcome !== undefined && (
+                  <Sign tone={outcome === "executed" && hasCalls(topic) ? "plain" : toneOf(outcome)} />
+                )}
                 <Text of={text} />
               </span>
               {progress !== undefined && <ProgressBar of={progress} />}

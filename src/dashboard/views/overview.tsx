@@ -1,6 +1,6 @@
 /** The dashboard's start view: the cell's health, unresolved failures, the topics, why tasks wait, and the nodes. */
 import type { VNode } from "preact";
-import type { NodeOverview, TopicOverview } from "../../http-api/overview.ts";
+import { hasOnlyFinishedCalls, type NodeOverview, type TopicOverview } from "../../http-api/overview.ts";
 import { counted } from "../../text/words.ts";
 import { PauseButton } from "../actions/buttons.tsx";
 import { useCell } from "../cell.ts";
@@ -9,14 +9,15 @@ import { Sparkline } from "../parts/curves.tsx";
 import { Health } from "./health.tsx";
 import { Badge, Empty, Section, Sign, useTitle } from "../parts/layout.tsx";
 import { Clock, Text, TopicLink } from "../parts/text.tsx";
-import { waitReasonItems, deadLetterLinks, PerMinute, TOPIC_FACTS } from "../parts/topic-facts.tsx";
+import { CallsBadge, waitReasonItems, deadLetterLinks, PerMinute, TOPIC_FACTS } from "../parts/topic-facts.tsx";
 import { linkTo } from "../route.ts";
 
 /** How many reasons for waiting are shown for each topic. The topic's own view shows all. */
 const WAIT_REASONS_MAX = 3;
 
 export function OverviewView(): VNode {
-  const { topics, nodes } = useCell().overview;
+  const { topics: all, nodes } = useCell().overview;
+  const topics = all.filter((topic) => !hasOnlyFinishedCalls(topic));
   useTitle("Overview");
   const failureLinks = deadLetterLinks(topics);
   const uncounted = topics.filter(({ open }) => open === null).length;
@@ -89,7 +90,8 @@ function Topics({ topics }: { readonly topics: readonly TopicOverview[] }): VNod
         {topics.map((topic) => (
           <tr key={topic.topic}>
             <th scope="row">
-              <TopicLink topic={topic.topic} /> {topic.pause !== null && <Badge tone="warning">paused</Badge>}{" "}
+              <TopicLink topic={topic.topic} /> <CallsBadge of={topic} />{" "}
+              {topic.pause !== null && <Badge tone="warning">paused</Badge>}{" "}
               {topic.limit !== undefined && <Badge tone="busy">limited</Badge>}
             </th>
             {TOPIC_FACTS.map(({ name, Value, layout }) => (

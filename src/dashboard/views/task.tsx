@@ -3,9 +3,10 @@ import type { VNode } from "preact";
 import { DEAD_LETTER_GONE, type OpenTask, type ShownBytes } from "../../http-api/failures.ts";
 import { idForUrl } from "../../http-api/id-for-url.ts";
 import type { SentRecord, TaskEvent, TaskStory } from "../../http-api/task-story.ts";
+import { callText } from "../../text/call-text.ts";
 import { counted, isWaitingDuplicate } from "../../text/words.ts";
 import { ActionButton, DeadLetterButtons, WaitingButtons } from "../actions/buttons.tsx";
-import { useCell } from "../cell.ts";
+import { useCell, useHasCalls } from "../cell.ts";
 import { count, indentJson } from "../format.ts";
 import { type Polled, usePolling } from "../node/polling.ts";
 import { Activity } from "../parts/activity.tsx";
@@ -23,7 +24,7 @@ import {
   Notices,
   useTitle,
 } from "../parts/layout.tsx";
-import { Ago, Clock, Id, Lines, Related, Text, TopicLink } from "../parts/text.tsx";
+import { Ago, Clock, Id, Lines, Related, TaskLink, Text, TopicLink } from "../parts/text.tsx";
 import { FollowUps } from "../parts/follow-ups.tsx";
 import { KeyLink } from "../parts/key-link.tsx";
 import { toneOf } from "../parts/status.tsx";
@@ -93,7 +94,8 @@ export function TaskView({ query }: ViewProps): VNode {
   const asked = useStory({ id, topic, againMs: askAgainMs });
   const story = asked.response;
   const { seesPayloads } = useCell();
-  useTitle(id);
+  const failedTask = story?.sent?.[0]?.failedTask ?? story?.open[0]?.failedTask;
+  useTitle(failedTask ? callText(failedTask) : id);
   // The search field gives no topic, and takes an id or a key.
   if (topic === "" && story !== null && buildStoryEvents(story).length === 0)
     return (
@@ -118,7 +120,13 @@ export function TaskView({ query }: ViewProps): VNode {
           topic === "" && seesPayloads && <a href={linkTo("key", { key: idText(id) })}>Search for this as a key</a>
         }
       >
-        <Id of={id} />
+        {failedTask ? (
+          <>
+            onFailed of <TaskLink {...failedTask} />
+          </>
+        ) : (
+          <Id of={id} />
+        )}
       </Head>
       <RequestStatus asked={asked} />
       {story !== null && <StoryContent story={story} id={id} />}
@@ -224,7 +232,8 @@ function Summary({ story, task: { topic, id }, sent }: SummaryProps): VNode {
   const isWaiting = (state === "in-flight" || state === "later") && !isRunning && !isUnheard;
   const key = (sent ?? open)?.record?.key;
   const wait = story.waits?.find((each) => each.topic === topic);
-  const [words, tone] = STATES[isUnheard ? "doubtful" : state];
+  const isFinishedCall = useHasCalls()(topic) && state === "executed";
+  const [words, tone] = STATES[isUnheard ? "doubtful" : isFinishedCall ? "finished" : state];
   return (
     <div class="card padded summary">
       <dl class="facts">

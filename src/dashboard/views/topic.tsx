@@ -8,7 +8,7 @@ import { useCell } from "../cell.ts";
 import { Chart } from "../parts/curves.tsx";
 import { Badge, Empty, Fact, Head, Section, Sign, useTitle } from "../parts/layout.tsx";
 import { Ago, Clock, TaskLink, Text } from "../parts/text.tsx";
-import { waitReasonItems, deadLetterLinks, TOPIC_FACTS } from "../parts/topic-facts.tsx";
+import { CallsBadge, waitReasonItems, deadLetterLinks, TOPIC_FACTS } from "../parts/topic-facts.tsx";
 import { Times } from "../parts/topic-times.tsx";
 import { linkTo, type ViewProps } from "../route.ts";
 
@@ -44,7 +44,7 @@ export function TopicView({ query }: ViewProps): VNode {
           </>
         }
       >
-        <Text of={name} /> {topic.pause !== null && <Badge tone="warning">paused</Badge>}{" "}
+        <Text of={name} /> <CallsBadge of={topic} /> {topic.pause !== null && <Badge tone="warning">paused</Badge>}{" "}
         {topic.limit !== undefined && <Badge tone="busy">limited</Badge>}
       </Head>
       <dl class="card facts large">

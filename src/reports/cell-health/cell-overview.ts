@@ -74,8 +74,10 @@ function topicOverview(topic: string, facts: CellFacts, census: Census, rates: R
   const schedules = newestSchedules(schedulesOfNode({ topicStatus: shares })).map(
     ({ skippedTotal: _ofOneNode, ...schedule }) => schedule,
   );
+  const failuresOf = [...new Set(shares.flatMap((share) => share.failuresOf ?? []))];
   return {
     ...backlog,
+    ...(failuresOf.length > 0 && { failuresOf }),
     ...(keyBacklog > 0 && { keyBacklog }),
     ...(pause !== null && due > 0
       ? { doneInMs: null, stuck: false }

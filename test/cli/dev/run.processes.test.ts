@@ -219,3 +219,13 @@ test.concurrent("with --post it needs no module, and a folder that is deleted is
   await dev.next("executed   a");
   expect([await dev.stop(), bodies, project.lines(".vouch/.gitignore")]).toEqual([0, ["1", "2"], ["*"]]);
 });
+
+test.concurrent("a call of onFailed is named after its task, and is not shown as executed", async () => {
+  await using project = new Project();
+  project.write("payments.ts", PAYMENTS.replace("  async execute", "  onFailed() {},\n$&"));
+  const dev = project.dev();
+  await dev.next("Ctrl-C stops");
+  await dev.send({ id: "a", value: { refuses: "no such account" } });
+  await dev.next("finished   onFailed of a");
+  expect(dev.log).not.toMatch(/executed|payments\.dead/);
+});
