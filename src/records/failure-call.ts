@@ -125,7 +125,7 @@ export interface FailedRecordFacts {
   readonly isParkedWithoutRun: boolean;
 }
 
-export function readFailedRecordFacts(call: OwnRecord): FailedRecordFacts {
+export function readFailedRecordFacts(call: TaskRecord): FailedRecordFacts {
   const { reason, taskId, laterPosition, origin, error, overruled } = DeadLetterHeader;
   const text = (name: string): string => letterText(call, name);
   return {

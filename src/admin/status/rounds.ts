@@ -4,7 +4,7 @@
  * next. A round is small enough to block the event loop only briefly, and a pause follows it. Too many requests thus
  * make the queue longer, until they are refused, but cannot keep the node from renewing its lease.
  *
- * `FailureGate` has an instance of its own, so that polls do not hold up the calls of `onFailed`.
+ * `FailureLookUps` has an instance of its own, so that polls do not hold up the calls of `onFailed`.
  */
 import type { PolledStatus } from "../../http-api/polled-status.ts";
 import { HttpError } from "../http/route.ts";

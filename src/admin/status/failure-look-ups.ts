@@ -1,0 +1,76 @@
+/**
+ * Looks up the task ids of the calls of `onFailed`, for `FailureGate`. A search costs nearly the same for one id as for
+ * a thousand, but only as many calls ask at once as have a slot. So a search also takes the ids of the calls that are
+ * next in their partitions, and keeps its answers for a moment.
+ */
+import { RecentMap } from "../../core/collections/recent-map.ts";
+import type { PartitionId, RecordPosition } from "../../core/protocol/identity.ts";
+import { positionText } from "../../http-api/task-end.ts";
+import { type FailedRecordFacts, readFailedRecordFacts } from "../../records/failure-call.ts";
+import { type EndSources, findEnds, type FoundEnd } from "./end-search.ts";
+import { lookUpInIndex, readsToEnd } from "./indexed-rows.ts";
+import { StatusRounds } from "./rounds.ts";
+
+/** The calls hold their slots meanwhile. A dead letter is written before its row, which this pause lets arrive. */
+const ROUND_PAUSE_MS = 20;
+const ROUNDS_FOR_ROW = 10;
+const AHEAD_MAX = 1_000;
+/** A record that is sent this shortly before a call can be missed. */
+const KEPT_MS = 2_000;
+/** Each node with calls reads this many records of a backlog, and keeps four bytes of each. */
+const BACKLOG_MAX = 1_000_000;
+
+export class FailureLookUps {
+  readonly #sources: EndSources;
+  readonly #rounds = new StatusRounds((topic, ids) => this.#search(topic, ids), ROUND_PAUSE_MS);
+  /** By `IndexedTask.key`. */
+  readonly #kept = new RecentMap<string, FoundEnd & { readonly until: number }>(10 * AHEAD_MAX);
+  /** By the topic of the failed tasks: the last call of each partition that waits for the next search. */
+  readonly #asking = new Map<string, Map<PartitionId, number>>();
+
+  constructor(sources: EndSources) {
+    this.#sources = sources;
+  }
+
+  async find({ topic, id, position }: FailedRecordFacts, call: RecordPosition): Promise<FoundEnd> {
+    const kept = this.#findKept(lookUpInIndex(this.#sources.node, topic, id).key);
+    // The failure's own row shows that the answer is not from before the failure.
+    if (kept?.rows.some((row) => row.letterTopic !== "" && positionText(row) === position)) return kept;
+    this.#asking.getOrInsertComputed(topic, () => new Map()).set(call.partitionId, call.offset);
+    for (let round = 1; ; round++) {
+      const found = (await this.#rounds.ask(topic, [id], 0)).get(id)!;
+      const awaitsRow = found.gap === "journal" || (found.record?.position === position && !found.record.isEntry);
+      if (!awaitsRow || round === ROUNDS_FOR_ROW) return found;
+    }
+  }
+
+  #findKept(key: string): FoundEnd | undefined {
+    const kept = this.#kept.get(key);
+    return kept !== undefined && this.#sources.node.now() < kept.until ? kept : undefined;
+  }
+
+  async #search(topic: string, ids: readonly string[]): Promise<Map<string, FoundEnd>> {
+    const { node } = this.#sources;
+    await readsToEnd(node);
+    const asked = new Set(ids);
+    const tasks = [...asked.union(new Set(this.#takeNextIds(topic)))]
+      .map((id) => lookUpInIndex(node, topic, id))
+      .filter(({ id, key, offsets }) => asked.has(id) || (offsets.length > 0 && this.#findKept(key) === undefined));
+    const found = await findEnds(this.#sources, topic, tasks, BACKLOG_MAX);
+    const until = node.now() + KEPT_MS;
+    for (const { id, key } of tasks) if (found.get(id)!.gap === null) this.#kept.set(key, { ...found.get(id)!, until });
+    return found;
+  }
+
+  *#takeNextIds(topic: string): Generator<string> {
+    const asking = [...(this.#asking.get(topic) ?? [])];
+    this.#asking.delete(topic);
+    for (const [partitionId, last] of asking)
+      for (let offset = last + 1; offset <= last + AHEAD_MAX / asking.length; offset++) {
+        const call = this.#sources.node.parts.consumption.record(partitionId, offset);
+        if (call === null) break;
+        const failed = readFailedRecordFacts(call);
+        if (failed.topic === topic && !failed.isRefused) yield failed.id;
+      }
+  }
+}
