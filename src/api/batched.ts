@@ -415,7 +415,7 @@ function rejectAll<T>(runs: readonly Run<T>[], newError: () => Error): void {
 
 /** Ends a run that was aborted before the user's function received it. */
 function rejectAsAborted<T>({ reject, signal }: Run<T>): void {
-  reject(new NothingHappened("it was aborted before its batch began", { cause: signal.reason }));
+  reject(freeRepeat(new NothingHappened("it was aborted before its batch began", { cause: signal.reason })));
 }
 
 /** Ends each run by what the user's function has returned. A task without a recognisable outcome ends unknown. */

@@ -25,7 +25,8 @@ class Clocks implements Observer {
     if (!settings.isOrdered || this.jumpsMs === 0) return 0;
     for (const id of taskIds) {
       const last = runsByTask.get(id)?.at(-1);
-      if (last?.key != null && (last.snoozeMs ?? last.retryAfterMs) !== undefined) return this.jumpsMs;
+      if (last?.key != null && (last.snoozeMs ?? last.retryAfterMs ?? settings.retryDelaysMs) !== undefined)
+        return this.jumpsMs;
     }
     return 0;
   }

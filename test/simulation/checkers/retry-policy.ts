@@ -35,8 +35,9 @@ export function retriesFollowTheirPolicy(world: World): Observer {
     if (before.length === 0 || rescheduled.has(run.taskId) || run.attempt > settings.attemptsMax) return;
     // The same page: an ordered task can come early if its handler ends after its partition has moved.
     if (settings.isOrdered && before.some((each) => moves.hasRevokedDuring(each))) return;
+    // The delay of a hang begins at its time limit, of which the wait for a batch can have taken a tenth.
     const ends = before.map(({ startedAt, endedAt }) =>
-      Math.min(endedAt, startedAt + settings.timing.handlerTimeoutMs),
+      Math.min(endedAt, startedAt + 0.9 * settings.timing.handlerTimeoutMs),
     );
     const dueAt = Math.min(...ends) + (1 - DRIFT) * delayAfter(settings, run.attempt - 1);
     if (world.now + clocks.jumpsMs < dueAt) violated("R23i", `${describeRun(run)} is due only at ${dueAt}`);

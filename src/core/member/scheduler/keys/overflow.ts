@@ -102,6 +102,11 @@ export class Overflow {
         if (partition.requeued.decisionAt(at) !== undefined) continue;
         if (isInDoubt && (!gate.isHeldBack || gate.queueIn(partition)!.priority?.has(at) === true)) continue;
         const outcome = isInDoubt ? JournalOutcome.postponedUnclear : JournalOutcome.postponed;
+        // A backlog returns when its key has room. A task that is here only for its early check is not due yet (R23i).
+        if (partition.waits.awaitsEarlyCheck(at)) {
+          moveToSideTopic(state, partition, at, { outcome, at: partition.waits.startsAt.get(at)! });
+          continue;
+        }
         moveToSideTopic(state, partition, at, { outcome, at: now + DUE_MS, isBacklog: true });
         gate.openBacklog().moved(false, now);
       }
