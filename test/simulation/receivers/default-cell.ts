@@ -3,6 +3,7 @@ import { nodeConfig } from "../../../src/config/node-config.ts";
 import { DeadLetterHeader } from "../../../src/records/dead-letter.ts";
 import { readHeaderText } from "../../../src/records/headers.ts";
 import type { CoordinatorKind } from "../coordinator.ts";
+import { simulateHttp } from "../http.ts";
 import { BEFORE_NEW, FIRST_TOPIC } from "../partition-numbers.ts";
 import { Random } from "../random.ts";
 import { Simulation } from "../simulation.ts";
@@ -19,12 +20,21 @@ export interface CellPlan {
   readonly partitions?: number;
   /** Gives the nodes the services through which a test can act. */
   readonly hasOperator?: boolean;
+  /** Gives the nodes their HTTP ports, for `runApplication`. */
+  readonly hasHttp?: boolean;
   readonly coordinator?: CoordinatorKind;
 }
 
 /** Calls `use` when every node has its partitions. */
 export function inDefaultCell<T>(
-  { definitions, nodes = 1, partitions = PARTITIONS, hasOperator = false, coordinator = "zookeeper" }: CellPlan,
+  {
+    definitions,
+    nodes = 1,
+    partitions = PARTITIONS,
+    hasOperator = false,
+    hasHttp = false,
+    coordinator = "zookeeper",
+  }: CellPlan,
   use: (cell: Simulation) => T,
 ): T {
   const config = nodeConfig({ zookeeper: "simulated:2181", kafkaBrokers: ["simulated:9092"] });
@@ -40,6 +50,7 @@ export function inDefaultCell<T>(
   const random = new Random(1);
   const behaviour = createBehaviour(work, random);
   const cell = new Simulation({ random, settings, behaviour, definitions, observers: [], withNotes: false });
+  using _ = hasHttp ? simulateHttp(cell) : null;
   return cell.within(() => {
     for (const name of cell.names) {
       cell.configure(name, { hangMaxMs: config.hangMaxMs });
