@@ -61,7 +61,8 @@ export interface Client<Tasks extends AnyTasks = AnyDefinition> {
   /** Cancels a task that has not started. Needs `node`. */
   readonly cancel: (topic: TopicOf<Tasks>, id: TextOrInteger) => Promise<Cancellation>;
   /**
-   * Resolves with how the task ended, also if it failed. Needs `node`.
+   * Resolves with how the task ended, also if it failed. If its id was sent twice, it waits for both records, and at
+   * `timeoutMs` resolves with the death of one if the other is still delayed. Needs `node`.
    * @throws VouchError "unavailable" if no end is known after `timeoutMs`, by default the client's
    */
   readonly wait: (

@@ -31,7 +31,7 @@ export interface Cancellation {
 
 export interface Rescheduling {
   /**
-   * - rescheduled: only the new time holds.
+   * - rescheduled: the task waits for the new time. A later send of its id has its own.
    * - too-late: the task is no longer delayed: it has begun, has ended, or is cancelled.
    * - not-found: the cell knows no task with this id.
    */

@@ -218,3 +218,16 @@ test("[long] calls with keys find the one of two nodes that has their onFailed",
   await until(() => new Set(ids()).size === 24, { everyMs: 100 });
   expect(cell.logged.map(({ message }) => message).join()).toContain("the call waits for another");
 });
+
+test("`task` says that a dead id's planned record waits, with a node and from the data folder", async () => {
+  await using cell = await EmbeddedCell.open();
+  await cell.produce("orders", [order("a", { "run-at": "2999-01-01T00:00:00Z" })]);
+  const node = await start(cell, [{ onFailed() {} }]);
+  await committed(cell, "orders", 1);
+  await cell.produce("orders", [order("a")]);
+  await listed(node, "orders", "RangeError");
+  expect((await command(node, "task", "a")).out).toStartWith("a: later");
+  expect(JSON.parse((await command(node, "task", "a", "--json")).out).state).toBe("later");
+  await node.stop();
+  expect((await runHere(["task", "a", "--data-dir", cell.path])).out).toStartWith("a: later");
+});
