@@ -42,7 +42,7 @@ export interface Rescheduling {
 
 export type Change = TaskName &
   ({ readonly action: "cancel" } | { readonly action: "reschedule"; readonly runAt: string });
-type ChangeResult = Cancellation | Rescheduling;
+export type ChangeResult = Cancellation | Rescheduling;
 /** The node said "too-late" because an attempt is running. That is not final: the attempt may end without an effect. */
 type Running = { readonly outcome: "running"; readonly text: string };
 
@@ -114,6 +114,7 @@ class RequestLimit {
 /** Cancels and reschedules tasks. Calls with the same action and topic share a request. */
 export class Changes {
   readonly #nodes: Nodes;
+  readonly #unknownForMs: number;
   /** The batches that have not been sent and still take ids. The key has all that their changes must share. */
   readonly #filling = new Map<string, Batch>();
   readonly #requests = new RequestLimit();
@@ -122,8 +123,9 @@ export class Changes {
   /** Until then, only reschedules to the same time share a request. */
   #oneRunAtUntilMs = 0;
 
-  constructor(nodes: Nodes) {
+  constructor(nodes: Nodes, unknownForMs: number = UNKNOWN_FOR_MS) {
     this.#nodes = nodes;
+    this.#unknownForMs = unknownForMs;
   }
 
   /**
@@ -131,7 +133,7 @@ export class Changes {
    * @throws VouchError if the outcome is not known by `deadlineMs`
    */
   async make(change: Change, isStored: boolean, deadlineMs: number): Promise<ChangeResult> {
-    const unknownUntilMs = performance.now() + Math.min(UNKNOWN_FOR_MS, (deadlineMs - performance.now()) / 2);
+    const unknownUntilMs = performance.now() + Math.min(this.#unknownForMs, (deadlineMs - performance.now()) / 2);
     const waitsUntilMs = deadlineMs - Math.min(CANCEL_MS, (deadlineMs - performance.now()) / 4);
     let known: string = NOT_KNOWN[change.action];
     // The first request does not wait for running attempts, because the other tasks in it would get their results late.

@@ -17,12 +17,14 @@ import type { FollowUpOptions, Sent } from "../api/send.ts";
 import { SEND_OPTIONS } from "../client/outgoing-task.ts";
 import { knownFields } from "../client/send-error.ts";
 import { parseIdentifier } from "../client/task-fields.ts";
+import { Activity } from "../execution/activity.ts";
 import { buildFollowUp } from "../execution/follow-ups.ts";
 import { boundedLogger } from "../execution/log-line.ts";
 import { errorForReturnValue } from "../execution/return-value.ts";
 import { classOf, describeError, summarizeError } from "../util/errors.ts";
 import { decodeJson } from "../task-types/decode-json.ts";
 import { RUN_AT } from "../records/headers.ts";
+import type { TaskName } from "../records/task-id.ts";
 import { TaskMaker } from "../task-types/task-maker.ts";
 import type { Channel } from "./channel.ts";
 import {
@@ -60,6 +62,8 @@ export class Handlers implements TestCalls, BlockingCalls {
   readonly #node: Pick<Channel<NodeCalls>, "call">;
   readonly #observations = new Map<string, TaskObservations>();
   readonly #running = new Map<number, AbortController>();
+  /** What the calls that run have given to `context.progress`. */
+  readonly #activities = new Map<CallData, Activity>();
   /** What `decode` has returned, by number. A payload need not be JSON, so the node gets only its number. */
   readonly #payloads = new Map<number, unknown>();
   #decoded = 0;
@@ -85,6 +89,11 @@ export class Handlers implements TestCalls, BlockingCalls {
     const { attempts, checks, error: thrown, followUps } = this.#observationsFor(topic, offset);
     const error = thrown ?? (deadLetterError === undefined ? undefined : new Error(deadLetterError));
     return { topic, id, result, reason, attempts, checks, error, followUps: [...followUps.values()], elapsedMs };
+  }
+
+  progressOf({ topic, id }: TaskName): Activity["progress"] {
+    for (const [call, { progress }] of this.#activities) if (call.topic === topic && call.id === id) return progress;
+    return null;
   }
 
   /** Aborts the handlers and checks that run, and resolves when they have ended. */
@@ -118,6 +127,7 @@ export class Handlers implements TestCalls, BlockingCalls {
     const notes = this.#observationsFor(call.topic, call.record.offset);
     const controller = new AbortController();
     this.#running.set(call.number, controller);
+    this.#activities.set(call, new Activity());
     const failures: SendFailures = new Map();
     const context = this.#buildContext(call, controller.signal, failures);
     let value: unknown;
@@ -138,6 +148,7 @@ export class Handlers implements TestCalls, BlockingCalls {
     } finally {
       if (call.attempt === 0) notes.checks.push(ANSWERS.find((answer) => answer === value) ?? "none");
       this.#running.delete(call.number);
+      this.#activities.delete(call);
       if (this.#running.size === 0) this.#onIdle?.();
     }
   }
@@ -184,7 +195,7 @@ export class Handlers implements TestCalls, BlockingCalls {
       isLastAttempt,
       token: FencingToken.parse(token)!,
       log: boundedLogger(this.#logger),
-      progress: () => undefined, // a test cell has no story to show it in
+      progress: (fraction, text) => this.#activities.get(call)?.setProgress(fraction, text),
       send,
       hasCheck: check !== null,
       hasRetryPolicy: retryDelaysMs !== undefined,

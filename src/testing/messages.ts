@@ -2,7 +2,10 @@
 import type { TaskIdRule, TaskType } from "../api/define.ts";
 import type { Judgement } from "../api/outcome-errors.ts";
 import type { OwnRecord } from "../api/own-record.ts";
+import type { Change, ChangeResult } from "../client/task-actions.ts";
 import type { NodeConfig } from "../config/option-table.ts";
+import type { PolledStatus } from "../http-api/polled-status.ts";
+import type { TaskName } from "../records/task-id.ts";
 import type { TaskOutcome } from "./outcome.ts";
 
 /** What a test can make the cell lose, to put a task in doubt. See `TestSendOptions.lose`. */
@@ -28,6 +31,7 @@ export interface CellSettings {
   readonly types: readonly TypeData[];
   readonly node: NodeSettings;
   readonly skipWaits: boolean;
+  readonly shiftRunAt: boolean;
   readonly timeoutMs: number;
 }
 
@@ -84,6 +88,8 @@ export interface NodeCalls {
   followUp(call: number, topic: string, record: RecordData, options: object): Promise<string>;
   joinBatch(call: number, batch: number): Promise<void>;
   callRefused(call: number, retryAfterMs: number, isQuota: boolean): Promise<void>;
+  change(change: Change): Promise<ChangeResult>;
+  status(name: TaskName): Promise<PolledStatus>;
   endOf(topic: string, offset: number): Promise<End>;
   settle(): Promise<readonly End[]>;
   skip(ms: number): Promise<readonly End[]>;

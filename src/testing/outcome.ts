@@ -1,7 +1,8 @@
 /** What a test cell reports about a task. These types are part of `vouch/test`. */
 import type { CheckAnswer } from "../core/protocol/events.ts";
 
-export type TaskResult = "executed" | "checked" | "duplicate" | "dead" | "parked" | "dropped" | "passed-by";
+export type TaskResult =
+  "executed" | "checked" | "duplicate" | "dead" | "parked" | "dropped" | "cancelled" | "passed-by";
 
 /** A task that a handler or a check has sent with `context.send`. */
 export interface FollowUp {

@@ -4,9 +4,13 @@
  */
 import { isUserDefined, type TaskLogger, type TaskType } from "../api/define.ts";
 import type { AnyDefinition, AnyTasks, PayloadOf, SendOptions, Sent, TopicOf } from "../api/send.ts";
-import { outgoingTask, SEND_OPTIONS } from "../client/outgoing-task.ts";
+import type { Client } from "../client/client.ts";
+import { checkedId, outgoingTask, SEND_OPTIONS } from "../client/outgoing-task.ts";
 import { idByRule } from "../client/rule-id.ts";
 import { badInput, knownFields } from "../client/send-error.ts";
+import type { Cancellation, Rescheduling } from "../client/task-actions.ts";
+import { parseRunAtOption } from "../client/task-fields.ts";
+import type { TaskName } from "../records/task-id.ts";
 import { shown } from "../util/values.ts";
 import { endsWithin } from "../util/waiting.ts";
 import { type CloseApps, hasApp, openApps } from "../api/apps.ts";
@@ -17,10 +21,15 @@ import { type End, type NewTaskData, type NodeSettings, toRecordData } from "./m
 import type { TaskOutcome } from "./outcome.ts";
 
 export interface TestCellOptions extends NodeSettings {
-  /** How long `run`, `settle` and `skip` wait, in real time, before they fail. Default: 4000. */
+  /** How long a call of the cell waits, in real time, before it fails. Default: 4000. */
   readonly timeoutMs?: number;
   /** false: `run` and `settle` wait for delays, back-offs and `effectSettleMs` in real time. Default: true. */
   readonly skipWaits?: boolean;
+  /**
+   * The cell's clock skips time, and the test's does not. So the cell adds the skipped time to each `runAt`, and
+   * `Date.now() + HOUR` stays an hour away. false: it takes each `runAt` as it is, as a fixed date needs. Default: true.
+   */
+  readonly shiftRunAt?: boolean;
   /** Gets the lines of `context.log`, and the node's warnings and errors; for example `console`. Default: nobody. */
   readonly logger?: TaskLogger;
 }
@@ -34,7 +43,11 @@ export interface TestSendOptions extends SendOptions {
   readonly lose?: "answer" | "request" | undefined;
 }
 
-/** The functions do not use `this`, so they can be destructured. `send` and `sendMany` are those of a client. */
+/**
+ * The functions do not use `this`, so they can be destructured. `send`, `sendMany`, `cancel`, `reschedule` and `status`
+ * are those of a client. `startTestCell` always gives the last three. They are optional, so that a test's own cell need
+ * not have them.
+ */
 export interface TestCell<Tasks extends AnyTasks = AnyDefinition> extends AsyncDisposable {
   /** Sends a task, and waits for its end. If it fails, this also waits for its `onFailed`. */
   readonly run: <Topic extends TopicOf<Tasks>>(
@@ -51,6 +64,12 @@ export interface TestCell<Tasks extends AnyTasks = AnyDefinition> extends AsyncD
     topic: Topic,
     tasks: readonly (TestSendOptions & { readonly payload: PayloadOf<Tasks, Topic> })[],
   ) => Promise<Sent[]>;
+  /** Cancels a task that has had no effect. Its outcome has the result "cancelled". */
+  readonly cancel?: Client<Tasks>["cancel"];
+  /** Gives a delayed task or a retry another time. */
+  readonly reschedule?: Client<Tasks>["reschedule"];
+  /** The task's state and progress now. It lets no time pass: call `skip` first. */
+  readonly status?: NonNullable<Client<Tasks>["status"]>;
   /** Waits until all tasks have ended, follow-ups included. Returns all outcomes so far, in the order of their ends. */
   readonly settle: () => Promise<TaskOutcome<TopicOf<Tasks>>[]>;
   /** Lets this much time pass, and runs what becomes due. Returns all outcomes so far. */
@@ -62,6 +81,7 @@ export interface TestCell<Tasks extends AnyTasks = AnyDefinition> extends AsyncD
 const OPTIONS = [
   "timeoutMs",
   "skipWaits",
+  "shiftRunAt",
   "logger",
   "checkAttemptsMax",
   "checkBackoffMs",
@@ -92,11 +112,12 @@ const SILENT: TaskLogger = { info: () => undefined, warn: () => undefined, error
 export async function startTestCell<const Tasks extends AnyTasks>(
   tasks: Tasks,
   options: TestCellOptions = {},
-): Promise<TestCell<Tasks>> {
+): Promise<Required<TestCell<Tasks>>> {
   knownFields("options", options, OPTIONS);
-  const { timeoutMs = TIMEOUT_MS, skipWaits = true, logger = SILENT, ...node } = options;
+  const { timeoutMs = TIMEOUT_MS, skipWaits = true, shiftRunAt = true, logger = SILENT, ...node } = options;
   checkDuration("timeoutMs", timeoutMs);
   if (typeof skipWaits !== "boolean") throw badInput("skipWaits", "true or false", shown(skipWaits));
+  if (typeof shiftRunAt !== "boolean") throw badInput("shiftRunAt", "true or false", shown(shiftRunAt));
   if ((["info", "warn", "error"] as const).some((level) => typeof logger?.[level] !== "function"))
     throw badInput("logger", "an object with the functions info, warn and error", shown(logger));
   const types = resolveTasks([{ name: "startTestCell(tasks)", exported: tasks }]);
@@ -116,7 +137,7 @@ export async function startTestCell<const Tasks extends AnyTasks>(
   };
   try {
     closeApps = await openApps(types, { onCloseError: (error) => closeErrors.push(error) });
-    await cell.call("start", { types: handlers.typeData, node, skipWaits, timeoutMs });
+    await cell.call("start", { types: handlers.typeData, node, skipWaits, shiftRunAt, timeoutMs });
   } catch (error) {
     await close().catch(() => undefined); // the first error says more
     throw error;
@@ -127,6 +148,10 @@ export async function startTestCell<const Tasks extends AnyTasks>(
     await cell.call("send", topic, tasks);
     return tasks.map(({ id }) => ({ id }));
   };
+  const nameOf = (topic: string, id: unknown): TaskName => ({
+    topic: typeOf(types, topic).topic,
+    id: checkedId(id, "id"),
+  });
   return {
     async run(topic, payload, more) {
       const offset = await cell.call("send", topic, [newTask(typeOf(types, topic), payload, more)]);
@@ -134,6 +159,17 @@ export async function startTestCell<const Tasks extends AnyTasks>(
     },
     send: async (topic, payload, more) => (await store(topic, [newTask(typeOf(types, topic), payload, more)]))[0]!,
     sendMany: async (topic, list) => store(topic, newTasks(typeOf(types, topic), list)),
+    cancel: async (topic, id) =>
+      (await cell.call("change", { action: "cancel", ...nameOf(topic, id) })) as Cancellation,
+    async reschedule(topic, id, time) {
+      const runAt = parseRunAtOption(time, "runAt");
+      return (await cell.call("change", { action: "reschedule", ...nameOf(topic, id), runAt })) as Rescheduling;
+    },
+    async status(topic, id) {
+      const name = nameOf(topic, id);
+      const status = await cell.call("status", name);
+      return status.state === "running" ? { ...status, progress: handlers.progressOf(name) } : status;
+    },
     settle: async () => (await cell.call("settle")).map((end) => outcomeOf(end)),
     skip: async (ms) => (await cell.call("skip", checkDuration("the time to skip", ms))).map((end) => outcomeOf(end)),
     close,

@@ -7,12 +7,14 @@
 import { isUserDefined, type TaskType } from "../../api/define.ts";
 import { sideTopicForOutcome, reasonForOutcome, JournalOutcome } from "../../core/protocol/outcomes.ts";
 import type { JournalRows } from "../../core/protocol/rows.ts";
-import { LATER_FROM } from "../../core/protocol/identity.ts";
+import { formatPartition, LATER_FROM } from "../../core/protocol/identity.ts";
 import { offsetAt } from "../../core/protocol/offsets.ts";
 import { endName, toDisplayOutcome } from "../../http-api/task-end.ts";
 import { toHeaderList, type OutgoingRecord, type TaskProducer } from "../../task-log/task-log.ts";
 import { roundUpToMoveTime, WAITING_PARTITION } from "../../records/later.ts";
 import { DeadLetterHeader } from "../../records/dead-letter.ts";
+import { parseDecisionKey } from "../../records/decision-key.ts";
+import type { TaskName } from "../../records/task-id.ts";
 import { isTickOffset } from "../../records/tick.ts";
 import type { End, Loss } from "../messages.ts";
 
@@ -24,6 +26,8 @@ export interface TrackedTask {
   lose: Loss | undefined;
   /** When its waiting record in `<topic>.later` becomes due and is moved; 0 if none waits there. */
   dueAtMs: number;
+  /** The position of its last reschedule, or "". Its records from before that one do not run. */
+  rescheduledAt: string;
   lastError: string | undefined;
   end: End | null;
   /** The task that calls `onFailed` for this one. */
@@ -47,6 +51,10 @@ export class TaskTracker implements TaskProducer {
 
   at(topic: string, partition: number, offset: number): TrackedTask | undefined {
     return isTickOffset(offset) ? this.#ticks.get(`${topic}:${offset}`) : this.#recordsOf(topic, partition)[offset];
+  }
+
+  isUnfinished({ topic, id }: TaskName): boolean {
+    return this.unfinished.values().some((entry) => entry.topic === topic && entry.id === id);
   }
 
   nextOffset(topic: string): number {
@@ -85,13 +93,17 @@ export class TaskTracker implements TaskProducer {
       const entry = this.at(topic, partition, offsetAt(offsets, i));
       const end = ends[i] ?? JournalOutcome.executed;
       const result = toDisplayOutcome(endName(end));
-      if (result === "later" || result === "unclear" || entry === undefined || !this.unfinished.delete(entry)) continue;
+      if (entry === undefined) continue;
+      if (end === JournalOutcome.rescheduled)
+        entry.rescheduledAt = `${formatPartition(topic, partition)}:${offsetAt(offsets, i)}`;
+      if (result === "later" || result === "unclear" || result === "decided" || !this.unfinished.delete(entry))
+        continue;
       const hasDeadLetter = sideTopicForOutcome(end) !== undefined;
       entry.end = {
         topic,
         offset: entry.offset,
         id: ids[i] ?? entry.id,
-        result: result as End["result"], // a test cell has no operator's decisions, so no other result can occur
+        result: result as End["result"], // nobody can close a task in a test cell
         reason: hasDeadLetter ? reasonForOutcome(end) : undefined,
         error: hasDeadLetter ? entry.lastError : undefined,
         elapsedMs: Date.now() - entry.sentAtMs,
@@ -116,6 +128,7 @@ export class TaskTracker implements TaskProducer {
       lose,
       sentAtMs: Date.now(),
       dueAtMs: 0,
+      rescheduledAt: "",
       lastError: undefined,
       end: null,
     };
@@ -126,7 +139,10 @@ export class TaskTracker implements TaskProducer {
   #trackRequeued(topic: string, record: OutgoingRecord): void {
     const entry = this.#originOf(record);
     this.#recordsOf(topic, LATER_FROM + record.partition!).push(entry);
-    if (entry === undefined) return;
+    // A cancel or a reschedule can be too late, so its own record says nothing about when the task is due.
+    const isDecision =
+      parseDecisionKey(Buffer.from(record.key ?? ""), headerText(record, DeadLetterHeader.group)) !== null;
+    if (isDecision || entry?.rescheduledAt !== headerText(record, DeadLetterHeader.rescheduled)) return;
     entry.dueAtMs =
       record.partition === WAITING_PARTITION
         ? roundUpToMoveTime(Date.parse(headerText(record, DeadLetterHeader.due)))

@@ -3,14 +3,19 @@
  * it jumps its clock to the earliest of those times. So a retry after an hour takes milliseconds.
  */
 import { randomBytes } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { BearerToken } from "../../admin/bearer-token.ts";
 import type { TaskType } from "../../api/define.ts";
 import type { OwnRecord } from "../../api/own-record.ts";
 import { Cron } from "../../api/schedules/cron.ts";
+import type { Change, ChangeResult } from "../../client/task-actions.ts";
 import { nodeConfig } from "../../config/node-config.ts";
 import type { NodeConfig } from "../../config/option-table.ts";
 import { openEmbeddedCoordinator } from "../../coordinator/embedded/embedded-coordinator.ts";
 import { NodeCore } from "../../core/node.ts";
 import { partitionOf, topicIndexOf } from "../../core/protocol/identity.ts";
+import type { PolledStatus } from "../../http-api/polled-status.ts";
 import { loggerTo } from "../../util/log.ts";
 import { ownIdentity, readProcess } from "../../runtime/membership/process-identity.ts";
 import type { RuntimeOptions } from "../../node/options.ts";
@@ -20,6 +25,7 @@ import { readUptimeMs } from "../../util/boot-clock.ts";
 import { describeError, VouchError } from "../../util/errors.ts";
 import { openEmbeddedTaskLog } from "../../task-log/embedded/embedded-task-log.ts";
 import { RUN_AT } from "../../records/headers.ts";
+import type { TaskName } from "../../records/task-id.ts";
 import { tickRecord } from "../../records/tick.ts";
 import type { Channel } from "../channel.ts";
 import {
@@ -32,6 +38,7 @@ import {
   type TestCalls,
 } from "../messages.ts";
 import type { SkippingClock } from "./clock.ts";
+import { NodeClient } from "./node-client.ts";
 import { TaskTracker } from "./task-tracker.ts";
 import { RemoteTasks } from "./remote-tasks.ts";
 import { listTaskWaits } from "./waits.ts";
@@ -40,6 +47,7 @@ const LONG_MS = 2_000_000_000;
 /** The longest single jump. It is well below `LONG_MS`, so that sessions and leases are renewed between two jumps. */
 const JUMP_MAX_MS = LONG_MS / 10;
 const TASKS_SHOWN_MAX = 5;
+const ANY_PORT = "127.0.0.1:0";
 
 /** A lone node has nobody to wait for, and no jump may end its session or its lease. */
 const TIMING: Partial<NodeConfig> = {
@@ -70,6 +78,9 @@ export class TestNode implements NodeCalls {
   #tickedMs = 0;
   #tracker!: TaskTracker;
   #core!: NodeCore;
+  #client!: NodeClient;
+  /** The calls of the client that are under way. */
+  #clientCalls = 0;
   #failure: Error | null = null;
 
   constructor(folder: string, clock: SkippingClock, test: () => Channel<TestCalls>) {
@@ -81,7 +92,7 @@ export class TestNode implements NodeCalls {
   async start(settings: CellSettings): Promise<void> {
     this.#settings = settings;
     const test = this.#test();
-    const own = { nodeId: "test", singleNode: true, peerListen: "127.0.0.1:0", httpListen: "off", remember: 200_000 };
+    const own = { nodeId: "test", singleNode: true, peerListen: ANY_PORT, httpListen: ANY_PORT, remember: 200_000 };
     const config = { ...nodeConfig({ ...settings.node, ...own, dataDir: this.#folder }), ...TIMING };
     this.#tasks = new RemoteTasks(test, ({ topic, offset }) => this.#tracker.at(topic, 0, offset)!);
     this.#types = settings.types.map((data) => this.#tasks.buildRemoteType(data));
@@ -99,7 +110,16 @@ export class TestNode implements NodeCalls {
     this.#tracker = new TaskTracker(types, taskLog.producer());
     taskLog.producer = (): TaskTracker => this.#tracker;
     const watchdog = { healthyMs: Number.MAX_SAFE_INTEGER, pollMs: 10 };
-    const node = await startRuntime({ ...options, watchdog, core: (...given) => this.#observedCore(...given) });
+    const tokenFile = join(this.#folder, "admin-token");
+    writeFileSync(tokenFile, randomBytes(32).toString("hex"));
+    const adminToken = new BearerToken(tokenFile, (level, message) => options.log(level, message, {}));
+    const node = await startRuntime({
+      ...options,
+      adminToken,
+      watchdog,
+      core: (...given) => this.#observedCore(...given),
+    });
+    this.#client = new NodeClient(node.httpAddress, adminToken.current(), settings.timeoutMs);
     void node.ended.then(({ error, reason }) => {
       this.#failure = new VouchError(
         "closed",
@@ -126,6 +146,30 @@ export class TestNode implements NodeCalls {
 
   async callRefused(call: number, retryAfterMs: number, isQuota: boolean): Promise<void> {
     await this.#tasks.contextOf(call).callRefused?.(retryAfterMs, isQuota);
+  }
+
+  change(given: Change): Promise<ChangeResult> {
+    const change = given.action === "reschedule" ? { ...given, runAt: this.#shiftedTime(given.runAt) } : given;
+    return this.#callClient(() => this.#client.change(change, this.#tracker.isUnfinished(change)));
+  }
+
+  status(name: TaskName): Promise<PolledStatus> {
+    return this.#callClient(() => this.#client.status(name));
+  }
+
+  /**
+   * First lets the node take in what was sent, so that the answer does not depend on the machine's speed. It does not
+   * wait for handlers, because one of them may be the caller. The clock makes no jump meanwhile: a `settle` that waits
+   * would otherwise run the task that is being cancelled, and use up the call's time.
+   */
+  async #callClient<Answer>(call: () => Promise<Answer>): Promise<Answer> {
+    this.#clientCalls++;
+    try {
+      await this.#until(() => this.#tasks.running.size > 0 || this.#idleMs() > 0, false);
+      return await call();
+    } finally {
+      this.#clientCalls--;
+    }
   }
 
   async endOf(topic: string, offset: number): Promise<End> {
@@ -169,12 +213,16 @@ export class TestNode implements NodeCalls {
     );
   }
 
-  /** Adds the skipped time to `run-at`. The test's clock skips nothing, and "in an hour" must mean the same here. */
+  /** The test's clock skips nothing, and "in an hour" must mean the same here. So this adds the skipped time. */
+  #shiftedTime(runAt: string): string {
+    return this.#settings.shiftRunAt ? new Date(Date.parse(runAt) + this.#clock.skippedMs).toISOString() : runAt;
+  }
+
   #shifted(data: RecordData): OwnRecord {
     const record = fromRecordData(data);
     const runAt = record.headers[RUN_AT];
     if (runAt === undefined) return record;
-    const shifted = new Date(Date.parse(runAt.toString()) + this.#clock.skippedMs).toISOString();
+    const shifted = this.#shiftedTime(runAt.toString());
     return { ...record, headers: { ...record.headers, [RUN_AT]: Buffer.from(shifted) } };
   }
 
@@ -204,7 +252,7 @@ export class TestNode implements NodeCalls {
       if (this.#failure !== null) throw this.#failure;
       if (this.#clock.realMs() >= endsAtMs) throw new VouchError("unavailable", this.#whyNotDone());
       const stops = [...this.#stops].map(({ atMs }) => atMs - Date.now());
-      const ms = skips ? Math.min(this.#idleMs(), JUMP_MAX_MS, ...stops) : 0;
+      const ms = skips && this.#clientCalls === 0 ? Math.min(this.#idleMs(), JUMP_MAX_MS, ...stops) : 0;
       if (ms > 0) this.#clock.skip(ms);
       await this.#clock.realPause(1);
     }
