@@ -40,4 +40,5 @@ export default defineTasks<Entry>({
   },
 
   onUnknown: "park",
+  retry: { attempts: 65, delaysMs: [200, 1_000, 2_000, 10_000, 60_000] }, // for an hour, in which the account waits
 });

@@ -38,6 +38,5 @@ export default defineTasks<Email>({
   // some mails twice: good enough for reminders. "drop" would leave some mails unsent: good enough for greetings.
   onUnknown: "park",
   onError: "unknown", // any other error may have come after the mail
-  attemptsMax: 20,
-  retryBackoffMaxMs: 30_000,
+  retry: { attempts: 30, delaysMs: [500, 1_000, 2_000, 10_000, 60_000, 300_000] }, // for two hours
 });

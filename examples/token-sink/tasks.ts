@@ -47,4 +47,5 @@ export default defineTasks<Move>({
   },
 
   onUnknown: "park",
+  retry: { delaysMs: [200, 1_000, 10_000, 60_000] }, // five attempts
 });

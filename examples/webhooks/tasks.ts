@@ -8,8 +8,8 @@ interface Webhook {
 }
 
 const patienceMs = 1_000;
-/** A receiver may be down for about three hours. Its events delay no others if their Kafka key is the receiver. */
-const retries = { attemptsMax: 30, retryBackoffMs: 500, retryBackoffMaxMs: 600_000 };
+/** A receiver may be down for about four hours. Its events delay no others if their Kafka key is the receiver. */
+const retry = { attempts: 30, delaysMs: [500, 1_000, 2_000, 10_000, 60_000, 600_000] };
 
 export default [
   defineTasks<Webhook>({
@@ -24,7 +24,7 @@ export default [
       throw new Error(`the receiver cannot say: ${response.status}`); // the check runs again later
     },
     onUnknown: "park",
-    ...retries,
+    retry,
   }),
   // These receivers cannot be asked, so an event that may have been delivered is parked. If every receiver ignores a
   // `webhook-id` that it already has, use "execute" instead.
@@ -34,7 +34,7 @@ export default [
     execute: deliver,
     onError: "unknown",
     onUnknown: "park",
-    ...retries,
+    retry,
   }),
 ];
 

@@ -101,7 +101,7 @@ test("the figures in the guarantees and in the guides to retries and timeouts ar
       `\`effectSettleMs\` (${seconds(defaults.effectSettleMs)})`,
       `starts nothing after ${seconds(defaults.leaseMs)}, and aborts its handlers ${seconds(defaults.isolationGraceMs)} later`,
     ],
-    "docs/tasks/retries.md": [
+    "docs/reference/automatic-retries.md": [
       `${defaults.attemptsMax} attempts (\`attemptsMax\`)`,
       `${defaults.retryBackoffMs} ms (\`retryBackoffMs\`)`,
       `${seconds(defaults.retryBackoffMaxMs)} (\`retryBackoffMaxMs\`)`,

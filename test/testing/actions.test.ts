@@ -26,8 +26,8 @@ test("a cancel ends a delayed task, also while `run` waits for it, and its id ca
   expect((await cell.cancel("mails", "never-sent")).outcome).toBe("not-found");
   expect((await cell.status("mails", "never-sent")).state).toBe("unknown");
 
-  await expect(cell.cancel("mail", 7)).rejects.toThrow('topic: expected one of this cell (mails), got "mail"');
-  await expect(cell.reschedule("mails", 7, "tomorrow")).rejects.toThrow(/^runAt: expected a Date/);
+  expect(cell.cancel("mail", 7)).rejects.toThrow('topic: expected one of this cell (mails), got "mail"');
+  expect(cell.reschedule("mails", 7, "tomorrow")).rejects.toThrow(/^runAt: expected a Date/);
 });
 
 test("a rescheduled task runs once, at its last time, which counts from the cell's time", async () => {

@@ -9,7 +9,7 @@ import { temporaryFolder, waitUntil } from "../support/servers/processes.ts";
 const ROOT = join(import.meta.dir, "../..");
 const OPTIONS = { timeoutMs: 60_000 };
 const HOUR_MS = 3_600_000;
-const recipes = blocks(await Bun.file(join(ROOT, "docs/tasks/recipes.md")).text(), "ts");
+const page = await Bun.file(join(ROOT, "docs/tasks/recipes.md")).text();
 
 let respond: (request: Request) => Promise<Response>;
 const service = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: (request) => respond(request) });
@@ -21,11 +21,15 @@ afterAll(async () => {
   await folder.remove();
 });
 
+function recipeOf(topic: string): string {
+  return blocks(page, "ts")
+    .find((recipe) => recipe.includes(`topic: "${topic}"`))!
+    .replace('from "vouch"', `from "${ROOT}/src/definitions.ts"`);
+}
+
 /** The variables are replaced in the text, because other test files share this process and its environment. */
 async function importRecipe(topic: string) {
-  const source = recipes
-    .find((recipe) => recipe.includes(`topic: "${topic}"`))!
-    .replace('from "vouch"', `from "${ROOT}/src/definitions.ts"`)
+  const source = recipeOf(topic)
     .replace("process.env.DATABASE_URL", '"sqlite://:memory:"')
     .replace(/process\.env\.\w+_URL/, `"${service.url.origin}"`);
   const path = join(folder.path, `${topic}.ts`);
@@ -36,6 +40,17 @@ async function importRecipe(topic: string) {
 const codes = await importRecipe("codes");
 const indexing = await importRecipe("indexing");
 const prompts = await importRecipe("prompts");
+
+// This recipe comes with its own test, which the import declares.
+await Bun.write(join(folder.path, "invoices.ts"), recipeOf("invoices"));
+await Bun.write(
+  join(folder.path, "invoices-test.js"),
+  blocks(page, "js")
+    .find((block) => block.includes("./invoices.ts"))!
+    .replace('from "vouch/test"', `from "${ROOT}/src/testing/index.ts"`)
+    .replace("{ shiftRunAt", `{ timeoutMs: ${OPTIONS.timeoutMs}, shiftRunAt`),
+);
+await import(join(folder.path, "invoices-test.js"));
 
 describe("a task that expires", () => {
   /** Runs a task that has an hour left. The provider's response to a POST is 500, and comes after that hour. */

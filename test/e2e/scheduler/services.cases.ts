@@ -20,12 +20,15 @@ const THROWS_RESPONSE = 'throw new NothingHappened("too many mails", { cause: re
 const THROWS_NOTHING_HAPPENED =
   'throw new NothingHappened("too many", { retryAfterMs: 1_000 * Number(response.headers.get("retry-after")) })';
 
-/** The e-mail module of the docs, with another topic and another `throw`. */
+/** The e-mail module of the docs, with another topic, another `throw`, and automatic retries. */
 function mailModule(topic: string, throws: string): string {
   const blocks = readFileSync(join(ROOT, "docs/tasks/recipes.md"), "utf8").split(/^```.*$/m);
   const source = blocks.find((block) => block.includes('topic: "mails"') && block.includes(THROWS_RESPONSE));
   if (source === undefined) throw new Error(`expected a module for "mails" with ${THROWS_RESPONSE} in the docs`);
-  return source.replace('"mails"', `"${topic}"`).replace(THROWS_RESPONSE, throws);
+  return source
+    .replace('"mails"', `"${topic}"`)
+    .replace(THROWS_RESPONSE, throws)
+    .replace(/^ *retry: .*\n/m, "");
 }
 
 /** Takes a number of mails in each period. Answers the others with 429 and the seconds until the next period. */

@@ -21,8 +21,8 @@ for (const row of TABLE)
       expect(cost[most], most).toBeLessThanOrEqual(row[most]);
   });
 
-test("the rows in docs/tasks/outages.md are those of the table", async () => {
-  const page = await Bun.file(join(import.meta.dir, "../../../docs/tasks/outages.md")).text();
+test("the rows in docs/reference/automatic-retries.md are those of the table", async () => {
+  const page = await Bun.file(join(import.meta.dir, "../../../docs/reference/automatic-retries.md")).text();
   const [, , ...lines] = page
     .split("## What an outage costs")[1]!
     .split("\n")
