@@ -321,12 +321,10 @@ export class Attempts implements AttemptHost {
     this.#options.tracing.recordError(attempt, thrown);
     if (!attempt.aborted && this.#topicAttempts(attempt.partitionId).running.has(attempt))
       this.#options.failures.remember(attempt, thrown);
-    // The handler may still be at work, so it counts as running. If its promise never settles, it is treated like any
-    // other handler that hangs.
+    // The handler may still be at work, so it counts as running. If its promise never settles, it hangs like any other.
     attempt.abort(UNCAUGHT, attempt.killAtMs);
-    const error = summarizeError(thrown);
     const message = "a handler or a check threw an error that nobody caught; if it still runs, it will end unknown";
-    this.log("error", message, { ...attempt.logFields(), error, stack: formatStack(thrown) });
+    this.log("error", message, { ...attempt.logFields(), error: summarizeError(thrown), stack: formatStack(thrown) });
     return true;
   }
 

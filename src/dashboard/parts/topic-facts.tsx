@@ -2,6 +2,7 @@
 import type { VNode } from "preact";
 import { dueTasks, type TopicOverview } from "../../http-api/overview.ts";
 import { limitText } from "../../text/words.ts";
+import { useHasCalls } from "../cell.ts";
 import { count, duration, percent } from "../format.ts";
 import { linkTo } from "../route.ts";
 import { Badge, Sign } from "./layout.tsx";
@@ -30,8 +31,8 @@ export const TOPIC_FACTS: readonly TopicFact[] = [
   { name: "Oldest unfinished", Value: Oldest, layout: "wide" },
 ];
 
-export function CallsBadge({ of }: Props): VNode | null {
-  return of.failuresOf === undefined ? null : <Badge tone="plain">onFailed</Badge>;
+export function CallsBadge({ topic }: { readonly topic: string }): VNode | null {
+  return useHasCalls()(topic) ? <Badge tone="plain">onFailed</Badge> : null;
 }
 
 export function None(): VNode {

@@ -9,6 +9,7 @@ import { count } from "../format.ts";
 import { Kind, selectGroup, reasonText, ReportNotices, useFailedReport } from "../parts/failure-facts.tsx";
 import { Empty, Head, Section, useTitle } from "../parts/layout.tsx";
 import { Ago, Text, TopicLink } from "../parts/text.tsx";
+import { CallsBadge } from "../parts/topic-facts.tsx";
 import { linkTo, type ViewProps } from "../route.ts";
 
 const GROUPS_AT_ONCE = 20;
@@ -66,7 +67,11 @@ function TopicGroups({ topic, groups, report }: TopicProps): VNode {
   };
   return (
     <Section
-      title={<TopicLink topic={topic} />}
+      title={
+        <>
+          <TopicLink topic={topic} /> <CallsBadge topic={topic} />
+        </>
+      }
       aside={ready.length > 1 && <ActionButton proposal={all} label={`Run all ${count(all.count)} again`} />}
     >
       <ul class="card groups">

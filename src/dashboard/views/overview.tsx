@@ -90,7 +90,7 @@ function Topics({ topics }: { readonly topics: readonly TopicOverview[] }): VNod
         {topics.map((topic) => (
           <tr key={topic.topic}>
             <th scope="row">
-              <TopicLink topic={topic.topic} /> <CallsBadge of={topic} />{" "}
+              <TopicLink topic={topic.topic} /> <CallsBadge topic={topic.topic} />{" "}
               {topic.pause !== null && <Badge tone="warning">paused</Badge>}{" "}
               {topic.limit !== undefined && <Badge tone="busy">limited</Badge>}
             </th>

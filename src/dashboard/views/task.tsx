@@ -24,7 +24,7 @@ import {
   Notices,
   useTitle,
 } from "../parts/layout.tsx";
-import { Ago, Clock, Id, Lines, Related, TaskLink, Text, TopicLink } from "../parts/text.tsx";
+import { Ago, Clock, Id, Lines, Related, Text, TopicLink } from "../parts/text.tsx";
 import { FollowUps } from "../parts/follow-ups.tsx";
 import { KeyLink } from "../parts/key-link.tsx";
 import { toneOf } from "../parts/status.tsx";
@@ -122,7 +122,10 @@ export function TaskView({ query }: ViewProps): VNode {
       >
         {failedTask ? (
           <>
-            onFailed of <TaskLink {...failedTask} />
+            onFailed of{" "}
+            <a href={linkTo("task", { ...failedTask })}>
+              <Id of={failedTask.id} />
+            </a>
           </>
         ) : (
           <Id of={id} />

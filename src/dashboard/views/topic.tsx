@@ -44,7 +44,8 @@ export function TopicView({ query }: ViewProps): VNode {
           </>
         }
       >
-        <Text of={name} /> <CallsBadge of={topic} /> {topic.pause !== null && <Badge tone="warning">paused</Badge>}{" "}
+        <Text of={name} /> <CallsBadge topic={topic.topic} />{" "}
+        {topic.pause !== null && <Badge tone="warning">paused</Badge>}{" "}
         {topic.limit !== undefined && <Badge tone="busy">limited</Badge>}
       </Head>
       <dl class="card facts large">

@@ -15,6 +15,8 @@ export default [
       if (id.startsWith("call-waits") && attempt === 1) throw new NothingHappened("closed", { retryAfterMs: 5_500 });
       if (id.startsWith("call-fails") && !existsSync(`${ledger}.repaired`)) throw new FailedForGood("no such table");
       await send(`${topic}-refunds`, id);
+      if (id.startsWith("call-repeats") && !existsSync(`${ledger}.repaired`))
+        throw new NothingHappened("closed", { retryAfterMs: 5_500 });
     },
   }),
   // The check looks for the refund's own id, so a second refund of an order would show.
