@@ -88,7 +88,7 @@ test("under createHandler, a provider's 429 uses an attempt, and a batch's other
 test("over HTTP, a 409 and a closing service are free, and a 429 and a 500 are not", async () => {
   const closing = { status: 503, headers: { "retry-after": "1", "vouch-closing": "old" } };
   const answers = [{ status: 409 }, closing, { status: 429 }, { status: 500 }, { status: 200 }];
-  await using server = Bun.serve({
+  using server = Bun.serve({
     hostname: "127.0.0.1",
     port: 0,
     fetch: ({ method }) => (method === "GET" ? new Response("not-executed") : new Response("", answers.shift())),

@@ -441,14 +441,15 @@ export class CancelOrReschedule {
     found: readonly (readonly [id: string, position: PositionInTopic])[],
     commits: Commits,
   ): Promise<void> {
-    const { view, records, attempts, signal } = this.#options;
+    const { view, records, request, attempts, signal } = this.#options;
     if (this.#options.isSecondPass) return;
     const reserved = new Set(
       found.flatMap(([id, position]) => (records.statusOf(position, commits) === "may-run" ? id : [])),
     );
     const find = async (id: string): Promise<void> => {
       const attempt = await attempts.find({ id: this.#requestedIds.get(id)!, topic: view.topic }, signal);
-      if (attempt === "in-doubt") this.#idsJustInDoubt.add(id);
+      if (attempt === "in-doubt" || (attempt?.awaitsCheck === true && request.action === "cancel"))
+        this.#idsJustInDoubt.add(id);
       else if (attempt !== null) this.#running.set(id, attempt);
     };
     await Promise.all([...reserved].slice(0, ASKED_MAX).map(find));

@@ -34,6 +34,8 @@ export interface RunningAttempt {
   readonly beganAtMs: number;
   /** Its handler has ended in doubt, and the task moves to `<topic>.later` after `effectSettleMs`. */
   readonly isSettling?: boolean;
+  /** It is settling, and its check is asked before it moves (R23i). A cancel marker can use that answer. */
+  readonly awaitsCheck?: boolean;
 }
 
 /**
@@ -91,7 +93,8 @@ export class RunningAttempts {
     for (const record of records) {
       const { live } = record;
       if (live === null) continue;
-      const isSettling = live.phase === "writing" && live.withinMs !== null;
+      const awaitsCheck = movesAfterCheck(record, nodes);
+      const isSettling = awaitsCheck || (live.phase === "writing" && live.withinMs !== null);
       if (live.runsOn === "" && !isSettling) continue;
       const beganAtMs = performance.now() - (live.ageMs ?? 0);
       return {
@@ -100,6 +103,7 @@ export class RunningAttempts {
         known,
         nodeId: live.runsOn || live.owner,
         isSettling,
+        awaitsCheck,
         failedBefore: live.attempts,
         beganAtMs,
       };
@@ -165,6 +169,11 @@ export class RunningAttempts {
   }
 }
 
+function movesAfterCheck(record: TaskRecordReport, nodes: TaskReport["nodes"]): boolean {
+  const views = nodes.flatMap(({ answer }) => answer?.records ?? []);
+  return views.some((view) => view.own?.movesAfterCheck === true && positionText(view) === positionText(record));
+}
+
 /** After a throw, the task is in doubt on a node that still has the grant of that attempt. */
 function hasJustEndedInDoubt({ own, entry }: Pick<RecordView, "own" | "entry">): boolean {
   if (own?.state !== "doubtful" || own.doubt === null) return false;
@@ -189,6 +198,7 @@ function attemptState(
     return records.some(isNewer) ? "no-effect" : "running";
   const { live, state } = record;
   if (live === null) return record.end?.end === "postponedUnclear" ? "moved-in-doubt" : stateAfterEnd(record);
+  if (movesAfterCheck(record, nodes)) return "running";
   // The task may have run: the leader has given it to a node for its check.
   if (state === "adopted") return "in-doubt";
   if (state === "doubtful" && live.verdict === "wait") return "verdict-wait";

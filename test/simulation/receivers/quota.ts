@@ -50,6 +50,6 @@ export function playQuota(quota: Quota): Cost {
       if (keys === 0) cell.produce(i % PARTITIONS, `row-${i}`, i);
       else cell.produce((i % keys) % PARTITIONS, `row-${i}`, i, { key: `customer-${i % keys}` });
     }
-    return { ...tally.finish(cell, tasks, sentAt, (2 * windowMs * tasks) / rows), healthyWait: 0 };
+    return { ...tally.finish(cell, tasks, sentAt, (3 * windowMs * tasks) / rows), healthyWait: 0 };
   });
 }

@@ -4,6 +4,8 @@ import { loadKeyHash } from "../../../native-ish/key-hash.ts";
 import { batched } from "../../../src/api/batched.ts";
 import type { Task, TaskContext } from "../../../src/api/define.ts";
 import { NothingHappened } from "../../../src/api/outcome-errors.ts";
+import { createClient } from "../../../src/client/index.ts";
+import { nodeUrls, runApplication } from "../http.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
 import type { Simulation } from "../simulation.ts";
 import { inDefaultCell, PARTITIONS, readLetters } from "./default-cell.ts";
@@ -174,3 +176,38 @@ test("a task that leaves a full partition before its early check keeps its delay
   });
   expect(attempts).toEqual([1]);
 });
+
+const MOMENTS = { "while the attempt runs": 500, "before the early check": 2_000, "in the early check": 3_600 };
+
+for (const failures of [1, 2])
+  test.each([
+    ["cancel", "while the attempt runs", "cancelled"],
+    ["cancel", "before the early check", "cancelled"],
+    ["cancel", "in the early check", "cancelled"],
+    ["reschedule", "before the early check", "rescheduled"],
+    ["reschedule", "in the early check", "rescheduled"],
+  ] as const)(`around failure ${failures}, a %s holds %s`, (action, moment, outcome) => {
+    let runs = 0;
+    const execute = async (): Promise<never> => {
+      runs++;
+      await Bun.sleep(1_000);
+      throw new Error("declined");
+    };
+    const retry = { delaysMs: failures === 1 ? [DAY] : [6_000, DAY] };
+    const definition = { ...TOPIC, retry, execute, check: () => Bun.sleep(1_000).then(check) };
+    inDefaultCell({ definitions: [definition], hasHttp: true }, (cell) => {
+      send(cell, 1);
+      cell.until(() => runs === failures, MINUTE);
+      cell.advance(MOMENTS[moment]);
+      const answer = runApplication(cell, async () => {
+        const client = createClient({ node: nodeUrls(cell) });
+        if (action === "cancel") return client.cancel(FIRST_TOPIC, "task-0");
+        return client.reschedule(FIRST_TOPIC, "task-0", Date.now() + 3 * DAY);
+      });
+      expect(answer).toMatchObject({ outcome });
+      cell.advance(5_000);
+      cell.skipWallTime(2 * DAY);
+      cell.advance(10_000);
+      expect(runs).toBe(failures);
+    });
+  });

@@ -99,6 +99,12 @@ export function endEarlyCheck(state: MemberState, partition: PartitionState, off
   return true;
 }
 
+/** Whether the task is still in its partition only for its early check. A reschedule waits for such a task to move. */
+export function movesAfterCheck(partition: PartitionState, offset: number): boolean {
+  const checksEarly = partition.waits.retryPlans.get(offset)?.checksEarly === true;
+  return checksEarly && partition.doubts.has(offset) && !staysInPlace(partition, offset);
+}
+
 /** Sets the time of the task's next attempt. A task that will get none goes on at once, to its end. */
 function planRetry(
   state: MemberState,
