@@ -262,11 +262,15 @@ export class TestNode implements NodeCalls {
   #idleMs(): number {
     if (this.#tasks.running.size > 0) return 0;
     let idleMs = Infinity;
-    for (const { ms } of listTaskWaits(this.#core, this.#tracker)) {
+    // The calls of a broken `onFailed` are retried together. A jump for each would use up the test's time.
+    let lastCallMs = 0;
+    for (const { entry, ms } of listTaskWaits(this.#core, this.#tracker)) {
       if (ms <= 0) return 0;
-      idleMs = Math.min(idleMs, ms);
+      const isCall = this.#types.some(({ topic, failuresOf }) => topic === entry.topic && failuresOf !== undefined);
+      if (isCall && ms < Infinity) lastCallMs = Math.max(lastCallMs, ms);
+      else idleMs = Math.min(idleMs, ms);
     }
-    return idleMs;
+    return Math.min(idleMs, lastCallMs || Infinity);
   }
 
   #whyNotDone(): string {
