@@ -332,3 +332,38 @@ test.each([
 ])("a rate of %d is shown as %s", (rate, shown) => {
   expect(limitText({ perSecond: rate })).toBe(`${shown} per second`);
 });
+
+/** Slow retries without a key use all slots that retries may have. Then retries of the key `BIG` come due. */
+function withBlockedRetries(perKey: Limit, concurrency: number, slow: { count: number; ms: number }) {
+  const node = new BusyNode([{ limits: { perKey } }], { concurrency });
+  node.send(slow.count, () => ({ ms: slow.ms }), { isDue: true, attempts: 1 });
+  node.run(3_000);
+  const retries = node.send(8, () => ({ ms: 100 }), { ...BIG, isDue: true, attempts: 1 });
+  node.run(1_000);
+  return { node, retries };
+}
+
+test.each<[Limit, number, number]>([
+  [{ perSecond: 4 }, 2, 1],
+  [{ concurrency: 1 }, 2, 1],
+  [{ concurrency: 5 }, 100, 90],
+])("R21: with %j and %d slots, untried tasks pass their key's retries that have no slot", (perKey, slots, count) => {
+  const { node, retries } = withBlockedRetries(perKey, slots, { count, ms: 18_000 });
+  const untried = node.send(16, () => ({ ms: 100 }), BIG);
+  expect(mostAtOnce(node, untried, 5_000)).toBe(perKey.concurrency ?? 1);
+  expect([endsOf(untried), startsIn(retries, 0, node.now)]).toEqual([{ executed: 16 }, 0]);
+  node.run(15_000);
+  expect(endsOf(retries)).toEqual({ executed: 8 });
+  expect(mostWithin([...untried, ...retries], 1_000)).toBeLessThanOrEqual((perKey.perSecond ?? Infinity) + 1);
+});
+
+test("untried tasks pass their key's retries for only a minute, although other retries keep coming", () => {
+  const { node, retries } = withBlockedRetries({ perSecond: 4 }, 2, { count: 4, ms: 3_000 });
+  const untried = node.send(600, () => ({ ms: 10 }), BIG);
+  for (let ms = 0; ms < 81_000; ms += 3_000) {
+    node.send(1, () => ({ ms: 3_000 }), { isDue: true, attempts: 1 });
+    node.run(3_000);
+  }
+  expect(startsIn(untried, 0, node.now)).toBeWithin(200, 600);
+  expect(retries[0]!.end).toBe("executed");
+});

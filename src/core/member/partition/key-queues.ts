@@ -38,6 +38,8 @@ export interface KeyQueue {
   /** The queued tasks that need not wait for those before them: see `GateListener.goesFirst`. */
   priority: Set<number> | null;
   admitted: number;
+  /** With limits per key: the admitted tasks that wait for a retry or a check. */
+  admittedRetries: Set<number> | null;
   /** Handlers and checks that run, and do not hang. */
   started: number;
   /** With an order: how many tasks hold the key. More than one only if the offsets were set back while tasks ran. */
@@ -171,6 +173,15 @@ export class KeyQueues {
     return distance === 0 ? NO_OFFSET : offset + distance;
   }
 
+  /** The first task in the key's queue that waits for neither a retry nor a check, or `NO_OFFSET`. */
+  firstUntried(key: number): number {
+    const queue = this.#queues.get(key);
+    if (queue === undefined || queue.queued === queue.retries) return NO_OFFSET;
+    let offset = queue.first;
+    while (this.isRetry(offset)) offset = this.successor(offset);
+    return offset;
+  }
+
   /** When the task's last attempt or check began; -Infinity if none has. */
   startedAt(offset: number): number {
     return this.#startedAt[offset & this.#mask]!;
@@ -212,7 +223,9 @@ export class KeyQueues {
   /** The caller puts the task into its lane. */
   admit(offset: number): void {
     assert(this.isQueued(offset), "only a queued task is admitted");
+    const isRetry = this.isRetry(offset);
     const queue = this.#become(offset, Standing.admitted);
+    if (isRetry && this.isLimited) (queue.admittedRetries ??= new Set()).add(offset);
     queue.lastAdmitted = offset;
     if (!this.isOrdered || this.#holdsKey(offset)) return;
     this.#flags[offset & this.#mask]! |= HOLDS_KEY;
@@ -294,6 +307,7 @@ export class KeyQueues {
     if (from === Standing.queued) this.#unlink(queue, offset);
     else if (from === Standing.admitted) queue.admitted--;
     else if (from === Standing.started) queue.started--;
+    queue.admittedRetries?.delete(offset);
     if (to === Standing.queued) this.#link(queue, offset);
     else if (to === Standing.admitted) queue.admitted++;
     else if (to === Standing.started) queue.started++;
@@ -351,6 +365,7 @@ function newQueue(): KeyQueue {
     retries: 0,
     priority: null,
     admitted: 0,
+    admittedRetries: null,
     started: 0,
     holders: 0,
     lastAdmitted: NO_OFFSET,

@@ -35,6 +35,8 @@ export class KeyGate {
   backlog: Backlog | null = null;
   /** The pace of a key that a circuit breaker holds back (R23e). Null for a healthy key. */
   throttle: TokenBucket | null = null;
+  /** Since when untried tasks have passed its retries, none of which has started (`overtaking.ts`). */
+  overtakenSince = Infinity;
   #probes = 0;
   #roundRobin: RoundRobin<PartitionState> | null = null;
   readonly #wake: (gate: KeyGate) => void;
@@ -68,6 +70,14 @@ export class KeyGate {
 
   countRunning(change: 1 | -1): void {
     this.running += change;
+  }
+
+  retryOvertaken(now: number): void {
+    this.overtakenSince = Math.min(this.overtakenSince, now);
+  }
+
+  retryStarted(): void {
+    this.overtakenSince = Infinity;
   }
 
   openBacklog(): Backlog {

@@ -44,6 +44,7 @@ import { type KeyGate, newKeyBucket } from "./key-gate.ts";
 import { LimitCondition, type LimitWait } from "./limit-condition.ts";
 import { OrderCondition, type OrderWait } from "./order-condition.ts";
 import { Overflow } from "./overflow.ts";
+import { yieldToUntried } from "./overtaking.ts";
 import { RateHandover } from "./rate-handover.ts";
 
 export type KeyWait = BreakerWait | OrderWait | LimitWait;
@@ -169,10 +170,12 @@ export class KeyGates {
   /** A handler or a check begins in a partition that has `keys`. A check and the handler after it take one token. */
   began(partition: PartitionState, offset: number, takesToken: boolean): void {
     const { now } = this.#state.ctx;
-    partition.keys!.start(offset, now);
     const key = partition.keys!.keyAt(offset);
+    const isRetry = partition.keys!.queue(key)?.admittedRetries?.has(offset) === true;
+    partition.keys!.start(offset, now);
     if (key === NO_KEY || (this.limits === null && !this.#heldBack.keys.has(key))) return;
     const gate = this.#gates.touch(key);
+    if (isRetry) gate.retryStarted();
     this.limits?.began(gate, partition.partitionId, offset);
     if (!takesToken) return;
     // The bucket may go below zero: a token that is missing now is owed.
@@ -280,6 +283,8 @@ export class KeyGates {
     gate.prunePartitions(partitions);
     if (gate.backlog !== null) this.#pull(gate, gate.backlog);
     while (this.#admitNext(gate));
+    const untried = this.limits === null || gate.isHeldBack ? null : yieldToUntried(this.#state, this.limits, gate);
+    if (untried !== null) this.#admit(gate, untried.partition, untried.offset);
     const hasQueue = gate.count("queued") > 0;
     if (gate.isHeldBack && gate.partitions.length > 0) this.#topic.health.openKeyBreaker(gate.key)?.keepOpen(ctx.now);
     if (hasQueue && (gate.isHeldBack || this.rates !== null)) {

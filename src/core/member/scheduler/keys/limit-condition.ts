@@ -116,9 +116,13 @@ export class LimitCondition {
     return mayHaveOpened;
   }
 
-  whyWaits(gate: KeyGate, partition: PartitionState, offset: number): LimitWait | null {
+  whyWaits(
+    gate: KeyGate,
+    partition: PartitionState,
+    offset: number,
+    admitted: number = gate.count("admitted"),
+  ): LimitWait | null {
     const { now } = this.#state.ctx;
-    const admitted = gate.count("admitted");
     const lacksToken = gate.rate.available(now) <= admitted;
     if (this.#topic.order !== undefined) return lacksToken ? "rate" : null;
     const limited = this.#partitions.get(partition.partitionId)!;
