@@ -256,11 +256,10 @@ class FreeSlots implements Observer {
     const { committed, owner, settings } = this.#world;
     const span = settings.recordBytes > 0 ? 1 : settings.spanMax;
     if (task.positions.some(({ partition }) => owner[partition] === null)) return true; // no node has the topic
-    if (
-      task.positions.some(
-        ({ partition, offset }) => offset >= (committed[partition] ?? 0) + span && !isTickOffset(offset),
-      )
-    )
+    // The owner learns of another client's commit only at its next assignment, so it reads ahead from its own.
+    const readsFrom = (partition: number): number =>
+      Math.min(committed[partition] ?? 0, this.#replacedCommits.get(partition) ?? Infinity);
+    if (task.positions.some(({ partition, offset }) => offset >= readsFrom(partition) + span && !isTickOffset(offset)))
       return true;
     if (!task.hasMoved || this.#tasks.moves < span) return false;
     // An earlier requeued record can hold up the commit of `<topic>.later`, also one that a lost node had.

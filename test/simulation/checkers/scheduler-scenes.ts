@@ -339,6 +339,14 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     bench.commit(null, 1);
     watch(bench);
   },
+  "V10: after another client's commit, a task waits within the read-ahead of the cell's own": (bench, isBad) => {
+    bench.configure({ spanMax: isBad ? 17 : 16, recordBytes: 0 });
+    bench.commit(owner(bench), 0);
+    for (let offset = 0; offset < 16; offset++) bench.produceOne({ runAt: 100_000 });
+    bench.produce("x");
+    bench.commit(null, 1);
+    watch(bench);
+  },
   "V10: another client moves the offset past a task and back, and the cell had not followed it": (bench, isBad) => {
     const a = owner(bench);
     bench.produce("x");
