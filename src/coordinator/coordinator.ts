@@ -81,6 +81,8 @@ export interface LeaderInfo {
 export interface LeaderRecord extends LeaderInfo {
   /** The leader stops within `leaseMs` of a later election (R17). Without this promise, no node may replace it. */
   readonly replaceable?: { readonly leaseMs: number };
+  /** In ZooKeeper, for a leader that is not replaceable: the session that it was granted. 0.6.0 leaves it out. */
+  readonly sessionMs?: number;
 }
 
 /**
@@ -418,6 +420,12 @@ export interface Coordinator {
    * for one lease from then (R17). null if it did not win that election as a replaceable leader.
    */
   epochConfirmedAgoMs(): number | null;
+
+  /**
+   * How much longer than one lease a former leader can act after an election (R12). It follows from the longest session
+   * among the leaders that this node has seen, and from its own, which stands for those that it has not.
+   */
+  quarantineDelayMs(): number;
 
   /** Sets `suspects` in this node's record, also in later sessions. null removes it. */
   suspect(epoch: number | null): void;

@@ -108,6 +108,7 @@ export const decodeLeader = createDecoder<LeaderRecord>({
   bootId: isText,
   epoch: (value) => isCount(value) && value !== 0,
   replaceable: orAbsent(isShaped<NonNullable<LeaderRecord["replaceable"]>>({ leaseMs: isCount })),
+  sessionMs: orAbsent(isCount),
 });
 
 export const decodeInSync = createDecoder<InSyncRecord>({

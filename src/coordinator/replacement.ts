@@ -10,6 +10,17 @@ export function isReplaceable(sessionMs: number, leaseMs: number): boolean {
   return sessionMs <= SESSION_LEASES_MAX * leaseMs;
 }
 
+/**
+ * How much longer than one lease a leader with this session can act after the next election (R12).
+ *
+ * A leader that is not replaceable relies on its session for two thirds of its time. If the session is ended early, and
+ * the leader is cut off and does not hear of it, its successor is elected at once. With a session of 30 s and a lease
+ * of 3 s, the old leader then renews leases for 20 s more, where the quarantine allows for 3 s.
+ */
+export function quarantineDelayMs(sessionMs: number, leaseMs: number): number {
+  return isReplaceable(sessionMs, leaseMs) ? 0 : Math.ceil(((sessionMs * 2) / 3) * DRIFT_FACTOR) - leaseMs;
+}
+
 /** A new leader waits out the old leases by its own lease time. So it may not replace one with longer leases (R12). */
 export function mayReplace({ replaceable }: LeaderRecord, ownLeaseMs: number): boolean {
   return replaceable !== undefined && replaceable.leaseMs <= ownLeaseMs;

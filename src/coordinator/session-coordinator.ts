@@ -76,6 +76,8 @@ export interface CellSession extends Pick<Coordinator, "remainingMs" | "close"> 
    * coordinator has no replaceable leaders.
    */
   suspect?(epoch: number | null): void;
+  /** Absent if the coordinator cannot end the session of a live process early. */
+  quarantineDelayMs?(): number;
   warn(message: string): void;
 }
 
@@ -149,6 +151,10 @@ export class SessionCoordinator implements Coordinator {
 
   epochConfirmedAgoMs(): number | null {
     return this.#checks?.confirmedAgoMs ?? null;
+  }
+
+  quarantineDelayMs(): number {
+    return this.#session?.quarantineDelayMs?.() ?? 0;
   }
 
   suspect(epoch: number | null): void {

@@ -363,6 +363,7 @@ export class NodeCore {
       noLeaderSince: this.election.noLeaderSince,
       leadershipDeadline: this.#leadershipDeadline,
       overlapEndsAt: this.election.overlapEndsAt,
+      quarantineDelayMs: epoch === 1 ? 0 : (event.quarantineDelayMs ?? 0),
       suspect: suspect?.incarnation,
       lastLeader: this.member.state.lease.partners.leaderOf(epoch - 1),
       deaths: this.#deaths,

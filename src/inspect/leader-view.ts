@@ -34,7 +34,7 @@ export function leaderView(
   const unknownSince = leader.grants.unknownSince(partitionId, offset);
   // A suspect may have run before the cell lost its grant table. No node gets it while a former one could still run it.
   const suspect = table !== undefined && isSuspect(table, offset) && !leader.coldStart.mayBeAdopted(partitionId);
-  const suspectMs = leader.activatedAt + quarantineMs(leader.ctx.settings) + settleMs - now;
+  const suspectMs = leader.quarantinesFrom + quarantineMs(leader.ctx.settings) + settleMs - now;
   return {
     owner: leader.owners.of(partitionId).incarnation,
     holderStanding: holder === "" ? "" : !silent ? "connected" : provenAt === Infinity ? "silent" : "dead",

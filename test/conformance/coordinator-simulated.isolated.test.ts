@@ -95,6 +95,7 @@ function inProcess(world: World, process: SimulatedProcess, cell: string, leaseM
     clusterUuid: () => inner.clusterUuid(),
     remainingMs: () => world.look(() => inner.remainingMs()),
     compete: (highestKnownEpoch, replaces) => call(() => inner.compete(highestKnownEpoch, replaces)),
+    quarantineDelayMs: () => world.look(() => inner.quarantineDelayMs()),
     epochConfirmedAgoMs: () => world.look(() => inner.epochConfirmedAgoMs()),
     suspect: (epoch) => void call(async () => inner.suspect(epoch)),
     readMemberRecords: () => call(() => inner.readMemberRecords()),

@@ -5,6 +5,7 @@
 import { beforeAll, expect, test } from "bun:test";
 import { loadKeyHash } from "../../native-ish/key-hash.ts";
 import { checkers } from "./checkers/index.ts";
+import type { CoordinatorKind } from "./coordinator.ts";
 import type { Behaviour, RunPlan } from "./handlers.ts";
 import type { SimulationSettings } from "./observer.ts";
 import { Random } from "./random.ts";
@@ -35,11 +36,9 @@ interface Ending {
   readonly afterDeadlineMs: number;
 }
 
-/** Cuts a node off from its peers while its handler runs. */
-function cutOff(times: Partial<TimingSettings>, outcome: RunPlan["outcome"]): Ending {
+function cellOf(more: Partial<SimulationSettings>, outcome: RunPlan["outcome"]): Simulation {
   const random = new Random(1);
-  const timing = { ...SHORT, isolationGraceMs: 3_500, handlerTimeoutMs: 60_000, ...times };
-  const settings = { ...swarmSettings(random), ...THREE_NODES, timing };
+  const settings = { ...swarmSettings(random), ...THREE_NODES, ...more };
   const behaviour: Behaviour = {
     runPlan: () => ({
       beforeMs: 0,
@@ -52,7 +51,12 @@ function cutOff(times: Partial<TimingSettings>, outcome: RunPlan["outcome"]): En
     }),
     checkPlan: () => ({ ms: 5, answer: "truth" }),
   };
-  const cell = new Simulation({ random, settings, behaviour, observers: checkers, withNotes: false });
+  return new Simulation({ random, settings, behaviour, observers: checkers, withNotes: false });
+}
+
+/** Cuts a node off from its peers while its handler runs. */
+function cutOff(times: Partial<TimingSettings>, outcome: RunPlan["outcome"]): Ending {
+  const cell = cellOf({ timing: { ...SHORT, isolationGraceMs: 3_500, handlerTimeoutMs: 60_000, ...times } }, outcome);
   return cell.within(() => {
     for (const name of cell.names) cell.start(name);
     cell.produce(0, "order-1", 1);
@@ -82,3 +86,54 @@ test("R12: with a small margin, a handler that ignores its signal is still kille
   expect(isKilled).toBe(true);
   expect(afterDeadlineMs).toBeLessThan(60);
 });
+
+/** A session of ten leases, and the times that it demands. */
+const LONG_SESSION: TimingSettings = {
+  ...SHORT,
+  sessionMs: 12_000,
+  isolationGraceMs: 12_500,
+  isolateAfterMs: 14_000,
+  uncleanStartAfterMs: 14_500,
+  kafkaSessionMs: 14_500,
+  kafkaRebalanceMs: 15_000,
+  checkQuorumMs: 12_000,
+  inSyncEvictionMs: 12_000,
+};
+
+test.each<[CoordinatorKind, number, number, TimingSettings]>([
+  ["zookeeper", 3_000, 3_000, SHORT],
+  ["zookeeper", 12_000, 12_000, LONG_SESSION],
+  ["zookeeper", 12_000, 2_400, LONG_SESSION],
+  ["kafka", 12_000, 12_000, LONG_SESSION],
+  ["kafka", 12_000, 2_400, LONG_SESSION],
+])(
+  "R12: %s ends a cut-off leader's session of %d ms early, others have %d ms: its handler ends within the quarantine",
+  (coordinator, _, othersSessionMs, times) => {
+    const timing = { ...times, handlerTimeoutMs: 60_000, syncMaxMs: 100 };
+    const cell = cellOf({ coordinator, timing, partitions: 3, hasCheck: true, effectSettleMs: 0 }, "deaf");
+    cell.within(() => {
+      const [leader, ...others] = cell.names as [string, ...string[]];
+      cell.start(leader);
+      expect(cell.until(() => cell.coordinator.leader !== null, 20_000)).toBe(true);
+      for (const name of others) {
+        cell.configure(name, { sessionMs: othersSessionMs });
+        cell.start(name);
+      }
+      cell.advance(5_000);
+      cell.produce(cell.owner.indexOf(leader), "order-1", 1);
+      expect(cell.until(() => cell.runs.length > 0, 20_000)).toBe(true);
+      // The worst moment is just after the coordinator has confirmed the session.
+      const { state } = cell.nodes.get(leader)!.core!.leader!;
+      const { deadline } = state;
+      expect(cell.until(() => state.deadline > deadline, 20_000, 5)).toBe(true);
+
+      for (const name of others) cell.network.cut(leader, name);
+      cell.setReach(leader, "coordinator", false);
+      cell.setReach(leader, "log", false); // or it would learn of the new epoch there
+      cell.coordinator.expireSessionOf(leader);
+
+      expect(cell.until(() => cell.runs.length > 1, 60_000)).toBe(true);
+      expect(cell.runs[0]!.endedAt).toBeLessThan(cell.runs[1]!.startedAt);
+    });
+  },
+);

@@ -19,7 +19,7 @@ import { endsWithin, WakeUp } from "../../util/waiting.ts";
 import type { CellView, CoordinatorEvent, MemberInfo, Predecessor } from "../coordinator.ts";
 import { CELL_RECORDS } from "../record-store.ts";
 import { encodeRecord } from "../records.ts";
-import { mayReplace, predecessorLeasesMs } from "../replacement.ts";
+import { mayReplace, predecessorLeasesMs, quarantineDelayMs } from "../replacement.ts";
 import type { CellSession } from "../session-coordinator.ts";
 import { SessionEventEmitter } from "../session-event-emitter.ts";
 import { BEATS_PER_SESSION, CellLog, type CellLogOptions, ignoreVouchError } from "./cell-log.ts";
@@ -76,6 +76,7 @@ export class KafkaSession implements CellSession {
   /** The text of this node's record as it should be. */
   #member: string;
   #isUpdating = false;
+  #longestLeaderSessionMs = 0;
 
   constructor(
     options: KafkaSessionOptions,
@@ -111,6 +112,11 @@ export class KafkaSession implements CellSession {
 
   remainingMs(): number {
     return this.#deadlineMs - this.#nowMs();
+  }
+
+  quarantineDelayMs(): number {
+    const { sessionMs, leaseMs = 0 } = this.#options;
+    return quarantineDelayMs(Math.max(this.#longestLeaderSessionMs, sessionMs), leaseMs);
   }
 
   sessionId(): string | null {
@@ -316,6 +322,8 @@ export class KafkaSession implements CellSession {
     const { members, leader } = viewOf(state);
     if (members.length < state.sessions.length) this.warn("a member's record is unreadable, and is ignored");
     const isReplaceable = state.leader !== null && mayReplace(state.leader, this.#options.leaseMs ?? 0);
+    const leaderSession = state.leader && sessionOf(state, state.leader.writer);
+    this.#longestLeaderSessionMs = Math.max(this.#longestLeaderSessionMs, leaderSession?.sessionMs ?? 0);
     this.#events.emitIfChanged({ type: "members", members });
     this.#events.emitIfChanged({ type: "leader", leader, ...(isReplaceable && { isReplaceable }) });
     const version = CELL_RECORDS.reduce(

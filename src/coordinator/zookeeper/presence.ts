@@ -22,6 +22,7 @@ import { formatAddress } from "../../util/address.ts";
 import { VouchError, describeError } from "../../util/errors.ts";
 import type { CoordinatorEvent, MemberInfo, MemberRecord, Succession } from "../coordinator.ts";
 import type { CellSession } from "../session-coordinator.ts";
+import { quarantineDelayMs } from "../replacement.ts";
 import { SessionEventEmitter } from "../session-event-emitter.ts";
 import type { CellPaths } from "./connect-string.ts";
 import { hasCredentials } from "./connection-port.ts";
@@ -58,6 +59,7 @@ export class ZooKeeperPresence implements CellSession {
   readonly #predecessor: PredecessorSession | null;
   #clusterUuid: string | null = null;
   #highestEpoch = 0;
+  #longestLeaderSessionMs = 0;
   /** The current arrival, running or complete; null without a connection. */
   #arrival: ZooKeeperCell | null = null;
   /** The last arrival that has completed. */
@@ -104,6 +106,11 @@ export class ZooKeeperPresence implements CellSession {
   remainingMs(): number {
     const untilMs = this.#phase === "away" ? this.#lostAtMs : this.#session.deadlineMs;
     return Math.max(untilMs, 0) - this.#session.nowMs();
+  }
+
+  quarantineDelayMs(): number {
+    const sessionMs = Math.max(this.#longestLeaderSessionMs, this.#session.timeoutMs);
+    return quarantineDelayMs(sessionMs, this.#options.leaseMs ?? 0);
   }
 
   cell(): ZooKeeperCell | null {
@@ -310,6 +317,7 @@ export class ZooKeeperPresence implements CellSession {
   #reportLeader(result: LeaderResult): void {
     for (const warning of result.unreadable) this.warn(warning);
     this.#highestEpoch = Math.max(this.#highestEpoch, result.value?.epoch ?? 0);
+    this.#longestLeaderSessionMs = Math.max(this.#longestLeaderSessionMs, result.sessionMs ?? 0);
     this.#events.emitIfChanged({
       type: "leader",
       leader: result.value,

@@ -39,6 +39,7 @@ export interface QueryResult<T> {
 export interface LeaderResult extends QueryResult<LeaderInfo | null> {
   /** Whether this node may replace that leader. */
   readonly isReplaceable: boolean;
+  readonly sessionMs?: number | undefined;
 }
 
 const TRIES_MAX = 5;
@@ -196,7 +197,8 @@ export class ZooKeeperCell implements Cell {
       }
       const epoch = Math.max(recorded, highestKnownEpoch) + 1;
       const leaseMs = this.#leaseMs;
-      const promise = isReplaceable(this.#sessions.timeoutMs, leaseMs) && { replaceable: { leaseMs } };
+      const sessionMs = this.#sessions.timeoutMs;
+      const promise = isReplaceable(sessionMs, leaseMs) ? { replaceable: { leaseMs } } : { sessionMs };
       const record: LeaderRecord = { nodeId, bootId, epoch, ...promise };
       // Every election changes the epoch's version. So this removes no other record than the one that was read.
       const removal: Operation[] = leader === null ? [] : [{ type: "remove", path: paths.leader, version: "any" }];
@@ -366,6 +368,7 @@ export class ZooKeeperCell implements Cell {
     return {
       value: record && { nodeId: record.nodeId, bootId: record.bootId, epoch: record.epoch },
       isReplaceable: record !== null && mayReplace(record, this.#leaseMs),
+      sessionMs: record?.sessionMs,
       unreadable: node !== null && record === null ? [whyUnreadable(path, node.text, "is not a leader's record")] : [],
     };
   }

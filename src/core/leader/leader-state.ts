@@ -37,6 +37,7 @@ export interface WonElection {
   readonly deaths: ProvenDeaths;
   readonly leadershipDeadline: LeadershipDeadline;
   readonly overlapEndsAt: number;
+  readonly quarantineDelayMs: number;
   /** The former leader, if this node could not hear it. */
   readonly suspect?: Incarnation | undefined;
   /** The leader that stored the last in-sync set, if this node knows it. */
@@ -54,6 +55,7 @@ export class LeaderState implements SharedState {
   deadline = 0; // R17: this leader decides nothing after this time
   confirmedAt = 0;
   readonly overlapEndsAt: number;
+  readonly #quarantineNotBefore: number;
 
   /** The connected nodes, including this one. */
   readonly peers = new Map<Incarnation, Peer>();
@@ -89,7 +91,7 @@ export class LeaderState implements SharedState {
   constructor(
     ctx: Context,
     replica: Replica,
-    { epoch, leadershipDeadline, overlapEndsAt, deaths, watermarks }: WonElection,
+    { epoch, leadershipDeadline, overlapEndsAt, quarantineDelayMs, deaths, watermarks }: WonElection,
     send: (connection: number, to: Incarnation, message: PeerMessage) => void,
   ) {
     this.ctx = ctx;
@@ -97,6 +99,7 @@ export class LeaderState implements SharedState {
     this.epoch = epoch;
     this.setDeadline(leadershipDeadline);
     this.overlapEndsAt = overlapEndsAt;
+    this.#quarantineNotBefore = ctx.now + quarantineDelayMs;
     this.deaths = deaths;
     this.send = send;
     this.replication = new Replication(ctx.settings);
@@ -122,6 +125,10 @@ export class LeaderState implements SharedState {
     this.activatedAt = this.ctx.now;
     this.replication.begin();
     this.replica.markComplete(this.epoch, this.replication.seq);
+  }
+
+  get quarantinesFrom(): number {
+    return Math.max(this.activatedAt, this.#quarantineNotBefore);
   }
 
   get active(): boolean {

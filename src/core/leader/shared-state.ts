@@ -49,6 +49,11 @@ export interface SharedState {
   readonly deaths: ProvenDeaths;
   /** When this leader began to decide; Infinity before that. */
   readonly activatedAt: number;
+  /**
+   * No quarantine begins before this time, and each lease of a former leader ends within one lease of it (R12). It is
+   * `activatedAt`, or later if a former leader may have had a session of more than two leases.
+   */
+  readonly quarantinesFrom: number;
   /** No other leader was elected before this time (R17). Infinity if none can be while this one may act. */
   readonly confirmedAt: number;
   /** Until then, a leader that was replaced may still act (R17). */

@@ -234,6 +234,8 @@ type NodeEvent =
       readonly epoch: number;
       readonly inSync: InSyncState;
       readonly watermarks: WatermarksState;
+      /** How much longer than one lease a former leader can still act (R12). Default: 0. */
+      readonly quarantineDelayMs?: number;
     }
   | { readonly type: "election"; readonly outcome: "lost" | "unknown" };
 

@@ -192,7 +192,8 @@ export class Coordination {
       this.#grantEnds.load(stored, lastSet.value);
       const inSync = inSyncState(lastSet);
       const watermarks = this.#watermarksState(stored);
-      post({ type: "election", outcome: "won", epoch: election.epoch, inSync, watermarks });
+      const quarantineDelayMs = coordinator.quarantineDelayMs();
+      post({ type: "election", outcome: "won", epoch: election.epoch, inSync, watermarks, quarantineDelayMs });
     } catch (error) {
       // The core asks again. If this node had won, the next answer is "won", with the same epoch.
       this.#warn("an election could not be finished", error);

@@ -33,6 +33,7 @@ class FakeCoordinator implements Coordinator {
   async close(): Promise<void> {}
   clusterUuid = () => "c";
   remainingMs = () => this.remaining;
+  quarantineDelayMs = (): number => 900;
   epochConfirmedAgoMs = (): number | null => null;
 
   #answer<T>(call: string, value: T): Promise<T> {
@@ -139,6 +140,7 @@ describe("coordination", () => {
     expect(await eventOf(() => void coordination.compete({ type: "compete", highestKnownEpoch: 6 }))).toEqual({
       type: "election",
       outcome: "won",
+      quarantineDelayMs: 900,
       epoch: 7,
       inSync: { incarnations: ["a/1", "b/2"], evicted: ["c/2"], version: 3 },
       watermarks: { clean: true, partitions: [{ partitionId: P1, from: 5, watermark: 90, logEpoch: 2 }] },

@@ -2,6 +2,7 @@
  * Decides whether the cell can work now, for V10 (free-slots.ts). It uses only the faults, the processes, the
  * coordinator's records and the consumer group, and tracks which nodes were lost.
  */
+import { quarantineDelayMs } from "../../../src/coordinator/replacement.ts";
 import { nodeIdOf } from "../../../src/core/protocol/identity.ts";
 import { quarantineMs } from "../../../src/core/protocol/settings.ts";
 import type { FaultKind, HistoryEvent, HistoryEventOf } from "../history.ts";
@@ -116,7 +117,8 @@ class Working implements Observer {
   /** R12: until then, a node that was lost at this time may still run what it was given. */
   quarantineEnd(lostAt: number): number {
     const { timing, effectSettleMs } = this.#world.settings;
-    return Math.max(lostAt, this.#electedAt) + quarantineMs(timing) + effectSettleMs;
+    const notBefore = this.#electedAt + quarantineDelayMs(timing.sessionMs, timing.leaseMs);
+    return Math.max(lostAt, notBefore) + quarantineMs(timing) + effectSettleMs;
   }
 
   /** Returns whether tasks can start now. Call this regularly. */

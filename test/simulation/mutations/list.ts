@@ -676,7 +676,7 @@ export const seededBugs: readonly SeededBug[] = [
   {
     id: "r12-activation",
     bug: "the quarantine does not count from the activation",
-    find: "return Math.max(leader.lastFrame.get(incarnation) ?? -Infinity, leader.activatedAt);",
+    find: "return Math.max(leader.lastFrame.get(incarnation) ?? -Infinity, leader.quarantinesFrom);",
     replace: "return leader.lastFrame.get(incarnation) ?? -Infinity;",
     overrides: {
       faults: ["F12 holder cut off, its partition moved", "session-expiry", "kill"],

@@ -25,7 +25,8 @@ import { NodeAccount } from "./account.ts";
 import { fairShares, sumNumbers } from "./fair-shares.ts";
 import type { UnawareNodes } from "./unaware-nodes.ts";
 
-export type LimitNeeds = Pick<SharedState, "peers" | "inSync" | "epoch" | "overlapEndsAt"> & QuarantineNeeds;
+export type LimitNeeds = Pick<SharedState, "peers" | "inSync" | "epoch" | "activatedAt" | "overlapEndsAt"> &
+  QuarantineNeeds;
 
 /** While nodes want more tokens than there are, tokens are collected for this long and handed out together. */
 const HANDOUT_MS = 10;
@@ -125,7 +126,7 @@ export class TopicLimit {
     const settleMs = leader.ctx.topics[this.#topic]?.effectSettleMs ?? 0;
     for (const [incarnation, account] of this.#accounts) {
       account.catchUp();
-      const end = Math.max(account.heardAt, leader.activatedAt) + quarantineMsOf(leader, incarnation) + settleMs;
+      const end = Math.max(account.heardAt, leader.quarantinesFrom) + quarantineMsOf(leader, incarnation) + settleMs;
       if (isQuarantineOver(leader, end, settleMs) || isProvenDead(leader, incarnation, settleMs)) account.release();
       if (account.charged === 0 && !this.#isConnected(account)) this.#accounts.delete(incarnation);
     }

@@ -24,10 +24,10 @@ export function quarantineWithSettleMs(ctx: Context, topic?: number): number {
   return quarantineMs(ctx.settings) + settleMs(ctx, topic);
 }
 
-/** Whether that time has passed since this leader became active, which covers all nodes that it has never heard. */
+/** Whether that time has passed since `quarantinesFrom`, which covers all nodes that this leader has never heard. */
 export function isFirstQuarantineOver(leader: EvictionNeeds, topic?: number): boolean {
-  const { ctx, activatedAt } = leader;
-  return isQuarantineOver(leader, activatedAt + quarantineWithSettleMs(ctx, topic), settleMs(ctx, topic));
+  const { ctx, quarantinesFrom } = leader;
+  return isQuarantineOver(leader, quarantinesFrom + quarantineWithSettleMs(ctx, topic), settleMs(ctx, topic));
 }
 
 /** Without a topic, or for one that this node does not know yet, it is the longest of all. */
@@ -46,7 +46,7 @@ export function listEvicted(leader: EvictionNeeds, next: readonly Incarnation[])
   const known = [...leader.peers.keys(), ...leader.lastFrame.keys()];
   const anybody =
     names.delete(ANYBODY) &&
-    (leader.ctx.now < leader.activatedAt + quarantineWithSettleMs(leader.ctx) || known.some(stays));
+    (leader.ctx.now < leader.quarantinesFrom + quarantineWithSettleMs(leader.ctx) || known.some(stays));
   const left = [...names].filter(stays);
   return anybody || left.length > EVICTED_MAX ? [ANYBODY] : left;
 }

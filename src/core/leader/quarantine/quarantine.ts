@@ -2,7 +2,7 @@
  * Decides when a silent node has certainly stopped (R12). Silence is no proof: the node may be cut off and still run
  * handlers. But without its leader, a node starts nothing after its lease, and aborts its handlers after a grace
  * period. The quarantine is these two times plus a margin, counted from the node's last message or from this leader's
- * activation, whichever is later. `settleMs` is the further time in which the effect of an aborted run may still
+ * `quarantinesFrom`, whichever is later. `settleMs` is the further time in which the effect of an aborted run may still
  * arrive.
  *
  * A node may promise a shorter grace for the case that it meets no partner (`partners.ts`). Its quarantine is that much
@@ -15,7 +15,7 @@ import type { SharedState } from "../shared-state.ts";
 
 export type QuarantineNeeds = Pick<
   SharedState,
-  "ctx" | "deaths" | "lastFrame" | "activatedAt" | "confirmedAt" | "partnerless"
+  "ctx" | "deaths" | "lastFrame" | "quarantinesFrom" | "confirmedAt" | "partnerless"
 >;
 
 /** A proof comes from a node on the same machine, which saw the process end. `provenAt` is Infinity without one. */
@@ -41,7 +41,7 @@ export function quarantineMsOf({ ctx, partnerless }: QuarantineNeeds, incarnatio
 }
 
 export function quarantineStart(leader: QuarantineNeeds, incarnation: Incarnation): number {
-  return Math.max(leader.lastFrame.get(incarnation) ?? -Infinity, leader.activatedAt);
+  return Math.max(leader.lastFrame.get(incarnation) ?? -Infinity, leader.quarantinesFrom);
 }
 
 export function quarantineEnd(leader: QuarantineNeeds, incarnation: Incarnation, settleMs: number): number {
