@@ -1,6 +1,6 @@
 /**
  * `node scripts/setup/packages.mjs [--dev]` runs `npm install` if a package is missing or has another version than
- * package.json names. `--dev` also looks at the development packages. It is plain JavaScript for Node.js, because Bun
+ * package.json names. Only `--dev` adds the development packages. It is plain JavaScript for Node.js, because Bun
  * is one of these packages. All output goes to stderr, so that the next command has stdout to itself.
  */
 import { spawnSync } from "node:child_process";
@@ -35,10 +35,18 @@ function runOrExit(command, ...args) {
   process.exit(1);
 }
 
-if (!isInstalled(process.argv.includes("--dev"))) {
+/** @type {() => boolean} */
+function hasDevPackages() {
+  return Object.keys(readManifest(ROOT).devDependencies).some((name) => existsSync(join(ROOT, "node_modules", name)));
+}
+
+const needsDev = process.argv.includes("--dev");
+if (!isInstalled(needsDev)) {
   console.error("Installing the npm packages, Bun among them.");
+  // `--omit=dev` would remove the development packages that are there.
+  const dev = needsDev || hasDevPackages() ? "--include=dev" : "--omit=dev";
   // The flags overrule NODE_ENV=production, and the silence of `npm run --silent`.
-  runOrExit("npm", "install", "--include=dev", "--include=optional", "--loglevel=error");
+  runOrExit("npm", "install", dev, "--include=optional", "--loglevel=error");
 }
 // npm does this by itself, unless it is configured to ignore scripts.
 if (spawnSync(join(ROOT, "node_modules/.bin/bun"), ["--version"]).status !== 0)

@@ -99,10 +99,10 @@ async function demo(context: CliContext): Promise<ExitCode> {
     result = await script.run();
   }
   progress.clear();
-  print(proofText(result, values.details));
   const holds = result.complaints.length === 0;
   if (values.dataDir === "" && holds) rmSync(dataDir, { recursive: true, force: true });
   else print(`Files are kept in ${dataDir}\n`);
+  print(proofText(result, values.details));
   if (values.json) context.out(`${JSON.stringify(result)}\n`);
   return holds ? ExitCode.done : ExitCode.proofFailed;
 }

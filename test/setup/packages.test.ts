@@ -26,18 +26,24 @@ test("npm is called only when a package is missing or has another version, and i
   };
   const install = (name: string, version: string) =>
     Bun.write(inClone(`node_modules/${name}/package.json`), JSON.stringify({ version }));
-  const callsNpm = { exitCode: 1, stdout: "", stderr: expect.stringMatching(/"npm install .*" failed: exit code 1/) };
+  const callsNpm = (flag: string) => ({
+    exitCode: 1,
+    stdout: "",
+    stderr: expect.stringMatching(new RegExp(`"npm install ${flag} .*" failed: exit code 1`)),
+  });
   const isReady = { exitCode: 0, stdout: "", stderr: "" };
 
-  expect(run()).toEqual(callsNpm);
+  expect(run()).toEqual(callsNpm("--omit=dev"));
   await install("alias", "1.0.0");
-  expect([run(), run("--dev")]).toEqual([isReady, callsNpm]);
+  expect([run(), run("--dev")]).toEqual([isReady, callsNpm("--include=dev")]);
   await install("linter", "1.9.0");
-  expect(run("--dev")).toEqual(callsNpm);
+  expect(run("--dev")).toEqual(callsNpm("--include=dev"));
   await install("linter", "2.0.0");
   rmSync(inClone("node_modules/.bin/bun"));
   expect(run("--dev")).toEqual(isReady);
   expect(existsSync(inClone("node_modules/.bin/bun"))).toBe(true);
+  await install("alias", "0.9.0");
+  expect(run()).toEqual(callsNpm("--include=dev")); // the linter stays
 });
 
 test("every package has an exact version, which the set-up compares", () => {

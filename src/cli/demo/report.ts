@@ -25,21 +25,28 @@ const DOUBTS: Readonly<Record<keyof DoubtsSettled, string>> = {
   byPolicy: "onUnknown decided",
 };
 
+/** The verdict comes last, where a reader of a terminal looks for it. */
 export function proofText(result: DemoResult, details: boolean): string {
   const { nodes, tasks, executed, executedTwice, nodesAdded, nodesKilled, executingAtKill } = result;
   const added = nodesAdded === 0 ? "" : " One of them joined on the way.";
   const killed = `One node was killed with kill -9 while it worked on ${executingAtKill} tasks.`;
-  const lines = [
+  const verdict = [
     `${nodes} nodes worked on ${tasks} tasks.${added}`,
     ...(nodesKilled === 0 ? [] : [killed]),
     `${executed === tasks ? "Every task was done" : "NOT EVERY TASK WAS DONE"}: ${executed} of ${tasks}.`,
     executedTwice === 0 ? "No task was done twice." : `${executedTwice} TASKS WERE DONE TWICE.`,
   ];
-  if (details) lines.push("", ...table(result));
-  if (result.complaints.length > 0)
-    lines.push("", "THE PROOF FAILS:", ...result.complaints.map((complaint) => `  - ${complaint}`));
-  lines.push(...result.notes.map((note) => `Note: ${note}`));
-  return `\n${lines.join("\n")}\n`;
+  const complaints = result.complaints.map((complaint) => `  - ${complaint}`);
+  const paragraphs = [
+    result.notes.map((note) => `Note: ${note}`),
+    details ? table(result) : [],
+    verdict,
+    complaints.length > 0 ? ["THE PROOF FAILS:", ...complaints] : [],
+  ];
+  return paragraphs
+    .filter((lines) => lines.length > 0)
+    .map((lines) => `\n${lines.join("\n")}\n`)
+    .join("");
 }
 
 function table(result: DemoResult): string[] {

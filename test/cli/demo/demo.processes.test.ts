@@ -83,6 +83,7 @@ test("a demo that finds no moment for its kill says so, and does not fail", asyn
   const { code, result, err } = await demo("idle", "--tasks", "2");
   expect(result).toMatchObject({ executed: 2, lost: 0, executedTwice: 0, executingAtKill: 0, complaints: [] });
   expect(err).toContain("Note: no node was killed");
+  expect(err).toEndWith("Every task was done: 2 of 2.\nNo task was done twice.\n");
   expect(code).toBe(0);
 });
 
