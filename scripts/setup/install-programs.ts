@@ -2,10 +2,10 @@
  * Looks for the programs that the tests need, and installs the missing ones with apt: at once as root, and otherwise
  * through sudo, after asking. Where it cannot, it prints the command to type, and exits with 1.
  */
-import { captureOutput, type Program, PROGRAMS } from "./programs.ts";
+import { captureOutput, type Program, PROGRAMS, SEARCH_PATH } from "./programs.ts";
 
 export interface Host {
-  /** The value of the environment variable PATH. */
+  /** Where programs are looked for, in the form of the variable PATH. */
   readonly path: string;
   readonly isRoot: boolean;
   /** Asks the user. null without a terminal. */
@@ -79,7 +79,7 @@ function commandToType(host: Host, missing: readonly Program[]): string {
 
 if (import.meta.main) {
   const isComplete = installPrograms({
-    path: process.env["PATH"] ?? "",
+    path: SEARCH_PATH,
     isRoot: process.getuid?.() === 0,
     confirm: process.stdin.isTTY ? (question) => /^y(es)?$/i.test(prompt(`${question} [y/N]`)?.trim() ?? "") : null,
     print: (line) => process.stderr.write(`${line}\n`),

@@ -12,13 +12,13 @@ export interface Program {
 }
 
 const JAVA_VERSION_MIN = 17;
-const BROWSERS = [
-  "chromium",
-  "chromium-browser",
-  "google-chrome",
-  "/Applications/Chromium.app/Contents/MacOS/Chromium",
-  "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome",
-];
+const MAC_BROWSERS = ["Chromium", "Google Chrome"];
+const BROWSERS = ["chromium", "chromium-browser", "google-chrome", ...MAC_BROWSERS];
+/** PATH, and the folders of the browsers on macOS. A search for a browser looks nowhere else, so a test can hide it. */
+export const SEARCH_PATH: string = [
+  process.env["PATH"] ?? "",
+  ...MAC_BROWSERS.map((name) => `/Applications/${name}.app/Contents/MacOS`).filter((folder) => existsSync(folder)),
+].join(":");
 /** Debian and Homebrew keep the server's programs out of PATH, in a folder for each version. */
 const POSTGRES_PARENTS = ["/usr/lib/postgresql", "/opt/homebrew/opt", "/usr/local/opt"];
 const POSTGRES_VERSION = /^(postgresql@)?\d+$/;
@@ -50,7 +50,7 @@ export const PROGRAMS: readonly Program[] = [
 ];
 
 /** Returns the folder with `initdb` and `postgres`. The client `psql` alone is not enough. */
-export function findPostgres(path: string = process.env["PATH"] ?? ""): string | null {
+export function findPostgres(path: string = SEARCH_PATH): string | null {
   const folders = POSTGRES_PARENTS.filter((parent) => existsSync(parent)).flatMap((parent) =>
     readdirSync(parent)
       .filter((name) => POSTGRES_VERSION.test(name))
@@ -62,12 +62,12 @@ export function findPostgres(path: string = process.env["PATH"] ?? ""): string |
 }
 
 /** Debian puts it into a folder that only root has in PATH. */
-export function findPgBouncer(path: string = process.env["PATH"] ?? ""): string | null {
+export function findPgBouncer(path: string = SEARCH_PATH): string | null {
   return Bun.which("pgbouncer", { PATH: `${path}:/usr/sbin` });
 }
 
 /** Returns the browser's executable. It must run: without snap, Ubuntu's is a script that only prints an error. */
-export function findChromium(path: string = process.env["PATH"] ?? ""): string | null {
+export function findChromium(path: string = SEARCH_PATH): string | null {
   const browser = BROWSERS.find((name) => captureOutput([name, "--version"], path) !== null);
   return browser === undefined ? null : Bun.which(browser, { PATH: path });
 }

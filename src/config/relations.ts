@@ -5,6 +5,7 @@
  * the other side follows: `--heartbeat-ms 2000` raises the lease to 6000, which raises other times in turn
  * (`withDerivedDefaults`). Options that the user gave never change. `relationViolations` reports what is still broken.
  */
+import { totalmem } from "node:os";
 import { formatAddress, isLoopback } from "../util/address.ts";
 import { idIndexBytes, SEGMENTS_FULL } from "../core/journal/id-index.ts";
 import { filterBounds } from "../core/protocol/filter-size.ts";
@@ -130,7 +131,7 @@ function filterRelations(c: NodeConfig): Relation[] {
       words: "the memory of task ids must fit into this machine or container: lower --remember",
       left: Math.ceil((bounds.bytes + idIndexBytes(c.remember)) / MIB),
       comparison: "at most",
-      right: Math.floor(process.constrainedMemory() / MIB),
+      right: Math.floor((process.constrainedMemory() || totalmem()) / MIB), // a platform may report no limit
       unit: " MiB",
     },
   ];

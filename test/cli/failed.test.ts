@@ -6,6 +6,7 @@ import { json, type Route } from "../../src/admin/http/route.ts";
 import { ScriptedNode } from "./scripted-node.ts";
 import { FakeNode } from "../reports/cell-health/cell-fixture.ts";
 import { nodeStatus } from "../http-api/node-fixture.ts";
+import { needs, program } from "../support/needs.ts";
 
 function group(more: Partial<FailureGroup> = {}): FailureGroup {
   const [oldestAt, newestAt] = [7_200_000, 180_000].map((ms) => new Date(Date.now() - ms).toISOString()) as [
@@ -77,7 +78,7 @@ test("an error's text can neither move the cursor nor be mistaken for a suggeste
   expect(out).toContain("vouch task $'a\\x0ab' --topic");
 });
 
-test("a shell reads each word of a printed command as it was meant", async () => {
+needs(program("bash")).test("a shell reads each word of a printed command as it was meant", async () => {
   const ids = [
     "a b",
     "it's",

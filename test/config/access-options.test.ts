@@ -49,8 +49,8 @@ test("a secret in a pipe is read only once", async () => {
   const program = `import { loadNodeConfig } from "./src/config/node-config.ts";
     const flags = "--data-dir d --kafka-sasl-mechanism plain --kafka-sasl-username a --kafka-sasl-password-file";
     console.log(loadNodeConfig({ argv: [...flags.split(" "), process.argv[1]], environment: {} }).config.kafkaSaslPassword)`;
-  const script = '"$0" -e "$1" <(echo hush)';
-  expect(await Bun.$`bash -c ${script} ${process.execPath} ${program}`.text()).toBe("hush\n");
+  const script = 'echo hush | "$0" -e "$1" /dev/fd/3 3<&0';
+  expect(await Bun.$`sh -c ${script} ${process.execPath} ${program}`.text()).toBe("hush\n");
 });
 
 test("a secret on the command line is refused, and not shown", () => {
@@ -67,7 +67,7 @@ test("a secret made as the manual says is not shown if it is given instead of it
     expect(load).toThrow(/(_FILE|-file): expected the path of a file, got its content/);
     expect(load).not.toThrow(secret);
   }
-  expect(() => readFileAs(`/run/${secret}`, form)).toThrow(`/run/${secret}: ENOENT`);
+  expect(() => readFileAs(`/var/${secret}`, form)).toThrow(`/var/${secret}: ENOENT`);
 });
 
 test("createClient names all missing files at once, before it connects", () => {

@@ -179,6 +179,12 @@ describe("the size of the memory of task ids", () => {
     memory.mockRestore();
     expect(found).toEqual([expect.stringMatching(/lower --remember: expected at most 512 MiB, got \d+ MiB$/)]);
   });
+
+  test("a platform that reports no memory limit has the machine's memory", () => {
+    using memory = spyOn(process, "constrainedMemory").mockReturnValue(0);
+    expect(violations({})).toEqual([]);
+    expect(memory).toHaveBeenCalled();
+  });
 });
 
 describe("options that need each other", () => {

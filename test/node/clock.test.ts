@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { readUptimeMs } from "../../src/util/boot-clock.ts";
 import { NodeClock } from "../../src/node/clock.ts";
+import { LINUX } from "../support/needs.ts";
 
 function clocks() {
   const state = { monotonic: 1_000, wall: 1_700_000_000_000, uptime: 5_000_000, uptimeReads: 0 };
@@ -91,9 +92,11 @@ describe("R12: a machine that was suspended", () => {
 test("the uptime and the monotonic clock run at the same speed", async () => {
   // The process can be interrupted between two readings, so each uptime is read between two times.
   const read = () => ({ before: performance.now(), uptime: readUptimeMs(), after: performance.now() });
+  // Without /proc, the uptime has whole seconds.
+  const [sleepMs, errorMs] = LINUX() === null ? [300, 50] : [3_000, 1_050];
   const first = read();
-  await Bun.sleep(300);
+  await Bun.sleep(sleepMs);
   const second = read();
-  expect(second.uptime - first.uptime).toBeGreaterThan(second.before - first.after - 50);
-  expect(second.uptime - first.uptime).toBeLessThan(second.after - first.before + 50);
+  expect(second.uptime - first.uptime).toBeGreaterThan(second.before - first.after - errorMs);
+  expect(second.uptime - first.uptime).toBeLessThan(second.after - first.before + errorMs);
 });

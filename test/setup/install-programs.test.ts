@@ -39,6 +39,10 @@ test("with all programs there, nothing is printed or installed", async () => {
   expect(await setUp(APT, { isRoot: true })).toEqual({ isComplete: true, calls: [], output: "" });
 });
 
+test("the Chrome of macOS counts as Chromium", async () => {
+  expect(await setUp({ chromium: null, "Google Chrome": "true" })).toMatchObject({ isComplete: true });
+});
+
 test("as root, a missing program is named, and installed without a question", async () => {
   const result = await setUp({ ...APT, chromium: null }, { isRoot: true, confirm: () => false });
   expect(result).toMatchObject({ isComplete: true, calls: [UPDATE, INSTALL] });

@@ -6,6 +6,7 @@
  * Where that is missing, the test is skipped, and its title ends with "[not run: the reason]". With `CI=true` it fails.
  */
 import { describe, test } from "bun:test";
+import { existsSync } from "node:fs";
 
 /** Returns why this machine cannot run the test, or null if it can. */
 export type Need = () => string | null;
@@ -18,7 +19,10 @@ interface Declarations {
 /** Without root, a process needs a user name space to get any other. */
 export const UNSHARE: readonly string[] = ["unshare", ...(process.getuid?.() === 0 ? [] : ["--map-root-user"])];
 
-export const LINUX: Need = () => (process.platform === "linux" ? null : `needs Linux, and this is ${process.platform}`);
+export const LINUX: Need = () => {
+  if (process.platform !== "linux") return `needs Linux, and this is ${process.platform}`;
+  return existsSync("/proc/uptime") ? null : "needs /proc";
+};
 export const ROOT_USER: Need = () => (process.getuid?.() === 0 ? null : "needs root");
 export const PID_NAMESPACE: Need = probe("a pid name space", [...UNSHARE, "--pid", "--fork", "--mount-proc", "true"]);
 export const NETWORK_NAMESPACE: Need = probe("a network name space", [

@@ -33,7 +33,9 @@ export default defineTasks({
 
 export function isAlive(pid: number): boolean {
   try {
-    return !/\) [ZX] /.test(readFileSync(`/proc/${pid}/stat`, "latin1"));
+    process.kill(pid, 0);
+    // A container without an init process keeps an orphan as a zombie. macOS has no /proc, and reaps it.
+    return !existsSync("/proc/self/stat") || !/\) [ZX] /.test(readFileSync(`/proc/${pid}/stat`, "latin1"));
   } catch {
     return false;
   }

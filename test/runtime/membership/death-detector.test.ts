@@ -8,6 +8,7 @@ import {
   readProcess,
   type ProcessState,
 } from "../../../src/runtime/membership/process-identity.ts";
+import { LINUX, needs } from "../../support/needs.ts";
 
 const alive: ProcessState = { startTime: "700", zombie: false };
 const self: ProcessIdentity = { kernelBootId: "k1", pidNamespace: "pid:[1]", pid: 10, startTime: "500" };
@@ -113,7 +114,7 @@ describe("proof of death", () => {
     expect(reads).toBeLessThanOrEqual(1 + 1_000 / POLL_MS);
   });
 
-  test("R12: a real process that is killed is proven dead", async () => {
+  needs(LINUX).test("R12: a real process that is killed is proven dead", async () => {
     const child = Bun.spawn(["sleep", "60"]);
     try {
       const identity = ownIdentity();

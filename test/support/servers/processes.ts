@@ -4,7 +4,7 @@
  */
 
 import { appendFileSync } from "node:fs";
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp, realpath, rm } from "node:fs/promises";
 import { createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -187,14 +187,15 @@ export interface TemporaryFolder {
 
 /** The folder is deleted when the test process ends, even after a crash. */
 export async function temporaryFolder(prefix: string): Promise<TemporaryFolder> {
-  const path = await mkdtemp(join(tmpdir(), `${prefix}-`));
+  // On macOS the temporary folder lies behind a link, and a process reports its real path.
+  const path = await mkdtemp(join(await realpath(tmpdir()), `${prefix}-`));
   removeAtTheEnd(path);
   const remove = (): Promise<void> => rm(path, { recursive: true, force: true, maxRetries: 5 });
   return { path, remove, [Symbol.asyncDispose]: remove };
 }
 
 /** Deletes the folders when the test process ends. `bun test` does not call "exit" handlers. Ctrl-C reaches this shell too. */
-const SWEEPER = 'trap "" INT HUP TERM; paths=$(cat); sleep 1; printf "%s" "$paths" | xargs -r -d "\\n" rm -rf';
+const SWEEPER = 'trap "" INT HUP TERM; paths=$(cat); sleep 1; printf "%s" "$paths" | tr "\\n" "\\0" | xargs -0 rm -rf';
 let sweeper: Bun.Subprocess<"pipe", "ignore", "ignore"> | null = null;
 
 function removeAtTheEnd(path: string): void {
