@@ -1,7 +1,7 @@
 /** A test file's name says what it needs. Only the file's own text is searched, not that of its helpers. */
 import { expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
-import { BASIC, FAST, FAST_PATHS, filesWith, GATE, LONG, REST, type Suite, TEST_FILES } from "./parts.ts";
+import { BASIC, FAST, FAST_PATHS, filesWith, firstSeedOf, GATE, LONG, REST, type Suite, TEST_FILES } from "./parts.ts";
 import { importsOf, LEFT_OUT, SAMPLES } from "./runner/basic-files.ts";
 import { TEST_TIMEOUT_MS } from "./support/timeout.ts";
 
@@ -32,6 +32,11 @@ test("no file of npm test starts a program of a system package", () => {
   expect(matching(filesOf(BASIC), startsProgram)).toEqual([]);
 });
 
+test("a file of npm test that uses bash or /proc says that it needs them", () => {
+  const users = matching(filesOf(BASIC), /(\["|\$`)bash\b|Sync\(["`]\/proc\//);
+  expect(matching(users, /needs\((LINUX|program\("bash"\))/)).toEqual(users);
+});
+
 test("each path that npm test takes or leaves out has a file", () => {
   expect([...SAMPLES, ...LEFT_OUT].filter((path) => !TEST_FILES.some((file) => file.startsWith(path)))).toEqual([]);
 });
@@ -48,6 +53,18 @@ test("the scheduled workflow runs each part of test:long", () => {
   const part = LONG.flat(2).map(({ name }) => name);
   const workflow = Bun.YAML.parse(readFileSync(".github/workflows/long.yml", "utf8"));
   expect(workflow).toMatchObject({ jobs: { long: { strategy: { matrix: { part } } } } });
+});
+
+test("the scheduled workflow installs the programs that only the long tests need", () => {
+  const packages = /apt-get install (.*)/.exec(readFileSync(".github/workflows/long.yml", "utf8"))![1]!.split(" ");
+  expect(packages).toContainValues(["buildah", "iproute2", "mmdebstrap", "prometheus", "tini"]);
+});
+
+test("test:long simulates no seed of the night before", () => {
+  const { argv } = LONG.flat(2).find(({ name }) => name === "seeds")!;
+  const valueOf = (flag: string): number => Number(argv[argv.indexOf(flag) + 1]);
+  const yesterday = firstSeedOf(new Date(performance.timeOrigin - 86_400_000));
+  expect(valueOf("--from")).toBeGreaterThanOrEqual(yesterday + valueOf("--seeds"));
 });
 
 test("a file that starts a server is named *.servers.test.ts or *.long.test.ts", () => {

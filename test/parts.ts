@@ -174,13 +174,20 @@ function onKafka(name: string, version: string): Part {
   return { name, argv: SHARING, files: dependOnBroker, environment, limitMinutes: 30 };
 }
 
+/** Each day (in UTC) has its own 10,000 seeds. A failure prints its command with the seed, so it can be repeated. */
+export function firstSeedOf(date: Date): number {
+  return 10_000 * Math.floor(date.getTime() / 86_400_000);
+}
+
+const seed = String(firstSeedOf(new Date()));
+
 /** Only the lanes of one stage can share two cores: the other parts judge speed, or compute on both. */
 export const LONG: Suite = [
   [
     [
       { ...script("mutations", 60, "mutations", "--json"), needsNoServers: true },
-      { ...script("seeds", 60, "simulate", "--seeds", "2000", "--json"), needsNoServers: true },
-      { ...script("fuzz", 15, "fuzz", "--minutes", "2"), needsNoServers: true },
+      { ...script("seeds", 60, "simulate", "--from", seed, "--seeds", "2000", "--json"), needsNoServers: true },
+      { ...script("fuzz", 15, "fuzz", "--from", seed, "--minutes", "2"), needsNoServers: true },
       script("waiting-cases", 75, "cases", "--only", "waiting", "--at-once", "5"),
     ],
   ],
@@ -203,7 +210,7 @@ export const LONG: Suite = [
       },
       script("busy-cases", 60, "cases", "--only", "busy"),
       script("scheduler-cases", 20, "cases", "--only", "scheduler", "--at-once", "6"),
-      script("chaos", 20, "chaos", "--minutes", "3", "--seed", "1", "--rate", "50", "--json"),
+      script("chaos", 20, "chaos", "--minutes", "3", "--seed", seed, "--rate", "50", "--json"),
     ],
   ],
 ];
