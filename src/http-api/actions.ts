@@ -89,7 +89,7 @@ export interface TaskActionResult {
    * was too late.
    */
   readonly mayStillRun?: true;
-  /** Only with "too-late" and "unconfirmed": an attempt still runs. After its end, a repeat can succeed. */
+  /** Only with "too-late" and "unconfirmed": an attempt still runs or settles. Afterwards, a repeat can succeed. */
   readonly isRunning?: true;
   /** Only for `cancel` and `reschedule`, if no record with this id waits: what became of the id, as far as is known. */
   readonly was?: "cancelled" | "ended" | "unknown";

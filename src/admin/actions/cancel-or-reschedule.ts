@@ -186,7 +186,7 @@ export class CancelOrReschedule {
       waitMs: this.#options.waitMs,
       signal,
       onNoEffect: (ids) => this.#runSecondPass(ids),
-      onTooLate: (id, state) => this.#countTooLate(id, state),
+      onTooLate: (id, state, isRunning) => this.#countTooLate(id, state, isRunning),
     });
     if (tally.activity === AWAITS_ATTEMPTS) tally.activity = activity;
   }
@@ -204,10 +204,10 @@ export class CancelOrReschedule {
     return tooLateText(state, { action: request.action, hasCheck: view.hasCheck, isPaused, isDelayed });
   }
 
-  #countTooLate(id: string, state: TooLate): void {
+  #countTooLate(id: string, state: TooLate, isRunning: boolean = state === "running"): void {
     this.#options.tally.count(id, "too-late", this.#tooLateText(state, false), {
       ...((state === "running" || state === "in-doubt") && { mayStillRun: true }),
-      ...(state === "running" && { isRunning: true }),
+      ...(isRunning && { isRunning }),
     });
   }
 

@@ -57,7 +57,8 @@ export interface AttemptWatch {
   readonly takesMovedDoubts?: boolean;
   readonly signal: AbortSignal;
   readonly onNoEffect: (ids: readonly string[]) => Promise<void>;
-  readonly onTooLate: (id: string, state: TooLate) => void;
+  /** `isRunning`: the attempt runs or settles, so that a repeat with a longer wait can succeed. */
+  readonly onTooLate: (id: string, state: TooLate, isRunning?: boolean) => void;
 }
 
 /**
@@ -136,7 +137,8 @@ export class RunningAttempts {
       cancels.catch(() => undefined); // thrown below
     }
     for (const [{ question, isSettling }, waitsSinceMs] of watched)
-      watch.onTooLate(question.id, waitsSinceMs === Infinity && !isSettling ? "running" : "in-doubt");
+      if (isSettling) watch.onTooLate(question.id, "in-doubt", watch.takesMovedDoubts);
+      else watch.onTooLate(question.id, waitsSinceMs === Infinity ? "running" : "in-doubt");
     await cancels;
   }
 

@@ -1,8 +1,11 @@
 /** J16: a cancel keeps its word while the task moves, other cancels clean up, and the check cannot answer. */
 import { beforeAll, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../native-ish/key-hash.ts";
+import { createClient } from "../../../src/client/client.ts";
+import { nodeUrls, runApplication } from "../http.ts";
 import { act } from "../one-node.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
+import { inDefaultCell } from "../receivers/default-cell.ts";
 import type { Simulation } from "../simulation.ts";
 import { countRuns, DAY_MS, ID, inIncident, throttleForADay, type Trouble } from "./incident.ts";
 import { vouch } from "./terminal.ts";
@@ -126,5 +129,15 @@ test("--waiting is not advised for a task that it would spare", () => {
     expect(cancel(cell, [ID]).tasks).toMatchObject([
       { outcome: "too-late", text: expect.not.stringContaining("--waiting") },
     ]);
+  });
+});
+
+test("a client's cancel right after a 429 waits until the attempt has settled, and succeeds", () => {
+  const definition = { topic: FIRST_TOPIC, onUnknown: "park", execute: throttleForADay, check: () => "not-executed" };
+  inDefaultCell({ definitions: [definition], hasHttp: true }, (cell) => {
+    cell.produce(0, ID, 1);
+    cell.advance(500);
+    const answer = runApplication(cell, () => createClient({ node: nodeUrls(cell)[0]! }).cancel(FIRST_TOPIC, ID));
+    expect(answer.outcome).toBe("cancelled");
   });
 });
