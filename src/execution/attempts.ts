@@ -36,6 +36,7 @@ import {
   findRetryHint,
   findServiceErrorHint,
   hasAbortError,
+  NotCalled,
   SENT_OWN_ID,
   toHistoryResult,
   UNCAUGHT,
@@ -89,16 +90,6 @@ export interface AttemptsOptions extends SharedOptions {
 
 /** A placeholder for the task argument of `call` while the record is still being decoded. */
 const NO_TASK = {} as Task<unknown>;
-
-/** What an attempt's promise resolves to if the attempt ended during an asynchronous `decode`, before its handler. */
-class NotCalled {
-  /** Reports the attempt's result. */
-  readonly report: () => void;
-
-  constructor(report: () => void) {
-    this.report = report;
-  }
-}
 
 /** The attempts of one topic. */
 interface TopicAttempts {

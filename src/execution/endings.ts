@@ -20,6 +20,16 @@ export interface Ending {
   readonly message: string;
 }
 
+/** What an attempt's promise resolves to if the attempt ended during an asynchronous `decode`, before its handler. */
+export class NotCalled {
+  /** Reports the attempt's result. */
+  readonly report: () => void;
+
+  constructor(report: () => void) {
+    this.report = report;
+  }
+}
+
 /** By the return value of `classifyThrown`. */
 const ENDS = {
   failed: { outcome: AttemptResult.failure, message: "an attempt failed" },
