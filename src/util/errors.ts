@@ -206,12 +206,21 @@ export function describeError(thrown: unknown): string {
  */
 export function summarizeError(thrown: unknown, lengthMax: number = SUMMARY_LENGTH_MAX): string {
   const whole = describeError(thrown);
-  if (whole.length <= lengthMax) return whole;
+  if (whole.length <= lengthMax) return copied(whole);
   const chain = causeChain(thrown);
   const root = chain.findLastIndex(hasOwnMessage);
   if (root <= 0) return shortened(whole, lengthMax);
   const reason = shortened(describeError(chain[root]), Math.floor(lengthMax * 0.7));
-  return joined([shortened(joined(chain.slice(0, root).map(messageOf)), lengthMax - reason.length - 2), reason]);
+  const wrappers = shortened(joined(chain.slice(0, root).map(messageOf)), lengthMax - reason.length - 2);
+  return copied(joined([wrappers, reason]));
+}
+
+/**
+ * A slice of a string keeps the whole string in memory, and so does each text that is built from the slice. A task keeps
+ * its error while it waits for a retry. Without a copy, three frames cut from a stack of 1 MB would cost it 1 MB.
+ */
+function copied(text: string): string {
+  return JSON.parse(JSON.stringify(text)) as string;
 }
 
 /** The innermost cause as "Class: message"; undefined if there is none. Never throws. */
@@ -255,7 +264,7 @@ export function classOf(thrown: unknown): string {
 export function formatStack(thrown: unknown): string {
   try {
     const frames = isError(thrown) ? extractFrames(String(thrown.stack).slice(-MESSAGE_LENGTH_MAX)) : "";
-    return frames && shortened(`${classOf(thrown)}: ${summarizeError(thrown)}${frames}`, STACK_LENGTH_MAX);
+    return frames && shortened(`${classOf(thrown)}: ${summarizeError(thrown)}${copied(frames)}`, STACK_LENGTH_MAX);
   } catch {
     return "";
   }
