@@ -119,16 +119,16 @@ interface PostgresSchemaDefinition<Schema extends StandardSchema, Topic extends 
  * Defines tasks whose effect is a transaction. The payload has the type of the schema's output.
  * @example
  * ```ts
- * import { SQL } from "bun";
+ * import { Pool } from "pg";
  * import { postgresTasks } from "vouch/postgres";
  * import { z } from "zod";
  *
  * export default postgresTasks({
  *   topic: "deposits",
  *   schema: z.object({ account: z.string(), cents: z.int() }),
- *   pool: new SQL(process.env.DATABASE_URL!),
- *   async execute({ payload }, { tx }) {
- *     await tx`update accounts set cents = cents + ${payload.cents} where name = ${payload.account}`;
+ *   pool: new Pool({ connectionTimeoutMillis: 10_000 }).on("error", console.error),
+ *   async execute({ payload }, tx) {
+ *     await tx.query("update accounts set cents = cents + $1 where name = $2", [payload.cents, payload.account]);
  *   },
  * });
  * ```
@@ -146,15 +146,15 @@ export function postgresTasks<
  * @throws VouchError "task-module" if the definition is not usable
  * @example
  * ```ts
- * import { SQL } from "bun";
+ * import { Pool } from "pg";
  * import type { Task } from "vouch";
  * import { postgresTasks } from "vouch/postgres";
  *
  * export default postgresTasks({
  *   topic: "deposits",
- *   pool: new SQL(process.env.DATABASE_URL!),
- *   async execute({ payload }: Task<{ account: string; cents: number }>, { tx }) {
- *     await tx`update accounts set cents = cents + ${payload.cents} where name = ${payload.account}`;
+ *   pool: new Pool({ connectionTimeoutMillis: 10_000 }).on("error", console.error),
+ *   async execute({ payload }: Task<{ account: string; cents: number }>, tx) {
+ *     await tx.query("update accounts set cents = cents + $1 where name = $2", [payload.cents, payload.account]);
  *   },
  * });
  * ```
