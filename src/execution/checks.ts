@@ -235,6 +235,7 @@ export class Checks {
       const tookMs = now() - attempt.deadlineMs + type.checkTimeoutMs;
       notes.recordCall(attempt, tookMs, answer, thrown ?? (problem || undefined));
     }
+    failures.recordCheck(effect.partitionId, problem, thrown);
     if (problem !== "") {
       failures.warn(`a check gave no answer and is asked again: ${problem}`, type.topic, attempt.logFields(), thrown);
     }

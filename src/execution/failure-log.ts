@@ -22,6 +22,9 @@ import type { TaskError } from "../records/dead-letter.ts";
 const REMEMBERED_MAX = 2_000;
 const RECENT_MAX = 100;
 const RECENT_MS = 60_000;
+/** Longer than the wait between two checks of a task. */
+const CHECK_ERROR_MS = 120_000;
+const CHECK_ERROR_LENGTH_MAX = 200;
 
 /** The tasks of a topic that were invalid or failed for good since its last success. */
 export interface Refusals {
@@ -57,6 +60,8 @@ export class FailureLog {
   readonly #lastErrors = new Map<string, LastError>();
   /** By topic number, oldest first. */
   readonly #recent = new Map<number, { readonly error: TaskError; readonly at: number }[]>();
+  /** By topic number, while the topic's last check gave no answer. */
+  readonly #checkErrors = new Map<number, { readonly text: string; readonly at: number }>();
   readonly #now: () => number;
   readonly #exchange: ErrorExchange | undefined;
 
@@ -114,6 +119,19 @@ export class FailureLog {
   recentErrors(topicNumber: number): TaskError[] {
     const from = this.#now() - RECENT_MS;
     return (this.#recent.get(topicNumber) ?? []).flatMap(({ error, at }) => (at >= from ? error : []));
+  }
+
+  /** Call this at the end of each check. `problem` says why it gave no answer, and is "" if it gave one. */
+  recordCheck(partitionId: PartitionId, problem: string, thrown: unknown): void {
+    const topic = topicIndexOf(partitionId);
+    if (problem === "") return void this.#checkErrors.delete(topic);
+    this.#checkErrors.set(topic, { text: summarizeError(thrown ?? problem, CHECK_ERROR_LENGTH_MAX), at: this.#now() });
+  }
+
+  /** Why the topic's last check gave no answer, for the overview. "" if it gave one, or was long ago. */
+  checkError(topicNumber: number): string {
+    const last = this.#checkErrors.get(topicNumber);
+    return last !== undefined && last.at >= this.#now() - CHECK_ERROR_MS ? last.text : "";
   }
 
   /** Call this at the end of each attempt, after `remember`. */

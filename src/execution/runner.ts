@@ -325,6 +325,10 @@ export class Runner implements AsyncDisposable {
     return this.#failures.recentErrors(topicNumber);
   }
 
+  checkError(topicNumber: number): string {
+    return this.#failures.checkError(topicNumber);
+  }
+
   hangingChecks(): HangingCall[] {
     return this.#checks.hanging();
   }

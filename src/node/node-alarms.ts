@@ -107,7 +107,7 @@ export class NodeAlarms {
       const error = this.#parts?.runner.errorOf(effect.partitionId, effect.offset) ?? null;
       const settings = this.#parts?.settings.topics.find(({ name }) => name === topic);
       const decider = settings?.hasCheck === false ? settings.onUnknown : "check";
-      this.#breakers.begin(topic, error, settings?.outageMaxMs ?? 0, decider);
+      this.#breakers.begin(topic, error, decider);
     }
   }
 

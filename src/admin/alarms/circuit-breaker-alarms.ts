@@ -3,9 +3,8 @@
  * detected an outage, tasks die at once because they are invalid or fail for good, or retries still wait for the end of
  * an earlier outage.
  */
-import { COSTLY_MAX, FAILURES_MIN, PAUSE_MAX_MS } from "../../core/member/circuit-breaker.ts";
+import { FAILURES_MIN } from "../../core/member/circuit-breaker.ts";
 import type { Refusals } from "../../execution/failure-log.ts";
-import { ageText } from "../../text/words.ts";
 import type { TaskError } from "../../records/dead-letter.ts";
 import type { Condition } from "./alarms.ts";
 
@@ -30,9 +29,9 @@ export class CircuitBreakerAlarms {
   }
 
   /** The core has detected an outage. */
-  begin(topic: string, error: TaskError | null, outageMaxMs: number, decider: UnknownDecider = "check"): void {
+  begin(topic: string, error: TaskError | null, decider: UnknownDecider = "check"): void {
     const diesAtOnce = error?.name === "FailedForGood";
-    const message = diesAtOnce ? dyingText(topic, error) : outageText(topic, error, outageMaxMs, decider);
+    const message = diesAtOnce ? dyingText(topic, error) : outageText(topic, error, decider);
     this.#outageMessages.set(topic, message);
     this.#failing.set(topic, message);
     this.#owned.add(topic);
@@ -71,26 +70,10 @@ function failText(topic: string, error: TaskError | null): string {
   return `all tasks of ${topic} fail${last}`;
 }
 
-function attemptsText(outageMaxMs: number, decider: UnknownDecider): string {
-  if (outageMaxMs === 0) return "Failures use up attempts, because outageMaxMs is 0";
-  const uncounted = `Failures use no attempts for up to ${ageText(outageMaxMs)} (outageMaxMs)`;
-  if (decider === "check") return uncounted;
-  return `${uncounted} if their errors say that nothing happened; after any other, a task spreads a few runs over that time`;
-}
-
-function outageText(topic: string, error: TaskError | null, outageMaxMs: number, decider: UnknownDecider): string {
-  const attempts = attemptsText(outageMaxMs, decider);
-  const endsUnclearTasks = decider === "park" || decider === "drop";
-  const breaker = endsUnclearTasks
-    ? " But without a check, a failure that may have had an effect parks or drops its task, and after " +
-      `${COSTLY_MAX} of them only one task runs in up to ${PAUSE_MAX_MS / 1_000} s, for all failing keys together. ` +
-      "One success ends that. So without a key for each receiver, all tasks of a broken one can be parked or dropped, " +
-      "while the others wait behind them (docs/tasks/outages.md#topics-without-a-key-for-each-receiver)."
-    : "";
-  return (
-    `${failText(topic, error)}. Until one succeeds, this node slows the topic to one attempt per slot and ` +
-    `second, or each key if fewer than ${FAILURES_MIN} keys fail. New tasks still get their first attempt.${breaker} ${attempts}`
-  );
+function outageText(topic: string, error: TaskError | null, decider: UnknownDecider): string {
+  const endsTasks = decider === "park" || decider === "drop";
+  const cost = endsTasks ? `, and ${decider}s each task that may have had an effect` : "";
+  return `${failText(topic, error)}. This node slows the topic until one succeeds${cost}`;
 }
 
 function dyingText(topic: string, lastError: TaskError | null): string {
@@ -103,6 +86,6 @@ function dyingText(topic: string, lastError: TaskError | null): string {
 function deferringText(topic: string): string {
   return (
     `retries of ${topic} wait since all its tasks failed, and none has succeeded on this node since. ` +
-    "A success or outageMaxMs ends the wait. If the cause is repaired and this lasts, send a new task"
+    "If the cause is repaired and this lasts, send a new task"
   );
 }

@@ -10,7 +10,6 @@ export interface HealthLimits {
   readonly loopLagMs: number;
   /** The alarm is raised if more than one verdict in a hundred takes longer. */
   readonly verdictMs: number;
-  readonly leaseMs: number; // only for the text of the alarm
 }
 
 export interface HealthSample {
@@ -62,7 +61,7 @@ export class Health {
   }
 
   recordStall(lagMs: number, now: number): void {
-    const { loopLagMs, leaseMs } = this.#limits;
+    const { loopLagMs } = this.#limits;
     if (lagMs < loopLagMs) return;
     this.stalls++;
     this.#stalledAt = now;
@@ -70,9 +69,7 @@ export class Health {
     this.#worstStallMs = lagMs;
     const message =
       `the event loop stood still for ${ageText(lagMs)} (alarm at ${ageText(loopLagMs)}): a handler, a check or a taskId ` +
-      `function computed without awaiting anything, or the machine gave this process no CPU. Meanwhile this node answered ` +
-      `nobody: longer than its lease (${ageText(leaseMs)}) and its unstarted tasks are given back, and if it leads, all ` +
-      `nodes wait for it. Move such work into a Worker or a child process, or give the container more CPU`;
+      "function computed without awaiting anything, or the machine gave this process no CPU. Move such work into a Worker";
     const over = (): string => `the event loop has not stood still for ${ageText(STALL_SHOWN_MS)}`;
     this.#stall = [{ alarm: "event-loop", subject: "", message, over, occurrence: lagMs }];
   }

@@ -72,7 +72,10 @@ export class CellMonitor implements Disposable {
     const history = this.#ring.since(fromMs, takeReading(status, cpuMs()));
     const { core, parts, now } = this.#node;
     const errors = status.topics.flatMap((topic, number) => findCommonErrors(topic, parts.runner.recentErrors(number)));
-    return { incarnation: status.core.incarnation, ...history, holdUps: core.blockers(now()), errors };
+    const checkErrors = status.topics
+      .map((topic, number) => ({ topic, error: parts.runner.checkError(number) }))
+      .filter(({ error }) => error !== "");
+    return { incarnation: status.core.incarnation, ...history, holdUps: core.blockers(now()), errors, checkErrors };
   }
 
   /** Asks all nodes, and builds the overview. Concurrent callers share one result. */
@@ -136,7 +139,13 @@ export class CellMonitor implements Disposable {
     const status = reply.body;
     if (isStatus(status) && samples?.incarnation === incarnation)
       this.#known.set(incarnation, {
-        history: { ...appendSamples(known, samples), status, holdUps: samples.holdUps, errors: samples.errors },
+        history: {
+          ...appendSamples(known, samples),
+          status,
+          holdUps: samples.holdUps,
+          errors: samples.errors,
+          checkErrors: samples.checkErrors,
+        },
         at,
       });
     return reply;

@@ -3,16 +3,11 @@ import type { VNode } from "preact";
 import type { Problem, TopicOverview } from "../../http-api/overview.ts";
 import { ActionButton } from "../actions/buttons.tsx";
 import { useCell } from "../cell.ts";
+import { type Hint, splitHint } from "../hint.ts";
 import { linkTo } from "../route.ts";
 import { Sign, type Tone } from "../parts/layout.tsx";
 import { Text } from "../parts/text.tsx";
 import { openFailuresText } from "../../text/words.ts";
-
-/**
- * The nodes' advice is also written for terminals, so it can end with a command, such as "To go on: vouch resume
- * mails". The dashboard shows a button or a link in its place.
- */
-const COMMAND = /To ([a-z ]+): vouch (failed|resume)(?: ([\w.-]+)|\.)$/;
 
 export function Health(): VNode {
   const { overview, isLive } = useCell();
@@ -74,30 +69,31 @@ function Advice({
     <>
       {advice !== "" && (
         <p class="muted">
-          <WithAction of={advice} />
+          <WithHint of={advice} />
         </p>
       )}
       {detail !== "" && (
         <details class="muted" open={isOpen}>
           <summary>What the node says</summary>
-          <Text of={detail} />
+          <WithHint of={detail} />
         </details>
       )}
     </>
   );
 }
 
-function WithAction({ of }: { readonly of: string }): VNode {
-  const [sentence, purpose = "", action, topic = ""] = COMMAND.exec(of) ?? [];
-  if (sentence === undefined) return <Text of={of} />;
+function WithHint({ of }: { readonly of: string }): VNode {
+  const { text, hint } = splitHint(of);
   return (
     <>
-      <Text of={of.slice(0, -sentence.length)} />
-      {action === "resume" ? (
-        <ActionButton proposal={{ action, topic }} label={`Resume ${topic}`} />
-      ) : (
-        <a href={linkTo("failed", { topic })}>{purpose[0]!.toUpperCase() + purpose.slice(1)}</a>
-      )}
+      <Text of={text} />
+      {hint !== null && <HintControl of={hint} />}
     </>
   );
+}
+
+function HintControl({ of: { label, action, topic, state } }: { readonly of: Hint }): VNode {
+  const present = useCell().overview.topics.find((each) => each.topic === topic)?.limit;
+  if (action === "failed" || action === "list") return <a href={linkTo(action, { topic, state })}>{label}</a>;
+  return <ActionButton proposal={action === "limit" ? { action, topic, present } : { action, topic }} label={label} />;
 }

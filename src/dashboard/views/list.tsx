@@ -1,4 +1,4 @@
-/** The view "Tasks": the tasks of one state in pages, or the first few of each state. */
+/** The view "Tasks": the tasks of one state in pages, or the first few of several states. */
 import type { VNode } from "preact";
 import {
   LIST_STATES,
@@ -43,12 +43,13 @@ export function ListView({ query }: ViewProps): VNode {
   const topic = query.get("topic") ?? "";
   const prefix = query.get("prefix") ?? "";
   const from = query.get("from") ?? "";
-  const state = LIST_STATES.find((each) => each === query.get("state"));
+  const asked = LIST_STATES.filter((each) => query.get("state")?.split(",").includes(each));
+  const state = asked.length === 1 ? asked[0] : undefined;
   useTitle(`${state === undefined ? "Tasks" : WORDS[state].name}${topic && ` in ${topic}`}`);
   const narrow = (form: FormData): void => {
     location.hash = linkTo("list", {
       topic: readField(form, "topic"),
-      state,
+      state: asked.join(),
       prefix: typedId(readField(form, "prefix")),
     });
   };
@@ -63,7 +64,7 @@ export function ListView({ query }: ViewProps): VNode {
             <a
               key={each}
               href={linkTo("list", { topic, state: each, prefix })}
-              aria-current={each === state ? "page" : undefined}
+              aria-current={(each ?? "") === asked.join() ? "page" : undefined}
             >
               {each === undefined ? "All" : WORDS[each].name}
             </a>
@@ -82,7 +83,7 @@ export function ListView({ query }: ViewProps): VNode {
         </form>
       </div>
       {state === undefined ? (
-        LIST_STATES.map((each) => (
+        (asked.length === 0 ? LIST_STATES : asked).map((each) => (
           <Section key={each} title={WORDS[each].name}>
             <Tasks topic={topic} state={each} prefix={prefix} from="" limit={TASKS_PER_STATE} />
           </Section>

@@ -103,7 +103,7 @@ const ALARM_DESCRIPTIONS: Readonly<Record<AlarmName, AlarmDescription>> = {
   "ticks-skipped": [
     "warning",
     "Ticks of {subjects} are skipped: an earlier one is unfinished",
-    "Look at that tick with vouch task. Repair what it waits for, or cancel it.",
+    "Repair what that tick waits for, or cancel it. To find it: vouch list.",
   ],
   "foreign-commit": [
     "warning",
@@ -145,7 +145,7 @@ const ALARM_DESCRIPTIONS: Readonly<Record<AlarmName, AlarmDescription>> = {
   "offsets-lost": [
     "warning",
     "The committed offset of {subjects} was lost",
-    "Tasks that this has put in doubt may be parked: see vouch failed. Raise offsets.retention.minutes on the brokers.",
+    "Raise offsets.retention.minutes on the brokers. Tasks that this has put in doubt may be parked. To see them: vouch failed.",
   ],
 };
 

@@ -15,6 +15,8 @@ export interface NodeSamples extends History {
   readonly holdUps: NodeBlockers;
   /** 0.4.0 and older report none. */
   readonly errors?: readonly CommonError[] | undefined;
+  /** Of the topics whose last check gave no answer. 0.6.0 and older report none. */
+  readonly checkErrors?: readonly Omit<CommonError, "share">[] | undefined;
 }
 
 /** `share`: its part of the topic's latest errors on one node, from 0 to 1. */

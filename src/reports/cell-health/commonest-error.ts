@@ -1,6 +1,6 @@
-/** Finds the error with which most attempts have failed in the last minute, over all nodes. */
+/** Finds the errors that the overview quotes: the commonest one of the last minute's attempts, and that of a check. */
 import { escapeText } from "../../util/escape.ts";
-import type { CellFacts } from "./cell-facts.ts";
+import { type CellFacts, type Census, historyOf } from "./cell-facts.ts";
 import { recentSamples } from "./samples.ts";
 
 const MINUTE_MS = 60_000;
@@ -17,4 +17,11 @@ export function commonestError(topics: readonly string[], { histories }: CellFac
   }
   const [commonest] = [...counts].sort(([, a], [, b]) => b - a);
   return escapeText(commonest?.[0] ?? "");
+}
+
+/** Returns `The check of … fails with "…"`, or "" if its last call on each node gave an answer. */
+export function checkErrorText(topic: string, facts: CellFacts, { answered }: Census): string {
+  const errors = answered.flatMap((status) => historyOf(facts, status)?.checkErrors ?? []);
+  const found = errors.find((each) => each.topic === topic);
+  return found === undefined ? "" : `The check of ${topic} fails with "${escapeText(found.error)}"`;
 }

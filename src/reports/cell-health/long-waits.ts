@@ -3,7 +3,8 @@ import type { LongWait } from "../../http-api/long-waits.ts";
 import { dueTasks, type TopicOverview } from "../../http-api/overview.ts";
 import { counted, durationText, listText } from "../../text/words.ts";
 import type { ProblemWithCost } from "./alarm-problems.ts";
-import type { Census } from "./cell-facts.ts";
+import type { CellFacts, Census } from "./cell-facts.ts";
+import { checkErrorText } from "./commonest-error.ts";
 
 type Description = readonly [why: string, advice: string];
 
@@ -18,7 +19,8 @@ const DESCRIPTIONS: Readonly<Record<string, Description>> = {
 /** A sooner retry is not worth a mention. */
 const FAR_MS = 60_000;
 
-export function longWaitProblems(overview: TopicOverview, { answered, gone }: Census): ProblemWithCost[] {
+export function longWaitProblems(overview: TopicOverview, facts: CellFacts, census: Census): ProblemWithCost[] {
+  const { answered, gone } = census;
   const { topic, pause, stuck, running } = overview;
   if (pause !== null) return [];
   const waits = answered.flatMap(({ longWaits = [] }) => longWaits.filter((each) => each.topic === topic));
@@ -32,6 +34,7 @@ export function longWaitProblems(overview: TopicOverview, { answered, gone }: Ce
       return { level: "warning", text, detail: "", advice, tasks: gone.length > 0 ? 0 : count };
     }
     const [why, repair] = DESCRIPTIONS[cause] ?? DOUBT;
+    const checkError = checkErrorText(topic, facts, census);
     const time = durationText(Math.max(...same.map(({ forMs }) => forMs)));
     const withinMs = Math.min(...same.map((each) => each.withinMs));
     const lists = [...new Set(same.map(({ list }) => list))].sort().join();
@@ -39,7 +42,7 @@ export function longWaitProblems(overview: TopicOverview, { answered, gone }: Ce
       level: "warning",
       text: `${tasks} ${count === 1 ? "has waited for" : "have waited for up to"} ${time}: ${why}`,
       detail: withinMs >= FAR_MS ? `The next attempt is due in ${durationText(withinMs)}.` : "",
-      advice: `${repair} To see the tasks: vouch list ${topic} --state ${lists}`,
+      advice: `${checkError && `${checkError}. `}${repair} To see the tasks: vouch list ${topic} --state ${lists}`,
       // If nothing runs, the rest of the backlog is behind these tasks.
       tasks: Math.max(count, stuck && running === 0 ? dueTasks(overview) : 0),
     };

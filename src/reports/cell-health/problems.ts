@@ -55,8 +55,8 @@ export function findProblems(
     topicsIn(names).reduce((sum, each) => sum + dueTasks(each) + countFailures(each.topic, rates), 0);
   const errorsOf = (names: readonly string[], message: string): string => {
     const error = commonestError(names, facts);
-    const repair = repairAdvice(names, error || message, "Repair the handler, its service or the producer.");
-    return `${repair} ${error === "" ? "" : `The commonest error is ${error}. `}${errorsAdvice(topicsIn(names), rates)}`;
+    const advice = failingAdvice(topicsIn(names), error || message, rates);
+    return error === "" ? advice : `The commonest error is ${error}. ${advice}`;
   };
   const crashes = crashProblem(facts, census);
   const all: ProblemWithCost[] = [
@@ -248,7 +248,7 @@ function topicProblems(overview: TopicOverview, facts: CellFacts, census: Census
   const hasAlarm = answered.some(({ raised }) => raised?.some((a) => a.alarm === "topic-fails" && a.subject === topic));
   const { all, failingShare } = rates.attempts(topic);
   const standstill = standstillProblem(overview, facts, census);
-  problems.push(...longWaitProblems(overview, census));
+  problems.push(...longWaitProblems(overview, facts, census));
   if (standstill !== undefined) problems.push(standstill);
   else if (pause !== null) {
     const advice = `To go on: vouch resume ${topic}`;
@@ -261,7 +261,7 @@ function topicProblems(overview: TopicOverview, facts: CellFacts, census: Census
   } else if (!hasAlarm && all >= ATTEMPTS_MIN && failingShare >= FAILING_SHARE) {
     const error = commonestError([topic], facts);
     const text = `${Math.round(100 * failingShare)} % of the attempts in ${topic} fail${error === "" ? "" : `, most often with ${error}`}`;
-    const advice = `${repairAdvice([topic], error, "Repair the handler or its service.")} ${errorsAdvice([overview], rates)}`;
+    const advice = failingAdvice([overview], error, rates);
     problems.push({ ...problem("warning", text, advice), tasks: countFailures(topic, rates) });
   } else if (!hasAlarm && stuck && !unowned.has(topic)) {
     const text = `The backlog of ${topic} does not fall: ${counted(left, "task")} left`;
@@ -297,23 +297,26 @@ function limitAdvice(topic: string, limit: OperatorLimit): string {
   return `${limit.by} has limited it to ${limitText(limit)}. ${clearAdvice(topic)}`;
 }
 
-/** A service that answers 429 is not broken, and neither is the handler. */
-function repairAdvice(topics: readonly string[], error: string, otherwise: string): string {
-  if (!RATE_LIMITED.test(error)) return otherwise;
-  const topic = new Set(topics).size === 1 ? topics[0] : "TOPIC";
-  return `The service asks for fewer requests. Set a limit that it allows: vouch limit ${topic} --per-second N.`;
-}
-
 function clearAdvice(topic: string): string {
   return `To lift the limit: vouch limit ${topic} --clear`;
 }
 
-function errorsAdvice(failing: readonly TopicOverview[], rates: Rates): string {
-  const withDeadLetters = failing.filter(
-    ({ topic, open }) => open === null || open.dead.count + open.parked.count + rates.perMinute(topic, "dead") > 0,
-  );
-  if (withDeadLetters.length === 0) return "No task is dead yet: the nodes' logs have the errors.";
-  return `To see the errors: vouch failed${withDeadLetters.length === 1 ? ` ${withDeadLetters[0]!.topic}` : "."}`;
+/** Leads to the tasks that fail now. Dead letters can be much older, so it names them only if most failures make one. */
+function failingAdvice(failing: readonly TopicOverview[], error: string, rates: Rates): string {
+  const [worst] = failing.toSorted((a, b) => countFailures(b.topic, rates) - countFailures(a.topic, rates));
+  if (worst === undefined) return "";
+  const { topic, open } = worst;
+  // A service that answers 429 is not broken, and neither is the handler.
+  if (RATE_LIMITED.test(error))
+    return `The service asks for fewer requests. To set a limit that it allows: vouch limit ${topic} --per-second N`;
+  const ended = rates.perMinute(topic, "dead") + rates.perMinute(topic, "parked");
+  const areAllOver =
+    open !== null && dueTasks(worst) + open.delayed.count === 0 && open.dead.count + open.parked.count > 0;
+  const hint =
+    areAllOver || ended > countFailures(topic, rates) / 2
+      ? `To see the errors: vouch failed ${topic}`
+      : `To see the failing tasks: vouch list ${topic} --state waiting,delayed,in-doubt`;
+  return `Repair the handler, its service or the producer. ${hint}`;
 }
 
 function deadLetterProblems(topic: string, rates: Rates): ProblemWithCost[] {

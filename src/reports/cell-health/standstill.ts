@@ -6,6 +6,7 @@ import { durationText } from "../../text/words.ts";
 import { idText } from "../../util/escape.ts";
 import type { ProblemWithCost } from "./alarm-problems.ts";
 import { type CellFacts, type Census, historyOf } from "./cell-facts.ts";
+import { checkErrorText } from "./commonest-error.ts";
 import { recentSamples } from "./samples.ts";
 
 const STANDSTILL_MS = 60_000;
@@ -13,8 +14,9 @@ const STANDSTILL_MS = 60_000;
 export function standstillProblem(
   overview: TopicOverview,
   facts: CellFacts,
-  { answered, absent }: Census,
+  census: Census,
 ): ProblemWithCost | undefined {
+  const { answered, absent } = census;
   const { topic, running, pause } = overview;
   if (running > 0 || pause !== null) return undefined;
   const standing = answered.flatMap((node) => {
@@ -31,7 +33,7 @@ export function standstillProblem(
   return {
     level: "error",
     text: `${topic} has stood still for ${durationText(oldest.forMs)}: ${task} waits for ${oldest.waitsFor}`,
-    detail: "",
+    detail: checkErrorText(topic, facts, census),
     advice: `Repair what it waits for, and look at the log of ${oldest.node.nodeId}.`,
     tasks: Math.max(1, dueTasks(overview)),
   };

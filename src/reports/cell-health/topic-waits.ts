@@ -1,12 +1,13 @@
 /**
  * Builds the `waits` of a topic's overview: sentences about what holds up its tasks. Stopped and unowned partitions
- * come first, then single tasks that block a partition, then the reasons of the nodes' schedulers.
+ * come first, then a failing check, single tasks that block a partition, and the reasons of the nodes' schedulers.
  */
 import { partitionOf, topicIndexOf } from "../../core/protocol/identity.ts";
 import { idText } from "../../util/escape.ts";
 import { rangesText } from "../../text/layout.ts";
 import { partitionName, stoppedPartitions } from "../../http-api/node-status.ts";
 import { type CellFacts, type Census, historyOf } from "./cell-facts.ts";
+import { checkErrorText } from "./commonest-error.ts";
 import { counted, durationText, listText, TURN_WAIT } from "../../text/words.ts";
 
 const LINES_OF_A_KIND_MAX = 3;
@@ -14,9 +15,11 @@ const LINES_OF_A_KIND_MAX = 3;
 const LIMITED = "(concurrency)";
 
 export function waitTexts(topic: string, facts: CellFacts, census: Census): string[] {
+  const checkError = checkErrorText(topic, facts, census);
   return [
     ...shortened(stoppedTexts(topic, census), "stopped"),
     ...unownedTexts(topic, census),
+    ...(checkError === "" ? [] : [checkError]),
     ...shortened(blockerTexts(topic, facts, census), "waiting for a task"),
     ...schedulerTexts(topic, census),
   ];

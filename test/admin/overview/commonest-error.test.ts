@@ -43,3 +43,23 @@ test.each<[string, (order: Order) => unknown]>([
   expect(sentence).toBe(`74 % of the attempts in orders fail, most often with ${error}`);
   for (const path of ["/metrics", "/readyz", "/livez"]) expect(await (await get(path)).text()).not.toContain(error);
 });
+
+test("while the check's service is down, the topic quotes the check's error, and not the handler's", async () => {
+  await using cell = await EmbeddedCell.open();
+  await cell.produce("orders", [{ value: "1" }]);
+  let isDown = true;
+  const tasks = tasksOf({
+    effectSettleMs: 0,
+    execute: () => refuse("the bank answered 500"),
+    check: () => (isDown ? refuse("the ledger answered 503\n") : "executed"),
+  });
+  const node = await cell.start(tasks, { httpListen: LOCAL });
+  const isQuoted = async () => {
+    const { topics } = await readJson<Overview>(fetch(`http://${node.httpAddress}/overview`));
+    return topics[0]!.waits.some((text) => /^The check of orders fails with "the ledger answered 503.+"$/.test(text));
+  };
+  await waitUntil("the check's error", isQuoted, 60_000);
+  isDown = false;
+  await waitUntil("the task's end", () => node.status()!.topicStatus![0]!.backlog === 0, 60_000);
+  expect(await isQuoted()).toBe(false);
+});

@@ -97,7 +97,7 @@ test("all tasks of a topic fail: the alarm is 1 until one succeeds", async () =>
   };
   const node = await cell.start(tasksOf({ execute, onUnknown: "execute" }), { httpListen: LOCAL });
   while (!(await metrics(node)).includes('vouch_alarm{alarm="topic-fails"} 1')) await Bun.sleep(20);
-  expect(textOf(node.status())).toMatch(/all tasks of orders fail.*one attempt per slot and second.*\(outageMaxMs\)/);
+  expect(textOf(node.status())).toMatch(/all tasks of orders fail.*slows the topic until one succeeds/);
   isDown = false;
   while (!(await metrics(node)).includes('vouch_alarm{alarm="topic-fails"} 0')) await Bun.sleep(20);
 });

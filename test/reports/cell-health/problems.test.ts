@@ -311,10 +311,12 @@ test("a broker outage is not blamed on a node that died earlier", () => {
 });
 
 test.each([
-  [0, "No task is dead yet: the nodes' logs have the errors."],
-  [2, "To see the errors: vouch failed payments"],
-])("the advice for a failing topic with %i dead tasks leads to no other topic", (dead, advice) => {
+  [0, 0, "To see the failing tasks: vouch list payments --state waiting,delayed,in-doubt"],
+  [2, 30, "To see the failing tasks: vouch list payments --state waiting,delayed,in-doubt"],
+  [2, 0, "To see the errors: vouch failed payments"],
+])("a failing topic with %i dead and %i waiting tasks leads to those that fail now", (dead, backlog, advice) => {
   const node = new FakeNode("n1");
+  node.backlog = backlog;
   node.changes = {
     raised: [{ alarm: "topic-fails", subject: "payments", message: "" }],
     openLetters: { payments: { dead, parked: 0 }, mails: { dead: 9, parked: 0 } },
