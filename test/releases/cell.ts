@@ -18,7 +18,7 @@ import {
 import type { Payment, Stage } from "./payments.ts";
 import { VOUCH } from "../support/program.ts";
 
-export const RELEASES = ["5c06555", "b037386", "d1532716", "61f8ac31", "c224502f", "f9b7fdda"] as const;
+export const RELEASES = ["5c06555", "b037386", "d1532716", "61f8ac31", "c224502f", "f9b7fdda", "97e5ecfb"] as const;
 export type Release = (typeof RELEASES)[number];
 
 /** Whether the release can run `features.ts`. */
@@ -39,6 +39,11 @@ export function hasFormat5(release: Release): boolean {
 /** Whether the release can run `format-6-tasks.ts`. */
 export function hasFormat6(release: Release): boolean {
   return RELEASES.indexOf(release) >= RELEASES.indexOf("f9b7fdda");
+}
+
+/** Whether the release can run `format-7-tasks.ts`. */
+export function hasFormat7(release: Release): boolean {
+  return RELEASES.indexOf(release) >= RELEASES.indexOf("97e5ecfb");
 }
 
 export const TODAY = join(import.meta.dir, "../..");
@@ -107,6 +112,8 @@ export class PaymentCell implements AsyncDisposable {
   hasFormat5 = false;
   /** The nodes also run `format-6-tasks.ts`. */
   hasFormat6 = false;
+  /** The nodes also run `format-7-tasks.ts`. */
+  hasFormat7 = false;
   /** The coordinator of a cell with servers. */
   coordinator: "zookeeper" | "kafka" = "zookeeper";
   readonly #folder: TemporaryFolder;
@@ -190,6 +197,7 @@ export class PaymentCell implements AsyncDisposable {
       ...(this.database === null ? [] : ["format-4-tasks.ts"]),
       ...(this.hasFormat5 ? ["format-5-tasks.ts"] : []),
       ...(this.hasFormat6 ? ["format-6-tasks.ts"] : []),
+      ...(this.hasFormat7 ? ["format-7-tasks.ts"] : []),
     ].map((file) => join(import.meta.dir, file));
     const command = [...vouchIn(root), "run", ...(module === undefined ? modules : [module]), "--config", config];
     const env = {

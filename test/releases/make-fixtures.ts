@@ -43,6 +43,7 @@ import {
   ORDERED,
   pathOf,
   PAUSED,
+  REFUNDED,
   RELAYED,
   save,
   SLOWED,
@@ -50,6 +51,7 @@ import {
   STEADY,
   STEADY_BACKLOG,
   STEADY_IN_FLIGHT,
+  STRETCHED,
   WAITING,
 } from "./stored.ts";
 
@@ -84,8 +86,13 @@ async function make(fixture: Fixture, servers: ClusterServers | null, root: stri
     await produce(old, [{ name: "not-aborted" }], "-aborted");
     await produce(old, SLOWED, "-slowed");
   }
+  if (cell.hasFormat7) {
+    await produce(old, REFUNDED, "-refunded");
+    await produce(old, STRETCHED, "-stretched");
+  }
   cell.startTwo({ root: old.root, stage: "release", options });
   await committed(cell, "", FINISHED.length + (release === "5c06555" ? 0 : DELAYED.length));
+  if (cell.hasFormat7) await waitForFormat7(cell);
   if (cell.hasFormat6) await useFormat6(old);
   if (cell.hasFeatures) await useFeatures(old);
   if (cell.hasFormat5) await useOutbox(old);
@@ -190,6 +197,13 @@ async function useFormat6(old: OldCell): Promise<void> {
     await waitForHanging(cell, [payment]);
     await cell.command(["abort", `${cell.name}-aborted`, payment.name], root);
   }
+}
+
+async function waitForFormat7(cell: PaymentCell): Promise<void> {
+  await committed(cell, "-refunded", 2 * REFUNDED.length);
+  await committed(cell, "-refunded.dead", REFUNDED.length - 1);
+  await committed(cell, "-refunded.parked", 1);
+  await cell.waitFor("the refusals", () => cell.output().match(/^is refused: /gm)?.length === 3 * STRETCHED.length);
 }
 
 /** Do this shortly before the kill: a node with a hanging handler stops by itself when another one waits for it. */

@@ -21,6 +21,7 @@ import {
   OPERATOR_LIMIT,
   ORDERED,
   PAUSED,
+  REFUNDED,
   RELAYED,
   restore,
   SLOWED,
@@ -28,6 +29,7 @@ import {
   STEADY,
   STEADY_BACKLOG,
   STEADY_IN_FLIGHT,
+  STRETCHED,
   WAITING,
 } from "./stored.ts";
 
@@ -155,6 +157,24 @@ async function expectSlowedTopicGoesOn(cell: PaymentCell, { end }: Fixture): Pro
   return namesOf([...SLOWED, ...SLOWED_BACKLOG]);
 }
 
+/** Waiting calls of `onFailed` run, a failed one can be rerun, and none repeats its refund. Returns the names to pay. */
+async function expectCallsGoOn(cell: PaymentCell): Promise<string[]> {
+  const topic = `${cell.name}-refunded`;
+  const notices = REFUNDED.map(({ name, fault }) => ({ name: `${name} is ${fault === "dies" ? "dead" : "parked"}` }));
+  await cell.waitForPayments(notices.filter(({ name }) => name !== "call-fails is dead"));
+  expect(namesOf(cell.paid())).not.toContain("call-fails is dead");
+  await cell.command(["rerun", `${topic}.dead`, "--all"]);
+  await cell.settled(namesOf(notices), topic);
+  return [...namesOf(notices), ...REFUNDED.map(({ name }) => `refund of ${name}`)];
+}
+
+/** A stretched wait ends, and its task has kept its count of attempts. Returns the names to pay. */
+async function expectStretchedWaitsEnd(cell: PaymentCell): Promise<string[]> {
+  const payments = STRETCHED.map(({ name }) => ({ name: `${name} in attempt 2` }));
+  await cell.waitForPayments(payments);
+  return namesOf(payments);
+}
+
 export async function expectOpensWhole(fixture: Fixture, servers: ClusterServers | null): Promise<void> {
   await using cell = await restore(fixture, servers);
   if (hasFormat4(fixture.release)) await expectFormat4IsStored(cell, fixture);
@@ -176,11 +196,13 @@ export async function expectOpensWhole(fixture: Fixture, servers: ClusterServers
     expect(await readOwners()).toEqual(owners);
     expect(cell.output()).toContain("this cell owns public.vouch_outbox");
   }
+  if (cell.hasFormat7) names.push(...(await expectCallsGoOn(cell)), ...(await expectStretchedWaitsEnd(cell)));
   // The set of open copies is built from the journal.
   if (fixture.release !== "5c06555")
     await cell.waitFor("two dead and two parked tasks are open", async () => {
       return (
         (await cell.metrics("vouch_letters_open"))
+          .filter((line) => !line.includes('-refunded"'))
           .map((line) => line.split(" ")[1])
           .filter((count) => count !== "0")
           .join() === "2,2"

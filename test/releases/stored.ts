@@ -1,10 +1,11 @@
 /**
  * Saves what a cell has stored as a fixture, and puts a fixture back. A fixture of the embedded log is an archive of
- * its files. A fixture of Kafka and ZooKeeper is JSON, with one character for each byte of a record. A database is
- * a file of SQL beside it.
+ * its files. A fixture of Kafka and ZooKeeper is gzipped JSON, with one character for each byte of a record. A
+ * database is a file of SQL beside it.
  */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { gunzipSync, gzipSync } from "node:zlib";
 import { $ } from "bun";
 import { findPostgres } from "../../scripts/setup/programs.ts";
 import type { ZooKeeperConnection } from "../../src/coordinator/zookeeper/connection.ts";
@@ -12,7 +13,16 @@ import type { PartitionCommit } from "../../src/task-log/task-log.ts";
 import { valueOf, withClient } from "../conformance/zookeeper-client.ts";
 import type { ClusterServers } from "../support/cluster-servers.ts";
 import { readTopicOf } from "../support/read-topic.ts";
-import { hasFeatures, hasFormat4, hasFormat5, hasFormat6, type NewPayment, PaymentCell, type Release } from "./cell.ts";
+import {
+  hasFeatures,
+  hasFormat4,
+  hasFormat5,
+  hasFormat6,
+  hasFormat7,
+  type NewPayment,
+  PaymentCell,
+  type Release,
+} from "./cell.ts";
 
 export interface Fixture {
   readonly release: Release;
@@ -126,6 +136,17 @@ export const SLOWED_BACKLOG: readonly NewPayment[] = [3, 4, 5, 6, 7, 8].map((num
 }));
 export const OPERATOR_LIMIT = { concurrency: 1, perSecond: 500 } as const;
 
+/** These tasks failed. Each call of `onFailed` sent its refund, and then did what the name says. */
+export const REFUNDED: readonly NewPayment[] = [
+  { name: "call-ends", id: "call-ends", fault: "dies" },
+  { name: "call-fails", id: "call-fails", fault: "dies" },
+  { name: "call-waits-1", id: "call-waits-1", fault: "dies" },
+  { name: "call-waits-2", fault: "dies" },
+  { name: "call-waits-3", id: "call-waits-3", fault: "unclear" },
+];
+/** These tasks were refused three times, and are in the stretched wait before their last attempt. */
+export const STRETCHED: readonly NewPayment[] = [{ name: "stretched-1" }, { name: "stretched-2", id: "stretched-2" }];
+
 interface DumpedRecord {
   readonly partition: number;
   readonly key: string | null;
@@ -159,12 +180,13 @@ export async function openCellOf(fixture: Fixture, servers: ClusterServers | nul
   cell.hasFeatures = hasFeatures(fixture.release);
   cell.hasFormat5 = hasFormat5(fixture.release);
   cell.hasFormat6 = hasFormat6(fixture.release);
+  cell.hasFormat7 = hasFormat7(fixture.release);
   if (fixture.isKafkaAlone) cell.coordinator = "kafka";
   return cell;
 }
 
 export function pathOf({ name, servers }: PaymentCell): string {
-  return join(import.meta.dir, "fixtures", `${name}.${servers === null ? "tar.gz" : "json"}`);
+  return join(import.meta.dir, "fixtures", `${name}.${servers === null ? "tar.gz" : "json.gz"}`);
 }
 
 function databasePathOf(cell: PaymentCell): string {
@@ -186,7 +208,7 @@ export async function save(cell: PaymentCell): Promise<void> {
   const names = cell.hasFormat5 ? readdirSync(cell.dataDir) : [];
   const lockFiles = Object.fromEntries(names.map((name) => [name, readFileSync(join(cell.dataDir, name), "latin1")]));
   const dump = { ledger: readFileSync(cell.ledger, "utf8"), ...(await dumpServers(cell, cell.servers)), lockFiles };
-  writeFileSync(pathOf(cell), `${JSON.stringify(dump, null, 2)}\n`);
+  writeFileSync(pathOf(cell), gzipSync(`${JSON.stringify(dump, null, 2)}\n`, { level: 9 }));
 }
 
 export async function dumpServers(cell: PaymentCell, { zookeeper }: ClusterServers): Promise<Omit<Dump, "ledger">> {
@@ -196,9 +218,11 @@ export async function dumpServers(cell: PaymentCell, { zookeeper }: ClusterServe
     ...(cell.database === null ? [] : FORMAT_4_SUFFIXES),
     ...(cell.hasFormat5 ? ["-outbox"] : []),
     ...(cell.hasFormat6 ? ["-aborted", "-slowed"] : []),
+    ...(cell.hasFormat7 ? ["-refunded", "-stretched"] : []),
   ];
+  const ofCalls = [".dead.later", ".dead.failed", ".parked.later", ".parked.failed"];
   const names = suffixes.flatMap((topic) =>
-    ["", ".dead", ".parked", ".later", ".journal", ".cell"].map((suffix) => cell.name + topic + suffix),
+    ["", ".dead", ".parked", ".later", ".journal", ".cell", ...ofCalls].map((suffix) => cell.name + topic + suffix),
   );
   const topics = (await Promise.all(names.map((name) => dumpTopic(cell, name)))).filter((topic) => topic !== null);
   if (cell.coordinator === "kafka") return { topics, zookeeper: {} };
@@ -254,7 +278,7 @@ async function restoreServers(
   servers: ClusterServers,
   { end }: Fixture,
 ): Promise<(text: string) => string> {
-  const text = readFileSync(pathOf(cell), "utf8");
+  const text = gunzipSync(readFileSync(pathOf(cell))).toString();
   const ids: [old: string, now: string][] = [];
   const withNewIds = (old: string): string => ids.reduce((each, [id, newId]) => each.replaceAll(id, newId), old);
   // Kafka draws the id of a new topic. So the dump gets the new ids, which have the length of the old ones.

@@ -41,6 +41,8 @@ test.each([
   ["c224502f", "kafka"],
   ["f9b7fdda", "zookeeper"],
   ["f9b7fdda", "kafka"],
+  ["97e5ecfb", "zookeeper"],
+  ["97e5ecfb", "kafka"],
 ] as const)(
   "a cell of %s on %s is upgraded node by node under load, and old nodes read what new ones stored",
   async (release, coordinator) => {
