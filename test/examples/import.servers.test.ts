@@ -33,3 +33,12 @@ test("the page follows an import to its report, and says when its server has sto
   expect(await example.exited).toBe(0);
   await tab.shows("The server does not answer");
 });
+
+test("the page says why a given file cannot be read", async () => {
+  const command = [process.execPath, "examples/import/src/main.ts", "package.json"];
+  await using example = Bun.spawn(command, { cwd: ROOT, env: { ...process.env, PORT: "0" } });
+  const printed = new TextDecoder().decode((await example.stdout.getReader().read()).value);
+  await using browser = await openBrowser();
+  await using tab = await Tab.open(await browser.newContext({ viewport: WIDE }), /http:\S+/.exec(printed)![0]);
+  await tab.shows("The file cannot be imported: expected a header");
+});

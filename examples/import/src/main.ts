@@ -1,15 +1,20 @@
-/** Starts a node and the application's web server in a temporary folder, and imports a sample file. */
-import { mkdtempSync, rmSync } from "node:fs";
+/** Starts a node and the application's web server in a temporary folder, and imports the given file or a sample. */
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startNode } from "vouch";
 import { createClient } from "vouch/client";
 import { sampleFile } from "./sample.ts";
 
+const given = process.argv[2];
+if (given !== undefined && !existsSync(given)) {
+  console.error(`expected the path of a CSV file, got ${given}, which does not exist`);
+  process.exit(2);
+}
 const folder = mkdtempSync(join(tmpdir(), "vouch-import-"));
 process.on("exit", () => rmSync(folder, { recursive: true }));
-const path = join(folder, "customers.csv");
-await Bun.write(path, sampleFile(Number(process.env["ROWS"] ?? 20_000)));
+const path = given ?? join(folder, "customers.csv");
+if (given === undefined) await Bun.write(path, sampleFile(Number(process.env["ROWS"] ?? 20_000)));
 process.env["IMPORT_DB"] = join(folder, "import.sqlite");
 const { default: tasks, store } = await import("./tasks.ts");
 
@@ -22,7 +27,8 @@ let newest = await client.send("imports", { path });
 /** Vouch knows how far the file's task is. The application's own database knows what became of the rows. */
 async function describeImport(id: string): Promise<object> {
   const file = await client.status("imports", id);
-  return { file, report: store.reports(id)[0], ...store.counts(id), failures: store.firstFailures(id) };
+  const error = ["dead", "parked"].includes(file.state) ? store.fileError(id) : undefined;
+  return { file, error, report: store.reports(id)[0], ...store.counts(id), failures: store.firstFailures(id) };
 }
 
 const server = Bun.serve({

@@ -15,6 +15,7 @@ const SCHEMA = `
   CREATE TABLE IF NOT EXISTS imports (id TEXT PRIMARY KEY, total INT, succeeded INT DEFAULT 0, failed INT DEFAULT 0);
   CREATE TABLE IF NOT EXISTS rows (import TEXT, line INT, error TEXT, PRIMARY KEY (import, line));
   CREATE TABLE IF NOT EXISTS reports (import TEXT, text TEXT);
+  CREATE TABLE IF NOT EXISTS file_errors (import TEXT PRIMARY KEY, error TEXT);
   CREATE TRIGGER IF NOT EXISTS row_ended AFTER INSERT ON rows BEGIN
     UPDATE imports SET succeeded = succeeded + (new.error IS NULL), failed = failed + (new.error IS NOT NULL)
     WHERE id = new.import;
@@ -35,6 +36,15 @@ export class Store {
 
   begin(importId: string, total: number): void {
     this.#db.query("INSERT OR IGNORE INTO imports (id, total) VALUES (?, ?)").run(importId, total);
+  }
+
+  setFileError(importId: string, error: string): void {
+    this.#db.query("INSERT OR REPLACE INTO file_errors VALUES (?, ?)").run(importId, error);
+  }
+
+  fileError(importId: string): string | undefined {
+    const query = this.#db.query<{ error: string }, [string]>("SELECT error FROM file_errors WHERE import = ?");
+    return query.get(importId)?.error;
   }
 
   saveCustomer(email: string, name: string): void {

@@ -1,9 +1,17 @@
 /** One task reads the file, one imports each row, and the last one reports. */
-import { defineTasks, type SendingContext } from "vouch";
+import { defineTasks, FailedForGood } from "vouch";
 import { z } from "zod";
+import { readRows, type Row } from "./csv.ts";
 import { Store } from "./store.ts";
 
+/** A handler's context, or a client. */
+interface Sender {
+  readonly send: (topic: "import-reports", payload: null, options: { id: string }) => Promise<unknown>;
+}
+
 const CHUNK = 1_000;
+/** Somebody watches the page, so a task gives up after little more than a minute. */
+const RETRY = { delaysMs: [1_000, 10_000, 60_000] };
 
 export const store = new Store(process.env["IMPORT_DB"] ?? "import.sqlite");
 
@@ -12,21 +20,24 @@ const files = defineTasks<{ path: string }, "imports">({
   startAt: "earliest",
   onError: "retry",
   onUnknown: "execute", // a second run sends the same ids, and those are duplicates
+  retry: RETRY,
 
   async execute({ id, payload }, context) {
-    const lines = (await Bun.file(payload.path).text()).trimEnd().split(/\r?\n/).slice(1);
-    store.begin(id, lines.length);
+    const all = await readFile(payload.path);
+    store.begin(id, all.length);
     // Sends that start together share their writes to Kafka. An `await` for each would need 20,000 writes in a row.
-    for (let from = 0; from < lines.length; from += CHUNK) {
-      const sends = lines.slice(from, from + CHUNK).map((line, i) => {
-        const [email, name] = line.split(",");
-        return context.send("import-rows", { email, name }, { id: `${id}:${from + i + 2}` }); // line 1 is the header
+    for (let from = 0; from < all.length; from += CHUNK) {
+      const sends = all.slice(from, from + CHUNK).map(async ({ line, ...row }) => {
+        if ("error" in row) store.endRow(id, line, row.error);
+        else await context.send("import-rows", row, { id: `${id}:${line}` });
       });
       await Promise.all(sends);
-      context.progress((from + sends.length) / lines.length);
+      context.progress((from + sends.length) / all.length);
     }
     await reportIfDone(id, context); // a file may have no rows
   },
+
+  onFailed: ({ id, error }) => store.setFileError(id, error.message),
 });
 
 const rows = defineTasks({
@@ -35,11 +46,12 @@ const rows = defineTasks({
   schema: z.object({ email: z.email(), name: z.string().min(1) }),
   onError: "retry",
   onUnknown: "execute", // a second run writes the same again
-  attemptsMax: 3,
+  retry: RETRY,
 
   async execute({ id, payload: { email, name } }, context) {
     await Bun.sleep(50); // this line and the next stand for a call to another service
-    if (email.endsWith("@closed.example")) throw new Error(`the directory does not know ${email}`);
+    // A refusal is final. As an ordinary error it would be retried, and hold up the report.
+    if (email.endsWith("@closed.example")) throw new FailedForGood(`the directory does not know ${email}`);
     store.saveCustomer(email, name);
     await endRow(id, null, context);
   },
@@ -65,15 +77,25 @@ const reports = defineTasks<null, "import-reports">({
   check: ({ id }) => (store.reports(id).length > 0 ? "executed" : "not-executed"),
 });
 
-async function endRow(taskId: string, error: string | null, context: SendingContext): Promise<void> {
+async function readFile(path: string): Promise<Row[]> {
+  const bytes = await Bun.file(path).bytes();
+  try {
+    return readRows(bytes);
+  } catch (error) {
+    throw new FailedForGood((error as Error).message); // another attempt would read the same bytes
+  }
+}
+
+/** Counts a row. No handler is called for a cancelled row, so whoever cancels one calls this, with a client. */
+export async function endRow(taskId: string, error: string | null, sender: Sender): Promise<void> {
   const colon = taskId.lastIndexOf(":");
   const importId = taskId.slice(0, colon);
   store.endRow(importId, Number(taskId.slice(colon + 1)), error);
-  await reportIfDone(importId, context);
+  await reportIfDone(importId, sender);
 }
 
 /** Several runs can find the import done. They all send the same id and payload, so the report runs once. */
-async function reportIfDone(importId: string, { send }: SendingContext): Promise<void> {
+async function reportIfDone(importId: string, { send }: Sender): Promise<void> {
   const { total, succeeded, failed } = store.counts(importId);
   if (succeeded + failed === total) await send("import-reports", null, { id: importId });
 }
