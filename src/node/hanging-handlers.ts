@@ -7,7 +7,7 @@
  * of the topic's cell-wide concurrency limit that this node's hangs occupy, or 0 without such a limit.
  */
 import { checksMax } from "../core/member/slots/slots.ts";
-import type { CoreSettings } from "../core/protocol/settings.ts";
+import { type CoreSettings, quarantineMs } from "../core/protocol/settings.ts";
 import type { HangingCall } from "../execution/attempts.ts";
 import type { Runner } from "../execution/runner.ts";
 import { ageText } from "../text/words.ts";
@@ -51,6 +51,20 @@ export function hangingTaskIds(runner: Hangs): string[] {
 function hangText(what: "handler" | "check", { task, slots, ageMs }: HangingCall): string {
   const others = slots > 1 ? ` and ${slots - 1} more in its batch` : "";
   return `the ${what} of ${task}${others} hangs: it has run for ${ageText(ageMs)}`;
+}
+
+/** For a node that has stopped while a handler still runs. Its watchdog and its kill timer stay armed (R12). */
+export function killWarning(runner: Hangs, settings: CoreSettings): string {
+  const [what = "a handler still runs"] = hangTexts(runner);
+  return (
+    `the node has stopped, but ${what}. Unless its handlers end first, this process will be killed within ` +
+    `${ageText(quarantineMs(settings))} (exit code 137), because another node may then run the same task; to do: ` +
+    "pass the handler's signal to whatever it waits for"
+  );
+}
+
+export function blockingHangReason(task: string): string {
+  return `the handler of ${task} hangs, and another node waits for its task: this process must be restarted`;
 }
 
 /** Returns why the process must be restarted, or "". */

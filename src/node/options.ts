@@ -11,6 +11,7 @@ import type { OverdueTasks } from "../inspect/find-overdue.ts";
 import type { CoreTopic, LimitedTopic, TopicCounts } from "../inspect/read-topics.ts";
 import type { KernelTimer, MissingTimer } from "../execution/watchdog/kill-timer.ts";
 import type { WatchdogOptions } from "../execution/watchdog/watchdog.ts";
+import type { Clocks } from "./clock.ts";
 import type { CellSecrets } from "../links/cell-secrets.ts";
 import type { LinkSettings } from "../links/link-settings.ts";
 import type { HealthLimits, HealthSample } from "../admin/alarms/health.ts";
@@ -121,8 +122,10 @@ export interface RuntimeOptions extends AdminOptions {
   readonly parameters: (settings: CoreSettings) => readonly HelloParameter[];
   readonly core: (settings: CoreSettings, random: () => number, now: number) => RunningCore;
   readonly links: LinkSettings;
-  /** Only a test cell, whose clock jumps, changes these times. */
-  readonly watchdog?: Pick<WatchdogOptions, "healthyMs" | "pollMs">;
+  /** What leases and time limits are measured by. Default: the clocks of the process. */
+  readonly clocks?: Clocks;
+  /** Only a node whose clock jumps or pauses sets these: that of a test cell, or of `vouch dev --inspect`. */
+  readonly watchdog?: Pick<WatchdogOptions, "healthyMs" | "pollMs" | "kills">;
   readonly health: HealthLimits;
   /** Gets the log lines about single tasks. Unlike `log`, it never leaves out a repeat. */
   readonly workLog: RuntimeLog;

@@ -26,7 +26,7 @@ import { CellClock } from "../runtime/membership/cell-clock.ts";
 import { NodeClock } from "./clock.ts";
 import { type DrivenCore, Driver } from "./driver.ts";
 import { carryOut, type Shell } from "./effects.ts";
-import { hangingTaskIds, hangTexts, findRestartReason } from "./hanging-handlers.ts";
+import { blockingHangReason, hangingTaskIds, hangTexts, findRestartReason, killWarning } from "./hanging-handlers.ts";
 import { abortLeadMs, killDelayMs, killTimerDelayMs } from "./kill-delay.ts";
 import { detectLoopStalls } from "./loop-stalls.ts";
 import { NodeAlarms } from "./node-alarms.ts";
@@ -114,7 +114,7 @@ export class RunningNode implements AsyncDisposable {
     this.#writeLog = options.log;
     this.#startLog = new StartLog(options);
     const { nodeId, minInSync, self } = options;
-    this.#clock = new NodeClock({ monotonicMs: () => performance.now(), wallMs: self.wallMs, uptimeMs: self.uptimeMs });
+    this.#clock = new NodeClock(options.clocks ?? { ...self, monotonicMs: () => performance.now() });
     this.#cellClock = new CellClock({ nodeId, minInSync, wallMs: self.wallMs, now: () => this.#clock.sync() });
     this.#startedAt = this.#clock.now();
     this.#alarms = new NodeAlarms(this.#options, this.#names, this.#cellClock, this.#relays);
@@ -427,8 +427,7 @@ export class RunningNode implements AsyncDisposable {
       log(level, message, fields);
     } else if (effect.type === "hang-blocks") {
       const task = `${partitionName(this.#names.topics, effect.partitionId).replace("/", ":")}:${effect.offset}`;
-      const message = `the handler of ${task} hangs, and another node waits for its task: this process must be restarted`;
-      this.#failForHangs(message);
+      this.#failForHangs(blockingHangReason(task));
     } else this.#alarms.recordEffect(effect, this.#clock.now());
   }
 
@@ -463,12 +462,11 @@ export class RunningNode implements AsyncDisposable {
    */
   async #writeShutdownMarker({ journal }: Pick<NodeParts, "journal">): Promise<void> {
     const { coordinator, log } = this.#options;
-    const { incarnation } = this;
     try {
       const { members } = await coordinator.observe();
       const registered = members.map(({ nodeId, bootId }) => toIncarnation(nodeId, bootId));
-      const others = registered.filter((other) => other !== incarnation);
-      await recordShutdown(coordinator, await journal.writeShutdownMarker({ incarnation, others }));
+      const others = registered.filter((other) => other !== this.incarnation);
+      await recordShutdown(coordinator, await journal.writeShutdownMarker({ incarnation: this.incarnation, others }));
     } catch (error) {
       log("warn", `the journal has no shutdown marker of this node: ${describeError(error)}`, {});
     }
@@ -485,8 +483,9 @@ export class RunningNode implements AsyncDisposable {
       this.#options.log("error", `closing the node failed in part: ${describeError(error)}`, {});
     }
     const flushed = flushSpans(this.#options.log);
-    // The watchdog has stopped. So if a handler hangs, nothing may delay the end of the process.
+    // If a handler hangs, the watchdog will kill the process. So nothing may delay its orderly end.
     if (this.#parts?.runner.running() === 0) await flushed.then(this.#options.closeApps);
+    else if (this.#parts !== null) this.#log("warn", killWarning(this.#parts.runner, this.#parts.settings), {});
     this.#ended.resolve({ clean: clean && this.#error === null, reason, error: this.#error });
   }
 }

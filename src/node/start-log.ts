@@ -1,5 +1,6 @@
 /** The lines that frame a node's start in its log: what starts, and that it is ready. */
 import type { Role } from "../core/protocol/effects.ts";
+import { PROCESS_ONE } from "../execution/watchdog/kernel-timer.ts";
 import type { MissingTimer } from "../execution/watchdog/kill-timer.ts";
 import type { NodeStatus } from "../http-api/node-status.ts";
 import { readiness } from "../reports/readiness.ts";
@@ -11,8 +12,18 @@ type Options = Pick<RuntimeOptions, "version" | "nodeId" | "cell" | "tasks" | "l
 const JOINING_ROLES: ReadonlySet<Role> = new Set(["observer", "candidate", "learner", "activating"]);
 
 export function logStart({ version, nodeId, cell, tasks, log }: Options, missing?: MissingTimer): void {
-  const gap = missing ? `; no kill timer ends it if it freezes, because ${missing.cause}: ${missing.remedy}` : "";
+  const gap = missing?.isUnsupported
+    ? `; no kill timer ends it if it freezes, because ${missing.cause}: ${missing.remedy}`
+    : "";
   log("info", `vouch ${version} starts node ${nodeId} of cell ${cell}, for ${topicsText(tasks)}${gap}`, {});
+  if (missing && !missing.isUnsupported) log("warn", missingTimerWarning(missing), {});
+}
+
+/** `vouch doctor` says the same. */
+export const PROCESS_ONE_WARNING: string = missingTimerWarning(PROCESS_ONE);
+
+function missingTimerWarning({ cause, remedy }: MissingTimer): string {
+  return `the kill timer is off, because ${cause}. After a long freeze, a handler can repeat an effect; to do: ${remedy}`;
 }
 
 export class StartLog {

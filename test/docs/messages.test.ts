@@ -86,7 +86,12 @@ const FROM_OTHER_TESTS: Readonly<Record<string, readonly string[]>> = {
     " takes no rows, so nothing can be committed: ",
     " cannot be read, so tasks with an id may wait: ",
   ],
-  "test/node/kill-timer.test.ts": ["no kill timer ends it if it freezes, because "],
+  "test/node/kill-timer.test.ts": [
+    "no kill timer ends it if it freezes, because ",
+    "the kill timer is off, because ",
+    "the node has stopped, but ",
+  ],
+  "test/runtime/membership/crash-log.test.ts": ["an earlier process of "],
   "test/node/observed.test.ts": ["the event loop stood still for "],
   "test/admin/task/reasons.test.ts": [" is stalled: tasks of "],
   "test/admin/alarms/capacity-alarms.test.ts": ["too few nodes: only ", "no node has a handler for topic "],

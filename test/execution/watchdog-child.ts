@@ -15,6 +15,7 @@ const FOREVER_MS = 60_000;
 const handlers: Record<string, (context: Context) => unknown> = {
   "blocks-forever": () => block(FOREVER_MS),
   "blocks-past-lease": () => block(FOREVER_MS),
+  "blocks-long-past-lease": () => block(20_000),
   "wake-together": () => Bun.sleep(1).then(() => block(FOREVER_MS)),
   "wake-together-past-lease": () => Bun.sleep(1).then(() => block(FOREVER_MS)),
   "ignores-isolation": () => Bun.sleep(FOREVER_MS),
@@ -62,7 +63,7 @@ const runner = new Runner({
 });
 
 watchdog.lease(
-  mode === "wake-together-past-lease"
+  mode === "wake-together-past-lease" || mode === "blocks-long-past-lease"
     ? 1_500
     : mode === "blocks-past-lease" || mode === "lease-over-while-idle"
       ? 200

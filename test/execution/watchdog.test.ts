@@ -34,6 +34,12 @@ describe("R12: the watchdog kills a process", () => {
     expect(err).not.toContain("concurrency");
   });
 
+  test("whose lease ends in a long block, and names the Worker and the debugger, not the signal", async () => {
+    const { err } = await run("blocks-long-past-lease");
+    expect(err).toMatch(/time without its cell is over, and the event loop has stood still .*Worker.*debugger/);
+    expect(err).not.toContain("signal");
+  });
+
   test.each(["wake-together", "wake-together-past-lease"])("whose handlers %s, and names concurrency", async (mode) => {
     const { signal, err } = await run(mode);
     expect(signal).toBe("SIGKILL");

@@ -1,6 +1,7 @@
 /** What a node asks of the kernel's timer (R12). A real one would kill the test; see `frozen.processes.test.ts`. */
 import { expect, test } from "bun:test";
 import type { TaskDefinition } from "../../src/api/define.ts";
+import { PROCESS_ONE } from "../../src/execution/watchdog/kernel-timer.ts";
 import type { KernelTimer, MissingTimer } from "../../src/execution/watchdog/kill-timer.ts";
 import { killDelayMs, killTimerDelayMs } from "../../src/node/kill-delay.ts";
 import { type RunningNode, runtimeOptions } from "../../src/node/node.ts";
@@ -54,7 +55,7 @@ test("the timer is armed before a handler begins, moves with the lease, and is o
   expect(timer.isClosed).toBe(true);
 });
 
-test("a stopped node keeps its timer until its hanging handler has ended", async () => {
+test("a stopped node warns of the kill, and keeps its timer until its hanging handler has ended", async () => {
   await using cell = await EmbeddedCell.open();
   const timer = new RecordingTimer();
   const handler = Promise.withResolvers<void>();
@@ -63,9 +64,12 @@ test("a stopped node keeps its timer until its hanging handler has ended", async
   await until(() => node.status()!.hanging.length > 0);
   await node.stop();
   const { killAtMs, isClosed } = timer;
+  const lastLine = cell.logged.at(-1);
   handler.resolve();
   expect({ isArmed: killAtMs < Infinity, isClosed }).toEqual({ isArmed: true, isClosed: false });
   await until(() => timer.isClosed);
+  const message = /^the node has stopped, but the handler of orders:\d:0 hangs.* killed within 16\.5 s .* another node/;
+  expect(lastLine).toMatchObject({ level: "warn", message: expect.stringMatching(message) });
 });
 
 test("the node of `vouch dev` sets no timer", async () => {
@@ -76,12 +80,23 @@ test("the node of `vouch dev` sets no timer", async () => {
   expect(await killAtMs.promise).toBe(Infinity);
 });
 
-test("without a timer a node runs its tasks, and its start line has the cause and the remedy", async () => {
+test("on a system without timers a node runs its tasks, and its start line has the cause and the remedy", async () => {
   await using cell = await EmbeddedCell.open();
   const ran = Promise.withResolvers<void>();
-  await using _node = await startWithOneTask(cell, { cause: "C", remedy: "R" }, { execute: () => ran.resolve() });
+  await using _node = await startWithOneTask(
+    cell,
+    { cause: "C", remedy: "R", isUnsupported: true },
+    { execute: () => ran.resolve() },
+  );
   await ran.promise;
   expect(cell.logged[0]!["message"]).toEndWith(", for orders; no kill timer ends it if it freezes, because C: R");
+});
+
+test("a node that could have a timer in another setup warns, with the remedy", async () => {
+  await using cell = await EmbeddedCell.open();
+  await using _node = await startWithOneTask(cell, PROCESS_ONE, {});
+  const message = /^the kill timer is off, because process 1 .*; to do: .*docker run --init/;
+  expect(cell.logged[1]).toMatchObject({ level: "warn", message: expect.stringMatching(message) });
 });
 
 test.each([

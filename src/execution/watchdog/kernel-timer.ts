@@ -27,18 +27,24 @@ const SIGEVENT = { words: 16, signal: 2 };
 const TIMESPEC = { words: 4, seconds: 0, nanoseconds: 2 };
 const ITIMERSPEC = { words: 8, seconds: 4, nanoseconds: 6 };
 
+export const PROCESS_ONE: MissingTimer = {
+  cause: "process 1 ignores its signal",
+  remedy: 'start the node under an init process, such as tini or "docker run --init"',
+};
+
 export function openKernelTimer(): KernelTimer | MissingTimer {
-  if (process.platform !== "linux") return { cause: "only Linux has one", remedy: "use Linux in production" };
-  if (process.pid === 1)
-    return {
-      cause: "process 1 ignores its signal",
-      remedy: 'start the node under an init process, such as tini or "docker run --init"',
-    };
+  if (process.platform !== "linux")
+    return { cause: "only Linux has one", remedy: "use Linux in production", isUnsupported: true };
+  if (process.pid === 1) return PROCESS_ONE;
   // `terminate` ends a Worker's handlers, but runs none of its code. Its timer would stay, and kill an innocent process.
   if (!Bun.isMainThread) return { cause: "it runs in a Worker", remedy: "start the node in the main thread" };
   const libc = openLibc();
   if (libc === null)
-    return { cause: `timer_create is not in ${LIBRARIES.join(" or ")}`, remedy: "use an image with glibc or musl" };
+    return {
+      cause: `timer_create is not in ${LIBRARIES.join(" or ")}`,
+      remedy: "use an image with glibc or musl",
+      isUnsupported: true,
+    };
   const event = new Uint32Array(SIGEVENT.words);
   event[SIGEVENT.signal] = SIGKILL;
   const id = new BigInt64Array(1);

@@ -22,6 +22,8 @@ export interface KernelTimer {
 export interface MissingTimer {
   readonly cause: string;
   readonly remedy: string;
+  /** The system has no such timers, like a developer's Mac. That is no mistake in the setup, and gets no warning. */
+  readonly isUnsupported?: true;
 }
 
 /** Two clocks count as read at the same moment if the readings are at most this far apart. */

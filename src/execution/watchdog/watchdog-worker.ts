@@ -18,6 +18,16 @@ const SILENT_MS = 750;
 const WHAT_NOW =
   "What ran ends unknown: another node asks its check, and after --unknown-max such ends it is parked. To do: ";
 
+const ADVICE = {
+  lease: "handlers must end when their signal is aborted",
+  handler:
+    "end it when its signal is aborted (give the signal to whatever it waits for), or raise --handler-timeout-ms",
+  // No abort reaches a handler that blocks, whichever limit has run out.
+  blocked:
+    "do not compute or wait for long without an await, which blocks the event loop; give such work to a Worker or " +
+    'another process. If a debugger has paused this process, use "vouch dev --inspect" for breakpoints',
+};
+
 function buildKillMessage(reason: Exclude<KillReason, "">, start: WatchdogStart, silentMs: number): string {
   const stallText = silentMs > SILENT_MS ? `, and the event loop has stood still for ${Math.round(silentMs)} ms` : "";
   const name = describeCurrentTask(start.memory, start.topics);
@@ -27,16 +37,12 @@ function buildKillMessage(reason: Exclude<KillReason, "">, start: WatchdogStart,
     stallText !== "" && running > 1
       ? `${running} handlers shared the event loop: lower concurrency in their definition, or --concurrency; also, `
       : "";
-  if (reason === "lease") {
-    const why = `handlers still run (${name}) and this node's time without its cell is over${stallText}`;
-    return `${why}; ${killing}. ${WHAT_NOW}${concurrencyAdvice}handlers must end when their signal is aborted`;
-  }
-  const why = `${name} neither ended in its time nor obeyed its abort signal${stallText}`;
-  const advice =
-    stallText === ""
-      ? "end it when its signal is aborted (give the signal to whatever it waits for), or raise --handler-timeout-ms"
-      : "do not compute or wait for long without an await; give such work to a Worker or another process";
-  return `${why}; ${killing}. ${WHAT_NOW}${concurrencyAdvice}${advice}`;
+  const why =
+    reason === "lease"
+      ? `handlers still run (${name}) and this node's time without its cell is over`
+      : `${name} neither ended in its time nor obeyed its abort signal`;
+  const advice = ADVICE[stallText === "" ? reason : "blocked"];
+  return `${why}${stallText}; ${killing}. ${WHAT_NOW}${concurrencyAdvice}${advice}`;
 }
 
 /** Unlike the monotonic clock, the uptime goes on while the machine is suspended. Returns 0 if there is no /proc. */

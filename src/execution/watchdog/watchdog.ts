@@ -41,6 +41,8 @@ export interface WatchdogOptions {
   readonly askMs?: number;
   readonly healthyMs?: number; // after each question that the watchdog answers, handlers can start for this long
   readonly startMs?: number;
+  /** false: the thread gets no time limits. Only for a node under a debugger, whose tasks no other node can get. */
+  readonly kills?: boolean;
   readonly onHealthy?: (healthyUntil: number) => void;
   /** The watchdog's thread died. This node starts no handler until its process is restarted. */
   readonly onFailure?: (error: VouchError) => void;
@@ -90,15 +92,19 @@ export class Watchdog implements WorkGuard, AsyncDisposable {
    * All handlers must end within `remainingMs`. The watchdog counts down from the last call, so call this regularly.
    */
   lease(remainingMs: number): void {
-    Atomics.store(this.#memory, Field.leaseMs, encodeDuration(remainingMs));
+    Atomics.store(this.#memory, Field.leaseMs, this.#encodeLimit(remainingMs));
     Atomics.add(this.#memory, Field.leaseCounter, 1);
   }
 
   work(running: number, remainingMs: number): void {
     // The order matters: the time limit must be there before the task counts as running.
-    Atomics.store(this.#memory, Field.workMs, encodeDuration(remainingMs));
+    Atomics.store(this.#memory, Field.workMs, this.#encodeLimit(remainingMs));
     Atomics.add(this.#memory, Field.workCounter, 1);
     Atomics.store(this.#memory, Field.running, running);
+  }
+
+  #encodeLimit(remainingMs: number): number {
+    return encodeDuration(this.#options.kills === false ? Infinity : remainingMs);
   }
 
   /** Called for each task, so only what changed is written. */

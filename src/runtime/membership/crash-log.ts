@@ -3,7 +3,7 @@
  * has seen more than the last few. So each process enters itself in the coordinator's list of topics when it starts,
  * and removes itself when it stops cleanly. An entry whose process is no longer registered is a crash.
  *
- * Only `status`, the dashboard and the metrics read this. No rule depends on it.
+ * Only the log, `status`, the dashboard and the metrics read this. No rule depends on it.
  */
 import type { Coordinator, ProcessRecord, TopicList } from "../../coordinator/coordinator.ts";
 import { type Incarnation, nodeIdOf } from "../../core/protocol/identity.ts";
@@ -24,6 +24,11 @@ export interface CrashLogOptions {
 
 /** The list must fit into one node of ZooKeeper. */
 const PROCESSES_MAX = 1_000;
+
+/** A process that the kernel kills can log nothing, so its successor says where to look. */
+const KILL_CAUSES =
+  "If it ended with exit code 137 and no message, it was frozen for too long (a paused host or container), ran out of " +
+  "memory, or was killed by its supervisor: see docs/operate/troubleshooting.md#exit-code-137-without-a-message";
 
 export class CrashLog {
   readonly #options: CrashLogOptions;
@@ -49,6 +54,21 @@ export class CrashLog {
   /** Call this before the node runs a task, because the first task may kill the process. */
   async start(): Promise<void> {
     await this.#write((records) => [...this.#others(records), { incarnation: this.#options.incarnation }]);
+    const crashed = this.#findCrashedPredecessor();
+    if (crashed === undefined) return;
+    const message = `an earlier process of ${nodeIdOf(crashed)} left without a clean stop. ${KILL_CAUSES}`;
+    this.#options.log("info", message, { peer: crashed });
+  }
+
+  /** The predecessor had this node's id. Where each process gets a new id, it is a lost one whose id nobody has now. */
+  #findCrashedPredecessor(): Incarnation | undefined {
+    const ownId = nodeIdOf(this.#options.incarnation);
+    const presentIds = new Set(this.#options.registered()?.map(nodeIdOf));
+    const others = this.#others(this.#processes);
+    const found =
+      others.findLast(({ incarnation }) => nodeIdOf(incarnation) === ownId) ??
+      others.findLast(({ incarnation, lostAtMs }) => lostAtMs !== undefined && !presentIds.has(nodeIdOf(incarnation)));
+    return found?.incarnation;
   }
 
   /** Call this with each topic list that the node reads. If a process has vanished, this stores the time. */

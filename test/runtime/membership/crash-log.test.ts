@@ -9,6 +9,7 @@ class Cell {
   registered: string[] = [];
   nowMs = 1_000_000;
   writes = 0;
+  logged: string[] = [];
 
   async start(incarnation: string, others: readonly string[] = []): Promise<CrashLog> {
     this.registered = [...others, incarnation];
@@ -23,7 +24,7 @@ class Cell {
       incarnation,
       registered: () => this.registered,
       cellMs: () => this.nowMs,
-      log() {},
+      log: (_level, message) => void this.logged.push(message),
     });
     await log.start();
     return log;
@@ -60,4 +61,14 @@ test("a node that has only lost its session is no crash once it is back, and a c
   cell.registered = ["a/1", "b/1"];
   expect(await cell.poll(a)).toEqual([]);
   expect([await cell.poll(a), cell.writes]).toEqual([[], 4]);
+});
+
+test.each(["a", "renamed"])("after a kill of a, its successor %s points to the causes of exit code 137", async (id) => {
+  const cell = new Cell();
+  await (await cell.start("a/clean")).stop();
+  await cell.start("a/killed");
+  await cell.start("b/1", ["a/killed"]);
+  expect(cell.logged).toEqual([]);
+  await cell.start(`${id}/next`, ["b/1"]);
+  expect(cell.logged).toEqual([expect.stringMatching(/^an earlier process of a left .* 137 .*paused host.*memory/)]);
 });
