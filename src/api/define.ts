@@ -99,6 +99,8 @@ export interface GroupContext extends TaskContext {
   readonly noteSkipped?: () => void;
   /** Records, for `vouch abort`, that a service does the work, which can go on after the run has ended. */
   noteHttpRequest?(): void;
+  /** The run may stay at a breakpoint for any time: in `vouch dev` or a test cell, with an open inspector. */
+  readonly isDebugged?: boolean;
 }
 
 /** Not public: what `batched` needs of its node. A context that a test has made has none of it. */

@@ -9,6 +9,7 @@ function flagColumn(key: string, entry: Option<unknown>): string {
   const flag = `--${flagName(key, entry)}`;
   if (entry.secret === true) return `${flag} FILE`;
   if (entry.type.placeholder !== "") return `${flag} ${entry.type.placeholder}`;
+  if (entry.type.optionalValue !== undefined) return `${flag}[=${entry.type.optionalValue}]`;
   return entry.default === true ? `--no-${flagName(key, entry)}` : flag;
 }
 

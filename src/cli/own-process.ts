@@ -1,6 +1,6 @@
 /** Sets up this process's environment variables at its start, and gives the command that runs this program again. */
 import { envChanges } from "../config/env-files.ts";
-import { restartWithVariables } from "../config/bun-variables.ts";
+import { restartWithoutInspector, restartWithVariables } from "../config/bun-variables.ts";
 import { standardLogger } from "../util/log.ts";
 import { describeError } from "../util/errors.ts";
 import { escapeText } from "../util/escape.ts";
@@ -11,13 +11,14 @@ const LOAD_MODULES = ["run", "dev", "rehearse", "doctor"];
 
 /**
  * The command line that starts this program as a child. The child keeps the variables it is given: it loads no `.env`.
+ * The executable cannot take `bunFlags`.
  */
-export function ownCommand(): readonly string[] {
-  return Bun.isStandaloneExecutable ? [process.execPath] : [process.execPath, "--no-env-file", Bun.main];
+export function ownCommand(bunFlags: readonly string[] = []): readonly string[] {
+  return Bun.isStandaloneExecutable ? [process.execPath] : [process.execPath, "--no-env-file", ...bunFlags, Bun.main];
 }
 
 /**
- * Applies the `.env` files to `process.env`. For `vouch run`, it may restart the process, because Bun reads some
+ * Applies the `.env` files to `process.env`. For `run` and `dev`, it may restart the process, because Bun reads some
  * variables only at its start. After an error it exits. `node.ts` in the repository's root calls it before it imports
  * the rest of the program.
  */
@@ -33,6 +34,7 @@ export function prepareProcess([command = "", ...argv]: readonly string[], mayRe
     };
     warn(warnings);
     if (mayRestart && command === "run") restartWithVariables(changes.size > 0);
+    if (mayRestart && command === "dev") restartWithoutInspector();
     warn(lastingWarnings);
   } catch (error) {
     process.stderr.write(`${describeError(error).split("\n").map(escapeText).join("\n")}\n`);

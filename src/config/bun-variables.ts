@@ -43,6 +43,18 @@ export function restartIfNeeded(runs: number): void {
   if (isRestartDeferred && fetchLimitAtStart === undefined && runs > BUN_DEFAULT) restart();
 }
 
+/** Holds `BUN_INSPECT` in the supervisor of `vouch dev`, where Bun must not see it. */
+export const NODE_INSPECT_VARIABLE = "_VOUCH_NODE_INSPECT";
+
+/**
+ * Closes the inspector that `BUN_INSPECT` has opened in the supervisor of `vouch dev`, whose node needs the address.
+ * `bin/vouch` renames the variable before Bun starts, so this is for the executable and for `bun node.ts`.
+ */
+export function restartWithoutInspector(): void {
+  const { BUN_INSPECT, ...others } = process.env;
+  if (BUN_INSPECT && !others[NODE_INSPECT_VARIABLE]) restart({ ...others, [NODE_INSPECT_VARIABLE]: BUN_INSPECT });
+}
+
 function hasPreload(): boolean {
   if (process.execArgv.some((flag) => /^(-r|--(preload|require|import)(=|$))/.test(flag))) return true;
   try {
@@ -53,8 +65,8 @@ function hasPreload(): boolean {
 }
 
 /** Starts this program again under the same process id. Returns if that would lose something. */
-function restart(): void {
-  const { argv, env, execArgv, execPath } = process;
+function restart(env: typeof process.env = process.env): void {
+  const { argv, execArgv, execPath } = process;
   if (process.send !== undefined) return; // the IPC channel to the parent would be lost
   // Under the profiler, the restarted process sometimes ends or hangs.
   if (execArgv.some((flag) => flag.startsWith("--cpu-prof"))) return;

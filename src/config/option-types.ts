@@ -12,6 +12,8 @@ export type Parsed<T> = { readonly ok: true; readonly value: T } | { readonly ok
 export interface OptionType<T> {
   /** For the help, such as `N` or `HOST:PORT`. "" marks a switch, which takes no value. */
   readonly placeholder: string;
+  /** The placeholder of a value that a switch may take after `=`, as in `--inspect[=ADDRESS]`. */
+  readonly optionalValue?: string;
   /** The accepted numbers, for the reference. */
   readonly range?: string;
   parse(raw: unknown): Parsed<T>;

@@ -4,6 +4,7 @@
  */
 import {
   type BatchingContext,
+  type GroupContext,
   guessesFromErrors,
   type HandlerContext,
   type Task,
@@ -27,6 +28,7 @@ import { RUN_AT } from "../records/headers.ts";
 import type { TaskName } from "../records/task-id.ts";
 import { TaskMaker } from "../task-types/task-maker.ts";
 import type { Channel } from "./channel.ts";
+import { isInspected } from "./inspector.ts";
 import {
   ANSWER_LOST,
   type CallData,
@@ -57,6 +59,7 @@ type SendFailures = Map<string, Error>;
 const ANSWERS = ["executed", "not-executed", "unknown"] as const;
 
 export class Handlers implements TestCalls, BlockingCalls {
+  readonly isDebugged: boolean = isInspected();
   readonly #types: ReadonlyMap<string, TaskType>;
   readonly #logger: TaskLogger;
   readonly #node: Pick<Channel<NodeCalls>, "call">;
@@ -100,6 +103,10 @@ export class Handlers implements TestCalls, BlockingCalls {
   async abortAll(): Promise<void> {
     for (const number of this.#running.keys()) void this.abort(number, "AbortError", "the test cell is closed");
     if (this.#running.size > 0) await new Promise<void>((resolve) => (this.#onIdle = resolve));
+  }
+
+  ping(): null {
+    return null;
   }
 
   filter(topic: string, record: RecordData): boolean | string {
@@ -175,7 +182,11 @@ export class Handlers implements TestCalls, BlockingCalls {
     return maker.make({ ...fromRecordData(record), knownId: id });
   }
 
-  #buildContext(call: CallData, signal: AbortSignal, failures: SendFailures): HandlerContext & BatchingContext {
+  #buildContext(
+    call: CallData,
+    signal: AbortSignal,
+    failures: SendFailures,
+  ): HandlerContext & BatchingContext & GroupContext {
     const send = (topic: string, payload: unknown, options: FollowUpOptions = {}): Promise<Sent> => {
       const key = [topic, options?.name, options?.id].map(String).join(" ");
       const sent = this.#send(call, { topic, payload, options });
@@ -200,6 +211,7 @@ export class Handlers implements TestCalls, BlockingCalls {
       hasCheck: check !== null,
       hasRetryPolicy: retryDelaysMs !== undefined,
       handlerTimeoutMs,
+      isDebugged: this.isDebugged,
       // These calls fail only when the cell is closed.
       joinBatch: (batch) => void this.#node.call("joinBatch", call.number, batch).catch(() => undefined),
       callRefused: (ms, isQuota = false) =>

@@ -33,6 +33,8 @@ export interface CellSettings {
   readonly skipWaits: boolean;
   readonly shiftRunAt: boolean;
   readonly timeoutMs: number;
+  /** A debugger can pause the test's process. */
+  readonly isDebugged: boolean;
 }
 
 /** Bytes are in base64. */
@@ -108,6 +110,8 @@ export interface TestCalls {
  * input has the response.
  */
 export interface BlockingCalls {
+  /** Blocks the node while the test is at a breakpoint. */
+  ping(): null;
   filter(topic: string, record: RecordData): boolean | string;
   taskId(topic: string, record: RecordData): string | null | { readonly message: string };
 }

@@ -137,7 +137,8 @@ export async function startTestCell<const Tasks extends AnyTasks>(
   };
   try {
     closeApps = await openApps(types, { onCloseError: (error) => closeErrors.push(error) });
-    await cell.call("start", { types: handlers.typeData, node, skipWaits, shiftRunAt, timeoutMs });
+    const { typeData, isDebugged } = handlers;
+    await cell.call("start", { types: typeData, isDebugged, node, skipWaits, shiftRunAt, timeoutMs });
   } catch (error) {
     await close().catch(() => undefined); // the first error says more
     throw error;

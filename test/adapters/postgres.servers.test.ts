@@ -55,6 +55,12 @@ test("twenty runs of a task at once have one effect for each service", async () 
   expect(await effects()).toEqual(["t-1", "t-1"]);
 });
 
+test("PostgreSQL ends a transaction that is idle beyond handlerTimeoutMs, unless its run is debugged", async () => {
+  const tasks = tasksOf(() => Bun.sleep(1_200), { handlerTimeoutMs: 400 });
+  expect([await run(tasks), await effects()]).toEqual([expect.any(Error), []]);
+  expect([await run(tasks, { isDebugged: true }), await effects()]).toEqual([null, ["t-1"]]);
+});
+
 test.each<[string, Definition["execute"]]>([
   ["a bug", () => Promise.reject(new Error("a bug"))],
   ["answered with ROLLBACK.*division by zero", (_, tx) => tx.query("SELECT 1/0").catch(() => {})],

@@ -1,11 +1,12 @@
 import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
 import { FencingToken, type Task, type TaskContext, type TaskDefinition } from "../../src/definitions.ts";
+import type { GroupContext } from "../../src/api/define.ts";
 import { resolveTasks } from "../../src/task-types/resolve.ts";
 import { TaskMaker } from "../../src/task-types/task-maker.ts";
 
 export const SILENT = { info() {}, warn() {}, error() {} };
 
-export interface Given extends Partial<TaskContext> {
+export interface Given extends Partial<GroupContext> {
   readonly id?: string;
   readonly value?: string | Buffer;
 }

@@ -9,7 +9,8 @@ const USUAL_RANGE = "1 to 2147483647";
 export function optionRow(key: string, entry: Option<unknown>): readonly string[] {
   const { type, secret, unit = "", description, defaultText } = entry;
   const flag = `--${flagName(key, entry)}`;
-  const value = secret === true ? " FILE" : type.placeholder === "" ? "" : ` ${type.placeholder}`;
+  const optional = type.optionalValue === undefined ? "" : `[=${type.optionalValue}]`;
+  const value = secret === true ? " FILE" : type.placeholder === "" ? optional : ` ${type.placeholder}`;
   const both = (name: string, file: string): string =>
     entry.flagOnly === true ? "" : secret === true ? `${codeCell(name)}, ${codeCell(file)}` : codeCell(name);
   const environment = environmentName(key, entry);

@@ -181,17 +181,18 @@ export function postgresTasks(definition: PostgresTaskDefinition): TaskDefinitio
   };
   // PostgreSQL ends a transaction that is idle for this long. Otherwise a frozen process would keep its locks.
   const idleMs = rest.handlerTimeoutMs ?? TASK_DEFAULTS.handlerTimeoutMs;
-  const settings = `SET LOCAL idle_in_transaction_session_timeout = ${idleMs}; ${WATCH_CLIENT}; ${PROBE_CLIENT}`;
-  const begin = `BEGIN${isolation === undefined ? "" : ` ISOLATION LEVEL ${isolation}`}; ${settings}`;
+  const settings = ({ isDebugged }: GroupContext): string =>
+    `SET LOCAL idle_in_transaction_session_timeout = ${isDebugged ? 0 : idleMs}; ${WATCH_CLIENT}; ${PROBE_CLIENT}`;
+  const begin = `BEGIN${isolation === undefined ? "" : ` ISOLATION LEVEL ${isolation}`}`;
   // At a higher level, a row that is committed while the check waits for it would be an error, and no answer.
-  const beginCheck = `BEGIN ISOLATION LEVEL READ COMMITTED; ${settings}; SET LOCAL lock_timeout = ${CHECK_LOCK_MS}`;
+  const beginCheck = `BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = ${CHECK_LOCK_MS}`;
   // The wait for a connection is limited. Otherwise, behind a full pool, each run would get its connection just before
   // its time is over, and none would succeed.
   const waitMs = Math.ceil(idleMs / 4);
   const queue = new ConflictQueue(waitMs);
   const transact = (task: Task<unknown>, context: GroupContext): Promise<void> =>
     withConnection(poolOf(context), context.signal, waitMs, async (client) => {
-      if (await insertRow(client, begin, buildRowKey(task, context))) {
+      if (await insertRow(client, `${begin}; ${settings(context)}`, buildRowKey(task, context))) {
         const hooks = new EnqueuedFollowUps((context as Partial<Attempt>).linkFollowUp);
         return commitAfter(client, { signal: context.signal, isolation, hooks }, (tx) =>
           runHandler(definition, task, tx, context as AppContext),
@@ -212,7 +213,7 @@ export function postgresTasks(definition: PostgresTaskDefinition): TaskDefinitio
     // attempt a task that was executed would become a dead letter.
     check: (task, context) =>
       withConnection(poolOf(context), context.signal, waitMs, async (client) => {
-        const isNew = await insertRow(client, beginCheck, buildRowKey(task, context));
+        const isNew = await insertRow(client, `${beginCheck}; ${settings(context)}`, buildRowKey(task, context));
         await client.query("ROLLBACK");
         return isNew ? "not-executed" : "executed";
       }),

@@ -13,6 +13,8 @@ export type Tone = keyof typeof STYLES;
 export interface TaskLine {
   readonly name: string;
   readonly details: string;
+  /** Follows the details, and is never cut. */
+  readonly hint?: string;
 }
 
 /**
@@ -65,9 +67,11 @@ export class DevLog {
   }
 
   /** Logs a line about a task, whatever the limit. */
-  logTask(label: string, tone: Tone, { name, details }: TaskLine): void {
+  logTask(label: string, tone: Tone, { name, details, hint = "" }: TaskLine): void {
     const cut = details.length > DETAILS_LENGTH_MAX ? `${details.slice(0, DETAILS_LENGTH_MAX)}…` : details;
-    this.#line(`${this.#styled(label.padEnd(LABEL_COLUMNS), tone)}  ${escapeText(name)}  ${escapeText(cut)}`.trimEnd());
+    this.#line(
+      `${this.#styled(label.padEnd(LABEL_COLUMNS), tone)}  ${escapeText(name)}  ${escapeText(cut + hint)}`.trimEnd(),
+    );
   }
 
   /** Logs a message of the node. Of the `info` messages, only a few and those that end an alarm (`over`) are shown. */

@@ -12,7 +12,7 @@
  *
  * The type of a message is in its field `vouch`, because a task module may send IPC messages of its own.
  */
-import { relative } from "node:path";
+import { relative, resolve } from "node:path";
 import { isUserDefined, type TaskType } from "../../api/define.ts";
 import type { NodeConfig } from "../../config/option-table.ts";
 import { loggerTo } from "../../util/log.ts";
@@ -20,10 +20,13 @@ import { type RunningNode, runtimeOptions, startWithApps } from "../../node/node
 import { describeError, TaskModuleError } from "../../util/errors.ts";
 import { ExitCode } from "../exit-code.ts";
 import { localUrl } from "../operate/cell-client.ts";
+import { nextCommands } from "../operate/next-command.ts";
 import { runStoppable } from "../run.ts";
 import { loadTasks, type TaskSource } from "../task-source.ts";
 import type { DevLog } from "./dev-log.ts";
-import { readDeadNodes } from "../dev-folder.ts";
+import { DEV_FOLDER, readDeadNodes } from "../dev-folder.ts";
+import { hideInspectorFromChildren, type Inspector } from "./inspector.ts";
+import { withPausingClock } from "./pausing-clock.ts";
 import { findSourceFiles, type Versions } from "./source-files.ts";
 import { TaskLines } from "./task-lines.ts";
 
@@ -33,6 +36,7 @@ export const NODE_ARGUMENT = "vouch:dev-node";
 export interface DevPlan {
   readonly config: NodeConfig;
   readonly source: TaskSource;
+  readonly inspector: Inspector | null;
 }
 
 export type ToNode =
@@ -51,8 +55,12 @@ const SLOW_MS = 1_000;
 const JOIN_MS = 2_000;
 
 export async function runDevNode(log: DevLog): Promise<never> {
+  hideInspectorFromChildren();
   const supervisor = new SupervisorLink();
   const plan = await supervisor.request({ vouch: "hello" }, "plan");
+  // Bun adds its first breakpoint when it transpiles the entry point, which the executable never does.
+  // oxlint-disable-next-line no-debugger
+  if (Bun.isStandaloneExecutable && plan.inspector?.flag === "inspect-brk") debugger;
   supervisor.send({ vouch: "files", versions: findSourceFiles(plan.source.modules) });
   // `code` is the exit code in case the next step throws: a module that does not load is a usage error.
   let code: ExitCode = ExitCode.usage;
@@ -66,22 +74,23 @@ export async function runDevNode(log: DevLog): Promise<never> {
     for (const line of texts.flatMap((text) => text.split("\n"))) log.print(line, "error");
   }
   log.flush();
-  await new Promise((resolve) => process.stderr.write("", resolve));
+  await new Promise((written) => process.stderr.write("", written));
   process.exit(code);
 }
 
 function work(
-  { config, isRestart }: Extract<ToNode, { vouch: "plan" }>,
+  { config, inspector, isRestart }: Extract<ToNode, { vouch: "plan" }>,
   tasks: readonly TaskType[],
   supervisor: SupervisorLink,
   log: DevLog,
 ): Promise<ExitCode> {
-  const lines = new TaskLines(tasks, log);
+  const lines = new TaskLines(tasks, log, nextCommands(folderFlags(config)));
   const logger = loggerTo("info", (level, message, fields) => log.logNodeMessage(level, message, fields));
   return runStoppable(logger, 0, async (stopping, exit) => {
     supervisor.enableDrain();
     try {
-      const options = runtimeOptions(config, tasks, { logger, signal: stopping });
+      const usual = runtimeOptions(config, tasks, { logger, signal: stopping });
+      const options = inspector === null ? usual : withPausingClock(usual, config);
       const dead = readDeadNodes(config.dataDir);
       const admin = options.taskLog.admin();
       for (const { topic } of tasks) await admin.createTopic(topic, 1);
@@ -104,6 +113,11 @@ function work(
       return ExitCode.done;
     }
   });
+}
+
+/** The other commands find the node by themselves only in the default folder. */
+function folderFlags({ dataDir }: NodeConfig): readonly string[] {
+  return dataDir === resolve(DEV_FOLDER) ? [] : ["--data-dir", dataDir];
 }
 
 function logLocations({ httpListen, dataDir }: NodeConfig, log: DevLog): void {

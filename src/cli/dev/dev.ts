@@ -18,6 +18,7 @@ import { TASK_POSITIONALS, parseTaskSource } from "../task-source.ts";
 import { DevLog } from "./dev-log.ts";
 import { NODE_ARGUMENT, runDevNode } from "./dev-node.ts";
 import { DEV_FOLDER, serverVariables, lockFolder } from "../dev-folder.ts";
+import { chooseInspector, type Inspector, inspectOptions } from "./inspector.ts";
 import { Supervisor } from "./supervisor.ts";
 
 /** The node options that `vouch dev` accepts. None names a server, so no variable or file can connect it to one. */
@@ -58,6 +59,7 @@ const options = {
   }),
   ...pick(nodeOptions),
   ...postOptions,
+  ...inspectOptions,
 };
 
 export const devCommand: Command = {
@@ -88,24 +90,33 @@ async function dev({ argv, environment, err, live }: CliContext): Promise<ExitCo
   const dataDir = resolve(loaded.values.dataDir);
   const own = { nodeId: "dev", singleNode: true, peerListen: "127.0.0.1:0", dataDir };
   const checked = nodeConfig({ ...work, ...own, ...TIMING });
+  const inspector = chooseInspector(loaded.values, environment);
 
   const lock = await lockFolder(checked);
-  const config: NodeConfig = { ...checked, httpListen: httpListen && freeAddress(httpListen) };
+  const config: NodeConfig = { ...checked, httpListen: httpListen && freeAddress("http-listen", httpListen) };
   const unused = serverVariables(environment);
   if (unused.length > 0) log.print(`ignoring ${unused.join(" and ")}: vouch dev uses no servers`, "dim");
-  return new Supervisor({ config, source }, log, lock).run();
+  return new Supervisor({ config, source, inspector: inspector && withFreePort(inspector) }, log, lock).run();
 }
 
 function pick<From extends Record<NodeOptionKey, unknown>>(from: From): Pick<From, NodeOptionKey> {
   return Object.fromEntries(NODE_OPTION_KEYS.map((key) => [key, from[key]])) as Pick<From, NodeOptionKey>;
 }
 
-/** Checks that the address is free. Port 0 is resolved here, so that the dashboard keeps its URL over restarts. */
-function freeAddress(address: Address): Address {
+function withFreePort(inspector: Inspector): Inspector {
+  if (!inspector.url.startsWith("ws://")) return inspector;
+  const url = new URL(inspector.url);
+  const host = url.hostname.replaceAll(/[[\]]/g, "");
+  url.port = String(freeAddress(inspector.flag, { host, port: Number(url.port) }).port);
+  return { ...inspector, url: url.href };
+}
+
+/** Checks that the address is free. Port 0 is resolved here, so that a URL stays the same over restarts. */
+function freeAddress(flag: string, address: Address): Address {
   try {
     using listener = Bun.listen({ hostname: address.host, port: address.port, socket: { data: () => undefined } });
     return { host: address.host, port: listener.port };
   } catch (error) {
-    throw listenError("http-listen", formatAddress(address), error);
+    throw listenError(flag, formatAddress(address), error);
   }
 }

@@ -3,16 +3,17 @@
  * two), and replaces it after a save. The old node drains first, so a restart leaves no task in doubt.
  */
 import { relative } from "node:path";
-import { WakeUp } from "../../util/waiting.ts";
+import { endsWithin, WakeUp } from "../../util/waiting.ts";
 import { bunVariables } from "../../config/bun-variables.ts";
 import { ExitCode } from "../exit-code.ts";
-import { ownCommand } from "../own-process.ts";
 import type { DevLog } from "./dev-log.ts";
 import { type DevPlan, type FromNode, NODE_ARGUMENT, type ToNode } from "./dev-node.ts";
 import { hasDevFolder, recordDeadNode, lockFolder } from "../dev-folder.ts";
+import { nodeLaunch } from "./inspector.ts";
 import { SaveMonitor } from "./source-files.ts";
 
 const POLL_MS = 100;
+const SLOW_STOP_MS = 2_000;
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 /** The terminal and npm may both send the same Ctrl-C. Only a signal later than this after the first kills the node. */
 const SAME_SIGNAL_MS = 500;
@@ -50,7 +51,7 @@ export class Supervisor {
       }
       if (this.#signalledAt === null && this.#lacksFolder()) await this.#startAfresh();
       if (saved.length > 0) this.#log.print(`${describePaths(saved)} changed: restarting`, "dim");
-      const isClean = (await this.#node?.stop()) ?? true;
+      const isClean = await this.#stopNode();
       if (this.#signalledAt === null) continue;
       this.#log.print(isClean ? "stopped" : "stopped at once: a task that ran ends unknown");
       return isClean ? ExitCode.done : ExitCode.gaveUp;
@@ -59,10 +60,24 @@ export class Supervisor {
 
   #start(): NodeProcess {
     this.#saves = new SaveMonitor({});
+    const { inspector } = this.#plan;
+    if (inspector !== null) {
+      const what = inspector.flag === "inspect" ? "a debugger can attach" : "waiting for a debugger";
+      this.#log.print(`${what} at ${inspector.url}`, "strong");
+    }
     return new NodeProcess({ ...this.#plan, isRestart: this.#hasWorked }, (message) => {
       if (message.vouch === "files") this.#saves = new SaveMonitor(message.versions);
       else if (message.vouch === "working") this.#hasWorked = true;
     });
+  }
+
+  /** Returns false if the node did not drain. At a breakpoint, the node cannot say itself what it waits for. */
+  async #stopNode(): Promise<boolean> {
+    if (this.#node === null) return true;
+    const stopped = this.#node.stop();
+    if (this.#plan.inspector !== null && !(await endsWithin(stopped, SLOW_STOP_MS)))
+      this.#log.print("if the node is at a breakpoint, let it continue; Ctrl-C twice stops at once", "warning");
+    return stopped;
   }
 
   /** Waits for a save, and returns its files. Returns none after a signal, if the folder is deleted, or if `isOver`. */
@@ -124,9 +139,10 @@ class NodeProcess {
   #incarnation = "";
 
   constructor(plan: Omit<Extract<ToNode, { vouch: "plan" }>, "vouch">, onMessage: (message: FromNode) => void) {
-    this.#child = Bun.spawn([...ownCommand(), "dev", NODE_ARGUMENT], {
+    const { command, variables } = nodeLaunch(plan.inspector);
+    this.#child = Bun.spawn([...command, "dev", NODE_ARGUMENT], {
       stdio: ["ignore", "inherit", "inherit"],
-      env: { ...process.env, ...bunVariables() },
+      env: { ...process.env, ...bunVariables(), ...variables },
       detached: true,
       // Messages without the field `vouch` come from a task module, for example for a process manager.
       ipc: (message: FromNode | null) => {

@@ -27,6 +27,7 @@ import { idText } from "../../util/escape.ts";
 import type { RuntimeLog } from "../../util/log.ts";
 import { isFailureCall, readFailedTask } from "../../records/failure-call.ts";
 import { isPositionId, type TaskName } from "../../records/task-id.ts";
+import type { NextCommand } from "../operate/next-command.ts";
 import { clockText, type DevLog, fieldsText, LEVEL_TONES, sourceLocationText, type Tone } from "./dev-log.ts";
 
 /** Warnings of the node that this file replaces with its own lines, because they are throttled. */
@@ -74,6 +75,7 @@ const ENDS: Partial<Record<TaskEnd["end"], (end: TaskEnd) => string>> = {
 export class TaskLines {
   readonly #tasks: readonly TaskType[];
   readonly #log: DevLog;
+  readonly #command: NextCommand;
   /** By "partitionId offset": the number of the running attempt. A missing entry means the first attempt. */
   readonly #attempts = new Map<string, number>();
   /**
@@ -83,7 +85,8 @@ export class TaskLines {
   readonly #errors = new Map<string, string>();
   #node: NodeHandle | null = null;
 
-  constructor(tasks: readonly TaskType[], log: DevLog) {
+  constructor(tasks: readonly TaskType[], log: DevLog, command: NextCommand) {
+    this.#command = command;
     this.#tasks = tasks;
     this.#log = log;
   }
@@ -182,9 +185,19 @@ export class TaskLines {
       this.#log.logTaskLimited(label, isFinishedCall ? "plain" : (TONES[outcome] ?? "plain"), () => {
         const end = this.#buildTaskEnd(rows, i);
         const text = ENDS[end.end]?.(end) ?? endText(end).replace(new RegExp(`^${outcome}:? `), "");
-        return { name: this.#name(partitionId, offset, rows.ids[i]), details: text + error };
+        return {
+          name: this.#name(partitionId, offset, rows.ids[i]),
+          details: text + error,
+          hint: this.#rerunHint(end),
+        };
       });
     }
+  }
+
+  /** A developer's first idea is to send the id again, which only parks it again. */
+  #rerunHint({ end, topic, taskId }: TaskEnd): string {
+    if ((end !== "parked" && end !== "poison") || !taskId) return "";
+    return `; to run it: ${this.#command("rerun", [topic, taskId], ["--did-not-happen"])}`;
   }
 
   /** Builds the `TaskEnd` of row `i`, as `vouch history` would read it from the journal. */

@@ -18,13 +18,19 @@ export interface EmbeddedCoordinatorOptions {
   readonly directory: string;
   readonly cell: string;
   readonly sessionMs: number;
+  /**
+   * Only for a lone node under a debugger. It takes its expired session up again, unless another node has deleted it.
+   * To other processes the session expires as usual, so a crash costs no more. `remainingMs` is then no guarantee.
+   */
+  readonly survivesPauses?: boolean;
 }
 
-export function openEmbeddedCoordinator({ directory, cell, sessionMs }: EmbeddedCoordinatorOptions): Coordinator {
+export function openEmbeddedCoordinator(options: EmbeddedCoordinatorOptions): Coordinator {
+  const { directory, cell, sessionMs, survivesPauses = false } = options;
   const file = join(directory, `coordinator-${cell}.sqlite`);
   return new SessionCoordinator({
     sessionMs,
-    join: (self, onEvent) => new EmbeddedSession({ file, sessionMs }, self, onEvent),
+    join: (self, onEvent) => new EmbeddedSession({ file, sessionMs, survivesPauses }, self, onEvent),
     observe: async () => (await visit(file, sessionMs, (found) => found.observe())) ?? { members: [], leader: null },
     visit: (use) => visit(file, sessionMs, use),
   });

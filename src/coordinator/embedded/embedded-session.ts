@@ -31,6 +31,8 @@ interface Session {
 export class EmbeddedSession implements CellSession {
   readonly #file: string;
   readonly #sessionMs: number;
+  /** See `EmbeddedCoordinatorOptions`. A pause can precede any transaction, so each one revives the session first. */
+  readonly #survivesPauses: boolean;
   readonly #self: MemberInfo;
   readonly #pollMaxMs: number;
   readonly #requestMs: number; // how long a transaction may wait for the lock; also the time between renewals
@@ -52,12 +54,13 @@ export class EmbeddedSession implements CellSession {
   readonly #wakeUp = new WakeUp();
 
   constructor(
-    options: { readonly file: string; readonly sessionMs: number },
+    options: { readonly file: string; readonly sessionMs: number; readonly survivesPauses: boolean },
     self: MemberInfo,
     onEvent: (event: CoordinatorEvent) => void,
   ) {
     this.#file = options.file;
     this.#sessionMs = options.sessionMs;
+    this.#survivesPauses = options.survivesPauses;
     this.#self = self;
     this.#pollMaxMs = Math.max(POLL_MIN_MS, Math.min(POLL_MAX_MS, options.sessionMs / 20));
     this.#requestMs = options.sessionMs / 6;
@@ -74,6 +77,7 @@ export class EmbeddedSession implements CellSession {
   }
 
   remainingMs(): number {
+    if (this.#survivesPauses && this.sessionId() !== null) return this.#trustedMs();
     return this.#deadlineMs - this.#clock.nowMs();
   }
 
@@ -127,10 +131,18 @@ export class EmbeddedSession implements CellSession {
   /** Renewals need not be durable: no session survives a restart of the machine. */
   #write<T>(shared: SharedDatabase, body: (tables: CellTables) => T, durable = true): Promise<T> {
     const giveUpAfterMs = this.#requestMs;
-    return shared.write((database) => body(new CellTables(database, this.#clock)), { durable, giveUpAfterMs });
+    return shared.write(
+      (database) => {
+        const tables = new CellTables(database, this.#clock);
+        if (this.#survivesPauses && this.#session !== null) tables.reviveSession(this.#session.id, this.#sessionMs);
+        return body(tables);
+      },
+      { durable, giveUpAfterMs },
+    );
   }
 
   #read<T>(shared: SharedDatabase, body: (tables: CellTables) => T): Promise<T> {
+    if (this.#survivesPauses) return this.#write(shared, body, false);
     return shared.read((database) => body(new CellTables(database, this.#clock)), this.#requestMs);
   }
 
@@ -193,7 +205,7 @@ export class EmbeddedSession implements CellSession {
 
   #checkDeadline(): void {
     const session = this.#session;
-    if (session === null) return;
+    if (session === null || this.#survivesPauses) return;
     const silentMs = this.#clock.nowMs() - session.renewedAtMs;
     if (silentMs >= this.#trustedMs()) this.#lose(session);
     else if (silentMs >= this.#sessionMs / 3 && session.announced) {

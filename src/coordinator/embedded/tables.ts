@@ -98,6 +98,11 @@ export class CellTables {
     return run(this.#database, sql, this.nowMs + sessionMs, id, this.#clock.id, this.nowMs) === 1;
   }
 
+  /** Renews a session even if it has expired. One that was deleted stays ended. */
+  reviveSession(id: string, sessionMs: number): void {
+    run(this.#database, "UPDATE sessions SET expires_ms = ? WHERE id = ?", this.nowMs + sessionMs, id);
+  }
+
   endSession(id: string): void {
     run(this.#database, "DELETE FROM sessions WHERE id = ?", id);
   }

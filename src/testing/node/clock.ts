@@ -11,7 +11,9 @@ interface Pending {
 
 export class SkippingClock {
   skippedMs = 0;
-  readonly realMs = performance.now.bind(performance);
+  /** For how long the clocks have stood still in `standStillDuring`. */
+  pausedMs = 0;
+  readonly #monotonicMs = performance.now.bind(performance);
   readonly #setTimeout = setTimeout;
   readonly #pending = new Map<Timer, Pending>();
 
@@ -20,7 +22,7 @@ export class SkippingClock {
     const wallMs = Date.now;
     const clear = clearTimeout;
     const repeat = setInterval;
-    Date.now = (): number => wallMs() + this.skippedMs;
+    Date.now = (): number => wallMs() + this.skippedMs - this.pausedMs;
     performance.now = (): number => this.realMs() + this.skippedMs;
     const stop = (timer: Timer): void => {
       this.#pending.delete(timer);
@@ -46,6 +48,19 @@ export class SkippingClock {
       clearInterval: stop,
     });
     Object.assign(Bun, { sleep: (ms: number) => new Promise((resolve) => setTimeout(resolve, ms)) });
+  }
+
+  /** The time without jumps and pauses. */
+  realMs(): number {
+    return this.#monotonicMs() - this.pausedMs;
+  }
+
+  /** `block` must not read the clocks, which would then go back. */
+  standStillDuring<T>(block: () => T): T {
+    const beganAtMs = this.#monotonicMs();
+    const result = block();
+    this.pausedMs += Math.floor(this.#monotonicMs() - beganAtMs);
+    return result;
   }
 
   skip(ms: number): void {

@@ -33,12 +33,14 @@ export class RemoteTasks {
   /** The calls that run in the test's process now, by number, each with a description for a time-out's error. */
   readonly running = new Map<number, string>();
   readonly #test: Channel<TestCalls>;
+  readonly #callBlocking: typeof callBlocking;
   readonly #entryOf: (task: Task<unknown>) => TrackedTask;
   /** The context of each call, by number. Those of ended calls are kept, because a handler can send too late. */
   readonly #contexts = new Map<number, SendingContext>();
   #calls = 0;
 
-  constructor(test: Channel<TestCalls>, entryOf: (task: Task<unknown>) => TrackedTask) {
+  constructor(test: Channel<TestCalls>, entryOf: (task: Task<unknown>) => TrackedTask, call: typeof callBlocking) {
+    this.#callBlocking = call;
     this.#test = test;
     this.#entryOf = entryOf;
   }
@@ -48,9 +50,10 @@ export class RemoteTasks {
     const call = (task: Task<unknown>, context: TaskContext): unknown => this.#call(task, context, hasDecode);
     const decode = (record: TaskRecord): unknown =>
       this.#run(++this.#calls, `decode of ${topic}`, this.#test.call("decode", topic, dataOf(record)));
-    const ids = idRule === "function" ? remoteIds(topic) : { idRule, taskId: taskIdReader(idRule, topic) };
+    const ids =
+      idRule === "function" ? remoteIds(topic, this.#callBlocking) : { idRule, taskId: taskIdReader(idRule, topic) };
     const filter: TaskType["filter"] = (record) =>
-      callBlocking("filter", topic, { ...dataOf(record), offset: (record.origin ?? record).offset });
+      this.#callBlocking("filter", topic, { ...dataOf(record), offset: (record.origin ?? record).offset });
     return {
       ...data,
       ...ids,
@@ -123,9 +126,9 @@ function dataOf(record: Pick<TaskRecord, "offset" | "timestampMs" | "key" | "val
   return toRecordData(record, Object.entries(record.headers));
 }
 
-function remoteIds(topic: string): Pick<TaskType, "idRule" | "taskId"> {
+function remoteIds(topic: string, call: typeof callBlocking): Pick<TaskType, "idRule" | "taskId"> {
   const taskId: TaskType["taskId"] = (record) => {
-    const found = callBlocking("taskId", topic, dataOf(record));
+    const found = call("taskId", topic, dataOf(record));
     return typeof found === "object" && found !== null ? new TaskIdProblem(found.message) : found;
   };
   const idRule = (record: TaskRecord): string | null => {
@@ -139,7 +142,7 @@ function remoteIds(topic: string): Pick<TaskType, "idRule" | "taskId"> {
 const NEWLINE = 10;
 
 /** Makes a synchronous call to the test's process: writes it to standard output, and blocks on standard input. */
-function callBlocking<Name extends keyof BlockingCalls>(
+export function callBlocking<Name extends keyof BlockingCalls>(
   name: Name,
   ...given: Parameters<BlockingCalls[Name]>
 ): ReturnType<BlockingCalls[Name]> {

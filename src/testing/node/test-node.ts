@@ -40,12 +40,13 @@ import {
 import type { SkippingClock } from "./clock.ts";
 import { NodeClient } from "./node-client.ts";
 import { TaskTracker } from "./task-tracker.ts";
-import { RemoteTasks } from "./remote-tasks.ts";
+import { callBlocking, RemoteTasks } from "./remote-tasks.ts";
 import { listTaskWaits } from "./waits.ts";
 
 const LONG_MS = 2_000_000_000;
 /** The longest single jump. It is well below `LONG_MS`, so that sessions and leases are renewed between two jumps. */
 const JUMP_MAX_MS = LONG_MS / 10;
+const PING_MS = 10;
 const TASKS_SHOWN_MAX = 5;
 const ANY_PORT = "127.0.0.1:0";
 
@@ -94,7 +95,8 @@ export class TestNode implements NodeCalls {
     const test = this.#test();
     const own = { nodeId: "test", singleNode: true, peerListen: ANY_PORT, httpListen: ANY_PORT, remember: 200_000 };
     const config = { ...nodeConfig({ ...settings.node, ...own, dataDir: this.#folder }), ...TIMING };
-    this.#tasks = new RemoteTasks(test, ({ topic, offset }) => this.#tracker.at(topic, 0, offset)!);
+    const call = settings.isDebugged ? this.#pauseWithTest() : callBlocking;
+    this.#tasks = new RemoteTasks(test, ({ topic, offset }) => this.#tracker.at(topic, 0, offset)!, call);
     this.#types = settings.types.map((data) => this.#tasks.buildRemoteType(data));
     this.#cell = { group: config.kafkaGroupId, dedupEpoch: config.dedupEpoch };
     // Only `skip` sends ticks. Otherwise the outcomes of a test would depend on the time of day.
@@ -104,12 +106,18 @@ export class TestNode implements NodeCalls {
     const taskLog = openEmbeddedTaskLog({ directory: this.#folder });
     const coordinator = openEmbeddedCoordinator({ directory: this.#folder, ...config });
     const bootId = randomBytes(16).toString("hex");
-    const self = { bootId, process: ownIdentity(), readProcess, uptimeMs: readUptimeMs, wallMs: Date.now };
+    const self = {
+      bootId,
+      process: ownIdentity(),
+      readProcess,
+      uptimeMs: () => readUptimeMs() - this.#clock.pausedMs,
+      wallMs: Date.now,
+    };
     const options = assemble(config, types, createThrottledLog(logger), { self, coordinator, taskLog });
     for (const { topic } of types) await taskLog.admin().createTopic(topic, 1);
     this.#tracker = new TaskTracker(types, taskLog.producer());
     taskLog.producer = (): TaskTracker => this.#tracker;
-    const watchdog = { healthyMs: Number.MAX_SAFE_INTEGER, pollMs: 10 };
+    const watchdog = { healthyMs: Number.MAX_SAFE_INTEGER, pollMs: 10, kills: !settings.isDebugged };
     const tokenFile = join(this.#folder, "admin-token");
     writeFileSync(tokenFile, randomBytes(32).toString("hex"));
     const adminToken = new BearerToken(tokenFile, (level, message) => options.log(level, message, {}));
@@ -119,13 +127,26 @@ export class TestNode implements NodeCalls {
       watchdog,
       core: (...given) => this.#observedCore(...given),
     });
-    this.#client = new NodeClient(node.httpAddress, adminToken.current(), settings.timeoutMs);
+    // The timer of a request would go on at a breakpoint.
+    const requestMs = settings.isDebugged ? LONG_MS : settings.timeoutMs;
+    this.#client = new NodeClient(node.httpAddress, adminToken.current(), requestMs);
     void node.ended.then(({ error, reason }) => {
       this.#failure = new VouchError(
         "closed",
         `the node of the test cell has stopped: ${describeError(error ?? reason)}`,
       );
     });
+  }
+
+  /**
+   * Makes the node and its clocks stand still while the test is at a breakpoint, so that no time limit runs out. A
+   * paused test answers no blocking call, so the node makes one often. Returns the function for all other such calls.
+   */
+  #pauseWithTest(): typeof callBlocking {
+    const call: typeof callBlocking = (name, ...given) =>
+      this.#clock.standStillDuring(() => callBlocking(name, ...given));
+    setInterval(() => call("ping"), PING_MS);
+    return call;
   }
 
   async send(topic: string, tasks: readonly NewTaskData[]): Promise<number> {
@@ -215,7 +236,9 @@ export class TestNode implements NodeCalls {
 
   /** The test's clock skips nothing, and "in an hour" must mean the same here. So this adds the skipped time. */
   #shiftedTime(runAt: string): string {
-    return this.#settings.shiftRunAt ? new Date(Date.parse(runAt) + this.#clock.skippedMs).toISOString() : runAt;
+    // Nor does that clock stop at a breakpoint.
+    const aheadMs = (this.#settings.shiftRunAt ? this.#clock.skippedMs : 0) - this.#clock.pausedMs;
+    return new Date(Date.parse(runAt) + aheadMs).toISOString();
   }
 
   #shifted(data: RecordData): OwnRecord {
