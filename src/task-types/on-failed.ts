@@ -22,7 +22,6 @@ export const FAILED_CALLS_SUFFIX = ".failed";
 
 const RETRY_FOR_MS = 3_600_000;
 const FIRST_DELAY_MS = 1_000;
-/** A test cell must get through all attempts of a broken call within seconds, so there are only a dozen. */
 const DELAY_FACTOR = 4;
 const LONG_DELAY_MS = 600_000;
 /** With the shorter delays before them, these stay below the limit of 255 attempts. */

@@ -65,7 +65,7 @@ test("a call is retried for an hour although its task is not, and its own failur
     { topic: "orders", result: "dead" },
     { topic: "orders.dead", result: "dead", error: { message: "a bug" } },
   ]);
-  expect(attempts).toEqual(Array.from({ length: 12 }, (_, i) => i + 1));
+  expect(attempts).toEqual([1, 2, 3, 4, 5]);
   expect(ends[1]!.elapsedMs).toBeWithin(3_600_000, 5_400_000);
 });
 

@@ -47,6 +47,7 @@ const LONG_MS = 2_000_000_000;
 /** The longest single jump. It is well below `LONG_MS`, so that sessions and leases are renewed between two jumps. */
 const JUMP_MAX_MS = LONG_MS / 10;
 const PING_MS = 10;
+const CALL_ATTEMPTS_MIN = 5;
 const TASKS_SHOWN_MAX = 5;
 const ANY_PORT = "127.0.0.1:0";
 
@@ -100,7 +101,7 @@ export class TestNode implements NodeCalls {
     this.#types = settings.types.map((data) => this.#tasks.buildRemoteType(data));
     this.#cell = { group: config.kafkaGroupId, dedupEpoch: config.dedupEpoch };
     // Only `skip` sends ticks. Otherwise the outcomes of a test would depend on the time of day.
-    const types = this.#types.map((type) => ({ ...type, schedules: [] }));
+    const types = this.#types.map((type) => ({ ...withFewerCalls(type, config.attemptsMax), schedules: [] }));
     const logger = loggerTo("warn", (level, ...line) => void test.call("log", level as "warn" | "error", ...line));
     // `runtimeOptions` would load the clients of Kafka and ZooKeeper, which takes a third of the start.
     const taskLog = openEmbeddedTaskLog({ directory: this.#folder });
@@ -307,4 +308,16 @@ export class TestNode implements NodeCalls {
     const done = `${this.#tracker.ends.length} ended`;
     return [`${open} after ${this.#settings.timeoutMs} ms (the option timeoutMs); ${done}`, ...lines].join("\n- ");
   }
+}
+
+/**
+ * Each retry takes real time, and a broken `onFailed` must be reported within the test's. So its calls get fewer
+ * attempts here than on a node, and the last one waits for the rest of their hour.
+ */
+function withFewerCalls(type: TaskType, nodeAttemptsMax: number): TaskType {
+  if (type.failuresOf === undefined) return type;
+  const attemptsMax = Math.max(CALL_ATTEMPTS_MIN, nodeAttemptsMax);
+  const delaysMs = [...type.retryDelaysMs!];
+  const restMs = delaysMs.splice(attemptsMax - 2).reduce((sum, ms) => sum + ms);
+  return { ...type, attemptsMax, retryDelaysMs: [...delaysMs, restMs] };
 }
