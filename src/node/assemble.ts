@@ -99,7 +99,7 @@ export function assemble(
     parameters: (settings) => parameterSet(settings, config),
     core: runCore,
     links: defaultLinkSettings,
-    health: { loopLagMs: config.loopLagAlarmMs, verdictMs: config.verdictAlarmMs },
+    health: { loopLagMs: config.loopLagAlarmMs, verdictMs: config.verdictAlarmMs, leaseMs: config.leaseMs },
     log,
     workLog: log,
     signal: new AbortController().signal,

@@ -22,7 +22,7 @@ test.each(Object.entries(TASK_DEFAULTS))("%s names its default, which is also th
   const member = new RegExp(`^readonly ${key}\\?`);
   const own = hovers(definition, member)[0]!.replace(/\s+/g, " ");
   expect(own).toContain(`Default: ${value.toLocaleString("en-US")}, or the node's \`--${flag}\``);
-  expect(hovers(types, member)).toContainEqual(expect.stringMatching(`Default: ${value}( ms)?\\.`));
+  expect(hovers(types, member).join()).toMatch(new RegExp(`Default: ${value}( ms)?\\.`));
 });
 
 test("onUnknown and its type explain each value", () => {

@@ -9,7 +9,7 @@ import type { Vitals } from "../../src/admin/metrics/metrics.ts";
 import type { NodeStatus } from "../../src/http-api/node-status.ts";
 
 export function vitals(takeLagMaxMs: () => number = () => 0): Vitals {
-  const health = new Health({ loopLagMs: 1_000, verdictMs: 1_000 });
+  const health = new Health({ loopLagMs: 1_000, verdictMs: 1_000, leaseMs: 3_000 });
   return {
     alarms: new Alarms(
       () => undefined,

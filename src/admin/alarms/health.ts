@@ -10,6 +10,7 @@ export interface HealthLimits {
   readonly loopLagMs: number;
   /** The alarm is raised if more than one verdict in a hundred takes longer. */
   readonly verdictMs: number;
+  readonly leaseMs: number; // only for the text of the alarm
 }
 
 export interface HealthSample {
@@ -61,7 +62,7 @@ export class Health {
   }
 
   recordStall(lagMs: number, now: number): void {
-    const { loopLagMs } = this.#limits;
+    const { loopLagMs, leaseMs } = this.#limits;
     if (lagMs < loopLagMs) return;
     this.stalls++;
     this.#stalledAt = now;
@@ -69,7 +70,8 @@ export class Health {
     this.#worstStallMs = lagMs;
     const message =
       `the event loop stood still for ${ageText(lagMs)} (alarm at ${ageText(loopLagMs)}): a handler, a check or a taskId ` +
-      "function computed without awaiting anything, or the machine gave this process no CPU. Move such work into a Worker";
+      `function computed without awaiting, or the process got no CPU. Beyond its lease (${ageText(leaseMs)}) a node gives ` +
+      "its tasks back, so move such work into a Worker";
     const over = (): string => `the event loop has not stood still for ${ageText(STALL_SHOWN_MS)}`;
     this.#stall = [{ alarm: "event-loop", subject: "", message, over, occurrence: lagMs }];
   }

@@ -35,7 +35,7 @@ class LoggedHealth extends Health {
 }
 
 function health(): LoggedHealth {
-  return new LoggedHealth({ loopLagMs: 1_000, verdictMs: 500 });
+  return new LoggedHealth({ loopLagMs: 1_000, verdictMs: 500, leaseMs: 3_000 });
 }
 
 /** Builds a histogram: the number of verdicts by the upper bound of each bucket in ms. */

@@ -102,7 +102,7 @@ describe("the sentence", () => {
     node.changes = { raised: [{ alarm, subject: "payments", message: "words" }] };
     const { text, advice } = overview([node]).problems[0]!;
     expect(text).toMatch(/^[^{}]{15,80}$/);
-    expect(advice).toMatch(/(\.|: vouch failed payments)$/);
+    expect(advice).toMatch(/(\.|: vouch list payments --state waiting,delayed,in-doubt)$/);
   });
 
   test("names a topic in which many attempts fail, a stopped partition, and a cell without a leader", () => {
@@ -116,7 +116,7 @@ describe("the sentence", () => {
       "error: n1 cannot reach the coordinator",
       "warning: 61 % of the attempts in payments fail",
     ]);
-    expect(overview([node]).problems.at(-1)!.advice).toContain("vouch failed payments");
+    expect(overview([node]).problems.at(-1)!.advice).toContain("vouch list payments");
     expect(overview([node]).topics[0]!.waits).toEqual(["payments/0 is stopped: the log lost its end"]);
     node.changes = { openLetters: { payments: { dead: 0, parked: 0 } } };
     expect(overview([node]).problems.at(-1)!.advice).toContain("logs have the errors");
