@@ -79,6 +79,8 @@ export interface OpenTask extends Omit<FailedTask, "kind" | "key"> {
   readonly stack: string;
   /** The task runs when the limit of its key allows it, and not at `dueAt`. */
   readonly waitsForKey?: true;
+  /** How many attempts the task gets in all. Only if its definition on the asked node has `retry`. */
+  readonly attemptsMax?: number | undefined;
   /** null unless the task is delayed. */
   readonly dueAt: string | null;
   /** null if the caller may not see payloads, or the dead letter is gone. */

@@ -10,7 +10,7 @@ import { LocalTaskState } from "../core/member/partition/task-life.ts";
 import type { PartitionState } from "../core/member/partition/partition-state.ts";
 import type { KeyGates } from "../core/member/scheduler/keys/key-gates.ts";
 import { ClaimVerdict } from "../core/protocol/messages.ts";
-import { DUPLICATE_WAIT, limitText, timeText, TURN_WAIT } from "../text/words.ts";
+import { DUPLICATE_WAIT, limitText, retryText, timeText, TURN_WAIT } from "../text/words.ts";
 import type { TopicWait } from "../http-api/core-status.ts";
 import type { Wait } from "../http-api/task-view.ts";
 import { idText } from "../util/escape.ts";
@@ -83,6 +83,11 @@ const TEXTS: Readonly<Record<WaitReason, (context: WaitContext) => string>> = {
   snooze: ({ state, partition, offset, now }) =>
     `its time: it is snoozed until ${timeText(state.ctx.cellMs + partition.waits.snoozes.get(offset)! - now)}`,
   "inherited-time": () => "the time that its handler has asked for",
+  "retry-delay": ({ state: { ctx }, partition, offset, now }) =>
+    retryText(
+      { attempts: partition.attemptsOf(offset), attemptsMax: ctx.topic(partition.partitionId).attemptsMax },
+      ctx.cellMs + partition.waits.startsAt.get(offset)! - now,
+    ) || "its time",
   "back-off": (context) => `${attemptText(context)}, after a back-off`,
   "back-off-in-doubt": ({ state, partition }) => {
     const { hasCheck, onUnknown } = state.ctx.topic(partition.partitionId);

@@ -66,6 +66,7 @@ export const WAIT_KINDS = {
   "run-at": "planned",
   snooze: "planned",
   "inherited-time": "planned", // a snooze or a `Retry-After` on another node, or of another record
+  "retry-delay": "planned",
   "back-off": "back-off",
   "back-off-in-doubt": "back-off",
   "service-down": "back-off",

@@ -11,7 +11,9 @@ import type { PartitionState } from "../core/member/partition/partition-state.ts
 import { Flag, isFinal, LocalTaskState } from "../core/member/partition/task-life.ts";
 import { type Reason, whyLaneWaits, whyNodeWaits, whyNoSlot } from "../core/member/scheduler/reasons.ts";
 import type { MemberState } from "../core/member/state/state.ts";
+import { isOwnBackOff } from "../core/protocol/back-off.ts";
 import { ClaimVerdict } from "../core/protocol/messages.ts";
+import { hasRetryPolicy } from "../core/protocol/settings.ts";
 import type { WaitReason } from "./wait-reasons.ts";
 import { WaitingDuplicates } from "./waiting-duplicates.ts";
 
@@ -137,6 +139,7 @@ export class WaitFinder {
     if (waits.snoozes.has(offset) && waits.snoozes.get(offset) === waits.startsAt.get(offset)) return "snooze";
     if (!waits.wasTried(offset)) return waits.runs.has(offset) ? "inherited-time" : "run-at";
     const uncounted = waits.uncountedRetries.get(offset);
+    if (uncounted === undefined && this.#isInRetryDelay(partition, offset)) return "retry-delay";
     const hasStoredPause = waits.storedDueTime(offset) > ctx.cellMs;
     if (hasStoredPause && uncounted === undefined && !partition.has(offset, Flag.failedHere)) return "inherited-time";
     const { hasCheck, onUnknown } = ctx.topic(partitionId);
@@ -144,6 +147,14 @@ export class WaitFinder {
     if (mayHaveRun && (hasCheck || onUnknown !== "execute")) return "back-off-in-doubt";
     if (uncounted?.count === 0) return "outage";
     return uncounted !== undefined || hasStoredPause ? "service-down" : "back-off";
+  }
+
+  /** Whether a delay of `retry` explains the task's time. It does not explain a much longer `Retry-After`. */
+  #isInRetryDelay(partition: PartitionState, offset: number): boolean {
+    const topic = this.state.ctx.topic(partition.partitionId);
+    const attempts = partition.attemptsOf(offset);
+    const waitMs = (partition.waits.startsAt.get(offset) ?? 0) - this.now;
+    return hasRetryPolicy(topic) && attempts > 0 && waitMs > 0 && isOwnBackOff(topic, attempts, null, waitMs);
   }
 
   #inDoubt(partition: PartitionState, doubt: Doubt): TaskWait {

@@ -90,3 +90,13 @@ export function reasonWord({ reason, error }: { readonly reason: string; readonl
 export function isWaitingDuplicate({ text }: { readonly text: string }): boolean {
   return text.includes(`waits for ${DUPLICATE_WAIT}`);
 }
+
+/** "attempt 2 of 4, next on …". "" unless the task has failed under `retry`, which gives it `attemptsMax`, and has more. */
+export function retryText(
+  { attempts, attemptsMax = 0 }: { readonly attempts: number; readonly attemptsMax?: number | undefined },
+  dueAt: string | number,
+): string {
+  return attempts === 0 || attempts >= attemptsMax
+    ? ""
+    : `attempt ${attempts + 1} of ${attemptsMax}, next on ${timeText(dueAt)}`;
+}

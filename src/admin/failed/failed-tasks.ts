@@ -13,14 +13,14 @@ import type { GroupOffset, TaskAdmin, TaskLog } from "../../task-log/task-log.ts
 import type { PartitionNames } from "../../runtime/topics/partition-names.ts";
 import { LazyFailureIndex } from "./lazy-failure-index.ts";
 import type { Listing, ListingLag } from "./listing-lag.ts";
-import { shownKey, toFailedTask, toOpenTask } from "./shown-tasks.ts";
+import { plannedAttempts, type RetriedType, shownKey, toFailedTask, toOpenTask } from "./shown-tasks.ts";
 
 export interface FailedTasksOptions extends CellScope {
   readonly taskLog: Pick<TaskLog, "journal" | "admin">;
   readonly names: Pick<PartitionNames, "topics" | "toTopicPartition" | "listDeadLetterTopics">;
   /** Measures how far the list of unresolved tasks is behind the journal. Missing if no node runs. */
   readonly listing?: Listing;
-  readonly tasks: readonly Pick<TaskType, "topic" | "deadTopic" | "parkedTopic" | "check">[];
+  readonly tasks: readonly (Pick<TaskType, "deadTopic" | "parkedTopic" | "check"> & RetriedType)[];
   readonly hashesIds: boolean;
   readonly idleMs?: number;
 }
@@ -136,9 +136,11 @@ export class FailedTasks {
     const { indexes, complete, troubles } = await this.#update(topic, withinMs);
     const tasks: OpenTask[] = [];
     const read = async ([name, { index }]: readonly [string, LazyFailureIndex]): Promise<void> => {
+      const attemptsMax = plannedAttempts(this.#options.tasks, name);
       try {
         for await (const loaded of index.load(index.find(id).slice(-RECORDS_SHOWN_MAX)))
-          if (index.isTask(loaded.unresolved, id)) tasks.push(toOpenTask(loaded, { topic: name, group, withRecord }));
+          if (index.isTask(loaded.unresolved, id))
+            tasks.push({ ...toOpenTask(loaded, { topic: name, group, withRecord }), attemptsMax });
       } catch (error) {
         troubles.push(describeError(error));
       }

@@ -1,4 +1,5 @@
 /** Converts an unresolved task and its dead letter into the JSON of `/failed/tasks` and `/task/story`. */
+import { hasRetryPolicy } from "../../core/protocol/settings.ts";
 import type { FailedTask, OpenTask, ShownBytes } from "../../http-api/failures.ts";
 import { decodeUtf8Strictly } from "../../util/utf8.ts";
 import { isUserDefined, type TaskType } from "../../api/define.ts";
@@ -9,6 +10,8 @@ import { listHeaders, isBookkeepingHeader, DeadLetterHeader, STACK_HEADER } from
 import { NO_HEADERS, type TaskRecord } from "../../task-log/task-log.ts";
 import { readSinceMs } from "../../runtime/unresolved/entry-records.ts";
 import { DEAD_LETTER_UNREAD, type LoadedEntry } from "./failure-index.ts";
+
+export type RetriedType = Pick<TaskType, "topic"> & Partial<Pick<TaskType, "retryDelaysMs" | "attemptsMax">>;
 
 const SHOWN_BYTES_MAX = 64 * 1024;
 const LISTED_KEY_BYTES_MAX = 256;
@@ -54,6 +57,11 @@ export function toOpenTask(
     dueAt: unresolved.dueAtMs === null ? null : new Date(unresolved.dueAtMs).toISOString(),
     record: withRecord && record !== null ? shownRecord(record) : null,
   };
+}
+
+/** The attempts of the topic's `retry`. The automatic rules have no such number, because they leave failures uncounted. */
+export function plannedAttempts(tasks: readonly RetriedType[], topic: string): number | undefined {
+  return tasks.find((type) => type.topic === topic && hasRetryPolicy(type))?.attemptsMax;
 }
 
 /** Returns the record's key, value and headers, without the headers that describe its failure. */

@@ -20,7 +20,7 @@ import { carriesTask } from "../../core/protocol/decisions.ts";
 import { LATER_FROM, formatPartition, type PartitionId, partitionOf } from "../../core/protocol/identity.ts";
 import type { HeldTask, HeldTasks } from "../../inspect/held-tasks.ts";
 import type { ListedTask, ListRequest } from "../../http-api/task-list.ts";
-import { timeText } from "../../text/words.ts";
+import { retryText, timeText } from "../../text/words.ts";
 import { parseEntry, type UnresolvedEntry } from "../../runtime/unresolved/entry-records.ts";
 import { backgroundReader, type PartitionReader } from "../../task-log/partition-reader.ts";
 import type { TaskRecord } from "../../task-log/task-log.ts";
@@ -30,6 +30,7 @@ import { DeadLetterHeader } from "../../records/dead-letter.ts";
 import { isTickOffset } from "../../records/tick.ts";
 import { reasonMeansMayHaveRun } from "../../records/redrive.ts";
 import type { LocalTopicView } from "../actions/topic-view.ts";
+import { plannedAttempts } from "../failed/shown-tasks.ts";
 import type { NodeWith } from "../node-handle.ts";
 import { compare, type Cursor, idMatcher, PAGE_BYTES, PAGE_MS, parseCursor } from "./paging.ts";
 
@@ -250,7 +251,9 @@ export class NodeShare {
     const error = readHeaderText(headers, DeadLetterHeader.error).slice(0, ERROR_LENGTH_MAX).toWellFormed();
     // A task that a schedule has created has a made-up offset as its origin.
     let waitsFor = isTickOffset(Number(origin.split(":").at(-1))) ? "its time (schedule)" : "its time";
-    if (error !== "") waitsFor = `${reasonMeansMayHaveRun(reason) ? "a back-off" : "a retry"}, after ${error}`;
+    const retry = retryText({ attempts, attemptsMax: plannedAttempts(this.#node.options.tasks, topic) }, dueAtMs!);
+    if (error !== "")
+      waitsFor = `${retry || (reasonMeansMayHaveRun(reason) ? "a back-off" : "a retry")}, after ${error}`;
     if (reasonMeansMayHaveRun(reason)) waitsFor += "; its last run may have had an effect";
     if (this.#node.parts.pauses.has(topic)) waitsFor += "; the topic is paused";
     return { topic, id, text: `waits for ${waitsFor}`, at: isoTime(dueAtMs!), attempts, canReschedule: true };

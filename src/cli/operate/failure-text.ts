@@ -12,7 +12,7 @@ import {
 import { callColumn } from "../../text/call-text.ts";
 import { keyColumn } from "../../text/key-text.ts";
 import { TERMINAL_COLUMNS, wrap } from "../../text/layout.ts";
-import { ageText, counted, numberText, reasonWord, timeText } from "../../text/words.ts";
+import { ageText, counted, numberText, reasonWord, retryText, timeText } from "../../text/words.ts";
 import { escapeText, idText } from "../../util/escape.ts";
 import { flagWith, type NextCommand } from "./next-command.ts";
 
@@ -79,10 +79,12 @@ export function unresolvedTaskText(shown: OpenTask, next: NextCommand): string {
   const task: OpenTask = shown.deadLetterGone ? { ...shown, error: DEAD_LETTER_GONE } : shown;
   const { topic, kind, attempts, error, stack, dueAt } = task;
   const state = dueAt === null ? `${kind} in ${topic} (${reasonWord(task)})` : `delayed in ${topic}`;
-  const time = dueAt === null ? `since ${timeText(task.at)}` : `due at ${timeText(dueAt)} (${dueText(dueAt)})`;
+  const retry = dueAt === null || task.waitsForKey ? "" : retryText(task, dueAt);
+  const time =
+    dueAt === null ? `since ${timeText(task.at)}` : `${retry || `due at ${timeText(dueAt)}`} (${dueText(dueAt)})`;
   const when = task.waitsForKey ? "due when its key has room" : time;
   const head = wrap(
-    `${state}, ${when}${attempts === 0 ? "" : `, after ${counted(attempts, "attempt")}`}`,
+    `${state}, ${when}${attempts === 0 || retry !== "" ? "" : `, after ${counted(attempts, "attempt")}`}`,
     TERMINAL_COLUMNS,
   );
   // A stack usually begins with the error.

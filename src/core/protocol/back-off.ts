@@ -1,7 +1,7 @@
 /** The back-off that a task definition asks for: it doubles with each failure, up to a maximum, and has a jitter. */
 import type { TopicSettings } from "./settings.ts";
 
-export type BackOff = Pick<TopicSettings, "retryBackoffMs" | "retryBackoffMaxMs">;
+export type BackOff = Pick<TopicSettings, "retryBackoffMs" | "retryBackoffMaxMs" | "retryDelaysMs">;
 
 /** The jitter of a back-off is from half of it up to this factor. */
 export const JITTER_MAX = 1.5;
@@ -25,6 +25,9 @@ export function backoffAfterMs({ retryBackoffMs, retryBackoffMaxMs }: BackOff, f
  * depend on this.
  */
 export function isOwnBackOff(backOff: BackOff, attempts: number, uncounted: number | null, waitMs: number): boolean {
+  // The second slack is for the jitter of `retry`.
+  if (backOff.retryDelaysMs !== undefined && uncounted === null)
+    return waitMs <= retryDelayMs(backOff.retryDelaysMs, attempts) + 2 * SLACK_MS;
   const backoffMs = backoffAfterMs(backOff, attempts + (uncounted ?? 0));
   if (uncounted !== null && backoffMs < LONG_BACKOFF_MS) return false;
   return waitMs <= (uncounted || 1) * JITTER_MAX * backoffMs + SLACK_MS;

@@ -328,7 +328,7 @@ function Timeline({ events, missing }: { readonly events: readonly StoryEvent[];
 
 /** Shows an event with its first words, the outcome, in bold: for example "dead" in "dead: its handler said…". */
 function EventText({ of }: { readonly of: string }): VNode {
-  const outcome = /^(attempt \d+|[a-z -]{1,24}(?=:|$)|[a-z]+(?=,| by | after ))/.exec(of)?.[0] ?? "";
+  const outcome = /^(attempt \d+(?: of \d+)?|[a-z -]{1,24}(?=:|$)|[a-z]+(?=,| by | after ))/.exec(of)?.[0] ?? "";
   return (
     <>
       <b>{outcome}</b>
@@ -383,7 +383,10 @@ function UnresolvedCard({ task, hasButtons }: { readonly task: OpenTask; readonl
         <Fact name="Record">
           <Id of={task.origin} />
         </Fact>
-        <Fact name="Failed attempts">{count(task.attempts)}</Fact>
+        <Fact name="Failed attempts">
+          {count(task.attempts)}
+          {task.attemptsMax !== undefined && ` of ${task.attemptsMax}`}
+        </Fact>
         <Fact name={dueAt === null ? "Since" : "Due at"}>
           <Clock at={dueAt ?? task.at} />
         </Fact>

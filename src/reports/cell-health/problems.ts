@@ -273,6 +273,7 @@ function topicProblems(overview: TopicOverview, facts: CellFacts, census: Census
           : limitAdvice(topic, limit);
     problems.push({ ...problem("warning", text, advice, waits[0]), tasks: left });
   }
+  if (!hasAlarm && problems.length === 0) problems.push(...noSuccessProblems(overview, facts, rates));
   problems.push(...limitProblems(overview, census));
   if (!hasAlarm) problems.push(...deadLetterProblems(topic, rates));
   const parked = open?.parked.count ?? 0;
@@ -281,6 +282,20 @@ function topicProblems(overview: TopicOverview, facts: CellFacts, census: Census
     problems.push(problem("notice", text, `To see them: vouch failed ${topic}`));
   }
   return problems;
+}
+
+/**
+ * A retry that waits as planned is no problem. But with delays of minutes, a broken topic can fail too seldom for the
+ * share of the last minute, and a node's alarm needs 20 new tasks on that node. One hopeless task is no broken topic.
+ */
+function noSuccessProblems(overview: TopicOverview, facts: CellFacts, rates: Rates): ProblemWithCost[] {
+  const { topic, open, running } = overview;
+  const tasks = dueTasks(overview) - running + (open?.delayed.count ?? 0);
+  const failures = rates.failuresInARow(topic);
+  if (failures < ATTEMPTS_MIN || tasks < 2) return [];
+  const text = `The last ${numberText(failures)} attempts in ${topic} have all failed`;
+  const advice = failingAdvice([overview], commonestError([topic], facts), rates);
+  return [{ ...problem("warning", text, advice), tasks: Math.min(tasks, failures) }];
 }
 
 function limitProblems({ topic, limit }: TopicOverview, { answered }: Census): Problem[] {

@@ -57,6 +57,13 @@ export class Rates {
     return { all: Math.round(all), failingShare: all === 0 ? 0 : failed / all };
   }
 
+  /** The attempts that have failed since the topic's last success on any node, within the last 15 minutes. */
+  failuresInARow(topic: string): number {
+    const { executed, failed } = this.#recent.get(topic) ?? emptySeries(0);
+    const success = executed.findIndex((count) => count > 0);
+    return Math.round(failed.subarray(0, success < 0 ? undefined : success).reduce((sum, count) => sum + count, 0));
+  }
+
   curve(topic: string): TopicOverview["curve"] {
     const series = this.#curves.get(topic) ?? emptySeries(this.#points);
     const perMinute = (sums: Float64Array): number[] =>

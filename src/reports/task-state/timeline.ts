@@ -7,7 +7,7 @@ import { isSecondHand, type DisplayOutcome, type TaskEnd } from "../../http-api/
 import { endText } from "../../text/task-end-text.ts";
 import type { TaskEvent } from "../../http-api/task-story.ts";
 import { mergeDetails, type TaskDetails } from "../../http-api/task-runs.ts";
-import { reasonWord } from "../../text/words.ts";
+import { reasonWord, retryText } from "../../text/words.ts";
 
 const KINDS: Readonly<Record<DisplayOutcome, TaskEvent["kind"]>> = {
   executed: "done",
@@ -47,11 +47,12 @@ export function buildTimeline(
   const forgotten = open.filter(({ topic }) => !rows.some((row) => row.topic === topic)).map(unresolvedEvent);
   const past = [...rows, ...forgotten].sort((a, b) => Date.parse(a.at!) - Date.parse(b.at!));
   const present = records.flatMap((record) => presentEvent(record, nowMs) ?? []);
-  const future = open.flatMap(({ topic, dueAt, waitsForKey }): TaskEvent[] =>
-    dueAt === null || waitsForKey
-      ? []
-      : [{ at: dueAt, topic, kind: "waiting", text: Date.parse(dueAt) > nowMs ? "due" : "was due" }],
-  );
+  const future = open.flatMap((task): TaskEvent[] => {
+    const { topic, dueAt, waitsForKey } = task;
+    if (dueAt === null || waitsForKey) return [];
+    const text = Date.parse(dueAt) > nowMs ? retryText(task, dueAt) || "due" : "was due";
+    return [{ at: dueAt, topic, kind: "waiting", text }];
+  });
   return [...past, ...present, ...future];
 }
 

@@ -142,6 +142,7 @@ export const WAITS: Readonly<Record<WaitReason, Scene | typeof NO_ADVICE>> = {
   "run-at": { begin: delayed(25_000) },
   snooze: { work: snooze, options: ORDER },
   "inherited-time": { work: snooze, options: ORDER, begin: inTurn(send, restart) },
+  "retry-delay": { work: failCleanly, options: { ...ORDER, onError: "unknown", retry: { delaysMs: [3_600_000] } } },
   "back-off": { work: failCleanly, options: { ...ORDER, ...SLOW_RETRY } },
   "back-off-in-doubt": { work: loseAnswer, options: { ...ORDER, ...SLOW_RETRY } },
   "service-down": { work: askForPause, options: ORDER },
