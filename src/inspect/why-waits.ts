@@ -139,22 +139,20 @@ export class WaitFinder {
     if (waits.snoozes.has(offset) && waits.snoozes.get(offset) === waits.startsAt.get(offset)) return "snooze";
     if (!waits.wasTried(offset)) return waits.runs.has(offset) ? "inherited-time" : "run-at";
     const uncounted = waits.uncountedRetries.get(offset);
-    if (uncounted === undefined && this.#isInRetryDelay(partition, offset)) return "retry-delay";
+    const topic = ctx.topic(partitionId);
+    const attempts = partition.attemptsOf(offset);
+    const waitMs = (waits.startsAt.get(offset) ?? 0) - this.now;
+    if (hasRetryPolicy(topic) && uncounted === undefined && attempts > 0 && waitMs > 0) {
+      if (isOwnBackOff(topic, attempts, null, waitMs)) return "retry-delay";
+      return partition.has(offset, Flag.failedHere) ? "service-down" : "inherited-time";
+    }
     const hasStoredPause = waits.storedDueTime(offset) > ctx.cellMs;
     if (hasStoredPause && uncounted === undefined && !partition.has(offset, Flag.failedHere)) return "inherited-time";
-    const { hasCheck, onUnknown } = ctx.topic(partitionId);
+    const { hasCheck, onUnknown } = topic;
     const mayHaveRun = doubt?.lastVerdict === ClaimVerdict.adopted && !doubt.isRerunWithoutDoubt;
     if (mayHaveRun && (hasCheck || onUnknown !== "execute")) return "back-off-in-doubt";
     if (uncounted?.count === 0) return "outage";
     return uncounted !== undefined || hasStoredPause ? "service-down" : "back-off";
-  }
-
-  /** Whether a delay of `retry` explains the task's time. It does not explain a much longer `Retry-After`. */
-  #isInRetryDelay(partition: PartitionState, offset: number): boolean {
-    const topic = this.state.ctx.topic(partition.partitionId);
-    const attempts = partition.attemptsOf(offset);
-    const waitMs = (partition.waits.startsAt.get(offset) ?? 0) - this.now;
-    return hasRetryPolicy(topic) && attempts > 0 && waitMs > 0 && isOwnBackOff(topic, attempts, null, waitMs);
   }
 
   #inDoubt(partition: PartitionState, doubt: Doubt): TaskWait {

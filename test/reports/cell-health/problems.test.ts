@@ -119,7 +119,7 @@ describe("the sentence", () => {
     expect(overview([node]).problems.at(-1)!.advice).toContain("vouch list payments");
     expect(overview([node]).topics[0]!.waits).toEqual(["payments/0 is stopped: the log lost its end"]);
     node.changes = { openLetters: { payments: { dead: 0, parked: 0 } } };
-    expect(overview([node]).problems.at(-1)!.advice).toContain("logs have the errors");
+    expect(overview([node]).problems.at(-1)!.advice).toContain("vouch list payments");
   });
 
   test("blames the coordinator, and not an election, if all nodes wait for it", () => {
