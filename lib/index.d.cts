@@ -26,6 +26,7 @@ export {
   type NodeOptions,
   type OnUnknown,
   type OwnRecord as TaskRecord,
+  type RetryPolicy,
   type RunningNode,
   type ScheduleDefinition,
   type SendingContext,

@@ -265,13 +265,17 @@ function describeError(thrown) {
 function summarizeError(thrown, lengthMax = SUMMARY_LENGTH_MAX) {
   const whole = describeError(thrown);
   if (whole.length <= lengthMax)
-    return whole;
+    return copied(whole);
   const chain = causeChain(thrown);
   const root = chain.findLastIndex(hasOwnMessage);
   if (root <= 0)
     return shortened(whole, lengthMax);
   const reason = shortened(describeError(chain[root]), Math.floor(lengthMax * 0.7));
-  return joined([shortened(joined(chain.slice(0, root).map(messageOf)), lengthMax - reason.length - 2), reason]);
+  const wrappers = shortened(joined(chain.slice(0, root).map(messageOf)), lengthMax - reason.length - 2);
+  return copied(joined([wrappers, reason]));
+}
+function copied(text) {
+  return JSON.parse(JSON.stringify(text));
 }
 function hasOwnMessage(cause) {
   try {
@@ -298,7 +302,7 @@ function classOf(thrown) {
 function formatStack(thrown) {
   try {
     const frames = isError(thrown) ? extractFrames(String(thrown.stack).slice(-MESSAGE_LENGTH_MAX)) : "";
-    return frames && shortened(`${classOf(thrown)}: ${summarizeError(thrown)}${frames}`, STACK_LENGTH_MAX);
+    return frames && shortened(`${classOf(thrown)}: ${summarizeError(thrown)}${copied(frames)}`, STACK_LENGTH_MAX);
   } catch {
     return "";
   }
@@ -761,6 +765,9 @@ function sharedFailure(error) {
 function notStarted(error) {
   return Object.assign(error, { [NOT_STARTED]: true });
 }
+function freeRepeat(error) {
+  return Object.assign(error, { [FREE_REPEAT]: true });
+}
 function snoozedInDoubt(error, ms) {
   return Object.assign(error, { [SNOOZE]: true, ms });
 }
@@ -791,6 +798,7 @@ function judgeThrown(thrown, mayHaveActed) {
     isNothingHappened: isNothingHappened(thrown),
     isShared: isShared(thrown),
     isNotStarted: isNotStarted(thrown),
+    isFreeRepeat: isFreeRepeat(thrown),
     isReturned: isReturned(thrown),
     snoozeMs: snoozeMsOf(thrown)
   };
@@ -832,6 +840,9 @@ function isShared(thrown) {
 }
 function isNotStarted(thrown) {
   return JUDGED.get(thrown)?.isNotStarted ?? orNull(() => (NOT_STARTED in Object(thrown))) === true;
+}
+function isFreeRepeat(thrown) {
+  return JUDGED.get(thrown)?.isFreeRepeat ?? orNull(() => (FREE_REPEAT in Object(thrown))) === true;
 }
 function isReturned(thrown) {
   return JUDGED.get(thrown)?.isReturned ?? orNull(() => (RETURNED in Object(thrown))) === true;
@@ -886,7 +897,7 @@ function readOutcomeMarker(error) {
   const marker = orNull(() => error?.[OUTCOME_MARKER]);
   return marker === "failed" || marker === "unknown" || marker === "failed-for-good" ? marker : null;
 }
-var OUTCOME_MARKER, SNOOZE, SHARED, NOT_STARTED, RETURNED, RETRY_AFTER, SERVICE_AT_FAULT, NothingHappened, OutcomeUnknown, FailedForGood, SNOOZE_MS_MAX = 3155760000000, Snooze, JUDGED, ERRORS_MAX = 64, CAUSES, OUTAGE;
+var OUTCOME_MARKER, SNOOZE, SHARED, NOT_STARTED, FREE_REPEAT, RETURNED, RETRY_AFTER, SERVICE_AT_FAULT, NothingHappened, OutcomeUnknown, FailedForGood, SNOOZE_MS_MAX = 3155760000000, Snooze, JUDGED, ERRORS_MAX = 64, CAUSES, OUTAGE;
 var init_outcome_errors = __esm(() => {
   init_ambiguous_errors();
   init_retry_after();
@@ -894,6 +905,7 @@ var init_outcome_errors = __esm(() => {
   SNOOZE = Symbol.for("vouch.snooze");
   SHARED = Symbol.for("vouch.shared");
   NOT_STARTED = Symbol.for("vouch.not-started");
+  FREE_REPEAT = Symbol.for("vouch.free-repeat");
   RETURNED = Symbol.for("vouch.returned");
   RETRY_AFTER = Symbol.for("vouch.retry-after");
   SERVICE_AT_FAULT = Symbol.for("vouch.of-service");
@@ -1253,12 +1265,15 @@ class Batcher {
       return this.#addReturning(run);
     if (isAlone)
       return void this.#call([run]);
+    if (attempt > 1)
+      return this.#addReturning(run);
     this.#newRuns.add(run, this.#refused.areCallsScarce ? this.#longerWait(run, REFILL_MS) : this.#waitMs);
     if (this.#newRuns.size >= this.#size)
       this.#callNew();
   }
   #mustRunAlone({ task, context }) {
-    return context.attempt > 1 || context.isLastAttempt || this.#suspects.get(task.id) === true;
+    const batchesRetries = context.hasRetryPolicy === true && context.hasCheck === true;
+    return context.attempt > 1 && !batchesRetries || context.isLastAttempt || this.#suspects.get(task.id) === true;
   }
   #addReturning(run) {
     const mayGoFirst = !this.#refused.wasLastCallRefused;
@@ -1363,7 +1378,7 @@ class Batcher {
     else {
       for (const { task } of runs)
         this.#suspects.set(task.id, true);
-      rejectAll(runs, unknown);
+      rejectAll(runs, () => freeRepeat(unknown()));
     }
   }
   #trustError(runs, thrown, retryAfterMs) {
@@ -1371,8 +1386,9 @@ class Batcher {
       return runs.forEach((run) => run.reject(thrown));
     for (const { task } of runs)
       this.#suspects.set(task.id, true);
+    const unknown = () => new OutcomeUnknown(batchFailed(thrown), { cause: thrown });
     if (classifyThrown(thrown, true) === "threw")
-      rejectAll(runs, () => new OutcomeUnknown(batchFailed(thrown), { cause: thrown }));
+      rejectAll(runs, () => retryAfterMs === null ? freeRepeat(unknown()) : unknown());
     else if (retryAfterMs === null)
       for (const run of runs)
         this.#call([run]);
@@ -1419,7 +1435,7 @@ function rejectAll(runs, newError) {
     run.reject(run === runs[0] ? newError() : shared);
 }
 function rejectAsAborted({ reject, signal }) {
-  reject(new NothingHappened("it was aborted before its batch began", { cause: signal.reason }));
+  reject(freeRepeat(new NothingHappened("it was aborted before its batch began", { cause: signal.reason })));
 }
 function settle(runs, returned, failingKeys) {
   const outcomes = returned === undefined ? runs.map(() => "executed") : returned;
@@ -1659,6 +1675,8 @@ function formatRunHeader(task, context, nodeKeys) {
   for (const [name, value] of Object.entries(fields))
     if (value !== undefined && value !== null)
       header.set(name, String(value));
+  if (context.hasRetryPolicy === true)
+    header.set("retry", "true");
   return header.toString();
 }
 function contentTypeOf(task) {
@@ -1714,7 +1732,20 @@ function unknownOutcomeResponse(thrown) {
   const text = summarizeError(thrown, QUOTE_LENGTH_MAX);
   return { status: 500, text, ...isReturned(thrown) && { headers: { [OUTCOME_HEADER]: RETURNED_ERROR } } };
 }
+function withAttemptHeader(response, thrown) {
+  const cost = isFreeRepeat(thrown) || isNotStarted(thrown) ? "free" : "used";
+  return { ...response, headers: { ...response.headers, [ATTEMPT_HEADER]: cost } };
+}
 function responseToError(response, message) {
+  const error = classifyResponse(response, message);
+  return isFree(response) ? freeRepeat(error) : error;
+}
+function isFree({ status, headers }) {
+  if (headers.has(ATTEMPT_HEADER))
+    return headers.get(ATTEMPT_HEADER) === "free";
+  return status === 409 || status === 503 && headers.has(CLOSING_HEADER);
+}
+function classifyResponse(response, message) {
   const { status } = response;
   const refusal = parseRefusal(response);
   const outcome = response.headers.get(OUTCOME_HEADER);
@@ -1788,13 +1819,14 @@ function quoteBody({ text, isWhole }, secrets) {
   const quote = escapeText(line.slice(0, QUOTE_LENGTH_MAX));
   return isWhole && line.length <= QUOTE_LENGTH_MAX ? quote : `${quote}…`;
 }
-var OUTCOME_HEADER = "vouch-outcome", SKIPPED = "skipped", RETURNED_ERROR = "returned-error", BODY_BYTES_MAX = 16384, QUOTE_LENGTH_MAX = 300, SECRET_LENGTH_MIN = 8, CHECK_ANSWER, UNTRUSTED, TEMPORARY_STATUSES, ROUTE_STATUSES, SKIPPED_RESPONSE;
+var OUTCOME_HEADER = "vouch-outcome", SKIPPED = "skipped", RETURNED_ERROR = "returned-error", ATTEMPT_HEADER = "vouch-attempt", BODY_BYTES_MAX = 16384, QUOTE_LENGTH_MAX = 300, SECRET_LENGTH_MIN = 8, CHECK_ANSWER, UNTRUSTED, TEMPORARY_STATUSES, ROUTE_STATUSES, SKIPPED_RESPONSE;
 var init_responses = __esm(() => {
   init_errors();
   init_escape();
   init_ambiguous_errors();
   init_outcome_errors();
   init_retry_after();
+  init_headers();
   CHECK_ANSWER = /^("?)(executed|not-executed|unknown)\1$/;
   UNTRUSTED = /^(?:CERT_[A-Z_]+|\w*SELF_SIGNED_CERT\w*|UNABLE_TO_(?:GET_ISSUER_CERT\w*|VERIFY_LEAF_SIGNATURE)|ERR_TLS_CERT_ALTNAME_INVALID)$/;
   TEMPORARY_STATUSES = new Set([401, 403, 421, 425]);
@@ -1924,7 +1956,7 @@ class Service {
     if (await this.#closing.probe(send).catch(() => false))
       return;
     const message = `${requestText("POST", url)} was not sent: its handler was closed, and no new one has answered`;
-    throw new NothingHappened(message, { retryAfterMs: CLOSED_PAUSE_MS });
+    throw freeRepeat(new NothingHappened(message, { retryAfterMs: CLOSED_PAUSE_MS }));
   }
   async#sendSecondCheck(url, task, context) {
     const controller = new AbortController;
@@ -5828,15 +5860,17 @@ class RequestLimit {
 
 class Changes {
   #nodes;
+  #unknownForMs;
   #filling = new Map;
   #requests = new RequestLimit;
   #waitingRequests = new RequestLimit;
   #oneRunAtUntilMs = 0;
-  constructor(nodes) {
+  constructor(nodes, unknownForMs = UNKNOWN_FOR_MS) {
     this.#nodes = nodes;
+    this.#unknownForMs = unknownForMs;
   }
   async make(change, isStored, deadlineMs) {
-    const unknownUntilMs = performance.now() + Math.min(UNKNOWN_FOR_MS, (deadlineMs - performance.now()) / 2);
+    const unknownUntilMs = performance.now() + Math.min(this.#unknownForMs, (deadlineMs - performance.now()) / 2);
     const waitsUntilMs = deadlineMs - Math.min(CANCEL_MS, (deadlineMs - performance.now()) / 4);
     let known = NOT_KNOWN[change.action];
     let isRunning = false;
@@ -6088,7 +6122,7 @@ class Waits {
       const timer = setTimeout(() => {
         const why = wait.lastError === "" ? "" : ` (the last request: ${wait.lastError})`;
         const message = `no end of the task is known after ${timeoutMs} ms, and it may still run${why}`;
-        end(new VouchError("unavailable", message));
+        end(wait.knownEnd ?? new VouchError("unavailable", message));
       }, timeoutMs);
       const group = this.#groupFor(topic, 0);
       const wait = { id: idForUrl(id), sinceMs: performance.now(), end, group, lastError: "no answer yet" };
@@ -6144,11 +6178,13 @@ class Waits {
       const found = await this.#nodes.requestOnce({
         path: "tasks/results",
         body: { topic, ids: waits.map(({ id }) => id) },
-        read: ({ results }) => Array.isArray(results) && results.length === waits.length ? results : undefined
+        read: ({ results, knownEnds }) => Array.isArray(results) && results.length === waits.length ? { results, knownEnds } : undefined
       });
-      for (const [index, result] of found.entries())
+      for (const [index, result] of found.results.entries()) {
+        waits[index].knownEnd = found.knownEnds?.[index];
         if (result !== null)
           waits[index].end(result);
+      }
       return "";
     } catch (thrown) {
       const { code, message, retriable } = thrown;
@@ -6763,6 +6799,7 @@ var init_dead_letter = __esm(() => {
     firstEpoch: "vouch-first-epoch",
     group: "vouch-group",
     onFailed: "vouch-on-failed",
+    followUps: "vouch-follow-ups",
     payloadHash: "vouch-payload-hash",
     conflictPayloadHash: "vouch-conflict-payload-hash",
     conflictOrigin: "vouch-conflict-origin",
@@ -7230,6 +7267,15 @@ var init_filter = __esm(() => {
   init_tick();
 });
 
+// src/core/protocol/back-off.ts
+function retryDelayMs(delaysMs, failures) {
+  return delaysMs[Math.min(failures, delaysMs.length) - 1] ?? 0;
+}
+function backoffAfterMs({ retryBackoffMs, retryBackoffMaxMs }, failures) {
+  return Math.min(retryBackoffMaxMs, retryBackoffMs * 2 ** Math.min(failures - 1, 64));
+}
+var JITTER_MAX = 1.5;
+
 // src/records/damaged-id.ts
 function findDamageInGivenId(id) {
   return id.includes("[") && OBJECT.test(id) ? MISSING : null;
@@ -7408,6 +7454,10 @@ var init_task_id = __esm(() => {
 });
 
 // src/records/failure-call.ts
+function callHeaderName(name) {
+  const isActedOn = hasVouchPrefix(name) || isBookkeepingHeader(name) || isSameName(name, RUN_AT) || isSameName(name, DEFAULT_HEADER);
+  return isActedOn ? PREFIX + name : name;
+}
 function readFailureSource({ headers }) {
   const text = (name) => readHeaderText(headers, PREFIX + name) || readHeaderText(headers, name);
   return {
@@ -7416,13 +7466,25 @@ function readFailureSource({ headers }) {
     expectsCall: text(DeadLetterHeader.onFailed) !== ""
   };
 }
+function readFailedId(record) {
+  const prefix = isFailureCall(record) ? PREFIX : "";
+  const text = (name) => readHeaderText(record.headers, prefix + name);
+  return text(DeadLetterHeader.taskId) || text(DeadLetterHeader.origin);
+}
+function isFailureCall(record) {
+  return letterText(record, DeadLetterHeader.origin) !== "";
+}
 function readFailure(call) {
-  return {
-    id: letterText(call, DeadLetterHeader.taskId) || letterText(call, DeadLetterHeader.origin),
-    key: call.key,
-    outcome: DEAD_REASONS.has(letterText(call, DeadLetterHeader.reason)) ? "dead" : "parked",
-    error: readError(call)
-  };
+  const reason = letterText(call, DeadLetterHeader.reason);
+  const { [PARENT_HEADER]: _, ...headers } = readFailedRecord(call).headers;
+  return { id: readFailedId(call), key: call.key, outcome: outcomeOf(reason), error: readError(call), reason, headers };
+}
+function mayHaveCrashed(call) {
+  const reason = letterText(call, DeadLetterHeader.reason);
+  return reason === "poison" || reason === "unknown" && letterText(call, DeadLetterHeader.error) === "";
+}
+function outcomeOf(reason) {
+  return DEAD_REASONS.has(reason) ? "dead" : "parked";
 }
 function readFailedRecord(call) {
   const headers = Object.entries(call.headers).map(([name, value]) => [name.startsWith(PREFIX) ? name.slice(PREFIX.length) : name, value]).filter(([name]) => !isBookkeepingHeader(name));
@@ -7435,12 +7497,13 @@ function readFailedRecord(call) {
   };
 }
 function readError(call) {
-  const reason = letterText(call, DeadLetterHeader.reason);
-  const thrownName = letterText(call, `${CONNECT_PREFIX}exception.class.name`);
+  const text = (name) => letterText(call, name).replaceAll("\x00", "�");
+  const reason = text(DeadLetterHeader.reason);
+  const thrownName = text(`${CONNECT_PREFIX}exception.class.name`);
   const name = reason === "conflict" ? "Conflict" : thrownName || "Error";
-  const message = letterText(call, `${CONNECT_PREFIX}exception.message`) || describeReason(reason);
-  const cause = letterText(call, DeadLetterHeader.cause);
-  const stack = letterText(call, STACK_HEADER) || `${name}: ${message}`;
+  const message = text(`${CONNECT_PREFIX}exception.message`) || describeReason(reason);
+  const cause = text(DeadLetterHeader.cause);
+  const stack = text(STACK_HEADER) || `${name}: ${message}`;
   return Object.assign(new Error(message, cause === "" ? {} : { cause }), { name, stack });
 }
 function letterText({ headers }, name) {
@@ -7456,11 +7519,25 @@ var init_failure_call = __esm(() => {
 });
 
 // src/task-types/on-failed.ts
+function computeCallDelays(node) {
+  let leftMs = Math.max(RETRY_FOR_MS2, node.outageMaxMs);
+  for (let failures = 1;failures < node.attemptsMax; failures++)
+    leftMs += JITTER_MAX * backoffAfterMs(node, failures);
+  const longestMs = Math.max(LONG_DELAY_MS, Math.ceil(leftMs / LONG_DELAYS_MAX));
+  const delaysMs = [];
+  while (leftMs > 0 || delaysMs.length + 1 < node.attemptsMax) {
+    const ms = Math.min(FIRST_DELAY_MS * DELAY_FACTOR ** delaysMs.length, longestMs);
+    delaysMs.push(ms);
+    leftMs -= ms;
+  }
+  return delaysMs;
+}
 function buildFailureTypes(types, build) {
   const handled = types.filter(({ onFailed }) => onFailed !== undefined);
   const letterTopics = new Set(handled.flatMap(({ deadTopic, parkedTopic }) => [deadTopic, parkedTopic]));
   return [...letterTopics].map((topic) => {
     const sources = handled.filter(({ deadTopic, parkedTopic }) => deadTopic === topic || parkedTopic === topic);
+    const execute = (call, context, guard) => callOnFailed(sources, call, context, guard);
     const type = build({
       topic,
       deadTopic: topic + FAILED_CALLS_SUFFIX,
@@ -7471,11 +7548,11 @@ function buildFailureTypes(types, build) {
       decode: () => {
         return;
       },
-      execute: (call, context) => callOnFailed(sources, call, context)
+      execute
     });
     const failuresOf = sources.map((source) => source.topic);
     const filter = (record) => isCall(record, type.group, failuresOf);
-    return { ...type, failuresOf, filter, taskId: taskIdReader(() => null, topic) };
+    return { ...type, execute, failuresOf, filter, taskId: taskIdReader(() => null, topic) };
   });
 }
 function isCall(record, ownGroup, failuresOf) {
@@ -7484,30 +7561,104 @@ function isCall(record, ownGroup, failuresOf) {
     return false;
   return expectsCall || failuresOf.includes(topic) || record.laterHeaders !== undefined;
 }
-async function callOnFailed(sources, call, context) {
+async function callOnFailed(sources, call, context, guard) {
   const { topic } = readFailureSource(call);
   const source = sources.find((each) => each.topic === topic);
-  if (source?.onFailed === undefined)
-    throw new NothingHappened(`expected an onFailed for topic ${topic}, but this node has none`, { retryAfterMs: 0 });
-  const payload = await readPayload(source, call, context);
+  if (source?.onFailed === undefined) {
+    context.log.warn(`expected an onFailed for topic ${topic}, but this node has none; the call waits for another`);
+    const waitedMs = Date.now() - call.timestampMs;
+    throw new Snooze(Math.min(Math.max(FIRST_DELAY_MS, waitedMs / 4), LONG_DELAY_MS));
+  }
+  const payload = await readPayload(source, call, context, guard);
   const app = source.app?.value;
   const withApp = new Proxy(context, { get: (_, name) => name === "app" ? app : Reflect.get(context, name) });
   return source.onFailed({ ...readFailure(call), payload }, withApp);
 }
-async function readPayload(source, call, context) {
+async function readPayload(source, call, { signal, isLastAttempt }, guard) {
+  const decode = async () => {
+    signal.throwIfAborted();
+    return Promise.race([rejectOnAbort(signal), source.decode(readFailedRecord(call))]);
+  };
+  const isSuspect = guard !== undefined && source.decodedBy !== "json" && mayHaveCrashed(call);
   try {
-    return await source.decode(readFailedRecord(call));
+    return await (isSuspect ? guard(`${source.topic}/${readFailedId(call)}`, decode) : decode());
   } catch (cause) {
-    if (context.isLastAttempt || !isTemporaryFailure(cause))
+    if (isLastAttempt || !(signal.aborted || isTemporaryFailure(cause)))
       return;
     throw new NothingHappened("the payload of the failed task cannot be decoded yet", { cause });
   }
 }
-var FAILED_CALLS_SUFFIX = ".failed";
+var FAILED_CALLS_SUFFIX = ".failed", RETRY_FOR_MS2 = 3600000, FIRST_DELAY_MS = 1000, DELAY_FACTOR = 4, LONG_DELAY_MS = 600000, LONG_DELAYS_MAX = 200;
 var init_on_failed = __esm(() => {
   init_outcome_errors();
   init_failure_call();
   init_task_id();
+});
+
+// src/task-types/retry.ts
+function readRetry(definition) {
+  return Object.hasOwn(definition, "retry") ? definition.retry : undefined;
+}
+function countAttempts({ attempts, delaysMs }) {
+  return attempts ?? delaysMs.length + 1;
+}
+function retryViolations(definition, impliesOnError) {
+  const retry = readRetry(definition);
+  if (retry === undefined)
+    return [];
+  const found = shapeViolations(retry);
+  if (found.length === 0 && definition["order"] !== undefined)
+    found.push(...orderViolations(retry));
+  for (const key of REPLACED_KEYS)
+    if (definition[key] !== undefined)
+      found.push(`${key}: expected none beside retry, which replaces it, got ${shownField(definition[key])}`);
+  if (definition["check"] === undefined && definition["onError"] === undefined && !impliesOnError)
+    found.push('retry: expected a check or onError beside it, got neither; onError: "retry" can repeat the effect in each ' + 'attempt, and onError: "unknown" leaves each error but NothingHappened to onUnknown');
+  return found;
+}
+function shapeViolations(retry) {
+  if (!isObject(retry))
+    return [`retry: expected an object like { delaysMs: [1000, 60000] }, got ${shownField(retry)}`];
+  const { attempts, delaysMs, ...others } = retry;
+  const found = Object.keys(others).map((key) => `retry: unknown key "${key}"; known are delaysMs, attempts`);
+  found.push(...integerViolations("retry.attempts", attempts, 1, ATTEMPTS_MAX));
+  if (!Array.isArray(delaysMs))
+    return [...found, `retry.delaysMs: expected a list of milliseconds, got ${shownField(delaysMs)}`];
+  const lengthMin = attempts === undefined || attempts === 1 ? 0 : 1;
+  if (delaysMs.length < lengthMin || delaysMs.length >= ATTEMPTS_MAX)
+    return [...found, `retry.delaysMs: expected ${lengthMin} to ${ATTEMPTS_MAX - 1} delays, got ${delaysMs.length}`];
+  for (const [i, ms] of delaysMs.entries())
+    found.push(...integerViolations(`retry.delaysMs[${i}]`, ms ?? null, 0, DELAY_MAX_MS));
+  return found;
+}
+function orderViolations(retry) {
+  let totalMs = 0;
+  for (let failures = 1;failures < countAttempts(retry); failures++)
+    totalMs += retryDelayMs(retry.delaysMs, failures);
+  if (totalMs <= DAY_MS2)
+    return [];
+  return [
+    `retry: expected waits of at most ${DAY_MS2} ms (a day) in all beside order, got ${totalMs}; ` + "a task that waits holds up its key, and in the end its partition"
+  ];
+}
+function resolveRetry(definition, builtIn) {
+  const retry = readRetry(definition);
+  if (retry === undefined)
+    return {};
+  return {
+    retryDelaysMs: [...retry.delaysMs],
+    attemptsMax: countAttempts(retry),
+    retryBackoffMs: builtIn.retryBackoffMs,
+    retryBackoffMaxMs: builtIn.retryBackoffMaxMs,
+    outageMaxMs: 0
+  };
+}
+var ATTEMPTS_MAX = 255, DAY_MS2 = 86400000, DELAY_MAX_MS, REPLACED_KEYS;
+var init_retry = __esm(() => {
+  init_violations();
+  init_values();
+  DELAY_MAX_MS = 30 * DAY_MS2;
+  REPLACED_KEYS = ["attemptsMax", "retryBackoffMs", "retryBackoffMaxMs", "outageMaxMs"];
 });
 
 // src/task-types/schema.ts
@@ -7584,6 +7735,8 @@ function resolveTasks(sources, defaults = TASK_DEFAULTS) {
         continue;
       }
       const found = definitionViolations(value, defaults);
+      if (isObject(value))
+        found.push(...retryViolations(value, source.impliesOnError === true));
       if (found.length > 0) {
         violations.push(...found.map((violation) => `${where}: ${violation}`));
         continue;
@@ -7614,8 +7767,8 @@ function resolveTasks(sources, defaults = TASK_DEFAULTS) {
   return relays.length === 0 ? types : types.map((type) => ({ ...type, relays }));
 }
 function resolveFailureTypes(types, defaults) {
-  const attemptsMax = Math.max(defaults.attemptsMax, TASK_DEFAULTS.attemptsMax);
-  return buildFailureTypes(types, (definition) => buildTaskType({ ...definition, attemptsMax }, defaults, 0));
+  const retry = { delaysMs: computeCallDelays(defaults) };
+  return buildFailureTypes(types, (definition) => buildTaskType({ ...definition, retry }, defaults, 0));
 }
 function failureTypeViolations(type, sourceOfTopic) {
   const where = `${sourceOfTopic.get(type.topic)}: deadTopic and parkedTopic`;
@@ -7667,7 +7820,7 @@ function definitionViolations(value, defaults) {
     if (typeof given !== "function")
       found.push(`${key}: expected a function, got ${shownField(given)}`);
     else
-      found.push(...shapeViolations(key, given));
+      found.push(...shapeViolations2(key, given));
   }
   if (!ON_UNKNOWN.includes(definition["onUnknown"])) {
     found.push(`onUnknown: expected "execute", "drop" or "park", got ${shownField(definition["onUnknown"])}; ` + "it says what happens to a task of which nobody knows whether it ran, and has no default");
@@ -7681,7 +7834,7 @@ function definitionViolations(value, defaults) {
   found.push(...taskIdViolations(definition["taskId"]), ...numberViolations(definition, defaults));
   return found;
 }
-function shapeViolations(key, given) {
+function shapeViolations2(key, given) {
   if (given.constructor.name.endsWith("GeneratorFunction"))
     return [`${key}: expected a function, got a generator, which never runs`];
   if (key === "filter" && given.constructor.name === "AsyncFunction")
@@ -7763,10 +7916,11 @@ function buildTaskType(definition, defaults, rank) {
     handlerTimeoutMs: definition.handlerTimeoutMs ?? defaults.handlerTimeoutMs,
     abortGraceMs: definition.abortGraceMs ?? defaults.abortGraceMs,
     checkTimeoutMs: definition.checkTimeoutMs ?? defaults.checkTimeoutMs,
-    effectSettleMs: definition.effectSettleMs ?? defaults.effectSettleMs
+    effectSettleMs: definition.effectSettleMs ?? defaults.effectSettleMs,
+    ...resolveRetry(definition, TASK_DEFAULTS)
   };
 }
-var SENDS_BEFORE_EFFECT, APP_VIOLATION, TASK_DEFAULTS, TOPIC_LENGTH_MAX = 242, SIDE_TOPIC_LENGTH_MAX = 249, SIDE_TOPIC_KEYS, DURATION_MAX_MS = 86400000, OUTAGE_MAX_MS, DEDUP_WINDOW_MAX_MS, ATTEMPTS_MAX = 255, CONCURRENCY_MAX = 1e5, ON_UNKNOWN, CHOICES, FUNCTIONS, NUMBERS, KEYS2;
+var SENDS_BEFORE_EFFECT, APP_VIOLATION, TASK_DEFAULTS, TOPIC_LENGTH_MAX = 242, SIDE_TOPIC_LENGTH_MAX = 249, SIDE_TOPIC_KEYS, DURATION_MAX_MS = 86400000, OUTAGE_MAX_MS, DEDUP_WINDOW_MAX_MS, CONCURRENCY_MAX = 1e5, ON_UNKNOWN, CHOICES, FUNCTIONS, NUMBERS, KEYS2;
 var init_resolve = __esm(() => {
   init_errors();
   init_values();
@@ -7777,6 +7931,7 @@ var init_resolve = __esm(() => {
   init_violations();
   init_filter();
   init_on_failed();
+  init_retry();
   init_schema();
   init_tick();
   init_task_id();
@@ -7830,6 +7985,7 @@ var init_resolve = __esm(() => {
     ...Object.keys(CHOICES),
     "order",
     "limits",
+    "retry",
     "schedules",
     ...SIDE_TOPIC_KEYS,
     ...Object.keys(FUNCTIONS),
@@ -8083,7 +8239,13 @@ function parseCall(request, parsed) {
     topic,
     reference,
     position: Object.fromEntries(numbers.map((name) => [name, Number(run.get(name))])),
-    context: { token, attempt, isLastAttempt: run.get("isLastAttempt") === "true", group },
+    context: {
+      token,
+      attempt,
+      isLastAttempt: run.get("isLastAttempt") === "true",
+      group,
+      hasRetryPolicy: run.has("retry")
+    },
     nodeKeys: run.get("keys")?.split(" ") ?? null
   };
 }
@@ -8104,7 +8266,7 @@ async function buildTaskForHandler({ decode }, call) {
     return buildTask(call, { value, payload: await decode(record) });
   } catch (cause) {
     if (isTemporaryFailure(cause))
-      throw new NothingHappened("its payload cannot be decoded now", { cause, retryAfterMs: 0 });
+      throw freeRepeat(new NothingHappened("its payload cannot be decoded now", { cause, retryAfterMs: 0 }));
     throw new FailedForGood("its payload is not valid", { cause });
   }
 }
@@ -8201,7 +8363,7 @@ class TaskServer {
       const got = secret === undefined || secret === "" ? "nothing" : "something else";
       throw new ConfigurationError([`createHandler: secret: expected ASCII characters without spaces, got ${got}`]);
     }
-    this.#types = resolveTasks([{ name: "createHandler(tasks)", exported: tasks }]).filter(isUserDefined);
+    this.#types = resolveTasks([{ name: "createHandler(tasks)", exported: tasks, impliesOnError: true }]).filter(isUserDefined);
     this.#definitions = [tasks].flat();
     this.#secretHash = sha2562(secret.trim());
     this.#log = logger;
@@ -8312,10 +8474,10 @@ class TaskServer {
     } catch (thrown) {
       const response = signal.aborted || call.isCheck ? null : errorToResponse(thrown, type.check !== null);
       if (response !== null)
-        return response;
+        return withAttemptHeader(response, thrown);
       const id = idText(call.reference.slice(call.topic.length + 1));
       this.#log.error(`a ${call.isCheck ? "check" : "handler"} of ${call.topic} failed, for the task ${id}`, bareError(thrown));
-      return unknownOutcomeResponse(thrown);
+      return withAttemptHeader(unknownOutcomeResponse(thrown), thrown);
     } finally {
       clearTimeout(timer);
       calls.delete(call);
@@ -8417,7 +8579,7 @@ function mayComeFromStandby(thrown) {
 }
 function conflictError(cause) {
   const retryAfterMs = 1 + Math.random() * CONFLICT_PAUSE_MAX_MS;
-  return new NothingHappened("the transaction lost a conflict with another", { cause, retryAfterMs });
+  return freeRepeat(new NothingHappened("the transaction lost a conflict with another", { cause, retryAfterMs }));
 }
 function chooseRunError(thrown, queryError) {
   if (isFailedForGood(thrown) || snoozeMsOf(thrown) !== null)
@@ -8903,7 +9065,7 @@ function connect2(pool, signal, waitMs) {
 function fullPoolError(pool, waitedMs) {
   const before = connectionTimeoutMsOf(pool) === 0 ? `. It ${NO_CONNECTION_TIMEOUT}. If it is only busy,` : ":";
   const message = `the pool had no free connection for ${waitedMs} ms${before} lower concurrency, or raise the pool's max`;
-  return new NothingHappened(message, { retryAfterMs: 0 });
+  return freeRepeat(new NothingHappened(message, { retryAfterMs: 0 }));
 }
 function ignore() {}
 async function commitAfter(client, { signal, isolation, hooks }, work) {
@@ -9805,13 +9967,13 @@ function postgresTasks(definition) {
     throw new NothingHappened(NO_GROUP, { retryAfterMs: 0 });
   };
   const idleMs = rest.handlerTimeoutMs ?? TASK_DEFAULTS.handlerTimeoutMs;
-  const settings = `SET LOCAL idle_in_transaction_session_timeout = ${idleMs}; ${WATCH_CLIENT}; ${PROBE_CLIENT}`;
-  const begin = `BEGIN${isolation === undefined ? "" : ` ISOLATION LEVEL ${isolation}`}; ${settings}`;
-  const beginCheck = `BEGIN ISOLATION LEVEL READ COMMITTED; ${settings}; SET LOCAL lock_timeout = ${CHECK_LOCK_MS}`;
+  const settings = ({ isDebugged }) => `SET LOCAL idle_in_transaction_session_timeout = ${isDebugged ? 0 : idleMs}; ${WATCH_CLIENT}; ${PROBE_CLIENT}`;
+  const begin = `BEGIN${isolation === undefined ? "" : ` ISOLATION LEVEL ${isolation}`}`;
+  const beginCheck = `BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = ${CHECK_LOCK_MS}`;
   const waitMs = Math.ceil(idleMs / 4);
   const queue = new ConflictQueue(waitMs);
   const transact = (task, context) => withConnection(poolOf(context), context.signal, waitMs, async (client) => {
-    if (await insertRow(client, begin, buildRowKey(task, context))) {
+    if (await insertRow(client, `${begin}; ${settings(context)}`, buildRowKey(task, context))) {
       const hooks = new EnqueuedFollowUps(context.linkFollowUp);
       return commitAfter(client, { signal: context.signal, isolation, hooks }, (tx) => runHandler(definition, task, tx, context));
     }
@@ -9827,7 +9989,7 @@ function postgresTasks(definition) {
     effectSettleMs: rest.effectSettleMs ?? 0,
     execute: (task, context) => queue.run(task.reference, context.signal, () => transact(task, context)),
     check: (task, context) => withConnection(poolOf(context), context.signal, waitMs, async (client) => {
-      const isNew = await insertRow(client, beginCheck, buildRowKey(task, context));
+      const isNew = await insertRow(client, `${beginCheck}; ${settings(context)}`, buildRowKey(task, context));
       await client.query("ROLLBACK");
       return isNew ? "not-executed" : "executed";
     })
@@ -10058,6 +10220,57 @@ var init_cell_process = __esm(() => {
   import_node_url2 = require("node:url");
 });
 
+// src/execution/activity.ts
+class Activity {
+  progress = null;
+  lines = [];
+  earlierLines = 0;
+  #hasWarned = false;
+  setProgress(fraction, text) {
+    if (typeof fraction !== "number" || !Number.isFinite(fraction))
+      return this.#warnOnce(fraction);
+    if (fraction < 0 || fraction > 1)
+      this.#warnOnce(fraction);
+    this.progress = {
+      fraction: Math.min(1, Math.max(0, fraction)),
+      text: truncatedCopy(typeof text === "string" ? text : toLogLine(text ?? "").text, PROGRESS_BYTES_MAX)
+    };
+  }
+  addLine(level, message, fields) {
+    let text = message;
+    for (const [name, value] of Object.entries(fields)) {
+      if (text.length > LINE_BYTES_MAX)
+        break;
+      if (name !== "stack")
+        text += ` ${name}=${typeof value === "string" || typeof value === "bigint" ? value : jsonText(value)}`;
+    }
+    this.lines.push({ atMs: Date.now(), level, text: truncatedCopy(text, LINE_BYTES_MAX) });
+    if (this.lines.length <= LINES_MAX)
+      return;
+    this.lines.shift();
+    this.earlierLines++;
+  }
+  #warnOnce(fraction) {
+    if (this.#hasWarned)
+      return;
+    this.#hasWarned = true;
+    const got = typeof fraction === "object" ? toLogLine(fraction).text : shown(fraction);
+    this.addLine("warn", `context.progress: expected a fraction from 0 to 1, got ${got}`, {});
+  }
+}
+function truncatedCopy(text, bytesMax) {
+  const start = text.slice(0, bytesMax + 1);
+  const end = Buffer.byteLength(start) > bytesMax ? ELLIPSIS : "";
+  return scratch.toString("utf8", 0, scratch.write(start, 0, bytesMax - Buffer.byteLength(end))) + end;
+}
+var LINES_MAX = 20, LINE_BYTES_MAX = 500, PROGRESS_BYTES_MAX = 200, ELLIPSIS = "…", scratch;
+var init_activity = __esm(() => {
+  init_log();
+  init_values();
+  init_log_line();
+  scratch = Buffer.alloc(LINE_BYTES_MAX);
+});
+
 // src/records/follow-up.ts
 var init_follow_up = __esm(() => {
   init_headers2();
@@ -10077,9 +10290,11 @@ function buildFollowUp(parent, payload, options) {
   if (!isJsonObject(headers))
     return outgoingTask(payload, options);
   const kept = Object.entries(headers).filter(([name, value]) => {
-    const inherited = name === "" || RESERVED_HEADER.test(name) ? findHeader(parent.headers, name) : undefined;
+    if (name !== "" && !RESERVED_HEADER.test(name))
+      return true;
+    const inherited = [name, callHeaderName(name)].flatMap((each) => findHeader(parent.headers, each) ?? []);
     const isBytes = typeof value === "string" || import_types5.isUint8Array(value);
-    return inherited === undefined || !isBytes || !Buffer.from(value).equals(inherited);
+    return !isBytes || !inherited.some((bytes) => Buffer.from(value).equals(bytes));
   });
   return outgoingTask(payload, { ...options, headers: Object.fromEntries(kept) });
 }
@@ -10094,6 +10309,7 @@ var init_follow_ups = __esm(() => {
   init_trace_headers();
   init_errors();
   init_values();
+  init_failure_call();
   init_headers2();
   init_follow_up();
   init_trace_context2();
@@ -10256,6 +10472,30 @@ var init_task_maker = __esm(() => {
   ORDERED_RUN_AT = `it has a key and the header ${RUN_AT}, but its topic has order: "key", where a task cannot wait for a time; ` + "send it without one of them, or rerun it when its time has come";
 });
 
+// src/testing/inspector.ts
+function isInspected() {
+  if (import_node_inspector.url() !== undefined)
+    return true;
+  if (process.versions["bun"] === undefined)
+    return false;
+  const { BUN_INSPECT = "", BUN_OPTIONS = "" } = process.env;
+  return BUN_INSPECT !== "" || `${BUN_OPTIONS} ${readCommandLine()}`.split(/[\s\0]/).some((word) => INSPECT_FLAG.test(word));
+}
+function readCommandLine() {
+  try {
+    return import_node_fs5.readFileSync("/proc/self/cmdline", "utf8");
+  } catch {
+    return import_node_child_process2.spawnSync("ps", ["-ww", "-o", "args=", "-p", String(process.pid)], { encoding: "utf8" }).stdout ?? "";
+  }
+}
+var import_node_child_process2, import_node_fs5, import_node_inspector, INSPECT_FLAG;
+var init_inspector = __esm(() => {
+  import_node_child_process2 = require("node:child_process");
+  import_node_fs5 = require("node:fs");
+  import_node_inspector = require("node:inspector");
+  INSPECT_FLAG = /^--inspect(-wait|-brk)?(=|$)/;
+});
+
 // src/testing/messages.ts
 function toRecordData(record, headers) {
   const { offset = 0, timestampMs = 0, key, value } = record;
@@ -10282,11 +10522,13 @@ var ANSWER_LOST = "the test cell has lost the answer";
 
 // src/testing/handlers.ts
 class Handlers {
+  isDebugged = isInspected();
   #types;
   #logger;
   #node;
   #observations = new Map;
   #running = new Map;
+  #activities = new Map;
   #payloads = new Map;
   #decoded = 0;
   #onIdle;
@@ -10309,11 +10551,20 @@ class Handlers {
     const error = thrown ?? (deadLetterError === undefined ? undefined : new Error(deadLetterError));
     return { topic, id, result, reason, attempts, checks, error, followUps: [...followUps.values()], elapsedMs };
   }
+  progressOf({ topic, id }) {
+    for (const [call, { progress }] of this.#activities)
+      if (call.topic === topic && call.id === id)
+        return progress;
+    return null;
+  }
   async abortAll() {
     for (const number of this.#running.keys())
       this.abort(number, "AbortError", "the test cell is closed");
     if (this.#running.size > 0)
       await new Promise((resolve) => this.#onIdle = resolve);
+  }
+  ping() {
+    return null;
   }
   filter(topic, record) {
     return this.#types.get(topic).filter(fromRecordData(record));
@@ -10336,6 +10587,7 @@ class Handlers {
     const notes = this.#observationsFor(call.topic, call.record.offset);
     const controller = new AbortController;
     this.#running.set(call.number, controller);
+    this.#activities.set(call, new Activity);
     const failures = new Map;
     const context = this.#buildContext(call, controller.signal, failures);
     let value;
@@ -10359,6 +10611,7 @@ class Handlers {
       if (call.attempt === 0)
         notes.checks.push(ANSWERS.find((answer) => answer === value) ?? "none");
       this.#running.delete(call.number);
+      this.#activities.delete(call);
       if (this.#running.size === 0)
         this.#onIdle?.();
     }
@@ -10389,7 +10642,7 @@ class Handlers {
       return sent;
     };
     const { attempt, isLastAttempt, token } = call;
-    const { app, check, handlerTimeoutMs } = this.#types.get(call.topic);
+    const { app, check, handlerTimeoutMs, retryDelaysMs } = this.#types.get(call.topic);
     return {
       app: app?.value,
       signal,
@@ -10397,12 +10650,12 @@ class Handlers {
       isLastAttempt,
       token: FencingToken.parse(token),
       log: boundedLogger(this.#logger),
-      progress: () => {
-        return;
-      },
+      progress: (fraction, text) => this.#activities.get(call)?.setProgress(fraction, text),
       send,
       hasCheck: check !== null,
+      hasRetryPolicy: retryDelaysMs !== undefined,
       handlerTimeoutMs,
+      isDebugged: this.isDebugged,
       joinBatch: (batch) => void this.#node.call("joinBatch", call.number, batch).catch(() => {
         return;
       }),
@@ -10454,6 +10707,7 @@ var init_handlers = __esm(() => {
   init_outgoing_task();
   init_send_error();
   init_task_fields();
+  init_activity();
   init_follow_ups();
   init_log_line();
   init_return_value();
@@ -10461,16 +10715,19 @@ var init_handlers = __esm(() => {
   init_decode_json();
   init_headers2();
   init_task_maker();
+  init_inspector();
   ANSWERS = ["executed", "not-executed", "unknown"];
 });
 
 // src/testing/test-cell.ts
 async function startTestCell(tasks, options = {}) {
   knownFields("options", options, OPTIONS3);
-  const { timeoutMs = TIMEOUT_MS, skipWaits = true, logger = SILENT, ...node } = options;
+  const { timeoutMs = TIMEOUT_MS, skipWaits = true, shiftRunAt = true, logger = SILENT, ...node } = options;
   checkDuration("timeoutMs", timeoutMs);
   if (typeof skipWaits !== "boolean")
     throw badInput("skipWaits", "true or false", shown(skipWaits));
+  if (typeof shiftRunAt !== "boolean")
+    throw badInput("shiftRunAt", "true or false", shown(shiftRunAt));
   if (["info", "warn", "error"].some((level) => typeof logger?.[level] !== "function"))
     throw badInput("logger", "an object with the functions info, warn and error", shown(logger));
   const types = resolveTasks([{ name: "startTestCell(tasks)", exported: tasks }]);
@@ -10492,7 +10749,8 @@ async function startTestCell(tasks, options = {}) {
   };
   try {
     closeApps = await openApps(types, { onCloseError: (error) => closeErrors.push(error) });
-    await cell.call("start", { types: handlers.typeData, node, skipWaits, timeoutMs });
+    const { typeData, isDebugged } = handlers;
+    await cell.call("start", { types: typeData, isDebugged, node, skipWaits, shiftRunAt, timeoutMs });
   } catch (error) {
     await close().catch(() => {
       return;
@@ -10504,6 +10762,10 @@ async function startTestCell(tasks, options = {}) {
     await cell.call("send", topic, tasks);
     return tasks.map(({ id }) => ({ id }));
   };
+  const nameOf = (topic, id) => ({
+    topic: typeOf(types, topic).topic,
+    id: checkedId(id, "id")
+  });
   return {
     async run(topic, payload, more) {
       const offset = await cell.call("send", topic, [newTask(typeOf(types, topic), payload, more)]);
@@ -10511,6 +10773,16 @@ async function startTestCell(tasks, options = {}) {
     },
     send: async (topic, payload, more) => (await store(topic, [newTask(typeOf(types, topic), payload, more)]))[0],
     sendMany: async (topic, list) => store(topic, newTasks(typeOf(types, topic), list)),
+    cancel: async (topic, id) => await cell.call("change", { action: "cancel", ...nameOf(topic, id) }),
+    async reschedule(topic, id, time) {
+      const runAt = parseRunAtOption(time, "runAt");
+      return await cell.call("change", { action: "reschedule", ...nameOf(topic, id), runAt });
+    },
+    async status(topic, id) {
+      const name = nameOf(topic, id);
+      const status = await cell.call("status", name);
+      return status.state === "running" ? { ...status, progress: handlers.progressOf(name) } : status;
+    },
     settle: async () => (await cell.call("settle")).map((end) => outcomeOf(end)),
     skip: async (ms) => (await cell.call("skip", checkDuration("the time to skip", ms))).map((end) => outcomeOf(end)),
     close,
@@ -10549,6 +10821,7 @@ var init_test_cell = __esm(() => {
   init_outgoing_task();
   init_rule_id();
   init_send_error();
+  init_task_fields();
   init_values();
   init_apps();
   init_resolve();
@@ -10557,6 +10830,7 @@ var init_test_cell = __esm(() => {
   OPTIONS3 = [
     "timeoutMs",
     "skipWaits",
+    "shiftRunAt",
     "logger",
     "checkAttemptsMax",
     "checkBackoffMs",

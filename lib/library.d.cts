@@ -18,7 +18,7 @@ export declare interface Address {
  * The names of all alarms that a node can raise. Each is a series of the metric `vouch_alarm`, and a heading in
  * docs/reference/alarms.md. `src/admin/alarms` raises them.
  */
-export declare const ALARM_NAMES: readonly ["clock", "commit-fatal", "copies-gone", "dedup-window", "event-loop", "file", "foreign-commit", "handler-hangs", "ids-deleted", "journal", "kafka-login", "later", "no-handler", "offsets-lost", "order", "out-of-range", "outbox", "partition-unavailable", "position-below-from", "quota", "rights", "schedule", "set-aside-refused", "stalled", "start-at", "takeover-refused", "ticks-skipped", "too-few-nodes", "topic-fails", "truncated", "twins-apart", "unreadable", "verdicts"];
+export declare const ALARM_NAMES: readonly ["calls-lost", "clock", "commit-fatal", "copies-gone", "dedup-window", "event-loop", "file", "foreign-commit", "handler-hangs", "ids-deleted", "journal", "kafka-login", "later", "no-handler", "offsets-lost", "order", "out-of-range", "outbox", "partition-unavailable", "position-below-from", "quota", "rights", "schedule", "set-aside-refused", "stalled", "start-at", "takeover-refused", "ticks-skipped", "too-few-nodes", "topic-fails", "truncated", "twins-apart", "unreadable", "verdicts"];
 
 export declare type AlarmName = (typeof ALARM_NAMES)[number];
 
@@ -61,6 +61,20 @@ export declare interface BatchContext {
  * if the definition has no check.
  *
  * @throws VouchError "task-module" if an argument is not usable
+ * @example
+ * ```ts
+ * import { sql } from "bun";
+ * import { batched, defineTasks } from "vouch";
+ *
+ * export default defineTasks<{ degrees: number }>({
+ *   topic: "readings",
+ *   execute: batched(async (tasks) => {
+ *     const rows = tasks.map(({ reference, payload }) => ({ reference, degrees: payload.degrees }));
+ *     await sql`insert into readings ${sql(rows)}`;
+ *   }),
+ *   onUnknown: "park",
+ * });
+ * ```
  */
 export declare function batched<T = unknown, App = unknown>(handler: BatchHandler<T, App>, options?: BatchOptions): (task: Task<T>, context: ContextFor<App>) => Promise<void>;
 
@@ -155,7 +169,8 @@ export declare interface Client<Tasks extends AnyTasks = AnyDefinition> {
     /** Cancels a task that has not started. Needs `node`. */
     readonly cancel: (topic: TopicOf<Tasks>, id: TextOrInteger) => Promise<Cancellation>;
     /**
-     * Resolves with how the task ended, also if it failed. Needs `node`.
+     * Resolves with how the task ended, also if it failed. If its id was sent twice, it waits for both records, and at
+     * `timeoutMs` resolves with the death of one if the other is still delayed. Needs `node`.
      * @throws VouchError "unavailable" if no end is known after `timeoutMs`, by default the client's
      */
     readonly wait: (topic: TopicOf<Tasks>, id: TextOrInteger, options?: {
@@ -229,7 +244,7 @@ export declare interface CoreStatus {
     readonly partitions: readonly PartitionStatus[];
     /** Nodes of older releases lack this field. */
     readonly topicWaits?: readonly TopicWait[];
-    /** True while this node's commits wait for a record that the journal lost (J10). Older releases lack this field. */
+    /** True while this node's commits wait for a record that the journal lost. Older releases lack this field. */
     readonly lacksRows?: boolean;
     /** This node's suspicions of the last ten minutes, the oldest first. Nodes of older releases lack this field. */
     readonly suspicions?: readonly SuspicionStatus[];
@@ -250,6 +265,16 @@ export declare interface Crash {
 /**
  * Makes a client, which connects when it is first used. `Tasks` is the type of a task module's default export.
  * @throws ConfigurationError
+ * @example
+ * ```ts
+ * import { createClient } from "vouch/client";
+ * import type payments from "./payments.ts";
+ *
+ * const client = createClient<typeof payments>({ node: "http://127.0.0.1:7480" });
+ * await client.send("payments", { cents: 500 }, { id: "order-1" });
+ * console.log(await client.wait("payments", "order-1"));
+ * await client.close();
+ * ```
  */
 export declare function createClient<Tasks extends AnyTasks = AnyDefinition>(options: ClientOptions): Client<Tasks> & Required<Pick<Client<Tasks>, "status">>;
 
@@ -278,7 +303,21 @@ export declare interface DedupWindow {
     readonly isFull: boolean;
 }
 
-/** Gives a task definition its types and returns it unchanged. The payload has the type of the schema's output. */
+/**
+ * Gives a task definition its types and returns it unchanged. The payload has the type of the schema's output.
+ * @example
+ * ```ts
+ * import { defineTasks } from "vouch";
+ * import { z } from "zod";
+ *
+ * export default defineTasks({
+ *   topic: "greetings",
+ *   schema: z.object({ name: z.string() }),
+ *   execute: (task, { log }) => log.info(`Hello, ${task.payload.name}`),
+ *   onUnknown: "execute",
+ * });
+ * ```
+ */
 export declare function defineTasks<Schema extends StandardSchema, Topic extends string = string, App = unknown>(definition: SchemaDefinition<Schema, Topic, App>): TaskDefinition<OutputOf<Schema>, Topic, ContextFor<App>, App> & {
     readonly schema: Schema;
 };
@@ -287,6 +326,27 @@ export declare function defineTasks<Schema extends StandardSchema, Topic extends
  * Gives a task definition its types and returns it unchanged. TypeScript infers all type arguments or none: for a
  * client that knows the topic, write `defineTasks<Payment, "payments">`, and with `setup`,
  * `defineTasks<Payment, "payments", Pool>`.
+ * @example
+ * ```ts
+ * import { defineTasks } from "vouch";
+ *
+ * const urlOf = (reference: string) => `https://bank.example/payments/${encodeURIComponent(reference)}`;
+ *
+ * export default defineTasks<{ cents: number }>({
+ *   topic: "payments",
+ *   async execute({ reference, payload }, { signal }) {
+ *     const response = await fetch(urlOf(reference), { method: "POST", body: JSON.stringify(payload), signal });
+ *     if (!response.ok) throw new Error(`the bank answered ${response.status}`);
+ *   },
+ *   async check({ reference }, { signal }) {
+ *     const response = await fetch(urlOf(reference), { signal });
+ *     if (response.status === 404) return "not-executed";
+ *     if (!response.ok) throw new Error(`the bank answered ${response.status}`);
+ *     return "executed";
+ *   },
+ *   onUnknown: "park",
+ * });
+ * ```
  */
 export declare function defineTasks<T = unknown, Topic extends string = string, App = unknown>(definition: TaskDefinition<T, Topic, HandlerContext<App>, App>): TaskDefinition<T, Topic, ContextFor<App>, App>;
 
@@ -386,6 +446,8 @@ export declare interface FailedTask extends Pick<FailureGroup, "topic" | "kind" 
     readonly at: string;
     /** As in `FailureGroup`, for an action on this task alone. */
     readonly asOf: number;
+    /** Only for a call of `onFailed`: the task that it is about. */
+    readonly failedTask?: RelatedTask;
     /** As in `ListedTask`. */
     readonly key?: ShownBytes | null;
 }
@@ -494,7 +556,7 @@ export declare const GrantPhase: {
     readonly granted: 0;
     /**
      * The holder has reported that it works on the task; with `FREE_FLAG`, it may have run before the cell lost its grant
-     * table (`cold-start.ts`).
+     * table.
      */
     readonly executing: 1;
     readonly executed: 2;
@@ -585,7 +647,17 @@ export declare interface HttpTaskDefinition<T = unknown, Topic extends string = 
     readonly headers?: HttpHeaders<T> | undefined;
 }
 
-/** Defines tasks that a service runs. A record that does not fit the schema is dead, and the service never sees it. */
+/**
+ * Defines tasks that a service runs. A record that does not fit the schema is dead, and the service never sees it.
+ * @example
+ * ```ts
+ * import { httpTasks } from "vouch";
+ * import { z } from "zod";
+ *
+ * const schema = z.object({ to: z.email() });
+ * export default httpTasks({ topic: "emails", schema, execute: "http://127.0.0.1:8000/send", onUnknown: "drop" });
+ * ```
+ */
 export declare function httpTasks<Schema extends StandardSchema, Topic extends string = string>(definition: HttpSchemaDefinition<Schema, Topic>): TaskDefinition<OutputOf<Schema>, Topic> & {
     readonly schema: Schema;
 };
@@ -593,6 +665,17 @@ export declare function httpTasks<Schema extends StandardSchema, Topic extends s
 /**
  * Defines tasks that a service runs, in any language. The status of its response says how an attempt ended.
  * @throws VouchError "task-module" if a URL or a header is not usable
+ * @example
+ * ```ts
+ * import { httpTasks } from "vouch";
+ *
+ * export default httpTasks({
+ *   topic: "payments",
+ *   execute: "http://127.0.0.1:8000/pay",
+ *   check: "http://127.0.0.1:8000/check",
+ *   onUnknown: "park",
+ * });
+ * ```
  */
 export declare function httpTasks<T = unknown, Topic extends string = string>(definition: HttpTaskDefinition<T, Topic>): TaskDefinition<T, Topic>;
 
@@ -1011,13 +1094,13 @@ export declare interface NodeOptions {
     readonly startAt?: NodeConfig["startAt"];
     /** Part of every task's identity; raise it to run a topic again on purpose. Default: 0. */
     readonly dedupEpoch?: NodeConfig["dedupEpoch"];
-    /** Attempts of a failing task before it becomes a dead letter. Default: 5. */
+    /** Without retry: attempts of a failing task before it becomes a dead letter. Default: 5. */
     readonly attemptsMax?: NodeConfig["attemptsMax"];
-    /** Wait before the second attempt; doubles with each, with jitter. Default: 200 ms. */
+    /** Without retry: wait before the second attempt; doubles with each, with jitter. Default: 200 ms. */
     readonly retryBackoffMs?: NodeConfig["retryBackoffMs"];
-    /** Longest wait between two attempts. Default: 10000 ms. */
+    /** Without retry: longest wait between two attempts. Default: 10000 ms. */
     readonly retryBackoffMaxMs?: NodeConfig["retryBackoffMaxMs"];
-    /** How long the failures of a task use no attempts in an outage; 0: they always do. Default: 3600000 ms. */
+    /** Without retry: how long a failing task is retried in an outage; 0: every failure uses an attempt. Default: 3600000 ms. */
     readonly outageMaxMs?: NodeConfig["outageMaxMs"];
     /** A task that must wait longer than this moves from TOPIC to TOPIC.later. Default: 30000 ms. */
     readonly retryInPlaceMs?: NodeConfig["retryInPlaceMs"];
@@ -1408,8 +1491,9 @@ export declare class NothingHappened extends Error {
     readonly [OUTCOME_MARKER] = "failed";
     readonly retryAfterMs: number | undefined;
     /**
-     * `retryAfterMs`: the service is busy, and asks for this pause (at most a day). The task waits that long, and the
-     * failure uses no attempt, for up to `outageMaxMs`. A response as the `cause` does the same with its `Retry-After`.
+     * `retryAfterMs`: the service is busy, and asks for this pause (at most a day). The task waits at least that long.
+     * Without `retry`, the failure uses no attempt, for up to `outageMaxMs`. A response as the `cause` does the same with
+     * its `Retry-After`.
      */
     constructor(message?: string, options?: {
         readonly cause?: unknown;
@@ -1417,7 +1501,10 @@ export declare class NothingHappened extends Error {
     });
 }
 
-/** What to do with a task that may have run, if no check can find out whether it did. */
+/**
+ * What to do with a task that may have run, if no check can find out whether it did. `"park"` leaves it to an operator,
+ * `"execute"` risks a second effect, and `"drop"` risks a missing one.
+ */
 export declare type OnUnknown = "execute" | "drop" | "park";
 
 /**
@@ -1433,6 +1520,8 @@ export declare interface OpenTask extends Omit<FailedTask, "kind" | "key"> {
     readonly stack: string;
     /** The task runs when the limit of its key allows it, and not at `dueAt`. */
     readonly waitsForKey?: true;
+    /** How many attempts the task gets in all. Only if its definition on the asked node has `retry`. */
+    readonly attemptsMax?: number | undefined;
     /** null unless the task is delayed. */
     readonly dueAt: string | null;
     /** null if the caller may not see payloads, or the dead letter is gone. */
@@ -1480,6 +1569,8 @@ export declare interface Option<T> {
 export declare interface OptionType<T> {
     /** For the help, such as `N` or `HOST:PORT`. "" marks a switch, which takes no value. */
     readonly placeholder: string;
+    /** The placeholder of a value that a switch may take after `=`, as in `--inspect[=ADDRESS]`. */
+    readonly optionalValue?: string;
     /** The accepted numbers, for the reference. */
     readonly range?: string;
     parse(raw: unknown): Parsed<T>;
@@ -1556,6 +1647,8 @@ export declare interface OwnView {
     readonly awaitsLeader?: boolean;
     /** a confirmed cancel marker covers this record, which waits for its key and certainly has not started */
     readonly isUnstartedInQueue?: true;
+    /** its attempt has failed, and it moves to `<topic>.later` for its retry once its check has been asked */
+    readonly movesAfterCheck?: true;
     readonly doubt: DoubtView | null;
     /** why the task is being moved to a side topic; "" if it is not */
     readonly reason: string;
@@ -1580,7 +1673,7 @@ export declare function parseJson<T = unknown>(json: Uint8Array | string | null)
 /** How the core identifies topics, partitions, records, nodes and grants. */
 /**
  * A topic and a partition in one number: `topicIndex * 65_536 + partition`. It is the same on all nodes, because the
- * coordinator keeps one list of topics (R19).
+ * coordinator keeps one list of topics.
  */
 export declare type PartitionId = number;
 
@@ -1701,7 +1794,24 @@ export declare interface PostgresTaskDefinition<T = unknown, Topic extends strin
     readonly onUnknown?: OnUnknown;
 }
 
-/** Defines tasks whose effect is a transaction. The payload has the type of the schema's output. */
+/**
+ * Defines tasks whose effect is a transaction. The payload has the type of the schema's output.
+ * @example
+ * ```ts
+ * import { Pool } from "pg";
+ * import { postgresTasks } from "vouch/postgres";
+ * import { z } from "zod";
+ *
+ * export default postgresTasks({
+ *   topic: "deposits",
+ *   schema: z.object({ account: z.string(), cents: z.int() }),
+ *   pool: new Pool({ connectionTimeoutMillis: 10_000 }).on("error", console.error),
+ *   async execute({ payload }, tx) {
+ *     await tx.query("update accounts set cents = cents + $1 where name = $2", [payload.cents, payload.account]);
+ *   },
+ * });
+ * ```
+ */
 export declare function postgresTasks<Schema extends StandardSchema, Topic extends string, Pool extends PostgresPool, App = unknown>(definition: PostgresSchemaDefinition<Schema, Topic, Pool, App>): TaskDefinition<OutputOf<Schema>, Topic, ContextFor<App>, App> & {
     readonly schema: Schema;
 };
@@ -1709,6 +1819,20 @@ export declare function postgresTasks<Schema extends StandardSchema, Topic exten
 /**
  * Defines tasks whose effect is a transaction. Until the task's row is pruned, at most one of them commits.
  * @throws VouchError "task-module" if the definition is not usable
+ * @example
+ * ```ts
+ * import { Pool } from "pg";
+ * import type { Task } from "vouch";
+ * import { postgresTasks } from "vouch/postgres";
+ *
+ * export default postgresTasks({
+ *   topic: "deposits",
+ *   pool: new Pool({ connectionTimeoutMillis: 10_000 }).on("error", console.error),
+ *   async execute({ payload }: Task<{ account: string; cents: number }>, tx) {
+ *     await tx.query("update accounts set cents = cents + $1 where name = $2", [payload.cents, payload.account]);
+ *   },
+ * });
+ * ```
  */
 export declare function postgresTasks<T = unknown, Topic extends string = string, Pool extends PostgresPool = PostgresPool, App = unknown>(definition: PostgresTaskDefinition<T, Topic, Pool, App, HandlerContext<App>>): TaskDefinition<T, Topic, ContextFor<App>, App>;
 
@@ -1754,7 +1878,7 @@ export declare interface RelatedTask {
 
 export declare interface Rescheduling {
     /**
-     * - rescheduled: only the new time holds.
+     * - rescheduled: the task waits for the new time. A later send of its id has its own.
      * - too-late: the task is no longer delayed: it has begun, has ended, or is cancelled.
      * - not-found: the cell knows no task with this id.
      */
@@ -1763,9 +1887,21 @@ export declare interface Rescheduling {
     readonly text: string;
 }
 
+/** When a failing task runs again, and how often. */
+export declare interface RetryPolicy {
+    /**
+     * The wait after the first failure, after the second, and so on. The last one repeats. Each can be up to 30 days, but
+     * with `order` all waits together at most a day. Jitter adds up to a quarter, and at most a minute. A longer
+     * `Retry-After` wins.
+     */
+    readonly delaysMs: readonly number[];
+    /** How many attempts the task gets before it is dead, up to 255. Default: one more than there are delays. */
+    readonly attempts?: number | undefined;
+}
+
 export declare type Returned = void | readonly BatchOutcome[] | readonly PromiseSettledResult<unknown>[];
 
-/** Where a node stands in its cell, for logs and `status`. `role.ts` derives it. */
+/** Where a node stands in its cell, for logs and `status`. */
 export declare type Role = "observer" | "candidate" | "activating" | "leader" | "learner" | "member" | "suspended" | "isolated" | "draining" | "stopped";
 
 export declare class RunningNode implements AsyncDisposable {
@@ -1813,7 +1949,7 @@ export declare interface Runs {
     /** How often it answered "unknown", or nothing. */
     readonly checkedUnknown: number;
     /**
-     * The runs that count towards poison, up to the task's last hanging handler (R23g). The leader counts by record, and
+     * The runs that count towards poison, up to the task's last hanging handler. The leader counts by record, and
      * each hang ends a record. The journal does not get this number.
      */
     readonly aborted?: number;
@@ -1940,6 +2076,8 @@ export declare interface SentRecord {
     readonly isUnread: boolean;
     /** The task that sent it as a follow-up. */
     readonly parent: RelatedTask | null;
+    /** Only for a call of `onFailed`: the task that it is about. */
+    readonly failedTask?: RelatedTask;
     /** null if the caller may not see payloads. */
     readonly record: OpenTask["record"];
 }
@@ -2010,8 +2148,20 @@ export declare interface StartNodeOptions extends NodeOptions {
 /**
  * Starts a cell of one node on an embedded log of its own. `tasks` is a task module's default export; its functions
  * run in this process.
+ * @example
+ * ```ts
+ * import { expect, test } from "bun:test";
+ * import { startTestCell } from "vouch/test";
+ * import payments from "./payments.ts";
+ *
+ * test("a payment is made", async () => {
+ *   await using cell = await startTestCell(payments);
+ *   const outcome = await cell.run("payments", { cents: 500 }, { id: "order-1" });
+ *   expect(outcome.result).toBe("executed");
+ * });
+ * ```
  */
-export declare function startTestCell<const Tasks extends AnyTasks>(tasks: Tasks, options?: TestCellOptions): Promise<TestCell<Tasks>>;
+export declare function startTestCell<const Tasks extends AnyTasks>(tasks: Tasks, options?: TestCellOptions): Promise<Required<TestCell<Tasks>>>;
 
 /** This node has suspected another node of having failed. `action` says what it did about that. */
 export declare interface SuspicionStatus {
@@ -2066,9 +2216,9 @@ export declare interface TaskContext {
     readonly signal: AbortSignal;
     /** Send the token with each write. A sink that refuses older tokens cannot be changed by an older run of the task. */
     readonly token: FencingToken;
-    /** 1 for the first attempt, 0 in a check. A failure in an outage may use no attempt, so a number can repeat. */
+    /** 1 for the first attempt, 0 in a check. A run that uses no attempt, as a snooze does, repeats its number. */
     readonly attempt: number;
-    /** True if a failure now makes the task a dead letter, unless it fails because of an outage. False in a check. */
+    /** True if a failure now makes the task a dead letter, unless that failure uses no attempt. False in a check. */
     readonly isLastAttempt: boolean;
     readonly log: TaskLogger;
     /** A node always gives it: see `HandlerContext`. It is optional, so that a test's own context need not have it. */
@@ -2121,10 +2271,17 @@ export declare interface TaskDefinition<T = unknown, Topic extends string = stri
     check?(task: Task<T>, context: Context): CheckAnswer | PromiseLike<CheckAnswer>;
     /**
      * Is called at least once for each task that ends dead or parked, and again if a rerun fails. The call is a task of
-     * its own, in `<topic>.dead` or `<topic>.parked`, and is retried if it throws. The failed task stays unresolved.
+     * its own, in `<topic>.dead` or `<topic>.parked`, and is retried for about an hour if it throws. The failed task
+     * stays unresolved. A follow-up that it sends runs once for the task and its outcome, however many calls there are.
      */
     onFailed?(failure: TaskFailure<T>, context: Context): unknown;
-    /** What happens to a task if nobody can tell whether it ran. */
+    /**
+     * What happens to a task that may have run, as after a crash, if there is no check or the check cannot tell.
+     *
+     * - `"park"`: it waits in `<topic>.parked` until an operator reruns or closes it. Choose this for payments.
+     * - `"execute"`: it runs again, so its effect can happen twice.
+     * - `"drop"`: it does not run again, so its effect can be missing.
+     */
     readonly onUnknown: OnUnknown;
     /**
      * What an error of `execute` means if there is no check. `NothingHappened` and `FailedForGood` keep their meaning.
@@ -2157,8 +2314,8 @@ export declare interface TaskDefinition<T = unknown, Topic extends string = stri
     /**
      * Where to begin if the topic already has records when this cell first sees it: at the first record, after the last
      * record, or at the committed offsets of the consumer group. The cell records this when it begins with the topic.
-     * Default: `--start-at`. If that is not set either, no node reads the topic, and an alarm says so, because another
-     * program may have done these tasks.
+     * Default: the node's `--start-at`, which is `"earliest"` on the embedded log, and not set on Kafka. Then no node
+     * reads the topic, and an alarm says so, because another program may have done these tasks.
      */
     readonly startAt?: "earliest" | "latest" | "committed";
     /**
@@ -2173,23 +2330,50 @@ export declare interface TaskDefinition<T = unknown, Topic extends string = stri
      * `task.timestampMs`. After a time without nodes, only the newest missed tick runs.
      */
     readonly schedules?: Readonly<Record<string, ScheduleDefinition>>;
-    /** How many handlers and checks of this topic may run at the same time on one node. Default: `--concurrency`. */
+    /**
+     * How many handlers and checks of this topic may run at the same time on one node.
+     * Default: 100, or the node's `--concurrency`.
+     */
     readonly concurrency?: number;
-    /** How many attempts a failing task gets before it becomes a dead letter. Default: `--attempts-max`. */
+    /**
+     * When a failing task runs again. Each failure uses one attempt, also a refusal or a timeout; `Snooze` uses none.
+     * After a failure that may have had an effect, the check or `onUnknown` decides first.
+     *
+     * - `{ attempts: 30, delaysMs: [1_000, 10_000, 60_000, 300_000] }` tries for about two hours.
+     * - `{ delaysMs: [DAY, 3 * DAY, 7 * DAY] }` tries on days 0, 1, 4 and 11.
+     *
+     * It needs a `check` or an `onError` beside it. It replaces `attemptsMax`, `retryBackoffMs`, `retryBackoffMaxMs` and
+     * `outageMaxMs`, also those of the node. Without it, those four apply.
+     */
+    readonly retry?: RetryPolicy;
+    /** How many attempts a failing task gets before it is dead. Default: 5, or the node's `--attempts-max`. */
     readonly attemptsMax?: number;
-    /** The wait before the second attempt. It doubles with each further one. Default: `--retry-backoff-ms`. */
+    /**
+     * The wait before the second attempt. It doubles with each further one, up to `retryBackoffMaxMs`. So a wait of
+     * 10,000 never doubles unless you raise that too. Default: 200, or the node's `--retry-backoff-ms`.
+     */
     readonly retryBackoffMs?: number;
-    /** The longest wait between two attempts. Default: `--retry-backoff-max-ms`. */
+    /** Where the doubling of `retryBackoffMs` ends. Default: 10,000, or the node's `--retry-backoff-max-ms`. */
     readonly retryBackoffMaxMs?: number;
-    /** For how long the failures of a task use no attempts while its service is down or busy. 0: every failure counts. */
+    /**
+     * For how long a task is retried while its service is down or busy. Those failures use no attempts. But if a retry
+     * may repeat an effect, the task runs at most twice `attemptsMax` times, with waits that span this time. 0: every
+     * failure counts. Default: 3,600,000, or the node's `--outage-max-ms`.
+     */
     readonly outageMaxMs?: number;
-    /** A handler that runs longer is aborted, and its outcome is unknown. Default: `--handler-timeout-ms`. */
+    /**
+     * A handler that runs longer is aborted, and its outcome is unknown.
+     * Default: 60,000, or the node's `--handler-timeout-ms`.
+     */
     readonly handlerTimeoutMs?: number;
-    /** A handler that still runs this long after its abort counts as hanging. Default: `--abort-grace-ms`. */
+    /** A handler that still runs this long after its abort hangs. Default: 1,000, or the node's `--abort-grace-ms`. */
     readonly abortGraceMs?: number;
-    /** A check that takes longer is aborted and asked again. Default: `--check-timeout-ms`. */
+    /** A check that takes longer is aborted and asked again. Default: 10,000, or the node's `--check-timeout-ms`. */
     readonly checkTimeoutMs?: number;
-    /** How long the effect may still happen after a run has ended or its process has died. */
+    /**
+     * How long the effect may still happen after a run has ended or its process has died. The check waits for this time.
+     * Default: 2,000, or the node's `--effect-settle-ms`.
+     */
     readonly effectSettleMs?: number;
 }
 
@@ -2236,7 +2420,7 @@ export declare interface TaskEnd {
     };
     /** Only in the report about one task: it moved to `<topic>.later`, and that topic has lost its record. */
     readonly isGone?: true;
-    /** Only in the report about one task: another record of its id was cancelled, and this one waits or is parked. */
+    /** Only in the report about one task: another record of its id has ended since, and this one waits or is parked. */
     readonly isOpen?: true;
 }
 
@@ -2253,15 +2437,22 @@ export declare interface TaskFailure<T = unknown> {
     /** The task's `id`. If its record had no usable id: the record's position, as `topic:partition:offset`. */
     readonly id: string;
     readonly key: Buffer | null;
-    /** What `decode` and `schema` make of the record; undefined if one of them refuses it. */
+    /** What `decode` and `schema` make of the record; undefined if one of them refuses it, or has killed a process. */
     readonly payload: T | undefined;
     /** A parked task may have had its effect. */
     readonly outcome: "dead" | "parked";
     /**
      * A plain `Error` with the name, message, stack and innermost cause of the task's last error. If there was none, as
-     * after a crash, it says why the task has ended. The name "Conflict" means that the id belongs to another task.
+     * after a crash, it says why the task has ended.
      */
     readonly error: Error;
+    /**
+     * Why the task has ended. With "invalid" and "conflict", only this record was refused, and another with the same id
+     * may have run. A node always gives it. It is optional, so that a test's own failure need not have it.
+     */
+    readonly reason?: "attempts" | "failed-for-good" | "invalid" | "unknown" | "poison" | "conflict";
+    /** The task's `headers`. A node always gives them. */
+    readonly headers?: Readonly<Record<string, Buffer>>;
 }
 
 /**
@@ -2365,7 +2556,7 @@ export declare interface TaskResult {
     readonly text: string;
 }
 
-export declare type TaskResult_2 = "executed" | "checked" | "duplicate" | "dead" | "parked" | "dropped" | "passed-by";
+export declare type TaskResult_2 = "executed" | "checked" | "duplicate" | "dead" | "parked" | "dropped" | "cancelled" | "passed-by";
 
 export declare interface TaskRun {
     readonly topic: string;
@@ -2426,7 +2617,11 @@ export declare interface TaskStory extends TaskReport, Partial<TaskDetails> {
     readonly activity?: readonly TaskActivity[];
 }
 
-/** The functions do not use `this`, so they can be destructured. `send` and `sendMany` are those of a client. */
+/**
+ * The functions do not use `this`, so they can be destructured. `send`, `sendMany`, `cancel`, `reschedule` and `status`
+ * are those of a client. `startTestCell` always gives the last three. They are optional, so that a test's own cell need
+ * not have them.
+ */
 export declare interface TestCell<Tasks extends AnyTasks = AnyDefinition> extends AsyncDisposable {
     /** Sends a task, and waits for its end. If it fails, this also waits for its `onFailed`. */
     readonly run: <Topic extends TopicOf<Tasks>>(topic: Topic, payload: PayloadOf<Tasks, Topic>, options?: TestSendOptions) => Promise<TaskOutcome<Topic>>;
@@ -2434,6 +2629,12 @@ export declare interface TestCell<Tasks extends AnyTasks = AnyDefinition> extend
     readonly sendMany: <Topic extends TopicOf<Tasks>>(topic: Topic, tasks: readonly (TestSendOptions & {
         readonly payload: PayloadOf<Tasks, Topic>;
     })[]) => Promise<Sent[]>;
+    /** Cancels a task that has had no effect. Its outcome has the result "cancelled". */
+    readonly cancel?: Client<Tasks>["cancel"];
+    /** Gives a delayed task or a retry another time. */
+    readonly reschedule?: Client<Tasks>["reschedule"];
+    /** The task's state and progress now. It lets no time pass: call `skip` first. */
+    readonly status?: NonNullable<Client<Tasks>["status"]>;
     /** Waits until all tasks have ended, follow-ups included. Returns all outcomes so far, in the order of their ends. */
     readonly settle: () => Promise<TaskOutcome<TopicOf<Tasks>>[]>;
     /** Lets this much time pass, and runs what becomes due. Returns all outcomes so far. */
@@ -2443,10 +2644,15 @@ export declare interface TestCell<Tasks extends AnyTasks = AnyDefinition> extend
 }
 
 export declare interface TestCellOptions extends NodeSettings {
-    /** How long `run`, `settle` and `skip` wait, in real time, before they fail. Default: 4000. */
+    /** How long a call of the cell waits, in real time, before it fails. Default: 4000. */
     readonly timeoutMs?: number;
     /** false: `run` and `settle` wait for delays, back-offs and `effectSettleMs` in real time. Default: true. */
     readonly skipWaits?: boolean;
+    /**
+     * The cell's clock skips time, and the test's does not. So the cell adds the skipped time to each `runAt`, and
+     * `Date.now() + HOUR` stays an hour away. false: it takes each `runAt` as it is, as a fixed date needs. Default: true.
+     */
+    readonly shiftRunAt?: boolean;
     /** Gets the lines of `context.log`, and the node's warnings and errors; for example `console`. Default: nobody. */
     readonly logger?: TaskLogger;
 }
@@ -2494,6 +2700,8 @@ export declare interface TopicSchedule extends ScheduleStatus {
 /** The counters count from the start of the node. */
 export declare interface TopicStatus {
     readonly topic: string;
+    /** Only if the tasks of this topic are calls of `onFailed`: the topics whose dead letters it has. */
+    readonly failuresOf?: readonly string[];
     /** How many attempts have started. */
     readonly started: number;
     /** Attempts that failed, or ended with an unknown outcome. */
