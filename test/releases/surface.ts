@@ -164,7 +164,7 @@ async function nodeSurface(root: string): Promise<string[]> {
   }
 
   const metrics = await (await get("/metrics")).text();
-  found.push(...named("metric", matches(metrics.replaceAll(/\b(version|le)="[^"]*"/g, "$1"), /^[a-z]\S+/gm)));
+  found.push(...named("metric", matches(metrics.replaceAll(/\b(version|le|cell_uuid)="[^"]*"/g, "$1"), /^[a-z]\S+/gm)));
   for (const kind of ["dead", "parked"]) {
     const letters = await readTopicOf(cell.log, `${cell.name}.${kind}`);
     found.push(
