@@ -110,7 +110,14 @@ describe("coordination", () => {
     for (const event of reported) coordination.onEvent(event);
     expect(events).toEqual([
       { type: "session", state: "connected" },
-      { type: "members", members: ["b/2"], aloneGraces: [], allSupportPreReservation: false, allSupportRegroup: false },
+      {
+        type: "members",
+        members: ["b/2"],
+        aloneGraces: [],
+        allSupportPreReservation: false,
+        allSupportRegroup: false,
+        allSupportRowKinds: false,
+      },
       { type: "leader", leader: { incarnation: "b/2", epoch: 9 } },
       { type: "leader", leader: null },
     ]);
