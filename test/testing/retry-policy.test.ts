@@ -96,3 +96,12 @@ test("over HTTP, a 409 and a closing service are free, and a 429 and a 500 are n
   await using cell = await startTestCell(httpTasks({ ...BASE, execute: server.url, check: server.url }), OPTIONS);
   expect(summarize(await cell.run("dues", {}))).toBe("executed after 5 runs and 4 days");
 });
+
+test("tasks that fail together are retried together, without jitter", async () => {
+  const execute = (): Promise<void> => Promise.reject(new Error("declined"));
+  await using cell = await startTestCell(defineTasks({ ...BASE, retry: { delaysMs: [DAY] }, execute }), OPTIONS);
+  for (let task = 0; task < 10; task++) await cell.send("dues", {});
+  await cell.skip(1_000);
+  await cell.skip(DAY);
+  expect((await cell.skip(5_000)).map(summarize)).toEqual(Array(10).fill("dead after 2 runs and 1 days"));
+});

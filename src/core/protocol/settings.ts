@@ -96,6 +96,8 @@ export interface CoreSettings {
   readonly unknownMax: number; // after this many runs with an unknown outcome, a task is parked as poison
   /** A task that must wait longer than this moves to `<topic>.later`. */
   readonly retryInPlaceMs: number;
+  /** A test cell adds no jitter to the delays of `retry`: tasks that are retried together share the jumps of its clock. */
+  readonly hasExactDelays?: boolean;
   readonly hangMaxMs: number; // if a handler hangs for this long, its node stops
 
   readonly claimBatchMax: number; // tasks in one claim, the request for the leader's permission to run them

@@ -117,7 +117,8 @@ function planRetry(
   const attempts = partition.attemptsOf(offset);
   const isOver = hasNoAttemptLeft(state, partition, offset) || (mayHaveActed && parksOrDropsUnknownRuns(topic));
   const delayMs = retryDelayMs(topic.retryDelaysMs!, attempts);
-  const jitterMs = isBatched ? 0 : ctx.random() * Math.min(JITTER_MS_MAX, JITTER_SHARE * delayMs);
+  const isExact = isBatched || ctx.settings.hasExactDelays === true;
+  const jitterMs = isExact ? 0 : ctx.random() * Math.min(JITTER_MS_MAX, JITTER_SHARE * delayMs);
   const waitMs = isOver ? 0 : Math.max(retryAfterMs, delayMs + jitterMs);
   // A long `Retry-After` can pause the checks of the topic or the key. The task would hold up commits for that long.
   const mayCheck = topic.hasCheck && retryAfterMs <= ctx.settings.retryInPlaceMs;
