@@ -111,6 +111,31 @@ test.each([true, false])("tasks leave the one node that cannot reach the service
   });
 });
 
+test.each([
+  ["outlast an outage of 5 minutes", false, 0],
+  ["are poison while other tasks succeed", true, 10],
+])("handlers that ignore their signal %s", (_, hasOthers, parked) => {
+  let isDown = true;
+  let executed = 0;
+  const execute = async ({ id }: Task<number>): Promise<void> => {
+    if (id.startsWith("other")) return;
+    if (!isDown) return void executed++;
+    await Bun.sleep(80_000);
+    throw new Error("the client's own timeout");
+  };
+  const retry = { attempts: 30, delaysMs: [1_000, 10_000, MINUTE, 5 * MINUTE] };
+  inDefaultCell({ definitions: [{ ...TOPIC, retry, execute, check }] }, (cell) => {
+    send(cell, 10);
+    for (let i = 0; i < 10; i++) {
+      if (hasOthers) cell.produce(0, `other-${i}`, i);
+      cell.advance(30_000);
+    }
+    isDown = false;
+    cell.advance(30_000);
+    expect([executed, readLetters(cell, "parked").length]).toEqual([10 - parked, parked]);
+  });
+});
+
 test("a refused batch uses an attempt, and comes back after its delay as a batch", () => {
   const calls: { size: number; attempt: number; atMs: number }[] = [];
   const execute = batched(

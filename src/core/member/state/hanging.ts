@@ -10,7 +10,7 @@ import { retryDelayMs } from "../../protocol/back-off.ts";
 import { type PartitionId, positionKey } from "../../protocol/identity.ts";
 import { JournalOutcome } from "../../protocol/outcomes.ts";
 import { LastRunEnd } from "../../protocol/messages.ts";
-import { parksOrDropsUnknownRuns } from "../../protocol/settings.ts";
+import { hasRetryPolicy, parksOrDropsUnknownRuns } from "../../protocol/settings.ts";
 import { hasNoAttemptLeft } from "../attempts.ts";
 import { staysInPlace } from "../partition/order.ts";
 import { moveToSideTopic } from "../side-topics.ts";
@@ -89,9 +89,11 @@ export class Hangs {
    */
   #countRun({ partitionId, waits }: PartitionState, offset: number, runMs: number): void {
     const { ctx, slots, table } = this.#state;
-    const { hasCheck, outageMaxMs } = ctx.topic(partitionId);
+    const topic = ctx.topic(partitionId);
     const { isFailing, succeededAt } = slots.of(partitionId).health;
-    const isOutage = outageMaxMs > 0 && (hasCheck || isFailing) && succeededAt < ctx.now - runMs;
+    // `retry` has an `outageMaxMs` of 0, but does not change which hangs are poison (R23i).
+    const sparesOutages = topic.outageMaxMs > 0 || hasRetryPolicy(topic);
+    const isOutage = sparesOutages && (topic.hasCheck || isFailing) && succeededAt < ctx.now - runMs;
     const unknownRuns = table.partitions.get(partitionId)?.unknownRunsOf(offset) ?? 0;
     waits.addToRuns(offset, "count");
     waits.addToRuns(offset, "aborted", unknownRuns + (isOutage ? 0 : 1));
