@@ -66,6 +66,21 @@ test("an ordered task holds up its key for its delay, and a tick is retried like
   expect(runs).toEqual(["first 1", "first 2", "second 1", "daily 1", "daily 2"]);
 });
 
+test('a tick that waits for its retry holds up a schedule with overlap: "skip"', async () => {
+  const attempts: number[] = [];
+  const tasks = defineTasks({
+    ...BASE,
+    retry: { delaysMs: [2.5 * DAY] },
+    schedules: { daily: { cron: "0 0 * * *", overlap: "skip" } },
+    execute(_, { attempt }) {
+      if (attempts.push(attempt) === 1) throw new Error("declined");
+    },
+  });
+  await using cell = await startTestCell(tasks, OPTIONS);
+  await cell.skip(5 * DAY);
+  expect(attempts).toEqual([1, 2, 1, 1]);
+});
+
 test("under createHandler, a provider's 429 uses an attempt, and a batch's other error none", async () => {
   const secret = "a-secret-of-this-test";
   const busy = new Error("busy", { cause: new Response(null, { status: 429 }) });

@@ -9,6 +9,7 @@ import { BearerToken } from "../../admin/bearer-token.ts";
 import type { TaskType } from "../../api/define.ts";
 import type { OwnRecord } from "../../api/own-record.ts";
 import { Cron } from "../../api/schedules/cron.ts";
+import type { Schedule } from "../../api/schedules/schedules.ts";
 import type { Change, ChangeResult } from "../../client/task-actions.ts";
 import { nodeConfig } from "../../config/node-config.ts";
 import type { NodeConfig } from "../../config/option-table.ts";
@@ -26,7 +27,7 @@ import { describeError, VouchError } from "../../util/errors.ts";
 import { openEmbeddedTaskLog } from "../../task-log/embedded/embedded-task-log.ts";
 import { RUN_AT } from "../../records/headers.ts";
 import type { TaskName } from "../../records/task-id.ts";
-import { tickRecord } from "../../records/tick.ts";
+import { tickId, tickRecord } from "../../records/tick.ts";
 import type { Channel } from "../channel.ts";
 import {
   type CellSettings,
@@ -78,6 +79,7 @@ export class TestNode implements NodeCalls {
   #cell = { group: "", dedupEpoch: 0 };
   /** The ticks up to this time were sent, or lay outside of every `skip`. */
   #tickedMs = 0;
+  readonly #lastTicks = new Map<Schedule, TaskName>();
   #tracker!: TaskTracker;
   #core!: NodeCore;
   #client!: NodeClient;
@@ -220,9 +222,12 @@ export class TestNode implements NodeCalls {
       if (next === undefined || next.tickMs > end.atMs) break;
       const { type, schedule, cron, tickMs } = next;
       await this.#skipTo({ atMs: tickMs });
+      next.tickMs = cron.after(tickMs);
+      const last = this.#lastTicks.get(schedule);
+      if (schedule.overlap === "skip" && last !== undefined && this.#tracker.isUnfinished(last)) continue;
+      this.#lastTicks.set(schedule, { topic: type.topic, id: tickId(schedule.name, tickMs) });
       const tick = { ...this.#cell, topic: type.topic, schedule, tickMs, partition: 0 };
       await this.#tracker.sendTick(type, tickRecord(tick, tickMs));
-      next.tickMs = cron.after(tickMs);
     }
     await this.#skipTo(end);
     return this.#tracker.ends;
