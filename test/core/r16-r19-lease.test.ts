@@ -139,6 +139,7 @@ test("R19: each setting of the core is compared in the handshake, or may differ 
   const base = { ...settingsOf("a"), aloneGraceMs: 12_000 };
   const text = (settings: CoreSettings) => JSON.stringify(parameterSet(settings, nodeConfig({ dataDir: "unused" })));
   const other = (value: (typeof base)[keyof CoreSettings]): unknown => {
+    if (value === undefined || typeof value === "boolean") return value !== true;
     if (typeof value === "number") return value + 1;
     if (typeof value === "string") return `${value}x`;
     return "length" in value ? [{ ...value[0], name: "another" }] : { ...value, seed: 99, slotsMax: 99 };
