@@ -260,6 +260,8 @@ export interface LogPart extends Omit<LogEnds, "topicId"> {
  * name another.
  */
 export interface DirectTopic {
+  /** The same topic with Kafka's own offsets, if this one shifts them. See `recreated-topics.ts`. */
+  readonly unshifted?: DirectTopic;
   /**
    * Writes the records in order. `values` must not be empty, and must not change before the call has ended. Resolves
    * when all in-sync replicas have the records (acks = all), with the offset after the last one. After an error, some

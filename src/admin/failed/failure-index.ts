@@ -77,8 +77,6 @@ export const DEAD_LETTER_UNREAD = "(the letter cannot be read)";
 const FAILURES_MAX = 1_000_000;
 /** A long scan yields to the event loop after this many entries. */
 const STEPS_PER_YIELD = 10_000;
-/** Looking for expired dead letters costs a request for each partition, so not every update does it. */
-const EXPIRY_CHECK_MS = 30_000;
 /** What is kept of a dead or parked task, by the offset of its entry in partition 0 of `<topic>.later`. */
 const COLUMNS = {
   row: Float64Array, // the offset of its row in the journal; -1 if that is of another dedup epoch
@@ -114,7 +112,6 @@ export class FailureIndex {
   #leftOutFrom = Infinity;
   /** The last update could not read partition 0. */
   #lacksEntries = false;
-  #expiryCheckedAtMs = performance.now();
   /** What went wrong in the last update. */
   troubles: readonly string[] = [];
   /** Rises when the index starts over. Then an offset can mean another entry than before. */
@@ -422,10 +419,11 @@ export class FailureIndex {
     const isDone = (): boolean => byKey.size + firstParks.size === 0;
     const search = async (log: NamedLog): Promise<void> => {
       const partitions = await this.#options.partitionsOf(log.name);
-      const packers = Array.from({ length: partitions }, (_, partition) => this.#positions.packerOf(log, partition));
+      const ends = await Promise.all(Array.from({ length: partitions }, (_, partition) => log.topic.ends(partition)));
+      const packers = ends.map(({ topicId }, partition) => this.#positions.packerOf(log, partition, topicId));
       await searchBackwards(
         log,
-        { partitions, expected: byKey.size },
+        { ends, expected: byKey.size },
         { take: (at, deadLetter) => take(packers[at]!(deadLetter.offset), deadLetter), isDone },
       );
     };
@@ -439,11 +437,10 @@ export class FailureIndex {
     throw errors[0];
   }
 
-  /** Without this, an index that stays in use would show the errors of dead letters that the retention has deleted. */
+  /** Without this, an index that stays in use would show the errors of dead letters that are deleted. */
   async #dropExpiredDeadLetters(): Promise<void> {
     const table = this.#failures;
-    if (table.size === 0 || performance.now() < this.#expiryCheckedAtMs + EXPIRY_CHECK_MS) return;
-    this.#expiryCheckedAtMs = performance.now();
+    if (table.size === 0 || !this.#positions.isExpiryCheckDue) return;
     const isExpired = await this.#positions.fetchExpiry();
     for (const { entry, packedPosition } of this.#firstParks.byEntry.values())
       if (isExpired(packedPosition)) this.#regroup(entry, "");

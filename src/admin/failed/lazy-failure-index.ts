@@ -50,7 +50,8 @@ export class LazyFailureIndex {
       hasCheck: (task?.check ?? null) !== null,
       later: this.later,
       // Older releases did not record these names, so the default name is tried too. A missing ACL for it is ignored.
-      deadLetterTopics: (kind) => [...new Set(named(kind)).add(`${topic}.${kind}`)].map((name) => this.open(name)),
+      deadLetterTopics: (kind) =>
+        [...new Set(named(kind)).add(`${topic}.${kind}`)].map((name) => this.#openUnshifted(name)),
       partitionsOf: (name) =>
         options.partitionsOf(name).catch((error: unknown) => {
           const isGuess = !named("dead").includes(name) && !named("parked").includes(name);
@@ -97,11 +98,17 @@ export class LazyFailureIndex {
   }
 
   /** Opens a topic for reading. The connection is shared, and closes with the index. */
-  open(name: string): NamedLog {
+  open(name: string): NamedLog & { readonly topic: DirectTopic } {
     // `journal` opens any topic for plain reads, not only the cell's journal.
     const topic = this.#opened.get(name) ?? this.#taskLog.journal(name, TASKS_POOL);
     this.#opened.set(name, topic);
     if (this.#isClosed) void topic.close();
     return { name, topic };
+  }
+
+  /** Shifted offsets are too large for `LetterPositions`, and change when the node learns of a recreated topic. */
+  #openUnshifted(name: string): NamedLog {
+    const { topic } = this.open(name);
+    return { name, topic: topic.unshifted ?? topic };
   }
 }

@@ -3,15 +3,33 @@ import { backgroundReader, type NamedLog } from "../../task-log/partition-reader
 import type { TaskRecord } from "../../task-log/task-log.ts";
 
 const PARTITIONS_MAX = 65_536;
+/** Looking for expired dead letters costs a request for each partition, so not every update of the index does it. */
+const EXPIRY_CHECK_MS = 30_000;
+
+interface Partition {
+  readonly log: NamedLog;
+  readonly partition: number;
+  readonly topicId: string | undefined;
+  /** Infinity once the topic is known to be deleted and created again. */
+  logStart: number;
+}
 
 export class LetterPositions {
   /** A packed position is the offset times `PARTITIONS_MAX`, plus an index into this. */
-  readonly #partitions: { readonly log: NamedLog; readonly partition: number }[] = [];
+  readonly #partitions: Partition[] = [];
+  #expiryCheckDueMs = performance.now() + EXPIRY_CHECK_MS;
+
+  get isExpiryCheckDue(): boolean {
+    return performance.now() >= this.#expiryCheckDueMs;
+  }
 
   /** Returns the function that packs the offsets of one partition. */
-  packerOf(log: NamedLog, partition: number): (offset: number) => number {
-    const known = this.#partitions.findIndex((each) => each.partition === partition && each.log.name === log.name);
-    const index = known >= 0 ? known : this.#partitions.push({ log, partition }) - 1;
+  packerOf(log: NamedLog, partition: number, topicId: string | undefined): (offset: number) => number {
+    this.#expireReplaced(log, topicId);
+    const known = this.#partitions.findIndex(
+      (each) => each.partition === partition && each.log.name === log.name && each.logStart < Infinity,
+    );
+    const index = known >= 0 ? known : this.#partitions.push({ log, partition, topicId, logStart: 0 }) - 1;
     return (offset) => offset * PARTITIONS_MAX + index;
   }
 
@@ -29,10 +47,25 @@ export class LetterPositions {
     }
   }
 
-  /** Returns a function that tells whether the retention has deleted the record at a position. -1 is no position. */
+  /** Returns a function that tells whether the record at a position is deleted. -1 is no position. */
   async fetchExpiry(): Promise<(packedPosition: number) => boolean> {
-    const ends = await Promise.allSettled(this.#partitions.map(({ log, partition }) => log.topic.ends(partition)));
-    const starts = ends.map((each) => (each.status === "fulfilled" ? each.value.logStart : 0));
-    return (packed) => packed >= 0 && packed / PARTITIONS_MAX < starts[packed % PARTITIONS_MAX]!;
+    const refresh = async (each: Partition): Promise<void> => {
+      const { logStart, topicId } = await each.log.topic.ends(each.partition);
+      if (each.logStart < Infinity) each.logStart = logStart;
+      this.#expireReplaced(each.log, topicId);
+    };
+    await Promise.allSettled(this.#partitions.filter(({ logStart }) => logStart < Infinity).map(refresh));
+    this.#expiryCheckDueMs = performance.now() + EXPIRY_CHECK_MS;
+    return (packed) => packed >= 0 && packed / PARTITIONS_MAX < this.#partitions[packed % PARTITIONS_MAX]!.logStart;
+  }
+
+  /** Expires all partitions of an earlier topic with this name, also those that the new one lacks. */
+  #expireReplaced({ name }: NamedLog, currentId: string | undefined): void {
+    for (const each of this.#partitions) {
+      const isOther = each.topicId !== undefined && currentId !== undefined && each.topicId !== currentId;
+      if (each.log.name !== name || !isOther || each.logStart === Infinity) continue;
+      each.logStart = Infinity;
+      this.#expiryCheckDueMs = 0;
+    }
   }
 }

@@ -3,7 +3,7 @@
  * recent.
  */
 import { backgroundReader, type NamedLog, rangesBackwards } from "../../task-log/partition-reader.ts";
-import type { TaskRecord } from "../../task-log/task-log.ts";
+import type { LogEnds, TaskRecord } from "../../task-log/task-log.ts";
 
 /**
  * Passes the records of all partitions to `take`, roughly the newest first, until `isDone`. The partitions take turns.
@@ -11,11 +11,10 @@ import type { TaskRecord } from "../../task-log/task-log.ts";
  */
 export async function searchBackwards(
   log: NamedLog,
-  { partitions, expected }: { readonly partitions: number; readonly expected: number },
+  { ends, expected }: { readonly ends: readonly LogEnds[]; readonly expected: number },
   search: { take(partition: number, record: TaskRecord): void; isDone(): boolean },
 ): Promise<void> {
-  const firstLength = 16 + Math.ceil(expected / partitions);
-  const ends = await Promise.all(Array.from({ length: partitions }, (_, partition) => log.topic.ends(partition)));
+  const firstLength = 16 + Math.ceil(expected / ends.length);
   const turns = ends
     .flatMap((each, partition) =>
       Array.from(rangesBackwards(each, firstLength), (range, round) => ({ ...range, partition, round })),

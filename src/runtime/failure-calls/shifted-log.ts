@@ -30,6 +30,7 @@ function shiftedAdmin(admin: TaskAdmin, recreated: RecreatedTopics): TaskAdmin {
 
 function shiftedTopic(topic: DirectTopic, currentShift: () => Shift): DirectTopic {
   return {
+    unshifted: topic,
     append: async (values) => (await topic.append(values)) + currentShift().base,
     ends: async (partition) => currentShift().ends(await topic.ends(partition)),
     close: () => topic.close(),

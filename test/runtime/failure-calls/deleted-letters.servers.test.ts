@@ -48,6 +48,21 @@ test("later failures get their calls after .dead is created again, and after the
   expect(cell.paid()).toHaveLength(18);
 });
 
+test("[long] after .dead is created again, the new failures can be rerun, and the old ones are refused", async () => {
+  await using cell = await openRefundCell();
+  await cell.admin.createTopic(`${cell.name}.dead`, 4);
+  await startReady(cell, ["n1"], ALONE);
+  const listed = (text: string) =>
+    cell.waitFor(text, async () => (await output(cell, "failed", cell.name)).includes(text));
+  await refund(cell, "old", 20);
+  await listed("20 dead");
+  await recreate(cell, 2);
+  await refund(cell, "new", 8);
+  await listed("28 dead");
+  const answer = await output(cell, "rerun", cell.name, "--all");
+  expect(answer).toContain("8 failed again, 20 refused");
+});
+
 test("[long] calls wait, fail, are listed and are rerun across three new .dead topics and a kill of all nodes", async () => {
   await using cell = await openRefundCell();
   cell.coordinator = "kafka";
