@@ -3,6 +3,7 @@ import { afterAll, expect, test } from "bun:test";
 import { refusedInDoubt } from "../../src/api/outcome-errors.ts";
 import { createClient, type PolledStatus } from "../../src/client/index.ts";
 import { FailedForGood, OutcomeUnknown } from "../../src/definitions.ts";
+import type { NodeTaskAnswer } from "../../src/http-api/task-answer.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../support/embedded-cell.ts";
 import { waitUntil } from "../support/servers/processes.ts";
 
@@ -37,9 +38,9 @@ const { httpAddress } = await cell.start(tasks, { httpListen: LOCAL, adminTokenF
 const node = `http://${httpAddress}`;
 const client = createClient({ node, adminToken });
 const id = "twice";
+const headers = { "content-type": "application/json", authorization: `Bearer ${adminToken}` };
 
 async function post(path: string, body: object): Promise<string> {
-  const headers = { "content-type": "application/json", authorization: `Bearer ${adminToken}` };
   const response = await fetch(node + path, { method: "POST", headers, body: JSON.stringify(body) });
   expect(response.status).toBe(200);
   return response.text();
@@ -59,6 +60,11 @@ async function expectState(topic: string, state: PolledStatus["state"]): Promise
   const waits = state === "delayed" || state === "retrying";
   expect((await client.status(topic, id)).state).toBe(state);
   expect<string>((await client.task(id, { topic })).state).toBe(waits ? "later" : state);
+  const response = await fetch(`${node}/task?id=${id}&topic=${topic}`, { headers });
+  const openRows = ((await response.json()) as NodeTaskAnswer).journal.ends.filter(({ isOpen }) => isOpen);
+  expect<string[]>(openRows.map(({ outcome }) => outcome)).toEqual(
+    state === "cancelled" ? [] : [waits ? "later" : state],
+  );
   if (waits) expect(JSON.parse(await post("/tasks/results", { topic, ids: [id] })).results).toEqual([null]);
   else expect<string>((await client.wait(topic, id)).outcome).toBe(state);
 }

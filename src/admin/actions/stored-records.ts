@@ -6,6 +6,7 @@ import { summarizeCancels } from "../../core/leader/dedup/task-rows.ts";
 import { formatPartition, topicIndexOf } from "../../core/protocol/identity.ts";
 import { DedupClass, JournalOutcome } from "../../core/protocol/outcomes.ts";
 import type { PolledStatus } from "../../http-api/polled-status.ts";
+import type { NamedPosition } from "../../http-api/task-end.ts";
 import { DeadLetterHeader } from "../../records/dead-letter.ts";
 import { readHeaderText } from "../../records/headers.ts";
 import { isInBacklog } from "../../records/later.ts";
@@ -32,6 +33,8 @@ export interface StoredRecord extends SeenRecord {
   readonly markedBy?: string;
   /** Only for the entry of a parked task: see `readFirstPark`. */
   readonly firstPark?: string;
+  /** Only for a task that waits in `<topic>.later`: see `DueRecord.originalPosition`. */
+  readonly original?: NamedPosition;
 }
 
 /** A list is null if its search has failed, or has run out of time. */
@@ -104,8 +107,13 @@ async function searchLater(
   const asked = index.byStoredId(ids);
   const all = await Array.fromAsync(records.inLaterTopic(new Set(asked.keys()), commits, signal));
   const found = all.filter(({ unresolved }) => unresolved.reason !== "conflict");
-  return (await withoutCancelled(view, found)).map(({ unresolved, due }) => {
-    const stored = { id: asked.get(index.storedId(unresolved.taskId))!, state: stateOfEntry(unresolved) };
+  return (await withoutCancelled(view, found)).map(({ unresolved, task, due }) => {
+    const original = task?.originalPosition(view.topic);
+    const stored = {
+      id: asked.get(index.storedId(unresolved.taskId))!,
+      state: stateOfEntry(unresolved),
+      ...(original && { original: { topic: view.topic, partition: original[0], offset: original[1] } }),
+    };
     if (due !== null) return { ...stored, position: `${formatPartition(view.topic, due[0])}:${due[1]}` };
     const entry = { ...stored, position: unresolved.origin, isEntry: true };
     return unresolved.kind === "parked" ? { ...entry, firstPark: readFirstPark(unresolved) } : entry;

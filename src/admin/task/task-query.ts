@@ -28,6 +28,7 @@ import type { Journal } from "../../runtime/journal/journal.ts";
 import type { PartitionNames } from "../../runtime/topics/partition-names.ts";
 import { noteToDetails, mergeDetails, type TaskDetails } from "../../http-api/task-runs.ts";
 import type { TaskNotes } from "../../execution/task-notes.ts";
+import { markOpenRows, type OpenRowSources } from "./open-rows.ts";
 
 /** Matches `topic:partition:offset`, and the default task id `topic@identity:partition:offset`. */
 const POSITION = /^(?<topic>[^:@]+)(@[^:]+)?:(?<partition>\d{1,5}):(?<offset>\d{1,16})$/;
@@ -36,7 +37,7 @@ const JOURNAL_MS = 2_500;
 /** Each unresolved record costs a search of the journal, and one task id can have very many. */
 const UNRESOLVED_MAX = 4;
 
-interface Sources {
+interface Sources extends Pick<OpenRowSources, "decisions"> {
   readonly names: PartitionNames;
   readonly hasher: BatchHasher;
   readonly journal: Journal;
@@ -121,7 +122,7 @@ async function readJournal(
   sources: Sources,
   details: TaskDetails[],
 ): Promise<NodeKnowledge> {
-  const { hasher, journal, names } = sources;
+  const { hasher, journal, names, decisions } = sources;
   const { search, unread } = journal;
   const { record } = query;
   // `place` describes the record's partition. Its tasks below `watermark` are committed, and `from` is -1 if the node
@@ -144,7 +145,7 @@ async function readJournal(
   );
   const forgotten = wanted.filter(({ topic }) => ![...here, ...remembered].some((end) => end.topic === topic));
   const found = [
-    ...remembered,
+    ...(await markOpenRows(remembered, { decisions, readRowsAt: (at) => search.findByPosition(at, true) })),
     ...(await Promise.all(forgotten.map((each) => findRowsOfUnresolved(each, sources, details)))).flat(),
   ];
   const isAsked = ({ taskId }: TaskEnd): boolean => ids.some(({ id, asked }) => asked && id === taskId);
