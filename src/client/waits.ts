@@ -125,7 +125,7 @@ export class Waits {
   async #fetchResults(topic: string, waits: readonly Wait[]): Promise<string> {
     try {
       const found = await this.#nodes.requestOnce({
-        path: "tasks/results",
+        path: "tasks/results?knownEnds",
         body: { topic, ids: waits.map(({ id }) => id) },
         read: ({ results, knownEnds }) =>
           Array.isArray(results) && results.length === waits.length ? ({ results, knownEnds } as Answer) : undefined,

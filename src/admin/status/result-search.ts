@@ -1,7 +1,7 @@
 /** Serves `POST /tasks/results`, which clients poll while they wait for tasks. */
 import { RecentMap } from "../../core/collections/recent-map.ts";
 import type { TaskResult } from "../../http-api/task-answer.ts";
-import { isEndWithoutSuccess } from "../../reports/task-state/id-state.ts";
+import { deriveIdState, isEndWithoutSuccess, isUnfinished } from "../../reports/task-state/id-state.ts";
 import { endText } from "../../text/task-end-text.ts";
 import { storedRecordText } from "../../text/task-text.ts";
 import { type EndSources, findEnds, type FoundEnd } from "./end-search.ts";
@@ -30,14 +30,19 @@ export class ResultSearch {
     this.#sources = sources;
   }
 
-  /** Returns an answer for each id, in their order. */
-  async find(topic: string, ids: readonly string[]): Promise<FoundResult[]> {
+  /**
+   * Returns an answer for each id, in their order. A client before 0.7.0 does not take known ends, and would throw at
+   * its timeout. It gets them as results, as it did from its own release.
+   */
+  async find(topic: string, ids: readonly string[], takesKnownEnds: boolean): Promise<FoundResult[]> {
     const { node } = this.#sources;
     await node.parts.journal.pace.catchUp();
     const tasks = ids.map((id) => lookUpInIndex(node, topic, id));
-    const due = tasks.filter(
-      ({ offsets, key }) => offsets.length > 0 && node.now() > (this.#unfinished.get(key)?.until ?? -Infinity),
-    );
+    const due = tasks.filter(({ offsets, key }) => {
+      const kept = this.#unfinished.get(key);
+      // A result is never taken from the cache, because its id may have been sent again.
+      return offsets.length > 0 && (!kept || node.now() > kept.until || (kept.knownEnd !== null && !takesKnownEnds));
+    });
     const ends = await findEnds(this.#sources, topic, due);
     return tasks.map(({ id, key }) => {
       const found = ends.get(id);
@@ -45,7 +50,8 @@ export class ResultSearch {
       const answer = { result: toResult(found), knownEnd: toKnownEnd(found, topic) };
       if (answer.result === null && found.gap === null)
         this.#unfinished.set(key, { ...answer, until: node.now() + (found.record === null ? REREAD_MS : RESEARCH_MS) });
-      return answer;
+      if (takesKnownEnds || answer.knownEnd === null) return answer;
+      return answer.knownEnd.outcome === "cancelled" ? NOT_ENDED : { result: answer.knownEnd, knownEnd: null };
     });
   }
 }
@@ -55,12 +61,14 @@ function toResult({ state, record, row, gap }: FoundEnd): TaskResult | null {
   return { outcome: state, text: record === null ? endText(row!) : storedRecordText(record) };
 }
 
-function toKnownEnd({ state, record, row, gap }: FoundEnd, topic: string): TaskResult | null {
+function toKnownEnd({ state, record, row, rows, records, gap }: FoundEnd, topic: string): TaskResult | null {
   if (row === null || !isEndWithoutSuccess(row.outcome) || gap === "journal" || gap === "backlog") return null;
   const { outcome } = row;
   if (record === null)
     return gap && { outcome, text: `${endText(row)}; ${topic}.later was not searched for another record of its id` };
   // "Cancelled" promises that nothing runs.
-  if (outcome === "cancelled" || isEndWithoutSuccess(state) || record.isEntry !== true) return null;
+  if (outcome === "cancelled" || isEndWithoutSuccess(state)) return null;
+  const inBacklog = records.filter(({ position, isEntry }) => !isEntry && position.startsWith(`${topic}:`));
+  if (isUnfinished(deriveIdState(rows, inBacklog).state)) return null;
   return { outcome, text: `${endText(row)}; another record of its id, ${record.position}, waits and may still run` };
 }

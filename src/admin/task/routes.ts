@@ -41,10 +41,10 @@ export const taskResultsRoute: Route<RouteContext> = {
   forReaders: true,
   // Clients poll this route, and that must not use up the rate limit that their cancels need.
   unlimited: true,
-  async respond({ request }, { node, results }) {
+  async respond({ request, query }, { node, results }) {
     const { topic, ids } = readResultsRequest(await readBody(request, BODY_BYTES_MAX));
     requireTopic(topic, node.names.topics);
-    const found = await results.find(topic, ids);
+    const found = await results.find(topic, ids, query.has("knownEnds"));
     const knownEnds = found.map(({ knownEnd }) => knownEnd);
     return json({ results: found.map(({ result }) => result), ...(knownEnds.some(Boolean) && { knownEnds }) });
   },
