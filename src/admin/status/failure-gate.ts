@@ -46,8 +46,8 @@ export function behindFailureGate(type: TaskType, gate: () => FailureGate): Task
 export class FailureGate {
   readonly #node: Sources["node"];
   readonly #lookUps: FailureLookUps;
-  /** By topic: the time of the first verdict "unsure" since the last "call". */
-  readonly #unsureSinceMs = new Map<string, number>();
+  /** By topic: the present series of verdicts "unsure". A "call" ends it, and so does a minute without any. */
+  readonly #unsure = new Map<string, { readonly sinceMs: number; readonly lastMs: number }>();
 
   constructor(sources: Sources) {
     this.#node = sources.node;
@@ -63,7 +63,7 @@ export class FailureGate {
     const found = await answerWithin(this.#lookUps.find(failed, attempt), withinMs).catch(() => null);
     const verdict = found === null ? "unsure" : judge(failed, found);
     // The other verdicts can come from the rows alone, while the search of the backlog keeps failing.
-    if (verdict === "call") this.#unsureSinceMs.delete(failed.topic);
+    if (verdict === "call") this.#unsure.delete(failed.topic);
     if (verdict === "skip") attempt.log.info("onFailed is skipped", { taskId: failed.id, state: found!.state });
     if (verdict === "call" || verdict === "skip") return verdict === "call";
 
@@ -72,8 +72,10 @@ export class FailureGate {
     const waitedMs = Math.abs(nowMs - call.timestampMs);
     let leftMs = WAIT_MS_MAX - waitedMs;
     if (verdict === "unsure") {
-      const unsureMs = Math.min(waitedMs, nowMs - this.#unsureSinceMs.getOrInsert(failed.topic, nowMs));
-      leftMs = Math.min(leftMs, UNSURE_MS_MAX - unsureMs);
+      const series = this.#unsure.get(failed.topic);
+      const sinceMs = series !== undefined && nowMs - series.lastMs < UNSURE_MS_MAX ? series.sinceMs : nowMs;
+      this.#unsure.set(failed.topic, { sinceMs, lastMs: nowMs });
+      leftMs = Math.min(leftMs, UNSURE_MS_MAX - Math.min(waitedMs, nowMs - sinceMs));
     }
     if (leftMs > 0) throw new Snooze(Math.min(Math.max(waitedMs, SNOOZE_MS.min), SNOOZE_MS[verdict], leftMs));
     const why = verdict === "wait" ? "another record of its id still waits or runs" : "its id could not be looked up";

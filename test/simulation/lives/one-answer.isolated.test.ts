@@ -44,6 +44,14 @@ class Shop {
     await Bun.sleep(10_000);
   }
 
+  /** The outcome that one poll of a `wait` of 0.6.0 gets. */
+  async pollAsOlderClient(): Promise<string | undefined> {
+    const body = JSON.stringify({ topic: TOPIC, ids: [ID] });
+    const request = { method: "POST", headers: { "content-type": "application/json" }, body };
+    const response = await fetch(`${nodeUrls(this.cell)[0]}/tasks/results`, request);
+    return JSON.parse(await response.text()).results[0]?.outcome;
+  }
+
   /** What `status`, `task` and `wait` say. */
   async answers(id = ID): Promise<string[]> {
     const { status, task, wait } = this.client;
@@ -104,6 +112,33 @@ test("a planned payment outlives the death of another record, although the dedup
     expect((await shop.client.wait(TOPIC, ID, { timeoutMs: 500 })).text).toMatch(/another record of its id, .*:1,/);
     expect((await shop.client.wait(TOPIC, ID)).outcome).toBe("executed");
     await Bun.sleep(40_000);
+    expect(shop.calls).toEqual([]);
+  });
+});
+
+test("an older client hears of a death at once while an earlier record is delayed or due, but not after a new send", () => {
+  inShop({ runs: [dies], nodes: 1 }, async (shop) => {
+    await shop.send({ inMs: 40_000 });
+    await shop.send();
+    expect(await shop.pollAsOlderClient()).toBe("dead");
+    await shop.act({ action: "pause", why: "a repair" });
+    await Bun.sleep(20_000);
+    expect([(await shop.answers())[2], await shop.pollAsOlderClient()]).toEqual(["dead at the timeout", "dead"]);
+    await shop.client.send(TOPIC, 1, { id: ID });
+    expect([await shop.pollAsOlderClient(), (await shop.answers())[2]]).toEqual([undefined, "throws at the timeout"]);
+  });
+});
+
+test("a call goes on waiting for another record when two look-ups fail, minutes apart", () => {
+  inShop({ runs: [dies], nodes: 1 }, async (shop) => {
+    using search = spyOn(shop.cell.nodes.get("a")!.operator!.decisions, "findStored");
+    await shop.send({ inMs: HOUR_MS / 2 });
+    await shop.send();
+    for (let failures = 0; failures < 2; failures++) {
+      search.mockClear().mockResolvedValueOnce({ backlog: null, later: null });
+      while (search.mock.calls.length === 0) await Bun.sleep(1_000);
+      await Bun.sleep(70_000);
+    }
     expect(shop.calls).toEqual([]);
   });
 });
