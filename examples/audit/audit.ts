@@ -7,7 +7,7 @@ const NAMES = `
   executed:6 checked:6 duplicate:6 dropped:4 dead:2 deadUnclear:4 parked:4 conflict:2 executedElsewhere:5
   failedElsewhere:1 unclearElsewhere:3 invalid:2 failedForGood:2 poison:4 postponed:2 postponedUnclear:4
   hanging:4 hangEnded:4 passedBy:2 decided:2 happened:6 notHappened:4 dismissed:2 stale:2 cancelling:4
-  cancelled:4 tooLate:2 filtered:2 rescheduled:4`;
+  cancelled:4 tooLate:2 filtered:2 rescheduled:4 doubtKept:4`;
 const ENDS = [...NAMES.matchAll(/(\w+):(\d)/g)].map(([, end, weight]) => [end!, Number(weight)] as const);
 
 type Columns = { [name in "plus" | "ends" | "attempts" | "runMs" | "agoMs" | "ids"]?: Uint8Array };

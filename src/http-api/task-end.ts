@@ -100,6 +100,7 @@ const DISPLAY_OUTCOME_BY_END: Readonly<Record<EndName, DisplayOutcome>> = {
   cancelled: "cancelled",
   tooLate: "decided",
   rescheduled: "later",
+  doubtKept: "decided",
 };
 
 const NAMES = new Map<number, EndName>(Object.entries(JournalOutcome).map(([name, end]) => [end, name as EndName]));

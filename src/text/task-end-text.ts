@@ -96,6 +96,8 @@ function outcomeText(task: TaskEnd): string {
       return `later: ${whoText(task)} has rescheduled it`;
     case "tooLate":
       return `decided in vain: ${decisionText(task)}, but it had begun or ended`;
+    case "doubtKept":
+      return "decided: an earlier run was in doubt, and this row keeps that known after a rollback";
     default:
       return end satisfies never;
   }

@@ -450,7 +450,22 @@ test.each([
   },
 );
 
-test.each(["cancelling", "cancelled", "rescheduled", "notHappened"] as const)(
+test.each([
+  [1, "rescheduled", ["granted", "granted"]],
+  [2, "rescheduled", ["keepDoubt", "granted"]],
+  [2, "tooLate", ["keepDoubt", "committed"]],
+] as const)("J14: after %d reschedules and a doubt, the result %s is followed by %j", (earlier, result, verdicts) => {
+  const cell = Cell.after(JournalOutcome.postponed);
+  cell.step({ type: "members", members: [...cell.leader.state.registered], allSupportRowKinds: true });
+  for (let origin = 400; origin < 400 + earlier; origin++)
+    for (const end of [JournalOutcome.cancelling, JournalOutcome.rescheduled])
+      cell.row(origin + 50, end, decisionOf("reschedule", 0, origin));
+  cell.row(7, JournalOutcome.postponedUnclear).row(2, JournalOutcome.cancelling, RESCHEDULE);
+  const ends = [JournalOutcome[result], JournalOutcome.doubtKept];
+  expect(ends.map((end) => cell.row(2, end, RESCHEDULE).ask(2, RESCHEDULE))).toEqual([...verdicts]);
+});
+
+test.each(["cancelling", "cancelled", "rescheduled", "notHappened", "doubtKept"] as const)(
   "J4: no number of rows %s evicts a row in doubt from the index",
   (end) => {
     const cell = Cell.after(JournalOutcome.postponed);

@@ -37,32 +37,37 @@ test("J14: a leader of 0.5.0 refuses the cancel, and its nodes obey the decision
   expect(await cell.command(["task", "ended"], old).text()).toStartWith("ended: cancelled");
 });
 
-test("J14: a third reschedule of a task in doubt works once no node of 0.6.0 is left, and outlasts a rollback", async () => {
-  await using cell = await PaymentCell.open("kinds", null);
-  await cell.admin.createTopic(cell.name, 1);
-  const old = await cell.checkOut("97e5ecfb");
-  const reschedule = (...time: string[]) =>
-    cell
-      .command(["reschedule", cell.name, "pay", ...time])
-      .nothrow()
-      .text();
+test.each(["task", "duplicate"])(
+  "J14: a third reschedule in doubt works without nodes of 0.6.0, and a rollback checks the %s",
+  async (next) => {
+    await using cell = await PaymentCell.open("kinds", null);
+    await cell.admin.createTopic(cell.name, 1);
+    const old = await cell.checkOut("97e5ecfb");
+    const reschedule = (...time: string[]) =>
+      cell
+        .command(["reschedule", cell.name, "pay", ...time])
+        .nothrow()
+        .text();
 
-  await start(cell, TODAY, old);
-  await cell.send([{ id: "pay", name: "pay", runAt: Date.now() + 86_400_000 }]);
-  await cell.settled();
-  expect(await reschedule("--run-at", "2099-01-01T00:00:00Z")).toContain("1 rescheduled");
-  await cell.waitFor("the second reschedule", async () => (await reschedule("--now")).includes("1 rescheduled"));
-  await cell.waitFor("the move in doubt", async () =>
-    JSON.stringify(await cell.ask("/task/story?id=pay")).includes("postponedUnclear"),
-  );
-  expect(await reschedule("--now")).toContain("1 too late");
+    await start(cell, TODAY, old);
+    await cell.send([{ id: "pay", name: "pay", runAt: Date.now() + 86_400_000 }]);
+    await cell.settled();
+    expect(await reschedule("--run-at", "2099-01-01T00:00:00Z")).toContain("1 rescheduled");
+    await cell.waitFor("the second reschedule", async () => (await reschedule("--now")).includes("1 rescheduled"));
+    await cell.waitFor("the move in doubt", async () =>
+      JSON.stringify(await cell.ask("/task/story?id=pay")).includes("postponedUnclear"),
+    );
+    expect(await reschedule("--now")).toContain("1 too late");
 
-  await start(cell, TODAY, TODAY);
-  await cell.command(["pause", cell.name, "--why", "a rollback"]);
-  expect(await reschedule("--now")).toContain("1 rescheduled");
+    await start(cell, TODAY, TODAY);
+    await cell.command(["pause", cell.name, "--why", "a rollback"]);
+    const time = next === "task" ? ["--now"] : ["--run-at", "2099-01-02T00:00:00Z"];
+    expect(await reschedule(...time)).toContain("1 rescheduled");
 
-  await start(cell, old, old);
-  await cell.command(["resume", cell.name], old);
-  await cell.waitFor("the second run", () => namesOf(cell.paid()).lastIndexOf("run") > 0);
-  expect(namesOf(cell.paid())).toEqual(["run", "check", "run"]);
-});
+    await start(cell, old, old);
+    if (next === "duplicate") await cell.send([{ id: "pay", name: "pay" }]);
+    await cell.command(["resume", cell.name], old);
+    await cell.waitFor("the second run", () => namesOf(cell.paid()).lastIndexOf("run") > 0);
+    expect(namesOf(cell.paid())).toEqual(["run", "check", "run"]);
+  },
+);

@@ -170,7 +170,7 @@ describe("decoder", () => {
     expect(refusalOf(verdicts([1, 2, 3], [5], []))).toContain("grantNumbers");
     expect(refusalOf(verdicts([1, 2, 3], [5, 6], [1]))).toContain("attempts");
     expect(refusalOf(verdicts([0], [], []))).toContain("results");
-    expect(refusalOf(verdicts([20], [], []))).toContain("results");
+    expect(refusalOf(verdicts([21], [], []))).toContain("results");
     const { duplicate, conflict } = ClaimVerdict;
     expect(refusalOf(verdicts([duplicate, conflict], [], [], [1, 2, 3, 4, 5, 6, 7, 8, 9, 10]))).toBe("");
     expect(refusalOf(verdicts([conflict], [], [], [1, 2, 3, 4]))).toContain("4 words for 1 duplicates and conflicts");

@@ -132,9 +132,9 @@ class HistoryDeduplicator {
 
   add(task: TaskEnd): void {
     // The row of an operator's request has the same position as the row of its result, and often the same class. Both
-    // must be shown, so a request gets a key of its own.
+    // must be shown, so a request gets a key of its own, as does the row that can follow a result.
     const isRequest = task.end === "decided" || task.end === "cancelling";
-    const kind = isRequest ? task.end : toDedupClass(JournalOutcome[task.end]);
+    const kind = isRequest || task.end === "doubtKept" ? task.end : toDedupClass(JournalOutcome[task.end]);
     const key = `${task.topic}:${task.partition}:${task.offset}:${kind}`;
     const hasDetails = !isSecondHand(task);
     const known = this.#hasDetails.get(key);

@@ -211,12 +211,13 @@ function applyVerdict(state: MemberState, partition: PartitionState, answer: Tas
       // the other nodes to acknowledge it.
       if (doubt?.wasNudged === true) doubt.nudge(now);
       return;
-    // These four verdicts are about an operator's decision, and `takeDecisionVerdict` has taken those that fit their
+    // These five verdicts are about an operator's decision, and `takeDecisionVerdict` has taken those that fit their
     // record.
     case ClaimVerdict.announce:
     case ClaimVerdict.counts:
     case ClaimVerdict.stale:
     case ClaimVerdict.tooLate:
+    case ClaimVerdict.keepDoubt:
       doubt?.askAgain(now + state.ctx.settings.doubtIntervalMs);
       return;
     case ClaimVerdict.full:

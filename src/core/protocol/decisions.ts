@@ -68,9 +68,9 @@ export function findDecidedRecord(decision: Decision, partitionId: PartitionId, 
   return decision.isMark && !isLater(partitionId) ? [partitionOf(partitionId), offset] : decision.answers;
 }
 
-/** Whether a journal row with this `JournalOutcome` announces a decision or has its result. */
+/** Whether a journal row with this `JournalOutcome` announces a decision, has its result, or follows that. */
 export function isDecisionRow(end: number): boolean {
-  return (end >= JournalOutcome.decided && end <= JournalOutcome.tooLate) || end === JournalOutcome.rescheduled;
+  return end >= JournalOutcome.decided && end <= JournalOutcome.doubtKept && end !== JournalOutcome.filtered;
 }
 
 /** Whether a journal row with this `JournalOutcome` only announces a decision, whose result is in a later row. */

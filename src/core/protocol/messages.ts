@@ -67,11 +67,12 @@ export const ClaimVerdict = {
   failed: 13, // this record is finished, and its task never had an effect
   unclear: 14, // this record is finished, and it is not known whether its task ran
   park: 15, // the task's original record may still run, and waiting for it could last for ever (J6)
-  // These four answer the record of an operator's decision (J14). The node writes a journal row, and asks again.
+  // These five answer the record of an operator's decision (J14). The node writes a journal row, and asks again.
   announce: 16, // write the row that announces the decision
   counts: 17, // the decision takes effect
   stale: 18, // another decision came first, or the task has ended in another way since
   tooLate: 19, // the task to be cancelled has ended already, or may have run
+  keepDoubt: 20, // write the row `doubtKept`; only if all nodes have revision 11
 } as const;
 export type ClaimVerdict = (typeof ClaimVerdict)[keyof typeof ClaimVerdict];
 

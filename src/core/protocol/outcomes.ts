@@ -38,6 +38,7 @@ export const JournalOutcome = {
   tooLate: 27, // the cancel does nothing, because the task has ended or may have run
   filtered: 28, // the definition's `filter` returned false for its record
   rescheduled: 29, // like `cancelled`, and the record of the decision becomes the task's original record
+  doubtKept: 30, // follows a decision's result, and means nothing here. Releases before 0.7.0 read it as a doubt
 } as const;
 export type JournalOutcome = (typeof JournalOutcome)[keyof typeof JournalOutcome];
 
@@ -84,6 +85,7 @@ const CLASSES: Readonly<Record<keyof typeof JournalOutcome, DedupClass>> = {
   cancelling: DedupClass.unknown,
   cancelled: DedupClass.unknown,
   rescheduled: DedupClass.unknown,
+  doubtKept: DedupClass.unknown,
 };
 
 const CLASS_OF = new Uint8Array(256);

@@ -15,6 +15,7 @@ export const RowKind = {
   notHappened: 4,
   cancellingOrRescheduled: 5,
   cancelled: 6,
+  doubtKept: 7,
 } as const;
 export type RowKind = (typeof RowKind)[keyof typeof RowKind];
 
@@ -24,6 +25,7 @@ export const DECISION_KINDS: ReadonlyMap<number, RowKind> = new Map([
   [JournalOutcome.cancelling, RowKind.cancellingOrRescheduled],
   [JournalOutcome.rescheduled, RowKind.cancellingOrRescheduled],
   [JournalOutcome.cancelled, RowKind.cancelled],
+  [JournalOutcome.doubtKept, RowKind.doubtKept],
 ]);
 
 const KIND_OF = Uint8Array.from({ length: 256 }, (_, outcome) => DECISION_KINDS.get(outcome) ?? toDedupClass(outcome));
@@ -38,5 +40,5 @@ export function classOfKind(kind: number): DedupClass {
 }
 
 export function isRowKind(value: number): value is RowKind {
-  return value >= RowKind.failed && value <= RowKind.cancelled;
+  return value >= RowKind.failed && value <= RowKind.doubtKept;
 }

@@ -290,4 +290,5 @@ export const ENDS: Readonly<Record<keyof typeof JournalOutcome, Staging>> = {
   decided: NO_END,
   stale: NO_END,
   cancelling: NO_END,
+  doubtKept: NO_END,
 };

@@ -14,7 +14,7 @@
 import { ROWS_PER_KIND_MAX } from "../../journal/id-segment.ts";
 import { topicIndexOf, type RecordPosition } from "../../protocol/identity.ts";
 import { ClaimVerdict, GrantPhase } from "../../protocol/messages.ts";
-import { DedupClass, JournalOutcome } from "../../protocol/outcomes.ts";
+import { DedupClass, JournalOutcome, toDedupClass } from "../../protocol/outcomes.ts";
 import { isFinalPhase } from "../../replica/partition-table.ts";
 import { isOverruledByOperator, isSamePosition, putsInDoubt, type TaskRow } from "../dedup/task-rows.ts";
 import type { Question } from "./question.ts";
@@ -107,4 +107,23 @@ function wouldHideDoubt({ leader, partitionId, hash, decided }: Question, rows: 
   if (indexed.length < ROWS_PER_KIND_MAX || !hasDoubt(indexed.at(-1)!)) return false;
   // A decision to run a parked record may have overruled all the first rows (J8).
   return decided !== null || !indexed.slice(0, ROWS_PER_KIND_MAX - 1).some(hasDoubt);
+}
+
+/**
+ * Without older nodes, a decision goes ahead where `wouldHideDoubt` would stop it. But after a rollback, 0.6.0 builds its
+ * index from the same rows. So such a decision ends with a row `doubtKept`, which 0.6.0 keeps as the newest, and reads
+ * as a doubt, like any outcome that it does not know. Call this once the decision has its result, with all rows.
+ */
+export function mustKeepDoubt(question: Question, rows: readonly TaskRow[]): boolean {
+  const { leader, decided } = question;
+  const isWritten = rows.some((row) => row.end === JournalOutcome.doubtKept && isSamePosition(row, question));
+  if (!leader.allSupportRowKinds || isWritten) return false;
+  const unknown = rows.filter(({ end }) => toDedupClass(end) === DedupClass.unknown);
+  const offsets = [...new Set(unknown.map(({ at }) => at))];
+  const evicted = new Set(offsets.slice(ROWS_PER_KIND_MAX - 1, -1));
+  // A decision to run a parked record has overruled the rows up to that record's (J8).
+  const doubts = unknown
+    .slice(unknown.findIndex((row) => isSamePosition(row, decided)) + 1)
+    .filter((row) => putsInDoubt(row) && !isOverruledByOperator(row, rows));
+  return doubts.length > 0 && doubts.every(({ at }) => evicted.has(at));
 }

@@ -32,6 +32,7 @@ import {
   hasOnlyOlderDoubts,
   isTakenUp,
   mayAskCheck,
+  mustKeepDoubt,
   settleCancelInDoubt,
   settleRescheduleInDoubt,
 } from "./decisions-in-doubt.ts";
@@ -61,6 +62,10 @@ export function settleDecision(
   const own = rows.filter((row) => isSamePosition(row, question));
   if (own.some(({ end }) => end === JournalOutcome.happened)) revokeOthers(question);
   const result = own.find(({ end }) => isDecisionRow(end) && !isAnnouncement(end));
+  if (result !== undefined && endsRequeuedRecords(decision.action) && mustKeepDoubt(question, rows)) {
+    leader.openDecisions.waitForRow(asker.incarnation, partitionId);
+    return ClaimVerdict.keepDoubt;
+  }
   // A reschedule that has taken effect is granted, so that the node requeues the task with its new time.
   // The verdict is `adopted` instead if the entry is dirty (the record may have run), and `full` if it has no room.
   if (result?.end === JournalOutcome.rescheduled && !rows.some((row) => needsNoRequeue(question, row)))
