@@ -87,7 +87,7 @@ export interface NodeSetting {
   readonly variables?: Readonly<Record<string, string>>;
 }
 
-function addressOf(node: ChildProcess): string | undefined {
+export function addressOf(node: ChildProcess): string | undefined {
   return /"httpAddress":"([^"]+)"/.exec(node.output())?.[1];
 }
 
