@@ -24,14 +24,14 @@
 import { DedupClass, JournalOutcome } from "../../core/protocol/outcomes.ts";
 import { putsInDoubt, type TaskRow } from "../../core/leader/dedup/task-rows.ts";
 import type { PositionInTopic } from "../../core/protocol/events.ts";
-import { VouchError } from "../../util/errors.ts";
 import { endsWithin } from "../../util/waiting.ts";
 import { cancelRecord, checkableCancelRecord, rescheduleRecord } from "../../records/decision.ts";
 import { parseRunAt } from "../../records/later.ts";
 import { isTickOffset } from "../../records/tick.ts";
 import type { FoundRecord } from "./backlog-index.ts";
+import { catchUp } from "./catch-up.ts";
 import { findDoubtOffset } from "./doubt-offset.ts";
-import { isCancelled, isLostReschedule, waitsAlone } from "./earlier-decisions.ts";
+import { findWaitingReruns, isCancelled, isLostReschedule, waitsAlone } from "./earlier-decisions.ts";
 import { findOpenDeadLetters, OPEN_DEAD_LETTER } from "./open-dead-letters.ts";
 import type { SelectedTask } from "./task-selector.ts";
 import {
@@ -56,6 +56,8 @@ import {
   MARKED_AND_DUE,
   MARKED_IN_DOUBT,
   mayHaveRun,
+  NOT_REACHED,
+  RERUN_WAITS,
   tooLateText,
   whyTooLate,
 } from "./too-late.ts";
@@ -130,7 +132,7 @@ export class CancelOrReschedule {
     // they could become due meanwhile.
     const search = records.inBacklog(this.#ids, commits, signal);
     search.catch(() => undefined);
-    let [laterRecords] = await Promise.all([readLaterRecords(), this.#catchUp()]);
+    let [laterRecords] = await Promise.all([readLaterRecords(), catchUp(this.#options)]);
     tally.activity = "";
     const deadLetters = this.#findOpenDeadLetters(laterRecords);
     // A cancel can wait long for its check, and the tasks of the backlog could start meanwhile.
@@ -153,14 +155,17 @@ export class CancelOrReschedule {
       await this.#handleBacklogRecords(unmoved(), commits);
       // Step 3: the tasks that have moved to `.later` during step 2.
       if (!found.every((each) => this.#cancelledOrigins.has(positionOf(each).join())))
-        [laterRecords] = await Promise.all([readLaterRecords(), this.#catchUp()]);
+        [laterRecords] = await Promise.all([readLaterRecords(), catchUp(this.#options)]);
       const undecided = laterRecords.filter((each) => !decided.has(originOf(each)));
       await decide(await this.#selectForDecision(undecided, commits), tally);
     }
-    // Step 4: the ids that were not found, and the tasks that run.
+    // Step 4: the reruns, the ids that were not found, and the tasks that run.
     for (const id of this.#running.keys()) this.#takeRequestedId(id);
+    for (const id of await findWaitingReruns(view, laterRecords))
+      if (!this.#running.has(id))
+        tally.count(this.#takeRequestedId(id), "too-late", RERUN_WAITS, { mayStillRun: true });
     await this.#countNotFound(laterRecords);
-    await Promise.all([decisions, this.#awaitRunning()]);
+    await Promise.all([decisions, this.#awaitRunning(found, laterRecords)]);
     for (const id of await deadLetters) if (!this.#endedIds.has(id)) tally.warn(id, OPEN_DEAD_LETTER);
   }
 
@@ -172,7 +177,7 @@ export class CancelOrReschedule {
     return ids.map((id) => this.#requestedIds.get(id)!);
   }
 
-  async #awaitRunning(): Promise<void> {
+  async #awaitRunning(found: readonly FoundRecord[], laterRecords: readonly LaterRecord[]): Promise<void> {
     const { view, request, tally, signal } = this.#options;
     const awaited: RunningAttempt[] = [];
     for (const attempt of this.#running.values())
@@ -186,7 +191,17 @@ export class CancelOrReschedule {
       waitMs: this.#options.waitMs,
       signal,
       onNoEffect: (ids) => this.#runSecondPass(ids),
-      onTooLate: (id, state, isRunning) => this.#countTooLate(id, state, isRunning),
+      onTooLate: (id, state, isRunning) => {
+        this.#countTooLate(id, state, isRunning);
+        // The id's other records got no decision while it ran, and its death does not end them.
+        const origins = new Set([
+          ...found.filter((each) => this.#requestedIds.get(each.id) === id).map((each) => positionOf(each).join()),
+          ...laterRecords.filter((each) => each.task && view.lazyIndex.index.isTask(each.unresolved, id)).map(originOf),
+        ]);
+        if (state !== "failed" || origins.size < 2) return;
+        tally.total++;
+        tally.count(id, "too-late", NOT_REACHED, { mayStillRun: true });
+      },
     });
     if (tally.activity === AWAITS_ATTEMPTS) tally.activity = activity;
   }
@@ -305,7 +320,7 @@ export class CancelOrReschedule {
       }
       commits = null;
     }
-    await this.#catchUp(position);
+    await catchUp(this.#options, position);
     // Another record with the same id may have run meanwhile.
     const rows = await this.#readRows(cancelled);
     for (const id of cancelled)
@@ -417,7 +432,7 @@ export class CancelOrReschedule {
   async #countNotFound(laterRecords: readonly LaterRecord[]): Promise<void> {
     const { view, tally } = this.#options;
     const { index } = view.lazyIndex;
-    if (this.#withoutResult.size > 0) await this.#catchUp();
+    if (this.#withoutResult.size > 0) await catchUp(this.#options);
     const failed = new Set(
       laterRecords.flatMap(({ unresolved, task }) => (task === null ? index.storedId(unresolved.taskId) : [])),
     );
@@ -461,21 +476,6 @@ export class CancelOrReschedule {
    */
   #readRows(ids: readonly string[]): Promise<Map<string, TaskRow[]>> {
     return this.#options.view.readRows(new Set(ids), DedupClass.unknown);
-  }
-
-  /** Waits until this node has read the journal up to `end`. By default, that is where it ends now. */
-  async #catchUp(end?: number): Promise<void> {
-    const { view, signal } = this.#options;
-    const { core, parts } = view.node;
-    const logEnd = end ?? (await parts.journal.scan.end());
-    const beganAtMs = performance.now();
-    while (core.ids.readTo < logEnd) {
-      signal.throwIfAborted();
-      if (performance.now() > beganAtMs + ACTION_TIMEOUT_MS)
-        throw new VouchError("unavailable", "this node is behind the journal");
-      parts.journal.pace.hurry();
-      await backOff(beganAtMs);
-    }
   }
 
   /**

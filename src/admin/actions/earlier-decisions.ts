@@ -1,8 +1,9 @@
-/** What earlier cancels and reschedules have done to a task's records, according to its journal rows (J14). */
+/** What earlier decisions have done to a task's records, according to its journal rows (J14). */
 import { isSamePosition, summarizeCancels, type TaskRow } from "../../core/leader/dedup/task-rows.ts";
+import { isAnnouncement, isRerun } from "../../core/protocol/decisions.ts";
 import type { PositionInTopic } from "../../core/protocol/events.ts";
 import { JournalOutcome } from "../../core/protocol/outcomes.ts";
-import { mayHaveRun } from "./too-late.ts";
+import { isExecuted, mayHaveRun } from "./too-late.ts";
 import type { LocalTopicView } from "./topic-view.ts";
 import type { LaterRecord } from "./unfinished-records.ts";
 
@@ -33,4 +34,26 @@ export function waitsAlone(view: LocalTopicView, ofId: readonly LaterRecord[], r
     new Set(left.map(({ task }) => task?.rescheduledAt)).size === 1 &&
     left.every(({ task }) => task?.decision?.action !== "cancel")
   );
+}
+
+/**
+ * Returns the stored ids that have a rerun which may still start, as in a pause. Neither a marker nor a decision reaches
+ * it. A rerun's record stays until the next commit, so only its row shows in time that it has ended or moved.
+ */
+export async function findWaitingReruns(view: LocalTopicView, found: readonly LaterRecord[]): Promise<Set<string>> {
+  const reruns = found.flatMap(({ unresolved, task, due }) =>
+    due !== null && task?.decision && isRerun(task.decision.action)
+      ? {
+          id: view.lazyIndex.index.storedId(unresolved.taskId),
+          partitionId: view.partitionIdOf(due[0]),
+          offset: due[1],
+        }
+      : [],
+  );
+  const rowsById = await view.readRows(new Set(reruns.map(({ id }) => id)));
+  const waiting = reruns.filter((rerun) => {
+    const rows = rowsById.get(rerun.id)!;
+    return !isExecuted(rows) && !rows.some((row) => isSamePosition(row, rerun) && !isAnnouncement(row.end));
+  });
+  return new Set(waiting.map(({ id }) => id));
 }

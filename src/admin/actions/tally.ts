@@ -156,15 +156,21 @@ export class Tally {
       : result;
   }
 
-  /** An id that was sent twice has two results, and the client passes on only the one that is too late. */
-  #mentionOtherRecord(result: TaskActionResult): TaskActionResult {
-    if (result.outcome !== "too-late") return result;
-    const other = this.#asAsked.find(
-      ({ id, outcome }) => id === result.id && (outcome === "cancelled" || outcome === "rescheduled"),
-    );
-    if (other === undefined) return result;
+  /**
+   * An id that was sent twice has two results, and the client passes on only one that is too late or pending. Alone,
+   * its "gets no further attempt" would be taken for a promise about the id.
+   */
+  #mentionOtherRecords(result: TaskActionResult): TaskActionResult {
+    if (result.outcome !== "too-late" && result.outcome !== "pending") return result;
     const advice = `repeat the ${this.#request.action} for this one, unless it has ended`;
-    return { ...result, text: `${result.text}; another record with this id was ${other.outcome}: ${advice}` };
+    const mentions = [...this.#others, ...this.#asAsked]
+      .filter(({ id, text }) => id === result.id && text !== result.text)
+      .map(({ outcome, text }) =>
+        outcome === "cancelled" || outcome === "rescheduled"
+          ? `another record with this id was ${outcome}: ${advice}`
+          : `another record with this id: ${text}`,
+      );
+    return { ...result, text: [result.text, ...new Set(mentions)].join("; ") };
   }
 
   #progress(state: ActionProgress["state"], parts: readonly string[]): ActionProgress {
@@ -172,9 +178,9 @@ export class Tally {
     const tasks =
       state === "running"
         ? []
-        : [...this.#others.map((each) => this.#mentionOtherRecord(each)), ...this.#asAsked]
+        : [...this.#others, ...this.#asAsked]
             .slice(0, TASKS_MAX)
-            .map((each) => this.#addWarning(each));
+            .map((each) => this.#addWarning(this.#mentionOtherRecords(each)));
     const text = parts.filter((part) => part !== "").join("; ");
     const { total, sent } = this;
     return { action, topic, dryRun, total, sent, outcomes: { ...this.#outcomes }, tasks, state, text };

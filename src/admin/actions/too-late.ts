@@ -32,6 +32,8 @@ const TEXTS: Readonly<Record<TooLate, string>> = {
 export const ENDED_OR_IN_DOUBT =
   "it has ended, or an attempt may have had its effect; unless it has ended, it may run again";
 export const HAS_HUNG = "its handler has hung, and the task waits for its end, or for a restart of its node";
+export const RERUN_WAITS = "a rerun of it is stored, and cannot be taken back; `vouch pause --why TEXT` holds it back";
+export const NOT_REACHED = "it was left alone while the other one ran, and may still run: repeat the call";
 const DECIDE_NOW = "`vouch reschedule --now` lets its check or onUnknown decide at once";
 const NO_ATTEMPT = "after an earlier cancel, the task gets no further attempt";
 export const MARKED_IN_DOUBT = `an attempt may have had its effect; ${NO_ATTEMPT}; ${DECIDE_NOW}`;
