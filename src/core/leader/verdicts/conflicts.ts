@@ -37,14 +37,30 @@ export function isConflict({ leader, partitionId, payload }: Question, other: Pa
 }
 
 /**
+ * The row of a close with "happened" has no payload. The payload that has happened is the one that was in doubt then.
+ * Returns `first` with that hash, or unchanged if it has its own or there is none.
+ */
+export function withPayloadOfClosed(question: Question, first: FirstRun): FirstRun | "wait" {
+  const { leader, asker, partitionId, hash, id, payload } = question;
+  if (isKnown(first) || id === null || payload === null) return first;
+  const rows = leader.dedup.listRows({ partitionId, hash, id }, asker.incarnation, 0);
+  if (rows === null) return "wait";
+  const close = rows.findIndex(({ end }) => end === JournalOutcome.happened);
+  const closed = close < 0 ? null : findDoubtInRows(rows.slice(0, close));
+  return closed === null ? first : { ...first, payloadHi: closed.payloadHi, payloadLo: closed.payloadLo };
+}
+
+/**
  * For a task id in doubt: returns the record that may have run, if the asked one is in conflict with it. A check cannot
  * tell the two apart, so it would answer for both.
  */
 export function findConflictInDoubt(question: Question): HashedRecord | "wait" | null {
   const { leader, asker, partitionId, offset, table, hash, id, lastRunEnd, isInDoubtByHeader, decided, decision } =
     question;
-  // The asked record itself may have run, or an operator has decided about it.
-  const isOwnDoubt = lastRunEnd !== LastRunEnd.none || isInDoubtByHeader || decided !== null || decision !== null;
+  // The asked record itself may have run, or an operator has decided about it. The header of a requeued record does not
+  // show that: while it waits, it gets the doubt of any record with its id (J13).
+  const isRedrivenInDoubt = isInDoubtByHeader && question.requeuedFrom === null;
+  const isOwnDoubt = lastRunEnd !== LastRunEnd.none || isRedrivenInDoubt || decided !== null || decision !== null;
   if (id === null || question.payload === null || isOwnDoubt) return null;
   const rows = leader.dedup.listRows({ partitionId, hash, id }, asker.incarnation, 0);
   if (rows === null) return "wait";
@@ -58,28 +74,34 @@ export function findConflictInDoubt(question: Question): HashedRecord | "wait" |
 
 /**
  * Returns the task's newest row if that leaves it in doubt. Older rows do not count, so a dead task can be repaired.
+ * But the row with which a reschedule requeues its task settles nothing: the doubt from its `since` on has moved along.
  */
 function findDoubtInRows(rows: readonly TaskRow[]): TaskRow | null {
   const conflicts = rows.filter(({ end }) => end === JournalOutcome.conflict);
-  const last = rows.findLast(
+  const ends = rows.filter(
     (row) => isKnown(row) && !isDecisionRow(row.end) && !conflicts.some((conflict) => isSamePosition(row, conflict)),
   );
-  if (last === undefined || last.end === JournalOutcome.deadUnclear) return null;
+  const newest = ends.at(-1);
+  if (newest === undefined) return null;
+  const reschedule = rows.find((row) => row.end === JournalOutcome.rescheduled && isSamePosition(row, newest));
+  const since = reschedule?.decision?.since ?? Infinity;
+  const last = ends.findLast(({ at, end }) => at >= since && end !== JournalOutcome.postponed) ?? newest;
+  if (last.end === JournalOutcome.deadUnclear) return null;
   return putsInDoubt(last) && !isOverruledByOperator(last, rows) && !isClearedByCancel(last, rows) ? last : null;
 }
 
 /** Returns another record of the task that may have run and has no journal row yet. */
 function findDoubtInTable(question: Question, rows: readonly TaskRow[]): HashedRecord | null {
-  const { leader, partitionId, offset, hash, id, requeuedFrom } = question;
+  const { leader, partitionId, offset, hash, id } = question;
   let parked: HashedRecord | null = null;
   for (const position of leader.grants.index.others(hash.hi, hash.lo, partitionId, offset)) {
     const entry = leader.replica.table.partition(position.partitionId).read(position.offset);
     const known = leader.holders.idOf(position.partitionId, position.offset);
     if (entry === null || known?.taskId !== id || rows.some((row) => isSamePosition(row, position))) continue;
     if (isFinalPhase(entry.phase) ? entry.phase === GrantPhase.unclear : entry.dirty) return known;
-    if (entry.phase === GrantPhase.parked) parked ??= known;
+    // A parked entry can be a conflict itself, and the asked record the very task that it was in conflict with.
+    const isConflictItself = leader.grants.isUnstartedConflict(position.partitionId, position.offset);
+    if (entry.phase === GrantPhase.parked && !isConflictItself) parked ??= known;
   }
-  // A parked entry can be a conflict itself, and a requeued record may be the very task that it was in conflict with.
-  // Only a requeued record (one in `<topic>.later`) has `requeuedFrom`.
-  return requeuedFrom === null ? parked : null;
+  return parked;
 }

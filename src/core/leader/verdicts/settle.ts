@@ -40,7 +40,7 @@ import { isDonePhase, isFinalPhase, type Entry } from "../../replica/partition-t
 import type { Peer } from "../replication/peer.ts";
 import { queueVerdicts, mustRefuse, recordClaimedOffsets } from "./claims.ts";
 import { isSuspect } from "../grants/cold-start.ts";
-import { findConflictInDoubt, isConflict, toFirstRun } from "./conflicts.ts";
+import { findConflictInDoubt, isConflict, toFirstRun, withPayloadOfClosed } from "./conflicts.ts";
 import type { PriorExecution } from "../dedup/dedup-lookup.ts";
 import type { OverruledRow } from "../dedup/row-reader.ts";
 import { isOverruled, settleDecision } from "./decisions.ts";
@@ -136,7 +136,9 @@ function decide(question: Question): Answer {
   }
   const conflict = prior === "unknown" ? findConflictInDoubt(question) : null;
   if (conflict !== null) return conflict === "wait" ? ClaimVerdict.wait : dropOrPark(question, toFirstRun(conflict));
-  return typeof prior === "object" ? dropOrPark(question, prior.executed) : give(question, prior === "unknown");
+  if (typeof prior !== "object") return give(question, prior === "unknown");
+  const first = withPayloadOfClosed(question, prior.executed);
+  return first === "wait" ? ClaimVerdict.wait : dropOrPark(question, first);
 }
 
 function answerFinished(question: Question, own: Entry): Answer {
