@@ -55,6 +55,7 @@ export const SAMPLES: readonly string[] = [
   "test/client/through-a-node.",
   "test/node/crash.",
   "test/runtime/hashing/",
+  "test/simulation/lives/lives.",
   "test/simulation/mutations/list.",
   "test/simulation/requirements.",
   "test/task-types/json.",

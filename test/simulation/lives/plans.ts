@@ -1,0 +1,94 @@
+/** What can happen to one id, and to its cell meanwhile. A plan is plain data, so a failure can be pasted into a test. */
+import fc from "fast-check";
+
+const STEPS_MAX = 15;
+
+const SENDS = ["send", "send twice", "send another payload"] as const;
+const DELAYED_SENDS = ["send for later", "send another payload for later"] as const;
+/** The topic is paused, the id is sent, `cancel --waiting` takes it back, and the topic is resumed. */
+const MISTAKES = ["send and take back", "send another payload and take back"] as const;
+const CHANGES = ["cancel", "cancel waiting", "postpone", "run now"] as const;
+const DECISIONS = ["rerun", "close"] as const;
+const CHECKS = ["check is silent", "check cannot tell", "check works"] as const;
+const SECOND_ID = ["send a second id", "cancel the second id"] as const;
+const WAITS = ["wait a moment", "wait"] as const;
+const STEPS = [WAITS, SENDS, DELAYED_SENDS, MISTAKES, CHANGES, DECISIONS, CHECKS, SECOND_ID].flat();
+export type Step = (typeof STEPS)[number];
+
+const RUNS = [
+  "pays",
+  "pays slowly",
+  "pays and loses the answer",
+  "loses the request",
+  "is refused",
+  "gets a 429",
+  "snoozes",
+  "fails for good",
+  "fails slowly for good",
+] as const;
+export type Run = (typeof RUNS)[number];
+
+const INCIDENTS = ["calm", "outage", "pause", "restart", "kill"] as const;
+export type Incident = (typeof INCIDENTS)[number];
+
+export interface Life {
+  readonly steps: readonly Step[];
+  /** What the handler does in the id's first runs. All later ones pay. */
+  readonly runs: readonly Run[];
+}
+
+export interface Setting {
+  readonly nodes: 1 | 3;
+  readonly hasCheck: boolean;
+  /** The key of a record is its id. Only with "spread", each send has its own, so an id lies in several partitions. */
+  readonly keys: "plain" | "spread" | "ordered" | "limited";
+  readonly retries: "default" | "two attempts" | "retry";
+  /** They come one after the other, and hit all lives of the cell. The leader is restarted or killed. */
+  readonly incidents: readonly Incident[];
+}
+
+const settings: fc.Arbitrary<Setting> = fc.record({
+  nodes: fc.constantFrom(1, 1, 1, 3),
+  hasCheck: fc.boolean(),
+  keys: fc.constantFrom("plain", "spread", "ordered", "limited"),
+  retries: fc.constantFrom("default", "two attempts", "retry"),
+  incidents: fc.array(fc.constantFrom(...INCIDENTS), { maxLength: 4 }),
+});
+
+type Steps = fc.Arbitrary<Step[]>;
+const one = (steps: readonly Step[]): Steps => fc.tuple(fc.constantFrom(...steps));
+const upTo = (maxLength: number, steps: readonly Step[]): Steps => fc.array(fc.constantFrom(...steps), { maxLength });
+const inTurn = (...parts: Steps[]): Steps => fc.tuple(...parts).map((steps) => steps.flat());
+
+// Most steps that are drawn alone find nothing to act on. So a life consists of episodes whose steps fit together.
+const sending = fc.oneof(
+  inTurn(one(SENDS), upTo(1, WAITS), upTo(2, CHANGES)),
+  inTurn(one(DELAYED_SENDS), upTo(3, ["postpone"]), upTo(1, ["run now", "cancel"]), upTo(1, WAITS)),
+);
+const episodes = fc.oneof(
+  sending,
+  one(MISTAKES),
+  inTurn(one(["wait"]), one(DECISIONS), upTo(1, CHANGES)),
+  upTo(3, STEPS),
+  upTo(3, STEPS),
+);
+
+// A life is nearly over when its id is executed, so most runs fail.
+const runs = fc.array(fc.constantFrom(...RUNS, "pays and loses the answer"), { maxLength: 8 });
+
+const lives: fc.Arbitrary<Life> = fc.record({
+  steps: fc
+    .tuple(upTo(1, [...CHECKS, ...SECOND_ID]), sending, fc.array(episodes, { maxLength: 10 }))
+    .map((parts) => parts.flat(2).slice(0, STEPS_MAX)),
+  runs,
+});
+
+/** Unlike `lives`, this can shrink a life that it has not drawn itself. */
+export const anyLife: fc.Arbitrary<Life> = fc.record({ steps: upTo(STEPS_MAX, STEPS), runs });
+
+export const LIVES_PER_CELL = 50;
+
+export function drawCell(seed: number): { readonly setting: Setting; readonly lives: readonly Life[] } {
+  const many = fc.array(lives, { minLength: LIVES_PER_CELL, maxLength: LIVES_PER_CELL });
+  return fc.sample(fc.record({ lives: many, setting: settings }), { seed, numRuns: 1, unbiased: true })[0]!;
+}
