@@ -214,7 +214,7 @@ export class Checks {
 
   #onThrown(running: RunningCheck, thrown: unknown): void {
     if (this.#discardIfAborted(running)) return;
-    this.#options.failures.remember(running.effect, thrown);
+    this.#options.failures.rememberForTask(running.effect, thrown);
     // If an earlier run may have decoded the record that is refused now, the task stays in doubt.
     if (isInvalidRecord(thrown)) {
       this.#end(running, thrown.mayHaveRun ? "unknown" : "invalid", "", thrown);

@@ -86,7 +86,15 @@ export class FailureLog {
     });
   }
 
-  remember({ partitionId, offset, progressNote = "" }: FailedCall, thrown: unknown): void {
+  /** Keeps an attempt's error for its task, and for the overview. */
+  remember(call: FailedCall, thrown: unknown): void {
+    const error = this.rememberForTask(call, thrown);
+    const recent = this.#recent.getOrInsertComputed(topicIndexOf(call.partitionId), () => []);
+    if (recent.push({ error: withRateLimit(error, thrown), at: this.#now() }) > RECENT_MAX) recent.shift();
+  }
+
+  /** A failing check is repeated often, so in the overview its errors would crowd out those of the attempts. */
+  rememberForTask({ partitionId, offset, progressNote = "" }: FailedCall, thrown: unknown): TaskError {
     const key = `${partitionId}:${offset}`;
     this.#lastErrors.delete(key); // `set` alone would not move the key to the end of the map's order
     const own = classOf(thrown) === "InvalidRecord" ? toError(thrown).cause : thrown; // what the user's code threw
@@ -100,8 +108,7 @@ export class FailureLog {
     this.#lastErrors.set(key, last);
     if (this.#exchange?.hasRecord(partitionId, offset) === false) this.#handOver(last);
     if (this.#lastErrors.size > REMEMBERED_MAX) this.#lastErrors.delete(this.#lastErrors.keys().next().value!);
-    const recent = this.#recent.getOrInsertComputed(topicIndexOf(partitionId), () => []);
-    if (recent.push({ error: withRateLimit(error, thrown), at: this.#now() }) > RECENT_MAX) recent.shift();
+    return error;
   }
 
   /** Call this before the node loses its partitions. */

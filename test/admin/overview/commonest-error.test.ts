@@ -63,3 +63,24 @@ test("while the check's service is down, the topic quotes the check's error, and
   await waitUntil("the task's end", () => node.status()!.topicStatus![0]!.backlog === 0, 60_000);
   expect(await isQuoted()).toBe(false);
 });
+
+test("the errors of a check do not count as those of the attempts", async () => {
+  await using cell = await EmbeddedCell.open();
+  await cell.produce(
+    "orders",
+    Array.from({ length: 12 }, () => ({ value: "1" })),
+  );
+  let checks = 0;
+  const tasks = tasksOf({
+    effectSettleMs: 0,
+    execute: () => refuse("the bank is down"),
+    check() {
+      checks++;
+      return refuse("the ledger is down");
+    },
+  });
+  const node = await cell.start(tasks, { httpListen: LOCAL });
+  await waitUntil("more checks than attempts", () => checks >= 24, 60_000);
+  const { sentence } = await readJson<Overview>(fetch(`http://${node.httpAddress}/overview`));
+  expect(sentence).toBe("100 % of the attempts in orders fail, most often with Error: the bank is down");
+});
