@@ -6176,7 +6176,7 @@ class Waits {
   async#fetchResults(topic, waits) {
     try {
       const found = await this.#nodes.requestOnce({
-        path: "tasks/results",
+        path: "tasks/results?knownEnds",
         body: { topic, ids: waits.map(({ id }) => id) },
         read: ({ results, knownEnds }) => Array.isArray(results) && results.length === waits.length ? { results, knownEnds } : undefined
       });
@@ -6939,7 +6939,8 @@ var init_outcomes = __esm(() => {
     cancelled: 26,
     tooLate: 27,
     filtered: 28,
-    rescheduled: 29
+    rescheduled: 29,
+    doubtKept: 30
   };
   DedupClass = {
     failed: 1,
@@ -6975,7 +6976,8 @@ var init_outcomes = __esm(() => {
     notHappened: DedupClass.unknown,
     cancelling: DedupClass.unknown,
     cancelled: DedupClass.unknown,
-    rescheduled: DedupClass.unknown
+    rescheduled: DedupClass.unknown,
+    doubtKept: DedupClass.unknown
   };
   CLASS_OF = new Uint8Array(256);
   for (const [name, outcomeClass] of Object.entries(CLASSES))

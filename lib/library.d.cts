@@ -139,6 +139,7 @@ export declare const ClaimVerdict: {
     readonly counts: 17;
     readonly stale: 18;
     readonly tooLate: 19;
+    readonly keepDoubt: 20;
 };
 
 export declare type ClaimVerdict = (typeof ClaimVerdict)[keyof typeof ClaimVerdict];
@@ -742,6 +743,7 @@ export declare const JournalOutcome: {
     readonly tooLate: 27;
     readonly filtered: 28;
     readonly rescheduled: 29;
+    readonly doubtKept: 30;
 };
 
 export declare type JournalOutcome = (typeof JournalOutcome)[keyof typeof JournalOutcome];

@@ -132,7 +132,7 @@ const ROUTES: readonly (readonly [path: string, answer: string])[] = [
   ["/cell", "the status of all nodes, `sentence`, `problems`, and `counting` while failures are being counted"],
   ["/overview", "what the dashboard shows: problems, topics and nodes"],
   ["/events", "the overview about once a second, as server-sent events"],
-  ["/samples", "this node's counters of the last hour and its commonest errors, for the other nodes"],
+  ["/samples", "this node's counters of the last hour and its latest errors, for the other nodes"],
   ["/access", "`mayAct`, and `why` if this caller may not. With the read token, also `isReader`"],
   ["/actions", "POST: [an action](http-api.md#post-actions)"],
   ["/tasks", "POST: [stores tasks](http-api.md#post-tasks)"],
@@ -299,6 +299,7 @@ The answer is that of \`vouch task --json\`. Beside \`state\`, \`text\`, \`timel
 - \`sent\`: up to 8 records, with \`topic\`, \`place\`, \`at\`, \`runAt\` if it has one, \`parent\`, \`isUnread\` (it waits in the backlog), and \`record\` if the caller may see payloads.
 - \`runs\`: each with \`topic\`, \`kind\` (\`run\` or \`check\`), \`attempt\`, \`node\`, \`at\`, \`tookMs\`, \`error\` and \`result\`.
   A run's result is \`executed\`, \`failed\`, \`unknown\` or \`snoozed\`. A check's is its answer, \`none\` or \`invalid\`.
+- \`open[].attemptsMax\`: how many attempts the task gets in all. Only a definition with \`retry\` gives it.
 - \`records[].end.moved\`: why a task has moved to \`<topic>.later\`, with [\`reason\`](journal-format.md#notes) and \`dueAt\`. A plain delay has none.
 - \`followUps\`: the \`topic\` and \`id\` of each. \`hasMoreFollowUps\` is true if the list is cut.
 - \`followUpStates\`: the follow-ups and theirs in turn, each directly before its own. Each has \`topic\`, \`id\`, \`depth\` (from 1), \`hasMoreFollowUps\`,
@@ -366,7 +367,7 @@ least every 2 s. Only the last one has another \`state\` than \`running\`. If th
 After a \`cancel\` or a \`reschedule\`, an item of \`tasks\` can have these fields:
 
 - \`mayStillRun\` is true if a record with its id may run, because the action did not reach it or was too late.
-- \`isRunning\` is true if an attempt still ran when a \`cancel\` stopped [waiting for it](../tasks/delayed.md#a-task-that-runs). It waits for 5 s, or as long as \`/actions?waitMs=N\` says, at most 30000.
+- \`isRunning\` is true if an attempt still ran, or was within its \`effectSettleMs\`, when a \`cancel\` stopped [waiting for it](../tasks/delayed.md#a-task-that-runs). It waits for 5 s, or as long as \`/actions?waitMs=N\` says, at most 30000.
 - \`was\` says what the cell remembers of the id, if no record waits: \`cancelled\`, \`ended\` or \`unknown\`.
 `;
 }
