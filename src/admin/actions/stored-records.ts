@@ -17,13 +17,17 @@ import type { TopicReaders } from "./marker-cleaner.ts";
 import type { LocalTopicView } from "./topic-view.ts";
 import { type Commits, isUntouched, type LaterRecord } from "./unfinished-records.ts";
 
-export interface StoredQuestion {
+export interface SearchLimits {
+  /** Of a longer backlog, only the start of each partition is searched. */
+  readonly backlogMax?: number;
+  readonly withinMs?: number;
+}
+
+export interface StoredQuestion extends SearchLimits {
   /** The ids to look for in the topic itself. */
   readonly inBacklog: readonly string[];
   /** The ids to look for in `<topic>.later`. */
   readonly inLater: readonly string[];
-  /** Of a longer backlog, only the start of each partition is searched. */
-  readonly backlogMax?: number | undefined;
 }
 
 export interface StoredRecord extends SeenRecord {
@@ -68,7 +72,7 @@ export async function findStoredRecords(readers: TopicReaders, question: StoredQ
   };
   const pendingCommits = records.commits();
   const inTime = (search: typeof searchBacklog): Promise<StoredRecord[] | null> =>
-    answerWithin(pendingCommits.then(search), SEARCH_MS).catch(() => null);
+    answerWithin(pendingCommits.then(search), question.withinMs ?? SEARCH_MS).catch(() => null);
   const [backlog, later] = await Promise.all([
     inTime(async (commits) => (question.inBacklog.length === 0 ? [] : searchBacklog(commits))),
     inTime((commits) => searchLater(readers, question.inLater, commits, stop.signal)),

@@ -9,7 +9,7 @@ import type { MemberInfo } from "../../coordinator/coordinator.ts";
 import type { TaskEnd } from "../../http-api/task-end.ts";
 import { deriveIdState, type IdState, isUnfinished } from "../../reports/task-state/id-state.ts";
 import type { Decisions } from "../actions/decisions.ts";
-import { listRecords, type StoredRecord } from "../actions/stored-records.ts";
+import { listRecords, type SearchLimits, type StoredRecord } from "../actions/stored-records.ts";
 import { type IndexedTask, type IndexingNode, lookUpInIndex, readRows, readsToEnd } from "./indexed-rows.ts";
 import { collectRecords, type RecordsNode, withQueuedCancels } from "./live-records.ts";
 
@@ -26,12 +26,12 @@ export interface FoundEnd extends IdState<StoredRecord> {
   readonly gap: "journal" | "backlog" | "later" | null;
 }
 
-/** Returns an answer for each task, by its id. For `backlogMax`, see `StoredQuestion`. */
+/** Returns an answer for each task, by its id. */
 export async function findEnds(
   { node, monitor, decisions }: EndSources,
   topic: string,
   tasks: readonly IndexedTask[],
-  backlogMax?: number,
+  limits: SearchLimits = {},
 ): Promise<Map<string, FoundEnd>> {
   const found = new Map<string, FoundEnd>();
   for (const [index, rows] of (await readRows(node, topic, tasks)).entries())
@@ -40,7 +40,7 @@ export async function findEnds(
   if (unsure.length === 0) return found;
 
   const ids = unsure.map(({ id }) => id);
-  const stored = await decisions.findStored(topic, { inBacklog: ids, inLater: ids, backlogMax });
+  const stored = await decisions.findStored(topic, { inBacklog: ids, inLater: ids, ...limits });
   const recordsOf = Map.groupBy(listRecords(stored), ({ id }) => id);
   // Only its owner can know that a marked record has not started.
   const marked = ids.filter((id) => {

@@ -18,7 +18,7 @@ import { isUnfinished } from "../../reports/task-state/id-state.ts";
 import { answerWithin } from "../../util/waiting.ts";
 import type { NodeWith } from "../node-handle.ts";
 import type { EndSources, FoundEnd } from "./end-search.ts";
-import { FailureLookUps } from "./failure-look-ups.ts";
+import { FailureLookUps, SEARCH_MS_MAX } from "./failure-look-ups.ts";
 
 type Sources = EndSources & { readonly node: NodeWith<"cellClock"> };
 type Verdict = "call" | "skip" | "wait" | "unsure";
@@ -28,7 +28,8 @@ const WAIT_MS_MAX = 3_600_000;
 const UNSURE_MS_MAX = 60_000;
 /** A call snoozes for as long as it has waited, but at least `min`, and at most the time of its verdict. */
 const SNOOZE_MS = { min: 250, wait: 300_000, unsure: 4_000 };
-const LOOK_UP_MS_MAX = 5_000;
+/** A call can wait for the search that is running, and then for its own. */
+const LOOK_UP_MS_MAX = 2 * SEARCH_MS_MAX;
 
 /** Returns the type as a node runs it. The gate is created later than the runner. */
 export function behindFailureGate(type: TaskType, gate: () => FailureGate): TaskType {

@@ -19,6 +19,8 @@ const AHEAD_MAX = 1_000;
 const KEPT_MS = 2_000;
 /** Each node with calls reads this many records of a backlog, and keeps four bytes of each. */
 const BACKLOG_MAX = 1_000_000;
+/** A search takes a round trip for each busy partition. If it never has that time, all calls are made unchecked. */
+export const SEARCH_MS_MAX = 15_000;
 
 export class FailureLookUps {
   readonly #sources: EndSources;
@@ -56,7 +58,7 @@ export class FailureLookUps {
     const tasks = [...asked.union(new Set(this.#takeNextIds(topic)))]
       .map((id) => lookUpInIndex(node, topic, id))
       .filter(({ id, key, offsets }) => asked.has(id) || (offsets.length > 0 && this.#findKept(key) === undefined));
-    const found = await findEnds(this.#sources, topic, tasks, BACKLOG_MAX);
+    const found = await findEnds(this.#sources, topic, tasks, { backlogMax: BACKLOG_MAX, withinMs: SEARCH_MS_MAX });
     const until = node.now() + KEPT_MS;
     for (const { id, key } of tasks) if (found.get(id)!.gap === null) this.#kept.set(key, { ...found.get(id)!, until });
     return found;
