@@ -7,6 +7,7 @@ import { RecentMap } from "../../core/collections/recent-map.ts";
 import type { PartitionId, RecordPosition } from "../../core/protocol/identity.ts";
 import { positionText } from "../../http-api/task-end.ts";
 import { type FailedRecordFacts, readFailedRecordFacts } from "../../records/failure-call.ts";
+import { garbage } from "../../util/garbage.ts";
 import { type EndSources, findEnds, type FoundEnd } from "./end-search.ts";
 import { lookUpInIndex, readsToEnd } from "./indexed-rows.ts";
 import { StatusRounds } from "./rounds.ts";
@@ -17,6 +18,8 @@ const ROUNDS_FOR_ROW = 10;
 const AHEAD_MAX = 1_000;
 /** A record that is sent this shortly before a call can be missed. */
 const KEPT_MS = 2_000;
+/** About what the search for one id leaves behind. It lives too long for a collection of young objects. */
+const GARBAGE_BYTES = 4_096;
 /** Each node with calls reads this many records of a backlog, and keeps four bytes of each. */
 const BACKLOG_MAX = 1_000_000;
 /** A search takes a round trip for each busy partition. If it never has that time, all calls are made unchecked. */
@@ -59,6 +62,7 @@ export class FailureLookUps {
       .map((id) => lookUpInIndex(node, topic, id))
       .filter(({ id, key, offsets }) => asked.has(id) || (offsets.length > 0 && this.#findKept(key) === undefined));
     const found = await findEnds(this.#sources, topic, tasks, { backlogMax: BACKLOG_MAX, withinMs: SEARCH_MS_MAX });
+    garbage.fetched(tasks.length, GARBAGE_BYTES * tasks.length);
     const until = node.now() + KEPT_MS;
     for (const { id, key } of tasks) if (found.get(id)!.gap === null) this.#kept.set(key, { ...found.get(id)!, until });
     return found;
