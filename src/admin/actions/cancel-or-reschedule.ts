@@ -31,7 +31,7 @@ import { isTickOffset } from "../../records/tick.ts";
 import type { FoundRecord } from "./backlog-index.ts";
 import { catchUp } from "./catch-up.ts";
 import { findDoubtOffset } from "./doubt-offset.ts";
-import { findWaitingReruns, isCancelled, isLostReschedule, waitsAlone } from "./earlier-decisions.ts";
+import { findWaitingReruns, isCancelled, isLostReschedule, waitsAlone, withoutCancelled } from "./earlier-decisions.ts";
 import { findOpenDeadLetters, OPEN_DEAD_LETTER } from "./open-dead-letters.ts";
 import type { SelectedTask } from "./task-selector.ts";
 import {
@@ -359,6 +359,8 @@ export class CancelOrReschedule {
     const origins = new Set(laterRecords.map(({ unresolved }) => unresolved.origin));
     const byId = Map.groupBy(laterRecords, ({ unresolved }) => unresolved.taskId);
     const chosen = new Map<string, SelectedTask>();
+    const requeued = laterRecords.filter(({ task }) => task?.decision === null);
+    const waiting = new Set((await withoutCancelled(view, requeued, rows)).map(({ task }) => task));
     for (const { unresolved, task, due } of laterRecords) {
       const id = lazyIndex.index.storedId(unresolved.taskId);
       if (this.#running.has(id)) continue;
@@ -370,13 +372,7 @@ export class CancelOrReschedule {
         !isCancelled(view, rows.get(id)!, due!)
       )
         tally.count(this.#takeRequestedId(id), "stale");
-      if (
-        task === null ||
-        task.decision !== null ||
-        chosen.has(name) ||
-        isCancelled(view, rows.get(id)!, task.originalPosition(topic))
-      )
-        continue;
+      if (task === null || !waiting.has(task) || chosen.has(name)) continue;
       const isMarked = markers.findMarker(task, 0) !== undefined;
       const doubtFrom = findDoubtOffset(task, rows.get(id)!, { ...cell, hasOlderNodes });
       // Only the leader can tell whether an older row in doubt still counts.

@@ -2,10 +2,14 @@
 import { isSamePosition, summarizeCancels, type TaskRow } from "../../core/leader/dedup/task-rows.ts";
 import { isAnnouncement, isRerun } from "../../core/protocol/decisions.ts";
 import type { PositionInTopic } from "../../core/protocol/events.ts";
+import { topicIndexOf } from "../../core/protocol/identity.ts";
 import { JournalOutcome } from "../../core/protocol/outcomes.ts";
 import { isExecuted, mayHaveRun } from "./too-late.ts";
 import type { LocalTopicView } from "./topic-view.ts";
 import type { LaterRecord } from "./unfinished-records.ts";
+
+/** How many journal records before an id's newest cancel are searched for its other cancels. */
+const NEAR_RECORDS = 500;
 
 export function isCancelled(
   view: LocalTopicView,
@@ -56,4 +60,52 @@ export async function findWaitingReruns(view: LocalTopicView, found: readonly La
     return !isExecuted(rows) && !rows.some((row) => isSamePosition(row, rerun) && !isAnnouncement(row.end));
   });
   return new Set(waiting.map(({ id }) => id));
+}
+
+/**
+ * A record that a cancel or a reschedule has ended stays in `<topic>.later` for some seconds (J13). Meanwhile a newer
+ * decision about its id can push that row out of the dedup index, so the journal just before that one is read too.
+ */
+export async function withoutCancelled(
+  view: LocalTopicView,
+  found: readonly LaterRecord[],
+  rowsById: ReadonlyMap<string, readonly TaskRow[]>,
+): Promise<LaterRecord[]> {
+  const idOf = ({ unresolved }: LaterRecord): string => view.lazyIndex.index.storedId(unresolved.taskId);
+  const unsure = new Map<LaterRecord, string>();
+  const near = { from: Infinity, to: 0 };
+  const left = found.filter((record) => {
+    if (record.task === null) return true;
+    const [partition, offset] = record.task.originalPosition(view.topic);
+    const checkedTo = record.unresolved.checkedTo ?? 0;
+    const rows = rowsById.get(idOf(record))!.filter(({ at }) => at >= checkedTo);
+    if (summarizeCancels(rows, { partitionId: view.partitionIdOf(partition), offset }).isCancelled) return false;
+    const newest = rows.findLast(({ end }) => isCancelResult(end));
+    if (newest === undefined) return true;
+    unsure.set(record, `${partition},${offset}`);
+    near.from = Math.min(near.from, checkedTo);
+    near.to = Math.max(near.to, newest.at);
+    return true;
+  });
+  if (unsure.size === 0) return left;
+
+  const topic = topicIndexOf(view.partitionIdOf(0));
+  const cancelled = new Set<string | undefined>();
+  for await (const { rows } of view.node.parts.journal.scan.between(
+    Math.max(near.from, near.to - NEAR_RECORDS),
+    near.to,
+  ))
+    for (const { partitionId, decision, ends } of rows)
+      if (
+        decision !== undefined &&
+        !decision.isMark &&
+        topicIndexOf(partitionId) === topic &&
+        ends.some(isCancelResult)
+      )
+        cancelled.add(decision.answers.join());
+  return left.filter((record) => !cancelled.has(unsure.get(record)));
+}
+
+function isCancelResult(end: number): boolean {
+  return end === JournalOutcome.cancelled || end === JournalOutcome.rescheduled;
 }

@@ -2,9 +2,8 @@
  * Finds the records of some task ids that Kafka has, and that may still run or wait for an operator. It serves read
  * requests, which cannot wait as long as an action. A search that runs out of time is continued by the next.
  */
-import { summarizeCancels } from "../../core/leader/dedup/task-rows.ts";
-import { formatPartition, topicIndexOf } from "../../core/protocol/identity.ts";
-import { DedupClass, JournalOutcome } from "../../core/protocol/outcomes.ts";
+import { formatPartition } from "../../core/protocol/identity.ts";
+import { DedupClass } from "../../core/protocol/outcomes.ts";
 import type { PolledStatus } from "../../http-api/polled-status.ts";
 import type { NamedPosition } from "../../http-api/task-end.ts";
 import { DeadLetterHeader } from "../../records/dead-letter.ts";
@@ -13,9 +12,9 @@ import { isInBacklog } from "../../records/later.ts";
 import type { SeenRecord } from "../../reports/task-state/id-state.ts";
 import { readFirstPark, type UnresolvedEntry } from "../../runtime/unresolved/entry-records.ts";
 import { answerWithin } from "../../util/waiting.ts";
+import { withoutCancelled } from "./earlier-decisions.ts";
 import type { TopicReaders } from "./marker-cleaner.ts";
-import type { LocalTopicView } from "./topic-view.ts";
-import { type Commits, isUntouched, type LaterRecord } from "./unfinished-records.ts";
+import { type Commits, isUntouched } from "./unfinished-records.ts";
 
 export interface SearchLimits {
   /** Of a longer backlog, only the start of each partition is searched. */
@@ -48,8 +47,6 @@ export interface StoredRecords {
 }
 
 const SEARCH_MS = 2_000;
-/** How many journal records before an id's newest cancel are searched for its other cancels. */
-const NEAR_RECORDS = 500;
 
 export async function findStoredRecords(readers: TopicReaders, question: StoredQuestion): Promise<StoredRecords> {
   const { view, records } = readers;
@@ -111,7 +108,9 @@ async function searchLater(
   const asked = index.byStoredId(ids);
   const all = await Array.fromAsync(records.inLaterTopic(new Set(asked.keys()), commits, signal));
   const found = all.filter(({ unresolved }) => unresolved.reason !== "conflict");
-  return (await withoutCancelled(view, found)).map(({ unresolved, task, due }) => {
+  const waiting = found.flatMap(({ unresolved, task }) => (task === null ? [] : index.storedId(unresolved.taskId)));
+  const rows = await view.readRows(new Set(waiting), DedupClass.unknown);
+  return (await withoutCancelled(view, found, rows)).map(({ unresolved, task, due }) => {
     const original = task?.originalPosition(view.topic);
     const stored = {
       id: asked.get(index.storedId(unresolved.taskId))!,
@@ -122,52 +121,4 @@ async function searchLater(
     const entry = { ...stored, position: unresolved.origin, isEntry: true };
     return unresolved.kind === "parked" ? { ...entry, firstPark: readFirstPark(unresolved) } : entry;
   });
-}
-
-/**
- * A record that a cancel or a reschedule has ended stays in `<topic>.later` for some seconds (J13). Meanwhile a newer
- * decision about its id can push that row out of the dedup index, so the journal just before that one is read too.
- */
-async function withoutCancelled(view: LocalTopicView, found: readonly LaterRecord[]): Promise<LaterRecord[]> {
-  const idOf = ({ unresolved }: LaterRecord): string => view.lazyIndex.index.storedId(unresolved.taskId);
-  const rowsById = await view.readRows(
-    new Set(found.filter(({ task }) => task !== null).map(idOf)),
-    DedupClass.unknown,
-  );
-  const unsure = new Map<LaterRecord, string>();
-  const near = { from: Infinity, to: 0 };
-  const left = found.filter((record) => {
-    if (record.task === null) return true;
-    const [partition, offset] = record.task.originalPosition(view.topic);
-    const checkedTo = record.unresolved.checkedTo ?? 0;
-    const rows = rowsById.get(idOf(record))!.filter(({ at }) => at >= checkedTo);
-    if (summarizeCancels(rows, { partitionId: view.partitionIdOf(partition), offset }).isCancelled) return false;
-    const newest = rows.findLast(({ end }) => isCancelResult(end));
-    if (newest === undefined) return true;
-    unsure.set(record, `${partition},${offset}`);
-    near.from = Math.min(near.from, checkedTo);
-    near.to = Math.max(near.to, newest.at);
-    return true;
-  });
-  if (unsure.size === 0) return left;
-
-  const topic = topicIndexOf(view.partitionIdOf(0));
-  const cancelled = new Set<string | undefined>();
-  for await (const { rows } of view.node.parts.journal.scan.between(
-    Math.max(near.from, near.to - NEAR_RECORDS),
-    near.to,
-  ))
-    for (const { partitionId, decision, ends } of rows)
-      if (
-        decision !== undefined &&
-        !decision.isMark &&
-        topicIndexOf(partitionId) === topic &&
-        ends.some(isCancelResult)
-      )
-        cancelled.add(decision.answers.join());
-  return left.filter((record) => !cancelled.has(unsure.get(record)));
-}
-
-function isCancelResult(end: number): boolean {
-  return end === JournalOutcome.cancelled || end === JournalOutcome.rescheduled;
 }

@@ -168,6 +168,15 @@ test("a call comes when the other record is cancelled", () => {
   });
 });
 
+test.each([4, 7])("the last of %d quick reschedules starts its task, and is not called too late", (count) => {
+  inShop({ runs: [], nodes: 1 }, async (shop) => {
+    await shop.send({ inMs: 24 * HOUR_MS });
+    for (let hours = count - 1; hours >= 0; hours--)
+      expect((await shop.client.reschedule(TOPIC, ID, Date.now() + hours * HOUR_MS)).outcome).toBe("rescheduled");
+    expect((await shop.client.wait(TOPIC, ID)).outcome).toBe("executed");
+  });
+});
+
 test("an id is cancelled at once after many quick reschedules", () => {
   inShop({ runs: [] }, async (shop) => {
     await shop.send({ inMs: HOUR_MS });
