@@ -1,7 +1,8 @@
 /**
- * Looks up the task ids of the calls of `onFailed`, for `FailureGate`. A search costs nearly the same for one id as for
+ * Looks up the task ids of the calls of `onFailed`, for `FailureGate`. A search takes as many round trips for one id as for
  * a thousand, but only as many calls ask at once as have a slot. So a search also takes the ids of the calls that are
- * next in their partitions, and keeps its answers for a moment.
+ * next in their partitions, and keeps its answers for a moment. Answers that expire unused cost CPU, which makes the
+ * calls slower still. So a search looks ahead only in proportion to the calls that have come since the last one.
  */
 import { RecentMap } from "../../core/collections/recent-map.ts";
 import type { PartitionId, RecordPosition } from "../../core/protocol/identity.ts";
@@ -15,6 +16,7 @@ import { StatusRounds } from "./rounds.ts";
 /** The calls hold their slots meanwhile. A dead letter is written before its row, which this pause lets arrive. */
 const ROUND_PAUSE_MS = 20;
 const ROUNDS_FOR_ROW = 10;
+const AHEAD_PER_CALL = 2;
 const AHEAD_MAX = 1_000;
 /** A record that is sent this shortly before a call can be missed. */
 const KEPT_MS = 2_000;
@@ -32,12 +34,15 @@ export class FailureLookUps {
   readonly #kept = new RecentMap<string, FoundEnd & { readonly until: number }>(10 * AHEAD_MAX);
   /** By the topic of the failed tasks: the last call of each partition that waits for the next search. */
   readonly #asking = new Map<string, Map<PartitionId, number>>();
+  /** By the same topics: how many calls have come since the last search. */
+  readonly #calls = new Map<string, number>();
 
   constructor(sources: EndSources) {
     this.#sources = sources;
   }
 
   async find({ topic, id, position }: FailedRecordFacts, call: RecordPosition): Promise<FoundEnd> {
+    this.#calls.set(topic, (this.#calls.get(topic) ?? 0) + 1);
     const kept = this.#findKept(lookUpInIndex(this.#sources.node, topic, id).key);
     // The failure's own row shows that the answer is not from before the failure.
     if (kept?.rows.some((row) => row.letterTopic !== "" && positionText(row) === position)) return kept;
@@ -70,9 +75,11 @@ export class FailureLookUps {
 
   *#takeNextIds(topic: string): Generator<string> {
     const asking = [...(this.#asking.get(topic) ?? [])];
+    const ahead = Math.min(AHEAD_MAX, AHEAD_PER_CALL * (this.#calls.get(topic) ?? 0));
     this.#asking.delete(topic);
+    this.#calls.delete(topic);
     for (const [partitionId, last] of asking)
-      for (let offset = last + 1; offset <= last + AHEAD_MAX / asking.length; offset++) {
+      for (let offset = last + 1; offset <= last + Math.ceil(ahead / asking.length); offset++) {
         const call = this.#sources.node.parts.consumption.record(partitionId, offset);
         if (call === null) break;
         const failed = readFailedRecordFacts(call);
