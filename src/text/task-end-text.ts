@@ -83,7 +83,7 @@ function outcomeText(task: TaskEnd): string {
     case "cancelling":
       return `decided: ${decisionText(task)}`;
     case "happened":
-      return `closed by ${whoText(task)}: it happened, so later records with its task id are dropped`;
+      return `closed by ${whoText(task)}: it happened, so later records with its task id do not run`;
     case "notHappened":
       return `closed by ${whoText(task)}: it did not happen, so its task id can be sent again`;
     case "dismissed":

@@ -78,9 +78,18 @@ async function expectFeaturesGoOn(cell: PaymentCell): Promise<string[]> {
     ["happened", "did-not-happen"].map((id) => ({ name: id, id })),
     topic,
   );
+  await cell.send([DECIDED[0]!], topic);
   await cell.command(["resume", topic]);
   await cell.waitForPayments(toRun);
   await cell.settled([], topic);
+  // "happened" has come with another payload, and with its own. Only the first is a conflict.
+  const parked = await readTopicOf(cell.log, `${topic}.parked`);
+  const conflicts = parked.filter(({ headers }) => headers["vouch-reason"] === "conflict");
+  const payloads = conflicts.map(({ value }) => JSON.parse(Buffer.from(value!).toString()));
+  expect(payloads).toEqual([{ name: "happened" }]);
+  await cell.waitFor("the close of the conflict", async () => {
+    return (await cell.command(["close", topic, "happened", "--did-not-happen"]).nothrow()).exitCode === 0;
+  });
   return namesOf([...ORDERED, ...LIMITED, ...toRun]);
 }
 
