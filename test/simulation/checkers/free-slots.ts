@@ -150,14 +150,29 @@ class FreeSlots implements Observer {
   }
 
   /** R15d: a task that was in doubt when all nodes stopped waits for the quarantine, even if they drained. */
-  #isSuspect({ isInDoubt, producedAt, touchedAt }: UnfinishedTask): boolean {
+  #isSuspect(task: UnfinishedTask): boolean {
+    const { isInDoubt, producedAt, touchedAt } = task;
     const { allLostAt } = this.#working;
     const hasLostItsCommit = producedAt <= this.#offsetsLostAt; // R15c
     return (
       (isInDoubt || hasLostItsCommit) &&
-      touchedAt <= allLostAt &&
+      (touchedAt <= allLostAt || this.#hasSuspectLeft(task)) &&
       this.#world.now < this.#working.quarantineEnd(allLostAt)
     );
+  }
+
+  /**
+   * R15d: a suspect is a record. One that ran before the loss stays a suspect while the task goes on from its other
+   * record, and a later leader waits for the quarantine since its own activation.
+   */
+  #hasSuspectLeft({ id, positions, touchedAt }: UnfinishedTask): boolean {
+    const { allLostAt, electedAt } = this.#working;
+    if (positions.length < 2 || electedAt <= touchedAt) return false;
+    const runs = this.#world.runsByTask.get(id) ?? [];
+    return positions.some(({ partition, offset }) => {
+      const last = runs.findLast((run) => run.partition === partition && run.offset === offset);
+      return last !== undefined && last.startedAt <= allLostAt;
+    });
   }
 
   /**

@@ -400,6 +400,23 @@ export const schedulerScenes: Readonly<Record<string, Scene>> = {
     bench.produceOne({ taskId: "y", key: "shop" });
     watch(bench);
   },
+  "V10: a task waits after a second election, although its suspect has run again": (bench, isBad) => {
+    bench.configure({ effectSettleMs: 0 });
+    const a = owner(bench);
+    const { inSync } = bench;
+    bench.produce("x", "x");
+    bench.finish(bench.run(a, 0), "unknown");
+    bench.afterEvent();
+    bench.set();
+    bench.afterEvent();
+    bench.inSync = inSync;
+    bench.pass(1);
+    bench.finish(bench.run(a, isBad ? 0 : 1), "unknown");
+    bench.pass(1);
+    bench.emit({ type: "leads", epoch: 3, node: a.name, pid: a.process.pid });
+    bench.configure({ effectSettleMs: 60_000 });
+    watch(bench);
+  },
   "V10: a node reports that the journal lacks rows, and none were lost": (bench, isBad) => {
     const a = owner(bench);
     bench.produce("x");

@@ -53,7 +53,7 @@ class Working implements Observer {
   #calmFrom = 0;
   #inSync: readonly string[] = [];
   #generation = 0;
-  #electedAt = 0;
+  electedAt = 0;
   readonly #incarnations = new Map<number, string>();
   readonly #drained = new Set<string>();
   /** The last rebalance, election or change of the in-sync set. */
@@ -72,7 +72,7 @@ class Working implements Observer {
     if (event.type === "fault" || event.type === "heal") {
       if (!VISIBLE.has(event.kind)) this.#calmFrom = Math.max(this.#calmFrom, event.at + this.#aftermathMs(event));
     } else if (event.type === "role" && event.role === "draining") this.#draining.add(event.pid);
-    else if (event.type === "leads") this.changedAt = this.#electedAt = event.at;
+    else if (event.type === "leads") this.changedAt = this.electedAt = event.at;
     else if (event.type === "process") this.#processChanged(event);
   }
 
@@ -117,7 +117,7 @@ class Working implements Observer {
   /** R12: until then, a node that was lost at this time may still run what it was given. */
   quarantineEnd(lostAt: number): number {
     const { timing, effectSettleMs } = this.#world.settings;
-    const notBefore = this.#electedAt + quarantineDelayMs(timing.sessionMs, timing.leaseMs);
+    const notBefore = this.electedAt + quarantineDelayMs(timing.sessionMs, timing.leaseMs);
     return Math.max(lostAt, notBefore) + quarantineMs(timing) + effectSettleMs;
   }
 
