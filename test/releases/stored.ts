@@ -280,7 +280,10 @@ async function restoreServers(
 ): Promise<(text: string) => string> {
   const text = gunzipSync(readFileSync(pathOf(cell))).toString();
   const ids: [old: string, now: string][] = [];
-  const withNewIds = (old: string): string => ids.reduce((each, [id, newId]) => each.replaceAll(id, newId), old);
+  // A stored call of `onFailed` keeps its id, `orders.dead@<topic id>:0:7`, because its follow-ups have a hash of that.
+  const outsideCallIds = (id: string): RegExp => new RegExp(`(?<!\\.(?:dead|parked)@)${id}`, "g");
+  const withNewIds = (old: string): string =>
+    ids.reduce((each, [id, newId]) => each.replace(outsideCallIds(id), newId), old);
   // Kafka draws the id of a new topic. So the dump gets the new ids, which have the length of the old ones.
   for (const { name, id, partitions } of (JSON.parse(text) as Dump).topics) {
     await cell.admin.createTopic(name, partitions, { like: [], isCompacted: name.endsWith(".later") });
