@@ -120,8 +120,9 @@ export class NodeAlarms {
     own: Incarnation,
     now: number,
   ): void {
-    if (registered?.includes(own) === true)
-      this.#cellConditions = this.#capacity!.poll(registered, topics.handlers(registered), now);
+    if (registered?.includes(own) !== true) return;
+    this.#cellConditions = this.#capacity!.poll(registered, topics.handlers(registered), now);
+    topics.warnOfSmallLater(registered);
   }
 
   /** Call this at least once a second. */

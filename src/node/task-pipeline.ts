@@ -31,6 +31,7 @@ import type { RuntimeOptions } from "./options.ts";
 import type { PartitionNames } from "../runtime/topics/partition-names.ts";
 import { retry } from "../util/retry.ts";
 import type { TopicIdentity } from "../runtime/topics/topic-identity.ts";
+import { topicRolesOf } from "../runtime/topics/side-topics.ts";
 import { cellTagOf, refuseOthersGroup } from "../runtime/compatibility/group-owner.ts";
 import type { EffectOf } from "../core/protocol/effects.ts";
 import { removeMember } from "../runtime/consumer/remove-member.ts";
@@ -187,6 +188,7 @@ export function createTaskPipeline(
         ...consumer,
         topics: read,
         coPartitionedTopics,
+        topicRoles: topicRolesOf(tasks),
         checkOwner,
         cellTag,
       }),

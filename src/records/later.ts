@@ -23,7 +23,7 @@
 import { type Decision, carriesTask } from "../core/protocol/decisions.ts";
 import { packRuns, type Runs, unpackRuns } from "../core/protocol/runs.ts";
 import type { UncountedRetryCount, PositionInTopic } from "../core/protocol/events.ts";
-import { formatPartition, coPartitionNumber } from "../core/protocol/identity.ts";
+import { formatPartition, coPartitionNumber, type PartitionId, partitionOf } from "../core/protocol/identity.ts";
 import { parseZonedTime } from "../util/iso-time.ts";
 import { toReadableText, withoutByteOrderMark } from "../util/utf8.ts";
 import { NewerFormatError } from "../util/errors.ts";
@@ -34,6 +34,7 @@ import {
   type RecordHeader,
   type TaskRecord,
 } from "../task-log/task-log.ts";
+import { DUE_PARTITIONS_MIN, spreadOf } from "../task-log/later-layout.ts";
 import { parseDecisionKey } from "./decision-key.ts";
 import { RUN_AT, findHeader, isPlainRecord, peekHeaderText, readHeaderText } from "./headers.ts";
 import { listHeaders, isBookkeepingHeader, DeadLetterHeader, STACK_HEADER, type TaskError } from "./dead-letter.ts";
@@ -123,7 +124,9 @@ export function computeWaitingState(
     runs,
     isBacklog,
     visitsNodes = false,
+    partitionId = 0,
   }: Pick<WaitingState, "runs" | "isBacklog"> & {
+    readonly partitionId?: PartitionId;
     readonly waitMs?: number;
     /** Each requeue brings the task to another node, even without uncounted retries. */
     readonly visitsNodes?: boolean;
@@ -142,7 +145,8 @@ export function computeWaitingState(
   };
   if (uncountedRetries === undefined && !visitsNodes) return waiting;
   const last = record instanceof DueRecord ? parseCountHeader(record.laterHeaders, DeadLetterHeader.turn) : null;
-  const turn = last === null ? record.offset : last + 1;
+  // Tasks that fail together often have the same offset in different partitions.
+  const turn = last === null ? record.offset + partitionOf(partitionId) : last + 1;
   if (uncountedRetries === undefined) return { ...waiting, turn };
   const { agoMs, ...retries } = uncountedRetries;
   return { ...waiting, turn, uncountedRetries: { ...retries, sinceMs: nowMs - agoMs } };
@@ -246,10 +250,24 @@ export function isInBacklog(headers: TaskRecord["headers"]): boolean {
 export function chooseDuePartition({ headers, offset }: TaskRecord, duePartitions: number): number {
   const turn = parseCountHeader(headers, DeadLetterHeader.turn);
   const key = findHeader(headers, DeadLetterHeader.key);
-  let index = offset;
-  if (turn !== null) index = (turn % duePartitions) * coprimeStride(duePartitions);
+  const spread = spreadOf(duePartitions);
+  let index = scatter(offset, spread);
+  if (turn !== null) index = (turn % spread) * coprimeStride(spread);
   else if (key !== undefined && key.length > 0 && !isInBacklog(headers)) index = Bun.hash.xxHash32(key);
-  return WAITING_PARTITION + 1 + (index % duePartitions);
+  return WAITING_PARTITION + 1 + (index % spread);
+}
+
+/** 2^32 divided by the golden ratio. */
+const FIBONACCI_FACTOR = 0x9e3779b9;
+
+/**
+ * Spreads offsets evenly, by Fibonacci hashing. With steady traffic, waiting records alternate with tombstones, so
+ * `offset % 12` would reach only six partitions. Up to three get the remainder, because 0.6.0 looks there for a move
+ * that a crash has interrupted.
+ */
+function scatter(offset: number, partitions: number): number {
+  if (partitions <= DUE_PARTITIONS_MIN) return offset % partitions;
+  return Math.floor(((Math.imul(offset, FIBONACCI_FACTOR) >>> 0) / 2 ** 32) * partitions);
 }
 
 /**

@@ -3,13 +3,17 @@
  * guarantees:
  *
  * - Each partition of a subscribed topic has exactly one owner, which subscribes to the topic.
- * - All subscribers of a topic own equally many of its partitions, or differ by one.
+ * - All subscribers of a user's topic own equally many of its partitions, or differ by one. The same holds for the
+ *   partitions of its `<topic>.later` that get due tasks.
+ * - Each kind of work is also balanced over all topics. So a partition that is mostly idle never takes the place of
+ *   one with tasks.
  * - A partition moves only when its owner is gone or balance demands it.
  * - The same input always gives the same result.
  * - If any member asks for it, a partition of a task topic has the same owner as its co-partition: the partition of
  *   `<topic>.later` through which its delayed tasks return. Balance is then counted in such units, not in partitions.
  */
-import type { CoPartitionedTopics } from "./task-log.ts";
+import { spreadOf } from "./later-layout.ts";
+import type { CoPartitionedTopics, TopicRole, TopicRoles } from "./task-log.ts";
 
 export interface GroupMember {
   readonly memberId: string;
@@ -22,29 +26,62 @@ export interface GroupMember {
 
 export type PartitionsByTopic = ReadonlyMap<string, readonly number[]>;
 
+/** What a partition costs its owner, in the order in which the partitions are assigned. */
+const KINDS_OF_WORK = ["new tasks", "due tasks", "waiting tasks", "little"] as const;
+type KindOfWork = (typeof KINDS_OF_WORK)[number];
+
+/** By member: how often it has got one unit more than the others. The next extra unit goes to the lowest counts. */
+interface Extras {
+  readonly ofKind: Map<string, number>;
+  readonly inAll: Map<string, number>;
+}
+
 /** Returns each member's partitions, by member id. */
 export function assignSticky(
   members: readonly GroupMember[],
   partitionCounts: ReadonlyMap<string, number>,
+  roles: TopicRoles = new Map(),
 ): Map<string, PartitionsByTopic> {
   const ordered = members.toSorted((a, b) => (a.memberId < b.memberId ? -1 : 1));
   const assignment = new Map(ordered.map(({ memberId }) => [memberId, new Map<string, number[]>()]));
-  // For how many topics each member has got one unit more than the others. The next extra goes to the lowest count.
-  const extras = new Map(ordered.map(({ memberId }) => [memberId, 0]));
   const coPartitioned = findCoPartitionedTopics(ordered, partitionCounts);
-  for (const topic of [...partitionCounts.keys()].sort()) {
-    const subscribers = ordered.filter(({ topics }) => topics.includes(topic));
-    if (subscribers.length === 0) continue;
-    const units = splitIntoUnits(topic, partitionCounts, coPartitioned);
-    const firsts = units.map((unit) => unit.get(topic)![0]!);
-    for (const [memberId, indexes] of distributeUnits(topic, firsts, subscribers, extras)) {
-      const own = assignment.get(memberId)!;
-      for (const [name, partitions] of indexes.flatMap((index) => [...units[index]!]))
-        own.set(name, [...(own.get(name) ?? []), ...partitions]);
+  const topics = [...partitionCounts.keys()].sort().map((topic) => {
+    const role = roles.get(topic) ?? guessRole(topic);
+    const unitsByKind = Map.groupBy(splitIntoUnits(topic, partitionCounts, coPartitioned), (unit) =>
+      kindOfWork(role, unit.get(topic)![0]!, partitionCounts.get(topic)!),
+    );
+    return { topic, unitsByKind, subscribers: ordered.filter((member) => member.topics.includes(topic)) };
+  });
+  const zeros = (): Map<string, number> => new Map(ordered.map(({ memberId }) => [memberId, 0]));
+  const inAll = zeros();
+  for (const kind of KINDS_OF_WORK) {
+    const extras = { ofKind: zeros(), inAll };
+    for (const { topic, unitsByKind, subscribers } of topics) {
+      const units = unitsByKind.get(kind);
+      if (units === undefined || subscribers.length === 0) continue;
+      const firsts = units.map((unit) => unit.get(topic)![0]!);
+      for (const [memberId, indexes] of distributeUnits(topic, firsts, subscribers, extras))
+        for (const [name, partitions] of indexes.flatMap((index) => [...units[index]!]))
+          assignment
+            .get(memberId)!
+            .getOrInsert(name, [])
+            .push(...partitions);
     }
   }
   for (const own of assignment.values()) for (const partitions of own.values()) partitions.sort((a, b) => a - b);
   return assignment;
+}
+
+/** For a topic that only other members read. It probably has the default name, and a wrong guess costs only balance. */
+function guessRole(topic: string): TopicRole {
+  if (/\.(dead|parked)(\.later)?$/.test(topic)) return "failures";
+  return topic.endsWith(".later") ? "later" : "tasks";
+}
+
+function kindOfWork(role: TopicRole, partition: number, partitions: number): KindOfWork {
+  if (role !== "later") return role === "tasks" ? "new tasks" : "little";
+  if (partition === 0) return "waiting tasks";
+  return partition <= spreadOf(partitions - 1) ? "due tasks" : "little";
 }
 
 /** The pairs that the members ask for, except those with a missing topic, or of which some member reads only one. */
@@ -97,7 +134,7 @@ function distributeUnits(
   topic: string,
   firsts: readonly number[],
   subscribers: readonly GroupMember[],
-  extras: Map<string, number>,
+  { ofKind, inAll }: Extras,
 ): ReadonlyMap<string, readonly number[]> {
   const { held, free } = findPreviousOwners(topic, firsts, subscribers);
   const count = firsts.length;
@@ -106,10 +143,12 @@ function distributeUnits(
   const over = count % subscribers.length;
   const shares = subscribers
     .map(({ memberId }) => memberId)
-    .toSorted((a, b) => extras.get(a)! - extras.get(b)! || heldBy(b).length - heldBy(a).length)
+    .toSorted(
+      (a, b) => ofKind.get(a)! - ofKind.get(b)! || inAll.get(a)! - inAll.get(b)! || heldBy(b).length - heldBy(a).length,
+    )
     .map((memberId, index) => ({ memberId, share: least + (index < over ? 1 : 0) }));
   for (const { memberId, share } of shares) {
-    if (share > least) extras.set(memberId, extras.get(memberId)! + 1);
+    if (share > least) for (const extras of [ofKind, inAll]) extras.set(memberId, extras.get(memberId)! + 1);
     free.push(...heldBy(memberId).splice(share));
   }
   for (const index of free.sort((a, b) => a - b)) {

@@ -402,10 +402,16 @@ export type CellGroup = Required<Pick<ConsumerOptions, "groupId" | "cellTag" | "
  */
 export type CoPartitionedTopics = readonly [topic: string, laterTopic: string];
 
+/** A user's topic, its `<topic>.later`, or a topic that is read for the calls of `onFailed`. */
+export type TopicRole = "tasks" | "later" | "failures";
+export type TopicRoles = ReadonlyMap<string, TopicRole>;
+
 export interface ConsumerOptions {
   readonly groupId: string;
   readonly topics: readonly string[];
   readonly coPartitionedTopics?: readonly CoPartitionedTopics[];
+  /** For a balanced assignment, if this member computes it. */
+  readonly topicRoles?: TopicRoles;
   readonly sessionTimeoutMs: number;
   readonly rebalanceTimeoutMs: number;
   readonly heartbeatIntervalMs: number;

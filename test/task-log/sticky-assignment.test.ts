@@ -164,3 +164,39 @@ test("R28: if one member asks for it, each partition has the owner of its co-par
     }),
   );
 });
+
+test("new tasks and due tasks are each spread evenly over all topics, whatever the side topics are called", () => {
+  const sizes = fc.array(fc.integer({ min: 3, max: 12 }), { minLength: 1, maxLength: 10 });
+  const steps = fc.array(fc.uniqueArray(fc.nat(40), { minLength: 1, maxLength: 30, size: "max" }), { maxLength: 3 });
+  fc.assert(
+    fc.property(sizes, steps, fc.boolean(), fc.boolean(), (sizes, steps, hasOwnNames, isOld) => {
+      const topics = sizes.flatMap((size, i) => [
+        { name: `t${i}`, role: "tasks", count: size, from: 0, to: size - 1 },
+        {
+          name: `t${i}${hasOwnNames ? "-wait" : ".later"}`,
+          role: "later",
+          count: isOld ? 4 : size + 2,
+          from: 1,
+          to: isOld ? 3 : size,
+        },
+        { name: `t${i}${hasOwnNames ? "-dlq" : ".dead"}`, role: "failures", count: size },
+      ]);
+      const counts = new Map(topics.map(({ name, count }) => [name, count]));
+      const roles = new Map(hasOwnNames ? topics.map(({ name, role }) => [name, role]) : []);
+      let last = new Map();
+      for (const ids of steps) {
+        const group = () => ids.map((id) => member(`m${id}`, [...counts.keys()], last.get(`m${id}`)));
+        last = assignSticky(group(), counts, roles);
+        for (const kind of ["tasks", "later"]) {
+          const withTasks = (own) =>
+            topics.flatMap(({ name, role, from, to }) =>
+              (own.get(name) ?? []).filter((each) => role === kind && each >= from && each <= to),
+            );
+          const shares = [...last.values()].map((own) => withTasks(own).length);
+          expect(Math.max(...shares) - Math.min(...shares)).toBeLessThanOrEqual(1);
+        }
+        expect(assignSticky(group(), counts, roles)).toEqual(last);
+      }
+    }),
+  );
+});

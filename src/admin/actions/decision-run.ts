@@ -89,7 +89,6 @@ export class DecisionRun {
   #recent: { readonly atMs: number; readonly results: number }[] = [];
   /** The journal offset from which results are read next; -1 before the first write. */
   #position = -1;
-  #batches = 0;
   #nextSendMs = 0;
   #lastProgressMs = 0;
   /**
@@ -135,8 +134,11 @@ export class DecisionRun {
     const recordsMax = Math.min(BATCH_RECORDS_MAX, Math.ceil(this.#rate / BATCHES_PER_SECOND));
     let batch: (Sent & DecisionRecord)[] = [];
     let bytes = 0;
+    let turn: number | undefined;
     for await (const { decide, ...sent } of tasks) {
-      const made = decide(this.#pickPartition(this.#batches + batch.length));
+      // Each action begins elsewhere, or a script that reruns its tasks one by one would keep only one node busy.
+      turn ??= Bun.hash.xxHash32(sent.id);
+      const made = decide(this.#pickPartition(turn++));
       batch.push({ ...sent, ...made, record: this.#routeToCoPartition(made.record) });
       bytes += made.record.value?.length ?? 0;
       if (batch.length < recordsMax && bytes < BATCH_BYTES_MAX) continue;
@@ -183,7 +185,6 @@ export class DecisionRun {
       if (waitMs <= 0) break;
       await Bun.sleep(Math.min(POLL_MS, waitMs));
     }
-    this.#batches++;
     this.#nextSendMs = performance.now() + (1_000 * batch.length) / this.#rate;
     for (const { decision } of batch) this.#results.expect(decision.id);
     await this.#send(batch);

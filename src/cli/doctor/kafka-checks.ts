@@ -75,7 +75,7 @@ export async function checkKafka(
   const parts = await Promise.all([
     runCheck("kafka", "asking for topic ids failed", () => checkBrokerVersion(kafka, journal, acls)),
     runCheck("rights", "asking for the ACLs failed", async () => aclFindings(await verdicts, target)),
-    runCheck("topics", "asking for the topics failed", () => checkTopics(target, kafka)),
+    runCheck("topics", "asking for the topics failed", () => checkTopics(target, kafka, report)),
     runCheck("topics", `reading ${journal} failed`, async () => {
       const isReadable = (await kafka.topics([journal])).get(journal)!.state === "exists";
       return isReadable && (await mayRead("topic", journal)) ? checkJournal(target, taskLog) : [];

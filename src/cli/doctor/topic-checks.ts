@@ -3,12 +3,12 @@
  * `.parked`, `.later`, the journal and the cell's topic) must have safe settings, or the node must be able to create them.
  */
 import { checkCellRetention, checkCellTopic } from "../../coordinator/kafka/cell-topic.ts";
-import type { KafkaInspection, TopicReport } from "../../task-log/kafka/inspection/inspection.ts";
+import type { GroupReport, KafkaInspection, TopicReport } from "../../task-log/kafka/inspection/inspection.ts";
 import { createCommand } from "../../task-log/kafka/client/kafka-errors.ts";
 import { missingAclText, listRequiredAcls, formatAcl } from "../../task-log/acls.ts";
 import { compactionWarning, checkDurability } from "../../runtime/topics/side-topics.ts";
 import { laterViolations, partitionViolations } from "../../runtime/topics/open-topics.ts";
-import { sharedCoPartitionsWarning } from "../../runtime/topics/co-partitions.ts";
+import { smallLaterWarning } from "../../runtime/topics/later-size.ts";
 import { runCheck, type Finding, finding, type Level } from "./finding.ts";
 import { listResourceNames, type OwnTopic, planOwnTopics, type DoctorTarget } from "./plan.ts";
 
@@ -17,7 +17,11 @@ const KAFKA_RETENTION_MS = 604_800_000;
 
 const topicFinding = (level: Level, text: string, remedy?: string): Finding => finding(level, "topics", text, remedy);
 
-export async function checkTopics(target: DoctorTarget, kafka: KafkaInspection): Promise<readonly Finding[]> {
+export async function checkTopics(
+  target: DoctorTarget,
+  kafka: KafkaInspection,
+  group: Promise<GroupReport | null>,
+): Promise<readonly Finding[]> {
   const { tasks, later, deadLetters, journal, cell, destinations } = listResourceNames(target);
   const reports = await kafka.topics([
     ...new Set([...tasks, ...later, ...deadLetters, ...journal, ...cell, ...destinations]),
@@ -38,6 +42,7 @@ export async function checkTopics(target: DoctorTarget, kafka: KafkaInspection):
     }),
   );
   findings.push(...(await Promise.all([compacted, ...own])).flat());
+  const subscriptions = (await group.catch(() => null))?.subscriptions ?? []; // the group's check reports the error
   for (const task of target.tasks) {
     const partitions = partitionsOf(task.topic);
     const laterPartitionCount = partitionsOf(task.laterTopic);
@@ -45,13 +50,9 @@ export async function checkTopics(target: DoctorTarget, kafka: KafkaInspection):
     if (laterPartitionCount === 0) continue;
     for (const text of laterViolations(task.laterTopic, laterPartitionCount))
       findings.push(topicFinding("problem", text, "add partitions (kafka-topics.sh --alter)"));
-    const coPartitionWarning = sharedCoPartitionsWarning({
-      task,
-      partitions,
-      laterPartitions: laterPartitionCount - 1,
-    });
-    if (coPartitionWarning !== "" && laterPartitionCount > 1)
-      findings.push(topicFinding("warning", coPartitionWarning));
+    const nodes = subscriptions.filter((topics) => topics.includes(task.topic)).length;
+    const warning = smallLaterWarning({ task, partitions, laterPartitions: laterPartitionCount - 1 }, nodes);
+    if (warning !== "" && laterPartitionCount > 1) findings.push(topicFinding("warning", warning));
   }
   if (tasks.length === 0)
     findings.push(

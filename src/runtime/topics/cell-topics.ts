@@ -11,6 +11,7 @@ import { toIncarnation, nodeIdOf, type Incarnation } from "../../core/protocol/i
 import { FAILED_CALLS_SUFFIX } from "../../task-types/on-failed.ts";
 import { ConfigurationError, describeError } from "../../util/errors.ts";
 import type { RuntimeLog } from "../../util/log.ts";
+import { smallLaterWarning } from "./later-size.ts";
 import type { OpenedTopic } from "./opened-topic.ts";
 import { type SettleCoordinator, SettleTimes, highestVersion } from "./settle-times.ts";
 
@@ -52,6 +53,8 @@ export class CellTopics {
   #begun: readonly string[] = [];
   /** The last messages about topics that wait for other nodes, so that they are logged only once. */
   #loggedWaits = "";
+  /** The topics whose small `<topic>.later` has been logged. */
+  readonly #loggedSmall = new Set<string>();
 
   constructor(options: CellTopicsOptions) {
     this.#options = options;
@@ -63,16 +66,33 @@ export class CellTopics {
     return this.#begun;
   }
 
-  /** Whether one of these nodes has a handler, for each topic. A node of an older release may have all. */
+  /** Whether one of these nodes has a handler, for each topic. */
   handlers(nodes: readonly Incarnation[]): readonly TopicHandlers[] {
-    const { topics, known, letterTopics = [] } = this.#list;
-    const rows = known.filter(([node]) => nodes.includes(node));
+    const { topics, letterTopics = [] } = this.#list;
     const takesLetters = (topic: string): boolean => letterTopics.some(({ name }) => name === topic);
     return topics.map((topic, at) => ({
       ...topic,
-      isHandled: rows.some(([, , , handled]) => handled?.includes(at) ?? true),
+      isHandled: this.#countHandlers(at, nodes) > 0,
       ...(takesLetters(topic.topic) && takesLetters(topic.topic + FAILED_CALLS_SUFFIX) && { hasDeadLetters: true }),
     }));
+  }
+
+  /** Logs, once for each of this node's topics, that its `<topic>.later` is too small for these nodes. */
+  warnOfSmallLater(nodes: readonly Incarnation[]): void {
+    for (const [at, { topic }] of this.#list.topics.entries()) {
+      const own = this.#options.own.find(({ task }) => task.topic === topic);
+      if (own === undefined || this.#loggedSmall.has(topic)) continue;
+      const text = smallLaterWarning(own, this.#countHandlers(at, nodes));
+      if (text === "") continue;
+      this.#loggedSmall.add(topic);
+      this.#options.log("warn", text, {});
+    }
+  }
+
+  /** How many of these nodes have a handler for the topic with this number. A node of an older release may have all. */
+  #countHandlers(at: number, nodes: readonly Incarnation[]): number {
+    return this.#list.known.filter(([node, , , handled]) => nodes.includes(node) && (handled?.includes(at) ?? true))
+      .length;
   }
 
   /**

@@ -1,7 +1,7 @@
 /**
- * Warns when a topic with an order (`order: "key"`) or limits per key lacks co-partitions (R28). A partition's
- * co-partition is the partition of `<topic>.later` through which its delayed tasks return. One node must own both, or
- * the tasks of one key run on two nodes.
+ * Warns when this node lacks a co-partition of a topic with an order (`order: "key"`) or limits per key (R28). A
+ * partition's co-partition is the partition of `<topic>.later` through which its delayed tasks return. One node must
+ * own both, or the tasks of one key run on two nodes.
  */
 import {
   LATER_FROM,
@@ -12,7 +12,6 @@ import {
   coPartitionNumber,
 } from "../../core/protocol/identity.ts";
 import { usesKeys } from "../../core/protocol/settings.ts";
-import { laterPartitionsFor } from "./side-topics.ts";
 import type { OpenedTopic } from "./opened-topic.ts";
 import type { PartitionNames } from "./partition-names.ts";
 
@@ -24,20 +23,6 @@ type Topic = Pick<OpenedTopic, "task" | "laterPartitions">;
  * deploy takes its time.
  */
 export const APART_MS = 30_000;
-
-/** Returns a warning if partitions must share co-partitions, and "" otherwise. */
-export function sharedCoPartitionsWarning({
-  task,
-  partitions,
-  laterPartitions,
-}: Topic & Pick<OpenedTopic, "partitions">): string {
-  if (!usesKeys(task) || laterPartitions >= partitions) return "";
-  return (
-    `at most ${laterPartitions} nodes work on topic ${task.topic}, because its ${partitions} partitions share ` +
-    `${laterPartitions} co-partitions in ${task.laterTopic}; for more: kafka-topics.sh --bootstrap-server BROKER --alter --topic ` +
-    `${task.laterTopic} --partitions ${laterPartitionsFor(task, partitions)}, and restart the nodes`
-  );
-}
 
 export class CoPartitionMonitor {
   readonly #topics: readonly Topic[];

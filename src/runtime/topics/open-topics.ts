@@ -22,7 +22,6 @@ import {
   checkDurability,
 } from "./side-topics.ts";
 import type { OpenedTopic } from "./opened-topic.ts";
-import { sharedCoPartitionsWarning } from "./co-partitions.ts";
 import { mapConcurrently } from "../../util/map-concurrently.ts";
 import { retry } from "../../util/retry.ts";
 import { counted } from "../../text/words.ts";
@@ -79,15 +78,13 @@ async function openTogether(
     if (notice !== "") options.log("info", notice, {});
   }
   const withTimeRetention = new Set(weaknesses.filter((each) => each.hasTimeRetention).map(({ name }) => name));
-  const topics = opened.map((topic) => ({
+  return opened.map((topic) => ({
     ...topic,
     // Partition 0 does not count: delayed tasks only wait there, and no consumer reads it.
     laterPartitions: found.get(topic.task.laterTopic)!.partitions - 1,
     laterIsNew: found.get(topic.task.laterTopic)!.isNew,
     topicsWithTimeRetention: sideTopicNames(topic.task).filter((name) => withTimeRetention.has(name)),
   }));
-  for (const text of topics.map(sharedCoPartitionsWarning)) if (text !== "") options.log("warn", text, {});
-  return topics;
 }
 
 type TaskTopic = Omit<OpenedTopic, "topicsWithTimeRetention" | "laterPartitions" | "laterIsNew">;

@@ -5,11 +5,10 @@
  * A starting node and `vouch doctor` use this.
  */
 import { isUserDefined, type TaskType } from "../../api/define.ts";
-import { PARTITIONS_PER_TOPIC_MAX } from "../../core/protocol/identity.ts";
-import { usesKeys } from "../../core/protocol/settings.ts";
-import type { DurableTopic, TaskAdmin, TopicDurability } from "../../task-log/task-log.ts";
+import type { DurableTopic, TaskAdmin, TopicDurability, TopicRoles } from "../../task-log/task-log.ts";
 import { durationText } from "../../text/words.ts";
 import { retry, type RetryOptions } from "../../util/retry.ts";
+import { laterPartitionsFor } from "./later-size.ts";
 import type { OpenedTopic } from "./opened-topic.ts";
 
 /** The journal's replication factor. While the journal has no living replica, no task of any topic can be committed. */
@@ -75,6 +74,16 @@ export function sideTopicNames({ deadTopic, parkedTopic, laterTopic }: TaskType)
   return [deadTopic, parkedTopic, laterTopic];
 }
 
+/** The role of each topic that the consumer reads for these tasks. */
+export function topicRolesOf(tasks: readonly TaskType[]): TopicRoles {
+  return new Map(
+    tasks.flatMap((task) => [
+      [task.topic, isUserDefined(task) ? "tasks" : "failures"],
+      [task.laterTopic, isUserDefined(task) ? "later" : "failures"],
+    ]),
+  );
+}
+
 export function sideTopicDurability({ sources, namedBy, isCompacted = false }: SideTopic): DurableTopic {
   return { like: sources, namedBy, isCompacted, partitionsMin: isCompacted ? LATER_PARTITIONS_MIN : 1 };
 }
@@ -98,20 +107,9 @@ export async function openSideTopic(
   return { partitions, isNew };
 }
 
-/** How many partitions of `<topic>.later` get the tasks that are due. With several, the nodes can share these tasks. */
-const DUE_PARTITIONS = 3;
 /** Kafka's value for an unlimited retention. */
 const NO_LIMIT = -1;
 const DAY_MS = 86_400_000;
-
-/**
- * Returns the number of partitions for `<topic>.later`, including partition 0. A topic with an order (`order: "key"`)
- * or limits per key gets a co-partition for each of its partitions, so that all nodes can work, and one more for the
- * decisions that run nothing (R28).
- */
-export function laterPartitionsFor(task: TaskType, partitions: number): number {
-  return Math.min(PARTITIONS_PER_TOPIC_MAX, 1 + Math.max(DUE_PARTITIONS, usesKeys(task) ? partitions + 1 : 0));
-}
 
 export interface DurabilityReport {
   readonly name: string;

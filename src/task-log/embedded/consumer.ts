@@ -13,7 +13,7 @@ import type {
   PartitionCommit,
   TaskConsumer,
 } from "../task-log.ts";
-import type { GroupStore, Membership, MemberView } from "./group-store.ts";
+import type { GroupFacts, GroupStore, Membership, MemberView } from "./group-store.ts";
 import { limits } from "./limits.ts";
 import { PartitionFetcher } from "./partition-fetcher.ts";
 import type { RecordStore } from "./record-store.ts";
@@ -175,7 +175,7 @@ export class EmbeddedConsumer implements TaskConsumer {
     let view: MemberView = { state: "unknown" };
     this.#subscriptionChanged = false;
     while (!this.#stopping) {
-      if (view.state === "unknown") await groups.join(this.#member, await records.groupFacts(groupId));
+      if (view.state === "unknown") await groups.join(this.#member, await this.#facts(records));
       const version = await groups.version();
       if (version !== seenVersion) view = await groups.view(groupId, memberId);
       seenVersion = version;
@@ -233,7 +233,7 @@ export class EmbeddedConsumer implements TaskConsumer {
     while (!this.#left) {
       try {
         const { groups, records } = await this.#open();
-        await groups.heartbeat(this.#member, await records.groupFacts(this.#options.groupId));
+        await groups.heartbeat(this.#member, await this.#facts(records));
       } catch (thrown) {
         this.#warn(`no heartbeat could be written: ${describeError(thrown)}`);
       }
@@ -241,10 +241,15 @@ export class EmbeddedConsumer implements TaskConsumer {
     }
   }
 
+  async #facts(records: RecordStore): Promise<GroupFacts> {
+    const { groupId, topicRoles } = this.#options;
+    return { ...(await records.groupFacts(groupId)), topicRoles };
+  }
+
   async #leave(): Promise<void> {
     try {
       const { groups, records } = await this.#open();
-      await groups.leave(this.#options.groupId, this.#member.memberId, await records.groupFacts(this.#options.groupId));
+      await groups.leave(this.#options.groupId, this.#member.memberId, await this.#facts(records));
     } catch (thrown) {
       this.#warn(`the group could not be left, the session will expire: ${describeError(thrown)}`);
     }

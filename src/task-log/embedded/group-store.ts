@@ -13,7 +13,7 @@ import type { Database } from "bun:sqlite";
 import { type BootClock, isBeforeReboot } from "../../util/boot-clock.ts";
 import { all, get, run, SharedDatabase } from "../../util/sqlite.ts";
 import { assignSticky, type PartitionsByTopic } from "../sticky-assignment.ts";
-import type { CoPartitionedTopics } from "../task-log.ts";
+import type { CoPartitionedTopics, TopicRoles } from "../task-log.ts";
 
 const schemaVersion = 1;
 const schema = `
@@ -52,6 +52,7 @@ export interface Membership {
 export interface GroupFacts {
   readonly partitionCounts: ReadonlyMap<string, number>;
   readonly fence: number;
+  readonly topicRoles?: TopicRoles | undefined;
 }
 
 /**
@@ -202,7 +203,7 @@ function beginGeneration(database: Database, groupId: string, generation: number
     owned: parseOwned(row.owned),
     generation: row.generation,
   }));
-  for (const [memberId, owned] of assignSticky(members, facts.partitionCounts)) {
+  for (const [memberId, owned] of assignSticky(members, facts.partitionCounts, facts.topicRoles)) {
     const sql = "UPDATE members SET joined = 0, generation = ?, owned = ? WHERE group_id = ? AND member_id = ?";
     run(database, sql, generation, JSON.stringify([...owned]), groupId, memberId);
   }

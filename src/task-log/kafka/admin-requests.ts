@@ -64,7 +64,11 @@ export interface GroupDescription {
   readonly isUnused: boolean;
   /** The name of the members' assigner; "" if there are no members, or during a rebalance. */
   readonly assigner: string;
-  readonly members: readonly { readonly memberId: string; readonly clientId: string }[];
+  readonly members: readonly {
+    readonly memberId: string;
+    readonly clientId: string;
+    readonly memberMetadata: Buffer;
+  }[];
 }
 
 /** A node can work without this request. If the broker does not offer it, the group counts as empty. */

@@ -119,10 +119,17 @@ async function partitionsOf(moves: number, duePartitions: number, first = record
 test.each([1, 2, 3, 4, 6, 11, 32])(
   "a task with uncounted retries takes each of %d due partitions in turn",
   async (count) => {
-    const partitions = await partitionsOf(count, count);
+    // Beyond three, the topic has one more, which is kept for decisions.
+    const partitions = await partitionsOf(count, count > 3 ? count + 1 : count);
     expect(partitions.sort((a, b) => a - b)).toEqual(Array.from({ length: count }, (_, index) => index + 1));
   },
 );
+
+test.each([1, 2, 3, 4, 6, 12])("waiting records at every %d offsets are spread over 12 due partitions", (step) => {
+  const chosen = Array.from({ length: 240 }, (_, i) => chooseDuePartition({ headers: {}, offset: i * step }, 13));
+  for (let partition = 1; partition <= 12; partition++)
+    expect(chosen.filter((each) => each === partition).length).toBeWithin(16, 25);
+});
 
 test("tasks that move together go to different due partitions", async () => {
   const firsts = await Promise.all([0, 1, 2].map((offset) => partitionsOf(1, 3, record(offset))));

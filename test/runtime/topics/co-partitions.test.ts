@@ -1,6 +1,6 @@
 /** The due tasks of a partition return to its owner, through its co-partition (R28). */
 import { expect, test } from "bun:test";
-import { APART_MS, sharedCoPartitionsWarning, CoPartitionMonitor } from "../../../src/runtime/topics/co-partitions.ts";
+import { APART_MS, CoPartitionMonitor } from "../../../src/runtime/topics/co-partitions.ts";
 import { PartitionNames } from "../../../src/runtime/topics/partition-names.ts";
 import { waitUntil } from "../../support/servers/processes.ts";
 import { EmbeddedCell, tasksOf } from "../../support/embedded-cell.ts";
@@ -40,12 +40,4 @@ test("a partition without its co-partition raises the alarm after a while, until
     "this node owns orders:4, but not its co-partition orders.later:2.",
   );
   expect(watch.poll([...apart, names.idOf("orders.later", 2)!], APART_MS + 1).size).toBe(0);
-});
-
-test("a topic whose partitions share co-partitions gets a warning that says how to use more nodes", () => {
-  const sizes = { partitions: 6, laterPartitions: 3 };
-  expect(sharedCoPartitionsWarning({ task: tasksOf(PER_KEY)[0]!, ...sizes })).toMatch(
-    /^at most 3 nodes .* orders.later --partitions 8,/,
-  );
-  expect(sharedCoPartitionsWarning({ task: tasksOf()[0]!, ...sizes })).toBe("");
 });

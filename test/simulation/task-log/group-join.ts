@@ -153,7 +153,10 @@ export class GroupJoin {
       coPartitionedTopics: owned.twins ?? [],
     }));
     const dealt = new Map(
-      [...assignSticky(claims, counts)].map(([member, partitions]) => [member, Object.fromEntries(partitions)]),
+      [...assignSticky(claims, counts, this.#options.topicRoles)].map(([member, partitions]) => [
+        member,
+        Object.fromEntries(partitions),
+      ]),
     );
     const { process, groupId } = this.#client;
     const arrive = (): void => {

@@ -142,7 +142,11 @@ declare module "kafkajs/src/broker" {
       readonly groups: readonly {
         readonly state: string;
         readonly protocol: string;
-        readonly members: readonly { readonly memberId: string; readonly clientId: string }[];
+        readonly members: readonly {
+          readonly memberId: string;
+          readonly clientId: string;
+          readonly memberMetadata: Buffer;
+        }[];
       }[];
     }>;
     joinGroup(request: {

@@ -156,7 +156,7 @@ export class GroupSession implements GroupHooks {
             attachGroupHooks(cluster, this);
             this.#cluster.resolve(cluster);
           },
-          options.cellTag,
+          options,
         ),
       ],
       sessionTimeout: options.sessionTimeoutMs,

@@ -3,10 +3,10 @@
  * member sends what it owned as JSON with its subscription, and the group's leader computes the assignment from that.
  */
 
-import { AssignerProtocol, type PartitionAssigner } from "kafkajs";
+import { AssignerProtocol, type GroupMember as EncodedMember, type PartitionAssigner } from "kafkajs";
 import type Cluster from "kafkajs/src/cluster";
 import { assignSticky, type GroupMember } from "../../sticky-assignment.ts";
-import type { Assignment, CoPartitionedTopics } from "../../task-log.ts";
+import type { Assignment, ConsumerOptions, CoPartitionedTopics } from "../../task-log.ts";
 import { parseObjectOrEmpty } from "../../../util/values.ts";
 
 /** The JSON in the user data of a subscription. Members of other releases read it, so its keys must not change. */
@@ -40,7 +40,7 @@ export const SUBSCRIPTION_VERSION = 1;
 export function stickyAssigner(
   owned: () => Ownership,
   onCluster: (cluster: Cluster) => void,
-  cellTag: string = "",
+  { cellTag = "", topicRoles }: Pick<ConsumerOptions, "cellTag" | "topicRoles">,
 ): PartitionAssigner {
   const name = assignerName(cellTag);
   return ({ cluster: described }) => {
@@ -63,7 +63,7 @@ export function stickyAssigner(
         // During a deploy, other members may read topics that this one does not.
         if (read.some((topic) => !topics.includes(topic))) await loadMetadata(cluster, read);
         const counts = new Map(read.map((topic) => [topic, cluster.findTopicPartitionMetadata(topic).length]));
-        const assigned = assignSticky(all, counts);
+        const assigned = assignSticky(all, counts, topicRoles);
         return [...assigned].map(([memberId, assignment]) => ({
           memberId,
           memberAssignment: AssignerProtocol.MemberAssignment.encode({
@@ -86,8 +86,13 @@ async function loadMetadata(cluster: Cluster, topics: readonly string[]): Promis
   }
 }
 
-function decodeMember({ memberId, memberMetadata }: { memberId: string; memberMetadata: Buffer }): GroupMember {
-  const metadata = AssignerProtocol.MemberMetadata.decode(memberMetadata);
+/** Returns the topics of each member of a described group, unless its `assigner` is another program's, or is "". */
+export function subscriptionsOf(assigner: string, members: readonly EncodedMember[]): (readonly string[])[] {
+  return assigner.startsWith(PROTOCOL_NAME) ? members.map((member) => decodeMember(member).topics) : [];
+}
+
+function decodeMember({ memberId, memberMetadata }: EncodedMember): GroupMember {
+  const metadata = memberMetadata.length === 0 ? null : AssignerProtocol.MemberMetadata.decode(memberMetadata);
   const { generation, partitions, twins: coPartitionedTopics = [] } = parseOwnership(metadata?.userData ?? null);
   return {
     memberId,

@@ -12,6 +12,7 @@ import type { Acl } from "../../acls.ts";
 import type { DurableTopic, PartitionCommit, TopicDurability } from "../../task-log.ts";
 import { creationAdvice } from "../creation-advice.ts";
 import { type Brokers, describeGroup, requestPartitions } from "../admin-requests.ts";
+import { subscriptionsOf } from "../group/sticky-assigner.ts";
 import {
   checkConfiguredMetadataLimit,
   lacksAcls,
@@ -59,6 +60,8 @@ export interface GroupReport {
   readonly commits: readonly PartitionCommit[];
   /** The assigner that the group's members use. "" while the group has no members, or rebalances. */
   readonly assigner: string;
+  /** The topics that each node reads. Empty while the group rebalances. */
+  readonly subscriptions: readonly (readonly string[])[];
   /** "" if the broker allows enough commit metadata, a description if not, and null if its setting is hidden. */
   readonly metadataLack: string | null;
   /** How long the broker keeps the offsets of an empty group; null if its setting is hidden. */
@@ -159,7 +162,8 @@ export class KafkaInspection implements Disposable {
     const askAt = async (broker: Broker, nodeId: number | undefined): Promise<GroupReport | null> => {
       try {
         const commits = await fetchCommits(broker, groupId);
-        const { assigner } = await describeGroup(broker, groupId);
+        const { assigner, members } = await describeGroup(broker, groupId);
+        const subscriptions = subscriptionsOf(assigner, members);
         const metadataLack =
           nodeId === undefined ? null : await checkConfiguredMetadataLimit(broker, nodeId, metadataBytes);
         const read = async (name: string): Promise<number | null> =>
@@ -169,7 +173,7 @@ export class KafkaInspection implements Disposable {
           read("group.min.session.timeout.ms"),
           read("group.max.session.timeout.ms"),
         ]);
-        return { commits, assigner, metadataLack, offsetsRetentionMinutes, sessionMs: { min, max } };
+        return { commits, assigner, subscriptions, metadataLack, offsetsRetentionMinutes, sessionMs: { min, max } };
       } catch (thrown) {
         if (isBusy(thrown)) return null;
         throw thrown;
