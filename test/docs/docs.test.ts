@@ -147,7 +147,7 @@ test("the figures in the comparison of the coordinators are the defaults", () =>
   }
 });
 
-test("the times of the crash in docs/concepts/how-it-works.md and its picture are the defaults", async () => {
+test("the times of a crash in its picture and in docs/operate/recovery.md are the defaults", async () => {
   const both = [nodeConfig({ dataDir: "unused" }), nodeConfig({ coordinator: "kafka", kafkaBrokers: "k1" })];
   const seconds = (ms: number): string => `${ms / 1_000} s`;
   const marks = both.map(whenAlone).map((each) => {
@@ -159,9 +159,9 @@ test("the times of the crash in docs/concepts/how-it-works.md and its picture ar
   const picture = await Bun.file(join(ROOT, "docs/concepts/crash-timeline.svg")).text();
   const labels = picture.replace(/(\s|<[^>]*>)+/g, " ");
   for (const row of marks) expect(labels).toContain(row.join(" "));
-  const page = documents.get("docs/concepts/how-it-works.md")!.replace(/\s+/g, " ");
-  for (const row of marks)
-    expect(page).toContain(`wait about ${Math.ceil(Number.parseFloat(row.at(-1)!))} s with either coordinator`);
+  const page = documents.get("docs/operate/recovery.md")!.replace(/\s+/g, " ");
+  const [withZooKeeper, withKafka] = marks.map((row) => Math.ceil(Number.parseFloat(row.at(-1)!)));
+  expect(page).toContain(`in its partitions | ${withKafka} s | ${withZooKeeper} s |`);
 });
 
 test("the figures in docs/concepts/checks.md are the defaults", () => {
