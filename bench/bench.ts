@@ -19,7 +19,7 @@ const benchmarks = {
   pages: "the CPU time that ten open dashboards, and 500 pollers, cost the nodes of a cell",
   retries: "what a failure costs: a backlog in which 1 % of the tasks fail once, beside one without failures",
   runtime: "what a no-op task costs the node itself, without any broker",
-  scale: "what a task costs with more partitions, more nodes or a larger window, and the memory along a long run",
+  scale: "what a task costs in larger cells, what more nodes gain with slow handlers, and the memory along a long run",
   stages: "what each stage of a task costs, alone and warm: shows gains of a few percent",
   throughput: "no-op tasks on real Kafka, with one to three nodes",
   waiting: "what delayed tasks cost: many that are due at once, a new owner, a cancel, memory and reads",

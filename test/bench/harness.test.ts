@@ -29,6 +29,7 @@ test("a wrong option says what was expected and what came", () => {
 test.each([
   [["compare", "--help"], 0, "\n    --quick  "],
   [["scale", "-h"], 0, "\n    --memory  "],
+  [["scale", "--slow", "--memory"], 2, "--slow has its own cells, and does not go with --memory"],
   [["failover", "--only", "kill"], 2, "--only: expected some of kill-member, kill-leader, "],
   [["compare", "--json", "docs"], 2, '--json: expected a file, got the folder "docs"'],
   [["compare", "--svg=docs"], 2, '--svg: expected a file, got the folder "docs"'],

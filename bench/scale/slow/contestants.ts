@@ -1,0 +1,91 @@
+/** Vouch and BullMQ, used through their clients and commands. Nothing here chooses a task's partition or node. */
+import { mkdtempSync } from "node:fs";
+import { join } from "node:path";
+import { Queue } from "bullmq";
+import { freeListeners } from "../../../src/cli/demo/cell.ts";
+import { createClient } from "../../../src/client/index.ts";
+import { startRedis } from "../../compare/redis.ts";
+import { startCell } from "../../harness/cell.ts";
+import { Crew } from "../../harness/crew.ts";
+import type { Job, Payload } from "../../harness/job.ts";
+import type { Team } from "../../harness/sample.ts";
+import type { Stage } from "../../harness/stage.ts";
+import { statusOf, untilReady, VouchProcesses } from "../../harness/vouch-process.ts";
+
+export const PARTITIONS = 12;
+
+export interface SlowPayload extends Payload {
+  /** While this file is missing, the task fails for good before it does any work. */
+  readonly needsFile?: string;
+}
+
+export interface TaskQueue extends Team {
+  send(payloads: readonly SlowPayload[], options?: { readonly runAt?: number; readonly key?: string }): Promise<void>;
+  countFailed(): Promise<number>;
+  rerunAll(): Promise<void>;
+}
+
+export interface Contestant {
+  readonly name: string;
+  /** What it starts ends with `stack`. */
+  start(stage: Stage, job: Job, nodes: number, stack: AsyncDisposableStack): Promise<TaskQueue>;
+}
+
+const vouch: Contestant = {
+  name: "Vouch",
+  async start(stage, job, nodes, stack) {
+    const { topic } = job;
+    await stage.admin.createTopic(topic, PARTITIONS);
+    const listeners = Array.from({ length: nodes }, freeListeners);
+    const urls = listeners.map(({ url }) => url);
+    const cell = stack.use(
+      startCell(stage, job, { nodes, listeners, module: join(import.meta.dir, "vouch-tasks.ts") }),
+    );
+    const client = stack.adopt(createClient({ kafkaBrokers: [stage.brokers] }), (own) => own.close());
+    const commands = new VouchProcesses(mkdtempSync(join(stage.folder, "commands-")));
+    return {
+      ...cell,
+      async begin() {
+        await cell.begin();
+        await Promise.all(urls.map(untilReady));
+      },
+      async send(payloads, options) {
+        await Promise.all(payloads.map((each) => client.send(topic, each, { ...options, id: crypto.randomUUID() })));
+      },
+      async countFailed() {
+        const statuses = await Promise.all(urls.map(statusOf));
+        return Math.max(...statuses.map((status) => status?.openLetters?.[topic]?.dead ?? 0));
+      },
+      rerunAll: () => commands.run(["rerun", topic, "--all", "--node", urls[0]!]),
+    };
+  },
+};
+
+/** All workers take from one queue. A job has no key. */
+const bullmq: Contestant = {
+  name: "BullMQ",
+  async start(stage, job, nodes, stack) {
+    const { pid, port } = await startRedis(stack);
+    const queue = stack.adopt(new Queue(job.name, { connection: { host: "127.0.0.1", port } }), (own) => own.close());
+    const commands = Array.from({ length: nodes }, () => [join(import.meta.dir, "bullmq-process.ts")]);
+    const crew = stack.use(new Crew(stage, { ...job, redisPort: port }, commands));
+    return {
+      crew,
+      servers: { redis: pid },
+      begin: () => crew.release(),
+      isSettled: async () => (await queue.getCompletedCount()) === job.tasks,
+      async send(payloads, { runAt } = {}) {
+        const timestamp = Date.now();
+        const times = { timestamp, delay: (runAt ?? timestamp) - timestamp };
+        await queue.addBulk(
+          payloads.map((data) => ({ name: "task", data, opts: { ...times, jobId: crypto.randomUUID() } })),
+        );
+      },
+      countFailed: () => queue.getFailedCount(),
+      rerunAll: () => queue.retryJobs({ state: "failed" }),
+      [Symbol.asyncDispose]: () => crew[Symbol.asyncDispose](),
+    };
+  },
+};
+
+export const CONTESTANTS: readonly Contestant[] = [vouch, bullmq];
