@@ -23,6 +23,8 @@ export interface CellPlan {
   /** Gives the nodes their HTTP ports, for `runApplication`. */
   readonly hasHttp?: boolean;
   readonly coordinator?: CoordinatorKind;
+  /** Called before the nodes start. */
+  readonly prepare?: (cell: Simulation) => void;
 }
 
 /** Calls `use` when every node has its partitions. */
@@ -34,6 +36,7 @@ export function inDefaultCell<T>(
     hasOperator = false,
     hasHttp = false,
     coordinator = "zookeeper",
+    prepare,
   }: CellPlan,
   use: (cell: Simulation) => T,
 ): T {
@@ -51,6 +54,7 @@ export function inDefaultCell<T>(
   const behaviour = createBehaviour(work, random);
   const cell = new Simulation({ random, settings, behaviour, definitions, observers: [], withNotes: false });
   using _ = hasHttp ? simulateHttp(cell) : null;
+  prepare?.(cell);
   return cell.within(() => {
     for (const name of cell.names) {
       cell.configure(name, { hangMaxMs: config.hangMaxMs });
