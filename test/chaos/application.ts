@@ -89,7 +89,7 @@ export class Application {
       const { task, topic, sendBack = 0 } = sent;
       const type = deadLetter.topic.endsWith(".dead") ? "dead" : "parked";
       const wasRedriven = sendBack > 0 && this.#record.historyOf(task).some((event) => event.type === "sent-back");
-      this.#record.add(task, { type, reason: deadLetter.headers["vouch-reason"] ?? "" });
+      this.#record.add(task, { type, id, reason: deadLetter.headers["vouch-reason"] ?? "" });
       // The follow-ups of a parked task wait for an operator.
       for (const each of sent.followUps ?? []) this.#record.add(each.task, { type: "maybe-cancelled" });
       this.#operator.recordDeadLetter(sent, id, type === "parked");

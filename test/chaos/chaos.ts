@@ -79,6 +79,8 @@ const report = {
   confirmedPauses: verdict.confirmedPauses,
   decisions: verdict.decisions,
   policies: verdict.policies,
+  failures: verdict.failures,
+  neverOccurred: verdict.neverOccurred,
   outcomes: verdict.outcomes,
   features: verdict.features,
   batchCalls: verdict.batchCalls,

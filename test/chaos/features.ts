@@ -3,6 +3,7 @@
  * with and without a task id.
  */
 import type { Random } from "../simulation/random.ts";
+import type { FailureHandling } from "./failures.ts";
 import type { Policies } from "./policies.ts";
 
 /** The healthy topic has neither the broken tenant nor a backlog. */
@@ -49,6 +50,17 @@ export const OUTAGE_MAX_MS = 30_000;
 
 /** With these options, the wait for the last attempt and most delays lead through `<topic>.later`. */
 export const RETRIES = { attemptsMax: 4, retryBackoffMs: 1_000, retryInPlaceMs: 3_000 };
+
+/**
+ * The other topics keep the automatic rules. `retry` differs from `RETRIES`, so that the judge can tell which applied.
+ * Its first wait is in place, the others lead through `<topic>.later`, and the last delay repeats.
+ */
+export const FAILURE_HANDLING: FailureHandling = {
+  retry: { attempts: 5, delaysMs: [1_500, 5_500, 2_000] },
+  retryTopics: [HEALTHY_TOPIC, POLICIES.orderedTopic, POLICIES.limitedTopic],
+  onFailedTopics: [HEALTHY_TOPIC, TENANT_TOPIC],
+  orderedTopic: POLICIES.orderedTopic,
+};
 
 /** The value of a record. It tells the producer how to send the task, and the handler what to do. */
 export interface ChaosTask {
@@ -287,6 +299,19 @@ function withFollowUps(random: Random, followUps: readonly ChaosTask[]): Partial
     { losesAnswer: "after-follow-ups" },
   ]);
   return { topic: HEALTHY_TOPIC, followUps, ...end };
+}
+
+/** No other task has such a number. */
+const REFUNDS_FROM = 500_000_000;
+
+/** The follow-up that `onFailed` sends for a dead task. */
+export function refundOf({ task }: ChaosTask): ChaosTask {
+  return { task: REFUNDS_FROM + task, feature: "refund", topic: HEALTHY_TOPIC, partition: 0, hasId: true, workMs: 0 };
+}
+
+/** So many calls of `onFailed` throw for this task, after they have sent its refund. */
+export function failingCallsOf({ task }: ChaosTask): number {
+  return [0, 0, 0, 1, 2][task % 5]!;
 }
 
 export const PARTITIONS = 4;

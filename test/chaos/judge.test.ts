@@ -232,7 +232,8 @@ test("a record without tasks is not clean", async () => {
 test("the judge and its record import no other file of the project", () => {
   const importsOf = (file: string) =>
     readFileSync(join(import.meta.dir, file), "utf8").match(/(?<=from ")(?!node:)[^"]+/g);
-  expect([...importsOf("judge.ts")!]).toEqual(["./policies.ts", "./record.ts"]);
+  expect([...importsOf("judge.ts")!]).toEqual(["./failures.ts", "./policies.ts", "./record.ts"]);
+  expect([...importsOf("failures.ts")!]).toEqual(["./record.ts"]);
   expect([...importsOf("policies.ts")!]).toEqual(["./record.ts"]);
   expect(importsOf("record.ts")).toBeNull();
 });

@@ -2,6 +2,13 @@
  * Judges a chaos run: checks the recorded history of every task (record.ts) against the documented guarantees. It
  * imports nothing from Vouch's source, so a bug there cannot hide itself.
  */
+import {
+  type FailureFigures,
+  type FailureHandling,
+  FailureJudge,
+  type FailureViolation,
+  ROUNDING_MS,
+} from "./failures.ts";
 import { type PolicyCircumstances, type PolicyFigures, PolicyJudge, type PolicyViolation } from "./policies.ts";
 import type { HandlerStep, TaskEvent } from "./record.ts";
 
@@ -12,8 +19,6 @@ import type { HandlerStep, TaskEvent } from "./record.ts";
 const LANDING_MS = 3_300;
 /** The default of the node option `unknownMax`. */
 const UNKNOWN_MAX = 3;
-/** Timers and the times in records are whole milliseconds. */
-const ROUNDING_MS = 10;
 /** Within this time, a task that must wait is written to `<topic>.later`, and a commit records that. */
 const MOVE_MS = 2_000;
 /** A draining node hands its partitions on before a handler of this length ends. */
@@ -55,6 +60,8 @@ export interface Circumstances {
   readonly forgets?: boolean;
   /** If the run uses order, limits and schedules. */
   readonly policies?: PolicyCircumstances;
+  /** If the run uses `retry` and `onFailed`. */
+  readonly failureHandling?: FailureHandling;
 }
 
 class History {
@@ -286,9 +293,12 @@ export interface ChaosVerdict {
   readonly decisions: Readonly<Record<string, number>>;
   /** The tasks that have each violation. */
   readonly violations: Readonly<
-    Record<Violation, readonly number[]> & Partial<Record<PolicyViolation, readonly number[]>>
+    Record<Violation, readonly number[]> & Partial<Record<PolicyViolation | FailureViolation, readonly number[]>>
   >;
   readonly policies: PolicyFigures | undefined;
+  readonly failures: FailureFigures | undefined;
+  /** The figures of `failures` that are 0. Such a run proves too little, and is not clean. */
+  readonly neverOccurred: readonly string[];
   /** For each topic, the longest period of the load without an effect. */
   readonly standstills: Readonly<Record<string, Standstill>>;
   readonly stalls: readonly string[];
@@ -309,12 +319,14 @@ export async function judge(histories: AsyncIterable<readonly TaskEvent[]>, run:
   const effectTimes: Record<string, number[]> = {};
   const drains = new Set<FaultPeriod>();
   const policies = run.policies && new PolicyJudge(run.policies);
+  const failures = run.failureHandling && new FailureJudge({ ...run.failureHandling, faults: run.faults });
   let acknowledged = 0;
   let earlyAfterKill = 0;
   let sparedHandlers = 0;
   for await (const events of histories) {
     const task = new History(events, run);
     policies?.add(events);
+    failures?.add(events);
     if (task.has("acknowledged")) acknowledged++;
     addOne(outcomes, outcomeOf(task));
     addOne(features, task.sent.feature);
@@ -327,7 +339,7 @@ export async function judge(histories: AsyncIterable<readonly TaskEvent[]>, run:
     if (pausesCutShort(task).some(({ from }) => mayBeRequeuedTwice(task, from))) earlyAfterKill++;
   }
   for (const name of names) violations[name].sort((a, b) => a - b);
-  Object.assign(violations, policies?.violations());
+  Object.assign(violations, policies?.violations(), failures?.violations);
   const standstills: Record<string, Standstill> = {};
   for (const [topic, times] of Object.entries(effectTimes)) {
     const gap = longestGap(times, run.load);
@@ -335,7 +347,12 @@ export async function judge(histories: AsyncIterable<readonly TaskEvent[]>, run:
   }
   const { stalls } = run;
   const moves = acknowledged > 0 && Object.values(standstills).every(({ from, to }) => to - from <= STANDSTILL_MAX_MS);
-  const clean = moves && stalls.length === 0 && Object.values(violations).every((tasks) => tasks.length === 0);
+  const neverOccurred = failures?.neverOccurred ?? [];
+  const clean =
+    moves &&
+    neverOccurred.length === 0 &&
+    stalls.length === 0 &&
+    Object.values(violations).every((tasks) => tasks.length === 0);
   return {
     clean,
     acknowledged,
@@ -346,6 +363,8 @@ export async function judge(histories: AsyncIterable<readonly TaskEvent[]>, run:
     decisions,
     violations,
     policies: policies?.figures(),
+    failures: failures?.figures,
+    neverOccurred,
     standstills,
     stalls,
     drainsWithLongHandlers: drains.size,

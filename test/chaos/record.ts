@@ -1,7 +1,6 @@
 /**
  * What happened to each task, as the producer, the handlers and the reader of dead letters saw it. All processes
- * append to
- * the same files. A file has the events of few tasks, so that a check reads little.
+ * append to the same files. A file has the events of few tasks, so that a check reads little.
  */
 import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -24,14 +23,24 @@ export type Happening =
       readonly retryAfterMs?: number;
       readonly sendAgainAfterMs?: number;
       readonly sendBack?: number;
+      readonly repair?: string;
     }
   | { readonly type: "acknowledged" | "aborted" | "sent-back" }
   // The handler and the check.
-  | { readonly type: HandlerStep; readonly node: string; readonly place: string }
+  | { readonly type: HandlerStep; readonly node: string; readonly place: string; readonly attempt?: number }
   | { readonly type: "call"; readonly kind: string; readonly size: number } // only of the first task of a batch
   | { readonly type: "ended"; readonly node: string } // only of a task with a key
   | { readonly type: "interrupted"; readonly node: string } // the signal of a running handler was aborted
   | { readonly type: "check"; readonly node: string; readonly executed: boolean }
+  // A call of `onFailed`, right before it returns or throws.
+  | {
+      readonly type: "on-failed";
+      readonly node: string;
+      readonly id: string;
+      readonly outcome: "dead" | "parked";
+      readonly reason: string;
+      readonly throws: boolean;
+    }
   // The operator. "rerun" is noted before the first request about a dead letter, "decided" for each request that
   // counted.
   | { readonly type: "rerun" | "maybe-cancelled" }
@@ -39,7 +48,7 @@ export type Happening =
   | { readonly type: "barred"; readonly until?: number }
   | { readonly type: "decided"; readonly outcome: string }
   // The reader of dead letters.
-  | { readonly type: "dead" | "parked"; readonly reason: string };
+  | { readonly type: "dead" | "parked"; readonly id?: string; readonly reason: string };
 
 export type TaskEvent = Happening & { readonly task: number; readonly at: number };
 

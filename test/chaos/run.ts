@@ -6,8 +6,17 @@ import { Application } from "./application.ts";
 import { ClientSender } from "./client-sender.ts";
 import { ChaosCluster, type CoordinatorKind, NODES } from "./cluster.ts";
 import { FAULTS, type Step } from "./faults.ts";
-import { BATCHES, OUTAGE_MAX_MS, PARTITIONS, POLICIES, RETRIES, SLOW_TOPIC, TOPICS } from "./features.ts";
-import { type FaultPeriod, judge, type Period, type ChaosVerdict } from "./judge.ts";
+import {
+  BATCHES,
+  FAILURE_HANDLING,
+  OUTAGE_MAX_MS,
+  PARTITIONS,
+  POLICIES,
+  RETRIES,
+  SLOW_TOPIC,
+  TOPICS,
+} from "./features.ts";
+import { type Circumstances, type FaultPeriod, judge, type Period, type ChaosVerdict } from "./judge.ts";
 import { type KafkaClient, startKafkaClient } from "./kafka-client.ts";
 import { ChaosOperator } from "./operator.ts";
 import { type HandlerStep, TaskRecord } from "./record.ts";
@@ -22,6 +31,9 @@ const LAG_SECONDS_MAX = 20;
 const GROUP = "vouch";
 const TOPIC_NAMES = TOPICS.map(({ topic }) => topic);
 const PROMPT_TOPICS = TOPIC_NAMES.filter((topic) => topic !== SLOW_TOPIC);
+
+/** In the run's folder: what the judge needs besides the record. */
+export const CIRCUMSTANCES_FILE = "circumstances.json";
 
 interface ChaosOptions {
   readonly seed: number;
@@ -117,6 +129,7 @@ export class ChaosRun {
     deadLetters.abort();
     await reading;
     await this.#noteTrouble(application.readDeadLetters);
+    writeFileSync(join(this.#folder, CIRCUMSTANCES_FILE), JSON.stringify(this.#circumstances()));
     return await this.#judge();
   }
 
@@ -210,6 +223,9 @@ export class ChaosRun {
       if (this.#operator.open > 0) return [`${this.#operator.open} dead letters are not repaired`];
       const lag = await this.#client.lag(GROUP, TOPIC_NAMES);
       if (lag > 0) return [`${lag} offsets are not committed`];
+      const { missingOnFailed = [] } = (await this.#judge()).violations;
+      if (missingOnFailed.length > 0) return [`${missingOnFailed.length} tasks have had no call of onFailed`];
+      // The record is read again, because the last call may have sent its refund during the first reading.
       const { lost } = (await this.#judge()).violations;
       return lost.length > 0 ? [`${lost.length} tasks have not ended`] : [];
     });
@@ -238,8 +254,12 @@ export class ChaosRun {
   }
 
   #judge(): Promise<ChaosVerdict> {
+    return judge(this.record.histories(), this.#circumstances());
+  }
+
+  #circumstances(): Circumstances {
     const periods = { load: this.#load, doubts: this.#doubts, faults: this.#faults };
-    return judge(this.record.histories(), {
+    return {
       attemptsMax: RETRIES.attemptsMax,
       outageMaxMs: OUTAGE_MAX_MS,
       batchSize: BATCHES.size,
@@ -249,6 +269,7 @@ export class ChaosRun {
       stalls: this.#cluster.stalls(),
       forgets: this.#forgets,
       policies: { policies: POLICIES, halts: this.#cluster.halts, newLeaders: this.#newLeaders, ...periods },
-    });
+      failureHandling: FAILURE_HANDLING,
+    };
   }
 }

@@ -9,15 +9,19 @@ import {
   type SendingContext,
   Snooze,
   type Task,
+  type TaskFailure,
 } from "vouch";
 import { createBatchFunction } from "./batches.ts";
 import {
   BATCHED_TOPICS,
   BATCHES,
   type ChaosTask,
+  failingCallsOf,
+  FAILURE_HANDLING,
   HEALTHY_TOPIC,
   OUTAGE_MAX_MS,
   POLICIES,
+  refundOf,
   SLOW_TOPIC,
   TOPICS,
 } from "./features.ts";
@@ -49,12 +53,12 @@ function noteRefusal(task: number): boolean {
 }
 
 async function execute({ payload, partition, offset }: Task<ChaosTask>, context: SendingContext): Promise<void> {
-  const { signal } = context;
+  const { signal, attempt } = context;
   const { task, topic, workMs, failures = 0, failsForGood = false, losesAnswer, broken, throttles = 0 } = payload;
   const note = (type: HandlerStep): void => {
     const at = Date.now(); // taken first, so that a pause of the process does not move the event
     signal.throwIfAborted();
-    record.add(task, { type, node, place: `${partition}:${offset}` }, at);
+    record.add(task, { type, node, place: `${partition}:${offset}`, attempt }, at);
   };
   const { snoozes = 0 } = payload;
   const history =
@@ -107,6 +111,21 @@ async function check({ payload }: Task<ChaosTask>, context: SendingContext): Pro
   record.add(task, { type: "check", node, executed }, at);
   if (executed) await sendFollowUps(followUps.toReversed(), context);
   return executed ? "executed" : "not-executed";
+}
+
+async function onFailed(failure: TaskFailure<ChaosTask>, { send }: SendingContext): Promise<void> {
+  const { id, outcome, reason } = failure;
+  const failed = noteTick(id, record) ?? failure.payload!;
+  if (outcome === "dead") {
+    const refund = refundOf(failed);
+    record.add(refund.task, { type: "sent", ...refund, hasCheck: true, sendAgainAfterMs: 0 });
+    await send(refund.topic, refund);
+    record.add(refund.task, { type: "acknowledged" });
+  }
+  const throws =
+    record.historyOf(failed.task).filter(({ type }) => type === "on-failed").length < failingCallsOf(failed);
+  record.add(failed.task, { type: "on-failed", node, id, outcome, reason: reason ?? "", throws });
+  if (throws) throw new Error("the database is read-only");
 }
 
 /** These end only as done or unknown, so the judge expects the same of them behind a URL. */
@@ -162,6 +181,8 @@ async function handle(task: Task<ChaosTask>, context: SendingContext): Promise<v
   }
 }
 
+const { retry, retryTopics, onFailedTopics } = FAILURE_HANDLING;
+
 export default TOPICS.map(({ topic, hasCheck, concurrency }) =>
   defineTasks<ChaosTask>({
     topic,
@@ -169,7 +190,10 @@ export default TOPICS.map(({ topic, hasCheck, concurrency }) =>
     startAt: "earliest",
     onUnknown: "park",
     concurrency,
-    outageMaxMs: OUTAGE_MAX_MS,
+    ...(retryTopics.includes(topic)
+      ? { retry, ...(hasCheck ? {} : { onError: "unknown" }) }
+      : { outageMaxMs: OUTAGE_MAX_MS }),
+    ...(onFailedTopics.includes(topic) ? { onFailed } : {}),
     execute: (task, context) => handle(withTick(task), context),
     ...(hasCheck ? { check: (task, context) => check(withTick(task), context) } : {}),
     ...(topic === HEALTHY_TOPIC ? { schedules: SCHEDULES } : {}),
