@@ -8,7 +8,10 @@ import type { Impairment, Service } from "./network.ts";
 
 const JOIN_MS = 180_000;
 const CELL_TOPIC = "vouch.cell";
-/** With Kafka as the coordinator, running handlers outlast an outage of this length. */
+/**
+ * With Kafka as the coordinator, running handlers outlast an outage of this length. Lease and grace then leave about 15
+ * s in which Kafka must find its leaders again, and the cell its own.
+ */
 const OUTAGE_MS = 30_000;
 
 export interface Scene {

@@ -209,6 +209,7 @@ function mayBeRequeuedTwice(task: History, at: number): boolean {
 
 /** When a dead letter may have each reason. A reason that is not listed is never allowed. */
 const ALLOWED: Readonly<Record<string, (task: History, at: number) => boolean>> = {
+  // With `retry`, `skippedAttempt` in failures.ts demands the exact count too.
   "dead attempts": (task) => task.failures.length > 0 && task.hasUsedItsRuns,
   "dead failed-for-good": (task) => task.has("failed-for-good"),
   "parked unknown": (task, at) => !task.sent.hasCheck && task.doubtsBefore(at) > 0,
@@ -217,25 +218,35 @@ const ALLOWED: Readonly<Record<string, (task: History, at: number) => boolean>> 
 
 /** What must be true of no task. */
 const VIOLATIONS = {
+  /** Acknowledged, with no effect, no cancel and no dead letter. One that was redriven or rerun does not count. */
   lost: (task) => task.has("acknowledged") && outcomeOf(task) === "none",
+  /** Two effects, unless a frozen process held the first back, so that the check could not find it (G2). */
   twice: (task) => task.repeats("effect", (event, first) => checkSaysNo(event) && event.at > first.at + LANDING_MS),
+  /** Started again, though no attempt had failed, no check had said no, and nobody had asked for a rerun. */
   startedAgain: (task) =>
     task.repeats("start", (event) => reportsFailure(event) || checkSaysNo(event) || event.type === "rerun"),
+  /** Its signal was aborted in a fault that must spare handlers. */
   interrupted: ({ run: { sparing = [] }, events }) =>
     events.some(({ type, at }) => type === "interrupted" && sparing.some(({ from, to }) => at >= from && at <= to)),
+  /** Started or checked before its `run-at`. */
   early: (task) => [...task.all("start"), ...task.all("check")].some(({ at }) => at < (task.sent.runAt ?? 0)),
+  /** Started before its `Retry-After` or its snooze was over. The exception counts as `earlyAfterKill`. */
   impatient: (task) => pausesCutShort(task).some(({ from }) => !mayBeRequeuedTwice(task, from)),
+  /** Its transaction was aborted or its send was "not stored", yet it reached a handler, a check or a side topic. */
   abortedRan: (task) => task.has("aborted") && task.events.some(({ type }) => type !== "sent" && type !== "aborted"),
   deadWithEffect: (task) => task.has("dead") && task.has("effect") && !task.has("sent-back") && !task.has("rerun"),
   startedInPause: (task) =>
     task.run.pauses.some(
       ({ topic, from, to }) => topic === task.sent.topic && task.all("start").some(({ at }) => at > from && at < to),
     ),
+  /** Started, though an operator was told that it is cancelled. */
   cancelledRan: (task) => task.isCancelled && task.has("start"),
+  /** Started after the response to a cancel of its key, or before the time to which it was rescheduled. */
   barredRan: (task) =>
     task
       .all("barred")
       .some(({ at: from, until = Infinity }) => task.all("start").some(({ at }) => at > from && at < until)),
+  /** More decisions have counted than it has dead letters. */
   decidedTwice: (task) => task.all("decided").length > Math.max(1, task.all("dead").length + task.all("parked").length),
   oversizedBatch: (task) => task.all("call").some(({ size }) => size > (task.run.batchSize ?? 1)),
   wrongReason: (task) =>

@@ -115,6 +115,7 @@ export class PolicyJudge {
       outOfOrder: tasksOf(accounts.flatMap(overtaken)),
       besideItsKey: tasksOf(accounts.flatMap((runs) => tooMany(runs, 1))),
       overConcurrency: tasksOf(tooMany(limited, concurrency)),
+      // The burst is the worst case of docs/tasks/rate-limits.md, "How exact the rate is".
       overRate: tasksOf(tooFast(limited, perSecond, (policies.nodes + 1) * (1 + perSecond / 5))),
       overKeyConcurrency: tasksOf(
         groups(limited, ({ key }) => key).flatMap((runs) => tooMany(runs, perKey.concurrency)),
@@ -147,6 +148,7 @@ export class PolicyJudge {
     return times;
   }
 
+  /** R29: the fault went on for another minute, or a process that started during it may have led. */
   #mayBeLeftOut(at: number): boolean {
     const { faults, newLeaders } = this.#run;
     const isIn = ({ from, to }: Period): boolean => at > from - TICK_LATE_MS && at < to;

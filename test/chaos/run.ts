@@ -48,7 +48,11 @@ export class ChaosRun {
   readonly record: TaskRecord;
   /** The steps whose faults happened. */
   readonly met: Step[] = [];
-  /** What went wrong, apart from what the judge finds. */
+  /**
+   * What went wrong, apart from what the judge finds: the cell did not recover or finish in time, a node ended by
+   * itself without a cause for doubt, or the last drain failed. If the cell does not recover, the run ends early, and
+   * the tasks that still wait then count as `lost`.
+   */
   readonly troubles: string[] = [];
   readonly #folder: string;
   readonly #rate: number;

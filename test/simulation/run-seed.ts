@@ -5,7 +5,7 @@
  * 2. The cell runs for `settings.faultMs` of virtual time while the faults happen.
  * 3. All faults are healed, and the history gets the event "quiet".
  * 4. The cell must come to rest: every record is committed, no handler runs, and there is one leader. If that takes too
- * long, the seed violates V2.
+ * long, the seed violates V2. The run also waits for delayed tasks that are due within a minute.
  * 5. The checkers make their last checks (`atRest`, `atEnd`).
  *
  * The checkers (checkers/index.ts) observe all of this, and the first violation ends the run. The seed is then run a

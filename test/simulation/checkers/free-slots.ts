@@ -3,12 +3,14 @@
  *
  * The checker never relies on a node's own reason for a wait. It derives due times and used slots from the history
  * (unfinished-tasks.ts). Every 200 ms it asks three questions about each due task:
- * 1. Can the cell work at all (working.ts)?
+ * 1. Can the cell work at all (working.ts)? It cannot during and shortly after a fault, or in a rebalance.
  * 2. Can the wait be judged (`#canJudge`)? It cannot in a quarantine, in a stopped partition, or in an outage.
  * 3. Is the task free of all limits (`#isLimited`): pauses, slots, rates, its key, and the read-ahead?
  *
  * If all three answers stay yes for `PATIENCE_MS` and the task does not start, V10 fails. For example, a retry is due
  * at 10 s while one of three slots is in use, and has not started at 16 s.
+ *
+ * A task is not judged after an operator's decision about it. `bun run simulate` prints the share of judged starts.
  */
 import type { Limit } from "../../../src/core/protocol/settings.ts";
 import { isTickOffset } from "../../../src/records/tick.ts";
@@ -227,6 +229,7 @@ class FreeSlots implements Observer {
     // A requeued record waits for the commit of its original record, and for the end of a run that hangs.
     const isUncommitted = positions.some(({ partition, offset }) => offset >= (this.#world.committed[partition] ?? 0));
     if (holders.has(loss.node) && (isUncommitted || isInDoubt)) return true;
+    // Otherwise the quarantine explains the wait only if Kafka had delivered the moved task to the lost node.
     return this.#dueRecords.heldAt(loss).some(({ taskId }) => taskId === id);
   }
 
@@ -265,7 +268,7 @@ class FreeSlots implements Observer {
 
   /**
    * Whether the task may lie beyond its partition's read-ahead (R21). Where records take memory, a single one can fill
-   * the partition's share.
+   * the partition's share, so only the first unfinished record must start.
    */
   #mayBeUnread(task: UnfinishedTask, uses: readonly SlotUse[]): boolean {
     const { committed, owner, settings } = this.#world;

@@ -9,7 +9,13 @@
  *
  * Some faults break an assumption of the guarantees, for example when Kafka loses data. Each checker lists the faults
  * after which it allows more, or stops checking. Such an allowance must rest on what really happened in the world, and
- * never only on what a node reports.
+ * never only on what a node reports. allowance-scenes.ts has a scene for each of these reports:
+ *
+ * - A partition has stopped, or rows are lost: that counts only after a fault that can cause it.
+ * - A topic is failing: the handlers' runs must agree (I39).
+ * - A task id is forgotten: the journal must have enough newer ones.
+ * - The node has no lease, or has passed its isolation deadline: the leader's answers and its own starts must agree.
+ * - It has checked a task, drains, or has paused a partition: its events and effects must agree.
  *
  * Each invariant needs a scene in checkers.isolated.test.ts or in a `*-scenes.ts` file, which shows that its checker
  * can fail.

@@ -51,6 +51,7 @@ function slotsOf({ concurrency, topicConcurrency, newPartitions }: SimulationSet
 /**
  * V6: a healthy task starts as soon as the slots have done the healthy work before it, and one first attempt of each
  * task before it in its own topic. Handlers are not preempted, so it may also wait for the longest one that runs.
+ * It is not judged while the cell recovers or lacks nodes, in a stopped partition, or while a limit holds it.
  */
 export function healthyTasksStart(world: World): Observer {
   const stopped = stoppedPartitions(world);
