@@ -30,10 +30,14 @@ export type PartitionsByTopic = ReadonlyMap<string, readonly number[]>;
 const KINDS_OF_WORK = ["new tasks", "due tasks", "waiting tasks", "little"] as const;
 type KindOfWork = (typeof KINDS_OF_WORK)[number];
 
-/** By member: how often it has got one unit more than the others. The next extra unit goes to the lowest counts. */
-interface Extras {
-  readonly ofKind: Map<string, number>;
-  readonly inAll: Map<string, number>;
+/** The units of one topic that bring one kind of work. Of 8 units, 3 subscribers get 2 each, and two an extra. */
+interface Pool {
+  readonly units: readonly PartitionsByTopic[];
+  /** By subscriber: its units, as indexes. At first, those that it owned before. */
+  readonly held: ReadonlyMap<string, number[]>;
+  readonly free: number[];
+  /** The subscribers that get an extra unit. */
+  readonly extras: Set<string>;
 }
 
 /** Returns each member's partitions, by member id. */
@@ -52,21 +56,21 @@ export function assignSticky(
     );
     return { topic, unitsByKind, subscribers: ordered.filter((member) => member.topics.includes(topic)) };
   });
-  const zeros = (): Map<string, number> => new Map(ordered.map(({ memberId }) => [memberId, 0]));
-  const inAll = zeros();
+  let taskExtras: ReadonlyMap<string, number> = new Map();
   for (const kind of KINDS_OF_WORK) {
-    const extras = { ofKind: zeros(), inAll };
-    for (const { topic, unitsByKind, subscribers } of topics) {
+    const pools = topics.flatMap(({ topic, unitsByKind, subscribers }) => {
       const units = unitsByKind.get(kind);
-      if (units === undefined || subscribers.length === 0) continue;
-      const firsts = units.map((unit) => unit.get(topic)![0]!);
-      for (const [memberId, indexes] of distributeUnits(topic, firsts, subscribers, extras))
-        for (const [name, partitions] of indexes.flatMap((index) => [...units[index]!]))
+      return units === undefined || subscribers.length === 0 ? [] : createPool(topic, units, subscribers);
+    });
+    const extras = chooseExtras(pools, taskExtras);
+    if (kind === "new tasks") taskExtras = extras;
+    for (const pool of pools)
+      for (const [memberId, indexes] of distributeUnits(pool))
+        for (const [name, partitions] of indexes.flatMap((index) => [...pool.units[index]!]))
           assignment
             .get(memberId)!
             .getOrInsert(name, [])
             .push(...partitions);
-    }
   }
   for (const own of assignment.values()) for (const partitions of own.values()) partitions.sort((a, b) => a - b);
   return assignment;
@@ -126,45 +130,61 @@ function splitIntoUnits(
 }
 
 /**
- * Distributes the units of one topic. Each member keeps what it owned, up to its share, and the rest goes to the
- * members with the fewest units. Returns each member's units as indexes into `firsts`, which has each unit's first
- * partition.
+ * Fills each pool's `extras`, and returns how many each member has got. Members keep the extras that they had, and the
+ * rest go to those with the fewest. Then extras move one by one, from the member with the most to the one with the
+ * fewest, while that improves the balance. A tie goes to the member with fewer `taskExtras`: its extras of new tasks.
  */
-function distributeUnits(
-  topic: string,
-  firsts: readonly number[],
-  subscribers: readonly GroupMember[],
-  { ofKind, inAll }: Extras,
-): ReadonlyMap<string, readonly number[]> {
-  const { held, free } = findPreviousOwners(topic, firsts, subscribers);
-  const count = firsts.length;
-  const heldBy = (memberId: string): number[] => held.get(memberId)!;
-  const least = Math.floor(count / subscribers.length);
-  const over = count % subscribers.length;
-  const shares = subscribers
-    .map(({ memberId }) => memberId)
-    .toSorted(
-      (a, b) => ofKind.get(a)! - ofKind.get(b)! || inAll.get(a)! - inAll.get(b)! || heldBy(b).length - heldBy(a).length,
-    )
-    .map((memberId, index) => ({ memberId, share: least + (index < over ? 1 : 0) }));
-  for (const { memberId, share } of shares) {
-    if (share > least) for (const extras of [ofKind, inAll]) extras.set(memberId, extras.get(memberId)! + 1);
-    free.push(...heldBy(memberId).splice(share));
+function chooseExtras(pools: readonly Pool[], taskExtras: ReadonlyMap<string, number>): ReadonlyMap<string, number> {
+  const ids = [...new Set(pools.flatMap(({ held }) => [...held.keys()]))];
+  const counts = new Map<string, number>();
+  const countOf = (id: string): number => counts.get(id) ?? 0;
+  const byTasks = (a: string, b: string): number => (taskExtras.get(a) ?? 0) - (taskExtras.get(b) ?? 0);
+  const byLoad = (a: string, b: string): number => countOf(a) - countOf(b) || byTasks(a, b);
+  const isFull = ({ units, held, extras }: Pool): boolean => extras.size === units.length % held.size;
+  const lightest = ({ held, extras }: Pool): string =>
+    [...held.keys()].filter((id) => !extras.has(id)).sort(byLoad)[0]!;
+  const give = ({ extras }: Pool, id: string): void => {
+    extras.add(id);
+    counts.set(id, countOf(id) + 1);
+  };
+  const moveOne = (): boolean => {
+    for (const from of ids.toSorted((a, b) => byLoad(b, a)))
+      for (const to of ids.toSorted(byLoad)) {
+        const gap = countOf(from) - countOf(to);
+        if (gap < 1 || (gap === 1 && byTasks(from, to) <= 0)) break;
+        const pool = pools.find(({ held, extras }) => extras.has(from) && held.has(to) && !extras.has(to));
+        if (pool === undefined) continue;
+        pool.extras.delete(from);
+        counts.set(from, countOf(from) - 1);
+        give(pool, to);
+        return true;
+      }
+    return false;
+  };
+
+  for (const pool of pools) {
+    const { units, held } = pool;
+    const keepers = [...held.keys()].filter((id) => held.get(id)!.length > units.length / held.size);
+    for (const id of keepers.sort(byLoad)) if (!isFull(pool)) give(pool, id);
   }
+  for (const pool of pools) while (!isFull(pool)) give(pool, lightest(pool));
+  while (moveOne());
+  return counts;
+}
+
+/** Each member keeps what it owned, up to its share, and the rest goes to the members with the fewest units. */
+function distributeUnits({ units, held, free, extras }: Pool): ReadonlyMap<string, readonly number[]> {
+  const shareOf = (memberId: string): number => Math.floor(units.length / held.size) + Number(extras.has(memberId));
+  for (const [memberId, own] of held) free.push(...own.splice(shareOf(memberId)));
   for (const index of free.sort((a, b) => a - b)) {
-    const open = shares.filter(({ memberId, share }) => heldBy(memberId).length < share);
-    const least = Math.min(...open.map(({ memberId }) => heldBy(memberId).length));
-    heldBy(open.find(({ memberId }) => heldBy(memberId).length === least)!.memberId).push(index);
+    const open = [...held].filter(([memberId, own]) => own.length < shareOf(memberId)).map(([, own]) => own);
+    open.reduce((fewest, own) => (own.length < fewest.length ? own : fewest)).push(index);
   }
   return held;
 }
 
 /** Finds each unit's previous owner. If several members owned a partition, the one of the highest generation counts. */
-function findPreviousOwners(
-  topic: string,
-  firsts: readonly number[],
-  subscribers: readonly GroupMember[],
-): { readonly held: ReadonlyMap<string, number[]>; readonly free: number[] } {
+function createPool(topic: string, units: readonly PartitionsByTopic[], subscribers: readonly GroupMember[]): Pool {
   const previousOwners = new Map<number, GroupMember>();
   for (const member of subscribers) {
     for (const partition of member.owned.get(topic) ?? [])
@@ -172,10 +192,10 @@ function findPreviousOwners(
   }
   const held = new Map(subscribers.map(({ memberId }) => [memberId, [] as number[]]));
   const free: number[] = [];
-  for (const [index, partition] of firsts.entries()) {
-    const owner = previousOwners.get(partition);
+  for (const [index, unit] of units.entries()) {
+    const owner = previousOwners.get(unit.get(topic)![0]!);
     if (owner === undefined) free.push(index);
     else held.get(owner.memberId)!.push(index);
   }
-  return { held, free };
+  return { units, held, free, extras: new Set() };
 }

@@ -200,3 +200,22 @@ test("new tasks and due tasks are each spread evenly over all topics, whatever t
     }),
   );
 });
+
+test("a node that joins 29 others takes partitions of tasks from them, and they pass none among themselves", () => {
+  const counts = new Map(Array.from({ length: 10 }, (_, i) => [`t${i}`, 6]));
+  const ids = Array.from({ length: 30 }, (_, i) => `n${i}`);
+  const assign = (present, last) =>
+    assignSticky(
+      present.map((id) => member(id, [...counts.keys()], last.get(id))),
+      counts,
+    );
+  let last = assign(ids, new Map());
+  for (const restarted of ids) {
+    const before = assign(
+      ids.filter((id) => id !== restarted),
+      last,
+    );
+    last = assign(ids, before);
+    for (const [id, owned] of before) expect(namesOf(owned)).toEqual(expect.arrayContaining(namesOf(last.get(id))));
+  }
+});
