@@ -133,6 +133,11 @@ export class KeyQueues {
     return this.#queues.size === 0;
   }
 
+  /** How many keys have a `KeyQueue`. */
+  get keyCount(): number {
+    return this.#queues.size;
+  }
+
   queue(key: number): Readonly<KeyQueue> | undefined {
     return this.#queues.get(key);
   }

@@ -20,6 +20,7 @@ import { LocalTaskState } from "../partition/task-life.ts";
 import type { PartitionState } from "../partition/partition-state.ts";
 import type { SharedState } from "../shared-state.ts";
 import { StartForecast } from "./forecast.ts";
+import type { KeyGates } from "./keys/key-gates.ts";
 import { mergeNextTasks, findNextTasks, findKeySuccessors, findUnfetched } from "./next-tasks.ts";
 import type { ReadyQueue } from "./ready-queue.ts";
 
@@ -86,11 +87,8 @@ export class LookAhead {
     return this.forecast.startsWithin(1) + Math.floor((topic.limit * SPARE_GRANTS_MS) / runMs);
   }
 
-  /**
-   * Adds to `plan` what a commit reserves (rule C3). `partitions`: those of the topic that are at work. `depth`: how
-   * many tasks of one key can run one after another until the next commit.
-   */
-  reserve(plan: Map<PartitionState, NextTasks>, partitions: readonly PartitionState[], depth: number): void {
+  /** Adds to `plan` what a commit reserves (rule C3). `partitions`: those of the topic that are at work. */
+  reserve(plan: Map<PartitionState, NextTasks>, partitions: readonly PartitionState[], gates: KeyGates): void {
     const state = this.#state;
     const { topic, lanes, allLanes, sideLanes } = this.#queue;
     // A partition whose commits fail, or are full, must not keep the room in the queue from the others.
@@ -107,7 +105,7 @@ export class LookAhead {
     lanes.untried.fill(room);
     lanes.untried.setClaimed(0);
     topic.touch();
-    this.#reserveUntried(plan, partitions, room, depth);
+    this.#reserveUntried(plan, partitions, room, gates);
     for (const queue of sideLanes)
       if (queue.length > 0)
         for (const [partition, count] of queue.front(Infinity))
@@ -122,7 +120,7 @@ export class LookAhead {
     plan: Map<PartitionState, NextTasks>,
     partitions: readonly PartitionState[],
     room: number,
-    depth: number,
+    gates: KeyGates,
   ): void {
     const state = this.#state;
     const { untried } = this.#queue.lanes;
@@ -145,7 +143,12 @@ export class LookAhead {
       if (behind > 0)
         next = mergeNextTasks(
           next,
-          findKeySuccessors(state, partition, { chosen: next.ranges, depth }, most - next.count),
+          findKeySuccessors(
+            state,
+            partition,
+            { chosen: next.ranges, depth: gates.startsAhead(partition) },
+            most - next.count,
+          ),
         );
       if (next.count >= partition.lanes.untried + behind)
         next = mergeNextTasks(next, findUnfetched(state, partition, most - next.count));

@@ -298,15 +298,8 @@ export class Scheduler {
       this.#isWorking(partition) ? this.#queueOf(partition) : null,
     );
     for (const [queue, partitions] of byQueue) {
-      // How many of the topic's handlers can run one after another while a commit lasts.
-      const inARow = queue?.topic.completionRate.inARow ?? 0;
       if (queue === null) for (const partition of partitions) plan.set(partition, NOTHING_NEXT);
-      else
-        this.#lookAheads[queue.topic.number]!.reserve(
-          plan,
-          partitions,
-          this.#keyGates[queue.topic.number]!.limits?.startsAhead(inARow, queue.topic.share) ?? inARow,
-        );
+      else this.#lookAheads[queue.topic.number]!.reserve(plan, partitions, this.#keyGates[queue.topic.number]!);
     }
     return plan;
   }

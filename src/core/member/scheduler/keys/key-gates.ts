@@ -46,6 +46,7 @@ import { OrderCondition, type OrderWait } from "./order-condition.ts";
 import { Overflow } from "./overflow.ts";
 import { yieldToUntried } from "./overtaking.ts";
 import { RateHandover } from "./rate-handover.ts";
+import { Rounds } from "./rounds.ts";
 
 export type KeyWait = BreakerWait | OrderWait | LimitWait;
 
@@ -69,6 +70,7 @@ export class KeyGates {
   readonly order: OrderCondition | null;
   readonly limits: LimitCondition | null;
   readonly rates: RateHandover | null;
+  readonly #rounds: Rounds | null;
   readonly #breaker: BreakerCondition;
   readonly #state: SharedState;
   readonly #topic: TopicSlots;
@@ -87,6 +89,9 @@ export class KeyGates {
       this.#wakers.busy.add(this);
     },
   };
+  /** Which task of a failing key passes is for its breaker to choose, at the next poll. */
+  readonly #admitExtra = (gate: KeyGate, partition: PartitionState): boolean =>
+    !gate.isHeldBack && this.#admit(gate, partition, this.#passing(gate, partition));
 
   constructor(state: SharedState, topic: TopicSlots, wakers: Wakers) {
     const settings = state.ctx.settings.topics[topic.number]!;
@@ -103,7 +108,8 @@ export class KeyGates {
     this.#heldBack = new HeldBackKeys(topic);
     this.#breaker = new BreakerCondition(state, topic);
     this.order = settings.order === undefined ? null : new OrderCondition(state);
-    this.limits = limit === undefined ? null : new LimitCondition(state, settings, limit);
+    this.#rounds = limit === undefined || this.order !== null ? null : new Rounds(state, topic);
+    this.limits = limit === undefined ? null : new LimitCondition(state, settings, limit, this.#rounds);
     const bucket = (key: number): TokenBucket => this.#gates.touch(key).rate;
     this.rates = limit?.perSecond === undefined ? null : new RateHandover(state, limit.perSecond, bucket);
     topic.health.watchKeys((key) => this.#gates.touch(key));
@@ -124,6 +130,15 @@ export class KeyGates {
     );
   }
 
+  /** How many queued tasks of one key a commit reserves. */
+  startsAhead(partition: PartitionState): number {
+    // In a strict round they would displace the tasks of the lane, unless those are about to start.
+    if (this.#rounds?.isStrict(partition) === true) return partition.lanes.untried <= this.#topic.room ? 1 : 0;
+    // How many of the topic's handlers can run one after another while a commit lasts.
+    const { inARow } = this.#topic.completionRate;
+    return this.limits?.startsAhead(inARow, this.#topic.share) ?? inARow;
+  }
+
   /** The gate at which the task is queued. */
   findGate({ keys }: PartitionState, offset: number): KeyGate | undefined {
     return keys?.isQueued(offset) === true ? this.#gates.byKey.get(keys.keyAt(offset)) : undefined;
@@ -134,6 +149,7 @@ export class KeyGates {
     this.#partitions = partitions;
     this.order?.assigned(partitions);
     this.limits?.assigned(partitions);
+    this.#rounds?.assigned(partitions);
     this.rates?.assigned(partitions);
     // After a rebalance, one task of each backlog comes back without a pull, and opens that backlog again.
     for (const gate of this.#gates.byKey.values()) gate.closeBacklog();
@@ -188,6 +204,7 @@ export class KeyGates {
     const { ctx, partitions } = this.#state;
     const { busy, deadlines } = this.#wakers;
     if (this.#heldBack.keys.size > 0 || this.#topic.health.hasFailedKeys) this.#applyBreakers();
+    this.#rounds?.advance();
     for (const partition of this.#changedPartitions)
       if (partitions.get(partition.partitionId) === partition) this.#takeChanges(partition);
     this.#changedPartitions.clear();
@@ -196,6 +213,7 @@ export class KeyGates {
     this.#isPollDue = false;
     if (polls) this.#gates.wakePolled();
     this.#gates.serveWoken((gate) => this.#serveGate(gate), ctx.now);
+    this.#rounds?.giveExtraTurns(this.#admitExtra);
     if (polls) {
       // First the probe. Otherwise a partition that stays full would move each task before it could probe.
       this.#breaker.offerOutageProbe(() => this.#admitOutageProbe());
@@ -345,7 +363,7 @@ export class KeyGates {
 
   #admit(gate: KeyGate, partition: PartitionState, offset: number): boolean {
     if (offset === NO_OFFSET) return false;
-    this.limits?.recordAdmission(partition);
+    this.#rounds?.recordAdmission(gate, partition, offset);
     if (gate.isHeldBack) this.#breaker.recordAdmission(partition, offset);
     partition.keys!.admit(offset);
     if (waitsForStart(partition.stateOf(offset))) partition.waits.lineUp(offset);

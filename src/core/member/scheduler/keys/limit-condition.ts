@@ -5,9 +5,7 @@
  * waited for slots would all start together. With an order, only the rate is left to judge.
  *
  * Two more rules keep the start fair. An untried task waits for the older tasks of its key in the backlog. And keys
- * take turns in **rounds**, because a lane starts its lowest offsets first: if key A has the offsets 0 to 999, and the
- * task of key B at 1,000 is admitted, A could take each free slot for a thousand starts. So when a round has lasted
- * 2 s, none of its tasks is admitted before those that are admitted already have started.
+ * take turns (`rounds.ts`).
  *
  * A task is "admitted" when it has passed the gate and waits for a slot. "An order" is `order: "key"`, with which a key
  * runs one task at a time anyway. The backlog is the key's tasks that were moved to `<topic>.later` (`backlog.ts`).
@@ -20,6 +18,7 @@ import type { PartitionState } from "../../partition/partition-state.ts";
 import type { SharedState } from "../../shared-state.ts";
 import { FormerRuns } from "./former-runs.ts";
 import type { KeyGate } from "./key-gate.ts";
+import type { Rounds } from "./rounds.ts";
 
 /**
  * Why a task waits. "unread": after a rebalance, the tasks that may still run on a former owner are not fetched yet.
@@ -27,14 +26,9 @@ import type { KeyGate } from "./key-gate.ts";
  */
 export type LimitWait = "unread" | "former-owner" | "concurrency" | "rate" | "backlog" | "round";
 
-const ROUND_MS = 2_000;
-
 interface LimitedPartition {
   readonly partition: PartitionState;
   readonly former: FormerRuns;
-  /** The present round is over when no admitted task lies below this offset. */
-  roundEnd: number;
-  roundBeganAt: number;
   /**
    * The partitions in which the same keys can have tasks: one of `<topic>.later`, and all that return through it.
    * Includes this one.
@@ -46,18 +40,19 @@ export class LimitCondition {
   readonly limit: Limit;
   readonly #state: SharedState;
   readonly #topic: TopicSettings;
+  /** Null with an order. */
+  readonly #rounds: Rounds | null;
   #partitions = new Map<PartitionId, LimitedPartition>();
   /** The partitions whose tasks may still run on a former owner. */
   readonly #withFormerRuns = new Set<LimitedPartition>();
-  /** The partitions in which a key waits for the next round. */
-  readonly #endingRounds = new Set<LimitedPartition>();
   /** One entry for each handler and check. A check that became void can still run beside the next run of its task. */
   readonly #running = new PositionMap<KeyGate[]>();
 
-  constructor(state: SharedState, topic: TopicSettings, limit: Limit) {
+  constructor(state: SharedState, topic: TopicSettings, limit: Limit, rounds: Rounds | null) {
     this.#state = state;
     this.#topic = topic;
     this.limit = limit;
+    this.#rounds = rounds;
   }
 
   /** Whether `refresh` has anything to look at. */
@@ -85,14 +80,13 @@ export class LimitCondition {
       if (known?.partition === partition) return known;
       const partners = (): readonly LimitedPartition[] => this.#partitions.get(partition.partitionId)?.partners ?? [];
       const former = new FormerRuns(this.#state, partition, partners);
-      return { partition, former, roundEnd: 0, roundBeganAt: 0, partners: [] };
+      return { partition, former, partners: [] };
     });
     this.#partitions = new Map(allLimited.map((limited) => [limited.partition.partitionId, limited]));
     for (const partners of Map.groupBy(allLimited, ({ partition }) =>
       this.#coPartitionNumber(partition.partitionId),
     ).values())
       for (const limited of partners) limited.partners = partners;
-    this.#endingRounds.clear();
   }
 
   /** Call this for each partition whose keys have changed, before `refresh`. */
@@ -111,8 +105,6 @@ export class LimitCondition {
       if (isOwned && former.poll()) mayHaveOpened = true;
       if (!isOwned || former.areOver) this.#withFormerRuns.delete(limited);
     }
-    for (const limited of this.#endingRounds)
-      if (!this.#isRoundEnding(limited)) mayHaveOpened = this.#endingRounds.delete(limited);
     return mayHaveOpened;
   }
 
@@ -141,23 +133,12 @@ export class LimitCondition {
     const { backlog } = gate;
     if (!isLater(partition.partitionId) && backlog?.goesFirst(now) === true && !backlog.awaits(partition.idOf(offset)))
       return "backlog";
-    if (offset >= limited.roundEnd || !this.#isRoundEnding(limited)) return null;
-    this.#endingRounds.add(limited);
-    return "round";
+    return this.#rounds!.holdsBack(gate, partition, offset) ? "round" : null;
   }
 
   /** When the key's rate allows one more admission. Infinity if that depends on a start. */
   opensAt(gate: KeyGate): number {
     return gate.rate.availableAt(gate.count("admitted") + 1, this.#state.ctx.now);
-  }
-
-  /** Call this before a task of the partition is admitted. If the last round is over, that begins the next. */
-  recordAdmission(partition: PartitionState): void {
-    const limited = this.#partitions.get(partition.partitionId)!;
-    if (this.#topic.order !== undefined || partition.firstUntried < limited.roundEnd) return;
-    // The round includes all tasks that are claimed so far: `nextHeld` is the first offset that is not.
-    limited.roundEnd = partition.nextHeld();
-    limited.roundBeganAt = this.#state.ctx.now;
   }
 
   /** A handler or a check begins. */
@@ -174,10 +155,6 @@ export class LimitCondition {
     if (gates.length === 0) this.#running.delete(partitionId, offset);
     gate.countRunning(-1);
     gate.touch();
-  }
-
-  #isRoundEnding({ partition, roundEnd, roundBeganAt }: LimitedPartition): boolean {
-    return this.#state.ctx.now >= roundBeganAt + ROUND_MS && partition.firstUntried < roundEnd;
   }
 
   /** Which partition of `<topic>.later` the tasks of this partition return through, or which one it is itself. */
