@@ -59,7 +59,7 @@ export class AdminServices implements AsyncDisposable {
     this.monitor = this.#stack.use(new CellMonitor(node));
     this.keySearch = new KeySearch(this);
     const statusSearch = new StatusSearch(this);
-    this.statuses = new StatusRounds((topic, ids) => statusSearch.find(topic, ids));
+    this.statuses = new StatusRounds((topic, ids, stepAside) => statusSearch.find(topic, ids, stepAside));
   }
 
   [Symbol.asyncDispose](): Promise<void> {

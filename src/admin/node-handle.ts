@@ -87,6 +87,7 @@ export interface InspectedCore {
   keyBacklogs(): readonly KeyBacklog[];
   blockers(now: number): NodeBlockers;
   tasksById(topic: number, ids: ReadonlySet<string>): readonly TaskInMemory[];
+  hashesHeldBy(topic: number, nodeIds: ReadonlySet<string>, now: number): ReadonlySet<number> | null;
   /** The task ids that this node remembers from the journal. */
   readonly ids: Remembered;
   /** This node's replica of a partition's grant table. Undefined unless it is up to date. */

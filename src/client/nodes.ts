@@ -7,6 +7,7 @@ import { NO_HANDSHAKE, NodeTrust } from "../http-api/node-trust.ts";
 import { describeError, type ErrorCode, VouchError } from "../util/errors.ts";
 import { TlsFiles } from "../util/files/tls-files.ts";
 import { parseObjectOrEmpty } from "../util/values.ts";
+import { endsWithin } from "../util/waiting.ts";
 import { type ClientSettings, parseToken } from "./options.ts";
 import { SendError } from "./send-error.ts";
 
@@ -15,6 +16,7 @@ import { SendError } from "./send-error.ts";
  * store tasks. An action can take any time, because the node streams its progress.
  */
 const SILENCE_MS = 10_000;
+const HEDGE_AFTER_MS = 250;
 const PAUSE_MIN_MS = 50;
 const PAUSE_MAX_MS = 1_000;
 const NOT_CONNECTED = /^(ConnectionRefused|ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/;
@@ -89,14 +91,39 @@ export class Nodes {
   }
 
   /** @throws SendError, whose `mayBeStored` says whether the request may have had an effect */
-  async requestOnce<Answer>(asked: NodeRequest<Answer>): Promise<Answer> {
+  requestOnce<Answer>(asked: NodeRequest<Answer>): Promise<Answer> {
+    return this.#send(asked, this.#current, new AbortController());
+  }
+
+  /**
+   * A hedged request, which must have no effect: if the node is late, the next one is asked too. If that answers first,
+   * the client stays with it. So a frozen node costs a moment, and not `SILENCE_MS`.
+   * @throws SendError
+   */
+  async requestHedged<Answer>(asked: NodeRequest<Answer>): Promise<Answer> {
+    const index = this.#current;
+    const next = (index + 1) % this.#settings.node.length;
+    const [ofFirst, ofSecond] = [new AbortController(), new AbortController()];
+    const first = this.#send(asked, index, ofFirst);
+    if (next === index || (await endsWithin(first, HEDGE_AFTER_MS))) return first;
+    const second = this.#send(asked, next, ofSecond);
+    try {
+      return await Promise.any([first, second]).catch(() => first);
+    } finally {
+      // Like any failure, an abort of the first request moves the client on to the next node.
+      ofSecond.abort();
+      await Promise.allSettled([second]);
+      ofFirst.abort();
+      await Promise.allSettled([first]);
+    }
+  }
+
+  async #send<Answer>(asked: NodeRequest<Answer>, index: number, controller: AbortController): Promise<Answer> {
     const { path, body, read, timeoutMs = SILENCE_MS, takesAnyStatus = false } = asked;
     const { node } = this.#settings;
-    const index = this.#current;
     const url = node[index]!;
     const { url: base, login } = splitLogin(url.href);
     const request = { token: this.#token(), endsAt: 0, ...(body === undefined ? {} : { body: JSON.stringify(body) }) };
-    const controller = new AbortController();
     const abortAfter = (ms: number): NodeJS.Timeout =>
       setTimeout(() => controller.abort(new Error(`no answer within ${ms} ms`)), ms);
     const timer = abortAfter(timeoutMs);

@@ -1,6 +1,7 @@
 /**
  * The client's `status`. Each topic has at most one request in flight, and the calls that come meanwhile share the next
- * one. So an answer is never older than its call, and a slow node gets fewer requests.
+ * one. So an answer is never older than its call, and a slow node gets fewer requests. Only a late request is
+ * sent to a second node too.
  */
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { idForUrl } from "../http-api/id-for-url.ts";
@@ -82,7 +83,7 @@ export class StatusCalls {
   /** Ends the calls, unless another request may help. */
   async #request(topic: string, calls: readonly Call[], open: TopicCalls): Promise<void> {
     try {
-      const found = await this.#nodes.requestOnce({
+      const found = await this.#nodes.requestHedged({
         path: "tasks/status",
         body: { topic, ids: calls.map(({ id }) => id) },
         read: ({ statuses }) =>

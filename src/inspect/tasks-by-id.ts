@@ -1,7 +1,7 @@
 /** Finds many task ids in this node's memory, for `POST /tasks/status`. One scan of the topic serves all of them. */
 import { Flag, isFinal, LocalTaskState } from "../core/member/partition/task-life.ts";
 import type { MemberState } from "../core/member/state/state.ts";
-import { type PartitionId, topicIndexOf } from "../core/protocol/identity.ts";
+import { nodeIdOf, type PartitionId, topicIndexOf } from "../core/protocol/identity.ts";
 import type { ListState } from "../http-api/task-list.ts";
 import { listOf } from "./held-tasks.ts";
 import { isUnstartedInQueue } from "./unstarted-in-queue.ts";
@@ -43,4 +43,26 @@ export function tasksById(member: MemberState, topic: number, ids: ReadonlySet<s
 
 function isEnding(state: number): boolean {
   return state === LocalTaskState.writing || isFinal(state);
+}
+
+/**
+ * Returns the high halves of the hashes of the task ids that these nodes hold a grant for. No task starts before each
+ * in-sync node has its grant in its table, so these nodes run no other id. Null if this node may not be in sync.
+ */
+export function hashesHeldBy(
+  { admitted, lease, table: { partitions } }: MemberState,
+  topic: number,
+  nodeIds: ReadonlySet<string>,
+  now: number,
+): Set<number> | null {
+  if (!admitted || !lease.valid(now)) return null;
+  const hashes = new Set<number>();
+  for (const [partitionId, table] of partitions) {
+    if (topicIndexOf(partitionId) !== topic) continue;
+    for (let offset = table.watermark; offset < table.top; offset++) {
+      const holder = table.holderOf(offset);
+      if (holder !== "" && nodeIds.has(nodeIdOf(holder))) hashes.add(table.hashes[2 * table.slot(offset)]!);
+    }
+  }
+  return hashes;
 }

@@ -16,7 +16,7 @@ import { NodeCore } from "../core/node.ts";
 import type { CoreSettings, TopicSettings } from "../core/protocol/settings.ts";
 import { coreStatus } from "../inspect/read-core-status.ts";
 import { heldTasks } from "../inspect/held-tasks.ts";
-import { tasksById } from "../inspect/tasks-by-id.ts";
+import { hashesHeldBy, tasksById } from "../inspect/tasks-by-id.ts";
 import { findBlockers, keyBacklogs } from "../inspect/find-blockers.ts";
 import { lookUpTask } from "../inspect/find-task.ts";
 import { findLongWaits } from "../inspect/find-long-waits.ts";
@@ -193,6 +193,7 @@ export function createCoreQueries(core: NodeCore): Omit<RunningCore, "step"> {
       oldestAskMs: core.member.state.pendingClaims.oldestMs(at),
     }),
     tasksById: (topic, ids) => tasksById(core.member.state, topic, ids),
+    hashesHeldBy: (topic, nodeIds, at) => hashesHeldBy(core.member.state, topic, nodeIds, at),
     ids: core.replica.ids,
     // The partition's grant table (who may run which offset), but only while this node is a member with a lease.
     tableOf(partitionId, at) {

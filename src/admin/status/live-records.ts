@@ -10,6 +10,7 @@ import type { SeenRecord } from "../../reports/task-state/id-state.ts";
 import { stateOfEntry } from "../actions/stored-records.ts";
 import { isBareDecision } from "../lists/node-share.ts";
 import { type NodeWith, peerRequestOptions } from "../node-handle.ts";
+import { PeerReplies } from "../peer-replies.ts";
 
 export type RecordsNode = NodeWith<"options" | "core" | "names", "consumption" | "runner" | "self" | "unresolvedTasks">;
 
@@ -31,6 +32,11 @@ export interface RecordsQuestion {
   readonly unresolved: number;
 }
 
+export interface FoundRecords {
+  readonly records: LiveRecord[];
+  readonly troubles: string[];
+}
+
 export const SHARE_PATH = "/tasks/status/share";
 const REQUEST_TIMEOUT_MS = 2_000;
 const UNRESOLVED_MS = 500;
@@ -40,20 +46,32 @@ export async function collectRecords(
   node: RecordsNode,
   members: readonly MemberInfo[],
   question: RecordsQuestion,
-): Promise<{ readonly records: LiveRecord[]; readonly troubles: string[] }> {
-  const { unresolved, ...body } = question;
+): Promise<FoundRecords> {
+  const replies = askForRecords(node, members, question);
+  await replies.wait();
+  return joinRecords(replies);
+}
+
+export function askForRecords(
+  node: RecordsNode,
+  members: readonly MemberInfo[],
+  question: RecordsQuestion,
+): PeerReplies<FoundRecords> {
+  const { unresolved, ...asked } = question;
   const path = `${SHARE_PATH}?unresolved=${unresolved}`;
-  const options = { ...peerRequestOptions(node.options), body: JSON.stringify(body) };
-  const troubles: string[] = [];
-  const shares = members.map(async (member) => {
-    if (member === node.parts.self) return findOwnRecords(node, question);
+  const body = JSON.stringify(asked);
+  return new PeerReplies(members, async (member, signal): Promise<FoundRecords> => {
+    if (member === node.parts.self) return { records: await findOwnRecords(node, question), troubles: [] };
+    const options = { ...peerRequestOptions(node.options, signal), body };
     const reply = await getFromMember(member, path, REQUEST_TIMEOUT_MS, options);
-    if (reply.error === "") return (reply.body as { readonly records?: LiveRecord[] }).records ?? [];
+    if (reply.error === "") return { records: (reply.body as Partial<FoundRecords>).records ?? [], troubles: [] };
     const why = reply.refusal === NOT_FOUND ? "it is of an older release" : reply.error;
-    troubles.push(`node ${member.nodeId} may have the task, and gave no answer: ${why}`);
-    return [];
+    return { records: [], troubles: [`node ${member.nodeId} may have the task, and gave no answer: ${why}`] };
   });
-  return { records: (await Promise.all(shares)).flat(), troubles };
+}
+
+export function joinRecords({ arrived }: PeerReplies<FoundRecords>): FoundRecords {
+  return { records: arrived.flatMap(({ records }) => records), troubles: arrived.flatMap(({ troubles }) => troubles) };
 }
 
 export async function findOwnRecords(node: RecordsNode, question: RecordsQuestion): Promise<LiveRecord[]> {

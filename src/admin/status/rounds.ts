@@ -4,12 +4,21 @@
  * next. A round is small enough to block the event loop only briefly, and a pause follows it. Too many requests thus
  * make the queue longer, until they are refused, but cannot keep the node from renewing its lease.
  *
+ * A round that only waits for a silent node does no work, so it steps aside and lets the next one begin.
+ *
  * `FailureLookUps` has an instance of its own, so that polls do not hold up the calls of `onFailed`.
  */
 import type { PolledStatus } from "../../http-api/polled-status.ts";
 import { HttpError } from "../http/route.ts";
 
-type Search<Status> = (topic: string, ids: readonly string[]) => Promise<ReadonlyMap<string, Status>>;
+/** A search calls this with the answers that it has so far, before it waits for a silent node. */
+export type StepAside<Status> = (answers: ReadonlyMap<string, Status>) => void;
+
+type Search<Status> = (
+  topic: string,
+  ids: readonly string[],
+  stepAside: StepAside<Status>,
+) => Promise<ReadonlyMap<string, Status>>;
 
 interface Request<Status> extends PromiseWithResolvers<ReadonlyMap<string, Status>> {
   readonly ids: readonly string[];
@@ -22,11 +31,14 @@ const BYTES_PER_WEIGHT = 256;
 const ROUND_WEIGHT_MAX = 1_000;
 const OPEN_WEIGHT_MAX = 10_000;
 const PAUSE_MS = 50;
+/** Each has a request open to the silent node. Beyond this number, a round holds up its topic's queue. */
+const ROUNDS_ASIDE_MAX = 64;
 
 export class StatusRounds<Status = PolledStatus> {
   readonly #search: Search<Status>;
   readonly #pauseMs: number;
   readonly #queues = new Map<string, Request<Status>[]>();
+  readonly #aside = new Set<readonly Request<Status>[]>();
   #openWeight = 0;
 
   constructor(search: Search<Status>, pauseMs: number = PAUSE_MS) {
@@ -61,12 +73,29 @@ export class StatusRounds<Status = PolledStatus> {
         weight += queue[0]!.weight;
         round.push(queue.shift()!);
       }
-      const found = this.#search(topic, [...new Set(round.flatMap(({ ids }) => ids))]);
-      for (const { resolve } of round) resolve(found);
-      await Promise.allSettled([found]);
-      this.#openWeight -= weight;
+      await new Promise<void>((letNextBegin) => void this.#run(topic, round, letNextBegin));
       await Bun.sleep(this.#pauseMs);
     }
     this.#queues.delete(topic);
+  }
+
+  /** Never rejects. */
+  async #run(topic: string, round: readonly Request<Status>[], letNextBegin: () => void): Promise<void> {
+    const open = new Set(round);
+    const respond = (request: Request<Status>, answers: Parameters<typeof request.resolve>[0]): void => {
+      open.delete(request);
+      this.#openWeight -= request.weight;
+      request.resolve(answers);
+    };
+    const found = this.#search(topic, [...new Set(round.flatMap(({ ids }) => ids))], (answers) => {
+      for (const request of open) if (request.ids.every((id) => answers.has(id))) respond(request, answers);
+      if (this.#aside.size >= ROUNDS_ASIDE_MAX) return;
+      this.#aside.add(round);
+      letNextBegin();
+    });
+    await Promise.allSettled([found]);
+    for (const request of open) respond(request, found);
+    this.#aside.delete(round);
+    letNextBegin();
   }
 }

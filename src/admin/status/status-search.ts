@@ -1,5 +1,5 @@
 /**
- * Finds the status of many tasks of one topic. `StatusRounds` calls it, once at a time for each topic.
+ * Finds the status of many tasks of one topic. `StatusRounds` calls it.
  *
  * A task moves from its topic's backlog into a node's memory, and from there into the journal. A search that looks in
  * this order cannot miss it. But the backlog is the dearest place to look, so there are two passes:
@@ -10,18 +10,23 @@
  *
  * Example: "pay-7" is still in the backlog during pass 1, and has run before pass 2 reads the backlog. Its node has it
  * in memory until its row is written, and the journal is read to its end after that. So it is never called unknown.
+ *
+ * A late node holds up only the tasks whose state may depend on it. One node that runs a task settles it. A task that is
+ * seen to wait needs only the nodes that hold a grant for its id. "Unknown", and an end without success, need all nodes.
  */
 import { RecentMap } from "../../core/collections/recent-map.ts";
+import type { MemberInfo } from "../../coordinator/coordinator.ts";
 import type { PolledStatus } from "../../http-api/polled-status.ts";
 import type { TaskEnd } from "../../http-api/task-end.ts";
 import { candidateTaskIds } from "../../records/task-id.ts";
 import { deriveIdState, isUnfinished, type SeenRecord } from "../../reports/task-state/id-state.ts";
-import { answerWithin, yieldToEventLoop } from "../../util/waiting.ts";
+import { answerWithin, endsWithin, yieldToEventLoop } from "../../util/waiting.ts";
 import { listRecords, type StoredRecord } from "../actions/stored-records.ts";
 import type { NodeWith } from "../node-handle.ts";
 import type { EndSources } from "./end-search.ts";
 import { lookUpInIndex, readRows, readsToEnd } from "./indexed-rows.ts";
-import { collectRecords, withQueuedCancels } from "./live-records.ts";
+import { askForRecords, joinRecords, type LiveRecord, withQueuedCancels } from "./live-records.ts";
+import type { StepAside } from "./rounds.ts";
 
 type State = PolledStatus["state"];
 type Sources = EndSources & { readonly node: NodeWith<"now", "pauses"> };
@@ -46,6 +51,7 @@ interface Round {
   readonly open: Map<string, Known>;
   readonly answers: Map<string, PolledStatus>;
   readonly troubles: Set<string>;
+  readonly stepAside: StepAside<PolledStatus>;
 }
 
 const KNOWN_MAX = 50_000;
@@ -53,6 +59,8 @@ const REREAD_MS = 30_000;
 /** After a search of the backlog has run out of time. Otherwise a long backlog would slow every round. */
 const BACKLOG_PAUSE_MS = 10_000;
 const JOURNAL_MS = 1_500;
+/** To answer without a node takes one more look at the journal, so a healthy node gets this long. */
+const LATE_MS = 50;
 
 export class StatusSearch {
   readonly #sources: Sources;
@@ -65,10 +73,22 @@ export class StatusSearch {
     this.#sources = sources;
   }
 
-  async find(topic: string, ids: readonly string[]): Promise<ReadonlyMap<string, PolledStatus>> {
+  async find(
+    topic: string,
+    ids: readonly string[],
+    stepAside: StepAside<PolledStatus>,
+  ): Promise<ReadonlyMap<string, PolledStatus>> {
     const markers = this.#sources.node.parts.pauses.markersOf(topic);
     const storedIds = new Map(ids.map((id) => [id, candidateTaskIds(id)]));
-    const round: Round = { topic, markers, storedIds, open: new Map(), answers: new Map(), troubles: new Set() };
+    const round: Round = {
+      topic,
+      markers,
+      storedIds,
+      open: new Map(),
+      answers: new Map(),
+      troubles: new Set(),
+      stepAside,
+    };
     await this.#readRows(round, ids);
     if (round.open.size > 0) await this.#searchMemoryAndJournal(round, null);
     const stored = round.open.size > 0 ? await this.#searchKafka(round) : null;
@@ -102,29 +122,66 @@ export class StatusSearch {
     // A task can be delayed, dead or parked for longer than the cell remembers its rows.
     const withoutRows = stored ? [...open].flatMap(([id, { state }]) => (state === "unknown" ? id : [])) : [];
     const question = { topic, ids: [...new Set([...withoutRows, ...open.keys()])], unresolved: withoutRows.length };
-    const { records, troubles } = await collectRecords(node, monitor.members(), question);
-    for (const trouble of troubles) round.troubles.add(trouble);
-    for (const { id, state, progress } of records)
-      if (state === "running" && open.has(id)) answer(round, id, state, progress);
+    using replies = askForRecords(node, monitor.members(), question);
+    const takeRecords = (): LiveRecord[] => {
+      const { records, troubles } = joinRecords(replies);
+      for (const trouble of troubles) round.troubles.add(trouble);
+      for (const { id, state, progress } of records)
+        if (state === "running" && open.has(id)) answer(round, id, state, progress);
+      return records;
+    };
+    const isEnough = (): boolean => {
+      const running = joinRecords(replies).records.filter(({ state }) => state === "running");
+      return new Set(running.map(({ id }) => id)).isSupersetOf(open);
+    };
+    if (!(await endsWithin(replies.wait(isEnough), LATE_MS))) {
+      await this.#answerWaiting(round, takeRecords(), replies.missing);
+      if (open.size > 0 && replies.missing.length > 0) round.stepAside(round.answers);
+    }
+    await replies.wait(isEnough);
+    const records = takeRecords();
     if (open.size === 0) return;
 
-    if (!(await answerWithin(readsToEnd(node), JOURNAL_MS).catch(() => false)))
-      round.troubles.add("this node has not read the journal to its end");
-    await this.#readRows(round, [...open.keys()]);
+    await this.#readJournal(round);
     const recordsOf = Map.groupBy(records, ({ id }) => id);
     for (const [id, { rows, last, read, state: byRows }] of open) {
       const live = (recordsOf.get(id) ?? []).filter(({ position }) => position !== "" || byRows === "unknown");
       const seen = withQueuedCancels<SeenRecord>([...live, ...(stored?.get(id) ?? [])], live);
       const { state, record } = deriveIdState(rows, seen);
-      // Only the commits show whether a marker has cancelled a record that waits in memory.
-      const mayBeCancelled = record !== null && rows.length > 0 && round.markers.all.length > 0;
+      const isSure = record === null || !mayBeCancelled(round, rows);
       if (record?.state === "ending" && last !== undefined && isUnfinished(last.state))
         answer(round, id, last.state, last.progress);
       else if (stored !== null && record?.position === "" && record.state !== "ending")
         this.#answerAndKeep(round, id, state);
-      else if (stored !== null || (isUnfinished(state) && !mayBeCancelled)) answer(round, id, state);
+      else if (stored !== null || (isUnfinished(state) && isSure)) answer(round, id, state);
       else if (live.length === 0 && read?.markers === round.markers && node.now() < read.until)
         answer(round, id, read.state);
+    }
+  }
+
+  async #readJournal(round: Round): Promise<void> {
+    if (!(await answerWithin(readsToEnd(this.#sources.node), JOURNAL_MS).catch(() => false)))
+      round.troubles.add("this node has not read the journal to its end");
+    await this.#readRows(round, [...round.open.keys()]);
+  }
+
+  /** Answers the tasks that wait in another node's memory or in `.later`, and that none of the `late` nodes can run. */
+  async #answerWaiting(round: Round, records: readonly LiveRecord[], late: readonly MemberInfo[]): Promise<void> {
+    const { core, names, parts, now, options } = this.#sources.node;
+    const topic = names.topics.indexOf(round.topic);
+    // The grants come before the journal, so that a task that ends meanwhile is in one of them.
+    const held = core.hashesHeldBy(topic, new Set(late.map(({ nodeId }) => nodeId)), now());
+    if (held === null) return;
+    await this.#readJournal(round);
+    const recordsOf = Map.groupBy(records, ({ id }) => id);
+    for (const [id, { rows, last }] of round.open) {
+      if (round.storedIds.get(id)!.some((stored) => held.has(parts.hasher.taskIdPair(topic, stored)[0]))) continue;
+      const live = (recordsOf.get(id) ?? []).filter(({ position }) => position !== "");
+      const { state, record, row } = deriveIdState(rows, withQueuedCancels<SeenRecord>(live, live));
+      // A task that has left `.later` may wait on a late node. The row of a plain delay has no due time.
+      const hasLeft = Date.parse(row?.moved?.dueAt ?? "") <= options.self.wallMs() || (last?.state ?? state) !== state;
+      const isSure = record === null ? !hasLeft : record.state !== "ending" && !mayBeCancelled(round, rows);
+      if (isSure && isUnfinished(state)) answer(round, id, state);
     }
   }
 
@@ -156,6 +213,11 @@ export class StatusSearch {
     round.open.get(id)!.read = { state, until: this.#sources.node.now() + REREAD_MS, markers: round.markers };
     answer(round, id, state);
   }
+}
+
+/** Only the commits show whether a marker has cancelled a record that waits in memory. */
+function mayBeCancelled({ markers }: Round, rows: readonly TaskEnd[]): boolean {
+  return rows.length > 0 && markers.all.length > 0;
 }
 
 function answer(round: Round, id: string, state: State, progress: PolledStatus["progress"] = null): void {

@@ -1,10 +1,13 @@
 /** Lets a node ask all nodes of its cell about tasks. For itself, it needs no HTTP request. */
 import type { MemberInfo } from "../../coordinator/coordinator.ts";
-import { getFromMember, memberUrl } from "../../http-api/node-request.ts";
+import { getFromMember, memberUrl, type NodeReply } from "../../http-api/node-request.ts";
 import type { TaskQuestion, TaskReport } from "../../http-api/task-answer.ts";
-import { collectTask } from "../../reports/task-state/collect-task.ts";
+import { collectTask, parseTaskReply, taskPath } from "../../reports/task-state/collect-task.ts";
+import { mergeTask } from "../../reports/task-state/task-merge.ts";
+import { endsWithin } from "../../util/waiting.ts";
 import type { Decisions } from "../actions/decisions.ts";
 import { peerRequestOptions, type NodeWith } from "../node-handle.ts";
+import { PeerReplies } from "../peer-replies.ts";
 import { mayHaveOtherState, withStoredRecords } from "./stored-state.ts";
 
 export type AskingNode = NodeWith<"options" | "task", "coordination" | "self">;
@@ -16,6 +19,9 @@ interface LookUpSources {
 
 /** Longer than a node waits for its journal, so that a slow journal does not make the node look silent. */
 const REQUEST_TIMEOUT_MS = 3_000;
+/** How long the other nodes get to complete a report whose state is known. A page warns if one is missing. */
+const GRACE_MS = 200;
+const LATE = "no answer yet, and the task's state does not depend on it";
 
 export function askCell(
   node: AskingNode,
@@ -26,11 +32,56 @@ export function askCell(
   return collectTask(question, {
     members,
     leader: node.parts.coordination.lastView.leader,
-    ask: async (member, path) =>
-      member === node.parts.self
-        ? { nodeId: member.nodeId, url: memberUrl(member), error: "", body: await node.task(question) }
-        : getFromMember(member, path, REQUEST_TIMEOUT_MS, peerRequestOptions(node.options, signal)),
+    ask: (member) => askMember(node, member, question, signal),
   });
+}
+
+/** Like `askCell`, but leaves out the late nodes on which the task's state does not depend. */
+export async function askCellPromptly(
+  node: AskingNode,
+  members: readonly MemberInfo[],
+  question: TaskQuestion,
+  signal: AbortSignal,
+): Promise<TaskReport> {
+  using replies = new PeerReplies(members, async (member, unneeded) =>
+    parseTaskReply(await askMember(node, member, question, AbortSignal.any([signal, unneeded]))),
+  );
+  const merge = (): TaskReport => {
+    const late = replies.missing.map((member) => ({
+      nodeId: member.nodeId,
+      url: memberUrl(member),
+      error: LATE,
+      answer: null,
+    }));
+    return mergeTask(question, [...replies.arrived, ...late], node.parts.coordination.lastView.leader);
+  };
+  const isEnough = (): boolean => replies.arrived.length > 0 && isStateKnown(merge());
+  await replies.wait(isEnough);
+  await endsWithin(replies.wait(), GRACE_MS);
+  await replies.wait(isEnough); // a newer reply may have named a late node
+  return merge();
+}
+
+/** Whether the task runs, has succeeded, or waits while the leader and all nodes that have its records have answered. */
+function isStateKnown({ records, nodes }: TaskReport): boolean {
+  const [first] = records;
+  if (first === undefined) return false;
+  if (first.runsOn !== "" || first.state === "executed") return true;
+  const waits = first.live !== null || first.state === "later";
+  const silent = new Set(nodes.filter(({ answer }) => answer === null).map(({ nodeId }) => nodeId));
+  const needsSilent = records.some(({ live }) => live !== null && (silent.has(live.owner) || silent.has(live.holder)));
+  return waits && !needsSilent && nodes.some(({ answer }) => answer?.leads);
+}
+
+async function askMember(
+  node: AskingNode,
+  member: MemberInfo,
+  question: TaskQuestion,
+  signal: AbortSignal,
+): Promise<NodeReply> {
+  return member === node.parts.self
+    ? { nodeId: member.nodeId, url: memberUrl(member), error: "", body: await node.task(question) }
+    : getFromMember(member, taskPath(question), REQUEST_TIMEOUT_MS, peerRequestOptions(node.options, signal));
 }
 
 /** Looks up many tasks for one response. A node that has failed to respond once is not waited for again. */
@@ -67,9 +118,10 @@ export class TaskLookUp {
     return withStoredRecords(report, later ?? []);
   }
 
-  /** Takes note of the nodes that have not contributed to a report. */
+  /** Takes note of the nodes that have failed to contribute to a report. One that was only late is asked again. */
   note(report: TaskReport): TaskReport {
-    for (const { nodeId, answer, error } of report.nodes) if (answer === null) this.#silent.set(nodeId, error);
+    for (const { nodeId, answer, error } of report.nodes)
+      if (answer === null && error !== LATE) this.#silent.set(nodeId, error);
     return report;
   }
 }

@@ -20,7 +20,7 @@ import { listRecords, type StoredRecord } from "../actions/stored-records.ts";
 import type { CellMonitor } from "../overview/cell-monitor.ts";
 import type { NodeWith } from "../node-handle.ts";
 import { type ActivityNode, collectActivity } from "./activity.ts";
-import { askCell, type AskingNode, TaskLookUp } from "./cell-task.ts";
+import { askCellPromptly, type AskingNode, TaskLookUp } from "./cell-task.ts";
 import { parseTaskQuestion } from "./routes.ts";
 import { readSentRecords, type WantedRecord } from "./sent-records.ts";
 import { mayHaveOtherState, withStoredRecords } from "./stored-state.ts";
@@ -49,7 +49,10 @@ export const taskStoryRoute: Route<RouteContext> = {
     const question = parseTaskQuestion(query);
     const find = ({ id, topic }: TaskQuestion): ReturnType<typeof failed.open> =>
       failed.open({ id, withRecord: seesPayloads, ...(topic === "" ? {} : { topic }) });
-    const [report, byId] = await Promise.all([askCell(node, monitor.members(), question, signal), find(question)]);
+    const [report, byId] = await Promise.all([
+      askCellPromptly(node, monitor.members(), question, signal),
+      find(question),
+    ]);
     const details = collectDetails(report);
     const lookUp = new TaskLookUp(context, monitor.members(), signal);
     lookUp.note(report);

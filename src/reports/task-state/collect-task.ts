@@ -1,4 +1,4 @@
-/** Sends `GET /task` to all nodes, and merges their responses. `vouch task` and a node's `/task/story` both use it. */
+/** Sends `GET /task` to all nodes, and merges their responses. */
 import type { NodeSet, NodeReply } from "../../http-api/node-request.ts";
 import type { NodeTaskAnswer, TaskMemberAnswer, TaskQuestion, TaskReport } from "../../http-api/task-answer.ts";
 import { mergeTask } from "./task-merge.ts";
@@ -9,7 +9,7 @@ interface Nodes<Member> extends NodeSet<Member> {
 }
 
 export async function collectTask<Member>(question: TaskQuestion, nodes: Nodes<Member>): Promise<TaskReport> {
-  const path = `/task?${new URLSearchParams({ ...question }).toString()}`;
+  const path = taskPath(question);
   const answers = nodes.members.map(async (member) => {
     const reply = parseTaskReply(await nodes.ask(member, path));
     if (reply.answer !== null) nodes.onResponse?.(reply.url);
@@ -18,8 +18,12 @@ export async function collectTask<Member>(question: TaskQuestion, nodes: Nodes<M
   return mergeTask(question, await Promise.all(answers), nodes.leader);
 }
 
+export function taskPath(question: TaskQuestion): string {
+  return `/task?${new URLSearchParams({ ...question }).toString()}`;
+}
+
 /** Checks the shape of a response, because a node of another version may send something else. */
-function parseTaskReply({ nodeId, url, body, error }: NodeReply): TaskMemberAnswer {
+export function parseTaskReply({ nodeId, url, body, error }: NodeReply): TaskMemberAnswer {
   const answer = body as NodeTaskAnswer | null;
   if (answer === null) return { nodeId, url, error, answer: null };
   if (!Array.isArray(answer.records) || !("journal" in answer))
