@@ -13,8 +13,8 @@
  * begins with a commit, as few tasks are reserved ahead of their turn; so it is filled with a second's starts. And a
  * batch can free a hundred slots at once, which must be filled at once too.
  *
- * Invariants: a key waits here only while its partition's lane has a task, whose start wakes the gates. And each round
- * ends, because it is extended at most once, and has a bounded number of extra turns.
+ * Invariants: a key waits here only while its partition's lane has a task. And each round ends, because it is
+ * extended at most once, and has a bounded number of extra turns.
  */
 import { NO_KEY } from "../../../protocol/events.ts";
 import type { PartitionState } from "../../partition/partition-state.ts";
