@@ -89,7 +89,7 @@ test("at its first use each topic is recorded, and its side topics are created",
   ]);
   expect(records["orders"]).toEqual({ generation: 1, dedupEpoch: 0, startAt: "earliest" });
   expect(created).toEqual([
-    "orders.later 4 like orders, compacted",
+    "orders.later 8 like orders, compacted",
     "payments.later 4 like payments, compacted",
     "orders.parked 6 like orders",
     "payments.dead 1 like payments",
