@@ -64,9 +64,7 @@ export class NodeCore {
   #trustedEpoch = 0;
   readonly #connections = new Map<number, PeerConnection>();
   /** The nodes that are registered in the coordinator. This is not the in-sync set. */
-  #members: readonly Incarnation[] = [];
-  #allSupportRegroup = false; // no node runs a release that is too old for the message "regroup" (`rebalances.ts`)
-  #allSupportRowKinds = false;
+  #registered: Extract<CoreEvent, { type: "members" }> = { type: "members", members: [] };
   #leadershipDeadline: LeadershipDeadline = { at: 0 };
   #drainBegan = Infinity; // when the graceful shutdown began; Infinity if there is none
   /** While the node drains: since when no handler runs that it must wait for. */
@@ -148,10 +146,8 @@ export class NodeCore {
         this.leader?.handleCoordinatorEvent(event);
         return;
       case "members":
-        this.#members = event.members;
+        this.#registered = event;
         for (const [incarnation, ms] of event.aloneGraces ?? []) this.ctx.aloneGraces.set(incarnation, ms);
-        this.#allSupportRegroup = event.allSupportRegroup === true;
-        this.#allSupportRowKinds = event.allSupportRowKinds === true;
         this.member.commits.allowPreReservation(event.allSupportPreReservation === true);
         this.leader?.handleCoordinatorEvent(event);
         return;
@@ -369,12 +365,7 @@ export class NodeCore {
       deaths: this.#deaths,
     };
     this.leader = new Leader(this.ctx, this.replica, won, send);
-    this.leader.handleCoordinatorEvent({
-      type: "members",
-      members: this.#members,
-      allSupportRegroup: this.#allSupportRegroup,
-      allSupportRowKinds: this.#allSupportRowKinds,
-    });
+    this.leader.handleCoordinatorEvent(this.#registered);
     // The member links to its own leader. The flags say that this is not active yet, and has not admitted the member.
     this.member.attach(false, false);
   }
@@ -469,7 +460,7 @@ export class NodeCore {
     const knowsPeers = waitedMs >= this.ctx.settings.heartbeatMs;
     if (knowsPeers && this.leader?.state.active === true && hasSuccessor(this.leader.state)) this.#resign("draining");
     const { leader, member } = this;
-    const alone = this.#members.every((other) => other === this.incarnation);
+    const alone = this.#registered.members.every((other) => other === this.incarnation);
     member.state.group.setOthersMayWork(!alone && (leader?.state.active !== true || hasSuccessor(leader.state)));
     member.state.group.setCommitsForOthers(leader !== null && mustCommitForPeers(leader.state));
     // `record.last` is the final write of the watermarks, which the leader makes when all nodes have drained.
