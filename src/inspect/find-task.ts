@@ -22,7 +22,6 @@ import type {
   TaskView,
   Wait,
 } from "../http-api/task-view.ts";
-import { movesAfterCheck } from "../core/member/retries/retry-policy.ts";
 import { leaderView } from "./leader-view.ts";
 import { describeWait, describeRevokedWait } from "./task-waits.ts";
 import { isUnstartedInQueue } from "./unstarted-in-queue.ts";
@@ -147,7 +146,6 @@ function ownView(node: NodeCore, partitionId: PartitionId, offset: number, now: 
     return own(partition.states[slot]!, true, partition.attempts[slot]!, partition.grantNumbers[slot]!, {
       ...describeWait(state, partition, offset, now),
       ...(isUnstartedInQueue(partition, offset) && { isUnstartedInQueue: true }),
-      ...(movesAfterCheck(partition, offset) && { movesAfterCheck: true }),
       doubt: doubt === undefined ? null : doubtView(doubt, now),
       reason: moveReason(partition.writes.get(offset)?.outcome, doubt?.openRun),
     });
@@ -172,7 +170,7 @@ function own(
   owned: boolean,
   attempts: number,
   grantNumber: number,
-  more: Wait & Pick<OwnView, "doubt" | "reason" | "isUnstartedInQueue" | "movesAfterCheck">,
+  more: Wait & Pick<OwnView, "doubt" | "reason" | "isUnstartedInQueue">,
 ): OwnView {
   const ageMs = more.doubt?.ageMs ?? null;
   return {

@@ -9,8 +9,9 @@ import type { MemberState } from "../core/member/state/state.ts";
 import { LocalTaskState } from "../core/member/partition/task-life.ts";
 import type { PartitionState } from "../core/member/partition/partition-state.ts";
 import type { KeyGates } from "../core/member/scheduler/keys/key-gates.ts";
+import { movesAfterCheck } from "../core/member/retries/retry-policy.ts";
 import { ClaimVerdict } from "../core/protocol/messages.ts";
-import { DUPLICATE_WAIT, limitText, retryText, timeText, TURN_WAIT } from "../text/words.ts";
+import { DUPLICATE_WAIT, limitText, MOVE_AFTER_CHECK, retryText, timeText, TURN_WAIT } from "../text/words.ts";
 import type { TopicWait } from "../http-api/core-status.ts";
 import type { Wait } from "../http-api/task-view.ts";
 import { idText } from "../util/escape.ts";
@@ -142,8 +143,9 @@ export function describeWaitWith(finder: WaitFinder, partition: PartitionState, 
   const found = finder.ofTask(partition, offset);
   if (found === null) return wait("");
   const { reason, until = Infinity } = found;
+  const text = reasonText(finder, { reason, partition, lane: partition.waits.laneFor(offset) }, offset);
   return {
-    waitsFor: reasonText(finder, { reason, partition, lane: partition.waits.laneFor(offset) }, offset),
+    waitsFor: movesAfterCheck(partition, offset) ? text + MOVE_AFTER_CHECK : text,
     withinMs: until === Infinity ? null : Math.max(0, until - finder.now),
     ...((reason === "verdict" || reason === "leader-answer") && { awaitsLeader: true }),
   };

@@ -19,6 +19,7 @@ import { LATER_FROM } from "../../core/protocol/identity.ts";
 import type { TaskQuestion, TaskRecordReport, TaskReport } from "../../http-api/task-answer.ts";
 import { positionText } from "../../http-api/task-end.ts";
 import type { RecordView } from "../../http-api/task-view.ts";
+import { MOVE_AFTER_CHECK } from "../../text/words.ts";
 import { endsWithin } from "../../util/waiting.ts";
 
 export interface RunningAttempt {
@@ -173,7 +174,9 @@ export class RunningAttempts {
 
 function movesAfterCheck(record: TaskRecordReport, nodes: TaskReport["nodes"]): boolean {
   const views = nodes.flatMap(({ answer }) => answer?.records ?? []);
-  return views.some((view) => view.own?.movesAfterCheck === true && positionText(view) === positionText(record));
+  return views.some(
+    (view) => positionText(view) === positionText(record) && view.own?.waitsFor.endsWith(MOVE_AFTER_CHECK),
+  );
 }
 
 /** After a throw, the task is in doubt on a node that still has the grant of that attempt. */
