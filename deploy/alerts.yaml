@@ -131,7 +131,7 @@ groups:
           severity: critical
         annotations:
           summary: "A task of {{ $labels.topic }} in the cell {{ $labels.cell }} has been unfinished for {{ $value | humanizeDuration }}."
-          action: "Run `vouch status`. It says what the tasks wait for. If all slots are in use, add nodes or raise the concurrency."
+          action: "Run `vouch status`. It says where the tasks wait, and for what. More nodes help only if the backlog is in more partitions than there are nodes."
           docs: "docs/operate/sizing.md#throughput"
 
       - alert: VouchTopicFailing

@@ -16,6 +16,7 @@ import type { ListState } from "../http-api/task-list.ts";
 import type { NodeStatus } from "../http-api/node-status.ts";
 import type { NodeTrust } from "../http-api/node-trust.ts";
 import type { KeyBacklog } from "../inspect/find-blockers.ts";
+import type { PartitionBacklog } from "../http-api/partition-backlog.ts";
 import type { NodeBlockers } from "../http-api/partition-blockers.ts";
 import type { NodeTaskAnswer, TaskQuestion } from "../http-api/task-answer.ts";
 import type { Consumption } from "../runtime/consumer/consumption.ts";
@@ -85,6 +86,7 @@ export interface InspectedCore {
   readonly partitionCounts: readonly number[];
   heldTasks(state: ListState, now: number): readonly HeldTasks[];
   keyBacklogs(): readonly KeyBacklog[];
+  backlogs(now: number): readonly PartitionBacklog[];
   blockers(now: number): NodeBlockers;
   tasksById(topic: number, ids: ReadonlySet<string>): readonly TaskInMemory[];
   hashesHeldBy(topic: number, nodeIds: ReadonlySet<string>, now: number): ReadonlySet<number> | null;

@@ -133,6 +133,11 @@ export class Attempt implements HandlerContext, BatchingContext, Clocked {
     this.#host = host;
   }
 
+  /** Where the task was first stored, if it has come back through `<topic>.later`. Only known during the run. */
+  get origin(): TaskRecord["origin"] {
+    return this.#record?.origin;
+  }
+
   get signal(): AbortSignal {
     this.poll(); // `fetch` never calls `poll`, so the signal must be up to date when user code gets it
     if (this.#controller === null) {

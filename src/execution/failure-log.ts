@@ -4,7 +4,7 @@
  */
 import { findHttpStatus } from "../api/ambiguous-errors.ts";
 import { AttemptResult } from "../core/protocol/events.ts";
-import { type PartitionId, topicIndexOf } from "../core/protocol/identity.ts";
+import { type PartitionId, partitionOf, topicIndexOf } from "../core/protocol/identity.ts";
 import {
   bunAdvice,
   causeChain,
@@ -49,7 +49,14 @@ interface LastError {
   isHandedOver: boolean;
 }
 
-export type FailedCall = Pick<Attempt, "partitionId" | "offset"> & Partial<Pick<Attempt, "progressNote">>;
+export type FailedCall = Pick<Attempt, "partitionId" | "offset"> & Partial<Pick<Attempt, "progressNote" | "origin">>;
+
+interface RecentFailure {
+  readonly error: TaskError;
+  readonly at: number;
+  /** The partition and offset of the task's original record, which all its attempts share. */
+  readonly task: string;
+}
 
 export class FailureLog {
   /** By topic number. */
@@ -59,7 +66,7 @@ export class FailureLog {
   /** By `partitionId:offset`, oldest first. */
   readonly #lastErrors = new Map<string, LastError>();
   /** By topic number, oldest first. */
-  readonly #recent = new Map<number, { readonly error: TaskError; readonly at: number }[]>();
+  readonly #recent = new Map<number, RecentFailure[]>();
   /** By topic number, while the topic's last check gave no answer. */
   readonly #checkErrors = new Map<number, { readonly text: string; readonly at: number }>();
   readonly #now: () => number;
@@ -90,7 +97,9 @@ export class FailureLog {
   remember(call: FailedCall, thrown: unknown): void {
     const error = this.rememberForTask(call, thrown);
     const recent = this.#recent.getOrInsertComputed(topicIndexOf(call.partitionId), () => []);
-    if (recent.push({ error: withRateLimit(error, thrown), at: this.#now() }) > RECENT_MAX) recent.shift();
+    const { partition, offset } = call.origin ?? { partition: partitionOf(call.partitionId), offset: call.offset };
+    const failure = { error: withRateLimit(error, thrown), at: this.#now(), task: `${partition}:${offset}` };
+    if (recent.push(failure) > RECENT_MAX) recent.shift();
   }
 
   /** A failing check is repeated often, so in the overview its errors would crowd out those of the attempts. */
@@ -126,6 +135,15 @@ export class FailureLog {
   recentErrors(topicNumber: number): TaskError[] {
     const from = this.#now() - RECENT_MS;
     return (this.#recent.get(topicNumber) ?? []).flatMap(({ error, at }) => (at >= from ? error : []));
+  }
+
+  /** The last two different tasks that have failed: enough to tell one hopeless task from a broken topic. */
+  lastFailedTasks(topicNumber: number): { readonly task: string; readonly agoMs: number }[] {
+    const recent = this.#recent.get(topicNumber) ?? [];
+    const last = recent.at(-1);
+    return [last, recent.findLast(({ task }) => task !== last!.task)]
+      .filter((each) => each !== undefined)
+      .map(({ task, at }) => ({ task, agoMs: Math.round(this.#now() - at) }));
   }
 
   /** Call this at the end of each check. `problem` says why it gave no answer, and is "" if it gave one. */

@@ -325,6 +325,10 @@ export class Runner implements AsyncDisposable {
     return this.#failures.recentErrors(topicNumber);
   }
 
+  lastFailedTasks(topicNumber: number): ReturnType<FailureLog["lastFailedTasks"]> {
+    return this.#failures.lastFailedTasks(topicNumber);
+  }
+
   checkError(topicNumber: number): string {
     return this.#failures.checkError(topicNumber);
   }

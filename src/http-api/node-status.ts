@@ -131,6 +131,11 @@ export function missingTopics(nodes: readonly NodeStatus[]): string[] {
   return [...new Set(nodes.flatMap((node) => node.missingTopics ?? []))].sort();
 }
 
+/** The alarms in which a leader names a slow member. Without a subject, `verdicts` reports only the symptom. */
+export function slowMemberAlarms({ raised = [] }: Pick<NodeStatus, "raised">): RaisedAlarm[] {
+  return raised.filter(({ alarm, subject }) => alarm === "verdicts" && subject !== "");
+}
+
 /** Whether the node has no session with the coordinator. The text comes from `describeWait`. */
 export function waitsForCoordinator({ core }: NodeStatus): boolean {
   return core.waitingFor === "waiting for the coordinator";

@@ -2,6 +2,8 @@
  * Reads a `CoreStatus` from the core's state, without changing it. Each `/status` and each scrape of metrics does this.
  */
 import { LocalTaskState } from "../core/member/partition/task-life.ts";
+import type { AckTotals } from "../core/leader/replication/ack-timer.ts";
+import type { Incarnation } from "../core/protocol/identity.ts";
 import { SELF } from "../core/leader/replication/peer.ts";
 import type { Leader } from "../core/leader/leader.ts";
 import type { NodeCore } from "../core/node.ts";
@@ -80,6 +82,14 @@ export function coreStatus(node: NodeCore, now: number): CoreStatus {
     doubtsSettled: ctx.settled,
     tasksDropped: ctx.tasksDropped,
   };
+}
+
+/** For the other members of the in-sync set. Empty unless this node leads. */
+export function ackTotals({ leader }: NodeCore): Map<Incarnation, AckTotals> {
+  if (leader === null) return new Map();
+  const { inSync, peers } = leader.state;
+  const others = inSync.members.flatMap((each) => peers.get(each) ?? []).filter((peer) => peer.connection !== SELF);
+  return new Map(others.map(({ incarnation, ackTimer }) => [incarnation, ackTimer.totals]));
 }
 
 function leaderStatus({ state: leader }: Leader): LeaderStatus {

@@ -89,7 +89,7 @@ export function limitedTopics({ ctx, member: { state, sweep } }: NodeCore, now: 
 }
 
 /** Counts a partition's unfinished tasks that are due. Each offset that is not fetched yet counts as one task. */
-function countBacklog(partition: PartitionState): number {
+export function countBacklog(partition: PartitionState): number {
   let count = Math.max(0, partition.log.end - partition.fetchPosition);
   for (const state of UNFINISHED_STATES) count += partition.countOf(state);
   for (const offset of partition.lanes.timed.keys()) if (isDelayed(partition, offset)) count--;

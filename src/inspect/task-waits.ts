@@ -16,7 +16,7 @@ import type { TopicWait } from "../http-api/core-status.ts";
 import type { Wait } from "../http-api/task-view.ts";
 import { idText } from "../util/escape.ts";
 import type { WaitReason } from "./wait-reasons.ts";
-import { countWaiting, type LaneWait, WaitFinder } from "./why-waits.ts";
+import { countWaiting, findOldestQueued, type LaneWait, WaitFinder } from "./why-waits.ts";
 
 /** What the text of a reason is built from. */
 interface WaitContext extends LaneWait {
@@ -191,8 +191,7 @@ function reasonText(finder: WaitFinder, found: LaneWait, offset: number = -1): s
 }
 
 function oldestQueuedText({ finder, partition, lane }: WaitContext): string {
-  let offset = partition.committable;
-  while (offset < partition.fetchPosition - 1 && !partition.keys!.isQueued(offset)) offset++;
+  const offset = findOldestQueued(partition);
   return reasonText(finder, { reason: finder.atKey(partition, offset).reason, partition, lane }, offset);
 }
 

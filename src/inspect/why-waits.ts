@@ -169,6 +169,13 @@ export class WaitFinder {
   }
 }
 
+/** The offset of the first task that waits for its key. The partition must have one. */
+export function findOldestQueued({ committable, fetchPosition, keys }: PartitionState): number {
+  let offset = committable;
+  while (offset < fetchPosition - 1 && !keys!.isQueued(offset)) offset++;
+  return offset;
+}
+
 function findWriteWait({ writes }: PartitionState, offset: number): TaskWait {
   const { retryAt: until = Infinity, hasFailed = false } = writes.get(offset) ?? {};
   if (until === Infinity) return { reason: "side-write" };

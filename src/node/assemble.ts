@@ -14,9 +14,10 @@ import type { NodeConfig } from "../config/option-table.ts";
 import { canRemember, type DerivedConfig } from "../config/relations.ts";
 import { NodeCore } from "../core/node.ts";
 import type { CoreSettings, TopicSettings } from "../core/protocol/settings.ts";
-import { coreStatus } from "../inspect/read-core-status.ts";
+import { ackTotals, coreStatus } from "../inspect/read-core-status.ts";
 import { heldTasks } from "../inspect/held-tasks.ts";
 import { hashesHeldBy, tasksById } from "../inspect/tasks-by-id.ts";
+import { findBacklogs } from "../inspect/find-backlogs.ts";
 import { findBlockers, keyBacklogs } from "../inspect/find-blockers.ts";
 import { lookUpTask } from "../inspect/find-task.ts";
 import { findLongWaits } from "../inspect/find-long-waits.ts";
@@ -185,9 +186,11 @@ export function createCoreQueries(core: NodeCore): Omit<RunningCore, "step"> {
       core.ctx.topics.filter((_, i) => core.member.state.slots.topics[i]?.health.defersRetries).map(({ name }) => name),
     keyBacklogs: () => keyBacklogs(core),
     heldTasks: (state, at) => heldTasks(core.member.state, state, at),
+    backlogs: (at) => findBacklogs(core, at),
     blockers: (at) => findBlockers(core, at),
     // Called twice a second, so do not build the whole status here.
     waits: () => ({ waitingFor: core.waitingFor, leader: core.election.leader?.incarnation ?? "" }),
+    ackTotals: () => ackTotals(core),
     verdicts: (at) => ({
       verdicts: core.ctx.verdictTimes.counts,
       oldestAskMs: core.member.state.pendingClaims.oldestMs(at),

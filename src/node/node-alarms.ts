@@ -10,6 +10,7 @@ import type { CoreStatus } from "../http-api/core-status.ts";
 import { type DedupWindow, partitionName } from "../http-api/node-status.ts";
 import { Alarms, type Condition, toConditions } from "../admin/alarms/alarms.ts";
 import { Health } from "../admin/alarms/health.ts";
+import { SlowMembers } from "../admin/alarms/slow-members.ts";
 import type { TaskAdmin } from "../task-log/task-log.ts";
 import type { CellClock } from "../runtime/membership/cell-clock.ts";
 import { CoreAlarms, EVENT_SHOWN_MS } from "../admin/alarms/core-alarms.ts";
@@ -37,6 +38,7 @@ export class NodeAlarms {
   readonly #relays: Relays;
   readonly #coreAlarms = new CoreAlarms();
   readonly #breakers = new CircuitBreakerAlarms();
+  readonly #slowMembers: SlowMembers;
   /** The message for each stalled topic. */
   readonly #stalled = new Map<string, string>();
   #parts: NodeParts | null = null;
@@ -55,6 +57,7 @@ export class NodeAlarms {
     this.#names = names;
     this.alarms = new Alarms(options.log, this.#conditions.bind(this), this.#loggedBySource.bind(this));
     this.health = new Health(options.health);
+    this.#slowMembers = new SlowMembers(options.health.verdictMs);
   }
 
   /** The cell's topics for which no registered node has a handler. */
@@ -153,6 +156,7 @@ export class NodeAlarms {
     this.#polledConditions = [
       this.#dedupWindows!.poll(core.ids, core.leads(), now),
       parts.sideTopics.poll(now),
+      this.#slowMembers.poll(core.ackTotals(), now),
       toConditions("clock", this.#clock.poll(), (node) => `the clock of ${node} is right again, or its node has left`),
       toConditions("order", order, (subject) => `the keys of ${subject} go on as usual`),
       toConditions(

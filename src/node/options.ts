@@ -14,6 +14,7 @@ import type { WatchdogOptions } from "../execution/watchdog/watchdog.ts";
 import type { Clocks } from "./clock.ts";
 import type { CellSecrets } from "../links/cell-secrets.ts";
 import type { LinkSettings } from "../links/link-settings.ts";
+import type { AckTotalsByMember } from "../admin/alarms/slow-members.ts";
 import type { HealthLimits, HealthSample } from "../admin/alarms/health.ts";
 import type { BearerToken } from "../admin/bearer-token.ts";
 import type { CoordinatorKind } from "../runtime/compatibility/group-owner.ts";
@@ -47,6 +48,7 @@ export interface RunningCore extends DrivenCore, InspectedCore {
   waits(): Pick<CoreStatus, "waitingFor" | "leader">;
   /** How long this node waits for verdicts, the leader's responses to its requests to run tasks. */
   verdicts(now: number): HealthSample;
+  ackTotals(): AckTotalsByMember;
   /**
    * Whether the grant table shows that a node has treated this record as a task, perhaps under another filter (J15).
    */

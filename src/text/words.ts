@@ -5,6 +5,8 @@ const NAMES_MAX = 3;
 // Reports recognise these two waits by their words, because that is all that a node's JSON has of a reason.
 export const TURN_WAIT = "a turn: tasks before it are being started";
 export const DUPLICATE_WAIT = "the end of another record with the same task id";
+/** Begins each problem about a backlog, by which `vouch status` and the dashboard find them. */
+export const BACKLOG_OF = "The backlog of";
 /** Ends the wait of a failed task until its early check (R23i). A cancel or a reschedule on any node goes by it. */
 export const MOVE_AFTER_CHECK = "; after its check, a retry moves to .later";
 

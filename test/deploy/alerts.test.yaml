@@ -160,7 +160,7 @@ tests:
           - exp_labels: { severity: critical, cell: shop, job: vouch, topic: orders }
             exp_annotations:
               summary: "A task of orders in the cell shop has been unfinished for 25m 0s."
-              action: "Run `vouch status`. It says what the tasks wait for. If all slots are in use, add nodes or raise the concurrency."
+              action: "Run `vouch status`. It says where the tasks wait, and for what. More nodes help only if the backlog is in more partitions than there are nodes."
               docs: "docs/operate/sizing.md#throughput"
 
   - name: a topic fires if most of its attempts fail in the whole cell; an idle topic does not

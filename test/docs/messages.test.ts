@@ -95,6 +95,7 @@ const FROM_OTHER_TESTS: Readonly<Record<string, readonly string[]>> = {
   "test/node/observed.test.ts": ["the event loop stood still for "],
   "test/admin/task/reasons.test.ts": [" is stalled: tasks of "],
   "test/admin/alarms/capacity-alarms.test.ts": ["too few nodes: only ", "no node has a handler for topic "],
+  "test/simulation/advice/slow-members.isolated.test.ts": [" answers the leader after "],
   "test/node/slow-member.processes.test.ts": ["): each waits for the leader and for the slowest"],
   "test/e2e/nodes/missing-servers.long.test.ts": [" cannot be opened yet: Kafka ", ": connect ECONNREFUSED "],
   "test/task-log/kafka/start.servers.test.ts": [

@@ -132,7 +132,7 @@ const ROUTES: readonly (readonly [path: string, answer: string])[] = [
   ["/cell", "the status of all nodes, `sentence`, `problems`, and `counting` while failures are being counted"],
   ["/overview", "what the dashboard shows: problems, topics and nodes"],
   ["/events", "the overview about once a second, as server-sent events"],
-  ["/samples", "this node's counters of the last hour and its latest errors, for the other nodes"],
+  ["/samples", "this node's counters of the last hour, its backlogs and its latest errors, for the other nodes"],
   ["/access", "`mayAct`, and `why` if this caller may not. With the read token, also `isReader`"],
   ["/actions", "POST: [an action](http-api.md#post-actions)"],
   ["/tasks", "POST: [stores tasks](http-api.md#post-tasks)"],

@@ -5,6 +5,7 @@
  */
 import type { MemberInfo } from "../../coordinator/coordinator.ts";
 import { type Incarnation, toIncarnation } from "../../core/protocol/identity.ts";
+import { hasRetryPolicy } from "../../core/protocol/settings.ts";
 import { getFromMember, type NodeReply, memberUrl } from "../../http-api/node-request.ts";
 import { type CellView, collectStatus, isStatus } from "../../http-api/cell-status.ts";
 import type { CellFacts, NodeHistory, NodeSamples } from "../../reports/cell-health/cell-facts.ts";
@@ -24,7 +25,10 @@ import { findCommonErrors } from "./common-errors.ts";
 import { Departures } from "./departures.ts";
 import { OverviewFeed } from "./overview-feed.ts";
 
-type WatchedNode = NodeWith<"options" | "core" | "now" | "status", "coordination" | "journal" | "runner" | "self">;
+type WatchedNode = NodeWith<
+  "options" | "core" | "now" | "status",
+  "coordination" | "journal" | "runner" | "self" | "settings"
+>;
 
 const FEED_INTERVAL_MS = 1_000;
 const REQUEST_TIMEOUT_MS = 2_000;
@@ -75,7 +79,20 @@ export class CellMonitor implements Disposable {
     const checkErrors = status.topics
       .map((topic, number) => ({ topic, error: parts.runner.checkError(number) }))
       .filter(({ error }) => error !== "");
-    return { incarnation: status.core.incarnation, ...history, holdUps: core.blockers(now()), errors, checkErrors };
+    const failedTasks = parts.settings.topics
+      .filter(hasRetryPolicy)
+      .flatMap(({ name: topic }) =>
+        parts.runner.lastFailedTasks(status.topics.indexOf(topic)).map((each) => ({ topic, ...each })),
+      );
+    return {
+      incarnation: status.core.incarnation,
+      ...history,
+      holdUps: core.blockers(now()),
+      backlogs: core.backlogs(now()),
+      errors,
+      checkErrors,
+      failedTasks,
+    };
   }
 
   /** Asks all nodes, and builds the overview. Concurrent callers share one result. */
@@ -138,16 +155,7 @@ export class CellMonitor implements Disposable {
     const [reply, samples] = await this.#ask(member, path, resumeAt(known));
     const status = reply.body;
     if (isStatus(status) && samples?.incarnation === incarnation)
-      this.#known.set(incarnation, {
-        history: {
-          ...appendSamples(known, samples),
-          status,
-          holdUps: samples.holdUps,
-          errors: samples.errors,
-          checkErrors: samples.checkErrors,
-        },
-        at,
-      });
+      this.#known.set(incarnation, { history: { ...samples, ...appendSamples(known, samples), status }, at });
     return reply;
   }
 

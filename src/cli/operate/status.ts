@@ -12,7 +12,7 @@ import { ExitCode } from "../exit-code.ts";
 import { CellClient, askOptions, withoutKafkaAccess } from "./cell-client.ts";
 import { type NextCommand, nextCommands } from "./next-command.ts";
 import { uncountedTopics } from "../../http-api/node-status.ts";
-import { countingText, numberText, openFailuresText } from "../../text/words.ts";
+import { BACKLOG_OF, countingText, numberText, openFailuresText } from "../../text/words.ts";
 import { topicsText } from "./topics-text.ts";
 
 const options = {
@@ -59,6 +59,7 @@ async function status(context: CliContext): Promise<ExitCode> {
     const head = [wrap(headline, TERMINAL_COLUMNS), ...unresolvedLines(open, counting === true, nextCommands(argv))];
     if (uncounted.length > 0 && failures?.text !== countingText(uncounted))
       head.push(wrap(countingText(uncounted), TERMINAL_COLUMNS));
+    head.push(...backlogLines(whole));
     const only = cell.via === "node" ? view.members[0]!.nodeId : undefined;
     const parts = [head.join("\n"), isPartial ? "" : topicsText(whole), cellText(whole, partitions, only)];
     context.out(parts.filter((part) => part !== "").join("\n\n"));
@@ -84,6 +85,13 @@ async function askNodes(cell: CellClient): Promise<CellView> {
   );
   if (answer.status === null) throw cell.toError(answer);
   return { leader: null, members: [answer] };
+}
+
+/** The tables show where tasks pile up, but not what would help. */
+function backlogLines({ sentence, problems }: Summary): string[] {
+  return problems
+    .filter(({ text }) => text.startsWith(BACKLOG_OF))
+    .map(({ text, advice }) => wrap(text === sentence ? advice : `${text}. ${advice}`, TERMINAL_COLUMNS));
 }
 
 /**

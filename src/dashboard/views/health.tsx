@@ -7,13 +7,13 @@ import { type Hint, splitHint } from "../hint.ts";
 import { linkTo } from "../route.ts";
 import { Sign, type Tone } from "../parts/layout.tsx";
 import { Text } from "../parts/text.tsx";
-import { openFailuresText } from "../../text/words.ts";
+import { BACKLOG_OF, openFailuresText } from "../../text/words.ts";
 
 export function Health(): VNode {
   const { overview, isLive } = useCell();
   const { sentence, topics } = overview;
-  // The overview shows notices in its section "For you".
-  const problems = overview.problems.filter(({ level }) => level !== "notice");
+  // The overview shows the other notices in its section "For you".
+  const problems = overview.problems.filter(({ level, text }) => level !== "notice" || text.startsWith(BACKLOG_OF));
   // The headline is the problem that the cell's summary sentence names, if there is one.
   const first =
     problems.find(({ text }) => text === sentence) ??

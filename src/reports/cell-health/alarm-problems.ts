@@ -4,6 +4,7 @@ import type { NodeStatus } from "../../http-api/node-status.ts";
 import type { Problem } from "../../http-api/overview.ts";
 import { listText } from "../../text/words.ts";
 import { OTHER_GROUP_WARNING } from "../../util/group-warning.ts";
+import type { ProblemWithCost } from "./problem.ts";
 
 /** In `text`, `{nodes}` is replaced by the nodes that have raised the alarm, and `{subjects}` by its subjects. */
 type AlarmDescription = readonly [level: Problem["level"], text: string, advice: string];
@@ -171,13 +172,6 @@ const TOPIC_ALARMS: ReadonlySet<string> = new Set<AlarmName>([
 /** Each of these alarms affects about one task. */
 const SINGLE_TASK_ALARMS: ReadonlySet<string> = new Set<AlarmName>(["handler-hangs", "schedule", "ticks-skipped"]);
 
-export interface ProblemWithCost extends Problem {
-  /** About how many tasks wait or fail because of the problem. Missing if they cannot be counted. */
-  readonly tasks?: number;
-  /** The name of the alarm, if the problem is one. */
-  readonly alarm?: string;
-}
-
 /**
  * `tasksIn` counts the tasks that wait or fail in some topics. `errorsOf` returns the advice for the errors of
  * some topics, which replaces `{errors}`.
@@ -185,7 +179,7 @@ export interface ProblemWithCost extends Problem {
 export function alarmProblems(
   answered: readonly NodeStatus[],
   tasksIn: (topics: readonly string[]) => number,
-  errorsOf: (topics: readonly string[], message: string) => string,
+  errorsOf: (messageByTopic: ReadonlyMap<string, string>) => string,
 ): ProblemWithCost[] {
   const all = answered.flatMap(({ nodeId, alarms, raised }) =>
     (raised ?? alarms.map((message) => ({ alarm: UNNAMED, subject: "", message }))).map((each) => ({
@@ -208,7 +202,9 @@ export function alarmProblems(
         level,
         text,
         detail: raised[0]!.message,
-        advice: advice.replace("{errors}", () => errorsOf(topics, raised[0]!.message)),
+        advice: advice.replace("{errors}", () =>
+          errorsOf(new Map(raised.map(({ subject, message }) => [subject, message]))),
+        ),
       };
       if (TOPIC_ALARMS.has(name)) return { ...problem, tasks: tasksIn(topics) };
       return SINGLE_TASK_ALARMS.has(name) ? { ...problem, tasks: raised.length } : problem;

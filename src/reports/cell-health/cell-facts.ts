@@ -5,6 +5,7 @@
 import { nodeIdOf, type PartitionId, toPartitionId } from "../../core/protocol/identity.ts";
 import type { CellView, MemberStatus } from "../../http-api/cell-status.ts";
 import type { NodeStatus } from "../../http-api/node-status.ts";
+import type { PartitionBacklog } from "../../http-api/partition-backlog.ts";
 import type { NodeBlockers } from "../../http-api/partition-blockers.ts";
 import type { History } from "./samples.ts";
 
@@ -17,6 +18,10 @@ export interface NodeSamples extends History {
   readonly errors?: readonly CommonError[] | undefined;
   /** Of the topics whose last check gave no answer. 0.6.0 and older report none. */
   readonly checkErrors?: readonly Omit<CommonError, "share">[] | undefined;
+  /** The last two of each topic that has `retry`. 0.6.0 and older lack this field and the next. */
+  readonly failedTasks?: readonly { readonly topic: string; readonly task: string; readonly agoMs: number }[];
+  /** Of the partitions in which tasks wait. */
+  readonly backlogs?: readonly PartitionBacklog[];
 }
 
 /** `share`: its part of the topic's latest errors on one node, from 0 to 1. */

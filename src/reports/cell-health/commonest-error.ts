@@ -5,12 +5,12 @@ import { recentSamples } from "./samples.ts";
 
 const MINUTE_MS = 60_000;
 
-/** Returns "" if no node has reported an error of these topics. */
-export function commonestError(topics: readonly string[], { histories }: CellFacts): string {
+/** Returns "" if no node has reported an error of the topic. */
+export function commonestError(topic: string, { histories }: CellFacts): string {
   const counts = new Map<string, number>();
   for (const history of histories) {
-    for (const { topic, error, share } of history.errors ?? []) {
-      if (!topics.includes(topic)) continue;
+    for (const { topic: failing, error, share } of history.errors ?? []) {
+      if (failing !== topic) continue;
       const failures = recentSamples(history, topic, MINUTE_MS).reduce((sum, { failed }) => sum + failed, 0);
       if (failures > 0) counts.set(error, (counts.get(error) ?? 0) + share * failures);
     }

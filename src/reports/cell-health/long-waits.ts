@@ -2,7 +2,7 @@
 import type { LongWait } from "../../http-api/long-waits.ts";
 import { dueTasks, type TopicOverview } from "../../http-api/overview.ts";
 import { counted, durationText, listText } from "../../text/words.ts";
-import type { ProblemWithCost } from "./alarm-problems.ts";
+import type { ProblemWithCost } from "./problem.ts";
 import type { CellFacts, Census } from "./cell-facts.ts";
 import { checkErrorText } from "./commonest-error.ts";
 
@@ -24,6 +24,7 @@ export function longWaitProblems(overview: TopicOverview, facts: CellFacts, cens
   const { topic, pause, stuck, running } = overview;
   if (pause !== null) return [];
   const waits = answered.flatMap(({ longWaits = [] }) => longWaits.filter((each) => each.topic === topic));
+  const checkError = checkErrorText(topic, facts, census);
   return [...Map.groupBy(waits, ({ cause }) => cause)].map(([cause, same]): ProblemWithCost => {
     const count = same.reduce((sum, each) => sum + each.count, 0);
     const tasks = `${counted(count, "task")} of ${topic}`;
@@ -34,7 +35,6 @@ export function longWaitProblems(overview: TopicOverview, facts: CellFacts, cens
       return { level: "warning", text, detail: "", advice, tasks: gone.length > 0 ? 0 : count };
     }
     const [why, repair] = DESCRIPTIONS[cause] ?? DOUBT;
-    const checkError = checkErrorText(topic, facts, census);
     const time = durationText(Math.max(...same.map(({ forMs }) => forMs)));
     const withinMs = Math.min(...same.map((each) => each.withinMs));
     const lists = [...new Set(same.map(({ list }) => list))].sort().join();

@@ -14,23 +14,16 @@ import {
   waitsForCoordinator,
 } from "../../http-api/node-status.ts";
 import { nodeIdOf } from "../../core/protocol/identity.ts";
-import { alarmProblems, type ProblemWithCost } from "./alarm-problems.ts";
-import type { CellFacts, Census } from "./cell-facts.ts";
-import { commonestError } from "./commonest-error.ts";
 import { dueTasks, type Problem, type TopicOverview } from "../../http-api/overview.ts";
-import type { OperatorLimit } from "../../http-api/topic-status.ts";
+import { counted, durationText, listText, numberText } from "../../text/words.ts";
+import { alarmProblems } from "./alarm-problems.ts";
+import type { CellFacts, Census } from "./cell-facts.ts";
+import { idsText, problem, type ProblemWithCost } from "./problem.ts";
 import type { Rates } from "./rates.ts";
-import { longWaitProblems } from "./long-waits.ts";
-import { limitedText } from "../../text/operator-limits.ts";
-import { standstillProblem } from "./standstill.ts";
-import { counted, durationText, limitText, listText, numberText } from "../../text/words.ts";
+import { hadSlowMember, slowMemberProblem } from "./slow-members.ts";
+import { countFailures, failingTopicsAdvice, topicProblems } from "./topic-problems.ts";
 
 const LEVELS: readonly Problem["level"][] = ["error", "warning", "notice"];
-const FAILING_SHARE = 0.2;
-/** With fewer attempts in a minute, the share of failures is not meaningful. */
-const ATTEMPTS_MIN = 10;
-/** A crash parks a few tasks, which is only a notice. This many in a minute are a warning. */
-const PARKED_MIN = 10;
 /** So many crashes of one node are a problem. A single crash is only a note beside that node, once it is back. */
 const CRASHES_MIN = 2;
 const USUAL_CELL_SIZE = 3;
@@ -38,7 +31,6 @@ const USUAL_CELL_SIZE = 3;
 const AFTERMATH_MS = 90_000;
 /** A node that has just started needs a few seconds for its link. */
 const JOIN_MS = 10_000;
-const RATE_LIMITED = /\b429\b|too ?many ?requests|rate.?limit|throttl|resource.exhausted|slow ?down/i;
 /** What `core/role.ts` and `core/leader-monitor.ts` say on a node that does not hear its leader. */
 const LACKS_LINK = /^waiting for (?:a link to the leader |the leader .*, which is suspected)/;
 const COORDINATOR_ADVICE =
@@ -53,17 +45,19 @@ export function findProblems(
   const topicsIn = (names: readonly string[]): TopicOverview[] => topics.filter(({ topic }) => names.includes(topic));
   const tasksIn = (names: readonly string[]): number =>
     topicsIn(names).reduce((sum, each) => sum + dueTasks(each) + countFailures(each.topic, rates), 0);
-  const errorsOf = (names: readonly string[], message: string): string => {
-    const error = commonestError(names, facts);
-    const advice = failingAdvice(topicsIn(names), error || message, rates);
-    return error === "" ? advice : `The commonest error is ${error}. ${advice}`;
-  };
+  const errorsOf = (messages: ReadonlyMap<string, string>): string =>
+    failingTopicsAdvice(topicsIn([...messages.keys()]), messages, facts, rates);
+  const slowMember = slowMemberProblem(census);
+  const areVerdictsExplained = slowMember !== undefined || hadSlowMember(facts);
   const crashes = crashProblem(facts, census);
   const all: ProblemWithCost[] = [
     ...cellTopicProblems(facts),
     ...linkProblems(census),
     ...leaderProblems(census),
-    ...alarmProblems(census.answered, tasksIn, errorsOf),
+    ...(slowMember === undefined ? [] : [slowMember]),
+    ...alarmProblems(census.answered, tasksIn, errorsOf).filter(
+      ({ alarm }) => alarm !== "verdicts" || !areVerdictsExplained,
+    ),
     ...stoppedProblems(census),
     ...absenceProblems(census),
     ...(crashes === undefined ? [] : [crashes]),
@@ -83,9 +77,9 @@ export function findProblems(
     .sort((a, b) => costOf(b) - costOf(a));
   // Repeated crashes cause most other problems, so they come first in the headline. The costliest other problem
   // follows, so that crashes cannot hide it.
-  // A quota is only a warning, but it can be why the cell has no leader or a topic is slow. So it is always named.
-  const quota = all.find((each) => each.alarm === "quota" && each !== costliest);
-  const headlines = [crashes, costliest, quota].flatMap((each) => each?.text ?? []);
+  // A slow member and a quota are only warnings, but they can be the cause of that problem. So they are always named.
+  const quota = all.find(({ alarm }) => alarm === "quota");
+  const headlines = [...new Set([crashes, costliest, slowMember, quota])].flatMap((each) => each?.text ?? []);
   return {
     problems: all.map(({ level, text, advice, detail }) => problem(level, text, advice, detail)),
     headline: headlines.length === 0 ? undefined : headlines.join(". "),
@@ -95,16 +89,6 @@ export function findProblems(
 /** How many tasks a problem affects. An error without a count, such as a silent node, can affect all of them. */
 function costOf({ level, tasks }: ProblemWithCost): number {
   return tasks ?? (level === "error" ? Number.MAX_SAFE_INTEGER : 0);
-}
-
-/** How many attempts or tasks of the topic have failed in the last minute. */
-function countFailures(topic: string, rates: Rates): number {
-  const { all, failingShare } = rates.attempts(topic);
-  return Math.max(Math.round(all * failingShare), rates.perMinute(topic, "dead") + rates.perMinute(topic, "parked"));
-}
-
-function problem(level: Problem["level"], text: string, advice: string, detail = ""): Problem {
-  return { level, text, detail, advice };
 }
 
 /** Only an active leader renews leases. So any valid lease proves that there is one, even if it does not respond. */
@@ -239,114 +223,6 @@ function missingTopicProblems({ answered }: Census): Problem[] {
   return [problem("warning", text, "Create what is missing, or correct the name in the task module.")];
 }
 
-function topicProblems(overview: TopicOverview, facts: CellFacts, census: Census, rates: Rates): ProblemWithCost[] {
-  const { answered, unowned } = census;
-  // `open` counts the delayed, dead and parked tasks, and is null if no node has reported them.
-  const { topic, pause, limit, stuck, keyBacklog = 0, open, waits } = overview;
-  const left = dueTasks(overview);
-  const problems: ProblemWithCost[] = [];
-  const hasAlarm = answered.some(({ raised }) => raised?.some((a) => a.alarm === "topic-fails" && a.subject === topic));
-  const { all, failingShare } = rates.attempts(topic);
-  const standstill = standstillProblem(overview, facts, census);
-  problems.push(...longWaitProblems(overview, facts, census));
-  if (standstill !== undefined) problems.push(standstill);
-  else if (pause !== null) {
-    const advice = `To go on: vouch resume ${topic}`;
-    const older = answered.filter((node) => node.topicStatus === undefined && node.topics.includes(topic));
-    const except = older.length === 0 ? "" : `, but still runs on ${idsText(older)} (older release)`;
-    problems.push({
-      ...problem("warning", `${topic} is paused by ${pause.by}${except}: ${pause.why}`, advice),
-      tasks: left,
-    });
-  } else if (!hasAlarm && all >= ATTEMPTS_MIN && failingShare >= FAILING_SHARE) {
-    const error = commonestError([topic], facts);
-    const text = `${Math.round(100 * failingShare)} % of the attempts in ${topic} fail${error === "" ? "" : `, most often with ${error}`}`;
-    const advice = failingAdvice([overview], error, rates);
-    problems.push({ ...problem("warning", text, advice), tasks: countFailures(topic, rates) });
-  } else if (!hasAlarm && stuck && !unowned.has(topic)) {
-    const text = `The backlog of ${topic} does not fall: ${counted(left, "task")} left`;
-    const advice =
-      keyBacklog > left / 2
-        ? "Most wait for their keys: look at limits.perKey, and whether a key fails."
-        : limit === undefined
-          ? "If all handlers are busy, raise the concurrency or add nodes."
-          : limitAdvice(topic, limit);
-    problems.push({ ...problem("warning", text, advice, waits[0]), tasks: left });
-  }
-  if (!hasAlarm && problems.length === 0) problems.push(...noSuccessProblems(overview, facts, rates));
-  problems.push(...limitProblems(overview, census));
-  if (!hasAlarm) problems.push(...deadLetterProblems(topic, rates));
-  const parked = open?.parked.count ?? 0;
-  if (parked > 0) {
-    const text = `${numberText(parked)} parked ${parked === 1 ? "task waits" : "tasks wait"} for a decision in ${topic}`;
-    problems.push(problem("notice", text, `To see them: vouch failed ${topic}`));
-  }
-  return problems;
-}
-
-/**
- * A retry that waits as planned is no problem. But with delays of minutes, a broken topic can fail too seldom for the
- * share of the last minute, and a node's alarm needs 20 new tasks on that node. One hopeless task is no broken topic.
- */
-function noSuccessProblems(overview: TopicOverview, facts: CellFacts, rates: Rates): ProblemWithCost[] {
-  const { topic, open, running } = overview;
-  const tasks = dueTasks(overview) - running + (open?.delayed.count ?? 0);
-  const failures = rates.failuresInARow(topic);
-  if (failures < ATTEMPTS_MIN || tasks < 2) return [];
-  const text = `The last ${numberText(failures)} attempts in ${topic} have all failed`;
-  const advice = failingAdvice([overview], commonestError([topic], facts), rates);
-  return [{ ...problem("warning", text, advice), tasks: Math.min(tasks, failures) }];
-}
-
-function limitProblems({ topic, limit }: TopicOverview, { answered }: Census): Problem[] {
-  if (limit === undefined) return [];
-  const text = `${topic} is ${limitedText(limit)} by ${limit.by}`;
-  const older = answered.filter((node) => node.operatorLimits === undefined && node.topics.includes(topic));
-  if (older.length === 0) return [problem("notice", text, clearAdvice(topic))];
-  const advice = `Upgrade or stop ${idsText(older)}, or pause the topic.`;
-  return [problem("error", `${text}, but runs without that limit on ${idsText(older)} (older release)`, advice)];
-}
-
-function limitAdvice(topic: string, limit: OperatorLimit): string {
-  if (limit.defined !== undefined) return `It is ${limitedText(limit)} by ${limit.by}. Raise limits in its definition.`;
-  return `${limit.by} has limited it to ${limitText(limit)}. ${clearAdvice(topic)}`;
-}
-
-function clearAdvice(topic: string): string {
-  return `To lift the limit: vouch limit ${topic} --clear`;
-}
-
-/** Leads to the tasks that fail now. Dead letters can be much older, so it names them only if most failures make one. */
-function failingAdvice(failing: readonly TopicOverview[], error: string, rates: Rates): string {
-  const [worst] = failing.toSorted((a, b) => countFailures(b.topic, rates) - countFailures(a.topic, rates));
-  if (worst === undefined) return "";
-  const { topic, open } = worst;
-  // A service that answers 429 is not broken, and neither is the handler.
-  if (RATE_LIMITED.test(error))
-    return `The service asks for fewer requests. To set a limit that it allows: vouch limit ${topic} --per-second N`;
-  const ended = rates.perMinute(topic, "dead") + rates.perMinute(topic, "parked");
-  const areAllOver =
-    open !== null && dueTasks(worst) + open.delayed.count === 0 && open.dead.count + open.parked.count > 0;
-  const hint =
-    areAllOver || ended > countFailures(topic, rates) / 2
-      ? `To see the errors: vouch failed ${topic}`
-      : `To see the failing tasks: vouch list ${topic} --state waiting,delayed,in-doubt`;
-  return `Repair the handler, its service or the producer. ${hint}`;
-}
-
-function deadLetterProblems(topic: string, rates: Rates): ProblemWithCost[] {
-  const warning = (count: number, ended: string): ProblemWithCost => {
-    const text = `${counted(count, "task")} of ${topic} ${ended} in the last minute`;
-    return { ...problem("warning", text, `To see the errors: vouch failed ${topic}`), tasks: count };
-  };
-  const dead = rates.perMinute(topic, "dead");
-  const parked = rates.perMinute(topic, "parked");
-  return [
-    ...(dead > 0 ? [warning(dead, "died")] : []),
-    ...(parked >= PARKED_MIN ? [warning(parked, "were parked")] : []),
-  ];
-}
-
 function unownedProblems({ unowned }: Census): Problem[] {
   const count = [...unowned.values()].reduce((sum, partitions) => sum + partitions.length, 0);
   if (count === 0) return [];
@@ -370,8 +246,4 @@ function hiddenProblems({ absent }: Census): Problem[] {
   const text = `${idsText(hidden)} cannot be asked, so the numbers are incomplete`;
   const advice = "If this lasts, give all nodes the same admin token, and an --http-listen that the others can reach.";
   return [problem("warning", text, advice, `${hidden[0]!.nodeId}: ${hidden[0]!.error}`)];
-}
-
-function idsText(nodes: readonly { readonly nodeId: string }[]): string {
-  return listText(nodes.map(({ nodeId }) => nodeId));
 }

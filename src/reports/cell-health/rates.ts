@@ -58,10 +58,11 @@ export class Rates {
   }
 
   /** The attempts that have failed since the topic's last success on any node, within the last 15 minutes. */
-  failuresInARow(topic: string): number {
-    const { executed, failed } = this.#recent.get(topic) ?? emptySeries(0);
+  failuresInARow(topic: string): { readonly count: number; readonly withinMs: number } {
+    const { executed } = this.#recent.get(topic) ?? emptySeries(0);
     const success = executed.findIndex((count) => count > 0);
-    return Math.round(failed.subarray(0, success < 0 ? undefined : success).reduce((sum, count) => sum + count, 0));
+    const withinMs = success < 0 ? SLOW_TREND_MS : success * SAMPLE_MS;
+    return { count: Math.round(this.#sum(topic, "failed", withinMs)), withinMs };
   }
 
   curve(topic: string): TopicOverview["curve"] {

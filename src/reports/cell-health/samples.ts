@@ -4,7 +4,7 @@
  * nor a wrong clock can spoil a sum over several nodes.
  */
 import { topicIndexOf } from "../../core/protocol/identity.ts";
-import { ownEntry, type NodeStatus } from "../../http-api/node-status.ts";
+import { ownEntry, type NodeStatus, slowMemberAlarms } from "../../http-api/node-status.ts";
 
 export const SAMPLE_MS = 5_000;
 export const KEPT_MS = 3_600_000;
@@ -39,6 +39,8 @@ export interface Sample {
   readonly cpuMs: number;
   /** The longest standstill of the event loop. */
   readonly stallMs: number;
+  /** At the end of the sample, this node led, and named a slow member. */
+  readonly hadSlowMember?: true;
   /** Without the topics in which nothing happened. */
   readonly topics: readonly TopicSample[];
 }
@@ -54,6 +56,7 @@ export interface History {
 export interface Reading {
   readonly atMs: number;
   readonly cpuMs: number;
+  readonly hasSlowMember: boolean;
   readonly topics: ReadonlyMap<string, TopicReading>;
 }
 
@@ -68,7 +71,7 @@ interface TopicReading extends Omit<Required<TopicSample>, "topic" | "fall" | "w
 }
 
 export function takeReading(
-  { uptimeMs, topics, topicStatus = [], keyBacklogs, core }: NodeStatus,
+  { uptimeMs, topics, topicStatus = [], keyBacklogs, core, raised }: NodeStatus,
   cpuMs: number,
 ): Reading {
   const owned = Map.groupBy(core.partitions, ({ pid: partitionId }) => topics[topicIndexOf(partitionId)]);
@@ -84,7 +87,8 @@ export function takeReading(
     const times = { waits: status.waitTimes.counts, runs: status.runTimes.counts };
     return [topic, { ended, executed, dead, parked, failed: failedAttempts, ...due, ...times }] as const;
   });
-  return { atMs: Math.round(uptimeMs), cpuMs, topics: new Map(readings) };
+  const hasSlowMember = slowMemberAlarms({ raised }).length > 0;
+  return { atMs: Math.round(uptimeMs), cpuMs, hasSlowMember, topics: new Map(readings) };
 }
 
 const NOTHING_YET: TopicReading = {
@@ -112,7 +116,7 @@ export class SampleRing {
 
   /** `cpuMs`: what the process had used when the node started. */
   constructor(cpuMs: number) {
-    this.#last = { atMs: 0, cpuMs, topics: new Map() };
+    this.#last = { atMs: 0, cpuMs, hasSlowMember: false, topics: new Map() };
   }
 
   recordStall(lagMs: number): void {
@@ -133,7 +137,7 @@ export class SampleRing {
     return { uptimeMs: now.atMs, samples: [...finished, this.#sampleUpTo(now)] };
   }
 
-  #sampleUpTo({ atMs, cpuMs, topics }: Reading): Sample {
+  #sampleUpTo({ atMs, cpuMs, hasSlowMember, topics }: Reading): Sample {
     const last = this.#last;
     const changes = [...topics].map(([topic, now]): Required<TopicSample> => {
       const before = last.topics.get(topic) ?? NOTHING_YET;
@@ -154,6 +158,7 @@ export class SampleRing {
       toMs: atMs,
       cpuMs: Math.round(cpuMs - last.cpuMs),
       stallMs: Math.round(this.#stallMs),
+      ...(hasSlowMember && { hadSlowMember: true }),
       topics: changes.filter(
         ({ ended, failed, fall, waits, runs }) => ended + failed + waits.length + runs.length > 0 || fall !== 0,
       ),

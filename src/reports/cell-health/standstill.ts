@@ -4,7 +4,7 @@ import { dueTasks, type TopicOverview } from "../../http-api/overview.ts";
 import type { TopicStatus } from "../../http-api/topic-status.ts";
 import { durationText } from "../../text/words.ts";
 import { idText } from "../../util/escape.ts";
-import type { ProblemWithCost } from "./alarm-problems.ts";
+import type { ProblemWithCost } from "./problem.ts";
 import { type CellFacts, type Census, historyOf } from "./cell-facts.ts";
 import { checkErrorText } from "./commonest-error.ts";
 import { recentSamples } from "./samples.ts";

@@ -347,3 +347,35 @@ test.each([
   const { problems } = overview([], { members: [node.answer()], histories });
   expect(problems.find(({ text }) => text.includes("attempts"))!.advice).toContain(advice);
 });
+
+test("the 429 of one failing topic does not suggest a limit for another", () => {
+  const [n1, n2] = cell();
+  const fails = (subject: string, message: string) => [{ alarm: "topic-fails" as const, subject, message }];
+  n1.changes = { topics: ["payments", "mails"], raised: fails("mails", "HTTP 429") };
+  n2.run(60, { fails: 100 }).changes = { raised: fails("payments", "TypeError") };
+  expect(overview([n1, n2]).problems[0]!.advice).toMatch(/^Repair the handler.* vouch list payments/);
+});
+
+describe("a hot partition", () => {
+  function hotCell(): FakeNode[] {
+    const nodes = cell();
+    Object.assign(nodes[1], { running: 100, oldestMs: 300_000 });
+    return nodes.map((node, i) => node.run(300, { executes: 10, arrives: i === 1 ? 20 : 10 }));
+  }
+
+  test("is found by its lag on a node of 0.6.0", () => {
+    expect(overview(hotCell()).problems).toMatchObject([
+      {
+        text: "The backlog of payments does not fall: 3,000 tasks left, mostly in partition payments/1 on n2",
+        advice: expect.stringContaining("finer keys"),
+      },
+    ]);
+  });
+
+  test("is not blamed on keys while a member is slow, and does not push that member out of the headline", () => {
+    const nodes = hotCell();
+    nodes[0]!.changes = { raised: [{ alarm: "verdicts", subject: "n2", message: "" }] };
+    expect(overview(nodes).sentence).toContain("n2 answers slowly");
+    expect(overview(nodes).problems.at(-1)!.advice).toBe("First repair or stop n2.");
+  });
+});

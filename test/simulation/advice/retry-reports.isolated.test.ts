@@ -61,3 +61,12 @@ test.each([
     expect(get(cell, "/overview").problems).toEqual([]);
   });
 });
+
+test("one hopeless task beside unrelated delayed tasks is no problem", () => {
+  inCell({ retry: { delaysMs: Array.from({ length: 20 }, () => 40_000) } }, 1, (cell) => {
+    for (let i = 0; i < 5; i++) cell.produce(1, `reminder-${i}`, 1, { delayMs: HOUR_MS });
+    cell.advance(560_000);
+    expect(get(cell, "/status").topicStatus[0].failedAttempts).toBeGreaterThan(10);
+    expect(get(cell, "/overview").problems).toEqual([]);
+  });
+});

@@ -11,6 +11,7 @@ import type { ProgressRow, ReportMessage } from "../../protocol/messages.ts";
 import type { Usage } from "../../protocol/shares.ts";
 import type { SnapshotChunk } from "../../replica/snapshot-chunks.ts";
 import { Inflights } from "../../replica/inflights.ts";
+import { AckTimer } from "./ack-timer.ts";
 
 /** The connection of the leader to itself. */
 export const SELF = -1;
@@ -21,6 +22,7 @@ export class Peer {
   /** The epoch of the state that the node had when it attached; 0 if that state was not complete. */
   readonly stateEpoch: number;
   readonly inflights: Inflights;
+  readonly ackTimer = new AckTimer();
   readonly progress = new Map<PartitionId, ProgressRow>();
   /**
    * "attached": no complete state yet. "syncing": the leader sends the state. "synced": the node acknowledges deltas.
@@ -93,8 +95,9 @@ export class Peer {
     if (seq < latest) this.behindSince = now;
   }
 
-  sentDelta(bytes: number): void {
+  sentDelta(bytes: number, now: number): void {
     this.sent++;
+    this.ackTimer.sent(this.sent, now);
     this.inflights.sent(bytes);
   }
 
@@ -104,6 +107,7 @@ export class Peer {
   }
 
   acknowledged(seq: number, latest: number, now: number): void {
+    this.ackTimer.acknowledged(seq, now);
     if (seq > this.applied) {
       this.applied = seq;
       this.behindSince = now;

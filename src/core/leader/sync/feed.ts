@@ -47,7 +47,7 @@ function sendDelta(leader: LeaderState, peer: Peer): void {
     beginSync(leader, peer, peer.standing === "syncing" && peer.replaces);
     return;
   }
-  peer.sentDelta(next.bytes);
+  peer.sentDelta(next.bytes, leader.ctx.now);
   leader.send(peer.connection, peer.incarnation, { kind: "delta", epoch: leader.epoch, delta: next.delta });
 }
 

@@ -1,0 +1,13 @@
+/** How many tasks wait in one partition, and for what. Nodes tell each other in `GET /samples`. */
+
+/** The setting that sets the pace of a partition. "other": none does, as when its tasks fail. */
+export type Bottleneck = "concurrency" | "order" | "limits" | "limits.perKey" | "other";
+
+export interface PartitionBacklog {
+  readonly topic: string;
+  /** Such as "payments/3" or "payments.later/1". */
+  readonly name: string;
+  /** The tasks that are due and do not run, fetched or not. */
+  readonly waiting: number;
+  readonly bottleneck: Bottleneck;
+}
