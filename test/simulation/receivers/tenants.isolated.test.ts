@@ -63,6 +63,21 @@ test.each([1, 3])("the batches of %d tenants stay full beside small customers", 
   expect(calls).toBeLessThanOrEqual(5 * 17 + 5);
 });
 
+test("slow commits split hardly more batches than they do without limits per key", () => {
+  const countCalls = (limits: object): number =>
+    playTenants({
+      ...FIVE,
+      options: { limits: { concurrency: 50, ...limits } },
+      tenants: 12,
+      spread: 3,
+      handlerMs: 3_000,
+      runMs: 60_000,
+      isBatched: true,
+      prepare: (cell) => void Object.assign(cell.kafka.settings, { latencyMs: [10, 10] }),
+    }).calls;
+  expect(countCalls({ perKey: { concurrency: 50 } })).toBeLessThan(1.1 * countCalls({}));
+});
+
 test.each([1, 3])("%d tenants with quick handlers do not wait for commits that take 20 ms", (tenants) => {
   const { starts } = playTenants({
     options: { limits: { concurrency: 5, perKey: { concurrency: 500 } } },

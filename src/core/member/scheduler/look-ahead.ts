@@ -146,7 +146,7 @@ export class LookAhead {
           findKeySuccessors(
             state,
             partition,
-            { chosen: next.ranges, depth: gates.startsAhead(partition) },
+            { chosen: next.ranges, depth: gates.startsAhead(partition, next.count) },
             most - next.count,
           ),
         );

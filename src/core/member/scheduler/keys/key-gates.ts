@@ -130,10 +130,10 @@ export class KeyGates {
     );
   }
 
-  /** How many queued tasks of one key a commit reserves. */
-  startsAhead(partition: PartitionState): number {
+  /** How many queued tasks of one key a commit reserves. `promised`: how many tasks of the lane have a slot. */
+  startsAhead(partition: PartitionState, promised: number): number {
     // In a strict round they would displace the tasks of the lane, unless those are about to start.
-    if (this.#rounds?.isStrict(partition) === true) return partition.lanes.untried <= this.#topic.room ? 1 : 0;
+    if (this.#rounds?.isStrict(partition) === true) return partition.lanes.untried <= promised ? 1 : 0;
     // How many of the topic's handlers can run one after another while a commit lasts.
     const { inARow } = this.#topic.completionRate;
     return this.limits?.startsAhead(inARow, this.#topic.share) ?? inARow;
