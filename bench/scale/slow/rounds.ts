@@ -12,8 +12,8 @@ import { type Contestant, CONTESTANTS, type TaskQueue } from "./contestants.ts";
 import { NODES, type SlowSample, workOf } from "./results.ts";
 
 export const SLOW_HANDLERS = { slots: 5, handlerMs: 1_000 } as const;
-/** Long enough for all delayed tasks to be stored before they are due. */
-const DELAY_MS = 5_000;
+/** All delayed tasks must reach `<topic>.later`. One that its node reads less than 2 s before its time waits in place. */
+const DELAY_MS = 10_000;
 const COUNT_EVERY_MS = 500;
 
 interface Kind {
