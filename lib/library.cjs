@@ -5689,14 +5689,32 @@ class Nodes {
     if (this.#hasLostContact)
       await this.requestOnce({ path: "livez", read: () => true, takesAnyStatus: true });
   }
-  async requestOnce(asked) {
+  requestOnce(asked) {
+    return this.#send(asked, this.#current, new AbortController);
+  }
+  async requestHedged(asked) {
+    const index = this.#current;
+    const next = (index + 1) % this.#settings.node.length;
+    const [ofFirst, ofSecond] = [new AbortController, new AbortController];
+    const first = this.#send(asked, index, ofFirst);
+    if (next === index || await endsWithin(first, HEDGE_AFTER_MS))
+      return first;
+    const second = this.#send(asked, next, ofSecond);
+    try {
+      return await Promise.any([first, second]).catch(() => first);
+    } finally {
+      ofSecond.abort();
+      await Promise.allSettled([second]);
+      ofFirst.abort();
+      await Promise.allSettled([first]);
+    }
+  }
+  async#send(asked, index, controller) {
     const { path, body, read, timeoutMs = SILENCE_MS, takesAnyStatus = false } = asked;
     const { node } = this.#settings;
-    const index = this.#current;
     const url = node[index];
     const { url: base, login } = splitLogin(url.href);
     const request = { token: this.#token(), endsAt: 0, ...body === undefined ? {} : { body: JSON.stringify(body) } };
-    const controller = new AbortController;
     const abortAfter = (ms) => setTimeout(() => controller.abort(new Error(`no answer within ${ms} ms`)), ms);
     const timer = abortAfter(timeoutMs);
     const silence = abortAfter(SILENCE_MS);
@@ -5772,7 +5790,7 @@ function errorForNoResponse(url, why, thrown) {
   const message = found === undefined ? `${url.host}: ${why}` : `no connection to ${url.host} (${found})`;
   return new SendError("unavailable", message, { mayBeStored: found === undefined && code !== NO_HANDSHAKE });
 }
-var import_promises4, SILENCE_MS = 1e4, PAUSE_MIN_MS = 50, PAUSE_MAX_MS2 = 1000, NOT_CONNECTED, CODES, LACKS_ROUTE = "lacks this route: is it an older Vouch?";
+var import_promises4, SILENCE_MS = 1e4, HEDGE_AFTER_MS = 250, PAUSE_MIN_MS = 50, PAUSE_MAX_MS2 = 1000, NOT_CONNECTED, CODES, LACKS_ROUTE = "lacks this route: is it an older Vouch?";
 var init_nodes = __esm(() => {
   init_node_request();
   init_node_trust();
@@ -6058,7 +6076,7 @@ class StatusCalls {
   }
   async#request(topic, calls, open) {
     try {
-      const found = await this.#nodes.requestOnce({
+      const found = await this.#nodes.requestHedged({
         path: "tasks/status",
         body: { topic, ids: calls.map(({ id }) => id) },
         read: ({ statuses }) => Array.isArray(statuses) && statuses.length === calls.length ? statuses : undefined
@@ -7041,7 +7059,6 @@ function unpackRuns([count = 0, checkedNotExecuted = 0, checkedUnknown = 0]) {
   return { count, checkedNotExecuted, checkedUnknown };
 }
 var init_runs = () => {};
-
 // src/records/decision-key.ts
 function parseDecisionKey(key, group) {
   if (key?.at(-1) !== CLOSING_BRACE)

@@ -1649,8 +1649,6 @@ export declare interface OwnView {
     readonly awaitsLeader?: boolean;
     /** a confirmed cancel marker covers this record, which waits for its key and certainly has not started */
     readonly isUnstartedInQueue?: true;
-    /** its attempt has failed, and it moves to `<topic>.later` for its retry once its check has been asked */
-    readonly movesAfterCheck?: true;
     readonly doubt: DoubtView | null;
     /** why the task is being moved to a side topic; "" if it is not */
     readonly reason: string;
