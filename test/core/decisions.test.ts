@@ -511,23 +511,6 @@ test("J14: a cancel whose check may have killed a node is too late", () => {
   expect(cell.ask(2, CANCEL, "unchecked-cancel")).toBe("tooLate");
 });
 
-test("J14, R23g: a death in a cancel's check counts for the task, whose last run no cancel takes", () => {
-  const cell = waitingInDoubt();
-  cell.ask(1, COPY);
-  cell.suspect(1);
-  const { grants, replica } = cell.leader.state;
-  const counts = [2, 3].map((offset) => {
-    expect(cell.ask(offset, CANCEL, "unchecked-cancel")).toBe("granted");
-    grants.rewrite(0, replica.table.partition(0).read(offset)!, { holder: `lost/${offset}`, flags: 0 });
-    cell.ask(offset, CANCEL, "unchecked-cancel");
-    cell.pass(2 * QUARANTINE_MS, "m/1");
-    expect(cell.ask(offset, CANCEL, "unchecked-cancel")).toBe("tooLate");
-    return cell.entry(1)!.unknownRuns;
-  });
-  expect(counts).toEqual([1, 2]);
-  expect([cell.ask(4, CANCEL, "unchecked-cancel"), cell.ask(1, COPY)]).toEqual(["tooLate", "adopted"]);
-});
-
 test.each([
   ["not-executed", []],
   ["executed", [JournalOutcome.tooLate]],

@@ -19,8 +19,6 @@
 import { type Incarnation, type PartitionId, positionKey, type RecordPosition } from "../../protocol/identity.ts";
 import {
   DELAYED_FLAG,
-  DIRTY_FLAG,
-  FREE_FLAG,
   GrantPhase,
   type AnswerItem,
   type Attestation,
@@ -229,35 +227,12 @@ export class Holders {
     }
     if (!this.isGone(holder, partitionId)) return false;
     if (table.isDirty(offset)) this.#diedAt.set(positionKey(partitionId, offset), leader.ctx.now);
-    else this.#countDeathForOtherRecords(partitionId, offset);
     // The death of a holder counts as an unknown run only if the holder had reported that it worked on the task (R23g).
     leader.grants.free(partitionId, table, offset, {
       dirty: true,
       unknownRun: table.phaseOf(offset) === GrantPhase.executing,
     });
     return true;
-  }
-
-  /**
-   * A lost node held an entry that is not dirty. If other records of its task are in doubt, it is that of a cancel, which
-   * was granted to ask the check (J14). The cancel ends as too late, so the records that go on must carry the death
-   * (R23g). No commit counts that check in advance, and its report can die with the node. So the death counts even if
-   * the check may not have begun, but it never takes the task's last run.
-   */
-  #countDeathForOtherRecords(partitionId: PartitionId, offset: number): void {
-    const { ctx, grants, replica } = this.#leader;
-    const { hashHi, hashLo } = replica.table.partition(partitionId).read(offset)!;
-    const id = this.idOf(partitionId, offset)?.taskId;
-    for (const other of grants.index.others(hashHi, hashLo, partitionId, offset).toArray()) {
-      const entry = replica.table.partition(other.partitionId).read(other.offset);
-      if (entry === null || entry.holder !== "" || !entry.dirty || isFinalPhase(entry.phase)) continue;
-      const unknownRuns = entry.unknownRuns + 1;
-      // A new leader may not know the full ids yet. Then the hash must do.
-      const otherId = this.idOf(other.partitionId, other.offset)?.taskId;
-      const isOtherTask = id !== undefined && otherId !== undefined && id !== otherId;
-      if (isOtherTask || unknownRuns >= ctx.settings.unknownMax) continue;
-      grants.rewrite(other.partitionId, { ...entry, unknownRuns }, { flags: FREE_FLAG | DIRTY_FLAG });
-    }
   }
 
   /**

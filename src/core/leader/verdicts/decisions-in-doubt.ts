@@ -59,7 +59,6 @@ export function mayAskCheck({ leader, partitionId, offset, table, hash, id, canc
 /** Call this when no record of the task is held any more. Returns null if the check decides. */
 export function settleCancelInDoubt(question: Question, rows: readonly TaskRow[]): ClaimVerdict | null {
   if (listOthers(question).some((other) => lacksRow(question, other, rows))) return ClaimVerdict.wait;
-  if (listOthers(question).some((other) => isCloseToPoison(question, other))) return ClaimVerdict.tooLate;
   const isDropped = rows.some(({ at, end }) => at >= question.decision!.since && end === JournalOutcome.dropped);
   return isDropped || wouldHideDoubt(question, rows) ? ClaimVerdict.tooLate : null;
 }
@@ -72,16 +71,6 @@ function listOthers({ leader, partitionId, offset, hash }: Question): Generator<
 function hasBegun({ leader }: Question, position: RecordPosition): boolean {
   const entry = leader.replica.table.partition(position.partitionId).read(position.offset);
   return entry !== null && entry.dirty && !isFinalPhase(entry.phase);
-}
-
-/**
- * Whether the record has unknown runs, and at most one left. That one must run alone (R23g), which the check of a cancel
- * does not. Without this limit, each new cancel could also kill one more process.
- */
-function isCloseToPoison({ leader }: Question, position: RecordPosition): boolean {
-  const entry = leader.replica.table.partition(position.partitionId).read(position.offset);
-  if (entry === null || isFinalPhase(entry.phase)) return false;
-  return entry.unknownRuns >= Math.max(1, leader.ctx.settings.unknownMax - 1);
 }
 
 /** Whether the record has ended in doubt, and no row says yet if it was moved, dropped or parked. */
