@@ -10,4 +10,6 @@ export interface PartitionBacklog {
   /** The tasks that are due and do not run, fetched or not. */
   readonly waiting: number;
   readonly bottleneck: Bottleneck;
+  /** Other topics have most of the node's slots, and leave this one fewer than its own concurrency. */
+  readonly isCrowdedOut?: boolean;
 }

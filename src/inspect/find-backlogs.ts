@@ -30,7 +30,11 @@ export function findBacklogs({ ctx, member: { state } }: NodeCore, now: number):
     if (waiting <= 0) return [];
     const topic = ctx.topic(partition.partitionId).name;
     const name = formatPartition(topic, partitionOf(partition.partitionId), "/");
-    return { topic, name, waiting, bottleneck: findBottleneck(finder, partition) };
+    const own = state.slots.of(partition.partitionId);
+    const { concurrency } = ctx.settings;
+    const leftByOthers = concurrency - (state.slots.running - own.running);
+    const isCrowdedOut = leftByOthers < Math.min(own.slotsMax, concurrency / 2);
+    return { topic, name, waiting, bottleneck: findBottleneck(finder, partition), isCrowdedOut };
   });
 }
 

@@ -62,14 +62,19 @@ function backlogAdvice(overview: TopicOverview, shape: BacklogShape): string {
   return `${keys}To see what the tasks wait for: vouch list ${topic} --state waiting`;
 }
 
-function concurrencyAdvice({ spread, busy, kafkaTopic, sharesNode }: BacklogShape): string {
+function concurrencyAdvice({ spread, busy, kafkaTopic, sharesNode, mayHaveGrown }: BacklogShape): string {
   if (spread === "wide") return "If all handlers are busy, raise the concurrency or add nodes.";
   const now = "One node runs all tasks of a partition, so raise the concurrency.";
+  const isLater = kafkaTopic !== busy[0]!.topic;
   if (spread === "few-partitions") {
-    const how = kafkaTopic === busy[0]!.topic ? "" : " (see vouch doctor)";
+    const how = isLater ? " (see vouch doctor)" : "";
     return `${now} To spread new tasks over more nodes, first add partitions to ${kafkaTopic}${how}.`;
   }
   const nodes = sharesNode ? "Or add nodes, until each busy partition has its own." : NO_MORE_NODES;
+  if (mayHaveGrown) {
+    const when = isLater ? ", once the nodes have restarted" : "";
+    return `${now} ${nodes} If you have just added partitions to ${kafkaTopic}, only new tasks use them${when}. Otherwise, use finer keys.`;
+  }
   return `${now} ${nodes} To spread new tasks, give them finer keys, or no key if they need no order and no limit per key.`;
 }
 

@@ -28,6 +28,8 @@ export interface BacklogShape {
   readonly kafkaTopic: string;
   /** A busy partition competes for its node's handlers with another one, or with other topics. */
   readonly sharesNode: boolean;
+  /** Just the first partitions of `kafkaTopic` are busy, as they are after the others have been added. */
+  readonly mayHaveGrown: boolean;
 }
 
 interface OwnedBacklog extends PartitionBacklog {
@@ -48,8 +50,11 @@ export function findBacklogShape(topic: string, facts: CellFacts, { answered, ab
   const bottleneck = most?.[0]!.bottleneck ?? "other";
   const kafkaTopic = busy[0]?.name.split("/")[0] ?? topic;
   const owners = [...new Set(busy.map(({ owner }) => owner))];
-  const sharesNode = owners.length < busy.length || owners.some((owner) => runsMostlyOthers(topic, owner));
-  const shape = { busy, bottleneck, kafkaTopic, sharesNode };
+  const sharesNode = owners.length < busy.length || busy.some((each) => each.isCrowdedOut === true);
+  const first = kafkaTopic === topic ? 0 : 1;
+  const names = new Set(busy.map(({ name }) => name));
+  const mayHaveGrown = busy.length > 1 && busy.every((_, i) => names.has(`${kafkaTopic}/${first + i}`));
+  const shape = { busy, bottleneck, kafkaTopic, sharesNode, mayHaveGrown };
   // A node that cannot be asked may have just as many tasks.
   if (busy.length === 0 || busy.length > nodes.length || absent.some(({ kind }) => kind !== "starting"))
     return { ...shape, spread: "wide" };
@@ -75,10 +80,6 @@ function selectBusy(backlogs: readonly OwnedBacklog[]): OwnedBacklog[] {
     missing -= each.waiting;
   }
   return busy;
-}
-
-function runsMostlyOthers(topic: string, { topicStatus = [], core }: NodeStatus): boolean {
-  return topicStatus.some((own) => own.topic === topic && own.running < Math.min(own.slots, core.running / 2));
 }
 
 /** For a node of 0.6.0 or older. It goes by the consumer lag, which also has the finished tasks behind a slow one. */

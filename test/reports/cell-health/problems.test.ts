@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { toPartitionId } from "../../../src/core/protocol/identity.ts";
+import { LATER_FROM, toPartitionId } from "../../../src/core/protocol/identity.ts";
 import { ALARM_NAMES } from "../../../src/http-api/alarm-names.ts";
 import { buildSummary } from "../../../src/reports/cell-health/cell-overview.ts";
 import { FakeNode, overview, silent } from "./cell-fixture.ts";
@@ -370,6 +370,30 @@ describe("a hot partition", () => {
         advice: expect.stringContaining("finer keys"),
       },
     ]);
+  });
+
+  function adviceFor(nodes: readonly FakeNode[], names: readonly string[][]): string {
+    const backlog = { topic: "payments", waiting: 1_000, bottleneck: "concurrency" } as const;
+    const histories = nodes.map((node, i) => ({
+      ...node.history(),
+      backlogs: names[i]!.map((name) => ({ ...backlog, name })),
+    }));
+    return overview([], { members: nodes.map((node) => node.answer()), histories }).problems[0]!.advice;
+  }
+
+  test("needs no more nodes just because one of its slots is between two tasks", () => {
+    const nodes = hotCell();
+    Object.assign(nodes[1]!, { running: 3, topic: { slots: 4 }, core: { running: 7 } });
+    expect(adviceFor(nodes, [[], ["payments/1"], []])).toContain("More nodes do not help");
+  });
+
+  test("is not only blamed on keys after .later has grown from 4 partitions to 14", () => {
+    const nodes = hotCell();
+    for (let i = 0; i < 13; i++) nodes[i % 3]!.partitions.push(LATER_FROM + 1 + i);
+    const advice = adviceFor(nodes, [["payments.later/1"], ["payments.later/2"], ["payments.later/3"]]);
+    expect(advice).toContain(
+      "added partitions to payments.later, only new tasks use them, once the nodes have restarted",
+    );
   });
 
   test("is not blamed on keys while a member is slow, and does not push that member out of the headline", () => {

@@ -4,7 +4,7 @@ import { loadKeyHash } from "../../../native-ish/key-hash.ts";
 import type { Problem } from "../../../src/http-api/overview.ts";
 import { runHere } from "../../cli/run-here.ts";
 import { nodeUrls, runApplication } from "../http.ts";
-import { FIRST_TOPIC as TOPIC } from "../partition-numbers.ts";
+import { BEFORE_NEW, FIRST_TOPIC as TOPIC, NEW_TOPIC } from "../partition-numbers.ts";
 import { inDefaultCell } from "../receivers/default-cell.ts";
 import type { Simulation } from "../simulation.ts";
 import { overviewOf, startFlow } from "./busy-cell.ts";
@@ -117,6 +117,40 @@ test("a burst of 3,000 tasks gets a notice only if it is in one partition", () =
   const text = expect.stringMatching(/uneven: 2,99\d tasks wait in partition tasks\/1 on \w$/);
   expect(problemsOf([1])).toMatchObject([{ level: "notice", text, advice: expect.stringContaining(NO_NODES) }]);
   expect(problemsOf(ALL)).toEqual([]);
+});
+
+test.each([
+  [[0, 1], true],
+  [[0, 2], false],
+  [[0], false],
+])("a backlog in the partitions %j may be older than the other partitions: %p", (to, isSaid) => {
+  underLoad({ to, hasFineKeys: true, tasks: 200 }, (cell) => {
+    cell.advance(20_000);
+    expect(overviewOf(cell).problems[0]!.advice.includes("If you have just added partitions to tasks,")).toBe(isSaid);
+  });
+});
+
+test.each([
+  [10, NO_NODES],
+  [99, "Or add nodes"],
+])("beside %i handlers of another topic on each node, a hot key gets the advice %j", (others, advice) => {
+  const definitions = [
+    { topic: TOPIC, onUnknown: "park", concurrency: 4, execute: () => Bun.sleep(1_000) },
+    {
+      topic: NEW_TOPIC,
+      onUnknown: "park",
+      concurrency: others,
+      handlerTimeoutMs: 60_000,
+      execute: () => Bun.sleep(50_000),
+    },
+  ];
+  inDefaultCell({ definitions, nodes: 2, hasHttp: true }, (cell) => {
+    for (let i = 0; i < 4 * others; i++) cell.produce(BEFORE_NEW + (i % 4), `other-${i}`, 1);
+    cell.advance(10_000);
+    for (let i = 0; i < 300; i++) cell.produce(1, `task-${i}`, 1, { key: "acme" });
+    cell.advance(20_000);
+    expect(overviewOf(cell).problems).toMatchObject([{ advice: expect.stringContaining(advice) }]);
+  });
 });
 
 test("vouch status prints the hot partition and the advice", () => {
