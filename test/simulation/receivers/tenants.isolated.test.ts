@@ -2,6 +2,8 @@
 import { beforeAll, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../native-ish/key-hash.ts";
 import { act } from "../one-node.ts";
+import { FIRST_TOPIC } from "../partition-numbers.ts";
+import { inDefaultCell } from "./default-cell.ts";
 import { playTenants, type Tenants } from "./tenants.ts";
 
 beforeAll(loadKeyHash);
@@ -90,4 +92,27 @@ test.each([1, 3])("%d tenants with quick handlers do not wait for commits that t
     prepare: (cell) => void Object.assign(cell.kafka.settings, { latencyMs: [10, 10] }),
   });
   expect(starts).toBeGreaterThan(0.96 * 1_500);
+});
+
+test("a key keeps its limit if it runs out of tasks, and gets new ones, while it waits for its turn", () => {
+  let running = 0;
+  const runningAtStart: number[] = [];
+  const execute = async ({ id }: { id: string }): Promise<void> => {
+    if (!id.startsWith("new")) return Bun.sleep(1_000);
+    runningAtStart.push(++running);
+    await Bun.sleep(5_000);
+    running--;
+  };
+  const limits = { concurrency: 5, perKey: { concurrency: 1 } };
+  const definitions = [{ topic: FIRST_TOPIC, onUnknown: "park", execute, limits }];
+  inDefaultCell({ definitions, hasOperator: true }, (cell) => {
+    for (let i = 0; i < 20; i++) cell.produce(0, `old-${i}`, 1, { key: "tenant" });
+    for (let i = 0; i < 150; i++) cell.produce(0, `small-${i}`, 1, { key: `small-${i}` });
+    cell.advance(10_000);
+    act(cell, "a", { action: "cancel-waiting", key: "tenant" });
+    cell.advance(10_000);
+    for (let i = 0; i < 4; i++) cell.produce(0, `new-${i}`, 1, { key: "tenant" });
+    cell.until(() => runningAtStart.length === 4, 60_000);
+    expect(runningAtStart).toEqual([1, 1, 1, 1]);
+  });
 });

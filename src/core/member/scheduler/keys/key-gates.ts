@@ -90,8 +90,11 @@ export class KeyGates {
     },
   };
   /** Which task of a failing key passes is for its breaker to choose, at the next poll. */
-  readonly #admitExtra = (gate: KeyGate, partition: PartitionState): boolean =>
-    !gate.isHeldBack && this.#admit(gate, partition, this.#passing(gate, partition));
+  readonly #admitExtra = (key: number, partition: PartitionState): boolean => {
+    const gate = this.#gates.byKey.get(key);
+    return gate !== undefined && !gate.isHeldBack && this.#admit(gate, partition, this.#passing(gate, partition));
+  };
+  readonly #wake = (key: number): void => this.#gates.byKey.get(key)?.touch();
 
   constructor(state: SharedState, topic: TopicSlots, wakers: Wakers) {
     const settings = state.ctx.settings.topics[topic.number]!;
@@ -204,7 +207,7 @@ export class KeyGates {
     const { ctx, partitions } = this.#state;
     const { busy, deadlines } = this.#wakers;
     if (this.#heldBack.keys.size > 0 || this.#topic.health.hasFailedKeys) this.#applyBreakers();
-    this.#rounds?.advance();
+    this.#rounds?.advance(this.#wake);
     for (const partition of this.#changedPartitions)
       if (partitions.get(partition.partitionId) === partition) this.#takeChanges(partition);
     this.#changedPartitions.clear();
@@ -363,7 +366,7 @@ export class KeyGates {
 
   #admit(gate: KeyGate, partition: PartitionState, offset: number): boolean {
     if (offset === NO_OFFSET) return false;
-    this.#rounds?.recordAdmission(gate, partition, offset);
+    this.#rounds?.recordAdmission(gate.key, partition, offset);
     if (gate.isHeldBack) this.#breaker.recordAdmission(partition, offset);
     partition.keys!.admit(offset);
     if (waitsForStart(partition.stateOf(offset))) partition.waits.lineUp(offset);

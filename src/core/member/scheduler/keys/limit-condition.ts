@@ -133,7 +133,7 @@ export class LimitCondition {
     const { backlog } = gate;
     if (!isLater(partition.partitionId) && backlog?.goesFirst(now) === true && !backlog.awaits(partition.idOf(offset)))
       return "backlog";
-    return this.#rounds!.holdsBack(gate, partition, offset) ? "round" : null;
+    return this.#rounds!.holdsBack(gate.key, partition, offset) ? "round" : null;
   }
 
   /** When the key's rate allows one more admission. Infinity if that depends on a start. */

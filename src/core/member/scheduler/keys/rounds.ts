@@ -20,7 +20,6 @@ import { NO_KEY } from "../../../protocol/events.ts";
 import type { PartitionState } from "../../partition/partition-state.ts";
 import type { SharedState } from "../../shared-state.ts";
 import type { TopicSlots } from "../../slots/slots.ts";
-import type { KeyGate } from "./key-gate.ts";
 
 const ROUND_MS = 2_000;
 const STRICT_AFTER_MS = 2 * ROUND_MS;
@@ -29,7 +28,8 @@ const STRICT_ROUND_MS = 1_000;
 const REVIEW_MS = 100;
 
 /** Admits the key's next task in the partition. Returns whether one has passed the gate. */
-type Admit = (gate: KeyGate, partition: PartitionState) => boolean;
+type Admit = (key: number, partition: PartitionState) => boolean;
+type Wake = (key: number) => void;
 
 /** The present round of one partition. */
 class Round {
@@ -43,8 +43,11 @@ class Round {
   filledSlots = 0;
   /** In a strict round: the keys that have had their turn. */
   readonly served = new Set<number>();
-  /** The keys that wait for the next round, in the order of their extra turns. */
-  readonly waiting = new Set<KeyGate>();
+  /**
+   * The keys that wait for the next round, in the order of their extra turns. Not their gates: a key that runs out of
+   * tasks meanwhile gets a new gate, and only that one counts its handlers.
+   */
+  readonly waiting = new Set<number>();
 
   constructor(partition: PartitionState) {
     this.partition = partition;
@@ -82,20 +85,20 @@ class Round {
 
   /** Returns whether the key that has waited longest could use the turn. */
   giveExtraTurn(admit: Admit): boolean {
-    const gate = this.waiting.values().next().value!;
-    this.waiting.delete(gate);
-    this.served.delete(gate.key);
-    if (!admit(gate, this.partition)) return false;
-    this.waiting.add(gate);
+    const key = this.waiting.values().next().value!;
+    this.waiting.delete(key);
+    this.served.delete(key);
+    if (!admit(key, this.partition)) return false;
+    this.waiting.add(key);
     return true;
   }
 
   /** Wakes the keys that wait. The first admission begins the next round. */
-  close(): void {
+  close(wake: Wake): void {
     this.end = 0;
     this.isStrict &&= this.waiting.size > 1;
     this.served.clear();
-    for (const gate of this.waiting) gate.touch();
+    for (const key of this.waiting) wake(key);
     this.waiting.clear();
   }
 }
@@ -124,33 +127,33 @@ export class Rounds {
   }
 
   /** Whether this untried task must wait for its key's next turn. If so, the end of the round wakes the gate. */
-  holdsBack(gate: KeyGate, partition: PartitionState, offset: number): boolean {
+  holdsBack(key: number, partition: PartitionState, offset: number): boolean {
     const round = this.#rounds.get(partition)!;
     const waits = round.isStrict
-      ? round.served.has(gate.key) && partition.lanes.untried > 0
+      ? round.served.has(key) && partition.lanes.untried > 0
       : offset < round.end && this.#hasLasted(round, ROUND_MS);
     if (!waits) return false;
-    round.waiting.add(gate);
+    round.waiting.add(key);
     this.#watched.add(round);
     return true;
   }
 
   /** Call this before a task is admitted. If the last round is over, that begins the next. */
-  recordAdmission(gate: KeyGate, partition: PartitionState, offset: number): void {
+  recordAdmission(key: number, partition: PartitionState, offset: number): void {
     const round = this.#rounds.get(partition)!;
     if (round.isStrict && partition.waits.wasTried(offset)) return;
     if (round.isOver) round.begin(this.#state.ctx.now);
     if (!round.isStrict) return;
-    round.served.add(gate.key);
+    round.served.add(key);
     this.#watched.add(round);
   }
 
   /** Call this before the gates are served. */
-  advance(): void {
+  advance(wake: Wake): void {
     for (const round of this.#watched) {
       if (round.isStrict && round.isOver && !round.isExtended) round.extend();
       if (!round.isOver && this.#owns(round)) continue;
-      round.close();
+      round.close(wake);
       this.#watched.delete(round);
     }
     const { now } = this.#state.ctx;
