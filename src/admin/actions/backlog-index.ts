@@ -5,6 +5,10 @@
  */
 import { backgroundReader, type NamedLog } from "../../task-log/partition-reader.ts";
 import type { GroupOffset, TaskRecord } from "../../task-log/task-log.ts";
+import { mapConcurrently } from "../../util/map-concurrently.ts";
+
+/** In records. */
+const SHORT_SCAN_MAX = 128;
 
 export interface FoundRecord {
   /** The task id in the form in which the journal stores it. */
@@ -47,37 +51,56 @@ export class BacklogIndex {
    * are in the form in which the journal stores them, and `offsets` has each partition's commit and end.
    */
   find(ids: ReadonlySet<string>, offsets: readonly PartitionRange[], signal: AbortSignal): Promise<FoundRecord[]> {
-    const found = this.#searching.then(() => Array.fromAsync(this.#search(ids, offsets, signal)));
+    const found = this.#searching.then(() => this.#search(ids, offsets, signal));
     this.#searching = found.catch(() => undefined);
     return found;
   }
 
-  async *#search(
+  /**
+   * A busy `<topic>.later` has a few new records in each of up to 61 partitions, so those are read at the same time. Long
+   * scans take turns, because together they would block the event loop.
+   */
+  async #search(
     ids: ReadonlySet<string>,
     offsets: readonly PartitionRange[],
     signal: AbortSignal,
-  ): AsyncGenerator<FoundRecord> {
+  ): Promise<FoundRecord[]> {
     const wanted = new Set(ids.values().map(hashOf));
-    for (const each of offsets) {
-      const { partition } = each;
+    let longScan = Promise.resolve<FoundRecord[]>([]);
+    const found = await mapConcurrently(offsets, (each) => {
+      const search = (): Promise<FoundRecord[]> => Array.fromAsync(this.#searchPartition(each, ids, wanted, signal));
       const [start, end] = uncommittedRange(each);
-      const known = (this.#blocks.get(partition) ?? []).filter(({ to }) => to > start);
-      // A later search can come with an older commit, so offsets before the known blocks may have to be read too.
-      const blocks = [
-        ...(await Array.fromAsync(this.#read(partition, [start, known[0]?.from ?? start], signal))),
-        ...known,
-      ];
-      this.#blocks.set(partition, blocks);
-      for await (const block of this.#read(partition, [blocks.at(-1)?.to ?? start, end], signal)) blocks.push(block);
-      for (const { from, to } of blocks.flatMap((block) => rangeWithMatches(wanted, block) ?? []))
-        for await (const { records } of backgroundReader(this.#log, partition).readRange(Math.max(from, start), to)) {
-          signal.throwIfAborted();
-          for (const record of records) {
-            const id = this.#idOf(record, partition);
-            if (id !== null && ids.has(id)) yield { id, partition, record };
-          }
+      const unread = end - Math.max(start, this.#blocks.get(each.partition)?.at(-1)?.to ?? 0);
+      return unread <= SHORT_SCAN_MAX ? search() : (longScan = longScan.then(search));
+    });
+    return found.flat();
+  }
+
+  /** `wanted` has the hashes of `ids`. */
+  async *#searchPartition(
+    range: PartitionRange,
+    ids: ReadonlySet<string>,
+    wanted: ReadonlySet<number>,
+    signal: AbortSignal,
+  ): AsyncGenerator<FoundRecord> {
+    const { partition } = range;
+    const [start, end] = uncommittedRange(range);
+    const known = (this.#blocks.get(partition) ?? []).filter(({ to }) => to > start);
+    // A later search can come with an older commit, so offsets before the known blocks may have to be read too.
+    const blocks = [
+      ...(await Array.fromAsync(this.#read(partition, [start, known[0]?.from ?? start], signal))),
+      ...known,
+    ];
+    this.#blocks.set(partition, blocks);
+    for await (const block of this.#read(partition, [blocks.at(-1)?.to ?? start, end], signal)) blocks.push(block);
+    for (const { from, to } of blocks.flatMap((block) => rangeWithMatches(wanted, block) ?? []))
+      for await (const { records } of backgroundReader(this.#log, partition).readRange(Math.max(from, start), to)) {
+        signal.throwIfAborted();
+        for (const record of records) {
+          const id = this.#idOf(record, partition);
+          if (id !== null && ids.has(id)) yield { id, partition, record };
         }
-    }
+      }
   }
 
   async *#read(partition: number, range: readonly [number, number], signal: AbortSignal): AsyncGenerator<Block> {
