@@ -74,6 +74,8 @@ export interface RunnerOptions {
   readonly record: (partitionId: PartitionId, offset: number) => TaskRecord | null;
   /** Returns the journal's end offset at the time when this record was delivered, or -1 if that is not known (J13). */
   readonly journalEndOf: (partitionId: PartitionId, offset: number) => number;
+  /** Chooses the next `WaitingState.turn` for a task of this partition. */
+  readonly nextTurn?: (partitionId: PartitionId, last: number) => number;
   readonly producer: TaskProducer;
   /** The watchdog. Null only in tests and simulations: without it, nothing kills a process whose handlers hang. */
   readonly guard: WorkGuard | null;
@@ -241,7 +243,8 @@ export class Runner implements AsyncDisposable {
     const followsPolicy = attempts > 0 && maker.type.retryDelaysMs !== undefined && effect.isBacklog !== true;
     // A call of `onFailed` snoozes on a node that lacks the handler.
     const move = { ...effect, followsPolicy, visitsNodes: followsPolicy || maker.type.failuresOf !== undefined };
-    const waiting = kind === "later" ? computeWaitingState(record, move, this.#options.cellMs()) : null;
+    const waiting =
+      kind === "later" ? computeWaitingState(record, move, this.#options.cellMs(), this.#options.nextTurn) : null;
     const isReschedule = record instanceof DueRecord && record.decision?.action === "reschedule";
     const moveReason = waiting && this.#options.notes.recordMove({ ...move, dueAtMs: waiting.dueAtMs, isReschedule });
     const error = this.#failures.errorOf(partitionId, offset) ?? (record instanceof DueRecord ? record.error : null);

@@ -6,10 +6,10 @@ import { isUserDefined } from "../api/define.ts";
 import type { MemberInfo } from "../coordinator/coordinator.ts";
 import { allSupportFollowUpsByTask } from "../wire/revision.ts";
 import type { CoreEvent } from "../core/protocol/events.ts";
-import { type PartitionId, partitionOf } from "../core/protocol/identity.ts";
+import { LATER_FROM, type PartitionId, partitionOf, toPartitionId, topicIndexOf } from "../core/protocol/identity.ts";
 import { type CoreSettings, usesKeys } from "../core/protocol/settings.ts";
 import type { OpenedTopic } from "../runtime/topics/opened-topic.ts";
-import { DueRecord } from "../records/later.ts";
+import { DueRecord, nextTurnElsewhere } from "../records/later.ts";
 import { boundedTaskId, defaultIdPrefix } from "../records/task-id.ts";
 import { Tracing } from "../execution/tracing/tracing.ts";
 import type { KillTimer } from "../execution/watchdog/kill-timer.ts";
@@ -231,6 +231,12 @@ export function createTaskPipeline(
       return decision?.action === "reschedule"
         ? decision.since
         : journalEndsAtDelivery.journalEndOf(partitionId, offset);
+    },
+    nextTurn(partitionId, last) {
+      const { laterPartitions } = topics.find(({ task }) => task.topic === names.topicOf(partitionId))!;
+      return nextTurnElsewhere(last, laterPartitions, (partition) =>
+        consumption.owns(toPartitionId(topicIndexOf(partitionId), LATER_FROM + partition)),
+      );
     },
     producer,
     guard: watchdog,

@@ -81,7 +81,7 @@ export interface WaitingState {
   readonly runs?: Runs;
   /** The task's uncounted retries: failures in an outage, which use no attempt. `sinceMs` is the time of the first. */
   readonly uncountedRetries?: Omit<UncountedRetryCount, "agoMs"> & { readonly sinceMs: number };
-  /** For a task that visits all nodes. It grows by 1 with each requeue, and chooses the due partition in a round-robin. */
+  /** For a task that visits all nodes. It grows with each requeue, and chooses the due partition in a round-robin. */
   readonly turn?: number;
 }
 
@@ -133,6 +133,7 @@ export function computeWaitingState(
     readonly uncountedRetries?: UncountedRetryCount;
   },
   nowMs: number,
+  nextTurn: (partitionId: PartitionId, last: number) => number = (_, last) => last + 1,
 ): WaitingState {
   const runAtMs = parseRunAt(record) || 0;
   const isReschedule = record instanceof DueRecord && record.decision?.action === "reschedule";
@@ -146,7 +147,7 @@ export function computeWaitingState(
   if (uncountedRetries === undefined && !visitsNodes) return waiting;
   const last = record instanceof DueRecord ? parseCountHeader(record.laterHeaders, DeadLetterHeader.turn) : null;
   // Tasks that fail together often have the same offset in different partitions.
-  const turn = last === null ? record.offset + partitionOf(partitionId) : last + 1;
+  const turn = last === null ? record.offset + partitionOf(partitionId) : nextTurn(partitionId, last);
   if (uncountedRetries === undefined) return { ...waiting, turn };
   const { agoMs, ...retries } = uncountedRetries;
   return { ...waiting, turn, uncountedRetries: { ...retries, sinceMs: nowMs - agoMs } };
@@ -249,12 +250,25 @@ export function isInBacklog(headers: TaskRecord["headers"]): boolean {
  */
 export function chooseDuePartition({ headers, offset }: TaskRecord, duePartitions: number): number {
   const turn = parseCountHeader(headers, DeadLetterHeader.turn);
-  const key = findHeader(headers, DeadLetterHeader.key);
   const spread = spreadOf(duePartitions);
-  let index = scatter(offset, spread);
-  if (turn !== null) index = (turn % spread) * coprimeStride(spread);
-  else if (key !== undefined && key.length > 0 && !isInBacklog(headers)) index = Bun.hash.xxHash32(key);
-  return WAITING_PARTITION + 1 + (index % spread);
+  if (turn !== null) return partitionForTurn(turn, spread);
+  const key = findHeader(headers, DeadLetterHeader.key);
+  const followsKey = key !== undefined && key.length > 0 && !isInBacklog(headers);
+  return WAITING_PARTITION + 1 + (followsKey ? Bun.hash.xxHash32(key) % spread : scatter(offset, spread));
+}
+
+function partitionForTurn(turn: number, spread: number): number {
+  return WAITING_PARTITION + 1 + (((turn % spread) * coprimeStride(spread)) % spread);
+}
+
+/**
+ * Returns the first turn after `last` whose due partition another node owns, if there is one. A node that owns several
+ * in a row, and cannot reach the service, would otherwise use up a task's attempts.
+ */
+export function nextTurnElsewhere(last: number, duePartitions: number, owns: (partition: number) => boolean): number {
+  const spread = spreadOf(duePartitions);
+  for (let turn = last + 1; turn <= last + spread; turn++) if (!owns(partitionForTurn(turn, spread))) return turn;
+  return last + 1;
 }
 
 /** 2^32 divided by the golden ratio. */

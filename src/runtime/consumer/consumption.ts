@@ -167,6 +167,10 @@ export class Consumption {
     return this.#partitions.keys();
   }
 
+  owns(partitionId: PartitionId): boolean {
+    return this.#partitions.has(partitionId);
+  }
+
   get joined(): boolean {
     return this.#generation >= 0;
   }
