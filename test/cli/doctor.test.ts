@@ -185,8 +185,9 @@ test("--print says which numbers of partitions are guesses", async () => {
   const { out, err } = await runHere(["doctor", tasks, "--print"]);
   for (const name of ["orders.dead", "orders.parked"])
     expect(out).toContain(`# --partitions 1 is a guess: give ${name} as many partitions as orders.\nkafka-topics.sh`);
-  expect(out.match(/is a guess/g)).toHaveLength(2);
-  expect(err).toContain("the partitions of orders.dead, orders.parked are guesses");
+  expect(out).toContain("give orders.later two partitions more than orders, and at least 4.");
+  expect(out.match(/is a guess/g)).toHaveLength(3);
+  expect(err).toContain("the partitions of orders.later, orders.dead, orders.parked are guesses");
   const ordered = file("ordered.ts", 'export default { topic: "a", order: "key", onUnknown: "park", execute() {} };');
   expect((await runHere(["doctor", ordered, "--print"])).out).toContain(
     "give a.later two partitions more than a, and at least 4.",
