@@ -67,7 +67,7 @@ function concurrencyAdvice({ spread, busy, kafkaTopic, sharesNode, mayHaveGrown 
   const now = "One node runs all tasks of a partition, so raise the concurrency.";
   const isLater = kafkaTopic !== busy[0]!.topic;
   if (spread === "few-partitions") {
-    const how = isLater ? " (see vouch doctor)" : "";
+    const how = isLater ? " (see vouch doctor, or docs/operate/sizing.md)" : "";
     return `${now} To spread new tasks over more nodes, first add partitions to ${kafkaTopic}${how}.`;
   }
   const nodes = sharesNode ? "Or add nodes, until each busy partition has its own." : NO_MORE_NODES;
