@@ -14,7 +14,7 @@ const range = (length) => Array.from({ length }, (_, i) => i);
 /** A task's id begins with its kind, such as "retried-7". */
 class Bank {
   cell;
-  payments = [];
+  payments: { id: string; node: string }[] = [];
   #seen = new Set();
 
   definition(topic = FIRST_TOPIC) {
