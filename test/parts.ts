@@ -80,10 +80,12 @@ const IN_TWO = [...TEST, "--parallel=2"];
 const IN_THREE = [...TEST, "--parallel=3"];
 /** Each of the two processes loads and compiles the source once for all its files. */
 const SHARING = [...IN_TWO, "--no-isolate"];
+/** Bun would run 20 concurrent tests of a file at once. So many cells starve each other until their sessions expire. */
+const FEW_AT_ONCE = [...SHARING, "--max-concurrency=3"];
 
 /**
  * Most code of the gate runs for seconds, too short to pay for Bun's optimizing compilers. So they wait ten times as
- * long as by default, and inline less. `test:long` keeps the defaults.
+ * long as by default, and inline less. The part `long-tests` keeps the defaults.
  */
 const LATE_COMPILERS = {
   BUN_JSC_thresholdForOptimizeAfterWarmUp: "10000",
@@ -92,6 +94,8 @@ const LATE_COMPILERS = {
   BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "640000",
   BUN_JSC_maximumInliningDepth: "2",
 };
+
+const GATE_TUNING = { TEST_EXECUTABLE: EXECUTABLE, ...LATE_COMPILERS };
 
 const basic = new Set([...plain, ...isolated, ...processes].filter(isBasic));
 const inBasic = (files: readonly string[]): string[] => files.filter((file) => basic.has(file));
@@ -156,8 +160,7 @@ const fast = plain.filter((file) => FAST_PATHS.some((path) => file.startsWith(pa
 export const FAST: Suite = [[[{ ...fromSources("fast", SHARING, fast), script: "test:fast" }]]];
 
 function quick(name: string, argv: readonly string[], files: readonly string[]): Part {
-  const tuning = { TEST_EXECUTABLE: EXECUTABLE, ...LATE_COMPILERS };
-  return { name, argv, files, titles: UNTAGGED, tuning, script: "test:all", limitMinutes: 60 };
+  return { name, argv, files, titles: UNTAGGED, tuning: GATE_TUNING, script: "test:all", limitMinutes: 60 };
 }
 
 /** Such a part starts too few processes to pay for building the executable. */
@@ -192,9 +195,16 @@ export const LONG: Suite = [
     ],
   ],
   [
-    [{ name: "long-tests", argv: SHARING, files: longTests, limitMinutes: 120 }, onKafka("kafka-3.9", "3.9.1")],
+    [{ name: "long-tests", argv: FEW_AT_ONCE, files: longTests, limitMinutes: 120 }, onKafka("kafka-3.9", "3.9.1")],
     [
-      { name: "tagged-tests", argv: SHARING, files: having(TAG), titles: TAGGED, limitMinutes: 90 },
+      {
+        name: "tagged-tests",
+        argv: FEW_AT_ONCE,
+        files: having(TAG),
+        titles: TAGGED,
+        tuning: GATE_TUNING,
+        limitMinutes: 90,
+      },
       onKafka("kafka-4.4", "4.4.0"),
       script("images", 20, "test/image/main.ts"),
     ],
