@@ -52,7 +52,7 @@ const TEXTS: Readonly<Record<WaitReason, (context: WaitContext) => string>> = {
   "cell-rate": cellRateText,
   "topic-slots": ({ topic }) => `a free handler of its topic: ${topic.used} of ${topic.slotsMax} run ${AT_CONCURRENCY}`,
   "slow-start": ({ topic: { slowStart, used }, now }) =>
-    `a free handler: ${used} run, and ${slowStart.isWary(now) ? "more would block the event loop" : "the topic gains slots gradually"}`,
+    `a free handler: ${used} run, and ${slowStart.hasOverloadedLoop(now) ? "more would block the event loop" : "the topic gains slots gradually"}`,
   "node-slots": ({ state: { slots } }) =>
     `a free handler: ${slots.concurrency - slots.free} of ${slots.concurrency} run${slots.free > 0 ? ", and the rest is kept for other topics" : ""}`,
   "retry-slots": () => "a free handler: retries leave a tenth of them to new tasks",

@@ -42,6 +42,21 @@ test("handlers that only wait get all slots: quick ones by ending, long ones wit
   }
 });
 
+test.each([
+  { runs: 40, ms: 20, slots: 100 },
+  { runs: 10, ms: 20, slots: 32 },
+  { runs: 40, ms: 300, slots: 32 },
+])("after $runs single runs of $ms ms, handlers that hang get $slots slots in three seconds", ({ runs, ms, slots }) => {
+  const node = new BusyNode();
+  for (let i = 0; i < runs; i++) {
+    node.send(1, () => ({ ms }));
+    node.run(500);
+  }
+  node.send(200, () => ({ ms: 600_000 }));
+  node.run(3_000);
+  expect(node.state.slots.running).toBe(slots);
+});
+
 test.each([250, 1_500])(
   "a topic that only waits keeps most of its slots beside one that computes for %d ms",
   (computeMs) => {

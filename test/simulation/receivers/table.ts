@@ -41,21 +41,16 @@ const ALL_KEYS: readonly Line[] = [
   ["all keys", "bug", {}],
 ];
 
-/**
- * The requests take all slots within the 7 s of the slow start, and keep them until they time out. Parked are those, 20
- * for each key, and the probes.
- */
-function oneKeyTimesOut(healthyWait: number): Line {
-  return ["one key", "timeout", { parked: [20, 125], healthyWait }, { healthyWait }];
-}
-
 const PLAIN: readonly Line[] = [
   ["one key", "refused", {}],
   ["three keys", "refused", {}],
   ["one key", "429", { waiting: ALL }],
   ["three keys", "429", { waiting: ALL }],
+  // The requests take all slots within the 3 s of the slow start, and keep them until they time out.
+  // Parked are those, 20 for each key, and the probes.
+  ["one key", "timeout", { parked: [20, 125], healthyWait: 14 }, { healthyWait: 14 }],
   // Each throttled key may take half of the slots, so the second hundred fills them again.
-  ["three keys", "timeout", { parked: [60, 175], healthyWait: 18 }, { healthyWait: 28 }],
+  ["three keys", "timeout", { parked: [60, 175], healthyWait: 14 }, { healthyWait: 24 }],
   ["one key", "bug", { dead: ALL }],
   ["three keys", "bug", { dead: ALL }],
   ...ALL_KEYS,
@@ -142,9 +137,9 @@ function quotaRows(keys: number): Row[] {
 }
 
 export const TABLE: readonly Row[] = [
-  ...toRows("plain", [...PLAIN, oneKeyTimesOut(14)]),
+  ...toRows("plain", PLAIN),
   ...toRows("ordered", ORDERED),
-  ...toRows("batched", [...PLAIN, oneKeyTimesOut(18)]),
+  ...toRows("batched", PLAIN),
   ...toRows("bulk", BULK),
   ...toRows("plain", ACTS_FIRST, true),
   ...toRows("batched", ACTS_FIRST, true),

@@ -344,7 +344,7 @@ export class Slots {
   }
 
   handlersEnded(topic: TopicSlots, count: number, handlerMs: number): void {
-    topic.slowStart.ended(count, handlerMs, topic.used, this.#ctx.now);
+    topic.slowStart.handlersEnded(count, handlerMs, topic.used, this.#ctx.now);
     topic.completionRate.ended(count, handlerMs, this.#ctx.now);
     this.running -= count;
     topic.running -= count;
@@ -354,9 +354,7 @@ export class Slots {
   /** Adds `checking` and `overdue` to the counts of checks. They are negative when checks end. */
   countChecks(partitionId: PartitionId, checking: number, overdue = 0): void {
     const topic = this.of(partitionId);
-    // A check says nothing about the cost of a handler. So it counts as a full run only while checks lack slots.
-    const runMs = topic.slowStart.limit < checksMax(this.#ctx.settings) ? Infinity : 0;
-    if (checking < 0) topic.slowStart.ended(-checking, runMs, topic.used, this.#ctx.now);
+    if (checking < 0) topic.slowStart.checksEnded(-checking, checksMax(this.#ctx.settings), topic.used, this.#ctx.now);
     this.checking += checking;
     topic.checking += checking;
     this.overdue += overdue;

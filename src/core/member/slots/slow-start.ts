@@ -8,6 +8,9 @@
  * double on a timer. The timer is the risk, because a handler that waits first shows its cost late. Say that each
  * fetches for 5 s and then computes for 300 ms. If 100 have started by then, they block the loop for 30 s. So the timer
  * stops for a while at a plateau of 32 slots, and is slow after a stall or a crash.
+ *
+ * A topic whose runs have been short skips the plateau, because a run of 20 ms cannot have computed for longer. If its
+ * handlers suddenly take long, a receiver probably hangs, and the tasks behind them need the slots.
  */
 
 /** A loop that was blocked for this long has stalled. */
@@ -15,6 +18,8 @@ export const STALL_MS = 1_000;
 const DOUBLE_MS = 500;
 const PLATEAU_SLOTS = 32;
 const PLATEAU_MS = 4_500;
+/** 100 runs of this length block the loop for at most half of the time that the watchdog allows by default. */
+const SHORT_RUN_MS = 75;
 /** The timer's interval for `WARY_MS` after a stall. */
 const WARY_DOUBLE_MS = 5_000;
 const WARY_MS = 60_000;
@@ -49,6 +54,8 @@ export class SlowStart {
   #earned = 0;
   /** Null while the limit is below the plateau. */
   #plateau: { readonly until: number; readonly hasSeenEnd: boolean } | null = null;
+  /** The handlers that have ended since the topic last lost slots, and their total time. */
+  #runs = { count: 0, ms: 0 };
   #crashes = { count: 0, until: -Infinity };
 
   constructor(first: number, most: number) {
@@ -56,13 +63,24 @@ export class SlowStart {
     this.#most = most;
   }
 
-  /** Whether handlers have overloaded the loop lately. */
-  isWary(now: number): boolean {
+  /** Whether the topic has lost slots within the last minute. */
+  hasOverloadedLoop(now: number): boolean {
     return now < this.#heldUntil + WARY_MS;
   }
 
   /** `count` handlers have ended, after `runMs` in total. `used` includes the slots that become free now. */
-  ended(count: number, runMs: number, used: number, now: number): void {
+  handlersEnded(count: number, runMs: number, used: number, now: number): void {
+    this.#runs.count += count;
+    this.#runs.ms += runMs;
+    this.#earnSlots(count, runMs, used, now);
+  }
+
+  /** A check says nothing about the cost of a handler. So it counts as a full run only while checks lack slots. */
+  checksEnded(count: number, checksMax: number, used: number, now: number): void {
+    this.#earnSlots(count, this.limit < checksMax ? Infinity : 0, used, now);
+  }
+
+  #earnSlots(count: number, runMs: number, used: number, now: number): void {
     if (now < this.#heldUntil) return;
     this.#harmless = Math.max(this.#harmless, used);
     // The first end on the plateau starts it anew, because the other handlers are about to show their cost.
@@ -112,7 +130,7 @@ export class SlowStart {
 
   /** 0 in calm times, and 1 after a stall or a crash. Each further crash adds 1, and so slows the growth further. */
   #wariness(now: number): number {
-    return now < this.#crashes.until ? this.#crashes.count : Number(this.isWary(now));
+    return now < this.#crashes.until ? this.#crashes.count : Number(this.hasOverloadedLoop(now));
   }
 
   /** Slots that are not used prove nothing, so a quiet topic gains none. */
@@ -122,12 +140,20 @@ export class SlowStart {
 
   #raiseTo(slots: number, now: number): void {
     this.limit = Math.min(this.#most, Math.max(this.limit, slots));
-    if (this.limit >= PLATEAU_SLOTS) this.#plateau ??= { until: now + PLATEAU_MS, hasSeenEnd: false };
+    if (this.limit < PLATEAU_SLOTS) return;
+    this.#plateau ??= { until: this.#hasShortRuns ? now : now + PLATEAU_MS, hasSeenEnd: false };
+  }
+
+  /** It takes as many runs as the plateau would have shown. */
+  get #hasShortRuns(): boolean {
+    const { count, ms } = this.#runs;
+    return count >= PLATEAU_SLOTS && ms <= count * SHORT_RUN_MS;
   }
 
   #lowerTo(slots: number, holdMs: number, now: number): void {
     this.limit = Math.min(this.limit, Math.max(1, slots));
     if (this.limit < PLATEAU_SLOTS) this.#plateau = null;
+    this.#runs = { count: 0, ms: 0 };
     this.#harmless = Math.min(this.#harmless, this.limit);
     this.#heldUntil = Math.max(this.#heldUntil, now + holdMs);
     this.#setTimer(now + this.#wariness(now) * WARY_DOUBLE_MS);
