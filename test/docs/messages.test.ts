@@ -28,13 +28,9 @@ const FROM_OTHER_TESTS: Readonly<Record<string, readonly string[]>> = {
     ": can it reach this node's --peer-listen, or its --advertise-host?",
     " cannot be reached: ",
   ],
-  "test/config/addresses.test.ts": [" is a loopback address, so nodes on other machines cannot ask"],
   "test/cli/bad-secrets.processes.test.ts": [
     ": it did not accept this node's proof: do the --cell-secret-file of both nodes have a secret in common?",
     ", which are enough for a cell: leaving the leadership to them",
-  ],
-  "test/conformance/coordinator.ts": [
-    " is still registered by another session, perhaps of its last run: waiting until that expires",
   ],
   "test/core/drops.test.ts": [" done already: "],
   "test/execution/watchdog.test.ts": ["killing process "],
@@ -43,15 +39,12 @@ const FROM_OTHER_TESTS: Readonly<Record<string, readonly string[]>> = {
     "the kill timer is off, because ",
     "the node has stopped, but ",
   ],
-  "test/task-log/kafka/start.servers.test.ts": [
-    "), so a task can vanish before it has run if a ",
-    " allows too little commit metadata: ",
-  ],
+  "test/task-log/kafka/start.servers.test.ts": [" allows too little commit metadata: "],
   "test/runtime/compatibility/group-owner.test.ts": [" belongs to another cell, which has committed in topic "],
   "test/coordinator/zookeeper/secured.long.test.ts": [
     "NO_AUTH: the password or the user of --zookeeper-auth-file or ZOOKEEPER_AUTH is wrong",
   ],
-  "test/e2e/nodes/kafka-alone.servers.test.ts": ["holds no cell", "expected retention.ms=-1"],
+  "test/e2e/nodes/kafka-alone.servers.test.ts": ["holds no cell"],
   "test/e2e/kafka/secured.long.test.ts": [
     "not signed by an authority in --kafka-ca-file",
     "which this machine cannot reach; if that broker runs, look at its advertised.listeners",
