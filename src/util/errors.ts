@@ -16,6 +16,9 @@ export type ErrorCode =
   | "data-dir" // the data directory is in use or unreadable
   | "closed";
 
+/** In a message, this separates the problem from the advice. */
+export const TO_DO = "; to do: ";
+
 /** The error for everything that goes wrong outside of Vouch. `retriable`: the same call may succeed later. */
 export class VouchError extends Error {
   readonly code: ErrorCode;

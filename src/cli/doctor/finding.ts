@@ -1,5 +1,5 @@
 /** A finding is one line of the report of `vouch doctor`. Every check returns a list of them. */
-import { ConfigurationError, describeError } from "../../util/errors.ts";
+import { ConfigurationError, describeError, TO_DO } from "../../util/errors.ts";
 
 /** "rights" has the findings about Kafka ACLs. These words are printed, so they are public. */
 export type Area = "files" | "kafka" | "rights" | "topics" | "group" | "zookeeper";
@@ -14,8 +14,6 @@ export interface Finding {
   /** "" if there is nothing to do. */
   readonly remedy: string;
 }
-
-const TO_DO = "; to do: ";
 
 /** Makes a finding. If `text` ends in "; to do: …", as many messages of a node do, that part replaces `remedy`. */
 export function finding(level: Level, area: Area, text: string, remedy: string = ""): Finding {

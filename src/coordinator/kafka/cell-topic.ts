@@ -1,9 +1,9 @@
 /** The settings of the topic `<group>.cell`, in which the coordinator keeps its log. */
+import { mayLackTopic } from "../../task-log/error-codes.ts";
 import type { DurableTopic, TaskAdmin, TopicDurability } from "../../task-log/task-log.ts";
-import { ConfigurationError, describeError } from "../../util/errors.ts";
+import { ConfigurationError, describeError, TO_DO } from "../../util/errors.ts";
 import { RECORD_BYTES_MAX } from "./steps.ts";
 import { OTHER_GROUP_WARNING } from "../../util/group-warning.ts";
-import { CREATE_TOPIC } from "../../util/log-phrases.ts";
 
 const RETENTION_BYTES = 64 * 1024 * 1024;
 /** Kafka deletes only whole segments, and by default a segment has 1 GiB. Some clusters refuse less than 50 MiB. */
@@ -154,5 +154,6 @@ export function refuseOtherCell({ topic, cell }: CellTopicOptions, stored: strin
  */
 export function describeTopicError(error: unknown): string {
   const advice = "if the topic was deleted, stop all nodes, and restore it as docs/operate/data-loss.md tells";
-  return describeError(error).replace(new RegExp(`${CREATE_TOPIC} .*`), advice);
+  const text = describeError(error);
+  return mayLackTopic(error) ? text.replace(new RegExp(`${TO_DO}.*`), TO_DO + advice) : text;
 }

@@ -3,23 +3,10 @@
  * error several times, so each predicate searches the whole chain of causes.
  */
 
-import { describeError, RecordRefusedError, TopicRefusedError, VouchError } from "../../../util/errors.ts";
+import { describeError, RecordRefusedError, TO_DO, TopicRefusedError, VouchError } from "../../../util/errors.ts";
 import { formatAcl } from "../../acls.ts";
+import { errorCodes, mayLackTopic } from "../../error-codes.ts";
 import type { CommitOutcome } from "../../task-log.ts";
-import { CREATE_TOPIC } from "../../../util/log-phrases.ts";
-
-const CAUSES_MAX = 10;
-
-function errorCodes(thrown: unknown): readonly string[] {
-  const codes: string[] = [];
-  let current: unknown = thrown;
-  for (let depth = 0; depth < CAUSES_MAX && typeof current === "object" && current !== null; depth++) {
-    if ("type" in current && typeof current.type === "string") codes.push(current.type);
-    if ("name" in current && typeof current.name === "string") codes.push(current.name);
-    current = "cause" in current ? current.cause : null;
-  }
-  return codes;
-}
 
 /** Makes a predicate that matches any of these Kafka error types or kafkajs error names. */
 export function withCode(...known: readonly string[]): (thrown: unknown) => boolean {
@@ -128,8 +115,7 @@ function writeAdvice(topic: string, thrown: unknown): string {
   const has = (...codes: readonly string[]): boolean => withCode(...codes)(thrown);
   if (isTooLarge(thrown)) return `raise max.message.bytes of ${topic}`;
   if (lacksReplicas(thrown)) return `bring the replicas of ${topic} back, or lower its min.insync.replicas`;
-  if (has("UNKNOWN_TOPIC_OR_PARTITION", "KafkaJSTopicMetadataNotLoaded"))
-    return `${CREATE_TOPIC} ${topic} (${createCommand(topic)})`;
+  if (mayLackTopic(thrown)) return `create topic ${topic} (${createCommand(topic)})`;
   if (has("TOPIC_AUTHORIZATION_FAILED"))
     return `allow this user ${formatAcl({ operation: "Write", type: "topic", name: topic })}`;
   if (has("CLUSTER_AUTHORIZATION_FAILED")) return "allow this user IdempotentWrite on the cluster";
@@ -146,7 +132,7 @@ export function isTransient(thrown: unknown): boolean {
 export function toVouchError(what: string, thrown: unknown, advice = ""): VouchError {
   if (thrown instanceof VouchError) return thrown;
   const isRetriable = isTransient(thrown) || isProducerRefused(thrown);
-  const toDo = advice === "" ? "" : `; to do: ${advice}`;
+  const toDo = advice === "" ? "" : TO_DO + advice;
   const message = `${what}: ${describeError(thrown)}${toDo}`;
   return new VouchError(isRetriable ? "unavailable" : "task-log", message, { cause: thrown });
 }

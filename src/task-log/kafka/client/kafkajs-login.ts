@@ -11,13 +11,18 @@
 import type { Protocol } from "kafkajs/src/broker";
 import { KafkaJSConnectionError, KafkaJSSASLAuthenticationError } from "kafkajs/src/errors";
 import type Connection from "kafkajs/src/network/connection";
-import { describeError, VouchError } from "../../../util/errors.ts";
+import { causeChain, describeError, VouchError } from "../../../util/errors.ts";
 import { optionName } from "../../../util/files/tls-files.ts";
 import type { Login } from "../access/logins.ts";
 import type { BrokerHealth } from "./broker-health.ts";
 import { isUnreachable, withCode } from "./kafka-errors.ts";
 
-export const LOGIN_FAILED = "authentication failed";
+/** The class of such an error tells only whether to retry (see `#failure`), so they are marked here. */
+const loginFailures = new WeakSet<Error>();
+
+export function isLoginFailure(thrown: unknown): boolean {
+  return causeChain(thrown).some((each) => each instanceof Error && loginFailures.has(each));
+}
 
 const RENEW_EARLY_MS_MAX = 10_000;
 /** A broker refuses two logins of one connection within a second. */
@@ -143,10 +148,12 @@ export class ConnectionLogin {
    */
   #failure(cause: string, isRetriable: boolean): Error {
     const { connection, address, health } = this.#parts;
-    const message = `${LOGIN_FAILED}: ${cause}`;
+    const message = `authentication failed: ${cause}`;
     health.recordRefusal(address, message);
-    if (!isRetriable && !health.hasWorked) return new KafkaJSSASLAuthenticationError(message);
-    connection.logError(message);
-    return new KafkaJSConnectionError(message);
+    const isOutage = isRetriable || health.hasWorked;
+    if (isOutage) connection.logError(message);
+    const error = isOutage ? new KafkaJSConnectionError(message) : new KafkaJSSASLAuthenticationError(message);
+    loginFailures.add(error);
+    return error;
   }
 }

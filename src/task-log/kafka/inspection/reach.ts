@@ -10,7 +10,7 @@ import { answerWithin } from "../../../util/waiting.ts";
 import { requestMetadata } from "../admin-requests.ts";
 import { createClient, type KafkaConnection } from "../client/client.ts";
 import { connectTo } from "../client/kafkajs-hooks.ts";
-import { LOGIN_FAILED } from "../client/kafkajs-login.ts";
+import { isLoginFailure } from "../client/kafkajs-login.ts";
 
 export interface Reached {
   readonly address: string;
@@ -49,7 +49,7 @@ export async function reachBrokers(
     const cause = describeError(thrown);
     const credentialsError = await credentials;
     const isCauseComplete = credentialsError === "" || (cause !== credentialsError && cause.includes(credentialsError));
-    const obstacle = credentialsError !== "" ? "tokens" : cause.includes(LOGIN_FAILED) ? "login" : "connection";
+    const obstacle = credentialsError !== "" ? "tokens" : isLoginFailure(thrown) ? "login" : "connection";
     return {
       address,
       obstacle,
