@@ -23,6 +23,8 @@ export interface Flags {
   readonly raw: RawByKey;
   readonly positionals: readonly string[];
   readonly config: string | undefined;
+  /** Whether an argument begins with a dash, and resembles no option. */
+  readonly hasStrayFlag: boolean;
 }
 
 /** What one flag sets. */
@@ -56,6 +58,7 @@ export function readFlags(
   const targets = flagTargets(table);
   const raw: RawByKey = new Map();
   const positionals: string[] = [];
+  let hasStrayFlag = false;
   for (let index = 0; index < argv.length; index++) {
     const argument = argv[index] ?? "";
     if (argument === "--") {
@@ -78,12 +81,15 @@ export function readFlags(
       value = next;
       index++;
     }
-    if (target === undefined) violations.push(`${flag}: no such option${suggestClosest(flag, [...targets.keys()])}`);
-    else takeFlag(raw, target, flag, value, violations);
+    if (target === undefined) {
+      const suggestion = suggestClosest(flag, [...targets.keys()]);
+      violations.push(`${flag}: no such option${suggestion}`);
+      hasStrayFlag ||= suggestion === "";
+    } else takeFlag(raw, target, flag, value, violations);
   }
   checkPositionals(positionals, usage, violations);
   const config = raw.get(CONFIG)?.value;
-  return { raw, positionals, config: typeof config === "string" ? config : undefined };
+  return { raw, positionals, config: typeof config === "string" ? config : undefined, hasStrayFlag };
 }
 
 function flagTargets(table: OptionTable): Map<string, Target> {

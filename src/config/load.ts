@@ -5,8 +5,9 @@
 import { describeError } from "../util/errors.ts";
 import { JsonScanner } from "../util/json-scanner.ts";
 import { LineError, NOT_UTF8, readSettingsFile } from "../util/files/text-file.ts";
+import { isJsonObject } from "../util/values.ts";
 import { isExactVariable } from "./exact-text.ts";
-import { suggestClosest, type Raw, type RawByKey, readFlags, readSecretFile, REFUSED } from "./flags.ts";
+import { suggestClosest, type Flags, type Raw, type RawByKey, readFlags, readSecretFile, REFUSED } from "./flags.ts";
 import { type Option, type OptionTable, type OptionValues, environmentName, flagName, prefixed } from "./option.ts";
 import { nodeOptions } from "./option-table.ts";
 import { nodeUrl } from "./option-types.ts";
@@ -25,9 +26,8 @@ export interface Sources {
 const ORIGINS = ["flag", "code", "environment", "file"] as const;
 export type OptionOrigin = (typeof ORIGINS)[number];
 
-export interface Loaded<Table> {
+export interface Loaded<Table> extends Pick<Flags, "positionals" | "hasStrayFlag"> {
   readonly values: OptionValues<Table>;
-  readonly positionals: readonly string[];
   readonly given: ReadonlySet<string>;
   /** Where each given option was found. */
   readonly origins: ReadonlyMap<string, OptionOrigin>;
@@ -93,7 +93,8 @@ export function loadOptions<Table extends OptionTable>(table: Table, sources: So
     else violations.push(`${raw.source}: expected ${parsed.expected}, got ${redacted(entry, raw.value)}`);
   }
   const given = new Set(origins.keys());
-  return { values: values as OptionValues<Table>, positionals: flags.positionals, given, origins, violations };
+  const { positionals, hasStrayFlag } = flags;
+  return { values: values as OptionValues<Table>, positionals, hasStrayFlag, given, origins, violations };
 }
 
 /** A secret is never trimmed, because its server may have got the same bytes from the same file. */
@@ -191,10 +192,10 @@ function objectInFile(path: string): object {
   const [first, second] = [...scanner.scan(readSettingsFile(path)), ...scanner.end()];
   const content: unknown = first === undefined ? undefined : JSON.parse(first.text);
   const got = first === undefined ? "nothing" : kindOf(content);
-  if (got !== "an object")
+  if (!isJsonObject(content))
     throw new LineError(first?.line ?? 1, `expected a JSON object with option names as keys, got ${got}`);
   if (second !== undefined) throw new LineError(second.line, "expected one JSON object, got more after it");
-  return content as object;
+  return content;
 }
 
 function readFile(path: string, table: OptionTable, known: OptionTable, violations: string[]): RawByKey {

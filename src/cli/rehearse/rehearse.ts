@@ -115,7 +115,7 @@ async function rehearse(context: CliContext): Promise<ExitCode> {
       onTrial: (trial) => print(trialLine(trial)),
     });
     results.push(await rehearsal.play());
-    print(`\n${sampleText(results.at(-1)!)}`);
+    print(`\n${sampleText(results.at(-1)!, rehearsal.kills)}`);
   }
   const report = buildReport(stage.idPrefix, results, topics);
   for (const { topic, why } of report.skipped) print(paragraph(`${topic} is not rehearsed: ${why}.`));

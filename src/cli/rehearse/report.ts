@@ -45,8 +45,7 @@ export function trialLine({ moment, answers }: Trial): string {
   return `  ${escapeText(moment)}: ${answers[0] === answers[1] ? answers[0] : answers.join(", later ")}\n`;
 }
 
-export function sampleText({ topic, verdict, runs, trials, findings, notes }: SampleResult): string {
-  const kills = trials.filter(({ moment }) => moment.startsWith("killed")).length;
+export function sampleText({ topic, verdict, runs, findings, notes }: SampleResult, kills: number): string {
   const headline = {
     passed: `PASSED: no fault found in the check of ${topic}`,
     wrong: `WRONG: the check of ${topic} is not safe`,

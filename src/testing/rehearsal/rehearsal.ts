@@ -82,11 +82,17 @@ export class Rehearsal {
   /** The calls of the complete run. */
   #steps: readonly Step[] = [];
   #runs = 0;
+  #kills = 0;
 
   constructor(stage: Stage, sample: Sample, options: RehearsalOptions) {
     this.#stage = stage;
     this.#sample = sample;
     this.#options = options;
+  }
+
+  /** How many trials ended with the death of the handler. */
+  get kills(): number {
+    return this.#kills;
   }
 
   async play(): Promise<SampleResult> {
@@ -186,6 +192,7 @@ export class Rehearsal {
     for (const kill of chooseKillMoments(complete.steps, complete.value as number, this.#options.kills)) {
       const task = this.#stage.taskOf(this.#sample);
       const run = await this.#run(task, kill);
+      if (run.end === "died") this.#kills++;
       const ends = { died: momentText(kill, complete.steps), done: COMPLETE, failed: "failed by itself" };
       const moment = ends[run.end];
       playing.push(this.#checkSettled(task, run).then((first) => this.#checkLater({ task, moment, run, first })));
@@ -214,7 +221,7 @@ export class Rehearsal {
   }
 
   #judge({ task, moment, run, first, later }: Played): void {
-    const said = `${subject(moment)}. ${this.#sample.topic.effectSettleMs} ms later (effectSettleMs) the check said "${first.answer}"`;
+    const said = `${subject(moment, run)}. ${this.#sample.topic.effectSettleMs} ms later (effectSettleMs) the check said "${first.answer}"`;
     const changed = `${said}, and ${this.#options.laterMs} ms after that "${later.answer}".`;
     if (first.answer === "not-executed" && later.answer === "executed") this.#addFinding("late-effect", task, changed);
     else if (first.answer === "executed" && later.answer === "not-executed")
@@ -231,7 +238,7 @@ export class Rehearsal {
       this.#addFinding(
         kind,
         task,
-        `${subject(moment)}. The check said "executed", although ${skipped.name} was never called.`,
+        `${subject(moment, run)}. The check said "executed", although ${skipped.name} was never called.`,
       );
     }
   }
@@ -246,7 +253,7 @@ export class Rehearsal {
     this.#addFinding(
       "follow-up-repeated",
       task,
-      `${subject(moment)}. The check repeated ${twice.name} with another task id.`,
+      `${subject(moment, run)}. The check repeated ${twice.name} with another task id.`,
     );
   }
 
@@ -268,7 +275,7 @@ export class Rehearsal {
       const twice = effectsOf(run.steps).find(({ name }) => countOf(name, both) > Math.max(1, countOf(name, once)));
       if (twice === undefined) continue;
       const seen = `The check said "not-executed", and the next run repeated ${twice.name}, which had succeeded.`;
-      this.#addFinding("effect-repeated", task, `${subject(moment)}. ${seen}`);
+      this.#addFinding("effect-repeated", task, `${subject(moment, run)}. ${seen}`);
     }
   }
 
@@ -321,8 +328,8 @@ export class Rehearsal {
   }
 }
 
-function subject(moment: string): string {
-  return `The handler ${moment.startsWith("killed") ? "was " : ""}${moment}`;
+function subject(moment: string, run: Reply): string {
+  return `The handler ${run.end === "died" ? "was " : ""}${moment}`;
 }
 
 function countOf(wanted: string, steps: readonly Step[]): number {

@@ -62,10 +62,9 @@ export function actionCommand<Table extends OptionTable>({ action, ...command }:
   return { ...command, options, mainOptions: withoutKafkaAccess(options), run };
 }
 
-function argumentViolations({ positionals, violations }: Loaded<typeof actOptions>): string[] {
+function argumentViolations({ positionals, hasStrayFlag }: Loaded<typeof actOptions>): string[] {
   const empty = positionals.includes("") ? ["expected a topic and task ids that are not empty, got an empty one"] : [];
-  const mayBeId = violations.some((violation) => /^-.*: no such option$/s.test(violation));
-  return mayBeId ? [...empty, 'if that is a task id: ids that begin with a dash go last, after "--"'] : empty;
+  return hasStrayFlag ? [...empty, 'if that is a task id: ids that begin with a dash go last, after "--"'] : empty;
 }
 
 /**
