@@ -16,7 +16,7 @@ export const DUPLICATE_WAIT = "the end of another record with the same task id";
 /** Ends the wait of a failed task until its early check (R23i). A cancel or a reschedule on any node goes by it. */
 export const MOVE_AFTER_CHECK = "; after its check, a retry moves to .later";
 
-// What a node waits for. The core imports nothing from here, so `role.ts` and `leader-monitor.ts` spell these out.
+// What a node waits for. The core imports nothing from here, so it spells these out; the test names the files.
 
 export const WAITING_FOR = "waiting for ";
 export const NO_COORDINATOR = "the coordinator";
@@ -56,6 +56,13 @@ export const UNKNOWN_ACTION = "action: expected one of";
 export const UNKNOWN_FIELD = "expected the fields of";
 /** How a node of 0.3.0 refuses a list of times. */
 export const TIMES_REFUSED = "runAt: expected";
+
+// Why a task is unknown.
+
+/** The dashboard leaves this out. */
+export const HISTORY_HINT = " (`vouch history` lists older ones)";
+/** The dashboard leaves out this and all that follows. */
+export const IF_UNREAD = "; if its record is not read yet, ";
 
 // Dead letters.
 

@@ -26,6 +26,8 @@ test("the texts that other releases write or recognise keep their words", () => 
     UNKNOWN_ACTION: "action: expected one of",
     UNKNOWN_FIELD: "expected the fields of",
     TIMES_REFUSED: "runAt: expected",
+    HISTORY_HINT: " (`vouch history` lists older ones)",
+    IF_UNREAD: "; if its record is not read yet, ",
     ABORTED_BY: "aborted by ",
     DEAD_LETTER_GONE: "(the letter is gone)",
     DIFFERENT_PARAMETERS: "different parameters",
@@ -37,6 +39,8 @@ test.each([
   ["role.ts", `\`${texts.NO_LEADER_LINK}`],
   ["leader-monitor.ts", "return `the leader "],
   ["leader-monitor.ts", texts.LEADER_SUSPECTED],
+  ["leader/sync/activation.ts", `? \`${texts.WAITING_FOR}`],
+  ["leader/sync/activation.ts", `: "${texts.WAITING_FOR}`],
 ])("src/core/%s still has %p", async (file, text) => {
   expect(await Bun.file(join(import.meta.dir, "../../src/core", file)).text()).toContain(text);
 });

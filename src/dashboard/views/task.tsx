@@ -44,7 +44,7 @@ import {
   waitText,
 } from "../../text/story-events.ts";
 import type { RelatedTask } from "../../http-api/task-runs.ts";
-import { DEAD_LETTER_GONE } from "../../util/released-texts.ts";
+import { DEAD_LETTER_GONE, HISTORY_HINT, IF_UNREAD } from "../../util/released-texts.ts";
 
 const SHOWN_BYTES_MAX = 64 * 1_024;
 
@@ -212,9 +212,7 @@ function StoryContent({ story, id }: { readonly story: TaskStory; readonly id: s
 
 function Unknown({ story: { text, topic }, id }: { readonly story: TaskStory; readonly id: string }): VNode {
   // The node's text is also written for terminals. Remove the commands that it suggests: the link replaces them.
-  const message = text
-    .replace(" (`vouch history` lists older ones)", "")
-    .replace(/; if its record is not read yet, .*/, "");
+  const message = text.replace(HISTORY_HINT, "").replace(new RegExp(`${IF_UNREAD}.*`), "");
   return (
     <Empty>
       <Text of={message} />
