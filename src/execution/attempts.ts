@@ -50,7 +50,7 @@ import { TaskTimes } from "./task-times.ts";
 import { PENDING, valueNow, whenSettled } from "../util/settled.ts";
 import { InvalidRecord, type TaskMaker } from "../task-types/task-maker.ts";
 import { endsWithin, rejectOnAbort } from "../util/waiting.ts";
-import type { FailureLog } from "./failure-log.ts";
+import type { FailureLog, Warning } from "./failure-log.ts";
 import { explainFetchTimeout } from "./fetch-timeout.ts";
 import type { FollowUps } from "./follow-ups.ts";
 import { type AbortReply, OperatorAborts } from "./operator-aborts.ts";
@@ -58,7 +58,6 @@ import { Pacer } from "./pacer.ts";
 import type { ResultBatcher } from "./result-batcher.ts";
 import type { Tracing } from "./tracing/tracing.ts";
 import type { TaskNotes } from "./task-notes.ts";
-import { NOT_DECODED_YET } from "../util/log-phrases.ts";
 
 export interface AttemptCounters {
   started: number;
@@ -351,7 +350,8 @@ export class Attempts implements AttemptHost {
     if (thrown instanceof InvalidRecord) return this.#end(attempt, AttemptResult.invalid, thrown);
     this.#end(attempt, AttemptResult.notYet, thrown);
     this.#options.notes.recordServiceDown(attempt);
-    this.#logFailure(NOT_DECODED_YET, attempt, thrown);
+    const message = "a payload cannot be decoded yet, and is tried again";
+    this.#logFailure({ message, tag: "task-outcome" }, attempt, thrown);
   }
 
   #call(topicAttempts: TopicAttempts, attempt: Attempt, task: Task<unknown>): void {
@@ -460,7 +460,8 @@ export class Attempts implements AttemptHost {
   }
 
   /** Ends a failed attempt, and adds the hints by which the core decides whether the failure counts (R23d). */
-  #endAsFailed(attempt: Attempt, { outcome, message }: Ending, thrown: unknown): void {
+  #endAsFailed(attempt: Attempt, ending: Ending, thrown: unknown): void {
+    const { outcome } = ending;
     if (outcome === AttemptResult.unknown) this.#options.count.unknown++;
     else this.#options.count.failed++;
     this.#end(attempt, outcome, thrown);
@@ -473,7 +474,7 @@ export class Attempts implements AttemptHost {
     const retryHint = findRetryHint(attempt, thrown);
     if (retryHint !== null) results.addRetryHint(attempt.offset, retryHint);
     attempt.abort(ATTEMPT_FAILED, attempt.killAtMs); // cancels requests that the failed handler left open
-    this.#logFailure(message, attempt, thrown);
+    this.#logFailure(ending, attempt, thrown);
   }
 
   #endAsAborted(attempt: Attempt, hasReturned: boolean): void {
@@ -498,11 +499,11 @@ export class Attempts implements AttemptHost {
     if (!this.#topicAttempts(attempt.partitionId).running.has(attempt)) return;
     this.#options.count.timedOut++;
     this.#options.failures.remember(attempt, attempt.abortReason);
-    this.#logFailure(`${reason}; it is aborted`, attempt);
+    this.#logFailure({ message: `${reason}; it is aborted` }, attempt);
   }
 
-  #logFailure(message: string, attempt: Attempt, thrown?: unknown): void {
+  #logFailure(warning: Warning, attempt: Attempt, thrown?: unknown): void {
     const fields = { ...attempt.logFields(), attempt: attempt.attempt };
-    this.#options.failures.warn(message, this.typeOf(attempt.partitionId).topic, fields, thrown);
+    this.#options.failures.warn(warning, this.typeOf(attempt.partitionId).topic, fields, thrown);
   }
 }

@@ -155,7 +155,7 @@ export class Checks {
       return;
     }
     if (answer === "executed" && type.sendsBeforeEffect !== true && followUps.areSentBy(type))
-      failures.warn(NO_FOLLOW_UPS, type.topic, running.attempt.logFields());
+      failures.warn({ message: NO_FOLLOW_UPS }, type.topic, running.attempt.logFields());
     this.#onAnswer(running, answer);
   }
 
@@ -237,7 +237,12 @@ export class Checks {
     }
     failures.recordCheck(effect.partitionId, problem, thrown);
     if (problem !== "") {
-      failures.warn(`a check gave no answer and is asked again: ${problem}`, type.topic, attempt.logFields(), thrown);
+      failures.warn(
+        { message: `a check gave no answer and is asked again: ${problem}` },
+        type.topic,
+        attempt.logFields(),
+        thrown,
+      );
     }
     const { partitionId, offset, epoch, grantNumber } = effect;
     batcher.addCheckResult({ type: "check-result", partitionId, offset, epoch, grantNumber, answer });

@@ -10,15 +10,14 @@ import {
 } from "../api/outcome-errors.ts";
 import { AttemptResult, type RetryHint, type ServiceErrorHint } from "../core/protocol/events.ts";
 import type { Attempt } from "./attempt.ts";
-import { FAILED_PHRASE, UNKNOWN_PHRASE } from "../util/log-phrases.ts";
+import type { Warning } from "./failure-log.ts";
 
 // Reasons with which an attempt's signal is aborted.
 export const ATTEMPT_FAILED: DOMException = new DOMException("its attempt has failed", "AbortError");
 export const UNCAUGHT: DOMException = new DOMException("an error was thrown that nobody caught", "AbortError");
 
-export interface Ending {
+export interface Ending extends Warning {
   readonly outcome: AttemptResult;
-  readonly message: string;
 }
 
 /** What an attempt's promise resolves to if the attempt ended during an asynchronous `decode`, before its handler. */
@@ -33,9 +32,17 @@ export class NotCalled {
 
 /** By the return value of `classifyThrown`. */
 const ENDS = {
-  failed: { outcome: AttemptResult.failure, message: FAILED_PHRASE },
-  threw: { outcome: AttemptResult.threw, message: `${FAILED_PHRASE}, and its effect may have happened` },
-  "failed-for-good": { outcome: AttemptResult.failedForGood, message: `${FAILED_PHRASE} for good: it was the last` },
+  failed: { outcome: AttemptResult.failure, message: "an attempt failed", tag: "task-outcome" },
+  threw: {
+    outcome: AttemptResult.threw,
+    message: "an attempt failed, and its effect may have happened",
+    tag: "task-outcome",
+  },
+  "failed-for-good": {
+    outcome: AttemptResult.failedForGood,
+    message: "an attempt failed for good: it was the last",
+    tag: "task-outcome",
+  },
 } as const;
 /** The handler has sent a follow-up with its own task id. Each retry would do the same, so there is none. */
 export const SENT_OWN_ID = {
@@ -44,7 +51,8 @@ export const SENT_OWN_ID = {
 } as const;
 const ABORTED = {
   outcome: AttemptResult.unknown,
-  message: `${UNKNOWN_PHRASE}: it was aborted before it ended`,
+  message: "an attempt ended unknown: it was aborted before it ended",
+  tag: "task-outcome",
 } as const;
 
 /** With `retry`, an abort that the handler itself has caused is a failure like any error, and not poison (R23i). */

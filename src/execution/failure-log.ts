@@ -15,7 +15,7 @@ import {
   toError,
 } from "../util/errors.ts";
 import { LogThrottle } from "../util/log-throttle.ts";
-import type { LogFields, RuntimeLog } from "../util/log.ts";
+import type { LogFields, LogTag, RuntimeLog } from "../util/log.ts";
 import type { Operator } from "../core/protocol/operator.ts";
 import type { Attempt } from "./attempt.ts";
 import type { TaskError } from "../records/dead-letter.ts";
@@ -41,6 +41,11 @@ export interface ErrorExchange {
   readonly find: (partitionId: PartitionId, offset: number) => TaskError | null;
   /** Waits until an error that another node has just handed over should have arrived. */
   readonly catchUp: () => Promise<void>;
+}
+
+export interface Warning {
+  readonly message: string;
+  readonly tag?: LogTag;
 }
 
 interface LastError {
@@ -81,17 +86,18 @@ export class FailureLog {
   }
 
   /** Logs a warning, unless one with the same topic (`about`), message and root cause was logged recently. */
-  warn(message: string, about: string, fields: LogFields, thrown?: unknown): void {
+  warn({ message, tag }: Warning, about: string, fields: LogFields, thrown?: unknown): void {
     const error = thrown === undefined ? "" : summarizeError(thrown);
     const suppressedCount = this.#throttle.pass(`${about} ${message} ${describeRootCause(thrown) ?? error}`);
     if (suppressedCount === null) return;
     const stack = thrown === undefined ? "" : formatStack(thrown);
-    this.#log("warn", message, {
+    const all = {
       ...fields,
       ...(error === "" ? {} : { error: error + bunAdvice(error) }),
       ...(stack === "" ? {} : { stack }),
       ...(suppressedCount === 0 ? {} : { repeated: suppressedCount }),
-    });
+    };
+    this.#log("warn", message, all, tag);
   }
 
   /** Keeps an attempt's error for its task, and for the overview. */

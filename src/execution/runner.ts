@@ -434,7 +434,7 @@ export class Runner implements AsyncDisposable {
       attempts,
       ...(error && { error: error.message }),
     };
-    this.#options.log("warn", describeDeadLetter(request), fields);
+    this.#options.log("warn", describeDeadLetter(request), fields, "task-outcome");
   }
 
   #onFlushed(): void {

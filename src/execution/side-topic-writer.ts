@@ -32,7 +32,6 @@ import {
   describeReason,
 } from "../records/dead-letter.ts";
 import { ABORTED_BY } from "../util/released-texts.ts";
-import { deadLetterPhrase } from "../util/log-phrases.ts";
 
 const BATCH_RECORDS_MAX = 200;
 const BATCH_BYTES_MAX = 512 * 1_024;
@@ -54,7 +53,7 @@ export function describeDeadLetter({ kind, target, reason, conflict, error }: Si
   const isAborted = reason === "poison" && error?.name === "AbortError" && error.message.startsWith(ABORTED_BY);
   const why = isAborted ? "an operator aborted it" : describeReason(reason);
   const first = conflict === null ? "" : ` (${conflict.origin}), or may have been`;
-  return `${deadLetterPhrase(kind)}${why}${first}; its record is in ${target}`;
+  return `a task is ${kind}: ${why}${first}; its record is in ${target}`;
 }
 
 /**

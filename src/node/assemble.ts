@@ -123,10 +123,10 @@ function takeLock(config: NodeConfig, { lockFile, bootId, process }: OwnProcess,
  */
 export function createThrottledLog(logger: Logger): RuntimeLog {
   const throttle = new LogThrottle(() => performance.now());
-  return (level, message, fields) => {
+  return (level, message, fields, tag) => {
     const suppressed = level === "warn" ? throttle.pass(message) : 0;
     if (suppressed !== null)
-      logger.log(level, message, suppressed === 0 ? fields : { ...fields, repeated: suppressed });
+      logger.log(level, message, suppressed === 0 ? fields : { ...fields, repeated: suppressed }, tag);
   };
 }
 

@@ -105,7 +105,7 @@ export function runtimeOptions(
     },
     ...openNodeBackends({ ...config, tasks, taskTopics: tasks.map(({ topic }) => topic) }, warn, files),
   });
-  const workLog: RuntimeLog = (level, message, fields) => own.log(level, message, fields);
+  const workLog: RuntimeLog = (level, message, fields, tag) => own.log(level, message, fields, tag);
   return { ...options, ...http, workLog, files, ...tokens, cellSecrets, signal: signal ?? options.signal };
 }
 
@@ -116,14 +116,14 @@ export function logExitingTask(): void {
 
 /** Most ids are hashed when their record is read. Those of an outbox's rows, and those kept from 0.1.0, are not. */
 function withHashedIdFields(logger: Logger): Logger {
-  return loggerTo("debug", (level, message, fields) => {
+  return loggerTo("debug", (level, message, fields, tag) => {
     const { taskId, taskIds } = fields;
     const hashed = (id: unknown): unknown => (typeof id === "string" ? hashedTaskId(id) : id);
-    logger.log(level, message, {
-      ...fields,
+    const ids = {
       ...(taskId !== undefined && { taskId: hashed(taskId) }),
       ...(Array.isArray(taskIds) && { taskIds: taskIds.map(hashed) }),
-    });
+    };
+    logger.log(level, message, { ...fields, ...ids }, tag);
   });
 }
 

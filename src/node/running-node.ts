@@ -111,7 +111,7 @@ export class RunningNode implements AsyncDisposable {
 
   /** @internal Call `startNode` instead. */
   constructor(options: RuntimeOptions) {
-    this.#options = { ...options, log: (level, message, fields) => this.#log(level, message, fields) };
+    this.#options = { ...options, log: (...line) => this.#log(...line) };
     this.#writeLog = options.log;
     this.#startLog = new StartLog(options);
     const { nodeId, minInSync, self } = options;
@@ -391,9 +391,9 @@ export class RunningNode implements AsyncDisposable {
     else this.#driver.post(event);
   }
 
-  #log(...[level, message, fields]: Parameters<RuntimeLog>): void {
+  #log(...[level, message, fields, tag]: Parameters<RuntimeLog>): void {
     if (level === "warn" && this.#core === null) this.#startingOn = message;
-    this.#writeLog(level, message, fields);
+    this.#writeLog(level, message, fields, tag);
   }
 
   #recordLag(lagMs: number): void {
@@ -413,7 +413,7 @@ export class RunningNode implements AsyncDisposable {
     this.#sampler.limits.poll(core, parts.consumption.joined, now);
     this.#adminServices?.monitor.poll(now);
     const text = this.#waits.poll(waitText(core.waits(), parts.peers), now);
-    if (text !== "") this.#log("info", text, {});
+    if (text !== "") this.#log("info", text, {}, "notice");
     if (!this.#stopping) this.#startLog.logIfReady(this, memberUrl(parts.self));
   }
 

@@ -44,7 +44,6 @@ import { inspectStoredData, keepOldIds } from "../runtime/compatibility/upgrade.
 import { refuseOtherCoordinator } from "./other-coordinator.ts";
 import { createTaskPipeline, type PipelineInputs, type TaskPipeline, type PipelineHooks } from "./task-pipeline.ts";
 import { logStart } from "./start-log.ts";
-import { GUESSES_EFFECTS } from "../util/log-phrases.ts";
 
 export interface NodeHooks extends PipelineHooks {
   readonly status: () => NodeStatus | null;
@@ -432,7 +431,8 @@ function logGuessingTopics({ tasks, log }: Pick<RuntimeOptions, "tasks" | "log">
     .map(({ topic }) => topic);
   if (topics.length === 0) return;
   const cure = 'if an effect must not repeat, add a check or onError: "unknown"';
-  log("info", `${GUESSES_EFFECTS}, in ${topics.join(", ")}; ${cure}`, {});
+  const guess = "Vouch guesses from a handler's error whether its effect happened";
+  log("info", `${guess}, in ${topics.join(", ")}; ${cure}`, {}, "notice");
 }
 
 function memberInfo(options: RuntimeOptions, peerAddress: string, httpAddress: string): MemberInfo {

@@ -11,10 +11,18 @@ export const TEXT_LENGTH_MAX = 8_000;
 export type LogLevel = keyof typeof LEVELS;
 export type LogFields = Readonly<Record<string, unknown>>;
 
-export type RuntimeLog = (level: "info" | "warn" | "error", message: string, fields: LogFields) => void;
+/**
+ * Tells `vouch dev` what a line is. A tag is never written, whereas a field would reach every user's logger.
+ *
+ * - "notice": an `info` line that a developer should see. Most others are hidden.
+ * - "task-outcome": a warning about how an attempt or a task ended, for which `vouch dev` prints a line of its own.
+ */
+export type LogTag = "notice" | "task-outcome";
+
+export type RuntimeLog = (level: "info" | "warn" | "error", message: string, fields: LogFields, tag?: LogTag) => void;
 
 export interface Logger {
-  log(level: LogLevel, message: string, fields?: LogFields): void;
+  log(level: LogLevel, message: string, fields?: LogFields, tag?: LogTag): void;
   info(message: string, fields?: LogFields): void;
   error(message: string, fields?: LogFields): void;
   with(fields: LogFields): Logger;
@@ -46,11 +54,11 @@ export function createLogger({ level, plain, write, now }: LogOptions): Logger {
 
 export function loggerTo(
   lowest: LogLevel,
-  write: (level: LogLevel, message: string, fields: LogFields) => void,
+  write: (level: LogLevel, message: string, fields: LogFields, tag?: LogTag) => void,
   base: LogFields = {},
 ): Logger {
-  const log = (level: LogLevel, message: string, fields: LogFields = {}): void => {
-    if (LEVELS[level] >= LEVELS[lowest]) write(level, message, { ...base, ...fields });
+  const log = (level: LogLevel, message: string, fields: LogFields = {}, tag?: LogTag): void => {
+    if (LEVELS[level] >= LEVELS[lowest]) write(level, message, { ...base, ...fields }, tag);
   };
   return {
     log,

@@ -2,12 +2,10 @@
  * The terminal output of `vouch dev`: coloured lines with the local time, rate-limited for each kind of line. All text
  * goes through `escapeText`, so each entry is one line.
  */
-import type { LogFields, LogLevel } from "../../util/log.ts";
+import type { LogFields, LogLevel, LogTag } from "../../util/log.ts";
 import { describeError } from "../../util/errors.ts";
 import { escapeText } from "../../util/escape.ts";
 import { numberText } from "../../text/words.ts";
-import { WAITING_FOR } from "../../util/released-texts.ts";
-import { GUESSES_EFFECTS, pausePhrase } from "../../util/log-phrases.ts";
 
 const STYLES = { plain: "", strong: "1", dim: "2", good: "32", warning: "33", error: "31" } as const;
 export type Tone = keyof typeof STYLES;
@@ -74,10 +72,10 @@ export class DevLog {
     );
   }
 
-  /** Logs a message of the node. Of the `info` messages, only a few and those that end an alarm (`over`) are shown. */
-  logNodeMessage(level: LogLevel, message: string, all: LogFields): void {
+  /** Logs a message of the node. Of the `info` messages, only notices and those that end an alarm (`over`) are shown. */
+  logNodeMessage(level: LogLevel, message: string, all: LogFields, tag?: LogTag): void {
     const { node: _, ...fields } = all;
-    if (level === "info" && fields["over"] !== true && !mattersToDeveloper(message)) return;
+    if (level === "info" && fields["over"] !== true && tag !== "notice") return;
     this.print(`${message}${fieldsText(fields)}`, LEVEL_TONES[level]);
   }
 
@@ -112,11 +110,6 @@ export class DevLog {
   #line(text: string): void {
     this.#write(`${this.#styled(clockText(Date.now()), "dim")}  ${text}\n`);
   }
-}
-
-function mattersToDeveloper(message: string): boolean {
-  if (message.startsWith(WAITING_FOR) || message.startsWith(GUESSES_EFFECTS)) return true;
-  return ["pause", "resume"].some((action) => message.endsWith(pausePhrase(action)));
 }
 
 /** The local time, with the date unless it is today's. */

@@ -85,7 +85,7 @@ function work(
   log: DevLog,
 ): Promise<ExitCode> {
   const lines = new TaskLines(tasks, log, nextCommands(folderFlags(config)));
-  const logger = loggerTo("info", (level, message, fields) => log.logNodeMessage(level, message, fields));
+  const logger = loggerTo("info", (...line) => log.logNodeMessage(...line));
   return runStoppable(logger, 0, async (stopping, exit) => {
     supervisor.enableDrain();
     try {

@@ -30,10 +30,7 @@ import { isFailureCall, readFailedTask } from "../../records/failure-call.ts";
 import { isPositionId, type TaskName } from "../../records/task-id.ts";
 import type { NextCommand } from "../operate/next-command.ts";
 import { clockText, type DevLog, fieldsText, LEVEL_TONES, sourceLocationText, type Tone } from "./dev-log.ts";
-import { FAILED_PHRASE, UNKNOWN_PHRASE, NOT_DECODED_YET, deadLetterPhrase } from "../../util/log-phrases.ts";
 
-/** Warnings of the node that this file replaces with its own lines, because they are throttled. */
-const REPLACED_WARNINGS = [FAILED_PHRASE, UNKNOWN_PHRASE, NOT_DECODED_YET, ...["dead", "parked"].map(deadLetterPhrase)];
 /** The log field `task`: topic:partition:offset. */
 const POSITION = /^(.+):(\d+):(\d+)$/;
 const ID_LENGTH_MAX = 100;
@@ -226,8 +223,8 @@ export class TaskLines {
   /**
    * Logs a line of `context.log`, or a warning of the node about one task, with the task's id in place of its position.
    */
-  #onLogLine(...[level, message, all]: Parameters<RuntimeLog>): void {
-    if (level === "warn" && REPLACED_WARNINGS.some((phrase) => message.startsWith(phrase))) return;
+  #onLogLine(...[level, message, all, tag]: Parameters<RuntimeLog>): void {
+    if (tag === "task-outcome") return; // the node throttles these, so this file prints its own
     const { task, taskId, attempt: _, ...fields } = all;
     const [, log = "", partition, offset] = POSITION.exec(typeof task === "string" ? task : "") ?? [];
     const topics = this.#node?.names.topics ?? [];

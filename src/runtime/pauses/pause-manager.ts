@@ -30,7 +30,6 @@ import { confirmedBy, nameOf, readNodes, withAck } from "./acks.ts";
 import { CancelMarkers, isCostlyToWrite } from "./cancel-markers.ts";
 import { LimitChanges } from "./limit-changes.ts";
 import { RequiredAcks } from "./required-acks.ts";
-import { pausePhrase } from "../../util/log-phrases.ts";
 
 export interface PauseManagerOptions {
   readonly coordinator: Pick<Coordinator, "readPauses" | "changePauses" | "observe" | "readInSync" | "remainingMs">;
@@ -216,7 +215,7 @@ export class PauseManager {
     this.#hasUpdate = true;
     const changed = topics.filter(({ topic, action }) => action !== (before?.get(topic)?.action ?? "resume"));
     for (const { topic, action, by, why } of changed)
-      this.#options.log("info", `topic ${topic}${pausePhrase(action)}`, action === "pause" ? { by, why } : { by });
+      this.#options.log("info", `topic ${topic} is ${action}d`, action === "pause" ? { by, why } : { by }, "notice");
     if (changed.length > 0 || before?.size !== topics.length) this.#hooks?.onChange();
   }
 

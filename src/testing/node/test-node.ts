@@ -104,7 +104,10 @@ export class TestNode implements NodeCalls {
     this.#cell = { group: config.kafkaGroupId, dedupEpoch: config.dedupEpoch };
     // Only `skip` sends ticks. Otherwise the outcomes of a test would depend on the time of day.
     const types = this.#types.map((type) => ({ ...withFewerCalls(type, config.attemptsMax), schedules: [] }));
-    const logger = loggerTo("warn", (level, ...line) => void test.call("log", level as "warn" | "error", ...line));
+    const logger = loggerTo(
+      "warn",
+      (level, message, fields) => void test.call("log", level as "warn" | "error", message, fields),
+    );
     // `runtimeOptions` would load the clients of Kafka and ZooKeeper, which takes a third of the start.
     const taskLog = openEmbeddedTaskLog({ directory: this.#folder });
     const coordinator = openEmbeddedCoordinator({ directory: this.#folder, ...config });

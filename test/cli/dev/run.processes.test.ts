@@ -115,6 +115,17 @@ test.concurrent(
   },
 );
 
+test.concurrent("a pause and a resume each get a line", async () => {
+  await using project = new Project();
+  const dev = project.dev();
+  await dev.next("Ctrl-C stops");
+  expect(await project.vouch(["pause", "payments", "--why", "outage"])).toMatchObject({ code: 0 });
+  await dev.next("topic payments is paused");
+  expect(await project.vouch(["resume", "payments"])).toMatchObject({ code: 0 });
+  await dev.next("topic payments is resumed");
+  expect(await dev.stop()).toBe(0);
+});
+
 test.concurrent("a folder or a port in use is refused, and so is a module that does not exist [long]", async () => {
   await using project = new Project();
   const dev = project.dev();
