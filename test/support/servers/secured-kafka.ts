@@ -54,7 +54,7 @@ export function documentedAcls(topic: string, group: string, cell: readonly stri
     [`${topic}.dead`, `${topic}.parked`],
     [`${group}.journal`],
   ];
-  const names = { tasks: [topic], later, deadLetters, journal, cell, group: [group], destinations: [] };
+  const names = { tasks: [topic], later, deadLetters, journal, cell, group: [group], destinations: [], failures: [] };
   return listRequiredAcls("node", names).filter(({ type }) => type !== "cluster");
 }
 
