@@ -89,9 +89,9 @@ export class SlowStart {
       this.doubleAt = Math.max(this.doubleAt, this.#plateau.until);
     }
     if (!this.#isNeeded(used)) return;
-    const msPerSlot = this.#wariness(now) * WARY_RUN_MS;
+    const fullRuns = Math.min(count, Math.max(runMs, count * RUN_MS_MIN) / WARY_RUN_MS);
     const before = Math.floor(this.#earned);
-    this.#earned += msPerSlot === 0 ? count : Math.min(count, Math.max(runMs, count * RUN_MS_MIN) / msPerSlot);
+    this.#earned += this.#wariness(now) === 0 ? count : fullRuns;
     this.#raiseTo(this.limit + Math.floor(this.#earned) - before, now);
   }
 
@@ -128,7 +128,7 @@ export class SlowStart {
     this.#lowerTo(fitting, STALL_MS, now);
   }
 
-  /** 0 in calm times, and 1 after a stall or a crash. Each further crash adds 1, and so slows the growth further. */
+  /** 0 in calm times, and 1 after a stall or a crash. Each further crash adds 1, and so slows the timer further. */
   #wariness(now: number): number {
     return now < this.#crashes.until ? this.#crashes.count : Number(this.hasOverloadedLoop(now));
   }
