@@ -29,7 +29,8 @@ test.each(["0.6.0", "today"])(
     await cell.command(["cancel", cell.name, "--waiting"]);
     await cell.send(ordersOf([...ids, ...ids, "planned"]));
     await cell.command(["resume", cell.name]);
-    const failed = ["dead", "parked"].flatMap(idsOf);
+    // The death of "planned" does not wait for its other record, which is due only tomorrow.
+    const failed = [...["dead", "parked"].flatMap(idsOf), "planned"];
     await cell.waitFor("the calls", () => failed.every((id) => calls().includes(id)));
     await cell.waitFor("the skipped calls", () => cell.output().match(/executed-.*onFailed is skipped/g)?.length === 3);
     expect(new Set(calls())).toEqual(new Set(failed));
