@@ -242,10 +242,12 @@ test("a delayed task and a dead one keep their status when the cell has forgotte
   await using own = await EmbeddedCell.open();
   await own.produce("orders", []);
   const failing = tasksOf({ execute: ({ id }) => (id === "dead" ? new FailedForGood() : undefined) });
-  const { httpAddress } = await own.start(failing, { httpListen: LOCAL, remember: 10_000 });
-  const { send, sendMany, status, wait } = createClient({ node: `http://${httpAddress}` });
+  const node = await own.start(failing, { httpListen: LOCAL, remember: 10_000 });
+  const { send, sendMany, status, wait } = createClient({ node: `http://${node.httpAddress}` });
   await send("orders", 1, { id: "delayed", runAt: Date.now() + HOUR_MS });
   for (const id of ["dead", "executed"]) await wait("orders", (await send("orders", 1, { id })).id);
+  // The index of unresolved tasks follows the journal every 2 s, and so small a window can forget an id sooner.
+  await waitUntil("the dead task's entry", () => node.status()!.openLetters?.["orders"]?.dead === 1, 30_000);
   while ((await status("orders", "executed")).state !== "unknown") {
     const sent = await sendMany(
       "orders",
