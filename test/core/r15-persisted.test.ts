@@ -3,6 +3,7 @@
  * partition's first task.
  */
 import { expect, test } from "bun:test";
+import { RECREATED_OFFSET_STEP } from "../../src/core/protocol/identity.ts";
 import { OneLeader } from "./one-leader.ts";
 import { claimOf, doubtsOf, partitionReportOf, runningCell } from "./support.ts";
 
@@ -93,6 +94,23 @@ test("R15: a recorded partition without a commit is suspect up to the log's end,
   const leader = new OneLeader({ inSync: ["y/1", "z/1"], watermarks }).activate("m/1").own("m/1", { logEnd: 6 });
   expect(leader.last("alarm")).toMatchObject({ code: "offsets-lost", partitionId: 0 });
   expect(leader.claim("m/1", claimOf(1, [0, 5, 6]))).toEqual(["doubtful", "doubtful", "granted"]);
+});
+
+test("R15: a topic that was created again has lost no commit until one of its tasks is granted", () => {
+  const watermarks = { partitions: [{ partitionId: 0, from: 0, watermark: 5 }] };
+  const leader = new OneLeader({ inSync: ["y/1", "z/1"], watermarks }).activate("m/1");
+  const start = RECREATED_OFFSET_STEP;
+  const report = { ...REPORT, position: start, logStart: start, logEnd: start };
+  const reportWithoutCommit = (): string[] => {
+    leader.report("m/1", { partitions: [report] });
+    leader.tick(100);
+    leader.acknowledgeAll();
+    return leader.all("alarm").map(({ code }) => code);
+  };
+  expect(reportWithoutCommit()).not.toContain("offsets-lost");
+  expect(reportWithoutCommit()).not.toContain("offsets-lost");
+  expect(leader.claim("m/1", claimOf(1, [start]))).toEqual(["granted"]);
+  expect(reportWithoutCommit()).toContain("offsets-lost");
 });
 
 test("R15: tasks are checked after the group's offsets and then all nodes were lost, also in a cell's first seconds", () => {

@@ -194,7 +194,8 @@ export class Owners {
     }
     if (!report.hadCommit) {
       const hasCommitted = table.watermark > table.from || leader.persisted.has(report.partitionId);
-      if (hasCommitted && !isInRecreatedTopic(report.logStart, table)) {
+      const isNew = isInRecreatedTopic(report.logStart, table) || (lost === null && isUnusedSinceRecreation(table));
+      if (hasCommitted && !isNew) {
         leader.ctx.alarm(
           "offsets-lost",
           report.partitionId,
@@ -263,6 +264,11 @@ export class Owners {
 /** Such a topic has no commit, and the offsets before it never had records. Its owner raises an alarm of its own. */
 function isInRecreatedTopic(offset: number, { watermark }: PartitionTable): boolean {
   return Math.floor(offset / RECREATED_OFFSET_STEP) > Math.floor(watermark / RECREATED_OFFSET_STEP);
+}
+
+/** The table has jumped to a recreated topic. A rebalance can bring another report before the first commit there. */
+function isUnusedSinceRecreation({ watermark, top }: PartitionTable): boolean {
+  return watermark > 0 && watermark % RECREATED_OFFSET_STEP === 0 && top <= watermark;
 }
 
 function describeDoubts({ watermark, lostEnd }: PartitionTable, lost: LostPartition | null): string {
