@@ -344,6 +344,28 @@ export interface TaskDefinition<T = unknown, Topic extends string = string, Cont
 /** The default export of a task module. */
 export type Tasks = TaskDefinition | readonly TaskDefinition[];
 
+/**
+ * A definition whose handlers declare a narrower context, such as `HandlerContext<Shop>`. An overload of `defineTasks`
+ * for it would turn every mistake into "No overload matches this call".
+ */
+type AnnotatedDefinition<T, Topic extends string, App> = Omit<
+  TaskDefinition<T, Topic, HandlerContext<App>, App>,
+  "execute" | "check" | "onFailed"
+> & {
+  execute: AnnotatedHandler<Task<T>, App, unknown>;
+  check?: AnnotatedHandler<Task<T>, App, CheckAnswer | PromiseLike<CheckAnswer>>;
+  onFailed?: AnnotatedHandler<TaskFailure<T>, App, unknown>;
+};
+
+/**
+ * TypeScript takes no parameter types from signatures whose type parameters differ. So a handler without annotations
+ * still gets `YieldingContext`.
+ */
+type AnnotatedHandler<Subject, App, Result> = {
+  handle(subject: Subject, context: HandlerContext<App>): Result;
+  handle<_Unused>(subject: Subject, context: HandlerContext<App>): Result;
+}["handle"];
+
 /** With a schema, `decode` may return anything. */
 export interface SchemaDefinition<
   Schema extends StandardSchema,
@@ -399,26 +421,7 @@ export function defineTasks<Schema extends StandardSchema, Topic extends string 
  * ```
  */
 export function defineTasks<T = unknown, Topic extends string = string, App = unknown>(
-  definition: TaskDefinition<T, Topic, YieldingContext<App>, App>,
-): TaskDefinition<T, Topic, ContextFor<App>, App>;
-/**
- * Defines tasks whose handler declares its context as a narrower `HandlerContext`.
- * @example
- * ```ts
- * import { defineTasks, type HandlerContext } from "vouch";
- *
- * export default defineTasks<{ cents: number }>({
- *   topic: "prices",
- *   setup: () => ({ currency: "EUR" }),
- *   execute({ payload }, { app, log }: HandlerContext<{ currency: string }>) {
- *     log.info(`${payload.cents / 100} ${app.currency}`);
- *   },
- *   onUnknown: "execute",
- * });
- * ```
- */
-export function defineTasks<T = unknown, Topic extends string = string, App = unknown>(
-  definition: TaskDefinition<T, Topic, HandlerContext<App>, App>,
+  definition: TaskDefinition<T, Topic, YieldingContext<App>, App> | AnnotatedDefinition<T, Topic, App>,
 ): TaskDefinition<T, Topic, ContextFor<App>, App>;
 export function defineTasks(definition: TaskDefinition): TaskDefinition {
   return definition;
