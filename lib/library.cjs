@@ -339,7 +339,7 @@ function bunAdvice(thrown) {
     return "";
   return `; if this code works after tsc, as entities that refer to each other do, give the compiled module in dist/, or ${IN_NODE}`;
 }
-var VouchError, ConfigurationError, TaskModuleError, NewerFormatError, TopicRefusedError, RecordRefusedError, NO_TEXT = "something was thrown that has no text", MESSAGE_LENGTH_MAX = 1e5, JSON_VALUES_MAX = 1000, CAUSES_MAX = 32, SUMMARY_LENGTH_MAX = 500, STACK_LENGTH_MAX = 2000, IN_NODE = "run the handlers in Node.js with vouch/http", NEEDS_COMPILER, NEEDS_NODE;
+var TO_DO = "; to do: ", VouchError, ConfigurationError, TaskModuleError, NewerFormatError, TopicRefusedError, RecordRefusedError, NO_TEXT = "something was thrown that has no text", MESSAGE_LENGTH_MAX = 1e5, JSON_VALUES_MAX = 1000, CAUSES_MAX = 32, SUMMARY_LENGTH_MAX = 500, STACK_LENGTH_MAX = 2000, IN_NODE = "run the handlers in Node.js with vouch/http", NEEDS_COMPILER, NEEDS_NODE;
 var init_errors = __esm(() => {
   init_values();
   VouchError = class VouchError extends Error {
@@ -3759,10 +3759,7 @@ var init_acls = __esm(() => {
   ];
 });
 
-// src/util/log-phrases.ts
-var CREATE_TOPIC = "create topic";
-
-// src/task-log/kafka/client/kafka-errors.ts
+// src/task-log/error-codes.ts
 function errorCodes(thrown) {
   const codes = [];
   let current = thrown;
@@ -3775,6 +3772,13 @@ function errorCodes(thrown) {
   }
   return codes;
 }
+function mayLackTopic(thrown) {
+  const codes = errorCodes(thrown);
+  return codes.includes("UNKNOWN_TOPIC_OR_PARTITION") || codes.includes("KafkaJSTopicMetadataNotLoaded");
+}
+var CAUSES_MAX2 = 10;
+
+// src/task-log/kafka/client/kafka-errors.ts
 function withCode(...known) {
   return (thrown) => errorCodes(thrown).some((code) => known.includes(code));
 }
@@ -3787,8 +3791,8 @@ function writeAdvice(topic, thrown) {
     return `raise max.message.bytes of ${topic}`;
   if (lacksReplicas(thrown))
     return `bring the replicas of ${topic} back, or lower its min.insync.replicas`;
-  if (has("UNKNOWN_TOPIC_OR_PARTITION", "KafkaJSTopicMetadataNotLoaded"))
-    return `${CREATE_TOPIC} ${topic} (${createCommand(topic)})`;
+  if (mayLackTopic(thrown))
+    return `create topic ${topic} (${createCommand(topic)})`;
   if (has("TOPIC_AUTHORIZATION_FAILED"))
     return `allow this user ${formatAcl({ operation: "Write", type: "topic", name: topic })}`;
   if (has("CLUSTER_AUTHORIZATION_FAILED"))
@@ -3803,7 +3807,7 @@ function toVouchError(what, thrown, advice = "") {
   if (thrown instanceof VouchError)
     return thrown;
   const isRetriable = isTransient(thrown) || isProducerRefused(thrown);
-  const toDo = advice === "" ? "" : `; to do: ${advice}`;
+  const toDo = advice === "" ? "" : TO_DO + advice;
   const message = `${what}: ${describeError(thrown)}${toDo}`;
   return new VouchError(isRetriable ? "unavailable" : "task-log", message, { cause: thrown });
 }
@@ -3814,7 +3818,7 @@ function toWriteError(topic, thrown) {
   const isWholeTopic = !error.retriable && (isAccessDenied(thrown) || isUnknownTopic(thrown));
   return isWholeTopic ? new TopicRefusedError(error.message, { cause: thrown }) : error;
 }
-var CAUSES_MAX2 = 10, ACCESS_DENIED_CODES, isAccessDenied, isNonRetriable, isUnreachable, isTimedOut, isBusy, isStaleMetadata, isProducerRefused, isGroupUsedByOthers, isNotOffered, lacksReplicas, isTooLarge, isInvalidRecord, isUnknownTopic, isUnknownGroup;
+var ACCESS_DENIED_CODES, isAccessDenied, isNonRetriable, isUnreachable, isTimedOut, isBusy, isStaleMetadata, isProducerRefused, isGroupUsedByOthers, isNotOffered, lacksReplicas, isTooLarge, isInvalidRecord, isUnknownTopic, isUnknownGroup;
 var init_kafka_errors = __esm(() => {
   init_errors();
   init_acls();
@@ -4518,20 +4522,23 @@ class ConnectionLogin {
   }
   #failure(cause, isRetriable) {
     const { connection, address, health } = this.#parts;
-    const message = `${LOGIN_FAILED}: ${cause}`;
+    const message = `authentication failed: ${cause}`;
     health.recordRefusal(address, message);
-    if (!isRetriable && !health.hasWorked)
-      return new import_errors18.KafkaJSSASLAuthenticationError(message);
-    connection.logError(message);
-    return new import_errors18.KafkaJSConnectionError(message);
+    const isOutage = isRetriable || health.hasWorked;
+    if (isOutage)
+      connection.logError(message);
+    const error = isOutage ? new import_errors18.KafkaJSConnectionError(message) : new import_errors18.KafkaJSSASLAuthenticationError(message);
+    loginFailures.add(error);
+    return error;
   }
 }
-var import_errors18, LOGIN_FAILED = "authentication failed", RENEW_EARLY_MS_MAX = 1e4, LOGINS_APART_MS = 1200, RATE_LIMITED, isIllegalState, isOtherMechanism;
+var import_errors18, loginFailures, RENEW_EARLY_MS_MAX = 1e4, LOGINS_APART_MS = 1200, RATE_LIMITED, isIllegalState, isOtherMechanism;
 var init_kafkajs_login = __esm(() => {
   init_errors();
   init_tls_files();
   init_kafka_errors();
   import_errors18 = require("kafkajs/src/errors");
+  loginFailures = new WeakSet;
   RATE_LIMITED = /too many (connect|request)|rate exceeded/i;
   isIllegalState = withCode("ILLEGAL_SASL_STATE");
   isOtherMechanism = withCode("UNSUPPORTED_SASL_MECHANISM");

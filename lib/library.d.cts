@@ -22,6 +22,25 @@ export declare const ALARM_NAMES: readonly ["calls-lost", "clock", "commit-fatal
 
 export declare type AlarmName = (typeof ALARM_NAMES)[number];
 
+/**
+ * A definition whose handlers declare a narrower context, such as `HandlerContext<Shop>`. An overload of `defineTasks`
+ * for it would turn every mistake into "No overload matches this call".
+ */
+export declare type AnnotatedDefinition<T, Topic extends string, App> = Omit<TaskDefinition<T, Topic, HandlerContext<App>, App>, "execute" | "check" | "onFailed"> & {
+    execute: AnnotatedHandler<Task<T>, App, unknown>;
+    check?: AnnotatedHandler<Task<T>, App, CheckAnswer | PromiseLike<CheckAnswer>>;
+    onFailed?: AnnotatedHandler<TaskFailure<T>, App, unknown>;
+};
+
+/**
+ * TypeScript takes no parameter types from signatures whose type parameters differ. So a handler without annotations
+ * still gets `YieldingContext`.
+ */
+export declare type AnnotatedHandler<Subject, App, Result> = {
+    handle(subject: Subject, context: HandlerContext<App>): Result;
+    handle<_Unused>(subject: Subject, context: HandlerContext<App>): Result;
+}["handle"];
+
 /** What the types of sending need of a task definition. */
 export declare interface AnyDefinition {
     readonly topic: string;
@@ -356,25 +375,7 @@ export declare function defineTasks<Schema extends StandardSchema, Topic extends
  * });
  * ```
  */
-export declare function defineTasks<T = unknown, Topic extends string = string, App = unknown>(definition: TaskDefinition<T, Topic, YieldingContext<App>, App>): TaskDefinition<T, Topic, ContextFor<App>, App>;
-
-/**
- * Defines tasks whose handler declares its context as a narrower `HandlerContext`.
- * @example
- * ```ts
- * import { defineTasks, type HandlerContext } from "vouch";
- *
- * export default defineTasks<{ cents: number }>({
- *   topic: "prices",
- *   setup: () => ({ currency: "EUR" }),
- *   execute({ payload }, { app, log }: HandlerContext<{ currency: string }>) {
- *     log.info(`${payload.cents / 100} ${app.currency}`);
- *   },
- *   onUnknown: "execute",
- * });
- * ```
- */
-export declare function defineTasks<T = unknown, Topic extends string = string, App = unknown>(definition: TaskDefinition<T, Topic, HandlerContext<App>, App>): TaskDefinition<T, Topic, ContextFor<App>, App>;
+export declare function defineTasks<T = unknown, Topic extends string = string, App = unknown>(definition: TaskDefinition<T, Topic, YieldingContext<App>, App> | AnnotatedDefinition<T, Topic, App>): TaskDefinition<T, Topic, ContextFor<App>, App>;
 
 export declare type DefinitionOf<Tasks> = Tasks extends readonly (infer Definition)[] ? Definition : Tasks;
 
