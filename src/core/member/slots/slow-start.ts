@@ -55,7 +55,8 @@ export class SlowStart {
   /** Null while the limit is below the plateau. */
   #plateau: { readonly until: number; readonly hasSeenEnd: boolean } | null = null;
   /** The handlers that have ended since the topic last lost slots, and their total time. */
-  #runs = { count: 0, ms: 0 };
+  #runs = 0;
+  #totalRunMs = 0;
   #crashes = { count: 0, until: -Infinity };
 
   constructor(first: number, most: number) {
@@ -70,8 +71,8 @@ export class SlowStart {
 
   /** `count` handlers have ended, after `runMs` in total. `used` includes the slots that become free now. */
   handlersEnded(count: number, runMs: number, used: number, now: number): void {
-    this.#runs.count += count;
-    this.#runs.ms += runMs;
+    this.#runs += count;
+    this.#totalRunMs += runMs;
     this.#earnSlots(count, runMs, used, now);
   }
 
@@ -146,14 +147,13 @@ export class SlowStart {
 
   /** It takes as many runs as the plateau would have shown. */
   get #hasShortRuns(): boolean {
-    const { count, ms } = this.#runs;
-    return count >= PLATEAU_SLOTS && ms <= count * SHORT_RUN_MS;
+    return this.#runs >= PLATEAU_SLOTS && this.#totalRunMs <= this.#runs * SHORT_RUN_MS;
   }
 
   #lowerTo(slots: number, holdMs: number, now: number): void {
     this.limit = Math.min(this.limit, Math.max(1, slots));
     if (this.limit < PLATEAU_SLOTS) this.#plateau = null;
-    this.#runs = { count: 0, ms: 0 };
+    this.#runs = this.#totalRunMs = 0;
     this.#harmless = Math.min(this.#harmless, this.limit);
     this.#heldUntil = Math.max(this.#heldUntil, now + holdMs);
     this.#setTimer(now + this.#wariness(now) * WARY_DOUBLE_MS);
