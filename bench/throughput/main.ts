@@ -65,6 +65,7 @@ const rows = wanted
 {
   await using stage = await openStage(values.profile);
   await fillTopic(stage.log, records, named ? "numbered" : "none");
+  await take(stage, { ...rows[0]!, name: "warm-up" }); // otherwise the first row alone would pay for a cold broker
   for (let round = 0; round < rounds; round++) {
     // Every other round runs in reverse order. Otherwise each contestant would always run after the same one.
     for (const row of round % 2 === 0 ? rows : rows.toReversed()) row.samples.push(await take(stage, row));
