@@ -164,6 +164,21 @@ test("R23g: kills from outside park no task in doubt that only waits for a slot"
   });
 });
 
+test.each([1, 2])("R21: after %i kills, handlers that only wait get their slots before the first one ends", (kills) => {
+  inCell({ healthyMs: 58_000 }, (cell) => {
+    const [name] = cell.names as [string];
+    for (let killed = 0; killed < kills; killed++) {
+      const backAt = cell.now + 15_000;
+      cell.fault("kill", name);
+      cell.kill(name);
+      supervise(cell, () => cell.now >= backAt);
+    }
+    for (let i = 0; i < 80; i++) cell.produce(0, `task-${i}`, 1);
+    supervise(cell, () => cell.runs.length === 80);
+    expect(cell.runs.filter(({ outcome }) => outcome === "running")).toHaveLength(80);
+  });
+});
+
 /** The tasks that a killed process was running or about to start, as its last commits say. */
 function crashedTasks(cell: Simulation): Set<string> {
   const killed = new Set<number>();

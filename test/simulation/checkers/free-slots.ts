@@ -8,7 +8,8 @@
  * 3. Is the task free of all limits (`#isLimited`): pauses, slots, rates, its key, and the read-ahead?
  *
  * If all three answers stay yes for `PATIENCE_MS` and the task does not start, V10 fails. For example, a retry is due
- * at 10 s while one of three slots is in use, and has not started at 16 s.
+ * at 10 s while one of three slots is in use, and has not started at 16 s. After a crash, a node need only use the
+ * slots that slow start must have given it by then (after-crashes.ts).
  *
  * A task is not judged after an operator's decision about it. `bun run simulate` prints the share of judged starts.
  */
@@ -17,6 +18,7 @@ import { isTickOffset } from "../../../src/records/tick.ts";
 import type { HistoryEvent, HistoryEventOf } from "../history.ts";
 import type { Observer, Run, World } from "../observer.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
+import { afterCrashesOf } from "./after-crashes.ts";
 import { shared, violated } from "./checker.ts";
 import { DueRecords } from "./due-records.ts";
 import { waitAt } from "./liveness.ts";
@@ -43,6 +45,7 @@ class FreeSlots implements Observer {
   readonly #limits: ReturnType<typeof operatorLimitsOf>;
   readonly #order: ReturnType<typeof keyWaitsOf>;
   readonly #refusedCalls: ReturnType<typeof refusedCallsOf>;
+  readonly #afterCrashes: ReturnType<typeof afterCrashesOf>;
   /** Since when each task could have started. Each start of another task moves this time by one claim and commit. */
   #idleSince = new Map<UnfinishedTask, number>();
   readonly #paused = new Set<number>();
@@ -70,6 +73,7 @@ class FreeSlots implements Observer {
     this.#limits = operatorLimitsOf(world);
     this.#order = keyWaitsOf(world);
     this.#refusedCalls = refusedCallsOf(world);
+    this.#afterCrashes = afterCrashesOf(world);
   }
 
   onHistory(event: HistoryEvent): void {
@@ -119,7 +123,8 @@ class FreeSlots implements Observer {
       const since = Math.min(now, (before.get(task) ?? now) + busyMs);
       this.#idleSince.set(task, since);
       // A new owner begins the back-off anew.
-      if (now - Math.max(since, this.#working.changedAt + this.#tasks.backoffMs(task)) <= PATIENCE_MS) continue;
+      const lateMs = now - Math.max(since, this.#working.changedAt + this.#tasks.backoffMs(task)) - PATIENCE_MS;
+      if (lateMs <= 0 || this.#awaitsSlowStart(task, uses, lateMs)) continue;
       const waits = task.hasMoved
         ? "it has moved"
         : task.positions.map(({ partition, offset }) => waitAt(this.#world, partition, offset)).join(", ");
@@ -234,7 +239,7 @@ class FreeSlots implements Observer {
   }
 
   #isLimited(task: UnfinishedTask, uses: readonly SlotUse[]): boolean {
-    const { settings, owner, groupMembers } = this.#world;
+    const { settings } = this.#world;
     if (this.#paused.has(task.topic) || this.#mayBeUnread(task, uses)) return true;
     const ofTopic = uses.filter(({ topic }) => topic === task.topic);
     if (
@@ -242,10 +247,7 @@ class FreeSlots implements Observer {
       this.#isReached(this.#limits.strictest(task.topic), ofTopic)
     )
       return true;
-    // Any node may get a task that has moved.
-    const nodes = task.hasMoved
-      ? groupMembers.map(({ name }) => name)
-      : task.positions.map(({ partition }) => owner[partition]);
+    const nodes = this.#nodesOf(task);
     if (nodes.some((node) => this.#isFull(task, node, uses) || this.#refusedCalls.holdsBack(task.topic, node)))
       return true;
     return task.positions.some(({ partition, offset, key }) => {
@@ -258,6 +260,18 @@ class FreeSlots implements Observer {
       if (ofKey.length + suspects >= (settings.perKey?.concurrency ?? Infinity)) return true;
       return this.#isReached(settings.perKey, ofKey) || this.#order.isBehind(partition, offset);
     });
+  }
+
+  /** Any node may get a task that has moved. */
+  #nodesOf({ hasMoved, positions }: UnfinishedTask): (string | null | undefined)[] {
+    const { owner, groupMembers } = this.#world;
+    return hasMoved ? groupMembers.map(({ name }) => name) : positions.map(({ partition }) => owner[partition]);
+  }
+
+  #awaitsSlowStart(task: UnfinishedTask, uses: readonly SlotUse[], waitedMs: number): boolean {
+    return this.#nodesOf(task).some((node) =>
+      this.#isFull(task, node, uses, this.#afterCrashes.slotsMin(node ?? "", waitedMs)),
+    );
   }
 
   #isReached(limit: Limit | null | undefined, uses: readonly SlotUse[]): boolean {
@@ -305,13 +319,18 @@ class FreeSlots implements Observer {
    * Whether the node may have no slot for this task. One slot is kept for the other topic, and a tenth of the slots for
    * untried tasks. Checks have their own limit (R21).
    */
-  #isFull(task: UnfinishedTask, node: string | null | undefined, all: readonly SlotUse[]): boolean {
+  #isFull(
+    task: UnfinishedTask,
+    node: string | null | undefined,
+    all: readonly SlotUse[],
+    slotsMax = Infinity,
+  ): boolean {
     const { concurrency, topicConcurrency, newPartitions, checkConcurrency } = this.#world.settings;
     const uses = all.filter((use) => use.node === node);
     const topics = newPartitions > 0 ? 2 : 1;
     const mayBeTried = this.#world.runsByTask.has(task.id) || this.#working.doubtedAt >= task.producedAt;
     const usable = (slots: number): number => Math.max(1, mayBeTried ? slots - Math.ceil(slots / 10) : slots);
-    const topicSlots = Math.min(topicConcurrency, this.#limits.strictest(task.topic).concurrency ?? Infinity);
+    const topicSlots = Math.min(slotsMax, topicConcurrency, this.#limits.strictest(task.topic).concurrency ?? Infinity);
     const checks = Math.min(checkConcurrency, Math.ceil(concurrency / 2)) / topics;
     return (
       (mayBeTried && uses.some(({ taskId }) => this.#mayRunApart(task.id, taskId))) ||

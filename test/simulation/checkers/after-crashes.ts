@@ -1,0 +1,42 @@
+/**
+ * How many slots R21 promises in a process that follows crashes, for V10 (free-slots.ts). It counts the crashes in the
+ * history, and takes its numbers from the rule, not from the product's code.
+ */
+import type { HistoryEvent } from "../history.ts";
+import type { Observer, World } from "../observer.ts";
+import { shared } from "./checker.ts";
+
+const DOUBLE_MS = 5_000;
+const WARY_MS = 120_000;
+const CRASHES_MAX = 4;
+
+class AfterCrashes implements Observer {
+  readonly #world: World;
+  readonly #nodes = new Map<string, { crashesInRow: number; startedAt: number }>();
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  onHistory(event: HistoryEvent): void {
+    if (event.type !== "process") return;
+    const node = this.#nodes.getOrInsert(event.node, { crashesInRow: 0, startedAt: 0 });
+    if (event.what === "started") node.startedAt = event.at;
+    else if (event.what === "exited" && event.detail.startsWith("drained")) node.crashesInRow = 0;
+    else if (event.what === "exited" || event.what === "killed") node.crashesInRow++;
+  }
+
+  /**
+   * The fewest slots of a topic whose tasks have waited on this node for `waitedMs`. After two crashes, these are 4 at
+   * first, 8 after 10 s, and 16 after 20 s. Infinity if no crash limits them.
+   */
+  slotsMin(name: string, waitedMs: number): number {
+    const { now, settings } = this.#world;
+    const { crashesInRow = 0, startedAt = 0 } = this.#nodes.get(name) ?? {};
+    const crashes = Math.min(CRASHES_MAX, crashesInRow);
+    if (crashes === 0 || now - waitedMs >= startedAt + crashes * WARY_MS) return Infinity;
+    return settings.limits.slowStartSlots * 2 ** Math.floor(waitedMs / (crashes * DOUBLE_MS));
+  }
+}
+
+export const afterCrashesOf = shared((world) => new AfterCrashes(world));
