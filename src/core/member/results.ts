@@ -14,6 +14,7 @@ import { JournalOutcome } from "../protocol/outcomes.ts";
 import { NO_RUNS } from "../protocol/runs.ts";
 import { LastRunEnd } from "../protocol/messages.ts";
 import { parksOrDropsUnknownRuns } from "../protocol/settings.ts";
+import { outageAgeMs } from "./retries/outage.ts";
 import { attemptFailed, errorReturned, type Failure, snooze, snoozeInDoubt } from "./retries/retries.ts";
 import { breakerKey } from "./scheduler/keys/breaker-condition.ts";
 import { moveToSideTopic } from "./side-topics.ts";
@@ -165,7 +166,8 @@ function endRevokedAttempt(state: MemberState, results: EventOf<"results">, i: n
   // A failure in an outage uses no attempt. But the new owner learns only of attempts, so a run that may have repeated
   // an effect uses one, unless that would make the task dead.
   const mustCount = mayRepeatEffect && order !== "key" && task.attempts + 1 < attemptsMax;
-  const isUncounted = isOutage && !isGuess && !mustCount && outageMaxMs > 0;
+  const hasTimeLeft = outageAgeMs(state, partitionId, task.uncountedRetries?.since) < outageMaxMs;
+  const isUncounted = isOutage && !isGuess && !mustCount && hasTimeLeft;
   const openRun = outcome === AttemptResult.unknown ? LastRunEnd.unknown : LastRunEnd.threw;
   const isInDoubt =
     outcome === AttemptResult.unknown || outcome === AttemptResult.threw || outcome === AttemptResult.snoozedInDoubt;

@@ -123,6 +123,32 @@ test.each(["before", "during"])(
   },
 );
 
+test.each([
+  [60_000, 0],
+  [1_000, 1],
+])(
+  "with outageMaxMs %d, a refusal after 2 s of outage uses %d attempts, also in a rebalance",
+  (outageMaxMs, attempts) => {
+    const member = granted(1, { topic: { outageMaxMs } });
+    const ends = {
+      offsets: Float64Array.of(0),
+      outcomes: Uint8Array.of(AttemptResult.failure),
+      runMs: Uint32Array.of(0),
+    };
+    const errorHints = new Map([[0, { retryAfterMs: 2_000 }]]);
+    const refuse = () => member.step({ type: "results", partitionId: 0, ...ends, handlerMs: 0, errorHints });
+    refuse();
+    member.tick(2_000);
+    member.claim();
+    member.answerAll();
+    expect(member.started).toEqual([0, 0]);
+    member.barrier();
+    refuse();
+    member.own().deliver(0, 1);
+    expect(member.partition.attemptsOf(0)).toBe(attempts);
+  },
+);
+
 test("a rebalance keeps the pause of a task whose effect must settle before it moves to `.later`", () => {
   const member = granted(1, { topic: { effectSettleMs: 2_000 } });
   const ends = { offsets: Float64Array.of(0), outcomes: Uint8Array.of(AttemptResult.threw), runMs: Uint32Array.of(0) };

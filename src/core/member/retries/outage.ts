@@ -7,6 +7,7 @@
  * time, the **probe**, tries the service.
  * `retries.ts` asks here after a failure, and `starts.ts` when a retry is due.
  */
+import type { PartitionId } from "../../protocol/identity.ts";
 import { JournalOutcome } from "../../protocol/outcomes.ts";
 import { parksOrDropsUnknownRuns } from "../../protocol/settings.ts";
 import { staysInPlace } from "../partition/order.ts";
@@ -19,11 +20,13 @@ import type { MemberState } from "../state/state.ts";
 export const MOVED_WAIT_MS_MIN = 1_000;
 
 /** For how long the task has been in an outage. An operator's pause of the topic starts this time anew. */
-export function timeInOutageMs({ ctx, slots }: MemberState, partition: PartitionState, offset: number): number {
-  return (
-    ctx.now -
-    slots.paused.countsFrom(partition.partitionId, partition.waits.uncountedRetries.get(offset)?.since ?? ctx.now)
-  );
+export function timeInOutageMs(state: MemberState, partition: PartitionState, offset: number): number {
+  return outageAgeMs(state, partition.partitionId, partition.waits.uncountedRetries.get(offset)?.since);
+}
+
+/** The same, from the time of the task's first uncounted retry. */
+export function outageAgeMs({ ctx, slots }: MemberState, partitionId: PartitionId, since: number = ctx.now): number {
+  return ctx.now - slots.paused.countsFrom(partitionId, since);
 }
 
 /**
