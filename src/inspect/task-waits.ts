@@ -225,8 +225,9 @@ function attemptText({ state, partition, offset }: WaitContext): string {
 }
 
 function nextCheckText({ state, partition, offset }: WaitContext): string {
-  const next = partition.doubts.get(offset)!.checkAttempts + 1;
-  return `check ${next} of ${state.ctx.settings.checkAttemptsMax}: the last one gave no usable answer`;
+  const { checkAttempts, checksUnanswered } = partition.doubts.get(offset)!;
+  if (checksUnanswered > 0) return "the next check: the last one threw or timed out";
+  return `check ${checkAttempts + 1} of ${state.ctx.settings.checkAttemptsMax}: the last one gave no usable answer`;
 }
 
 /** By the leader's last verdict: why a task is still in doubt. */

@@ -6,7 +6,7 @@ import { coreStatus } from "../../src/inspect/read-core-status.ts";
 import { Heap } from "./heap.ts";
 import { NodeCore } from "../../src/core/node.ts";
 import type { CoreEffect } from "../../src/core/protocol/effects.ts";
-import { AttemptResult, type CheckAnswer, type CoreEvent } from "../../src/core/protocol/events.ts";
+import { AttemptResult, type CheckResult, type CoreEvent } from "../../src/core/protocol/events.ts";
 import {
   nodeIdOf,
   type Incarnation,
@@ -148,7 +148,7 @@ export class Cell {
   groupGeneration = 0;
   /** How long a run takes, and how it ends. With "hang" the test must call `end`. */
   handler: (run: Run) => { ms: number; outcome: "success" | "failure" | "threw" | "unknown" | "hang" };
-  check: (taskId: string, node: string) => CheckAnswer;
+  check: (taskId: string, node: string) => CheckResult;
   checkMs = 1;
   dropMessage: (from: string, to: string, message: PeerMessage) => boolean = () => false;
   /** Messages of one link and direction always keep their order. */

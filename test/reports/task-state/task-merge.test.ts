@@ -1,5 +1,6 @@
 import { coreStatus } from "../../../src/inspect/read-core-status.ts";
 import { expect, test } from "bun:test";
+import type { CheckResult } from "../../../src/core/protocol/events.ts";
 import { LATER_FROM } from "../../../src/core/protocol/identity.ts";
 import type { Doubt } from "../../../src/core/member/partition/doubt.ts";
 import { lookUpTask } from "../../../src/inspect/find-task.ts";
@@ -245,7 +246,7 @@ test("after a proven death the check runs only when the effects had time to sett
 
 test("an adopted task is reported with its checks", () => {
   const cell = running({ settings: { checkBackoffMs: 8_000 } });
-  let answer: "unknown" | "executed" = "unknown";
+  let answer: CheckResult = "unknown";
   cell.check = () => answer;
   cell.crash("owner");
   cell.proveDeath("owner");
@@ -260,6 +261,9 @@ test("an adopted task is reported with its checks", () => {
   });
   expect(adopted.waitsFor).toBe("check 2 of 3: the last one gave no usable answer");
   expect(adopted.withinMs).toBeGreaterThan(1_000);
+  answer = "none";
+  cell.until("a check that throws", () => doubt()?.lastCheckResult === "none");
+  expect(one(cell, "order-1").waitsFor).toBe("the next check: the last one threw or timed out");
   answer = "executed";
   cell.until("settled", () => doubt() === undefined);
   expect(one(cell, "order-1")).toMatchObject({ state: "finished", live: null });
