@@ -314,8 +314,8 @@ function tokenOf({ values, origins }: Loaded<typeof askOptions>): string {
   return values.readTokenFile === "" ? "" : readTokenFrom(values.readTokenFile, "read");
 }
 
-/** A violation begins with the place where the value was found. These are Kafka's variables and keys in a file. */
-const OF_KAFKA_SETTING = /^((VOUCH_)?KAFKA_|kafka[A-Z]\w* in )/;
+/** A violation begins with the option's name as it was given. These are Kafka's variables and keys in a file. */
+const OF_KAFKA_SETTING = /^((VOUCH_)?KAFKA_|kafka[A-Z])/;
 
 /**
  * Kafka's options count only if the command reads the cell's topic. Otherwise, their variables may be another
