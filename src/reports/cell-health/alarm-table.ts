@@ -153,7 +153,7 @@ export const ALARMS: Readonly<Record<AlarmName, AlarmDescription>> = {
   rights: {
     level: "error",
     headline: "The Kafka user of {nodes} lacks {subjects}",
-    advice: "Allow it; vouch doctor --print gives the commands.",
+    advice: "Add the ACL; vouch doctor --print gives the commands.",
     cause:
       "The node's Kafka user lacks an [ACL](../operate/security.md#kafka-acls). Tasks that need it wait. A node " +
       "checks its ACLs every 30 s, and needs no restart.",
@@ -296,7 +296,7 @@ export const ALARMS: Readonly<Record<AlarmName, AlarmDescription>> = {
   clock: {
     level: "warning",
     headline: "The clock of {subjects} is wrong",
-    advice: "Set it, and run a time service.",
+    advice: "Set the clock, and run a time service.",
     cause:
       "A node's clock differs by more than 3 s from the median of all nodes' clocks, by which delayed tasks are " +
       "due.",
@@ -304,7 +304,7 @@ export const ALARMS: Readonly<Record<AlarmName, AlarmDescription>> = {
   "kafka-login": {
     level: "error",
     headline: "Authentication at Kafka fails on {nodes}",
-    advice: "Mend the certificate, the password or the source of tokens.",
+    advice: "Correct the certificate, the password or the source of tokens.",
     cause:
       "New connections to Kafka fail because of a certificate, a password or a token. When the open ones end, the " +
       "node waits as in an outage. A TLS proxy whose broker is down can look like a refused client certificate.",
