@@ -391,19 +391,6 @@ var init_errors = __esm(() => {
 function defineTasks(definition) {
   return definition;
 }
-function isUserDefined({ failuresOf }) {
-  return failuresOf === undefined;
-}
-function guessesFromErrors({ check, onError }) {
-  return check === null && onError !== "unknown";
-}
-
-class TaskIdProblem {
-  message;
-  constructor(message) {
-    this.message = message;
-  }
-}
 
 // src/core/collections/recent-map.ts
 class RecentMap {
@@ -6580,6 +6567,21 @@ var CLOSE_TIMEOUT_MS = 30000, SLOW_SETUP_MS = 1e4;
 var init_apps = __esm(() => {
   init_errors();
 });
+
+// src/api/task-type.ts
+function isUserDefined({ failuresOf }) {
+  return failuresOf === undefined;
+}
+function guessesFromErrors({ check, onError }) {
+  return check === null && onError !== "unknown";
+}
+
+class TaskIdProblem {
+  message;
+  constructor(message) {
+    this.message = message;
+  }
+}
 
 // src/api/relay.ts
 var START_RELAY;

@@ -2,7 +2,7 @@
  * The interface through which `src/admin` uses a node that has started. `src/node` implements it. A feature does not
  * take all of it, but declares what it needs with `NodeWith`.
  */
-import type { TaskType } from "../api/define.ts";
+import type { TaskType } from "../api/task-type.ts";
 import type { Coordinator, MemberInfo } from "../coordinator/coordinator.ts";
 import type { Remembered } from "../core/journal/id-memory.ts";
 import type { CoreEvent } from "../core/protocol/events.ts";

@@ -2,7 +2,7 @@
  * Runs `setup` and `close` of the task definitions. An "app" is what a `setup` returns, such as a connection pool;
  * handlers get it as `context.app`. Nodes, `vouch/http` and the test tools call `openApps` before they run any task.
  */
-import type { AppSlot, TaskType } from "./define.ts";
+import type { AppSlot, TaskType } from "./task-type.ts";
 import { bunAdvice, describeError, describeSourceLocation, TaskModuleError, VouchError } from "../util/errors.ts";
 import { endsWithin } from "../util/waiting.ts";
 

@@ -6,7 +6,7 @@ import { writeSync } from "node:fs";
 import { restartIfNeeded } from "../config/bun-variables.ts";
 import type { NodeConfig } from "../config/option-table.ts";
 import { classOf, codeOf, describeError, formatStack } from "../util/errors.ts";
-import type { TaskType } from "../api/define.ts";
+import type { TaskType } from "../api/task-type.ts";
 import { resolveTasks } from "../task-types/resolve.ts";
 import { type Logger, standardLogger } from "../util/log.ts";
 import { logExitingTask, type RunningNode, startNode } from "../node/node.ts";

@@ -3,7 +3,8 @@
  * and its flags, which describe an HTTP service that handles the tasks.
  */
 import { statSync } from "node:fs";
-import type { TaskDefaults, TaskDefinition, TaskType } from "../api/define.ts";
+import type { TaskDefinition } from "../api/define.ts";
+import type { TaskDefaults, TaskType } from "../api/task-type.ts";
 import { headerViolations, type HeaderValues } from "../api/http/headers.ts";
 import { httpTasks, urlViolations } from "../api/http/http-tasks.ts";
 import { type Loaded, loadOptions, type Sources } from "../config/load.ts";

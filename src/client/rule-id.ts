@@ -3,7 +3,7 @@
  * another id from the record than the sender gave. Only senders that know the definition can call this: `POST /tasks`,
  * follow-ups and the test cell.
  */
-import { TaskIdProblem, type TaskType } from "../api/define.ts";
+import { TaskIdProblem, type TaskType } from "../api/task-type.ts";
 import type { OwnRecord } from "../api/own-record.ts";
 import { shown } from "../util/values.ts";
 import { RUN_AT } from "../records/headers.ts";

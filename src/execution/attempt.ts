@@ -7,7 +7,8 @@ import { formatPartition, type PartitionId, partitionOf } from "../core/protocol
 import { CUT_OFF_REASON } from "../core/protocol/effects.ts";
 import type { RuntimeLog } from "../util/log.ts";
 import { clockedController, type Clocked } from "../api/clocked-signal.ts";
-import type { BatchingContext, HandlerContext, Task, TaskLogger, TaskType, YieldingContext } from "../api/define.ts";
+import type { BatchingContext, HandlerContext, Task, TaskLogger, YieldingContext } from "../api/define.ts";
+import type { TaskType } from "../api/task-type.ts";
 import { FencingToken } from "../api/fencing-token.ts";
 import type { SendFollowUp, Sent } from "../api/send.ts";
 import type { OutgoingTask } from "../client/outgoing-task.ts";

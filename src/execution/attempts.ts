@@ -29,7 +29,8 @@ import type { RuntimeLog } from "../util/log.ts";
 import type { TaskRecord } from "../task-log/task-log.ts";
 import { type Attempt, type AttemptHost, type HangCost, computeHangCost } from "./attempt.ts";
 import { decodeJson } from "../task-types/decode-json.ts";
-import { guessesFromErrors, type Task, type TaskType } from "../api/define.ts";
+import type { Task } from "../api/define.ts";
+import { guessesFromErrors, type TaskType } from "../api/task-type.ts";
 import {
   ATTEMPT_FAILED,
   type Ending,

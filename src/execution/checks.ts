@@ -21,7 +21,8 @@ import type { CheckResult } from "../core/protocol/events.ts";
 import type { TaskRecord } from "../task-log/task-log.ts";
 import { Attempt, type AttemptHost, computeHangCost } from "./attempt.ts";
 import type { HangingCall, SharedOptions } from "./attempts.ts";
-import type { Task, TaskType } from "../api/define.ts";
+import type { Task } from "../api/define.ts";
+import type { TaskType } from "../api/task-type.ts";
 import { mayBePromise, whenSettled } from "../util/settled.ts";
 import { InvalidRecord, type TaskMaker } from "../task-types/task-maker.ts";
 

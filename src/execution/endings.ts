@@ -1,5 +1,5 @@
 /** For `Attempts`: the ways in which an attempt can fail, each with its result for the core and its log message. */
-import type { TaskType } from "../api/define.ts";
+import type { TaskType } from "../api/task-type.ts";
 import {
   isFailedForGood,
   isFreeRepeat,

@@ -16,7 +16,7 @@
  * - Nothing is allocated for a run that sends no follow-up.
  */
 import { isUint8Array } from "node:util/types";
-import { isUserDefined, type TaskType } from "../api/define.ts";
+import { isUserDefined, type TaskType } from "../api/task-type.ts";
 import { OutcomeUnknown } from "../api/outcome-errors.ts";
 import type { Sent } from "../api/send.ts";
 import { SendQueue } from "../client/send-queue.ts";

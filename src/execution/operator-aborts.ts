@@ -2,7 +2,7 @@
  * Aborts single attempts for operators, and remembers which (R23h). `Attempts` gives such an attempt the result
  * `aborted`, however its handler ends.
  */
-import type { TaskType } from "../api/define.ts";
+import type { TaskType } from "../api/task-type.ts";
 import type { Attempt } from "./attempt.ts";
 import type { FailureLog } from "./failure-log.ts";
 import type { TaskNotes } from "./task-notes.ts";

@@ -1,5 +1,5 @@
 /** For `Runner.moveToSideTopic`: finds the position of the parked record that a dead letter must refer to (J8). */
-import type { TaskType } from "../api/define.ts";
+import type { TaskType } from "../api/task-type.ts";
 import type { EffectOf } from "../core/protocol/effects.ts";
 import type { PositionInTopic } from "../core/protocol/events.ts";
 import { isLater, LATER_FROM, partitionOf } from "../core/protocol/identity.ts";

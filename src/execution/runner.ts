@@ -33,7 +33,7 @@ import { Attempt, computeKillTime, formatTaskPosition } from "./attempt.ts";
 import { type AttemptCounters, Attempts, type HangingCall } from "./attempts.ts";
 import { checkedHeader } from "../records/checked-header.ts";
 import { type CheckCounters, type CheckEffect, Checks } from "./checks.ts";
-import type { TaskType } from "../api/define.ts";
+import type { TaskType } from "../api/task-type.ts";
 import { type ErrorExchange, FailureLog, type Refusals } from "./failure-log.ts";
 import { FollowUps } from "./follow-ups.ts";
 import { handlerContext } from "./handler-context.ts";

@@ -23,7 +23,7 @@ import { lookUpTask } from "../inspect/find-task.ts";
 import { findLongWaits } from "../inspect/find-long-waits.ts";
 import { findOverdue } from "../inspect/find-overdue.ts";
 import { coreTopics, limitedTopics, topicCounts } from "../inspect/read-topics.ts";
-import { isUserDefined, type TaskType } from "../api/define.ts";
+import { isUserDefined, type TaskType } from "../api/task-type.ts";
 import { defaultLinkSettings } from "../links/link-settings.ts";
 import type { Logger, RuntimeLog } from "../util/log.ts";
 import { LogThrottle } from "../util/log-throttle.ts";

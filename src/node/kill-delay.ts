@@ -8,7 +8,7 @@
  * `abortGraceMs` is how long its handler may take to end after an abort. The watchdog is a second thread. If it
  * is frozen with its process, the kernel's kill timer acts in its place.
  */
-import type { TaskType } from "../api/define.ts";
+import type { TaskType } from "../api/task-type.ts";
 import { IDLE_INTERVAL_MS } from "./driver.ts";
 
 /** The watchdog can kill this much later than it should. */

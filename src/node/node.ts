@@ -13,7 +13,7 @@ import { FileMonitor } from "../util/files/file-monitor.ts";
 import { lockFile } from "../util/files/locked-file.ts";
 import { TlsFiles } from "../util/files/tls-files.ts";
 import { openApps } from "../api/apps.ts";
-import type { TaskType } from "../api/define.ts";
+import type { TaskType } from "../api/task-type.ts";
 import { NodeTrust } from "../http-api/node-trust.ts";
 import { type CellSecrets, parseCellSecrets } from "../links/cell-secrets.ts";
 import { FollowedFile } from "../util/files/followed-file.ts";

@@ -1,5 +1,5 @@
 /** Runs the outbox relays of a node's modules, and joins what they report, for the status and the alarms. */
-import type { RelayType, TaskType } from "../api/define.ts";
+import type { RelayType, TaskType } from "../api/task-type.ts";
 import type { Backlog, RelayHost, RunningRelay } from "../api/relay.ts";
 
 /** Each type has all relays of the modules. */

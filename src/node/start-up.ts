@@ -4,7 +4,7 @@
  * the part again. Several callbacks here use parts that are created further down, and are called only later.
  */
 import type { RuntimeServices } from "../admin/node-handle.ts";
-import { guessesFromErrors, isUserDefined } from "../api/define.ts";
+import { guessesFromErrors, isUserDefined } from "../api/task-type.ts";
 import { loadKeyHash } from "../../native-ish/key-hash.ts";
 import type { CellTopic, MemberInfo, OldIds, Succession } from "../coordinator/coordinator.ts";
 import { toIncarnation, nodeIdOf } from "../core/protocol/identity.ts";

@@ -2,7 +2,7 @@
  * Creates and wires the task pipeline: the parts of a node that fetch, run, delay and record tasks. `start-up.ts` calls
  * this when the node is registered and its topics are open.
  */
-import { isUserDefined } from "../api/define.ts";
+import { isUserDefined } from "../api/task-type.ts";
 import type { MemberInfo } from "../coordinator/coordinator.ts";
 import { allSupportFollowUpsByTask } from "../wire/revision.ts";
 import type { CoreEvent } from "../core/protocol/events.ts";

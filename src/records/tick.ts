@@ -7,7 +7,7 @@
  * gets one of its own: the cancel of an earlier record with the same id does not stop it.
  */
 import { createHash } from "node:crypto";
-import type { TaskType } from "../api/define.ts";
+import type { TaskType } from "../api/task-type.ts";
 import type { Schedule } from "../api/schedules/schedules.ts";
 import { parseTrigger, type Trigger } from "../core/protocol/operator.ts";
 import { parseObjectOrEmpty } from "../util/values.ts";

@@ -1,5 +1,5 @@
 /** Wraps a definition's `filter`, which says whether a record is a task at all, so that it never throws (J15). */
-import type { TaskType } from "../api/define.ts";
+import type { TaskType } from "../api/task-type.ts";
 import { type OwnRecord, ownRecord } from "../api/own-record.ts";
 import { describeError } from "../util/errors.ts";
 import { isThenable } from "../util/settled.ts";

@@ -2,7 +2,7 @@
  * Logs a hint if records have a well-known format (CloudEvents, Debezium, Kafka Connect) that the task definition does
  * not handle. Each hint is logged once per topic. Only invalid records and a sample of the others are examined.
  */
-import type { RecordHints, TaskType } from "../api/define.ts";
+import type { RecordHints, TaskType } from "../api/task-type.ts";
 import { parseJson } from "../api/json.ts";
 import { fieldsOf } from "../util/values.ts";
 import type { TaskRecord } from "../task-log/task-log.ts";

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { bunAdvice, describeError, describeSourceLocation, TaskModuleError } from "../util/errors.ts";
-import type { TaskDefaults, TaskType } from "../api/define.ts";
+import type { TaskDefaults, TaskType } from "../api/task-type.ts";
 import { resolveTasks, type TaskSource } from "./resolve.ts";
 import { ownImportAdvice } from "./own-imports.ts";
 

@@ -3,7 +3,8 @@
  * become task topics of the cell, and each dead letter is one call. The core treats them like any other topic.
  * `records/failure-call.ts` has the format of their records.
  */
-import type { GuardDecode, Task, TaskContext, TaskDefaults, TaskDefinition, TaskType } from "../api/define.ts";
+import type { Task, TaskContext, TaskDefinition } from "../api/define.ts";
+import type { GuardDecode, TaskDefaults, TaskType } from "../api/task-type.ts";
 import { isTemporaryFailure, NothingHappened, Snooze } from "../api/outcome-errors.ts";
 import { backoffAfterMs, JITTER_MAX } from "../core/protocol/back-off.ts";
 import {

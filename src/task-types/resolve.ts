@@ -6,7 +6,8 @@
 import { TaskModuleError } from "../util/errors.ts";
 import { isObject, shownField } from "../util/values.ts";
 import { decodeJson } from "./decode-json.ts";
-import type { AppSlot, RelayType, TaskDefaults, TaskDefinition, TaskType } from "../api/define.ts";
+import type { TaskDefinition } from "../api/define.ts";
+import type { AppSlot, RelayType, TaskDefaults, TaskType } from "../api/task-type.ts";
 import type { OwnRecord } from "../api/own-record.ts";
 import { copyLimits, policyViolations } from "../api/policies.ts";
 import { START_RELAY } from "../api/relay.ts";

@@ -1,5 +1,6 @@
 /** Validates the key `retry` of a task definition, and turns it into the settings of a `TaskType` (R23i). */
-import type { RetryPolicy, TaskDefaults, TaskDefinition, TaskType } from "../api/define.ts";
+import type { RetryPolicy, TaskDefinition } from "../api/define.ts";
+import type { TaskDefaults, TaskType } from "../api/task-type.ts";
 import { integerViolations } from "../api/violations.ts";
 import { retryDelayMs } from "../core/protocol/back-off.ts";
 import { isObject, shownField } from "../util/values.ts";

@@ -2,15 +2,8 @@
  * The test's side of a test cell. It runs a definition's functions in the test's process when the node asks for it, and
  * records what they do, for the `TaskOutcome`. The node's side is `node/remote-tasks.ts`.
  */
-import {
-  type BatchingContext,
-  type GroupContext,
-  guessesFromErrors,
-  type Task,
-  type TaskLogger,
-  type TaskType,
-  type YieldingContext,
-} from "../api/define.ts";
+import type { BatchingContext, GroupContext, Task, TaskLogger, YieldingContext } from "../api/define.ts";
+import { guessesFromErrors, type TaskType } from "../api/task-type.ts";
 import { FencingToken } from "../api/fencing-token.ts";
 import { parseJson } from "../api/json.ts";
 import { judgeThrown, OutcomeUnknown } from "../api/outcome-errors.ts";

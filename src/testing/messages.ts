@@ -1,5 +1,6 @@
 /** The messages between a test's process and the process of its test cell's node. All of them are JSON. */
-import type { TaskIdRule, TaskType } from "../api/define.ts";
+import type { TaskIdRule } from "../api/define.ts";
+import type { TaskType } from "../api/task-type.ts";
 import type { Judgement } from "../api/outcome-errors.ts";
 import type { OwnRecord } from "../api/own-record.ts";
 import type { Change, ChangeResult } from "../client/task-actions.ts";

@@ -2,7 +2,8 @@
  * `startTestCell`, with which users test their task modules. A real node runs in a child process (`cell-process.ts`),
  * and calls the definition's functions back in the test's process (`handlers.ts`), where mocks and breakpoints work.
  */
-import { isUserDefined, type TaskLogger, type TaskType } from "../api/define.ts";
+import type { TaskLogger } from "../api/define.ts";
+import { isUserDefined, type TaskType } from "../api/task-type.ts";
 import type { AnyDefinition, AnyTasks, PayloadOf, SendOptions, Sent, TopicOf } from "../api/send.ts";
 import type { Client } from "../client/client.ts";
 import { checkedId, outgoingTask, SEND_OPTIONS } from "../client/outgoing-task.ts";

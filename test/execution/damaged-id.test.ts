@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import type { OwnRecord } from "../../src/api/own-record.ts";
 import { resolveTasks } from "../../src/task-types/resolve.ts";
 import { withIdWarnings } from "../../src/records/task-id.ts";
-import { TaskIdProblem } from "../../src/api/define.ts";
+import { TaskIdProblem } from "../../src/api/task-type.ts";
 import { EmbeddedCell, tasksOf } from "../support/embedded-cell.ts";
 import { record } from "./support.ts";
 

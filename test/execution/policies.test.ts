@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { TaskType } from "../../src/api/define.ts";
+import type { TaskType } from "../../src/api/task-type.ts";
 import { resolveTasks } from "../../src/task-types/resolve.ts";
 
 function resolve(keys: object): TaskType {

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { VouchError } from "../../src/util/errors.ts";
-import { defineTasks, type TaskDefinition, TaskIdProblem } from "../../src/api/define.ts";
+import { defineTasks, type TaskDefinition } from "../../src/api/define.ts";
+import { TaskIdProblem } from "../../src/api/task-type.ts";
 import { resolveTasks, TASK_DEFAULTS } from "../../src/task-types/resolve.ts";
 import { record } from "./support.ts";
 

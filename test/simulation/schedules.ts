@@ -1,5 +1,5 @@
 /** The schedules of a simulated cell. All their ticks lie in the time of the faults, so that the cell can come to rest. */
-import type { TaskType } from "../../src/api/define.ts";
+import type { TaskType } from "../../src/api/task-type.ts";
 import { type ScheduleDefinition, resolveSchedules } from "../../src/api/schedules/schedules.ts";
 import { FIRST_TOPIC } from "./partition-numbers.ts";
 

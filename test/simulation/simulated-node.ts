@@ -7,7 +7,7 @@ import { toIncarnation } from "../../src/core/protocol/identity.ts";
 import { NodeCore } from "../../src/core/node.ts";
 import { describeError } from "../../src/util/errors.ts";
 import type { LockedFile } from "../../src/util/files/locked-file.ts";
-import type { TaskType } from "../../src/api/define.ts";
+import type { TaskType } from "../../src/api/task-type.ts";
 import { createCoreQueries, assemble } from "../../src/node/assemble.ts";
 import type { ProcessState } from "../../src/runtime/membership/process-identity.ts";
 import type { AdminServices } from "../../src/admin/admin-services.ts";

@@ -24,7 +24,7 @@ import {
 } from "./partition-numbers.ts";
 import { describeError } from "../../src/util/errors.ts";
 import type { NodeConfig } from "../../src/config/option-table.ts";
-import type { TaskType } from "../../src/api/define.ts";
+import type { TaskType } from "../../src/api/task-type.ts";
 import { parseDecisionKey } from "../../src/records/decision-key.ts";
 import { parseRunAt } from "../../src/records/later.ts";
 import { resolveTasks } from "../../src/task-types/resolve.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { TaskType } from "../../src/api/define.ts";
+import type { TaskType } from "../../src/api/task-type.ts";
 import { httpTasks } from "../../src/definitions.ts";
 import { resolveTasks, TASK_DEFAULTS } from "../../src/task-types/resolve.ts";
 

@@ -7,16 +7,15 @@ import { createHash, randomUUID, timingSafeEqual } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type CloseApps, openApps } from "../../api/apps.ts";
-import {
-  type BatchingContext,
-  isUserDefined,
-  type GroupContext,
-  type SendingContext,
-  type TaskDefinition,
-  type TaskLogger,
-  type Tasks,
-  type TaskType,
+import type {
+  BatchingContext,
+  GroupContext,
+  SendingContext,
+  TaskDefinition,
+  TaskLogger,
+  Tasks,
 } from "../../api/define.ts";
+import { isUserDefined, type TaskType } from "../../api/task-type.ts";
 import {
   type ServiceResponse,
   errorToResponse,

@@ -3,7 +3,8 @@
  * A field that it lacks throws when user code reads it, and is never made up.
  */
 import type { IncomingMessage } from "node:http";
-import type { BatchingContext, GroupContext, Task, TaskType } from "../../api/define.ts";
+import type { BatchingContext, GroupContext, Task } from "../../api/define.ts";
+import type { TaskType } from "../../api/task-type.ts";
 import { FencingToken } from "../../api/fencing-token.ts";
 import type { ServiceResponse } from "../../api/http/responses.ts";
 import { isTemporaryFailure, FailedForGood, freeRepeat, NothingHappened } from "../../api/outcome-errors.ts";

@@ -4,7 +4,7 @@
  * poll also passes the journal topic's retention to the journal, which writes ids forward before they expire.
  */
 import type { WindowSize } from "../../core/journal/id-index.ts";
-import type { TaskType } from "../../api/define.ts";
+import type { TaskType } from "../../api/task-type.ts";
 import type { DedupWindow } from "../../http-api/node-status.ts";
 import { ageText, counted } from "../../text/words.ts";
 import type { RuntimeLog } from "../../util/log.ts";

@@ -2,7 +2,7 @@
  * Answers queries about dead, parked and delayed tasks, for the routes below `/failed`, for a task's story, and for the
  * command line when no node runs. It builds a topic's index on the first request, and drops it when it is idle.
  */
-import type { TaskType } from "../../api/define.ts";
+import type { TaskType } from "../../api/task-type.ts";
 import { LATER_FROM, toPartitionId } from "../../core/protocol/identity.ts";
 import type { FailedPage, FailedReport, FailedTask, FailureGroup, OpenTask } from "../../http-api/failures.ts";
 import { describeError, VouchError } from "../../util/errors.ts";

@@ -2,7 +2,7 @@
  * Wraps one topic's `FailureIndex` with its Kafka connections. It runs updates one at a time, lets concurrent requests
  * share an update, and tracks its use, so that `FailedTasks` can drop it when it is idle.
  */
-import type { TaskType } from "../../api/define.ts";
+import type { TaskType } from "../../api/task-type.ts";
 import { VouchError } from "../../util/errors.ts";
 import type { NamedLog } from "../../task-log/partition-reader.ts";
 import { type DirectTopic, type TaskLog, TASKS_POOL } from "../../task-log/task-log.ts";

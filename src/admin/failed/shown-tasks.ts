@@ -2,7 +2,7 @@
 import { hasRetryPolicy } from "../../core/protocol/settings.ts";
 import type { FailedTask, OpenTask, ShownBytes } from "../../http-api/failures.ts";
 import { decodeUtf8Strictly } from "../../util/utf8.ts";
-import { isUserDefined, type TaskType } from "../../api/define.ts";
+import { isUserDefined, type TaskType } from "../../api/task-type.ts";
 import { isFailureCall, readFailedTask } from "../../records/failure-call.ts";
 import { readHeaderText } from "../../records/headers.ts";
 import { DueRecord, isInBacklog } from "../../records/later.ts";

@@ -2,7 +2,7 @@
  * Builds `NodeStatus.topicStatus`. It adds to the core's numbers what only the runtime has: the age of the oldest
  * record, the histograms and the schedules. It reads a few numbers for each partition, and changes nothing in the core.
  */
-import type { TaskType } from "../../api/define.ts";
+import type { TaskType } from "../../api/task-type.ts";
 import { formatPartition, partitionOf, type PartitionId } from "../../core/protocol/identity.ts";
 import type { Runner } from "../../execution/runner.ts";
 import type { TopicStatus } from "../../http-api/topic-status.ts";

@@ -1,5 +1,5 @@
 /** The route `POST /tasks`. It takes tasks from applications, and responds once Kafka has acknowledged them. */
-import { isUserDefined } from "../../api/define.ts";
+import { isUserDefined } from "../../api/task-type.ts";
 import type { SendQueue } from "../../client/send-queue.ts";
 import { checkedTopic, type OutgoingTask } from "../../client/outgoing-task.ts";
 import { idByRule } from "../../client/rule-id.ts";

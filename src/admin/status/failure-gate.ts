@@ -10,7 +10,8 @@
  * the same park. Any other call waits until at most `WAIT_MS_MAX` after its failure. It does not wait for a record
  * that is planned for after that time.
  */
-import { isUserDefined, type Task, type TaskType } from "../../api/define.ts";
+import type { Task } from "../../api/define.ts";
+import { isUserDefined, type TaskType } from "../../api/task-type.ts";
 import { Snooze } from "../../api/outcome-errors.ts";
 import type { Attempt } from "../../execution/attempt.ts";
 import { positionText } from "../../http-api/task-end.ts";

@@ -1,5 +1,5 @@
 /** Asks all nodes which records of some tasks they have in memory. That takes one request to each other node. */
-import type { TaskType } from "../../api/define.ts";
+import type { TaskType } from "../../api/task-type.ts";
 import type { MemberInfo } from "../../coordinator/coordinator.ts";
 import { formatTaskPosition } from "../../execution/attempt.ts";
 import { getFromMember } from "../../http-api/node-request.ts";

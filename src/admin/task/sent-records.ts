@@ -2,7 +2,7 @@
  * Reads a task's original records from its topic, for the time, payload and parent in the task's story. Vouch keeps no
  * copy for this, so a record that the retention has deleted is left out.
  */
-import { isUserDefined, type TaskType } from "../../api/define.ts";
+import { isUserDefined, type TaskType } from "../../api/task-type.ts";
 import { LATER_FROM } from "../../core/protocol/identity.ts";
 import type { TaskRecordReport } from "../../http-api/task-answer.ts";
 import { type NamedPosition, positionText } from "../../http-api/task-end.ts";

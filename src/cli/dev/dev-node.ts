@@ -13,7 +13,7 @@
  * The type of a message is in its field `vouch`, because a task module may send IPC messages of its own.
  */
 import { relative, resolve } from "node:path";
-import { isUserDefined, type TaskType } from "../../api/define.ts";
+import { isUserDefined, type TaskType } from "../../api/task-type.ts";
 import type { NodeConfig } from "../../config/option-table.ts";
 import { loggerTo } from "../../util/log.ts";
 import { type RunningNode, runtimeOptions, startWithApps } from "../../node/node.ts";

@@ -9,7 +9,7 @@
  *
  * This would break R12 in a cell whose other nodes take over. The node of `vouch dev` has none.
  */
-import type { TaskType } from "../../api/define.ts";
+import type { TaskType } from "../../api/task-type.ts";
 import type { NodeConfig } from "../../config/option-table.ts";
 import { openEmbeddedCoordinator } from "../../coordinator/embedded/embedded-coordinator.ts";
 import type { RuntimeOptions } from "../../node/options.ts";

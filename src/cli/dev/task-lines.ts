@@ -5,7 +5,7 @@
  * without changing either. So a production node pays nothing for this log. The end of a task is taken from the journal
  * row that the core asks to write, so the terminal and the journal agree. `dev-node.ts` installs it.
  */
-import { isUserDefined, type TaskType } from "../../api/define.ts";
+import { isUserDefined, type TaskType } from "../../api/task-type.ts";
 import { JournalOutcome } from "../../core/protocol/outcomes.ts";
 import { findFirstRunOfRow, type JournalRows } from "../../core/protocol/rows.ts";
 import type { CoreEffect } from "../../core/protocol/effects.ts";

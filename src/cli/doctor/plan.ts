@@ -1,5 +1,5 @@
 /** What the checks of `vouch doctor` share: their input, the topics that a node needs, and the connection to Kafka. */
-import { isUserDefined, type TaskType } from "../../api/define.ts";
+import { isUserDefined, type TaskType } from "../../api/task-type.ts";
 import { cellTopicOf, journalTopicOf } from "../../config/node-config.ts";
 import type { NodeConfig } from "../../config/option-table.ts";
 import { durableCellTopic } from "../../coordinator/kafka/cell-topic.ts";

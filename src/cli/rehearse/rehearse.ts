@@ -4,7 +4,7 @@
  * the rehearsal itself is in `src/testing/rehearsal`.
  */
 import { createInterface } from "node:readline";
-import type { TaskDefaults } from "../../api/define.ts";
+import type { TaskDefaults } from "../../api/task-type.ts";
 import { loadOptions } from "../../config/load.ts";
 import { bound, ms, offByDefault, option, switchFlag } from "../../config/option.ts";
 import { nodeOptions } from "../../config/option-table.ts";

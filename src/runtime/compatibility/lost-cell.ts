@@ -6,7 +6,7 @@
  *
  * With ZooKeeper, the commits reveal a lost cell in `group-owner.ts`, and the journal does in `refuseLostWatermarks`.
  */
-import type { TaskType } from "../../api/define.ts";
+import type { TaskType } from "../../api/task-type.ts";
 import type { Coordinator, WatermarkRecord } from "../../coordinator/coordinator.ts";
 import { encodeRecord, INITIAL_WATERMARKS } from "../../coordinator/records.ts";
 import { LATER_FROM } from "../../core/protocol/identity.ts";

@@ -9,7 +9,7 @@
 import type { Coordinator, OldIds, TopicList } from "../../coordinator/coordinator.ts";
 import { METADATA_VERSION, metadataVersion, parseMetadata } from "../../core/member/partition/metadata.ts";
 import { NewerFormatError, VouchError } from "../../util/errors.ts";
-import type { TaskType } from "../../api/define.ts";
+import type { TaskType } from "../../api/task-type.ts";
 import { keptIdReader, type KeptIdReader } from "../../records/first-release-id.ts";
 import { hashedTaskId } from "../../records/task-id.ts";
 import type { PartitionCommit, TaskAdmin } from "../../task-log/task-log.ts";

@@ -9,7 +9,7 @@
  * Invariant: while a guarded `decode` runs, the coordinator has an entry for its task, and no other of this process.
  */
 import { createHash } from "node:crypto";
-import type { TaskType } from "../../api/define.ts";
+import type { TaskType } from "../../api/task-type.ts";
 import { NothingHappened } from "../../api/outcome-errors.ts";
 import type { Coordinator } from "../../coordinator/coordinator.ts";
 import { describeError } from "../../util/errors.ts";

@@ -20,7 +20,7 @@ import { isRerun } from "../../core/protocol/decisions.ts";
 import { isPlainRecord } from "../../records/headers.ts";
 import { DueRecord } from "../../records/later.ts";
 import type { KeptIdReader } from "../../records/first-release-id.ts";
-import type { TaskIdFound, TaskType } from "../../api/define.ts";
+import type { TaskIdFound, TaskType } from "../../api/task-type.ts";
 import { NO_LONGER_PASSES_FILTER } from "../../task-types/filter.ts";
 import { isTickOffset } from "../../records/tick.ts";
 import { parseRedriveHeaders } from "../../records/redrive.ts";

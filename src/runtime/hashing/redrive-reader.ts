@@ -10,7 +10,7 @@ import { formatPartition } from "../../core/protocol/identity.ts";
 import { carriesTask } from "../../core/protocol/decisions.ts";
 import type { RuntimeLog } from "../../util/log.ts";
 import { parseCheckedHeader } from "../../records/checked-header.ts";
-import type { TaskType, TaskIdFound } from "../../api/define.ts";
+import type { TaskType, TaskIdFound } from "../../api/task-type.ts";
 import { DueRecord } from "../../records/later.ts";
 import { DeadLetterHeader } from "../../records/dead-letter.ts";
 import {

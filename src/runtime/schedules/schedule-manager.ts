@@ -17,7 +17,7 @@
  * without schedules has no timer, and makes no requests.
  */
 import { createHash } from "node:crypto";
-import type { TaskType } from "../../api/define.ts";
+import type { TaskType } from "../../api/task-type.ts";
 import { Cron } from "../../api/schedules/cron.ts";
 import type { Schedule } from "../../api/schedules/schedules.ts";
 import type { Coordinator, ScheduleRecord, TopicList } from "../../coordinator/coordinator.ts";

@@ -1,7 +1,7 @@
 /**
  * Finds valid cron schedules that may fire at other times than their author means. A starting node logs the warnings.
  */
-import type { TaskType } from "../../api/define.ts";
+import type { TaskType } from "../../api/task-type.ts";
 import { runtimeZone } from "../../api/schedules/cron.ts";
 import { weekdayInQuartz } from "../../api/schedules/dialects.ts";
 import { systemZone } from "./system-zone.ts";

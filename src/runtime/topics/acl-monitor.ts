@@ -2,7 +2,7 @@
  * Reports the Kafka ACLs that this node lacks. It asks at the start and then regularly, so that an operator learns of a
  * missing ACL before the node needs it.
  */
-import { isUserDefined, type TaskType } from "../../api/define.ts";
+import { isUserDefined, type TaskType } from "../../api/task-type.ts";
 import type { RuntimeLog } from "../../util/log.ts";
 import { missingAclText, type ResourceNames, type Acl, listRequiredAcls, formatAcl } from "../../task-log/acls.ts";
 import type { TaskAdmin, TaskLog } from "../../task-log/task-log.ts";

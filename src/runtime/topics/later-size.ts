@@ -2,7 +2,7 @@
  * How many partitions a new `<topic>.later` gets, and the warning if an existing one leaves nodes without work. Vouch
  * alters no topic, so the warning gives the command.
  */
-import { isUserDefined, type TaskType } from "../../api/define.ts";
+import { isUserDefined, type TaskType } from "../../api/task-type.ts";
 import { PARTITIONS_PER_TOPIC_MAX } from "../../core/protocol/identity.ts";
 import { usesKeys } from "../../core/protocol/settings.ts";
 import { DUE_PARTITIONS_MIN, spreadOf } from "../../task-log/later-layout.ts";

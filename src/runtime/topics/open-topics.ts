@@ -10,7 +10,7 @@ import type { Coordinator, TopicRecord } from "../../coordinator/coordinator.ts"
 import { PARTITIONS_PER_TOPIC_MAX } from "../../core/protocol/identity.ts";
 import { parseMetadata } from "../../core/member/partition/metadata.ts";
 import { ConfigurationError, VouchError } from "../../util/errors.ts";
-import { isUserDefined, type TaskType } from "../../api/define.ts";
+import { isUserDefined, type TaskType } from "../../api/task-type.ts";
 import type { RuntimeLog } from "../../util/log.ts";
 import type { TaskAdmin } from "../../task-log/task-log.ts";
 import {

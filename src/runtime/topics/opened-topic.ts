@@ -1,5 +1,5 @@
 /** What a starting node has found out about a topic for which it has a handler. `openTopics` returns these. */
-import type { TaskType } from "../../api/define.ts";
+import type { TaskType } from "../../api/task-type.ts";
 import type { TopicRecord } from "../../coordinator/coordinator.ts";
 
 export interface OpenedTopic {

@@ -4,7 +4,7 @@
  * records come from, and must not delete by age, unless `.dead` or `.parked` itself was given a `retention.ms`.
  * A starting node and `vouch doctor` use this.
  */
-import { isUserDefined, type TaskType } from "../../api/define.ts";
+import { isUserDefined, type TaskType } from "../../api/task-type.ts";
 import type { DurableTopic, TaskAdmin, TopicDurability, TopicRoles } from "../../task-log/task-log.ts";
 import { durationText } from "../../text/words.ts";
 import { retry, type RetryOptions } from "../../util/retry.ts";

@@ -3,14 +3,8 @@
  * process, where `../handlers.ts` runs the user's function.
  */
 import { readSync, writeFileSync } from "node:fs";
-import {
-  type BatchingContext,
-  type SendingContext,
-  type Task,
-  type TaskContext,
-  TaskIdProblem,
-  type TaskType,
-} from "../../api/define.ts";
+import type { BatchingContext, SendingContext, Task, TaskContext } from "../../api/define.ts";
+import { TaskIdProblem, type TaskType } from "../../api/task-type.ts";
 import { judgedError, OutcomeUnknown } from "../../api/outcome-errors.ts";
 import { ID_HEADER } from "../../client/outgoing-task.ts";
 import type { TaskRecord } from "../../task-log/task-log.ts";

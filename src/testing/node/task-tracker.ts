@@ -4,7 +4,7 @@
  * The tracker replaces the node's producer, so every record passes through `send`, also those for the side topics. Each
  * task topic has one partition. So offsets are known by counting, and an offset identifies a task.
  */
-import { isUserDefined, type TaskType } from "../../api/define.ts";
+import { isUserDefined, type TaskType } from "../../api/task-type.ts";
 import { sideTopicForOutcome, reasonForOutcome, JournalOutcome } from "../../core/protocol/outcomes.ts";
 import type { JournalRows } from "../../core/protocol/rows.ts";
 import { formatPartition, LATER_FROM } from "../../core/protocol/identity.ts";

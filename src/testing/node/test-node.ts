@@ -6,7 +6,7 @@ import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { BearerToken } from "../../admin/bearer-token.ts";
-import type { TaskType } from "../../api/define.ts";
+import type { TaskType } from "../../api/task-type.ts";
 import type { OwnRecord } from "../../api/own-record.ts";
 import { Cron } from "../../api/schedules/cron.ts";
 import type { Schedule } from "../../api/schedules/schedules.ts";

@@ -4,7 +4,8 @@
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { writeFileSync } from "node:fs";
-import { isUserDefined, type Task, type TaskType } from "../../api/define.ts";
+import type { Task } from "../../api/define.ts";
+import { isUserDefined, type TaskType } from "../../api/task-type.ts";
 import { outgoingTask } from "../../client/outgoing-task.ts";
 import { Attempt, type AttemptHost, type Parent } from "../../execution/attempt.ts";
 import { FollowUps } from "../../execution/follow-ups.ts";

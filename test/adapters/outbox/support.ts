@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { Pool, type PoolConfig } from "pg";
 import { OUTBOX_SQL, TABLE_SQL } from "../../../src/adapters/postgres/index.ts";
 import { Relay } from "../../../src/adapters/postgres/outbox/relay.ts";
-import type { TaskType } from "../../../src/api/define.ts";
+import type { TaskType } from "../../../src/api/task-type.ts";
 import type { RelayHost } from "../../../src/api/relay.ts";
 import type { TaskProducer } from "../../../src/task-log/task-log.ts";
 import { resolveTasks } from "../../../src/task-types/resolve.ts";

@@ -11,7 +11,7 @@
  * rows are then skipped for a while, so that they do not fill the batches of the other topics. A write that is stuck
  * holds the lock, and each relay of the cell has its own tries. So most of the further tries get little time.
  */
-import type { TaskType } from "../../../api/define.ts";
+import type { TaskType } from "../../../api/task-type.ts";
 import type { RelayHost } from "../../../api/relay.ts";
 import type { OutgoingTask } from "../../../client/outgoing-task.ts";
 import { estimateRecordBytes, split } from "../../../task-log/split.ts";

@@ -1,5 +1,6 @@
 /** `outboxRelay`: the entry of a task module that makes its nodes relay the outbox. */
-import type { TaskDefinition, TaskType } from "../../../api/define.ts";
+import type { TaskDefinition } from "../../../api/define.ts";
+import type { TaskType } from "../../../api/task-type.ts";
 import { START_RELAY, type StartRelay } from "../../../api/relay.ts";
 import { APP_VIOLATION } from "../../../task-types/resolve.ts";
 import { TaskModuleError } from "../../../util/errors.ts";

@@ -14,7 +14,7 @@
  *   1, 2. The first records of the tasks are still in order, and the others are duplicates.
  * - **Trouble stays here.** A failure of the database or of Kafka raises an alarm, and the next round tries again.
  */
-import type { TaskType } from "../../../api/define.ts";
+import type { TaskType } from "../../../api/task-type.ts";
 import type { Backlog, RelayHost, RunningRelay } from "../../../api/relay.ts";
 import { summarizeError } from "../../../util/errors.ts";
 import { shown } from "../../../util/values.ts";

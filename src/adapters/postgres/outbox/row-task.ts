@@ -1,5 +1,5 @@
 /** Turns a row into a task, with the checks of `POST /tasks`. Any program may have inserted it, so nothing is trusted. */
-import type { TaskType } from "../../../api/define.ts";
+import type { TaskType } from "../../../api/task-type.ts";
 import { checkedTopic, labelAt, type OutgoingTask, taskWithValue } from "../../../client/outgoing-task.ts";
 import { TASK_BYTES_MAX } from "../../../client/payload.ts";
 import { asRecord, idByRule } from "../../../client/rule-id.ts";
