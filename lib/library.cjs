@@ -277,6 +277,9 @@ function summarizeError(thrown, lengthMax = SUMMARY_LENGTH_MAX) {
 function copied(text) {
   return JSON.parse(JSON.stringify(text));
 }
+function findRootCause(thrown) {
+  return causeChain(thrown).slice(1).findLast(hasOwnMessage);
+}
 function hasOwnMessage(cause) {
   try {
     return Boolean(typeof cause === "string" ? cause : cause.message);
@@ -11045,7 +11048,12 @@ function isPlain2(value) {
   return ["undefined", "string", "number", "boolean"].includes(typeof value);
 }
 function endAfter(thrown, mayHaveActed) {
-  return { thrown: { name: classOf(thrown), message: summarizeError(thrown), ...judgeThrown(thrown, mayHaveActed) } };
+  const cause = findRootCause(thrown);
+  const rootCause = cause === undefined ? undefined : toErrorData(cause);
+  return { thrown: { ...toErrorData(thrown), rootCause, ...judgeThrown(thrown, mayHaveActed) } };
+}
+function toErrorData(thrown) {
+  return { name: classOf(thrown), message: summarizeError(thrown) };
 }
 var ANSWERS;
 var init_handlers = __esm(() => {

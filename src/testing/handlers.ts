@@ -15,7 +15,7 @@ import { Activity } from "../execution/activity.ts";
 import { buildFollowUp } from "../execution/follow-ups.ts";
 import { boundedLogger } from "../execution/log-line.ts";
 import { errorForReturnValue } from "../execution/return-value.ts";
-import { classOf, describeError, summarizeError } from "../util/errors.ts";
+import { classOf, findRootCause, describeError, summarizeError } from "../util/errors.ts";
 import { decodeJson } from "../task-types/decode-json.ts";
 import { RUN_AT } from "../records/headers.ts";
 import type { TaskName } from "../records/task-id.ts";
@@ -26,6 +26,7 @@ import {
   ANSWER_LOST,
   type CallData,
   type CallEnd,
+  type ErrorData,
   type End,
   type NodeCalls,
   type RecordData,
@@ -255,5 +256,11 @@ function isPlain(value: unknown): boolean {
 }
 
 function endAfter(thrown: unknown, mayHaveActed: boolean): CallEnd {
-  return { thrown: { name: classOf(thrown), message: summarizeError(thrown), ...judgeThrown(thrown, mayHaveActed) } };
+  const cause = findRootCause(thrown);
+  const rootCause = cause === undefined ? undefined : toErrorData(cause);
+  return { thrown: { ...toErrorData(thrown), rootCause, ...judgeThrown(thrown, mayHaveActed) } };
+}
+
+function toErrorData(thrown: unknown): ErrorData {
+  return { name: classOf(thrown), message: summarizeError(thrown) };
 }

@@ -70,9 +70,13 @@ export interface CallData {
   readonly losesAnswer: boolean;
 }
 
-export interface Thrown extends Judgement {
+export interface ErrorData {
   readonly name: string;
   readonly message: string;
+}
+
+export interface Thrown extends ErrorData, Judgement {
+  readonly rootCause: ErrorData | undefined;
 }
 
 export type CallEnd = { readonly value?: unknown } | { readonly thrown: Thrown };

@@ -226,9 +226,14 @@ function copied(text: string): string {
   return JSON.parse(JSON.stringify(text)) as string;
 }
 
+/** The innermost cause that has a message; undefined if there is none. Never throws. */
+export function findRootCause(thrown: unknown): unknown {
+  return causeChain(thrown).slice(1).findLast(hasOwnMessage);
+}
+
 /** The innermost cause as "Class: message"; undefined if there is none. Never throws. */
 export function describeRootCause(thrown: unknown): string | undefined {
-  const cause = causeChain(thrown).slice(1).findLast(hasOwnMessage);
+  const cause = findRootCause(thrown);
   return cause === undefined ? undefined : `${classOf(cause)}: ${summarizeError(cause)}`;
 }
 

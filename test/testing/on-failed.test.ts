@@ -48,6 +48,19 @@ test("a dead, a refused, a parked and a conflicting task each get a call, and an
   ]);
 });
 
+test("the error has its innermost cause, as on a node", async () => {
+  const seen: unknown[] = [];
+  const cause = new Error("no stock", { cause: new RangeError("0 left") });
+  const orders = defineTasks({
+    ...DYING,
+    execute: () => Promise.reject(new FailedForGood("sold out", { cause })),
+    onFailed: ({ error }) => void seen.push(error.message, error.cause),
+  });
+  await using cell = await startTestCell(orders, OPTIONS);
+  await cell.run("orders", {});
+  expect(seen).toEqual(["sold out: no stock: 0 left", "RangeError: 0 left"]);
+});
+
 test("a call is retried for an hour although its task is not, and its own failure calls no handler", async () => {
   const attempts: number[] = [];
   const orders = defineTasks({

@@ -115,8 +115,9 @@ export class RemoteTasks {
     this.running.set(number, what);
     const end = await ending.finally(() => this.running.delete(number));
     if (!("thrown" in end)) return end.value;
-    const { name, message, ...judgement } = end.thrown;
-    throw judgedError(Object.assign(new Error(message), { name, stack: "" }), judgement);
+    const { name, message, rootCause, ...judgement } = end.thrown;
+    const cause = rootCause && Object.assign(new Error(), rootCause, { stack: "" });
+    throw judgedError(Object.assign(new Error(message, { cause }), { name, stack: "" }), judgement);
   }
 }
 
