@@ -55,7 +55,10 @@ export function outagesKillNothing(world: World): Observer {
     `${pid}|${topicOf(partition, world.settings)}`;
   /** By process: when Kafka took its partitions. The failure of a run that spans such a time counts for no key. */
   const revokedAt = new Map<number, number[]>();
-  const countsForKey = ({ trouble, pid, call, startedAt, endedAt }: Run): boolean =>
+  /** By task id: when an operator first asked to abort it. An aborted run counts as no failure (R23h). */
+  const abortedAt = new Map<string, number>();
+  const countsForKey = ({ taskId, outcome, trouble, pid, call, startedAt, endedAt }: Run): boolean =>
+    !(outcome === "unknown" && (abortedAt.get(taskId) ?? Infinity) <= endedAt) &&
     (trouble === "refused" || trouble === "timeout") &&
     (call?.length ?? 1) === 1 &&
     !(revokedAt.get(pid) ?? []).some((at) => at >= startedAt - SAME_PASS_MS && at <= endedAt + SAME_PASS_MS);
@@ -113,6 +116,8 @@ export function outagesKillNothing(world: World): Observer {
     onHistory(event) {
       if (event.type === "fault") hasClockJumped ||= event.kind === "clock-jump";
       else if (event.type === "action" && event.runAt !== undefined) for (const id of event.ids!) rescheduled.add(id);
+      else if (event.type === "action" && event.action === "abort")
+        for (const id of event.ids!) abortedAt.getOrInsert(id, event.at);
       else if (event.type === "batch-join" && !world.runsByTask.has(event.taskId)) joinedAt.set(event.taskId, event.at);
       else if (event.type === "handler-end") ended(world.runs[event.run - 1]!);
       else if (event.type === "check-start" && joinedAt.has(event.taskId)) batchChecks.set(event.check, event);
