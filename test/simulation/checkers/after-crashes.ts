@@ -9,10 +9,11 @@ import { shared } from "./checker.ts";
 const DOUBLE_MS = 5_000;
 const WARY_MS = 120_000;
 const CRASHES_MAX = 4;
+const CRASH_COUNTS_MS = 600_000;
 
 class AfterCrashes implements Observer {
   readonly #world: World;
-  readonly #nodes = new Map<string, { crashesInRow: number; startedAt: number }>();
+  readonly #nodes = new Map<string, { crashedAt: number[]; startedAt: number }>();
 
   constructor(world: World) {
     this.#world = world;
@@ -20,10 +21,10 @@ class AfterCrashes implements Observer {
 
   onHistory(event: HistoryEvent): void {
     if (event.type !== "process") return;
-    const node = this.#nodes.getOrInsert(event.node, { crashesInRow: 0, startedAt: 0 });
+    const node = this.#nodes.getOrInsert(event.node, { crashedAt: [], startedAt: 0 });
     if (event.what === "started") node.startedAt = event.at;
-    else if (event.what === "exited" && event.detail.startsWith("drained")) node.crashesInRow = 0;
-    else if (event.what === "exited" || event.what === "killed") node.crashesInRow++;
+    else if (event.what === "exited" && event.detail.startsWith("drained")) node.crashedAt = [];
+    else if (event.what === "exited" || event.what === "killed") node.crashedAt.push(event.at);
   }
 
   /**
@@ -32,8 +33,8 @@ class AfterCrashes implements Observer {
    */
   slotsMin(name: string, waitedMs: number): number {
     const { now, settings } = this.#world;
-    const { crashesInRow = 0, startedAt = 0 } = this.#nodes.get(name) ?? {};
-    const crashes = Math.min(CRASHES_MAX, crashesInRow);
+    const { crashedAt = [], startedAt = 0 } = this.#nodes.get(name) ?? {};
+    const crashes = Math.min(CRASHES_MAX, crashedAt.filter((at) => at > startedAt - CRASH_COUNTS_MS).length);
     if (crashes === 0 || now - waitedMs >= startedAt + crashes * WARY_MS) return Infinity;
     return settings.limits.slowStartSlots * 2 ** Math.floor(waitedMs / (crashes * DOUBLE_MS));
   }
