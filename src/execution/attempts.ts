@@ -196,6 +196,12 @@ export class Attempts implements AttemptHost {
     return urgent;
   }
 
+  /** The age of the oldest handler of this partition's topic that runs and does not hang; 0 if there is none. */
+  oldestRunMs(partitionId: PartitionId): number {
+    const [oldest] = this.#byTopic.get(topicIndexOf(partitionId))?.running ?? [];
+    return oldest === undefined ? 0 : this.#options.now() - oldest.startedAtMs;
+  }
+
   /** Returns for how long this task's handler has run, and how much time it has left. Null if it does not run. */
   findRun(partitionId: PartitionId, offset: number): { readonly ageMs: number; readonly withinMs: number } | null {
     const attempt = this.find(partitionId, offset);

@@ -52,7 +52,7 @@ class PartitionResults {
     (this.#retryHints ??= new Map()).set(offset, hint);
   }
 
-  take(): HandlerResults {
+  take(oldestRunMs: number): HandlerResults {
     const { partitionId, count, handlerMs } = this;
     const results: HandlerResults = {
       type: "results",
@@ -61,6 +61,7 @@ class PartitionResults {
       outcomes: new Uint8Array(count),
       runMs: new Uint32Array(count),
       handlerMs,
+      oldestRunMs,
       errorHints: this.#serviceErrorHints,
       guesses: this.#guesses,
       shared: this.#shared,
@@ -84,15 +85,21 @@ class PartitionResults {
 export class ResultBatcher {
   readonly #post: (event: CoreEvent) => void;
   readonly #onFlushed: () => void;
+  readonly #oldestRunMs: (partitionId: PartitionId) => number;
   readonly #partitions = new Map<PartitionId, PartitionResults>();
   readonly #filled: PartitionResults[] = [];
   readonly #checks: EventOf<"check-result">[] = [];
   readonly #sideTopicResults: EventOf<"side-topic-result">[] = [];
   #scheduled: ReturnType<typeof setImmediate> | null = null;
 
-  constructor(post: (event: CoreEvent) => void, onFlushed: () => void) {
+  constructor(
+    post: (event: CoreEvent) => void,
+    onFlushed: () => void,
+    oldestRunMs: (partitionId: PartitionId) => number,
+  ) {
     this.#post = post;
     this.#onFlushed = onFlushed;
+    this.#oldestRunMs = oldestRunMs;
   }
 
   /** After you add results, call `schedule()`. */
@@ -125,7 +132,7 @@ export class ResultBatcher {
 
   #flush(): void {
     this.#scheduled = null;
-    for (const results of this.#filled.splice(0)) this.#post(results.take());
+    for (const results of this.#filled.splice(0)) this.#post(results.take(this.#oldestRunMs(results.partitionId)));
     for (const result of this.#checks.splice(0)) this.#post(result);
     for (const result of this.#sideTopicResults.splice(0)) this.#post(result);
     this.#onFlushed();

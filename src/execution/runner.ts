@@ -140,7 +140,11 @@ export class Runner implements AsyncDisposable {
   constructor(options: RunnerOptions) {
     this.#options = options;
     this.#failures = new FailureLog(options.log, options.now, options.errorExchange);
-    this.#batcher = new ResultBatcher(options.post, () => this.#onFlushed());
+    this.#batcher = new ResultBatcher(
+      options.post,
+      () => this.#onFlushed(),
+      (partitionId) => this.#attempts.oldestRunMs(partitionId),
+    );
     this.#makers = new TaskMakers(options.tasks, options.identityOf);
     this.#followUps = new FollowUps(options);
     const shared = {

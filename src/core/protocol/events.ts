@@ -373,6 +373,7 @@ export type MemberEvent =
       readonly outcomes: Uint8Array;
       readonly runMs: Uint32Array; // how long each handler ran, in whole milliseconds
       readonly handlerMs: number; // the sum of these times before rounding
+      readonly oldestRunMs?: number; // the age of the topic's oldest handler that still runs
       readonly errorHints?: ReadonlyMap<number, ServiceErrorHint> | undefined; // by offset
       readonly shared?: ReadonlySet<number> | undefined; // all but one of the tasks that have failed in one call
       readonly guesses?: ReadonlySet<number> | undefined; // the failures whose errors do not rule out an effect

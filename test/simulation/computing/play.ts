@@ -14,8 +14,9 @@ export interface Play extends Scene, Pick<CellPlan, "nodes" | "coordinator" | "p
   readonly hasCheck?: boolean;
   /** The computation has so many parts, each with its own `yieldTurn`. */
   readonly pages?: number;
-  /** This fraction of the tasks returns after 5 ms, as after a hit in a cache. */
+  /** This fraction of the tasks returns after `hitMs`, as after a hit in a cache. */
   readonly hitRate?: number;
+  readonly hitMs?: number;
 }
 
 export interface Played {
@@ -31,14 +32,14 @@ export interface Played {
 }
 
 export function play(scene: Play): Played {
-  const { nodes = 3, isMixed = false, hasCheck = isMixed, pages = 1, hitRate = 0 } = scene;
+  const { nodes = 3, isMixed = false, hasCheck = isMixed, pages = 1, hitRate = 0, hitMs = 5 } = scene;
   const effects: number[] = [];
   const emptyTasksMs: number[] = [];
   let lastEffectAt = 0;
   let cell: Simulation;
   const work = async (n: number, yieldTurn: () => Promise<void>): Promise<void> => {
     const processor = Processor.current(cell.time);
-    if (Math.random() < hitRate) return Bun.sleep(5);
+    if (Math.random() < hitRate) return Bun.sleep(hitMs);
     if (!scene.yields) return processor.compute(computeMsOf(scene, n), drawWaitMs(scene));
     await Bun.sleep(drawWaitMs(scene));
     for (let page = 0; page < pages; page++) {

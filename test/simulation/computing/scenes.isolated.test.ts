@@ -60,8 +60,19 @@ test("500 handlers that only wait 10 s lose less than 7 s to slow start", () => 
 test.each<[string, Partial<Play>]>([
   ["wait for longer than the plateau, and have a check", { waitMs: [9_000, 11_000], hasCheck: true }],
   ["mostly hit a cache", { hitRate: 0.8, tasks: 9_000 }],
+  ["mostly end after 100 ms", { hitRate: 0.9, hitMs: 100, tasks: 12_000 }],
 ])("no node dies twice of handlers that %s [long]", (_, change) => {
   expectNoCrashLoop({ ...pdf, ...change, seconds: 180 });
+});
+
+test.each<[string, Partial<Play>]>([
+  ["wait for 15 s", { waitMs: [15_000, 16_000] }],
+  ["wait for 25 s", { waitMs: [25_000, 27_000] }],
+  ["mostly end after 500 ms, and else compute for a second", { hitRate: 0.8, hitMs: 500, computeMs: 1_000 }],
+])("in 25 minutes, a node dies at most twice of handlers that %s [long]", (_, change) => {
+  const { kills, done } = play({ ...pdf, ...change, nodes: 1, tasks: 5_000, seconds: 1_500 });
+  expect(kills).toBeLessThanOrEqual(2);
+  expect(done).toBeGreaterThan(1_000);
 });
 
 test("handlers that yield before each of 100 pages all end within their time limit [long]", () => {

@@ -343,8 +343,8 @@ export class Slots {
     this.#retrying--;
   }
 
-  handlersEnded(topic: TopicSlots, count: number, handlerMs: number): void {
-    topic.slowStart.handlersEnded(count, handlerMs, topic.used, this.#ctx.now);
+  handlersEnded(topic: TopicSlots, count: number, handlerMs: number, oldestRunMs: number): void {
+    topic.slowStart.handlersEnded(count, handlerMs, topic.used, this.#ctx.now, oldestRunMs);
     topic.completionRate.ended(count, handlerMs, this.#ctx.now);
     this.running -= count;
     topic.running -= count;

@@ -24,14 +24,22 @@ const SHORT_RUN_MS = 75;
 const WARY_DOUBLE_MS = 5_000;
 const WARY_MS = 60_000;
 /**
- * In a wary topic, a shorter run earns only its fraction of a slot. Otherwise the cheap tasks of a mixed topic would
- * earn all slots at once, and the costly ones would fill them.
+ * In a wary topic, a run earns only a fraction of a slot if it is shorter than this, or than a run that still goes on.
+ * Beside a handler that has waited for 4 s, a run of 100 ms earns a fortieth. Otherwise the cheap tasks of a mixed topic
+ * would earn all slots, and the costly ones would fill them before the first has shown its cost.
  */
 const WARY_RUN_MS = 500;
 const RUN_MS_MIN = 5;
 /** A process is wary for this long for each crash before it. It may spend a minute waiting for its cell. */
 const CRASH_WARY_MS = 120_000;
 const CRASHES_MAX = 4;
+/**
+ * A long stall soon after a crash shows the likely cause of that crash. The topic then gains only this part of the
+ * usual slots, until `DAMPED_MS` have passed without a stall. Handlers that wait for 15 s would otherwise get eight times
+ * the slots before they compute, again and again.
+ */
+const DAMPED_GAIN = 1 / 8;
+const DAMPED_MS = 600_000;
 /**
  * Nobody knows which topic has caused a stall. A stall below this length is no danger yet, so it costs a topic few
  * slots.
@@ -58,6 +66,7 @@ export class SlowStart {
   #runs = 0;
   #totalRunMs = 0;
   #crashes = { count: 0, until: -Infinity };
+  #dampedUntil = -Infinity;
 
   constructor(first: number, most: number) {
     this.limit = Math.min(first, most);
@@ -69,19 +78,24 @@ export class SlowStart {
     return now < this.#heldUntil + WARY_MS;
   }
 
-  /** `count` handlers have ended, after `runMs` in total. `used` includes the slots that become free now. */
-  handlersEnded(count: number, runMs: number, used: number, now: number): void {
+  /**
+   * `count` handlers have ended, after `runMs` in total. `used` includes the slots that become free now. `oldestRunMs` is
+   * the age of the oldest handler that still runs.
+   */
+  handlersEnded(count: number, runMs: number, used: number, now: number, oldestRunMs = 0): void {
     this.#runs += count;
     this.#totalRunMs += runMs;
-    this.#earnSlots(count, runMs, used, now);
+    const fullRuns = Math.max(runMs, count * RUN_MS_MIN) / Math.max(WARY_RUN_MS, oldestRunMs);
+    this.#earnSlots(count, Math.min(count, fullRuns), used, now);
   }
 
   /** A check says nothing about the cost of a handler. So it counts as a full run only while checks lack slots. */
   checksEnded(count: number, checksMax: number, used: number, now: number): void {
-    this.#earnSlots(count, this.limit < checksMax ? Infinity : 0, used, now);
+    this.#earnSlots(count, this.limit < checksMax ? count : (count * RUN_MS_MIN) / WARY_RUN_MS, used, now);
   }
 
-  #earnSlots(count: number, runMs: number, used: number, now: number): void {
+  /** Earns `count` slots in calm times, and `fullRuns` in wary ones. */
+  #earnSlots(count: number, fullRuns: number, used: number, now: number): void {
     if (now < this.#heldUntil) return;
     this.#harmless = Math.max(this.#harmless, used);
     // The first end on the plateau starts it anew, because the other handlers are about to show their cost.
@@ -90,9 +104,8 @@ export class SlowStart {
       this.doubleAt = Math.max(this.doubleAt, this.#plateau.until);
     }
     if (!this.#isNeeded(used)) return;
-    const fullRuns = Math.min(count, Math.max(runMs, count * RUN_MS_MIN) / WARY_RUN_MS);
     const before = Math.floor(this.#earned);
-    this.#earned += this.#wariness(now) === 0 ? count : fullRuns;
+    this.#earned += this.#wariness(now) === 0 ? count : fullRuns * this.#gain(now);
     this.#raiseTo(this.limit + Math.floor(this.#earned) - before, now);
   }
 
@@ -101,8 +114,9 @@ export class SlowStart {
     const isDue = now >= this.doubleAt && this.#isNeeded(used);
     if (isDue) {
       // A wary topic does not double what it has just earned, or it would grow fourfold from one round to the next.
-      const doubled = 2 * (waryMs > 0 ? this.limit - Math.floor(this.#earned) : this.limit);
-      this.#raiseTo(now < (this.#plateau?.until ?? Infinity) ? Math.min(doubled, PLATEAU_SLOTS) : doubled, now);
+      const base = waryMs > 0 ? this.limit - Math.floor(this.#earned) : this.limit;
+      const slots = base + Math.ceil(base * this.#gain(now));
+      this.#raiseTo(now < (this.#plateau?.until ?? Infinity) ? Math.min(slots, PLATEAU_SLOTS) : slots, now);
     }
     if (this.limit >= this.#most || !this.#isNeeded(used)) this.doubleAt = Infinity;
     else if (isDue || this.doubleAt === Infinity) this.#setTimer(now + Math.max(DOUBLE_MS, waryMs));
@@ -119,6 +133,8 @@ export class SlowStart {
    * `STALL_MS`.
    */
   stalled(ms: number, used: number, now: number): void {
+    const explainsCrash = ms >= SHORT_STALL_MS && now < this.#crashes.until;
+    if (explainsCrash || now < this.#dampedUntil) this.#dampedUntil = now + DAMPED_MS;
     const fitting = Math.round((used * STALL_MS) / 2 / ms);
     const kept = ms < SHORT_STALL_MS ? Math.floor(KEPT * Math.min(this.#harmless, this.limit)) : 0;
     this.#lowerTo(Math.max(fitting, kept), Math.min(HOLD_MS_MAX, 2 * ms), now);
@@ -131,7 +147,12 @@ export class SlowStart {
 
   /** 0 in calm times, and 1 after a stall or a crash. Each further crash adds 1, and so slows the timer further. */
   #wariness(now: number): number {
+    if (now < this.#dampedUntil) return 1;
     return now < this.#crashes.until ? this.#crashes.count : Number(this.hasOverloadedLoop(now));
+  }
+
+  #gain(now: number): number {
+    return now < this.#dampedUntil ? DAMPED_GAIN : 1;
   }
 
   /** Slots that are not used prove nothing, so a quiet topic gains none. */
