@@ -27,7 +27,7 @@ export function takeResults(state: MemberState, results: EventOf<"results">): vo
   const partition = state.partitions.get(partitionId);
   const topic = state.slots.of(partitionId);
   const counters = state.ctx.countersOf(partitionId);
-  state.slots.handlersEnded(topic, offsets.length, results.handlerMs, results.oldestRunMs ?? 0);
+  state.slots.handlersEnded(topic, offsets.length, results);
   const keyLimits = state.scheduler.keyGates(partitionId).limits;
   const retryingBefore = topic.retrying;
   let lastFailed = true; // of a series of successes, the topic's health needs only the first

@@ -1,5 +1,6 @@
 /** R21: handlers that compute do not block the event loop for long. */
 import { expect, test } from "bun:test";
+import { SlowStart } from "../../../src/core/member/slots/slow-start.ts";
 import { BusyNode, endsOf } from "./busy-node.ts";
 
 test("handlers that wait 20 ms and then compute for 250 ms stall the loop for less than the lease", () => {
@@ -79,4 +80,24 @@ test.each([
   node.send(15_000, () => ({ ms }));
   node.run(withinMs);
   expect(node.state.slots.topics[0]!.slowStart.limit).toBe(100);
+});
+
+test("after a crash, quick runs earn few slots beside handlers that have not shown their cost", () => {
+  const slowStart = new SlowStart(4, 100);
+  slowStart.followsCrashes(1, 0);
+  slowStart.handlersEnded(80, { handlerMs: 80 * 100, oldestRunMs: 4_000 }, 4, 4_000);
+  expect(slowStart.limit).toBe(6);
+});
+
+test.each([
+  { crashes: 0, stallMs: 3_000, quietMs: 5_000, slots: 32 },
+  { crashes: 1, stallMs: 2_000, quietMs: 5_000, slots: 32 },
+  { crashes: 1, stallMs: 3_000, quietMs: 5_000, slots: 18 },
+  { crashes: 1, stallMs: 3_000, quietMs: 600_000, slots: 32 },
+])("$quietMs ms after $crashes crashes and a stall of $stallMs ms, 16 slots grow to $slots", (given) => {
+  const slowStart = new SlowStart(16, 100);
+  slowStart.followsCrashes(given.crashes, 0);
+  slowStart.stalled(given.stallMs, 96, 0);
+  slowStart.advance(16, given.quietMs);
+  expect(slowStart.limit).toBe(given.slots);
 });

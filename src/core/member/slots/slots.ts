@@ -29,7 +29,7 @@ import { CallBackoff } from "./call-backoff.ts";
 import { CellShare } from "./cell-share.ts";
 import { CompletionRateEstimator } from "./completion-rate.ts";
 import { PausedTopics } from "./paused-topics.ts";
-import { SlowStart } from "./slow-start.ts";
+import { type RunTimes, SlowStart } from "./slow-start.ts";
 import { TokenBucket } from "./token-bucket.ts";
 
 export class TopicSlots extends Tracked {
@@ -343,9 +343,9 @@ export class Slots {
     this.#retrying--;
   }
 
-  handlersEnded(topic: TopicSlots, count: number, handlerMs: number, oldestRunMs: number): void {
-    topic.slowStart.handlersEnded(count, handlerMs, topic.used, this.#ctx.now, oldestRunMs);
-    topic.completionRate.ended(count, handlerMs, this.#ctx.now);
+  handlersEnded(topic: TopicSlots, count: number, times: RunTimes): void {
+    topic.slowStart.handlersEnded(count, times, topic.used, this.#ctx.now);
+    topic.completionRate.ended(count, times.handlerMs, this.#ctx.now);
     this.running -= count;
     topic.running -= count;
     this.#useChanged(topic);

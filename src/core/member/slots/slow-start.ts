@@ -12,6 +12,9 @@
  * A topic whose runs have been short skips the plateau, because a run of 20 ms cannot have computed for longer. If its
  * handlers suddenly take long, a receiver probably hangs, and the tasks behind them need the slots.
  */
+import type { EventOf } from "../../protocol/events.ts";
+
+export type RunTimes = Pick<EventOf<"results">, "handlerMs" | "oldestRunMs">;
 
 /** A loop that was blocked for this long has stalled. */
 export const STALL_MS = 1_000;
@@ -78,14 +81,11 @@ export class SlowStart {
     return now < this.#heldUntil + WARY_MS;
   }
 
-  /**
-   * `count` handlers have ended, after `runMs` in total. `used` includes the slots that become free now. `oldestRunMs` is
-   * the age of the oldest handler that still runs.
-   */
-  handlersEnded(count: number, runMs: number, used: number, now: number, oldestRunMs = 0): void {
+  /** `count` handlers have ended. `used` includes the slots that become free now. */
+  handlersEnded(count: number, { handlerMs, oldestRunMs = 0 }: RunTimes, used: number, now: number): void {
     this.#runs += count;
-    this.#totalRunMs += runMs;
-    const fullRuns = Math.max(runMs, count * RUN_MS_MIN) / Math.max(WARY_RUN_MS, oldestRunMs);
+    this.#totalRunMs += handlerMs;
+    const fullRuns = Math.max(handlerMs, count * RUN_MS_MIN) / Math.max(WARY_RUN_MS, oldestRunMs);
     this.#earnSlots(count, Math.min(count, fullRuns), used, now);
   }
 
