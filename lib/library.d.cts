@@ -23,34 +23,23 @@ export declare const ALARM_NAMES: readonly ["calls-lost", "clock", "commit-fatal
 export declare type AlarmName = (typeof ALARM_NAMES)[number];
 
 /**
- * A definition whose handlers declare a narrower context, such as `HandlerContext<Shop>`. An overload of `defineTasks`
- * for it would turn every mistake into "No overload matches this call".
+ * A definition whose handlers declare a narrower context, such as `HandlerContext<Shop>`. A generic overload of
+ * `defineTasks` for it would turn every mistake into "No overload matches this call".
  */
 export declare type AnnotatedDefinition<T, Topic extends string, App> = Omit<TaskDefinition<T, Topic, HandlerContext<App>, App>, "execute" | "check" | "onFailed"> & {
-    execute: AnnotatedHandler<[task: Task<T>, context: HandlerContext<App>]>;
-    check?: AnnotatedHandler<[task: Task<T>, context: HandlerContext<App>], CheckAnswer | PromiseLike<CheckAnswer>>;
-    onFailed?: AnnotatedHandler<[failure: TaskFailure<T>, context: HandlerContext<App>]>;
+    execute: AnnotatedHandler<Task<T>, App, unknown>;
+    check?: AnnotatedHandler<Task<T>, App, CheckAnswer | PromiseLike<CheckAnswer>>;
+    onFailed?: AnnotatedHandler<TaskFailure<T>, App, unknown>;
 };
 
 /**
  * TypeScript takes no parameter types from signatures whose type parameters differ. So a handler without annotations
  * still gets `YieldingContext`.
  */
-export declare type AnnotatedHandler<Args extends unknown[], Result = unknown> = {
-    handle(...args: Args): Result;
-    handle<_Unused>(...args: Args): Result;
+export declare type AnnotatedHandler<Subject, App, Result> = {
+    handle(subject: Subject, context: HandlerContext<App>): Result;
+    handle<_Unused>(subject: Subject, context: HandlerContext<App>): Result;
 }["handle"];
-
-/** A definition whose `onFailed` declares a narrower context. */
-export declare type AnnotatedHttpDefinition<T, Topic extends string> = Omit<HttpTaskDefinition<T, Topic>, "onFailed"> & {
-    onFailed?: AnnotatedHandler<[failure: TaskFailure<T>, context: TaskContext]>;
-};
-
-/** A definition whose handlers declare a narrower context. */
-export declare type AnnotatedPostgresDefinition<T, Topic extends string, Pool, App> = Omit<PostgresTaskDefinition<T, Topic, Pool, App>, "execute" | "onFailed"> & {
-    execute: AnnotatedHandler<[task: Task<T>, tx: ClientOf<Pool>, context: HandlerContext<App>]>;
-    onFailed?: AnnotatedHandler<[failure: TaskFailure<T>, context: HandlerContext<App>]>;
-};
 
 /** What the types of sending need of a task definition. */
 export declare interface AnyDefinition {
@@ -356,7 +345,7 @@ export declare interface DedupWindow {
  * });
  * ```
  */
-export declare function defineTasks<Schema extends StandardSchema, Topic extends string = string, App = unknown>(definition: SchemaDefinition<Schema, Topic, App>): TaskDefinition<OutputOf<Schema>, Topic, ContextFor<App>, App> & {
+export declare function defineTasks<Schema extends StandardSchema, Topic extends string = string, App = unknown>(definition: WithSchema<TaskDefinition<OutputOf<Schema>, Topic, YieldingContext<App>, App>, Schema> | WithSchema<AnnotatedDefinition<OutputOf<Schema>, Topic, App>, Schema>): TaskDefinition<OutputOf<Schema>, Topic, ContextFor<App>, App> & {
     readonly schema: Schema;
 };
 
@@ -387,6 +376,17 @@ export declare function defineTasks<Schema extends StandardSchema, Topic extends
  * ```
  */
 export declare function defineTasks<T = unknown, Topic extends string = string, App = unknown>(definition: TaskDefinition<T, Topic, YieldingContext<App>, App> | AnnotatedDefinition<T, Topic, App>): TaskDefinition<T, Topic, ContextFor<App>, App>;
+
+/**
+ * The form that `Parameters` sees, for code that passes definitions on.
+ * @example
+ * ```ts
+ * import { defineTasks } from "vouch";
+ *
+ * export const oneAtATime = (given: Parameters<typeof defineTasks>[0]) => defineTasks({ ...given, concurrency: 1 });
+ * ```
+ */
+export declare function defineTasks(definition: TaskDefinition<unknown, string, HandlerContext>): TaskDefinition;
 
 export declare type DefinitionOf<Tasks> = Tasks extends readonly (infer Definition)[] ? Definition : Tasks;
 
@@ -715,7 +715,26 @@ export declare function httpTasks<Schema extends StandardSchema, Topic extends s
  * });
  * ```
  */
-export declare function httpTasks<T = unknown, Topic extends string = string>(definition: HttpTaskDefinition<T, Topic, YieldingContext> | AnnotatedHttpDefinition<T, Topic>): TaskDefinition<T, Topic>;
+export declare function httpTasks<T = unknown, Topic extends string = string>(definition: HttpTaskDefinition<T, Topic, YieldingContext>): TaskDefinition<T, Topic>;
+
+/**
+ * Defines tasks whose `onFailed` declares a context of its own.
+ * @example
+ * ```ts
+ * import { type AppContext, httpTasks } from "vouch";
+ *
+ * export default httpTasks({
+ *   topic: "payments",
+ *   execute: "http://127.0.0.1:8000/pay",
+ *   onUnknown: "park",
+ *   setup: () => ({ team: "billing" }),
+ *   onFailed({ id }, { app, log }: AppContext<{ team: string }>) {
+ *     log.warn(`${app.team} must look at ${id}`);
+ *   },
+ * });
+ * ```
+ */
+export declare function httpTasks<T = unknown, Topic extends string = string>(definition: HttpTaskDefinition<T, Topic>): TaskDefinition<T, Topic>;
 
 /** One life of a node's process, as `nodeId/bootId`. A node gets a new boot id with every start. */
 export declare type Incarnation = string;
@@ -1896,7 +1915,27 @@ export declare function postgresTasks<Schema extends StandardSchema, Topic exten
  * });
  * ```
  */
-export declare function postgresTasks<T = unknown, Topic extends string = string, Pool extends PostgresPool = PostgresPool, App = unknown>(definition: PostgresTaskDefinition<T, Topic, Pool, App, YieldingContext<App>> | AnnotatedPostgresDefinition<T, Topic, Pool, App>): TaskDefinition<T, Topic, ContextFor<App>, App>;
+export declare function postgresTasks<T = unknown, Topic extends string = string, Pool extends PostgresPool = PostgresPool, App = unknown>(definition: PostgresTaskDefinition<T, Topic, Pool, App, YieldingContext<App>>): TaskDefinition<T, Topic, ContextFor<App>, App>;
+
+/**
+ * Defines tasks whose handler declares its context as a narrower `HandlerContext`.
+ * @example
+ * ```ts
+ * import { Pool } from "pg";
+ * import type { HandlerContext } from "vouch";
+ * import { postgresTasks } from "vouch/postgres";
+ *
+ * export default postgresTasks<{ cents: number }>({
+ *   topic: "deposits",
+ *   pool: new Pool({ connectionTimeoutMillis: 10_000 }).on("error", console.error),
+ *   setup: () => ({ currency: "EUR" }),
+ *   async execute({ payload }, tx, { app }: HandlerContext<{ currency: string }>) {
+ *     await tx.query("insert into deposits values ($1, $2)", [payload.cents, app.currency]);
+ *   },
+ * });
+ * ```
+ */
+export declare function postgresTasks<T = unknown, Topic extends string = string, Pool extends PostgresPool = PostgresPool, App = unknown>(definition: PostgresTaskDefinition<T, Topic, Pool, App, HandlerContext<App>>): TaskDefinition<T, Topic, ContextFor<App>, App>;
 
 export declare interface PruneOptions {
     readonly olderThanMs: number;
@@ -2059,12 +2098,6 @@ export declare interface ScheduleStatus {
     };
     /** How many ticks this node has skipped since its start. Nodes of older releases lack this field. */
     readonly skippedTotal?: number;
-}
-
-/** With a schema, `decode` may return anything. */
-export declare interface SchemaDefinition<Schema extends StandardSchema, Topic extends string = string, App = unknown> extends Omit<TaskDefinition<OutputOf<Schema>, Topic, YieldingContext<App>, App>, "decode" | "schema"> {
-    decode?(record: OwnRecord): unknown;
-    readonly schema: Schema;
 }
 
 export declare interface SchemaIssue {
@@ -2867,6 +2900,12 @@ export declare class VouchError extends Error {
         cause?: unknown;
     });
 }
+
+/** With a schema, `decode` may return anything. */
+export declare type WithSchema<Definition, Schema> = Omit<Definition, "decode" | "schema"> & {
+    decode?(record: OwnRecord): unknown;
+    readonly schema: Schema;
+};
 
 export declare type WithTopic<Definition, Topic> = Definition extends AnyDefinition ? Topic extends Definition["topic"] ? Definition : never : never;
 

@@ -340,36 +340,32 @@ export interface TaskDefinition<T = unknown, Topic extends string = string, Cont
 export type Tasks = TaskDefinition | readonly TaskDefinition[];
 
 /**
- * A definition whose handlers declare a narrower context, such as `HandlerContext<Shop>`. An overload of `defineTasks`
- * for it would turn every mistake into "No overload matches this call".
+ * A definition whose handlers declare a narrower context, such as `HandlerContext<Shop>`. A generic overload of
+ * `defineTasks` for it would turn every mistake into "No overload matches this call".
  */
 type AnnotatedDefinition<T, Topic extends string, App> = Omit<
   TaskDefinition<T, Topic, HandlerContext<App>, App>,
   "execute" | "check" | "onFailed"
 > & {
-  execute: AnnotatedHandler<[task: Task<T>, context: HandlerContext<App>]>;
-  check?: AnnotatedHandler<[task: Task<T>, context: HandlerContext<App>], CheckAnswer | PromiseLike<CheckAnswer>>;
-  onFailed?: AnnotatedHandler<[failure: TaskFailure<T>, context: HandlerContext<App>]>;
+  execute: AnnotatedHandler<Task<T>, App, unknown>;
+  check?: AnnotatedHandler<Task<T>, App, CheckAnswer | PromiseLike<CheckAnswer>>;
+  onFailed?: AnnotatedHandler<TaskFailure<T>, App, unknown>;
 };
 
 /**
  * TypeScript takes no parameter types from signatures whose type parameters differ. So a handler without annotations
  * still gets `YieldingContext`.
  */
-export type AnnotatedHandler<Args extends unknown[], Result = unknown> = {
-  handle(...args: Args): Result;
-  handle<_Unused>(...args: Args): Result;
+type AnnotatedHandler<Subject, App, Result> = {
+  handle(subject: Subject, context: HandlerContext<App>): Result;
+  handle<_Unused>(subject: Subject, context: HandlerContext<App>): Result;
 }["handle"];
 
 /** With a schema, `decode` may return anything. */
-export interface SchemaDefinition<
-  Schema extends StandardSchema,
-  Topic extends string = string,
-  App = unknown,
-> extends Omit<TaskDefinition<OutputOf<Schema>, Topic, YieldingContext<App>, App>, "decode" | "schema"> {
+type WithSchema<Definition, Schema> = Omit<Definition, "decode" | "schema"> & {
   decode?(record: OwnRecord): unknown;
   readonly schema: Schema;
-}
+};
 
 /**
  * Gives a task definition its types and returns it unchanged. The payload has the type of the schema's output.
@@ -387,7 +383,9 @@ export interface SchemaDefinition<
  * ```
  */
 export function defineTasks<Schema extends StandardSchema, Topic extends string = string, App = unknown>(
-  definition: SchemaDefinition<Schema, Topic, App>,
+  definition:
+    | WithSchema<TaskDefinition<OutputOf<Schema>, Topic, YieldingContext<App>, App>, Schema>
+    | WithSchema<AnnotatedDefinition<OutputOf<Schema>, Topic, App>, Schema>,
 ): TaskDefinition<OutputOf<Schema>, Topic, ContextFor<App>, App> & { readonly schema: Schema };
 /**
  * Gives a task definition its types and returns it unchanged. TypeScript infers all type arguments or none: for a
@@ -418,6 +416,16 @@ export function defineTasks<Schema extends StandardSchema, Topic extends string 
 export function defineTasks<T = unknown, Topic extends string = string, App = unknown>(
   definition: TaskDefinition<T, Topic, YieldingContext<App>, App> | AnnotatedDefinition<T, Topic, App>,
 ): TaskDefinition<T, Topic, ContextFor<App>, App>;
+/**
+ * The form that `Parameters` sees, for code that passes definitions on.
+ * @example
+ * ```ts
+ * import { defineTasks } from "vouch";
+ *
+ * export const oneAtATime = (given: Parameters<typeof defineTasks>[0]) => defineTasks({ ...given, concurrency: 1 });
+ * ```
+ */
+export function defineTasks(definition: TaskDefinition<unknown, string, HandlerContext>): TaskDefinition;
 export function defineTasks(definition: TaskDefinition): TaskDefinition {
   return definition;
 }

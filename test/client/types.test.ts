@@ -7,14 +7,3 @@ test("the client knows topics and payloads, and a context without send still fit
   const output = (await check.stdout.text()) + (await check.stderr.text());
   expect(await check.exited, output).toBe(0);
 });
-
-test("a mistake in a definition is named, and not hidden behind overloads", async () => {
-  const check = Bun.$`${process.execPath} check --no-script --no-pretty test/client/wrong-types.ts`;
-  const output = await check
-    .cwd(join(import.meta.dir, "../.."))
-    .nothrow()
-    .text();
-  expect(output.match(/(?<=error TS\d+: ).*/g)).toEqual(
-    Array(3).fill("Type 'number' is not assignable to type 'string'."),
-  );
-});

@@ -131,6 +131,20 @@ export function yieldsItsTurn(pool: PostgresPool, own: Omit<HandlerContext, "yie
   ];
 }
 
+type GivenDefinition = Parameters<typeof defineTasks>[0];
+interface OwnDefinition extends GivenDefinition {
+  readonly team: string;
+}
+
+export function ownContextWithoutYield(context: HandlerContext, own: OwnDefinition): Tasks {
+  own.execute(null!, context);
+  const typed = { topic: "pdfs", onUnknown: "park", schema: z.string(), setup: () => ({ name: "shop" }) } as const;
+  return [
+    defineTasks(own),
+    defineTasks<z.ZodString>({ ...typed, execute: (_, { app }: HandlerContext<{ name: string }>) => app.name }),
+  ];
+}
+
 export function ownContextWithoutProgress(context: Omit<AppContext, "progress">, own: PostgresTaskDefinition): Tasks {
   own.execute(null!, null!, context);
   const batch: BatchContext = { signal: context.signal, contexts: [context] };

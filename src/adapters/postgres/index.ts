@@ -7,7 +7,6 @@
  * same INSERT and rolls it back, so the user need not write a check.
  */
 import type {
-  AnnotatedHandler,
   AppContext,
   ContextFor,
   GroupContext,
@@ -16,7 +15,6 @@ import type {
   Task,
   TaskContext,
   TaskDefinition,
-  TaskFailure,
 } from "../../api/define.ts";
 import { NothingHappened } from "../../api/outcome-errors.ts";
 import type { OwnRecord } from "../../api/own-record.ts";
@@ -109,15 +107,6 @@ export interface PostgresTaskDefinition<
   readonly onUnknown?: OnUnknown;
 }
 
-/** A definition whose handlers declare a narrower context. */
-type AnnotatedPostgresDefinition<T, Topic extends string, Pool, App> = Omit<
-  PostgresTaskDefinition<T, Topic, Pool, App>,
-  "execute" | "onFailed"
-> & {
-  execute: AnnotatedHandler<[task: Task<T>, tx: ClientOf<Pool>, context: HandlerContext<App>]>;
-  onFailed?: AnnotatedHandler<[failure: TaskFailure<T>, context: HandlerContext<App>]>;
-};
-
 /** With a schema, `decode` may return anything. */
 interface PostgresSchemaDefinition<Schema extends StandardSchema, Topic extends string, Pool, App> extends Omit<
   PostgresTaskDefinition<OutputOf<Schema>, Topic, Pool, App, YieldingContext<App>>,
@@ -177,9 +166,33 @@ export function postgresTasks<
   Pool extends PostgresPool = PostgresPool,
   App = unknown,
 >(
-  definition:
-    | PostgresTaskDefinition<T, Topic, Pool, App, YieldingContext<App>>
-    | AnnotatedPostgresDefinition<T, Topic, Pool, App>,
+  definition: PostgresTaskDefinition<T, Topic, Pool, App, YieldingContext<App>>,
+): TaskDefinition<T, Topic, ContextFor<App>, App>;
+/**
+ * Defines tasks whose handler declares its context as a narrower `HandlerContext`.
+ * @example
+ * ```ts
+ * import { Pool } from "pg";
+ * import type { HandlerContext } from "vouch";
+ * import { postgresTasks } from "vouch/postgres";
+ *
+ * export default postgresTasks<{ cents: number }>({
+ *   topic: "deposits",
+ *   pool: new Pool({ connectionTimeoutMillis: 10_000 }).on("error", console.error),
+ *   setup: () => ({ currency: "EUR" }),
+ *   async execute({ payload }, tx, { app }: HandlerContext<{ currency: string }>) {
+ *     await tx.query("insert into deposits values ($1, $2)", [payload.cents, app.currency]);
+ *   },
+ * });
+ * ```
+ */
+export function postgresTasks<
+  T = unknown,
+  Topic extends string = string,
+  Pool extends PostgresPool = PostgresPool,
+  App = unknown,
+>(
+  definition: PostgresTaskDefinition<T, Topic, Pool, App, HandlerContext<App>>,
 ): TaskDefinition<T, Topic, ContextFor<App>, App>;
 export function postgresTasks(definition: PostgresTaskDefinition): TaskDefinition {
   const violations = findViolations(definition ?? {});

@@ -1,6 +1,6 @@
 /** A task definition whose handler and check are a service's URLs. docs/tasks/http-handlers.md has the protocol. */
 import { TaskModuleError } from "../../util/errors.ts";
-import type { AnnotatedHandler, TaskContext, TaskDefinition, TaskFailure, YieldingContext } from "../define.ts";
+import type { TaskContext, TaskDefinition, YieldingContext } from "../define.ts";
 import { parseJson } from "../json.ts";
 import type { OwnRecord } from "../own-record.ts";
 import type { OutputOf, StandardSchema } from "../standard-schema.ts";
@@ -18,11 +18,6 @@ export interface HttpTaskDefinition<T = unknown, Topic extends string = string, 
   /** More headers for both requests, such as `Authorization`. A function is called before each request. */
   readonly headers?: HttpHeaders<T> | undefined;
 }
-
-/** A definition whose `onFailed` declares a narrower context. */
-type AnnotatedHttpDefinition<T, Topic extends string> = Omit<HttpTaskDefinition<T, Topic>, "onFailed"> & {
-  onFailed?: AnnotatedHandler<[failure: TaskFailure<T>, context: TaskContext]>;
-};
 
 /** With a schema, `decode` may return anything. */
 interface HttpSchemaDefinition<Schema extends StandardSchema, Topic extends string, Context> extends Omit<
@@ -67,7 +62,27 @@ export function httpTasks<
  * ```
  */
 export function httpTasks<T = unknown, Topic extends string = string>(
-  definition: HttpTaskDefinition<T, Topic, YieldingContext> | AnnotatedHttpDefinition<T, Topic>,
+  definition: HttpTaskDefinition<T, Topic, YieldingContext>,
+): TaskDefinition<T, Topic>;
+/**
+ * Defines tasks whose `onFailed` declares a context of its own.
+ * @example
+ * ```ts
+ * import { type AppContext, httpTasks } from "vouch";
+ *
+ * export default httpTasks({
+ *   topic: "payments",
+ *   execute: "http://127.0.0.1:8000/pay",
+ *   onUnknown: "park",
+ *   setup: () => ({ team: "billing" }),
+ *   onFailed({ id }, { app, log }: AppContext<{ team: string }>) {
+ *     log.warn(`${app.team} must look at ${id}`);
+ *   },
+ * });
+ * ```
+ */
+export function httpTasks<T = unknown, Topic extends string = string>(
+  definition: HttpTaskDefinition<T, Topic>,
 ): TaskDefinition<T, Topic>;
 export function httpTasks(definition: HttpTaskDefinition): TaskDefinition {
   if (typeof definition !== "object" || definition === null)
