@@ -90,14 +90,14 @@ test("after a crash, quick runs earn few slots beside handlers that have not sho
 });
 
 test.each([
-  { crashes: 0, stallMs: 3_000, quietMs: 5_000, slots: 32 },
-  { crashes: 1, stallMs: 2_000, quietMs: 5_000, slots: 32 },
-  { crashes: 1, stallMs: 3_000, quietMs: 5_000, slots: 18 },
-  { crashes: 1, stallMs: 3_000, quietMs: 600_000, slots: 32 },
+  { crashes: 0, stallMs: 6_000, quietMs: 5_000, slots: 32 },
+  { crashes: 1, stallMs: 3_000, quietMs: 5_000, slots: 32 },
+  { crashes: 1, stallMs: 6_000, quietMs: 5_000, slots: 18 },
+  { crashes: 1, stallMs: 6_000, quietMs: 600_000, slots: 32 },
 ])("$quietMs ms after $crashes crashes and a stall of $stallMs ms, 16 slots grow to $slots", (given) => {
   const slowStart = new SlowStart(16, 100);
   slowStart.followsCrashes(given.crashes, 0);
-  slowStart.stalled(given.stallMs, 96, 0);
+  slowStart.stalled(given.stallMs, 192, 0);
   slowStart.advance(16, given.quietMs);
   expect(slowStart.limit).toBe(given.slots);
 });

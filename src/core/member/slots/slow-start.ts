@@ -37,10 +37,11 @@ const RUN_MS_MIN = 5;
 const CRASH_WARY_MS = 120_000;
 const CRASHES_MAX = 4;
 /**
- * A long stall soon after a crash shows the likely cause of that crash. The topic then gains only this part of the
- * usual slots, until `DAMPED_MS` have passed without a stall. Handlers that wait for 15 s would otherwise get eight times
- * the slots before they compute, again and again.
+ * If stalls add up to this time soon after a crash, they have probably caused it too. The topic then gains only
+ * `DAMPED_GAIN` of the usual slots, until `DAMPED_MS` have passed without a stall. Handlers that wait for 15 s would
+ * otherwise get eight times the slots before they compute, again and again. One slow import must stay below this time.
  */
+const DAMPING_STALLS_MS = 5_000;
 const DAMPED_GAIN = 1 / 8;
 const DAMPED_MS = 600_000;
 /**
@@ -69,6 +70,7 @@ export class SlowStart {
   #runs = 0;
   #totalRunMs = 0;
   #crashes = { count: 0, until: -Infinity };
+  #totalStallMs = 0;
   #dampedUntil = -Infinity;
 
   constructor(first: number, most: number) {
@@ -133,7 +135,8 @@ export class SlowStart {
    * `STALL_MS`.
    */
   stalled(ms: number, used: number, now: number): void {
-    const explainsCrash = ms >= SHORT_STALL_MS && now < this.#crashes.until;
+    this.#totalStallMs += ms;
+    const explainsCrash = this.#totalStallMs >= DAMPING_STALLS_MS && now < this.#crashes.until;
     if (explainsCrash || now < this.#dampedUntil) this.#dampedUntil = now + DAMPED_MS;
     const fitting = Math.round((used * STALL_MS) / 2 / ms);
     const kept = ms < SHORT_STALL_MS ? Math.floor(KEPT * Math.min(this.#harmless, this.limit)) : 0;
