@@ -37,7 +37,12 @@ export function topicRows(node: NodeStatus): MetricRow[] {
         ),
       ),
       gauge("vouch_topic_running", "Handlers of the topic that run", status.running, labels),
-      gauge("vouch_topic_slots", "How many handlers of the topic may run on this node", status.slots, labels),
+      gauge(
+        "vouch_topic_slots",
+        "How many handlers of the topic may run on this node after slow start",
+        status.slots,
+        labels,
+      ),
       gauge(
         "vouch_topic_backlog",
         "Unfinished tasks in this node's partitions, fetched or not; delayed tasks count once they are due",
