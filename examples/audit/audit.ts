@@ -14,11 +14,11 @@ type Operator = { by: string; why?: string | undefined };
 type Operators = { [action in "trigger" | "takenBack" | "stopped"]?: Operator };
 type Note = Operators & { rows: [first: number, last: number][]; abortedBy?: string; abortedWhy?: string };
 type Column = "plus" | "ends" | "attempts" | "runMs" | "agoMs" | "ids" | "notes" | "reranAfterUnknown";
-type Place = { topic: string; partition: number; first: number; count: number };
+type Place = { topic: string; topicGeneration?: number; partition: number; first: number; count: number };
 type Rows = Place & { [name in Column]?: Uint8Array } & { decision?: Operator };
 type JournalRecord = { vouch: number; group: string; dedupEpoch: number; node: string; at: number; tasks: Rows[] };
 
-const found = new Map<string, { readonly weight: number; readonly end: string; readonly line: string }>();
+const found = new Map<string, { weight: number; end: string; line: string; id: string | undefined }>();
 
 function take({ vouch, group, dedupEpoch, node, at, tasks }: JournalRecord): void {
   if (vouch !== 1) throw new Error(`this program does not know version ${vouch} of the journal`);
@@ -37,9 +37,11 @@ function take({ vouch, group, dedupEpoch, node, at, tasks }: JournalRecord): voi
       const words = operator === undefined ? [] : [operator.by, operator.why ?? ""].map((text) => JSON.stringify(text));
       const line = [time, ...task, ...run, ...words].join("\t");
       // Each row of a person's decision gets its own line.
-      const key = [group, dedupEpoch, topic, partition, offset, decision && end].join(" ");
+      let key = [group, dedupEpoch, topic, rows.topicGeneration, partition, offset, decision && end].join(" ");
+      // Before 0.9.0, only another id shows that a move has given the offset to another task.
+      if (names[i] && found.get(key)?.id && found.get(key)?.id !== names[i]) key += ` ${names[i]}`;
       const best = found.get(key)?.weight ?? 0;
-      if (weight > best || (weight === best && reran.has(i))) found.set(key, { weight, end, line });
+      if (weight > best || (weight === best && reran.has(i))) found.set(key, { weight, end, line, id: names[i] });
     }
   }
 }

@@ -46,6 +46,7 @@ export const PROGRAMS: readonly Program[] = [
   },
   { name: "Python 3", isInstalled: inPath("python3"), apt: ["python3"], homebrew: "python" },
   { name: "OpenSSL", isInstalled: inPath("openssl"), apt: ["openssl"], homebrew: "openssl" },
+  { name: "jq", isInstalled: inPath("jq"), apt: ["jq"], homebrew: "jq" },
   { name: "ps", isInstalled: inPath("ps"), apt: ["procps"], homebrew: "procps" },
 ];
 

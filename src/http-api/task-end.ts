@@ -31,6 +31,10 @@ export interface TaskEnd {
   readonly topic: string;
   readonly partition: number;
   readonly offset: number;
+  /** The `--dedup-epoch` under which the task ended. Missing if it was 0. */
+  readonly dedupEpoch?: number;
+  /** Rises with each move to another Kafka cluster, where offsets begin anew. Missing if it was 1. */
+  readonly topicGeneration?: number;
   readonly taskId: string | null; // null if the journal has no id for the task
   readonly outcome: DisplayOutcome;
   readonly end: EndName; // the exact outcome, as the journal has it
@@ -132,6 +136,14 @@ export function isSecondHand({ end }: Pick<TaskEnd, "end">): boolean {
 
 /** A record's position, with its topic's name. The core numbers its topics, and uses `RecordPosition`. */
 export type NamedPosition = Pick<TaskEnd, "topic" | "partition" | "offset">;
+
+/**
+ * A map key for the record of a row. Its position is not enough: a replay runs the same offsets again, and a topic that
+ * was created again or has moved gives them to other records. The first two need a higher dedup epoch.
+ */
+export function recordKey({ topic, partition, offset, dedupEpoch = 0, topicGeneration = 1 }: TaskEnd): string {
+  return `${topic}:${partition}:${offset}:${dedupEpoch}:${topicGeneration}`;
+}
 
 /** Returns "topic:partition:offset", which `vouch task` accepts in place of an id. */
 export function positionText({ topic, partition, offset }: NamedPosition): string {

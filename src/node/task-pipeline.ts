@@ -136,6 +136,7 @@ export function createTaskPipeline(
     deadLetterTopicAt: (topic, kind, atMs) =>
       names.deadLetterTopicAt(topic, kind, atMs) ?? tasks.find((task) => task.topic === topic)?.[`${kind}Topic`] ?? "",
     takeNotes: (rows) => notes.take(rows),
+    generationOf: (topicIndex) => settings.topics[topicIndex]?.topicGeneration ?? 1,
     recordLoss: (loss) =>
       retry(options, "the coordinator's record of the journal", () => recordLoss(coordinator, loss)),
     post,

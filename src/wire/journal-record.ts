@@ -87,6 +87,8 @@ export type NamedRows = Omit<JournalRows, "partitionId" | "ids"> & {
   readonly partition: number;
   readonly ids: readonly string[];
   readonly notes?: Uint8Array | undefined;
+  /** Only after a move to another Kafka cluster: tells these rows from older ones about the same offsets. */
+  readonly topicGeneration?: number | undefined;
 };
 
 /** A node that stops cleanly writes this as its last record. It shows that a copy of the journal is complete (J11). */
@@ -298,6 +300,7 @@ function pack(rows: NamedRows): PackedRows {
   return {
     topic,
     partition,
+    topicGeneration: rows.topicGeneration,
     first: offsets.base,
     count: offsets.count,
     plus: column(offsets.deltas),
@@ -390,7 +393,7 @@ function isShutdownMarker(value: unknown): value is ShutdownMarker {
 function unpack(packed: unknown): NamedRows | null {
   if (typeof packed !== "object" || packed === null) return null;
   const columns = packed as Readonly<Record<string, unknown>>;
-  const { topic, partition, first, count, ids } = columns;
+  const { topic, partition, topicGeneration, first, count, ids } = columns;
   if (typeof topic !== "string" || !isCount(partition) || !isCount(first) || !isCount(count)) return null;
   const plus = readWordColumn(columns["plus"], count);
   const ends = readByteColumn(columns["ends"], count);
@@ -423,6 +426,7 @@ function unpack(packed: unknown): NamedRows | null {
     reranAfterUnknown: readSparseColumn(columns["reranAfterUnknown"], 1),
     decision,
     notes,
+    topicGeneration: isCount(topicGeneration) ? topicGeneration : undefined,
   };
   return new LazyRows(rows, ids instanceof Uint8Array ? ids : null);
 }
@@ -444,6 +448,7 @@ class LazyRows implements NamedRows {
   readonly reranAfterUnknown: Uint32Array | undefined;
   readonly decision: Decision | undefined;
   readonly notes: Uint8Array | undefined;
+  readonly topicGeneration: number | undefined;
   readonly #packedIds: Uint8Array | null;
   #ids: readonly string[] | null = null;
 
@@ -463,6 +468,7 @@ class LazyRows implements NamedRows {
     this.reranAfterUnknown = rows.reranAfterUnknown;
     this.decision = rows.decision;
     this.notes = rows.notes;
+    this.topicGeneration = rows.topicGeneration;
     this.#packedIds = packedIds;
   }
 

@@ -8,6 +8,7 @@ import {
 } from "../../src/http-api/history.ts";
 import { toDisplayOutcome, type TaskEnd } from "../../src/http-api/task-end.ts";
 import { HistoryReader } from "../../src/cli/operate/history-reader.ts";
+import { hashedTaskId } from "../../src/records/task-id.ts";
 import { runHere } from "./run-here.ts";
 
 const closing: (() => unknown)[] = [];
@@ -247,4 +248,25 @@ test("of two nodes that have executed one record, the row that says so is listed
     [again, ended(0)],
   ])
     expect(JSON.parse((await history(serve(rows), "--json")).out)).toEqual(again);
+});
+
+test.each([
+  ["dedup epochs", {}, { dedupEpoch: 1 }],
+  ["topic generations", {}, { topicGeneration: 2 }],
+  ["task ids", { taskId: "a" }, { taskId: "b" }],
+  ["nodes whose handlers returned", {}, { node: "n2" }],
+])("two payments at one position are both listed if they have different %s", async (_, first, second) => {
+  const rows = [ended(0, first), ended(0, second)];
+  const { out } = await history(serve([...rows, ...rows]), "--json");
+  expect(Bun.JSONL.parse(out)).toEqual(rows);
+});
+
+test.each([
+  ["a write that was repeated later", { at: new Date(NOW).toISOString() }],
+  ["a row that lacks the id", { end: "executedElsewhere", node: "n2", taskId: null }],
+  ["a row with the hashed id", { end: "executedElsewhere", node: "n2", taskId: hashedTaskId("a") }],
+] as const)("%s is no second payment", async (_, more) => {
+  const first = ended(0, { taskId: "a" });
+  const { out } = await history(serve([first, { ...first, ...more }]), "--json");
+  expect(Bun.JSONL.parse(out)).toEqual([first]);
 });

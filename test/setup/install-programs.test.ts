@@ -9,7 +9,7 @@ const COMPLETE = {
   java: "echo openjdk 21.0.4 2024-07-16",
   javac: "echo javac 21.0.4",
   ...Object.fromEntries(
-    ["mvn", "postgres", "pgbouncer", "chromium", "python3", "openssl", "ps"].map((name) => [name, "true"]),
+    ["mvn", "postgres", "pgbouncer", "chromium", "python3", "openssl", "jq", "ps"].map((name) => [name, "true"]),
   ),
 };
 const APT = {

@@ -4,7 +4,7 @@
  */
 import { byTime } from "../../http-api/history.ts";
 import type { ListedTask, ListRequest } from "../../http-api/task-list.ts";
-import { isSecondHand, type DisplayOutcome, positionText, type TaskEnd } from "../../http-api/task-end.ts";
+import { isSecondHand, type DisplayOutcome, positionText, recordKey, type TaskEnd } from "../../http-api/task-end.ts";
 import { endText } from "../../text/task-end-text.ts";
 import { timeText } from "../../text/words.ts";
 import type { JournalSearch } from "../../runtime/journal/journal-search.ts";
@@ -42,7 +42,7 @@ export async function finishedTasks(search: JournalSearch, question: ListRequest
       for (let row = Math.min(ends.length, offset === lastOffset ? lastRow : Infinity); row > 0; row--) {
         // After a rebalance, the new owner can repeat a row without its details.
         const end = ends[row - 1]!;
-        const key = `${positionText(end)} ${end.outcome}`;
+        const key = `${recordKey(end)} ${end.outcome}`;
         if (!found.has(key) && found.size === limit) return page([offset, row]);
         // A "second-hand" row, which lacks the details, never replaces another one.
         if (!found.has(key) || !isSecondHand(end)) found.set(key, end);

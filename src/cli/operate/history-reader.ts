@@ -17,7 +17,8 @@ import {
   type HistoryQuery,
   type PauseEntry,
 } from "../../http-api/history.ts";
-import { isSecondHand, type TaskEnd } from "../../http-api/task-end.ts";
+import { isSecondHand, recordKey, type TaskEnd } from "../../http-api/task-end.ts";
+import { hashedTaskId } from "../../records/task-id.ts";
 
 /** How many tasks are remembered to recognise duplicates. The oldest is forgotten first. */
 const REMEMBERED_MAX = 100_000;
@@ -124,15 +125,34 @@ function rankOf(row: TaskEnd): number {
   return (isSecondHand(row) ? 0 : 2) + (row.reranAfterUnknown ? 1 : 0);
 }
 
-/** Keeps one row for each position and class of outcome: the first of the highest rank. */
+/**
+ * Whether two rows with the same `recordKey` and class of outcome tell of different runs all the same.
+ *
+ * - They have different task ids. Releases before 0.9.0 store no topic generation, so only that shows their moves.
+ * - The handler has returned on two nodes, for example after a check was wrong. A row that says "may have run twice"
+ *   stands for both runs.
+ */
+function areDifferentRuns(a: TaskEnd, b: TaskEnd): boolean {
+  if (a.taskId !== null && b.taskId !== null && a.taskId !== b.taskId)
+    // `--journal-ids hashed` may have been switched on between the rows.
+    if (hashedTaskId(a.taskId) !== hashedTaskId(b.taskId)) return true;
+  return a.node !== b.node && [a, b].every(({ end, reranAfterUnknown }) => end === "executed" && !reranAfterUnknown);
+}
+
+/** What `vouch history` prints for the rows of one run. */
+interface Line {
+  row: TaskEnd;
+}
+
+/** Keeps one row for each run of a record and class of outcome: the first of the highest rank. */
 class HistoryDeduplicator {
-  /** For each key seen so far: the rank of its best row. */
-  readonly #ranks = new Map<string, number>();
-  /** The rows that `take` has not returned yet. */
-  readonly #held = new Map<string, TaskEnd>();
+  /** The lines seen so far, by record and class. Nearly each key has one. */
+  readonly #lines = new Map<string, Line[]>();
+  /** The lines that `take` has not returned yet. */
+  readonly #held = new Set<Line>();
 
   get awaitsDetails(): boolean {
-    return this.#held.size < HELD_MAX && this.#held.values().some(isSecondHand);
+    return this.#held.size < HELD_MAX && this.#held.values().some(({ row }) => isSecondHand(row));
   }
 
   add(task: TaskEnd): void {
@@ -140,17 +160,18 @@ class HistoryDeduplicator {
     // must be shown, so a request gets a key of its own, as does the row that can follow a result.
     const isRequest = task.end === "decided" || task.end === "cancelling";
     const kind = isRequest || task.end === "doubtKept" ? task.end : toDedupClass(JournalOutcome[task.end]);
-    const key = `${task.topic}:${task.partition}:${task.offset}:${kind}`;
-    const rank = rankOf(task);
-    if (rank <= (this.#ranks.get(key) ?? -1)) return;
-    if (this.#ranks.size >= REMEMBERED_MAX) this.#ranks.delete(this.#ranks.keys().next().value!);
-    this.#ranks.set(key, rank);
-    this.#held.set(key, task);
+    const lines = this.#lines.getOrInsert(`${recordKey(task)}:${kind}`, []);
+    if (this.#lines.size > REMEMBERED_MAX) this.#lines.delete(this.#lines.keys().next().value!);
+    let line = lines.find(({ row }) => !areDifferentRuns(row, task));
+    if (line === undefined) lines.push((line = { row: task }));
+    else if (rankOf(task) > rankOf(line.row)) line.row = task;
+    else return;
+    this.#held.add(line);
   }
 
   /** Returns the rows that were added since the last call, without duplicates. */
   take(): readonly TaskEnd[] {
-    const tasks = [...this.#held.values()];
+    const tasks = Array.from(this.#held, ({ row }) => row);
     this.#held.clear();
     return tasks;
   }

@@ -25,6 +25,8 @@ export interface RowTranslatorOptions {
   /** Returns the task id for a dead or parked record that has none of its own. Its dead letter has the same id. */
   readonly idAt: (topic: string, partition: number, offset: number) => string;
   readonly takeNotes?: (rows: JournalRows) => ReadonlyMap<number, RowNote> | null;
+  /** Returns the present generation of the topic with this number. */
+  readonly generationOf?: (topicIndex: number) => number;
 }
 
 export class RowTranslator {
@@ -43,10 +45,12 @@ export class RowTranslator {
     return partitionId === null ? null : topicIndexOf(partitionId);
   }
 
-  /** Like `toNamedRows`, but adds the rows' notes. These are handed out only once. */
-  withNotes(rows: JournalRows): NamedRows {
+  /** Like `toNamedRows`, for tasks that have just ended: adds what only operators need. Notes are handed out once. */
+  withDetails(rows: JournalRows): NamedRows {
     const notes = this.#options.takeNotes?.(rows);
-    return notes ? { ...this.toNamedRows(rows), notes: packNotes(notes) } : this.toNamedRows(rows);
+    const topicGeneration = this.#options.generationOf?.(topicIndexOf(rows.partitionId)) ?? 1;
+    const named = notes ? { ...this.toNamedRows(rows), notes: packNotes(notes) } : this.toNamedRows(rows);
+    return topicGeneration > 1 ? { ...named, topicGeneration } : named;
   }
 
   /** Returns the rows as the journal stores them. A null id becomes the id that is made from the record's position. */

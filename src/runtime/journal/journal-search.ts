@@ -273,8 +273,8 @@ export class JournalSearch {
 
   /** Describes row `i` for an operator. */
   #describeRow(record: DecodedRecord, rows: NamedRows, i: number, details?: TaskDetails[]): TaskEnd {
-    const { node, atMs } = record;
-    const { topic, partition, offsets, agoMs, attempts, runMs, ids, decision } = rows;
+    const { node, atMs, dedupEpoch } = record;
+    const { topic, partition, offsets, agoMs, attempts, runMs, ids, decision, topicGeneration } = rows;
     const end = rows.ends[i] ?? JournalOutcome.executed;
     const name = endName(end);
     // For a duplicate or a conflict: the executed record with the same task id.
@@ -294,6 +294,8 @@ export class JournalSearch {
       topic,
       partition,
       offset: offsetAt(offsets, i),
+      ...(dedupEpoch > 0 && { dedupEpoch }),
+      ...(topicGeneration !== undefined && { topicGeneration }),
       taskId: ids[i] || null,
       outcome: toDisplayOutcome(name),
       end: name,

@@ -165,7 +165,7 @@ export class Journal {
     let named = this.#failedWrite?.rows === rows ? this.#failedWrite.named : undefined;
     this.#failedWrite = null;
     try {
-      named ??= rows.map((some) => this.#rows.withNotes(some));
+      named ??= rows.map((some) => this.#rows.withDetails(some));
       const head = this.#head();
       const values = encodeJournal(head, named);
       const end = await topic.append(values);
