@@ -1,5 +1,5 @@
 /** The entry point of the `vouch` command. It prepares the process, and then hands over to `src/cli`. */
-import { type OnLoadResultObject, plugin } from "bun";
+import { plugin } from "bun";
 import { ExitCode } from "./src/cli/exit-code.ts";
 import { refuseNamesake } from "./src/task-types/own-imports.ts";
 import { whyBunIsTooOld } from "./src/util/bun-version.ts";
@@ -17,16 +17,16 @@ prepareProcess(process.argv.slice(2), import.meta.main);
 const { runCli } = await import("./src/cli/cli.ts");
 
 // Gives the user's modules this program's own library for `import … from "vouch"`. The package may not be installed
-// beside them. A task module may `require` it, which cannot wait. The other commands load it only if a token provider
-// imports it.
-const ENTRY_POINTS = {
-  vouch: () => import("./src/index.ts"),
-  "vouch/postgres": () => import("./src/adapters/postgres/index.ts"),
+// beside them. A module may `require` it, which cannot wait for a promise, so it is loaded with `require` too. Most
+// commands load it only if a token provider asks. Those with task modules load it first, so that their settings for
+// decorators do not apply to it.
+const ENTRY_POINTS: Record<string, () => object> = {
+  vouch: () => require("./src/index.ts"),
+  "vouch/postgres": () => require("./src/adapters/postgres/index.ts"),
 };
-for (const [name, importEntry] of Object.entries(ENTRY_POINTS)) {
-  const load = async (): Promise<OnLoadResultObject> => ({ exports: { ...(await importEntry()) }, loader: "object" });
-  const loaded = LOAD_MODULES.includes(process.argv[2] ?? "") ? await load() : null;
-  plugin({ name, setup: (build) => void build.module(name, () => loaded ?? load()) });
+for (const [name, load] of Object.entries(ENTRY_POINTS)) {
+  if (LOAD_MODULES.includes(process.argv[2] ?? "")) load();
+  plugin({ name, setup: (build) => void build.module(name, () => ({ exports: { ...load() }, loader: "object" })) });
 }
 plugin({ name: "namesake", setup: refuseNamesake });
 

@@ -176,7 +176,7 @@ function codeOf(text: string): string {
 }
 
 function importsOf(path: string, text: string): string[] {
-  const found = [...codeOf(text).matchAll(/(?:\bfrom|\bimport|import\()\s*"(\.{1,2}\/[^"]+)"/g)];
+  const found = [...codeOf(text).matchAll(/(?:\bfrom|\bimport|import\(|\brequire\()\s*"(\.{1,2}\/[^"]+)"/g)];
   return found.map((match) => relative(ROOT, join(ROOT, dirname(path), match[1]!)));
 }
 

@@ -29,19 +29,24 @@ test.concurrent.each(["health", "status", "task a", "list mails", "history", "fa
   },
 );
 
-test.concurrent("a token provider can import vouch in a command that loads no task module", async () => {
-  await using folder = await temporaryFolder("vouch-provider");
-  const provider = join(folder.path, "token.ts");
-  await Bun.write(
-    provider,
-    `import { parseJson } from "vouch";
-     import { enqueue } from "vouch/postgres";
-     console.log(typeof parseJson, typeof enqueue);
-     process.exit();`,
+const PROVIDERS = {
+  "token.ts": `import { parseJson } from "vouch"; import { enqueue } from "vouch/postgres";`,
+  "token.cjs": `const { parseJson } = require("vouch"); const { enqueue } = require("vouch/postgres");`,
+};
+
+for (const [file, imports] of Object.entries(PROVIDERS))
+  test.concurrent.each(["produce mails", "status --coordinator kafka"])(
+    `the token provider ${file} can load vouch in "vouch %s", which loads no task module`,
+    async (command) => {
+      await using folder = await temporaryFolder("vouch-provider");
+      const provider = join(folder.path, file);
+      await Bun.write(provider, `${imports} console.log(typeof parseJson, typeof enqueue); process.exit();`);
+      using broker = refusingBroker();
+      const login = ["--kafka-sasl-mechanism", "oauthbearer", "--kafka-oauth-provider", provider];
+      const argv = [...command.split(" "), "--kafka-brokers", broker.address, ...login];
+      const { stdout, stderr } = await Bun.$`echo 1 | ${process.execPath} --no-install ${ENTRY} ${argv}`
+        .nothrow()
+        .quiet();
+      expect(stdout.toString(), stderr.toString()).toBe("function function\n");
+    },
   );
-  using broker = refusingBroker();
-  const login = ["--kafka-sasl-mechanism", "oauthbearer", "--kafka-oauth-provider", provider];
-  const argv = ["produce", "mails", "--kafka-brokers", broker.address, ...login];
-  const { stdout, stderr } = await Bun.$`echo 1 | ${process.execPath} --no-install ${ENTRY} ${argv}`.nothrow().quiet();
-  expect(stdout.toString(), stderr.toString()).toBe("function function\n");
-});
