@@ -347,18 +347,18 @@ type AnnotatedDefinition<T, Topic extends string, App> = Omit<
   TaskDefinition<T, Topic, HandlerContext<App>, App>,
   "execute" | "check" | "onFailed"
 > & {
-  execute: AnnotatedHandler<Task<T>, App, unknown>;
-  check?: AnnotatedHandler<Task<T>, App, CheckAnswer | PromiseLike<CheckAnswer>>;
-  onFailed?: AnnotatedHandler<TaskFailure<T>, App, unknown>;
+  execute: AnnotatedHandler<[task: Task<T>, context: HandlerContext<App>]>;
+  check?: AnnotatedHandler<[task: Task<T>, context: HandlerContext<App>], CheckAnswer | PromiseLike<CheckAnswer>>;
+  onFailed?: AnnotatedHandler<[failure: TaskFailure<T>, context: HandlerContext<App>]>;
 };
 
 /**
  * TypeScript takes no parameter types from signatures whose type parameters differ. So a handler without annotations
  * still gets `YieldingContext`.
  */
-type AnnotatedHandler<Subject, App, Result> = {
-  handle(subject: Subject, context: HandlerContext<App>): Result;
-  handle<_Unused>(subject: Subject, context: HandlerContext<App>): Result;
+export type AnnotatedHandler<Given extends unknown[], Result = unknown> = {
+  handle(...given: Given): Result;
+  handle<_Unused>(...given: Given): Result;
 }["handle"];
 
 /** With a schema, `decode` may return anything. */

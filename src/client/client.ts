@@ -34,6 +34,12 @@ export interface NewTask<Payload = unknown> extends SendOptions {
   readonly payload: Payload;
 }
 
+/**
+ * Lets a bound `cancel` be given to `ids.map`, which passes an index as the options. TypeScript takes a number for an
+ * object of optional members only if both have a member in common. A union with `number` could not be spread.
+ */
+type OrIndex = Partial<Pick<number, "toFixed">>;
+
 /** The functions do not use `this`, so they can be destructured. */
 export interface Client<Tasks extends AnyTasks = AnyDefinition> {
   /**
@@ -67,7 +73,11 @@ export interface Client<Tasks extends AnyTasks = AnyDefinition> {
     runAt: NonNullable<SendOptions["runAt"]>,
   ) => Promise<Rescheduling>;
   /** Cancels a task that has had no effect. With `force`, no further attempt starts in any case. Needs `node`. */
-  readonly cancel: (topic: TopicOf<Tasks>, id: TextOrInteger, options?: CancelOptions) => Promise<Cancellation>;
+  readonly cancel: (
+    topic: TopicOf<Tasks>,
+    id: TextOrInteger,
+    options?: CancelOptions & OrIndex,
+  ) => Promise<Cancellation>;
   /**
    * Resolves with how the task ended, also if it failed. If its id was sent twice, it waits for both records, and at
    * `timeoutMs` resolves with the death of one if the other is still delayed. Needs `node`.

@@ -7,6 +7,7 @@
  * same INSERT and rolls it back, so the user need not write a check.
  */
 import type {
+  AnnotatedHandler,
   AppContext,
   ContextFor,
   GroupContext,
@@ -15,6 +16,7 @@ import type {
   Task,
   TaskContext,
   TaskDefinition,
+  TaskFailure,
 } from "../../api/define.ts";
 import { NothingHappened } from "../../api/outcome-errors.ts";
 import type { OwnRecord } from "../../api/own-record.ts";
@@ -116,6 +118,15 @@ interface PostgresSchemaDefinition<Schema extends StandardSchema, Topic extends 
   readonly schema: Schema;
 }
 
+/** A definition whose handlers declare a narrower context, such as `HandlerContext<Shop>`. */
+interface AnnotatedPostgresDefinition<Schema extends StandardSchema, Topic extends string, Pool, App> extends Omit<
+  PostgresSchemaDefinition<Schema, Topic, Pool, App>,
+  "execute" | "onFailed"
+> {
+  execute: AnnotatedHandler<[task: Task<OutputOf<Schema>>, tx: ClientOf<Pool>, context: HandlerContext<App>]>;
+  onFailed?: AnnotatedHandler<[failure: TaskFailure<OutputOf<Schema>>, context: HandlerContext<App>]>;
+}
+
 /**
  * Defines tasks whose effect is a transaction. The payload has the type of the schema's output.
  * @example
@@ -140,7 +151,8 @@ export function postgresTasks<
   Pool extends PostgresPool,
   App = unknown,
 >(
-  definition: PostgresSchemaDefinition<Schema, Topic, Pool, App>,
+  definition:
+    PostgresSchemaDefinition<Schema, Topic, Pool, App> | AnnotatedPostgresDefinition<Schema, Topic, Pool, App>,
 ): TaskDefinition<OutputOf<Schema>, Topic, ContextFor<App>, App> & { readonly schema: Schema };
 /**
  * Defines tasks whose effect is a transaction. Until the task's row is pruned, at most one of them commits.

@@ -1,6 +1,6 @@
 /** A task definition whose handler and check are a service's URLs. docs/tasks/http-handlers.md has the protocol. */
 import { TaskModuleError } from "../../util/errors.ts";
-import type { TaskContext, TaskDefinition, YieldingContext } from "../define.ts";
+import type { AnnotatedHandler, TaskContext, TaskDefinition, TaskFailure, YieldingContext } from "../define.ts";
 import { parseJson } from "../json.ts";
 import type { OwnRecord } from "../own-record.ts";
 import type { OutputOf, StandardSchema } from "../standard-schema.ts";
@@ -28,6 +28,14 @@ interface HttpSchemaDefinition<Schema extends StandardSchema, Topic extends stri
   readonly schema: Schema;
 }
 
+/** A definition whose `onFailed` declares a context of its own, beside type arguments that keep it from being inferred. */
+interface AnnotatedHttpDefinition<Schema extends StandardSchema, Topic extends string> extends Omit<
+  HttpSchemaDefinition<Schema, Topic, TaskContext>,
+  "onFailed"
+> {
+  onFailed?: AnnotatedHandler<[failure: TaskFailure<OutputOf<Schema>>, context: TaskContext]>;
+}
+
 /**
  * Defines tasks that a service runs. A record that does not fit the schema is dead, and the service never sees it.
  * @example
@@ -44,7 +52,7 @@ export function httpTasks<
   Topic extends string = string,
   Context extends TaskContext = YieldingContext,
 >(
-  definition: HttpSchemaDefinition<Schema, Topic, Context>,
+  definition: HttpSchemaDefinition<Schema, Topic, Context> | AnnotatedHttpDefinition<Schema, Topic>,
 ): TaskDefinition<OutputOf<Schema>, Topic> & { readonly schema: Schema };
 /**
  * Defines tasks that a service runs, in any language. The status of its response says how an attempt ended.
