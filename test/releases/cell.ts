@@ -27,6 +27,7 @@ export const RELEASES = [
   "f9b7fdda",
   "97e5ecfb",
   "fb77264e",
+  "adf35ac9",
 ] as const;
 export type Release = (typeof RELEASES)[number];
 
@@ -58,6 +59,11 @@ export function hasFormat7(release: Release): boolean {
 /** Whether the release can run `format-8-tasks.ts`. */
 export function hasFormat8(release: Release): boolean {
   return RELEASES.indexOf(release) >= RELEASES.indexOf("fb77264e");
+}
+
+/** Whether the release can run `format-9-tasks.ts`. */
+export function hasFormat9(release: Release): boolean {
+  return RELEASES.indexOf(release) >= RELEASES.indexOf("adf35ac9");
 }
 
 export const TODAY = join(import.meta.dir, "../..");
@@ -130,6 +136,8 @@ export class PaymentCell implements AsyncDisposable {
   hasFormat7 = false;
   /** The nodes also run `format-8-tasks.ts`. */
   hasFormat8 = false;
+  /** The nodes also run `format-9-tasks.ts`. */
+  hasFormat9 = false;
   /** The coordinator of a cell with servers. */
   coordinator: "zookeeper" | "kafka" = "zookeeper";
   readonly #folder: TemporaryFolder;
@@ -215,6 +223,7 @@ export class PaymentCell implements AsyncDisposable {
       ...(this.hasFormat6 ? ["format-6-tasks.ts"] : []),
       ...(this.hasFormat7 ? ["format-7-tasks.ts"] : []),
       ...(this.hasFormat8 ? ["format-8-tasks.ts"] : []),
+      ...(this.hasFormat9 ? ["format-9-tasks.ts"] : []),
     ].map((file) => join(import.meta.dir, file));
     const command = [...vouchIn(root), "run", ...(module === undefined ? modules : [module]), "--config", config];
     const env = {

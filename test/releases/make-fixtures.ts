@@ -28,6 +28,7 @@ import {
   BACKLOG,
   CANCELLED,
   CANCELLED_RETRY,
+  CLOSED,
   DECIDED,
   DELAYED,
   ENQUEUED,
@@ -36,6 +37,7 @@ import {
   DEPOSITS_IN_FLIGHT,
   type Fixture,
   IMPORTED,
+  IN_DOUBT,
   IN_FLIGHT,
   LIMITED,
   MISSPELLED,
@@ -45,8 +47,11 @@ import {
   pathOf,
   PAUSED,
   PLANNED,
+  REASONS,
   REFUNDED,
   RELAYED,
+  REMINDERS,
+  RERUN,
   RETRIED,
   RETRIED_PARTITIONS,
   save,
@@ -56,6 +61,7 @@ import {
   STEADY_BACKLOG,
   STEADY_IN_FLIGHT,
   STRETCHED,
+  TRIGGERED,
   WAITING,
 } from "./stored.ts";
 
@@ -95,8 +101,10 @@ async function make(fixture: Fixture, servers: ClusterServers | null, root: stri
     await produce(old, STRETCHED, "-stretched");
   }
   if (cell.hasFormat8) await produce(old, [...RETRIED, CANCELLED_RETRY, ...PLANNED.map(delayed)], "-retried");
+  if (cell.hasFormat9) await produce(old, [...IN_DOUBT, ...RERUN, CLOSED, ...REMINDERS.map(delayed)], "-stopped");
   cell.startTwo({ root: old.root, stage: "release", options });
   await committed(cell, "", FINISHED.length + (release === "5c06555" ? 0 : DELAYED.length));
+  if (cell.hasFormat9) await useFormat9(old);
   if (cell.hasFormat8) await useFormat8(old);
   if (cell.hasFormat7) await waitForFormat7(cell);
   if (cell.hasFormat6) await useFormat6(old);
@@ -219,6 +227,26 @@ async function useFormat8({ cell, root }: OldCell): Promise<void> {
     () => cell.output().match(/^fails again: /gm)?.length === RETRIED.length + 1,
   );
   await cell.command(["cancel", `${cell.name}-retried`, CANCELLED_RETRY.name], root);
+}
+
+async function useFormat9({ cell, root }: OldCell): Promise<void> {
+  const topic = `${cell.name}-stopped`;
+  // The exit code of an action that is too late, or that waits for the pause, is not 0.
+  const act = async (answer: string, command: string, ...argv: string[]): Promise<void> => {
+    const { stdout, stderr } = await cell.command([command, topic, ...argv], root).nothrow();
+    const text = `${stdout.toString()}${stderr.toString()}`.replaceAll(/\s+/g, " ");
+    if (!text.includes(answer)) throw new Error(`${command} ${argv.join(" ")}: expected "${answer}", got: ${text}`);
+  };
+  await committed(cell, "-stopped", IN_DOUBT.length + RERUN.length + 1 + REMINDERS.length);
+  await act("1 closed", "close", CLOSED.name, "--happened", "--why", REASONS.close);
+  await act("1 triggered", "trigger", "leap", "--at", TRIGGERED[0], "--why", REASONS.trigger);
+  await cell.waitForPayments([{ name: "interest" }]);
+  await act("2 too late", "cancel", ...namesOf(IN_DOUBT.slice(0, 2)), "--force", "--why", REASONS.cancel);
+  await act("", "cancel", "--waiting", "--delayed", "--key", REMINDERS[0]!.key!, "--why", REASONS.cancel);
+  await cell.command(["pause", topic, "--why", "an outage"], root);
+  await act("", "rerun", ...namesOf(RERUN));
+  await act("dead again", "cancel", RERUN[0]!.name, "--force", "--why", REASONS.cancel);
+  await act("1 triggered", "trigger", "leap", "--at", TRIGGERED[1], "--why", REASONS.trigger);
 }
 
 /** Do this shortly before the kill: a node with a hanging handler stops by itself when another one waits for it. */

@@ -9,6 +9,7 @@ import {
   ABORTED_HANGING,
   BACKLOG,
   CANCELLED_RETRY,
+  CLOSED,
   DECIDED,
   DELAYED,
   DEPOSITS,
@@ -16,6 +17,7 @@ import {
   ENQUEUED,
   FINISHED,
   type Fixture,
+  IN_DOUBT,
   IN_FLIGHT,
   LIMITED,
   MISSPELLED,
@@ -23,8 +25,11 @@ import {
   ORDERED,
   PAUSED,
   PLANNED,
+  REASONS,
   REFUNDED,
   RELAYED,
+  REMINDERS,
+  RERUN,
   restore,
   RETRIED,
   RETRIED_PARTITIONS,
@@ -34,6 +39,7 @@ import {
   STEADY_BACKLOG,
   STEADY_IN_FLIGHT,
   STRETCHED,
+  TRIGGERED,
   WAITING,
 } from "./stored.ts";
 
@@ -188,6 +194,14 @@ async function expectStretchedWaitsEnd(cell: PaymentCell): Promise<string[]> {
   return namesOf(payments);
 }
 
+async function stateOf(cell: PaymentCell, topic: string, id: string): Promise<string> {
+  return (await cell.command(["task", id, "--topic", topic, "--json"]).nothrow().json()).state;
+}
+
+function waitForState(cell: PaymentCell, topic: string, id: string, state: string): Promise<void> {
+  return cell.waitFor(`${id} is ${state}`, async () => (await stateOf(cell, topic, id)) === state);
+}
+
 /** Waiting retries keep their count of attempts, their doubt and their cancel. Returns the names to pay. */
 async function expectRetriesGoOn(cell: PaymentCell): Promise<string[]> {
   const topic = `${cell.name}-retried`;
@@ -196,12 +210,42 @@ async function expectRetriesGoOn(cell: PaymentCell): Promise<string[]> {
     ...PLANNED.map(({ name }) => ({ name: `${name} in attempt 1` })),
   ];
   await cell.waitForPayments(payments);
-  const stateOf = async (id: string) =>
-    (await cell.command(["task", id, "--topic", topic, "--json"]).nothrow().json()).state;
-  await cell.waitFor("the check of a lost answer", async () => (await stateOf("lost-answer-4")) === "checked");
-  expect(await stateOf(CANCELLED_RETRY.name)).toBe("cancelled");
+  await waitForState(cell, topic, "lost-answer-4", "checked");
+  expect(await stateOf(cell, topic, CANCELLED_RETRY.name)).toBe("cancelled");
   expect(await cell.offsets(`${topic}.later`)).toHaveLength(RETRIED_PARTITIONS + 2);
   return namesOf(payments);
+}
+
+/** Forced cancels hold, reasons can be read, and each triggered tick runs once. Returns the names to pay. */
+async function expectOperatorsActionsHold(cell: PaymentCell): Promise<string[]> {
+  const topic = `${cell.name}-stopped`;
+  const [stoppedUnsent, stoppedSent, notStopped] = namesOf(IN_DOUBT);
+  const [takenBack, notTakenBack] = namesOf(RERUN);
+  const [left, stayed] = namesOf(REMINDERS);
+  const ticks = TRIGGERED.map((time) => `leap:${time}`);
+  const paidTicks = () => cell.paid().flatMap(({ name, id }) => (name === "interest" ? [id] : []));
+  expect(paidTicks()).toEqual(ticks.slice(0, 1));
+  await cell.command(["resume", topic]);
+  const names = [stoppedSent!, notStopped!, notTakenBack!, stayed!, "interest", "interest"];
+  await cell.settled(names, topic);
+  await waitForState(cell, topic, stoppedUnsent!, "cancelled");
+  await waitForState(cell, topic, stoppedSent!, "checked");
+  await waitForState(cell, topic, left!, "cancelled");
+  await waitForState(cell, topic, takenBack!, "dead");
+  await waitForState(cell, topic, ticks[1]!, "executed");
+  expect(await cell.command(["trigger", topic, "leap", "--at", TRIGGERED[0]]).nothrow().text()).toContain(
+    "done already",
+  );
+  expect(paidTicks()).toEqual(ticks);
+
+  const reasons = [
+    ...[stoppedUnsent!, left!].map((id) => [id, REASONS.cancel]),
+    [CLOSED.name, REASONS.close],
+    ...ticks.map((id) => [id, REASONS.trigger]),
+  ];
+  for (const [id, reason] of reasons)
+    expect(JSON.stringify(await cell.ask(`/task/story?id=${id}&topic=${topic}`))).toContain(reason!);
+  return names;
 }
 
 export async function expectOpensWhole(fixture: Fixture, servers: ClusterServers | null): Promise<void> {
@@ -227,12 +271,13 @@ export async function expectOpensWhole(fixture: Fixture, servers: ClusterServers
   }
   if (cell.hasFormat7) names.push(...(await expectCallsGoOn(cell)), ...(await expectStretchedWaitsEnd(cell)));
   if (cell.hasFormat8) names.push(...(await expectRetriesGoOn(cell)));
+  if (cell.hasFormat9) names.push(...(await expectOperatorsActionsHold(cell)));
   // The set of open copies is built from the journal.
   if (fixture.release !== "5c06555")
     await cell.waitFor("two dead and two parked tasks are open", async () => {
       return (
         (await cell.metrics("vouch_letters_open"))
-          .filter((line) => !line.includes('-refunded"'))
+          .filter((line) => !/-(refunded|stopped)"/.test(line))
           .map((line) => line.split(" ")[1])
           .filter((count) => count !== "0")
           .join() === "2,2"

@@ -20,6 +20,7 @@ import {
   hasFormat6,
   hasFormat7,
   hasFormat8,
+  hasFormat9,
   type NewPayment,
   PaymentCell,
   type Release,
@@ -159,6 +160,26 @@ export const PLANNED: readonly NewPayment[] = Array.from({ length: 24 }, (_, ind
 /** An operator has cancelled this retry. */
 export const CANCELLED_RETRY: NewPayment = { name: "refused-and-cancelled", id: "refused-and-cancelled" };
 
+/** These retries wait in doubt. An operator has stopped the first two by force, and the second had paid by then. */
+export const IN_DOUBT: readonly NewPayment[] = ["stopped-unsent", "stopped-sent", "not-stopped"].map((id) => ({
+  name: id,
+  id,
+}));
+/** These tasks died, and were rerun in a pause. A forced cancel has taken the first rerun back. */
+export const RERUN: readonly NewPayment[] = ["taken-back", "not-taken-back"].map((id) => ({
+  name: id,
+  id,
+  fault: "dies",
+}));
+/** This task died, and an operator closed it. */
+export const CLOSED: NewPayment = { name: "closed", id: "closed", fault: "dies" };
+/** These tasks are delayed. `cancel --waiting --delayed` has covered the key of the first. */
+export const REMINDERS: readonly NewPayment[] = ["left", "stayed"].map((key) => ({ name: key, id: key, key }));
+/** An operator has triggered these ticks of the schedule "leap". The first has run, and the second came in the pause. */
+export const TRIGGERED = ["2024-02-29T03:00:00Z", "2020-02-29T03:00:00Z"] as const;
+/** What the operator gave as `--why`. */
+export const REASONS = { cancel: "the customer has left", close: "paid by hand: 42 €", trigger: "a missed night" };
+
 interface DumpedRecord {
   readonly partition: number;
   readonly key: string | null;
@@ -194,6 +215,7 @@ export async function openCellOf(fixture: Fixture, servers: ClusterServers | nul
   cell.hasFormat6 = hasFormat6(fixture.release);
   cell.hasFormat7 = hasFormat7(fixture.release);
   cell.hasFormat8 = hasFormat8(fixture.release);
+  cell.hasFormat9 = hasFormat9(fixture.release);
   if (fixture.isKafkaAlone) cell.coordinator = "kafka";
   return cell;
 }
@@ -233,6 +255,7 @@ export async function dumpServers(cell: PaymentCell, { zookeeper }: ClusterServe
     ...(cell.hasFormat6 ? ["-aborted", "-slowed"] : []),
     ...(cell.hasFormat7 ? ["-refunded", "-stretched"] : []),
     ...(cell.hasFormat8 ? ["-retried"] : []),
+    ...(cell.hasFormat9 ? ["-stopped"] : []),
   ];
   const ofCalls = [".dead.later", ".dead.failed", ".parked.later", ".parked.failed"];
   const names = suffixes.flatMap((topic) =>

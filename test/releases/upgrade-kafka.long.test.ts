@@ -45,6 +45,8 @@ test.each([
   ["97e5ecfb", "kafka"],
   ["fb77264e", "zookeeper"],
   ["fb77264e", "kafka"],
+  ["adf35ac9", "zookeeper"],
+  ["adf35ac9", "kafka"],
 ] as const)(
   "a cell of %s on %s is upgraded node by node under load, and old nodes read what new ones stored",
   async (release, coordinator) => {
