@@ -21,6 +21,9 @@ COPY scripts/link-bun.ts scripts/
 RUN npm install --omit=dev
 # What the images get of folders: the volume belongs to the user that the node runs as.
 RUN mkdir -p /folders/data /folders/tasks && chown 10001:10001 /folders/data
+# The command `vouch` of the image `sources`. It is a link to node.ts, which names its interpreter, so it needs no shell.
+COPY node.ts ./
+RUN mkdir /command && sed -i '1s|^|#!/vouch/node_modules/.bin/bun\n|' node.ts && chmod 755 node.ts && ln -s /vouch/node.ts /command/vouch
 
 FROM packages AS build
 COPY bunfig.toml tsconfig.json node.ts ./
@@ -35,7 +38,9 @@ RUN COMMIT=${COMMIT} node_modules/.bin/bun scripts/build.ts
 FROM ${BASE} AS sources
 COPY --from=packages /usr/bin/tini-static /usr/local/bin/tini
 COPY --from=packages /vouch/node_modules /vouch/node_modules
-COPY package.json bunfig.toml tsconfig.json node.ts /vouch/
+COPY --from=packages /vouch/node.ts /vouch/node.ts
+COPY --from=packages /command /usr/local/bin
+COPY package.json bunfig.toml tsconfig.json /vouch/
 COPY native-ish /vouch/native-ish
 COPY src /vouch/src
 COPY lib /vouch/lib

@@ -1,6 +1,8 @@
 /** Checks compose.yaml and the Dockerfile without running them. test/image runs them. */
 import { describe, expect, test } from "bun:test";
+import { symlinkSync } from "node:fs";
 import { join } from "node:path";
+import { $ } from "bun";
 import { container } from "./deploy/manifest.ts";
 import { loadNodeConfig } from "../src/config/node-config.ts";
 import { nodeOptions } from "../src/config/option-table.ts";
@@ -8,6 +10,7 @@ import { environmentName } from "../src/config/option.ts";
 import { openHttp } from "../src/admin/http/server.ts";
 import type { NodeMetrics } from "../src/admin/metrics/metrics.ts";
 import { HEALTH_CHECKS, NODE_COMMANDS, nodeServices, PROJECT, readCompose, servicesOf } from "./image/compose-file.ts";
+import { temporaryFolder } from "./support/servers/processes.ts";
 
 const compose = await readCompose();
 const nodes = nodeServices(compose);
@@ -139,4 +142,15 @@ test("the Dockerfile takes its base images as arguments, sets a numeric user and
   expect(from).toEqual(["${BUILD_BASE}", "packages", "${BASE}", "${BASE}"]);
   expect([...dockerfile.matchAll(/^USER (.*)$/gm)].map((match) => match[1])).toEqual(["10001:10001", "10001:10001"]);
   for (const [, form] of dockerfile.matchAll(/^ENTRYPOINT (.*)$/gm)) expect(JSON.parse(form!)).toBeArray();
+});
+
+test("the image `sources` gets a command vouch, which the Dockerfile's own step makes", async () => {
+  await using folder = await temporaryFolder("vouch-command");
+  const step = /^RUN (mkdir \/command .*)$/m.exec(dockerfile)![1]!;
+  const inFolder = step.replaceAll(" /command", ` ${folder.path}/command`).replaceAll(/(?<=[ !])\/vouch/g, folder.path);
+  await $`cp node.ts package.json ${folder.path}`.cwd(PROJECT);
+  for (const name of ["src", "node_modules"]) symlinkSync(join(PROJECT, name), join(folder.path, name));
+  await $`sh -c ${inFolder}`.cwd(folder.path);
+  expect(await $`${folder.path}/command/vouch status --help`.cwd("/").text()).toStartWith("Usage: vouch status");
+  expect(dockerfile).toContain("COPY --from=packages /command /usr/local/bin\n");
 });

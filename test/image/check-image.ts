@@ -77,6 +77,10 @@ export async function checkImage({ target, store, commit, check, folder }: Image
     assert.deepEqual([image.user, image.stopSignal, image.volumes], [`${USER}:${USER}`, "SIGTERM", ["/data"]]);
   });
 
+  await check(`${target}: has the command vouch, as kubectl exec calls it`, async () => {
+    assert.ok((await store.run(container, ["vouch", "--version"])).startsWith(packageJson.version));
+  });
+
   await check(`${target}: the short run`, async () => {
     const options = on("short");
     assert.equal((await runContainer("produce", options, CREATE_TOPIC)).code, 0);
