@@ -14,7 +14,7 @@ export type { NodeOptions } from "./config/node-options.ts";
 export type { NodeEnd, RunningNode } from "./node/running-node.ts";
 
 /** The options that came after 0.3.0. A program that builds a `NodeConfig` by hand may not know them. */
-type NewerOption = "coordinator" | "readTokenFile";
+type NewerOption = "coordinator" | "readTokenFile" | "uniqueNodeId";
 
 /** A value for each option. Those that came after 0.3.0 may be left out. */
 export type NodeConfig = Omit<LoadedConfig, NewerOption> & Partial<Pick<LoadedConfig, NewerOption>>;

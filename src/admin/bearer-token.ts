@@ -2,7 +2,8 @@
  * Reads and verifies the admin token, the read token or the client token. No message contains any part of it.
  */
 import { createHash, timingSafeEqual } from "node:crypto";
-import { type FileForm, FollowedFile, readFileAs } from "../util/files/followed-file.ts";
+import type { FileForm } from "../util/files/followed-file.ts";
+import { type FollowedSecret, followSecret, type SecretSource } from "../util/files/secret-source.ts";
 
 const LENGTH_MIN = 16;
 const LENGTH_MAX = 1_024;
@@ -16,7 +17,7 @@ function formOf(kind: TokenKind): FileForm<string> {
   return { option: `--${kind}-token-file`, parse: parseToken, ifBinary: `${EXPECTED}; got ${NOT_ASCII}` };
 }
 
-type TokenKind = "admin" | "read" | "client";
+export type TokenKind = "admin" | "read" | "client";
 
 type Log = (level: "info" | "error", message: string) => void;
 
@@ -25,24 +26,24 @@ type Log = (level: "info" | "error", message: string) => void;
  * token, no token is accepted: whoever changed the file meant to revoke the old one.
  */
 export class BearerToken {
-  readonly #file: FollowedFile<string>;
+  readonly #token: FollowedSecret<string>;
   readonly #kind: TokenKind;
 
   /** @throws ConfigurationError */
-  constructor(path: string, log: Log, kind: TokenKind = "admin") {
+  constructor(source: SecretSource, log: Log, kind: TokenKind = "admin") {
     this.#kind = kind;
-    this.#file = new FollowedFile(path, formOf(kind), (problem) =>
+    this.#token = followSecret(source, formOf(kind), (problem) =>
       problem === null ? log("info", `the ${kind} token has changed`) : log("error", lockedOut(kind, problem)),
     );
   }
 
   /** "" while the file has no valid token. */
   current(): string {
-    return this.#file.problem === null ? this.#file.current() : "";
+    return this.#token.problem === null ? this.#token.current() : "";
   }
 
   get problem(): string | null {
-    const { problem } = this.#file;
+    const { problem } = this.#token;
     return problem === null ? null : lockedOut(this.#kind, problem);
   }
 
@@ -54,8 +55,8 @@ export class BearerToken {
 }
 
 /** @throws ConfigurationError */
-export function readTokenFrom(path: string, kind: TokenKind = "admin"): string {
-  return readFileAs(path, formOf(kind));
+export function readTokenFrom(source: SecretSource, kind: TokenKind = "admin"): string {
+  return followSecret(source, formOf(kind), () => {}).current();
 }
 
 function lockedOut(kind: TokenKind, problem: string): string {

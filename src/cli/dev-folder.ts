@@ -31,7 +31,7 @@ const CELL_VARIABLES = [
   "VOUCH_CONFIG",
 ];
 const OTHER_CELL_VARIABLE =
-  /^((VOUCH_)?(KAFKA|ZOOKEEPER)_|VOUCH_(COORDINATOR|NODE|CELL|CONFIG|(ADMIN|READ)_TOKEN_FILE|CELL_SECRET_FILE)$)/;
+  /^((VOUCH_)?(KAFKA|ZOOKEEPER)_|VOUCH_(COORDINATOR|NODE|CELL|CONFIG|((ADMIN|READ)_TOKEN|CELL_SECRET)(_FILE)?)$)/;
 const CELL_FLAG = /^--(node|http-listen|data-dir|cell|config|kafka-brokers|coordinator|zookeeper)(=|$)/;
 
 /** Returns the names of the variables that are set and point to Kafka or ZooKeeper. */

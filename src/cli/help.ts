@@ -1,5 +1,5 @@
 /** Formats a command's options for `--help`: by group, each with its default and its environment variable. */
-import { type Option, type OptionTable, environmentName, flagName } from "../config/option.ts";
+import { type Option, type OptionTable, environmentNames, flagName } from "../config/option.ts";
 import { TERMINAL_COLUMNS, wrap } from "../text/layout.ts";
 
 const FLAG_COLUMNS = 26;
@@ -20,8 +20,7 @@ function formatDefault(entry: Option<unknown>): string {
 }
 
 function describe(key: string, entry: Option<unknown>): string {
-  const environment = environmentName(key, entry);
-  const names = entry.secret === true ? `${environment}, ${environment}_FILE` : environment;
+  const names = environmentNames(key, entry).join(", ");
   const preset = entry.type.placeholder === "" ? "" : ` (default: ${formatDefault(entry)})`;
   return `${entry.description}${preset}${entry.flagOnly === true ? "" : ` [${names}]`}`;
 }

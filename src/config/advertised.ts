@@ -43,8 +43,15 @@ export function listeningWhereAdvertised<Config extends Ports>(config: Config): 
   };
 }
 
-export function addressWarnings({ advertiseHost, peerListen, httpListen }: Ports): string[] {
+/** `peer` is the address that the node advertises for its peer port. */
+export function addressWarnings(config: Ports, peer: Address = advertisedAddress(config, config.peerListen)): string[] {
+  const { advertiseHost, peerListen, httpListen } = config;
   if (isLoopback(advertiseHost)) return [];
+  if (isLoopback(peer.host) && !isLoopback(peerListen.host))
+    return [
+      `other nodes are told to connect to ${peer.host}, this machine's name, which works only on this machine; ` +
+        "give --advertise-host",
+    ];
   if (isLoopback(peerListen.host) && isOneHost(advertiseHost))
     return [
       `other nodes are told to connect to ${advertiseHost}, but --peer-listen ${formatAddress(peerListen)} is a ` +

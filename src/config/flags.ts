@@ -2,6 +2,7 @@
 import { statSync } from "node:fs";
 import { describeError } from "../util/errors.ts";
 import { isContent, NOT_A_PATH, withoutPath } from "../util/files/followed-file.ts";
+import type { SecretVariable } from "../util/files/secret-source.ts";
 import { LineError, NOT_UTF8, readSettingsFile } from "../util/files/text-file.ts";
 import { isExactArgument } from "./exact-text.ts";
 import { environmentName, flagName, type OptionTable } from "./option.ts";
@@ -15,6 +16,8 @@ export interface Raw {
   readonly isSecretFile?: true;
   /** The file of a secret, unless it is a pipe, which can be read only once. */
   readonly file?: string | undefined;
+  /** Holds the secret in place of the file that the option would name. */
+  readonly variable?: SecretVariable;
 }
 
 export type RawByKey = Map<string, Raw>;
@@ -99,8 +102,9 @@ function flagTargets(table: OptionTable): Map<string, Target> {
     const flag = flagName(key, entry);
     const takesValue = entry.type.placeholder !== "";
     targets.set(`--${flag}`, { key, takesValue, secret: entry.secret });
-    if (entry.secret === true) {
-      const refusal = `a secret does not belong on the command line: expected --${flag} or ${environmentName(key, entry)}`;
+    const variable = entry.secret === true ? environmentName(key, entry) : entry.secretVariable;
+    if (variable !== undefined) {
+      const refusal = `a secret does not belong on the command line: expected --${flag} or ${variable}`;
       targets.set(`--${flag.slice(0, -"-file".length)}`, { key, takesValue, refusal });
     }
     if (!takesValue) targets.set(`--no-${flag}`, { key, takesValue, negated: true });

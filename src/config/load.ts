@@ -4,11 +4,20 @@
  */
 import { describeError } from "../util/errors.ts";
 import { JsonScanner } from "../util/json-scanner.ts";
+import { type SecretSource, SecretVariable } from "../util/files/secret-source.ts";
 import { LineError, NOT_UTF8, readSettingsFile } from "../util/files/text-file.ts";
 import { isJsonObject } from "../util/values.ts";
 import { isExactVariable } from "./exact-text.ts";
 import { suggestClosest, type Flags, type Raw, type RawByKey, readFlags, readSecretFile, REFUSED } from "./flags.ts";
-import { type Option, type OptionTable, type OptionValues, environmentName, flagName, prefixed } from "./option.ts";
+import {
+  type Option,
+  type OptionTable,
+  type OptionValues,
+  environmentName,
+  environmentNames,
+  flagName,
+  prefixed,
+} from "./option.ts";
 import { nodeOptions } from "./option-table.ts";
 import { nodeUrl } from "./option-types.ts";
 import { postOptions } from "./post-options.ts";
@@ -26,7 +35,20 @@ export interface Sources {
 const ORIGINS = ["flag", "code", "environment", "file"] as const;
 export type OptionOrigin = (typeof ORIGINS)[number];
 
-export interface Loaded<Table> extends Pick<Flags, "positionals" | "hasStrayFlag"> {
+export interface WithSecretVariables {
+  /** By option, such as `adminTokenFile`: the variable that holds the secret. That option's value is then "". */
+  readonly secretVariables?: ReadonlyMap<string, SecretVariable>;
+}
+
+/** Returns the variable or the file that has the secret of this option; "" if neither is given. */
+export function secretSource<Key extends string>(
+  config: Readonly<Record<NoInfer<Key>, string>> & WithSecretVariables,
+  key: Key,
+): SecretSource {
+  return config.secretVariables?.get(key) ?? config[key];
+}
+
+export interface Loaded<Table> extends Pick<Flags, "positionals" | "hasStrayFlag">, WithSecretVariables {
   readonly values: OptionValues<Table>;
   readonly given: ReadonlySet<string>;
   /** Where each given option was found. */
@@ -76,12 +98,14 @@ export function loadOptions<Table extends OptionTable>(table: Table, sources: So
   const values: Record<string, unknown> = {};
   const found = { flag: flags.raw, code, environment, file };
   const origins = new Map<string, OptionOrigin>();
+  const secretVariables = new Map<string, SecretVariable>();
   for (const [key, entry] of Object.entries(table)) {
     values[key] = entry.default;
     const origin = ORIGINS.find((each) => found[each].has(key));
     if (origin === undefined) continue;
     origins.set(key, origin);
     const raw = found[origin].get(key)!;
+    if (raw.variable !== undefined) secretVariables.set(key, raw.variable);
     const warning = raw.isSecretFile ? secretFileWarning(entry, String(raw.value)) : "";
     if (warning !== "") sources.warn?.(`${raw.source}: ${warning}`);
     // A value that equals the default is not parsed, so "" can mean "none". That does not hold for pure flags:
@@ -94,7 +118,15 @@ export function loadOptions<Table extends OptionTable>(table: Table, sources: So
   }
   const given = new Set(origins.keys());
   const { positionals, hasStrayFlag } = flags;
-  return { values: values as OptionValues<Table>, positionals, hasStrayFlag, given, origins, violations };
+  return {
+    values: values as OptionValues<Table>,
+    positionals,
+    hasStrayFlag,
+    given,
+    origins,
+    secretVariables,
+    violations,
+  };
 }
 
 /** A secret is never trimmed, because its server may have got the same bytes from the same file. */
@@ -136,14 +168,19 @@ function readEnvironment(table: OptionTable, environment: Sources["environment"]
   const raw: RawByKey = new Map();
   for (const [key, entry] of Object.entries(withoutFlagOnly(table))) {
     const plain = environmentName(key, entry);
-    const name = variableForms(prefixed(plain), entry).some((form) => environment[form]) ? prefixed(plain) : plain;
+    const name = environmentNames(key, entry).some((form) => environment[prefixed(form)]) ? prefixed(plain) : plain;
     // "" counts as not given, because Compose files set a variable to "" to leave it out.
     const value = environment[name] || undefined;
     const path = entry.secret === true ? environment[`${name}_FILE`] || undefined : undefined;
-    if (value !== undefined && path !== undefined) {
-      violations.push(`${name} and ${name}_FILE: expected one of them, got both`);
+    const { secretVariable = "" } = entry;
+    const secret = environment[secretVariable] || undefined;
+    if (value !== undefined && (path ?? secret) !== undefined) {
+      const pair = secret === undefined ? `${name} and ${name}_FILE` : `${secretVariable} and ${name}`;
+      violations.push(`${pair}: expected one of them, got both`);
       raw.set(key, REFUSED);
-    } else if (path !== undefined) readSecretFile(raw, key, `${name}_FILE`, path, violations);
+    } else if (secret !== undefined)
+      raw.set(key, { value: "", source: secretVariable, variable: new SecretVariable(secretVariable, secret) });
+    else if (path !== undefined) readSecretFile(raw, key, `${name}_FILE`, path, violations);
     else if (value !== undefined && !isExactVariable(name, value)) violations.push(`${name}: ${NOT_UTF8}`);
     else if (value !== undefined) raw.set(key, { value, source: name });
   }
@@ -152,17 +189,10 @@ function readEnvironment(table: OptionTable, environment: Sources["environment"]
   return raw;
 }
 
-function variableForms(name: string, entry: Option<unknown>): readonly string[] {
-  return entry.secret === true ? [name, `${name}_FILE`] : [name];
-}
-
 /** Lists the `VOUCH_` variables that are not options. `hint` suggests a similar option; it is "" if there is none. */
 function unknownVariables(table: OptionTable, environment: Sources["environment"]): { name: string; hint: string }[] {
   const known = Object.entries<Option<unknown>>({ ...nodeOptions, ...postOptions, ...withoutFlagOnly(table) });
-  const names = [
-    CONFIG_ENVIRONMENT,
-    ...known.flatMap(([key, entry]) => variableForms(prefixed(environmentName(key, entry)), entry)),
-  ];
+  const names = [CONFIG_ENVIRONMENT, ...known.flatMap(([key, entry]) => environmentNames(key, entry).map(prefixed))];
   const asFlag = new Map(
     Object.entries(table).map(([key, entry]) => [
       environmentName(key, entry),

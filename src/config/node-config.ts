@@ -1,10 +1,11 @@
 /** Loads and validates a node's configuration, and derives the core's settings from it. */
+import { randomBytes } from "node:crypto";
 import { LIMITS, type CoreSettings, type TopicSettings } from "../core/protocol/settings.ts";
 import { ConfigurationError } from "../util/errors.ts";
 import { listeningWhereAdvertised } from "./advertised.ts";
 import { type Loaded, loadOptions, type Sources } from "./load.ts";
 import { flagName } from "./option.ts";
-import { type NodeConfig, nodeOptions } from "./option-table.ts";
+import { NAME_LENGTH_MAX, type NodeConfig, nodeOptions } from "./option-table.ts";
 import type { NodeOptions } from "./node-options.ts";
 import { type DerivedConfig, filterSettings, relationViolations, withDerivedDefaults } from "./relations.ts";
 
@@ -17,12 +18,19 @@ export function loadNodeConfig(sources: Sources): {
 }
 
 /** @throws ConfigurationError with the violations of the options, and those of their relations */
-export function checkedNodeConfig({ values, given, violations }: Loaded<typeof nodeOptions>): DerivedConfig {
+export function checkedNodeConfig(loaded: Loaded<typeof nodeOptions>): DerivedConfig {
+  const { values, given, violations, secretVariables } = loaded;
+  const nodeId = values.uniqueNodeId ? withRandomSuffix(values.nodeId) : values.nodeId;
   const minInSync = values.singleNode && !given.has("minInSync") ? 1 : values.minInSync;
-  const config = withDerivedDefaults({ ...values, minInSync }, given);
+  const config = { ...withDerivedDefaults({ ...values, nodeId, minInSync }, given), secretVariables };
   const found = [...violations, ...relationViolations(config, given)];
   if (found.length > 0) throw new ConfigurationError(found);
   return listeningWhereAdvertised(config);
+}
+
+function withRandomSuffix(nodeId: string): string {
+  const suffix = `-${randomBytes(4).toString("hex")}`;
+  return nodeId.slice(0, NAME_LENGTH_MAX - suffix.length) + suffix;
 }
 
 /**

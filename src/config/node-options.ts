@@ -7,6 +7,8 @@ import type { NodeConfig } from "./option-table.ts";
 export interface NodeOptions {
   /** Name of this node, unique in the cell. Default: the host's name. */
   readonly nodeId?: NodeConfig["nodeId"];
+  /** Add a random suffix to the node id, where processes share a host name. Default: false. */
+  readonly uniqueNodeId?: NodeConfig["uniqueNodeId"];
   /** The cell that this node belongs to: one leader, its nodes and its topics. Default: default. */
   readonly cell?: NodeConfig["cell"];
   /** Folder of the embedded log and coordinator; with servers, of the node's lock file. Default: none. */

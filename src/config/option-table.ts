@@ -18,13 +18,14 @@ import {
   text,
 } from "./option-types.ts";
 
+export const NAME_LENGTH_MAX = 64;
 const NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
 /** The host's name, changed where it would not be a valid node id. */
 const HOST_NAME =
   hostname()
     .replace(/^[^A-Za-z0-9]+/, "")
     .replace(/[^A-Za-z0-9._-]/g, "-")
-    .slice(0, 64) || "node";
+    .slice(0, NAME_LENGTH_MAX) || "node";
 const NAME_EXPECTED = "1 to 64 letters, digits, dots, dashes or underscores";
 /** The largest read-ahead. A commit's metadata has up to one bit per offset, and must fit into 4,096 bytes (R15a). */
 const READ_AHEAD_LIMIT = 20_000;
@@ -120,6 +121,7 @@ export const nodeOptions = {
     group: IDENTITY,
     description: "name of this node, unique in the cell",
   }),
+  uniqueNodeId: offByDefault(IDENTITY, "add a random suffix to the node id, where processes share a host name"),
   cell: option({
     type: name("NAME", NAME, NAME_EXPECTED),
     default: "default",
@@ -141,6 +143,7 @@ export const nodeOptions = {
   cellSecretFile: option({
     type: filePath,
     default: "",
+    secretVariable: "VOUCH_CELL_SECRET",
     group: IDENTITY,
     description: "file with the secret that the nodes prove to each other, and seal their links with",
   }),
@@ -154,18 +157,21 @@ export const nodeOptions = {
   adminTokenFile: option({
     type: filePath,
     default: "",
+    secretVariable: "VOUCH_ADMIN_TOKEN",
     group: IDENTITY,
     description: "file with the token that HTTP requests must have, except those for the probes and the metrics",
   }),
   readTokenFile: option({
     type: filePath,
     default: "",
+    secretVariable: "VOUCH_READ_TOKEN",
     group: IDENTITY,
     description: "file with a token that sees keys and payloads, and searches, but cannot act",
   }),
   clientTokenFile: option({
     type: filePath,
     default: "",
+    secretVariable: "VOUCH_CLIENT_TOKEN",
     group: IDENTITY,
     description:
       "file with a token for applications, which may only send, ask about, wait for, cancel and reschedule single tasks",

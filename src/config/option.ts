@@ -18,6 +18,8 @@ export interface Option<T> {
   readonly secret?: boolean;
   /** If this secret is given as a file, the option's value is `{ file }`, so that the file can be read again later. */
   readonly followsFile?: boolean;
+  /** This option names a secret's file, and this environment variable can hold the secret in its place. */
+  readonly secretVariable?: string;
   /** What follows if the file of this secret is empty. With this text, such a file gets a warning. */
   readonly ifEmpty?: string;
   /** Neither the environment nor the file can set it. */
@@ -81,6 +83,13 @@ export function flagName(key: string, entry: Option<unknown>): string {
 
 export function environmentName(key: string, entry: Option<unknown>): string {
   return entry.environment ?? `VOUCH_${words(key).join("_").toUpperCase()}`;
+}
+
+/** All variables that can set an option, without their `prefixed` forms. */
+export function environmentNames(key: string, entry: Option<unknown>): readonly string[] {
+  const name = environmentName(key, entry);
+  if (entry.secretVariable !== undefined) return [entry.secretVariable, name];
+  return entry.secret === true ? [name, `${name}_FILE`] : [name];
 }
 
 /** Returns a variable's name with `VOUCH_`. That form wins, because an application may use `KAFKA_GROUP_ID` itself. */

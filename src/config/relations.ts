@@ -11,6 +11,7 @@ import { idIndexBytes, SEGMENTS_FULL } from "../core/journal/id-index.ts";
 import { filterBounds } from "../core/protocol/filter-size.ts";
 import { type FilterSettings, quarantineMs } from "../core/protocol/settings.ts";
 import { kafkaViolations } from "./kafka-options.ts";
+import { secretSource, type WithSecretVariables } from "./load.ts";
 import { flagName } from "./option.ts";
 import { KAFKA_OUTAGE_MS, type NodeConfig, nodeOptions } from "./option-table.ts";
 
@@ -143,7 +144,7 @@ function holds({ left, comparison, right }: Relation): boolean {
 }
 
 /** The options, and what follows from which of them were given. */
-export interface DerivedConfig extends NodeConfig {
+export interface DerivedConfig extends NodeConfig, WithSecretVariables {
   /** The grace without the room for an outage of Kafka. It applies while the node meets no partner (R12). */
   readonly aloneGraceMs?: number;
 }
@@ -246,9 +247,9 @@ function serverViolations(c: NodeConfig, given: ReadonlySet<string>): string[] {
 
 function dependencyViolations(c: NodeConfig, given: ReadonlySet<string>): string[] {
   const violations = serverViolations(c, given);
-  if (!c.insecure && c.cellSecretFile === "" && !isLoopback(c.peerListen.host)) {
+  if (!c.insecure && secretSource(c, "cellSecretFile") === "" && !isLoopback(c.peerListen.host)) {
     violations.push(
-      `peers are not authenticated: expected --cell-secret-file, --peer-listen on a loopback address, or --insecure where only peers reach it; got ${formatAddress(c.peerListen)}`,
+      `peers are not authenticated: expected --cell-secret-file or VOUCH_CELL_SECRET, --peer-listen on a loopback address, or --insecure where only peers reach it; got ${formatAddress(c.peerListen)}`,
     );
   }
   if (c.singleNode && c.minInSync !== 1) {

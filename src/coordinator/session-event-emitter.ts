@@ -73,7 +73,8 @@ export class SessionEventEmitter {
     } else if (!this.#taken.alarmed && nowMs - this.#taken.sinceMs >= 2 * this.#sessionMs) {
       this.#taken.alarmed = true;
       this.warn(
-        `node id ${this.#nodeId} is registered by another session that does not expire: does a second process use this node id?`,
+        `node id ${this.#nodeId} is registered by another session that does not expire: does a second process use this node id? ` +
+          "Give each its own --node-id, or all --unique-node-id",
       );
     }
   }

@@ -109,11 +109,12 @@ export function assemble(
 
 /**
  * A successor that gets the lock knows that this process is dead, and may end its session with the coordinator. The
- * embedded coordinator has no session that a successor could end, so its nodes take no lock.
+ * embedded coordinator has no session that a successor could end, so its nodes take no lock. Nor does a node with a
+ * random id: no successor would find its file, and each start would leave one behind.
  */
 function takeLock(config: NodeConfig, { lockFile, bootId, process }: OwnProcess, log: RuntimeLog): NodeLock | null {
   const { dataDir, kafkaBrokers, cell, nodeId, leaseMs } = config;
-  if (lockFile === undefined || dataDir === "" || kafkaBrokers.length === 0) return null;
+  if (lockFile === undefined || dataDir === "" || kafkaBrokers.length === 0 || config.uniqueNodeId) return null;
   const path = join(dataDir, `${cell}-${nodeId}.lock`);
   return NodeLock.take({ path, lockFile, bootId, kernelBootId: process.kernelBootId, leaseMs, log });
 }

@@ -3,6 +3,7 @@
  * (the log, the files with secrets, the coordinator and the task log), and hands over to `running-node.ts`.
  */
 import { randomBytes } from "node:crypto";
+import { secretSource } from "../config/load.ts";
 import { addressWarnings } from "../config/advertised.ts";
 import { retiredOptionWarnings } from "../config/node-config.ts";
 import type { NodeConfig } from "../config/option-table.ts";
@@ -16,8 +17,8 @@ import { openApps } from "../api/apps.ts";
 import type { TaskType } from "../api/task-type.ts";
 import { NodeTrust } from "../http-api/node-trust.ts";
 import { type CellSecrets, parseCellSecrets } from "../links/cell-secrets.ts";
-import { FollowedFile } from "../util/files/followed-file.ts";
-import { BearerToken } from "../admin/bearer-token.ts";
+import { followSecret } from "../util/files/secret-source.ts";
+import { BearerToken, type TokenKind } from "../admin/bearer-token.ts";
 import { loggerTo, standardLogger, type Logger, type RuntimeLog } from "../util/log.ts";
 import { assemble, createThrottledLog } from "./assemble.ts";
 import type { AdminServices } from "../admin/admin-services.ts";
@@ -138,23 +139,17 @@ export const FILE_FOLLOWERS: readonly ((config: NodeConfig, files: FileMonitor, 
 ];
 
 /** To follow a file is to read it again when it changes. Returns undefined if the option is not set. */
-function followCellSecrets(
-  { cellSecretFile, insecure }: NodeConfig,
-  files: FileMonitor,
-  log: RuntimeLog,
-): CellSecrets | undefined {
-  if (cellSecretFile === "") return undefined;
+function followCellSecrets(config: NodeConfig, files: FileMonitor, log: RuntimeLog): CellSecrets | undefined {
+  const source = secretSource(config, "cellSecretFile");
+  if (source === "") return undefined;
   const kept = (problem: string): string => `${problem}; the last valid secrets stay in use`;
-  const file = new FollowedFile(
-    cellSecretFile,
-    { option: "--cell-secret-file", parse: parseCellSecrets },
-    (problem) => {
-      if (problem === null) log("info", "the cell's secrets have changed", { secrets: file.current().length });
-      else files.listener(kept(problem));
-    },
-  );
+  const file = followSecret(source, { option: "--cell-secret-file", parse: parseCellSecrets }, (problem) => {
+    if (problem === null) log("info", "the cell's secrets have changed", { secrets: file.current().length });
+    else files.listener(kept(problem));
+  });
   files.add(() => [file.problem].map((problem) => problem && kept(problem)));
-  if (insecure) log("warn", "this node accepts peers without the cell's secret: drop --insecure when all have it", {});
+  if (config.insecure)
+    log("warn", "this node accepts peers without the cell's secret: drop --insecure when all have it", {});
   return () => file.current();
 }
 
@@ -164,10 +159,10 @@ function followTokens(
   log: RuntimeLog,
 ): Pick<RuntimeOptions, "adminToken" | "readToken" | "clientToken"> {
   const [adminToken, readToken, clientToken] = (["admin", "read", "client"] as const).map((kind) => {
-    const path = config[`${kind}TokenFile`];
-    if (path === "") return undefined;
+    const source = secretSource(config, `${kind}TokenFile`);
+    if (source === "") return undefined;
     const token = new BearerToken(
-      path,
+      source,
       (level, message) => (level === "error" ? files.listener(message) : log(level, message, {})),
       kind,
     );
@@ -175,13 +170,18 @@ function followTokens(
     return token;
   });
   // The tokens must differ, or whoever is given one would hold another one too.
-  const violations = Object.entries({ read: readToken, client: clientToken }).flatMap(([kind, token]) => {
+  const nameOf = (kind: TokenKind): string => {
+    const source = secretSource(config, `${kind}TokenFile`);
+    return typeof source === "string" ? `--${kind}-token-file` : source.name;
+  };
+  const violations = (["read", "client"] as const).flatMap((kind) => {
+    const token = kind === "read" ? readToken : clientToken;
     if (token === undefined || adminToken?.accepts(token.current()) === false) return [];
     const got = adminToken === undefined ? "none" : "the same token";
-    return `--${kind}-token-file: expected --admin-token-file with another token too, got ${got}`;
+    return `${nameOf(kind)}: expected ${nameOf("admin")} with another token too, got ${got}`;
   });
   if (readToken !== undefined && clientToken?.accepts(readToken.current()))
-    violations.push("--read-token-file: expected another token than in --client-token-file, got the same token");
+    violations.push(`${nameOf("read")}: expected another token than in ${nameOf("client")}, got the same token`);
   if (violations.length > 0) throw new ConfigurationError(violations);
   return { adminToken, readToken, clientToken };
 }

@@ -55,6 +55,19 @@ test("a port that the other machines cannot reach gets a warning", () => {
     expect(addressWarnings(configOf(flags))).toEqual([]);
 });
 
+test("a machine named localhost that listens on several addresses is told to advertise one of them", () => {
+  expect(addressWarnings(configOf(EVERYWHERE), { host: "localhost", port: 7400 })).toEqual([
+    expect.stringMatching(/told to connect to localhost, .* give --advertise-host$/),
+  ]);
+});
+
+test("--unique-node-id gives each process an id of its own, and without it even localhost stays as it is", () => {
+  const ids = [1, 2].map(() => configOf("--node-id localhost", { VOUCH_UNIQUE_NODE_ID: "true" }).nodeId);
+  expect(ids).toEqual([expect.stringMatching(/^localhost-[\da-f]{8}$/), expect.not.stringMatching(ids[0]!)]);
+  expect(configOf(`--node-id ${"n".repeat(64)} --unique-node-id`).nodeId).toMatch(/^n{55}-[\da-f]{8}$/);
+  expect(configOf("--node-id localhost").nodeId).toBe("localhost");
+});
+
 test.each(["n1:7400", "http://n1", "$(POD_IP)", "10.0.0.5,fd00::5", "[fd00::5]:7400", "fe80::1%eth0"])(
   "--advertise-host %s is refused",
   (host) => {

@@ -208,7 +208,7 @@ describe("options that need each other", () => {
     }
     for (const host of ["0.0.0.0", "10.0.0.1", "127.example.com", "::"]) {
       expect(violations({ peerListen: { host, port: 1 } })[0]).toStartWith(
-        "peers are not authenticated: expected --cell-secret-file, --peer-listen on a loopback address, or --insecure where only peers reach it; got ",
+        "peers are not authenticated: expected --cell-secret-file or VOUCH_CELL_SECRET, --peer-listen on a loopback address, or --insecure where only peers reach it; got ",
       );
       expect(violations({ peerListen: { host, port: 1 }, insecure: true })).toEqual([]);
       expect(violations({ peerListen: { host, port: 1 }, cellSecretFile: "secret" })).toEqual([]);

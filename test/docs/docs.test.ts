@@ -5,7 +5,7 @@ import { Glob } from "bun";
 import { sideTopicForOutcome, reasonForOutcome, JournalOutcome } from "../../src/core/protocol/outcomes.ts";
 import { loadCommands } from "../../src/cli/commands.ts";
 import { loadOptions } from "../../src/config/load.ts";
-import { environmentName, flagName, prefixed } from "../../src/config/option.ts";
+import { environmentNames, flagName, prefixed } from "../../src/config/option.ts";
 import { ALARM_NAMES } from "../../src/http-api/alarm-names.ts";
 import { anchors, blocks, links, ownCommands } from "./markdown.ts";
 
@@ -29,7 +29,7 @@ const flags = new Set([
   ...tables.map(([key, entry]) => `--${flagName(key, entry)}`),
 ]);
 const names = new Set(
-  tables.map(([key, entry]) => environmentName(key, entry)).flatMap((name) => [name, prefixed(name)]),
+  tables.flatMap(([key, entry]) => environmentNames(key, entry)).flatMap((name) => [name, prefixed(name)]),
 );
 
 /** Matches lines with flags of other programs. */

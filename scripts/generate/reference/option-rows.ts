@@ -1,5 +1,5 @@
 /** Formats options as a Markdown table, for the generated pages on configuration and on the command line. */
-import { environmentName, flagName, type Option, type OptionTable } from "../../../src/config/option.ts";
+import { environmentNames, flagName, type Option, type OptionTable } from "../../../src/config/option.ts";
 import { codeCell, markdownTable } from "./markdown-table.ts";
 
 const HEADINGS = ["flag", "environment", "key", "default", "range", "meaning"];
@@ -11,15 +11,14 @@ export function optionRow(key: string, entry: Option<unknown>): readonly string[
   const flag = `--${flagName(key, entry)}`;
   const optional = type.optionalValue === undefined ? "" : `[=${type.optionalValue}]`;
   const value = secret === true ? " FILE" : type.placeholder === "" ? optional : ` ${type.placeholder}`;
-  const both = (name: string, file: string): string =>
-    entry.flagOnly === true ? "" : secret === true ? `${codeCell(name)}, ${codeCell(file)}` : codeCell(name);
-  const environment = environmentName(key, entry);
+  const listed = (names: readonly string[]): string =>
+    entry.flagOnly === true ? "" : names.map((name) => codeCell(name)).join(", ");
   const preset = type.format(entry.default);
   const fallback = defaultText ?? (preset === "" ? "none" : codeCell(preset));
   return [
     codeCell(`${flag}${value}`),
-    both(environment, `${environment}_FILE`),
-    both(key, `${key}File`),
+    listed(environmentNames(key, entry)),
+    listed(secret === true ? [key, `${key}File`] : [key]),
     fallback,
     type.range === USUAL_RANGE ? "" : `${type.range ?? ""} ${unit}`.trim(),
     description.replaceAll("|", "\\|"),

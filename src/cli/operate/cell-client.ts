@@ -12,7 +12,7 @@
  * `task` and `history` can read a data folder instead (`openDataFolder`), and `pause`, `resume` and `limit` can write
  * to the coordinator. The code for folders and coordinators is large, so it is imported only when it is used.
  */
-import { type Loaded, redactedItem } from "../../config/load.ts";
+import { type Loaded, redactedItem, secretSource } from "../../config/load.ts";
 import { kafkaOptions, kafkaViolations } from "../../config/kafka-options.ts";
 import { cellTopicOf } from "../../config/node-config.ts";
 import { flagName, ms, offByDefault, option, type OptionTable, type OptionValues } from "../../config/option.ts";
@@ -307,11 +307,13 @@ export class CellClient {
   }
 }
 
-/** A node's variables name both files. So the admin token wins, unless only the read token is given as a flag. */
-function tokenOf({ values, origins }: Loaded<typeof askOptions>): string {
+/** A node's variables give both tokens. So the admin token wins, unless only the read token is given as a flag. */
+function tokenOf({ values, origins, secretVariables }: Loaded<typeof askOptions>): string {
   const prefersRead = origins.get("readTokenFile") === "flag" && origins.get("adminTokenFile") !== "flag";
-  if (values.adminTokenFile !== "" && !prefersRead) return readTokenFrom(values.adminTokenFile);
-  return values.readTokenFile === "" ? "" : readTokenFrom(values.readTokenFile, "read");
+  const admin = secretSource({ ...values, secretVariables }, "adminTokenFile");
+  if (admin !== "" && !prefersRead) return readTokenFrom(admin);
+  const read = secretSource({ ...values, secretVariables }, "readTokenFile");
+  return read === "" ? "" : readTokenFrom(read, "read");
 }
 
 /** A violation begins with the option's name as it was given. These are Kafka's variables and keys in a file. */
