@@ -19,8 +19,13 @@ import type { TaskEnd } from "../../http-api/task-end.ts";
 import { tickId } from "../../records/tick.ts";
 import { findRowsByLowHash } from "../../runtime/journal/journal-scan.ts";
 import { CLOCKS_DIFFER_MS } from "../../runtime/journal/journal-times.ts";
-import { mayBeOfEarlierEpoch, type PastTick, whyNotPastTick } from "../../runtime/schedules/triggered-ticks.ts";
-import { timeText } from "../../text/words.ts";
+import {
+  mayBeOfEarlierEpoch,
+  OTHER_IDS_WARNING,
+  type PastTick,
+  whyNotPastTick,
+} from "../../runtime/schedules/triggered-ticks.ts";
+import { durationText, timeText } from "../../text/words.ts";
 import { VouchError } from "../../util/errors.ts";
 import { parseZonedTime } from "../../util/iso-time.ts";
 import type { ActionContext } from "./cancel-marker-store.ts";
@@ -61,7 +66,11 @@ export async function runTrigger(context: ActionContext, request: TriggerRequest
     return tally.count(id, "checked", `it does not run again: it was done at ${timeText(success.at)}`);
   }
   if (whyUnknown !== null) throw forgotten(id, whyUnknown);
-  if (doubtOffset < Infinity) tally.advice = IN_DOUBT;
+  tally.advice = [
+    `its time was ${durationText(Math.max(0, view.node.cellClock.nowMs() - tickMs))} ago`,
+    ...(doubtOffset < Infinity ? [IN_DOUBT] : []),
+    ...(request.dryRun === true ? [OTHER_IDS_WARNING] : []),
+  ].join("; ");
   return send(context, request, { tickMs, checkedTo: Math.min(readTo, doubtOffset) });
 }
 
@@ -77,7 +86,8 @@ async function send({ view, tally, signal }: ActionContext, request: TriggerRequ
     tally.sent = 1;
   }
   tally.total = 1;
-  if (parts.pauses.has(topic)) tally.activity = `it runs when ${topic} is resumed`;
+  if (parts.pauses.has(topic))
+    tally.activity = `it ${request.dryRun === true ? "would run" : "runs"} when ${topic} is resumed`;
 }
 
 /** The advice is not to send the id as a plain task: its handler would get today's timestamp, and do today's work. */

@@ -126,12 +126,14 @@ const trigger = actionCommand({
       ACTION,
       "runs the regular tick of this past time, such as 2027-01-31T03:00:00Z, unless it has succeeded",
     ),
+    dryRun: { ...selectionOptions.dryRun, group: ACTION },
     why,
   },
-  action: ({ at }, [schedule = ""], violations) => ({
+  action: ({ at, dryRun }, [schedule = ""], violations) => ({
     action: "trigger",
     schedule,
     ...(at && { at: toIsoTime("--at", at, violations) }),
+    ...(dryRun && { dryRun }),
   }),
 });
 

@@ -14,6 +14,10 @@ const TRIGGERED_MIN = 10;
 /** The topic list must fit into one ZooKeeper node. */
 const TRIGGERED_MAX = 1_000;
 
+/** A tick's id is its time, so the cell takes 04:00 for a new run even if that night has run at 03:00. */
+export const OTHER_IDS_WARNING =
+  "runs under an earlier cron or time zone have other ids, so the cell cannot tell whether one of them did this work";
+
 /** Returns why the regular tick of this time cannot be sent now, or null. */
 export function whyNotPastTick(
   tickMs: number,
@@ -23,7 +27,7 @@ export function whyNotPastTick(
   const got = tickTimeText(tickMs);
   if (!ticks.has(tickMs)) {
     const near = [ticks.newest(0, tickMs) ?? Infinity, ticks.after(tickMs)].filter(Number.isFinite).map(tickTimeText);
-    return `expected a time of the schedule ${name} (${cron} in ${timeZone}), such as ${near.join(" or ")}, got ${got}`;
+    return `expected a time of the schedule ${name} (${cron} in ${timeZone}), such as ${near.join(" or ")}, got ${got}; take care: ${OTHER_IDS_WARNING}`;
   }
   if (record === undefined) return `the schedule ${name} has not begun yet`;
   if (tickMs <= record.throughMs) return null;

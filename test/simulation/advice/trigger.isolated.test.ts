@@ -119,6 +119,30 @@ test("a missed night runs once, with its own id and timestamp, and the schedule 
     expect(reports.days).toEqual([17, 15, 18]);
   }));
 
+test("a dry run and the answer give the age of a night of last year, and only the answer runs it", () =>
+  afterOutage((reports) => {
+    const lastYear = ["nightly", "--at", "2022-11-17T03:00:00Z"];
+    const preview = reports.act("trigger", ...lastYear, "--dry-run");
+    expect(preview).toEqual({
+      code: 0,
+      text: expect.stringMatching(/1 would be triggered; its time was 366 days ago/),
+    });
+    expect(reports.trigger(17, "--dry-run").text).toContain("1 done already");
+    expect(reports.act("trigger", "nightly", "--dry-run").text).toContain("1 would be triggered");
+    expect(reports.days).toEqual([17]);
+    expect(reports.act("trigger", ...lastYear).text).toContain("1 triggered; its time was 366 days ago");
+  }));
+
+test("after cron has moved, the refusal and a dry run say that the earlier runs have other ids", () =>
+  afterOutage((reports) => {
+    reports.cell.schedules.set("a", { nightly: { cron: "0 5 * * *", timeZone: "Europe/Berlin" } });
+    reports.restart();
+    reports.skipDays(1);
+    const warning = "runs under an earlier cron or time zone have other ids";
+    expectRefusal(reports.trigger(17), warning);
+    expect(reports.act("trigger", "nightly", "--at", "2023-11-17T04:00:00Z", "--dry-run").text).toContain(warning);
+  }));
+
 test("a night that has succeeded or is parked does not run, although the cell forgets it during a pause", () =>
   afterOutage((reports) => {
     reports.next.push(loseAnswer);
