@@ -16,11 +16,9 @@ import { carriesTask } from "../../core/protocol/decisions.ts";
 import type { PositionInTopic } from "../../core/protocol/events.ts";
 import { operatorOf } from "../../core/protocol/operator.ts";
 import { DedupClass } from "../../core/protocol/outcomes.ts";
-import type { TaskActionResult } from "../../http-api/actions.ts";
 import { DeadLetterHeader } from "../../records/dead-letter.ts";
 import { readHeaderText } from "../../records/headers.ts";
 import { belongsToRerun } from "../../records/rerun-stamp.ts";
-import { boundedTaskId } from "../../records/task-id.ts";
 import { digestOfId } from "../../runtime/pauses/cancel-markers.ts";
 import { endsWithin } from "../../util/waiting.ts";
 import { newMarker, type Patience, storeMarker } from "./cancel-marker-store.ts";
@@ -28,7 +26,15 @@ import { CancelOrReschedule, type CancelOrRescheduleOptions } from "./cancel-or-
 import { endReruns, findOpenReruns, newRerunMarker, previewTakeBack, type Reruns } from "./cancel-reruns.ts";
 import { catchUp } from "./catch-up.ts";
 import { type CountedResult, type DecisionRequest, Tally } from "./tally.ts";
-import { HAS_HAPPENED, isExecuted, mayHaveRun, STOPPED, STOPPED_AND_RUNNING, STOPPED_WITH_EFFECT } from "./too-late.ts";
+import {
+  HAS_HAPPENED,
+  isExecuted,
+  LATER_RERUN,
+  mayHaveRun,
+  STOPPED,
+  STOPPED_AND_RUNNING,
+  STOPPED_WITH_EFFECT,
+} from "./too-late.ts";
 import type { Commits, LaterRecord } from "./unfinished-records.ts";
 
 export interface ForcedCancelOptions extends CancelOrRescheduleOptions {
@@ -37,7 +43,7 @@ export interface ForcedCancelOptions extends CancelOrRescheduleOptions {
   readonly rerunRefusal: string | null;
 }
 
-type Result = Omit<TaskActionResult, "id" | "text"> & { readonly text?: string };
+type Result = Omit<CountedResult, "id" | "text"> & { readonly text?: string };
 
 /** If the search of the backlog takes longer, the tasks in `<topic>.later` get a marker of their own meanwhile. */
 const SEARCH_MS = 100;
@@ -47,7 +53,7 @@ const QUIET_MS_MAX = 5_000;
 const OVERTIME_MS = 2_000;
 const OVERTIME_PER_ID_MS = 10;
 const UNANSWERED = "no task that waits has this id, and there was no time to look up its end: repeat the call";
-const STAYS_FAILED = "it is dead or parked, and no `vouch rerun` from before this cancel runs it";
+const STAYS_FAILED = `it is dead or parked, and no rerun that has begun runs it, but ${LATER_RERUN}`;
 const WOULD_STOP: Result = { outcome: "pending", text: "it would get no further attempt, but may have had its effect" };
 const OTHER_EPOCH =
   "it is from an earlier dedup epoch, and cannot be stopped by its id; `vouch pause --why TEXT` holds it back";
@@ -153,12 +159,12 @@ export class ForcedCancel {
     const { view, request, rerunRefusal } = this.#options;
     const found = later.filter(({ task }) => task === null || belongsToRerun(task, view.topic));
     if (found.length === 0 || rerunRefusal !== null || request.dryRun === true) return;
-    const ids = found.map((record) =>
-      record.task === null
-        ? boundedTaskId(this.#idOf(record))
-        : readHeaderText(record.task.headers, DeadLetterHeader.taskId),
+    // The operator's spelling of an id need not be that of its records, as with a UUID for 16 bytes. And a task from
+    // before `--journal-ids hashed` has two: its old records have the id, and its new ones get the hash.
+    const ids = found.map(({ task, unresolved }) =>
+      task === null ? unresolved.taskId : readHeaderText(task.headers, DeadLetterHeader.taskId),
     );
-    const reruns = [...new Set(ids)].map(digestOfId);
+    const reruns = [...new Set(ids.flatMap((id) => [id, view.lazyIndex.index.storedId(id)]))].map(digestOfId);
     await storeMarker(this.#options, newRerunMarker(view, { ...operatorOf(request), reruns }, found), commits);
   }
 

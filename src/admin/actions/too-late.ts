@@ -26,6 +26,7 @@ const TEXTS: Readonly<Record<TooLate, string>> = {
 export const ENDED_OR_IN_DOUBT = `it has ended, or an attempt may have had its effect; unless it has ended, it may run again; ${FORCE}`;
 export const HAS_HUNG = "its handler has hung, and the task waits for its end, or for a restart of its node";
 export const RERUN_WAITS = "a rerun of it is stored, and may still run; `vouch cancel --force` takes it back";
+export const LATER_RERUN = "a later `vouch rerun` does run it, also with --all; `vouch close` prevents that";
 export const NOT_REACHED = "it was left alone while the other one ran, and may still run: repeat the call";
 const DECIDE_NOW = "`vouch reschedule --now` lets its check or onUnknown decide at once";
 const NO_ATTEMPT = "after an earlier cancel, the task gets no further attempt";

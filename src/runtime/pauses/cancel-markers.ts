@@ -12,6 +12,7 @@ import { DueRecord, parseRunAt } from "../../records/later.ts";
 import { DeadLetterHeader } from "../../records/dead-letter.ts";
 import { readHeaderText } from "../../records/headers.ts";
 import { belongsToRerun, readStamp } from "../../records/rerun-stamp.ts";
+import { hashedTaskId } from "../../records/task-id.ts";
 import { isTickOffset } from "../../records/tick.ts";
 
 export type LoadedCancelMarker = CancelMarker & CancelMarkerInfo;
@@ -81,10 +82,15 @@ export class CancelMarkers {
 
   /** `record` is a record of the rerun, or the dead letter from which it is made. */
   findRerunMarker(record: TaskRecord, orderedAtMs: number): LoadedCancelMarker | undefined {
-    const digest = digestOfId(readHeaderText(record.headers, DeadLetterHeader.taskId));
+    if (this.#reruns.length === 0) return undefined;
+    const id = readHeaderText(record.headers, DeadLetterHeader.taskId);
+    // A dead letter from before `--journal-ids hashed` has the id itself, while the cancel may know only its hash.
+    const forms = [id, hashedTaskId(id)].map(digestOfId);
     return this.#reruns.find(
       ({ marker, key, digests }) =>
-        orderedAtMs <= marker.rerunsUntilMs! && fitsKey(record, key) && (digests?.has(digest) ?? true),
+        orderedAtMs <= marker.rerunsUntilMs! &&
+        fitsKey(record, key) &&
+        (digests === null || forms.some((form) => digests.has(form))),
     )?.marker;
   }
 
