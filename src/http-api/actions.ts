@@ -74,6 +74,9 @@ export const REPEAT_WARNINGS: Readonly<Partial<Record<Action["action"], string>>
   trigger: "without --at, a repeat makes a tick of its own",
 };
 
+/** The warning of a rerun that fails halfway, after a cancel has taken some or all of it back. */
+export const TAKEN_BACK_WARNING = "a repeat would run the tasks that were taken back";
+
 export type ActionOutcome =
   | "executed" // it ran again, and succeeded
   | "checked" // it did not run: the check or the journal shows that it was done

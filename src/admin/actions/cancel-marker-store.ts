@@ -59,10 +59,18 @@ const MARKERS_BYTES_MAX = 300_000;
 const BULK_POSITIONS = 50;
 
 class MarkersFullError extends VouchError {
-  constructor() {
+  /** All topics share the record, so the remedy names the one whose markers take the most room. */
+  constructor(markers: readonly CancelMarker[], isById: boolean) {
+    const bytesByTopic = new Map<string, number>();
+    for (const marker of markers)
+      bytesByTopic.set(marker.topic, (bytesByTopic.get(marker.topic) ?? 0) + Buffer.byteLength(JSON.stringify(marker)));
+    const [topic] = [...bytesByTopic].reduce((largest, each) => (each[1] > largest[1] ? each : largest));
     super(
       "refused",
-      "the coordinator's record of cancelled tasks is full: wait until the nodes have read them, or cancel with --waiting",
+      "the coordinator's record of cancelled tasks is full: it keeps each cancel, with its reason, until the tasks " +
+        "have ended. Those in the backlog end when the nodes read them, but stopped retries only when they are due: " +
+        `\`vouch list ${topic} --state delayed\` shows them, and \`vouch reschedule ${topic} ID… --now\` ends them, ` +
+        `unless the topic is paused. Many ids in one cancel share its reason${isById ? ", and --waiting still has room" : ""}`,
     );
   }
 }
@@ -104,7 +112,8 @@ export async function storeMarker(context: ActionContext, marker: CancelMarker, 
     );
     // Cancels by id leave a tenth of the room, so that `cancel --waiting` is still possible when they have filled it.
     const isById = marker.below === undefined || Array.isArray(marker.reruns);
-    if (Buffer.byteLength(JSON.stringify(all)) > MARKERS_BYTES_MAX * (isById ? 0.9 : 1)) throw new MarkersFullError();
+    if (Buffer.byteLength(JSON.stringify(all)) > MARKERS_BYTES_MAX * (isById ? 0.9 : 1))
+      throw new MarkersFullError(all, isById);
     tally.mayHaveStored = true;
     return all;
   };

@@ -44,7 +44,7 @@ import {
   storeMarker,
 } from "./cancel-marker-store.ts";
 import { type Commits, type LaterRecord, isUntouched } from "./unfinished-records.ts";
-import { findCoveredTime, newTimesById } from "./new-times.ts";
+import { findCoveredTime, isNow, newTimesById } from "./new-times.ts";
 import { findQueuedDuplicates } from "./queued-duplicates.ts";
 import { ASKED_MAX, type RunningAttempt, type RunningAttempts, type TooLate } from "./running-attempts.ts";
 import type { DecisionRequest } from "./tally.ts";
@@ -60,6 +60,7 @@ import {
   mayHaveRun,
   NOT_REACHED,
   RERUN_WAITS,
+  STOPPED,
   STOPPED_WITH_EFFECT,
   tooLateText,
   whyTooLate,
@@ -255,9 +256,12 @@ export class CancelOrReschedule {
       if (this.#running.has(id) || isCancelled(view, rows.get(id)!, positionOf(each))) continue;
       const isInDoubt = this.#idsJustInDoubt.has(id) || view.tableOf(partition)?.isDirty(record.offset) === true;
       const asksCheck = isInDoubt && request.action === "cancel" && view.hasCheck && !isExecuted(rows.get(id)!);
-      if ((isInDoubt || mayHaveRun(rows.get(id)!)) && !asksCheck)
+      const marker = markers.findMarker(record, partition);
+      if (request.action === "reschedule" && isInDoubt && marker?.isConfirmed === true && !isExecuted(rows.get(id)!))
+        tally.count(this.#takeRequestedId(id), "too-late", STOPPED);
+      else if ((isInDoubt || mayHaveRun(rows.get(id)!)) && !asksCheck)
         this.#countTooLate(this.#takeRequestedId(id), whyTooLate(rows.get(id)!));
-      else if (request.action === "reschedule" && markers.findMarker(record, partition) !== undefined)
+      else if (request.action === "reschedule" && marker !== undefined)
         tally.count(this.#takeRequestedId(id), "too-late", NOT_OPEN.cancelled);
       else if (request.action === "reschedule" && !(parseRunAt(record) > view.node.cellClock.nowMs()))
         tally.count(
@@ -358,16 +362,16 @@ export class CancelOrReschedule {
     const earliestMs = Math.max(Math.floor(node.cellClock.nowMs()), ...markers.all.map(({ atMs }) => atMs + 1));
     // If an earlier cancel already waits for a task's attempt, the task has lost its further attempts anyway.
     const beingCancelled = new Set(
-      laterRecords.flatMap(({ unresolved, task }) => (task?.decision?.action === "cancel" ? unresolved.taskId : [])),
+      laterRecords.filter(({ task }) => task?.decision?.action === "cancel").map(storedIdOf),
     );
     await this.#findRunning(
-      laterRecords.flatMap(({ unresolved: { taskId }, due }) =>
-        due === null || beingCancelled.has(taskId) ? [] : [[lazyIndex.index.storedId(taskId), due] as const],
+      laterRecords.flatMap((each) =>
+        each.due === null || beingCancelled.has(storedIdOf(each)) ? [] : [[storedIdOf(each), each.due] as const],
       ),
       commits,
     );
     const origins = new Set(laterRecords.map(({ unresolved }) => unresolved.origin));
-    const byId = Map.groupBy(laterRecords, ({ unresolved }) => unresolved.taskId);
+    const byId = Map.groupBy(laterRecords, storedIdOf);
     const chosen = new Map<string, SelectedTask>();
     const requeued = laterRecords.filter(({ task }) => task?.decision === null);
     const waiting = new Set((await withoutCancelled(view, requeued, rows)).map(({ task }) => task));
@@ -389,7 +393,7 @@ export class CancelOrReschedule {
       const mayBeInDoubt = doubtFrom !== undefined || rows.get(id)!.some(putsInDoubt);
       const askedMs = newTimes.get(this.#requestedIds.get(id)!) ?? 0;
       // A marked task in doubt can be made due now, so that its check or `onUnknown` ends it.
-      const coveredMs = isMarked && mayBeInDoubt && askedMs === 0 ? findCoveredTime(markers, task) : undefined;
+      const coveredMs = isMarked && mayBeInDoubt && isNow(askedMs, view) ? findCoveredTime(markers, task) : undefined;
       if (request.action === "reschedule" && isMarked && coveredMs === undefined) {
         const text = mayBeInDoubt ? MARKED_IN_DOUBT : NOT_OPEN.cancelled;
         tally.count(this.#takeRequestedId(id), "too-late", text);
@@ -406,7 +410,7 @@ export class CancelOrReschedule {
       // succeed. If the id has any other record, such as another decision, the leader must judge.
       const hasNewTime =
         request.action === "reschedule" && due === null && task.isRescheduled && task.dueAtMs === runAtMs;
-      if (hasNewTime && request.dryRun !== true && waitsAlone(view, byId.get(unresolved.taskId)!, rows.get(id)!)) {
+      if (hasNewTime && request.dryRun !== true && waitsAlone(view, byId.get(id)!, rows.get(id)!)) {
         tally.count(this.#takeRequestedId(id), "rescheduled");
         continue;
       }

@@ -10,7 +10,6 @@ import { isAnnouncement } from "../../core/protocol/decisions.ts";
 import { isLater } from "../../core/protocol/identity.ts";
 import { type Operator, operatorOf } from "../../core/protocol/operator.ts";
 import { DedupClass, isDeadOrParked, sideTopicForOutcome, toDedupClass } from "../../core/protocol/outcomes.ts";
-import type { TaskActionResult } from "../../http-api/actions.ts";
 import { rescheduleRecord } from "../../records/decision.ts";
 import { belongsToRerun, readStamp } from "../../records/rerun-stamp.ts";
 import { CancelMarkers } from "../../runtime/pauses/cancel-markers.ts";
@@ -19,20 +18,28 @@ import { catchUp } from "./catch-up.ts";
 import { findDoubtOffset } from "./doubt-offset.ts";
 import { withoutCancelled } from "./earlier-decisions.ts";
 import { nextStamp } from "./rerun-order.ts";
-import { type DecisionRequest, Tally, type Warning } from "./tally.ts";
+import { type CountedResult, type DecisionRequest, Tally, type Warning } from "./tally.ts";
 import type { SelectedTask } from "./task-selector.ts";
-import { HAS_HAPPENED, isExecuted } from "./too-late.ts";
+import { HAS_HAPPENED, isExecuted, LATER_RERUN } from "./too-late.ts";
 import type { LocalTopicView } from "./topic-view.ts";
 import type { LaterRecord } from "./unfinished-records.ts";
 
-type Result = Pick<TaskActionResult, "outcome" | "text">;
+type Result = Pick<CountedResult, "outcome" | "text" | "isTakenBack">;
 /** The records of reruns, by stored id. */
 export type Reruns = ReadonlyMap<string, readonly LaterRecord[]>;
 
 const QUIET_MS = 5_000;
 /** Each node's idea of the cell's time can be 3 s off, so a stamp can lie this far in another node's future. */
 const CLOCK_SLACK_MS = 6_000;
-const DEAD_AGAIN: Result = { outcome: "cancelled", text: "its rerun is taken back, and it is dead again" };
+const DEAD_AGAIN: Result = {
+  outcome: "cancelled",
+  text: `its rerun is taken back, and it is dead again; ${LATER_RERUN}`,
+};
+const NOT_STARTED: Result = {
+  outcome: "too-late",
+  text: `its rerun is taken back before it began, but an earlier attempt may have had its effect; ${LATER_RERUN}`,
+  isTakenBack: true,
+};
 const IN_DOUBT_AGAIN: Result = {
   outcome: "too-late",
   text: "its rerun is taken back, and it gets no further attempt, but an earlier one may have had its effect",
@@ -69,8 +76,9 @@ export async function stopReruns(
     if (dryRun) return reruns.keys().forEach((id) => previewTakeBack(context, idOf(id)));
     tally.sent += reruns.size;
     if (tally.total === 0) tally.advice ||= STOPS_COMMAND;
-    for await (const [id, { outcome, text }] of endReruns(context, reruns, { request, since: marker.since }))
-      tally.count(idOf(id), outcome, text);
+    // A cancel by id is about the task, so "cancelled" would deny its earlier attempt. This one is about the reruns.
+    for await (const [id, { outcome, text, ...more }] of endReruns(context, reruns, { request, since: marker.since }))
+      tally.count(idOf(id), more.isTakenBack ? "cancelled" : outcome, text, more);
   };
 }
 
@@ -121,7 +129,7 @@ export async function* endReruns(
     signal.throwIfAborted();
     await catchUp(context);
     for (const [id, rows] of await view.readRows(awaited, DedupClass.failed, since)) {
-      const result = resultOf(rows);
+      const result = await resultOf(view, id, rows);
       if (result === null) continue;
       awaited.delete(id);
       lastResultAtMs = performance.now();
@@ -159,10 +167,12 @@ function isRowOf(view: LocalTopicView, { due }: LaterRecord, row: TaskRow): bool
 }
 
 /** Returns null while the rerun has not ended. */
-function resultOf(rows: readonly TaskRow[]): Result | null {
+async function resultOf(view: LocalTopicView, id: string, rows: readonly TaskRow[]): Promise<Result | null> {
   if (isExecuted(rows)) return { outcome: "too-late", text: HAS_HAPPENED };
   const last = rows.findLast(({ outcome, partitionId }) => isLater(partitionId) && isDeadOrParked(outcome));
   if (last === undefined) return null;
   const isDead = sideTopicForOutcome(last.outcome) === "dead" && toDedupClass(last.outcome) === DedupClass.failed;
-  return isDead ? DEAD_AGAIN : IN_DOUBT_AGAIN;
+  if (isDead) return DEAD_AGAIN;
+  const [end] = await view.node.parts.journal.search.findByIds([last.journalOffset], [{ topic: view.topic, id }]);
+  return end?.takenBack !== undefined && end.attempts === 0 ? NOT_STARTED : IN_DOUBT_AGAIN;
 }

@@ -153,7 +153,7 @@ export class Decisions {
     const { topic, action, dryRun = false } = request;
     const { view, records } = this.#open(topic);
     using _ = view.lazyIndex.hold();
-    using order = action === "rerun" ? new RerunOrder(view) : undefined;
+    using order = action === "rerun" ? new RerunOrder(view, tally) : undefined;
     const signal = order ? AbortSignal.any([stop, order.signal]) : stop;
     const [{ members }, commits] = await Promise.all([
       node.options.coordinator.observe(),

@@ -3,6 +3,10 @@ import type { DueRecord } from "../../records/later.ts";
 import type { CancelMarkers } from "../../runtime/pauses/cancel-markers.ts";
 import { parseZonedTime } from "../../util/iso-time.ts";
 import type { DecisionRequest } from "./tally.ts";
+import type { LocalTopicView } from "./topic-view.ts";
+
+/** A node's idea of the cell's time can be this far behind the clock from which a caller has read "now". */
+const CLOCK_SLACK_MS = 3_000;
 
 /** In milliseconds, with 0 for "now". Of an id that is named twice, the last time counts. */
 export function newTimesById(
@@ -16,6 +20,11 @@ export function newTimesById(
       return [id, time === "now" ? 0 : parseZonedTime(time)];
     }),
   );
+}
+
+/** Only for a task that gets no further attempt: the slack can bring its check forward, but never its handler. */
+export function isNow(askedMs: number, { node }: LocalTopicView): boolean {
+  return askedMs <= node.cellClock.nowMs() + CLOCK_SLACK_MS;
 }
 
 /**

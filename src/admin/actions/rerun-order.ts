@@ -9,6 +9,7 @@ import { CancelMarkers } from "../../runtime/pauses/cancel-markers.ts";
 import type { TaskRecord } from "../../task-log/task-log.ts";
 import { VouchError } from "../../util/errors.ts";
 import { idText } from "../../util/escape.ts";
+import type { Tally } from "./tally.ts";
 import type { LocalTopicView } from "./topic-view.ts";
 
 /** The cell's time, but beyond the reach of each marker so far. Every node knows a marker once its cancel has answered. */
@@ -25,9 +26,9 @@ export class RerunOrder implements Disposable {
   readonly #ended = Promise.withResolvers<"ended">();
   #markers = new CancelMarkers([]);
 
-  constructor(view: LocalTopicView) {
+  constructor(view: LocalTopicView, tally: Tally) {
     this.atMs = nextStamp(view);
-    void this.#watch(view);
+    void this.#watch(view, tally);
   }
 
   isTakenBack(deadLetter: TaskRecord): boolean {
@@ -38,12 +39,13 @@ export class RerunOrder implements Disposable {
     this.#ended.resolve("ended");
   }
 
-  async #watch({ node: { parts }, topic }: LocalTopicView): Promise<void> {
+  async #watch({ node: { parts }, topic }: LocalTopicView, tally: Tally): Promise<void> {
     const seen = new Map<string, CancelMarker>();
     while ((await Promise.race([parts.pauses.nextMarkerChange(), this.#ended.promise])) !== "ended") {
       for (const marker of parts.pauses.markersOf(topic).all) {
         if ((marker.rerunsUntilMs ?? 0) < this.atMs) continue;
         seen.set(marker.id, marker);
+        tally.wasTakenBack = true;
         if (marker.reruns === "all" && marker.key === undefined)
           this.#takenBack.abort(new VouchError("refused", `${idText(marker.by)} has taken this rerun back`));
       }

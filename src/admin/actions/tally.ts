@@ -7,6 +7,7 @@ import {
   type ActionProgress,
   type ActionRequest,
   REPEAT_WARNINGS,
+  TAKEN_BACK_WARNING,
   type TaskActionResult,
 } from "../../http-api/actions.ts";
 import { numberText } from "../../text/words.ts";
@@ -21,8 +22,13 @@ export interface Warning {
   readonly ofAll: string;
 }
 
-/** `foundEffect`: the check of a cancel has answered "executed". The response says that only in words. */
-export type CountedResult = TaskActionResult & { readonly foundEffect?: boolean };
+/** The response says these only in words. */
+export interface CountedResult extends TaskActionResult {
+  /** The check of a cancel has answered "executed". */
+  readonly foundEffect?: boolean;
+  /** A task in doubt is dead or parked again, and its rerun has not begun. */
+  readonly isTakenBack?: boolean;
+}
 
 const TASKS_MAX = 100;
 const NAMED_IDS_MAX = 20;
@@ -74,6 +80,8 @@ export class Tally {
    * Set before a tick or a cancel marker is written. Until then, a failed action can report that nothing has changed.
    */
   mayHaveStored = false;
+  /** Only for a rerun: a cancel has taken some or all of it back. */
+  wasTakenBack = false;
   /** What the action is doing or waiting for, if the counts do not show it; otherwise "". */
   activity = "";
   /** What a finished action has left alone although the operator may expect otherwise, and what to do about it. */
@@ -81,6 +89,8 @@ export class Tally {
   readonly #onResult: ((result: CountedResult) => void) | undefined;
   readonly #request: DecisionRequest;
   readonly #outcomes: Partial<Record<ActionOutcome, number>> = {};
+  /** Those of `#outcomes` that the text calls "taken back". */
+  readonly #takenBack: Partial<Record<ActionOutcome, number>> = {};
   readonly #others: TaskActionResult[] = [];
   readonly #asAsked: TaskActionResult[] = [];
   #firstRefusal = "";
@@ -97,10 +107,11 @@ export class Tally {
     id: string,
     outcome: ActionOutcome,
     text: string = TEXTS[outcome][1],
-    { foundEffect = false, ...more }: Omit<CountedResult, "id" | "outcome" | "text"> = {},
+    { foundEffect = false, isTakenBack = false, ...more }: Omit<CountedResult, "id" | "outcome" | "text"> = {},
   ): void {
     this.#onResult?.({ id, outcome, text, foundEffect, ...more });
     this.#outcomes[outcome] = (this.#outcomes[outcome] ?? 0) + 1;
+    if (isTakenBack) this.#takenBack[outcome] = (this.#takenBack[outcome] ?? 0) + 1;
     if (outcome === "refused") this.#firstRefusal ||= text;
     const listed = AS_ASKED.has(outcome) || outcome === "pending" ? this.#asAsked : this.#others;
     if (id !== "" && listed.length < TASKS_MAX) listed.push({ id, outcome, text, ...more });
@@ -144,16 +155,20 @@ export class Tally {
         : this.mayHaveStored
           ? warning
           : NOTHING_CHANGED_TEXT;
-    return this.#progress("failed", [why, sent, this.#counts(), advice]);
+    return this.#progress("failed", [why, sent, this.#counts(), this.wasTakenBack ? TAKEN_BACK_WARNING : advice]);
   }
 
   #counts(): string {
     const { action, dryRun } = this.#request;
     const counts = (Object.keys(TEXTS) as ActionOutcome[]).flatMap((outcome) => {
-      const count = this.#outcomes[outcome];
+      const takenBack = this.#takenBack[outcome] ?? 0;
+      const count = (this.#outcomes[outcome] ?? 0) - takenBack;
       const why = outcome === "refused" ? ` (first: ${this.#firstRefusal})` : "";
       const words = dryRun === true && outcome === "pending" ? `would ${WOULD_BE[action]}` : TEXTS[outcome][0];
-      return count === undefined ? [] : `${numberText(count)} ${words}${why}`;
+      return [
+        ...(count > 0 ? [`${numberText(count)} ${words}${why}`] : []),
+        ...(takenBack > 0 ? [`${numberText(takenBack)} taken back`] : []),
+      ];
     });
     return counts.join(", ");
   }

@@ -1,91 +1,16 @@
 /** J16: after `cancel --force`, `--delayed` and `--reruns`, no further attempt starts. */
 import { beforeAll, describe, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../native-ish/key-hash.ts";
-import { batched, type BatchOptions } from "../../../src/api/batched.ts";
-import type { Task } from "../../../src/api/define.ts";
-import { FailedForGood, NothingHappened, OutcomeUnknown } from "../../../src/api/outcome-errors.ts";
-import type { Action, ActionProgress } from "../../../src/http-api/actions.ts";
+import { NothingHappened, OutcomeUnknown } from "../../../src/api/outcome-errors.ts";
 import { act } from "../one-node.ts";
 import { FIRST_TOPIC as TOPIC } from "../partition-numbers.ts";
-import { inDefaultCell, readLetters } from "../receivers/default-cell.ts";
-import type { Simulation } from "../simulation.ts";
+import { readLetters } from "../receivers/default-cell.ts";
+import { fail, force, idsOf, NO_CHECK, repair, run, say, send, stateOf, TEN, withBank } from "./bank.ts";
 import { DAY_MS } from "./incident.ts";
-import { vouch } from "./terminal.ts";
 import { createClient } from "../../../src/client/client.ts";
 import { nodeUrls, runApplication } from "../http.ts";
 
 beforeAll(loadKeyHash);
-
-interface Bank {
-  /** What each attempt throws. */
-  error: Error | null;
-  isCheckDown: boolean;
-  callMs: number;
-  readonly starts: string[];
-  readonly paid: Set<string>;
-}
-
-const idsOf = (prefix: string, length: number): string[] => Array.from({ length }, (_, i) => `${prefix}-${i}`);
-const TEN = idsOf("pay", 10);
-const NO_CHECK = { check: undefined, onError: "retry" };
-const run = (cell: Simulation, action: Action): ActionProgress => act(cell, "a", action, 3_000)();
-const force = (cell: Simulation, ids: string[]): ActionProgress => run(cell, { action: "cancel", ids, force: true });
-const say = (cell: Simulation, ...argv: string[]): string => vouch(cell, ...argv).text.replaceAll(/\s+/g, " ");
-const stateOf = (cell: Simulation, id: string): string => JSON.parse(vouch(cell, "task", id, "--json").text).state;
-
-function withBank(
-  {
-    batch,
-    clocksMs,
-    hasHttp = false,
-    ...options
-  }: Record<string, unknown> & {
-    readonly batch?: BatchOptions;
-    readonly clocksMs?: number[];
-    readonly hasHttp?: boolean;
-  },
-  use: (cell: Simulation, bank: Bank) => void,
-): void {
-  const bank: Bank = {
-    error: new OutcomeUnknown("no answer"),
-    isCheckDown: false,
-    callMs: 0,
-    starts: [],
-    paid: new Set(),
-  };
-  const pay = async (tasks: readonly Task<unknown>[]): Promise<void> => {
-    bank.starts.push(...tasks.map(({ id }) => id));
-    await Bun.sleep(bank.callMs);
-    if (bank.error !== null) throw bank.error;
-    for (const { id } of tasks) bank.paid.add(id);
-  };
-  const definition = {
-    topic: TOPIC,
-    onUnknown: "park",
-    retry: { delaysMs: [30_000, 30_000] },
-    execute: batch ? batched(pay, batch) : (task: Task<unknown>) => pay([task]),
-    check({ id }: Task<unknown>) {
-      if (bank.isCheckDown) throw new Error("HTTP 503");
-      return bank.paid.has(id) ? "executed" : "not-executed";
-    },
-    ...options,
-  };
-  inDefaultCell({ definitions: [definition], clocksMs, nodes: clocksMs?.length, hasHttp }, (cell) => use(cell, bank));
-}
-
-function send(cell: Simulation, ids: readonly string[]): void {
-  for (const [i, id] of ids.entries()) cell.produce(i % 3, id, 1, { key: id });
-  cell.advance(6_000);
-}
-
-/** Returns the attempts that start once the bank works again. */
-function repair(cell: Simulation, bank: Bank, forMs = 45_000): string[] {
-  const before = bank.starts.length;
-  Object.assign(bank, { error: null, isCheckDown: false, callMs: 0 });
-  run(cell, { action: "resume" });
-  cell.advance(forMs);
-  return bank.starts.slice(before);
-}
 
 describe("ten retries in doubt", () => {
   const cases = [
@@ -212,14 +137,6 @@ test.each([
 
 describe("a mistaken rerun", () => {
   const ALL = idsOf("pay", 54);
-
-  function fail(cell: Simulation, bank: Bank, ids: readonly string[]): void {
-    bank.error = new FailedForGood("no such account");
-    send(cell, ids);
-    cell.until(() => readLetters(cell, "dead").length === ids.length, 120_000);
-    cell.advance(3_000);
-    bank.error = null;
-  }
 
   test.each([
     ["with a check", { onFailed: () => undefined }],

@@ -4,7 +4,13 @@
  */
 import { type Loaded, loadOptions } from "../../../config/load.ts";
 import type { OptionTable, OptionValues } from "../../../config/option.ts";
-import { type Action, type ActionProgress, type ActionRequest, REPEAT_WARNINGS } from "../../../http-api/actions.ts";
+import {
+  type Action,
+  type ActionProgress,
+  type ActionRequest,
+  REPEAT_WARNINGS,
+  TAKEN_BACK_WARNING,
+} from "../../../http-api/actions.ts";
 import { changeDirectly } from "../../stored/direct-pause.ts";
 import { describeError } from "../../../util/errors.ts";
 import { escapedJson, escapeText } from "../../../util/escape.ts";
@@ -48,7 +54,9 @@ export function actionCommand<Table extends OptionTable>({ action, ...command }:
       const done = last.total === 0 || last.dryRun ? [] : [`At least ${outcomesText(last)}.`];
       const warning = REPEAT_WARNINGS[last.action];
       // Add advice on repeating the command, unless the error's text already has some.
-      const hasAdvice = last.text.endsWith(NOTHING_CHANGED_TEXT) || last.text.includes(warning ?? SAFE_TO_REPEAT);
+      const hasAdvice =
+        [NOTHING_CHANGED_TEXT, TAKEN_BACK_WARNING].some((advice) => last.text.endsWith(advice)) ||
+        last.text.includes(warning ?? SAFE_TO_REPEAT);
       err(
         [last.text, ...done, ...(hasAdvice ? [] : [warning === undefined ? REPEAT : `Take care: ${warning}.`])]
           .map((line) => `${escapeText(line)}\n`)
