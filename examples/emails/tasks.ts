@@ -21,6 +21,7 @@ export default defineTasks<Email>({
       method: "POST",
       body: JSON.stringify(task.payload),
       redirect: "manual", // the error of a second request says nothing about the first
+      keepalive: false, // if the server closed a reused connection just now, an unsent mail would be parked
       signal: AbortSignal.any([signal, AbortSignal.timeout(patienceMs)]),
     }).catch((error: Error & { readonly code?: string }) => {
       if (error.code === "ECONNREFUSED") throw new NothingHappened("the connection was refused", { cause: error });

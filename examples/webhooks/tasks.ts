@@ -46,6 +46,7 @@ async function deliver(task: Task<Webhook>, { signal }: TaskContext): Promise<vo
     headers: { "webhook-id": task.id }, // the same in every attempt
     body: JSON.stringify(task.payload.event),
     redirect: "manual", // redirects are not followed: the event becomes a dead letter
+    keepalive: false, // if the receiver closed a reused connection just now, an unsent event would be in doubt
     signal: AbortSignal.any([signal, AbortSignal.timeout(patienceMs)]),
   }).catch((error: Error & { readonly code?: string }) => {
     if (error.code === "ECONNREFUSED") throw new NothingHappened("the connection was refused", { cause: error });
