@@ -163,3 +163,10 @@ test("R7: a granted task does not start when a former owner's commit has raised 
   expect(member.started).toEqual([0, 2]);
   expect(member.stateOf(1)).not.toBe(LocalTaskState.granted);
 });
+
+test("R7: if the offset is set to the start of the log, the alarm says that no replay can run what it skips", () => {
+  const leader = new OneLeader().activate("m/1").own("m/1");
+  leader.own("m/1", { ...IN_TWO, position: 30, logStart: 30, hadCommit: true });
+  leader.acknowledgeAll();
+  expect(leader.last("alarm")).toMatchObject({ code: "foreign-commit", message: expect.stringContaining("no replay") });
+});

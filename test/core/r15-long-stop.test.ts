@@ -307,3 +307,20 @@ test("R15f: a partition was added during the stop: its tasks are new, and it rai
   expect(leader.all("alarm")).toEqual([]);
   expect(leader.last("write-watermarks").partitions).toContainEqual(expect.objectContaining(partitions[0]!));
 });
+
+test.each([
+  ["stop", stop],
+  ["crash", crashAll],
+])("R7: 30 unread tasks that the retention deletes after a %s are out-of-range, and the others run", (_, end) => {
+  const cell = usedCell({ hasCheck: true });
+  cell.advance(15_000); // the leader stores the watermark
+  end(cell);
+  cell.logStart = 40;
+  returnLate(cell);
+  cell.until("the tasks that are left have run", () => cell.committed[0] === 110, 120_000);
+  const alarms = [...cell.nodes.values()].flatMap((node) => node.alarms);
+  expect(alarms.filter((alarm) => /^(foreign-commit|out-of-range): tasks\/0/.test(alarm))).toEqual([
+    "out-of-range: tasks/0: 30 offsets (10 to 39) were deleted from the log before a commit had passed them; continues at 40",
+  ]);
+  expect(cell.runs.filter(({ partition }) => partition === 0)).toHaveLength(10 + 70);
+});

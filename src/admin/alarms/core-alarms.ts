@@ -9,11 +9,17 @@ import type { Condition } from "./alarms.ts";
 
 /** An alarm about something that happened once stays raised this long, so that every scrape of the metrics sees it. */
 export const EVENT_SHOWN_MS = 600_000;
-/** These alarms are about a single event. The others last while their partition is stopped, or rows are missing. */
+/** These are always about a single event. The others last while their partition is stopped, or rows are missing. */
 const EVENTS = new Set(["foreign-commit", "offsets-lost"]);
 
+interface CoreAlarm extends Condition {
+  readonly partitionId: PartitionId;
+  readonly at: number;
+  readonly isEvent: boolean;
+}
+
 export class CoreAlarms {
-  readonly #raised = new Map<string, Condition & { readonly partitionId: PartitionId; readonly at: number }>();
+  readonly #raised = new Map<string, CoreAlarm>();
 
   get conditions(): Iterable<Condition> {
     return this.#raised.values();
@@ -23,8 +29,10 @@ export class CoreAlarms {
   note(effect: EffectOf<"alarm">, partition: string, at: number): void {
     const { code: alarm, partitionId, message } = effect;
     const fields = partition === "" ? {} : { partition };
-    const logged = { over: () => overText(alarm, partition), fields, occurrence: effect };
-    this.#raised.set(`${alarm} ${partitionId}`, { alarm, subject: partition, message, partitionId, at, ...logged });
+    const isEvent = effect.isEvent ?? EVENTS.has(alarm);
+    const logged = { over: () => overText(alarm, partition, isEvent), fields, occurrence: effect };
+    const raised = { alarm, subject: partition, message, partitionId, at, isEvent, ...logged };
+    this.#raised.set(`${alarm} ${partitionId}`, raised);
   }
 
   /** Call this regularly. */
@@ -33,15 +41,15 @@ export class CoreAlarms {
     const { partitions, leaderStatus, lacksRows } = status();
     const waitsForRows = lacksRows === true || leaderStatus?.lacksRows === true;
     const stopped = new Set(partitions.filter((each) => each.stopped !== "").map(({ pid }) => pid));
-    for (const [key, { alarm, partitionId, at }] of this.#raised) {
+    for (const [key, { alarm, partitionId, at, isEvent }] of this.#raised) {
       const lasts = alarm === "journal" ? waitsForRows : stopped.has(partitionId);
-      if (EVENTS.has(alarm) ? now - at >= EVENT_SHOWN_MS : !lasts) this.#raised.delete(key);
+      if (isEvent ? now - at >= EVENT_SHOWN_MS : !lasts) this.#raised.delete(key);
     }
   }
 }
 
-function overText(alarm: AlarmCode, partition: string): string {
-  if (EVENTS.has(alarm)) return `${partition}: no new ${alarm} for ${ageText(EVENT_SHOWN_MS)}`;
+function overText(alarm: AlarmCode, partition: string, isEvent: boolean): string {
+  if (isEvent) return `${partition}: no new ${alarm} for ${ageText(EVENT_SHOWN_MS)}`;
   if (alarm === "journal") return `${partition}: this node waits for no lost rows any more`;
   return `${partition} goes on, or has left this node`;
 }

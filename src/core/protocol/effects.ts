@@ -219,7 +219,14 @@ export type CoreEffect =
   /** `onUnknown` has started these tasks, although they may have run before. */
   | { readonly type: "reran-after-unknown"; readonly partitionId: PartitionId; readonly offsets: number[] }
   | { readonly type: "role"; readonly role: Role; readonly epoch: number }
-  | { readonly type: "alarm"; readonly code: AlarmCode; readonly message: string; readonly partitionId: PartitionId }
+  | {
+      readonly type: "alarm";
+      readonly code: AlarmCode;
+      readonly message: string;
+      readonly partitionId: PartitionId;
+      /** The partition goes on, although this code usually means that it has stopped. */
+      readonly isEvent?: true;
+    }
   /** Another node has waited a while for a handler that hangs here. */
   | { readonly type: "hang-blocks"; readonly partitionId: PartitionId; readonly offset: number }
   /** All tasks of the topic fail, or (`isOver`) one has succeeded again. `offset`: the task that failed last, or -1. */

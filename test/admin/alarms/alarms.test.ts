@@ -98,3 +98,13 @@ test("status shows a stopped partition once, and ten alarms of one name", () => 
   expect(text.match(/n1: gone/g)).toHaveLength(10);
   expect(text).toContain("n1: and 2 more alarms offsets-lost");
 });
+
+test("out-of-range is raised for ten minutes if its partition goes on behind the deleted offsets", () => {
+  const ofCore = new CoreAlarms();
+  const partitionId = toPartitionId(0, 2);
+  ofCore.note({ type: "alarm", code: "out-of-range", partitionId, message: "why", isEvent: true }, "payments/2", 0);
+  ofCore.poll(() => healthy, EVENT_SHOWN_MS - 1);
+  expect([...ofCore.conditions]).toHaveLength(1);
+  ofCore.poll(() => healthy, EVENT_SHOWN_MS);
+  expect([...ofCore.conditions]).toEqual([]);
+});

@@ -6,9 +6,11 @@ import type { Incarnation } from "../../protocol/identity.ts";
 import type { PartitionReport } from "../../protocol/messages.ts";
 import type { Ranges } from "../../collections/ranges.ts";
 
-/** Another program has moved the committed offset ahead, to `to` (R7). `peer` is the owner that has reported it. */
-interface Jump {
+/** The partition must go on at `to`, above its watermark (R7). `peer` is the owner that has reported it. */
+export interface Jump {
   readonly to: number;
+  /** Another program has committed `to`, or the group has no commit and the log begins there. */
+  readonly cause: "foreign-commit" | "deleted";
   readonly peer: Incarnation;
   readonly ownership: number; // identifies this assignment of the partition to that node
 }

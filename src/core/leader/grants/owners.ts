@@ -11,6 +11,7 @@
  *     another tool's commit, at 900     a "jump": alarm; once no node holds a task, the cell goes on at 900
  *     any commit at 50                  the partition stops: the cell knows nothing about offsets below `from`
  *     no commit                         alarm; the cell goes on at 500
+ *     no commit, the log begins at 530  a jump too, with the alarm `out-of-range`: 30 offsets are lost
  *
  * A partition that the cell has never read begins at the reported position, unless another program has committed there.
  *
@@ -25,7 +26,7 @@ import { OTHER_CELLS, GrantPhase, type PartitionReport } from "../../protocol/me
 import { NO_RANGES, RangeBuilder, type Ranges } from "../../collections/ranges.ts";
 import { isFinalPhase, type PartitionTable } from "../../replica/partition-table.ts";
 import type { LostPartition, SharedState } from "../shared-state.ts";
-import { findFinishedEnd, type OwnerState, type Owner } from "./owner.ts";
+import { findFinishedEnd, type Jump, type OwnerState, type Owner } from "./owner.ts";
 import type { Holders } from "./holders.ts";
 import type { JournalBarrier } from "./journal-barrier.ts";
 import type { ColdStart } from "./cold-start.ts";
@@ -216,7 +217,8 @@ export class Owners {
       if (report.position <= table.watermark) return "";
     }
     this.#unsettled.set(report.partitionId, owner);
-    owner.jump = { to: report.position, peer: owner.incarnation, ownership: report.ownership };
+    const cause = report.hadCommit ? "foreign-commit" : "deleted";
+    owner.jump = { to: report.position, cause, peer: owner.incarnation, ownership: report.ownership };
     return null;
   }
 
@@ -231,7 +233,7 @@ export class Owners {
     }
   }
 
-  /** R7: another program moved the committed offset ahead. Reading goes on there when no node holds a task any more. */
+  /** R7: reading goes on at the target of a jump when no node holds a task of the partition any more. */
   settleJumps(): void {
     const leader = this.#leader;
     for (const [partitionId, owner] of this.#unsettled) {
@@ -241,23 +243,30 @@ export class Owners {
       const table = leader.replica.table.partition(partitionId);
       if (waitsForHeld(leader, partitionId, table)) continue;
       owner.jump = null;
-      const skipped = jump.to - table.watermark;
       // A late report may have raised the watermark above `jump.to`. The watermark never falls.
-      if (skipped > 0) {
-        if (!isInRecreatedTopic(jump.to, table)) {
-          leader.ctx.counters.skipped += skipped;
-          leader.ctx.alarm(
-            "foreign-commit",
-            partitionId,
-            `${leader.ctx.partitionName(partitionId)}: ${skipped} offsets were skipped by a commit that is not this cell's; continues at ${jump.to}`,
-          );
-        }
+      if (jump.to > table.watermark) {
+        if (!isInRecreatedTopic(jump.to, table)) this.#reportJump(partitionId, table.watermark, jump);
         owner.skippedRuns = withRunsBelow(owner.skippedRuns, table, jump.to);
         table.restartAt(jump.to);
         leader.replication.builder.watermark(partitionId, table);
       }
       this.#queuePartitionInfo(jump.peer, partitionId, jump.ownership, "");
     }
+  }
+
+  #reportJump(partitionId: PartitionId, from: number, { to, cause }: Jump): void {
+    const { ctx } = this.#leader;
+    const offsets = `${ctx.partitionName(partitionId)}: ${to - from} offsets`;
+    if (cause === "deleted") {
+      const message = `${offsets} (${from} to ${to - 1}) were deleted from the log before a commit had passed them; continues at ${to}`;
+      ctx.emit({ type: "alarm", code: "out-of-range", partitionId, message, isEvent: true });
+      return;
+    }
+    ctx.counters.skipped += to - from;
+    // For example after `out-of-range`, when an operator has set the offset to the start of the log.
+    const gone = to <= this.of(partitionId).logStart ? ". The log has deleted them, so no replay can run them" : "";
+    const message = `${offsets} were skipped by a commit that is not this cell's; continues at ${to}${gone}`;
+    ctx.alarm("foreign-commit", partitionId, message);
   }
 }
 
