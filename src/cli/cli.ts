@@ -3,8 +3,9 @@
  * calls `runCli`. To add a command, put it into `commands.ts`.
  */
 import packageJson from "../../package.json" with { type: "json" };
-import { beforeDashes, suggestClosest } from "../config/flags.ts";
+import { beforeDashes, suggestClosest, withoutFlagsOf } from "../config/flags.ts";
 import { variableWarnings } from "../config/load.ts";
+import { nodeOptions } from "../config/option-table.ts";
 import { ConfigurationError, describeError, listed, TaskModuleError, VouchError } from "../util/errors.ts";
 import { TERMINAL_COLUMNS, wrap } from "../text/layout.ts";
 import { escapeText } from "../util/escape.ts";
@@ -67,10 +68,22 @@ export async function execute(command: Command, context: CliContext): Promise<Ex
   const isOwnChild = context.argv[0]?.startsWith("vouch:") === true;
   if (!isOwnChild) warnAtStart(command.name, variableWarnings(command.options, context.environment), context.err);
   try {
-    return await command.run(withDevFolder(command, context));
+    return await command.run(withoutNodeFlags(command, withDevFolder(command, context)));
   } catch (error) {
     return reportFailure(context, command, error);
   }
+}
+
+/**
+ * A command may be given the flags of a node, as it may run in a node's environment. It names those that it ignores,
+ * because someone may expect an effect of them, as in `rerun --concurrency 5`.
+ */
+function withoutNodeFlags(command: Command, context: CliContext): CliContext {
+  if (command.startsOwnCell === true) return context;
+  const { argv, removed } = withoutFlagsOf(nodeOptions, command.options, context.argv);
+  if (removed.length > 0)
+    context.err(`ignoring ${removed.join(", ")}: only a node uses ${removed.length === 1 ? "it" : "them"}\n`);
+  return { ...context, argv };
 }
 
 /** The codes of a `VouchError` that mean that the user's input is wrong. They end the process with `ExitCode.usage`. */

@@ -31,5 +31,7 @@ export interface Command {
   readonly options: OptionTable;
   /** `--help` shows only these options, `--help all` shows all. */
   readonly mainOptions?: readonly string[];
+  /** It runs tasks on a cell of its own. So it refuses the other flags of a node, which other commands ignore. */
+  readonly startsOwnCell?: true;
   run(context: CliContext): Promise<ExitCode>;
 }

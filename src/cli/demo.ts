@@ -61,6 +61,7 @@ const options = {
 
 export const demoCommand: Command = {
   name: "demo",
+  startsOwnCell: true,
   summary: "shows without any servers that no task is lost or done twice",
   positionals: [],
   options,

@@ -95,6 +95,30 @@ export function readFlags(
   return { raw, positionals, config: typeof config === "string" ? config : undefined, hasStrayFlag };
 }
 
+/** Removes the flags that `others` has and `own` lacks, with their values. `removed` has their names. */
+export function withoutFlagsOf(
+  others: OptionTable,
+  own: OptionTable,
+  argv: readonly string[],
+): { readonly argv: readonly string[]; readonly removed: readonly string[] } {
+  const [otherTargets, ownTargets] = [flagTargets(others), flagTargets(own)];
+  const words = beforeDashes(argv);
+  const kept: string[] = [];
+  const removed: string[] = [];
+  for (let index = 0; index < words.length; index++) {
+    const word = words[index]!;
+    const flag = word.split("=")[0]!;
+    const target = ownTargets.has(flag) ? undefined : otherTargets.get(flag);
+    if (target === undefined || target.refusal !== undefined) {
+      kept.push(word);
+      continue;
+    }
+    removed.push(flag);
+    if (target.takesValue && word === flag && words[index + 1]?.startsWith("--") === false) index++;
+  }
+  return { argv: [...kept, ...argv.slice(words.length)], removed };
+}
+
 function flagTargets(table: OptionTable): Map<string, Target> {
   const targets = new Map<string, Target>();
   for (const key of [CONFIG, ENV_FILE]) targets.set(key, { key, takesValue: true });

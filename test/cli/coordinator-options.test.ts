@@ -42,3 +42,30 @@ test("doctor --print has the cell's topic and its ACLs only with --coordinator k
   expect(out).toMatch(/--topic vouch\.cell --partitions 1 .*retention\.ms=-1 .*cleanup\.policy=delete/);
   expect(out).toMatch(/--operation Read --operation Write --operation DescribeConfigs .*--topic vouch\.cell/);
 });
+
+const NODE_FLAGS = ["--node-id", "n1", "--insecure", "--kafka-brokers", nowhere, "--lease-ms=5000"];
+
+test.each([
+  "status",
+  "list a",
+  "task a",
+  "failed",
+  "history",
+  "pause a --why b",
+  "rerun a --all",
+  "cancel a b --why c",
+])("vouch %s asks ZooKeeper if it gets the flags of a node, and names those that it ignores", async (words) => {
+  const { code, err } = await runHere([...words.split(" "), ...NODE_FLAGS, "--zookeeper", nowhere, "--timeout-ms=50"]);
+  expect(err).toStartWith("ignoring --node-id, --insecure, --lease-ms: only a node uses them\n");
+  expect({ code, err }).toEqual({ code: 3, err: expect.stringContaining(`ZooKeeper ${nowhere}`) });
+});
+
+test.each<[string, Record<string, string>, string]>([
+  ["status --node-idd n1", {}, "--node-idd: no such option"],
+  ["history --topic a", {}, "--topic: no such option"],
+  [`status --zookeeper ${nowhere} --kafka-sasl-password secret`, {}, "does not belong on the command line"],
+  [`pause a --why b --kafka-brokers ${nowhere}`, { VOUCH_NODE: `http://${nowhere}` }, "expected --coordinator kafka"],
+  ["pause a --why b --data-dir here", { ZOOKEEPER_CONNECT: nowhere }, "which cell?"],
+])("vouch %s with %j is refused", async (words, environment, text) => {
+  expect(await runHere(words.split(" "), environment)).toMatchObject({ code: 2, err: expect.stringContaining(text) });
+});

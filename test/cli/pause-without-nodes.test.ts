@@ -60,3 +60,12 @@ test("R25: without a leader but with a registered node, a pause waits until the 
   expect(performance.now() - startedAt).toBeGreaterThan(3_000);
   expect(lines.at(-1)).toMatchObject({ state: "done" });
 });
+
+test("while no node runs, produce, pause and history take the flags of the embedded cell's node", async () => {
+  await using cell = await EmbeddedCell.open();
+  await cell.produce("orders", []);
+  await (await cell.start(tasksOf())).stop();
+  const flags = ["--data-dir", cell.path, "--single-node", "--node-id", "a", "--http-listen", "127.0.0.1:1"];
+  for (const words of ["produce orders --count 1", "pause orders --why x", "history orders"])
+    expect(await runHere([...words.split(" "), ...flags]), words).toMatchObject({ code: 0 });
+});

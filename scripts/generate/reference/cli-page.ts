@@ -67,7 +67,7 @@ const WHOM = [
   ],
   [
     "none of these, or `--http-listen` as a flag",
-    "the node on this machine, at `--http-listen`. It answers for the whole cell",
+    "the node on this machine, at `--http-listen`. It answers for the whole cell. An action prefers a coordinator's flag",
   ],
 ];
 

@@ -64,6 +64,7 @@ const options = {
 
 export const devCommand: Command = {
   name: "dev",
+  startsOwnCell: true,
   summary: "runs tasks while you write them, and restarts when you save",
   details: `It needs no servers and uses none: its one node keeps the tasks in ${DEV_FOLDER}. Delete that folder to start afresh.`,
   positionals: TASK_POSITIONALS,

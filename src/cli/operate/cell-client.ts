@@ -106,6 +106,8 @@ export class CellClient {
   readonly #isCellGiven: boolean;
   /** True if `--http-listen` was given as a flag. */
   readonly #isPortGiven: boolean;
+  /** True if `--data-dir` was given as a flag. */
+  readonly #isFolderGiven: boolean;
   readonly #err: (text: string) => void;
 
   /** @throws ConfigurationError with all violations, those of `loaded` and `more` too. */
@@ -138,6 +140,7 @@ export class CellClient {
     this.#values = values;
     this.#isCellGiven = given.has("cell");
     this.#isPortGiven = origins.get("httpListen") === "flag";
+    this.#isFolderGiven = origins.get("dataDir") === "flag";
     this.#err = err;
   }
 
@@ -165,6 +168,7 @@ export class CellClient {
       return openStoredCell(folder, this.#isCellGiven ? cell : undefined);
     };
     if (this.via === "coordinator") return serverOf(this.#values) === "" ? open(dataDir) : null;
+    if (this.via === "this machine" && this.#isFolderGiven && serverOf(this.#values) === "") return open(dataDir);
     if (this.via === "node" || this.#isPortGiven || !hasDevFolder()) return null;
     const { error, refusal } = await this.get(this.url, "/status");
     return error !== "" && refusal === undefined ? open(DEV_FOLDER) : null;
@@ -316,12 +320,15 @@ function tokenOf({ values, origins, secretVariables }: Loaded<typeof askOptions>
   return read === "" ? "" : readTokenFrom(read, "read");
 }
 
-/** A violation begins with the option's name as it was given. These are Kafka's variables and keys in a file. */
-const OF_KAFKA_SETTING = /^((VOUCH_)?KAFKA_|kafka[A-Z])/;
+/** A violation begins with the option's name as it was given. These are Kafka's variables, keys and secret files. */
+const OF_KAFKA_SETTING = /^((VOUCH_)?KAFKA_|kafka[A-Z]|--kafka-[\w-]+-file: (?!no such option))/;
 
 /**
  * Kafka's options count only if the command reads the cell's topic. Otherwise, their variables may be another
  * program's, or name secrets that only the nodes can read.
+ *
+ * Kafka's flags are ignored beside ZooKeeper, as a node has both, and beside the flag `--node`. Without either, they
+ * are meant to name the cell, and the command must not ask another one instead.
  */
 function optionViolations(
   { values, given, origins, violations }: Loaded<typeof askOptions>,
@@ -331,7 +338,7 @@ function optionViolations(
     return [...violations, ...kafkaCoordinatorViolations(values), ...kafkaViolations(values, given)];
   const found = violations.filter((text) => !OF_KAFKA_SETTING.test(text));
   const flag = Object.entries(askOptions).find(([key]) => key.startsWith("kafka") && origins.get(key) === "flag");
-  if (flag !== undefined && values.coordinator !== "kafka")
+  if (flag !== undefined && values.coordinator !== "kafka" && values.zookeeper === "" && origins.get("node") !== "flag")
     found.push(`--${flagName(...flag)}: expected --coordinator kafka with it, because a command needs Kafka only then`);
   return found;
 }

@@ -62,6 +62,7 @@ const EXIT_CODES: Readonly<Record<RehearsalReport["verdict"], ExitCode>> = {
 
 export const rehearseCommand: Command = {
   name: "rehearse",
+  startsOwnCell: true,
   summary: "kills a handler at many moments, to find a wrong check",
   details: "The handler has its real effects, so point it at a test system. The command asks first.",
   positionals: TASK_POSITIONALS,

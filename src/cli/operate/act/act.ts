@@ -40,7 +40,7 @@ export function actionCommand<Table extends OptionTable>({ action, ...command }:
   const run = async (context: CliContext): Promise<ExitCode> => {
     const { argv, environment, err } = context;
     const loaded = loadOptions(options, { argv, environment, positionals: command.positionals });
-    const shared = loaded as Loaded<typeof actOptions>;
+    const shared = preferCoordinatorFlag(loaded as Loaded<typeof actOptions>);
     const [topic = "", ...ids] = loaded.positionals;
     const violations = [...argumentViolations(shared), ...ambiguousCellViolations(shared)];
     // If an option's value was invalid, discard the action's own violations: they would report that option as missing.
@@ -73,6 +73,20 @@ export function actionCommand<Table extends OptionTable>({ action, ...command }:
 function argumentViolations({ positionals, hasStrayFlag }: Loaded<typeof actOptions>): string[] {
   const empty = positionals.includes("") ? ["expected a topic and task ids that are not empty, got an empty one"] : [];
   return hasStrayFlag ? [...empty, 'if that is a task id: ids that begin with a dash go last, after "--"'] : empty;
+}
+
+/**
+ * A node's flags name its coordinator, and often its port and the folder of its lock file too. They mean one cell, and
+ * only the coordinator can take a pause while no node runs. So beside its flag, the others do not count as flags.
+ */
+function preferCoordinatorFlag(loaded: Loaded<typeof actOptions>): Loaded<typeof actOptions> {
+  const origins = new Map(loaded.origins);
+  const isFlag = (key: string): boolean => origins.get(key) === "flag";
+  const { zookeeper, coordinator } = loaded.values;
+  const namesServers = (isFlag("zookeeper") && zookeeper !== "") || (isFlag("coordinator") && coordinator === "kafka");
+  if (namesServers || isFlag("dataDir")) origins.delete("httpListen");
+  if (namesServers) origins.delete("dataDir");
+  return { ...loaded, origins };
 }
 
 /**
