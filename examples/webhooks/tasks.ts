@@ -40,13 +40,12 @@ export default [
 
 async function deliver(task: Task<Webhook>, { signal }: TaskContext): Promise<void> {
   signal.throwIfAborted();
-  // After a time-out or a lost connection, the receiver may have the event. The check finds out.
   const response = await fetch(task.payload.url, {
     method: "POST",
     headers: { "webhook-id": task.id }, // the same in every attempt
     body: JSON.stringify(task.payload.event),
     redirect: "manual", // redirects are not followed: the event becomes a dead letter
-    keepalive: false, // if the receiver closed a reused connection just now, an unsent event would be in doubt
+    keepalive: false, // a lost connection puts the event in doubt, as a time-out does, and a reused one may be closing
     signal: AbortSignal.any([signal, AbortSignal.timeout(patienceMs)]),
   }).catch((error: Error & { readonly code?: string }) => {
     if (error.code === "ECONNREFUSED") throw new NothingHappened("the connection was refused", { cause: error });

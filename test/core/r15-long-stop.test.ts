@@ -320,7 +320,7 @@ test.each([
   cell.until("the tasks that are left have run", () => cell.committed[0] === 110, 120_000);
   const alarms = [...cell.nodes.values()].flatMap((node) => node.alarms);
   expect(alarms.filter((alarm) => /^(foreign-commit|out-of-range): tasks\/0/.test(alarm))).toEqual([
-    "out-of-range: tasks/0: 30 offsets (10 to 39) were deleted from the log before a commit had passed them; continues at 40",
+    "out-of-range: tasks/0: 30 offsets were skipped, because the log deleted them before a commit had passed them; continues at 40",
   ]);
   expect(cell.runs.filter(({ partition }) => partition === 0)).toHaveLength(10 + 70);
 });

@@ -16,7 +16,7 @@ import { until } from "../support/until.ts";
 import { blocks } from "./markdown.ts";
 
 const COMMANDS = blocks(readFileSync(join(import.meta.dir, "../../docs/operate/audit.md"), "utf8"), "sh");
-const { test } = needs(program("jq"));
+const withJq = needs(program("jq"));
 const TOPIC = "SELECT partition_id FROM partitions JOIN topics USING (topic_id) WHERE topic = 'payouts'";
 const SET_BACK = "UPDATE commits SET position = 0, metadata = ''";
 const EMPTY_TOPIC = `DELETE FROM records WHERE partition_id IN (${TOPIC});
@@ -58,20 +58,23 @@ async function exportedIds({ path }: EmbeddedCell): Promise<string[]> {
   return (await exported(`--data-dir ${$.escape(path)}`)).map(({ taskId }) => taskId!).sort();
 }
 
-test("the export has a line for each payment, after a replay and after the topic was created again", async () => {
-  await using cell = await EmbeddedCell.open();
-  await send(cell, idsOf("first", 20));
-  const paid = await pay(cell);
-  changeLog(cell, SET_BACK);
-  paid.push(...(await pay(cell, { dedupEpoch: 1 })));
-  changeLog(cell, EMPTY_TOPIC);
-  await send(cell, idsOf("other", 30));
-  paid.push(...(await pay(cell, { dedupEpoch: 2 })));
-  expect(paid).toHaveLength(70);
-  expect(await exportedIds(cell)).toEqual(paid.sort());
-});
+withJq.test(
+  "the export has a line for each payment, after a replay and after the topic was created again",
+  async () => {
+    await using cell = await EmbeddedCell.open();
+    await send(cell, idsOf("first", 20));
+    const paid = await pay(cell);
+    changeLog(cell, SET_BACK);
+    paid.push(...(await pay(cell, { dedupEpoch: 1 })));
+    changeLog(cell, EMPTY_TOPIC);
+    await send(cell, idsOf("other", 30));
+    paid.push(...(await pay(cell, { dedupEpoch: 2 })));
+    expect(paid).toHaveLength(70);
+    expect(await exportedIds(cell)).toEqual(paid.sort());
+  },
+);
 
-test("the export has a line for each payment without an id, after a move has reused the offsets", async () => {
+withJq.test("the export has a line for each payment without an id, after a move has reused the offsets", async () => {
   await using cell = await EmbeddedCell.open();
   const records = Array.from({ length: 20 }, () => ({ value: "{}" }));
   await cell.produce("payouts", records);
@@ -87,7 +90,7 @@ test("the export has a line for each payment without an id, after a move has reu
   expect([paid.length, (await exportedIds(cell)).length]).toEqual([40, 40]);
 });
 
-test("the export has a line for each payment of ids that came again after the window", async () => {
+withJq.test("the export has a line for each payment of ids that came again after the window", async () => {
   await using cell = await EmbeddedCell.open();
   const paid: string[] = [];
   for (const ids of [idsOf("again", 10), idsOf("between", 1_000), idsOf("again", 10)]) {
@@ -98,7 +101,7 @@ test("the export has a line for each payment of ids that came again after the wi
   expect(await exportedIds(cell)).toEqual(paid.sort());
 });
 
-test("the export has one line for the rows that tell of one payment", async () => {
+withJq.test("the export has one line for the rows that tell of one payment", async () => {
   const executed = { outcome: "executed", end: "executed" };
   const skipped = { ...executed, handlerSkipped: true };
   const elsewhere = { outcome: "executed", end: "executedElsewhere" };
@@ -130,7 +133,7 @@ test("the export has one line for the rows that tell of one payment", async () =
   ]);
 });
 
-test("each command fails, and prints no task, if the node fails after the first page", async () => {
+withJq.test("each command fails, and prints no task, if the node fails after the first page", async () => {
   const task = { topic: "payouts", partition: 0, offset: 0, end: "executed", at: "", reranAfterUnknown: true };
   using node = Bun.serve({
     hostname: "127.0.0.1",

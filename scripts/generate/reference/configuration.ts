@@ -113,7 +113,7 @@ topic alone.
 The file may be in UTF-8 or UTF-16, and may have comments and trailing commas. It has at most 1 MiB and 1,000 levels of nesting.
 
 One environment or file can serve a node and the commands. Every command accepts the options of a node, \`VOUCH_NODE\`, \`VOUCH_JSON\` and
-\`VOUCH_TIMEOUT_MS\`, and ignores those that it does not use. Only \`dev\`, \`demo\` and \`rehearse\` refuse such flags. Any other variable that begins with \`VOUCH_\` gets a warning, or is
+\`VOUCH_TIMEOUT_MS\`, and ignores those that it does not use. \`dev\`, \`demo\` and \`rehearse\` refuse such flags. Any other variable that begins with \`VOUCH_\` gets a warning, or is
 refused if it is a near miss of an option. The variables of Kafka and ZooKeeper also have a form with that prefix, which wins: \`VOUCH_KAFKA_GROUP_ID\`.
 
 [The guide](../tasks/application.md#variables) says which \`.env\` files are loaded.

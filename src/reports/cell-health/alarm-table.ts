@@ -95,8 +95,8 @@ export const ALARMS: Readonly<Record<AlarmName, AlarmDescription>> = {
     cause:
       "The topic's retention was shorter than its backlog, so records are gone. The node still runs those that it " +
       "has in memory, and then the partition stops. **A restart or a rebalance loses these too.** So first resume a" +
-      " paused topic, and keep all nodes running until each partition has caught up or stopped. If the group's " +
-      "offsets have expired too, the partition goes on by itself, and the alarm lasts 10 minutes.",
+      " paused topic, and keep all nodes running until each partition has caught up or stopped. If the offsets " +
+      "have expired too, it goes on.",
     moreAdvice:
       "After you have set the group's offset, the tasks that are left are in doubt, although they have not run. So " +
       'do not start the nodes with `onUnknown: "drop"`.',

@@ -256,16 +256,16 @@ export class Owners {
 
   #reportJump(partitionId: PartitionId, from: number, { to, cause }: Jump): void {
     const { ctx } = this.#leader;
-    const offsets = `${ctx.partitionName(partitionId)}: ${to - from} offsets`;
+    const skipped = `${ctx.partitionName(partitionId)}: ${to - from} offsets were skipped`;
     if (cause === "deleted") {
-      const message = `${offsets} (${from} to ${to - 1}) were deleted from the log before a commit had passed them; continues at ${to}`;
+      const message = `${skipped}, because the log deleted them before a commit had passed them; continues at ${to}`;
       ctx.emit({ type: "alarm", code: "out-of-range", partitionId, message, isEvent: true });
       return;
     }
     ctx.counters.skipped += to - from;
     // For example after `out-of-range`, when an operator has set the offset to the start of the log.
     const gone = to <= this.of(partitionId).logStart ? ". The log has deleted them, so no replay can run them" : "";
-    const message = `${offsets} were skipped by a commit that is not this cell's; continues at ${to}${gone}`;
+    const message = `${skipped} by a commit that is not this cell's; continues at ${to}${gone}`;
     ctx.alarm("foreign-commit", partitionId, message);
   }
 }
