@@ -287,6 +287,7 @@ A task in \`/list\` has \`topic\`, \`id\`, \`text\`, \`at\` and \`attempts\`, an
 
 An end in \`/history\` or in a task's details has these fields only where they apply:
 
+- \`dedupEpoch\` (above 0) and \`topicGeneration\` (above 1): offsets can repeat when either rises.
 - \`runs\`: \`count\`, \`checkedNotExecuted\` and \`checkedUnknown\`, since the last rerun. With the outcome \`checked\`, \`attempts\` also counts all known runs.
 - \`reranAfterUnknown\`: \`onUnknown: "execute"\` ran the task, although an earlier run may have had its effect.
 - \`by\` and \`why\`: an operator's name and reason for a decision. An abort has \`abortedBy\` and \`abortedWhy\`.
