@@ -27,6 +27,7 @@ import type { Operator } from "../core/protocol/operator.ts";
 import { summarizeError, formatStack } from "../util/errors.ts";
 import type { RuntimeLog } from "../util/log.ts";
 import type { TaskRecord } from "../task-log/task-log.ts";
+import { ApparentFailures } from "./apparent-failures.ts";
 import { type Attempt, type AttemptHost, type HangCost, computeHangCost } from "./attempt.ts";
 import { decodeJson } from "../task-types/decode-json.ts";
 import type { Task } from "../api/define.ts";
@@ -46,7 +47,7 @@ import {
 } from "./endings.ts";
 import { currentAttempt, type handlerContext } from "./handler-context.ts";
 import { classifyThrown, isNothingHappened, isNotStarted, isShared, snoozeMsOf } from "../api/outcome-errors.ts";
-import { errorForReturnValue, responseStatus, returnValueWarning } from "./return-value.ts";
+import { errorForReturnValue } from "./return-value.ts";
 import { TaskTimes } from "./task-times.ts";
 import { PENDING, valueNow, whenSettled } from "../util/settled.ts";
 import { InvalidRecord, type TaskMaker } from "../task-types/task-maker.ts";
@@ -104,8 +105,6 @@ interface TopicAttempts {
   /** Handlers that still run, although their time is over and their signal is aborted. */
   readonly hanging: Set<Attempt>;
   readonly times: TaskTimes;
-  /** True once the log has warned that a handler of this topic returns a value. */
-  hasWarnedOfReturnValue: boolean;
 }
 
 /** A call of a handler or a check that goes on long after its signal was aborted. */
@@ -130,12 +129,14 @@ export class Attempts implements AttemptHost {
   /** Includes every topic with a running attempt. `mostUrgent` removes the others when it meets them. */
   readonly #busyTopics = new Set<TopicAttempts>();
   readonly #aborts: OperatorAborts;
+  readonly #apparentFailures: ApparentFailures;
   readonly #pacer: Pacer<number>;
   #size = 0;
 
   constructor(options: AttemptsOptions) {
     this.#options = options;
     this.#aborts = new OperatorAborts(options);
+    this.#apparentFailures = new ApparentFailures(options.now);
     const onCrowded = (topic: number, excess: number): void => options.post({ type: "loop-crowded", topic, excess });
     // The core must not run in a handler's async context.
     this.#pacer = new Pacer({
@@ -153,7 +154,6 @@ export class Attempts implements AttemptHost {
         running: new Set(),
         hanging: new Set(),
         times: new TaskTimes(options.cellMs),
-        hasWarnedOfReturnValue: false,
       });
   }
 
@@ -419,22 +419,16 @@ export class Attempts implements AttemptHost {
     if (value !== undefined) {
       const failure = errorForReturnValue(value, attempt.hasCheck);
       if (failure !== null) return this.#onThrown(topicAttempts.type, attempt, failure);
-      if (!topicAttempts.hasWarnedOfReturnValue && responseStatus(value) === null)
-        this.#warnOfReturnValue(topicAttempts, value);
     }
     if (attempt.aborted) {
       if (!hasAbortError(attempt)) this.#options.failures.remember(attempt, attempt.abortReason);
       return this.#endAsFailed(attempt, endingAfterAbort(attempt), undefined);
     }
+    const warning = value === undefined ? null : this.#apparentFailures.warningFor(topicAttempts.type.topic, value);
+    if (warning !== null) this.log("warn", warning.message, { ...attempt.logFields(), ...warning.fields });
     this.#options.count.succeeded++;
     if (attempt.wasSkipped) this.#options.notes.recordSkipped(attempt);
     this.#end(attempt, AttemptResult.success);
-  }
-
-  #warnOfReturnValue(topicAttempts: TopicAttempts, value: unknown): void {
-    topicAttempts.hasWarnedOfReturnValue = true;
-    const { topic } = topicAttempts.type;
-    this.log("warn", returnValueWarning(topic, value), { topic });
   }
 
   /**

@@ -5,6 +5,7 @@
  * All other return values are ignored, also other errors. A handler that charges a card and ends with
  * `return sendReceipt().catch((error) => error)` has had its effect. This holds in a node and in both adapters.
  * An error that has the status and the headers of a failed response can be either, so it leaves the outcome unknown.
+ * `apparent-failures.ts` warns of an ignored value that looks like a failure.
  */
 import { findHttpStatus } from "../api/ambiguous-errors.ts";
 import { interpretReturnedError, readOutcomeMarker } from "../api/outcome-errors.ts";
@@ -38,11 +39,4 @@ export function responseStatus(returned: unknown): number | null {
   } catch {
     return null;
   }
-}
-
-export function returnValueWarning(topic: string, value: unknown): string {
-  const what = ["string", "number", "boolean"].includes(typeof value)
-    ? JSON.stringify(value).slice(0, 60)
-    : `a value of type ${typeof value}`;
-  return `a handler of ${topic} returned ${what}, which means nothing: throw to report a failure`;
 }

@@ -12,6 +12,7 @@ import { SEND_OPTIONS } from "../client/outgoing-task.ts";
 import { knownFields } from "../client/send-error.ts";
 import { parseIdentifier } from "../client/task-fields.ts";
 import { Activity } from "../execution/activity.ts";
+import { describeApparentFailure } from "../execution/apparent-failures.ts";
 import { buildFollowUp } from "../execution/follow-ups.ts";
 import { boundedLogger } from "../execution/log-line.ts";
 import { errorForReturnValue } from "../execution/return-value.ts";
@@ -139,7 +140,8 @@ export class Handlers implements TestCalls, BlockingCalls {
         (call.attempt > 0 ? errorForReturnValue(value, type.check !== null) : null) ?? failures.values().next().value;
       if (failure !== undefined) throw failure;
       if (call.losesAnswer) throw answerLost();
-      return { value: isPlain(value) ? value : {} };
+      // An object need not be JSON. The node only needs to know whether to warn of it.
+      return { value: isPlain(value) ? value : { error: describeApparentFailure(value) } };
     } catch (thrown) {
       notes.error = thrown;
       value = undefined;

@@ -117,12 +117,13 @@ export function toError(thrown: unknown): Error {
   } catch {
     return new Error(NO_TEXT);
   }
-  return new Error(typeof thrown === "string" ? thrown : `a non-error was thrown: ${textOf(thrown)}`);
+  return new Error(typeof thrown === "string" ? thrown : `a non-error was thrown: ${describeData(thrown)}`);
 }
 
 const NO_TEXT = "something was thrown that has no text";
 
-function textOf(value: unknown): string {
+/** The JSON of small data, and otherwise a short text. Never throws. */
+export function describeData(value: unknown): string {
   for (const make of [() => smallJson(value), () => plainText(value)]) {
     try {
       const text: unknown = make();

@@ -24,7 +24,7 @@ import { EmbeddedCell, LOCAL } from "../support/embedded-cell.ts";
 import { startPostgres } from "../support/servers/postgres.ts";
 import { waitUntil } from "../support/servers/processes.ts";
 import { PAYLOAD, rehearse, ROOT, verdictOf } from "../testing/rehearsal/rehearse.ts";
-import { ask, cuttingRelay, type Given, listen, postAsRelease, run, SILENT } from "./support.ts";
+import { ask, callOf, cuttingRelay, type Given, listen, postAsRelease, run, SILENT } from "./support.ts";
 
 const stack = new AsyncDisposableStack();
 const connectionString = await startPostgres(stack);
@@ -293,6 +293,12 @@ test("a handler that returns an error commits, unless the error is one of Vouch'
   expect([await effects(), await ask(tasksOf())]).toEqual([[], "not-executed"]);
   expect(await run(tasksOf(async () => new Error("caught after the effect")))).toBeNull();
   expect([await effects(), await ask(tasksOf())]).toEqual([["t-1"], "executed"]);
+});
+
+test("a handler's result reaches the node, which warns if it looks like a failure", async () => {
+  const result = { data: null, error: "over quota" };
+  const definition = tasksOf(async () => result);
+  expect(await definition.execute(...callOf(definition))).toBe(result);
 });
 
 test("a node that does not name its group has no second effect under another name", async () => {

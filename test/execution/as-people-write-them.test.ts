@@ -46,14 +46,6 @@ test("a handler that returns a successful HTTP response gets no warning", async 
   }
 });
 
-test("any other returned value is ignored, and the log says so once", async () => {
-  await using bench = new Bench({ execute: (() => ({ ok: "saved" })) as never });
-  expect(await bench.outcomes([1, 2])).toEqual([success, success]);
-  expect(bench.lines.map(({ message }) => message)).toEqual([
-    "a handler of payments returned a value of type object, which means nothing: throw to report a failure",
-  ]);
-});
-
 test("a handler that returns an error which it caught after its effect is executed, as in 0.4.0", async () => {
   await using bench = new Bench({ onUnknown: "execute", execute: () => new Error("no receipt was sent") });
   expect(await bench.outcomes([1])).toEqual([success]);

@@ -28,6 +28,7 @@ import { classOf, ConfigurationError, formatStack, summarizeError } from "../../
 import { yieldToEventLoop } from "../../util/waiting.ts";
 import { START_RELAY } from "../../api/relay.ts";
 import { resolveTasks, SENDS_BEFORE_EFFECT } from "../../task-types/resolve.ts";
+import { ApparentFailures } from "../../execution/apparent-failures.ts";
 import { boundedLogger } from "../../execution/log-line.ts";
 import { Pacer } from "../../execution/pacer.ts";
 import { errorForReturnValue } from "../../execution/return-value.ts";
@@ -89,6 +90,7 @@ const running = new Map<string, Set<Call>>();
 const overtaken = new WeakSet<Call>();
 /** One for the process, like its event loop. */
 const pacer = new Pacer<string>();
+const apparentFailures = new ApparentFailures(() => performance.now());
 
 /**
  * Serves task definitions to a node that has `httpTasks` or `--post`. One URL serves all topics and their checks.
@@ -282,8 +284,11 @@ async function execute(type: TaskType, call: Call, context: SendingContext): Pro
     remakeTask: () => buildTaskForHandler(type, call, value),
     noteSkipped: () => void (response = SKIPPED_RESPONSE),
   };
-  const failure = errorForReturnValue(await type.execute(task, own), type.check !== null);
+  const returned = await type.execute(task, own);
+  const failure = errorForReturnValue(returned, type.check !== null);
   if (failure !== null) throw failure;
+  const warning = context.signal.aborted ? null : apparentFailures.warningFor(type.topic, returned);
+  if (warning !== null) context.log.warn(warning.message, { taskId: task.id, ...warning.fields });
   return response;
 }
 

@@ -25,11 +25,11 @@ export class ConflictQueue {
     this.#waitMs = waitMs;
   }
 
-  async run(reference: string, signal: AbortSignal, transaction: () => Promise<void>): Promise<void> {
+  async run<T>(reference: string, signal: AbortSignal, transaction: () => Promise<T>): Promise<T> {
     const conflicts = this.#conflicts.get(reference) ?? 0;
     this.#conflicts.delete(reference);
     try {
-      await (conflicts < CONFLICTS_MIN ? transaction() : this.#enqueue(signal, transaction));
+      return await (conflicts < CONFLICTS_MIN ? transaction() : this.#enqueue(signal, transaction));
     } catch (thrown) {
       if (isConflict(thrown)) this.#conflicts.set(reference, conflicts + 1);
       if (this.#conflicts.size > TASKS_MAX) this.#conflicts.delete(this.#conflicts.keys().next().value!);
@@ -37,7 +37,7 @@ export class ConflictQueue {
     }
   }
 
-  #enqueue(signal: AbortSignal, transaction: () => Promise<void>): Promise<void> {
+  #enqueue<T>(signal: AbortSignal, transaction: () => Promise<T>): Promise<T> {
     const began = endsWithin(this.#free, this.#waitMs);
     const ended = Promise.race([began, rejectOnAbort(signal)]).then(transaction);
     this.#free = began.then(() => endsWithin(ended, EXCLUSIVE_MS));

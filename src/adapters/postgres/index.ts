@@ -229,17 +229,20 @@ export function postgresTasks(definition: PostgresTaskDefinition): TaskDefinitio
   // its time is over, and none would succeed.
   const waitMs = Math.ceil(idleMs / 4);
   const queue = new ConflictQueue(waitMs);
-  const transact = (task: Task<unknown>, context: GroupContext): Promise<void> =>
+  const transact = (task: Task<unknown>, context: GroupContext): Promise<unknown> =>
     withConnection(poolOf(context), context.signal, waitMs, async (client) => {
       if (await insertRow(client, `${begin}; ${settings(context)}`, buildRowKey(task, context))) {
         const hooks = new EnqueuedFollowUps((context as Partial<Attempt>).linkFollowUp);
-        return commitAfter(client, { signal: context.signal, isolation, hooks }, (tx) =>
-          runHandler(definition, task, tx, context as AppContext),
-        );
+        let returned: unknown;
+        await commitAfter(client, { signal: context.signal, isolation, hooks }, async (tx) => {
+          returned = await runHandler(definition, task, tx, context as AppContext);
+        });
+        return returned; // the node warns if it looks like a failure
       }
       await client.query("ROLLBACK");
       context.noteSkipped?.();
       context.log.info(`the handler is not called, because ${TABLE} says that the task was executed`);
+      return undefined;
     });
   return {
     ...rest,
@@ -280,7 +283,7 @@ async function runHandler(
   task: Task<unknown>,
   tx: PostgresClient,
   context: AppContext,
-): Promise<void> {
+): Promise<unknown> {
   const sends: Promise<unknown>[] = [];
   const send: SendFollowUp = (topic, payload, options) => {
     const sent = context.send(topic, payload, options);
@@ -288,9 +291,11 @@ async function runHandler(
     return sent;
   };
   const own = new Proxy(context, { get: (_, name) => (name === "send" ? send : Reflect.get(context, name)) });
-  const failure = errorForReturnValue(await definition.execute(task, tx, own), true);
+  const returned = await definition.execute(task, tx, own);
+  const failure = errorForReturnValue(returned, true);
   if (failure !== null) throw failure;
   for (const sent of sends) await sent;
+  return returned;
 }
 
 export interface PruneOptions {
