@@ -89,6 +89,9 @@ const ONE_ATTEMPT =
 const USE_SNOOZE =
   "batched: the service has refused a batch. Without a check, each of its tasks now runs alone, because the error may " +
   "be one task's. If no task of the call had an effect, throw Snooze, which keeps a batch together";
+const PAYLOAD_CHANGED =
+  "batched: a failed batch may have changed a payload that cannot be copied, so its task had no effect and must start " +
+  "anew. Let the wrapper of batched rethrow this error as it is, or keep payloads to plain data";
 /**
  * How long the tasks of a refused batch wait for each other. They come back from their checks a few at a time. With a
  * wait of 10 ms, a batch of 100 would become ten calls, to a service that is overloaded already.
@@ -154,14 +157,14 @@ export function batched<T>(
 
 interface PayloadCopy<T> {
   readonly payload: T;
-  /** Only if the copy shares instances of classes with the original. */
-  readonly hasChanged: (() => boolean) | null;
+  /** Only if the copy shares functions or instances of classes with the original. */
+  readonly mayHaveChanged: (() => boolean) | null;
 }
 
 function copyPayload<T>(original: T): PayloadCopy<T> {
   const shared: object[] = [];
   const payload = copyData(original, shared);
-  return { payload, hasChanged: shared.length === 0 ? null : watchChanges(shared) };
+  return { payload, mayHaveChanged: shared.length === 0 ? null : watchChanges(shared) };
 }
 
 /** One attempt of one task, as the node has started it. The attempt ends with `resolve` or `reject`. */
@@ -388,13 +391,16 @@ class Batcher<T> {
    * The failed call may have changed the payload, as with `payload.amount *= 100`, and must not do so twice. So the
    * record is decoded again, which costs a successful batch nothing. But if the user's `execute` wraps `batched`, it
    * may have prepared the payload, and decoding would undo that. Only then was a copy taken beforehand. If the call
-   * has changed a part that cannot be copied, the node starts the task anew, through the wrapper.
+   * may have changed a part that cannot be copied, the node starts the task anew, through the wrapper. That is the last
+   * resort, because a wrapper that wraps errors turns it into a failure.
    */
   async #callAgainAlone(run: Run<T>): Promise<void> {
     if (run.signal.aborted) return rejectAsAborted(run);
     try {
-      if (run.payloadCopy?.hasChanged?.())
-        return run.reject(notStarted(new NothingHappened("its failed batch has changed its payload")));
+      if (run.payloadCopy?.mayHaveChanged?.()) {
+        this.#warnOnce(run, PAYLOAD_CHANGED);
+        return run.reject(notStarted(new NothingHappened(PAYLOAD_CHANGED)));
+      }
       if (run.payloadCopy === null) {
         const remade = inContextOf(run, () => run.context.remakeTask!());
         run.task = (await Promise.race([remade, rejectOnAbort(run.signal)])) as Task<T>;

@@ -1,11 +1,12 @@
 /**
- * Returns a deep copy of plain objects, arrays, dates and buffers. Instances of other classes are shared with the
- * original and added to `shared`, because `structuredClone` would strip their methods. It does not recurse, so no
- * nesting is too deep.
+ * Returns a deep copy of plain objects, arrays, dates and buffers. Functions and instances of other classes are shared
+ * with the original and added to `shared`, because `structuredClone` would strip their methods. It does not recurse, so
+ * no nesting is too deep.
  */
 export function copyData<T>(data: T, shared: object[] = []): T {
   const copies = new Map<object, object>();
   const beginCopy = (value: unknown): unknown => {
+    if (typeof value === "function") shared.push(value);
     if (typeof value !== "object" || value === null) return value;
     const prototype: unknown = Object.getPrototypeOf(value);
     if (prototype === Date.prototype) return new Date(value as Date);
@@ -23,6 +24,7 @@ export function copyData<T>(data: T, shared: object[] = []): T {
     for (const key of Reflect.ownKeys(original)) {
       const property = Object.getOwnPropertyDescriptor(original, key)!;
       if ("value" in property) property.value = beginCopy(property.value);
+      else beginCopy(Reflect.get(property, "get"));
       Object.defineProperty(copy, key, property);
     }
   return root;

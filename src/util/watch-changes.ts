@@ -1,35 +1,126 @@
-/** An object can lead to a connection pool, and from there to most of the heap. The nearest objects are enough. */
+/**
+ * Tells whether objects that cannot be copied have changed. `batched` asks before it gives a payload to a second call,
+ * and a wrong "no" would pay a changed amount. So an object whose state cannot be read always counts as changed.
+ *
+ * Such state is recognised by source text, because JavaScript offers no other way to find a `#private` field:
+ *
+ *     class Money { #cents = 5; get cents() { return this.#cents; } }     // read through its getter
+ *     class Purse { #cents = 5; add(cents) { this.#cents += cents; } }    // unreadable
+ *     { add: (more) => (cents += more) }                                  // unreadable: a closure
+ */
+
+/** An object can lead to a connection pool, and from there to most of the heap. More than this count as unreadable. */
 const OBJECTS_MAX = 1_000;
 
-/** Returns a function that tells whether these objects, or those in them, have changed. It cannot see private fields. */
+/** Returns a part of an object's state. */
+type Reader = (object: never) => Iterable<unknown>;
+
+const readEntries = (entries: Iterable<readonly unknown[]>): unknown[] => [...entries].flat();
+const readBytes = (bytes: ArrayBufferLike, start?: number, length?: number): string[] =>
+  length === 0 ? [] : [Buffer.from(bytes, start, length).toString("latin1")];
+const readNothing = (): unknown[] => [];
+
+/** By name, so that the classes of another realm are found too. */
+const BUILT_IN_READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
+  ["Array", (array: unknown[]) => array],
+  ["Set", (set: Set<unknown>) => set],
+  ["Date", (date: Date) => [date.getTime()]],
+  ["URL", (url: URL) => [url.href]],
+  ["ArrayBuffer", (bytes: ArrayBuffer) => readBytes(bytes)],
+  ...["Map", "URLSearchParams", "Headers", "FormData"].map((name) => [name, readEntries] as const),
+  ...["Object", "Error", "RegExp", "Blob"].map((name) => [name, readNothing] as const),
+]);
+
+const NATIVE_CODE = /\{\s*\[native code\]\s*\}\s*$/;
+/** A use of `#cents`, but no call of `#round()`. */
+const PRIVATE_FIELD = /\.(#[\p{ID_Continue}$]+)(?![\p{ID_Continue}$(])/gu;
+/** A getter or a method that only returns a private field. No other is called: that of an ORM can start a query. */
+const PLAIN_GETTER = /^[^(]*\(\)\s*\{\s*return this\.(#[\p{ID_Continue}$]+);?\s*\}$/u;
+/** `cents.set(this, 5)` or `__privateGet(this, …)`, which compilers write for a private field. */
+const WEAK_MAP_FIELD = /(?:\.[gs]et|[pP]rivate\w*)\(this\s*[,)]/;
+
+/** By prototype. Null if its instances are unreadable. */
+const readersCache = new WeakMap<object, readonly Reader[] | null>();
+
+/** Returns a function that is true if these objects, or those in them, may have changed. Neither throws. */
 export function watchChanges(roots: readonly object[]): () => boolean {
   const before = listContents(roots);
+  if (before === null) return () => true;
   return () => {
     const after = listContents(roots);
-    return after.length !== before.length || after.some((value, index) => !Object.is(value, before[index]));
+    return after?.length !== before.length || after.some((value, index) => !Object.is(value, before[index]));
   };
 }
 
-function listContents(roots: readonly object[]): unknown[] {
+/** Returns null if an object is unreadable. */
+function listContents(roots: readonly object[]): unknown[] | null {
   const contents: unknown[] = [];
   const objects = new Set(roots);
-  // The loop also visits the objects that it adds.
-  for (const object of objects)
-    for (const value of readContents(object)) {
-      contents.push(value);
-      if (typeof value === "object" && value !== null && objects.size < roots.length + OBJECTS_MAX) objects.add(value);
+  const sizeMax = objects.size + OBJECTS_MAX;
+  try {
+    // The loop also visits the objects that it adds.
+    for (const object of objects) {
+      const readers = findReaders(object);
+      if (readers === null || objects.size > sizeMax) return null;
+      for (const read of readers)
+        for (const value of read(object as never)) {
+          contents.push(value);
+          if (Object(value) === value) objects.add(value as object);
+        }
     }
+  } catch {
+    return null; // a proxy, or a detached buffer
+  }
   return contents;
 }
 
-/** Calls no getter, because that of an ORM's entity can start a query. */
-function readContents(object: object): Iterable<unknown> {
-  if (Array.isArray(object) || object instanceof Set) return object;
-  if (object instanceof Map) return [...object.keys(), ...object.values()];
-  if (object instanceof Date) return [object.getTime()];
-  if (ArrayBuffer.isView(object))
-    return object.byteLength === 0
-      ? []
-      : [Buffer.from(object.buffer, object.byteOffset, object.byteLength).toString("latin1")];
-  return Object.keys(object).map((key): unknown => Object.getOwnPropertyDescriptor(object, key)?.value);
+function findReaders(object: object): readonly Reader[] | null {
+  // A function that uses `this` works on an object that is watched. Any other may keep its state in a closure.
+  if (typeof object === "function") return /\bthis\b/.test(sourceOf(object)) ? [] : null;
+  if (ArrayBuffer.isView(object)) return [() => readBytes(object.buffer, object.byteOffset, object.byteLength)];
+  return readersOfClass(Object.getPrototypeOf(object) as object | null);
+}
+
+function readersOfClass(prototype: object | null): readonly Reader[] | null {
+  if (prototype === null) return [readProperties];
+  if (!readersCache.has(prototype)) readersCache.set(prototype, buildReaders(prototype));
+  return readersCache.get(prototype)!;
+}
+
+function buildReaders(prototype: object): readonly Reader[] | null {
+  const constructor: unknown = Object.getOwnPropertyDescriptor(prototype, "constructor")?.value;
+  const name = typeof constructor === "function" ? constructor.name : "";
+  const source = sourceOf(constructor);
+  const isNative = NATIVE_CODE.test(source);
+  // Node.js writes some of its classes in JavaScript.
+  const builtIn = isNative || constructor === Reflect.get(globalThis, name) ? BUILT_IN_READERS.get(name) : undefined;
+  if (builtIn !== undefined) return name === "Array" ? [builtIn] : [builtIn, readProperties];
+  const isImmutable = String(Reflect.get(prototype, Symbol.toStringTag)).startsWith("Temporal.");
+  if (isImmutable) return [];
+  if (isNative || WEAK_MAP_FIELD.test(source)) return null;
+  const own = privateFieldReaders(prototype, source);
+  const inherited = readersOfClass(Object.getPrototypeOf(prototype) as object | null);
+  return own && inherited && [...own, ...inherited];
+}
+
+/** Returns null unless each private field in the class's source has a plain getter. */
+function privateFieldReaders(prototype: object, source: string): Reader[] | null {
+  const getters = new Map<string, Reader>();
+  for (const member of readProperties(prototype)) {
+    const field = PLAIN_GETTER.exec(sourceOf(member))?.[1];
+    if (field !== undefined) getters.set(field, (object) => [(member as () => unknown).call(object)]);
+  }
+  return [...source.matchAll(PRIVATE_FIELD)].every(([, field]) => getters.has(field!)) ? [...getters.values()] : null;
+}
+
+/** Of an accessor, it returns the getter itself. */
+function readProperties(object: object): unknown[] {
+  return Reflect.ownKeys(object).map((key): unknown => {
+    const property: { value?: unknown; get?: unknown } = Object.getOwnPropertyDescriptor(object, key)!;
+    return property.get ?? property.value;
+  });
+}
+
+function sourceOf(value: unknown): string {
+  return typeof value === "function" ? Function.prototype.toString.call(value) : "";
 }

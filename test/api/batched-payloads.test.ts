@@ -1,7 +1,7 @@
 /** A batch changes its payloads and fails. Its tasks are then called alone, and must not see those changes. */
 import { expect, test } from "bun:test";
 import { AttemptResult } from "../../src/core/protocol/events.ts";
-import { batched, NothingHappened, type Task, type TaskDefinition } from "../../src/definitions.ts";
+import { batched, NothingHappened, OutcomeUnknown, type Task, type TaskDefinition } from "../../src/definitions.ts";
 import { startTestCell } from "../../src/testing/index.ts";
 import { Bench, record } from "../execution/support.ts";
 
@@ -82,6 +82,90 @@ test("a wrapper runs once if the failed batch has only read its instances", asyn
   const outcomes = await runAll({ decode: () => new Transfer(), execute: (task, context) => execute(task, context) });
   expect(outcomes).toEqual(Array(20).fill(success));
 });
+
+/** Has no getter, so nothing shows its amount. */
+class Purse {
+  #cents = 5;
+  multiply(factor: number): number {
+    return (this.#cents *= factor);
+  }
+}
+
+const AMOUNTS = new WeakMap<object, number>();
+/** What a compiler for an older JavaScript makes of `Purse`. */
+class CompiledPurse {
+  readonly currency = "EUR";
+  constructor() {
+    AMOUNTS.set(this, 5);
+  }
+  multiply(factor: number): number {
+    return AMOUNTS.set(this, AMOUNTS.get(this)! * factor).get(this)!;
+  }
+}
+
+type Fields = Pick<URLSearchParams, "get" | "set">;
+const inFields = (fields: Fields, factor: number): number => {
+  fields.set("amount", String(Number(fields.get("amount")) * factor));
+  return Number(fields.get("amount"));
+};
+const inProperty = (payment: Payment, factor: number): number => (payment.amount *= factor);
+const byMethod = (purse: Purse, factor: number): number => purse.multiply(factor);
+
+/** Where the amount is, how to make a payload, and how to multiply its amount. */
+type Holder = [string, () => unknown, (payload: never, factor: number) => number];
+const READABLE: Holder[] = [
+  ["a #private field with a getter", () => new Money(), inProperty],
+  ["a #private field of a base class", () => new (class extends Money {})(), inProperty],
+  ["URLSearchParams", () => new URLSearchParams("amount=5"), inFields],
+  ["a URL", () => new URL("http://bank.example/?amount=5"), (url, factor) => inFields(url.searchParams, factor)],
+  ["Headers", () => new Headers({ amount: "5" }), inFields],
+  ["FormData", (form = new FormData()) => (form.set("amount", "5"), form), inFields],
+  ["an ArrayBuffer", () => Int32Array.of(5).buffer, (bytes, factor) => (new Int32Array(bytes)[0]! *= factor)],
+  ["a hidden property", () => Object.defineProperty(new Transfer(), "amount", { enumerable: false }), inProperty],
+];
+const UNREADABLE: Holder[] = [
+  ["a #private field without a getter", () => new Purse(), byMethod],
+  ["a WeakMap", () => new CompiledPurse(), byMethod],
+  ["a closure", (cents = 5) => ({ multiply: (factor: number) => (cents *= factor) }), byMethod],
+  [
+    "the last of 2,000 lines",
+    () => new Set(Array.from({ length: 2_000 }, () => ({ sum: { amount: 5 } }))),
+    (lines, factor) => inProperty([...lines].at(-1).sum, factor),
+  ],
+];
+
+function openWrappedBank([, make, multiply]: Holder, factor: number) {
+  const paid: number[] = [];
+  const pay = batched<{ held: unknown }>(
+    (tasks) => {
+      const amounts = tasks.map(({ payload }) => multiply(payload.held as never, factor));
+      if (tasks.some(({ offset }) => offset === BAD)) throw new NothingHappened("a bad row");
+      paid.push(...amounts);
+    },
+    { size: OFFSETS.length, waitMs: 1_000 },
+  );
+  return { paid, pay, decode: () => ({ held: make() }) };
+}
+
+test.each([...READABLE, ...UNREADABLE])("behind a wrapper, an amount in %s is multiplied once", async (...holder) => {
+  const { paid, pay, decode } = openWrappedBank(holder.slice(0, 3) as Holder, 100);
+  await using node = new Bench({ decode, execute: (task, context) => pay(task as never, context) });
+  const first = await node.outcomes(OFFSETS);
+  await node.outcomes(OFFSETS.filter((offset) => first[offset] === notStarted));
+  expect(paid).toEqual(Array(19).fill(500));
+  expect(node.lines[0]!.message).toContain("may have changed a payload");
+});
+
+test.each(READABLE)(
+  "a wrapper that wraps errors parks no good task whose amount in %s is the same",
+  async (...holder) => {
+    const { paid, pay, decode } = openWrappedBank(holder.slice(0, 3) as Holder, 1);
+    const wrap = (cause: unknown) => Promise.reject(new OutcomeUnknown("the payment failed", { cause }));
+    await using node = new Bench({ decode, execute: (task, context) => pay(task as never, context).catch(wrap) });
+    await node.outcomes(OFFSETS);
+    expect(paid).toEqual(Array(19).fill(5));
+  },
+);
 
 test("a batch that succeeds decodes each payload once, and copies none", async () => {
   const seen = { decodes: 0, copies: 0 };
