@@ -4,6 +4,11 @@ import { ExitCode } from "./src/cli/exit-code.ts";
 import { refuseNamesake } from "./src/task-types/own-imports.ts";
 import { whyBunIsTooOld } from "./src/util/bun-version.ts";
 
+const STARTS_NODE = ["run", "dev"].includes(process.argv[2] ?? "");
+
+// On a full disk or a closed pipe, messages are lost, and the work goes on.
+process.stderr.on("error", () => undefined);
+
 // An old Bun may not even load the imports below. The commands that start no node can still work on it.
 const tooOld = whyBunIsTooOld();
 if (tooOld !== "") {
@@ -30,8 +35,10 @@ for (const [name, load] of Object.entries(ENTRY_POINTS)) {
 }
 plugin({ name: "namesake", setup: refuseNamesake });
 
-// Exit quietly if the reader closes the pipe early, as `head` does.
+// Exit quietly if the reader closes the pipe early, as `head` does. But a node has no result to print: its
+// standard output is only the log of its handlers.
 process.stdout.on("error", (error: Error & { readonly code?: string }) => {
+  if (STARTS_NODE) return;
   if (error.code !== "EPIPE") throw error;
   process.exit(0);
 });

@@ -37,12 +37,28 @@ export interface LogOptions {
 }
 
 export function standardLogger(level: LogLevel): Logger {
-  return createLogger({
-    level,
-    plain: process.stderr.isTTY === true,
-    write: (line) => process.stderr.write(line),
-    now: Date.now,
+  if (!process.stderr.listeners("error").includes(ignoreWriteError)) process.stderr.on("error", ignoreWriteError);
+  return createLogger({ level, plain: process.stderr.isTTY === true, write: writeToStandardError, now: Date.now });
+}
+
+/** Without a listener, a full disk or a closed pipe would be an uncaught error of whichever task has logged. */
+function ignoreWriteError(): void {}
+
+/** How many lines could not be written, and have not been reported yet. */
+let lostLineCount = 0;
+
+function writeToStandardError(line: string): void {
+  const lost = lostLineCount;
+  lostLineCount = 0;
+  process.stderr.write(lost === 0 ? line : lostLinesNotice(lost) + line, (error) => {
+    if (error) lostLineCount += lost + 1;
   });
+}
+
+/** Begins with a line break, because the disk may have become full in the middle of a line. */
+function lostLinesNotice(count: number): string {
+  const message = `${count} lines of the log were lost, because standard error could not be written`;
+  return `\n${(process.stderr.isTTY ? plainLine : jsonLine)(new Date().toISOString(), "warn", message, {})}`;
 }
 
 export function createLogger({ level, plain, write, now }: LogOptions): Logger {

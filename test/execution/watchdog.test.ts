@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { THREAD, threadText } from "../../scripts/generate/watchdog-thread.ts";
 import { startWatchdog, type Watchdog } from "../../src/execution/watchdog/watchdog.ts";
-import { needs, PID_NAMESPACE, UNSHARE } from "../support/needs.ts";
+import { LINUX, needs, PID_NAMESPACE, UNSHARE } from "../support/needs.ts";
 import { TEST_TIMEOUT_MS } from "../support/timeout.ts";
 
 async function run(
@@ -46,6 +46,11 @@ describe("R12: the watchdog kills a process", () => {
     const { signal, err } = await run(mode);
     expect(signal).toBe("SIGKILL");
     expect(err).toContain("To do: 12 handlers shared the event loop: lower concurrency in their definition");
+  });
+
+  needs(LINUX).test("whose standard error is on a full disk", async () => {
+    const { signal } = await run("blocks-forever", ["sh", "-c", 'exec "$@" 2>/dev/full', "sh"]);
+    expect(signal).toBe("SIGKILL");
   });
 
   needs(PID_NAMESPACE).test("that is process 1 of a container, which ignores signals from inside", async () => {

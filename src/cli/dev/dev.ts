@@ -74,8 +74,6 @@ export const devCommand: Command = {
 
 async function dev({ argv, environment, err, live }: CliContext): Promise<ExitCode> {
   const log = new DevLog(err, live && !environment["NO_COLOR"]);
-  // The node must drain even if the terminal is gone.
-  process.stderr.on("error", () => undefined);
   if (argv[0] === NODE_ARGUMENT && process.send !== undefined) return runDevNode(log);
 
   const loaded = loadOptions(options, { argv, environment, positionals: TASK_POSITIONALS });
