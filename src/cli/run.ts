@@ -2,20 +2,19 @@
  * `vouch run`: loads the options and the task modules, starts a node, and waits until it ends. It also handles what
  * concerns the whole process: signals, uncaught errors, and a handler that calls `process.exit`.
  */
-import { writeSync } from "node:fs";
 import { restartIfNeeded } from "../config/bun-variables.ts";
 import type { NodeConfig } from "../config/option-table.ts";
-import { classOf, codeOf, describeError, formatStack } from "../util/errors.ts";
 import type { TaskType } from "../api/task-type.ts";
 import { resolveTasks } from "../task-types/resolve.ts";
 import { type Logger, standardLogger } from "../util/log.ts";
-import { logExitingTask, type RunningNode, startNode } from "../node/node.ts";
+import { startNode } from "../node/node.ts";
 import type { CliContext, Command } from "./command.ts";
 import { DEMO_MODULE } from "./demo/cell.ts";
 import { demoTasks } from "./demo/tasks.ts";
 import { ExitCode } from "./exit-code.ts";
 import { StopSignals } from "./stop-signals.ts";
 import { loadRunConfig, loadTasks, runOptions, TASK_POSITIONALS, type TaskSource } from "./task-source.ts";
+import { UnexpectedExit } from "./unexpected-exit.ts";
 
 export const runCommand: Command = {
   name: "run",
@@ -127,72 +126,4 @@ async function loadTasksOrDemo(
 ): Promise<readonly TaskType[]> {
   if (source.modules.length !== 1 || source.modules[0] !== DEMO_MODULE) return loadTasks(source, config);
   return resolveTasks([{ name: DEMO_MODULE, exported: demoTasks(environment) }], config);
-}
-
-/**
- * Watches for ends of the process that are no orderly stop of the node. After `process.exit(0)` in a handler, a
- * supervisor such as systemd would not restart the node. This class logs such an end, and makes the exit code nonzero.
- */
-class UnexpectedExit implements Disposable {
-  node: RunningNode | null = null;
-  readonly #logger: Logger;
-  /**
-   * While `node.ts` in the repository's root awaits this command, Bun by itself would print an uncaught error and go
-   * on. But the core's state may be half changed, so the process must end.
-   */
-  readonly #onException = (thrown: unknown): void => {
-    // The error came from a handler or a check, and the node has dealt with it.
-    if (this.node?.blame(thrown) === true) return;
-    this.#logger.error(`an error was thrown that nobody caught: ${describeError(thrown)}`, {
-      stack: formatStack(thrown),
-    });
-    if (!isAbortByTimeout(thrown)) process.exit(ExitCode.gaveUp);
-  };
-  /**
-   * Only logs the error. It usually comes from a promise that a handler did not await, so all other tasks can go on.
-   */
-  readonly #onRejection = (thrown: unknown): void => {
-    this.#logger.error(
-      `a promise was rejected and nobody awaited it: ${describeError(thrown)}; to do: await every promise in the handler that makes it`,
-      { stack: formatStack(thrown) },
-    );
-  };
-  readonly #onExit = (code: number): void => {
-    const busyWith = this.node?.busyWith() ?? "";
-    const ran = busyWith === "" ? "" : ` while ${busyWith} ran`;
-    const ends =
-      busyWith === ""
-        ? ""
-        : " What ran ends unknown: another node asks its check, and after --unknown-max such ends it is parked.";
-    const why = "process.exit() was called, or something was thrown that nobody caught";
-    const cure = "if a task cannot be done, throw in its handler, also when a callback or a timer fails";
-    try {
-      logExitingTask();
-      writeSync(2, `vouch: this process ends${ran}, and nobody stopped the node: ${why}.${ends} To do: ${cure}\n`);
-    } catch {
-      // standard error is closed
-    }
-    if (code === ExitCode.done) process.exitCode = ExitCode.gaveUp;
-  };
-
-  constructor(logger: Logger) {
-    this.#logger = logger;
-    process.on("exit", this.#onExit);
-    process.on("uncaughtException", this.#onException);
-    process.on("unhandledRejection", this.#onRejection);
-  }
-
-  [Symbol.dispose](): void {
-    process.off("exit", this.#onExit);
-    process.off("uncaughtException", this.#onException);
-    process.off("unhandledRejection", this.#onRejection);
-  }
-}
-
-/**
- * True for the error that a child process or a stream emits when a handler's own `AbortSignal.timeout` fires. Bun runs
- * that timer without an async context, so no task can be blamed. But no code of the node was interrupted either.
- */
-function isAbortByTimeout(thrown: unknown): boolean {
-  return codeOf(thrown) === "ABORT_ERR" && classOf((thrown as Error).cause) === "TimeoutError";
 }

@@ -14,6 +14,7 @@ import { FileMonitor } from "../util/files/file-monitor.ts";
 import { lockFile } from "../util/files/locked-file.ts";
 import { TlsFiles } from "../util/files/tls-files.ts";
 import { openApps } from "../api/apps.ts";
+import type { TaskLogger } from "../api/define.ts";
 import type { TaskType } from "../api/task-type.ts";
 import { NodeTrust } from "../http-api/node-trust.ts";
 import { type CellSecrets, parseCellSecrets } from "../links/cell-secrets.ts";
@@ -110,9 +111,9 @@ export function runtimeOptions(
   return { ...options, ...http, workLog, files, ...tokens, cellSecrets, signal: signal ?? options.signal };
 }
 
-/** Call this in a listener of `exit`, which runs in the async context of whoever has called `process.exit`. */
-export function logExitingTask(): void {
-  currentAttempt()?.log.error("a handler or a check has called process.exit()");
+/** The run of a handler or a check to which the calling code belongs. */
+export function currentRun(): { readonly log: TaskLogger } | undefined {
+  return currentAttempt();
 }
 
 /** Most ids are hashed when their record is read. Those of an outbox's rows, and those kept from 0.1.0, are not. */
