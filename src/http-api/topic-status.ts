@@ -24,6 +24,8 @@ export interface TopicStatus {
   readonly running: number;
   /** How many handlers of the topic may run on this node. */
   readonly slots: number;
+  /** How many of them slow start allows at present. Absent before 0.9.0. */
+  readonly currentSlots?: number;
   /** How many may run in the whole cell. Only with `limits.concurrency`, or an operator's limit of it. */
   readonly cellSlots?: number;
   /** Unfinished records in this node's partitions, fetched or not. Delayed tasks count once they are due. */

@@ -42,7 +42,7 @@ export function coreTopics(core: NodeCore): CoreTopic[] {
   const finder = new WaitFinder(state, core.ctx.now);
   const owned = Map.groupBy(state.partitions.values(), ({ partitionId }) => topicIndexOf(partitionId));
   return topicCounts(core).map((counts, number) => {
-    const { running, slotsMax, health, share } = state.slots.topics[number]!;
+    const { running, slotsMax, slowStart, health, share } = state.slots.topics[number]!;
     const partitions = owned.get(number) ?? [];
     let backlog = 0;
     let runnable = 0;
@@ -56,6 +56,7 @@ export function coreTopics(core: NodeCore): CoreTopic[] {
       ...counts,
       running,
       slots: slotsMax,
+      currentSlots: slowStart.limit,
       ...(share !== null && share.concurrency < Infinity && { cellSlots: share.concurrency }),
       backlog,
       runnable,

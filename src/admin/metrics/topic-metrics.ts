@@ -44,6 +44,12 @@ export function topicRows(node: NodeStatus): MetricRow[] {
         labels,
       ),
       gauge(
+        "vouch_topic_current_slots",
+        "How many handlers of the topic may run at present: fewer after a start, a crash or a blocked event loop",
+        status.currentSlots ?? status.slots,
+        labels,
+      ),
+      gauge(
         "vouch_topic_backlog",
         "Unfinished tasks in this node's partitions, fetched or not; delayed tasks count once they are due",
         status.backlog,

@@ -1,6 +1,6 @@
 /**
- * Reports a backlog that does not fall, or that a hot partition works off alone. The advice names only what would help:
- * it depends on where the tasks wait, and for what.
+ * Reports a backlog that does not fall, that slow start holds back, or that a hot partition works off alone. The advice
+ * names only what would help: it depends on where the tasks wait, and for what.
  */
 import { dueTasks, type TopicOverview } from "../../http-api/overview.ts";
 import type { OperatorLimit } from "../../http-api/topic-status.ts";
@@ -16,6 +16,10 @@ import { BACKLOG_OF } from "../../util/released-texts.ts";
 const NOTICE_TASKS_MIN = 100;
 const NOTICE_AFTER_MS = 15_000;
 const NO_MORE_NODES = "More nodes do not help.";
+/** At any moment, a few slots are between two tasks. */
+const BUSY_SHARE = 0.75;
+const SLOW_START_ADVICE =
+  "After a start or a crash, this ends by itself. If handlers block the event loop, let them await context.yieldTurn() (docs/operate/sizing.md). A higher concurrency does not help.";
 
 export function backlogProblems(overview: TopicOverview, facts: CellFacts, census: Census): ProblemWithCost[] {
   const { topic, stuck, oldest, waits } = overview;
@@ -23,20 +27,37 @@ export function backlogProblems(overview: TopicOverview, facts: CellFacts, censu
   const shape = findBacklogShape(topic, facts, census);
   const { spread, busy, bottleneck } = shape;
   const slow = slowMemberIds(census);
-  const advice = slow.length > 0 ? `First repair or stop ${listText(slow)}.` : backlogAdvice(overview, shape);
+  const slowStart = slowStartText(topic, census);
+  const remedy = slowStart === null ? backlogAdvice(overview, shape) : SLOW_START_ADVICE;
+  const advice = slow.length > 0 ? `First repair or stop ${listText(slow)}.` : remedy;
   const tasks = dueTasks(overview);
   const waiting = countWaiting(busy);
   if (stuck) {
     const where = spread === "hot" && waiting > tasks / 2 ? `, mostly in ${placeText(shape)}` : "";
     const text = `${BACKLOG_OF} ${topic} does not fall: ${counted(tasks, "task")} left${where}`;
-    return [{ ...problem("warning", text, advice, waits[0]), tasks }];
+    const detail = slowStart === null ? waits[0] : `It waits for slow start: ${slowStart}`;
+    return [{ ...problem("warning", text, advice, detail), tasks }];
   }
+  if (slowStart !== null)
+    return [problem("notice", `${BACKLOG_OF} ${topic} waits for slow start: ${slowStart}`, advice)];
   // Tasks that wait for a limit do what the user has asked for.
   const isUnplanned = bottleneck === "concurrency" || bottleneck === "order";
   const leavesNodesOut = spread !== "wide" && new Set(busy.map(({ owner }) => owner)).size < census.answered.length;
   if (!isUnplanned || !leavesNodesOut || waiting < NOTICE_TASKS_MIN) return [];
   const text = `${BACKLOG_OF} ${topic} is uneven: ${counted(waiting, "task")} wait in ${placeText(shape)}`;
   return [problem("notice", text, advice)];
+}
+
+/** Null unless tasks wait on a node that uses all the slots that slow start has allowed so far. */
+function slowStartText(topic: string, { answered }: Census): string | null {
+  const held = answered.flatMap(({ nodeId, topicStatus }) => {
+    const status = topicStatus?.find((each) => each.topic === topic);
+    if (status === undefined) return [];
+    const { slots, currentSlots = slots, running, runnable } = status;
+    const isHeld = currentSlots < slots && running >= BUSY_SHARE * currentSlots && runnable > currentSlots;
+    return isHeld ? [`${nodeId} may run ${currentSlots} of ${counted(slots, "handler")}`] : [];
+  });
+  return held.length === 0 ? null : listText(held);
 }
 
 function placeText({ busy }: BacklogShape): string {

@@ -89,6 +89,32 @@ test("after a crash, quick runs earn few slots beside handlers that have not sho
   expect(slowStart.limit).toBe(6);
 });
 
+/** The slots that 16 become with the timer at `now`. */
+function slotsAfter(stalls: (slowStart: SlowStart) => void, now: number): number {
+  const slowStart = new SlowStart(16, 100);
+  slowStart.followsCrashes(1, 0);
+  slowStart.stalled(6_000, 192, 0);
+  stalls(slowStart);
+  slowStart.advance(16, now);
+  return slowStart.limit;
+}
+
+test("stalls after the first two minutes do not prolong the damping", () => {
+  const everyMinute = (slowStart: SlowStart) => {
+    for (let now = 60_000; now < 660_000; now += 60_000) slowStart.stalled(3_000, 96, now);
+  };
+  expect(slotsAfter(everyMinute, 659_000)).toBe(18);
+  expect(slotsAfter(everyMinute, 660_000)).toBe(32);
+});
+
+test.each([
+  [63, 18],
+  [64, 32],
+])("after %d runs without a stall, 16 damped slots grow to %d", (runs, slots) => {
+  const calm = (slowStart: SlowStart) => slowStart.handlersEnded(runs, { handlerMs: runs * 5_000 }, 1, 10_000);
+  expect(slotsAfter(calm, 10_000)).toBe(slots);
+});
+
 test.each([
   { crashes: 0, stallMs: 6_000, quietMs: 5_000, slots: 32 },
   { crashes: 1, stallMs: 3_000, quietMs: 5_000, slots: 32 },

@@ -3,7 +3,7 @@ import { computeMsOf, drawWaitMs, fails, PROBE_EVERY_MS, RETRY, type Scene } fro
 import { defineTasks } from "../../../src/api/define.ts";
 import { createClient } from "../../../src/client/index.ts";
 import { nodeUrls, runApplication } from "../http.ts";
-import { FIRST_TOPIC, NEW_TOPIC } from "../partition-numbers.ts";
+import { BEFORE_NEW, FIRST_TOPIC, NEW_TOPIC } from "../partition-numbers.ts";
 import { type CellPlan, inDefaultCell, PARTITIONS, readLetters } from "../receivers/default-cell.ts";
 import type { Simulation } from "../simulation.ts";
 import { Processor } from "./processor.ts";
@@ -17,6 +17,8 @@ export interface Play extends Scene, Pick<CellPlan, "nodes" | "coordinator" | "p
   /** This fraction of the tasks returns after `hitMs`, as after a hit in a cache. */
   readonly hitRate?: number;
   readonly hitMs?: number;
+  /** A second topic with `concurrency: 1` always runs a handler, which only waits for so long. */
+  readonly singleSlotMs?: number;
 }
 
 export interface Played {
@@ -32,7 +34,7 @@ export interface Played {
 }
 
 export function play(scene: Play): Played {
-  const { nodes = 3, isMixed = false, hasCheck = isMixed, pages = 1, hitRate = 0, hitMs = 5 } = scene;
+  const { nodes = 3, isMixed = false, hasCheck = isMixed, pages = 1, hitRate = 0, hitMs = 5, singleSlotMs } = scene;
   const effects: number[] = [];
   const emptyTasksMs: number[] = [];
   let lastEffectAt = 0;
@@ -65,13 +67,16 @@ export function play(scene: Play): Played {
     onUnknown: "execute",
     execute: ({ payload: sentAt }) => void emptyTasksMs.push(cell.now - sentAt),
   });
-  const partitions = isMixed ? PARTITIONS : 6;
-  const definitions = isMixed ? [computing, empty] : [computing];
+  const single = { topic: NEW_TOPIC, onUnknown: "execute", concurrency: 1, execute: () => Bun.sleep(singleSlotMs!) };
+  const definitions = [computing, ...(isMixed ? [empty] : singleSlotMs === undefined ? [] : [single])];
+  const partitions = definitions.length > 1 ? PARTITIONS : 6;
   return inDefaultCell({ ...scene, definitions, nodes, partitions, hasHttp: isMixed }, (started) => {
     cell = started;
     const beganAt = cell.now;
     const kills = supervise(cell);
     for (let n = 0; n < scene.tasks; n++) cell.produce(n % partitions, `task-${n}`, n);
+    const singles = singleSlotMs === undefined ? 0 : (1_000 * scene.seconds) / singleSlotMs;
+    for (let n = 0; n < singles; n++) cell.produce(BEFORE_NEW, `single-${n}`, n);
     const cancelsMs = isMixed ? runApplication(cell, () => probe(cell, scene)) : [];
     cell.until(() => effects.length >= scene.tasks, beganAt + 1_000 * scene.seconds - cell.now);
     const done = new Set(effects).size;

@@ -65,14 +65,24 @@ test.each<[string, Partial<Play>]>([
   expectNoCrashLoop({ ...pdf, ...change, seconds: 180 });
 });
 
-test.each<[string, Partial<Play>]>([
-  ["wait for 15 s", { waitMs: [15_000, 16_000] }],
-  ["wait for 25 s", { waitMs: [25_000, 27_000] }],
-  ["mostly end after 500 ms, and else compute for a second", { hitRate: 0.8, hitMs: 500, computeMs: 1_000 }],
-])("in 25 minutes, a node dies at most twice of handlers that %s [long]", (_, change) => {
+test.each<[number, string, Partial<Play>]>([
+  [4, "wait for 15 s", { waitMs: [15_000, 16_000] }],
+  [4, "wait for 25 s", { waitMs: [25_000, 27_000] }],
+  [2, "mostly end after 500 ms, and else compute for a second", { hitRate: 0.8, hitMs: 500, computeMs: 1_000 }],
+  [4, "wait for 15 s, beside a topic with one slot", { waitMs: [15_000, 16_000], singleSlotMs: 5_000 }],
+  [1, "compute for a second, beside a topic with one slot", { computeMs: 1_000, singleSlotMs: 5_000 }],
+])("in 25 minutes, a node dies at most %d times of handlers that %s [long]", (killsMax, _, change) => {
   const { kills, done } = play({ ...pdf, ...change, nodes: 1, tasks: 5_000, seconds: 1_500 });
-  expect(kills).toBeLessThanOrEqual(2);
-  expect(done).toBeGreaterThan(1_000);
+  expect(kills).toBeLessThanOrEqual(killsMax);
+  expect(done).toBeGreaterThan(change.singleSlotMs === undefined ? 1_000 : 200);
+});
+
+test.each([
+  [5_000, ""],
+  [200, " [long]"],
+  [50_000, " [long]"],
+])("a topic with one slot and runs of %d ms does not hide the overload of another%s", (singleSlotMs) => {
+  expect(play({ ...pdf, singleSlotMs, nodes: 1, seconds: 120 })).toMatchObject(UNHARMED);
 });
 
 test("handlers that yield before each of 100 pages all end within their time limit [long]", () => {

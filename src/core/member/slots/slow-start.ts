@@ -13,6 +13,7 @@
  * handlers suddenly take long, a receiver probably hangs, and the tasks behind them need the slots.
  */
 import type { EventOf } from "../../protocol/events.ts";
+import { AfterCrash } from "./after-crash.ts";
 
 export type RunTimes = Pick<EventOf<"results">, "handlerMs" | "oldestRunMs">;
 
@@ -32,23 +33,21 @@ const WARY_MS = 60_000;
  * would earn all slots, and the costly ones would fill them before the first has shown its cost.
  */
 const WARY_RUN_MS = 500;
-const RUN_MS_MIN = 5;
-/** A process is wary for this long for each crash before it. It may spend a minute waiting for its cell. */
-const CRASH_WARY_MS = 120_000;
-const CRASHES_MAX = 4;
 /**
- * If stalls add up to this time soon after a crash, they have probably caused it too. The topic then gains only
- * `DAMPED_GAIN` of the usual slots, until `DAMPED_MS` have passed without a stall. Handlers that wait for 15 s would
- * otherwise get eight times the slots before they compute, again and again. One slow import must stay below this time.
+ * The same after a crash that stalls have probably caused. Costly runs may begin together, and then look no older than
+ * the cheap ones. This slows no topic with long runs, and one with short runs soon has the calm time that ends it.
  */
-const DAMPING_STALLS_MS = 5_000;
+const SUSPECT_RUN_MS = 5_000;
+const RUN_MS_MIN = 5;
+/** The part of the usual slots that a topic gains while it is damped. */
 const DAMPED_GAIN = 1 / 8;
-const DAMPED_MS = 600_000;
 /**
  * Nobody knows which topic has caused a stall. A stall below this length is no danger yet, so it costs a topic few
  * slots.
  */
 const SHORT_STALL_MS = 2_500;
+/** A stall of this length comes too near to the watchdog's limit for a guess, so it costs every busy topic slots. */
+const LONG_STALL_MS = 5_000;
 /** After a short stall, a topic keeps this part of the slots with which it has run without one. */
 const KEPT = 0.9;
 /** After a stall, ending handlers earn no slots for twice its length, up to this time. */
@@ -69,9 +68,9 @@ export class SlowStart {
   /** The handlers that have ended since the topic last lost slots, and their total time. */
   #runs = 0;
   #totalRunMs = 0;
-  #crashes = { count: 0, until: -Infinity };
-  #totalStallMs = 0;
-  #dampedUntil = -Infinity;
+  /** The handlers and checks that have ended since the last stall, less those that ran during it. */
+  #endsSinceStall = 0;
+  readonly #afterCrash = new AfterCrash();
 
   constructor(first: number, most: number) {
     this.limit = Math.min(first, most);
@@ -84,11 +83,13 @@ export class SlowStart {
   }
 
   /** `count` handlers have ended. `used` includes the slots that become free now. */
-  handlersEnded(count: number, { handlerMs, oldestRunMs = 0 }: RunTimes, used: number, now: number): void {
+  handlersEnded(count: number, times: RunTimes, used: number, now: number): void {
     this.#runs += count;
-    this.#totalRunMs += handlerMs;
-    const fullRuns = Math.max(handlerMs, count * RUN_MS_MIN) / Math.max(WARY_RUN_MS, oldestRunMs);
-    this.#earnSlots(count, Math.min(count, fullRuns), used, now);
+    this.#totalRunMs += times.handlerMs;
+    // The runs that end right after a stall may have caused it.
+    if (now >= this.#heldUntil) this.#afterCrash.runsEnded(countFullRuns(count, times, WARY_RUN_MS));
+    const fullMs = this.#afterCrash.suspectsStalls ? SUSPECT_RUN_MS : WARY_RUN_MS;
+    this.#earnSlots(count, countFullRuns(count, times, fullMs), used, now);
   }
 
   /** A check says nothing about the cost of a handler. So it counts as a full run only while checks lack slots. */
@@ -98,6 +99,7 @@ export class SlowStart {
 
   /** Earns `count` slots in calm times, and `fullRuns` in wary ones. */
   #earnSlots(count: number, fullRuns: number, used: number, now: number): void {
+    this.#endsSinceStall += count;
     if (now < this.#heldUntil) return;
     this.#harmless = Math.max(this.#harmless, used);
     // The first end on the plateau starts it anew, because the other handlers are about to show their cost.
@@ -126,8 +128,25 @@ export class SlowStart {
 
   /** So many earlier processes of this node have crashed lately, perhaps in a stall. Their start must not be repeated. */
   followsCrashes(crashes: number, now: number): void {
-    const count = Math.min(CRASHES_MAX, crashes);
-    this.#crashes = { count, until: now + count * CRASH_WARY_MS };
+    this.#afterCrash.begin(crashes, now);
+  }
+
+  /**
+   * Whether a stall is probably the work of one handler of this topic, so that fewer slots elsewhere would not shorten it.
+   * For a short stall, it is enough that the topic is down to one slot. But a topic with `concurrency: 1` always is, and
+   * must not hide the overload of another. So a longer stall takes the only run that has started since the last stall,
+   * as with a report that blocks once a minute.
+   */
+  explainsStall(ms: number, used: number): boolean {
+    if (ms < SHORT_STALL_MS) return this.limit === 1;
+    const startsSinceStall = this.#endsSinceStall + used;
+    return ms < LONG_STALL_MS && used === 1 && startsSinceStall === 1;
+  }
+
+  /** Another topic explains the stall. That is a guess, so this one waits for its slots if a stall may have killed before. */
+  stalledByOther(ms: number, used: number, now: number): void {
+    this.#countStall(ms, used, now);
+    if (this.#afterCrash.recentCrashes(now) > 0) this.#lowerTo(this.limit, holdMsAfter(ms), now);
   }
 
   /**
@@ -135,12 +154,15 @@ export class SlowStart {
    * `STALL_MS`.
    */
   stalled(ms: number, used: number, now: number): void {
-    this.#totalStallMs += ms;
-    const explainsCrash = this.#totalStallMs >= DAMPING_STALLS_MS && now < this.#crashes.until;
-    if (explainsCrash || now < this.#dampedUntil) this.#dampedUntil = now + DAMPED_MS;
+    this.#countStall(ms, used, now);
     const fitting = Math.round((used * STALL_MS) / 2 / ms);
     const kept = ms < SHORT_STALL_MS ? Math.floor(KEPT * Math.min(this.#harmless, this.limit)) : 0;
-    this.#lowerTo(Math.max(fitting, kept), Math.min(HOLD_MS_MAX, 2 * ms), now);
+    this.#lowerTo(Math.max(fitting, kept), holdMsAfter(ms), now);
+  }
+
+  #countStall(ms: number, used: number, now: number): void {
+    this.#afterCrash.stalled(ms, now);
+    this.#endsSinceStall = -used;
   }
 
   /** Handlers queue in `context.yieldTurn()`, and `fitting` slots are enough to keep the loop busy. */
@@ -150,12 +172,12 @@ export class SlowStart {
 
   /** 0 in calm times, and 1 after a stall or a crash. Each further crash adds 1, and so slows the timer further. */
   #wariness(now: number): number {
-    if (now < this.#dampedUntil) return 1;
-    return now < this.#crashes.until ? this.#crashes.count : Number(this.hasOverloadedLoop(now));
+    if (this.#afterCrash.isDamped(now)) return 1;
+    return this.#afterCrash.recentCrashes(now) || Number(this.hasOverloadedLoop(now));
   }
 
   #gain(now: number): number {
-    return now < this.#dampedUntil ? DAMPED_GAIN : 1;
+    return this.#afterCrash.isDamped(now) ? DAMPED_GAIN : 1;
   }
 
   /** Slots that are not used prove nothing, so a quiet topic gains none. */
@@ -189,12 +211,20 @@ export class SlowStart {
   }
 }
 
-/**
- * Takes slots from the topics that may have stalled the loop. If one of them is down to a single slot, a short stall is
- * taken for the work of that handler. Otherwise the other topics would lose their slots too, to no avail.
- */
+/** A run counts as a fraction if it is shorter than `fullMs`, or than the oldest that still runs. */
+function countFullRuns(count: number, { handlerMs, oldestRunMs = 0 }: RunTimes, fullMs: number): number {
+  return Math.min(count, Math.max(handlerMs, count * RUN_MS_MIN) / Math.max(fullMs, oldestRunMs));
+}
+
+function holdMsAfter(stallMs: number): number {
+  return Math.min(HOLD_MS_MAX, 2 * stallMs);
+}
+
+/** Takes slots from the topics that may have stalled the loop: all busy ones, unless some of them explain the stall. */
 export function blameStall(topics: readonly { used: number; slowStart: SlowStart }[], ms: number, now: number): void {
   const busy = topics.filter(({ used }) => used > 0);
-  const single = ms < SHORT_STALL_MS ? busy.filter(({ slowStart }) => slowStart.limit === 1) : [];
-  for (const { slowStart, used } of single.length > 0 ? single : busy) slowStart.stalled(ms, used, now);
+  const suspects = busy.filter(({ slowStart, used }) => slowStart.explainsStall(ms, used));
+  for (const topic of busy)
+    if (suspects.length === 0 || suspects.includes(topic)) topic.slowStart.stalled(ms, topic.used, now);
+    else topic.slowStart.stalledByOther(ms, topic.used, now);
 }
