@@ -7,7 +7,6 @@ import { hashedTaskId } from "../../../src/records/task-id.ts";
 import { nodeUrls, runApplication } from "../http.ts";
 import { act } from "../one-node.ts";
 import { FIRST_TOPIC as TOPIC } from "../partition-numbers.ts";
-import { readLetters } from "../receivers/default-cell.ts";
 import {
   fail,
   force,
@@ -32,7 +31,7 @@ const WEEKLY = { retry: { delaysMs: [7 * DAY_MS] } };
 
 describe("ten dead tasks that a slow rerun has not reached are stopped by force", () => {
   const uuids = THIRTY.map((_, i) => `ff000000-0000-4000-8000-${String(i).padStart(12, "0")}`);
-  const binary = { taskId: ({ key }: any) => Buffer.from(key.toString().replaceAll("-", ""), "hex") };
+  const binary = { taskId: ({ key }: { key: Buffer }) => Buffer.from(key.toString().replaceAll("-", ""), "hex") };
 
   test.each([
     ["with hashed ids", { hashes: "always" }],
@@ -162,11 +161,14 @@ test("230 forced cancels with long reasons fill the markers, and the refusal's r
     send(cell, ids);
     cell.advance(60_000);
     run(cell, { action: "pause", why: "an outage" });
-    const cancel = (id: string) =>
-      act(cell, "a", { action: "cancel", ids: [id], force: true, why: id.padEnd(1_000, ".") } as any, 0);
+    const cancel = (id: string) => {
+      const request = { action: "cancel", ids: [id], force: true, why: id.padEnd(1_000, ".") } as const;
+      return act(cell, "a", request, 0);
+    };
     const stopped = ids.slice(0, 200);
     stopped.map(cancel).forEach((answer) => answer());
     while (cancel(ids[stopped.length]!)().state === "done") stopped.push(ids[stopped.length]!);
+    expect(stopped).toHaveLength(230);
     cell.advance(15_000);
     const refused = ids[stopped.length]!;
     expect(cancel(refused)().text).toContain(`\`vouch reschedule ${TOPIC} ID… --now\``);
