@@ -147,7 +147,7 @@ export function batched<T>(
     new Promise((resolve, reject) => {
       if (!batchers.has(task.topic)) batchers.set(task.topic, new Batcher(handler, options));
       const needsCopy = context.hasCheck !== true && context.givenExecute !== execute;
-      const payloadCopy = needsCopy ? copyPayload(task.payload) : null;
+      const payloadCopy = needsCopy ? copyPayload(task) : null;
       batchers
         .get(task.topic)!
         .add({ task, payloadCopy, context: context as YieldingContext, signal: context.signal, resolve, reject });
@@ -161,10 +161,12 @@ interface PayloadCopy<T> {
   readonly mayHaveChanged: (() => boolean) | null;
 }
 
-function copyPayload<T>(original: T): PayloadCopy<T> {
+function copyPayload<T>(task: Task<T>): PayloadCopy<T> {
   const shared: object[] = [];
-  const payload = copyData(original, shared);
-  return { payload, mayHaveChanged: shared.length === 0 ? null : watchChanges(shared) };
+  const payload = copyData(task.payload, shared);
+  // Not by id: a wrapper may pass one payload on under two ids.
+  const mayHaveChanged = shared.length === 0 ? null : watchChanges(shared, `${task.partition}:${task.offset}`);
+  return { payload, mayHaveChanged };
 }
 
 /** One attempt of one task, as the node has started it. The attempt ends with `resolve` or `reject`. */

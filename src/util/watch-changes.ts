@@ -1,12 +1,15 @@
 /**
  * Tells whether objects that cannot be copied have changed. `batched` asks before it gives a payload to a second call,
- * and a wrong "no" would pay a changed amount. So an object whose state cannot be read always counts as changed.
+ * and a wrong "no" would pay a changed amount. So an object whose state cannot be read counts as changed.
  *
  * Such state is recognised by source text, because JavaScript offers no other way to find a `#private` field:
  *
  *     class Money { #cents = 5; get cents() { return this.#cents; } }     // read through its getter
  *     class Purse { #cents = 5; add(cents) { this.#cents += cents; } }    // unreadable
  *     { add: (more) => (cents += more) }                                  // unreadable: a closure
+ *
+ * The exception is an unreadable object that several owners have, such as the function `format` in each amount of
+ * currency.js. It holds no state of one task, and a task that started anew would get the same object again.
  */
 
 /** An object can lead to a connection pool, and from there to most of the heap. More than this count as unreadable. */
@@ -42,29 +45,44 @@ const WEAK_MAP_FIELD = /(?:\.[gs]et|[pP]rivate\w*)\(this\s*[,)]/;
 /** By prototype. Null if its instances are unreadable. */
 const readersCache = new WeakMap<object, readonly Reader[] | null>();
 
-/** Returns a function that is true if these objects, or those in them, may have changed. Neither throws. */
-export function watchChanges(roots: readonly object[]): () => boolean {
+/** By unreadable object: the only owner that has it, or null if there are several. */
+const soleOwners = new WeakMap<object, string | null>();
+
+interface Contents {
+  readonly values: unknown[];
+  readonly unreadable: object[];
+}
+
+/**
+ * Returns a function that is true if these objects, or those in them, may have changed. Neither throws. `owner` names
+ * the task that has them.
+ */
+export function watchChanges(roots: readonly object[], owner: string): () => boolean {
   const before = listContents(roots);
   if (before === null) return () => true;
+  const { values, unreadable } = before;
+  for (const object of unreadable) if (soleOwners.getOrInsert(object, owner) !== owner) soleOwners.set(object, null);
   return () => {
-    const after = listContents(roots);
-    return after?.length !== before.length || after.some((value, index) => !Object.is(value, before[index]));
+    if (unreadable.some((object) => soleOwners.get(object) !== null)) return true;
+    const after = listContents(roots)?.values;
+    return after?.length !== values.length || after.some((value, index) => !Object.is(value, values[index]));
   };
 }
 
-/** Returns null if an object is unreadable. */
-function listContents(roots: readonly object[]): unknown[] | null {
-  const contents: unknown[] = [];
+/** Returns null if the objects are too many, or if reading them fails. */
+function listContents(roots: readonly object[]): Contents | null {
+  const contents: Contents = { values: [], unreadable: [] };
   const objects = new Set(roots);
   const sizeMax = objects.size + OBJECTS_MAX;
   try {
     // The loop also visits the objects that it adds.
     for (const object of objects) {
+      if (objects.size > sizeMax) return null;
       const readers = findReaders(object);
-      if (readers === null || objects.size > sizeMax) return null;
-      for (const read of readers)
+      if (readers === null) contents.unreadable.push(object);
+      for (const read of readers ?? [])
         for (const value of read(object as never)) {
-          contents.push(value);
+          contents.values.push(value);
           if (Object(value) === value) objects.add(value as object);
         }
     }
@@ -75,8 +93,9 @@ function listContents(roots: readonly object[]): unknown[] | null {
 }
 
 function findReaders(object: object): readonly Reader[] | null {
-  // A function that uses `this` works on an object that is watched. Any other may keep its state in a closure.
-  if (typeof object === "function") return /\bthis\b/.test(sourceOf(object)) ? [] : null;
+  // A function that uses `this.cents` works on an object that is watched. Any other may keep its state in a closure,
+  // also one that ends with `return this`.
+  if (typeof object === "function") return /\bthis[.[]/.test(sourceOf(object)) ? [] : null;
   if (ArrayBuffer.isView(object)) return [() => readBytes(object.buffer, object.byteOffset, object.byteLength)];
   return readersOfClass(Object.getPrototypeOf(object) as object | null);
 }

@@ -111,6 +111,9 @@ const inFields = (fields: Fields, factor: number): number => {
 const inProperty = (payment: Payment, factor: number): number => (payment.amount *= factor);
 const byMethod = (purse: Purse, factor: number): number => purse.multiply(factor);
 
+/** Each amount has the same function, as in currency.js, and the same formatter. */
+const SETTINGS = { round: (amount: number) => Math.round(amount), format: new Intl.NumberFormat("en") };
+
 /** Where the amount is, how to make a payload, and how to multiply its amount. */
 type Holder = [string, () => unknown, (payload: never, factor: number) => number];
 const READABLE: Holder[] = [
@@ -122,11 +125,22 @@ const READABLE: Holder[] = [
   ["FormData", (form = new FormData()) => (form.set("amount", "5"), form), inFields],
   ["an ArrayBuffer", () => Int32Array.of(5).buffer, (bytes, factor) => (new Int32Array(bytes)[0]! *= factor)],
   ["a hidden property", () => Object.defineProperty(new Transfer(), "amount", { enumerable: false }), inProperty],
+  ["an instance with settings that all tasks share", () => Object.assign(new Transfer(), SETTINGS), inProperty],
 ];
 const UNREADABLE: Holder[] = [
   ["a #private field without a getter", () => new Purse(), byMethod],
   ["a WeakMap", () => new CompiledPurse(), byMethod],
   ["a closure", (cents = 5) => ({ multiply: (factor: number) => (cents *= factor) }), byMethod],
+  [
+    "a closure whose calls can be chained",
+    (cents = 5) => ({
+      multiply(factor: number, report: (cents: number) => void) {
+        report((cents *= factor));
+        return this;
+      },
+    }),
+    (purse, factor, cents = 0) => (purse.multiply(factor, (now) => (cents = now)), cents),
+  ],
   [
     "the last of 2,000 lines",
     () => new Set(Array.from({ length: 2_000 }, () => ({ sum: { amount: 5 } }))),

@@ -18,8 +18,18 @@ test.each<[string, (order: Order) => unknown]>([
   ["a typed array", ({ weights }) => weights.fill(2)],
 ])("a change of %s is seen, and none before it", (_, change) => {
   const order = new Order();
-  const hasChanged = watchChanges([order]);
+  const hasChanged = watchChanges([order], "a");
   expect(hasChanged()).toBe(false);
   change(order);
   expect(hasChanged()).toBe(true);
+});
+
+test("a closure counts as changed until another owner has it too", () => {
+  let cents = 5;
+  const add = (more: number) => (cents += more);
+  const mayHaveChanged = watchChanges([add], "a");
+  watchChanges([add], "a");
+  expect(mayHaveChanged()).toBe(true);
+  watchChanges([add], "b");
+  expect(mayHaveChanged()).toBe(false);
 });
