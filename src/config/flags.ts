@@ -95,7 +95,11 @@ export function readFlags(
   return { raw, positionals, config: typeof config === "string" ? config : undefined, hasStrayFlag };
 }
 
-/** Removes the flags that `others` has and `own` lacks, with their values. `removed` has their names. */
+/**
+ * Removes the flags that `others` has and `own` lacks, with their values. `removed` has their names. A flag stays if
+ * `others` would refuse its value, because then something else was meant: `produce --start-at 2030-01-01` is a slip for
+ * `--run-at`, and its task must not run today.
+ */
 export function withoutFlagsOf(
   others: OptionTable,
   own: OptionTable,
@@ -109,14 +113,24 @@ export function withoutFlagsOf(
     const word = words[index]!;
     const flag = word.split("=")[0]!;
     const target = ownTargets.has(flag) ? undefined : otherTargets.get(flag);
-    if (target === undefined || target.refusal !== undefined) {
+    const takesNext = target?.takesValue === true && word === flag && words[index + 1]?.startsWith("--") === false;
+    const value = takesNext ? words[index + 1] : word === flag ? undefined : word.slice(flag.length + 1);
+    if (target === undefined || !acceptsValue(others, target, value)) {
       kept.push(word);
       continue;
     }
     removed.push(flag);
-    if (target.takesValue && word === flag && words[index + 1]?.startsWith("--") === false) index++;
+    if (takesNext) index++;
   }
   return { argv: [...kept, ...argv.slice(words.length)], removed };
+}
+
+/** The file of a secret is not read, because it may exist only on the nodes. */
+function acceptsValue(table: OptionTable, { key, takesValue, secret, refusal }: Target, value?: string): boolean {
+  if (refusal !== undefined) return false;
+  if (value === undefined) return !takesValue;
+  const entry = table[key]!;
+  return secret === true || value === entry.default || entry.type.parse(value).ok;
 }
 
 function flagTargets(table: OptionTable): Map<string, Target> {

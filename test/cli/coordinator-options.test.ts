@@ -62,6 +62,8 @@ test.each([
 
 test.each<[string, Record<string, string>, string]>([
   ["status --node-idd n1", {}, "--node-idd: no such option"],
+  [`trigger a b --node http://${nowhere} --start-at 2027-01-01T03:00:00Z`, {}, "--start-at: no such option"],
+  [`produce a --kafka-brokers ${nowhere} --count 1 --start-at=2030-01-01T00:00:00Z`, {}, "--start-at: no such option"],
   ["history --topic a", {}, "--topic: no such option"],
   [`status --zookeeper ${nowhere} --kafka-sasl-password secret`, {}, "does not belong on the command line"],
   [`pause a --why b --kafka-brokers ${nowhere}`, { VOUCH_NODE: `http://${nowhere}` }, "expected --coordinator kafka"],
