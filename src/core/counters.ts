@@ -33,7 +33,7 @@ const NODE_COUNTERS = {
   ledgerEntries: 0, // executed tasks, reported by a node that no longer owned the partition
   elections: 0,
   syncs: 0, // snapshots of the grant table that this node has received from a leader
-  skipped: 0, // offsets that were skipped because another program moved the committed offset
+  skipped: 0, // offsets that a jump has skipped: another program moved the committed offset, or it expired (R7)
   unexpectedSeen: 0, // grants that the leader withdrew because a member's Bloom filter knew the task id
   refusedMessages: 0,
   limitHits: {} as Record<string, number>,

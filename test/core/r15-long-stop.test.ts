@@ -323,4 +323,6 @@ test.each([
     "out-of-range: tasks/0: 30 offsets were skipped, because the log deleted them before a commit had passed them; continues at 40",
   ]);
   expect(cell.runs.filter(({ partition }) => partition === 0)).toHaveLength(10 + 70);
+  const skipped = [...cell.nodes.values()].reduce((sum, node) => sum + node.core.ctx.counters.skipped, 0);
+  expect(skipped).toBe(30 + 40); // the log of the other partition, which was never read, begins at 40 too
 });

@@ -55,7 +55,10 @@ const COUNTERS: Readonly<Record<CounterName, readonly [name: string, help: strin
   ledgerEntries: ["vouch_ledger_entries_total", "Executed tasks recorded by the leader after their partition moved"],
   elections: ["vouch_elections_won_total", "Elections won by this node"],
   syncs: ["vouch_syncs_total", "State transfers received"],
-  skipped: ["vouch_skipped_offsets_total", "Offsets skipped by a commit that is not this cell's"],
+  skipped: [
+    "vouch_skipped_offsets_total",
+    "Offsets skipped by a commit that is not this cell's, or deleted while the group had no commit",
+  ],
   unexpectedSeen: ["vouch_unexpected_seen_total", "Tasks new to the leader and known to a member's filter"],
   refusedMessages: ["vouch_refused_messages_total", "Messages refused: an old epoch or another incarnation"],
 };

@@ -256,13 +256,13 @@ export class Owners {
 
   #reportJump(partitionId: PartitionId, from: number, { to, cause }: Jump): void {
     const { ctx } = this.#leader;
+    ctx.counters.skipped += to - from;
     const skipped = `${ctx.partitionName(partitionId)}: ${to - from} offsets were skipped`;
     if (cause === "deleted") {
       const message = `${skipped}, because the log deleted them before a commit had passed them; continues at ${to}`;
       ctx.emit({ type: "alarm", code: "out-of-range", partitionId, message, isEvent: true });
       return;
     }
-    ctx.counters.skipped += to - from;
     // For example after `out-of-range`, when an operator has set the offset to the start of the log.
     const gone = to <= this.of(partitionId).logStart ? ". The log has deleted them, so no replay can run them" : "";
     const message = `${skipped} by a commit that is not this cell's; continues at ${to}${gone}`;
