@@ -23,7 +23,7 @@ import {
   Changes,
   type Rescheduling,
 } from "./task-actions.ts";
-import { badInput, knownFields } from "./send-error.ts";
+import { badInput, checkAll, knownFields } from "./send-error.ts";
 import { StatusCalls } from "./status-calls.ts";
 import { parseRunAtOption } from "./task-fields.ts";
 import { withTrace } from "./trace-headers.ts";
@@ -52,7 +52,8 @@ export interface Client<Tasks extends AnyTasks = AnyDefinition> {
     options?: SendOptions,
   ) => Promise<Sent>;
   /**
-   * Resolves when all tasks are stored. It is no transaction: after an error, some of them may be.
+   * Resolves when all tasks are stored. It times out only after `timeoutMs` without progress. It is no transaction: an
+   * error's `unconfirmed` has the indexes of the tasks that may be missing.
    * @throws SendError
    */
   readonly sendMany: <Topic extends TopicOf<Tasks>>(
@@ -114,8 +115,8 @@ export function createClient<Tasks extends AnyTasks = AnyDefinition>(
 ): Client<Tasks> & Required<Pick<Client<Tasks>, "status">> {
   const sender = new ClientState(clientSettings(options));
   return {
-    send: async (topic, payload, more) => (await sender.send(topic, [outgoingTask(payload, more)]))[0]!,
-    sendMany: async (topic, tasks) => sender.send(topic, outgoingTasks(tasks)),
+    send: async (topic, payload, more) => (await sender.send(topic, [outgoingTask(payload, more)], "send"))[0]!,
+    sendMany: async (topic, tasks) => sender.send(topic, outgoingTasks(topic, tasks), "sendBulk"),
     task: async (id, more = {}) => sender.task(id, knownFields("options", more, ["topic"])["topic"]),
     status: async (topic, id) => sender.status(checkedTaskName(topic, id)),
     reschedule: async (topic, id, runAt) =>
@@ -140,11 +141,13 @@ function checkedTaskName(topic: unknown, id: unknown): TaskName {
   return { topic: checkedTopic(topic), id: checkedId(id, "id") };
 }
 
-function outgoingTasks(tasks: unknown): readonly OutgoingTask[] {
-  if (!Array.isArray(tasks)) throw badInput("tasks", "a list", shown(tasks));
-  return Array.from(tasks, (task: unknown, index) => {
-    const { payload, ...options } = knownFields(`tasks[${index}]`, task, NEW_TASK_FIELDS);
-    return outgoingTask(payload, options, `tasks[${index}].`);
+function outgoingTasks(topic: unknown, given: unknown): readonly OutgoingTask[] {
+  return checkAll(given, (tasks) => {
+    checkedTopic(topic);
+    return Array.from(tasks, (task, index) => {
+      const { payload, ...options } = knownFields(`tasks[${index}]`, task, NEW_TASK_FIELDS);
+      return outgoingTask(payload, options, `tasks[${index}].`);
+    });
   });
 }
 
@@ -180,9 +183,9 @@ class ClientState {
     this.#sendQueue = new SendQueue(destination, { bytesMax: settings.queueBytesMax, describeProblem });
   }
 
-  async send(topic: string, tasks: readonly OutgoingTask[]): Promise<Sent[]> {
+  async send(topic: string, tasks: readonly OutgoingTask[], method: "send" | "sendBulk"): Promise<Sent[]> {
     const traced = tasks.map((task) => withTrace(task));
-    const ids = await this.#sendQueue.send(checkedTopic(topic), traced, this.#timeoutMs);
+    const ids = await this.#sendQueue[method](checkedTopic(topic), traced, this.#timeoutMs);
     return ids.map((id, index) => {
       if (tasks[index]!.headers.some(([name]) => name === RUN_AT)) this.#remember(`${topic}/${id}`);
       return { id };

@@ -5,6 +5,7 @@ import { shown, isJsonObject } from "../util/values.ts";
 export interface SendFacts {
   readonly ids?: readonly string[];
   readonly mayBeStored?: boolean;
+  readonly unconfirmed?: readonly number[];
   readonly cause?: unknown;
 }
 
@@ -18,13 +19,31 @@ export class SendError extends VouchError {
   readonly id: string | undefined;
   /** False: no task of the call is stored. True: any of them may be stored, now or a little later, and then runs. */
   readonly mayBeStored: boolean;
+  /** The indexes of the call's tasks that are not known to be stored, in rising order. All others are stored. */
+  readonly unconfirmed: readonly number[];
 
-  constructor(code: ErrorCode, message: string, { ids = [], mayBeStored = false, cause }: SendFacts = {}) {
+  constructor(code: ErrorCode, message: string, facts: SendFacts = {}) {
+    const { ids = [], mayBeStored = false, unconfirmed = [...ids.keys()], cause } = facts;
     super(code, message, { cause });
     this.name = "SendError";
     this.ids = ids;
     this.id = ids[0];
     this.mayBeStored = mayBeStored;
+    this.unconfirmed = unconfirmed;
+  }
+}
+
+/**
+ * Returns what `check` makes of the input of a `sendMany`. If it refuses one task, none is sent. So all are unconfirmed,
+ * and a caller who keeps only the unconfirmed tasks loses none.
+ */
+export function checkAll<Checked>(tasks: unknown, check: (tasks: readonly unknown[]) => Checked): Checked {
+  if (!Array.isArray(tasks)) throw badInput("tasks", "a list", shown(tasks));
+  try {
+    return check(tasks);
+  } catch (error) {
+    if (!(error instanceof SendError)) throw error;
+    throw new SendError(error.code, error.message, { unconfirmed: [...tasks.keys()], cause: error.cause });
   }
 }
 

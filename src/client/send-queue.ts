@@ -6,14 +6,16 @@
  * write is repeated even if it may have been stored: the task ids make the second record a duplicate.
  *
  * Guarantees:
- * - A send ends by its deadline, and its error says whether its tasks may be stored.
+ * - A send ends by its deadline, and its error says which of its tasks are unconfirmed, and whether they may be stored.
+ * - A bulk send has no fixed deadline: its time begins again whenever a write of its topic succeeds. The queue is in
+ *   order, so each such write brings it nearer to its end, also while it waits behind another bulk send.
  * - A task that the log refuses fails no other send. If a write of 8 sends is refused, 4 are tried, then 2, then 1.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { describeError, mayBeOneRecord, VouchError } from "../util/errors.ts";
 import { estimateRecordBytes, split } from "../task-log/split.ts";
 import type { OutgoingRecord } from "../task-log/task-log.ts";
-import { SendError } from "./send-error.ts";
+import { SendError, type SendFacts } from "./send-error.ts";
 
 /** A record with its task id. One without an id is not retried once it may be stored, because it would run twice. */
 export interface Identified extends OutgoingRecord {
@@ -44,12 +46,16 @@ const SWEEP_MS = 100;
 const BACKOFF_MIN_MS = 25;
 const BACKOFF_MAX_MS = 1_000;
 
+interface TimeLimit {
+  readonly timeoutMs: number;
+  readonly isBulk: boolean;
+}
+
 /** The tasks of one send, or as many of them as fit into a write. */
-interface Part<Task> {
+interface Part<Task> extends TimeLimit {
   readonly tasks: readonly Task[];
   readonly bytes: number;
-  readonly timeoutMs: number;
-  readonly deadlineMs: number;
+  readonly queuedAtMs: number;
   readonly resolve: (end: PartResult) => void;
   mayBeStored: boolean;
   isBeingWritten: boolean;
@@ -68,6 +74,8 @@ interface TopicQueue<Task> {
   failures: number;
   /** The message of the last retriable failure, or "" after a success. */
   lastFailure: string;
+  /** When a write last succeeded. */
+  storedAtMs: number;
 }
 
 export class SendQueue<Task extends Identified> {
@@ -87,18 +95,30 @@ export class SendQueue<Task extends Identified> {
   }
 
   /** Resolves with the ids when all tasks are stored. @throws SendError */
-  async send(topic: string, tasks: readonly Task[], timeoutMs: number): Promise<readonly string[]> {
+  send(topic: string, tasks: readonly Task[], timeoutMs: number): Promise<readonly string[]> {
+    return this.#send(topic, tasks, { timeoutMs, isBulk: false });
+  }
+
+  /** The same, but it times out only after `timeoutMs` without progress. */
+  sendBulk(topic: string, tasks: readonly Task[], timeoutMs: number): Promise<readonly string[]> {
+    return this.#send(topic, tasks, { timeoutMs, isBulk: true });
+  }
+
+  async #send(topic: string, tasks: readonly Task[], limit: TimeLimit): Promise<readonly string[]> {
     const parts = split(tasks, estimateRecordBytes, WRITE_LIMITS).map((own) => ({
       tasks: own,
       bytes: totalBytes(own),
     }));
     const refusal = this.#findQueueError(parts.reduce((sum, { bytes }) => sum + bytes, 0));
-    if (refusal !== null) throw buildSendError(topic, tasks, refusal, false);
-    const ends = await Promise.all(parts.map((part) => this.#add(topic, part, timeoutMs)));
+    if (refusal !== null)
+      throw buildSendError(topic, tasks, refusal, { mayBeStored: false, unconfirmed: [...tasks.keys()] });
+    const ends = await Promise.all(parts.map((part) => this.#add(topic, part, limit)));
     const failed = ends.find((end) => "error" in end);
     if (failed === undefined) return ends.flatMap((end) => ("ids" in end ? end.ids : []));
     const mayBeStored = ends.some((end) => "ids" in end || end.mayBeStored);
-    throw buildSendError(topic, tasks, failed.error, mayBeStored);
+    const isStored = parts.flatMap((part, index) => part.tasks.map(() => "ids" in ends[index]!));
+    const unconfirmed = [...tasks.keys()].filter((index) => !isStored[index]);
+    throw buildSendError(topic, tasks, failed.error, { mayBeStored, unconfirmed });
   }
 
   /** Waits until each send has ended. */
@@ -131,16 +151,21 @@ export class SendQueue<Task extends Identified> {
     return new VouchError("unavailable", `${this.#bytes} bytes of earlier sends still wait, and ${bytesMax} may`);
   }
 
-  #add(topic: string, { tasks, bytes }: Pick<Part<Task>, "tasks" | "bytes">, timeoutMs: number): Promise<PartResult> {
+  #add(topic: string, { tasks, bytes }: Pick<Part<Task>, "tasks" | "bytes">, limit: TimeLimit): Promise<PartResult> {
     return new Promise((resolve) => {
-      const deadlineMs = performance.now() + timeoutMs;
       const state = { mayBeStored: false, isBeingWritten: false, hasEnded: false };
-      const part = { tasks, bytes, timeoutMs, deadlineMs, resolve, ...state };
+      const part = { tasks, bytes, ...limit, queuedAtMs: performance.now(), resolve, ...state };
       this.#bytes += bytes;
       if (this.#unfinishedParts++ === 0) this.#sweep = setInterval(() => this.#endLateParts(), SWEEP_MS);
       const queue = this.#queues.get(topic);
       if (queue === undefined)
-        void this.#run(topic, { parts: [part], sharedMax: Infinity, failures: 0, lastFailure: "" });
+        void this.#run(topic, {
+          parts: [part],
+          sharedMax: Infinity,
+          failures: 0,
+          lastFailure: "",
+          storedAtMs: -Infinity,
+        });
       else queue.parts.push(part);
     });
   }
@@ -170,6 +195,7 @@ export class SendQueue<Task extends Identified> {
       let at = 0;
       for (const part of parts) this.#end(part, { ids: ids.slice(at, (at += part.tasks.length)) });
       Object.assign(queue, { sharedMax: queue.sharedMax * 2, failures: 0, lastFailure: "" });
+      queue.storedAtMs = performance.now();
     } catch (thrown) {
       this.#onWriteFailed(queue, parts, thrown);
     }
@@ -196,7 +222,7 @@ export class SendQueue<Task extends Identified> {
   #endLateParts(): void {
     const now = performance.now();
     for (const queue of this.#queues.values()) {
-      const late = queue.parts.filter(({ deadlineMs }) => deadlineMs <= now);
+      const late = queue.parts.filter((part) => deadlineOf(part, queue) <= now);
       if (late.length === 0) continue;
       const why = queue.lastFailure || (this.#options.describeProblem?.() ?? "");
       for (const part of late) {
@@ -220,6 +246,10 @@ export class SendQueue<Task extends Identified> {
     clearInterval(this.#sweep);
     this.#onIdle?.();
   }
+}
+
+function deadlineOf<Task>({ queuedAtMs, timeoutMs, isBulk }: Part<Task>, { storedAtMs }: TopicQueue<Task>): number {
+  return (isBulk ? Math.max(queuedAtMs, storedAtMs) : queuedAtMs) + timeoutMs;
 }
 
 function nextParts<Task>({ parts, sharedMax }: TopicQueue<Task>): readonly Part<Task>[] {
@@ -250,11 +280,12 @@ function buildSendError(
   topic: string,
   tasks: readonly Identified[],
   cause: VouchError,
-  mayBeStored: boolean,
+  { mayBeStored, unconfirmed }: Required<Pick<SendFacts, "mayBeStored" | "unconfirmed">>,
 ): SendError {
   const state = mayBeStored ? "may or may not be stored" : "not stored";
-  const what = tasks.length === 1 ? `the task for ${topic}` : `${tasks.length} tasks for ${topic}`;
+  const some = unconfirmed.length < tasks.length ? `${unconfirmed.length} of ` : "";
+  const what = tasks.length === 1 ? `the task for ${topic}` : `${some}${tasks.length} tasks for ${topic}`;
   const verb = mayBeStored ? "" : tasks.length === 1 ? " is" : " are";
   const message = `${what}${verb} ${state}: ${cause.message}`;
-  return new SendError(cause.code, message, { ids: idsOf(tasks), mayBeStored, cause });
+  return new SendError(cause.code, message, { ids: idsOf(tasks), mayBeStored, unconfirmed, cause });
 }

@@ -8,7 +8,7 @@ import type { AnyDefinition, AnyTasks, PayloadOf, SendOptions, Sent, TopicOf } f
 import type { Client } from "../client/client.ts";
 import { checkedId, outgoingTask, SEND_OPTIONS } from "../client/outgoing-task.ts";
 import { idByRule } from "../client/rule-id.ts";
-import { badInput, knownFields } from "../client/send-error.ts";
+import { badInput, checkAll, knownFields } from "../client/send-error.ts";
 import { type Cancellation, readCancelOptions, type Rescheduling } from "../client/task-actions.ts";
 import { parseRunAtOption } from "../client/task-fields.ts";
 import type { TaskName } from "../records/task-id.ts";
@@ -166,7 +166,11 @@ export async function startTestCell<const Tasks extends AnyTasks>(
       return outcomeOf(await cell.call("endOf", topic, offset));
     },
     send: async (topic, payload, more) => (await store(topic, [newTask(typeOf(types, topic), payload, more)]))[0]!,
-    sendMany: async (topic, list) => store(topic, newTasks(typeOf(types, topic), list)),
+    sendMany: async (topic, list) =>
+      store(
+        topic,
+        checkAll(list, (tasks) => newTasks(typeOf(types, topic), tasks)),
+      ),
     cancel: async (topic, id, more) =>
       (await cell.call("change", {
         action: "cancel",
@@ -201,9 +205,8 @@ function typeOf(all: readonly TaskType[], topic: string): TaskType {
   throw badInput("topic", `one of this cell (${types.map((each) => each.topic).join(", ")})`, shown(topic));
 }
 
-function newTasks(type: TaskType, list: unknown): readonly NewTaskData[] {
-  if (!Array.isArray(list)) throw badInput("tasks", "a list", shown(list));
-  return Array.from(list, (task: unknown, index) => {
+function newTasks(type: TaskType, tasks: readonly unknown[]): readonly NewTaskData[] {
+  return Array.from(tasks, (task, index) => {
     const { payload, ...options } = knownFields(`tasks[${index}]`, task, ["payload", ...TASK_OPTIONS]);
     return newTask(type, payload, options, `tasks[${index}].`);
   });
