@@ -29,6 +29,6 @@ test("a million tasks go through one sendMany at 30 ms for each request, and eac
   await client.close();
   // The requests alone have taken as long as the default timeout.
   expect(requests * REQUEST_MS).toBeGreaterThanOrEqual(30_000);
-  await until(() => !runs.includes(0), "all tasks have run", 120_000);
+  await until(() => !runs.includes(0), { everyMs: 100 });
   expect(runs.every((count) => count === 1)).toBe(true);
 });
