@@ -150,7 +150,6 @@ export function parameterSet(
     ["journal ids", config.journalIds],
     ["dedup epoch", settings.dedupEpoch],
     ["span", settings.uncommittedSpanMax],
-    ["remembered ids", filter.remember],
     ["filter false positive rate", filter.falsePositiveRate],
     ["filter seed", filter.seed],
     ["min in sync", settings.minInSync],

@@ -6,7 +6,7 @@
  * knew the cell, the cluster and this node's boot id. The handshake does not prove who the other end is. On a sealed
  * link it follows the proof of a secret, so only a node of the cell gets this far.
  */
-import type { Hello, HelloFrame, HelloParameter } from "../wire/hello.ts";
+import { type Hello, type HelloFrame, type HelloParameter, REMEMBERED_IDS } from "../wire/hello.ts";
 import { PROTOCOL_VERSION } from "../wire/limits.ts";
 import { parameterAdvice } from "./parameter-advice.ts";
 import { DIFFERENT_PARAMETERS } from "../util/released-texts.ts";
@@ -95,6 +95,7 @@ function differingParameters(
   }
   for (const [name, value] of unmatched)
     found.set(name, describeDifference(`parameter ${name}`, names, undefined, value));
+  found.delete(REMEMBERED_IDS);
   return found;
 }
 

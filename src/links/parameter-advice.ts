@@ -8,7 +8,6 @@ const FLAGS: ReadonlyMap<string, string> = new Map([
   ["journal ids", "--journal-ids"],
   ["dedup epoch", "--dedup-epoch"],
   ["span", "--uncommitted-span-max"],
-  ["remembered ids", "--remember"],
   ["filter false positive rate", "--filter-false-positive-rate"],
   ["filter seed", "--filter-seed"],
   ["min in sync", "--min-in-sync"],

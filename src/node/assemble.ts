@@ -32,6 +32,7 @@ import { RecreatedTopics } from "../runtime/failure-calls/recreated-topics.ts";
 import { shiftedLog } from "../runtime/failure-calls/shifted-log.ts";
 import { NodeLock } from "../runtime/membership/node-lock.ts";
 import { scheduleWarnings } from "../runtime/schedules/schedule-warnings.ts";
+import { REMEMBERED_IDS } from "../wire/hello.ts";
 import type { RunningCore, RuntimeOptions, OwnProcess } from "./options.ts";
 
 export type Dependencies = Pick<RuntimeOptions, "self" | "coordinator" | "taskLog">;
@@ -97,7 +98,10 @@ export function assemble(
       );
     },
     topicSettings,
-    parameters: (settings) => parameterSet(settings, config),
+    parameters: (settings) => [
+      ...parameterSet(settings, config),
+      { name: REMEMBERED_IDS, value: String(config.remember) },
+    ],
     core: runCore,
     links: defaultLinkSettings,
     health: { loopLagMs: config.loopLagAlarmMs, verdictMs: config.verdictAlarmMs, leaseMs: config.leaseMs },

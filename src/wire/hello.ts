@@ -19,6 +19,12 @@ export interface HelloParameter {
   readonly value: string;
 }
 
+/**
+ * The one parameter that may differ: `--remember`. Each node sizes its own index and filters, and only their hits
+ * travel (J12). It is sent because a node before 0.9.0 refuses a peer that lacks it, or has another value.
+ */
+export const REMEMBERED_IDS = "remembered ids";
+
 export interface Hello {
   readonly cell: string;
   readonly clusterUuid: string;

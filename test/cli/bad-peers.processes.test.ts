@@ -101,10 +101,10 @@ test("the cell names a missing topic in its log, and runs its tasks as soon as i
 });
 
 test("R19: a node with other parameters is refused, and /readyz, status and the logs name these parameters", async () => {
-  const c = await start("c", "--filter-seed", "5", "--remember", "9");
-  const values = 'a has "4000000", c has "9"; parameter filter seed: a has "0", c has "5"';
+  const c = await start("c", "--filter-seed", "5", "--uncommitted-span-max", "9000");
+  const values = 'c has "9000"; parameter filter seed: a has "0", c has "5"';
   const differing =
-    "different parameters: remembered ids, filter seed; the log of a has both values; give all nodes the same --remember, --filter-seed";
+    "different parameters: span, filter seed; the log of a has both values; give all nodes the same --uncommitted-span-max, --filter-seed";
   await until("the refusal", () => a.log().includes(JSON.stringify(values).slice(1, -1)));
   await until("the reason on its /readyz", async () => (await ready(c)).body.includes("filter seed"));
   const { code, body } = await ready(c);

@@ -262,10 +262,9 @@ describe("the settings of the core", () => {
       return JSON.stringify(parameterSet(settings, config));
     };
     const base = set({});
-    expect(set({ nodeId: "other", concurrency: 7, dataDir: "/elsewhere" })).toBe(base);
+    expect(set({ nodeId: "other", concurrency: 7, remember: 5, dataDir: "/elsewhere" })).toBe(base);
     const different = [
       set({ filterSeed: 1 }),
-      set({ remember: 5 }),
       set({ journalTopic: "other" }),
       set({ filterFalsePositiveRate: 0.01 }),
       set({ uncommittedSpanMax: 10_000 }),

@@ -102,7 +102,7 @@ function longStop(field: FaultContext): void {
 function parameterMismatch({ simulation, random, name, ms, recordFault, undoAfter, keepDown }: FaultContext): void {
   const { remember, timing } = simulation.settings;
   // Two nodes with the other parameters could form a cell of their own. This fault is about a node that the cell
-  // refuses.
+  // refuses for its seed, or accepts with a larger `remember`.
   if (simulation.names.length < 2 || simulation.lastingFaults.includes("parameter-mismatch")) return;
   const other = random.chance(0.5) ? { remember: remember * 2 } : { filterSeed: 1 };
   if (simulation.isAlive(name)) simulation.kill(name, "for another parameter");

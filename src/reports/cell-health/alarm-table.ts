@@ -282,7 +282,7 @@ export const ALARMS: Readonly<Record<AlarmName, AlarmDescription>> = {
     cause: "A topic forgets task ids that are younger than its `dedupWindowMs`, so their duplicates run.",
     moreAdvice:
       "First raise the journal's [`retention.bytes`](topics.md#topics) to 400 × the `--remember` that the message " +
-      "names. Then stop all nodes, and start them with that option. Beyond 50,000,000 ids or a node's memory, use " +
+      "names. Then restart the nodes one by one with that option. Beyond 50,000,000 ids or a node's memory, use " +
       "more cells.",
   },
   "twins-apart": {

@@ -78,7 +78,7 @@ test("nodes with other parameters are refused, and the cell goes on, also throug
     const own = [...cell.nodes] as [TestNode, TestNode];
     await cell.produceMany("first", 20, WORK);
     const odd = [
-      { more: { options: { remember: 12_345 } }, name: "remembered ids" },
+      { more: { options: { filterFalsePositiveRate: 0.01 } }, name: "filter false positive rate" },
       { more: { options: { uncommittedSpanMax: 12_345 } }, name: "span" },
       { more: { options: { minInSync: 3 } }, name: "min in sync" },
     ];

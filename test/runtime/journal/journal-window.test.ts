@@ -33,19 +33,20 @@ function hashOf(topic: number, id: string): [number, number] {
 }
 
 class Node {
-  readonly ids = new IdMemory(FILTER);
+  readonly ids: IdMemory;
   readonly journal: Journal;
   polls = true;
   readonly #topic: DirectTopic;
   #answer: (event: CoreEvent) => void = () => undefined;
 
-  constructor(topic: DirectTopic) {
+  constructor(topic: DirectTopic, remember: number) {
+    this.ids = new IdMemory({ ...FILTER, remember, capacityPerGeneration: Math.ceil(0.32 * remember) });
     this.#topic = topic;
     this.journal = new Journal({
       topic,
       name: "journal",
       lost: "",
-      remember: REMEMBER,
+      remember,
       head: { group: "vouch", dedupEpoch: 0, node: "n1", boot: "b1", hashing: "seed 0" },
       names: new PartitionNames(hashedTopics(...TOPICS)),
       hasher,
@@ -162,8 +163,8 @@ class Log implements AsyncDisposable {
     };
   }
 
-  start(): Promise<Node> {
-    this.#nodes.push(new Node(this.topic()));
+  start(remember = REMEMBER): Promise<Node> {
+    this.#nodes.push(new Node(this.topic(), remember));
     return this.#nodes.at(-1)!.readAll();
   }
 
@@ -223,6 +224,29 @@ test("rows without ids fill the journal again and again: all nodes keep the rows
     const found = await node.journal.search.findByIds([0, 1], [{ topic: "payments", id: "pay-7" }]);
     expect(found.map(({ end }) => end)).toEqual(["parked", "executed"]);
     expect(node.journal.window.takeRetentionLoss(node.ids)).toBeNull();
+  }
+});
+
+test.each([
+  ["smaller", REMEMBER, 10 * REMEMBER],
+  ["larger", 10 * REMEMBER, REMEMBER],
+])("after a snapshot of a node with a %s --remember, all nodes know the smaller window", async (_, first, second) => {
+  await using log = await Log.open();
+  const [leader, follower] = [await log.start(first), await log.start(second)];
+  await leader.ended(PAYMENTS, ["pay-7"]);
+  await leader.clicks(0, 800);
+  for (const writer of [leader, follower]) {
+    await writer.readAll();
+    for (let i = 0; i < 4; i++) await writer.ended(CLICKS, []);
+    await writer.snapshot();
+    await log.deleteOld();
+    for (const node of [leader, follower, await log.start(first), await log.start(second)]) {
+      await node.readAll();
+      expect(await node.endsOf(PAYMENTS, "pay-7")).toEqual([JournalOutcome.executed]);
+      for (const click of [800 - (REMEMBER - 1), 799])
+        expect(await node.recordsOf(CLICKS, `click-${click}`)).toHaveLength(1);
+      expect(node.journal.window.takeRetentionLoss(node.ids)).toBeNull();
+    }
   }
 });
 

@@ -59,7 +59,7 @@ export function inSyncWritesAreSequential(world: World): Observer {
   };
 }
 
-/** R19: all members of the in-sync set have the same filter parameters. */
+/** R19: all members of the in-sync set have filters of the same seed and rate. Their sizes may differ (J12). */
 export function replicasShareParameters(world: World): Observer {
   let version = Number.NaN;
   return {
@@ -69,7 +69,8 @@ export function replicasShareParameters(world: World): Observer {
       version = world.inSyncVersion;
       let first = "";
       for (const { name, core } of inSyncReplicas(world)) {
-        const described = JSON.stringify(core!.ctx.settings.filter);
+        const { seed, falsePositiveRate } = core!.ctx.settings.filter;
+        const described = JSON.stringify({ seed, falsePositiveRate });
         if (first === "") first = described;
         if (described !== first)
           violated("R19", `${name} is in the set at ${world.now} with ${described}, not ${first}`);
