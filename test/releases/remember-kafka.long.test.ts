@@ -8,9 +8,12 @@ import { expectFasterThan } from "../support/speed.ts";
 import { namesOf, type NewPayment, PARTITIONS, PaymentCell } from "./cell.ts";
 import { expectPaidOnce } from "./opens-whole.ts";
 
-const [SMALL, LARGE] = [1_000, 8_000_000];
-/** A duplicate comes this many ids after its original. */
-const DUPLICATE_LAG = 0.8 * SMALL;
+const [SMALL, LARGE] = [2_000, 8_000_000];
+/**
+ * A duplicate is sent this many payments after its original. The duplicates in between renew as many older ids, and
+ * further tasks can overtake it in a rebalance. All of these must fit into the smaller window.
+ */
+const DUPLICATE_LAG = 0.3 * SMALL;
 /** So small that the leaders write snapshots all the time. */
 const JOURNAL_BYTES = 100_000;
 const DEFAULT_TIMING = Object.fromEntries(Object.keys(TEST_TIMING).map((name) => [name, undefined]));
@@ -54,7 +57,7 @@ class Load {
     const first = this.names.length;
     await this.sendNew(5);
     for (const name of this.names.slice(first)) this.#sentAtMs.set(name, performance.now());
-    await this.#cell.send([0, 1, 2, 3, 4].map((index) => paymentOf(first + index - DUPLICATE_LAG)));
+    await this.#cell.send(this.#cell.paid().slice(-DUPLICATE_LAG).slice(0, 5));
   }
 }
 
@@ -63,7 +66,7 @@ test.each(["zookeeper", "kafka"] as const)(
   async (coordinator) => {
     await using cell = await PaymentCell.open(`remember-${coordinator}`, await sharedServers());
     cell.coordinator = coordinator;
-    await cell.admin.createTopic(cell.name, 6);
+    await cell.admin.createTopic(cell.name, PARTITIONS);
     await cell.admin.createTopic(`${cell.name}.journal`, 1, { like: [], partitionBytesMax: JOURNAL_BYTES });
     const nodes = new Map<string, ChildProcess>();
     const start = (id: string, remember: number): void =>
@@ -80,7 +83,7 @@ test.each(["zookeeper", "kafka"] as const)(
     for (const id of ["n1", "n2", "n3"]) start(id, SMALL);
     for (const id of nodes.keys()) await ready(id);
     const load = new Load(cell);
-    for (let round = 0; round < 3; round++) {
+    for (let round = 0; round < 2; round++) {
       await load.sendNew(SMALL);
       await cell.settled();
     }
@@ -89,7 +92,7 @@ test.each(["zookeeper", "kafka"] as const)(
     const raiseMs = await load.during(rollTo(LARGE));
     // Only the larger window reaches back to this task.
     const early = paymentOf(load.names.length - 1);
-    for (let round = 0; round < 3; round++) {
+    for (let round = 0; round < 2; round++) {
       await load.sendNew(SMALL);
       await cell.settled();
     }

@@ -100,18 +100,19 @@ function longStop(field: FaultContext): void {
 }
 
 function parameterMismatch({ simulation, random, name, ms, recordFault, undoAfter, keepDown }: FaultContext): void {
-  const { remember, timing } = simulation.settings;
+  const { remember, filterFalsePositiveRate, timing } = simulation.settings;
   // Two nodes with the other parameters could form a cell of their own. This fault is about a node that the cell
-  // refuses for its seed, or accepts with a larger `remember`.
+  // refuses.
   if (simulation.names.length < 2 || simulation.lastingFaults.includes("parameter-mismatch")) return;
-  const other = random.chance(0.5) ? { remember: remember * 2 } : { filterSeed: 1 };
+  const other = random.chance(0.5) ? { filterFalsePositiveRate: filterFalsePositiveRate / 2 } : { filterSeed: 1 };
   if (simulation.isAlive(name)) simulation.kill(name, "for another parameter");
   keepDown(name, 0);
   recordFault("parameter-mismatch", name, JSON.stringify(other));
   simulation.configure(name, other);
   // Long enough for the node to start, to ask to join the cell, and to be refused.
   undoAfter("parameter-mismatch", name, ms + 5 * timing.leaseMs, () => {
-    simulation.configure(name, { remember, filterSeed: 0 });
+    // The node returns with a larger `remember`, which the cell must accept (J12).
+    simulation.configure(name, { remember: 2 * remember, filterFalsePositiveRate, filterSeed: 0 });
     if (simulation.isAlive(name)) simulation.kill(name, "for the cell's parameters");
     keepDown(name, 0);
   });
