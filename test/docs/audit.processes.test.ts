@@ -5,14 +5,16 @@ import { expect } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { TaskEnd } from "../../src/http-api/task-end.ts";
+import { OutcomeUnknown, type Task } from "../../src/index.ts";
 import type { NodeConfig } from "../../src/config/option-table.ts";
 import { RECORDS_FILE } from "../../src/task-log/embedded/stored-names.ts";
 import { openEmbeddedCoordinator } from "../../src/coordinator/embedded/embedded-coordinator.ts";
 import { memberInfo } from "../conformance/coordinator-spec.ts";
-import { EmbeddedCell, tasksOf } from "../support/embedded-cell.ts";
+import { EmbeddedCell, LOCAL, tasksOf } from "../support/embedded-cell.ts";
 import { needs, program } from "../support/needs.ts";
 import { VOUCH } from "../support/program.ts";
 import { until } from "../support/until.ts";
+import { vouch } from "../support/vouch-command.ts";
 import { blocks } from "./markdown.ts";
 
 const COMMANDS = blocks(readFileSync(join(import.meta.dir, "../../docs/operate/audit.md"), "utf8"), "sh");
@@ -34,18 +36,22 @@ function changeLog(cell: EmbeddedCell, sql: string): void {
   database.run(sql);
 }
 
+async function isCommitted(cell: EmbeddedCell): Promise<boolean> {
+  return (await cell.offsets("payouts")).every(({ committed, logEnd }) => committed === logEnd);
+}
+
 /** Runs a node until all records are committed, and returns the ids that it has paid. */
 async function pay(cell: EmbeddedCell, options: Partial<NodeConfig> = {}): Promise<string[]> {
   const paid: string[] = [];
   const node = await cell.start(tasksOf({ topic: "payouts", execute: ({ id }) => void paid.push(id) }), options);
-  await until(async () => (await cell.offsets("payouts")).every(({ committed, logEnd }) => committed === logEnd));
+  await until(() => isCommitted(cell));
   await node.stop();
   return paid;
 }
 
 function run(command: string, flags: string) {
-  const vouch = `${VOUCH.map((word) => $.escape(word)).join(" ")} history payouts ${flags}`;
-  return $`sh -c ${command.replace("vouch history payouts", vouch)}`.nothrow().quiet();
+  const history = `${VOUCH.map((word) => $.escape(word)).join(" ")} history payouts ${flags}`;
+  return $`sh -c ${command.replace("vouch history payouts", history)}`.nothrow().quiet();
 }
 
 async function exported(flags: string): Promise<TaskEnd[]> {
@@ -101,6 +107,31 @@ withJq.test("the export has a line for each payment of ids that came again after
   expect(await exportedIds(cell)).toEqual(paid.sort());
 });
 
+withJq.test("the export has a line for each payment of closed ids that came again after the window", async () => {
+  await using cell = await EmbeddedCell.open();
+  const paid: string[] = [];
+  let lostAnswers = new Set(["closed-twice", "closed-first"]);
+  const execute = ({ id }: Task): void => {
+    paid.push(id);
+    if (lostAnswers.has(id)) throw new OutcomeUnknown("the answer is lost");
+  };
+  await cell.start(tasksOf({ topic: "payouts", execute }), { remember: 100, effectSettleMs: 0, httpListen: LOCAL });
+  async function payAndClose(): Promise<void> {
+    await send(cell, ["closed-twice", "closed-first"]);
+    const close = ["close", "payouts", ...lostAnswers, "--happened", "--data-dir", cell.path];
+    await until(async () => (await vouch([...close, "--dry-run"])).code === 0);
+    expect((await vouch(close)).code).toBe(0);
+  }
+  await payAndClose();
+  await send(cell, idsOf("between", 1_000));
+  await until(() => isCommitted(cell));
+  lostAnswers = new Set(["closed-twice"]);
+  await payAndClose();
+  await until(() => isCommitted(cell));
+  expect(paid).toHaveLength(1_004);
+  expect(await exportedIds(cell)).toEqual(paid.sort());
+});
+
 withJq.test("the export has one line for the rows that tell of one payment", async () => {
   const executed = { outcome: "executed", end: "executed" };
   const skipped = { ...executed, handlerSkipped: true };
@@ -109,7 +140,7 @@ withJq.test("the export has one line for the rows that tell of one payment", asy
   const happened = { outcome: "closed", end: "happened" };
   const rowsById = {
     "checked, and a late row": [checked, executed],
-    "closed, and a late row": [happened, executed],
+    "closed, and a late row": [happened, { ...executed, at: new Date(Date.now() - 60_000).toISOString() }],
     "closed as not happened": [{ outcome: "closed", end: "notHappened" }],
     "duplicate without details": [executed, elsewhere],
     "found by a replay": [executed, { ...skipped, dedupEpoch: 1 }],
