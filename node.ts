@@ -39,8 +39,9 @@ plugin({ name: "namesake", setup: refuseNamesake });
 // standard output is only the log of its handlers.
 process.stdout.on("error", (error: Error & { readonly code?: string }) => {
   if (STARTS_NODE) return;
-  if (error.code !== "EPIPE") throw error;
-  process.exit(0);
+  if (error.code === "EPIPE") process.exit(ExitCode.done);
+  process.stderr.write(`the result is incomplete, because standard output could not be written: ${error.message}\n`);
+  process.exit(ExitCode.gaveUp);
 });
 
 process.exitCode = await runCli({
