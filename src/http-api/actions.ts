@@ -74,8 +74,8 @@ export const REPEAT_WARNINGS: Readonly<Partial<Record<Action["action"], string>>
   trigger: "without --at, a repeat makes a tick of its own",
 };
 
-/** The warning of a rerun that fails halfway, after a cancel has taken some or all of it back. */
-export const TAKEN_BACK_WARNING = "a repeat would run the tasks that were taken back";
+/** The warning of a rerun that fails halfway, if a cancel has taken some of it back, or may do so in a pause. */
+export const TAKEN_BACK_WARNING = "a repeat would run the tasks that are left, also any that were taken back";
 
 export type ActionOutcome =
   | "executed" // it ran again, and succeeded

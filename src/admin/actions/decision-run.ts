@@ -181,8 +181,10 @@ export class DecisionRun {
       const isFull = this.#inFlight.size + batch.length > (this.#isPaused ? IN_FLIGHT_MAX : this.#inFlightMax());
       // In a paused topic, reruns only pile up, and all of them would run at once after the resume. So the action fails
       // if it has a rate, or is too large.
-      if (this.#isPaused && (isFull || this.#rate < Infinity))
+      if (this.#isPaused && (isFull || this.#rate < Infinity)) {
+        tally.mayBeTakenBack ||= tally.sent > 0;
         throw new VouchError("refused", `${request.topic} is paused: resume it first`);
+      }
       const waitMs = isFull && !this.#hasGivenUp ? POLL_MS : this.#nextSendMs - performance.now();
       if (waitMs <= 0) break;
       await Bun.sleep(Math.min(POLL_MS, waitMs));

@@ -45,7 +45,7 @@ export class RerunOrder implements Disposable {
       for (const marker of parts.pauses.markersOf(topic).all) {
         if ((marker.rerunsUntilMs ?? 0) < this.atMs) continue;
         seen.set(marker.id, marker);
-        tally.wasTakenBack = true;
+        tally.mayBeTakenBack = true;
         if (marker.reruns === "all" && marker.key === undefined)
           this.#takenBack.abort(new VouchError("refused", `${idText(marker.by)} has taken this rerun back`));
       }

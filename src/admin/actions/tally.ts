@@ -80,8 +80,8 @@ export class Tally {
    * Set before a tick or a cancel marker is written. Until then, a failed action can report that nothing has changed.
    */
   mayHaveStored = false;
-  /** Only for a rerun: a cancel has taken some or all of it back. */
-  wasTakenBack = false;
+  /** Only for a rerun: a cancel has taken some of it back, or a pause has stopped it, as before such a cancel. */
+  mayBeTakenBack = false;
   /** What the action is doing or waiting for, if the counts do not show it; otherwise "". */
   activity = "";
   /** What a finished action has left alone although the operator may expect otherwise, and what to do about it. */
@@ -155,7 +155,7 @@ export class Tally {
         : this.mayHaveStored
           ? warning
           : NOTHING_CHANGED_TEXT;
-    return this.#progress("failed", [why, sent, this.#counts(), this.wasTakenBack ? TAKEN_BACK_WARNING : advice]);
+    return this.#progress("failed", [why, sent, this.#counts(), this.mayBeTakenBack ? TAKEN_BACK_WARNING : advice]);
   }
 
   #counts(): string {

@@ -152,6 +152,17 @@ describe("reruns of thirty parked tasks", () => {
       expect(text).not.toContain("safe to repeat");
     });
   });
+
+  test("end their command without that advice also if the pause comes first", () => {
+    withBank(NO_CHECK, (cell, bank) => {
+      send(cell, THIRTY);
+      bank.error = null;
+      const rerun = act(cell, "a", { ...RERUN, rate: 1 });
+      cell.until(() => bank.paid.size === 7, 20_000);
+      run(cell, { action: "pause", why: "a mistake" });
+      expect(rerun().text).toMatch(/is paused: resume it first; .*also any that were taken back$/);
+    });
+  });
 });
 
 test("230 forced cancels with long reasons fill the markers, and the refusal's remedy makes room", () => {
