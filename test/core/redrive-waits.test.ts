@@ -4,7 +4,7 @@ import { EarlierDeadLetterKind, GrantPhase, ClaimVerdict } from "../../src/core/
 import { forRevision } from "../../src/wire/revision.ts";
 import { OneLeader } from "./one-leader.ts";
 import { granted, OneMember } from "./one-member.ts";
-import { claimOf, doubtsOf, outcomeBatchOf, reportOf } from "./support.ts";
+import { claimOf, doubtsOf, outcomeBatchOf, partitionReportOf, reportOf } from "./support.ts";
 
 test("J6: a task that the former owner's commit reserves has an id in its row, also if it is granted without a doubt", () => {
   const { position, metadata } = granted(1).last("commit").commits[0]!;
@@ -74,4 +74,33 @@ test("J6: a redriven record in doubt, of this epoch, waits for its original, als
     "wait",
   ]);
   expect(leader.doubt("m/1", doubtsOf(5, [5], deadLetterIn(0, EarlierDeadLetterKind.unclear)))).toEqual(["park"]);
+});
+
+test.each([
+  ["without an id", "tasks@old:0:3"],
+  ["with an id", "pay-7"],
+])("J6: after its topic was created again, a requeued task %s runs, whatever has its original's position", (_, id) => {
+  for (const phase of [GrantPhase.executed, GrantPhase.parked]) {
+    const leader = new OneLeader({ topic: { topicGeneration: 2 } }).activate("m/1", "n/1").own("m/1");
+    leader.claim("m/1", claimOf(1, [3]));
+    leader.report("m/1", { finished: [outcomeBatchOf(phase, [3])] });
+    const copy = { ids: [id], originals: Float64Array.of(0, 3) };
+    expect(leader.doubt("m/1", doubtsOf(2, [9], copy))).toEqual(["wait"]);
+    leader.anchor("m/1", partitionReportOf({ position: 4 }));
+    expect(leader.doubt("m/1", doubtsOf(3, [9], copy))).toEqual(["granted"]);
+  }
+});
+
+test("J6: after their topic was created again, two redriven records that name each other's positions do not both wait", () => {
+  const leader = new OneLeader({ topic: { partitions: 2, topicGeneration: 2 } }).activate("m/1", "n/1");
+  leader.own("m/1", { logEnd: 10 }).own("m/1", { partitionId: 1, logEnd: 10 });
+  const ask = (partitionId: number): string[] => {
+    const letter = {
+      partitionId,
+      ids: [`tasks@old:${1 - partitionId}:5`],
+      originals: Float64Array.of(1 - partitionId, 5),
+    };
+    return leader.doubt("m/1", doubtsOf(1 + partitionId, [5], letter));
+  };
+  expect([ask(0), ask(1)]).toEqual([["wait"], ["adopted"]]);
 });

@@ -7,7 +7,7 @@
  *   the original, unless the task was redriven or rescheduled in between.
  *
  * An operator can raise the "dedup epoch" to make the cell forget all task ids. A position from an earlier epoch may
- * hold another task today.
+ * hold another task today. So may a position from before the topic was created again (`mayBeOfOldTopic`).
  */
 import { covers } from "../../collections/ranges.ts";
 import { isDecisionRow } from "../../protocol/decisions.ts";
@@ -35,7 +35,7 @@ export function findPriorInOriginal(question: Question, overruled: readonly Over
   if (prior === "unknown" && question.originalMatch === OriginalRecordMatch.comparing) return "wait";
   if (prior !== "wait") return prior;
   const redriven = { partitionId, offset };
-  if (isFromEarlierDedupEpoch && leader.redriveWaits.closesCycle(redriven, original))
+  if ((isFromEarlierDedupEpoch || mayBeOfOldTopic(question)) && leader.redriveWaits.closesCycle(redriven, original))
     return leader.redriveWaits.isWaitingRecord(original) ? "unknown" : "park";
   leader.redriveWaits.add(redriven, original);
   return "wait";
@@ -55,6 +55,15 @@ export function findPriorInRequeuedFrom(question: Question): "wait" | "unknown" 
   return isSkippedRun(question, requeuedFrom) ? "unknown" : "nothing";
 }
 
+/**
+ * The headers of a record do not name the topic's generation. Say that `orders:0:3` was delayed, and then the topic was
+ * created again, in the same dedup epoch. The new record at offset 3 is another task, and its end says nothing about the
+ * delayed one. Records of an earlier dedup epoch are compared with their originals instead.
+ */
+function mayBeOfOldTopic({ leader, partitionId, isFromEarlierDedupEpoch }: Question): boolean {
+  return !isFromEarlierDedupEpoch && leader.ctx.topic(partitionId).topicGeneration > 1;
+}
+
 /** A record is younger than those that it was made from. So a later record of its own partition is another task. */
 function comesLater(named: RecordPosition, asked: RecordPosition): boolean {
   return named.partitionId === asked.partitionId && named.offset > asked.offset;
@@ -71,7 +80,7 @@ function findPriorAtPosition(
   original: RecordPosition,
   overruled: readonly OverruledRow[],
 ): PriorExecution {
-  const { leader, asker, partitionId } = question;
+  const { leader, asker, partitionId, hash } = question;
   const table = leader.replica.table.partitions.get(original.partitionId);
   // The topic may have gained the partition since this node has started.
   const wasThere = partitionOf(original.partitionId) < leader.ctx.topic(partitionId).partitions;
@@ -89,7 +98,9 @@ function findPriorAtPosition(
   const entry = table.read(original.offset);
   if (entry === null) return "wait";
   const { phase, holder } = entry;
-  if (isDonePhase(phase) && isOriginalRecord(question, original, entry))
+  // Once the watermark has passed such an entry, the journal says by the task id whether it was this task.
+  const mayBeOtherTask = mayBeOfOldTopic(question) && (entry.hashHi !== hash.hi || entry.hashLo !== hash.lo);
+  if (isDonePhase(phase) && !mayBeOtherTask && isOriginalRecord(question, original, entry))
     return { executed: toFirstRun({ ...original, payloadHi: 0, payloadLo: 0 }) };
   if (phase === GrantPhase.recorded) {
     // Unlike the watermark, this phase does not wait until the index has the record's row.
@@ -98,8 +109,10 @@ function findPriorAtPosition(
     return prior === "unknown" && leader.journalBarrier.isBehind(original.partitionId) ? "wait" : prior;
   }
   // A dead original must be committed first. Otherwise it would look new after the loss of all nodes, and run too.
-  if (isFinalPhase(phase) && phase !== GrantPhase.dead)
-    return isOverruled(original, phase, question, overruled) ? "nothing" : "unknown";
+  if (isFinalPhase(phase) && phase !== GrantPhase.dead) {
+    if (isOverruled(original, phase, question, overruled)) return "nothing";
+    return mayBeOtherTask ? "wait" : "unknown";
+  }
   if (leader.connected(holder))
     leader.waiting.waitFor(original.partitionId, original.offset, asker.incarnation, partitionId);
   return "wait";
