@@ -121,6 +121,7 @@ export function createTaskPipeline(
     name: options.journalTopic,
     lost,
     remember: options.remember,
+    clusterUuid: settings.clusterUuid,
     head: {
       group,
       dedupEpoch,

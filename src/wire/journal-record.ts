@@ -66,7 +66,15 @@ export interface JournalHead {
   readonly boot?: string;
   /** Set if the journal lost this record and a node wrote it again: the offset that the record had before. */
   readonly formerOffset?: number;
+  /** Only in the first rows of a process, in checkpoints and in shutdown markers. Releases before 0.9.0 write none. */
+  readonly identity?: JournalIdentity;
 }
+
+/**
+ * The cell's UUID, and Kafka's id of the journal ("" if it has none). If the coordinator has lost them, `vouch recover`
+ * finds them here. Another topic id shows that the journal is a copy.
+ */
+export type JournalIdentity = readonly [uuid: string, topicId: string];
 
 /** Where a starting node must begin to read the journal, to rebuild the dedup window of the record's writer (J12). */
 export interface WindowStart {
@@ -194,7 +202,7 @@ function estimateDecisionBytes({ topic, decision }: NamedRows): number {
 }
 
 function encodeRecord(
-  { group, dedupEpoch, node, atMs, hashing, named, newestList, window }: JournalHead,
+  { group, dedupEpoch, node, atMs, hashing, named, newestList, window, identity }: JournalHead,
   tasks: readonly unknown[],
   more: Readonly<Record<string, unknown>> = {},
 ): Uint8Array {
@@ -209,6 +217,7 @@ function encodeRecord(
     named,
     newestList,
     window: start,
+    identity,
     tasks,
     ...more,
   });
@@ -359,7 +368,7 @@ function parseRecord(record: Readonly<Record<string, unknown>>): DecodedRecord |
   if (rows.reduce((count, some) => count + (some?.offsets.count ?? Infinity), 0) > ROWS_MAX) return null;
   const closing = isShutdownMarker(record["closing"]) ? record["closing"] : null;
   const list = record["list"] === undefined ? null : parseCheckpoint(record["list"]);
-  const { boot, newestList, formerOffset } = record;
+  const { boot, newestList, formerOffset, identity } = record;
   const snapshot = parseSnapshot(record["snapshot"]);
   const pause = parsePause(record["pause"]);
   const window = parseWindowStart(record["window"]);
@@ -381,7 +390,12 @@ function parseRecord(record: Readonly<Record<string, unknown>>): DecodedRecord |
   if (isCount(newestList)) decoded.newestList = newestList;
   if (typeof boot === "string") decoded.boot = boot;
   if (isCount(formerOffset)) decoded.formerOffset = formerOffset;
+  if (isIdentity(identity)) decoded.identity = identity;
   return decoded;
+}
+
+function isIdentity(value: unknown): value is JournalIdentity {
+  return Array.isArray(value) && typeof value[0] === "string" && typeof value[1] === "string";
 }
 
 function isShutdownMarker(value: unknown): value is ShutdownMarker {

@@ -57,6 +57,8 @@ export interface JournalOptions extends RowTranslatorOptions {
   readonly name: string;
   /** The fields that all records of this node share. `#head` adds the others. */
   readonly head: Omit<JournalHead, "atMs" | "named" | "newestList" | "window">;
+  /** Some records name the cell by it: see `JournalIdentity`. */
+  readonly clusterUuid?: string;
   readonly remember: number; // how many task ids the core keeps
   /** What is wrong with the journal; "" if it is complete. If something is wrong, tasks with an id wait. */
   readonly lost: string;
@@ -101,6 +103,9 @@ export class Journal {
   #findEndCalls = 0;
   /** True once this node has begun to write its shutdown marker. No checkpoint or pause may follow that. */
   #isClosing = false;
+  /** Kafka's id of the journal when this node began to read it; null before that. */
+  #topicId: string | null = null;
+  #hasWrittenIdentity = false;
   /** True if rows are lost and cannot be written again. This node then writes no shutdown marker. */
   #lacksRows: boolean;
   /** Chains the calls of `recordLoss`, so that they reach the coordinator in order. */
@@ -166,9 +171,10 @@ export class Journal {
     this.#failedWrite = null;
     try {
       named ??= rows.map((some) => this.#rows.withDetails(some));
-      const head = this.#head();
+      const head = this.#hasWrittenIdentity ? this.#head() : this.#headWithIdentity();
       const values = encodeJournal(head, named);
       const end = await topic.append(values);
+      this.#hasWrittenIdentity ||= head.identity !== undefined;
       // `append` returns only the end offset.
       if (values.length === 1) this.#repair.recordWritten(end - 1, values[0]!, head);
       this.#writeError = this.#logTransition(this.#writeError, "", `the journal ${name} takes rows again`);
@@ -195,10 +201,17 @@ export class Journal {
     return { ...head, ...(newest === undefined ? {} : { newestList: newest }), ...(start && { window: start }) };
   }
 
+  #headWithIdentity(): JournalHead {
+    const [uuid, topicId] = [this.#options.clusterUuid, this.#topicId];
+    return uuid === undefined || topicId === null ? this.#head() : { ...this.#head(), identity: [uuid, topicId] };
+  }
+
   async #writeCheckpoint(list: NewCheckpoint): Promise<void> {
     const contents = this.search.blocks.summarizeRange(list.from, list.to);
     // An error does no harm: without the checkpoint, a starting node reads the records.
-    await this.#options.topic.append([encodeCheckpoint(this.#head(), { ...list, contents })]).catch(() => undefined);
+    await this.#options.topic
+      .append([encodeCheckpoint(this.#headWithIdentity(), { ...list, contents })])
+      .catch(() => undefined);
   }
 
   writePause(pause: JournalPause): Promise<void> {
@@ -221,7 +234,7 @@ export class Journal {
     if (this.#lacksRows) throw new VouchError("refused", "the journal lacks rows");
     this.#isClosing = true;
     await this.window.stop();
-    const head = this.#head();
+    const head = this.#headWithIdentity();
     await this.#options.topic.append([encodeShutdownMarker(head, closing)]);
     return head.atMs;
   }
@@ -366,6 +379,7 @@ export class Journal {
       try {
         const replayStart = await findReplayStart(topic, head.group, remember);
         const { ends, idCount } = replayStart;
+        this.#topicId = ends.topicId ?? "";
         this.end = ends.logEnd;
         this.pace.recordEnd(this.end);
         // Set the count now: this node can write records, which contain it, before it has read the journal.
