@@ -26,6 +26,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Loader>>>> = {
     run: async () => (await import("./run.ts")).runCommand,
     doctor: async () => (await import("./doctor/doctor.ts")).doctorCommand,
     health: async () => (await import("./operate/health.ts")).healthCommand,
+    recover: async () => (await import("./recover/command.ts")).recoverCommand,
     "move-cell": async () => (await import("./move/command.ts")).moveCellCommand,
   },
   "Look at a cell and its tasks": {

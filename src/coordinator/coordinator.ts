@@ -494,11 +494,17 @@ export interface Coordinator {
   /** With Kafka: the name of the cell's topic, if the last read has found that it does not exist. */
   missingTopic?(): string | undefined;
   /** For a command, which does not register. Returns null, and creates nothing, if there is no such cell. */
-  visit<T>(use: (cell: VisitedCell) => Promise<T>): Promise<T | null>;
+  visit<T>(use: (cell: VisitedCell & VisitedTopics) => Promise<T>): Promise<T | null>;
 
   close(): Promise<void>;
 }
 
 export interface VisitedCell extends Pick<Coordinator, "observe" | "readInSync" | "readPauses" | "changePauses"> {
   readTopicList(): Promise<TopicList>;
+}
+
+/** What `vouch recover` needs beyond that. Only while no node runs may it change the topics. */
+export interface VisitedTopics extends Pick<Coordinator, "changeTopicList" | "replaceTopic"> {
+  /** Returns null if the coordinator has no record of that name. */
+  readTopic(topic: string): Promise<TopicRecord | null>;
 }

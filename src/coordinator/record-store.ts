@@ -2,7 +2,7 @@
  * Lists the records that outlive a cell's nodes. Each coordinator is a `RecordStore`, which keeps any of them. So a new
  * record is a `Stored` in `CELL_RECORDS`. `vouch move-cell` must also copy it (`zookeeper/cell-export.ts`).
  */
-import type { InSyncRecord, PausesRecord, TopicList, Versioned, WatermarksRecord } from "./coordinator.ts";
+import type { InSyncRecord, PausesRecord, TopicList, TopicRecord, Versioned, WatermarksRecord } from "./coordinator.ts";
 import * as records from "./records.ts";
 
 export interface NamedRecord<T> {
@@ -65,4 +65,26 @@ export const TOPIC_PREFIX = "topic/";
 
 export function mustWrite<T extends object>({ isWatched }: Stored<T>, before: T, text: string): boolean {
   return isWatched === true || text !== records.encodeRecord(before);
+}
+
+/** All records that outlive the nodes of a cell. */
+export interface CellRecords {
+  readonly uuid: string;
+  readonly epoch: number;
+  readonly inSync: InSyncRecord;
+  readonly watermarks: WatermarksRecord;
+  readonly topicList: TopicList;
+  readonly pauses: PausesRecord;
+  readonly topics: ReadonlyMap<string, TopicRecord>;
+}
+
+/** Returns the text of each record, by its name. */
+export function encodeRecords({ inSync, watermarks, topicList, pauses, topics }: CellRecords): Map<string, string> {
+  return new Map([
+    [IN_SYNC.name, records.encodeInSync(inSync)],
+    [WATERMARKS.name, records.encodeRecord(watermarks)],
+    [TOPIC_LIST.name, records.encodeRecord(topicList)],
+    [PAUSES.name, records.encodeRecord(pauses)],
+    ...[...topics].map(([name, record]) => [TOPIC_PREFIX + name, records.encodeRecord(record)] as const),
+  ]);
 }

@@ -18,6 +18,7 @@ import type {
   TopicRecord,
   Versioned,
   VisitedCell,
+  VisitedTopics,
   WatermarksRecord,
   WriteOutcome,
 } from "./coordinator.ts";
@@ -94,6 +95,12 @@ export interface CellAccess extends Pick<Coordinator, "missingTopic"> {
 
 const SESSION_MS_MIN = 100;
 const FENCED: WriteOutcome = { outcome: "refused", reason: "fenced" };
+/** What a record that does not exist reads as. No real record has the generation 0. */
+const NO_TOPIC: TopicRecord = { generation: 0, dedupEpoch: 0, startAt: "wait" };
+
+function storedTopic(topic: string): Stored<TopicRecord> {
+  return { name: TOPIC_PREFIX + topic, decode: decodeTopic, initial: NO_TOPIC, exists: "after-start" };
+}
 
 export class SessionCoordinator implements Coordinator {
   readonly #access: CellAccess;
@@ -222,7 +229,7 @@ export class SessionCoordinator implements Coordinator {
     return this.#access.missingTopic?.();
   }
 
-  visit<T>(use: (cell: VisitedCell) => Promise<T>): Promise<T | null> {
+  visit<T>(use: (cell: VisitedCell & VisitedTopics) => Promise<T>): Promise<T | null> {
     return this.#access.visit((store) =>
       use({
         observe: () => store.observe(),
@@ -230,6 +237,12 @@ export class SessionCoordinator implements Coordinator {
         readTopicList: async () => (await store.read(TOPIC_LIST)).value,
         readPauses: async (onChange) => (await store.read(PAUSES, onChange)).value,
         changePauses: (change) => store.change(PAUSES, change),
+        changeTopicList: (change) => store.change(TOPIC_LIST, change),
+        async readTopic(topic) {
+          const { value } = await store.read(storedTopic(topic));
+          return value === NO_TOPIC ? null : value;
+        },
+        replaceTopic: async (topic, record) => void (await store.change(storedTopic(topic), () => record)),
       }),
     );
   }

@@ -385,6 +385,8 @@ export interface TaskAdmin {
    * @param needed the result may leave out all other partitions
    */
   groupCommits(groupId: string, needed?: readonly TopicPartition[]): Promise<readonly PartitionCommit[]>;
+  /** Only for a log with servers, which refuses it while the group has members. The position -1 removes a commit. */
+  replaceCommits?(groupId: string, commits: readonly PartitionCommit[]): Promise<void>;
   /** Only for a log with servers. A killed consumer stays a member until its session expires. */
   groupMembers?(groupId: string): Promise<GroupMembers>;
   /**

@@ -56,7 +56,7 @@ test("docs/reference/cli.md and docs/reference/configuration.md have every comma
       : "";
     const flags = offered(`flag ${command}`).filter((flag) => flag !== "--config" && flag !== "--env-file");
     expectNamed(
-      command === "run" || command === "doctor" ? configuration + own : own + shared,
+      ["run", "doctor", "recover"].includes(command) ? configuration + own : own + shared,
       flags.map((flag) => flag.replace("--no-", "--")),
     );
   }

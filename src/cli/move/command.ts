@@ -3,7 +3,7 @@ import { kafkaOptions, kafkaViolations } from "../../config/kafka-options.ts";
 import { loadOptions } from "../../config/load.ts";
 import { cellTopicOf, journalTopicOf } from "../../config/node-config.ts";
 import { nodeOptions, zookeeperOptions } from "../../config/option-table.ts";
-import type { CellRecords } from "../../coordinator/zookeeper/cell-export.ts";
+import type { CellRecords } from "../../coordinator/record-store.ts";
 import { openTaskLog, zooKeeperOptions } from "../../node/backends.ts";
 import { ConfigurationError } from "../../util/errors.ts";
 import { escapeText } from "../../util/escape.ts";

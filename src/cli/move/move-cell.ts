@@ -23,9 +23,8 @@ import {
   prepareCellTopic,
   readCell,
 } from "../../coordinator/kafka/kafka-coordinator.ts";
-import { encodeInSync, encodeRecord } from "../../coordinator/records.ts";
-import { IN_SYNC, PAUSES, TOPIC_LIST, TOPIC_PREFIX, WATERMARKS } from "../../coordinator/record-store.ts";
-import type { CellExport, CellRecords } from "../../coordinator/zookeeper/cell-export.ts";
+import { type CellRecords, encodeRecords } from "../../coordinator/record-store.ts";
+import type { CellExport } from "../../coordinator/zookeeper/cell-export.ts";
 import {
   exportFromZooKeeper,
   type ZooKeeperCoordinatorOptions,
@@ -155,7 +154,7 @@ async function refuseOtherGroup(move: Move, records: CellRecords, isSealed: bool
   }
   if (newest === undefined || newest.epoch <= records.epoch) return;
   const advice = isSealed
-    ? `The cell has run since its move, and ${topic} has lost its records: see docs/operate/data-loss.md`
+    ? `The cell has run since its move, and ${topic} has lost its records: run vouch recover with --coordinator kafka (docs/operate/data-loss.md)`
     : "Check --zookeeper, --zookeeper-root and --cell. After a restore of ZooKeeper, start the cell there once";
   throw new ConfigurationError([
     `ZooKeeper has an old copy of the cell: its epoch is ${records.epoch}, and group ${group} has commits of epoch ` +
@@ -174,14 +173,4 @@ async function hasOwnJournal(
   // "hashed" fits every journal, so only the group is compared.
   const { ends } = await refuseForeignJournal({ ...record, topic, name, group, journalIds: "hashed" });
   return record.topicId === undefined || record.topicId === ends.topicId;
-}
-
-function encodeRecords({ inSync, watermarks, topicList, pauses, topics }: CellRecords): Map<string, string> {
-  return new Map([
-    [IN_SYNC.name, encodeInSync(inSync)],
-    [WATERMARKS.name, encodeRecord(watermarks)],
-    [TOPIC_LIST.name, encodeRecord(topicList)],
-    [PAUSES.name, encodeRecord(pauses)],
-    ...[...topics].map(([name, record]) => [TOPIC_PREFIX + name, encodeRecord(record)] as const),
-  ]);
 }

@@ -150,7 +150,7 @@ export class CellClient {
     if (this.missingTopic !== undefined)
       return (
         `the cell's ${serverOf(this.#values)} is gone, or was never created. If --kafka-group-id is right and nodes ` +
-        "have run, stop them all, and restore the topic as docs/operate/data-loss.md tells"
+        "have run, stop them all, and run vouch recover with their arguments (docs/operate/data-loss.md)"
       );
     const names =
       coordinator === "kafka" ? "and are --cell and --kafka-group-id the right names" : "and is --cell the right name";

@@ -12,7 +12,7 @@ import { type PauseRequest, runPause } from "../../admin/actions/pause-action.ts
 import { VouchError } from "../../util/errors.ts";
 
 /** The author of the change. No node has this incarnation, so the first node that starts records it in the journal. */
-const COMMAND_INCARNATION = "command/0";
+export const COMMAND_INCARNATION: string = "command/0";
 
 /**
  * Returns the in-sync set as `runPause` should see it: the nodes that may still start tasks, and so must confirm a

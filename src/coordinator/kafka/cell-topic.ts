@@ -4,6 +4,7 @@ import type { DurableTopic, TaskAdmin, TopicDurability } from "../../task-log/ta
 import { ConfigurationError, describeError, TO_DO } from "../../util/errors.ts";
 import { RECORD_BYTES_MAX } from "./steps.ts";
 import { OTHER_GROUP_WARNING } from "../../util/group-warning.ts";
+import { RECOVER_ADVICE } from "../../util/recover-advice.ts";
 
 const RETENTION_BYTES = 64 * 1024 * 1024;
 /** Kafka deletes only whole segments, and by default a segment has 1 GiB. Some clusters refuse less than 50 MiB. */
@@ -53,7 +54,7 @@ export function checkCellTopic(
   const violations = [
     partitions !== 1 &&
       `expected 1 partition, got ${partitions}: Kafka cannot remove partitions, so delete the topic. ` +
-        "If a cell has run on it, stop its nodes first, and restore it as docs/operate/data-loss.md tells",
+        "If a cell has run on it, stop its nodes first, and then run vouch recover (docs/operate/data-loss.md)",
     cleanupPolicy?.includes("compact") === true && `expected cleanup.policy=delete, got ${cleanupPolicy}`,
     retentionBytes < retentionBytesMin &&
       `expected retention.bytes of at least ${retentionBytesMin}, got ${retentionBytes}`,
@@ -107,7 +108,7 @@ export function checkCellRetention(topic: string, retentionMs: number): Pick<Cel
   }
   const risk =
     `with retention.ms=${retentionMs}, the longest safe stop of all nodes is ${days - 1} days for this topic. ` +
-    "After a longer one, no node starts until you restore the cell as docs/operate/data-loss.md tells";
+    "After a longer one, no node starts until you run vouch recover (docs/operate/data-loss.md)";
   return { violations: [], risks: named(topic, [risk]) };
 }
 
@@ -153,7 +154,7 @@ export function refuseOtherCell({ topic, cell }: CellTopicOptions, stored: strin
  * cell back, and no node accepts a topic with Kafka's default settings.
  */
 export function describeTopicError(error: unknown): string {
-  const advice = "if the topic was deleted, stop all nodes, and restore it as docs/operate/data-loss.md tells";
+  const advice = `if the topic was deleted, ${RECOVER_ADVICE}, or restore it as docs/operate/data-loss.md tells`;
   const text = describeError(error);
   return mayLackTopic(error) ? text.replace(new RegExp(`${TO_DO}.*`), TO_DO + advice) : text;
 }

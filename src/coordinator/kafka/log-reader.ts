@@ -21,6 +21,7 @@ import { describeTopicError } from "./cell-topic.ts";
 import { findReplay } from "./replay.ts";
 import { applyRecord, type CellState, emptyState, type LogRecord, type Outcome } from "./state.ts";
 import { addPiece, dropAbandoned, type Step, type Unfinished } from "./steps.ts";
+import { RECOVER_ADVICE } from "../../util/recover-advice.ts";
 
 export interface ReaderOptions {
   readonly topic: string;
@@ -85,7 +86,8 @@ export class LogReader {
       throw new LostRecordsError(
         this.#options.topic,
         `its records below offset ${ends.logStart}, and has no snapshot of them, as after a stop for longer than ` +
-          "its retention.ms. Delete the topic, and restore the cell as docs/operate/data-loss.md says",
+          `its retention.ms. To restore the cell, ${RECOVER_ADVICE}. Or do it by hand: ` +
+          "Delete the topic, and go on as docs/operate/data-loss.md says",
       );
     const { uuid, next } = this.state;
     const otherCell = this.lossError("it holds another cell");
@@ -147,8 +149,8 @@ export class LogReader {
     const { cell, uuid, epoch } = this.state;
     return new LostRecordsError(
       this.#options.topic,
-      `records of this cell (${proof}). Stop all nodes of the ` +
-        "cell. If the topic was deleted, write this line into the new one: " +
+      `records of this cell (${proof}). Stop all nodes of the cell. If the topic was deleted, ` +
+        "run vouch recover with their arguments. Or write this line into the new one: " +
         `${JSON.stringify({ vouch: 1, type: "create", cell: cell ?? undefined, uuid, epoch })}. Repeat the pauses and cancels that are ` +
         "missing, and start the nodes: what may have run and is not committed is then checked before it runs again",
     );

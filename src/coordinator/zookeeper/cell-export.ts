@@ -14,23 +14,12 @@
  * No election is held here. It would raise the epoch, and the first leader after the move would then not believe that
  * all nodes had drained (`idleEpoch`).
  */
-import type { InSyncRecord, PausesRecord, TopicList, TopicRecord, WatermarksRecord } from "../coordinator.ts";
-import { IN_SYNC, PAUSES, TOPIC_LIST } from "../record-store.ts";
+import type { TopicRecord } from "../coordinator.ts";
+import { type CellRecords, IN_SYNC, PAUSES, TOPIC_LIST } from "../record-store.ts";
 import { decodeEpoch, decodeOrThrow, decodePauses, decodeTopic } from "../records.ts";
 import { unwrapReplyOrNull } from "./requests.ts";
 import { seal, unseal } from "./seal.ts";
 import type { ZooKeeperCell } from "./zookeeper-cell.ts";
-
-/** All records that outlive the nodes of a cell. */
-export interface CellRecords {
-  readonly uuid: string;
-  readonly epoch: number;
-  readonly inSync: InSyncRecord;
-  readonly watermarks: WatermarksRecord;
-  readonly topicList: TopicList;
-  readonly pauses: PausesRecord;
-  readonly topics: ReadonlyMap<string, TopicRecord>;
-}
 
 /** Methods throw as those of `ZooKeeperCell` do. */
 export class CellExport {

@@ -32,6 +32,7 @@ import { RecordProtection } from "./security/protection.ts";
 import { type SessionOptions, ZooKeeperSession } from "./session.ts";
 import type { SessionTicket } from "./session-supervisor.ts";
 import { type LeaderResult, type QueryResult, ZooKeeperCell } from "./zookeeper-cell.ts";
+import { RECOVER_ADVICE } from "../../util/recover-advice.ts";
 
 export interface PresenceOptions {
   readonly session: SessionOptions;
@@ -244,8 +245,9 @@ export class ZooKeeperPresence implements CellSession {
     this.#events.emit({
       type: "failed",
       message:
-        `ZooKeeper ${servers} has no records of this cell any more (${what}). Stop all nodes of the cell and restore ` +
-        `ZooKeeper's data from a backup; or, if there is none, remove ${paths.base} with all below it, create ` +
+        `ZooKeeper ${servers} has no records of this cell any more (${what}). Without a backup, ` +
+        `${RECOVER_ADVICE}. Or do it by hand: ` +
+        `Stop all nodes of the cell and restore ZooKeeper's data from a backup; or, if there is none, remove ${paths.base} with all below it, create ` +
         `${paths.uuid} with the text ${known} and ${paths.epoch} with the text ${this.#highestEpoch}, and start the nodes: ` +
         `what may have run and is not committed is then checked before it runs again`,
     });

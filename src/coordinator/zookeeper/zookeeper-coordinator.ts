@@ -3,6 +3,7 @@ import type { TlsFiles } from "../../util/files/tls-files.ts";
 import type { Coordinator } from "../coordinator.ts";
 import { SessionCoordinator } from "../session-coordinator.ts";
 import { CellExport } from "./cell-export.ts";
+import { CellRestore } from "./cell-restore.ts";
 import { CellPaths, parseConnectString } from "./connect-string.ts";
 import { hasCredentials, type ZooKeeperMachine } from "./connection-port.ts";
 import { realMachine } from "./machine.ts";
@@ -62,21 +63,44 @@ export function exportFromZooKeeper<T>(
   return visitCell(options, (cell) => use(new CellExport(cell)));
 }
 
+/** For `vouch recover`. The cell need not exist. */
+export function restoreInZooKeeper<T>(
+  options: ZooKeeperCoordinatorOptions,
+  use: (target: CellRestore) => Promise<T>,
+): Promise<T> {
+  return withCell(options, async (cell, detectOpenCell) => {
+    await detectOpenCell();
+    return use(new CellRestore(cell));
+  });
+}
+
 function visitCell<T>(
   options: ZooKeeperCoordinatorOptions,
   use: (cell: ZooKeeperCell, uuid: string) => Promise<T>,
 ): Promise<T | null> {
+  return withCell(options, async (cell, detectOpenCell) => {
+    const uuid = await cell.readUuid();
+    if (uuid === null) return null;
+    await detectOpenCell();
+    return use(cell, uuid);
+  });
+}
+
+/** `use` must call `detectOpenCell` before it creates a record. */
+function withCell<T>(
+  options: ZooKeeperCoordinatorOptions,
+  use: (cell: ZooKeeperCell, detectOpenCell: () => Promise<void>) => Promise<T>,
+): Promise<T> {
   const { session, paths } = resolve(options);
   // This is for a command, which does not register and so has no node id (""). While anybody may change the cell's
   // records, a new record must stay open too, for nodes without credentials (Z12).
   const protection = new RecordProtection(paths, "", (message) => options.onWarning?.(message));
   const visitor = { ...session, aclOfNewRecords: () => protection.aclOfNewRecords };
-  return withSession(visitor, warnOfFailure(options), async (opened, id) => {
+  return withSession(visitor, warnOfFailure(options), (opened, id) => {
     const cell = new ZooKeeperCell(opened, id, paths);
-    const uuid = await cell.readUuid();
-    if (uuid === null) return null;
-    if (hasCredentials(session)) await protection.detectOpenCell(cell.ask);
-    return use(cell, uuid);
+    return use(cell, async () => {
+      if (hasCredentials(session)) await protection.detectOpenCell(cell.ask);
+    });
   });
 }
 

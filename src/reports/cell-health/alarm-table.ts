@@ -69,13 +69,14 @@ export const ALARMS: Readonly<Record<AlarmName, AlarmDescription>> = {
   truncated: {
     level: "error",
     headline: "{subjects} stopped: records that the cell has read are gone",
-    advice: 'See "A topic lost its end" in docs/operate/data-loss.md.',
+    advice:
+      "If the topic was created again, stop all nodes and run vouch recover. " +
+      'Otherwise see "A topic lost its end" in docs/operate/data-loss.md.',
     cause:
       "Records that this cell has read are gone, and others get their offsets, so the partition stops. The topic " +
       "[lost its end](../operate/data-loss.md#a-topic-lost-its-end), was created again, or is [in another " +
       "cluster](../operate/moving.md#moving-to-another-kafka-cluster).",
     messages: ["`… stopped: the partition's leader epoch fell from … to …`"],
-    moreAdvice: "For a new topic, follow the message.",
   },
   order: {
     level: "warning",
@@ -120,8 +121,8 @@ export const ALARMS: Readonly<Record<AlarmName, AlarmDescription>> = {
       "`… stopped: takeover refused: committed offset … is another cell's: either two cells share this consumer group, …; or ZooKeeper's data of the cell was lost, …`",
     ],
     moreAdvice:
-      "For `startAt`, first stop the other program and all nodes. If the coordinator has lost its data, [restore " +
-      "it](../operate/data-loss.md).",
+      "For `startAt`, first stop the other program and all nodes. If the coordinator has lost its data, run " +
+      "[`vouch recover`](../operate/data-loss.md#vouch-recover) instead.",
   },
   "position-below-from": {
     level: "error",

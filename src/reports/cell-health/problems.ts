@@ -106,7 +106,13 @@ function hasJustLostNode({ absent, gone }: Census): boolean {
 function cellTopicProblems({ missingTopic, members }: CellFacts): Problem[] {
   if (missingTopic === undefined) return [];
   const text = `No task starts: the cell's topic ${missingTopic} is gone${members.length === 0 ? ", or was never created" : ""}`;
-  return [problem("error", text, `See "The cell's topic is lost or cut" in docs/operate/data-loss.md.`)];
+  return [
+    problem(
+      "error",
+      text,
+      `Stop all nodes, and run vouch recover. See "The cell's topic is lost or cut" in docs/operate/data-loss.md.`,
+    ),
+  ];
 }
 
 /** The nodes that do not hear their leader, although both run. The moment after an ordinary election does not count. */

@@ -6,6 +6,7 @@ import { parseMetadata } from "../../core/member/partition/metadata.ts";
 import { ConfigurationError } from "../../util/errors.ts";
 import type { PartitionCommit } from "../../task-log/task-log.ts";
 import { OTHER_GROUP_WARNING } from "../../util/group-warning.ts";
+import { RECOVER_ADVICE } from "../../util/recover-advice.ts";
 
 export type CoordinatorKind = "zookeeper" | "kafka";
 
@@ -45,8 +46,8 @@ export function refuseOthersGroup(commits: readonly PartitionCommit[], groupId: 
   const { topic, uuid, epoch } = ofCells[0]!;
   throw new ConfigurationError([
     `group ${groupId} belongs to another cell, which has committed in topic ${topic} (UUID ${uuid}, epoch ${epoch}): ` +
-      `give this cell a group of its own (--kafka-group-id). ${OTHER_GROUP_WARNING}. ` +
-      `If this is meant to be that cell, check --cell, ` +
-      `--coordinator, --zookeeper and --zookeeper-root; if the coordinator's data was lost, put the UUID and epoch back as docs/operate/data-loss.md tells`,
+      `if the coordinator has lost this cell's data, ${RECOVER_ADVICE} (docs/operate/data-loss.md). ` +
+      `If not, and this is meant to be that cell, check --cell, --coordinator, --zookeeper and --zookeeper-root. ` +
+      `Otherwise, give this cell a group of its own (--kafka-group-id). ${OTHER_GROUP_WARNING}`,
   ]);
 }

@@ -16,6 +16,7 @@ import { ConfigurationError } from "../../util/errors.ts";
 import { refuseForeignJournal } from "../journal/journal-topic.ts";
 import { listCellCommits } from "./group-owner.ts";
 import { OTHER_GROUP_WARNING } from "../../util/group-warning.ts";
+import { RECOVER_ADVICE } from "../../util/recover-advice.ts";
 
 const FOR_ANOTHER_CELL = `For another cell, choose another --kafka-group-id. ${OTHER_GROUP_WARNING}`;
 
@@ -94,9 +95,9 @@ export async function refuseLostWatermarks(cell: ZooKeeperCell): Promise<void> {
   if (Object.keys(partitions).length === 0) return;
   throw new ConfigurationError([
     `ZooKeeper has no watermarks of this cell, and group ${group} has no commits, but the journal ${name} shows that ` +
-      "a cell has run here, so finished tasks could run again; to do: check --cell, --zookeeper and --zookeeper-root. " +
-      `To begin afresh, delete the journal. If the data was lost, restore it as docs/operate/data-loss.md tells, with ` +
-      `these watermarks: ${encodeRecord({ ...INITIAL_WATERMARKS, partitions })}`,
+      "a cell has run here, so finished tasks could run again; to do: if the data was lost, " +
+      `${RECOVER_ADVICE}. Otherwise check --cell, --zookeeper and --zookeeper-root. To begin afresh, delete the ` +
+      `journal. A restore by hand (docs/operate/data-loss.md) needs these watermarks: ${encodeRecord({ ...INITIAL_WATERMARKS, partitions })}`,
   ]);
 }
 
@@ -132,8 +133,8 @@ function createLine({ cell }: NewCell, uuid: string, epoch: string, watermarks?:
 
 function refusal({ cellTopic }: NewCell, trace: string, line: string): ConfigurationError {
   return new ConfigurationError([
-    `topic ${cellTopic} holds no cell, but one has run here: ${trace}; to do: if that cell's records are in ` +
-      `ZooKeeper, stop all nodes and run vouch move-cell. ${FOR_ANOTHER_CELL}. If the ` +
-      `topic was lost, write this line to it, as docs/operate/data-loss.md tells: ${line}`,
+    `topic ${cellTopic} holds no cell, but one has run here: ${trace}; to do: if the topic was lost, ` +
+      `${RECOVER_ADVICE}. If that cell's records are in ZooKeeper, stop all nodes and run vouch move-cell. ` +
+      `${FOR_ANOTHER_CELL}. A restore by hand (docs/operate/data-loss.md) needs this line: ${line}`,
   ]);
 }

@@ -8,6 +8,7 @@ import type { RuntimeLog } from "../../util/log.ts";
 import { mapConcurrently } from "../../util/map-concurrently.ts";
 import type { Assignment } from "../../task-log/task-log.ts";
 import type { OpenedTopic } from "./opened-topic.ts";
+import { RECOVER_ADVICE } from "../../util/recover-advice.ts";
 
 export class TopicIdentity {
   readonly #coordinator: Pick<Coordinator, "ensureTopic" | "replaceTopic">;
@@ -104,8 +105,8 @@ export class TopicIdentity {
 export function replacedText(topic: string, groupId: string, what: string): string {
   return (
     `topic ${topic} was deleted and created again (${what}): what this cell knows about its offsets is outdated. ` +
-    `To work on the new topic, stop all nodes, set the group's offsets to where to begin (kafka-consumer-groups.sh ` +
-    `--reset-offsets --group ${groupId} --topic ${topic}), and start them with a higher --dedup-epoch. But if the cell moved ` +
-    `to another Kafka cluster, copy its whole journal there instead, so that no task id is forgotten`
+    `To work on the new topic, ${RECOVER_ADVICE}. If the cell moved to another Kafka cluster, copy its whole journal ` +
+    `there instead. Only to forget the task ids of all topics: stop all nodes, set the group's offsets to where to begin ` +
+    `(kafka-consumer-groups.sh --reset-offsets --group ${groupId} --topic ${topic}), and start them with a higher --dedup-epoch`
   );
 }

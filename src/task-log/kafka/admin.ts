@@ -40,6 +40,7 @@ import {
 import { createClient, type KafkaClient, type KafkaTaskLogOptions } from "./client/client.ts";
 import { createCommand, isBusy, isUnknownTopic, toVouchError, withCode } from "./client/kafka-errors.ts";
 import {
+  byTopic,
   fetchCommits,
   committedOffsets,
   EARLIEST,
@@ -182,6 +183,18 @@ export class KafkaAdmin implements TaskAdmin {
     return this.#groupRequest(groupId, `asking for the commits of group ${groupId} failed`, async (cluster) =>
       fetchCommits(await findGroupCoordinator(cluster, groupId), groupId, needed),
     );
+  }
+
+  replaceCommits(groupId: string, commits: readonly PartitionCommit[]): Promise<void> {
+    const topics = byTopic(commits, ({ partition, position, metadata }) => ({
+      partition,
+      offset: String(position),
+      metadata,
+    }));
+    return this.#groupRequest(groupId, `setting the offsets of group ${groupId} failed`, async (cluster) => {
+      const coordinator = await findGroupCoordinator(cluster, groupId);
+      await coordinator.offsetCommit({ groupId, memberId: "", groupGenerationId: -1, topics });
+    });
   }
 
   groupMembers(groupId: string): Promise<GroupMembers> {

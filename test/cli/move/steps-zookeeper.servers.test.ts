@@ -7,19 +7,16 @@ import { nodeConfig } from "../../../src/config/node-config.ts";
 import { encodeStep } from "../../../src/coordinator/kafka/steps.ts";
 import { newCellOf } from "../../../src/node/backends.ts";
 import { refuseLostCell } from "../../../src/runtime/compatibility/lost-cell.ts";
-import type { Connection } from "../../../src/coordinator/zookeeper/connection-port.ts";
-import { realMachine } from "../../../src/coordinator/zookeeper/machine.ts";
-import type { Operation } from "../../../src/coordinator/zookeeper/requests.ts";
 import {
   exportFromZooKeeper,
   openZooKeeperCoordinator,
 } from "../../../src/coordinator/zookeeper/zookeeper-coordinator.ts";
 import { openEmbeddedTaskLog } from "../../../src/task-log/embedded/embedded-task-log.ts";
 import type { TaskLog } from "../../../src/task-log/task-log.ts";
-import { VouchError } from "../../../src/util/errors.ts";
 import { memberInfo } from "../../conformance/coordinator-spec.ts";
 import { valueOf, withClient } from "../../conformance/zookeeper-client.ts";
 import { sharedServers } from "../../support/cluster-servers.ts";
+import { serversDyingAfter } from "../../support/dying-command.ts";
 import { temporaryFolder } from "../../support/servers/processes.ts";
 
 const SESSION_MS = 30_000;
@@ -98,51 +95,8 @@ async function stoppedCell(stack: AsyncDisposableStack, partitions = 2) {
   };
 }
 
-/** Like `target`, but `replace` can put another function in the place of each method. */
-function intercepted<T extends object>(target: T, replace: (name: string, call: Method) => Method): T {
-  return new Proxy(target, {
-    get(_, name) {
-      const value: unknown = target[name as keyof T];
-      return typeof value === "function" ? replace(String(name), value.bind(target) as Method) : value;
-    },
-  });
-}
-
-type Method = (...values: unknown[]) => unknown;
-
-/** The command dies when its write number `last` has taken effect: it gets no response, and writes nothing more. */
 function dyingAfter(last: number, options: MoveOptions & { taskLog: TaskLog }): MoveOptions {
-  let writes = 0;
-  const write = async (send: () => unknown): Promise<unknown> => {
-    const result = writes < last ? await send() : null;
-    if (++writes >= last) throw new VouchError("closed", "killed");
-    return result;
-  };
-  const connect = (connection: Connection): Connection =>
-    intercepted(connection, (name, call) => (...values) => {
-      const isProbe = name === "multi" && (values[0] as Operation[]).every(({ type }) => type === "check");
-      return ["create", "setData", "multi"].includes(name) && !isProbe ? write(() => call(...values)) : call(...values);
-    });
-  const taskLog: MoveOptions["taskLog"] = {
-    admin: () =>
-      intercepted(options.taskLog.admin(), (name, call) =>
-        name === "createTopic" ? (...values) => write(() => call(...values)) : call,
-      ),
-    journal: (...names) =>
-      intercepted(options.taskLog.journal(...names), (name, call) => {
-        if (name !== "append") return call;
-        // Kafka can store only the first records of an append.
-        return async (records) => {
-          let end: unknown;
-          for (const record of records as Uint8Array[]) end = await write(() => call([record]));
-          return end;
-        };
-      }),
-  };
-  const machine: typeof realMachine = {
-    ...realMachine,
-    connect: (...values) => connect(realMachine.connect(...values)),
-  };
+  const { taskLog, machine } = serversDyingAfter(last, options.taskLog);
   return { ...options, taskLog, zookeeper: { ...options.zookeeper, machine } };
 }
 

@@ -2,7 +2,8 @@ import { expect, test } from "bun:test";
 import { describeTopicError } from "../../../src/coordinator/kafka/cell-topic.ts";
 import { toWriteError } from "../../../src/task-log/kafka/client/kafka-errors.ts";
 
-const RESTORE = "if the topic was deleted, stop all nodes, and restore it as docs/operate/data-loss.md tells";
+const RESTORE =
+  "if the topic was deleted, stop all nodes, and run vouch recover with their arguments, or restore it as docs/operate/data-loss.md tells";
 
 test.each([
   [{ type: "UNKNOWN_TOPIC_OR_PARTITION" }, RESTORE],

@@ -149,7 +149,7 @@ export class Owners {
         `takeover refused: committed offset ${report.position} is another cell's: either two cells share this consumer ` +
         `group, then give this one a group of its own (--kafka-group-id), but another group runs every task again, ` +
         `so another environment needs other topics too; or ZooKeeper's data of the cell was lost, or its ` +
-        `topic of --coordinator kafka, then stop all nodes, put its UUID and epoch back as docs/operate/data-loss.md tells, and start them`
+        `topic of --coordinator kafka, then stop all nodes, and run vouch recover (docs/operate/data-loss.md)`
       );
     }
     if (report.hadCommit && !report.ours && leader.ctx.topic(report.partitionId).startAt !== "committed") {

@@ -94,7 +94,7 @@ export function createLeaderLookup(cluster: Cluster): (topic: string, partition:
 export const EARLIEST = -2;
 export const LATEST = -1;
 
-function byTopic<P extends TopicPartition, T>(
+export function byTopic<P extends TopicPartition, T>(
   partitions: readonly P[],
   entryOf: (partition: P) => T,
 ): { readonly topic: string; readonly partitions: readonly T[] }[] {

@@ -1,0 +1,61 @@
+/**
+ * Writes what a plan says. No transaction spans Kafka and the coordinator, and the command can die at any point. So the
+ * write that makes nodes work again comes last: a topic's record with its new id, or the cell's records. Until then the
+ * nodes refuse as before, and a repeat finds the same loss. Each earlier write is harmless without the later ones.
+ */
+import { isDeepStrictEqual } from "node:util";
+import type { PartitionCommit } from "../../task-log/task-log.ts";
+import { VouchError } from "../../util/errors.ts";
+import type { Facts } from "./facts.ts";
+import { withPauses } from "./pauses.ts";
+import type { TopicsPlan } from "./plan-topics.ts";
+import type { Plan } from "./plan.ts";
+import { findRunningNodes, type Recovery } from "./read-facts.ts";
+import { runningRefusal } from "./refusal.ts";
+
+const STARTED_MEANWHILE = "a node has started during the recovery: stop all nodes, and repeat the command";
+
+export async function refuseWhileRunning(recovery: Recovery): Promise<void> {
+  const running = await findRunningNodes(recovery);
+  if (running.length > 0) throw runningRefusal(running);
+}
+
+/** @throws VouchError if a node runs, or a server fails */
+export async function carryOut(plan: Plan, facts: Facts, recovery: Recovery): Promise<void> {
+  // Reading a large journal takes minutes.
+  await refuseWhileRunning(recovery);
+  if (plan.kind === "topics") await renewTopics(plan, facts, recovery);
+  else {
+    await replaceCommits(plan.commits, recovery);
+    await recovery.store.restore(plan.records);
+  }
+  // Such a node may have read some records before their change, and others after it.
+  if ((await findRunningNodes(recovery)).length > 0) throw new VouchError("refused", STARTED_MEANWHILE);
+}
+
+async function replaceCommits(commits: readonly PartitionCommit[], { admin, config }: Recovery): Promise<void> {
+  if (commits.length > 0) await admin.replaceCommits!(config.kafkaGroupId, commits);
+}
+
+async function renewTopics(
+  { renewals, listBefore, list }: TopicsPlan,
+  facts: Facts,
+  recovery: Recovery,
+): Promise<void> {
+  await replaceCommits(
+    renewals.flatMap(({ commits }) => commits),
+    recovery,
+  );
+  const isDone = await recovery.store.visit(async (cell) => {
+    const paused = renewals.flatMap(({ entry, losesCancels }) => (losesCancels ? entry.topic : []));
+    if (paused.length > 0) await cell.changePauses((record) => withPauses(record, paused, facts));
+    // A leader without the topic's handler takes the generation from the list. Each node writes the list when it starts.
+    await cell.changeTopicList((now) => {
+      if (!isDeepStrictEqual(now, listBefore)) throw new VouchError("refused", STARTED_MEANWHILE);
+      return list;
+    });
+    for (const { entry, record } of renewals) await cell.replaceTopic(entry.topic, record);
+    return true;
+  });
+  if (isDone === null) throw new VouchError("unavailable", "the coordinator has lost the cell just now");
+}

@@ -1,0 +1,78 @@
+/** What `vouch recover` has read from the servers (`read-facts.ts`), and decides from (`plan.ts`). */
+import type { TaskType } from "../../api/task-type.ts";
+import type { NodeConfig } from "../../config/option-table.ts";
+import type { PausesRecord, TopicList, TopicRecord } from "../../coordinator/coordinator.ts";
+import type { GroupOffset, PartitionCommit } from "../../task-log/task-log.ts";
+
+export type Facts = KeptCellFacts | LostCellFacts;
+
+interface SharedFacts {
+  readonly config: Pick<
+    NodeConfig,
+    "cell" | "coordinator" | "kafkaGroupId" | "journalTopic" | "dedupEpoch" | "startAt"
+  >;
+  readonly operator: string;
+  readonly nowMs: number;
+  /** All commits of the group, in any topic. */
+  readonly commits: readonly PartitionCommit[];
+  /** The cell's topics, their `.later` topics and the journal, as far as they exist. */
+  readonly topics: ReadonlyMap<string, TopicFacts>;
+  /** What the coordinator has now. In a lost cell, these are usually none. */
+  readonly pauses: PausesRecord;
+}
+
+export interface TopicFacts {
+  /** Absent on brokers before Kafka 2.8. */
+  readonly id?: string | undefined;
+  readonly partitions: readonly GroupOffset[];
+}
+
+/** The coordinator has the cell. */
+export interface KeptCellFacts extends SharedFacts {
+  readonly kind: "kept";
+  readonly uuid: string;
+  readonly topicList: TopicList;
+  /** The coordinator's records of the listed topics and of the journal. */
+  readonly records: ReadonlyMap<string, TopicRecord>;
+  /** For each topic whose id has changed: the timestamp of the oldest record that the group has not passed. */
+  readonly oldestMs: ReadonlyMap<string, number>;
+}
+
+/** The coordinator has no cell, or an empty one that a refused node has left. */
+export interface LostCellFacts extends SharedFacts {
+  readonly kind: "lost";
+  readonly tasks: readonly DefinedTopic[];
+  readonly journal: JournalSummary;
+  /** The UUIDs of the other cells in ZooKeeper's root, by their folders. */
+  readonly neighbours: ReadonlyMap<string, string>;
+  /** For a cell of which no commit and no record of the journal has the UUID. */
+  readonly spareUuid: string;
+}
+
+export type DefinedTopic = Pick<
+  TaskType,
+  | "topic"
+  | "laterTopic"
+  | "deadTopic"
+  | "parkedTopic"
+  | "startAt"
+  | "check"
+  | "onUnknown"
+  | "onConflict"
+  | "effectSettleMs"
+  | "failuresOf"
+  | "relays"
+>;
+
+/** What the journal's records say about the cell that wrote them. Each field is absent if no record has it. */
+export interface JournalSummary {
+  readonly uuid?: string;
+  /** Kafka's id of the topic to which the newest such record was written. */
+  readonly topicId?: string;
+  readonly dedupEpoch?: number;
+  readonly newestMs?: number;
+  /** The topics with rows of the present dedup epoch. */
+  readonly topics: ReadonlySet<string>;
+  /** The offsets of the calls of `onFailed` that have a row, by `topic#partition`, in no order. */
+  readonly calls: ReadonlyMap<string, readonly number[]>;
+}

@@ -1,0 +1,192 @@
+/**
+ * Plans the records of a cell whose coordinator has lost them. They follow from what is left in Kafka:
+ *
+ *     the UUID            from the commits, or else from the journal
+ *     the epoch           from the clock, because no record need have the last one
+ *     the topics          from the task modules, with the generations of their commits
+ *     the watermarks      from the commits; without one, at the partition's first record
+ *
+ * Invariant: each partition with records gets a watermark. A partition with neither a commit nor a watermark looks new
+ * (R15c), and its finished tasks would run again. With the watermark, they are in doubt. For example, a partition has
+ * the offsets [100, 130) and no commit. It gets the watermark 100 and the grant end 130 (R15f), so the 30 tasks are in
+ * doubt, and those that are sent from now on are new.
+ */
+import { isUserDefined } from "../../api/task-type.ts";
+import { journalTopicOf } from "../../config/node-config.ts";
+import type { CellTopic, TopicRecord, WatermarkRecord } from "../../coordinator/coordinator.ts";
+import type { CellRecords } from "../../coordinator/record-store.ts";
+import { LATER_FROM, RECREATED_OFFSET_STEP } from "../../core/protocol/identity.ts";
+import { listCellCommits } from "../../runtime/compatibility/group-owner.ts";
+import { Shift } from "../../runtime/failure-calls/shift.ts";
+import { JOURNAL_RECORD_NAME } from "../../runtime/journal/journal-topic.ts";
+import type { GroupOffset, PartitionCommit } from "../../task-log/task-log.ts";
+import { carryOver, listDuePartitions, parseCommit } from "./commits.ts";
+import type { DefinedTopic, LostCellFacts } from "./facts.ts";
+import { epochAt, refuseUnclearLoss } from "./lost-cell-checks.ts";
+import { withPauses } from "./pauses.ts";
+
+export interface CellPlan {
+  readonly kind: "cell";
+  readonly records: CellRecords;
+  readonly commits: readonly PartitionCommit[];
+  /** No commit and no record of the journal has the cell's old UUID. */
+  readonly isUuidNew: boolean;
+  readonly topics: readonly RestoredTopic[];
+}
+
+export interface RestoredTopic {
+  readonly task: DefinedTopic;
+  /** How many records are in doubt, because their partitions have no commit. */
+  readonly inDoubt: number;
+  readonly isPaused: boolean;
+}
+
+interface TopicRecords extends RestoredTopic {
+  readonly entry: CellTopic;
+  readonly record: TopicRecord;
+  readonly starts: readonly PartitionStart[];
+  readonly commits: readonly PartitionCommit[];
+  /** How often this dead-letter topic was created again (`recreated-topics.ts`). */
+  readonly recreations: number;
+}
+
+interface PartitionStart {
+  /** `topic#partition`. */
+  readonly name: string;
+  readonly row: WatermarkRecord;
+  /** Only without a commit: the tasks from the watermark up to here are in doubt. */
+  readonly grantEnd?: number;
+}
+
+/** @throws VouchError "refused"; ConfigurationError if the options cannot be those of the cell */
+export function planCell(facts: LostCellFacts): CellPlan {
+  refuseUnclearLoss(facts);
+  const [newest] = listCellCommits(facts.commits);
+  const oldUuid = newest?.uuid ?? facts.journal.uuid;
+  const epoch = Math.max(newest?.epoch ?? 0, epochAt(facts.nowMs));
+  const topics = facts.tasks.map((task) => planTopic(facts, task));
+  const starts = topics.flatMap((topic) => topic.starts);
+  const grantEnds = starts.flatMap(({ name, grantEnd }) => (grantEnd === undefined ? [] : [[name, grantEnd] as const]));
+  // Only the number of a topic's earlier ids matters. The first is a part of each call's id, so it must be a new one.
+  const recreated = topics.flatMap(({ task: { topic }, recreations }) => {
+    const earlier = Array.from({ length: recreations }, (_, index) => `lost-${epoch}-${index}`);
+    return recreations === 0 ? [] : [[topic, [...earlier, facts.topics.get(topic)!.id!]] as const];
+  });
+  const paused = topics.flatMap(({ task, isPaused }) => (isPaused ? task.topic : []));
+  const records: CellRecords = {
+    uuid: oldUuid ?? facts.spareUuid,
+    epoch,
+    // The grant ends count only with a set of their own epoch. With an empty set, the first leader waits for the
+    // quarantine before it gives out a task in doubt (R15d).
+    inSync: { epoch, incarnations: [] },
+    watermarks: {
+      clean: false,
+      partitions: Object.fromEntries(starts.map(({ name, row }) => [name, row])),
+      ...(grantEnds.length > 0 && { grantEnds: { epoch, offsets: Object.fromEntries(grantEnds) } }),
+    },
+    topicList: { topics: topics.map(({ entry }) => entry), known: [], ...(recreated.length > 0 && { recreated }) },
+    pauses: withPauses(facts.pauses, paused, facts),
+    topics: new Map([
+      [JOURNAL_RECORD_NAME, planJournal(facts)],
+      ...topics.map(({ task, record }) => [task.topic, record] as const),
+    ]),
+  };
+  const commits = topics.flatMap((topic) => topic.commits);
+  return { kind: "cell", records, commits, isUuidNew: oldUuid === undefined, topics };
+}
+
+function planJournal({ config, topics }: LostCellFacts): TopicRecord {
+  const topicId = topics.get(journalTopicOf(config))?.id;
+  return {
+    generation: 1,
+    dedupEpoch: config.dedupEpoch,
+    startAt: "earliest",
+    ...(topicId !== undefined && { topicId }),
+  };
+}
+
+function planTopic(facts: LostCellFacts, task: DefinedTopic): TopicRecords {
+  const { topic, laterTopic, effectSettleMs, onConflict } = task;
+  const { dedupEpoch } = facts.config;
+  const found = facts.topics.get(topic);
+  const recreations = isUserDefined(task) ? 0 : countRecreations(facts, topic);
+  const partitions = (found?.partitions ?? []).map((offset) => new Shift(recreations).groupOffset(offset));
+  const due = listDuePartitions(facts.topics.get(laterTopic));
+
+  const before = Math.max(1, ...[...partitions, ...due].map((offset) => parseCommit(offset)?.topicGeneration ?? 0));
+  // A topic without any commit may have been created again too, so that old positions mean other tasks.
+  const mayBeNew = isUserDefined(task) && partitions.every(({ committed }) => committed === null);
+  const generation = before + Number(mayBeNew);
+
+  const planStart = (name: string, offset: GroupOffset, rowGeneration: number): PartitionStart[] => {
+    const row = (from: number, watermark: number): WatermarkRecord => [from, watermark, dedupEpoch, -1, rowGeneration];
+    const commit = parseCommit(offset);
+    if (commit === null) {
+      const first = findFirstUnfinished(offset, facts.journal.calls.get(name) ?? []);
+      return offset.logStart === offset.logEnd ? [] : [{ name, row: row(first, first), grantEnd: offset.logEnd }];
+    }
+    // The commit says all. The watermark is for the case that it expires before a node starts.
+    const { from, position } = commit;
+    const isCurrent = commit.dedupEpoch === dedupEpoch && commit.topicGeneration === before;
+    return isCurrent && from >= 0 && from <= position ? [{ name, row: row(from, position) }] : [];
+  };
+  const starts = [
+    ...partitions.flatMap((offset) => planStart(`${topic}#${offset.partition}`, offset, generation)),
+    ...due.flatMap((offset) => planStart(`${topic}#${LATER_FROM + offset.partition}`, offset, 1)),
+  ];
+  const inDoubt = starts.reduce((sum, { row: [, watermark], grantEnd = watermark }) => sum + grantEnd - watermark, 0);
+
+  // Every record has a commit or a watermark now, so any `startAt` reads on from there. "latest" would skip what is sent
+  // to an empty partition until a node starts, but not with an empty list of offsets.
+  const asked = task.startAt ?? facts.config.startAt;
+  const startAt = asked === "wait" ? "earliest" : asked;
+  const identity = isUserDefined(task) &&
+    found?.id !== undefined && { topicId: found.id, partitions: partitions.length };
+  const sizes = { partitions: partitions.length, laterPartitions: due.length };
+  return {
+    task,
+    inDoubt,
+    isPaused: isUserDefined(task) || inDoubt > 0,
+    entry: {
+      topic,
+      laterTopic,
+      generation,
+      laterGeneration: 1,
+      startAt,
+      ...sizes,
+      effectSettleMs,
+      onConflict,
+      version: 1,
+    },
+    record: { generation, dedupEpoch, startAt, ...(startAt === "latest" && { startOffsets: [] }), ...identity },
+    starts,
+    commits: carryOver(laterTopic, due, before, generation),
+    recreations,
+  };
+}
+
+/** The nodes add 10^12 to the offsets of a dead-letter topic each time that it is created again. */
+function countRecreations({ topics, journal }: LostCellFacts, topic: string): number {
+  const found = topics.get(topic);
+  if (found?.id === undefined) return 0;
+  const highest = found.partitions.map((offset) => {
+    const calls = journal.calls.get(`${topic}#${offset.partition}`) ?? [];
+    return calls.reduce((a, b) => Math.max(a, b), parseCommit(offset)?.from ?? 0);
+  });
+  return Math.floor(Math.max(0, ...highest) / RECREATED_OFFSET_STEP);
+}
+
+/**
+ * A call of `onFailed` has no id and no check, so each one in doubt is made again. Only for these, the journal's rows
+ * replace the commit: with rows for 4, 5 and 7, the calls go on at 6. The dead letters before 4 are from before
+ * `onFailed` was added, or their rows have expired. Rows beyond the log's end are of a deleted topic.
+ *
+ * Tasks get no such shortcut. If their topic was created again or mirrored, it would skip tasks that never ran.
+ */
+function findFirstUnfinished({ logStart, logEnd }: GroupOffset, calls: readonly number[]): number {
+  const finished = new Set(calls.filter((offset) => offset >= logStart));
+  if (finished.size === 0 || calls.some((offset) => offset >= logEnd)) return logStart;
+  let first = finished.values().reduce((a, b) => Math.min(a, b));
+  while (finished.has(first)) first++;
+  return first;
+}

@@ -1,0 +1,126 @@
+/** Reads from Kafka and the coordinator all that `plan.ts` needs. It changes no record of the cell. */
+import { randomBytes } from "node:crypto";
+import { isUserDefined } from "../../api/task-type.ts";
+import { journalTopicOf } from "../../config/node-config.ts";
+import type { TopicRecord } from "../../coordinator/coordinator.ts";
+import { INITIAL_PAUSES } from "../../coordinator/records.ts";
+import { refuseNewerCommits } from "../../runtime/compatibility/upgrade.ts";
+import { JOURNAL_RECORD_NAME, refuseForeignJournal } from "../../runtime/journal/journal-topic.ts";
+import { PartitionReader } from "../../task-log/partition-reader.ts";
+import { TASKS_POOL } from "../../task-log/task-log.ts";
+import { VouchError } from "../../util/errors.ts";
+import { mapConcurrently } from "../../util/map-concurrently.ts";
+import type { CellStore, Servers } from "./cell-store.ts";
+import type { DefinedTopic, Facts, JournalSummary, KeptCellFacts, LostCellFacts, TopicFacts } from "./facts.ts";
+import { EMPTY_SUMMARY, summarizeJournal } from "./journal-summary.ts";
+import { findStart, isRecreated } from "./plan-topics.ts";
+
+type Shared = "config" | "operator" | "nowMs" | "commits";
+
+export interface Recovery extends Servers {
+  readonly store: CellStore;
+  readonly tasks: readonly DefinedTopic[];
+  readonly operator: string;
+}
+
+/** Says where nodes are listed; empty if the cell is stopped. A node that is cut off from one is still in the other. */
+export async function findRunningNodes({ config, admin, store }: Recovery): Promise<readonly string[]> {
+  const group = config.kafkaGroupId;
+  const members = (await admin.groupMembers?.(group))?.clientIds ?? [];
+  if (members.length > 0) return members.toSorted().map((clientId) => `group ${group} lists ${clientId}`);
+  return (await store.listNodes()).map((nodeId) => `the coordinator lists ${nodeId}`);
+}
+
+export async function readFacts(recovery: Recovery): Promise<Facts> {
+  const { config, admin, store, operator } = recovery;
+  const commits = await admin.groupCommits(config.kafkaGroupId);
+  refuseNewerCommits(commits);
+  const uuid = await store.readUuid();
+  const own = uuid === null ? await readLostCell(recovery) : await readKeptCell(recovery, uuid);
+  return { ...own, config, operator, commits, nowMs: Date.now() };
+}
+
+async function readKeptCell(recovery: Recovery, uuid: string): Promise<Omit<KeptCellFacts, Shared>> {
+  const records = new Map<string, TopicRecord>();
+  const stored = await recovery.store.visit(async (cell) => {
+    const topicList = await cell.readTopicList();
+    for (const name of [JOURNAL_RECORD_NAME, ...topicList.topics.map(({ topic }) => topic)]) {
+      const record = await cell.readTopic(name);
+      if (record !== null) records.set(name, record);
+    }
+    return { topicList, pauses: await cell.readPauses() };
+  });
+  if (stored === null) throw new VouchError("unavailable", "the coordinator has lost the cell just now");
+  const topics = await readTopics(
+    recovery,
+    stored.topicList.topics.flatMap(({ topic, laterTopic }) => [topic, laterTopic]),
+  );
+  const oldestMs = new Map<string, number>();
+  for (const [name, record] of records) {
+    if (!isRecreated(record, topics.get(name))) continue;
+    const atMs = await readOldestTime(recovery, name, topics.get(name)!, record);
+    if (Number.isFinite(atMs)) oldestMs.set(name, atMs);
+  }
+  return { kind: "kept", uuid, ...stored, records, topics, oldestMs };
+}
+
+async function readLostCell(recovery: Recovery): Promise<Omit<LostCellFacts, Shared>> {
+  const { store, tasks } = recovery;
+  await store.refuseRestore();
+  const journal = await readJournal(recovery);
+  const names = [...tasks.flatMap(({ topic, laterTopic }) => [topic, laterTopic]), ...journal.topics];
+  return {
+    kind: "lost",
+    tasks,
+    journal,
+    topics: await readTopics(recovery, names),
+    pauses: (await store.visit((cell) => cell.readPauses())) ?? INITIAL_PAUSES,
+    neighbours: await store.readNeighbours(),
+    spareUuid: randomBytes(16).toString("hex"),
+  };
+}
+
+async function readJournal({ config, admin, taskLog, tasks }: Recovery): Promise<JournalSummary> {
+  const { kafkaGroupId: group, dedupEpoch, journalIds } = config;
+  const name = journalTopicOf(config);
+  if ((await admin.describeTopic(name)) === null) return EMPTY_SUMMARY;
+  await using stack = new AsyncDisposableStack();
+  const topic = stack.adopt(taskLog.journal(name), (opened) => opened.close());
+  await refuseForeignJournal({ topic, name, group, dedupEpoch, journalIds });
+  const callTopics = new Set(tasks.flatMap((task) => (isUserDefined(task) ? [] : task.topic)));
+  return await summarizeJournal({ name, topic }, { group, dedupEpoch, callTopics });
+}
+
+/** Returns those of these topics that exist, and the journal. */
+async function readTopics(
+  { config, admin, taskLog }: Servers,
+  names: readonly string[],
+): Promise<Map<string, TopicFacts>> {
+  const found = new Map<string, TopicFacts>();
+  await mapConcurrently([...new Set([journalTopicOf(config), ...names])], async (name) => {
+    if ((await admin.describeTopic(name)) === null) return;
+    await using stack = new AsyncDisposableStack();
+    const topic = stack.adopt(taskLog.journal(name, TASKS_POOL), (opened) => opened.close());
+    const partitions = await admin.groupOffsets(config.kafkaGroupId, name);
+    found.set(name, { id: (await topic.ends()).topicId, partitions });
+  });
+  return found;
+}
+
+/** The lowest timestamp among the first records that the cell will read in each partition; Infinity without any. */
+async function readOldestTime(
+  { taskLog }: Servers,
+  name: string,
+  found: TopicFacts,
+  before: TopicRecord,
+): Promise<number> {
+  await using stack = new AsyncDisposableStack();
+  const topic = stack.adopt(taskLog.journal(name, TASKS_POOL), (opened) => opened.close());
+  const times = await mapConcurrently(found.partitions, async (offset) => {
+    const reader = new PartitionReader({ name, topic }, offset.partition, { mayEndEarly: true });
+    for await (const { records } of reader.readRange(findStart(offset, before), offset.logEnd))
+      if (records[0] !== undefined) return records[0].timestampMs;
+    return Infinity;
+  });
+  return Math.min(...times.filter((atMs) => atMs > 0));
+}

@@ -1,0 +1,16 @@
+/** `vouch recover` on real servers. Each loss has one coordinator here, and the other in `more-losses.long.test.ts`. */
+import { test } from "bun:test";
+import { lostRecords, recreatedTopic } from "./stories.ts";
+
+test.concurrent(
+  "a topic is created again: its new tasks and the old delayed ones run once, and all ids stay known",
+  () => recreatedTopic("kafka"),
+);
+
+test.concurrent("ZooKeeper loses the cell: it goes on from its commits", () =>
+  lostRecords("zookeeper", { offsets: "kept" }),
+);
+
+test.concurrent("the cell's topic and the group's offsets are lost: no finished task runs again", () =>
+  lostRecords("kafka", { offsets: "lost" }),
+);
