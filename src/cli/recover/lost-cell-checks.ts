@@ -86,9 +86,8 @@ function refuseForgottenTopics({ tasks, commits, journal, topics }: LostCellFact
     ...listCellCommits(commits).map(({ topic }) => topic),
     ...journal.topics.values().filter((topic) => topics.has(topic)),
   ]);
-  const forgotten = [...used.difference(known)].filter(
-    (topic) => !used.has(topic.replace(/\.later$/, "")) || !topic.endsWith(".later"),
-  );
+  const laterTopics = new Set(used.values().map((topic) => `${topic}.later`));
+  const forgotten = [...used.difference(known).difference(laterTopics)];
   if (tasks.length > 0 && forgotten.length === 0) return;
   const what = forgotten.length === 0 ? "none" : `no definition of ${forgotten.toSorted().join(", ")}`;
   throw new ConfigurationError([

@@ -32,7 +32,8 @@ function describeRenewal(
     count > 0 &&
       "If the topic was restored from a backup, its tasks without a remembered id would RUN AGAIN. Then first set the " +
         `offsets past them: kafka-consumer-groups.sh --reset-offsets --group ${group} --topic ${topic}`,
-    "The cell keeps the task ids of all topics, and the delayed, dead and parked tasks.",
+    "The cell keeps the task ids of all topics, and the delayed, dead and parked tasks. Tasks that still waited in " +
+      "the old topic are gone with it.",
     losesCancels && `It begins paused, because its pending cancels end. Repeat them, then: vouch resume ${topic}`,
   ];
   return [`Topic ${topic} was deleted and created again.`, ...bullets(lines)];

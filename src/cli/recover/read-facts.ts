@@ -8,12 +8,16 @@ import { refuseNewerCommits } from "../../runtime/compatibility/upgrade.ts";
 import { JOURNAL_RECORD_NAME, refuseForeignJournal } from "../../runtime/journal/journal-topic.ts";
 import { PartitionReader } from "../../task-log/partition-reader.ts";
 import { TASKS_POOL } from "../../task-log/task-log.ts";
+import { counted } from "../../text/words.ts";
 import { VouchError } from "../../util/errors.ts";
 import { mapConcurrently } from "../../util/map-concurrently.ts";
 import type { CellStore, Servers } from "./cell-store.ts";
 import type { DefinedTopic, Facts, JournalSummary, KeptCellFacts, LostCellFacts, TopicFacts } from "./facts.ts";
 import { EMPTY_SUMMARY, summarizeJournal } from "./journal-summary.ts";
 import { findStart, isRecreated } from "./plan-topics.ts";
+
+/** A longer journal takes a while to read. */
+const SILENT_RECORDS_MAX = 10_000;
 
 type Shared = "config" | "operator" | "nowMs" | "commits";
 
@@ -80,13 +84,15 @@ async function readLostCell(recovery: Recovery): Promise<Omit<LostCellFacts, Sha
   };
 }
 
-async function readJournal({ config, admin, taskLog, tasks }: Recovery): Promise<JournalSummary> {
+async function readJournal({ config, admin, taskLog, tasks, onWarning }: Recovery): Promise<JournalSummary> {
   const { kafkaGroupId: group, dedupEpoch, journalIds } = config;
   const name = journalTopicOf(config);
   if ((await admin.describeTopic(name)) === null) return EMPTY_SUMMARY;
   await using stack = new AsyncDisposableStack();
   const topic = stack.adopt(taskLog.journal(name), (opened) => opened.close());
-  await refuseForeignJournal({ topic, name, group, dedupEpoch, journalIds });
+  const { ends } = await refuseForeignJournal({ topic, name, group, dedupEpoch, journalIds });
+  const count = ends.logEnd - ends.logStart;
+  if (count > SILENT_RECORDS_MAX) onWarning(`reading the ${counted(count, "record")} of the journal ${name}`);
   const callTopics = new Set(tasks.flatMap((task) => (isUserDefined(task) ? [] : task.topic)));
   return await summarizeJournal({ name, topic }, { group, dedupEpoch, callTopics });
 }

@@ -114,15 +114,15 @@ export const ALARMS: Readonly<Record<AlarmName, AlarmDescription>> = {
   "takeover-refused": {
     level: "error",
     headline: "{subjects} stopped: the group's offset is not this cell's",
-    advice: `Give the cell a consumer group of its own, or set startAt: "committed". ${OTHER_GROUP_WARNING}.`,
+    advice:
+      "If the coordinator has lost its data, stop all nodes and run vouch recover. Otherwise " +
+      `give the cell a consumer group of its own, or set startAt: "committed". ${OTHER_GROUP_WARNING}.`,
     cause: "The group's offset is another program's or another cell's, so the partition stops.",
     messages: [
       "`… stopped: takeover refused: the group has committed offset …, which is not Vouch's; …`",
       "`… stopped: takeover refused: committed offset … is another cell's: either two cells share this consumer group, …; or ZooKeeper's data of the cell was lost, …`",
     ],
-    moreAdvice:
-      "For `startAt`, first stop the other program and all nodes. If the coordinator has lost its data, run " +
-      "[`vouch recover`](../operate/data-loss.md#vouch-recover) instead.",
+    moreAdvice: "For `startAt`, first stop the other program and all nodes.",
   },
   "position-below-from": {
     level: "error",

@@ -147,9 +147,10 @@ export class Owners {
       // Another cell may have run some of these tasks. This cell would run them again without a check.
       return (
         `takeover refused: committed offset ${report.position} is another cell's: either two cells share this consumer ` +
-        `group, then give this one a group of its own (--kafka-group-id), but another group runs every task again, ` +
-        `so another environment needs other topics too; or ZooKeeper's data of the cell was lost, or its ` +
-        `topic of --coordinator kafka, then stop all nodes, and run vouch recover (docs/operate/data-loss.md)`
+        `group, which each needs alone; or ZooKeeper's data of the cell was lost, or its topic of --coordinator kafka. ` +
+        `After a loss, stop all nodes, and run vouch recover (docs/operate/data-loss.md). Otherwise give this cell a ` +
+        `group of its own (--kafka-group-id), but another group runs every task again, so another environment needs ` +
+        `other topics too`
       );
     }
     if (report.hadCommit && !report.ours && leader.ctx.topic(report.partitionId).startAt !== "committed") {
