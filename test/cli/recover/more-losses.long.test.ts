@@ -2,7 +2,6 @@
 import { expect, test } from "bun:test";
 import { FailedForGood } from "../../../src/api/outcome-errors.ts";
 import { outboxRelay } from "../../../src/adapters/postgres/index.ts";
-import { PartitionReader } from "../../../src/task-log/partition-reader.ts";
 import { newDatabase } from "../../adapters/outbox/support.ts";
 import { listAnonymousAccess, treeOf, withClient } from "../../conformance/zookeeper-client.ts";
 import { deleteRecordsBelow } from "../../support/foreign-client.ts";
@@ -81,13 +80,9 @@ test.concurrent.each(KINDS)("with %s, a wrong group and a mirrored cluster are r
 
   // A mirror's topics have the same names and records, and other ids.
   for (const name of [cell.orders, `${cell.name}.journal`]) {
-    const topic = stack.adopt(cell.log.journal(name), (opened) => opened.close());
-    const parts = new PartitionReader({ name, topic }).readRange(0, (await topic.ends()).logEnd);
-    const copies = await Array.fromAsync(parts, ({ records }) =>
-      records.map(({ value }) => ({ value: Buffer.from(value!) })),
-    );
+    const copies = (await cell.readValues(name)).map((value) => ({ value }));
     await cell.recreate(name);
-    await cell.log.producer().send(name, copies.flat());
+    await cell.log.producer().send(name, copies);
   }
   const asMirror = refused(3, /its id was .* "Moving to another Kafka cluster"/);
   expect(await cell.recover("--yes")).toMatchObject(asMirror);
@@ -191,4 +186,26 @@ test.concurrent("the cell still owns its outbox after it has lost its records an
   await cell.hasRun(["meanwhile"]);
   await cell.committed();
   expect([cell.ran, cell.alarms().includes("outbox")]).toEqual([["before", "meanwhile"], false]);
+});
+
+test.concurrent("without offsets and without a check, each task has run once or is parked", async () => {
+  await using stack = new AsyncDisposableStack();
+  const cell = await newCell(stack, "kafka");
+  const node = await cell.start(3_600_000);
+  await cell.send(cell.orders, ["delayed", "plain-delayed"], Date.now());
+  await cell.send(cell.orders, ["done", "plain-done"]);
+  await cell.committed();
+  await cell.stop(node);
+  await cell.loseRecords();
+  await cell.loseOffsets();
+  await cell.send(cell.orders, ["new", "plain-new"]);
+  expect((await cell.recover("--yes")).out).toContain("are PARKED");
+  await resumeAndStart(cell);
+  await cell.committed();
+  await cell.dueTasksEnded(2);
+  const parked = (await cell.readValues(`${cell.orders}.parked`)).map((value) => JSON.parse(String(value)));
+  expect([cell.ran.toSorted(), [...new Set(parked)].toSorted()]).toEqual([
+    ["done", "plain-done"],
+    ["delayed", "new", "plain-delayed", "plain-done", "plain-new"],
+  ]);
 });

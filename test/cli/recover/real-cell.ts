@@ -8,6 +8,7 @@ import type { NodeConfig } from "../../../src/config/option-table.ts";
 import type { Credentials } from "../../../src/coordinator/zookeeper/connection-port.ts";
 import { type RunningNode, runtimeOptions, startWithApps } from "../../../src/node/node.ts";
 import { openKafkaTaskLog } from "../../../src/task-log/kafka/index.ts";
+import { PartitionReader } from "../../../src/task-log/partition-reader.ts";
 import { resolveTasks } from "../../../src/task-types/resolve.ts";
 import { createLogger } from "../../../src/util/log.ts";
 import { treeOf, valueOf, withClient } from "../../conformance/zookeeper-client.ts";
@@ -50,9 +51,9 @@ export async function newCell(stack: AsyncDisposableStack, kind: Kind, options: 
   const definitions = [orders, mails].map((topic) => ({
     topic,
     onUnknown: "park",
-    execute: (({ payload }, { fencingToken }) => {
+    execute: (({ payload }, { token }) => {
       ran.push(payload as string);
-      tokens.push(fencingToken);
+      tokens.push(token);
     }) satisfies TaskDefinition["execute"],
     ...options.definition,
   }));
@@ -152,6 +153,16 @@ export async function newCell(stack: AsyncDisposableStack, kind: Kind, options: 
         const offsets = await Promise.all(topics.map((topic) => admin.groupOffsets(name, topic)));
         return offsets.flat().every(({ committed, logEnd }) => committed === logEnd);
       }),
+    dueTasksEnded: (count: number): Promise<void> =>
+      until("the delayed tasks", async () => {
+        const [, ...due] = await admin.groupOffsets(name, `${orders}.later`);
+        return due.reduce((sum, { committed }) => sum + (committed ?? 0), 0) >= count;
+      }),
+    async readValues(topicName: string): Promise<Buffer[]> {
+      const topic = stack.adopt(log.journal(topicName), (opened) => opened.close());
+      const parts = new PartitionReader({ name: topicName, topic }).readRange(0, (await topic.ends()).logEnd);
+      return (await Array.fromAsync(parts, ({ records }) => records.map(({ value }) => Buffer.from(value!)))).flat();
+    },
     hasRun: (names: readonly string[]): Promise<void> =>
       until(`the runs of ${names.join()}`, () => names.every((task) => ran.includes(task))),
     async recreate(topic: string, partitions = 1): Promise<void> {

@@ -43,11 +43,7 @@ async function expectEachOnce(cell: RealCell, before: Awaited<ReturnType<typeof 
   await cell.send(cell.mails, [...withId(before.mails), "last-mail"]);
   const all = [...before.delayed, ...before.orders, ...before.mails, ...more, "last-order", "last-mail"];
   await cell.committed();
-  await cell.until("the delayed tasks", async () => {
-    const [, ...due] = await cell.admin.groupOffsets(cell.name, `${cell.orders}.later`);
-    const ended = due.reduce((sum, { committed }) => sum + (committed ?? 0), 0);
-    return ended >= before.delayed.length;
-  });
+  await cell.dueTasksEnded(before.delayed.length);
   expect(cell.ran.toSorted()).toEqual(all.toSorted());
   const newestBefore = before.tokens.map(String).toSorted().at(-1)!;
   expect(cell.tokens.map(String).filter((token) => token <= newestBefore)).toEqual([]);
