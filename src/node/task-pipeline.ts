@@ -121,7 +121,7 @@ export function createTaskPipeline(
     name: options.journalTopic,
     lost,
     remember: options.remember,
-    clusterUuid: settings.clusterUuid,
+    identity: { clusterUuid: settings.clusterUuid, firstIdOf: (topic) => identity.firstIdOf(topic) },
     head: {
       group,
       dedupEpoch,

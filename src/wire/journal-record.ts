@@ -66,15 +66,16 @@ export interface JournalHead {
   readonly boot?: string;
   /** Set if the journal lost this record and a node wrote it again: the offset that the record had before. */
   readonly formerOffset?: number;
-  /** Only in the first rows of a process, in checkpoints and in shutdown markers. Releases before 0.9.0 write none. */
-  readonly identity?: JournalIdentity;
+  /** Only in some records (`identity-stamps.ts`), and in shutdown markers. Releases before 0.9.0 write none. */
+  readonly identity?: JournalIdentity | undefined;
 }
 
 /**
- * The cell's UUID, and Kafka's id of the journal ("" if it has none). If the coordinator has lost them, `vouch recover`
- * finds them here. Another topic id shows that the journal is a copy.
+ * For `vouch recover`: the cell's UUID, Kafka's id of the journal, and Kafka's ids of the topics that this node's rows
+ * are about from here on. An id is "" if it is not known.
  */
-export type JournalIdentity = readonly [uuid: string, topicId: string];
+export type JournalIdentity = readonly [uuid: string, journalId: string, topics: readonly TopicAndId[]];
+type TopicAndId = readonly [topic: string, id: string];
 
 /** Where a starting node must begin to read the journal, to rebuild the dedup window of the record's writer (J12). */
 export interface WindowStart {
@@ -395,7 +396,9 @@ function parseRecord(record: Readonly<Record<string, unknown>>): DecodedRecord |
 }
 
 function isIdentity(value: unknown): value is JournalIdentity {
-  return Array.isArray(value) && typeof value[0] === "string" && typeof value[1] === "string";
+  const isPair = (each: unknown): each is unknown[] =>
+    Array.isArray(each) && typeof each[0] === "string" && typeof each[1] === "string";
+  return isPair(value) && Array.isArray(value[2]) && value[2].every(isPair);
 }
 
 function isShutdownMarker(value: unknown): value is ShutdownMarker {

@@ -75,4 +75,6 @@ export interface JournalSummary {
   readonly topics: ReadonlySet<string>;
   /** The offsets of the calls of `onFailed` that have a row, by `topic#partition`, in no order. */
   readonly calls: ReadonlyMap<string, readonly number[]>;
+  /** For partitions without a commit, by `topic#partition`: each record below this offset has a final row. */
+  readonly finishedBelow: ReadonlyMap<string, number>;
 }

@@ -1,49 +1,95 @@
-/** Reads the whole journal for `vouch recover`, because a topic's last row can be anywhere in it. */
+/** Reads the whole journal for `vouch recover`, because a topic's first and last rows can be anywhere in it. */
+import { isUserDefined } from "../../api/task-type.ts";
 import { LATER_FROM } from "../../core/protocol/identity.ts";
 import { offsetAt } from "../../core/protocol/offsets.ts";
 import { type NamedLog, PartitionReader } from "../../task-log/partition-reader.ts";
-import { type DecodedRecord, readJournalRecord } from "../../wire/journal-record.ts";
+import { type DecodedRecord, type NamedRows, readJournalRecord } from "../../wire/journal-record.ts";
 import { unpackRecords } from "../../wire/journal-snapshot.ts";
-import type { JournalSummary } from "./facts.ts";
+import type { DefinedTopic, JournalSummary, TopicFacts } from "./facts.ts";
+import { FinishedPrefix } from "./finished-prefix.ts";
 
 export interface SummaryOptions {
   readonly group: string;
   readonly dedupEpoch: number;
-  /** The dead-letter topics whose records are calls of `onFailed`. */
-  readonly callTopics: ReadonlySet<string>;
+  readonly tasks: readonly Pick<DefinedTopic, "topic" | "laterTopic" | "failuresOf">[];
+  /** Their topics and `.later` topics, as Kafka has them now. */
+  readonly topics: ReadonlyMap<string, TopicFacts>;
 }
 
-export const EMPTY_SUMMARY: JournalSummary = { topics: new Set(), calls: new Map() };
+export const EMPTY_SUMMARY: JournalSummary = { topics: new Set(), calls: new Map(), finishedBelow: new Map() };
 
 const UUID = /^[0-9a-f]{32}$/;
 
 /** @throws VouchError if the journal cannot be read, or a later release has written to it */
 export async function summarizeJournal(journal: NamedLog, options: SummaryOptions): Promise<JournalSummary> {
-  const topics = new Set<string>();
-  const calls = new Map<string, number[]>();
-  const newest: { uuid?: string; topicId?: string; dedupEpoch?: number; newestMs?: number } = {};
-  const addRows = (record: DecodedRecord | null): void => {
-    if (record?.dedupEpoch !== options.dedupEpoch) return;
-    for (const { topic, partition, offsets } of record.rows) {
-      topics.add(topic);
-      if (!options.callTopics.has(topic) || partition >= LATER_FROM) continue;
-      const list = calls.getOrInsert(`${topic}#${partition}`, []);
-      for (let i = 0; i < offsets.count; i++) list.push(offsetAt(offsets, i));
-    }
-  };
+  const summary = new SummaryBuilder(options);
   const { logStart, logEnd } = await journal.topic.ends();
   for await (const { records } of new PartitionReader(journal).readRange(logStart, logEnd))
     for (const { value } of records) {
       const record = readJournalRecord(value);
-      if (record?.group !== options.group) continue;
-      const { identity: [uuid = "", topicId = record.list?.topicId ?? ""] = [], snapshot } = record;
-      if (UUID.test(uuid)) newest.uuid = uuid;
-      if (topicId !== "") newest.topicId = topicId;
-      newest.dedupEpoch = Math.max(newest.dedupEpoch ?? 0, record.dedupEpoch);
-      newest.newestMs = record.atMs;
-      addRows(record);
-      if (snapshot !== undefined && "records" in snapshot)
-        for (const [, old] of unpackRecords(snapshot.records) ?? []) addRows(readJournalRecord(old));
+      if (record?.group === options.group) summary.add(record);
     }
-  return { ...newest, topics, calls };
+  return summary.build();
+}
+
+class SummaryBuilder {
+  readonly #options: SummaryOptions;
+  readonly #tasks: ReadonlyMap<string, SummaryOptions["tasks"][number]>;
+  readonly #newest: { uuid?: string; topicId?: string; dedupEpoch?: number; newestMs?: number } = {};
+  readonly #topics = new Set<string>();
+  readonly #calls = new Map<string, number[]>();
+  readonly #prefixes = new Map<string, FinishedPrefix>();
+  /** By node and topic: the topic id that the node's rows mean (`identity-stamps.ts`). */
+  readonly #meantIds = new Map<string, string>();
+
+  constructor(options: SummaryOptions) {
+    this.#options = options;
+    this.#tasks = new Map(options.tasks.map((task) => [task.topic, task]));
+  }
+
+  add(record: DecodedRecord): void {
+    const { identity, list, node, snapshot } = record;
+    const [uuid = "", topicId = list?.topicId ?? "", ids = []] = identity ?? [];
+    if (UUID.test(uuid)) this.#newest.uuid = uuid;
+    if (topicId !== "") this.#newest.topicId = topicId;
+    this.#newest.dedupEpoch = Math.max(this.#newest.dedupEpoch ?? 0, record.dedupEpoch);
+    this.#newest.newestMs = record.atMs;
+    for (const [topic, id] of ids) this.#meantIds.set(`${node}/${topic}`, id);
+    for (const rows of this.#rowsOf(record)) {
+      this.#noteTopic(rows);
+      this.#extendPrefix(rows, node);
+    }
+    // Nothing says which topic id the old rows in a snapshot mean.
+    if (snapshot !== undefined && "records" in snapshot)
+      for (const [, old] of unpackRecords(snapshot.records) ?? [])
+        for (const rows of this.#rowsOf(readJournalRecord(old))) this.#noteTopic(rows);
+  }
+
+  build(): JournalSummary {
+    const finishedBelow = new Map(this.#prefixes.entries().map(([name, { end }]) => [name, end]));
+    return { ...this.#newest, topics: this.#topics, calls: this.#calls, finishedBelow };
+  }
+
+  #rowsOf(record: DecodedRecord | null): readonly NamedRows[] {
+    return record?.dedupEpoch === this.#options.dedupEpoch ? record.rows : [];
+  }
+
+  #noteTopic({ topic, partition, offsets }: NamedRows): void {
+    this.#topics.add(topic);
+    if (isUserDefined(this.#tasks.get(topic) ?? {}) || partition >= LATER_FROM) return;
+    const calls = this.#calls.getOrInsert(`${topic}#${partition}`, []);
+    for (let i = 0; i < offsets.count; i++) calls.push(offsetAt(offsets, i));
+  }
+
+  /** Only rows about the very topic that Kafka has now count. Those of an earlier one would skip tasks. */
+  #extendPrefix(rows: NamedRows, node: string): void {
+    const { topic, partition } = rows;
+    const isLater = partition >= LATER_FROM;
+    const name = isLater ? (this.#tasks.get(topic)?.laterTopic ?? "") : topic;
+    const found = this.#options.topics.get(name);
+    const offset = found?.partitions[isLater ? partition - LATER_FROM : partition];
+    if (offset?.committed !== null || found?.id === undefined || found.id !== this.#meantIds.get(`${node}/${name}`))
+      return;
+    this.#prefixes.getOrInsertComputed(`${topic}#${partition}`, () => new FinishedPrefix(offset.logStart)).add(rows);
+  }
 }

@@ -4,12 +4,12 @@
  *     the UUID            from the commits, or else from the journal
  *     the epoch           from the clock, because no record need have the last one
  *     the topics          from the task modules, with the generations of their commits
- *     the watermarks      from the commits; without one, at the partition's first record
+ *     the watermarks      from the commits; without one, from the journal's rows, or else at the first record
  *
  * Invariant: each partition with records gets a watermark. A partition with neither a commit nor a watermark looks new
  * (R15c), and its finished tasks would run again. With the watermark, they are in doubt. For example, a partition has
- * the offsets [100, 130) and no commit. It gets the watermark 100 and the grant end 130 (R15f), so the 30 tasks are in
- * doubt, and those that are sent from now on are new.
+ * the offsets [100, 130), no commit, and rows up to 109. It gets the watermark 110 and the grant end 130 (R15f), so 20
+ * tasks are in doubt, and those that are sent from now on are new.
  */
 import { isUserDefined } from "../../api/task-type.ts";
 import { journalTopicOf } from "../../config/node-config.ts";
@@ -21,7 +21,7 @@ import { Shift } from "../../runtime/failure-calls/shift.ts";
 import { JOURNAL_RECORD_NAME } from "../../runtime/journal/journal-topic.ts";
 import type { GroupOffset, PartitionCommit } from "../../task-log/task-log.ts";
 import { carryOver, listDuePartitions, parseCommit } from "./commits.ts";
-import type { DefinedTopic, LostCellFacts } from "./facts.ts";
+import type { DefinedTopic, JournalSummary, LostCellFacts } from "./facts.ts";
 import { epochAt, refuseUnclearLoss } from "./lost-cell-checks.ts";
 import { withPauses } from "./pauses.ts";
 
@@ -36,7 +36,7 @@ export interface CellPlan {
 
 export interface RestoredTopic {
   readonly task: DefinedTopic;
-  /** How many records are in doubt, because their partitions have no commit. */
+  /** How many records are in doubt, because neither a commit nor the journal shows them finished. */
   readonly inDoubt: number;
   readonly isPaused: boolean;
 }
@@ -122,8 +122,10 @@ function planTopic(facts: LostCellFacts, task: DefinedTopic): TopicRecords {
     const row = (from: number, watermark: number): WatermarkRecord => [from, watermark, dedupEpoch, -1, rowGeneration];
     const commit = parseCommit(offset);
     if (commit === null) {
-      const first = findFirstUnfinished(offset, facts.journal.calls.get(name) ?? []);
-      return offset.logStart === offset.logEnd ? [] : [{ name, row: row(first, first), grantEnd: offset.logEnd }];
+      const first = findFirstUnfinished(offset, name, facts.journal);
+      return offset.logStart === offset.logEnd
+        ? []
+        : [{ name, row: row(offset.logStart, first), grantEnd: offset.logEnd }];
     }
     // The commit says all. The watermark is for the case that it expires before a node starts.
     const { from, position } = commit;
@@ -176,14 +178,19 @@ function countRecreations({ topics, journal }: LostCellFacts, topic: string): nu
   return Math.floor(Math.max(0, ...highest) / RECREATED_OFFSET_STEP);
 }
 
+function findFirstUnfinished(offset: GroupOffset, name: string, { calls, finishedBelow }: JournalSummary): number {
+  const ofCalls = calls.get(name);
+  const first = ofCalls === undefined ? finishedBelow.get(name) : findFirstOpenCall(offset, ofCalls);
+  // Rows beyond the end of the log are about records that it has lost.
+  return first === undefined || first > offset.logEnd ? offset.logStart : first;
+}
+
 /**
- * A call of `onFailed` has no id and no check, so each one in doubt is made again. Only for these, the journal's rows
- * replace the commit: with rows for 4, 5 and 7, the calls go on at 6. The dead letters before 4 are from before
- * `onFailed` was added, or their rows have expired. Rows beyond the log's end are of a deleted topic.
- *
- * Tasks get no such shortcut. If their topic was created again or mirrored, it would skip tasks that never ran.
+ * A call of `onFailed` has no id and no check, so each one in doubt is made again. So less proof must do for these: with
+ * rows for 4, 5 and 7, the calls go on at 6. The dead letters before 4 are from before `onFailed` was added, or their
+ * rows have expired. The offsets tell a recreated dead-letter topic from the earlier one.
  */
-function findFirstUnfinished({ logStart, logEnd }: GroupOffset, calls: readonly number[]): number {
+function findFirstOpenCall({ logStart, logEnd }: GroupOffset, calls: readonly number[]): number {
   const finished = new Set(calls.filter((offset) => offset >= logStart));
   if (finished.size === 0 || calls.some((offset) => offset >= logEnd)) return logStart;
   let first = finished.values().reduce((a, b) => Math.min(a, b));

@@ -66,11 +66,11 @@ function describeRestored({ task, inDoubt }: RestoredTopic): string | false {
     return (
       inDoubt > 0 && `${topic} has lost offsets: onFailed is called for ${counted(inDoubt, "record")}, perhaps again.`
     );
-  if (inDoubt === 0) return `${topic} has no lost offsets, and goes on where it was.`;
+  if (inDoubt === 0) return `${topic} goes on where it was.`;
   const unanswered =
     onUnknown === "execute"
       ? 'RUN AGAIN, because of onUnknown: "execute"'
-      : "are PARKED, finished and new ones alike, so no single answer fits them all";
+      : "are PARKED, whether or not they have run, so no single answer may fit them all";
   const others = check === null ? `It has no check, so the others ${unanswered}` : "Its check decides the others";
   return `${topic} has lost offsets: ${counted(inDoubt, "record")} in doubt. Those whose ids the cell remembers as done do not run. ${others}.`;
 }

@@ -1,6 +1,5 @@
 /** Reads from Kafka and the coordinator all that `plan.ts` needs. It changes no record of the cell. */
 import { randomBytes } from "node:crypto";
-import { isUserDefined } from "../../api/task-type.ts";
 import { journalTopicOf } from "../../config/node-config.ts";
 import type { TopicRecord } from "../../coordinator/coordinator.ts";
 import { INITIAL_PAUSES } from "../../coordinator/records.ts";
@@ -71,20 +70,27 @@ async function readKeptCell(recovery: Recovery, uuid: string): Promise<Omit<Kept
 async function readLostCell(recovery: Recovery): Promise<Omit<LostCellFacts, Shared>> {
   const { store, tasks } = recovery;
   await store.refuseRestore();
-  const journal = await readJournal(recovery);
-  const names = [...tasks.flatMap(({ topic, laterTopic }) => [topic, laterTopic]), ...journal.topics];
+  const defined = await readTopics(
+    recovery,
+    tasks.flatMap(({ topic, laterTopic }) => [topic, laterTopic]),
+  );
+  const journal = await readJournal(recovery, defined);
+  const others = await readTopics(recovery, [...journal.topics.difference(defined)]);
   return {
     kind: "lost",
     tasks,
     journal,
-    topics: await readTopics(recovery, names),
+    topics: new Map([...others, ...defined]),
     pauses: (await store.visit((cell) => cell.readPauses())) ?? INITIAL_PAUSES,
     neighbours: await store.readNeighbours(),
     spareUuid: randomBytes(16).toString("hex"),
   };
 }
 
-async function readJournal({ config, admin, taskLog, tasks, onWarning }: Recovery): Promise<JournalSummary> {
+async function readJournal(
+  { config, admin, taskLog, tasks, onWarning }: Recovery,
+  topics: ReadonlyMap<string, TopicFacts>,
+): Promise<JournalSummary> {
   const { kafkaGroupId: group, dedupEpoch, journalIds } = config;
   const name = journalTopicOf(config);
   if ((await admin.describeTopic(name)) === null) return EMPTY_SUMMARY;
@@ -93,8 +99,7 @@ async function readJournal({ config, admin, taskLog, tasks, onWarning }: Recover
   const { ends } = await refuseForeignJournal({ topic, name, group, dedupEpoch, journalIds });
   const count = ends.logEnd - ends.logStart;
   if (count > SILENT_RECORDS_MAX) onWarning(`reading the ${counted(count, "record")} of the journal ${name}`);
-  const callTopics = new Set(tasks.flatMap((task) => (isUserDefined(task) ? [] : task.topic)));
-  return await summarizeJournal({ name, topic }, { group, dedupEpoch, callTopics });
+  return await summarizeJournal({ name, topic }, { group, dedupEpoch, tasks, topics });
 }
 
 /** Returns those of these topics that exist, and the journal. */

@@ -39,6 +39,7 @@ import {
 import type { JournalPause } from "../../wire/journal-pause.ts";
 import type { Age } from "./journal-ages.ts";
 import { findReplayStart, countNewIds } from "./replay-start.ts";
+import { type IdentitySource, IdentityStamps } from "./identity-stamps.ts";
 import { JournalRepair, type RecordStamp } from "./journal-repair.ts";
 import { Checkpoints, type NewCheckpoint } from "./checkpoints.ts";
 import { RowTranslator, type RowTranslatorOptions } from "./journal-rows.ts";
@@ -57,8 +58,7 @@ export interface JournalOptions extends RowTranslatorOptions {
   readonly name: string;
   /** The fields that all records of this node share. `#head` adds the others. */
   readonly head: Omit<JournalHead, "atMs" | "named" | "newestList" | "window">;
-  /** Some records name the cell by it: see `JournalIdentity`. */
-  readonly clusterUuid?: string;
+  readonly identity?: IdentitySource;
   readonly remember: number; // how many task ids the core keeps
   /** What is wrong with the journal; "" if it is complete. If something is wrong, tasks with an id wait. */
   readonly lost: string;
@@ -103,9 +103,7 @@ export class Journal {
   #findEndCalls = 0;
   /** True once this node has begun to write its shutdown marker. No checkpoint or pause may follow that. */
   #isClosing = false;
-  /** Kafka's id of the journal when this node began to read it; null before that. */
-  #topicId: string | null = null;
-  #hasWrittenIdentity = false;
+  readonly #stamps: IdentityStamps;
   /** True if rows are lost and cannot be written again. This node then writes no shutdown marker. */
   #lacksRows: boolean;
   /** Chains the calls of `recordLoss`, so that they reach the coordinator in order. */
@@ -127,6 +125,7 @@ export class Journal {
     this.#checkpoints = new Checkpoints({ ...options.head, rows, recordAt: (offset) => records.at(offset) });
     this.window = new JournalWindow({ ...options, rows, records, head: () => this.#head() });
     this.scan = new JournalScan(options.topic, records, rows, options.head);
+    this.#stamps = new IdentityStamps(options.identity);
     this.#repair = new JournalRepair(options.topic, options.head.node);
     this.taskErrors = new ErrorHandOver({
       write: (errors) => this.#appendUnlessClosing(encodeErrors(this.#head(), errors)),
@@ -166,15 +165,16 @@ export class Journal {
   }
 
   async write({ number, rows }: EffectOf<"write-rows">): Promise<void> {
-    const { topic, post, name } = this.#options;
+    const { topic, post, name, names } = this.#options;
     let named = this.#failedWrite?.rows === rows ? this.#failedWrite.named : undefined;
     this.#failedWrite = null;
     try {
       named ??= rows.map((some) => this.#rows.withDetails(some));
-      const head = this.#hasWrittenIdentity ? this.#head() : this.#headWithIdentity();
+      const identity = this.#stamps.forRows(rows.map(({ partitionId }) => names.toTopicPartition(partitionId).topic));
+      const head = { ...this.#head(), identity };
       const values = encodeJournal(head, named);
       const end = await topic.append(values);
-      this.#hasWrittenIdentity ||= head.identity !== undefined;
+      if (identity !== undefined) this.#stamps.acknowledged(identity);
       // `append` returns only the end offset.
       if (values.length === 1) this.#repair.recordWritten(end - 1, values[0]!, head);
       this.#writeError = this.#logTransition(this.#writeError, "", `the journal ${name} takes rows again`);
@@ -201,17 +201,10 @@ export class Journal {
     return { ...head, ...(newest === undefined ? {} : { newestList: newest }), ...(start && { window: start }) };
   }
 
-  #headWithIdentity(): JournalHead {
-    const [uuid, topicId] = [this.#options.clusterUuid, this.#topicId];
-    return uuid === undefined || topicId === null ? this.#head() : { ...this.#head(), identity: [uuid, topicId] };
-  }
-
   async #writeCheckpoint(list: NewCheckpoint): Promise<void> {
     const contents = this.search.blocks.summarizeRange(list.from, list.to);
     // An error does no harm: without the checkpoint, a starting node reads the records.
-    await this.#options.topic
-      .append([encodeCheckpoint(this.#headWithIdentity(), { ...list, contents })])
-      .catch(() => undefined);
+    await this.#options.topic.append([encodeCheckpoint(this.#head(), { ...list, contents })]).catch(() => undefined);
   }
 
   writePause(pause: JournalPause): Promise<void> {
@@ -234,7 +227,7 @@ export class Journal {
     if (this.#lacksRows) throw new VouchError("refused", "the journal lacks rows");
     this.#isClosing = true;
     await this.window.stop();
-    const head = this.#headWithIdentity();
+    const head = { ...this.#head(), identity: this.#stamps.stamp() };
     await this.#options.topic.append([encodeShutdownMarker(head, closing)]);
     return head.atMs;
   }
@@ -379,7 +372,7 @@ export class Journal {
       try {
         const replayStart = await findReplayStart(topic, head.group, remember);
         const { ends, idCount } = replayStart;
-        this.#topicId = ends.topicId ?? "";
+        this.#stamps.journalId = ends.topicId ?? "";
         this.end = ends.logEnd;
         this.pace.recordEnd(this.end);
         // Set the count now: this node can write records, which contain it, before it has read the journal.

@@ -19,6 +19,8 @@ export class TopicIdentity {
   readonly #clusterUuid: string;
   /** Kafka's id of each topic, as of the last assignment. */
   readonly #assigned = new Map<string, string>();
+  /** The same, as of the first assignment that had the topic. */
+  readonly #firstAssigned = new Map<string, string>();
   /** Whether an assignment has shown that the log has no topic ids. */
   #lacksIds = false;
 
@@ -41,7 +43,10 @@ export class TopicIdentity {
   check(assignment: Assignment): Promise<ReadonlyMap<string, string>> | null {
     const ids = new Map<string, string>();
     for (const { topic, topicId } of assignment.partitions) if (topicId !== undefined) ids.set(topic, topicId);
-    for (const [topic, id] of ids) this.#assigned.set(topic, id);
+    for (const [topic, id] of ids) {
+      this.#assigned.set(topic, id);
+      this.#firstAssigned.getOrInsert(topic, id);
+    }
     if (assignment.partitions.length > 0) this.#lacksIds = ids.size === 0;
     return ids.size === 0 ? null : this.#compare(ids);
   }
@@ -49,6 +54,11 @@ export class TopicIdentity {
   /** Returns the topic's id. If the task log has no topic ids, the cell's UUID takes its place. */
   idOf(topic: string): string {
     return this.#assigned.get(topic) ?? this.#records.get(topic)?.topicId ?? this.#clusterUuid;
+  }
+
+  /** Also for a `<topic>.later`. It stays if the topic is created again, because tasks of the old one can still end. */
+  firstIdOf(topic: string): string | undefined {
+    return this.#firstAssigned.get(topic);
   }
 
   /**

@@ -83,7 +83,14 @@ export function definitions(orders: Parameters<typeof tasksOf>[0] = {}): readonl
 }
 
 export function lostCell(topics: Topics = {}, more: Partial<LostCellFacts> = {}): LostCellFacts {
-  const journal = { uuid: UUID, topicId: "j", dedupEpoch: 0, topics: new Set(["orders", "mails"]), calls: new Map() };
+  const journal = {
+    uuid: UUID,
+    topicId: "j",
+    dedupEpoch: 0,
+    topics: new Set(["orders", "mails"]),
+    calls: new Map(),
+    finishedBelow: new Map(),
+  };
   return {
     kind: "lost",
     ...shared(topics),

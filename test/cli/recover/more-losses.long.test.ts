@@ -188,24 +188,41 @@ test.concurrent("the cell still owns its outbox after it has lost its records an
   expect([cell.ran, cell.alarms().includes("outbox")]).toEqual([["before", "meanwhile"], false]);
 });
 
-test.concurrent("without offsets and without a check, each task has run once or is parked", async () => {
+test.concurrent(
+  "without offsets and without a check, only the tasks that were sent during the stop are parked",
+  async () => {
+    await using stack = new AsyncDisposableStack();
+    const cell = await newCell(stack, "kafka");
+    const node = await cell.start(3_600_000);
+    await cell.send(cell.orders, ["delayed", "plain-delayed"], Date.now());
+    await cell.send(cell.orders, ["done", "plain-done"]);
+    await cell.committed();
+    await cell.stop(node);
+    await cell.loseRecords();
+    await cell.loseOffsets();
+    await cell.send(cell.orders, ["new", "plain-new"]);
+    expect((await cell.recover("--yes")).out).toContain("are PARKED");
+    await resumeAndStart(cell);
+    await cell.committed();
+    await cell.dueTasksEnded(2);
+    const parked = (await cell.readValues(`${cell.orders}.parked`)).map((value) => JSON.parse(String(value)));
+    expect([cell.ran.toSorted(), [...new Set(parked)].toSorted()]).toEqual([
+      ["delayed", "done", "plain-delayed", "plain-done"],
+      ["new", "plain-new"],
+    ]);
+  },
+);
+
+test.concurrent("if the topic was created again too, the rows of the old one skip none of its tasks", async () => {
   await using stack = new AsyncDisposableStack();
-  const cell = await newCell(stack, "kafka");
-  const node = await cell.start(3_600_000);
-  await cell.send(cell.orders, ["delayed", "plain-delayed"], Date.now());
-  await cell.send(cell.orders, ["done", "plain-done"]);
-  await cell.committed();
-  await cell.stop(node);
+  const cell = await newCell(stack, "zookeeper", { definition: { check: () => "not-executed" } });
+  await runAndStop(cell, numbered("plain-old", 3));
   await cell.loseRecords();
   await cell.loseOffsets();
-  await cell.send(cell.orders, ["new", "plain-new"]);
-  expect((await cell.recover("--yes")).out).toContain("are PARKED");
+  await cell.recreate(cell.orders);
+  await cell.send(cell.orders, numbered("plain-new", 5));
+  expect((await cell.recover("--yes")).out).toContain("5 records in doubt");
   await resumeAndStart(cell);
   await cell.committed();
-  await cell.dueTasksEnded(2);
-  const parked = (await cell.readValues(`${cell.orders}.parked`)).map((value) => JSON.parse(String(value)));
-  expect([cell.ran.toSorted(), [...new Set(parked)].toSorted()]).toEqual([
-    ["done", "plain-done"],
-    ["delayed", "new", "plain-delayed", "plain-done", "plain-new"],
-  ]);
+  expect(cell.ran.toSorted()).toEqual([...numbered("plain-new", 5), ...numbered("plain-old", 3)]);
 });

@@ -49,6 +49,20 @@ test("without offsets, every record that Kafka has is in doubt, and none that is
   expect(Object.entries(decoders).filter(([name, decode]) => decode(texts.get(name)!) === null)).toEqual([]);
 });
 
+test("the journal's rows stand in for a lost commit, unless they reach beyond the log's end", () => {
+  const finishedBelow = new Map(Object.entries({ "orders#0": 110, "orders#32769": 4, "mails#0": 6 }));
+  const { records, topics } = planCell(withJournal(lostCell(NO_OFFSETS), { finishedBelow }));
+  expect(records.watermarks.partitions).toEqual({
+    "orders#0": [100, 110, 0, -1, 2],
+    "orders#32769": [0, 4, 0, -1, 1],
+    "mails#0": [0, 0, 0, -1, 2],
+  });
+  expect(Object.fromEntries(topics.map(({ task, inDoubt }) => [task.topic, inDoubt]))).toEqual({
+    orders: 20,
+    mails: 5,
+  });
+});
+
 test("if only one topic or one partition has lost its offsets, only its records are in doubt", () => {
   const { watermarks } = planCell(
     lostCell({ orders: topic("o", committed(20), { logEnd: 6 }), mails: NO_OFFSETS.mails }),

@@ -105,7 +105,7 @@ export async function lostRecords(kind: Kind, { offsets, recover = recoverAtOnce
   const plan = await cell.recover();
   expect(plan.out + plan.err).toContain("It keeps its UUID");
   expect(plan.out).toContain(
-    offsets === "kept" ? `${cell.orders} has no lost offsets` : `${cell.orders} has lost offsets: 23 records`,
+    offsets === "kept" ? `${cell.orders} goes on where it was` : `${cell.orders} has lost offsets: 2 records`,
   );
   await recover(cell);
   expect((await cell.recover("--yes")).out).toContain("Nothing to recover");
