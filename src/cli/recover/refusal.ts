@@ -16,7 +16,7 @@ export function otherJournalRefusal(journalTopic: string, sign: string): VouchEr
   return refusal(
     `the journal ${journalTopic} is not the one that the cell wrote (${sign}). Check --kafka-brokers, ` +
       `--kafka-group-id and --journal-topic. For a mirrored cluster, see ${Runbook.otherCluster}. ` +
-      `Otherwise, see ${Runbook.lostJournal}`,
+      `Otherwise, see ${Runbook.lostJournal}, and if the coordinator is lost too, "Restoring a cell by hand" there`,
   );
 }
 

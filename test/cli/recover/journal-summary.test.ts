@@ -65,7 +65,10 @@ test("the summary has the cell's identity, and each topic and call with a row, a
     rows([0], { topic: "of-another-cell", group: "other", identity: ["c".repeat(32), "x", []] }),
   );
   expect(summary).toEqual({
-    ...{ uuid: UUID, topicId: "j", dedupEpoch: 0, newestMs: 5 },
+    uuid: UUID,
+    topicId: "j",
+    dedupEpoch: 0,
+    newestMs: 5,
     topics: new Set(["orders", "mails", "orders.dead"]),
     calls: new Map([["orders.dead#0", [4, 3]]]),
     finishedBelow: new Map([["orders#0", 11]]),

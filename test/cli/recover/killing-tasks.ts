@@ -8,7 +8,7 @@ process.stdout.write = ((text: string) => {
   if (/^(Done|Nothing)/.test(text)) left = Infinity;
   return print(text);
 }) as typeof print;
-const { write } = Socket.prototype;
+const write = Reflect.get(Socket.prototype, "write");
 Socket.prototype.write = function (this: Socket, ...values: Parameters<typeof write>) {
   if (this.remotePort !== undefined && left-- === 0) process.kill(process.pid, "SIGKILL");
   return write.apply(this, values);

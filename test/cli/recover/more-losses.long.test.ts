@@ -141,7 +141,7 @@ test.concurrent.each(["kept", "lost"])(
   "no onFailed is called again, with %s offsets and a recreated .dead",
   async (offsets) => {
     await using stack = new AsyncDisposableStack();
-    const calls: unknown[] = [];
+    const calls: string[] = [];
     const execute = (): never => {
       throw new FailedForGood("declined");
     };
@@ -205,7 +205,7 @@ test.concurrent(
     await resumeAndStart(cell);
     await cell.committed();
     await cell.dueTasksEnded(2);
-    const parked = (await cell.readValues(`${cell.orders}.parked`)).map((value) => JSON.parse(String(value)));
+    const parked = (await cell.readValues(`${cell.orders}.parked`)).map((value) => JSON.parse(String(value)) as string);
     expect([cell.ran.toSorted(), [...new Set(parked)].toSorted()]).toEqual([
       ["delayed", "done", "plain-delayed", "plain-done"],
       ["new", "plain-new"],
