@@ -180,6 +180,11 @@ export interface UnresolvedTasksRecord {
   readonly listedTo: number;
   /** How many waiting tasks were lost so far, and when the last loss was noticed. */
   readonly gone?: { readonly count: number; readonly atMs: number };
+  /**
+   * Points to a snapshot of the owner's index (`runtime/delay/snapshot-format.ts`). Its reader checks its shape, so that
+   * a damaged pointer, or one of another release, does not make this record unreadable.
+   */
+  readonly snapshot?: unknown;
 }
 
 /** What every node knows about each topic of the cell, even if the node has no handler for the topic. */

@@ -155,6 +155,7 @@ const isUnresolvedTasksRecord = isShaped<UnresolvedTasksRecord>({
   refused: orAbsent(areCounts),
   listedTo: isCount,
   gone: orAbsent(isShaped<NonNullable<UnresolvedTasksRecord["gone"]>>({ count: isCount, atMs: isCount })),
+  snapshot: () => true,
 });
 
 export const decodeTopic = createDecoder<TopicRecord>({

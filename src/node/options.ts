@@ -25,6 +25,7 @@ import type { TlsFiles } from "../util/files/tls-files.ts";
 import type { RuntimeLog } from "../util/log.ts";
 import type { HelloParameter } from "../wire/hello.ts";
 import type { DrivenCore } from "./driver.ts";
+import type { SnapshotLimits } from "../runtime/delay/snapshot-writer.ts";
 import type { RecreatedTopics } from "../runtime/failure-calls/recreated-topics.ts";
 import type { NodeLock } from "../runtime/membership/node-lock.ts";
 import type { ProcessState } from "../runtime/membership/process-identity.ts";
@@ -129,6 +130,8 @@ export interface RuntimeOptions extends AdminOptions {
   readonly clocks?: Clocks;
   /** Only a node whose clock jumps or pauses sets these: that of a test cell, or of `vouch dev --inspect`. */
   readonly watchdog?: Pick<WatchdogOptions, "healthyMs" | "pollMs" | "kills">;
+  /** Only a simulated node sets these, so that its few tasks are enough for snapshots of `<topic>.later`. */
+  readonly snapshotLimits?: SnapshotLimits | undefined;
   readonly health: HealthLimits;
   /** Gets the log lines about single tasks. Unlike `log`, it never leaves out a repeat. */
   readonly workLog: RuntimeLog;

@@ -261,7 +261,12 @@ export class RunningNode implements AsyncDisposable {
           () => this.#adminServices,
           () => this.#startingOn,
         ),
-        vitals: { alarms: this.#alarms.alarms, health: this.#alarms.health, takeLagMaxMs: () => lag.takeMaxMs() },
+        vitals: {
+          alarms: this.#alarms.alarms,
+          health: this.#alarms.health,
+          takeLagMaxMs: () => lag.takeMaxMs(),
+          wholeReads: () => this.#parts?.later.wholeReads ?? new Map(),
+        },
         cellUuid: () => this.#parts?.settings.clusterUuid ?? "",
         // The lock file passes the ZooKeeper sessions of this node from one process to the next.
         succession: lock ?? undefined,

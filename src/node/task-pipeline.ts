@@ -175,6 +175,7 @@ export function createTaskPipeline(
     hashKey: (key) => hasher.hashKey(key),
     group,
     isPaused,
+    snapshotLimits: options.snapshotLimits,
     onFatal: fail,
     log,
   });

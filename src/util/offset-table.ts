@@ -1,5 +1,5 @@
 /** A compact table of numbers by record offset, for the indexes of delayed, unresolved and failed tasks. */
-import { type Column, lowerBound, resized } from "./typed-arrays.ts";
+import { type Column, lowerBound, resized, viewLike } from "./typed-arrays.ts";
 
 const ROWS_MIN = 64;
 const SPARE_ROOM = 1.18;
@@ -76,6 +76,35 @@ export class OffsetTable<Name extends string> {
   after(row: number): number {
     for (let next = Math.max(row + 1, this.#first); next < this.#length; next++) if (this.has(next)) return next;
     return -1;
+  }
+
+  /** Returns copies of the offsets and of these columns, without the removed rows. */
+  save(names: readonly Name[] = Object.keys(this.columns) as Name[]): ArrayBuffer[] {
+    const runs = this.#findRuns();
+    return [this.#offsets, ...names.map((name) => this.columns[name])].map((column) => {
+      const copy = column.slice(0, this.#length);
+      for (let i = 0, to = 0; i < runs.length; to += runs[i + 1]! - runs[i]!, i += 2)
+        copy.copyWithin(to, runs[i]!, runs[i + 1]!);
+      return resized(copy, this.size).buffer;
+    });
+  }
+
+  /** Fills an empty table. It takes what `save` has returned from the front of `saved`, and keeps that memory. */
+  load(saved: ArrayBuffer[], names: readonly Name[] = Object.keys(this.columns) as Name[]): void {
+    this.#offsets = new Float64Array(saved.shift()!);
+    this.#length = this.#offsets.length;
+    for (const name of names) this.columns[name] = viewLike(this.columns[name], saved.shift()!);
+    this.#compact();
+  }
+
+  /** Returns the first row and the end of each run of rows that are not removed, in turn. */
+  #findRuns(): number[] {
+    if (this.#removed === 0) return [0, this.#length];
+    const bounds: number[] = [];
+    for (let row = this.#first; row < this.#length; row++)
+      if (this.has(row) === (bounds.length % 2 === 0)) bounds.push(row);
+    if (bounds.length % 2 === 1) bounds.push(this.#length);
+    return bounds;
   }
 
   #compact(): void {

@@ -6,8 +6,12 @@ export type Column = Float64Array<ArrayBuffer> | Uint32Array<ArrayBuffer> | Uint
  * and a large table that grows in small steps would leave several times its size.
  */
 export function resized<T extends Column>(array: T, length: number): T {
-  const Same = array.constructor as new (buffer: ArrayBuffer) => T;
-  return new Same(array.buffer.transfer(length * array.BYTES_PER_ELEMENT));
+  return viewLike(array, array.buffer.transfer(length * array.BYTES_PER_ELEMENT));
+}
+
+/** Returns a view of `buffer` that has the type of `array`. */
+export function viewLike<T extends Column>(array: T, buffer: ArrayBuffer): T {
+  return new (array.constructor as new (buffer: ArrayBuffer) => T)(buffer);
 }
 
 /** The first index below `length` whose number is not less than `wanted`, or `length`. */

@@ -17,6 +17,7 @@ export function vitals(takeLagMaxMs: () => number = () => 0): Vitals {
     ),
     health,
     takeLagMaxMs,
+    wholeReads: () => new Map([["payments", 0]]),
     cell: () => ({ name: "default", groupId: "vouch", uuid: "0123" }),
   };
 }

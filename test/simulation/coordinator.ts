@@ -20,6 +20,7 @@ export interface SimulatedCoordinator {
   readonly steps: readonly CellStep[];
   /** Returns "" if there is no such record. */
   read(name: "in-sync" | "pauses" | "topic-list"): string;
+  readTopic(name: string): string;
   isRegistered(nodeId: string): boolean;
 
   /** False: ZooKeeper has no quorum, or the partition of the cell's topic has no leader. */

@@ -4,6 +4,8 @@
  * A checker is an `Observer`. It reads the true state in `World`, and reports a violation by throwing `Violation`.
  * Checkers address a partition by one number across all topics (partition-numbers.ts).
  */
+import type { UnresolvedTasksRecord } from "../../src/coordinator/coordinator.ts";
+import type { SnapshotLimits } from "../../src/runtime/delay/snapshot-writer.ts";
 import type { BatchOptions } from "../../src/api/batched.ts";
 import type { CoreEffect } from "../../src/core/protocol/effects.ts";
 import type { CoreEvent } from "../../src/core/protocol/events.ts";
@@ -96,6 +98,7 @@ export interface World {
   readonly epoch: number;
   readonly inSync: readonly string[];
   readonly inSyncVersion: number;
+  readonly laterProgress: UnresolvedTasksRecord | undefined; // of the first topic, as the coordinator has it
   readonly leader: { readonly incarnation: string; readonly epoch: number } | null;
   /** Call this only while the checkers are created. */
   attach(observer: Observer): void;
@@ -147,6 +150,7 @@ export interface SimulationSettings {
   readonly aloneGraceMs?: number; // with Kafka as the coordinator: the grace of a node that meets no partner
   readonly givenGrace?: readonly string[]; // these nodes are given their grace, so like 0.4.0 they promise no shorter one
   readonly snapshotEveryBytes?: number | undefined; // in the cell's topic; default: as in the product
+  readonly laterSnapshots?: SnapshotLimits | undefined; // of the index of `<topic>.later`; default: as in the product
   readonly nodes: number;
   readonly partitions: number; // of the first topic
   readonly newPartitions: number; // of the topic that a deploy adds; 0: there is one topic

@@ -8,6 +8,7 @@ import type { Action, ActionProgress, ActionRequest } from "../../src/http-api/a
 import type { FailedTask } from "../../src/http-api/failures.ts";
 import type { AdminServices } from "../../src/admin/admin-services.ts";
 import { VouchError } from "../../src/util/errors.ts";
+import { NAME_HEADER } from "../../src/runtime/delay/snapshot-format.ts";
 import { readHeaderText } from "../../src/records/headers.ts";
 import { DeadLetterHeader } from "../../src/records/dead-letter.ts";
 import { drawLimit } from "./cell-limits.ts";
@@ -63,6 +64,7 @@ export class SimulatedOperator {
     time.after(FIND_DOUBT_AGAIN_MS, () => {
       const newest = kafka
         .journal(`${FIRST_TOPIC}.later`)
+        .filter(({ headers }) => !(NAME_HEADER in headers))
         .slice(-12)
         .findLast(({ headers }) => readHeaderText(headers, DeadLetterHeader.reason) === "later-unclear");
       const id = newest && readHeaderText(newest.headers, DeadLetterHeader.taskId);

@@ -39,6 +39,7 @@ import { withRetry } from "./retry-policies.ts";
 import type { SeedOptions, SeedResult } from "./seed-result.ts";
 import {
   drawCoordinator,
+  drawLaterSnapshots,
   drawSnapshotBytes,
   swarmSettings,
   withBatches,
@@ -96,7 +97,8 @@ function replayAsStory(seed: number, options: SeedOptions): string[] {
 function run(seed: number, { set, overrides }: SeedOptions, withNotes: boolean) {
   const random = new Random(seed);
   const snapshotEveryBytes = drawSnapshotBytes(random.split("snapshots"));
-  const swarm = { ...swarmSettings(random.split("swarm")), snapshotEveryBytes };
+  const laterSnapshots = drawLaterSnapshots(random.split("later snapshots"));
+  const swarm = { ...swarmSettings(random.split("swarm")), snapshotEveryBytes, laterSnapshots };
   const drawn = set === undefined ? swarm : withPair(random.split("pair"), withBatches(random.split("batches"), swarm));
   const coordinator = overrides?.coordinator ?? (set && drawCoordinator(random.split("coordinator"))) ?? "zookeeper";
   const aimed = coordinator === "kafka" ? withPartners(random.split("partners"), drawn) : drawn;

@@ -13,12 +13,13 @@ import type { ProcessState } from "../../src/runtime/membership/process-identity
 import type { AdminServices } from "../../src/admin/admin-services.ts";
 import { FAULT, startRuntime, type RunningNode } from "../../src/node/running-node.ts";
 import type { TaskLog } from "../../src/task-log/task-log.ts";
-import type { SimulatedNode, WorldLimits } from "./observer.ts";
+import type { SimulatedNode, SimulationSettings, WorldLimits } from "./observer.ts";
 import type { SimulatedProcess } from "./virtual-time.ts";
 
 interface NodeDependencies {
   readonly config: NodeConfig;
   readonly limits: WorldLimits;
+  readonly snapshotLimits: SimulationSettings["laterSnapshots"];
   readonly isSealed: boolean;
   readonly tasks: readonly TaskType[];
   readonly coordinator: Coordinator;
@@ -94,6 +95,7 @@ export class NodeInProcess implements SimulatedNode {
           cellSecrets: dependencies.isSealed ? () => SECRETS : undefined,
           links: { ...options.links, unsentBytesMax, frameBytesMax: limits.frameBytesMax },
           settings: (...known) => ({ ...options.settings(...known), limits }),
+          snapshotLimits: dependencies.snapshotLimits,
           signal: this.#stopping.signal,
           core: (settings, random, now) => this.#watch(new NodeCore(settings, random, now), dependencies),
         },

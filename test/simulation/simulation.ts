@@ -5,7 +5,7 @@
  */
 import { AssertionError } from "../../src/core/assert.ts";
 import type { PausesRecord } from "../../src/coordinator/coordinator.ts";
-import { decodeInSync, decodePauses, INITIAL_PAUSES } from "../../src/coordinator/records.ts";
+import { decodeInSync, decodePauses, decodeTopic, INITIAL_PAUSES } from "../../src/coordinator/records.ts";
 import type { CoreEffect } from "../../src/core/protocol/effects.ts";
 import type { CoreEvent } from "../../src/core/protocol/events.ts";
 import { toIncarnation, LATER_FROM, type PartitionId } from "../../src/core/protocol/identity.ts";
@@ -373,6 +373,7 @@ export class Simulation implements World {
       node.start({
         config,
         limits: this.settings.limits,
+        snapshotLimits: this.settings.laterSnapshots,
         isSealed: this.settings.isSealed === true,
         tasks: this.#tasksOf(node),
         coordinator: this.coordinator.open(process, config),
@@ -602,6 +603,10 @@ export class Simulation implements World {
 
   get inSyncVersion(): number {
     return this.coordinator.inSyncVersion;
+  }
+
+  get laterProgress(): World["laterProgress"] {
+    return decodeTopic(this.coordinator.readTopic(`${FIRST_TOPIC}@copies`))?.copies;
   }
 
   get leader(): World["leader"] {

@@ -218,6 +218,12 @@ export function drawSnapshotBytes(random: Random): number | undefined {
   return random.pick([4_096, 4_096, 16_384, undefined]);
 }
 
+/** With the product's own limits, no run would reach a snapshot of the index of `<topic>.later`. */
+export function drawLaterSnapshots(random: Random): SimulationSettings["laterSnapshots"] {
+  const bytesMin = random.pick([1_024, 1_024, 8_192, undefined]);
+  return bytesMin === undefined ? undefined : { bytesMin, bytesPerEntry: 0, partBytesMax: random.pick([512, 65_536]) };
+}
+
 const MIXED_SHARE = 0.25;
 
 /** For Kafka as the coordinator: faults that are aimed at partners, and nodes that promise no short grace (R12). */

@@ -11,13 +11,14 @@ export interface WaitingTask {
   readonly n: number;
   readonly dueAtMs: number;
   readonly valueBytes: number;
+  readonly key?: string | undefined;
 }
 
-export function waitingRecord({ topic, group, n, dueAtMs, valueBytes }: WaitingTask): OutgoingRecord {
+export function waitingRecord({ topic, group, n, dueAtMs, valueBytes, key }: WaitingTask): OutgoingRecord {
   const taskId = `task-${n}`;
   const record = {
     offset: n,
-    key: null,
+    key: key === undefined ? null : Buffer.from(key),
     value: Buffer.from(`{"n":${n}}`.padEnd(valueBytes)),
     headers: { "task-id": Buffer.from(taskId), "run-at": Buffer.from(String(dueAtMs)) },
     timestampMs: Date.now(),

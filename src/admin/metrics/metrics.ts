@@ -5,7 +5,7 @@ import { ALARM_NAMES } from "../../http-api/alarm-names.ts";
 import type { Alarms } from "../alarms/alarms.ts";
 import type { Health } from "../alarms/health.ts";
 import { histogramText } from "./histogram-text.ts";
-import { unresolvedTaskRows, topicHistograms, topicRows } from "./topic-metrics.ts";
+import { unresolvedTaskRows, topicHistograms, topicRows, wholeReadRows } from "./topic-metrics.ts";
 import { counter, gauge, metricRows, type MetricRow } from "./metric-rows.ts";
 import { type NodeStatus, partitionName } from "../../http-api/node-status.ts";
 
@@ -15,6 +15,8 @@ export interface Vitals {
   readonly health: Health;
   /** Returns the longest stall of the event loop since the last call. */
   readonly takeLagMaxMs: () => number;
+  /** By topic: how often this node has read partition 0 of `<topic>.later` from its start. */
+  readonly wholeReads: () => ReadonlyMap<string, number>;
   /** The UUID is "" while the node is starting. */
   readonly cell: () => { readonly name: string; readonly groupId: string; readonly uuid: string };
 }
@@ -36,6 +38,7 @@ export class NodeMetrics {
     if (node === null) return this.#registry.metrics();
     for (const rowsOf of [metricRows, topicRows, unresolvedTaskRows, partitionRows])
       for (const row of rowsOf(node)) this.#write(row);
+    for (const row of wholeReadRows(this.#vitals.wholeReads())) this.#write(row);
     const histograms = [verdictHistogram(node), ...topicHistograms(node)];
     return `${(await this.#registry.metrics()).trimEnd()}\n\n${histograms.join("\n")}`;
   }

@@ -98,6 +98,17 @@ export function unresolvedTaskRows({ delayedTasks = {}, oldestOpenMs = {} }: Nod
   ]);
 }
 
+export function wholeReadRows(byTopic: ReadonlyMap<string, number>): MetricRow[] {
+  return [...byTopic].map(([topic, count]) =>
+    counter(
+      "vouch_later_whole_reads_total",
+      "How often this node took over the waiting tasks without a snapshot, and read them all. Small topics have none",
+      count,
+      { topic },
+    ),
+  );
+}
+
 export function topicHistograms({ topicStatus = [] }: NodeStatus): string[] {
   return [
     histogramText(

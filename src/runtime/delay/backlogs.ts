@@ -18,7 +18,7 @@
  *
  * A due partition is any partition of `<topic>.later` but 0. Nodes consume these like the user's topic.
  */
-import { lowerBound } from "../../util/typed-arrays.ts";
+import { lowerBound, resized } from "../../util/typed-arrays.ts";
 import type { OutgoingRecord, TaskRecord } from "../../task-log/task-log.ts";
 import { findHeader, peekHeaderText, readHeaderText } from "../../records/headers.ts";
 import { isInBacklog, WAITING_PARTITION } from "../../records/later.ts";
@@ -95,11 +95,7 @@ export class Backlogs {
   /** Call this with each waiting record of this cell. Returns true if it belongs to a backlog, and was added. */
   add(record: TaskRecord): boolean {
     if (peekHeaderText(record, DeadLetterHeader.backlog) === "" || !isInBacklog(record.headers)) return false;
-    const { origins, offsets } = this.#queues.getOrInsertComputed(this.#hashRecordKey(record), () => ({
-      origins: [],
-      offsets: [],
-      hasPulled: false,
-    }));
+    const { origins, offsets } = this.#queueOf(this.#hashRecordKey(record));
     const origin = Number(readHeaderText(record.headers, DeadLetterHeader.origin).split(":").at(-1));
     const at = origin < origins.at(-1)! ? lowerBound(origins, origins.length, origin) : origins.length;
     origins.splice(at, 0, origin);
@@ -153,6 +149,34 @@ export class Backlogs {
     if (!isInBacklog(record.headers)) return;
     const key = this.#hashRecordKey(record);
     if (this.#wanted.has(key)) this.#wanted.set(key, this.#wanted.get(key)! - 1);
+  }
+
+  /** Returns three columns, with the key, the origin and the offset of each record that still waits. */
+  save(): ArrayBuffer[] {
+    const length = this.#queues.values().reduce((sum, { offsets }) => sum + offsets.length, 0);
+    const [keys, origins, offsets] = [new Float64Array(length), new Float64Array(length), new Float64Array(length)];
+    let row = 0;
+    for (const [key, queue] of this.#queues)
+      queue.offsets.forEach((offset, index) => {
+        if (!this.#awaitsPull(offset)) return;
+        keys[row] = key;
+        origins[row] = queue.origins[index]!;
+        offsets[row++] = offset;
+      });
+    return [keys, origins, offsets].map((column) => resized(column, row).buffer);
+  }
+
+  load(saved: ArrayBuffer[]): void {
+    const [keys, origins, offsets] = saved.splice(0, 3).map((column) => new Float64Array(column));
+    keys!.forEach((key, row) => {
+      const queue = this.#queueOf(key);
+      queue.origins.push(origins![row]!);
+      queue.offsets.push(offsets![row]!);
+    });
+  }
+
+  #queueOf(key: number): Queue {
+    return this.#queues.getOrInsertComputed(key, () => ({ origins: [], offsets: [], hasPulled: false }));
   }
 
   #offer(): void {

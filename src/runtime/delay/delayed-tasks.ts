@@ -87,6 +87,18 @@ export class DelayedTasks {
       visit(table.offsetAt(row), table.columns.dueAtMs[row]!);
   }
 
+  save(): ArrayBuffer[] {
+    return this.#table.save();
+  }
+
+  load(saved: ArrayBuffer[]): void {
+    this.#table.load(saved);
+    this.forEach((_, dueAtMs) => {
+      if (dueAtMs === WHEN_PULLED) this.#keyBacklog++;
+      if (dueAtMs < this.#next) this.#next = dueAtMs;
+    });
+  }
+
   #set(row: number, dueAtMs: number): void {
     this.#table.columns.dueAtMs[row] = dueAtMs;
     this.#next = Math.min(this.#next, dueAtMs);

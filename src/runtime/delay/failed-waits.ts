@@ -43,6 +43,14 @@ export class FailedWaits {
     if (row >= 0) this.#table.remove(row);
   }
 
+  save(): ArrayBuffer[] {
+    return this.#table.save();
+  }
+
+  load(saved: ArrayBuffer[]): void {
+    this.#table.load(saved);
+  }
+
   clear(): void {
     this.#table = new OffsetTable(COLUMNS);
   }

@@ -13,12 +13,12 @@
  * present ownership, because a tombstone may still follow.
  *
  * What waits follows from the partition's records alone, whoever wrote them. So an owner that gets the partition back
- * reads on where it stopped. A new owner reads from the log's start: the commit is only there for tools that show lag.
+ * reads on where it stopped. A new owner reads on from a snapshot (`waiting-index.ts`), or else from the log's start. The
+ * commit is only there for tools that show lag.
  *
  * `LaterTopics` creates one for each partition 0 that this node owns, and calls `own` and `pause` at rebalances.
  */
 import { describeError, mayBeOneRecord, NewerFormatError } from "../../util/errors.ts";
-import type { RuntimeLog } from "../../util/log.ts";
 import { PartitionFollower } from "../../task-log/partition-follower.ts";
 import { PartitionReader } from "../../task-log/partition-reader.ts";
 import { ScatteredReader } from "../../task-log/scattered-reader.ts";
@@ -26,10 +26,8 @@ import {
   buildTombstone,
   parseDueTime,
   chooseDuePartition,
-  deletedOffset,
   isInBacklog,
   RECORD_BYTES_MIN,
-  roundUpToMoveTime,
   toDueRecord,
   coPartitionForOrigin,
   WAITING_PARTITION,
@@ -41,22 +39,20 @@ import type {
   DirectTopic,
   LogPart,
   OutgoingRecord,
-  TaskProducer,
   TaskRecord,
   WritePacer,
 } from "../../task-log/task-log.ts";
 import { WakeUp, yieldToEventLoop } from "../../util/waiting.ts";
 import { garbage } from "../../util/garbage.ts";
-import type { UnresolvedTaskIndex } from "../unresolved/unresolved-task-index.ts";
-import { Backlogs, type HashKey } from "./backlogs.ts";
-import { DelayedTasks, WHEN_PULLED } from "./delayed-tasks.ts";
+import { type DelayedTasks, WHEN_PULLED } from "./delayed-tasks.ts";
 import type { FailedWaits } from "./failed-waits.ts";
 import { MoveErrorLog } from "./move-errors.ts";
+import { SNAPSHOT_READ_BYTES_MAX } from "./snapshot-loader.ts";
 import { UnconfirmedMoves } from "./unconfirmed-moves.ts";
+import { WaitingIndex, type WaitingIndexOptions } from "./waiting-index.ts";
 import { DUE_IN, MUST_WAIT } from "../../util/released-texts.ts";
 
-export interface LaterTopicOptions {
-  readonly name: string;
+export interface LaterTopicOptions extends WaitingIndexOptions {
   /** The number of partitions besides partition 0. */
   readonly duePartitions: number;
   /**
@@ -64,27 +60,13 @@ export interface LaterTopicOptions {
    * co-partition of its original partition, so that the node that owns its key gets it (R28).
    */
   readonly coPartitionsFor?: string | undefined;
-  /**
-   * Set only if the topic's keys can have backlogs: tasks that wait here until their key has room again, and its node
-   * asks for them with a "pull" record (`backlogs.ts`).
-   */
-  readonly hashKey?: HashKey | undefined;
-  /** The cell's consumer group. Other cells can have records in the same topic. */
-  readonly group: string;
   /** Reads `<topic>.later` by offset. The type has its name from the journal, which is read in the same way. */
   readonly topic: DirectTopic;
-  readonly producer: TaskProducer;
-  /** The cell's time, in milliseconds since 1970. */
-  readonly nowMs: () => number;
-  /** The index of unresolved tasks, which is fed every record that this class reads. */
-  readonly unresolved?: UnresolvedTaskIndex | undefined;
   /** True while an operator has paused the topic. Then due records stay, so that they can be cancelled (R25). */
   readonly isTopicPaused?: () => boolean;
-  readonly failed?: FailedWaits;
   /** Shared by all topics of the node. */
   readonly errorLog?: MoveErrorLog;
   readonly onFatal?: (error: Error) => void;
-  readonly log: RuntimeLog;
 }
 
 /** Partition 0 belongs to this node for one group generation. */
@@ -104,7 +86,7 @@ const COMMIT_EVERY_MS = 1_000;
 const ROUND_AWAITED_MS = 50;
 const AGAIN_MS = 1_000;
 const REFUSED_AGAIN_MS = 10_000;
-/** A new owner reads all waiting records, with a round trip for each part of this size. */
+/** Without a snapshot, a new owner reads all waiting records, with a round trip for each part of this size. */
 const READ_BYTES_MAX = 1024 * 1024;
 /**
  * No task moves before the log's end is read. So with backlogs, reads are larger: the owner must keep up with a node
@@ -117,8 +99,7 @@ const BYTES_MAX = 2 * 1024 * 1024;
 
 export class LaterTopic {
   readonly #options: LaterTopicOptions;
-  #waiting = new DelayedTasks();
-  readonly #backlogs: Backlogs | undefined;
+  readonly #index: WaitingIndex;
   readonly #errorLog: MoveErrorLog;
   readonly #unconfirmed: UnconfirmedMoves;
   readonly #dueReader: ScatteredReader;
@@ -150,20 +131,19 @@ export class LaterTopic {
     this.#options = options;
     this.#errorLog = options.errorLog ?? new MoveErrorLog(options.log);
     this.#follower = new PartitionFollower(options.topic, -1);
-    this.#unconfirmed = new UnconfirmedMoves(options, options.group, (offset) => this.#waiting.has(offset));
+    this.#unconfirmed = new UnconfirmedMoves(options, options.group, (offset) => this.#index.delayed.has(offset));
     this.#dueReader = new ScatteredReader(new PartitionReader(options, WAITING_PARTITION, { mayEndEarly: true }));
-    const { group, hashKey } = options;
-    this.#backlogs = hashKey && new Backlogs(group, hashKey, (offset) => this.#waiting.awaitsPull(offset));
     this.#pacer = options.producer.pacer?.(options.name);
+    this.#index = new WaitingIndex(options, this.#pacer);
     this.#running = this.#run();
   }
 
   get count(): number {
-    return this.#waiting.count;
+    return this.#index.delayed.count;
   }
 
   get waiting(): Pick<DelayedTasks, "due" | "forEach" | "keyBacklog"> {
-    return this.#waiting;
+    return this.#index.delayed;
   }
 
   get failed(): FailedWaits | undefined {
@@ -181,7 +161,7 @@ export class LaterTopic {
     this.#follower.mustCompare ||=
       before?.generation !== ownership.generation - 1 || before.topicId !== ownership.topicId;
     this.#unconfirmed.reset();
-    this.#backlogs?.resetOffers();
+    this.#index.backlogs?.resetOffers();
     this.#ownership = ownership;
     this.#readAhead = null;
     this.#hasCaughtUp = false;
@@ -220,6 +200,7 @@ export class LaterTopic {
           void this.#commit(ownership);
           if (this.#options.unresolved?.mayMove === false) await this.#wakeUp.wait(ROUND_AWAITED_MS);
           else await this.#moveDue(ownership);
+          if (this.#owns(ownership) && this.#tombstones.length === 0) await this.#index.advanceSnapshot();
         }
         const [why] = this.#refused.values();
         this.#reportError(
@@ -249,14 +230,14 @@ export class LaterTopic {
   async #readOn(): Promise<boolean> {
     const { topic, nowMs, unresolved } = this.#options;
     if (this.#follower.position < 0) {
-      const ends = await topic.ends();
-      if ((await unresolved?.begin(ends)) === false) {
+      const from = await this.#index.begin(await topic.ends());
+      if (from === null) {
         await this.#wakeUp.wait(AGAIN_MS);
         return false;
       }
-      this.#follower.position = ends.logStart;
+      this.#follower.position = from;
     }
-    const dueInMs = this.#backlogs?.hasWork ? 0 : this.#waiting.nextMs - nowMs();
+    const dueInMs = this.#index.backlogs?.hasWork ? 0 : this.#index.delayed.nextMs - nowMs();
     const waitMs = this.#isTopicPaused() ? POLL_MS : Math.min(POLL_MS, Math.max(1, dueInMs, this.#pacer?.waitMs ?? 0));
     const { position } = this.#follower;
     const ahead = this.#readAhead;
@@ -266,17 +247,21 @@ export class LaterTopic {
       this.#beginReadAhead(part.next);
       await yieldToEventLoop(); // lets the request leave before the records take the CPU
     }
-    if (!(await this.#follower.advance(part, (record) => this.#take(record)))) {
+    const isSameLog = await this.#follower.advance(part, (record) => this.#index.take(record));
+    const isAtEnd = this.#follower.position >= part.logEnd;
+    if (!isSameLog || !(await this.#index.checkRead(this.#follower.position, isAtEnd))) {
       this.#startOver();
       return false;
     }
     if (part.next < part.logEnd) garbage.scanned(part.records.length);
     for (const offset of unresolved?.afterRead(this.#follower.position, part) ?? []) this.#forget(offset);
-    return this.#follower.position >= part.logEnd;
+    for (const offset of this.#refused.keys()) if (!this.#index.delayed.has(offset)) this.#refused.delete(offset);
+    return isAtEnd;
   }
 
   get #readBytesMax(): number {
-    return this.#hasCaughtUp && this.#waiting.keyBacklog > 0 ? KEEP_UP_BYTES_MAX : READ_BYTES_MAX;
+    if (this.#index.followsSnapshot) return SNAPSHOT_READ_BYTES_MAX;
+    return this.#hasCaughtUp && this.#index.delayed.keyBacklog > 0 ? KEEP_UP_BYTES_MAX : READ_BYTES_MAX;
   }
 
   #beginReadAhead(position: number): void {
@@ -287,9 +272,7 @@ export class LaterTopic {
 
   /** Forgets everything and reads the partition from its start, because it lost its end or the topic was replaced. */
   #startOver(): void {
-    this.#waiting = new DelayedTasks();
-    this.#backlogs?.clear();
-    this.failed?.clear();
+    this.#index.clear();
     this.#hasCaughtUp = false;
     this.#readAhead = null;
     this.#refused.clear();
@@ -316,31 +299,14 @@ export class LaterTopic {
     this.lastError = lastError;
   }
 
-  /**
-   * Applies one record of partition 0: a waiting record, a tombstone, a pull, or the entry of a dead or parked task.
-   */
-  #take(record: TaskRecord): void {
-    const dueAtMs = parseDueTime(record, this.#options.group);
-    // The offset of an older record with the same key, or -1.
-    const replaced = this.#options.unresolved?.take(record, dueAtMs) ?? -1;
-    if (replaced >= 0) this.#forget(replaced);
-    if (dueAtMs === null) this.#forget(deletedOffset(record));
-    else if (this.#backlogs?.add(record)) this.#waiting.add(record.offset, WHEN_PULLED);
-    else {
-      this.#waiting.add(record.offset, roundUpToMoveTime(dueAtMs));
-      this.failed?.take(record, dueAtMs, this.#options.nowMs());
-    }
-    this.#backlogs?.takePull(record);
-  }
-
   async #moveDue(ownership: Ownership): Promise<void> {
     const { name, group, producer } = this.#options;
     const nowMs = this.#options.nowMs();
     const bytesMax = Math.min(BYTES_MAX, this.#pacer?.bytesMax ?? Infinity);
     const most = Math.min(RECORDS_MAX, Math.ceil(bytesMax / RECORD_BYTES_MIN));
     const mustWait = this.#isTopicPaused() || (this.#pacer?.waitMs ?? 0) > 0;
-    const offsets = mustWait ? [] : this.#waiting.due(nowMs, most);
-    if (!mustWait) offsets.push(...(this.#backlogs?.next(most - (offsets.length >> 1)) ?? []));
+    const offsets = mustWait ? [] : this.#index.delayed.due(nowMs, most);
+    if (!mustWait) offsets.push(...(this.#index.backlogs?.next(most - (offsets.length >> 1)) ?? []));
     if (offsets.length > 0) {
       const { records, missing } = await this.#dueReader.read(
         offsets.toSorted((a, b) => a - b),
@@ -359,7 +325,7 @@ export class LaterTopic {
     }
     if (this.#tombstones.length === 0) return;
     // If more records are due, the look at the log's end that precedes their move shares this round trip.
-    if (this.#waiting.due(nowMs, 1).length > 0) this.#beginReadAhead(this.#follower.position);
+    if (this.#index.delayed.due(nowMs, 1).length > 0) this.#beginReadAhead(this.#follower.position);
     await producer.send(name, this.#tombstones);
     this.#tombstones = [];
   }
@@ -385,16 +351,17 @@ export class LaterTopic {
         for (const record of records) await this.#move([record]);
       } else {
         this.#refused.set(records[0]!.offset, describeError(error));
-        this.#waiting.delay(records[0]!.offset, this.#options.nowMs() + REFUSED_AGAIN_MS);
+        this.#index.delayed.delay(records[0]!.offset, this.#options.nowMs() + REFUSED_AGAIN_MS);
       }
       return;
     }
     for (const record of records) {
       const { key, offset } = record;
-      this.#backlogs?.recordMove(record);
+      this.#index.backlogs?.recordMove(record);
       this.#tombstones.push(buildTombstone(key!, WAITING_PARTITION, offset));
       this.#forget(offset);
     }
+    if (records.length > 0) this.#index.expectDeletion(records.at(-1)!.offset);
   }
 
   #chooseDuePartition(record: TaskRecord): number {
@@ -407,9 +374,7 @@ export class LaterTopic {
   }
 
   #forget(offset: number): void {
-    this.#waiting.delete(offset);
+    this.#index.forget(offset);
     this.#refused.delete(offset);
-    this.failed?.delete(offset);
-    this.#options.unresolved?.forget(offset);
   }
 }

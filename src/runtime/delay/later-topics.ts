@@ -29,6 +29,7 @@ import type { LongWait } from "../../http-api/long-waits.ts";
 import { FailedWaits } from "./failed-waits.ts";
 import { MoveErrorLog } from "./move-errors.ts";
 import { LaterTopic } from "./later-topic.ts";
+import type { SnapshotLimits } from "./snapshot-writer.ts";
 import type { PartitionNames } from "../topics/partition-names.ts";
 import { isTickOffset } from "../../records/tick.ts";
 
@@ -42,6 +43,7 @@ export interface LaterTopicsOptions {
   readonly hashKey?: HashKey;
   readonly group: string;
   readonly isPaused?: (topic: string) => boolean;
+  readonly snapshotLimits?: SnapshotLimits | undefined;
   readonly onFatal: (error: Error) => void;
   readonly log: RuntimeLog;
 }
@@ -60,6 +62,7 @@ export class LaterTopics {
   readonly #open = new Map<string, LaterTopic>();
   /** The pulls that are not written yet, by topic and key. A topic is here while its pulls are being written. */
   readonly #pulls = new Map<string, Map<number, number>>();
+  readonly #wholeReads = new Map<string, number>();
 
   constructor(options: LaterTopicsOptions) {
     this.#options = options;
@@ -86,6 +89,11 @@ export class LaterTopics {
     return Object.fromEntries(
       this.#owned().map(([name, { waiting }]) => [this.#findByLaterTopic(name).task.topic, waiting.keyBacklog]),
     );
+  }
+
+  /** By the name of the user's topic: how often this node has read partition 0 from its start, without a snapshot. */
+  get wholeReads(): ReadonlyMap<string, number> {
+    return new Map(this.topics.map(({ task }) => [task.topic, this.#wholeReads.get(task.topic) ?? 0]));
   }
 
   get longWaits(): readonly LongWait[] {
@@ -272,6 +280,8 @@ export class LaterTopics {
       unresolved,
       isTopicPaused: () => this.#options.isPaused?.(task.topic) ?? false,
       failed: new FailedWaits(task),
+      snapshotLimits: this.#options.snapshotLimits,
+      onWholeRead: () => this.#wholeReads.set(task.topic, (this.#wholeReads.get(task.topic) ?? 0) + 1),
       errorLog: this.#errorLog,
       onFatal,
       log,

@@ -7,7 +7,7 @@ import { deletedOffset, WAITING_PARTITION } from "../../records/later.ts";
 import type { CellScope } from "../../records/redrive.ts";
 import { backgroundReader, type NamedLog } from "../../task-log/partition-reader.ts";
 import { parseEntry } from "./entry-records.ts";
-import { type EntryKind, EntryTable } from "./entry-table.ts";
+import { type EntryKind, EntryTable, hashEntryKey } from "./entry-table.ts";
 
 export type EntryCounts = Readonly<Record<EntryKind, number>>;
 
@@ -35,12 +35,12 @@ export class EntryCounter {
       logEnd,
     )) {
       for (const record of records) {
-        const { offset, key } = record;
+        const { offset } = record;
         const entry = parseEntry(record, this.#scope);
         if (entry === null) table.remove(deletedOffset(record));
         else {
           // The hashes only serve to recognize an entry that was written again.
-          const [lo, keyHash] = [Bun.hash.xxHash32(entry.taskId), Bun.hash.xxHash32(key ?? String(offset))];
+          const [lo, keyHash] = [Bun.hash.xxHash32(entry.taskId), hashEntryKey(record)];
           table.add({ offset, kind: entry.kind, flags: 0, hi: 0, lo, keyHash });
         }
         this.#position = offset + 1;

@@ -3,6 +3,7 @@
  * offset in partition 0 of `<topic>.later`, and by the hash of their task id. There can be millions, so the table is
  * made of typed arrays, with 33 bytes per entry plus spare capacity. A "row" here is an index into these arrays.
  */
+import type { TaskRecord } from "../../task-log/task-log.ts";
 import { OffsetTable } from "../../util/offset-table.ts";
 import { resized } from "../../util/typed-arrays.ts";
 
@@ -40,13 +41,20 @@ const COLUMNS = {
   nextByKey: Uint32Array,
 };
 
+/** A snapshot leaves out the chains, which are made again. */
+const SAVED_COLUMNS = ["flags", "hi", "lo", "keyHash"] as const;
+
+export function hashEntryKey({ key, offset }: TaskRecord): number {
+  return Bun.hash.xxHash32(key ?? String(offset));
+}
+
 export interface NewEntry {
   readonly offset: number;
   readonly kind: EntryKind;
   readonly flags: number;
   readonly hi: number;
   readonly lo: number;
-  /** A hash of the entry's Kafka key. */
+  /** See `hashEntryKey`. */
   readonly keyHash: number;
 }
 
@@ -135,6 +143,24 @@ export class EntryTable {
     for (let row = table.from(from); row >= 0 && found.length < limit; row = table.after(row))
       if ((this.#columns.flags[row]! & KIND_MASK) === wanted) found.push(table.offsetAt(row));
     return found;
+  }
+
+  /** Returns the offsets of the entries whose keys have one of these hashes, ascending. */
+  withKeys(keyHashes: ReadonlySet<number>): number[] {
+    const table = this.#table;
+    const found: number[] = [];
+    for (let row = table.from(0); row >= 0; row = table.after(row))
+      if (keyHashes.has(this.#columns.keyHash[row]!)) found.push(table.offsetAt(row));
+    return found;
+  }
+
+  save(): ArrayBuffer[] {
+    return this.#table.save(SAVED_COLUMNS);
+  }
+
+  load(saved: ArrayBuffer[]): void {
+    this.#table.load(saved, SAVED_COLUMNS);
+    for (let row = 0; row < this.#table.length; row++) this.#counts[this.#columns.flags[row]! & KIND_MASK]!++;
   }
 
   /** Follows a chain from `link` on. Returns its first row with this hash, or -1. */

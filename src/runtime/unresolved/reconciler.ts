@@ -35,7 +35,6 @@ import type { JournalScan } from "../journal/journal-scan.ts";
 import { OldestUnresolvedTasks } from "./oldest-tasks.ts";
 import {
   type EntryLocations,
-  NO_PROGRESS,
   UnresolvedTaskIndex,
   type UnresolvedTaskIndexOptions,
   type Round,
@@ -80,6 +79,14 @@ interface RoundCost {
   ms: number;
 }
 
+export const NO_PROGRESS: UnresolvedTasksRecord = {
+  end: 0,
+  first: 0,
+  waiting: 0,
+  checkedBelow: 0,
+  checkedTo: 0,
+  listedTo: 0,
+};
 const ROUND_EVERY_MS = 2_000;
 /**
  * The pause after a round is this many times as long as the round spent on rows that were read before, but at most
@@ -90,7 +97,7 @@ const PAUSE_MS_MAX = 30_000;
 /** If only the journal has grown, the record in the coordinator is written this often. */
 const SAVE_EVERY_MS = 30_000;
 /** A change of one of these fields is stored without waiting for `SAVE_EVERY_MS`. */
-const SAVED_AT_ONCE = ["end", "waiting", "gone", "checkedBelow"] as const;
+const SAVED_AT_ONCE = ["end", "waiting", "gone", "checkedBelow", "snapshot"] as const;
 /** An index is flushed in the middle of a round when it has collected this many changes. */
 const PENDING_CHANGES_MAX = 200;
 

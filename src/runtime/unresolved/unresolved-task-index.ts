@@ -51,7 +51,7 @@ import {
   replaceHeaders,
   rewriteEntry,
 } from "./entry-records.ts";
-import { type EntryKind, EntryTable, KEEPS_CHECKED, SETTLED } from "./entry-table.ts";
+import { type EntryKind, EntryTable, hashEntryKey, KEEPS_CHECKED, SETTLED } from "./entry-table.ts";
 import { changesEntry, type JournalUpdate, JOURNAL_UPDATES, classifyRow, effectiveRows } from "./journal-updates.ts";
 import { comparedJournalOffset } from "./verified-journal-offset.ts";
 
@@ -104,20 +104,6 @@ interface Match {
   readonly row: Pick<JournalEntry, "offset" | "atMs">;
 }
 
-/**
- * The progress of a new index. `waiting` delayed tasks lie in the offsets [first, end) of partition 0. The entries
- * below `checkedBelow` were compared with the rows below `checkedTo`. Each dead or parked task in the rows below
- * `listedTo` has its entry.
- */
-export const NO_PROGRESS: UnresolvedTasksRecord = {
-  end: 0,
-  first: 0,
-  waiting: 0,
-  checkedBelow: 0,
-  checkedTo: 0,
-  listedTo: 0,
-};
-
 /** Limits the list of refused rewrites, which is stored in the coordinator. */
 const REFUSED_MAX = 1_000;
 
@@ -125,6 +111,8 @@ const REFUSED_MAX = 1_000;
 let lastVersion = 0;
 
 export class UnresolvedTaskIndex {
+  /** The pointer to a snapshot, which is stored with the progress. `runtime/delay` checks and replaces it. */
+  snapshot: unknown;
   readonly #options: UnresolvedTaskIndexOptions;
   #table = new EntryTable();
   /** The progress that is stored in the coordinator, with the changes since. Null until `begin` has loaded it. */
@@ -184,7 +172,25 @@ export class UnresolvedTaskIndex {
   /** The progress to store in the coordinator for the next owner. Valid only if `isRead`. */
   get record(): UnresolvedTasksRecord {
     const first = Math.min(this.#table.firstOffset, this.#position);
-    return { ...this.#stored!, end: this.#position, first, waiting: this.count("later") };
+    return { ...this.#stored!, end: this.#position, first, waiting: this.count("later"), snapshot: this.snapshot };
+  }
+
+  get table(): Pick<EntryTable, "size" | "at" | "withKeys" | "save" | "load"> {
+    return this.#table;
+  }
+
+  /** Differs if the table would have other hashes for the same entries. */
+  get hashing(): readonly number[] {
+    const { dedupEpoch, hashOf, storedId } = this.#options;
+    return [dedupEpoch, ...hashOf(storedId("snapshot"))];
+  }
+
+  /**
+   * Whether rounds have compared all entries below this offset. Only then may they come from a snapshot, which lacks the
+   * `vouch-checked` from which an entry's first round must begin (J13).
+   */
+  hasCompared(from: number): boolean {
+    return this.#stored!.checkedBelow >= from;
   }
 
   count(kind: EntryKind): number {
@@ -213,7 +219,7 @@ export class UnresolvedTaskIndex {
   }
 
   /**
-   * Call this before the partition is read from its start. Returns false if the coordinator is unreachable: then call
+   * Call this before the partition or its snapshot is read. Returns false if the coordinator is unreachable: then call
    * it again later.
    */
   async begin({ logStart, logEnd, topicId = "" }: LogEnds): Promise<boolean> {
@@ -228,6 +234,8 @@ export class UnresolvedTaskIndex {
     // A shorter log may lack entries of dead and parked tasks, so these are written again from the whole journal.
     const listedTo = end < before.end ? 0 : before.listedTo;
     this.#stored = { ...before, ...(topicId !== "" && { topicId }), end, checkedBelow, listedTo };
+    // Only a read of the whole partition can count the lost tasks.
+    this.snapshot = this.#expected === null ? before.snapshot : undefined;
     this.#table = new EntryTable();
     this.#version = ++lastVersion;
     this.#lastTaken = this.#lastRead = null;
@@ -257,7 +265,7 @@ export class UnresolvedTaskIndex {
       this.#awaitsRound ||= entry.checkedTo === null && !this.#isRead;
     }
     const [hi, lo] = hashOf(storedId(entry.taskId));
-    const keyHash = Bun.hash.xxHash32(key ?? String(offset));
+    const keyHash = hashEntryKey(record);
     return this.#table.add({ offset, kind: entry.kind, flags: computeFlags(entry), hi, lo, keyHash });
   }
 

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { JournalOutcome } from "../../../src/core/protocol/outcomes.ts";
 import type { JournalEntry, JournalRows } from "../../../src/core/protocol/rows.ts";
 import { toPartitionId } from "../../../src/core/protocol/identity.ts";
-import { NO_PROGRESS } from "../../../src/runtime/unresolved/unresolved-task-index.ts";
+import { NO_PROGRESS } from "../../../src/runtime/unresolved/reconciler.ts";
 import { TaskSelector } from "../../../src/admin/actions/task-selector.ts";
 import { type DecisionRequest, Tally } from "../../../src/admin/actions/tally.ts";
 import { offsetsOf, ONE_ROW } from "../../core/support.ts";

@@ -8,6 +8,7 @@ import { runHere } from "../../cli/run-here.ts";
 import { type ClusterServers, NEVER_KILLED, startServers, TICK_MS } from "../../support/cluster-servers.ts";
 import { setWriteQuota } from "../../support/foreign-client.ts";
 import { expectFasterThan } from "../../support/speed.ts";
+import { waitingRecord } from "../../support/waiting-records.ts";
 import { type LiveCell, withCell } from "../harness/cell.ts";
 
 setDefaultTimeout(480_000);
@@ -17,7 +18,7 @@ const DELAYED = 3_000;
 
 let servers: ClusterServers;
 beforeAll(async () => {
-  const users = { delays: PASSWORD, drains: PASSWORD, shared: PASSWORD, cancels: PASSWORD };
+  const users = { delays: PASSWORD, drains: PASSWORD, shared: PASSWORD, cancels: PASSWORD, snapshots: PASSWORD };
   servers = await startServers(TICK_MS, { ...NEVER_KILLED, users });
 });
 afterAll(() => Promise.all([servers.kafka.stop(), servers.zookeeper.stop()]));
@@ -77,6 +78,46 @@ test("a node drains while its copies are paced: it stops cleanly, and each task 
     await setWriteQuota(servers, "drains", 1e9);
     await cell.waitFor("every task", () => cell.effectsIn(cell.topic) === DELAYED, 180_000);
     expect(cell.judgement()).toMatchObject({ executed: DELAYED, executedTwice: 0, lost: 0 });
+  }));
+
+test("at 100 kB/s, a snapshot of 150,000 waiting tasks causes no election, and the next owner loads it", () =>
+  withQuota("snapshots", 100_000, async (cell) => {
+    const [WAITING, BATCH] = [150_000, 1_000];
+    const later = `${cell.topic}.later`;
+    await timeOtherTopic(cell);
+    const epochs = await epochsOf(cell);
+    const log = openKafkaTaskLog({ brokers: [servers.kafka.brokers], clientId: "test", onWarning: () => undefined });
+    await using _ = { [Symbol.asyncDispose]: () => log.close() };
+    const producer = log.producer();
+    const task = { topic: cell.topic, group: cell.name, dueAtMs: Date.now() + 86_400_000, valueBytes: 100 };
+    for (let first = 0; first < WAITING; first += BATCH)
+      await producer.send(
+        later,
+        Array.from({ length: BATCH }, (_, n) => waitingRecord({ ...task, n: first + n })),
+      );
+    // A pause of the pacer lasts up to 12 s.
+    for (let logEnd = 0, grewAtMs = performance.now(); performance.now() < grewAtMs + 16_000; await Bun.sleep(300)) {
+      expectFasterThan(await timeOtherTopic(cell), 3_000);
+      expect(await epochsOf(cell)).toEqual(epochs);
+      const [end = 0] = await log.admin().logEnds(later);
+      if (end > logEnd) [logEnd, grewAtMs] = [end, performance.now()];
+    }
+    expect(cell.output()).toContain("has reached its quota");
+
+    const findOwner = async () => {
+      for (const node of cell.alive()) if ((await node.status())?.delayedTasks?.[cell.topic] === WAITING) return node;
+      return undefined;
+    };
+    const wholeReadsOf = async ({ url }: { url: string }) =>
+      (await (await fetch(`${url}/metrics`)).text())
+        .match(/^vouch_later_whole_reads_total.*/gm)!
+        .filter((line) => line.includes(`"${cell.topic}"`));
+    const owner = (await findOwner())!;
+    const others = cell.alive().filter((node) => node !== owner);
+    const before = await Promise.all(others.map(wholeReadsOf));
+    expect(await owner.drain()).toBe(0);
+    await cell.waitFor("the next owner", async () => (await findOwner()) !== undefined);
+    expect(await Promise.all(others.map(wholeReadsOf))).toEqual(before);
   }));
 
 test("other producers of the user exhaust its 1 MB/s for 70 s: the headline names the quota", () =>

@@ -86,6 +86,10 @@ export class CellInKafka implements SimulatedCoordinator, CellPartition {
     return this.#state.records.get(name)?.value ?? "";
   }
 
+  readTopic(name: string): string {
+    return this.read(`topic/${name}`);
+  }
+
   isRegistered(nodeId: string): boolean {
     return this.#state.sessions.some((session) => session.nodeId === nodeId);
   }

@@ -39,6 +39,7 @@ type UntimedEvent = HistoryEvent extends infer E ? (E extends HistoryEvent ? Omi
 
 export class Bench implements World {
   readonly journalEnd = 0;
+  laterProgress: World["laterProgress"];
   now = 0;
   settings: SimulationSettings = {
     ...swarmSettings(new Random(3)),

@@ -5,6 +5,8 @@ import { LATER_FROM, toPartitionId } from "../../../src/core/protocol/identity.t
 import { Flag, LocalTaskState } from "../../../src/core/member/partition/task-life.ts";
 import { PartitionState } from "../../../src/core/member/partition/partition-state.ts";
 import { DIRTY_FLAG, FREE_FLAG, type AnswerItem } from "../../../src/core/protocol/messages.ts";
+import { SNAPSHOT_LIMITS } from "../../../src/runtime/delay/snapshot-writer.ts";
+import { NO_PROGRESS } from "../../../src/runtime/unresolved/reconciler.ts";
 import { metadataOf } from "../../core/one-member.ts";
 import { ONE_ROW } from "../../core/support.ts";
 import { allowanceScenes } from "./allowance-scenes.ts";
@@ -143,6 +145,13 @@ const scenes: Readonly<Record<string, Scene>> = {
     bench.executed(a, 0);
     bench.writeRows("x", "y", "z");
     bench.land(Object.assign(bench.run(a, 0), { hasWaited: true }));
+  },
+  "J13: the stored progress points to a snapshot with an entry that no round has compared": (bench, isBad) => {
+    const offsets = { first: 0, beginAt: 4, from: 5, endAt: 9 };
+    const snapshot = { ...offsets, id: "s", keySet: 0, label: "", lengths: [], digest: "" };
+    bench.settings = { ...bench.settings, laterSnapshots: SNAPSHOT_LIMITS };
+    bench.laterProgress = { ...NO_PROGRESS, checkedBelow: isBad ? 4 : 5, snapshot };
+    bench.afterEvent();
   },
   "I2: a process was stopped past its quarantine, and its run adds a second effect": (bench, isBad) => {
     const a = bench.node("a");

@@ -57,6 +57,7 @@ import {
   pausesCountOnce,
 } from "./operator.ts";
 import { keysKeepTheirOrder } from "./order.ts";
+import { snapshotsAreCompared } from "./snapshots.ts";
 import { conflictsAreNotDropped } from "./conflicts.ts";
 import { checksComeLate, noDouble, noLoss, noOverlap, nothingSkipped, everyTaskEnds } from "./outcome.ts";
 import { keysKeepTheirLimits } from "./per-key.ts";
@@ -165,7 +166,14 @@ export const invariants: readonly Row[] = [
   ["J5", "one record of a task is given at a time", oneRecordPerId],
   ["J9", "no record is dropped because another payload is in doubt", conflictsAreNotDropped],
   ["J12", "a topic keeps its share of the dedup window", keepsItsShare],
-  ["J13", "a task that was produced once runs once, with a `remember` of a few ids", noDouble],
+  [
+    "J13",
+    "a task that was produced once runs once, with a `remember` of a few ids; a snapshot has only compared entries",
+    (world) => {
+      world.attach(snapshotsAreCompared(world));
+      return noDouble(world);
+    },
+  ],
   ["J14", "one decision counts for each dead or parked record", decisionsCountOnce],
   ["R9", "a lease is counted from its report, and no older grant starts under a new lease", leasesRunFromTheReport],
   ["R11", "a released entry keeps what its holder said", answersAreTrue],

@@ -359,6 +359,18 @@ export const seededBugs: readonly SeededBug[] = [
     },
   },
   {
+    id: "j13-snapshot-uncompared",
+    bug: "a snapshot counts although no round has compared all of its entries",
+    find: "return this.#stored!.checkedBelow >= from;",
+    replace: "return true;",
+    overrides: {
+      faults: ["journal-trouble", "slow-log", "kill"],
+      trouble: null,
+      delayed: 0.4,
+      laterSnapshots: { bytesMin: 1_024, bytesPerEntry: 0, partBytesMax: 65_536 },
+    },
+  },
+  {
     id: "j5-set-aside-unclear",
     bug: "a task runs unchecked although another record of it was parked",
     find: 'return isFinalPhase(phase) || table.isDirty(offset) ? "unknown"',

@@ -41,6 +41,10 @@ export class CellInZooKeeper implements SimulatedCoordinator {
     return this.#ensemble.read(`${FOLDER}/${name}`) ?? "";
   }
 
+  readTopic(name: string): string {
+    return this.read(`topics/${encodeURIComponent(name)}`);
+  }
+
   isRegistered(nodeId: string): boolean {
     return this.read(`members/${nodeId}`) !== "";
   }

@@ -1,0 +1,50 @@
+/** Reads a snapshot of the index (`snapshot-format.ts`) from partition 0 of `<topic>.later`, and checks it. */
+import { type NamedLog, PartitionReader } from "../../task-log/partition-reader.ts";
+import { WAITING_PARTITION } from "../../records/later.ts";
+import type { LogEnds } from "../../task-log/task-log.ts";
+import { describeError } from "../../util/errors.ts";
+import { garbage } from "../../util/garbage.ts";
+import { yieldToEventLoop } from "../../util/waiting.ts";
+import { computeDigest, nameInSnapshot, type SnapshotPointer, unpackPart } from "./snapshot-format.ts";
+
+export const SNAPSHOT_READ_BYTES_MAX = 4 * 1024 * 1024;
+
+/** False if the snapshot has expired, or the log has lost it. */
+export async function isSnapshotStored(log: NamedLog, { id, beginAt }: SnapshotPointer): Promise<boolean> {
+  const [record] = (await readerOf(log).read(beginAt, 1)).records;
+  return record?.offset === beginAt && nameInSnapshot(record, id) === "begin";
+}
+
+/**
+ * Returns the snapshot's columns, or why it cannot be used.
+ * @throws VouchError if the partition cannot be read at the moment
+ */
+export async function readSnapshot(
+  log: NamedLog,
+  pointer: SnapshotPointer,
+  { logStart, logEnd }: LogEnds,
+): Promise<ArrayBuffer[] | string> {
+  const { id, first, from, endAt, lengths, digest } = pointer;
+  if (first < logStart || endAt >= logEnd) return "the partition has lost records since";
+  // No column takes more than 8 bytes for an offset.
+  if (lengths.some((length) => length > 8 * from)) return "it is damaged";
+  if (!(await isSnapshotStored(log, pointer))) return "it has expired";
+  const columns = lengths.map((length) => new ArrayBuffer(length));
+  for (let position = from; position < endAt;) {
+    const { records, next } = await readerOf(log).read(position, SNAPSHOT_READ_BYTES_MAX);
+    if (next === position) break;
+    try {
+      for (const record of records) unpackPart(record, id, columns);
+    } catch (error) {
+      return `it is damaged: ${describeError(error)}`;
+    }
+    position = next;
+    garbage.fetched(records.length, SNAPSHOT_READ_BYTES_MAX);
+    await yieldToEventLoop(); // the embedded log reads synchronously
+  }
+  return computeDigest(columns, from) === digest ? columns : "it is damaged or incomplete";
+}
+
+function readerOf(log: NamedLog): PartitionReader {
+  return new PartitionReader(log, WAITING_PARTITION, { mayEndEarly: true });
+}

@@ -1,0 +1,188 @@
+/**
+ * Writes snapshots of the index (`snapshot-format.ts`) for the owner of partition 0 of `<topic>.later`, whenever the next
+ * owner would have much to read after the last one, or the last one has expired.
+ *
+ * A million entries take about 150 records. `LaterTopic` calls `step` after it has moved the due tasks, and each step
+ * writes one record. So due tasks go first, also under a quota, and nothing here runs beside the reader.
+ *
+ * Invariant: a snapshot is published only when each of its records has been read back. That proves that it went into the
+ * log that it describes, and not into one that was cut or replaced meanwhile. A former owner that wakes up from a freeze
+ * can therefore publish only something that is old, but true.
+ */
+import type { NamedLog } from "../../task-log/partition-reader.ts";
+import type { TaskProducer, TaskRecord, WritePacer } from "../../task-log/task-log.ts";
+import { describeError, mayBeOneRecord, VouchError } from "../../util/errors.ts";
+import type { RuntimeLog } from "../../util/log.ts";
+import type { UnresolvedTaskIndex } from "../unresolved/unresolved-task-index.ts";
+import {
+  buildPart,
+  buildSnapshotRecord,
+  computeDigest,
+  isSnapshotPointer,
+  nameInSnapshot,
+  type SnapshotPointer,
+  type SnapshotRecordContent,
+} from "./snapshot-format.ts";
+import { isSnapshotStored } from "./snapshot-loader.ts";
+
+export interface SnapshotLimits {
+  /** A snapshot is due when the records after the last one have this many bytes, and `bytesPerEntry` for each entry. */
+  readonly bytesMin: number;
+  readonly bytesPerEntry: number;
+  /** Before compression. */
+  readonly partBytesMax: number;
+}
+
+/** An entry takes about 18 bytes, so snapshots add at most a fifth to what is written to the partition. */
+export const SNAPSHOT_LIMITS: SnapshotLimits = {
+  bytesMin: 32 * 1024 * 1024,
+  bytesPerEntry: 96,
+  partBytesMax: 256 * 1024,
+};
+/** About the key and the headers of a waiting record. */
+export const RECORD_OVERHEAD_BYTES = 512;
+const PART_BYTES_MIN = 512;
+/** How often the owner looks whether its snapshot has expired, and how long it rests after a failure. */
+const LOOK_EVERY_MS = 60_000;
+/** Each step follows a read up to the log's end, so a record that these steps do not find was lost. */
+const READ_BACK_STEPS_MAX = 5;
+
+export interface SnapshotWriterOptions extends NamedLog {
+  readonly group: string;
+  readonly label: string;
+  readonly index: Pick<UnresolvedTaskIndex, "record" | "table" | "snapshot" | "hasCompared">;
+  /** Returns copies of the columns of all tables. */
+  readonly copyColumns: () => ArrayBuffer[];
+  /** The offsets of moved records whose tombstones are written, but not read back yet. */
+  readonly unreadDeletions: ReadonlySet<number>;
+  readonly producer: Pick<TaskProducer, "send">;
+  readonly pacer: WritePacer | undefined;
+  readonly limits: SnapshotLimits | undefined;
+  readonly log: RuntimeLog;
+}
+
+/** A snapshot that is being written. */
+interface Draft extends Pick<SnapshotPointer, "id" | "keySet"> {
+  readonly group: string;
+  written: number;
+  /** The newest of its records that was read back. */
+  readBack: { readonly name: string; readonly offset: number } | null;
+}
+
+export class SnapshotWriter {
+  readonly #options: SnapshotWriterOptions;
+  readonly #limits: SnapshotLimits;
+  #running: { readonly draft: Draft; readonly steps: AsyncGenerator<void, void> } | null = null;
+  /** About how much the next owner would have to read. Infinity if the snapshot has expired. */
+  #unsavedBytes = 0;
+  /** It shrinks if the topic refuses records of this size. */
+  #partBytesMax: number;
+  /** By `performance.now`. */
+  #lookAtMs = performance.now() + LOOK_EVERY_MS;
+  #restUntilMs = 0;
+
+  constructor(options: SnapshotWriterOptions) {
+    this.#options = options;
+    this.#limits = options.limits ?? SNAPSHOT_LIMITS;
+    this.#partBytesMax = this.#limits.partBytesMax;
+  }
+
+  /** Call this with each record of the partition. */
+  take(record: TaskRecord): void {
+    const draft = this.#running?.draft;
+    const { value } = record;
+    const name = draft === undefined || value !== null ? "" : nameInSnapshot(record, draft.id);
+    if (name === "") this.#unsavedBytes += RECORD_OVERHEAD_BYTES + (value?.length ?? 0);
+    else draft!.readBack = { name, offset: record.offset };
+  }
+
+  /**
+   * Call this only if the log has just been read to its end, and each record that has moved has its tombstone. The
+   * tables lack such a record, and a snapshot must not lack one that still waits. A failure is logged, not thrown.
+   */
+  async step(): Promise<void> {
+    const { name, pacer, log } = this.#options;
+    if (performance.now() < this.#restUntilMs || (pacer?.waitMs ?? 0) > 0) return;
+    try {
+      if (this.#running === null && (await this.#isDue())) this.#begin();
+      if ((await this.#running?.steps.next())?.done === true) this.#running = null;
+    } catch (error) {
+      if (error instanceof VouchError && error.code === "closed") throw error;
+      if (this.#running !== null) this.#unsavedBytes = Infinity;
+      this.#running = null;
+      this.#restUntilMs = performance.now() + LOOK_EVERY_MS;
+      log("warn", `the snapshot of ${name} cannot be renewed, so its next owner may have more to read`, {
+        error: describeError(error),
+      });
+    }
+  }
+
+  async #isDue(): Promise<boolean> {
+    const { snapshot, table } = this.#options.index;
+    if (performance.now() >= this.#lookAtMs && isSnapshotPointer(snapshot)) {
+      this.#lookAtMs = performance.now() + LOOK_EVERY_MS;
+      if (!(await isSnapshotStored(this.#options, snapshot))) this.#unsavedBytes = Infinity;
+    }
+    return this.#unsavedBytes >= Math.max(this.#limits.bytesMin, this.#limits.bytesPerEntry * table.size);
+  }
+
+  #begin(): void {
+    const { group, index } = this.#options;
+    const keySet = isSnapshotPointer(index.snapshot) && index.snapshot.keySet === 0 ? 1 : 0;
+    const draft: Draft = { group, id: crypto.randomUUID(), keySet, written: 0, readBack: null };
+    this.#running = { draft, steps: this.#write(draft) };
+  }
+
+  /** Each `yield` ends a step. */
+  async *#write(draft: Draft): AsyncGenerator<void, void> {
+    const { index, label, copyColumns } = this.#options;
+    const beginAt = yield* this.#append(draft, { name: "begin" });
+    const { first, end: from } = index.record;
+    const columns = copyColumns();
+    const lengths = columns.map(({ byteLength }) => byteLength);
+    const digest = computeDigest(columns, from);
+    this.#unsavedBytes = 0;
+    for (const [number, column] of columns.entries()) {
+      for (let at = 0; at < column.byteLength;) at = yield* this.#appendPart(draft, columns, number, at);
+      column.transfer(0); // frees it at once
+    }
+    // Each cancel fetches the last record that the owner has read. So in a quiet topic, that should be a small one.
+    const endAt = yield* this.#append(draft, { name: "end" });
+    // Until then, the next owner could not use it, and is better off with the one before.
+    while (!index.hasCompared(from)) yield;
+    const { id, keySet } = draft;
+    index.snapshot = { id, keySet, label, first, beginAt, from, endAt, lengths, digest } satisfies SnapshotPointer;
+  }
+
+  /** Returns the first byte of the column that is not written yet. */
+  async *#appendPart(draft: Draft, columns: ArrayBuffer[], column: number, from: number): AsyncGenerator<void, number> {
+    const bytesMax = Math.floor(Math.min(this.#partBytesMax, this.#options.pacer?.bytesMax ?? Infinity));
+    const to = Math.min(from + bytesMax, columns[column]!.byteLength);
+    try {
+      yield* this.#append(draft, buildPart(columns, column, from, to));
+      return to;
+    } catch (error) {
+      if (!mayBeOneRecord(error) || to - from <= PART_BYTES_MIN) throw error;
+      this.#partBytesMax = Math.ceil((to - from) / 2);
+      yield;
+      return from;
+    }
+  }
+
+  /**
+   * Returns the record's offset, when it has been read back. By then all earlier tombstones must have been read too.
+   * Otherwise the log has lost them, and has waiting records that the tables lack.
+   */
+  async *#append(draft: Draft, content: SnapshotRecordContent): AsyncGenerator<void, number> {
+    const { name, producer, pacer, unreadDeletions } = this.#options;
+    const earlier = new Set(unreadDeletions);
+    const records = [buildSnapshotRecord(draft, draft.written++, content)];
+    await (pacer?.send(records) ?? producer.send(name, records));
+    for (let steps = 0; steps < READ_BACK_STEPS_MAX; steps++) {
+      yield;
+      if (draft.readBack?.name === content.name && earlier.isDisjointFrom(unreadDeletions))
+        return draft.readBack.offset;
+    }
+    throw new VouchError("unavailable", `${name} has lost records that this node wrote`);
+  }
+}

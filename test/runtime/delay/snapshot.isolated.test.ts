@@ -1,0 +1,269 @@
+/** J13: snapshots of the index of `<topic>.later`, one event at a time. */
+import { expect, spyOn, test } from "bun:test";
+import { decodeTopic, encodeRecord } from "../../../src/coordinator/records.ts";
+import { JournalOutcome } from "../../../src/core/protocol/outcomes.ts";
+import { estimateRecordBytes } from "../../../src/task-log/split.ts";
+import { type OutgoingRecord, toHeaderList } from "../../../src/task-log/task-log.ts";
+import { buildRequeuedRecord } from "../unresolved/support.ts";
+import { type OwnerOptions, READS_ONLY, SteppedOwner, World } from "./stepped-owner.ts";
+
+const HOUR_MS = 3_600_000;
+const LARGE_PARTS = { snapshotLimits: { bytesMin: 4_096, bytesPerEntry: 0, partBytesMax: 262_144 } };
+
+function delay(world: World, count: number, inMs = HOUR_MS): void {
+  const first = world.logEnd;
+  for (let n = first; n < first + count; n++)
+    world.write(buildRequeuedRecord(`task-${n}`, n, world.nowMs + inMs, world.journal.length, world.dedupEpoch));
+}
+
+async function withSnapshot(count = 100): Promise<World> {
+  const world = new World();
+  delay(world, count);
+  await using owner = new SteppedOwner(world);
+  await owner.settle();
+  expect(world.pointer).toBeDefined();
+  return world;
+}
+
+async function takeOver(world: World, options: OwnerOptions = {}) {
+  await using owner = new SteppedOwner(world, { ...READS_ONLY, ...options });
+  const { mover, wholeReads, payloadsRead, logged } = await owner.catchUp();
+  return { waiting: mover.count, wholeReads, payloadsRead, logged };
+}
+
+const headerOf = ({ headers }: OutgoingRecord, wanted: string) =>
+  String(toHeaderList(headers).find(([name]) => name === wanted)?.[1]);
+
+function skipTime(ms: number): Disposable {
+  const now = performance.now.bind(performance);
+  return spyOn(performance, "now").mockImplementation(() => now() + ms);
+}
+
+test("a new owner reads only the payloads after the snapshot, and moves each task once", async () => {
+  const world = await withSnapshot();
+  delay(world, 3);
+  await using owner = new SteppedOwner(world);
+  await owner.catchUp();
+  expect([owner.mover.count, owner.payloadsRead, owner.wholeReads]).toEqual([103, 3, 0]);
+  world.nowMs += HOUR_MS;
+  await owner.settle();
+  const ids = world.moved.map((record) => headerOf(record, "vouch-task-id"));
+  expect([ids.length, new Set(ids).size, owner.mover.count]).toEqual([103, 103, 0]);
+});
+
+test("a snapshot has no task id, and compaction leaves at most two", async () => {
+  const world = await withSnapshot();
+  await using owner = new SteppedOwner(world);
+  for (let more = 0; more < 4; more++) {
+    delay(world, 20);
+    await owner.settle();
+  }
+  const countBegins = () => world.snapshotRecords.filter(({ key }) => String(key).endsWith(" 0")).length;
+  expect(countBegins()).toBe(5);
+  world.compact();
+  expect(countBegins()).toBe(2);
+  const parts = world.snapshotRecords.flatMap(({ headers }) => headers["vouch-snapshot-bytes"] ?? []);
+  expect(Buffer.concat(parts.map((part) => Bun.zstdDecompressSync(part))).includes("task-")).toBe(false);
+});
+
+test("an owner that dies while it writes a snapshot leaves the one before, also after compaction", async () => {
+  const world = await withSnapshot();
+  delay(world, 20);
+  await using owner = new SteppedOwner(world);
+  await owner.step(8);
+  owner.saveProgress();
+  world.compact();
+  expect(await takeOver(world)).toMatchObject({ waiting: 120, wholeReads: 0 });
+});
+
+const editPointer = (change: object) => (world: World) =>
+  void (world.stored = { ...world.stored, snapshot: { ...world.pointer, ...change } });
+
+test.each<[string, (world: World) => OwnerOptions | void, string]>([
+  ["has expired", (world) => world.expireTombstones(world.pointer!.beginAt + 1), "it has expired"],
+  ["lacks a part", (world) => void world.records.splice(-3, 1), "incomplete"],
+  ["has a damaged part", (world) => void world.records.at(-3)!.headers["vouch-snapshot-bytes"]!.fill(7), "damaged"],
+  ["lacks its end", (world) => void world.records.pop(), "has lost records"],
+  ["has a wrong position", editPointer({ from: 100 }), "damaged"],
+  ["has absurd sizes", editPointer({ lengths: [2 ** 50] }), "damaged"],
+  ["is of another version", (world) => editPointer({ label: `2${world.pointer!.label.slice(1)}` })(world), "release"],
+  ["has a pointer of another shape", editPointer({ beginAt: [1, 2] }), "another release"],
+  ["has other hashes of ids", () => ({ hashOf: (id) => [1, id.length] }), "other hashes"],
+  ["is from before the topic had an order", () => ({ hashKey: undefined }), "other hashes"],
+  ["is of another dedup epoch", (world) => world.raiseDedupEpoch(), "dedup epoch"],
+])("a snapshot that %s costs one whole read, and the log says why", async (_, spoil, why) => {
+  const world = await withSnapshot();
+  const options = spoil(world) ?? {};
+  const stored = decodeTopic(encodeRecord({ generation: 1, dedupEpoch: 0, startAt: "earliest", copies: world.stored }));
+  const found = await takeOver(world, { ...options, stored: stored!.copies! });
+  expect(found).toMatchObject({ waiting: 100, wholeReads: 1, logged: [expect.stringContaining(why)] });
+});
+
+test("the snapshot of a mirrored topic is not used, even if an older release has kept its pointer", async () => {
+  const world = await withSnapshot();
+  world.topicId = "mirror";
+  expect(await takeOver(world)).toMatchObject({ waiting: 100, wholeReads: 1 });
+  world.stored = { ...world.stored, topicId: "mirror" };
+  expect(await takeOver(world)).toMatchObject({ waiting: 100, wholeReads: 1 });
+});
+
+test("tasks that the retention has deleted since the snapshot are counted as lost, and finished ones are not", async () => {
+  const world = new World();
+  delay(world, 2, 1_000);
+  delay(world, 98);
+  await using owner = new SteppedOwner(world);
+  await owner.settle();
+  world.nowMs += 1_000;
+  await owner.settle();
+  for (const [logStart, lost] of [
+    [2, undefined],
+    [7, 5],
+  ] as const) {
+    world.deleteBelow(logStart);
+    await using next = new SteppedOwner(world, READS_ONLY);
+    expect((await next.catchUp()).index.gone?.count).toBe(lost!);
+  }
+});
+
+test("a task that was rewritten, moved and compacted after the snapshot does not come back", async () => {
+  const world = await withSnapshot();
+  await using owner = new SteppedOwner(world);
+  world.addRow("task-7");
+  await owner.settle();
+  world.compact();
+  expect(await takeOver(world)).toMatchObject({ waiting: 99, wholeReads: 0 });
+});
+
+test.each([
+  ["compaction", 0],
+  ["the expiry of tombstones", 24 * HOUR_MS],
+])("an owner that was frozen through %s passes no finished task on to the next one", async (_, frozenMs) => {
+  const world = await withSnapshot();
+  await using frozen = new SteppedOwner(world);
+  await frozen.settle();
+  await using owner = new SteppedOwner(world, { snapshotLimits: READS_ONLY.snapshotLimits });
+  world.addRow("task-7");
+  await owner.settle();
+  if (frozenMs > 0) world.expireTombstones();
+  else world.compact();
+  delay(world, 20);
+  using _time = skipTime(frozenMs);
+  await frozen.settle();
+  expect(await takeOver(world)).toMatchObject({ waiting: 119, wholeReads: 0 });
+});
+
+test("tombstones that expire while a new owner reads on make it read everything", async () => {
+  const world = await withSnapshot();
+  await using owner = new SteppedOwner(world);
+  world.addRow("task-7");
+  await owner.settle();
+  delay(world, 1);
+  let reads = 0;
+  const onRead = (position: number) => position === world.pointer!.from && ++reads === 2 && world.expireTombstones();
+  expect(await takeOver(world, { onRead })).toMatchObject({ waiting: 100, wholeReads: 1 });
+});
+
+test("an owner whose tombstones the log has lost publishes no snapshot that lacks their tasks", async () => {
+  const world = new World();
+  delay(world, 5, 0);
+  await using owner = new SteppedOwner(world);
+  await owner.step();
+  world.cut(5);
+  delay(world, 20);
+  await owner.step(10);
+  await owner.settle();
+  expect(await takeOver(world)).toMatchObject({ waiting: 25, wholeReads: 1 });
+});
+
+test("a task whose id was executed before its first round keeps the journal offset of that row under the next owner", async () => {
+  const world = new World();
+  world.addRow("task-0");
+  world.addRow("other", JournalOutcome.executed);
+  await using owner = new SteppedOwner(world);
+  await owner.settle();
+  world.write(buildRequeuedRecord("task-0", 0, world.nowMs + HOUR_MS, 0));
+  delay(world, 20);
+  await owner.catchUp();
+  await owner.step(2);
+  owner.saveProgress();
+  await using next = new SteppedOwner(world);
+  await next.settle();
+  world.nowMs += HOUR_MS;
+  await next.settle();
+  const moved = world.moved.filter((record) => headerOf(record, "vouch-task-id") === "task-0");
+  expect(moved.map((record) => headerOf(record, "vouch-checked"))).toEqual(["0:0"]);
+});
+
+test("a quiet topic gets a new snapshot only when the last one has expired", async () => {
+  const world = await withSnapshot();
+  await using owner = new SteppedOwner(world, { snapshotLimits: { ...LARGE_PARTS.snapshotLimits, bytesMin: 1e6 } });
+  await owner.settle();
+  const { logEnd } = world;
+  {
+    using _ = skipTime(61_000);
+    await owner.settle();
+    expect(world.logEnd).toBe(logEnd);
+  }
+  world.expireTombstones();
+  using _ = skipTime(122_000);
+  await owner.settle();
+  expect(await takeOver(world)).toMatchObject({ waiting: 100, wholeReads: 0 });
+});
+
+test("a topic with a small max.message.bytes gets smaller parts", async () => {
+  const world = new World();
+  delay(world, 1_000);
+  world.recordBytesMax = 1_500;
+  await using owner = new SteppedOwner(world, LARGE_PARTS);
+  for (let tries = 0; tries < 10; tries++) await owner.settle();
+  expect([owner.logged, await takeOver(world)]).toMatchObject([[], { waiting: 1_000, wholeReads: 0 }]);
+});
+
+test("a snapshot that cannot be written holds up no task, and is tried again after a minute", async () => {
+  const world = new World();
+  delay(world, 100);
+  world.recordBytesMax = 10;
+  await using owner = new SteppedOwner(world);
+  await owner.settle();
+  world.recordBytesMax = Infinity;
+  delay(world, 1, 0);
+  await owner.settle();
+  expect([world.moved.length, world.pointer, owner.mover.lastError]).toEqual([1, undefined, ""]);
+  expect(owner.logged).toEqual([expect.stringContaining("cannot be renewed")]);
+  using _ = skipTime(61_000);
+  await owner.settle();
+  expect(await takeOver(world)).toMatchObject({ waiting: 100, wholeReads: 0 });
+});
+
+test("under a quota, parts are as small as the pacer asks, wait in its pauses, and let due tasks go first", async () => {
+  const world = new World();
+  delay(world, 1_000);
+  const pacer = { waitMs: 0, bytesMax: 1_000 };
+  await using owner = new SteppedOwner(world, { ...LARGE_PARTS, pacer });
+  while (world.snapshotRecords.length < 3) await owner.step();
+  pacer.waitMs = 500;
+  delay(world, 1, 0);
+  await owner.step(10);
+  expect([world.snapshotRecords.length, world.moved.length]).toEqual([3, 0]);
+  pacer.waitMs = 0;
+  await owner.step();
+  expect([world.snapshotRecords.length, world.moved.length]).toEqual([4, 1]);
+  await owner.settle();
+  expect(Math.max(...world.snapshotRecords.map(estimateRecordBytes))).toBeLessThan(1_200);
+  expect(await takeOver(world)).toMatchObject({ waiting: 1_000, wholeReads: 0 });
+});
+
+test("a backlog from a snapshot is released in the order of its tasks", async () => {
+  const world = new World();
+  const time = new Date(world.nowMs).toISOString();
+  for (const origin of [5, 3, 9, 1, 7, 8, 2, 6, 4]) {
+    const record = buildRequeuedRecord(`task-${origin}`, origin, world.nowMs, 0);
+    world.write({ ...record, headers: [...toHeaderList(record.headers), ["vouch-backlog", time], ["vouch-key", "k"]] });
+  }
+  await using owner = new SteppedOwner(world, { isTopicPaused: () => true });
+  await owner.settle();
+  await using next = new SteppedOwner(world);
+  await next.catchUp();
+  expect([next.wholeReads, next.mover.waiting.keyBacklog]).toEqual([0, 8]);
+  expect(world.moved.map((record) => headerOf(record, "vouch-task-id"))).toEqual(["task-1"]);
+});
