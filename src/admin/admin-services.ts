@@ -13,6 +13,7 @@ import { FailedTasks } from "./failed/failed-tasks.ts";
 import { createListing } from "./failed/listing-lag.ts";
 import { askCell } from "./task/cell-task.ts";
 import { CellMonitor } from "./overview/cell-monitor.ts";
+import { ShareTurns } from "./lists/share-turns.ts";
 import type { NodeHandle } from "./node-handle.ts";
 import { KeySearch } from "./search/key-search.ts";
 import { FailureGate } from "./status/failure-gate.ts";
@@ -29,6 +30,7 @@ export class AdminServices implements AsyncDisposable {
   readonly failureGate: FailureGate;
   readonly monitor: CellMonitor;
   readonly keySearch: KeySearch;
+  readonly shareTurns = new ShareTurns();
   /** Writes the tasks that applications send through this node. */
   readonly sendQueue: SendQueue<OutgoingTask>;
   readonly act: ActionRunner = (request, signal, waitMs) => {

@@ -12,7 +12,7 @@ import { type Operator, operatorOf } from "../../core/protocol/operator.ts";
 import { DedupClass, isDeadOrParked, sideTopicForOutcome, toDedupClass } from "../../core/protocol/outcomes.ts";
 import { rescheduleRecord } from "../../records/decision.ts";
 import { belongsToRerun, readStamp } from "../../records/rerun-stamp.ts";
-import { CancelMarkers } from "../../runtime/pauses/cancel-markers.ts";
+import { CancelMarkers, keysOf } from "../../runtime/pauses/cancel-markers.ts";
 import { type ActionContext, backOff, newMarker, storeMarker } from "./cancel-marker-store.ts";
 import { catchUp } from "./catch-up.ts";
 import { findDoubtOffset } from "./doubt-offset.ts";
@@ -68,7 +68,7 @@ export async function stopReruns(
   return async () => {
     const own = new CancelMarkers([marker]);
     const covered: LaterRecord[] = [];
-    for await (const record of records.inLaterTopic(null, commits, signal))
+    for await (const record of records.inLaterTopic(null, commits, signal, keysOf([marker])))
       if (record.task !== null && own.findNeededMarker(record.task, 0) !== undefined) covered.push(record);
     const reruns = await findOpenReruns(view, covered, marker.since);
     const idOf = (storedId: string): string => reruns.get(storedId)![0]!.unresolved.taskId;

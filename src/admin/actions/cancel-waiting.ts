@@ -18,7 +18,7 @@ import type { ActionOutcome } from "../../http-api/actions.ts";
 import type { TaskRecord } from "../../task-log/task-log.ts";
 import { cancelRecord, checkableCancelRecord } from "../../records/decision.ts";
 import { reasonMeansMayHaveRun } from "../../records/redrive.ts";
-import { CancelMarkers } from "../../runtime/pauses/cancel-markers.ts";
+import { CancelMarkers, keysOf } from "../../runtime/pauses/cancel-markers.ts";
 import type { SelectedTask } from "./task-selector.ts";
 import { type ActionContext, newMarker, ACTION_TIMEOUT_MS, readCancels, storeMarker } from "./cancel-marker-store.ts";
 import { isSettled } from "./marker-cleaner.ts";
@@ -62,7 +62,8 @@ export class CancelWaiting {
     this.#position = Math.max(0, context.view.node.parts.journal.end);
   }
 
-  async run(): Promise<void> {
+  /** `awaitTurn` resolves when the node has time for the reads. */
+  async run(awaitTurn: () => Promise<void>): Promise<void> {
     const { view, records, tally, signal } = this.#context;
     const { key, dryRun = false, topic } = this.#request;
     const older = view.node.parts.pauses.markersOf(topic).all.filter(({ below }) => below !== undefined);
@@ -74,6 +75,7 @@ export class CancelWaiting {
       ...(this.#request.delayed && { delayed: true }),
     });
     if (!dryRun) await storeMarker(this.#context, marker, commits);
+    await awaitTurn();
     tally.activity = `counting the waiting tasks of ${topic}`;
     const used = await this.#collectCovered(marker, older, commits);
     tally.activity = "";
@@ -115,7 +117,8 @@ export class CancelWaiting {
       if (this.#request.dryRun === true) tally.countSelected(id());
       else tally.sent++;
     };
-    await records.forEachUnfinished(commits, signal, take);
+    const removable = older.filter((each) => isSettled(each, marker) && this.#request.dryRun !== true);
+    await records.forEachUnfinished(commits, signal, take, keysOf([marker, ...removable]));
     tally.advice = spared.describe({ withReruns: this.#request.reruns === undefined });
     return used;
   }
@@ -164,7 +167,7 @@ export class CancelWaiting {
     const { view, records, signal } = this.#context;
     const { topic, cell } = view;
     const own = new CancelMarkers([marker]);
-    for await (const { unresolved, task, due } of records.inLaterTopic(null, commits, signal)) {
+    for await (const { unresolved, task, due } of records.inLaterTopic(null, commits, signal, keysOf([marker]))) {
       // `task` is null for a dead or parked task. `due` is null while the task waits in partition 0.
       if (task === null || own.findMarker(task, 0) === undefined) continue;
       const first = task.originalPosition(topic);

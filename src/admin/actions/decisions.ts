@@ -28,6 +28,7 @@ import type { FailedTasks } from "../failed/failed-tasks.ts";
 import type { LazyFailureIndex } from "../failed/lazy-failure-index.ts";
 import { createListing } from "../failed/listing-lag.ts";
 import { Abort, type AbortingNode } from "./abort.ts";
+import { BulkCancelQueue } from "./bulk-cancel-queue.ts";
 import { TaskSelector } from "./task-selector.ts";
 import { DecisionRun } from "./decision-run.ts";
 import type { ActionContext } from "./cancel-marker-store.ts";
@@ -72,6 +73,7 @@ export class Decisions {
   readonly #markerWriter: MarkerWriter;
   readonly #closing = new AbortController();
   readonly #markerCleaner = new MarkerCleaner((topic) => this.#open(topic), this.#closing.signal);
+  readonly #bulkCancels = new BulkCancelQueue();
   readonly #running = new Set<Promise<ActionProgress>>();
   /** By the index of a topic, so that an entry is released when its idle index is dropped. */
   readonly #topics = new WeakMap<LazyFailureIndex, TopicReaders>();
@@ -86,7 +88,7 @@ export class Decisions {
 
   /**
    * Runs an action, and yields its progress. Nothing more is written once `signal` is aborted or the caller stops
-   * iterating. `waitMs` is how long a cancel waits for a running attempt.
+   * iterating, except by `cancel --waiting`. `waitMs` is how long a cancel waits for a running attempt.
    */
   async *run(
     request: DecisionRequest,
@@ -187,9 +189,12 @@ export class Decisions {
       case "cancel-waiting": {
         if (request.delayed) requireRevision(members, WIDE_MARKERS_FROM, "cancel --delayed");
         if (request.reruns) requireRevision(members, WIDE_MARKERS_FROM, "cancel --reruns");
-        const awaitReruns = request.reruns && (await stopReruns(context, request));
-        if (request.reruns !== "only") await new CancelWaiting(context, request).run();
-        return await awaitReruns?.();
+        signal.throwIfAborted();
+        // Its marker counts even if the caller leaves. So the action goes on, or the marker would stay until its last
+        // task is due, and abandoned calls would fill the coordinator's record.
+        const lasting = dryRun ? signal : this.#closing.signal;
+        const decide = this.#decider(request, view, lasting, waitMs);
+        return await this.#cancelWaiting({ ...context, signal: lasting, decide }, request);
       }
       case "cancel":
       case "reschedule": {
@@ -231,6 +236,22 @@ export class Decisions {
         return;
       }
     }
+  }
+
+  async #cancelWaiting(
+    context: ActionContext,
+    request: Extract<DecisionRequest, { action: "cancel-waiting" }>,
+  ): Promise<void> {
+    using place = this.#bulkCancels.enter(context.signal);
+    const awaitTurn = async (): Promise<void> => {
+      context.tally.activity = "waiting for earlier calls of cancel --waiting";
+      await place.turn;
+      context.tally.activity = "";
+    };
+    const awaitReruns = request.reruns && (await stopReruns(context, request));
+    if (request.reruns === "only") await awaitTurn();
+    else await new CancelWaiting(context, request).run(awaitTurn);
+    await awaitReruns?.();
   }
 
   /** Returns the function that writes a decision for each task, and waits for the results. */

@@ -7,6 +7,7 @@ import { getFromMember } from "../../http-api/node-request.ts";
 import type { EntryLocations } from "../../runtime/unresolved/unresolved-task-index.ts";
 import { VouchError } from "../../util/errors.ts";
 import { escapedJson } from "../../util/escape.ts";
+import type { LazyFailureIndex } from "../failed/lazy-failure-index.ts";
 import { HttpError, json, type Route } from "../http/route.ts";
 import { type NodeWith, peerRequestOptions } from "../node-handle.ts";
 
@@ -21,6 +22,8 @@ export interface OwnerAnswer extends EntryLocations {
 const HASHES_MAX = 250;
 const HASHES = /^\d{1,10}-\d{1,10}(\.\d{1,10}-\d{1,10})*$/;
 const REQUEST_TIMEOUT_MS = 1_500;
+const OWNER_AWAITED_MS = 5_000;
+const ASK_EVERY_MS = 100;
 
 /** Only other nodes call this. It is a GET, because without an admin token they may not POST. */
 export const entryLocationsRoute: Route<{ readonly node: Node }> = {
@@ -44,24 +47,85 @@ function locateHere({ parts }: Node, topic: string, hashes: readonly Hash[]): Ow
   return locations && { ...locations, bootId: parts.self.bootId };
 }
 
+interface View {
+  readonly node: Node;
+  readonly topic: string;
+  /** This node's own index, whose first update reads the whole partition. */
+  readonly lazyIndex: Pick<LazyFailureIndex, "updatedAtMs" | "update">;
+}
+
 export class IndexOwner {
   readonly #node: Node;
   readonly #topic: string;
+  readonly #ownIndex: View["lazyIndex"];
 
-  constructor(node: Node, topic: string) {
+  constructor({ node, topic, lazyIndex }: View) {
     this.#node = node;
     this.#topic = topic;
+    this.#ownIndex = lazyIndex;
   }
 
-  /** Returns null if no node answers: the owner may still be reading, be unreachable, or be of an older release. */
-  async locate(storedIds: ReadonlySet<string>, signal: AbortSignal): Promise<OwnerAnswer | null> {
+  /**
+   * Returns null if the caller must use this node's own index.
+   *
+   * A partition with a snapshot is large, and its next owner is ready long before this node could read all of it. So
+   * the question is repeated. But no owner may ever answer, so the own read begins after a while, and the first result
+   * counts.
+   */
+  async locate(
+    storedIds: ReadonlySet<string>,
+    { hasSnapshot, signal }: { readonly hasSnapshot: boolean; readonly signal: AbortSignal },
+  ): Promise<OwnerAnswer | null> {
+    const isRead = (): boolean => this.#ownIndex.updatedAtMs > -Infinity;
+    if (isRead()) return null;
     const { names, parts } = this.#node;
     const topicIndex = names.topics.indexOf(this.#topic);
     const hashes = [...storedIds].map((id) => parts.hasher.taskIdPair(topicIndex, id));
-    const own = locateHere(this.#node, this.#topic, hashes);
-    if (own !== null) return own;
-    const others = parts.coordination.lastView.members.filter(({ nodeId }) => nodeId !== parts.self.nodeId);
-    return Promise.any(others.map((member) => this.#ask(member, hashes, signal))).catch(() => null);
+    const readsAtMs = performance.now() + (this.#expectsOwner ? OWNER_AWAITED_MS : 0);
+    // By boot id: the questions without a response. A dead machine's takes long, and must not hold up the others.
+    const open = new Map<string, Promise<OwnerAnswer>>();
+    let ownRead: Promise<void> | undefined;
+    do {
+      const own = locateHere(this.#node, this.#topic, hashes);
+      if (own !== null) return own;
+      const answer = Promise.any(this.#askOthers(hashes, open, signal)).catch(() => null);
+      const pause = hasSnapshot ? Bun.sleep(ASK_EVERY_MS).then(() => null) : answer;
+      const found = await Promise.race([answer.then((each) => each ?? pause), pause]);
+      signal.throwIfAborted();
+      if (found !== null || !hasSnapshot) return found;
+      if (performance.now() >= readsAtMs) ownRead ??= this.#ownIndex.update();
+    } while (!isRead());
+    return null;
+  }
+
+  /** Whether the topic will have an owner that this node can ask. Without the topic's handler, it cannot know that. */
+  get #expectsOwner(): boolean {
+    const { options, parts } = this.#node;
+    return (
+      options.tasks.some(({ topic }) => topic === this.#topic) &&
+      parts.coordination.lastView.members.every(
+        ({ nodeId, httpAddress }) => nodeId === options.nodeId || httpAddress !== "",
+      )
+    );
+  }
+
+  /** A question fails if the node is not the owner, is still reading, is unreachable, or is of an older release. */
+  #askOthers(
+    hashes: readonly Hash[],
+    open: Map<string, Promise<OwnerAnswer>>,
+    signal: AbortSignal,
+  ): Promise<OwnerAnswer>[] {
+    const { coordination, self } = this.#node.parts;
+    return coordination.lastView.members
+      .filter(({ nodeId }) => nodeId !== self.nodeId)
+      .map((member) =>
+        open.getOrInsertComputed(member.bootId, () =>
+          this.#ask(member, hashes, signal).catch((error: unknown) => {
+            open.delete(member.bootId);
+            throw error;
+          }),
+        ),
+      );
   }
 
   /** If it takes several requests, the answer is as old as the first. */

@@ -15,6 +15,7 @@ import { RecentMap } from "../../core/collections/recent-map.ts";
 import type { PositionInTopic } from "../../core/protocol/events.ts";
 import { CancelMarkers } from "../../runtime/pauses/cancel-markers.ts";
 import { describeError } from "../../util/errors.ts";
+import { endsWithin } from "../../util/waiting.ts";
 import type { LocalTopicView } from "./topic-view.ts";
 import type { Commits, UnfinishedRecords } from "./unfinished-records.ts";
 import { isTickOffset } from "../../records/tick.ts";
@@ -32,12 +33,14 @@ const ENDED_MAX = 65_536;
 const SWEEP_POSITIONS = 1_000;
 const SWEEP_BYTES = 10_000;
 const SWEEP_INTERVAL_MS = 600_000;
+const POLL_MS = 250;
 
 export class MarkerCleaner {
   readonly #open: (topic: string) => TopicReaders;
   readonly #closing: AbortSignal;
   readonly #ended = new RecentMap<string, true>(ENDED_MAX);
   readonly #sweptAtMs = new Map<string, number>();
+  #sweepOfAll: Promise<void> | null = null;
 
   constructor(open: (topic: string) => TopicReaders, closing: AbortSignal) {
     this.#open = open;
@@ -65,8 +68,18 @@ export class MarkerCleaner {
     void this.#sweep(view, settled, this.#closing);
   }
 
-  /** Sweeps all topics, which share the record. */
+  /**
+   * Sweeps all topics, which share the record. Cancels that find it full together share one sweep. It goes on if they
+   * leave, or callers with a short time limit would never get room.
+   */
   async sweepAll(view: LocalTopicView, newest: CancelMarker, signal: AbortSignal): Promise<void> {
+    const sweep = (this.#sweepOfAll ??= this.#sweepEachTopic(view, newest).finally(() => (this.#sweepOfAll = null)));
+    while (!(await endsWithin(sweep, POLL_MS))) signal.throwIfAborted();
+    await sweep;
+  }
+
+  async #sweepEachTopic(view: LocalTopicView, newest: CancelMarker): Promise<void> {
+    const signal = this.#closing;
     const { options, parts } = view.node;
     const settled = ((await options.coordinator.readPauses()).marks ?? []).filter(
       (marker) =>

@@ -85,10 +85,10 @@ export class UnfinishedRecords {
   readonly #partitions = new Map<string, number>();
 
   constructor(view: LocalTopicView, admin: Admin) {
-    const { node, topic, lazyIndex } = view;
+    const { topic, lazyIndex } = view;
     this.#view = view;
     this.#admin = admin;
-    this.#owner = new IndexOwner(node, topic);
+    this.#owner = new IndexOwner(view);
     this.#backlog = new BacklogIndex(lazyIndex.open(topic), (record, partition) =>
       this.#view.isTask(record) ? this.#view.idOf(record, partition) : null,
     );
@@ -143,7 +143,8 @@ export class UnfinishedRecords {
   }
 
   /**
-   * Yields the records in `<topic>.later` that have these stored ids. With null, yields all that wait or are due.
+   * Yields the records in `<topic>.later` that have these stored ids. With null, yields all that wait or are due,
+   * but may leave out those that have none of the `keys`.
    *
    * A task that becomes due meanwhile may be found twice, but is never missed: `commits` were read before partition 0,
    * and the ends of the due partitions are read after it.
@@ -152,6 +153,7 @@ export class UnfinishedRecords {
     ids: ReadonlySet<string> | null,
     commits: Commits,
     signal: AbortSignal,
+    keys?: readonly string[],
   ): AsyncGenerator<LaterRecord> {
     const { lazyIndex, topic, cell } = this.#view;
     // Read the owner's stored progress first. It is only true for entries that still exist in a later read (J13).
@@ -159,7 +161,7 @@ export class UnfinishedRecords {
     this.listedTo = stored.listedTo;
     const { entries, version, ends } =
       (ids && (await this.#searchThroughOwner(ids, stored, signal))) ??
-      (await this.#searchOwnIndex(ids, stored, signal));
+      (await this.#searchOwnIndex(ids, stored, signal, keys));
     for await (const unresolved of entries)
       yield { unresolved, task: DueRecord.of(unresolved.record, topic, cell.group), due: null };
     const ranges = (ends ?? (await this.#fetchEnds(lazyIndex.later.name)))
@@ -182,8 +184,8 @@ export class UnfinishedRecords {
     stored: UnresolvedTasksRecord,
     signal: AbortSignal,
   ): Promise<WaitingEntries | null> {
-    const { index, later, updatedAtMs } = this.#view.lazyIndex;
-    const answer = updatedAtMs === -Infinity ? await this.#owner.locate(ids, signal) : null;
+    const { index, later } = this.#view.lazyIndex;
+    const answer = await this.#owner.locate(ids, { hasSnapshot: stored.snapshot !== undefined, signal });
     signal.throwIfAborted();
     if (answer === null) return null;
     const ends = await this.#fetchEnds(later.name);
@@ -203,12 +205,13 @@ export class UnfinishedRecords {
     ids: ReadonlySet<string> | null,
     stored: UnresolvedTasksRecord,
     signal: AbortSignal,
+    keys: readonly string[] | undefined,
   ): Promise<WaitingEntries> {
     const { index } = this.#view.lazyIndex;
     await this.#view.lazyIndex.update();
     index.requireEntries();
     const { version } = index;
-    const offsets = ids === null ? index.delayed() : [...new Set([...ids].flatMap((id) => index.find(id)))];
+    const offsets = ids === null ? index.delayed(keys) : [...new Set([...ids].flatMap((id) => index.find(id)))];
     async function* load(): AsyncGenerator<UnresolvedEntry> {
       for (let from = 0; from < offsets.length; from += LOADED_MAX)
         for await (const entry of index.entries(offsets.slice(from, from + LOADED_MAX))) {
@@ -250,12 +253,13 @@ export class UnfinishedRecords {
 
   /**
    * Calls `take` for each unfinished task in the topic and in `<topic>.later`. `first` is the position of the task's
-   * original record.
+   * original record. It may leave out tasks that have none of the `keys`.
    */
   async forEachUnfinished(
     commits: Commits,
     signal: AbortSignal,
     take: (record: TaskRecord, first: PositionInTopic, id: () => string) => void,
+    keys?: readonly string[],
   ): Promise<void> {
     const { topic, lazyIndex } = this.#view;
     for (const each of commits.topic)
@@ -269,7 +273,7 @@ export class UnfinishedRecords {
             take(record, position, () => this.#view.idOf(record, each.partition));
         }
       }
-    for await (const { task, unresolved } of this.inLaterTopic(null, commits, signal))
+    for await (const { task, unresolved } of this.inLaterTopic(null, commits, signal, keys))
       if (task !== null) take(task, task.originalPosition(topic), () => unresolved.taskId);
   }
 

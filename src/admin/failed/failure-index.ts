@@ -31,7 +31,8 @@ import { DeadLetterHeader } from "../../records/dead-letter.ts";
 import { candidateTaskIds } from "../../records/task-id.ts";
 import type { TaskRecord } from "../../task-log/task-log.ts";
 import { readEntries, parseEntry, type UnresolvedEntry, readSinceMs } from "../../runtime/unresolved/entry-records.ts";
-import { EntryTable } from "../../runtime/unresolved/entry-table.ts";
+import { EntryTable, hashEntryKey } from "../../runtime/unresolved/entry-table.ts";
+import { DelayedKeys } from "./delayed-keys.ts";
 import { toErrorPattern } from "./error-pattern.ts";
 import { FailureGroups, type GroupIdentity, kindOf } from "./failure-groups.ts";
 import { entryOutcome, type KeyRules, entryKeys, deadLetterKeys } from "./dead-letter-keys.ts";
@@ -97,6 +98,7 @@ export class FailureIndex {
   #entries = new EntryTable();
   /** The details of the dead and parked ones. */
   #failures = new OffsetTable(COLUMNS);
+  #delayedKeys = new DelayedKeys();
   #groups: FailureGroups;
   #follower: PartitionFollower;
   /** Which `<topic>.later` the index was built from. null makes the next read start over. */
@@ -128,7 +130,7 @@ export class FailureIndex {
   }
 
   get bytes(): number {
-    return this.#entries.bytes + this.#failures.bytes;
+    return this.#entries.bytes + this.#failures.bytes + this.#delayedKeys.bytes;
   }
 
   /** Lists and groups include only the entries below this offset, so that they do not show half of an update. */
@@ -170,6 +172,7 @@ export class FailureIndex {
   /** Removes an entry. An action may call this for a resolved task before the entry's tombstone is written. */
   forget(entry: number): void {
     this.#entries.remove(entry);
+    this.#delayedKeys.delete(entry);
     this.#firstParks.byEntry.delete(entry);
     const index = this.#failures.rowOf(entry);
     if (index < 0) return;
@@ -225,9 +228,9 @@ export class FailureIndex {
     return entries;
   }
 
-  /** The entries of all delayed tasks. */
-  delayed(): number[] {
-    return this.#entries.list("later", 0, Infinity);
+  /** The entries of all delayed tasks, or at least of those with these keys. */
+  delayed(keys?: readonly string[]): number[] {
+    return keys ? this.#delayedKeys.find(keys) : this.#entries.list("later", 0, Infinity);
   }
 
   /** Counts the dead and parked tasks by group, and reads an example id for each group that lacks one. */
@@ -335,6 +338,7 @@ export class FailureIndex {
 
   #startOver(topicId: string | undefined): void {
     this.#entries = new EntryTable();
+    this.#delayedKeys = new DelayedKeys();
     this.#failures = new OffsetTable(COLUMNS);
     this.#groups = new FailureGroups(this.#options.topic, this.#options.hasCheck);
     this.#firstParks.byEntry.clear();
@@ -348,15 +352,15 @@ export class FailureIndex {
 
   /** Applies one record of partition 0: a new entry, or a tombstone. */
   #take(record: TaskRecord): void {
-    const { offset, key } = record;
+    const { offset } = record;
     const unresolved = parseEntry(record, this.#options);
     if (unresolved === null) return this.forget(deletedOffset(record));
     const [hi, lo] = hashOf(this.storedId(unresolved.taskId));
-    const keyHash = Bun.hash.xxHash32(key ?? String(offset));
+    const keyHash = hashEntryKey(record);
     const replaced = this.#entries.add({ offset, kind: unresolved.kind, flags: 0, hi, lo, keyHash });
     // A record with the Kafka key of an older entry replaces that entry. -1 if there is none.
     if (replaced >= 0) this.forget(replaced);
-    if (unresolved.kind === "later") return;
+    if (unresolved.kind === "later") return this.#delayedKeys.add(record);
     if (this.#failures.size >= this.#failuresMax) this.#leftOutFrom = Math.min(this.#leftOutFrom, offset);
     if (this.#leftOutFrom === Infinity) this.#add(unresolved);
   }

@@ -33,6 +33,7 @@ import type { LocalTopicView } from "../actions/topic-view.ts";
 import { plannedAttempts } from "../failed/shown-tasks.ts";
 import type { NodeWith } from "../node-handle.ts";
 import { compare, type Cursor, idMatcher, PAGE_BYTES, PAGE_MS, parseCursor } from "./paging.ts";
+import type { ShareTurns } from "./share-turns.ts";
 import { stoppedText } from "../../text/task-end-text.ts";
 
 /** A point up to which the tasks have been looked at. */
@@ -58,6 +59,7 @@ export interface ShareSources {
     "self" | "consumption" | "unresolvedTasks" | "later" | "pauses" | "runner"
   >;
   readonly viewOf: (topic: string) => LocalTopicView;
+  readonly turns: ShareTurns;
 }
 
 /** A search reads at most this many delayed tasks for one page. No more would fit into `PAGE_BYTES`. */
@@ -67,6 +69,7 @@ const ERROR_LENGTH_MAX = 200;
 export class NodeShare {
   readonly #node: ShareSources["node"];
   readonly #viewOf: ShareSources["viewOf"];
+  readonly #turns: ShareTurns;
   readonly #question: ListRequest;
   readonly #after: Cursor;
   readonly #matches: (id: string) => boolean;
@@ -74,15 +77,17 @@ export class NodeShare {
   readonly #rows: Share["rows"][number][] = [];
   #bytesRead = 0;
 
-  constructor({ node, viewOf }: ShareSources, question: ListRequest) {
+  constructor({ node, viewOf, turns }: ShareSources, question: ListRequest) {
     this.#node = node;
     this.#viewOf = viewOf;
+    this.#turns = turns;
     this.#question = question;
     this.#after = parseCursor(question.from);
     this.#matches = idMatcher(question.prefix);
   }
 
   async read(): Promise<Share> {
+    await this.#turns.take();
     const { core, names, parts, now } = this.#node;
     const { topic, state } = this.#question;
     const isAsked = (name: string): boolean => topic === "" || topic === name;

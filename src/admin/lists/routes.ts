@@ -22,6 +22,7 @@ interface RouteContext {
   readonly node: ShareSources["node"] & NodeWith<never, "journal">;
   readonly monitor: Pick<CellMonitor, "members">;
   readonly decisions: Pick<Decisions, "viewOf">;
+  readonly shareTurns: ShareSources["turns"];
 }
 
 const HASHED = "this cell stores hashes of task ids (--journal-ids), so only a whole id matches";
@@ -30,7 +31,7 @@ export const listRoute: Route<RouteContext> = {
   path: "/list",
   usage: "/list?state=…",
   access: "read",
-  async respond({ query, signal, seesPayloads }, { node, monitor, decisions }) {
+  async respond({ query, signal, seesPayloads }, { node, monitor, decisions, shareTurns }) {
     const question = parseListRequest(query);
     const { topic, state, prefix } = question;
     const { topics } = node.names;
@@ -39,6 +40,7 @@ export const listRoute: Route<RouteContext> = {
     const sources = {
       node,
       viewOf: (name: string) => decisions.viewOf(name),
+      turns: shareTurns,
       members: monitor.members(),
       signal,
     };
@@ -56,8 +58,8 @@ export const listRoute: Route<RouteContext> = {
 export const shareRoute: Route<RouteContext> = {
   path: SHARE_PATH,
   access: "read",
-  async respond({ query, seesPayloads }, { node, decisions }) {
-    const share = new NodeShare({ node, viewOf: (name) => decisions.viewOf(name) }, parseListRequest(query));
+  async respond({ query, seesPayloads }, { node, decisions, shareTurns: turns }) {
+    const share = new NodeShare({ node, turns, viewOf: (name) => decisions.viewOf(name) }, parseListRequest(query));
     const { rows, ...rest } = await share.read();
     const visible = seesPayloads ? rows : rows.map((row) => ({ ...row, task: withoutProgress(row.task) }));
     return json({ ...rest, rows: visible, bootId: node.parts.self.bootId });

@@ -30,6 +30,12 @@ export function isCostlyToWrite(markers: readonly CancelMarker[]): boolean {
   return markers.reduce((sum, { places }) => sum + (places?.length ?? 0), 0) >= COSTLY_POSITIONS;
 }
 
+/** Returns the keys of all tasks that these markers can cover, or undefined if one of them covers any key. */
+export function keysOf(markers: readonly CancelMarker[]): string[] | undefined {
+  const keys = markers.flatMap(({ key }) => key ?? []);
+  return keys.length === markers.length ? keys : undefined;
+}
+
 export class CancelMarkers {
   readonly all: readonly LoadedCancelMarker[];
   /** By partition: no record of the topic from this offset on is covered. */
