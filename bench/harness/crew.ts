@@ -21,7 +21,8 @@ export interface Runtime {
 export class Crew implements AsyncDisposable {
   readonly job: Job;
   readonly meters: Meter[] = [];
-  readonly #children: ChildProcess[] = [];
+  readonly #starters: (() => ChildProcess)[] = [];
+  readonly #children: ChildProcess[];
   readonly #isProfiled: boolean;
 
   /** `commands`: the arguments for each process. */
@@ -45,12 +46,26 @@ export class Crew implements AsyncDisposable {
       const env = { ...variables, [JOB_VARIABLE]: JSON.stringify({ job, meterFile }) };
       const options = { cwd: ROOT, env, logFile: join(folder, `${name}.log`) };
       const program = executable === undefined ? [process.execPath, ...profile] : [executable];
-      this.#children.push(startProcess(name, ["env", ...unset, ...program, ...command], options));
+      this.#starters.push(() => startProcess(name, ["env", ...unset, ...program, ...command], options));
     }
+    this.#children = this.#starters.map((start) => start());
+  }
+
+  /** Stops a process as a deploy does, and starts it again. */
+  async restart(index: number): Promise<void> {
+    const child = this.#children[index]!;
+    child.kill("SIGTERM");
+    await child.exited;
+    this.#children[index] = this.#starters[index]!();
   }
 
   get pids(): readonly number[] {
     return this.#children.map(({ pid }) => pid);
+  }
+
+  /** The end of what each process has printed. */
+  output(): string {
+    return this.#children.map((child) => child.output()).join("");
   }
 
   get handled(): number {

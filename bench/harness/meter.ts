@@ -69,6 +69,8 @@ export class Meter {
 
   /** The start barrier. A process calls this when it has loaded its code. */
   async untilReleased(): Promise<void> {
+    // A restarted process keeps what the one before has recorded.
+    if (this.#fields[IS_RELEASED] === 1) return;
     // The first write to a page of the file is slow.
     for (const part of [this.starts, this.ends, this.#bits]) part.fill(0);
     this.#fields[IS_LOADED] = 1;

@@ -5,6 +5,9 @@
  *     reminders     in a cell of 3, they are due at once; each was sent among tasks for other hours
  *     cancel        while `--tasks` wait: the first cancel through each node, and the requests to Kafka for one cancel
  *     new-owner     while `--tasks` wait: the time from a kill of their owner to the start of a due task
+ *     takeover      while `--tasks` wait: the CPU time to delay a task, and the latest due task and the slowest cancel
+ *                   during a rolling deploy, and then during a kill of their owner. A snapshot is nearly due then
+ *     bulk          while `--tasks` wait: 100 calls of `cancel --waiting --key` at once through the leader, then 100 lists
  *     kill          the reminders again, and their owner is killed in the middle
  *     bullmq        the reminders with three workers of BullMQ; needs `redis-server` 7 or later
  *     memory        a node on the embedded log while `--tasks` wait, beside one that has none
@@ -14,12 +17,14 @@
  *
  *     --only PARTS       default: all
  *     --tasks N          default: 1000000
+ *     --delayed N        for `takeover`: so many of `--tasks` are sent through the topic; default: 15 %
  *     --reminders N      default: 100000
  *     --among N          the tasks for other hours that are sent with each reminder; default: 4
  *     --bytes N          of a payload, except in the last two parts; default: 100
  *     --lead SECONDS     from the first send until the reminders are due; default: 60. If storing them takes longer,
  *                        they are held back until all are stored
  *     --delays KIND=MS   default: kafka=10,redis=1,peers=1
+ *     --coordinator KIND zookeeper or kafka; default: zookeeper
  *     --against COMMIT   the cells of 3 run the sources of that commit instead
  *     --profile          each of their nodes writes a CPU profile, and is slower
  *     --due N            default: 20000
@@ -30,18 +35,29 @@ import { parseArgs } from "node:util";
 import { openKafkaTaskLog } from "../../src/task-log/kafka/index.ts";
 import { REDIS_PROGRAM } from "../compare/redis.ts";
 import { delaysOf, delaysText, USUAL_DELAYS } from "../harness/network.ts";
-import { chosen, UsageError, wholeNumber } from "../harness/options.ts";
+import { chosen, coordinatorOf, UsageError, wholeNumber } from "../harness/options.ts";
 import { machineText, say, sum, writeReport } from "../harness/report.ts";
 import { openStage, sourcesOf } from "../harness/stage.ts";
 import { VALUE_BYTES } from "../harness/topic.ts";
+import { BULK_CALLS, BULK_KEYS, type Burst, cancelInBulk, listInBulk } from "./bulk.ts";
 import { remindWithBullMq } from "./bullmq.ts";
 import { megabytesWith } from "./memory.ts";
 import { measureReads } from "./reads.ts";
 import type { Lateness, Reminders } from "./reminders.ts";
 import { countRoundTrips } from "./round-trips.ts";
+import { type Delays, Probes, PROBES_MAX } from "./takeover.ts";
 import { WaitingCell } from "./waiting-cell.ts";
 
-const PARTS_WITH_DELAYS = ["round-trips", "reminders", "cancel", "new-owner", "kill", "bullmq"] as const;
+const PARTS_WITH_DELAYS = [
+  "round-trips",
+  "reminders",
+  "cancel",
+  "new-owner",
+  "takeover",
+  "bulk",
+  "kill",
+  "bullmq",
+] as const;
 const PARTS = [...PARTS_WITH_DELAYS, "memory", "reads"] as const;
 const COUNTED_REMINDERS = 1_000;
 
@@ -50,6 +66,8 @@ const { values } = parseArgs({
     tasks: { type: "string", default: "1000000" },
     due: { type: "string", default: "20000" },
     "rest-ms": { type: "string", default: "40000" },
+    delayed: { type: "string" },
+    coordinator: { type: "string" },
     reminders: { type: "string" },
     among: { type: "string" },
     bytes: { type: "string" },
@@ -76,6 +94,8 @@ const reminders: Reminders = {
   leadMs: 1_000 * wholeNumber("lead", values.lead, 60),
 };
 const tasks = Number(values.tasks);
+const delayed = wholeNumber("delayed", values.delayed, Math.ceil(0.15 * tasks));
+const coordinator = coordinatorOf(values.coordinator);
 const due = Number(values.due);
 const restMs = Number(values["rest-ms"]);
 const result = { tasks };
@@ -104,7 +124,7 @@ async function measureWithDelays(): Promise<void> {
   const delays = delaysOf(values.delays, USUAL_DELAYS);
   if (isChosen("cancel") && delays.kafka === 0)
     throw new UsageError("--delays: expected kafka=1 or more, because the proxy counts a cancel's requests; got 0");
-  const root = values.against === undefined ? undefined : await sourcesOf(values.against);
+  const shape = { coordinator, root: values.against === undefined ? undefined : await sourcesOf(values.against) };
   await using stage = await openStage(values.profile, undefined, delays);
   say(`${machineText}; ${delaysText(delays)}`);
   if (isChosen("round-trips")) {
@@ -114,11 +134,22 @@ async function measureWithDelays(): Promise<void> {
     report({ roundTrips }, `${COUNTED_REMINDERS} reminders move in ${roundTrips} round trips in a row`);
   }
   if (isChosen("reminders") || isChosen("cancel") || isChosen("new-owner")) {
-    await using cell = await WaitingCell.start(stage, "reminders", reminders, root);
+    await using cell = await WaitingCell.start(stage, "reminders", reminders, shape);
     await measureCell(cell);
   }
+  if (isChosen("takeover")) {
+    await using cell = await WaitingCell.start(stage, "takeover", { ...reminders, count: PROBES_MAX }, shape);
+    await measureTakeover(cell);
+  }
+  if (isChosen("bulk")) {
+    await using cell = await WaitingCell.start(stage, "bulk", { ...reminders, count: 1 }, shape);
+    await cell.fillTo(tasks, BULK_KEYS);
+    await cell.fillOrigins();
+    reportBurst("bulkCancels", "bulk cancels", await cancelInBulk(cell, "bulk"));
+    reportBurst("lists", "lists", await listInBulk(cell, "bulk"));
+  }
   if (isChosen("kill")) {
-    await using cell = await WaitingCell.start(stage, "kill", reminders, root);
+    await using cell = await WaitingCell.start(stage, "kill", reminders, shape);
     reportLateness("kill", await cell.remind({ killsOwner: true }));
   }
   if (isChosen("bullmq")) reportLateness("bullmq", await remindWithBullMq(stage, reminders));
@@ -145,6 +176,40 @@ async function measureCell(cell: WaitingCell): Promise<void> {
   }
   const peakMegabytes = cell.peakMegabytes();
   report({ peakMegabytes }, `the highest peak of a node's resident memory: ${peakMegabytes.toFixed(0)} MB`);
+}
+
+async function measureTakeover(cell: WaitingCell): Promise<void> {
+  const text = ({ dueTaskMs, cancelMs }: Delays): string =>
+    `the latest due task starts after ${seconds(dueTaskMs)}, and the slowest cancel takes ${seconds(cancelMs)}`;
+  await cell.fillTo(tasks - delayed);
+  const delayCpuUs = await cell.delay(delayed);
+  report({ delayCpuUs }, `delaying a task takes the nodes ${delayCpuUs.toFixed(0)} µs of CPU time`);
+  await cell.lengthenTail();
+  say(`${cell.waiting} tasks of ${reminders.valueBytes} bytes wait`);
+  const probes = new Probes(cell);
+  const deploy = await probes.during(() => cell.deploy());
+  report({ deploy }, `a rolling deploy: ${text(deploy)}`);
+  let hasLed = false;
+  const ownerKill = await probes.during(async () => void (hasLed = await cell.killOwner()));
+  report(
+    { ownerKill, hasLed },
+    `a kill of their owner, which ${hasLed ? "leads" : "does not lead"}: ${text(ownerKill)}`,
+  );
+  await cell.confirmCount();
+  const wholeReads = await cell.wholeReads();
+  if (wholeReads !== null) report({ wholeReads }, `whole reads by the surviving nodes since the deploy: ${wholeReads}`);
+  const takeoverPeakMegabytes = cell.peakMegabytes();
+  report(
+    { takeoverPeakMegabytes },
+    `the highest peak of a node's resident memory: ${takeoverPeakMegabytes.toFixed(0)} MB`,
+  );
+}
+
+function reportBurst(name: string, what: string, burst: Burst): void {
+  const { answered, refused, lastMs, longestStallMs, hasLostLease } = burst;
+  const ends = `${answered} are answered and ${refused} are not, within ${seconds(lastMs)}`;
+  const stall = `the longest stall takes ${seconds(longestStallMs)}, and ${hasLostLease ? "a" : "no"} lease is lost`;
+  report({ [name]: burst }, `of ${BULK_CALLS} ${what} at once, ${ends}; ${stall}`);
 }
 
 function reportLateness(part: string, lateness: Lateness): void {

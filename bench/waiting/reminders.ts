@@ -20,6 +20,7 @@ export interface Reminders {
 export interface DelayedTask {
   readonly n: number;
   readonly dueAtMs: number;
+  readonly key?: string;
 }
 
 /** The time from the due time to the first start, and to the last one. */
