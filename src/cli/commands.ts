@@ -38,6 +38,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Loader>>>> = {
   },
   "Act on tasks and topics": {
     rerun: loadAction,
+    replay: loadAction,
     close: loadAction,
     cancel: loadAction,
     abort: loadAction,

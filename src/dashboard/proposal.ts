@@ -21,7 +21,7 @@ export interface DeadLetterSelection {
 /** An action that waits for its confirmation. */
 export type Proposal =
   | (DeadLetterSelection & { readonly action: "rerun" | "close" })
-  | { readonly action: "cancel" | "abort" | "run-now"; readonly topic: string; readonly id: string }
+  | { readonly action: "cancel" | "abort" | "run-now" | "replay"; readonly topic: string; readonly id: string }
   | { readonly action: "trigger"; readonly topic: string; readonly schedule: string }
   | { readonly action: "limit"; readonly topic: string; readonly present: OperatorLimit | undefined }
   | { readonly action: "pause" | "resume" | "clear-limit"; readonly topic: string };

@@ -13,6 +13,7 @@
  *   call for one task and outcome.
  * - A run counts as a success only if all its follow-ups are stored, even if user code did not await the send or has
  *   caught its error. A failed send is an `OutcomeUnknown`, because the parent's effect may have happened before it.
+ * - A plain replay sends no follow-up that the first run has sent (`replayed-follow-ups.ts`).
  * - Nothing is allocated for a run that sends no follow-up.
  */
 import { isUint8Array } from "node:util/types";
@@ -38,6 +39,8 @@ import type { TaskProducer, TaskRecord } from "../task-log/task-log.ts";
 import { findFollowUpSource, callHeaderName } from "../records/failure-call.ts";
 import { findHeader, PARENT_HEADER } from "../records/headers.ts";
 import { followUpId, isParentImpliedById } from "../records/follow-up.ts";
+import { readReplay } from "../records/replay.ts";
+import { type HasForgotten, wasSentBefore } from "./replayed-follow-ups.ts";
 import type { Attempt, FollowUpLink, Parent } from "./attempt.ts";
 import { parseProducerSpan } from "./tracing/trace-context.ts";
 import type { TaskNotes } from "./task-notes.ts";
@@ -49,6 +52,7 @@ export interface FollowUpsOptions {
   readonly group: string;
   readonly notes?: TaskNotes;
   readonly now: () => number;
+  readonly hasForgotten?: HasForgotten;
 }
 
 /** The sends of one run. The key of a send consists of its topic, its name and its id. */
@@ -76,6 +80,7 @@ const BEFORE_ABORT_MS = 250;
 const SERIAL_SENDS_MIN = 20;
 const SERIAL_SHARE_MIN = 0.25;
 const SERIAL_HINT = "; it awaited each context.send alone: start up to 1000 at once, and await Promise.all";
+const MAY_BE_SENT = "a follow-up is not sent, because the task's first run may have sent it, and its id is forgotten";
 
 export class FollowUps {
   readonly #options: FollowUpsOptions;
@@ -204,7 +209,9 @@ export class FollowUps {
       run.usedKeys.add((key = sendKey));
       const isCall = !isUserDefined(parent.maker.type);
       let task = buildFollowUp(parent.record, given.payload, options);
-      const sender = { topic: parent.maker.type.topic, id: parent.maker.idOf(parent.record) as string };
+      const replay = readReplay(parent.record, parent.maker.type.topic);
+      const senderId = replay?.effectId ?? (parent.maker.idOf(parent.record) as string);
+      const sender = { topic: parent.maker.type.topic, id: senderId };
       const idSource = (isCall ? findFollowUpSource(parent.record) : null) ?? sender;
       if (task.isIdGenerated) task = withId(task, followUpId(idSource, parent.record.value, this.#options.group, name));
       // The header is left out where a reader can derive the parent from the follow-up's id.
@@ -215,6 +222,11 @@ export class FollowUps {
         this.#ownIdError.add(attempt);
         throw ownIdError(parent.maker.type, id);
       }
+      const wasSent = replay?.followUps
+        ? wasSentBefore(replay.followUps, { topic, id }, this.#options.hasForgotten)
+        : "no";
+      if (wasSent === "perhaps") attempt.log.warn(MAY_BE_SENT, { followUpTopic: topic, followUpId: id });
+      if (wasSent !== "no") return { id };
       const [beganMs, storedBefore] = [this.#options.now(), run.stored];
       const timeoutMs = Math.max(1, attempt.deadlineMs - beganMs - BEFORE_ABORT_MS);
       const traced = withTrace(task, parseProducerSpan(parent.record));

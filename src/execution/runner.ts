@@ -40,6 +40,7 @@ import { handlerContext } from "./handler-context.ts";
 import { DueRecord, computeWaitingState } from "../records/later.ts";
 import type { TaskError } from "../records/dead-letter.ts";
 import type { AbortReply } from "./operator-aborts.ts";
+import type { HasForgotten } from "./replayed-follow-ups.ts";
 import { findParkedReference } from "./parked-reference.ts";
 import { ResultBatcher } from "./result-batcher.ts";
 import { findOriginalEpoch } from "../records/redrive.ts";
@@ -91,6 +92,8 @@ export interface RunnerOptions {
   readonly identityOf: (topic: string) => string;
   /** See `DeadLetterContent`. */
   readonly hasFollowUpsByTask?: () => boolean;
+  /** Whether the dedup window lacks task ids from that time on. */
+  readonly hasForgotten?: HasForgotten;
   readonly dedupEpoch: number;
   readonly group: string; // the consumer group of this cell
   /**

@@ -76,6 +76,8 @@ export class TaskNotes {
   readonly #hashesIds: boolean;
   readonly #notes = new PositionMap<Draft>();
   readonly #oldestFirst = new Map<Draft, PartitionId>();
+  /** By partition: the highest offset whose note was dropped with follow-ups in it. */
+  readonly #sentDroppedTo = new Map<PartitionId, number>();
   #entries = 0;
 
   /** With `hashesIds`, only the class of an error is recorded, because its message can contain a task id. */
@@ -179,9 +181,12 @@ export class TaskNotes {
     ids,
   }: Pick<JournalRows, "partitionId" | "offsets" | "ids">): Map<number, RowNote> | null {
     let taken: Map<number, RowNote> | null = null;
-    for (let i = 0; this.#notes.size > 0 && i < offsets.count; i++) {
-      const draft = this.#remove(partitionId, offsetAt(offsets, i));
+    const droppedTo = this.#sentDroppedTo.get(partitionId) ?? -1;
+    for (let i = 0; (this.#notes.size > 0 || offsets.base <= droppedTo) && i < offsets.count; i++) {
+      const offset = offsetAt(offsets, i);
+      const draft = this.#remove(partitionId, offset);
       if (draft !== undefined) (taken ??= new Map()).set(i, toStoredNote(draft, ids[i] === draft.parentId));
+      if (offset <= droppedTo) (taken ??= new Map()).set(i, { ...taken.get(i), mayLackSent: true });
     }
     return taken;
   }
@@ -206,7 +211,10 @@ export class TaskNotes {
     for (const sparesOperators of [true, false])
       for (const [note, partitionId] of this.#oldestFirst) {
         if (this.#entries <= 0.9 * ENTRIES_MAX) return;
-        if (!sparesOperators || !namesOperator(note)) this.#remove(partitionId, note.offset);
+        if (sparesOperators && namesOperator(note)) continue;
+        this.#remove(partitionId, note.offset);
+        if (note.sent !== undefined)
+          this.#sentDroppedTo.set(partitionId, Math.max(note.offset, this.#sentDroppedTo.get(partitionId) ?? -1));
       }
   }
 

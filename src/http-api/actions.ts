@@ -1,5 +1,5 @@
 /**
- * The JSON of `POST /actions`, through which an operator reruns, closes, cancels, aborts or reschedules tasks,
+ * The JSON of `POST /actions`, through which an operator reruns, replays, closes, cancels, aborts or reschedules tasks,
  * triggers a schedule, or pauses or limits a topic. The body is an `ActionRequest`, and the response is a stream of
  * `ActionProgress` lines.
  */
@@ -27,6 +27,19 @@ export type Action =
       /** The highest rate of reruns, in tasks per second. */
       readonly rate?: number;
     })
+  /** Runs tasks again that have succeeded: those with `ids`, or those that ended between `since` and `until`. */
+  | {
+      readonly action: "replay";
+      readonly ids?: readonly string[];
+      /** ISO 8601 with a zone. */
+      readonly since?: string;
+      readonly until?: string;
+      /** The operator's statement that the tasks had no effect. Without a check, this or `again` is required. */
+      readonly didNotHappen?: boolean;
+      /** The tasks get a new `reference`, so that their effect happens a second time. */
+      readonly again?: boolean;
+      readonly rate?: number;
+    }
   | (Selection & { readonly action: "close"; readonly happened: boolean })
   /** With `force`, no further attempt starts even if the outcome is "too-late", and reruns are taken back. */
   | { readonly action: "cancel"; readonly ids: readonly string[]; readonly force?: boolean }

@@ -36,6 +36,8 @@ export interface TaskEnd {
   /** Rises with each move to another Kafka cluster, where offsets begin anew. Missing if it was 1. */
   readonly topicGeneration?: number;
   readonly taskId: string | null; // null if the journal has no id for the task
+  /** Only for a replay: the id of the task that it repeats, and the id in its reference, which `--again` changes. */
+  readonly replay?: { readonly of: string; readonly effectId: string };
   readonly outcome: DisplayOutcome;
   readonly end: EndName; // the exact outcome, as the journal has it
   readonly node: string;

@@ -253,6 +253,7 @@ export class RunningNode implements AsyncDisposable {
         isCutOff: () => this.#isCutOff(),
         hasLease: () => this.#core?.hasLease(this.#clock.now()) === true,
         wasTask: (partitionId, offset) => this.#core?.wasTask(partitionId, offset) ?? false,
+        dedupWindows: () => this.#core?.ids.windows ?? [],
         failureGate: () => this.#adminServices!.failureGate,
         post: (event) => this.#post(event),
         fail: (error) => this.#fail(error),

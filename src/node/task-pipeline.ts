@@ -36,6 +36,8 @@ import { topicRolesOf } from "../runtime/topics/side-topics.ts";
 import { cellTagOf, refuseOthersGroup } from "../runtime/compatibility/group-owner.ts";
 import type { EffectOf } from "../core/protocol/effects.ts";
 import { removeMember } from "../runtime/consumer/remove-member.ts";
+import type { WindowSize } from "../core/journal/id-index.ts";
+import { hasForgottenSince } from "../execution/replayed-follow-ups.ts";
 import { TaskNotes } from "../execution/task-notes.ts";
 import type { RuntimeServices } from "../admin/node-handle.ts";
 import type { CancelMarkers } from "../runtime/pauses/cancel-markers.ts";
@@ -51,6 +53,7 @@ export interface PipelineHooks {
    * Whether the grant table shows that a node has treated this record as a task, perhaps under another filter (J15).
    */
   readonly wasTask: (partitionId: PartitionId, offset: number) => boolean;
+  readonly dedupWindows: () => readonly WindowSize[];
   readonly failureGate: () => FailureGate;
   readonly post: (event: CoreEvent) => void;
   readonly fail: (error: Error) => void;
@@ -93,7 +96,7 @@ const ERROR_ARRIVES_MS = 1_000;
 
 export function createTaskPipeline(
   options: RuntimeOptions,
-  { names, now, clock, isCutOff, hasLease, wasTask, failureGate, post, fail }: PipelineHooks,
+  { names, now, clock, isCutOff, hasLease, wasTask, dedupWindows, failureGate, post, fail }: PipelineHooks,
   stack: AsyncDisposableStack,
   {
     settings,
@@ -277,6 +280,10 @@ export function createTaskPipeline(
     },
     post,
     identityOf: (topic) => identity.idOf(topic),
+    hasForgotten(topic, sinceMs) {
+      const index = names.topics.indexOf(topic);
+      return index < 0 ? null : dedupWindows().some((each) => each.topic === index && hasForgottenSince(each, sinceMs));
+    },
     hasFollowUpsByTask: () => allSupportFollowUpsByTask(members()),
     dedupEpoch,
     group,

@@ -72,7 +72,8 @@ export class DecisionResults {
     for (let i = 0; i < offsets.count; i++) {
       const position = `${partitionId}:${offsetAt(offsets, i)}`;
       const end = ends[i] ?? JournalOutcome.executed;
-      const id = isDecisionRow(end) ? decision?.id : this.#idByPosition.get(position);
+      // A replay that is taken back gets the row "cancelled", with the id of the cancel marker.
+      const id = isDecisionRow(end) && decision?.isMark !== true ? decision?.id : this.#idByPosition.get(position);
       const announced = id === undefined ? undefined : this.#pending.get(id);
       // Skip a row unless its decision is pending, and has not been announced at another position.
       if (id === undefined || announced === undefined || (announced ?? position) !== position) continue;

@@ -70,11 +70,16 @@ export function hasTaskId(deadLetter: TaskRecord): boolean {
 export function rerunRecord(
   entry: DecisionTarget,
   deadLetter: TaskRecord,
-  sender: DecisionSender & { readonly didNotHappen: boolean; readonly orderedAtMs?: number | undefined },
+  sender: DecisionSender & {
+    readonly didNotHappen: boolean;
+    readonly orderedAtMs?: number | undefined;
+    /** Whether only the check's "not-executed" lets the task run. By default, that follows from its failure. */
+    readonly isInDoubt?: boolean;
+  },
 ): DecisionRecord {
   if (parseOutcomeName(entry.reason) === JournalOutcome.conflict || !hasTaskId(deadLetter))
     throw new VouchError("usage", `the record at ${entry.origin} can run only as a new record with a new task id`);
-  const { didNotHappen, dedupEpoch, orderedAtMs = Date.now() } = sender;
+  const { didNotHappen, dedupEpoch, orderedAtMs = Date.now(), isInDoubt = mayHaveRun(entry.reason) } = sender;
   const copied = (...names: string[]): OutgoingHeader[] =>
     listHeaders(deadLetter).filter(([name]) => names.includes(name));
   // The operator's "did not happen" travels with the task, in the same headers as on a dead letter that was redriven by
@@ -108,7 +113,7 @@ export function rerunRecord(
       STACK_HEADER,
     ),
     // "later-unclear" marks a task that may have run, so that it is not simply run again.
-    [DeadLetterHeader.reason, mayHaveRun(entry.reason) && !didNotHappen ? "later-unclear" : "later"],
+    [DeadLetterHeader.reason, isInDoubt && !didNotHappen ? "later-unclear" : "later"],
     timestampHeader(deadLetter),
     [DeadLetterHeader.due, new Date().toISOString()],
     ...(deadLetter.key === null ? [] : [[DeadLetterHeader.key, deadLetter.key] as const]),

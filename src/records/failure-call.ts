@@ -17,7 +17,8 @@ import {
   listHeaders,
   STACK_HEADER,
 } from "./dead-letter.ts";
-import { hasVouchPrefix, isSameName, PARENT_HEADER, readHeaderText, RUN_AT } from "./headers.ts";
+import { hasVouchPrefix, isSameName, PARENT_HEADER, readHeaderText, REPLAY_HEADER, RUN_AT } from "./headers.ts";
+import { isReplayId } from "./replay-id.ts";
 import { DEFAULT_HEADER, type TaskName } from "./task-id.ts";
 
 const PREFIX = "vouch-failed-";
@@ -86,6 +87,11 @@ export function readFailedTask(record: TaskRecord): TaskName {
 /** True for a call, and for its copies in `.later` and `.failed`. */
 export function isFailureCall(record: TaskRecord): boolean {
   return letterText(record, DeadLetterHeader.origin) !== "";
+}
+
+/** True if what has failed is the replay of a task that had succeeded. */
+export function isAboutReplay(call: TaskRecord): boolean {
+  return isReplayId(letterText(call, DeadLetterHeader.taskId)) && letterText(call, REPLAY_HEADER) !== "";
 }
 
 export function readFailure(call: OwnRecord): Required<Omit<TaskFailure, "payload">> {

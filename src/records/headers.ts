@@ -9,6 +9,8 @@ export const RUN_AT = "run-at";
 export const CANCELLABLE_HEADER = "vouch-cancellable";
 /** The task that sent this follow-up, as `topic:id`. */
 export const PARENT_HEADER = "vouch-parent";
+/** See `replay.ts`. */
+export const REPLAY_HEADER = "vouch-replay";
 
 /**
  * Turns a function of a record's header names into a function of the record, and caches its last result. Consecutive

@@ -23,7 +23,7 @@ import { ownHeaders, type OwnRecord } from "../api/own-record.ts";
 import type { EarlierDeadLetter, PositionInTopic } from "../core/protocol/events.ts";
 import { LATER_FROM } from "../core/protocol/identity.ts";
 import type { TaskRecord } from "../task-log/task-log.ts";
-import { hasVouchPrefix, findHeader, isPlainRecord, PARENT_HEADER, readHeaderText } from "./headers.ts";
+import { hasVouchPrefix, findHeader, isPlainRecord, PARENT_HEADER, readHeaderText, REPLAY_HEADER } from "./headers.ts";
 import { CONNECT_PREFIX, DeadLetterHeader, RERUN_HEADER, STACK_HEADER } from "./dead-letter.ts";
 
 type Headers = TaskRecord["headers"];
@@ -220,6 +220,7 @@ const HIDDEN: ReadonlySet<string> = new Set([
   DeadLetterHeader.overruled,
   DeadLetterHeader.parkedAt,
   DeadLetterHeader.laterPosition,
+  REPLAY_HEADER,
   RERUN_HEADER,
   STACK_HEADER,
 ]);

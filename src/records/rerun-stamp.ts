@@ -16,7 +16,8 @@ import { parseRedriveHeaders } from "./redrive.ts";
 export interface RerunStamp {
   /** When the command began, by the cell's clock. */
   readonly orderedAtMs: number;
-  readonly outcome: JournalOutcome;
+  /** Undefined for a replay, which has no failure to return to. */
+  readonly outcome: JournalOutcome | undefined;
   readonly attempts: number;
   readonly error: TaskError | null;
 }
@@ -37,9 +38,10 @@ export function readStamp({ headers, laterHeaders, decision, dueAtMs }: DueRecor
   const text = (value: unknown): string => (typeof value === "string" ? value : "");
   const wasOverruled = readHeaderText(headers, DeadLetterHeader.decision) === "run";
   const guessedOutcome = wasOverruled ? JournalOutcome.parked : JournalOutcome.dead;
+  const failure = typeof outcome === "number" && isDeadOrParked(outcome) ? (outcome as JournalOutcome) : guessedOutcome;
   return {
     orderedAtMs: Number(orderedAtMs) || (decision !== null && isRerun(decision.action) ? dueAtMs : 0),
-    outcome: typeof outcome === "number" && isDeadOrParked(outcome) ? (outcome as JournalOutcome) : guessedOutcome,
+    outcome: outcome === JournalOutcome.executed ? undefined : failure,
     attempts: Number(attempts) || 0,
     error: parseTaskError(text(error), text(cause), readHeaderText(laterHeaders, STACK_HEADER)),
   };

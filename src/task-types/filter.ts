@@ -4,6 +4,7 @@ import { type OwnRecord, ownRecord } from "../api/own-record.ts";
 import { describeError } from "../util/errors.ts";
 import { isThenable } from "../util/settled.ts";
 import { headersForUserCode } from "../records/redrive.ts";
+import { readReplay } from "../records/replay.ts";
 import { isTick } from "../records/tick.ts";
 
 /** Why a record is invalid that was accepted as a task before a deploy changed the filter. */
@@ -19,7 +20,8 @@ export function wrapFilter(filter: (record: OwnRecord) => unknown, topic: string
     try {
       const own = ownRecord(record, headersForUserCode(record, topic));
       // A record from `<topic>.later` is shown with its original offset, so that the filter answers as it did before.
-      const answer = filter(record.origin === undefined ? own : { ...own, offset: record.origin.offset });
+      const offset = (readReplay(record, topic) ?? record.origin)?.offset;
+      const answer = filter(offset === undefined ? own : { ...own, offset });
       return typeof answer === "boolean"
         ? answer
         : `filter returned ${describeWrongAnswer(answer)}, expected true or false`;

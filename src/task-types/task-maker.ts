@@ -14,6 +14,7 @@ import { DueRecord, parseRunAt } from "../records/later.ts";
 import { isTemporaryFailure, OutcomeUnknown } from "../api/outcome-errors.ts";
 import { ownBytes, ownRecord } from "../api/own-record.ts";
 import { headersForUserCode } from "../records/redrive.ts";
+import { readReplay } from "../records/replay.ts";
 import { NO_LONGER_PASSES_FILTER } from "./filter.ts";
 import { SCHEMA_MISMATCH } from "./schema.ts";
 import { isThenable } from "../util/settled.ts";
@@ -154,13 +155,14 @@ class RecordTask implements Task<unknown> {
   readonly #record: TaskRecord;
 
   constructor(topic: string, partition: number, offset: number, record: TaskRecord, id: string, payload: unknown) {
+    const replay = readReplay(record, topic);
     this.topic = topic;
     this.partition = partition;
-    this.offset = offset;
+    this.offset = replay?.offset ?? offset;
     this.headers = headersForUserCode(record, topic);
     this.timestampMs = record.timestampMs;
-    this.id = id;
-    this.reference = topic + "/" + id;
+    this.id = replay?.id ?? id;
+    this.reference = topic + "/" + (replay?.effectId ?? id);
     this.payload = payload;
     this.header = this.headers === NO_HEADERS ? noHeader : headerReader(this.headers);
     this.#record = record;

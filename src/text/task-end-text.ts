@@ -142,6 +142,10 @@ export function stoppedText({ by, why }: Operator): string {
 }
 
 function decisionText(task: TaskEnd): string {
+  if (task.replay !== undefined && task.action === "rerun") {
+    const again = task.replay.effectId === task.taskId ? ", for a second effect" : "";
+    return `${whoText(task)} asks to run it again as ${idText(task.taskId!)}${again}`;
+  }
   return `${whoText(task)} ${task.action === undefined ? "decides about it" : DECISION_TEXTS[task.action]}`;
 }
 

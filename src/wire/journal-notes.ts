@@ -12,6 +12,9 @@ interface Line extends RowNote {
   readonly rows: [first: number, last: number][];
 }
 
+/** The last line of a column that has lost follow-ups. It applies to the rows that have no line of their own. */
+const OTHER_ROWS = JSON.stringify({ rows: [[0, 2 ** 20]], mayLackSent: true } satisfies Line);
+
 /** Caches the parsed lines of each column, because a search can ask for each row of a record. */
 const parsed = new WeakMap<Uint8Array, readonly Line[]>();
 
@@ -32,12 +35,18 @@ export function truncateNotes(columns: readonly Uint8Array[], bytes: number): re
   let excess = columns.reduce((sum, { length }) => sum + length, -bytes);
   if (excess <= 0) return columns;
   const kept = columns.map((column) => new TextDecoder().decode(column).split("\n").slice(0, -1));
+  const lacksSent = new Set<string[]>();
   for (const sparesOperators of [true, false])
     for (const lines of kept.toReversed())
       for (let i = lines.length - 1; i >= 0 && excess > 0; i--) {
         if (sparesOperators && parseLine(lines[i]!).some(namesOperator)) continue;
-        excess -= Buffer.byteLength(lines.splice(i, 1)[0]!) + 1;
+        const [dropped = ""] = lines.splice(i, 1);
+        excess -= Buffer.byteLength(dropped) + 1;
+        if (lacksSent.has(lines) || !parseLine(dropped).some((line) => line.sent ?? line.mayLackSent)) continue;
+        lacksSent.add(lines);
+        excess += OTHER_ROWS.length + 1;
       }
+  for (const lines of lacksSent) lines.push(OTHER_ROWS);
   return kept.map((lines) => Buffer.from(lines.map((line) => `${line}\n`).join("")));
 }
 

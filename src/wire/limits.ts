@@ -27,7 +27,7 @@ export const PROTOCOL_VERSION = 5;
  * 11. Release 0.7.0. The verdict `keepDoubt`. In the dedup index of these nodes, no decision evicts a row in doubt (J4,
  *     J14).
  * 12. Release 0.8.0.
- * 13. Release 0.9.0.
+ * 13. Release 0.9.0. Replays (J17).
  */
 export const PROTOCOL_REVISION = 13;
 

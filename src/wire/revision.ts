@@ -38,6 +38,8 @@ export const REASONS_FROM = 12;
 export const FORCED_CANCELS_FROM = 11;
 /** Markers that cover delayed tasks and reruns. An older node would start those. */
 export const WIDE_MARKERS_FROM = 12;
+/** An older node would give a replay another reference, so its check would miss the first effect. */
+export const REPLAYS_FROM = 13;
 
 type Members = readonly { readonly nodeId: string; readonly protocolRevision?: number }[];
 

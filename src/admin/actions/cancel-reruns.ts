@@ -2,15 +2,17 @@
  * Takes reruns back, for `vouch cancel --reruns` and `--force` (J16).
  *
  * A marker keeps them from starting, and their owners make them dead or parked again. They are not "cancelled" in the
- * journal: a rerun has taken its task off the list of failures, and the task must return there.
+ * journal: a rerun has taken its task off the list of failures, and the task must return there. A replay has no
+ * failure to return to, and is cancelled (J17).
  */
 import type { CancelMarker } from "../../coordinator/coordinator.ts";
 import { isSamePosition, type TaskRow } from "../../core/leader/dedup/task-rows.ts";
 import { isAnnouncement } from "../../core/protocol/decisions.ts";
 import { isLater } from "../../core/protocol/identity.ts";
 import { type Operator, operatorOf } from "../../core/protocol/operator.ts";
-import { DedupClass, isDeadOrParked, sideTopicForOutcome, toDedupClass } from "../../core/protocol/outcomes.ts";
+import { DedupClass, isDeadOrParked, JournalOutcome, sideTopicForOutcome, toDedupClass } from "../../core/protocol/outcomes.ts";
 import { rescheduleRecord } from "../../records/decision.ts";
+import { isReplayId } from "../../records/replay-id.ts";
 import { belongsToRerun, readStamp } from "../../records/rerun-stamp.ts";
 import { CancelMarkers, keysOf } from "../../runtime/pauses/cancel-markers.ts";
 import { type ActionContext, backOff, newMarker, storeMarker } from "./cancel-marker-store.ts";
@@ -38,6 +40,12 @@ const DEAD_AGAIN: Result = {
 const NOT_STARTED: Result = {
   outcome: "too-late",
   text: `its rerun is taken back before it began, but an earlier attempt may have had its effect; ${LATER_RERUN}`,
+  isTakenBack: true,
+};
+const REPLAY_CANCELLED: Result = { outcome: "cancelled", text: "the replay is taken back, and its task stays executed" };
+const REPLAY_PAUSED: Result = {
+  outcome: "too-late",
+  text: "the replay is taken back, and gets no further attempt; it ends after the resume, when its check has answered",
   isTakenBack: true,
 };
 const IN_DOUBT_AGAIN: Result = {
@@ -83,6 +91,7 @@ export async function stopReruns(
 }
 
 export function previewTakeBack({ view, tally }: ActionContext, id: string): void {
+  if (isReplayId(id)) return tally.count(id, "pending", "the replay would be taken back");
   tally.count(id, "pending", WOULD_TAKE_BACK);
   const type = view.node.options.tasks.find(({ topic }) => topic === view.topic);
   if (type?.onFailed) tally.warn(id, CALLS_AGAIN);
@@ -112,7 +121,10 @@ export async function findOpenReruns(
     !rows
       .get(idOf(record))!
       .some((row) => row.journalOffset < since && isRowOf(view, record, row) && !isAnnouncement(row.outcome));
-  return Map.groupBy(await withoutCancelled(view, reruns.filter(isOpen), rows), idOf);
+  // The new marker may have cancelled a replay already, and that counts as its result.
+  const isOlder = ({ journalOffset, decision }: TaskRow): boolean => journalOffset < since || decision?.isMark !== true;
+  const olderRows = new Map([...rows].map(([id, some]) => [id, some.filter(isOlder)]));
+  return Map.groupBy(await withoutCancelled(view, reruns.filter(isOpen), olderRows), idOf);
 }
 
 /** Call this when a marker covers the reruns. Yields a result for each stored id. */
@@ -138,7 +150,8 @@ export async function* endReruns(
     const untilMs = Math.min(lastResultAtMs + (patience?.quietMs ?? QUIET_MS), patience?.untilMs ?? Infinity);
     if (performance.now() > untilMs) break;
   }
-  for (const id of awaited) yield [id, NOT_ENDED];
+  const isPaused = view.node.parts.pauses.has(view.topic);
+  for (const id of awaited) yield [id, isPaused && isReplayId(id) ? REPLAY_PAUSED : NOT_ENDED];
 }
 
 /** Only the owner of a due record can write a dead letter. So a rerun that waits for its time is made due now. */
@@ -169,6 +182,9 @@ function isRowOf(view: LocalTopicView, { due }: LaterRecord, row: TaskRow): bool
 /** Returns null while the rerun has not ended. */
 async function resultOf(view: LocalTopicView, id: string, rows: readonly TaskRow[]): Promise<Result | null> {
   if (isExecuted(rows)) return { outcome: "too-late", text: HAS_HAPPENED };
+  const isCancelled = ({ outcome, partitionId }: TaskRow): boolean =>
+    isLater(partitionId) && outcome === JournalOutcome.cancelled;
+  if (isReplayId(id) && rows.some(isCancelled)) return REPLAY_CANCELLED;
   const last = rows.findLast(({ outcome, partitionId }) => isLater(partitionId) && isDeadOrParked(outcome));
   if (last === undefined) return null;
   const isDead = sideTopicForOutcome(last.outcome) === "dead" && toDedupClass(last.outcome) === DedupClass.failed;

@@ -249,7 +249,8 @@ export class DecisionRun {
     this.#inFlight.delete(id);
     if (outcome === "rescheduled") tally.count(sent.id, outcome, sent.rescheduledText);
     else if (foundEffect) tally.count(sent.id, outcome, sent.foundEffectText, { foundEffect });
-    else tally.count(sent.id, outcome, outcome === "too-late" ? sent.tooLateText : undefined);
+    else if (outcome === "stale" && sent.onStale) sent.onStale();
+    else tally.count(sent.id, outcome, outcome === "too-late" ? sent.tooLateText : sent.texts?.[outcome]);
     // "stale": another decision came first, or the task has ended in another way since.
     // An entry of -1: the task had left partition 0 already, so there is nothing to forget.
     if (outcome === "too-late" || outcome === "stale" || sent.entry < 0) return;

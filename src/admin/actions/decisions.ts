@@ -1,6 +1,6 @@
 /**
- * Carries out the actions of `POST /actions` that are about tasks: rerun, close, cancel, reschedule, abort and trigger.
- * It picks the class for each action, streams its progress, and owns the producer that they share.
+ * Carries out the actions of `POST /actions` that are about tasks: rerun, replay, close, cancel, reschedule, abort and
+ * trigger. It picks the class for each action, streams its progress, and owns the producer that they share.
  *
  * An action only stores a decision (J14) or a cancel marker (J16). The leader and the owners of the partitions apply
  * it, and make sure that it takes effect once. So any node can run an action, also beside another node.
@@ -19,6 +19,7 @@ import {
   allSupportRowKinds,
   FORCED_CANCELS_FROM,
   REASONS_FROM,
+  REPLAYS_FROM,
   requireRevision,
   whyDecisionsUnsupported,
   whyNewActionUnsupported,
@@ -45,6 +46,7 @@ import { runTrigger } from "./trigger.ts";
 import { CancelWaiting } from "./cancel-waiting.ts";
 import { stopReruns } from "./cancel-reruns.ts";
 import { ForcedCancel } from "./forced-cancel.ts";
+import { Replay } from "./replay/replay.ts";
 import { RerunOrder } from "./rerun-order.ts";
 import { findStop } from "./stopped-task.ts";
 import type { Operator } from "../../core/protocol/operator.ts";
@@ -155,7 +157,7 @@ export class Decisions {
     const { topic, action, dryRun = false } = request;
     const { view, records } = this.#open(topic);
     using _ = view.lazyIndex.hold();
-    using order = action === "rerun" ? new RerunOrder(view, tally) : undefined;
+    using order = action === "rerun" || action === "replay" ? new RerunOrder(view, tally) : undefined;
     const signal = order ? AbortSignal.any([stop, order.signal]) : stop;
     const [{ members }, commits] = await Promise.all([
       node.options.coordinator.observe(),
@@ -211,6 +213,13 @@ export class Decisions {
         requireRevision(members, FORCED_CANCELS_FROM, "cancel --force");
         const rerunRefusal = whyNewActionUnsupported("taking a rerun back", members, WIDE_MARKERS_FROM);
         return await new ForcedCancel({ ...options, request, rerunRefusal }).run(commits!);
+      }
+      case "replay": {
+        requireRevision(members, REPLAYS_FROM, "replay");
+        if (!failed.handles(topic))
+          throw new VouchError("refused", `this node has no handler for ${topic}: ask a node that has`);
+        const decide = this.#decider({ ...request, action: "rerun" }, view, signal, waitMs);
+        return await new Replay({ ...context, decide }, request, order!).run();
       }
       case "trigger":
         return await runTrigger(context, request);

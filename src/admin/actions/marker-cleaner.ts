@@ -18,7 +18,7 @@ import { describeError } from "../../util/errors.ts";
 import { endsWithin } from "../../util/waiting.ts";
 import type { LocalTopicView } from "./topic-view.ts";
 import type { Commits, UnfinishedRecords } from "./unfinished-records.ts";
-import { isTickOffset } from "../../records/tick.ts";
+import { isMadeUpOffset } from "../../records/replay.ts";
 
 export interface TopicReaders {
   readonly view: LocalTopicView;
@@ -154,7 +154,7 @@ export class MarkerCleaner {
  * committed position as far as the cell's leader knows it.
  */
 export function isPassed(view: LocalTopicView, commits: Commits, [partition, offset]: PositionInTopic): boolean {
-  if (isTickOffset(offset)) return true; // a tick has no record in the topic
+  if (isMadeUpOffset(offset)) return true;
   return offset < Math.min(commits.all.get(partition)?.committed ?? 0, view.tableOf(partition)?.watermark ?? 0);
 }
 

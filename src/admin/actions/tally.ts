@@ -63,6 +63,7 @@ const AS_ASKED: ReadonlySet<ActionOutcome> = new Set([
 ]);
 const WOULD_BE = {
   rerun: "run again",
+  replay: "be replayed",
   close: "be closed",
   cancel: "be cancelled",
   "cancel-waiting": "be cancelled",
@@ -139,7 +140,7 @@ export class Tally {
 
   done(): ActionProgress {
     const { topic, action } = this.#request;
-    const kind = action === "cancel-waiting" ? "waiting" : "dead or parked";
+    const kind = action === "cancel-waiting" ? "waiting" : action === "replay" ? "executed" : "dead or parked";
     const what = action === "cancel-waiting" && this.#request.reruns === "only" ? "waiting rerun" : `${kind} task`;
     if (this.total === 0) return this.#progress("done", [`no ${what} of ${topic} matches`, this.advice]);
     return this.#progress("done", [this.#counts(), this.activity, this.advice, ...this.#warningTexts()]);

@@ -18,6 +18,7 @@
  * Selecting a task that was resolved meanwhile is harmless: the leader finds the decision stale (J14).
  */
 import type { UnresolvedTasksRecord } from "../../coordinator/coordinator.ts";
+import type { ActionOutcome } from "../../http-api/actions.ts";
 import { VouchError } from "../../util/errors.ts";
 import { closeRecord, type DecisionRecord, mayHaveRun, rerunRecord } from "../../records/decision.ts";
 import { readHeaderText } from "../../records/headers.ts";
@@ -52,6 +53,10 @@ export interface SelectedTask {
   readonly rescheduledText?: string | undefined;
   /** The decision is a cancel of a task in doubt, so it may have to wait for a slot, and for the check's answer. */
   readonly needsCheck?: boolean | undefined;
+  /** Replaces the usual sentences about these outcomes. */
+  readonly texts?: Partial<Record<ActionOutcome, string>> | undefined;
+  /** Takes over the counting of the task if another decision came first. */
+  readonly onStale?: (() => void) | undefined;
   /** Whether a cancel has taken this rerun back since the action began. */
   readonly isTakenBack?: (() => boolean) | undefined;
 }

@@ -14,7 +14,7 @@ import type { LazyFailureIndex } from "../failed/lazy-failure-index.ts";
 import type { NodeWith } from "../node-handle.ts";
 
 export type ActingNode = NodeWith<
-  "options" | "core" | "names" | "cellClock" | "now",
+  "options" | "core" | "names" | "cellClock" | "now" | "status",
   | "coordination"
   | "unresolvedTasks"
   | "hasher"

@@ -4,7 +4,7 @@
  * than was meant.
  */
 import { isUtf8 } from "node:buffer";
-import { type ActionRequest, LIMIT_MAX, WHY_LENGTH_MAX } from "../../http-api/actions.ts";
+import { type Action, type ActionRequest, LIMIT_MAX, WHY_LENGTH_MAX } from "../../http-api/actions.ts";
 import { LIST_LIMIT, LIST_LIMIT_MAX } from "../../http-api/task-list.ts";
 import type { SearchRequest } from "../../http-api/task-search.ts";
 import { describeError } from "../../util/errors.ts";
@@ -53,6 +53,7 @@ const COMMON = { topic: required(text(249)), by: required(text(BY_LENGTH_MAX)), 
 const SELECTION = { ids, all: flag, error: text(TEXT_LENGTH_MAX), group: text(TEXT_LENGTH_MAX), asOf };
 const FIELDS: Readonly<Record<ActionRequest["action"], Readonly<Record<string, Field>>>> = {
   rerun: { ...COMMON, why, ...SELECTION, didNotHappen: flag, rate },
+  replay: { ...COMMON, why, ids, since: at, until: at, didNotHappen: flag, again: flag, rate },
   close: { ...COMMON, why, ...SELECTION, happened: required(flag) },
   cancel: { ...COMMON, why, ids: required(ids), force: flag },
   reschedule: { ...COMMON, why, ids: required(ids), runAt: required(times) },
@@ -122,6 +123,7 @@ function findViolations({ action, ...given }: Readonly<Record<string, unknown>>)
     violations.push(`runAt: expected as many times as ids (${named.length}), got ${runAt.length}`);
   if ("all" in fields && (given["ids"] === undefined) !== (given["all"] === true))
     violations.push(`expected either ids or all: true, got ${given["all"] === true ? "both" : "neither"}`);
+  if (action === "replay" && violations.length === 0) violations.push(...findReplayViolations(given));
   if (given["reruns"] === "only" && given["delayed"] === true)
     violations.push('expected either delayed or reruns: "only", got both');
   const hasValue = (given["perSecond"] ?? given["concurrency"]) !== undefined;
@@ -132,6 +134,21 @@ function findViolations({ action, ...given }: Readonly<Record<string, unknown>>)
   for (const name of Object.keys(given))
     if (!Object.hasOwn(fields, name))
       violations.push(`${UNKNOWN_FIELD} ${action} (${Object.keys(fields).join(", ")}), got ${shownWithBadItem(name)}`);
+  return violations;
+}
+
+/** Checks how the fields fit together. Each must be valid by itself. */
+export function findReplayViolations(request: Omit<Extract<Action, { action: "replay" }>, "action">): string[] {
+  const { ids: named, since, until, again, didNotHappen } = request;
+  const violations: string[] = [];
+  if ((named === undefined) === (since === undefined && until === undefined))
+    violations.push(`expected task ids or a period (since and until), got ${named === undefined ? "neither" : "both"}`);
+  else if ((since === undefined) !== (until === undefined))
+    violations.push(`expected a period with since and until, got only ${since === undefined ? "until" : "since"}`);
+  else if (since !== undefined && parseZonedTime(since) >= parseZonedTime(until!))
+    violations.push(`since: expected a time before until, ${until}, got ${since}`);
+  if (again === true && didNotHappen === true)
+    violations.push("expected a second effect (again) or the first (did not happen), got both");
   return violations;
 }
 

@@ -15,7 +15,7 @@ import { isUserDefined, type TaskType } from "../../api/task-type.ts";
 import { Snooze } from "../../api/outcome-errors.ts";
 import type { Attempt } from "../../execution/attempt.ts";
 import { positionText } from "../../http-api/task-end.ts";
-import { type FailedRecordFacts, readFailedRecordFacts } from "../../records/failure-call.ts";
+import { type FailedRecordFacts, isAboutReplay, readFailedRecordFacts } from "../../records/failure-call.ts";
 import { isUnfinished } from "../../reports/task-state/id-state.ts";
 import { answerWithin } from "../../util/waiting.ts";
 import { type EndSources, findPlannedTime, type FoundEnd } from "./end-search.ts";
@@ -57,6 +57,8 @@ export class FailureGate {
 
   /** Returns false if the call is skipped. @throws Snooze if it waits */
   async admits(call: Task<unknown>, attempt: Attempt): Promise<boolean> {
+    // The id that the application knows is executed, so a refund would be wrong (J17).
+    if (isAboutReplay(call)) return false;
     const failed = readFailedRecordFacts(call);
     if (failed.isRefused) return true;
     // The look-up takes its time from the handler's.

@@ -1,7 +1,7 @@
 /**
  * The route `GET /task/story`. It asks all nodes about one task, and adds the task's timeline, its runs, its original
  * records, its unresolved records (dead, parked or delayed), its wait, its progress and log, and what became of its
- * follow-ups and its calls of `onFailed`.
+ * follow-ups, its replays and its calls of `onFailed`.
  */
 import type { TaskReport } from "../../http-api/task-answer.ts";
 import type { TaskStory } from "../../http-api/task-story.ts";
@@ -21,6 +21,7 @@ import { type ActivityNode, collectActivity } from "./activity.ts";
 import { askCellPromptly, type AskingNode, TaskLookUp } from "./cell-task.ts";
 import { parseTaskQuestion } from "./routes.ts";
 import { type CallSource, findFailureCalls } from "./failure-calls.ts";
+import { findReplayEvents } from "./replay-events.ts";
 import { readSentRecords, type SentSource } from "./sent-records.ts";
 import { MAY_WAIT, searchStoredRecords } from "./stored-search.ts";
 import { withStop } from "./stopped-report.ts";
@@ -29,7 +30,7 @@ interface RouteContext {
   readonly node: AskingNode & ActivityNode & NodeWith<"names", "waitingTopics">;
   readonly monitor: Pick<CellMonitor, "members">;
   readonly failed: Pick<FailedTasks, "open" | "indexOf" | "handles" | "partitionsOf">;
-  readonly decisions: Pick<Decisions, "findStored" | "findStop">;
+  readonly decisions: Pick<Decisions, "findStored" | "findStop" | "viewOf">;
 }
 
 type FindOpen = (task: RelatedTask) => Promise<OpenTasks>;
@@ -52,17 +53,23 @@ export const taskStoryRoute: Route<RouteContext> = {
       askCellPromptly(node, monitor.members(), question, signal),
       findOpen(question),
     ]);
-    const [records, unresolved, related, running] = await Promise.all([
+    const [records, unresolved, related, running, replays] = await Promise.all([
       readRecords(report, context, seesPayloads),
       completeUnresolved(report, openById, findOpen),
       lookUpRelated(report, context, signal),
       seesPayloads ? collectActivity(node, monitor.members(), report, signal) : null,
+      findReplayEvents(report, {
+        topics: node.names.topics,
+        viewOf: (topic) => context.decisions.viewOf(topic),
+        ask: (replay) => askCellPromptly(node, monitor.members(), replay, signal),
+        nowMs: node.options.self.wallMs(),
+      }),
     ]);
     const nowMs = node.options.self.wallMs();
     const story: TaskStory = {
       ...records,
       ...related,
-      timeline: buildTimeline(records.records[0]?.stopped ? records : report, unresolved.open, nowMs),
+      timeline: [...buildTimeline(records.records[0]?.stopped ? records : report, unresolved.open, nowMs), ...replays],
       open: unresolved.open,
       ...(running && { activity: running.activity }),
       troubles: [unresolved, records, related, running].flatMap((part) => part?.troubles ?? []),

@@ -4,13 +4,23 @@
  */
 import { option, switchFlag } from "../../config/option.ts";
 import { decimalPerSecond, integer, perSecond } from "../../config/option-types.ts";
-import { RATE_MAX } from "../../admin/http/action-request.ts";
+import { findReplayViolations, RATE_MAX } from "../../admin/http/action-request.ts";
 import { LIMIT_MAX } from "../../http-api/actions.ts";
 import { escapedJson } from "../../util/escape.ts";
 import { parseTime } from "../../records/later.ts";
 import type { Command } from "../command.ts";
 import { actionCommand } from "./act/act.ts";
 import { ACTION, parseSelection, selectionOptions, textFlag, WHICH, why } from "./act/options.ts";
+
+const rateOption = option({
+  type: perSecond(RATE_MAX),
+  default: 0,
+  defaultText: "no limit",
+  unit: "tasks",
+  group: ACTION,
+  description: "at most this many per second: a whole number, or one with a unit such as 30/min",
+  flagOnly: true,
+});
 
 const rerun = actionCommand({
   name: "rerun",
@@ -20,15 +30,7 @@ const rerun = actionCommand({
   options: {
     ...selectionOptions,
     didNotHappen: switchFlag(ACTION, "you know that the tasks had no effect; needed for a parked task without a check"),
-    rate: option({
-      type: perSecond(RATE_MAX),
-      default: 0,
-      defaultText: "no limit",
-      unit: "tasks",
-      group: ACTION,
-      description: "at most this many per second: a whole number, or one with a unit such as 30/min",
-      flagOnly: true,
-    }),
+    rate: rateOption,
     why,
   },
   action: ({ didNotHappen, rate, ...values }, ids, violations) => ({
@@ -39,10 +41,40 @@ const rerun = actionCommand({
   }),
 });
 
+const replay = actionCommand({
+  name: "replay",
+  summary: "runs tasks again that have succeeded",
+  details: "The check is asked first. A repeated command counts once.",
+  positionals: ["<topic>", "[id…]"],
+  options: {
+    since: textFlag(WHICH, "those that ended from this time on, such as 2027-01-31T14:00:00Z"),
+    until: textFlag(WHICH, "and up to this one"),
+    dryRun: selectionOptions.dryRun,
+    didNotHappen: switchFlag(ACTION, "you know that the tasks had no effect"),
+    again: switchFlag(ACTION, "a second effect on purpose, under a new reference"),
+    rate: rateOption,
+    why,
+  },
+  action({ since, until, dryRun, didNotHappen, again, rate }, ids, violations) {
+    const action = {
+      action: "replay",
+      ...(ids.length > 0 && { ids }),
+      ...(since && { since: toIsoTime("--since", since, violations) }),
+      ...(until && { until: toIsoTime("--until", until, violations) }),
+      ...(rate > 0 && { rate }),
+      dryRun,
+      didNotHappen,
+      again,
+    } as const;
+    violations.push(...findReplayViolations(action));
+    return action;
+  },
+});
+
 const close = actionCommand({
   name: "close",
   summary: "ends dead and parked tasks without running them",
-  details: "Say whether their effect happened.",
+  details: 'Say whether their effect happened. `vouch replay` mends a wrong "happened".',
   positionals: ["<topic>", "[id…]"],
   options: {
     happened: switchFlag(ACTION, "the tasks had their effect: they count as executed"),
@@ -194,6 +226,7 @@ function toIsoTime(flag: string, text: string, violations: string[]): string {
 
 export const actionCommands: readonly Command[] = [
   rerun,
+  replay,
   close,
   cancel,
   abort,

@@ -72,6 +72,8 @@ export interface RowNote {
   readonly sent?: readonly NotedSend[];
   /** The task has sent more follow-ups than `sent` has. */
   readonly sentMore?: true;
+  /** A note of this task may have been dropped for want of room, so a replay cannot rely on `sent` (J17). */
+  readonly mayLackSent?: true;
   /** The last run found that the task was executed before, and did not call the user's handler. */
   readonly skipped?: true;
   readonly moved?: NotedMove;

@@ -25,6 +25,8 @@ export function buildConfirmation(proposal: Proposal): Confirmation {
   switch (proposal.action) {
     case "rerun":
       return rerun(proposal);
+    case "replay":
+      return replay(proposal.id);
     case "close":
       return close(proposal);
     case "cancel":
@@ -112,6 +114,31 @@ function rerun(deadLetters: DeadLetterSelection): Confirmation {
       return { action: "rerun", ...selection, didNotHappen, ...(rate !== "" && { rate: Number(rate) }) };
     },
   };
+}
+
+function replay(id: string): Confirmation {
+  const body = (
+    <>
+      {about(id, "The task has succeeded. Pressing twice, here or elsewhere, replays it once.")}
+      <fieldset>
+        <legend>When shall its handler run again?</legend>
+        <Choice type="radio" name="kind" value="check">
+          <b>If its check finds no effect.</b> The topic must have a check.
+        </Choice>
+        <Choice type="radio" name="kind" value="didNotHappen">
+          I have looked: <b>it did not happen</b>.
+        </Choice>
+        <Choice type="radio" name="kind" value="again">
+          <b>For a second effect</b>, under a new reference and with new follow-ups.
+        </Choice>
+      </fieldset>
+    </>
+  );
+  const action = (form: FormData): Action => {
+    const kind = readField(form, "kind");
+    return { action: "replay", ids: [id], didNotHappen: kind === "didNotHappen", again: kind === "again" };
+  };
+  return { title: "Replay a task", body, button: "Replay it", action };
 }
 
 function close(deadLetters: DeadLetterSelection): Confirmation {

@@ -242,7 +242,9 @@ function Summary({ story, task: { topic, id }, sent }: SummaryProps): VNode {
   const isUnfinished = ["in-flight", "later", "adopted", "doubtful"].includes(state);
   const key = (sent ?? open)?.record?.key;
   const wait = story.waits?.find((each) => each.topic === topic);
-  const isFinishedCall = useHasCalls()(topic) && state === "executed";
+  const isCall = useHasCalls()(topic);
+  const isFinishedCall = isCall && state === "executed";
+  const hasSucceeded = state === "executed" || state === "checked" || record?.end?.end === "happened";
   const [words, tone] = STATES[isUnheard ? "doubtful" : isFinishedCall ? "finished" : state];
   return (
     <div class="card padded summary">
@@ -278,6 +280,11 @@ function Summary({ story, task: { topic, id }, sent }: SummaryProps): VNode {
         )}
       </dl>
       {open !== undefined && <UnresolvedButtons task={open} />}
+      {hasSucceeded && !isCall && (
+        <div class="buttons">
+          <ActionButton proposal={{ action: "replay", topic, id: record?.taskId || id }} label="Replay" />
+        </div>
+      )}
       {(isRunning || (isUnfinished && open?.kind !== "delayed")) && (
         <div class="buttons">
           {isRunning && (

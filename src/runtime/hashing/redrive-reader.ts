@@ -23,6 +23,7 @@ import {
   type RedriveHeaders,
   parseRedriveHeaders,
 } from "../../records/redrive.ts";
+import { readReplay } from "../../records/replay.ts";
 import { boundedTaskId, defaultIdPrefix, hashedTaskId, ruleReader } from "../../records/task-id.ts";
 import type { TaskRecord } from "../../task-log/task-log.ts";
 
@@ -104,7 +105,7 @@ export class RedriveReader {
     const taskId = id ?? this.#idOfOrigin(deadLetter);
     for (const problem of [
       ...headerProblems(deadLetter, record.headers, cell),
-      ...(secondId === null ? [] : [TWO_IDS_WARNING]),
+      ...(secondId === null || readReplay(record, this.#topic) !== null ? [] : [TWO_IDS_WARNING]),
     ])
       cell.log("warn", `topic ${this.#topic}: ${problem}`, { task, ...(typeof taskId === "string" && { taskId }) });
     const earlier = findEarlierDeadLetter(deadLetter, cell);

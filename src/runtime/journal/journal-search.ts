@@ -52,6 +52,7 @@ import { bisect, type Chunk, type OffsetRange } from "./journal-times.ts";
 import { noteToDetails, type TaskDetails } from "../../http-api/task-runs.ts";
 import { noteAt } from "../../wire/journal-notes.ts";
 import { readRowNote } from "./journal-rows.ts";
+import { effectIdOf, isReplayId, parseReplayId } from "../../records/replay-id.ts";
 import type { TaskName } from "../../records/task-id.ts";
 
 export interface JournalSearchOptions {
@@ -164,17 +165,31 @@ export class JournalSearch {
     const wanted = new Map(
       [...Map.groupBy(ids, ({ topic }) => topic)].map(([topic, some]) => [topic, new Set(some.map(({ id }) => id))]),
     );
+    for await (const { record } of this.recordsAt(offsets))
+      for (const rows of record.rows)
+        for (let i = 0; i < rows.ids.length; i++)
+          if (wanted.get(rows.topic)?.has(rows.ids[i]!) === true)
+            found.push(this.#describeRow(record, rows, i, details));
+    return found;
+  }
+
+  /** Yields the records at these offsets. One that the retention has deleted comes from a snapshot, or is left out. */
+  async *recordsAt(offsets: readonly number[]): AsyncGenerator<Chunk["records"][number]> {
     let chunk: Chunk = { from: 0, to: 0, records: [] };
     for (const offset of offsets) {
       if (offset >= 0 && (offset < chunk.from || offset >= chunk.to)) chunk = await this.#reader.chunkWith(offset);
       const record =
         chunk.records.find((each) => each.offset === offset)?.record ?? (await this.#options.oldRecordAt?.(offset));
-      for (const rows of record?.rows ?? [])
-        for (let i = 0; i < rows.ids.length; i++)
-          if (wanted.get(rows.topic)?.has(rows.ids[i]!) === true)
-            found.push(this.#describeRow(record!, rows, i, details));
+      if (record) yield { offset, record };
     }
-    return found;
+  }
+
+  /** Returns the cell's oldest record that the journal still has. */
+  async firstRecord(): Promise<DecodedRecord | undefined> {
+    const { logStart, logEnd } = await this.#options.topic.ends();
+    for await (const { records } of this.#reader.forwards({ from: logStart, to: logEnd }))
+      if (records[0] !== undefined) return records[0].record;
+    return undefined;
   }
 
   /** The offset of the next record that will be written. */
@@ -202,7 +217,7 @@ export class JournalSearch {
   /** Yields the records below offset `to`, the newest first, one read at a time. */
   async *backwards({ topic, outcomes, matches }: WantedEnds, to: number): AsyncGenerator<FoundEnds> {
     const within = { topic, sinceMs: -Infinity, untilMs: Infinity, ends: buildOutcomeMask(outcomes) };
-    for await (const { from, records } of this.#chunks({ from: 0, to }, within, "backwards")) {
+    for await (const { from, records } of this.chunks({ from: 0, to }, within, "backwards")) {
       const found = records
         .toReversed()
         .values()
@@ -217,7 +232,7 @@ export class JournalSearch {
   async #pageAfter(page: HistoryCursor, within: RowFilter, pauses: PauseEntry[]): Promise<Page> {
     const tasks: TaskEnd[] = [];
     const endsAt = performance.now() + PAGE_MS;
-    for await (const { to, records } of this.#chunks({ from: page.from, to: Infinity }, within, "forwards")) {
+    for await (const { to, records } of this.chunks({ from: page.from, to: Infinity }, within, "forwards")) {
       for (const { offset, record } of records) {
         addPause(pauses, record, within);
         const rows = rowsWithin(record, within);
@@ -244,7 +259,7 @@ export class JournalSearch {
       next: from === 0 ? null : { from, skip: 0 },
       backwards: true,
     });
-    for await (const { from, records } of this.#chunks({ from: 0, to: page.from || Infinity }, within, "backwards")) {
+    for await (const { from, records } of this.chunks({ from: 0, to: page.from || Infinity }, within, "backwards")) {
       const hadEnough = count >= wanted;
       for (const { offset, record } of records.toReversed()) {
         addPause(pauses, record, within);
@@ -259,7 +274,7 @@ export class JournalSearch {
   }
 
   /** Reads the pieces of `range` that can have such rows. */
-  async *#chunks(range: OffsetRange, within: RowFilter, direction: "forwards" | "backwards"): AsyncGenerator<Chunk> {
+  async *chunks(range: OffsetRange, within: RowFilter, direction: "forwards" | "backwards"): AsyncGenerator<Chunk> {
     const { logStart, logEnd } = await this.#options.topic.ends();
     const begin = Math.max(logStart, range.from);
     const end = range.to;
@@ -297,6 +312,7 @@ export class JournalSearch {
       ...(dedupEpoch > 0 && { dedupEpoch }),
       ...(topicGeneration !== undefined && { topicGeneration }),
       taskId: ids[i] || null,
+      ...(isReplayId(ids[i] ?? "") && { replay: describeReplay(ids[i]!) }),
       outcome: toDisplayOutcome(name),
       end: name,
       node,
@@ -320,6 +336,10 @@ export class JournalSearch {
       ...(decision && { ...operatorOf(decision), action: decision.action }),
     };
   }
+}
+
+function describeReplay(id: string): NonNullable<TaskEnd["replay"]> {
+  return { of: parseReplayId(id).firstId, effectId: effectIdOf(id) };
 }
 
 function formatTime(ms: number): string {

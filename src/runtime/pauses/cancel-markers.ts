@@ -12,8 +12,8 @@ import { DueRecord, parseRunAt } from "../../records/later.ts";
 import { DeadLetterHeader } from "../../records/dead-letter.ts";
 import { readHeaderText } from "../../records/headers.ts";
 import { belongsToRerun, readStamp } from "../../records/rerun-stamp.ts";
+import { isMadeUpOffset } from "../../records/replay.ts";
 import { hashedTaskId } from "../../records/task-id.ts";
-import { isTickOffset } from "../../records/tick.ts";
 
 export type LoadedCancelMarker = CancelMarker & CancelMarkerInfo;
 
@@ -53,7 +53,7 @@ export class CancelMarkers {
     for (const marker of this.all.toReversed()) {
       for (const [partition, end] of marker.below?.entries() ??
         (marker.places ?? []).map(([partition, at]) => [partition, at + 1] as const))
-        if (!isTickOffset(end)) this.ends.set(partition, Math.max(end, this.ends.get(partition) ?? 0));
+        if (!isMadeUpOffset(end)) this.ends.set(partition, Math.max(end, this.ends.get(partition) ?? 0));
       const key = marker.key === undefined ? null : Buffer.from(marker.key);
       if (marker.reruns !== undefined)
         this.#reruns.unshift({ marker, key, digests: marker.reruns === "all" ? null : new Set(marker.reruns) });
@@ -78,7 +78,7 @@ export class CancelMarkers {
       if (this.#reruns.length === 0) return undefined;
       const { orderedAtMs, outcome } = readStamp(record);
       const marker = this.findRerunMarker(record, orderedAtMs);
-      return marker && { ...marker, formerOutcome: outcome };
+      return marker && outcome !== undefined ? { ...marker, formerOutcome: outcome } : marker;
     }
     if (record.decision !== null && record.decision.action !== "reschedule") return undefined;
     const named = this.#byPosition.get(record.origin.partition)?.get(record.origin.offset);

@@ -7,6 +7,7 @@ import { idText } from "../../../util/escape.ts";
 /** For each action, the outcomes that count as success. A task with any other outcome makes the exit code `partly`. */
 const AS_ASKED: Readonly<Record<ActionProgress["action"], readonly ActionOutcome[]>> = {
   rerun: ["executed", "checked"],
+  replay: ["executed", "checked"],
   close: ["closed"],
   cancel: ["cancelled"],
   reschedule: ["rescheduled"],

@@ -1,0 +1,116 @@
+/**
+ * Reports on replays that another command has asked for. A repeated command sends nothing for these, and gives the
+ * outcome of the first: to call them all done would hide those that are dead or parked.
+ */
+import { LATER_FROM } from "../../../core/protocol/identity.ts";
+import { DedupClass, JournalOutcome, sideTopicForOutcome, toDedupClass } from "../../../core/protocol/outcomes.ts";
+import type { TaskActionResult } from "../../../http-api/actions.ts";
+import { idText } from "../../../util/escape.ts";
+import type { ActionContext } from "../cancel-marker-store.ts";
+import { catchUp } from "../catch-up.ts";
+import type { JournalRows, Row } from "./journal-rows.ts";
+
+export type ReplayState = "none" | "unfinished" | "done" | "failed" | "delayed" | "taken back" | "id taken";
+
+interface Followed {
+  readonly name: string;
+  readonly replayId: string;
+  /** The journal offset of the success that it repeats. */
+  readonly from: number;
+}
+
+/** The action waits for so many replays of other commands before it selects more tasks. */
+const FOLLOWED_MAX = 5_000;
+const POLL_MS = 250;
+const PATIENCE_MS = 30_000;
+const UNFINISHED = "another command has asked for its replay, which has not ended";
+
+/** `rows` are those of the replay's id, in the order of the journal. */
+export function deriveReplayState(rows: readonly Row[]): ReplayState {
+  if (rows.length === 0) return "none";
+  // A replay begins with an announcement in `<topic>.later`.
+  if (rows[0]!.partition < LATER_FROM) return "id taken";
+  if (rows.some(({ outcome }) => toDedupClass(outcome) === DedupClass.executed)) return "done";
+  const inVain = rows.filter(({ outcome }) => outcome === JournalOutcome.stale || outcome === JournalOutcome.tooLate);
+  const counts = (row: Row): boolean =>
+    !inVain.some(({ partition, offset }) => partition === row.partition && offset === row.offset);
+  const outcome = rows.findLast(counts)?.outcome ?? JournalOutcome.decided;
+  if (outcome === JournalOutcome.cancelled || outcome === JournalOutcome.notHappened) return "taken back";
+  if (sideTopicForOutcome(outcome) === "later") return "delayed";
+  return sideTopicForOutcome(outcome) !== undefined || outcome === JournalOutcome.dropped ? "failed" : "unfinished";
+}
+
+export function describeFailure(replayId: string): string {
+  return `its replay has failed, or nobody can say whether it ran: see \`vouch task ${idText(replayId)}\``;
+}
+
+export const TAKEN_BACK = "its replay was taken back";
+
+function toResult(state: ReplayState, replayId: string): Pick<TaskActionResult, "outcome" | "text"> | null {
+  switch (state) {
+    case "done":
+      return { outcome: "checked", text: `it was replayed before; to do that once more, name ${idText(replayId)}` };
+    case "failed":
+      return { outcome: "failed", text: describeFailure(replayId) };
+    case "delayed":
+      return { outcome: "delayed", text: "its replay waits for its next attempt" };
+    case "taken back":
+      return { outcome: "cancelled", text: TAKEN_BACK };
+    case "id taken":
+      return { outcome: "refused", text: `another task has the id of its replay, ${idText(replayId)}` };
+    default:
+      return null;
+  }
+}
+
+export class EarlierReplays {
+  readonly #context: ActionContext;
+  readonly #journal: JournalRows;
+  readonly #isDryRun: boolean;
+  #unfinished: Followed[] = [];
+
+  constructor(context: ActionContext, journal: JournalRows, isDryRun: boolean) {
+    this.#context = context;
+    this.#journal = journal;
+    this.#isDryRun = isDryRun;
+  }
+
+  /** Counts the task now if its replay has an outcome, or else in `settle`. */
+  add(task: Followed, state: ReplayState): void {
+    const { tally } = this.#context;
+    const result = toResult(state, task.replayId);
+    if (result !== null) tally.count(task.name, result.outcome, result.text);
+    else if (this.#isDryRun) tally.count(task.name, "stale", UNFINISHED);
+    else this.#unfinished.push(task);
+  }
+
+  /** Bounds the memory. */
+  makeRoom(): Promise<void> {
+    return this.#settle(FOLLOWED_MAX);
+  }
+
+  /** Waits for the outcomes, as long as some come. */
+  finish(): Promise<void> {
+    return this.#settle(0);
+  }
+
+  /** Counts the tasks without an outcome as pending. */
+  giveUp(): void {
+    for (const { name } of this.#unfinished.splice(0)) this.#context.tally.count(name, "pending", UNFINISHED);
+  }
+
+  async #settle(leftMax: number): Promise<void> {
+    const { view } = this.#context;
+    for (let lastResultMs = performance.now(); this.#unfinished.length > leftMax; await Bun.sleep(POLL_MS)) {
+      await catchUp(this.#context);
+      const rows = await this.#journal.ofReplays(
+        this.#unfinished.map(({ replayId }) => replayId),
+        this.#unfinished.reduce((first, { from }) => Math.min(first, from), Infinity),
+      );
+      const tasks = this.#unfinished.splice(0);
+      for (const task of tasks) this.add(task, deriveReplayState(rows.get(task.replayId)!));
+      if (this.#unfinished.length < tasks.length) lastResultMs = performance.now();
+      else if (view.node.parts.pauses.has(view.topic) || performance.now() > lastResultMs + PATIENCE_MS) this.giveUp();
+    }
+  }
+}

@@ -1,0 +1,131 @@
+/**
+ * Finds out what a replay needs of the run that it repeats: where its record is, and which follow-ups it has sent.
+ *
+ * A task that has waited ends in `<topic>.later`, where its record is soon deleted. Say `pay-7` was sent as
+ * payments:3:17, moved there, and succeeded a week later. The row of that success has the hash of its payload, and the
+ * row of the move has the same hash and the position 3:17. The hash matters: the id may also have had a record with
+ * another payload, which died or was cancelled.
+ */
+import type { PositionInTopic } from "../../../core/protocol/events.ts";
+import { LATER_FROM } from "../../../core/protocol/identity.ts";
+import { JournalOutcome } from "../../../core/protocol/outcomes.ts";
+import { parsePosition } from "../../../records/redrive.ts";
+import { formatReplayId, isReplayId, parseReplayId } from "../../../records/replay-id.ts";
+import type { EarlierFollowUps } from "../../../records/replay.ts";
+import { hashedTaskId, isPositionId } from "../../../records/task-id.ts";
+import type { LocalTopicView } from "../topic-view.ts";
+import type { JournalRows, Row } from "./journal-rows.ts";
+import { findBestSuccess, type Success } from "./successes.ts";
+
+export interface FirstRun extends Success {
+  /** `task.id` in the task's very first run. */
+  readonly firstId: string;
+  /** When that run succeeded; -Infinity if the dedup window has forgotten it. */
+  readonly firstSuccessMs: number;
+  /** Null if the journal does not name the original record. */
+  readonly origin: PositionInTopic | null;
+  /** The known rows of all runs that had the same reference. */
+  readonly rows: readonly Row[];
+}
+
+/** What a row can say of a record whose task has gone on in `<topic>.later`. The last one announces a replay. */
+const BEGINNINGS: readonly JournalOutcome[] = [
+  JournalOutcome.postponed,
+  JournalOutcome.postponedUnclear,
+  JournalOutcome.hanging,
+  JournalOutcome.dead,
+  JournalOutcome.deadUnclear,
+  JournalOutcome.invalid,
+  JournalOutcome.failedForGood,
+  JournalOutcome.parked,
+  JournalOutcome.poison,
+  JournalOutcome.failedElsewhere,
+  JournalOutcome.unclearElsewhere,
+  JournalOutcome.decided,
+];
+/** For clocks that differ. */
+const TIME_SLACK_MS = 60_000;
+
+export async function findFirstRuns(
+  view: LocalTopicView,
+  journal: JournalRows,
+  successes: readonly Success[],
+): Promise<FirstRun[]> {
+  const stored = (id: string): string => view.lazyIndex.index.storedId(id);
+  const rowsById = await journal.remembered(successes.flatMap(({ id }) => relatedIds(id).map(stored)));
+  const rowsOf = (id: string): Row[] => rowsById.get(stored(id))!;
+  const originOf = ({ id, row }: Success): PositionInTopic | null => findOrigin(view.topic, row, rowsOf(id));
+  const lacking = successes.filter((success) => originOf(success) === null && !isScheduled(success.row));
+  const byStoredId = new Map(lacking.map((success) => [stored(success.id), success]));
+  await journal.searchBack(rowsById, byStoredId.keys(), {
+    to: lacking.reduce((to, { row }) => Math.max(to, row.journalOffset + 1), 0),
+    outcomes: BEGINNINGS,
+    isEnough: (id) => originOf(byStoredId.get(id)!) !== null,
+  });
+  return successes.map((success) => {
+    const { firstId, agains } = parseReplayId(success.id);
+    const sameEffect = relatedIds(success.id).filter((id) => parseReplayId(id).agains === agains);
+    const first = firstId === success.id ? success.row : findBestSuccess(rowsOf(firstId));
+    return {
+      ...success,
+      firstId: first?.id || firstId,
+      firstSuccessMs: first?.endedMs ?? -Infinity,
+      origin: originOf(success),
+      rows: [success.row, ...sameEffect.flatMap(rowsOf)],
+    };
+  });
+}
+
+/** Returns the id, and if it is that of a replay, also the first id and the earlier replays with the same reference. */
+function relatedIds(id: string): string[] {
+  const name = parseReplayId(id);
+  const sameEffect = Array.from({ length: name.replays + 1 }, (_, replays) => formatReplayId({ ...name, replays }));
+  return name.agains > 0 ? [name.firstId, ...sameEffect] : sameEffect;
+}
+
+/** Only the ticks of schedules run with an id and without the hash of a payload (R29). */
+export function isScheduled({ partition, outcome, payload }: Row): boolean {
+  return partition >= LATER_FROM && outcome === JournalOutcome.executed && payload === 0;
+}
+
+function findOrigin(topic: string, success: Row, rows: readonly Row[]): PositionInTopic | null {
+  if (isReplayId(success.id)) {
+    const answered = rows.flatMap(({ decision }) => (decision?.action === "rerun" ? [decision.answers] : []));
+    return answered.find(([partition]) => partition < LATER_FROM) ?? null;
+  }
+  // The row of a close has no payload. It names the record that had failed.
+  const [partition, offset] = success.decision?.answers ?? [success.partition, success.offset];
+  if (partition < LATER_FROM) return [partition, offset];
+  const ofRecord = [success, ...rows].filter((row) => row.partition === partition && row.offset === offset);
+  const payload = ofRecord.find((row) => row.payload !== 0)?.payload;
+  const sent = rows.filter((row) => row.partition < LATER_FROM && row.outcome !== JournalOutcome.conflict);
+  const original =
+    sent.findLast((row) => row.payload === payload && row.outcome !== JournalOutcome.duplicate) ??
+    sent.findLast((row) => row.payload === payload) ??
+    // Without a hash, only a task's one and only record is certain.
+    (new Set(sent.map((row) => `${row.partition}:${row.offset}`)).size === 1 && !(payload && sent[0]!.payload)
+      ? sent[0]
+      : undefined);
+  if (original !== undefined) return [original.partition, original.offset];
+  return isPositionId(success.id) ? parsePosition(success.id.replace(/@[^:]+/, ""), topic) : null;
+}
+
+/** `sentMs` is the timestamp of the task's record. `logStart` is that of the journal: a snapshot keeps no notes. */
+export function listFollowUps({ id, rows }: FirstRun, sentMs: number, logStart: number): EarlierFollowUps {
+  const sent = Map.groupBy(
+    rows.flatMap(({ note }) => note?.sent ?? []),
+    ([topic]) => topic,
+  );
+  const ids = Object.fromEntries(
+    [...sent].map(([topic, some]) => [topic, [...new Set(some.map(([, each]) => hashedTaskId(each)))]]),
+  );
+  // Only the node on which the handler has returned knows all that it has sent.
+  const run = findBestSuccess(rows)!;
+  const isComplete =
+    !isReplayId(id) &&
+    run.outcome === JournalOutcome.executed &&
+    run.journalOffset >= logStart &&
+    rows.every(({ note, reranAfterUnknown }) => !reranAfterUnknown && !note?.sentMore && !note?.mayLackSent);
+  if (isComplete) return { ids };
+  return { ids, unlistedSinceMs: Math.min(sentMs, ...rows.map((row) => row.endedMs - row.tookMs)) - TIME_SLACK_MS };
+}

@@ -1,0 +1,271 @@
+/**
+ * `vouch replay`: runs tasks again that have succeeded (J17). Each gets a rerun under an id of its own, and
+ * `DecisionRun` writes these like any reruns.
+ *
+ * The tasks pass through in batches, and their records are read as they are sent, so the memory does not depend on the
+ * size of the period. For each batch:
+ *
+ * 1. `successes.ts` finds the tasks in the journal.
+ * 2. `first-runs.ts` finds their records and their follow-ups.
+ * 3. `earlier-replays.ts` takes those that another command has replayed.
+ * 4. The others are read from the topic, and sent.
+ *
+ * A command that comes between steps 3 and 4 does no harm. The decision carries the journal offset of step 3, so the
+ * leader sees the other one, and only the first counts (J14).
+ *
+ * Invariant: each task in `tally.total` is sent, or is counted with the reason why not.
+ */
+import { topicIndexOf } from "../../../core/protocol/identity.ts";
+import { operatorOf } from "../../../core/protocol/operator.ts";
+import { hasForgottenSince } from "../../../execution/replayed-follow-ups.ts";
+import { rerunRecord } from "../../../records/decision.ts";
+import { isReplayId, nextReplayId } from "../../../records/replay-id.ts";
+import { type EarlierFollowUps, toReplayLetter } from "../../../records/replay.ts";
+import type { Period } from "../../../runtime/journal/journal-times.ts";
+import { backgroundReader } from "../../../task-log/partition-reader.ts";
+import type { TaskRecord } from "../../../task-log/task-log.ts";
+import { counted } from "../../../text/words.ts";
+import { VouchError } from "../../../util/errors.ts";
+import type { ActionContext } from "../cancel-marker-store.ts";
+import { catchUp } from "../catch-up.ts";
+import type { RerunOrder } from "../rerun-order.ts";
+import type { Warning } from "../tally.ts";
+import type { SelectedTask } from "../task-selector.ts";
+import { deriveReplayState, describeFailure, EarlierReplays, TAKEN_BACK } from "./earlier-replays.ts";
+import { findFirstRuns, type FirstRun, isScheduled, listFollowUps } from "./first-runs.ts";
+import { JournalRows } from "./journal-rows.ts";
+import { findBestSuccess, type ReplayRequest, requirePeriod, type Success, Successes } from "./successes.ts";
+
+/** So many tasks are read at a time, partition by partition. With more, one node would get them all for a while. */
+const READ_TASKS = 500;
+const POLL_MS = 250;
+/** A response lists 100 tasks. The refused ones beyond these go to the node's log, so many in a line. */
+const NAMED_MAX = 100;
+
+const REFUSALS = {
+  noSuccess: "the journal has no success of this id; `vouch rerun` is for dead and parked tasks",
+  otherEpoch: "it ran under an earlier dedup epoch, of which the cell knows nothing",
+  otherTopic: "it ran before the topic was moved or created again, so its record is gone",
+  isReplay: "it is a replay itself, and no check protects it: to run it once more, name its id",
+  scheduled: "it is a scheduled run, which has no record: `vouch trigger` starts another",
+  noOrigin: "the journal no longer says where its record is, or it is a scheduled run, which has none",
+  gone: "its record is gone from the topic: send the task again under a new id",
+  otherRecord: "the record at its position has another id now: has `taskId` changed?",
+  filtered: "the definition's filter now refuses its record",
+} as const;
+
+const HOLDS_BACK: Warning = {
+  ofOne: "it sends no follow-up to a topic that has forgotten the ids of that time, and logs each",
+  ofAll: "the journal may lack follow-ups of these tasks, so they send none to a topic that has forgotten their time",
+};
+
+export class Replay {
+  readonly #context: ActionContext;
+  readonly #request: ReplayRequest;
+  readonly #order: RerunOrder;
+  readonly #journal: JournalRows;
+  readonly #earlier: EarlierReplays;
+  #period: Period | null = null;
+  #refused = 0;
+  readonly #unlogged: string[] = [];
+
+  constructor(context: ActionContext, request: ReplayRequest, order: RerunOrder) {
+    this.#context = context;
+    this.#request = request;
+    this.#order = order;
+    this.#journal = new JournalRows(context.view, context.signal);
+    this.#earlier = new EarlierReplays(context, this.#journal, request.dryRun === true);
+  }
+
+  /** Whether a task runs only after its check has said "not-executed". Otherwise the operator's word stands for that. */
+  get #needsCheck(): boolean {
+    return this.#request.again !== true && this.#request.didNotHappen !== true;
+  }
+
+  async run(): Promise<void> {
+    const { view, tally, decide } = this.#context;
+    if (this.#needsCheck && !view.hasCheck) {
+      const choices = "add --did-not-happen if none had its effect, or --again for a second effect";
+      throw new VouchError("refused", `${view.topic} has no check, so every task would run: ${choices}`);
+    }
+    if (this.#request.ids === undefined) this.#period = await requirePeriod(view, this.#request);
+    try {
+      await decide(this.#select(), tally);
+      await this.#earlier.finish();
+    } finally {
+      this.#earlier.giveUp();
+      this.#logRefused();
+    }
+    if (this.#request.dryRun === true && tally.total > 0) tally.activity = `${counted(tally.total, "task")} found`;
+  }
+
+  async *#select(): AsyncGenerator<SelectedTask> {
+    const { view, tally } = this.#context;
+    tally.activity = "reading the journal";
+    await catchUp(this.#context);
+    const successes = new Successes(view, this.#journal, view.node.core.ids.readTo);
+    if (this.#period === null) {
+      const { found, missing } = await successes.withIds(this.#request.ids!);
+      tally.total = found.length + missing.length;
+      for (const name of missing) this.#refuse(name, REFUSALS.noSuccess);
+      yield* this.#selectAmong(found);
+    } else {
+      // A first pass only counts, so that the progress has a total.
+      for await (const batch of successes.inPeriod(this.#period)) tally.total += batch.length;
+      for await (const batch of successes.inPeriod(this.#period)) yield* this.#selectAmong(batch);
+    }
+  }
+
+  async *#selectAmong(successes: readonly Success[]): AsyncGenerator<SelectedTask> {
+    const { view, tally } = this.#context;
+    const runs = (await findFirstRuns(view, this.#journal, successes)).filter((run) => this.#admits(run));
+    tally.activity = "";
+    if (runs.length === 0) return;
+    await this.#earlier.makeRoom();
+    const { logStart } = await view.node.parts.journal.scan.ends();
+    await catchUp(this.#context);
+    const checkedTo = view.node.core.ids.readTo;
+    const replayRows = await this.#journal.ofReplays(
+      runs.map((run) => this.#replayIdOf(run)),
+      runs.reduce((first, { row }) => Math.min(first, row.journalOffset), Infinity),
+    );
+    const wanted = runs.filter((run) => {
+      const replayId = this.#replayIdOf(run);
+      const state = deriveReplayState(replayRows.get(replayId)!);
+      if (state === "none" || state === "taken back") return true;
+      this.#earlier.add({ name: run.name, replayId, from: run.row.journalOffset }, state);
+      return false;
+    });
+    for (let from = 0; from < wanted.length; from += READ_TASKS) {
+      const some = wanted.slice(from, from + READ_TASKS);
+      await this.#awaitLateEffects(Math.max(...some.map(({ row }) => row.endedMs)));
+      for await (const [run, record] of this.#readRecords(some)) {
+        const followUps = this.#request.again ? undefined : listFollowUps(run, record.timestampMs, logStart);
+        yield this.#toTask(run, record, { checkedTo, followUps });
+      }
+    }
+  }
+
+  /** A check can miss the effect of a run that has only just ended, for up to `effectSettleMs`. */
+  async #awaitLateEffects(endedMs: number): Promise<void> {
+    const { view, tally, signal } = this.#context;
+    if (!view.hasCheck || this.#request.again === true || this.#request.dryRun === true) return;
+    const { cellClock, options } = view.node;
+    const { effectSettleMs } = options.tasks.find(({ topic }) => topic === view.topic)!;
+    const untilMs = performance.now() + effectSettleMs - Math.max(0, cellClock.nowMs() - endedMs);
+    while (performance.now() < untilMs) {
+      signal.throwIfAborted();
+      tally.activity = "waiting for late effects of the newest tasks (effectSettleMs)";
+      await Bun.sleep(Math.min(POLL_MS, untilMs - performance.now()));
+    }
+  }
+
+  #replayIdOf({ id }: Success): string {
+    return this.#context.view.lazyIndex.index.storedId(nextReplayId(id, this.#request.again === true));
+  }
+
+  /** Counts the task if it returns false. */
+  #admits(run: FirstRun): boolean {
+    const { view, tally } = this.#context;
+    if (this.#isCountedElsewhere(run)) {
+      tally.total--;
+      return false;
+    }
+    const { row, origin } = run;
+    const generation = view.node.parts.settings.topics[topicIndexOf(view.partitionIdOf(0))]?.topicGeneration ?? 1;
+    // Older releases store no generation. Then only an id can show that the record is still the same.
+    const isSameTopic = (row.topicGeneration ?? (row.id === "" ? 1 : generation)) === generation;
+    if (row.dedupEpoch !== view.cell.dedupEpoch) this.#refuse(run.name, REFUSALS.otherEpoch);
+    else if (!isSameTopic) this.#refuse(run.name, REFUSALS.otherTopic);
+    else if (this.#period !== null && isReplayId(run.id) && !this.#needsCheck)
+      this.#refuse(run.name, REFUSALS.isReplay);
+    else if (origin === null) this.#refuse(run.name, isScheduled(row) ? REFUSALS.scheduled : REFUSALS.noOrigin);
+    else return true;
+    return false;
+  }
+
+  /**
+   * A period can have a row that repeats an earlier success. And one that reaches up to now has the replays of an
+   * earlier command beside their tasks. Only a check makes it safe to replay these too.
+   */
+  #isCountedElsewhere({ id, row, firstSuccessMs, rows }: FirstRun): boolean {
+    if (this.#period === null) return false;
+    const { sinceMs } = this.#period;
+    if (isReplayId(id)) return !this.#needsCheck && firstSuccessMs >= sinceMs;
+    return findBestSuccess([...rows.slice(1), row])!.endedMs < sinceMs;
+  }
+
+  /** Yields in the order of each partition, which is that of each key. Counts the tasks that it leaves out. */
+  async *#readRecords(runs: readonly FirstRun[]): AsyncGenerator<readonly [FirstRun, TaskRecord]> {
+    const { view, signal } = this.#context;
+    const log = view.lazyIndex.open(view.topic);
+    for (const [partition, some] of Map.groupBy(runs, ({ origin }) => origin![0])) {
+      const { logEnd } = await log.topic.ends(partition);
+      const left = Map.groupBy(some, ({ origin }) => origin![1]);
+      const offsets = [...left.keys()].filter((offset) => offset < logEnd).sort((a, b) => a - b);
+      for await (const part of backgroundReader(log, partition).readOffsets(offsets))
+        for (const [offset, record] of part) {
+          signal.throwIfAborted();
+          if (record === null) continue;
+          for (const run of left.get(offset)!) {
+            if (!view.isTask(record)) this.#refuse(run.name, REFUSALS.filtered);
+            else if (view.idOf(record, partition) !== view.lazyIndex.index.storedId(run.firstId))
+              this.#refuse(run.name, REFUSALS.otherRecord);
+            else yield [run, record];
+          }
+          left.delete(offset);
+        }
+      for (const { name } of [...left.values()].flat()) this.#refuse(name, REFUSALS.gone);
+    }
+  }
+
+  #toTask(
+    run: FirstRun,
+    record: TaskRecord,
+    { checkedTo, followUps }: { readonly checkedTo: number; readonly followUps: EarlierFollowUps | undefined },
+  ): SelectedTask {
+    const { view, tally } = this.#context;
+    const { topic, cell } = view;
+    const [partition, offset] = run.origin!;
+    const replayId = this.#replayIdOf(run);
+    const unlistedSinceMs = followUps?.unlistedSinceMs;
+    if (unlistedSinceMs !== undefined && view.node.core.ids.windows.some((w) => hasForgottenSince(w, unlistedSinceMs)))
+      tally.warn(run.name, HOLDS_BACK);
+    const header = { id: run.firstId, offset, ...(followUps && { followUps }) };
+    const letter = toReplayLetter(record, { topic, partition, replayId, header, dedupEpoch: cell.dedupEpoch });
+    const target = { taskId: replayId, reason: "executed", origin: `${topic}:${partition}:${offset}`, checkedTo };
+    const sender = { ...cell, ...operatorOf(this.#request), topic, didNotHappen: false, orderedAtMs: this.#order.atMs };
+    return {
+      id: run.name,
+      entry: -1,
+      // Without the doubt, a rerun also runs if its check cannot tell.
+      decide: (due) => rerunRecord(target, letter, { ...sender, partition: due, isInDoubt: this.#needsCheck }),
+      isTakenBack: () => this.#order.isTakenBack(letter),
+      ...this.#resultHooks({ name: run.name, replayId, from: checkedTo }),
+    };
+  }
+
+  /** These stay in memory until the result has come, so they must not share a closure with the record. */
+  #resultHooks(task: Parameters<EarlierReplays["add"]>[0]): Pick<SelectedTask, "texts" | "onStale"> {
+    return {
+      texts: { failed: describeFailure(task.replayId), cancelled: TAKEN_BACK },
+      onStale: () => this.#earlier.add(task, "unfinished"),
+    };
+  }
+
+  #refuse(name: string, why: string): void {
+    const { tally, view } = this.#context;
+    tally.count(name, "refused", why);
+    if (++this.#refused > NAMED_MAX)
+      tally.advice = `the log of node ${view.node.options.nodeId} names all refused tasks`;
+    this.#unlogged.push(name);
+    if (this.#unlogged.length === NAMED_MAX) this.#logRefused();
+  }
+
+  #logRefused(): void {
+    const { topic, node, lazyIndex } = this.#context.view;
+    const taskIds = this.#unlogged.splice(0).map((name) => lazyIndex.index.storedId(name));
+    if (taskIds.length > 0)
+      node.options.log("warn", `tasks of ${topic} cannot be replayed`, { taskIds: JSON.stringify(taskIds) });
+  }
+}

@@ -1,0 +1,51 @@
+/** Finds the replays of a task for its story. The cell knows them as other tasks, under ids that follow from its own. */
+import type { TaskReport } from "../../http-api/task-answer.ts";
+import type { TaskEvent } from "../../http-api/task-story.ts";
+import { nextReplayId } from "../../records/replay-id.ts";
+import { boundedTaskId, defaultIdPrefix, type TaskName } from "../../records/task-id.ts";
+import { buildTimeline } from "../../reports/task-state/timeline.ts";
+import type { LocalTopicView } from "../actions/topic-view.ts";
+
+export interface ReplaySource {
+  /** The cell's topics. */
+  readonly topics: readonly string[];
+  readonly viewOf: (topic: string) => LocalTopicView;
+  readonly ask: (task: TaskName) => Promise<TaskReport>;
+  readonly nowMs: number;
+}
+
+/** Each costs a request to all nodes. The story of the last one shows the next ones. */
+const REPLAYS_MAX = 8;
+
+/** Asks no node about a task without replays: the index in memory shows that. */
+export async function findReplayEvents(report: TaskReport, source: ReplaySource): Promise<TaskEvent[]> {
+  const topics = source.topics.filter((topic) => report.topic === "" || report.topic === topic);
+  const replays = topics.flatMap((topic) => {
+    const view = source.viewOf(topic);
+    const ids = new Set(listIds(report, view).map((id) => view.lazyIndex.index.storedId(id)));
+    const found = new Set<string>();
+    // Both sets grow while they are iterated.
+    for (const id of ids)
+      for (const next of [nextReplayId(id, false), nextReplayId(id, true)]) {
+        if (found.size === REPLAYS_MAX || view.locateRows(next).length === 0) continue;
+        ids.add(next);
+        found.add(next);
+      }
+    return [...found].map((id) => ({ topic, id }));
+  });
+  const reports = await Promise.all(replays.map(source.ask));
+  const timeOf = ({ at }: TaskEvent): number => (at === null ? source.nowMs : Date.parse(at));
+  return reports
+    .flatMap((each) => buildTimeline(each, [], source.nowMs))
+    .map((event) => ({ ...event, text: `replay: ${event.text.replace(/^decided: /, "")}` }))
+    .sort((a, b) => timeOf(a) - timeOf(b));
+}
+
+/** The report can be about a position, or about an id that the cell has forgotten while it remembers the replay. */
+function listIds({ id, records }: TaskReport, { topic, node, lazyIndex }: LocalTopicView): string[] {
+  const prefix = defaultIdPrefix(topic, node.parts.identityOf(topic));
+  const ofRecords = records
+    .filter((record) => record.topic === topic)
+    .map(({ taskId, partition, offset }) => taskId || boundedTaskId(`${prefix}${partition}:${offset}`));
+  return [...lazyIndex.index.storedIdsOf(id), ...ofRecords];
+}
