@@ -82,7 +82,7 @@ function executeSecondId({ timestampMs }: Task<number>): void {
   if (Date.now() < timestampMs + 10_000) throw new NothingHappened("not yet", { retryAfterMs: 4_000 });
 }
 
-async function act(cell: Simulation, action: Action): Promise<ActionProgress> {
+export async function act(cell: Simulation, action: Action): Promise<ActionProgress> {
   const url = nodeUrls(cell)[Math.floor(Math.random() * cell.names.length)]!;
   const body = JSON.stringify({ ...action, topic: TOPIC, by: "ann" });
   const response = await fetch(`${url}/actions`, {

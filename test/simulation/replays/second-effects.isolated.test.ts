@@ -1,0 +1,144 @@
+/** What a replay must not repeat or cause: a payment, a follow-up or a refund (J17). */
+import { beforeAll, expect, test } from "bun:test";
+import { loadKeyHash } from "../../../native-ish/key-hash.ts";
+import { FailedForGood, Snooze } from "../../../src/definitions.ts";
+import { FIRST_TOPIC, NEW_TOPIC } from "../partition-numbers.ts";
+import { idsOf, inShop, now, textsOf } from "./shop.ts";
+
+beforeAll(loadKeyHash);
+
+const FORGETFUL = { remember: 100 };
+
+test.each(["readable", "hashed"] as const)(
+  "a replay repeats no follow-up that the cell has forgotten, and sends those that were missed: %s ids",
+  (journalIds) => {
+    inShop({ config: { ...FORGETFUL, journalIds } }, async (shop) => {
+      shop.after = async ({ id, offset, partition }, { send }) => {
+        await send(NEW_TOPIC, 1);
+        await send(NEW_TOPIC, 1, { id: `own-${partition}-${offset}` });
+        if (!shop.isBroken) await send(NEW_TOPIC, id.length, { name: "missed in the bad deploy" });
+      };
+      const since = now();
+      await shop.send([...idsOf("good", 4), null]);
+      const { until } = await shop.badDeploy(() => shop.send([...idsOf("bad", 4), null]));
+      await shop.forget();
+      expect((await shop.replay({ since, until })).outcomes).toEqual({ executed: 5, checked: 5 });
+      await shop.send([]);
+      expect([shop.receipts.length, new Set(shop.receipts).size]).toEqual([30, 30]);
+    });
+  },
+);
+
+test("a replay does not revive a follow-up that was cancelled", () => {
+  inShop({}, async (shop) => {
+    shop.after = (_, { send }) => send(NEW_TOPIC, 1, { id: "reminder", runAt: Date.now() + 60_000 });
+    await shop.send(["good"]);
+    expect((await shop.client.cancel(NEW_TOPIC, "reminder")).outcome).toBe("cancelled");
+    expect((await shop.replay({ ids: ["good"] })).outcomes).toEqual({ checked: 1 });
+    await Bun.sleep(90_000);
+    expect(shop.receipts).toEqual([]);
+  });
+});
+
+test.each([
+  ["remembers them, the new one is sent", false, 31],
+  ["has forgotten them, none is sent, and the answer says so", true, 30],
+])("a task has more follow-ups than its row lists: if the cell %s", (_, forgets, receipts) => {
+  inShop({ config: FORGETFUL }, async (shop) => {
+    shop.after = (_task, { send }) =>
+      Promise.all(idsOf("part", shop.isBroken ? 30 : 31).map((name) => send(NEW_TOPIC, 1, { name })));
+    await shop.badDeploy(() => shop.send(["many"]));
+    if (forgets) await shop.forget();
+    const { outcomes, text } = await shop.replay({ ids: ["many"] });
+    await shop.send([]);
+    expect([outcomes, text.includes("may lack follow-ups")]).toEqual([{ executed: 1 }, forgets]);
+    expect([shop.receipts.length, new Set(shop.receipts).size]).toEqual([receipts, receipts]);
+  });
+});
+
+test("--again has a second effect with new follow-ups, once, however late and wide its repeat is", () => {
+  inShop({ config: FORGETFUL }, async (shop) => {
+    shop.after = (_, { send }) => shop.payments.length > shop.receipts.length && send(NEW_TOPIC, 1);
+    const since = now();
+    await shop.send(["mail"]);
+    const period = { since, until: now(), again: true };
+    expect((await shop.replay(period)).outcomes).toEqual({ executed: 1 });
+    await shop.send([]);
+    const upToNow = { ...period, until: now() };
+    expect((await shop.replay(upToNow)).outcomes).toEqual({ checked: 1 });
+    await shop.forget();
+    expect(await shop.replay(upToNow)).toMatchObject({ sent: 0, outcomes: { checked: 1 } });
+    expect(textsOf(await shop.replay({ ...upToNow, since: period.until }))).toEqual({
+      "mail~vouch-again-1": expect.stringMatching(/^refused: it is a replay itself/),
+    });
+    expect(shop.payments.map(({ id, reference }) => `${id} ${reference}`)).toEqual([
+      `mail ${FIRST_TOPIC}/mail`,
+      `mail ${FIRST_TOPIC}/mail~vouch-again-1`,
+    ]);
+    expect(new Set(shop.receipts).size).toBe(2);
+    expect((await shop.replay({ ids: ["mail~vouch-again-1"] })).outcomes).toEqual({ checked: 1 });
+    expect((await shop.replay({ ids: ["mail~vouch-again-1"], again: true })).outcomes).toEqual({ executed: 1 });
+  });
+});
+
+test.each(["park", "execute", "drop"])("if the check cannot tell, a replay is parked: onUnknown %s", (onUnknown) => {
+  inShop({ definition: () => ({ onUnknown }) }, async (shop) => {
+    await shop.send(["good"]);
+    shop.cannotTell = true;
+    for (const sent of [1, 0])
+      expect(await shop.replay({ ids: ["good"] })).toMatchObject({ sent, outcomes: { failed: 1 } });
+    expect([shop.paid, await shop.failed(), shop.refunds]).toEqual([["good"], ["1 parked"], []]);
+  });
+});
+
+test("a replay that dies is listed, causes no refund, and can be rerun", () => {
+  inShop({}, async (shop) => {
+    const period = await shop.badDeploy(() => shop.send(["pay"]));
+    shop.before = () => Promise.reject(new FailedForGood("no such account"));
+    for (let i = 0; i < 2; i++)
+      expect(textsOf(await shop.replay(period))["pay"]).toMatch(/^failed: .*vouch task pay~vouch-replay-1/);
+    expect([await shop.failed(), shop.refunds]).toEqual([["1 dead"], []]);
+    shop.before = () => {};
+    expect((await shop.act({ action: "rerun", all: true })).outcomes).toEqual({ executed: 1 });
+    expect([shop.payments.map(({ reference }) => reference), await shop.failed()]).toEqual([[`${FIRST_TOPIC}/pay`], []]);
+  });
+});
+
+test.each([
+  ["wait in a pause", {}],
+  ["wait in a pause, without doubt", { didNotHappen: true }],
+  ["have snoozed", {}],
+])("replays that %s are taken back: none runs or is refunded, and they can be asked for again", (how, more) => {
+  inShop({}, async (shop) => {
+    const period = { ...(await shop.badDeploy(() => shop.send(idsOf("pay", 5)))), ...more };
+    if (how === "have snoozed") shop.before = () => Promise.reject(new Snooze(600_000));
+    else await shop.act({ action: "pause", why: "a mistake" });
+    expect((await shop.replay(period)).sent).toBe(5);
+    await shop.send([]);
+    shop.before = () => {};
+    const { total } = await shop.act({ action: "cancel-waiting", reruns: "only" });
+    await shop.act({ action: "resume" });
+    await Bun.sleep(700_000);
+    expect([total, shop.paid, shop.refunds, await shop.failed()]).toEqual([5, [], [], []]);
+    expect((await shop.client.status(FIRST_TOPIC, "pay-0")).state).toBe("executed");
+    expect([(await shop.replay(period)).outcomes, shop.paid]).toEqual([{ executed: 5 }, idsOf("pay", 5)]);
+  });
+});
+
+test("the story of a task shows its replays, with who and why", () => {
+  inShop({}, async (shop) => {
+    await shop.badDeploy(() => shop.send(["pay", null]));
+    for (const id of ["pay", `${FIRST_TOPIC}:1:0`]) {
+      await shop.replay({ ids: [id], why: "ticket 7" });
+      await shop.replay({ ids: [id], again: true });
+      const { state, timeline } = await shop.client.task(id);
+      expect([state, ...timeline.slice(1).map(({ text }) => text)]).toEqual([
+        "executed",
+        expect.stringMatching(/^replay: ann \("ticket 7"\) asks to run it again as \S+~vouch-replay-1$/),
+        expect.stringMatching(/^replay: executed by a/),
+        expect.stringMatching(/^replay: ann asks to run it again as \S+~vouch-again-1, for a second effect$/),
+        expect.stringMatching(/^replay: executed by a/),
+      ]);
+    }
+  });
+});
