@@ -70,7 +70,7 @@ function define({ hasCheck, keys, retries }: Setting, byId: ReadonlyMap<string, 
     topic: TOPIC,
     onUnknown: "park",
     execute: (task) => byId.get(task.id)?.execute(task) ?? executeSecondId(task),
-    onFailed: ({ id, outcome }) => byId.get(id)?.onFailed(outcome),
+    onFailed: ({ id, outcome }) => byId.get(id.split("~")[0]!)?.onFailed(outcome),
     ...(hasCheck && { check: ({ id }) => byId.get(id)?.check() ?? "not-executed" }),
     ...(!hasCheck && { onError: "retry" }),
   };

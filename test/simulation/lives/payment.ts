@@ -52,8 +52,12 @@ export class Payment {
     this.log.push(`${(this.#shop.now() / 1_000).toFixed(3)} ${text}`);
   }
 
+  #has(wanted: Fact["type"]): boolean {
+    return this.facts.some(({ type }) => type === wanted);
+  }
+
   get #isPaid(): boolean {
-    return this.facts.some(({ type }) => type === "effect");
+    return this.#has("effect");
   }
 
   async execute(task: Task<number>): Promise<void> {
@@ -62,10 +66,12 @@ export class Payment {
     this.#acceptedAtLastStart = [...this.#accepted];
     this.note({ type: "start", send });
     if (this.#shop.isBankDown) throw httpError(503);
-    const run = this.#runs.shift() ?? "pays";
+    const drawn = this.#runs.shift() ?? "pays";
+    const run = drawn === "returns without paying" && this.#has("lie") ? "pays" : drawn;
     this.note(`  the handler ${run}`);
     await Bun.sleep(run.includes("slowly") ? 4_000 : 20);
     if (run.startsWith("pays")) this.note({ type: "effect", send, payload: task.payload });
+    if (run === "returns without paying") this.note({ type: "lie", payload: task.payload });
     if (run.includes("loses")) throw new OutcomeUnknown("no answer");
     if (run === "is refused") throw new NothingHappened("the bank is busy");
     if (run === "gets a 429") throw httpError(429, { "Retry-After": "10" });
@@ -117,6 +123,10 @@ export class Payment {
     "run now": () => this.#reschedule(0),
     rerun: () => this.#decide("rerun"),
     close: () => this.#decide("close"),
+    replay: () => this.#replay(),
+    "replay twice": () => Promise.all([this.#replay(), this.#replay()]),
+    "replay and take back": () => this.#inPause(() => this.#replay().then(() => this.#takeReplayBack())),
+    "rerun the replay": () => this.#rerunReplay(),
     "check is silent": async () => void (this.#check = "check is silent"),
     "check cannot tell": async () => void (this.#check = "check cannot tell"),
     "check works": async () => void (this.#check = "check works"),
@@ -194,6 +204,35 @@ export class Payment {
       this.note({ type: "declared", payload: Number(failure.record?.value?.text), wasDead: failure.kind === "dead" });
     const decision = action === "rerun" ? { action, didNotHappen } : { action, happened: this.#isPaid };
     this.note(`  ${failure.reason}: ${(await this.#shop.act({ ...which, ...decision })).text}`);
+  }
+
+  get #replayId(): string {
+    return `${this.id}~vouch-replay-1`;
+  }
+
+  /** With a check, the operator replays blindly. Without one, only a task that has ended and was not paid. */
+  async #replay(): Promise<void> {
+    const { client, setting, act } = this.#shop;
+    if (!setting.hasCheck && ((await client.status(TOPIC, this.id)).state !== "executed" || this.#isPaid)) return;
+    this.note({ type: "replay" });
+    const { outcomes, text } = await act({ action: "replay", ids: [this.id], didNotHappen: !setting.hasCheck });
+    this.note(`  ${text}`);
+    if (outcomes.executed ?? outcomes.checked) this.note({ type: "replayed" });
+  }
+
+  async #takeReplayBack(): Promise<void> {
+    const { text } = await this.#shop.client.cancel(TOPIC, this.#replayId, { force: true });
+    this.note(`  ${text}`);
+    this.note({ type: "taken back" });
+  }
+
+  async #rerunReplay(): Promise<void> {
+    const [failure] = (await this.#shop.client.task(this.#replayId, { topic: TOPIC })).open;
+    if (failure === undefined || failure.kind === "delayed") return;
+    const didNotHappen = failure.rerunNeeds === "did-not-happen" && !this.#isPaid;
+    this.note({ type: "replay" });
+    const { text } = await this.#shop.act({ action: "rerun", ids: [failure.id], asOf: failure.asOf, didNotHappen });
+    this.note(`  ${text}`);
   }
 
   async askAtRest(): Promise<void> {

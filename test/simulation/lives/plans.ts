@@ -13,7 +13,8 @@ const CHECKS = ["check is silent", "check cannot tell", "check works"] as const;
 const SECOND_ID = ["send a second id", "cancel the second id"] as const;
 const WAITS = ["wait a moment", "wait"] as const;
 const STEPS = [WAITS, SENDS, DELAYED_SENDS, MISTAKES, CHANGES, DECISIONS, CHECKS, SECOND_ID].flat();
-export type Step = (typeof STEPS)[number];
+const REPLAYS = ["replay", "replay twice", "replay and take back", "rerun the replay"] as const;
+export type Step = (typeof STEPS | typeof REPLAYS)[number];
 
 const RUNS = [
   "pays",
@@ -26,7 +27,9 @@ const RUNS = [
   "fails for good",
   "fails slowly for good",
 ] as const;
-export type Run = (typeof RUNS)[number];
+/** A bad deploy. It happens at most once in a life. */
+const LIE = "returns without paying";
+export type Run = (typeof RUNS)[number] | typeof LIE;
 
 const INCIDENTS = ["calm", "outage", "pause", "restart", "kill"] as const;
 export type Incident = (typeof INCIDENTS)[number];
@@ -86,13 +89,32 @@ const lives: fc.Arbitrary<Life> = fc.record({
 });
 
 /** Unlike `lives`, this can shrink a life that it has not drawn itself. */
-export const anyLife: fc.Arbitrary<Life> = fc.record({ steps: upTo(STEPS_MAX, STEPS), runs });
+export const anyLife: fc.Arbitrary<Life> = fc.record({
+  steps: upTo(2 * STEPS_MAX, [...STEPS, ...REPLAYS]),
+  runs: fc.array(fc.constantFrom<Run>(...RUNS, LIE), { maxLength: 9 }),
+});
+
+/** Half of the lives get replays. They come after the step `at`, and the handler lies in its run `liesAt`. */
+const replays = fc.option(
+  fc.record({
+    steps: inTurn(one(["wait"]), one(REPLAYS), upTo(4, [...REPLAYS, ...REPLAYS, ...REPLAYS, ...STEPS])),
+    at: fc.nat(STEPS_MAX),
+    liesAt: fc.constantFrom(0, 0, 1, 2, null),
+  }),
+  { freq: 2 },
+);
 
 export const LIVES_PER_CELL = 50;
 
 export function drawCell(seed: number): { readonly setting: Setting; readonly lives: readonly Life[] } {
   const many = fc.array(lives, { minLength: LIVES_PER_CELL, maxLength: LIVES_PER_CELL });
-  return fc.sample(fc.record({ lives: many, setting: settings }), { seed, numRuns: 1, unbiased: true })[0]!;
+  const cell = fc.sample(fc.record({ lives: many, setting: settings }), { seed, numRuns: 1, unbiased: true })[0]!;
+  const drawn = fc.sample(replays, { seed, numRuns: LIVES_PER_CELL, unbiased: true });
+  const withReplays = ({ steps, runs: own }: Life, index: number): Life => {
+    const { steps: added = [], at = 0, liesAt = null } = drawn[index] ?? {};
+    return { steps: steps.toSpliced(at + 1, 0, ...added), runs: liesAt === null ? own : own.toSpliced(liesAt, 0, LIE) };
+  };
+  return { ...cell, lives: cell.lives.map(withReplays) };
 }
 
 // The cell's time ignores a difference of up to 3 s, and outvotes one clock that is further off.

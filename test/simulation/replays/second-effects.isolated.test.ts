@@ -111,15 +111,15 @@ test.each([
 ])("replays that %s are taken back: none runs or is refunded, and they can be asked for again", (how, more) => {
   inShop({}, async (shop) => {
     const period = { ...(await shop.badDeploy(() => shop.send(idsOf("pay", 5)))), ...more };
-    if (how === "have snoozed") shop.before = () => Promise.reject(new Snooze(600_000));
+    if (how === "have snoozed") shop.before = () => Promise.reject(new Snooze(30_000));
     else await shop.act({ action: "pause", why: "a mistake" });
     expect((await shop.replay(period)).sent).toBe(5);
     await shop.send([]);
     shop.before = () => {};
-    const { total } = await shop.act({ action: "cancel-waiting", reruns: "only" });
+    const { outcomes } = await shop.act({ action: "cancel-waiting", reruns: "only" });
     await shop.act({ action: "resume" });
-    await Bun.sleep(700_000);
-    expect([total, shop.paid, shop.refunds, await shop.failed()]).toEqual([5, [], [], []]);
+    await Bun.sleep(40_000);
+    expect([outcomes, shop.paid, shop.refunds, await shop.failed()]).toEqual([{ cancelled: 5 }, [], [], []]);
     expect((await shop.client.status(FIRST_TOPIC, "pay-0")).state).toBe("executed");
     expect([(await shop.replay(period)).outcomes, shop.paid]).toEqual([{ executed: 5 }, idsOf("pay", 5)]);
   });
