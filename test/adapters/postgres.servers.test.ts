@@ -484,3 +484,25 @@ test.each(["in a node", "under createHandler"])(
     ]);
   },
 );
+
+test("a plain replay finds the task's row, and one with --again runs its handler once", async () => {
+  await using cell = await EmbeddedCell.open();
+  await cell.produce("orders", [{ value: "{}", headers: { "task-id": "t-1" } }]);
+  const node = await cell.start(resolveTasks([{ name: "test", exported: tasksOf() }]), { httpListen: LOCAL });
+  await waitUntil("the commit", async () => (await cell.offsets("orders"))[0]?.committed === 1, 60_000);
+  const replay = async (...flags: string[]) => {
+    const { out } = await runHere([
+      "replay",
+      "orders",
+      "t-1",
+      ...flags,
+      "--json",
+      "--node",
+      `http://${node.httpAddress}`,
+    ]);
+    return [JSON.parse(out).outcomes, await effects()];
+  };
+  expect(await replay()).toEqual([{ checked: 1 }, ["t-1"]]);
+  expect(await replay("--again")).toEqual([{ executed: 1 }, ["t-1", "t-1"]]);
+  expect(await replay("--again")).toEqual([{ checked: 1 }, ["t-1", "t-1"]]);
+});

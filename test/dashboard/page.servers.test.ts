@@ -310,6 +310,21 @@ test("an export's progress is watched from another node; it is aborted, and runs
   expect([...watcher.faults, ...watcher.failedLoads]).toEqual([]);
 });
 
+test("a task that has succeeded is replayed from its page, which then shows who has asked", async () => {
+  await send(cell, payments, [{ id: "replayed", key: "shop" }]);
+  await tab.go("task", { id: "replayed", topic: payments });
+  await tab.press("Replay");
+  await tab.page.getByLabel("For a second effect").check();
+  const name = tab.page.getByLabel("Your name");
+  if (await name.isVisible()) await name.fill("Ada");
+  expect(await tab.problems()).toEqual([]);
+  await tab.press("Replay it");
+  await tab.shows(/1 (ran|done)/, tab.dialog);
+  await tab.press("Done");
+  await tab.shows("Ada asks to run it again as replayed~vouch-again-1", tab.page.locator(".timeline"));
+  expect(tab.actions.splice(0).at(-1)).toMatchObject({ action: "replay", ids: ["replayed"], again: true });
+});
+
 test("a schedule is triggered, and the dialog leads to its tick", async () => {
   await tab.go("topic", { name: payments });
   await tab.press("Trigger");

@@ -132,6 +132,31 @@ withJq.test("the export has a line for each payment of closed ids that came agai
   expect(await exportedIds(cell)).toEqual(paid.sort());
 });
 
+withJq.test("the export has one line for each payment after `vouch replay`, with and without ids", async () => {
+  await using cell = await EmbeddedCell.open();
+  const since = new Date().toISOString();
+  await cell.produce("payouts", [{ value: '"bad"' }, { value: '"good"' }]);
+  for (const id of ["bad", "good"]) await cell.produce("payouts", [{ value: `"${id}"`, headers: { "task-id": id } }]);
+  const paid: string[] = [];
+  let isBroken = true;
+  const tasks = tasksOf({
+    topic: "payouts",
+    effectSettleMs: 0,
+    execute: ({ payload, reference }) => void ((isBroken && payload === "bad") || paid.push(reference)),
+    check: ({ reference }) => (paid.includes(reference) ? "executed" : "not-executed"),
+  });
+  const url = `http://${(await cell.start(tasks, { httpListen: LOCAL })).httpAddress}`;
+  await until(async () => (await cell.offsets("payouts"))[0]?.committed === 4);
+  isBroken = false;
+  await vouch(["replay", "payouts", "--since", since, "--until", new Date().toISOString(), "--node", url]);
+  await vouch(["replay", "payouts", "good", "--again", "--node", url]);
+  const ids = (await exported(`--node ${url}`)).map(
+    ({ taskId, offset }) => taskId?.replace(/@.*?:/, ":") ?? `${offset}`,
+  );
+  expect(paid).toHaveLength(5);
+  expect(ids.sort()).toEqual(["1", "bad~vouch-replay-1", "good", "good~vouch-again-1", "payouts:0:0~vouch-replay-1"]);
+});
+
 withJq.test("the export has one line for the rows that tell of one payment", async () => {
   const executed = { outcome: "executed", end: "executed" };
   const skipped = { ...executed, handlerSkipped: true };

@@ -69,6 +69,12 @@ test("of too many notes, the oldest are dropped", () => {
   expect([0, 50_000].map((offset) => notes.of(0, offset) !== undefined)).toEqual([false, true]);
 });
 
+test("the row of a task whose follow-ups were dropped says that it may lack them", () => {
+  const notes = new TaskNotes(false);
+  for (let offset = 0; offset <= 50_000; offset++) notes.recordFollowUp(task(offset), "mails", "a");
+  expect([...notes.take(rowsAt([0, 50_000]))!.values()]).toEqual([{ mayLackSent: true }, { sent: [["mails", "a"]] }]);
+});
+
 test("of too many notes, those that name an operator are dropped last", () => {
   const notes = new TaskNotes(false);
   notes.recordAbort(task(0), { by: "ann", why: "stuck" });

@@ -49,6 +49,12 @@ test("a record that is full of notes keeps the operators' names and reasons", ()
   ]);
 });
 
+test("the rows whose follow-ups find no room say that they may lack them", () => {
+  const all = Array.from({ length: 2_000 }, (_, offset) => ({ sent: [["mails", "语".repeat(200) + offset] as const] }));
+  const [rows] = decodeJournal(encodeJournal(HEAD, [{ ...ROWS, notes: packNotes(new Map(all.entries())) }])[0]!)!.rows;
+  expect([0, 1_999].map((row) => noteAt(rows!.notes, row)?.mayLackSent)).toEqual([undefined, true]);
+});
+
 test("a mark adds no byte to the rows of other tasks", () => {
   const [plain] = encodeJournal(HEAD, [ROWS]);
   const [marked] = encodeJournal(HEAD, [{ ...ROWS, reranAfterUnknown: Uint32Array.of(7) }]);

@@ -94,6 +94,7 @@ const RESULT_FIELDS: readonly (readonly [name: string, meaning: string])[] = [
 
 const ACTION_FIELDS = [
   ["`rerun`", "`ids`, or `all: true`", "`error`, `group`, `asOf`, `didNotHappen`, `rate`"],
+  ["`replay`", "`ids`, or `since` and `until`: times with a zone", "`didNotHappen`, `again`, `rate`"],
   ["`close`", "`ids`, or `all: true`; `happened`", "`error`, `group`, `asOf`"],
   ["`cancel`", "`ids`", "`force`"],
   ["`cancel-waiting`", "", "`key`, `delayed`, `reruns` (`also` or `only`)"],
@@ -291,6 +292,7 @@ An end in \`/history\` or in a task's details has these fields only where they a
 - \`runs\`: \`count\`, \`checkedNotExecuted\` and \`checkedUnknown\`, since the last rerun. With the outcome \`checked\`, \`attempts\` also counts all known runs.
 - \`reranAfterUnknown\`: \`onUnknown: "execute"\` ran the task, although an earlier run may have had its effect.
 - \`by\` and \`why\`: an operator's name and reason for a decision. An abort has \`abortedBy\` and \`abortedWhy\`.
+- \`replay\`: \`of\`, the id of the replayed task, and \`effectId\`, the id in its reference.
 - \`takenBack\`: who has taken a rerun back, as \`{ by, why }\`.
 - \`stopped\`: who has cancelled a task that ended dead or parked all the same, as \`{ by, why }\`.
 - \`trigger\`: who has triggered a scheduled run, as \`{ by, why, at }\`. A task's details list these in \`triggers\`.

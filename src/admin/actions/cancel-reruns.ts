@@ -10,7 +10,13 @@ import { isSamePosition, type TaskRow } from "../../core/leader/dedup/task-rows.
 import { isAnnouncement } from "../../core/protocol/decisions.ts";
 import { isLater } from "../../core/protocol/identity.ts";
 import { type Operator, operatorOf } from "../../core/protocol/operator.ts";
-import { DedupClass, isDeadOrParked, JournalOutcome, sideTopicForOutcome, toDedupClass } from "../../core/protocol/outcomes.ts";
+import {
+  DedupClass,
+  isDeadOrParked,
+  JournalOutcome,
+  sideTopicForOutcome,
+  toDedupClass,
+} from "../../core/protocol/outcomes.ts";
 import { rescheduleRecord } from "../../records/decision.ts";
 import { isReplayId } from "../../records/replay-id.ts";
 import { belongsToRerun, readStamp } from "../../records/rerun-stamp.ts";
@@ -42,7 +48,10 @@ const NOT_STARTED: Result = {
   text: `its rerun is taken back before it began, but an earlier attempt may have had its effect; ${LATER_RERUN}`,
   isTakenBack: true,
 };
-const REPLAY_CANCELLED: Result = { outcome: "cancelled", text: "the replay is taken back, and its task stays executed" };
+const REPLAY_CANCELLED: Result = {
+  outcome: "cancelled",
+  text: "the replay is taken back, and its task stays executed",
+};
 const REPLAY_PAUSED: Result = {
   outcome: "too-late",
   text: "the replay is taken back, and gets no further attempt; it ends after the resume, when its check has answered",

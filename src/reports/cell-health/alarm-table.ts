@@ -132,7 +132,7 @@ export const ALARMS: Readonly<Record<AlarmName, AlarmDescription>> = {
       "The group's offset was set to before the one at which this cell began. The cell does not know whether those " +
       "older tasks were done, so the partition stops.",
     messages: ["`… stopped: committed offset … lies below …, where this cell began to read; …`"],
-    moreAdvice: "Or [replay on purpose](../operate/recovery.md#replaying-on-purpose).",
+    moreAdvice: "Or [rewind](../operate/recovery.md#replaying-on-purpose).",
   },
   unreadable: {
     level: "error",
@@ -274,7 +274,7 @@ export const ALARMS: Readonly<Record<AlarmName, AlarmDescription>> = {
       "`…: committed offset … was not written by this cell (watermark …)` It was moved back, which is harmless.",
       "`…: … offsets were skipped by a commit that is not this cell's; continues at …` These records do not run.",
     ],
-    moreAdvice: "To run those, [replay](../operate/recovery.md#replaying-on-purpose) from the offset before them.",
+    moreAdvice: "To run those, [rewind](../operate/recovery.md#replaying-on-purpose) to the offset before them.",
   },
   "dedup-window": {
     level: "warning",

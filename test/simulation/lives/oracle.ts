@@ -44,7 +44,11 @@ function* judgeFact(fact: Fact, before: readonly Fact[]): Generator<string> {
   if (fact.type === "start" && lastOrder?.type === "taken back" && has(before, "success"))
     yield "a replay starts after it was taken back";
   if (fact.type === "replayed" && !has(before, "effect")) yield "replayed without an effect";
-  if (fact.type === "start" && !isReplay && sinceRerun.some((each) => "sends" in each && each.sends.includes(fact.send)))
+  if (
+    fact.type === "start" &&
+    !isReplay &&
+    sinceRerun.some((each) => "sends" in each && each.sends.includes(fact.send))
+  )
     yield "a start after the answer that there will be none";
   if (fact.type === "forced" && fact.outcome === "cancelled" && has(before, "effect"))
     yield "cancelled after an effect";
@@ -66,7 +70,8 @@ function hasVanished(sent: Fact, all: readonly Fact[], since: readonly Fact[]): 
   // "A conflict can be missed" in known-gaps.md: the journal has no hash of a dead task's payload.
   if (all.slice(0, -since.length).some((fact) => fact.type === "declared" && fact.wasDead)) return false;
   const isPaid = all.some(
-    (fact) => (fact.type === "effect" || fact.type === "lie" || fact.type === "declared") && fact.payload === sent.payload,
+    (fact) =>
+      (fact.type === "effect" || fact.type === "lie" || fact.type === "declared") && fact.payload === sent.payload,
   );
   return !isPaid && !all.some((fact) => fact.type === "dead letter" && fact.send === sent.send);
 }

@@ -100,7 +100,10 @@ test("a replay that dies is listed, causes no refund, and can be rerun", () => {
     expect([await shop.failed(), shop.refunds]).toEqual([["1 dead"], []]);
     shop.before = () => {};
     expect((await shop.act({ action: "rerun", all: true })).outcomes).toEqual({ executed: 1 });
-    expect([shop.payments.map(({ reference }) => reference), await shop.failed()]).toEqual([[`${FIRST_TOPIC}/pay`], []]);
+    expect([shop.payments.map(({ reference }) => reference), await shop.failed()]).toEqual([
+      [`${FIRST_TOPIC}/pay`],
+      [],
+    ]);
   });
 });
 
