@@ -216,8 +216,6 @@ export class Decisions {
       }
       case "replay": {
         requireRevision(members, REPLAYS_FROM, "replay");
-        if (!failed.handles(topic))
-          throw new VouchError("refused", `this node has no handler for ${topic}: ask a node that has`);
         const decide = this.#decider({ ...request, action: "rerun" }, view, signal, waitMs);
         return await new Replay({ ...context, decide }, request, order!).run();
       }

@@ -146,7 +146,10 @@ function close(deadLetters: DeadLetterSelection): Confirmation {
   const body = (
     <>
       <Subject of={deadLetters} />
-      <p>A closed task does not run, and leaves the list of failures. This cannot be undone.</p>
+      <p>
+        A closed task does not run, and leaves the list of failures. This cannot be undone, but a replay mends a wrong
+        "It happened".
+      </p>
       <fieldset>
         <legend>What shall the journal say?</legend>
         <Choice type="radio" name="happened" value="yes">

@@ -30,7 +30,9 @@ function isAmiss(outcome: ActionOutcome): boolean {
 export function Progress({ of }: { readonly of: ActionProgress }): VNode {
   const outcomes = (Object.entries(of.outcomes) as [ActionOutcome, number][]).filter(([, tasks]) => tasks > 0);
   const ended = outcomes.reduce((sum, [, tasks]) => sum + tasks, 0);
-  const listed = of.tasks.filter(({ outcome }) => isAmiss(outcome) || outcome === "triggered" || outcome === "aborted");
+  const listed = of.tasks.filter(
+    ({ outcome }) => isAmiss(outcome) || of.action === "replay" || outcome === "triggered" || outcome === "aborted",
+  );
   const endTone = outcomes.some(([outcome]) => isAmiss(outcome)) ? "warning" : "good";
   const isAboutNodes = of.action === "pause" || of.action === "resume" || of.action === "limit";
   return (

@@ -91,6 +91,21 @@ test.each(["park", "execute", "drop"])("if the check cannot tell, a replay is pa
   });
 });
 
+test("a check that stays down lets no replay run, also among many of one limited key under onUnknown execute", () => {
+  const definition = () => ({
+    onUnknown: "execute",
+    limits: { perKey: { concurrency: 1 } },
+    check: () => Bun.sleep(200).then(() => Promise.reject(new Error("down"))),
+  });
+  inShop({ definition, config: { checkRetryMs: 20_000, retryInPlaceMs: 1_000 } }, async (shop) => {
+    const since = now();
+    await shop.send(idsOf("good", 30), { key: "ann" });
+    await shop.replay({ since, until: now() });
+    await Bun.sleep(120_000);
+    expect([shop.payments.length, await shop.failed()]).toEqual([30, ["30 parked"]]);
+  });
+});
+
 test("a replay that dies is listed, causes no refund, and can be rerun", () => {
   inShop({}, async (shop) => {
     const period = await shop.badDeploy(() => shop.send(["pay"]));

@@ -3,7 +3,13 @@
  * outcome of the first: to call them all done would hide those that are dead or parked.
  */
 import { LATER_FROM } from "../../../core/protocol/identity.ts";
-import { DedupClass, JournalOutcome, sideTopicForOutcome, toDedupClass } from "../../../core/protocol/outcomes.ts";
+import {
+  DedupClass,
+  endedElsewhere,
+  JournalOutcome,
+  sideTopicForOutcome,
+  toDedupClass,
+} from "../../../core/protocol/outcomes.ts";
 import type { TaskActionResult } from "../../../http-api/actions.ts";
 import { idText } from "../../../util/escape.ts";
 import type { ActionContext } from "../cancel-marker-store.ts";
@@ -33,6 +39,8 @@ export function deriveReplayState(rows: readonly Row[]): ReplayState {
   if (rows.some(({ outcome }) => toDedupClass(outcome) === DedupClass.executed)) return "done";
   const inVain = rows.filter(({ outcome }) => outcome === JournalOutcome.stale || outcome === JournalOutcome.tooLate);
   const counts = (row: Row): boolean =>
+    row.outcome !== JournalOutcome.doubtKept &&
+    !endedElsewhere(row.outcome) &&
     !inVain.some(({ partition, offset }) => partition === row.partition && offset === row.offset);
   const outcome = rows.findLast(counts)?.outcome ?? JournalOutcome.decided;
   if (outcome === JournalOutcome.cancelled || outcome === JournalOutcome.notHappened) return "taken back";

@@ -43,6 +43,7 @@ const BEGINNINGS: readonly JournalOutcome[] = [
   JournalOutcome.unclearElsewhere,
   JournalOutcome.decided,
 ];
+const RELATED_REPLAYS_MAX = 8;
 /** For clocks that differ. */
 const TIME_SLACK_MS = 60_000;
 
@@ -76,10 +77,12 @@ export async function findFirstRuns(
   });
 }
 
-/** Returns the id, and if it is that of a replay, also the first id and the earlier replays with the same reference. */
+/** Returns the id, and if it is that of a replay, also the first id and the last replays with the same reference. */
 function relatedIds(id: string): string[] {
   const name = parseReplayId(id);
-  const sameEffect = Array.from({ length: name.replays + 1 }, (_, replays) => formatReplayId({ ...name, replays }));
+  const length = Math.min(name.replays, RELATED_REPLAYS_MAX);
+  const counts = [0, ...Array.from({ length }, (_, i) => name.replays - length + 1 + i)];
+  const sameEffect = counts.map((replays) => formatReplayId({ ...name, replays }));
   return name.agains > 0 ? [name.firstId, ...sameEffect] : sameEffect;
 }
 

@@ -15,6 +15,7 @@
  *
  * Invariant: each task in `tally.total` is sent, or is counted with the reason why not.
  */
+import { isUserDefined } from "../../../api/task-type.ts";
 import { topicIndexOf } from "../../../core/protocol/identity.ts";
 import { operatorOf } from "../../../core/protocol/operator.ts";
 import { hasForgottenSince } from "../../../execution/replayed-follow-ups.ts";
@@ -84,6 +85,10 @@ export class Replay {
 
   async run(): Promise<void> {
     const { view, tally, decide } = this.#context;
+    const type = view.node.options.tasks.find(({ topic }) => topic === view.topic);
+    if (type === undefined)
+      throw new VouchError("refused", `this node has no handler for ${view.topic}: ask one that has`);
+    if (!isUserDefined(type)) throw new VouchError("refused", "a call of onFailed cannot be replayed");
     if (this.#needsCheck && !view.hasCheck) {
       const choices = "add --did-not-happen if none had its effect, or --again for a second effect";
       throw new VouchError("refused", `${view.topic} has no check, so every task would run: ${choices}`);
