@@ -23,7 +23,7 @@ test.each<readonly [string, unknown]>([
   ["the body: expected a JSON object, got something else", "topic=payments"],
   ["the body: expected a JSON object, got null", "null"],
   [
-    'action: expected one of rerun, close, cancel, reschedule, cancel-waiting, abort, trigger, pause, resume, limit, got "constructor"',
+    'action: expected one of rerun, replay, close, cancel, reschedule, cancel-waiting, abort, trigger, pause, resume, limit, got "constructor"',
     { action: "constructor" },
   ],
   ["expected either ids or all: true, got neither", { ...RERUN, all: undefined, error: "timeout" }],
