@@ -165,7 +165,8 @@ export class Tally {
       const takenBack = this.#takenBack[outcome] ?? 0;
       const count = (this.#outcomes[outcome] ?? 0) - takenBack;
       const why = outcome === "refused" ? ` (first: ${this.#firstRefusal})` : "";
-      const words = dryRun === true && outcome === "pending" ? `would ${WOULD_BE[action]}` : TEXTS[outcome][0];
+      const usual = action === "replay" && outcome === "failed" ? "failed" : TEXTS[outcome][0];
+      const words = dryRun === true && outcome === "pending" ? `would ${WOULD_BE[action]}` : usual;
       return [
         ...(count > 0 ? [`${numberText(count)} ${words}${why}`] : []),
         ...(takenBack > 0 ? [`${numberText(takenBack)} taken back`] : []),
