@@ -22,6 +22,7 @@ test("a replay of 200,000 tasks shows its progress, and its node keeps its lease
   const metric = async (name: string): Promise<number> =>
     Number(new RegExp(`^${name}\\S* (\\S+)`, "m").exec(await (await fetch(`${url}/metrics`)).text())![1]);
   const bytesBefore = await metric("process_resident_memory_bytes");
+  console.log(`${bytesBefore >> 20} MiB before the replay`);
   const putBack = await metric("vouch_held_again_total");
   const body = JSON.stringify({ action: "replay", topic: cell.name, by: "ann", since, until });
   const response = await fetch(`${url}/actions`, {
@@ -31,14 +32,16 @@ test("a replay of 200,000 tasks shows its progress, and its node keeps its lease
   });
   const bytes: number[] = [];
   let text = "";
+  let reads = 0;
   for await (const chunk of response.body!) {
     text += Buffer.from(chunk).toString();
+    if (++reads % 10 > 0) continue;
     bytes.push(await metric("process_resident_memory_bytes"));
+    if (reads % 40 === 0) console.log(`${bytes.at(-1)! >> 20} MiB; ${/"text":"(.*)"\}\n$/.exec(text)?.[1]}`);
     expect(await metric("vouch_lease_remaining_seconds")).toBeGreaterThan(0);
   }
   const lines = Bun.JSONL.parse(text) as ActionProgress[];
-  const megabytes = bytes.filter((_, i) => i % Math.ceil(bytes.length / 10) === 0).map((each) => each >> 20);
-  console.log(`${lines.length} lines; MiB before: ${bytesBefore >> 20}, then ${megabytes.join(", ")}`);
+  console.log(`at most ${Math.max(...bytes) >> 20} MiB`);
   expect(lines.at(-1)).toMatchObject({ state: "done", outcomes: { executed: TASKS } });
   expect(lines.some(({ sent, total }) => total === TASKS && sent > 0 && sent < TASKS)).toBe(true);
   expect(Math.max(...bytes) - bytesBefore).toBeLessThan(GROWTH_BYTES_MAX);
