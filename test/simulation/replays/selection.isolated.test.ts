@@ -44,7 +44,7 @@ test.each(ID_FORMS)("tasks are named by id or position, and a replay by its own 
     });
     expect((await shop.replay({ ids: ["twice~vouch-replay-1"] })).outcomes).toEqual({ executed: 1 });
     expect((await shop.replay({ ids: ["twice~vouch-replay-2"] })).outcomes).toEqual({ checked: 1 });
-    expect(shop.payments.map(({ partition }) => partition).sort()).toEqual([0, 1, 2]);
+    expect(shop.payments.map(({ partition }) => partition).sort((a, b) => a - b)).toEqual([0, 1, 2]);
   });
 });
 
