@@ -199,9 +199,9 @@ function toError(thrown) {
   } catch {
     return new Error(NO_TEXT);
   }
-  return new Error(typeof thrown === "string" ? thrown : `a non-error was thrown: ${textOf(thrown)}`);
+  return new Error(typeof thrown === "string" ? thrown : `a non-error was thrown: ${describeData(thrown)}`);
 }
-function textOf(value) {
+function describeData(value) {
   for (const make of [() => smallJson(value), () => plainText(value)]) {
     try {
       const text = make();
@@ -441,6 +441,8 @@ class RecentMap {
 function copyData(data, shared = []) {
   const copies = new Map;
   const beginCopy = (value) => {
+    if (typeof value === "function")
+      shared.push(value);
     if (typeof value !== "object" || value === null)
       return value;
     const prototype = Object.getPrototypeOf(value);
@@ -462,6 +464,8 @@ function copyData(data, shared = []) {
       const property = Object.getOwnPropertyDescriptor(original, key);
       if ("value" in property)
         property.value = beginCopy(property.value);
+      else
+        beginCopy(Reflect.get(property, "get"));
       Object.defineProperty(copy, key, property);
     }
   return root;
@@ -520,36 +524,111 @@ function yieldToEventLoop() {
 }
 
 // src/util/watch-changes.ts
-function watchChanges(roots) {
+function watchChanges(roots, owner) {
   const before = listContents(roots);
+  if (before === null)
+    return () => true;
+  const { values, unreadable } = before;
+  for (const object of unreadable)
+    if (soleOwners.getOrInsert(object, owner) !== owner)
+      soleOwners.set(object, null);
   return () => {
-    const after = listContents(roots);
-    return after.length !== before.length || after.some((value, index) => !Object.is(value, before[index]));
+    if (unreadable.some((object) => soleOwners.get(object) !== null))
+      return true;
+    const after = listContents(roots)?.values;
+    return after?.length !== values.length || after.some((value, index) => !Object.is(value, values[index]));
   };
 }
 function listContents(roots) {
-  const contents = [];
+  const contents = { values: [], unreadable: [] };
   const objects = new Set(roots);
-  for (const object of objects)
-    for (const value of readContents(object)) {
-      contents.push(value);
-      if (typeof value === "object" && value !== null && objects.size < roots.length + OBJECTS_MAX)
-        objects.add(value);
+  const sizeMax = objects.size + OBJECTS_MAX;
+  try {
+    for (const object of objects) {
+      if (objects.size > sizeMax)
+        return null;
+      const readers = findReaders(object);
+      if (readers === null)
+        contents.unreadable.push(object);
+      for (const read of readers ?? [])
+        for (const value of read(object)) {
+          contents.values.push(value);
+          if (Object(value) === value)
+            objects.add(value);
+        }
     }
+  } catch {
+    return null;
+  }
   return contents;
 }
-function readContents(object) {
-  if (Array.isArray(object) || object instanceof Set)
-    return object;
-  if (object instanceof Map)
-    return [...object.keys(), ...object.values()];
-  if (object instanceof Date)
-    return [object.getTime()];
+function findReaders(object) {
+  if (typeof object === "function")
+    return /\bthis[.[]/.test(sourceOf(object)) ? [] : null;
   if (ArrayBuffer.isView(object))
-    return object.byteLength === 0 ? [] : [Buffer.from(object.buffer, object.byteOffset, object.byteLength).toString("latin1")];
-  return Object.keys(object).map((key) => Object.getOwnPropertyDescriptor(object, key)?.value);
+    return [() => readBytes(object.buffer, object.byteOffset, object.byteLength)];
+  return readersOfClass(Object.getPrototypeOf(object));
 }
-var OBJECTS_MAX = 1000;
+function readersOfClass(prototype) {
+  if (prototype === null)
+    return [readProperties];
+  if (!readersCache.has(prototype))
+    readersCache.set(prototype, buildReaders(prototype));
+  return readersCache.get(prototype);
+}
+function buildReaders(prototype) {
+  const constructor = Object.getOwnPropertyDescriptor(prototype, "constructor")?.value;
+  const name = typeof constructor === "function" ? constructor.name : "";
+  const source = sourceOf(constructor);
+  const isNative = NATIVE_CODE.test(source);
+  const builtIn = isNative || constructor === Reflect.get(globalThis, name) ? BUILT_IN_READERS.get(name) : undefined;
+  if (builtIn !== undefined)
+    return name === "Array" ? [builtIn] : [builtIn, readProperties];
+  const isImmutable = String(Reflect.get(prototype, Symbol.toStringTag)).startsWith("Temporal.");
+  if (isImmutable)
+    return [];
+  if (isNative || WEAK_MAP_FIELD.test(source))
+    return null;
+  const own = privateFieldReaders(prototype, source);
+  const inherited = readersOfClass(Object.getPrototypeOf(prototype));
+  return own && inherited && [...own, ...inherited];
+}
+function privateFieldReaders(prototype, source) {
+  const getters = new Map;
+  for (const member of readProperties(prototype)) {
+    const field = PLAIN_GETTER.exec(sourceOf(member))?.[1];
+    if (field !== undefined)
+      getters.set(field, (object) => [member.call(object)]);
+  }
+  return [...source.matchAll(PRIVATE_FIELD)].every(([, field]) => getters.has(field)) ? [...getters.values()] : null;
+}
+function readProperties(object) {
+  return Reflect.ownKeys(object).map((key) => {
+    const property = Object.getOwnPropertyDescriptor(object, key);
+    return property.get ?? property.value;
+  });
+}
+function sourceOf(value) {
+  return typeof value === "function" ? Function.prototype.toString.call(value) : "";
+}
+var OBJECTS_MAX = 1000, readEntries = (entries) => [...entries].flat(), readBytes = (bytes, start, length) => length === 0 ? [] : [Buffer.from(bytes, start, length).toString("latin1")], readNothing = () => [], BUILT_IN_READERS, NATIVE_CODE, PRIVATE_FIELD, PLAIN_GETTER, WEAK_MAP_FIELD, readersCache, soleOwners;
+var init_watch_changes = __esm(() => {
+  BUILT_IN_READERS = new Map([
+    ["Array", (array) => array],
+    ["Set", (set) => set],
+    ["Date", (date) => [date.getTime()]],
+    ["URL", (url) => [url.href]],
+    ["ArrayBuffer", (bytes) => readBytes(bytes)],
+    ...["Map", "URLSearchParams", "Headers", "FormData"].map((name) => [name, readEntries]),
+    ...["Object", "Error", "RegExp", "Blob"].map((name) => [name, readNothing])
+  ]);
+  NATIVE_CODE = /\{\s*\[native code\]\s*\}\s*$/;
+  PRIVATE_FIELD = /\.(#[\p{ID_Continue}$]+)(?![\p{ID_Continue}$(])/gu;
+  PLAIN_GETTER = /^[^(]*\(\)\s*\{\s*return this\.(#[\p{ID_Continue}$]+);?\s*\}$/u;
+  WEAK_MAP_FIELD = /(?:\.[gs]et|[pP]rivate\w*)\(this\s*[,)]/;
+  readersCache = new WeakMap;
+  soleOwners = new WeakMap;
+});
 
 // src/api/clocked-signal.ts
 function clockedController(clocked) {
@@ -1303,15 +1382,16 @@ function batched(handler, options = {}) {
     if (!batchers.has(task.topic))
       batchers.set(task.topic, new Batcher(handler, options));
     const needsCopy = context.hasCheck !== true && context.givenExecute !== execute;
-    const payloadCopy = needsCopy ? copyPayload(task.payload) : null;
+    const payloadCopy = needsCopy ? copyPayload(task) : null;
     batchers.get(task.topic).add({ task, payloadCopy, context, signal: context.signal, resolve, reject });
   });
   return execute;
 }
-function copyPayload(original) {
+function copyPayload(task) {
   const shared = [];
-  const payload = copyData(original, shared);
-  return { payload, hasChanged: shared.length === 0 ? null : watchChanges(shared) };
+  const payload = copyData(task.payload, shared);
+  const mayHaveChanged = shared.length === 0 ? null : watchChanges(shared, `${task.partition}:${task.offset}`);
+  return { payload, mayHaveChanged };
 }
 
 class Queue {
@@ -1511,8 +1591,10 @@ class Batcher {
     if (run.signal.aborted)
       return rejectAsAborted(run);
     try {
-      if (run.payloadCopy?.hasChanged?.())
-        return run.reject(notStarted(new NothingHappened("its failed batch has changed its payload")));
+      if (run.payloadCopy?.mayHaveChanged?.()) {
+        this.#warnOnce(run, PAYLOAD_CHANGED);
+        return run.reject(notStarted(new NothingHappened(PAYLOAD_CHANGED)));
+      }
       if (run.payloadCopy === null) {
         const remade = inContextOf(run, () => run.context.remakeTask());
         run.task = await Promise.race([remade, rejectOnAbort(run.signal)]);
@@ -1624,10 +1706,11 @@ function argumentViolations(handler, options) {
     return integerViolations(key, value, ...RANGES[key]);
   });
 }
-var RANGES, SUSPECTS_MAX = 200000, ONE_ATTEMPT = "batched: a task's last attempt runs alone, so attemptsMax 1 allows no batches; set it to 2 or more", USE_SNOOZE, REGROUP_MS = 500, REGROUP_STEPS_MAX = 4, REFILL_MS = 100, batchCount = 0;
+var RANGES, SUSPECTS_MAX = 200000, ONE_ATTEMPT = "batched: a task's last attempt runs alone, so attemptsMax 1 allows no batches; set it to 2 or more", USE_SNOOZE, PAYLOAD_CHANGED, REGROUP_MS = 500, REGROUP_STEPS_MAX = 4, REFILL_MS = 100, batchCount = 0;
 var init_batched = __esm(() => {
   init_errors();
   init_values();
+  init_watch_changes();
   init_clocked_signal();
   init_failing_keys();
   init_outcome_errors();
@@ -1637,6 +1720,7 @@ var init_batched = __esm(() => {
   init_violations();
   RANGES = { size: [1, 1e5], waitMs: [0, 3600000] };
   USE_SNOOZE = "batched: the service has refused a batch. Without a check, each of its tasks now runs alone, because the error may " + "be one task's. If no task of the call had an effect, throw Snooze, which keeps a batch together";
+  PAYLOAD_CHANGED = "batched: a failed batch may have changed a payload that cannot be copied, so its task had no effect and must start " + "anew. Let the wrapper of batched rethrow this error as it is, or keep payloads to plain data";
 });
 
 // src/util/utf8.ts
@@ -2358,7 +2442,7 @@ function peekHeaderText(record, name) {
   const text = record.headerNames?.[index] === name ? record.asciiHeader(index) : null;
   return text ?? readHeaderText(record.headers, name);
 }
-var VOUCH_PREFIX = "vouch-", RUN_AT = "run-at", CANCELLABLE_HEADER = "vouch-cancellable", PARENT_HEADER = "vouch-parent", hasSpecialHeader, indexesByLowerCaseName;
+var VOUCH_PREFIX = "vouch-", RUN_AT = "run-at", CANCELLABLE_HEADER = "vouch-cancellable", PARENT_HEADER = "vouch-parent", REPLAY_HEADER = "vouch-replay", hasSpecialHeader, indexesByLowerCaseName;
 var init_headers2 = __esm(() => {
   init_utf8();
   init_task_log();
@@ -3191,6 +3275,17 @@ var init_kafka_access = __esm(() => {
 });
 
 // src/client/send-error.ts
+function checkAll(tasks, check) {
+  if (!Array.isArray(tasks))
+    throw badInput("tasks", "a list", shown(tasks));
+  try {
+    return check(tasks);
+  } catch (error) {
+    if (!(error instanceof SendError))
+      throw error;
+    throw new SendError(error.code, error.message, { unconfirmed: [...tasks.keys()], cause: error.cause });
+  }
+}
 function badInput(what, expected, got) {
   return new SendError("usage", `${what}: expected ${expected}, got ${got}`);
 }
@@ -3210,12 +3305,15 @@ var init_send_error = __esm(() => {
     ids;
     id;
     mayBeStored;
-    constructor(code, message, { ids = [], mayBeStored = false, cause } = {}) {
+    unconfirmed;
+    constructor(code, message, facts = {}) {
+      const { ids = [], mayBeStored = false, unconfirmed = [...ids.keys()], cause } = facts;
       super(code, message, { cause });
       this.name = "SendError";
       this.ids = ids;
       this.id = ids[0];
       this.mayBeStored = mayBeStored;
+      this.unconfirmed = unconfirmed;
     }
   };
 });
@@ -5484,20 +5582,28 @@ class SendQueue {
     this.#destination = destination;
     this.#options = options;
   }
-  async send(topic, tasks, timeoutMs) {
+  send(topic, tasks, timeoutMs) {
+    return this.#send(topic, tasks, { timeoutMs, isBulk: false });
+  }
+  sendBulk(topic, tasks, timeoutMs) {
+    return this.#send(topic, tasks, { timeoutMs, isBulk: true });
+  }
+  async#send(topic, tasks, limit) {
     const parts = split(tasks, estimateRecordBytes, WRITE_LIMITS).map((own) => ({
       tasks: own,
       bytes: totalBytes(own)
     }));
     const refusal = this.#findQueueError(parts.reduce((sum, { bytes }) => sum + bytes, 0));
     if (refusal !== null)
-      throw buildSendError(topic, tasks, refusal, false);
-    const ends = await Promise.all(parts.map((part) => this.#add(topic, part, timeoutMs)));
+      throw buildSendError(topic, tasks, refusal, { mayBeStored: false, unconfirmed: [...tasks.keys()] });
+    const ends = await Promise.all(parts.map((part) => this.#add(topic, part, limit)));
     const failed = ends.find((end) => ("error" in end));
     if (failed === undefined)
       return ends.flatMap((end) => ("ids" in end) ? end.ids : []);
     const mayBeStored = ends.some((end) => ("ids" in end) || end.mayBeStored);
-    throw buildSendError(topic, tasks, failed.error, mayBeStored);
+    const isStored = parts.flatMap((part, index) => part.tasks.map(() => ("ids" in ends[index])));
+    const unconfirmed = [...tasks.keys()].filter((index) => !isStored[index]);
+    throw buildSendError(topic, tasks, failed.error, { mayBeStored, unconfirmed });
   }
   close() {
     this.#closing ??= this.#close();
@@ -5524,17 +5630,22 @@ class SendQueue {
       return null;
     return new VouchError("unavailable", `${this.#bytes} bytes of earlier sends still wait, and ${bytesMax} may`);
   }
-  #add(topic, { tasks, bytes }, timeoutMs) {
+  #add(topic, { tasks, bytes }, limit) {
     return new Promise((resolve) => {
-      const deadlineMs = performance.now() + timeoutMs;
       const state = { mayBeStored: false, isBeingWritten: false, hasEnded: false };
-      const part = { tasks, bytes, timeoutMs, deadlineMs, resolve, ...state };
+      const part = { tasks, bytes, ...limit, queuedAtMs: performance.now(), resolve, ...state };
       this.#bytes += bytes;
       if (this.#unfinishedParts++ === 0)
         this.#sweep = setInterval(() => this.#endLateParts(), SWEEP_MS);
       const queue = this.#queues.get(topic);
       if (queue === undefined)
-        this.#run(topic, { parts: [part], sharedMax: Infinity, failures: 0, lastFailure: "" });
+        this.#run(topic, {
+          parts: [part],
+          sharedMax: Infinity,
+          failures: 0,
+          lastFailure: "",
+          storedAtMs: -Infinity
+        });
       else
         queue.parts.push(part);
     });
@@ -5566,6 +5677,7 @@ class SendQueue {
       for (const part of parts)
         this.#end(part, { ids: ids.slice(at, at += part.tasks.length) });
       Object.assign(queue, { sharedMax: queue.sharedMax * 2, failures: 0, lastFailure: "" });
+      queue.storedAtMs = performance.now();
     } catch (thrown) {
       this.#onWriteFailed(queue, parts, thrown);
     }
@@ -5591,7 +5703,7 @@ class SendQueue {
   #endLateParts() {
     const now = performance.now();
     for (const queue of this.#queues.values()) {
-      const late = queue.parts.filter(({ deadlineMs }) => deadlineMs <= now);
+      const late = queue.parts.filter((part) => deadlineOf(part, queue) <= now);
       if (late.length === 0)
         continue;
       const why = queue.lastFailure || (this.#options.describeProblem?.() ?? "");
@@ -5617,6 +5729,9 @@ class SendQueue {
     this.#onIdle?.();
   }
 }
+function deadlineOf({ queuedAtMs, timeoutMs, isBulk }, { storedAtMs }) {
+  return (isBulk ? Math.max(queuedAtMs, storedAtMs) : queuedAtMs) + timeoutMs;
+}
 function nextParts({ parts, sharedMax }) {
   const next = [];
   let count = 0;
@@ -5639,12 +5754,13 @@ function totalBytes(tasks) {
 function idsOf(tasks) {
   return tasks.map(({ id }) => id ?? "");
 }
-function buildSendError(topic, tasks, cause, mayBeStored) {
+function buildSendError(topic, tasks, cause, { mayBeStored, unconfirmed }) {
   const state = mayBeStored ? "may or may not be stored" : "not stored";
-  const what = tasks.length === 1 ? `the task for ${topic}` : `${tasks.length} tasks for ${topic}`;
+  const some = unconfirmed.length < tasks.length ? `${unconfirmed.length} of ` : "";
+  const what = tasks.length === 1 ? `the task for ${topic}` : `${some}${tasks.length} tasks for ${topic}`;
   const verb = mayBeStored ? "" : tasks.length === 1 ? " is" : " are";
   const message = `${what}${verb} ${state}: ${cause.message}`;
-  return new SendError(cause.code, message, { ids: idsOf(tasks), mayBeStored, cause });
+  return new SendError(cause.code, message, { ids: idsOf(tasks), mayBeStored, unconfirmed, cause });
 }
 var import_promises3, QUEUE_BYTES_MAX = 67108864, WRITE_LIMITS, SWEEP_MS = 100, BACKOFF_MIN_MS2 = 25, BACKOFF_MAX_MS2 = 1000;
 var init_send_queue = __esm(() => {
@@ -6355,8 +6471,8 @@ var init_waits = __esm(() => {
 function createClient2(options) {
   const sender = new ClientState(clientSettings(options));
   return {
-    send: async (topic, payload, more) => (await sender.send(topic, [outgoingTask(payload, more)]))[0],
-    sendMany: async (topic, tasks) => sender.send(topic, outgoingTasks(tasks)),
+    send: async (topic, payload, more) => (await sender.send(topic, [outgoingTask(payload, more)], "send"))[0],
+    sendMany: async (topic, tasks) => sender.send(topic, outgoingTasks(topic, tasks), "sendBulk"),
     task: async (id, more = {}) => sender.task(id, knownFields("options", more, ["topic"])["topic"]),
     status: async (topic, id) => sender.status(checkedTaskName(topic, id)),
     reschedule: async (topic, id, runAt) => sender.change({
@@ -6376,12 +6492,13 @@ function createClient2(options) {
 function checkedTaskName(topic, id) {
   return { topic: checkedTopic(topic), id: checkedId(id, "id") };
 }
-function outgoingTasks(tasks) {
-  if (!Array.isArray(tasks))
-    throw badInput("tasks", "a list", shown(tasks));
-  return Array.from(tasks, (task, index) => {
-    const { payload, ...options } = knownFields(`tasks[${index}]`, task, NEW_TASK_FIELDS);
-    return outgoingTask(payload, options, `tasks[${index}].`);
+function outgoingTasks(topic, given) {
+  return checkAll(given, (tasks) => {
+    checkedTopic(topic);
+    return Array.from(tasks, (task, index) => {
+      const { payload, ...options } = knownFields(`tasks[${index}]`, task, NEW_TASK_FIELDS);
+      return outgoingTask(payload, options, `tasks[${index}].`);
+    });
   });
 }
 
@@ -6405,9 +6522,9 @@ class ClientState {
     const describeProblem = () => performance.now() - warning.atMs < 2 * this.#timeoutMs ? warning.text : "";
     this.#sendQueue = new SendQueue(destination, { bytesMax: settings.queueBytesMax, describeProblem });
   }
-  async send(topic, tasks) {
+  async send(topic, tasks, method) {
     const traced = tasks.map((task) => withTrace(task));
-    const ids = await this.#sendQueue.send(checkedTopic(topic), traced, this.#timeoutMs);
+    const ids = await this.#sendQueue[method](checkedTopic(topic), traced, this.#timeoutMs);
     return ids.map((id, index) => {
       if (tasks[index].headers.some(([name]) => name === RUN_AT))
         this.#remember(`${topic}/${id}`);
@@ -7067,15 +7184,11 @@ var init_redrive = __esm(() => {
     DeadLetterHeader.overruled,
     DeadLetterHeader.parkedAt,
     DeadLetterHeader.laterPosition,
+    REPLAY_HEADER,
     RERUN_HEADER,
     STACK_HEADER
   ]);
 });
-
-// src/core/protocol/operator.ts
-function operatorOf({ by, why }) {
-  return typeof why === "string" ? { by, why } : { by };
-}
 
 // src/core/protocol/outcomes.ts
 var JournalOutcome, DedupClass, CLASSES, CLASS_OF, DEAD, PARKED, REASONS2;
@@ -7170,6 +7283,11 @@ var init_outcomes = __esm(() => {
     [JournalOutcome.hanging]: "hangs"
   };
 });
+
+// src/core/protocol/operator.ts
+function operatorOf({ by, why }) {
+  return typeof why === "string" ? { by, why } : { by };
+}
 
 // src/core/protocol/decisions.ts
 function isRerun(action) {
@@ -7360,6 +7478,61 @@ var init_later = __esm(() => {
   MILLISECONDS = /^\d{12,14}$/;
 });
 
+// src/records/replay-id.ts
+function parseReplayId(id) {
+  const at = id.lastIndexOf(MARK);
+  const match = at > 0 ? SUFFIX.exec(id.slice(at)) : null;
+  if (match === null)
+    return { firstId: id, agains: 0, replays: 0 };
+  return { firstId: id.slice(0, at), agains: Number(match[1] ?? 0), replays: Number(match[2] ?? 0) };
+}
+function formatReplayId({ firstId, agains, replays }) {
+  const suffix = (agains > 0 ? `-again-${agains}` : "") + (replays > 0 ? `-replay-${replays}` : "");
+  return suffix === "" ? firstId : firstId + MARK + suffix;
+}
+function isReplayId(id) {
+  return id.includes(MARK) && parseReplayId(id).firstId !== id;
+}
+function effectIdOf(id) {
+  return formatReplayId({ ...parseReplayId(id), replays: 0 });
+}
+function mapFirstId(id, change) {
+  const name = parseReplayId(id);
+  return formatReplayId({ ...name, firstId: change(name.firstId) });
+}
+var MARK = "~vouch", SUFFIX;
+var init_replay_id = __esm(() => {
+  SUFFIX = /^~vouch(?=-)(?:-again-([1-9]\d{0,5}))?(?:-replay-([1-9]\d{0,5}))?$/;
+});
+
+// src/records/replay.ts
+function readReplay(record, topic) {
+  if (isPlainRecord(record))
+    return null;
+  const text = (name) => readHeaderText(record.headers, name);
+  const ownId = text(DeadLetterHeader.taskId);
+  if (!isReplayId(ownId) || !text(DeadLetterHeader.origin).startsWith(`${topic}:`))
+    return null;
+  const { id, offset, followUps } = parseObjectOrEmpty(text(REPLAY_HEADER));
+  if (typeof id !== "string" || typeof offset !== "number")
+    return null;
+  const effectId = mapFirstId(effectIdOf(ownId), () => id);
+  return { id, offset, effectId, ...parseReplayId(ownId).replays > 0 && { followUps: parseFollowUps(followUps) } };
+}
+function parseFollowUps(value) {
+  const { ids, unlistedSinceMs } = isObject(value) ? value : {};
+  if (!isObject(ids) || !Object.values(ids).every(Array.isArray))
+    return { ids: {}, unlistedSinceMs: 0 };
+  return { ids, ...typeof unlistedSinceMs === "number" && { unlistedSinceMs } };
+}
+var init_replay = __esm(() => {
+  init_values();
+  init_dead_letter();
+  init_headers2();
+  init_later();
+  init_replay_id();
+});
+
 // src/records/tick.ts
 function tickId(name, tickMs) {
   return `${name}:${tickTimeText(tickMs)}`;
@@ -7421,7 +7594,8 @@ function wrapFilter(filter, topic) {
       return true;
     try {
       const own = ownRecord(record, headersForUserCode(record, topic));
-      const answer = filter(record.origin === undefined ? own : { ...own, offset: record.origin.offset });
+      const offset = (readReplay(record, topic) ?? record.origin)?.offset;
+      const answer = filter(offset === undefined ? own : { ...own, offset });
       return typeof answer === "boolean" ? answer : `filter returned ${describeWrongAnswer(answer)}, expected true or false`;
     } catch (thrown) {
       return `filter threw: ${describeError(thrown)}`;
@@ -7444,6 +7618,7 @@ var init_filter = __esm(() => {
   init_errors();
   init_settled();
   init_redrive();
+  init_replay();
   init_tick();
 });
 
@@ -7544,6 +7719,8 @@ function boundedTaskId(id) {
   const isPlain = !id.startsWith(BYTES_DIGEST) && !id.startsWith(UNITS_DIGEST) && !id.includes("\x00");
   if (isPlain && id.length * 3 <= TASK_ID_BYTES_MAX)
     return id;
+  if (isReplayId(id))
+    return mapFirstId(id, (firstId) => DIGEST.test(firstId) ? firstId : boundedTaskId(firstId));
   const bytes = encoder.encode(id);
   return isPlain && bytes.length <= TASK_ID_BYTES_MAX ? id : computeDigest(BYTES_DIGEST, bytes);
 }
@@ -7623,6 +7800,7 @@ var init_task_id = __esm(() => {
   init_dead_letter();
   init_own_record();
   init_redrive();
+  init_replay_id();
   import_node_crypto7 = require("node:crypto");
   DIGEST = /^sha256(-utf16)?:[0-9a-f]{64}$/;
   encoder = new TextEncoder;
@@ -7694,6 +7872,7 @@ var init_failure_call = __esm(() => {
   init_own_record();
   init_dead_letter();
   init_headers2();
+  init_replay_id();
   init_task_id();
   DEAD_REASONS = new Set(["attempts", "invalid", "failed-for-good"]);
 });
@@ -8175,6 +8354,158 @@ var init_resolve = __esm(() => {
   ]);
 });
 
+// src/util/log-throttle.ts
+class LogThrottle {
+  #now;
+  #everyMs;
+  #logged = new Map;
+  constructor(now, everyMs = EVERY_MS) {
+    this.#now = now;
+    this.#everyMs = everyMs;
+  }
+  pass(text) {
+    const key = text.replace(TRY, "").replace(AMOUNT, "#");
+    const now = this.#now();
+    const logged = this.#logged.get(key);
+    if (logged !== undefined && now - logged.at < this.#everyMs) {
+      logged.held++;
+      return null;
+    }
+    this.#logged.delete(key);
+    this.#logged.set(key, { at: now, held: 0 });
+    for (const [oldest] of this.#logged) {
+      if (this.#logged.size <= TEXTS_MAX)
+        break;
+      this.#logged.delete(oldest);
+    }
+    return logged?.held ?? 0;
+  }
+}
+var EVERY_MS = 1e4, TEXTS_MAX = 200, TRY, AMOUNT;
+var init_log_throttle = __esm(() => {
+  TRY = / \(try \d+[^)]*\)$/;
+  AMOUNT = /(?<![\w.:-])\d+(?![\w.:-])/g;
+});
+
+// src/execution/return-value.ts
+function errorForReturnValue(returned, hasCheck) {
+  const status = responseStatus(returned);
+  if (status === null)
+    return isError(returned) && readOutcomeMarker(returned) !== null ? returned : null;
+  if (status >= 200 && status < 300)
+    return null;
+  return isError(returned) ? interpretReturnedError(returned, hasCheck) : new ResponseNotOk(status, returned);
+}
+function responseStatus(returned) {
+  if (typeof returned !== "object" || returned === null)
+    return null;
+  try {
+    return "headers" in returned ? findHttpStatus(returned) : null;
+  } catch {
+    return null;
+  }
+}
+var ResponseNotOk;
+var init_return_value = __esm(() => {
+  init_ambiguous_errors();
+  init_outcome_errors();
+  init_values();
+  ResponseNotOk = class ResponseNotOk extends Error {
+    name = "ResponseNotOk";
+    status;
+    response;
+    constructor(status, response) {
+      super(`the handler returned an HTTP response with status ${status}, which counts as an error`);
+      this.status = status;
+      this.response = response;
+    }
+  };
+});
+
+// src/execution/apparent-failures.ts
+class ApparentFailures {
+  #throttle;
+  constructor(now) {
+    this.#throttle = new LogThrottle(now);
+  }
+  warningFor(topic, returned) {
+    const error = describeApparentFailure(returned);
+    const repeated = error === null ? null : this.#throttle.pass(topic);
+    if (repeated === null)
+      return null;
+    return {
+      message: `a handler of ${topic} returned a value that looks like a failure, but its task counts as executed: throw to report a failure`,
+      fields: repeated === 0 ? { error } : { error, repeated }
+    };
+  }
+}
+function describeApparentFailure(returned) {
+  if (typeof returned !== "object")
+    return returned === false ? "it returned false" : null;
+  try {
+    if (!Array.isArray(returned))
+      return describeResult(returned);
+    for (let index = 0;index < returned.length && index < ITEMS_MAX; index++) {
+      const text = describeResult(returned[index]);
+      if (text !== null)
+        return text;
+    }
+    return null;
+  } catch {
+    return null;
+  }
+}
+function describeResult(result) {
+  if (isError(result))
+    return errorText(result);
+  if (!isObject(result))
+    return null;
+  const { error, errors } = result;
+  if (isError(error) || typeof fieldsOf(error)["message"] === "string")
+    return errorText(error);
+  if (result["id"] !== undefined)
+    return null;
+  if (hasContent(error) && error !== true)
+    return errorText(error);
+  if (Array.isArray(errors) && errors.length > 0)
+    return errorText(errors[0]);
+  const sign = findSignOfFailure(result);
+  if (sign === null)
+    return null;
+  const detail = result["reason"] ?? result["left"] ?? result["cause"] ?? result["message"];
+  return detail === undefined ? sign : `${sign}: ${errorText(detail)}`;
+}
+function findSignOfFailure(result) {
+  const httpStatus = responseStatus(result);
+  if (httpStatus !== null)
+    return httpStatus >= 200 && httpStatus < 300 ? null : `HTTP ${httpStatus}`;
+  if (result["ok"] === false)
+    return "ok is false";
+  if (result["success"] === false)
+    return "success is false";
+  if (result["error"] === true || result["errors"] === true)
+    return "its flag for errors is true";
+  if (FAILED_STATUSES.has(result["status"]))
+    return `status is ${String(result["status"])}`;
+  const variant = result["_tag"] ?? result.constructor?.name;
+  return FAILED_VARIANTS.has(variant) ? String(variant) : null;
+}
+function hasContent(value) {
+  return typeof value === "object" && value !== null ? Object.keys(value).length > 0 : Boolean(value);
+}
+function errorText(error) {
+  return isError(error) || typeof error === "string" ? summarizeError(error, ERROR_LENGTH_MAX) : shortened(describeData(error), ERROR_LENGTH_MAX);
+}
+var ITEMS_MAX = 100, ERROR_LENGTH_MAX = 500, FAILED_STATUSES, FAILED_VARIANTS;
+var init_apparent_failures = __esm(() => {
+  init_errors();
+  init_log_throttle();
+  init_values();
+  init_return_value();
+  FAILED_STATUSES = new Set(["error", "failed", "rejected"]);
+  FAILED_VARIANTS = new Set(["Err", "Left", "Failure"]);
+});
+
 // src/util/log.ts
 function writable(key, value) {
   if (this[key] instanceof Error)
@@ -8467,41 +8798,6 @@ class WaitQueue {
 }
 var SLICE_MS = 50, REST_FRACTION = 0.1, RESTS_MAX = 40, RESERVE_MS = 1e4, WAIT_MS_MAX = 2000, SAMPLE_MS2 = 250;
 var init_pacer = () => {};
-
-// src/execution/return-value.ts
-function errorForReturnValue(returned, hasCheck) {
-  const status = responseStatus(returned);
-  if (status === null)
-    return isError(returned) && readOutcomeMarker(returned) !== null ? returned : null;
-  if (status >= 200 && status < 300)
-    return null;
-  return isError(returned) ? interpretReturnedError(returned, hasCheck) : new ResponseNotOk(status, returned);
-}
-function responseStatus(returned) {
-  if (typeof returned !== "object" || returned === null)
-    return null;
-  try {
-    return "headers" in returned ? findHttpStatus(returned) : null;
-  } catch {
-    return null;
-  }
-}
-var ResponseNotOk;
-var init_return_value = __esm(() => {
-  init_ambiguous_errors();
-  init_outcome_errors();
-  init_values();
-  ResponseNotOk = class ResponseNotOk extends Error {
-    name = "ResponseNotOk";
-    status;
-    response;
-    constructor(status, response) {
-      super(`the handler returned an HTTP response with status ${status}, which counts as an error`);
-      this.status = status;
-      this.response = response;
-    }
-  };
-});
 
 // src/adapters/http/request.ts
 function parseCall(request, parsed) {
@@ -8799,9 +9095,13 @@ async function execute(type, call, context) {
     remakeTask: () => buildTaskForHandler(type, call, value),
     noteSkipped: () => void (response = SKIPPED_RESPONSE)
   };
-  const failure = errorForReturnValue(await type.execute(task, own), type.check !== null);
+  const returned = await type.execute(task, own);
+  const failure = errorForReturnValue(returned, type.check !== null);
   if (failure !== null)
     throw failure;
+  const warning = context.signal.aborted ? null : apparentFailures.warningFor(type.topic, returned);
+  if (warning !== null)
+    context.log.warn(warning.message, { taskId: task.id, ...warning.fields });
   return response;
 }
 async function check2(type, call, context) {
@@ -8823,7 +9123,7 @@ function refuseToSend() {
 function sha2562(text) {
   return import_node_crypto8.createHash("sha256").update(text).digest();
 }
-var import_node_crypto8, import_promises8, STILL_RUNS, NOT_OPEN, OWN_KEYS, QUIET_MS = 500, QUIET_WAIT_MAX_MS = 3000, NO_SEND = "context.send needs a node; under createHandler, use a client and an id made from task.reference", running, overtaken, pacer;
+var import_node_crypto8, import_promises8, STILL_RUNS, NOT_OPEN, OWN_KEYS, QUIET_MS = 500, QUIET_WAIT_MAX_MS = 3000, NO_SEND = "context.send needs a node; under createHandler, use a client and an id made from task.reference", running, overtaken, pacer, apparentFailures;
 var init_http = __esm(() => {
   init_apps();
   init_responses();
@@ -8831,6 +9131,7 @@ var init_http = __esm(() => {
   init_errors();
   init_relay();
   init_resolve();
+  init_apparent_failures();
   init_log_line();
   init_pacer();
   init_return_value();
@@ -8859,6 +9160,7 @@ var init_http = __esm(() => {
   running = new Map;
   overtaken = new WeakSet;
   pacer = new Pacer;
+  apparentFailures = new ApparentFailures(() => performance.now());
 });
 
 // src/adapters/postgres/errors.ts
@@ -8919,7 +9221,7 @@ class ConflictQueue {
     const conflicts = this.#conflicts.get(reference) ?? 0;
     this.#conflicts.delete(reference);
     try {
-      await (conflicts < CONFLICTS_MIN ? transaction() : this.#enqueue(signal, transaction));
+      return await (conflicts < CONFLICTS_MIN ? transaction() : this.#enqueue(signal, transaction));
     } catch (thrown) {
       if (isConflict(thrown))
         this.#conflicts.set(reference, conflicts + 1);
@@ -10321,11 +10623,16 @@ function postgresTasks(definition) {
   const transact = (task, context) => withConnection(poolOf(context), context.signal, waitMs, async (client) => {
     if (await insertRow(client, `${begin}; ${settings(context)}`, buildRowKey(task, context))) {
       const hooks = new EnqueuedFollowUps(context.linkFollowUp);
-      return commitAfter(client, { signal: context.signal, isolation, hooks }, (tx) => runHandler(definition, task, tx, context));
+      let returned;
+      await commitAfter(client, { signal: context.signal, isolation, hooks }, async (tx) => {
+        returned = await runHandler(definition, task, tx, context);
+      });
+      return returned;
     }
     await client.query("ROLLBACK");
     context.noteSkipped?.();
     context.log.info(`the handler is not called, because ${TABLE2} says that the task was executed`);
+    return;
   });
   return {
     ...rest,
@@ -10360,11 +10667,13 @@ async function runHandler(definition, task, tx, context) {
     return sent;
   };
   const own = new Proxy(context, { get: (_, name) => name === "send" ? send : Reflect.get(context, name) });
-  const failure = errorForReturnValue(await definition.execute(task, tx, own), true);
+  const returned = await definition.execute(task, tx, own);
+  const failure = errorForReturnValue(returned, true);
   if (failure !== null)
     throw failure;
   for (const sent of sends)
     await sent;
+  return returned;
 }
 async function pruneTasks(pool, options) {
   const { olderThanMs, service = null } = options ?? {};
@@ -10623,6 +10932,11 @@ var init_follow_up = __esm(() => {
   init_task_id();
 });
 
+// src/execution/replayed-follow-ups.ts
+var init_replayed_follow_ups = __esm(() => {
+  init_task_id();
+});
+
 // src/execution/tracing/trace-context.ts
 var init_trace_context2 = __esm(() => {
   init_trace_context();
@@ -10658,6 +10972,8 @@ var init_follow_ups = __esm(() => {
   init_failure_call();
   init_headers2();
   init_follow_up();
+  init_replay();
+  init_replayed_follow_ups();
   init_trace_context2();
   import_types5 = require("node:util/types");
   OPTIONS2 = ["name", ...SEND_OPTIONS];
@@ -10748,13 +11064,14 @@ class RecordTask {
   header;
   #record;
   constructor(topic, partition, offset, record, id, payload) {
+    const replay = readReplay(record, topic);
     this.topic = topic;
     this.partition = partition;
-    this.offset = offset;
+    this.offset = replay?.offset ?? offset;
     this.headers = headersForUserCode(record, topic);
     this.timestampMs = record.timestampMs;
-    this.id = id;
-    this.reference = topic + "/" + id;
+    this.id = replay?.id ?? id;
+    this.reference = topic + "/" + (replay?.effectId ?? id);
     this.payload = payload;
     this.header = this.headers === NO_HEADERS ? noHeader : headerReader(this.headers);
     this.#record = record;
@@ -10805,6 +11122,7 @@ var init_task_maker = __esm(() => {
   init_outcome_errors();
   init_own_record();
   init_redrive();
+  init_replay();
   init_filter();
   init_schema();
   init_settled();
@@ -10946,7 +11264,7 @@ class Handlers {
         throw failure;
       if (call.losesAnswer)
         throw answerLost();
-      return { value: isPlain2(value) ? value : {} };
+      return { value: isPlain2(value) ? value : { error: describeApparentFailure(value) } };
     } catch (thrown) {
       notes.error = thrown;
       value = undefined;
@@ -11063,6 +11381,7 @@ var init_handlers = __esm(() => {
   init_send_error();
   init_task_fields();
   init_activity();
+  init_apparent_failures();
   init_follow_ups();
   init_log_line();
   init_return_value();
@@ -11128,7 +11447,7 @@ async function startTestCell(tasks, options = {}) {
       return outcomeOf(await cell.call("endOf", topic, offset));
     },
     send: async (topic, payload, more) => (await store(topic, [newTask(typeOf(types, topic), payload, more)]))[0],
-    sendMany: async (topic, list) => store(topic, newTasks(typeOf(types, topic), list)),
+    sendMany: async (topic, list) => store(topic, checkAll(list, (tasks) => newTasks(typeOf(types, topic), tasks))),
     cancel: async (topic, id, more) => await cell.call("change", {
       action: "cancel",
       ...nameOf(topic, id),
@@ -11161,10 +11480,8 @@ function typeOf(all, topic) {
     return type;
   throw badInput("topic", `one of this cell (${types.map((each) => each.topic).join(", ")})`, shown(topic));
 }
-function newTasks(type, list) {
-  if (!Array.isArray(list))
-    throw badInput("tasks", "a list", shown(list));
-  return Array.from(list, (task, index) => {
+function newTasks(type, tasks) {
+  return Array.from(tasks, (task, index) => {
     const { payload, ...options } = knownFields(`tasks[${index}]`, task, ["payload", ...TASK_OPTIONS]);
     return newTask(type, payload, options, `tasks[${index}].`);
   });

@@ -27,19 +27,30 @@ export declare type AlarmName = (typeof ALARM_NAMES)[number];
  * `defineTasks` for it would turn every mistake into "No overload matches this call".
  */
 export declare type AnnotatedDefinition<T, Topic extends string, App> = Omit<TaskDefinition<T, Topic, HandlerContext<App>, App>, "execute" | "check" | "onFailed"> & {
-    execute: AnnotatedHandler<Task<T>, App, unknown>;
-    check?: AnnotatedHandler<Task<T>, App, CheckAnswer | PromiseLike<CheckAnswer>>;
-    onFailed?: AnnotatedHandler<TaskFailure<T>, App, unknown>;
+    execute: AnnotatedHandler<[task: Task<T>, context: HandlerContext<App>]>;
+    check?: AnnotatedHandler<[task: Task<T>, context: HandlerContext<App>], CheckAnswer | PromiseLike<CheckAnswer>>;
+    onFailed?: AnnotatedHandler<[failure: TaskFailure<T>, context: HandlerContext<App>]>;
 };
 
 /**
  * TypeScript takes no parameter types from signatures whose type parameters differ. So a handler without annotations
  * still gets `YieldingContext`.
  */
-export declare type AnnotatedHandler<Subject, App, Result> = {
-    handle(subject: Subject, context: HandlerContext<App>): Result;
-    handle<_Unused>(subject: Subject, context: HandlerContext<App>): Result;
+export declare type AnnotatedHandler<Given extends unknown[], Result = unknown> = {
+    handle(...given: Given): Result;
+    handle<_Unused>(...given: Given): Result;
 }["handle"];
+
+/** A definition whose `onFailed` declares a context of its own, beside type arguments that keep it from being inferred. */
+export declare interface AnnotatedHttpDefinition<Schema extends StandardSchema, Topic extends string> extends Omit<HttpSchemaDefinition<Schema, Topic, TaskContext>, "onFailed"> {
+    onFailed?: AnnotatedHandler<[failure: TaskFailure<OutputOf<Schema>>, context: TaskContext]>;
+}
+
+/** A definition whose handlers declare a narrower context, such as `HandlerContext<Shop>`. */
+export declare interface AnnotatedPostgresDefinition<Schema extends StandardSchema, Topic extends string, Pool, App> extends Omit<PostgresSchemaDefinition<Schema, Topic, Pool, App>, "execute" | "onFailed"> {
+    execute: AnnotatedHandler<[task: Task<OutputOf<Schema>>, tx: ClientOf<Pool>, context: HandlerContext<App>]>;
+    onFailed?: AnnotatedHandler<[failure: TaskFailure<OutputOf<Schema>>, context: HandlerContext<App>]>;
+}
 
 /** What the types of sending need of a task definition. */
 export declare interface AnyDefinition {
@@ -178,7 +189,8 @@ export declare interface Client<Tasks extends AnyTasks = AnyDefinition> {
      */
     readonly send: <Topic extends TopicOf<Tasks>>(topic: Topic, payload: PayloadOf<Tasks, Topic>, options?: SendOptions) => Promise<Sent>;
     /**
-     * Resolves when all tasks are stored. It is no transaction: after an error, some of them may be.
+     * Resolves when all tasks are stored. It times out only after `timeoutMs` without progress. It is no transaction: an
+     * error's `unconfirmed` has the indexes of the tasks that may be missing.
      * @throws SendError
      */
     readonly sendMany: <Topic extends TopicOf<Tasks>>(topic: Topic, tasks: readonly NewTask<PayloadOf<Tasks, Topic>>[]) => Promise<Sent[]>;
@@ -194,7 +206,7 @@ export declare interface Client<Tasks extends AnyTasks = AnyDefinition> {
     /** Gives a delayed task another time, in one step. Needs `node`. */
     readonly reschedule: (topic: TopicOf<Tasks>, id: TextOrInteger, runAt: NonNullable<SendOptions["runAt"]>) => Promise<Rescheduling>;
     /** Cancels a task that has had no effect. With `force`, no further attempt starts in any case. Needs `node`. */
-    readonly cancel: (topic: TopicOf<Tasks>, id: TextOrInteger, options?: CancelOptions) => Promise<Cancellation>;
+    readonly cancel: (topic: TopicOf<Tasks>, id: TextOrInteger, options?: CancelOptions & OrIndex) => Promise<Cancellation>;
     /**
      * Resolves with how the task ended, also if it failed. If its id was sent twice, it waits for both records, and at
      * `timeoutMs` resolves with the death of one if the other is still delayed. Needs `node`.
@@ -696,7 +708,7 @@ export declare interface HttpTaskDefinition<T = unknown, Topic extends string = 
  * export default httpTasks({ topic: "emails", schema, execute: "http://127.0.0.1:8000/send", onUnknown: "drop" });
  * ```
  */
-export declare function httpTasks<Schema extends StandardSchema, Topic extends string = string, Context extends TaskContext = YieldingContext>(definition: HttpSchemaDefinition<Schema, Topic, Context>): TaskDefinition<OutputOf<Schema>, Topic> & {
+export declare function httpTasks<Schema extends StandardSchema, Topic extends string = string, Context extends TaskContext = YieldingContext>(definition: HttpSchemaDefinition<Schema, Topic, Context> | AnnotatedHttpDefinition<Schema, Topic>): TaskDefinition<OutputOf<Schema>, Topic> & {
     readonly schema: Schema;
 };
 
@@ -820,6 +832,7 @@ export declare const kafkaOptions: {
         environment?: string;
         secret?: boolean;
         followsFile?: boolean;
+        secretVariable?: string;
         ifEmpty?: string;
         flagOnly?: boolean;
         successor?: string;
@@ -835,6 +848,7 @@ export declare const kafkaOptions: {
         environment?: string;
         secret?: boolean;
         followsFile?: boolean;
+        secretVariable?: string;
         ifEmpty?: string;
         flagOnly?: boolean;
         successor?: string;
@@ -850,6 +864,7 @@ export declare const kafkaOptions: {
         environment?: string;
         secret?: boolean;
         followsFile?: boolean;
+        secretVariable?: string;
         ifEmpty?: string;
         flagOnly?: boolean;
         successor?: string;
@@ -879,6 +894,7 @@ export declare const kafkaOptions: {
         environment?: string;
         secret?: boolean;
         followsFile?: boolean;
+        secretVariable?: string;
         ifEmpty?: string;
         flagOnly?: boolean;
         successor?: string;
@@ -1006,7 +1022,7 @@ export declare const MOVE_REASONS: readonly ["snooze", "failure", "service-down"
 export declare type MoveReason = (typeof MOVE_REASONS)[number];
 
 /** The options that came after 0.3.0. A program that builds a `NodeConfig` by hand may not know them. */
-export declare type NewerOption = "coordinator" | "readTokenFile";
+export declare type NewerOption = "coordinator" | "readTokenFile" | "uniqueNodeId";
 
 export declare interface NewTask<Payload = unknown> extends SendOptions {
     readonly payload: Payload;
@@ -1052,6 +1068,8 @@ export declare interface NodeEnd {
 export declare interface NodeOptions {
     /** Name of this node, unique in the cell. Default: the host's name. */
     readonly nodeId?: NodeConfig["nodeId"];
+    /** Add a random suffix to the node id, where processes share a host name. Default: false. */
+    readonly uniqueNodeId?: NodeConfig["uniqueNodeId"];
     /** The cell that this node belongs to: one leader, its nodes and its topics. Default: default. */
     readonly cell?: NodeConfig["cell"];
     /** Folder of the embedded log and coordinator; with servers, of the node's lock file. Default: none. */
@@ -1270,6 +1288,7 @@ export declare const nodeOptions: {
         environment?: string;
         secret?: boolean;
         followsFile?: boolean;
+        secretVariable?: string;
         ifEmpty?: string;
         flagOnly?: boolean;
         successor?: string;
@@ -1285,6 +1304,7 @@ export declare const nodeOptions: {
         environment?: string;
         secret?: boolean;
         followsFile?: boolean;
+        secretVariable?: string;
         ifEmpty?: string;
         flagOnly?: boolean;
         successor?: string;
@@ -1300,6 +1320,7 @@ export declare const nodeOptions: {
         environment?: string;
         secret?: boolean;
         followsFile?: boolean;
+        secretVariable?: string;
         ifEmpty?: string;
         flagOnly?: boolean;
         successor?: string;
@@ -1329,6 +1350,7 @@ export declare const nodeOptions: {
         environment?: string;
         secret?: boolean;
         followsFile?: boolean;
+        secretVariable?: string;
         ifEmpty?: string;
         flagOnly?: boolean;
         successor?: string;
@@ -1349,6 +1371,7 @@ export declare const nodeOptions: {
         group: string;
         secret?: boolean;
         followsFile?: boolean;
+        secretVariable?: string;
         ifEmpty?: string;
         flagOnly?: boolean;
         successor?: string;
@@ -1359,6 +1382,7 @@ export declare const nodeOptions: {
     zookeeperKeyFile: Option<string>;
     zookeeperKeyPassword: Option<string>;
     nodeId: Option<string>;
+    uniqueNodeId: Option<boolean>;
     cell: Option<string>;
     dataDir: Option<string>;
     peerListen: Option<Address>;
@@ -1636,6 +1660,8 @@ export declare interface Option<T> {
     readonly secret?: boolean;
     /** If this secret is given as a file, the option's value is `{ file }`, so that the file can be read again later. */
     readonly followsFile?: boolean;
+    /** This option names a secret's file, and this environment variable can hold the secret in its place. */
+    readonly secretVariable?: string;
     /** What follows if the file of this secret is empty. With this text, such a file gets a warning. */
     readonly ifEmpty?: string;
     /** Neither the environment nor the file can set it. */
@@ -1660,6 +1686,12 @@ export declare type OptionValues<Table> = {
         readonly type: OptionType<infer Value>;
     } ? Value : never;
 };
+
+/**
+ * Lets a bound `cancel` be given to `ids.map`, which passes an index as the options. TypeScript takes a number for an
+ * object of optional members only if both have a member in common. A union with `number` could not be spread.
+ */
+export declare type OrIndex = Partial<Pick<number, "toFixed">>;
 
 /**
  * Creates an outbox without an owner, unless the `search_path` has an outbox: then it changes nothing. Several
@@ -1893,7 +1925,7 @@ export declare interface PostgresTaskDefinition<T = unknown, Topic extends strin
  * });
  * ```
  */
-export declare function postgresTasks<Schema extends StandardSchema, Topic extends string, Pool extends PostgresPool, App = unknown>(definition: PostgresSchemaDefinition<Schema, Topic, Pool, App>): TaskDefinition<OutputOf<Schema>, Topic, ContextFor<App>, App> & {
+export declare function postgresTasks<Schema extends StandardSchema, Topic extends string, Pool extends PostgresPool, App = unknown>(definition: PostgresSchemaDefinition<Schema, Topic, Pool, App> | AnnotatedPostgresDefinition<Schema, Topic, Pool, App>): TaskDefinition<OutputOf<Schema>, Topic, ContextFor<App>, App> & {
     readonly schema: Schema;
 };
 
@@ -2124,12 +2156,15 @@ export declare class SendError extends VouchError {
     readonly id: string | undefined;
     /** False: no task of the call is stored. True: any of them may be stored, now or a little later, and then runs. */
     readonly mayBeStored: boolean;
-    constructor(code: ErrorCode, message: string, { ids, mayBeStored, cause }?: SendFacts);
+    /** The indexes of the call's tasks that are not known to be stored, in rising order. All others are stored. */
+    readonly unconfirmed: readonly number[];
+    constructor(code: ErrorCode, message: string, facts?: SendFacts);
 }
 
 export declare interface SendFacts {
     readonly ids?: readonly string[];
     readonly mayBeStored?: boolean;
+    readonly unconfirmed?: readonly number[];
     readonly cause?: unknown;
 }
 
@@ -2496,7 +2531,16 @@ export declare interface TaskEnd {
     readonly topic: string;
     readonly partition: number;
     readonly offset: number;
+    /** The `--dedup-epoch` under which the task ended. Missing if it was 0. */
+    readonly dedupEpoch?: number;
+    /** Rises with each move to another Kafka cluster, where offsets begin anew. Missing if it was 1. */
+    readonly topicGeneration?: number;
     readonly taskId: string | null;
+    /** Only for a replay: the id of the task that it repeats, and the id in its reference, which `--again` changes. */
+    readonly replay?: {
+        readonly of: string;
+        readonly effectId: string;
+    };
     readonly outcome: DisplayOutcome;
     readonly end: EndName;
     readonly node: string;
@@ -2845,6 +2889,8 @@ export declare interface TopicStatus {
     readonly running: number;
     /** How many handlers of the topic may run on this node. */
     readonly slots: number;
+    /** How many of them slow start allows at present. Absent before 0.9.0. */
+    readonly currentSlots?: number;
     /** How many may run in the whole cell. Only with `limits.concurrency`, or an operator's limit of it. */
     readonly cellSlots?: number;
     /** Unfinished records in this node's partitions, fetched or not. Delayed tasks count once they are due. */
