@@ -17,7 +17,7 @@ import { type TaskType, TaskIdProblem, type TaskIdFound } from "../api/task-type
 import { DeadLetterHeader } from "./dead-letter.ts";
 import { type OwnRecord, ownRecord } from "../api/own-record.ts";
 import { parseRedriveHeaders } from "./redrive.ts";
-import { isReplayId, mapFirstId } from "./replay-id.ts";
+import { isReplayId, mapFirstId, parseReplayId } from "./replay-id.ts";
 
 export interface TaskName {
   readonly topic: string;
@@ -43,9 +43,14 @@ export function boundedTaskId(id: string): string {
   const isPlain = !id.startsWith(BYTES_DIGEST) && !id.startsWith(UNITS_DIGEST) && !id.includes("\0");
   // One UTF-16 unit takes at most three bytes, so a short id need not be encoded.
   if (isPlain && id.length * 3 <= TASK_ID_BYTES_MAX) return id;
-  if (isReplayId(id)) return mapFirstId(id, (firstId) => (DIGEST.test(firstId) ? firstId : boundedTaskId(firstId)));
+  if (hasOneReplaySuffix(id)) return mapFirstId(id, (first) => (DIGEST.test(first) ? first : boundedTaskId(first)));
   const bytes = encoder.encode(id);
   return isPlain && bytes.length <= TASK_ID_BYTES_MAX ? id : computeDigest(BYTES_DIGEST, bytes);
+}
+
+/** Vouch never adds a second suffix. A producer can, and so would make its id as long as it likes. */
+function hasOneReplaySuffix(id: string): boolean {
+  return isReplayId(id) && !isReplayId(parseReplayId(id).firstId);
 }
 
 const UUID = /^(?:urn:uuid:|\{)?([\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12})\}?$/i;
@@ -80,7 +85,7 @@ export function isPositionId(id: string): boolean {
 
 /** For task ids that are personal data (`--journal-ids hashed`). */
 export function hashedTaskId(id: string): string {
-  if (isReplayId(id)) return mapFirstId(id, hashedTaskId);
+  if (hasOneReplaySuffix(id)) return mapFirstId(id, hashedTaskId);
   return DIGEST.test(id) || DEFAULT_ID.test(id) ? id : computeDigest(BYTES_DIGEST, encoder.encode(id));
 }
 

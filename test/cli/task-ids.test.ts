@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { idForUrl } from "../../src/http-api/id-for-url.ts";
-import { boundedTaskId } from "../../src/records/task-id.ts";
+import { boundedTaskId, hashedTaskId } from "../../src/records/task-id.ts";
 import { EmbeddedCell, LOCAL, tasksOf } from "../support/embedded-cell.ts";
 import { runHere } from "./run-here.ts";
 
@@ -28,4 +28,11 @@ test("task and close find a very long id, and a binary UUID by its usual spellin
   }
   const { code, out } = await runHere(["close", "orders", ...ids, "--did-not-happen", ...node]);
   expect([code, out]).toEqual([0, expect.stringContaining("3")]);
+});
+
+test("an id that ends in many suffixes of replays is digested like any long id", () => {
+  for (const count of [20, 50_000]) {
+    const id = "a" + "~vouch-replay-1".repeat(count);
+    for (const stored of [boundedTaskId(id), hashedTaskId(id)]) expect(stored).toMatch(/^sha256:[\da-f]{64}$/);
+  }
 });
