@@ -26,6 +26,7 @@ export interface Call {
   readonly parsed: Parsed;
   readonly isCheck: boolean;
   readonly topic: string;
+  readonly id: string;
   readonly reference: string;
   readonly position: Partial<Pick<Task<unknown>, "partition" | "offset" | "timestampMs">>;
   readonly context: Pick<
@@ -58,6 +59,7 @@ export function parseCall(request: IncomingMessage, parsed: object): Call | Serv
     parsed,
     isCheck,
     topic,
+    id: run.get("id") ?? reference.slice(topic.length + 1),
     reference,
     position: Object.fromEntries(numbers.map((name) => [name, Number(run.get(name))])),
     context: {
@@ -100,12 +102,12 @@ export async function buildTaskForHandler(
   }
 }
 
-function buildTask({ topic, reference, position, request }: Call, content: object): Task<unknown> {
+function buildTask({ topic, id, reference, position, request }: Call, content: object): Task<unknown> {
   const header = (name: string): string =>
     String(request.headers[name.toLowerCase()] ?? throwMissingField(`header ${name}`));
   return guardMissingFields({
     topic,
-    id: reference.slice(topic.length + 1),
+    id,
     reference,
     header,
     ...position,

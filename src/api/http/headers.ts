@@ -77,7 +77,19 @@ export function formatRunHeader(
   const { partition, offset, timestampMs } = task;
   const { attempt, isLastAttempt, group } = context;
   const reference = toIdempotencyKey(task.reference).includes("/") ? undefined : task.reference;
-  const fields = { partition, offset, timestampMs, attempt, isLastAttempt, group, reference, keys: nodeKeys.join(" ") };
+  // Only a replay with `--again` has another id in its reference.
+  const id = task.reference === `${task.topic}/${task.id}` ? undefined : task.id;
+  const fields = {
+    partition,
+    offset,
+    timestampMs,
+    attempt,
+    isLastAttempt,
+    group,
+    reference,
+    id,
+    keys: nodeKeys.join(" "),
+  };
   const header = new URLSearchParams();
   for (const [name, value] of Object.entries(fields))
     if (value !== undefined && value !== null) header.set(name, String(value));

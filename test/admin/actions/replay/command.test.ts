@@ -66,12 +66,16 @@ test("a scheduled run, and a task of an earlier dedup epoch, are refused with th
 
 test("a service behind httpTasks gets the first run's key in a replay, and a new one with --again", async () => {
   const paid: string[] = [];
+  const ids = new Set<string>();
   let isBroken = true;
   const base = { topic: "orders", onUnknown: "park" } as const;
   const secret = "a-secret-of-this-test";
   const service: TaskDefinition = {
     ...base,
-    execute: ({ reference }) => void (isBroken || paid.push(reference)),
+    execute({ id, reference }) {
+      ids.add(id);
+      if (!isBroken) paid.push(reference);
+    },
     check: ({ reference }) => (paid.includes(reference) ? "executed" : "not-executed"),
   };
   const handler = createHandler(service, { secret, logger: SILENT });
@@ -85,6 +89,6 @@ test("a service behind httpTasks gets the first run's key in a replay, and a new
   expect(await vouch("replay", "pay")).toStartWith("0: pay: it was replayed before");
   expect(await vouch("replay", "pay~vouch-replay-1")).toEndWith("1 done already");
   expect(await vouch("replay", "pay", "--again")).toEndWith("1 executed");
-  expect(paid).toEqual(["orders/pay", "orders/pay~vouch-again-1"]);
+  expect([paid, [...ids]]).toEqual([["orders/pay", "orders/pay~vouch-again-1"], ["pay"]]);
   server.closeAllConnections();
 });
