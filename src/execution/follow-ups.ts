@@ -80,7 +80,7 @@ const BEFORE_ABORT_MS = 250;
 const SERIAL_SENDS_MIN = 20;
 const SERIAL_SHARE_MIN = 0.25;
 const SERIAL_HINT = "; it awaited each context.send alone: start up to 1000 at once, and await Promise.all";
-const MAY_BE_SENT = "a follow-up is not sent, because the task's first run may have sent it, and its id is forgotten";
+const MAY_BE_SENT = "a follow-up is not sent, because the task's first run may have sent it, and it could run twice";
 
 export class FollowUps {
   readonly #options: FollowUpsOptions;
@@ -223,7 +223,7 @@ export class FollowUps {
         throw ownIdError(parent.maker.type, id);
       }
       const wasSent = replay?.followUps
-        ? wasSentBefore(replay.followUps, { topic, id }, this.#options.hasForgotten)
+        ? wasSentBefore(replay.followUps, { topic, id, isFromCheck: !isHandler }, this.#options.hasForgotten)
         : "no";
       if (wasSent === "perhaps") attempt.log.warn(MAY_BE_SENT, { followUpTopic: topic, followUpId: id });
       if (wasSent !== "no") return { id };

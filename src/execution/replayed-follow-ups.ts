@@ -7,6 +7,9 @@
  *
  * So the replay's record lists what the journal knows of the first run's follow-ups, and these are not sent. That list
  * can be incomplete, as after a crash. Then any other follow-up is sent only if the cell would recognise a duplicate.
+ *
+ * Nothing is known of the memory of a topic outside the cell. Such a topic gets an unlisted follow-up only if the first
+ * run has most likely ended before it sent one: its notes are whole and do not name the topic, and it had no effect.
  */
 import type { WindowSize } from "../core/journal/id-index.ts";
 import type { EarlierFollowUps } from "../records/replay.ts";
@@ -21,13 +24,13 @@ export function hasForgottenSince({ ids, share, atMs }: WindowSize, sinceMs: num
 export type HasForgotten = (topic: string, sinceMs: number) => boolean | null;
 
 export function wasSentBefore(
-  { ids, unlistedSinceMs }: EarlierFollowUps,
-  { topic, id }: TaskName,
+  { ids, unlistedSinceMs, hasLostNotes = false }: EarlierFollowUps,
+  { topic, id, isFromCheck }: TaskName & { readonly isFromCheck: boolean },
   hasForgotten: HasForgotten | undefined,
 ): "yes" | "perhaps" | "no" {
   const listed = Object.hasOwn(ids, topic) ? ids[topic]! : [];
   if (listed.includes(hashedTaskId(id))) return "yes";
   if (unlistedSinceMs === undefined) return "no";
-  // Nothing is known of another consumer's memory. But the list shows whether the run has got as far as this topic.
-  return (hasForgotten?.(topic, unlistedSinceMs) ?? listed.length > 0) ? "perhaps" : "no";
+  const mayRepeat = hasForgotten?.(topic, unlistedSinceMs) ?? (hasLostNotes || listed.length > 0 || isFromCheck);
+  return mayRepeat ? "perhaps" : "no";
 }

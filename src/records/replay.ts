@@ -22,6 +22,8 @@ export interface EarlierFollowUps {
   readonly ids: Readonly<Record<string, readonly string[]>>;
   /** Set if the journal may lack some. None of those was sent before this time. */
   readonly unlistedSinceMs?: number;
+  /** The list is incomplete because notes are gone or full, and not only because a run was in doubt. */
+  readonly hasLostNotes?: boolean;
 }
 
 /** The content of the header, as JSON. */
@@ -90,7 +92,12 @@ export function readReplay(record: TaskRecord, topic: string): Replay | null {
 
 /** What is damaged counts as not listed. */
 function parseFollowUps(value: unknown): EarlierFollowUps {
-  const { ids, unlistedSinceMs } = isObject(value) ? value : ({} as Readonly<Record<string, unknown>>);
-  if (!isObject(ids) || !Object.values(ids).every(Array.isArray)) return { ids: {}, unlistedSinceMs: 0 };
-  return { ids: ids as EarlierFollowUps["ids"], ...(typeof unlistedSinceMs === "number" && { unlistedSinceMs }) };
+  const { ids, unlistedSinceMs, hasLostNotes } = isObject(value) ? value : ({} as Readonly<Record<string, unknown>>);
+  if (!isObject(ids) || !Object.values(ids).every(Array.isArray))
+    return { ids: {}, unlistedSinceMs: 0, hasLostNotes: true };
+  return {
+    ids: ids as EarlierFollowUps["ids"],
+    ...(typeof unlistedSinceMs === "number" && { unlistedSinceMs }),
+    hasLostNotes: hasLostNotes === true,
+  };
 }

@@ -14,7 +14,7 @@ import type { BatchHasher } from "../hashing/batch-hasher.ts";
 import { HASHED_SUFFIX } from "./journal-topic.ts";
 import type { PartitionNames } from "../topics/partition-names.ts";
 import { followUpId } from "../../records/follow-up.ts";
-import { noteAt, packNotes } from "../../wire/journal-notes.ts";
+import { noteAt, packNotes, truncateNotes } from "../../wire/journal-notes.ts";
 import type { NotedSend, RowNote } from "../../core/protocol/runs.ts";
 
 export interface RowTranslatorOptions {
@@ -97,6 +97,13 @@ export class RowTranslator {
     const hashes = Uint32Array.from(ids.flatMap((id) => [...hasher.taskIdPair(topicIndexOf(partitionId), id)]));
     return [{ ...known, hashes, ids }];
   }
+}
+
+/** Only the mark stays that follow-ups are missing, because a replay relies on it (J17). */
+export function withoutNotes(rows: NamedRows): NamedRows {
+  if (rows.notes === undefined) return rows;
+  const [notes] = truncateNotes([rows.notes], 0);
+  return { ...rows, notes: notes!.length > 0 ? notes : undefined };
 }
 
 /** Returns the note of row `i`. A follow-up task that the note stores by name gets its task id. */

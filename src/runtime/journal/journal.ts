@@ -42,7 +42,7 @@ import { findReplayStart, countNewIds } from "./replay-start.ts";
 import { type IdentitySource, IdentityStamps } from "./identity-stamps.ts";
 import { JournalRepair, type RecordStamp } from "./journal-repair.ts";
 import { Checkpoints, type NewCheckpoint } from "./checkpoints.ts";
-import { RowTranslator, type RowTranslatorOptions } from "./journal-rows.ts";
+import { RowTranslator, type RowTranslatorOptions, withoutNotes } from "./journal-rows.ts";
 import { ErrorHandOver } from "./error-hand-over.ts";
 import { HASHED_SUFFIX } from "./journal-topic.ts";
 import { JournalScan } from "./journal-scan.ts";
@@ -183,7 +183,8 @@ export class Journal {
     } catch (error) {
       if (this.#closed) return;
       // After any other error, the repeat has no notes: they may be what made the record too large for the broker.
-      if (named && error instanceof VouchError && error.retriable) this.#failedWrite = { rows, named };
+      const keepsNotes = error instanceof VouchError && error.retriable;
+      if (named) this.#failedWrite = { rows, named: keepsNotes ? named : named.map(withoutNotes) };
       const message = `the journal ${name} takes no rows, so nothing can be committed: ${describeError(error)}`;
       this.#writeError = this.#logTransition(this.#writeError, message, "");
       post({ type: "rows-written", number, rows: null });

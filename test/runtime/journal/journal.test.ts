@@ -225,21 +225,24 @@ async function withOneRow(embedded: EmbeddedJournal) {
 
 test.each([
   ["keeps its notes after an outage", new VouchError("unavailable", "no broker answers"), true],
-  ["has no notes after the broker has refused the record", new RecordRefusedError("too large"), false],
+  ["has only a mark for its notes after the broker has refused the record", new RecordRefusedError("too large"), false],
 ])("a repeated write %s", async (_, error, keepsNotes) => {
   await using embedded = await EmbeddedJournal.open();
   const topic = new UnreliableTopic(embedded.topic());
-  const hasNote: boolean[] = [];
+  const written = [];
   topic.isDown = false;
   topic.append = ([value]) => {
-    hasNote.push(noteAt(decodeJournal(value!)!.rows[0]!.notes, 0) !== undefined);
+    const { rows: _rows, ...note } = noteAt(decodeJournal(value!)!.rows[0]!.notes, 0) ?? {};
+    written.push(note);
     return Promise.reject(error);
   };
   const { journal, notes } = embedded.node({}, topic);
   notes.recordFollowUp({ partitionId: ORDERS, offset: 10 }, "credits", "credit-a");
   const rows = [rowsOf(["a"])];
   for (const number of [1, 2, 3]) await journal.write({ type: "write-rows", number, rows });
-  expect(hasNote).toEqual([true, keepsNotes, keepsNotes]);
+  const whole = { sent: [["credits", "credit-a"]] };
+  const repeated = keepsNotes ? whole : { mayLackSent: true };
+  expect(written).toEqual([whole, repeated, repeated]);
 });
 
 test("J10: while the journal does not work, each failure is answered, and one alarm says so until it is over", async () => {

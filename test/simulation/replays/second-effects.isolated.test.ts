@@ -1,7 +1,7 @@
 /** What a replay must not repeat or cause: a payment, a follow-up or a refund (J17). */
 import { beforeAll, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../native-ish/key-hash.ts";
-import { FailedForGood, Snooze } from "../../../src/definitions.ts";
+import { FailedForGood, OutcomeUnknown, Snooze } from "../../../src/definitions.ts";
 import { FIRST_TOPIC, NEW_TOPIC } from "../partition-numbers.ts";
 import { idsOf, inShop, now, textsOf } from "./shop.ts";
 
@@ -56,6 +56,69 @@ test.each([
   });
 });
 
+test.each([
+  ["snoozed", null],
+  ["died", null],
+  ["died", "pay"],
+  ["crashed", "pay"],
+])("a run has sent its follow-up and %s before the bad deploy: the replay of %p does not repeat it", (how, id) => {
+  inShop({ config: FORGETFUL }, async (shop) => {
+    shop.before = async (_, { send }) => {
+      if (shop.isBroken) return;
+      const isFirst = shop.receipts.length === 0;
+      await send(NEW_TOPIC, 1);
+      if (isFirst && how === "crashed") await new Promise(() => {});
+      if (isFirst) throw how === "died" ? new FailedForGood("no") : new Snooze(30_000);
+    };
+    await shop.send([id]);
+    const period = await shop.badDeploy(async () => {
+      if (how === "crashed") {
+        shop.cell.kill("a");
+        shop.cell.start("a");
+      }
+      await Bun.sleep(how === "crashed" ? 90_000 : 30_000);
+      if (how === "died") await shop.act({ action: "rerun", all: true });
+    });
+    await shop.forget();
+    expect((await shop.replay(period)).outcomes).toEqual({ executed: 1 });
+    await shop.send([]);
+    expect(shop.receipts).toHaveLength(1);
+  });
+});
+
+test("a topic outside the cell gets no follow-up again that a full note has left out", () => {
+  inShop({}, async (shop) => {
+    const { topics } = shop.cell.kafka.brokers;
+    topics.create("outside", 1);
+    shop.after = async (_, { send }) => {
+      await Promise.all(idsOf("part", 20).map((name) => send(NEW_TOPIC, 1, { name })));
+      await send("outside", 1);
+    };
+    await shop.send(["good"]);
+    await shop.badDeploy(() => shop.send(["bad"]));
+    expect((await shop.replay({ ids: ["good", "bad"] })).outcomes).toEqual({ checked: 1, executed: 1 });
+    expect(topics.partition("outside", 0)!.end).toBe(2);
+  });
+});
+
+test.each([
+  ["wrongly, its handler sends one", false, 1],
+  ["rightly, its check sends none", true, 0],
+])("a task with a follow-up outside the cell was closed as happened: if %s", (_, hasHappened, sent) => {
+  inShop({}, async (shop) => {
+    const { topics } = shop.cell.kafka.brokers;
+    topics.create("outside", 1);
+    shop[hasHappened ? "after" : "before"] = () => Promise.reject(new OutcomeUnknown("no answer"));
+    shop.cannotTell = true;
+    await shop.send(["pay"]);
+    await Bun.sleep(20_000);
+    await shop.act({ action: "close", ids: ["pay"], happened: true });
+    Object.assign(shop, { cannotTell: false, before() {}, after: (_task, { send }) => send("outside", 1) });
+    await shop.replay({ ids: ["pay"] });
+    expect([shop.paid, topics.partition("outside", 0)!.end]).toEqual([["pay"], sent]);
+  });
+});
+
 test("--again has a second effect with new follow-ups, once, however late and wide its repeat is", () => {
   inShop({ config: FORGETFUL }, async (shop) => {
     shop.after = (_, { send }) => shop.payments.length > shop.receipts.length && send(NEW_TOPIC, 1);
@@ -78,6 +141,15 @@ test("--again has a second effect with new follow-ups, once, however late and wi
     expect(new Set(shop.receipts).size).toBe(2);
     expect((await shop.replay({ ids: ["mail~vouch-again-1"] })).outcomes).toEqual({ checked: 1 });
     expect((await shop.replay({ ids: ["mail~vouch-again-1"], again: true })).outcomes).toEqual({ executed: 1 });
+  });
+});
+
+test("after --again has made up for a payment, a plain replay of the period does not pay it once more", () => {
+  inShop({}, async (shop) => {
+    const period = await shop.badDeploy(() => shop.send(["mended", "other"]));
+    await shop.replay({ ids: ["mended"], again: true });
+    expect(textsOf(await shop.replay(period))["mended"]).toMatch(/^checked: it was replayed before.*~vouch-again-1$/);
+    expect(shop.paid).toEqual(["mended", "other"]);
   });
 });
 

@@ -1,6 +1,7 @@
 /** Which tasks a replay finds, and what their handlers get (J17). */
-import { beforeAll, expect, test } from "bun:test";
+import { beforeAll, expect, spyOn, test } from "bun:test";
 import { loadKeyHash } from "../../../native-ish/key-hash.ts";
+import { Successes } from "../../../src/admin/actions/replay/successes.ts";
 import { batched, FailedForGood, OutcomeUnknown, Snooze, type Task } from "../../../src/definitions.ts";
 import { FIRST_TOPIC } from "../partition-numbers.ts";
 import { JOURNAL } from "../task-log/kafka.ts";
@@ -151,6 +152,19 @@ test("a period that begins before what the retention has left of the journal is 
     expect([state, shop.paid]).toEqual(["failed", []]);
     const since = /expected a time from (\S+) on, where the journal begins/.exec(text)![1]!;
     expect((await shop.replay({ ...period, since })).state).toBe("done");
+  });
+});
+
+test("tasks whose rows expire after the command has counted them are not passed over in silence", () => {
+  inShop({}, async (shop) => {
+    const period = await shop.badDeploy(() => shop.send(idsOf("pay", 3)));
+    const journal = shop.cell.kafka.brokers.topics.partition(JOURNAL, 0)!;
+    const { inPeriod } = Successes.prototype;
+    using _ = spyOn(Successes.prototype, "inPeriod").mockImplementationOnce(async function* (searched) {
+      yield* inPeriod.call(this, searched);
+      journal.raiseStart(journal.end);
+    });
+    expect(await shop.replay(period)).toMatchObject({ total: 3, outcomes: { refused: 3 } });
   });
 });
 

@@ -6,9 +6,10 @@
  * row of the move has the same hash and the position 3:17. The hash matters: the id may also have had a record with
  * another payload, which died or was cancelled.
  */
+import { isDecisionRow } from "../../../core/protocol/decisions.ts";
 import type { PositionInTopic } from "../../../core/protocol/events.ts";
 import { LATER_FROM } from "../../../core/protocol/identity.ts";
-import { JournalOutcome } from "../../../core/protocol/outcomes.ts";
+import { DedupClass, endedElsewhere, JournalOutcome, toDedupClass } from "../../../core/protocol/outcomes.ts";
 import { parsePosition } from "../../../records/redrive.ts";
 import { formatReplayId, isReplayId, parseReplayId } from "../../../records/replay-id.ts";
 import type { EarlierFollowUps } from "../../../records/replay.ts";
@@ -56,12 +57,15 @@ export async function findFirstRuns(
   const rowsById = await journal.remembered(successes.flatMap(({ id }) => relatedIds(id).map(stored)));
   const rowsOf = (id: string): Row[] => rowsById.get(stored(id))!;
   const originOf = ({ id, row }: Success): PositionInTopic | null => findOrigin(view.topic, row, rowsOf(id));
-  const lacking = successes.filter((success) => originOf(success) === null && !isScheduled(success.row));
+  // An id can give the origin away, but only the rows in between list the follow-ups of earlier attempts.
+  const isTraced = (success: Success): boolean =>
+    originOf(success) !== null && (isReplayId(success.id) || [success.row, ...rowsOf(success.id)].some(isBeginning));
+  const lacking = successes.filter((success) => !isTraced(success) && !isScheduled(success.row));
   const byStoredId = new Map(lacking.map((success) => [stored(success.id), success]));
   await journal.searchBack(rowsById, byStoredId.keys(), {
     to: lacking.reduce((to, { row }) => Math.max(to, row.journalOffset + 1), 0),
     outcomes: BEGINNINGS,
-    isEnough: (id) => originOf(byStoredId.get(id)!) !== null,
+    isEnough: (id) => isTraced(byStoredId.get(id)!),
   });
   return successes.map((success) => {
     const { firstId, agains } = parseReplayId(success.id);
@@ -84,6 +88,12 @@ function relatedIds(id: string): string[] {
   const counts = [0, ...Array.from({ length }, (_, i) => name.replays - length + 1 + i)];
   const sameEffect = counts.map((replays) => formatReplayId({ ...name, replays }));
   return name.agains > 0 ? [name.firstId, ...sameEffect] : sameEffect;
+}
+
+/** Whether the row is about the first record of an effect: the producer's, or that of an `--again`. */
+function isBeginning({ id, partition, outcome }: Row): boolean {
+  if (!isReplayId(id)) return partition < LATER_FROM;
+  return outcome === JournalOutcome.decided && parseReplayId(id).replays === 0;
 }
 
 /** Only the ticks of schedules run with an id and without the hash of a payload (R29). */
@@ -122,13 +132,21 @@ export function listFollowUps({ id, rows }: FirstRun, sentMs: number, logStart: 
   const ids = Object.fromEntries(
     [...sent].map(([topic, some]) => [topic, [...new Set(some.map(([, each]) => hashedTaskId(each)))]]),
   );
-  // Only the node on which the handler has returned knows all that it has sent.
   const run = findBestSuccess(rows)!;
-  const isComplete =
-    !isReplayId(id) &&
-    run.outcome === JournalOutcome.executed &&
-    run.journalOffset >= logStart &&
-    rows.every(({ note, reranAfterUnknown }) => !reranAfterUnknown && !note?.sentMore && !note?.mayLackSent);
-  if (isComplete) return { ids };
-  return { ids, unlistedSinceMs: Math.min(sentMs, ...rows.map((row) => row.endedMs - row.tookMs)) - TIME_SLACK_MS };
+  const hasLostNotes =
+    endedElsewhere(run.outcome) ||
+    !rows.some((row) => isBeginning(row) && row.journalOffset >= logStart) ||
+    rows.some(({ note }) => note?.sentMore ?? note?.mayLackSent);
+  if (!hasLostNotes && !isReplayId(id) && run.outcome === JournalOutcome.executed && !wasInDoubt(rows)) return { ids };
+  const unlistedSinceMs = Math.min(sentMs, ...rows.map((row) => row.endedMs - row.tookMs)) - TIME_SLACK_MS;
+  return { ids, unlistedSinceMs, ...(hasLostNotes && { hasLostNotes }) };
+}
+
+/** A run that has crashed or timed out can have sent follow-ups that no note lists. */
+function wasInDoubt(rows: readonly Row[]): boolean {
+  // If the first known call is the check (attempt 0), a run before it has left no note.
+  const [firstCall] = rows.flatMap(({ note }) => note?.calls ?? []).sort(([a], [b]) => a - b);
+  const isUnclear = ({ outcome }: Row): boolean =>
+    toDedupClass(outcome) === DedupClass.unknown && !isDecisionRow(outcome);
+  return firstCall?.[2] === 0 || rows.some((row) => row.reranAfterUnknown || isUnclear(row));
 }

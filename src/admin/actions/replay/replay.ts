@@ -51,6 +51,7 @@ const REFUSALS = {
   scheduled: "it is a scheduled run, which has no record: `vouch trigger` starts another",
   noOrigin: "the journal no longer says where its record is, or it is a scheduled run, which has none",
   gone: "its record is gone from the topic: send the task again under a new id",
+  expired: "the journal's retention has deleted its row since the command began",
   otherRecord: "the record at its position has another id now: has `taskId` changed?",
   filtered: "the definition's filter now refuses its record",
 } as const;
@@ -117,7 +118,13 @@ export class Replay {
     } else {
       // A first pass only counts, so that the progress has a total.
       for await (const batch of successes.inPeriod(this.#period)) tally.total += batch.length;
-      for await (const batch of successes.inPeriod(this.#period)) yield* this.#selectAmong(batch);
+      let unseen = tally.total;
+      for await (const batch of successes.inPeriod(this.#period)) {
+        unseen -= batch.length;
+        yield* this.#selectAmong(batch);
+      }
+      // The retention can overtake a slow replay. The ids are gone with the rows, so the tasks are only counted.
+      for (; unseen > 0; unseen--) tally.count("", "refused", REFUSALS.expired);
     }
   }
 
@@ -131,15 +138,17 @@ export class Replay {
     await catchUp(this.#context);
     const checkedTo = view.node.core.ids.readTo;
     const replayRows = await this.#journal.ofReplays(
-      runs.map((run) => this.#replayIdOf(run)),
+      runs.flatMap((run) => this.#rivalIdsOf(run)),
       runs.reduce((first, { row }) => Math.min(first, row.journalOffset), Infinity),
     );
     const wanted = runs.filter((run) => {
-      const replayId = this.#replayIdOf(run);
-      const state = deriveReplayState(replayRows.get(replayId)!);
-      if (state === "none" || state === "taken back") return true;
-      this.#earlier.add({ name: run.name, replayId, from: run.row.journalOffset }, state);
-      return false;
+      for (const replayId of this.#rivalIdsOf(run)) {
+        const state = deriveReplayState(replayRows.get(replayId)!);
+        if (state === "none" || state === "taken back") continue;
+        this.#earlier.add({ name: run.name, replayId, from: run.row.journalOffset }, state);
+        return false;
+      }
+      return true;
     });
     for (let from = 0; from < wanted.length; from += READ_TASKS) {
       const some = wanted.slice(from, from + READ_TASKS);
@@ -165,8 +174,16 @@ export class Replay {
     }
   }
 
-  #replayIdOf({ id }: Success): string {
-    return this.#context.view.lazyIndex.index.storedId(nextReplayId(id, this.#request.again === true));
+  #replayIdOf({ id }: Success, again: boolean = this.#request.again === true): string {
+    return this.#context.view.lazyIndex.index.storedId(nextReplayId(id, again));
+  }
+
+  /**
+   * Returns the replays that make this one needless. An `--again` is among them: it may have made up for the missing
+   * effect, and the check of a plain replay would not find that under the first reference.
+   */
+  #rivalIdsOf(run: Success): string[] {
+    return [...new Set([this.#replayIdOf(run, true), this.#replayIdOf(run)])];
   }
 
   /** Counts the task if it returns false. */
