@@ -38,6 +38,7 @@ import type { EffectOf } from "../core/protocol/effects.ts";
 import { removeMember } from "../runtime/consumer/remove-member.ts";
 import type { WindowSize } from "../core/journal/id-index.ts";
 import { hasForgottenSince } from "../execution/replayed-follow-ups.ts";
+import { PROTOCOL_REVISION } from "../wire/limits.ts";
 import { TaskNotes } from "../execution/task-notes.ts";
 import type { RuntimeServices } from "../admin/node-handle.ts";
 import type { CancelMarkers } from "../runtime/pauses/cancel-markers.ts";
@@ -126,6 +127,7 @@ export function createTaskPipeline(
     remember: options.remember,
     identity: { clusterUuid: settings.clusterUuid, firstIdOf: (topic) => identity.firstIdOf(topic) },
     head: {
+      revision: PROTOCOL_REVISION,
       group,
       dedupEpoch,
       node: nodeId,

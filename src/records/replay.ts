@@ -22,7 +22,7 @@ export interface EarlierFollowUps {
   readonly ids: Readonly<Record<string, readonly string[]>>;
   /** Set if the journal may lack some. None of those was sent before this time. */
   readonly unlistedSinceMs?: number;
-  /** The list is incomplete because notes are gone or full, and not only because a run was in doubt. */
+  /** Notes are known to be gone or full. Otherwise an incomplete list is only a suspicion, as after a doubt. */
   readonly hasLostNotes?: boolean;
 }
 

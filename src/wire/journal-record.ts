@@ -57,6 +57,8 @@ export interface JournalHead {
   readonly node: string;
   readonly atMs: number; // milliseconds since 1970
   readonly hashing: string; // the algorithm and the seed of the hashes
+  /** The writer's `PROTOCOL_REVISION`. Releases before 0.9.0 write none. */
+  readonly revision?: number;
   /** About how many rows with a task id come before this record. A starting node uses it to find where to read from. */
   readonly named: number;
   /** The offset of the newest `Checkpoint` in the journal. */
@@ -203,7 +205,7 @@ function estimateDecisionBytes({ topic, decision }: NamedRows): number {
 }
 
 function encodeRecord(
-  { group, dedupEpoch, node, atMs, hashing, named, newestList, window, identity }: JournalHead,
+  { group, dedupEpoch, node, atMs, hashing, revision, named, newestList, window, identity }: JournalHead,
   tasks: readonly unknown[],
   more: Readonly<Record<string, unknown>> = {},
 ): Uint8Array {
@@ -215,6 +217,7 @@ function encodeRecord(
     node,
     at: atMs,
     hashing,
+    revision,
     named,
     newestList,
     window: start,
@@ -369,7 +372,7 @@ function parseRecord(record: Readonly<Record<string, unknown>>): DecodedRecord |
   if (rows.reduce((count, some) => count + (some?.offsets.count ?? Infinity), 0) > ROWS_MAX) return null;
   const closing = isShutdownMarker(record["closing"]) ? record["closing"] : null;
   const list = record["list"] === undefined ? null : parseCheckpoint(record["list"]);
-  const { boot, newestList, formerOffset, identity } = record;
+  const { boot, newestList, formerOffset, identity, revision } = record;
   const snapshot = parseSnapshot(record["snapshot"]);
   const pause = parsePause(record["pause"]);
   const window = parseWindowStart(record["window"]);
@@ -388,6 +391,7 @@ function parseRecord(record: Readonly<Record<string, unknown>>): DecodedRecord |
   if (record["errors"] !== undefined) decoded.errors = parseErrors(record["errors"]);
   if (window !== null) decoded.window = window;
   if (snapshot !== null) decoded.snapshot = snapshot;
+  if (isCount(revision)) decoded.revision = revision;
   if (isCount(newestList)) decoded.newestList = newestList;
   if (typeof boot === "string") decoded.boot = boot;
   if (isCount(formerOffset)) decoded.formerOffset = formerOffset;

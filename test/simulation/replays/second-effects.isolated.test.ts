@@ -3,6 +3,7 @@ import { beforeAll, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../native-ish/key-hash.ts";
 import { FailedForGood, OutcomeUnknown, Snooze } from "../../../src/definitions.ts";
 import { FIRST_TOPIC, NEW_TOPIC } from "../partition-numbers.ts";
+import { JOURNAL } from "../task-log/kafka.ts";
 import { idsOf, inShop, now, textsOf } from "./shop.ts";
 
 beforeAll(loadKeyHash);
@@ -83,6 +84,24 @@ test.each([
     expect((await shop.replay(period)).outcomes).toEqual({ executed: 1 });
     await shop.send([]);
     expect(shop.receipts).toHaveLength(1);
+  });
+});
+
+test("a row of 0.8.0 that has lost its note without a mark lets no forgotten follow-up run again", () => {
+  inShop({ config: FORGETFUL }, async (shop) => {
+    shop.after = (_, { send }) => send(NEW_TOPIC, 1);
+    await shop.send(["good"]);
+    // Readers ignore a key that they do not know.
+    for (const { value } of shop.cell.kafka.brokers.topics.partition(JOURNAL, 0)!.records)
+      for (const key of ["revision", "notes"]) {
+        const at = Buffer.from(value!).indexOf(key);
+        if (at >= 0) value![at] = "_".charCodeAt(0);
+      }
+    await shop.forget();
+    const { outcomes, text } = await shop.replay({ ids: ["good"] });
+    await shop.send([]);
+    expect([outcomes, shop.receipts.length]).toEqual([{ checked: 1 }, 1]);
+    expect(text).toContain("may lack follow-ups");
   });
 });
 

@@ -137,7 +137,8 @@ export function listFollowUps({ id, rows }: FirstRun, sentMs: number, logStart: 
     endedElsewhere(run.outcome) ||
     !rows.some((row) => isBeginning(row) && row.journalOffset >= logStart) ||
     rows.some(({ note }) => note?.sentMore ?? note?.mayLackSent);
-  if (!hasLostNotes && !isReplayId(id) && run.outcome === JournalOutcome.executed && !wasInDoubt(rows)) return { ids };
+  const isCertain = run.outcome === JournalOutcome.executed && !wasInDoubt(rows) && !rows.some(({ isOld }) => isOld);
+  if (isCertain && !hasLostNotes && !isReplayId(id)) return { ids };
   const unlistedSinceMs = Math.min(sentMs, ...rows.map((row) => row.endedMs - row.tookMs)) - TIME_SLACK_MS;
   return { ids, unlistedSinceMs, ...(hasLostNotes && { hasLostNotes }) };
 }

@@ -13,6 +13,7 @@ import { readRowNote } from "../../../runtime/journal/journal-rows.ts";
 import type { RecordWithOffset } from "../../../runtime/journal/journal-snapshot.ts";
 import type { OffsetRange, Period } from "../../../runtime/journal/journal-times.ts";
 import type { NamedRows } from "../../../wire/journal-record.ts";
+import { REPLAYS_FROM } from "../../../wire/revision.ts";
 import type { LocalTopicView } from "../topic-view.ts";
 
 export interface Row {
@@ -31,6 +32,8 @@ export interface Row {
   readonly decision: Decision | undefined;
   readonly reranAfterUnknown: boolean;
   readonly note: RowNote | undefined;
+  /** A release before 0.9.0 has written the row. It could drop a note without setting `mayLackSent`. */
+  readonly isOld: boolean;
 }
 
 export interface RowSearch extends Partial<Period> {
@@ -162,6 +165,7 @@ export class JournalRows {
         decision: rows.decision,
         reranAfterUnknown: rows.reranAfterUnknown?.includes(i) === true,
         note: readRowNote(record, rows, i),
+        isOld: (record.revision ?? 0) < REPLAYS_FROM,
       });
     };
     for (const rows of record.rows)
