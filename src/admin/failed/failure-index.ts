@@ -26,7 +26,7 @@ import { yieldToEventLoop } from "../../util/waiting.ts";
 import { PartitionFollower } from "../../task-log/partition-follower.ts";
 import { backgroundReader, type NamedLog, type PartitionReader } from "../../task-log/partition-reader.ts";
 import { readHeaderText } from "../../records/headers.ts";
-import { deletedOffset, WAITING_PARTITION } from "../../records/later.ts";
+import { WAITING_PARTITION } from "../../records/later.ts";
 import { DeadLetterHeader } from "../../records/dead-letter.ts";
 import { candidateTaskIds } from "../../records/task-id.ts";
 import type { TaskRecord } from "../../task-log/task-log.ts";
@@ -354,7 +354,7 @@ export class FailureIndex {
   #take(record: TaskRecord): void {
     const { offset } = record;
     const unresolved = parseEntry(record, this.#options);
-    if (unresolved === null) return this.forget(deletedOffset(record));
+    if (unresolved === null) return this.forget(this.#entries.deletedBy(record));
     const [hi, lo] = hashOf(this.storedId(unresolved.taskId));
     const keyHash = hashEntryKey(record);
     const replaced = this.#entries.add({ offset, kind: unresolved.kind, flags: 0, hi, lo, keyHash });

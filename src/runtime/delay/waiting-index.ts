@@ -110,7 +110,7 @@ export class WaitingIndex {
     // The offset of an older record with the same key, or -1.
     const replaced = unresolved?.take(record, dueAtMs) ?? -1;
     if (replaced >= 0) this.forget(replaced);
-    if (dueAtMs === null) this.forget(deleted);
+    if (dueAtMs === null) this.forget(unresolved?.table.deletedBy(record) ?? deleted);
     else if (this.backlogs?.add(record)) this.delayed.add(record.offset, WHEN_PULLED);
     else {
       this.delayed.add(record.offset, roundUpToMoveTime(dueAtMs));

@@ -3,7 +3,7 @@
  * topic (`unresolved-task-index.ts`), so this reads its entries from partition 0 of `<topic>.later`. The count that the
  * last owner has stored would not do: it lacks the tasks that were delayed in that owner's last seconds.
  */
-import { deletedOffset, WAITING_PARTITION } from "../../records/later.ts";
+import { WAITING_PARTITION } from "../../records/later.ts";
 import type { CellScope } from "../../records/redrive.ts";
 import { backgroundReader, type NamedLog } from "../../task-log/partition-reader.ts";
 import { parseEntry } from "./entry-records.ts";
@@ -37,7 +37,7 @@ export class EntryCounter {
       for (const record of records) {
         const { offset } = record;
         const entry = parseEntry(record, this.#scope);
-        if (entry === null) table.remove(deletedOffset(record));
+        if (entry === null) table.remove(table.deletedBy(record));
         else {
           // The hashes only serve to recognize an entry that was written again.
           const [lo, keyHash] = [Bun.hash.xxHash32(entry.taskId), hashEntryKey(record)];

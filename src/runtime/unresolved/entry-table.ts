@@ -3,6 +3,7 @@
  * offset in partition 0 of `<topic>.later`, and by the hash of their task id. There can be millions, so the table is
  * made of typed arrays, with 33 bytes per entry plus spare capacity. A "row" here is an index into these arrays.
  */
+import { deletedOffset } from "../../records/later.ts";
 import type { TaskRecord } from "../../task-log/task-log.ts";
 import { OffsetTable } from "../../util/offset-table.ts";
 import { resized } from "../../util/typed-arrays.ts";
@@ -110,6 +111,16 @@ export class EntryTable {
     if (row < 0) return;
     this.#counts[this.#columns.flags[row]! & KIND_MASK]!--;
     this.#table.remove(row);
+  }
+
+  /**
+   * Like `deletedOffset`, but -1 if the entry at that offset has another key. A frozen owner can write a tombstone after
+   * the log was cut or replaced, and its offset may then be that of another task.
+   */
+  deletedBy(record: TaskRecord): number {
+    const offset = deletedOffset(record);
+    const row = offset < 0 || record.key === null ? -1 : this.#table.rowOf(offset);
+    return row < 0 || this.#columns.keyHash[row] === hashEntryKey(record) ? offset : -1;
   }
 
   /** Returns null if there is no entry at this offset. */

@@ -175,7 +175,7 @@ export class UnresolvedTaskIndex {
     return { ...this.#stored!, end: this.#position, first, waiting: this.count("later"), snapshot: this.snapshot };
   }
 
-  get table(): Pick<EntryTable, "size" | "at" | "withKeys" | "save" | "load"> {
+  get table(): Pick<EntryTable, "size" | "at" | "deletedBy" | "withKeys" | "save" | "load"> {
     return this.#table;
   }
 

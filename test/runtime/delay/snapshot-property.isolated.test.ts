@@ -37,6 +37,7 @@ class Run implements AsyncDisposable {
     "time passes": [6, () => [(this.world.nowMs += 1_000), (this.clockMs += 20_000)]],
     "a task ends": [8, () => this.world.addRow(this.#anyId(), this.#anyOutcome())],
     "an entry is deleted": [4, () => this.#deleteEntry()],
+    "a tombstone from before a cut": [1, () => this.#writeStrayTombstone()],
     compaction: [6, () => this.world.compact(this.#clean())],
     expiry: [1, () => this.#expire()],
     damage: [1, () => this.#damage()],
@@ -109,6 +110,10 @@ class Run implements AsyncDisposable {
     if (entries.length === 0) return;
     const { key, offset } = this.#random.pick(entries);
     this.world.write(buildTombstone(key!, 0, offset));
+  }
+
+  #writeStrayTombstone(): void {
+    this.world.write(buildTombstone(Buffer.from("lost"), 0, this.#random.between(0, this.world.logEnd)));
   }
 
   /** A round with a log that has lost its end would retry its reads, so the owner looks at the log first. */

@@ -2,6 +2,7 @@
 import { expect, spyOn, test } from "bun:test";
 import { decodeTopic, encodeRecord } from "../../../src/coordinator/records.ts";
 import { JournalOutcome } from "../../../src/core/protocol/outcomes.ts";
+import { buildTombstone } from "../../../src/records/later.ts";
 import { estimateRecordBytes } from "../../../src/task-log/split.ts";
 import { type OutgoingRecord, toHeaderList } from "../../../src/task-log/task-log.ts";
 import { buildRequeuedRecord } from "../unresolved/support.ts";
@@ -266,4 +267,14 @@ test("a backlog from a snapshot is released in the order of its tasks", async ()
   await next.catchUp();
   expect([next.wholeReads, next.mover.waiting.keyBacklog]).toEqual([0, 8]);
   expect(world.moved.map((record) => headerOf(record, "vouch-task-id"))).toEqual(["task-1"]);
+});
+
+test("a tombstone that names the offset of a task with another key, as after a cut, does not hide that task", async () => {
+  const world = new World();
+  delay(world, 100);
+  world.write(buildTombstone(Buffer.from("the key of a record that the log has lost"), 0, 7));
+  await using owner = new SteppedOwner(world);
+  await owner.settle();
+  world.expireTombstones(world.pointer!.beginAt);
+  expect(await takeOver(world)).toMatchObject({ waiting: 100, wholeReads: 0 });
 });
