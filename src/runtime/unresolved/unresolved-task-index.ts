@@ -201,9 +201,19 @@ export class UnresolvedTaskIndex {
     return this.count(kind) === 0 ? null : this.#table.list(kind, 0, 1)[0]!;
   }
 
-  /** Lists the oldest tasks first. For the next page, pass the last `record.offset` plus 1 as `from`. */
-  list(kind: EntryKind, { from = 0, limit = 100 } = {}): Promise<UnresolvedEntry[]> {
-    return this.#read(this.#table.list(kind, from, limit));
+  /**
+   * Lists the oldest tasks first. For the next page, pass the last `record.offset` plus 1 as `from`.
+   *
+   * It forgets a dead or parked task whose record is gone, as after another program's tombstone. Otherwise each snapshot
+   * would pass that task on to the next. A delayed one is forgotten when it is due.
+   */
+  async list(kind: EntryKind, { from = 0, limit = 100 } = {}): Promise<UnresolvedEntry[]> {
+    const table = this.#table;
+    const offsets = table.list(kind, from, limit);
+    const entries = await this.#read(offsets);
+    const found = new Set(entries.map(({ record }) => record.offset));
+    for (const offset of offsets) if (kind !== "later" && !found.has(offset)) table.remove(offset);
+    return entries;
   }
 
   async find(taskId: string): Promise<UnresolvedEntry[]> {

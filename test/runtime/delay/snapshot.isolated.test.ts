@@ -3,6 +3,7 @@ import { expect, spyOn, test } from "bun:test";
 import { decodeTopic, encodeRecord } from "../../../src/coordinator/records.ts";
 import { JournalOutcome } from "../../../src/core/protocol/outcomes.ts";
 import { buildTombstone } from "../../../src/records/later.ts";
+import { OldestUnresolvedTasks } from "../../../src/runtime/unresolved/oldest-tasks.ts";
 import { estimateRecordBytes } from "../../../src/task-log/split.ts";
 import { type OutgoingRecord, toHeaderList } from "../../../src/task-log/task-log.ts";
 import { buildRequeuedRecord } from "../unresolved/support.ts";
@@ -277,4 +278,21 @@ test("a tombstone that names the offset of a task with another key, as after a c
   await owner.settle();
   world.expireTombstones(world.pointer!.beginAt);
   expect(await takeOver(world)).toMatchObject({ waiting: 100, wholeReads: 0 });
+});
+
+test("a dead task whose entry another program has deleted is not counted for good", async () => {
+  const world = new World();
+  delay(world, 100);
+  world.addRow("erased", JournalOutcome.dead);
+  await using owner = new SteppedOwner(world);
+  await owner.settle();
+  const { key } = world.records.findLast(({ value }) => value !== null)!;
+  world.write({ partition: 0, key, value: null });
+  delay(world, 20);
+  await owner.settle();
+  world.compact();
+  await using next = new SteppedOwner(world, READS_ONLY);
+  await next.catchUp();
+  await new OldestUnresolvedTasks(next.index).refresh();
+  expect([next.wholeReads, next.index.count("dead"), next.mover.count]).toEqual([0, 0, 120]);
 });
