@@ -151,3 +151,19 @@ test("a bulk cancel of one key keeps the older marker of another key as long as 
     cell.advance(5_000);
     expect([markersIn(cell).map(({ key }) => key), countWaiting(cell)]).toEqual([["käy-0", "käy-1"], 6]);
   }));
+
+test("look-ups that give up after 2 s find a waiting task in the end, although its owner never answers", () =>
+  inCell("zookeeper", (cell) => {
+    fillWithSnapshot(cell, DAY_MS);
+    const { unresolvedTasks } = servicesOf(cell, ownerIn(cell)!).node.parts;
+    unresolvedTasks.locate = () => null;
+    const found: unknown[] = [];
+    cell.nodes.get("a")!.process.enter(async () => {
+      for (let tries = 0; tries < 5; tries++) {
+        const { decisions } = servicesOf(cell, "a");
+        found.push((await decisions.findStored(FIRST_TOPIC, { inBacklog: [], inLater: ["task-1"] })).later);
+      }
+    });
+    cell.until(() => found.length === 5, 20_000);
+    expect([found[0], found[4]]).toMatchObject([null, [{ state: "delayed" }]]);
+  }));

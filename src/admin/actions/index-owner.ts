@@ -58,6 +58,11 @@ export class IndexOwner {
   readonly #node: Node;
   readonly #topic: string;
   readonly #ownIndex: View["lazyIndex"];
+  /**
+   * By `performance.now`: since when no owner has answered. It outlasts a call, because a look-up that gives up after 2 s
+   * would otherwise never begin the own read.
+   */
+  #unansweredSinceMs: number | null = null;
 
   constructor({ node, topic, lazyIndex }: View) {
     this.#node = node;
@@ -81,19 +86,24 @@ export class IndexOwner {
     const { names, parts } = this.#node;
     const topicIndex = names.topics.indexOf(this.#topic);
     const hashes = [...storedIds].map((id) => parts.hasher.taskIdPair(topicIndex, id));
-    const readsAtMs = performance.now() + (this.#expectsOwner ? OWNER_AWAITED_MS : 0);
+    const awaitedMs = this.#expectsOwner ? OWNER_AWAITED_MS : 0;
     // By boot id: the questions without a response. A dead machine's takes long, and must not hold up the others.
     const open = new Map<string, Promise<OwnerAnswer>>();
-    let ownRead: Promise<void> | undefined;
-    do {
-      const own = locateHere(this.#node, this.#topic, hashes);
-      if (own !== null) return own;
+    const askOnce = (): Promise<OwnerAnswer | null> => {
       const answer = Promise.any(this.#askOthers(hashes, open, signal)).catch(() => null);
       const pause = hasSnapshot ? Bun.sleep(ASK_EVERY_MS).then(() => null) : answer;
-      const found = await Promise.race([answer.then((each) => each ?? pause), pause]);
+      return Promise.race([answer.then((each) => each ?? pause), pause]);
+    };
+    let ownRead: Promise<void> | undefined;
+    do {
+      const found = locateHere(this.#node, this.#topic, hashes) ?? (await askOnce());
       signal.throwIfAborted();
-      if (found !== null || !hasSnapshot) return found;
-      if (performance.now() >= readsAtMs) ownRead ??= this.#ownIndex.update();
+      if (found !== null || !hasSnapshot) {
+        this.#unansweredSinceMs = null;
+        return found;
+      }
+      this.#unansweredSinceMs ??= performance.now();
+      if (performance.now() >= this.#unansweredSinceMs + awaitedMs) ownRead ??= this.#ownIndex.update();
     } while (!isRead());
     return null;
   }
