@@ -167,3 +167,14 @@ test("look-ups that give up after 2 s find a waiting task in the end, although i
     cell.until(() => found.length === 5, 20_000);
     expect([found[0], found[4]]).toMatchObject([null, [{ state: "delayed" }]]);
   }));
+
+test("a bulk cancel whose caller leaves before its marker is stored cancels nothing", () =>
+  inCell("zookeeper", (cell) => {
+    delayWithKeys(cell, 1);
+    const { coordinator } = servicesOf(cell, "a").node.options;
+    const changePauses = coordinator.changePauses.bind(coordinator);
+    coordinator.changePauses = (change) => Bun.sleep(2_000).then(() => changePauses(change));
+    cancelKey(cell, 0, 500);
+    cell.advance(10_000);
+    expect([markersIn(cell), countWaiting(cell)]).toEqual([[], 3]);
+  }));

@@ -232,7 +232,7 @@ A node has 4 s more than \`--timeout-ms\` for an answer that it must collect fir
 The commands from \`rerun\` on print their progress on standard error, and their result on standard output.
 [Security](../operate/security.md#who-may-act) says who may use them.
 
-Ctrl-C, SIGTERM and SIGHUP stop an action. The command says how far it got, and ends by that signal. Decisions that are stored still take effect.
+Ctrl-C, SIGTERM and SIGHUP stop an action. The command says how far it got, and ends by that signal. Decisions that are stored still take effect, and the node completes a stored \`cancel --waiting\`.
 It is safe to repeat a command, but each \`trigger\` without \`--at\` makes a new run, each \`cancel --waiting\` takes what waits then, and a \`rerun\` runs what was taken back. A task that was decided the first time is then \`not-open\` or \`stale\`, unless it has failed again.
 
 The exit code is 0 if every chosen task has an outcome that the action asks for (one of the first seven, or \`pending\` in a dry run), also if no task was chosen, and otherwise 4:

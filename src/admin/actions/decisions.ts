@@ -90,7 +90,8 @@ export class Decisions {
 
   /**
    * Runs an action, and yields its progress. Nothing more is written once `signal` is aborted or the caller stops
-   * iterating, except by `cancel --waiting`. `waitMs` is how long a cancel waits for a running attempt.
+   * iterating, except by a `cancel --waiting` that has stored its marker. `waitMs` is how long a cancel waits for a
+   * running attempt.
    */
   async *run(
     request: DecisionRequest,
@@ -192,9 +193,11 @@ export class Decisions {
         if (request.delayed) requireRevision(members, WIDE_MARKERS_FROM, "cancel --delayed");
         if (request.reruns) requireRevision(members, WIDE_MARKERS_FROM, "cancel --reruns");
         signal.throwIfAborted();
-        // Its marker counts even if the caller leaves. So the action goes on, or the marker would stay until its last
-        // task is due, and abandoned calls would fill the coordinator's record.
-        const lasting = dryRun ? signal : this.#closing.signal;
+        // A stored marker counts even if the caller leaves. So the action then goes on, or the marker would stay until
+        // its last task is due, and abandoned calls would fill the coordinator's record.
+        const leftEarly = new AbortController();
+        signal.addEventListener("abort", () => tally.mayHaveStored || leftEarly.abort(signal.reason));
+        const lasting = AbortSignal.any([leftEarly.signal, this.#closing.signal]);
         const decide = this.#decider(request, view, lasting, waitMs);
         return await this.#cancelWaiting({ ...context, signal: lasting, decide }, request);
       }
