@@ -46,6 +46,7 @@ import { runTrigger } from "./trigger.ts";
 import { CancelWaiting } from "./cancel-waiting.ts";
 import { stopReruns } from "./cancel-reruns.ts";
 import { ForcedCancel } from "./forced-cancel.ts";
+import { warnOfReplays } from "./replay/known-replays.ts";
 import { Replay } from "./replay/replay.ts";
 import { RerunOrder } from "./rerun-order.ts";
 import { findStop } from "./stopped-task.ts";
@@ -211,11 +212,13 @@ export class Decisions {
           attempts: this.#attempts,
           waitMs: dryRun ? 0 : waitMs,
         };
-        if (request.action !== "cancel" || !request.force)
-          return await new CancelOrReschedule({ ...options, request }).run(commits!);
-        requireRevision(members, FORCED_CANCELS_FROM, "cancel --force");
-        const rerunRefusal = whyNewActionUnsupported("taking a rerun back", members, WIDE_MARKERS_FROM);
-        return await new ForcedCancel({ ...options, request, rerunRefusal }).run(commits!);
+        if (request.action === "cancel" && request.force) {
+          requireRevision(members, FORCED_CANCELS_FROM, "cancel --force");
+          const rerunRefusal = whyNewActionUnsupported("taking a rerun back", members, WIDE_MARKERS_FROM);
+          await new ForcedCancel({ ...options, request, rerunRefusal }).run(commits!);
+        } else await new CancelOrReschedule({ ...options, request }).run(commits!);
+        if (request.action === "cancel") await warnOfReplays(context, "cancel", request.ids);
+        return;
       }
       case "replay": {
         requireRevision(members, REPLAYS_FROM, "replay");
@@ -241,6 +244,7 @@ export class Decisions {
           signal,
         });
         await context.decide(selector.tasks(), tally);
+        await warnOfReplays(context, request.action, request.ids);
         if (action === "rerun" && dryRun && tally.total > 0 && view.hasFailureCalls)
           tally.advice = `take care: ${RERUN_AFTER_CALL}; \`vouch task ID\` shows what it has sent`;
         return;

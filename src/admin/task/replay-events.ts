@@ -1,9 +1,9 @@
 /** Finds the replays of a task for its story. The cell knows them as other tasks, under ids that follow from its own. */
 import type { TaskReport } from "../../http-api/task-answer.ts";
 import type { TaskEvent } from "../../http-api/task-story.ts";
-import { nextReplayId } from "../../records/replay-id.ts";
 import { boundedTaskId, defaultIdPrefix, type TaskName } from "../../records/task-id.ts";
 import { buildTimeline } from "../../reports/task-state/timeline.ts";
+import { findReplayIds } from "../actions/replay/known-replays.ts";
 import type { LocalTopicView } from "../actions/topic-view.ts";
 
 export interface ReplaySource {
@@ -14,24 +14,13 @@ export interface ReplaySource {
   readonly nowMs: number;
 }
 
-/** Each costs a request to all nodes. The story of the last one shows the next ones. */
-const REPLAYS_MAX = 8;
-
 /** Asks no node about a task without replays: the index in memory shows that. */
 export async function findReplayEvents(report: TaskReport, source: ReplaySource): Promise<TaskEvent[]> {
   const topics = source.topics.filter((topic) => report.topic === "" || report.topic === topic);
   const replays = topics.flatMap((topic) => {
     const view = source.viewOf(topic);
-    const ids = new Set(listIds(report, view).map((id) => view.lazyIndex.index.storedId(id)));
-    const found = new Set<string>();
-    // Both sets grow while they are iterated.
-    for (const id of ids)
-      for (const next of [nextReplayId(id, false), nextReplayId(id, true)]) {
-        if (found.size === REPLAYS_MAX || view.locateRows(next).length === 0) continue;
-        ids.add(next);
-        found.add(next);
-      }
-    return [...found].map((id) => ({ topic, id }));
+    const ids = listIds(report, view).map((id) => view.lazyIndex.index.storedId(id));
+    return findReplayIds(view, ids).map((id) => ({ topic, id }));
   });
   const reports = await Promise.all(replays.map(source.ask));
   const timeOf = ({ at }: TaskEvent): number => (at === null ? source.nowMs : Date.parse(at));
