@@ -159,9 +159,9 @@ test("tasks whose rows expire after the command has counted them are not passed 
   inShop({}, async (shop) => {
     const period = await shop.badDeploy(() => shop.send(idsOf("pay", 3)));
     const journal = shop.cell.kafka.brokers.topics.partition(JOURNAL, 0)!;
-    const { inPeriod } = Successes.prototype;
-    using _ = spyOn(Successes.prototype, "inPeriod").mockImplementationOnce(async function* (searched) {
-      yield* inPeriod.call(this, searched);
+    using spy = spyOn(Successes.prototype, "inPeriod").mockImplementation(async function* (searched) {
+      spy.mockRestore();
+      yield* this.inPeriod(searched);
       journal.raiseStart(journal.end);
     });
     expect(await shop.replay(period)).toMatchObject({ total: 3, outcomes: { refused: 3 } });
