@@ -371,6 +371,7 @@ To act only on the failures that you have seen, pass the \`asOf\` of their group
 
 The answer has one [object](cli.md#actions) per line, at
 least every 2 s. Only the last one has another \`state\` than \`running\`. If the caller disconnects, the action stops.
+Only a \`cancel-waiting\` that is already stored goes on.
 
 After a \`cancel\` or a \`reschedule\`, an item of \`tasks\` can have these fields:
 
