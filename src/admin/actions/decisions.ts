@@ -47,7 +47,7 @@ import { CancelWaiting } from "./cancel-waiting.ts";
 import { stopReruns } from "./cancel-reruns.ts";
 import { ForcedCancel } from "./forced-cancel.ts";
 import { warnOfReplays } from "./replay/known-replays.ts";
-import { Replay } from "./replay/replay.ts";
+import { Replay, requireValidReplay } from "./replay/replay.ts";
 import { RerunOrder } from "./rerun-order.ts";
 import { findStop } from "./stopped-task.ts";
 import type { Operator } from "../../core/protocol/operator.ts";
@@ -99,6 +99,7 @@ export class Decisions {
     signal: AbortSignal,
     waitMs: number = CANCEL_WAIT_MS,
   ): AsyncGenerator<ActionProgress, void> {
+    if (request.action === "replay") await requireValidReplay(this.viewOf(request.topic), request);
     const tally = new Tally(request);
     const left = new AbortController();
     const stop = AbortSignal.any([signal, left.signal, this.#closing.signal]);

@@ -120,7 +120,7 @@ test("without a check, a replay needs the operator's word, and runs although an 
   inShop({ definition: () => ({ check: undefined, handlerTimeoutMs: 600_000 }) }, async (shop) => {
     shop.before = ({ id }) => id === "slow" && Bun.sleep(300_000);
     const period = await shop.badDeploy(() => shop.send(["slow", ...idsOf("pay", 10)], { key: "one partition" }));
-    expect(await shop.replay(period)).toMatchObject({ state: "failed", text: expect.stringContaining("no check") });
+    expect(await shop.replay(period).catch(String)).toContain("no check");
     expect((await shop.replay({ ...period, didNotHappen: true })).outcomes).toEqual({ executed: 10 });
     expect(shop.paid).toEqual(idsOf("pay", 10));
   });
@@ -148,8 +148,8 @@ test("a period that begins before what the retention has left of the journal is 
       await shop.send(["new"]);
       journal.raiseStart(end);
     });
-    const { state, text } = await shop.replay(period);
-    expect([state, shop.paid]).toEqual(["failed", []]);
+    const text = await shop.replay(period).then(() => "", String);
+    expect(shop.paid).toEqual([]);
     const since = /expected a time from (\S+) on, where the journal begins/.exec(text)![1]!;
     expect((await shop.replay({ ...period, since })).state).toBe("done");
   });

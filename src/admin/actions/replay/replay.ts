@@ -32,10 +32,11 @@ import { catchUp } from "../catch-up.ts";
 import type { RerunOrder } from "../rerun-order.ts";
 import type { Warning } from "../tally.ts";
 import type { SelectedTask } from "../task-selector.ts";
+import type { LocalTopicView } from "../topic-view.ts";
 import { deriveReplayState, describeFailure, EarlierReplays, TAKEN_BACK } from "./earlier-replays.ts";
 import { findFirstRuns, type FirstRun, isScheduled, listFollowUps } from "./first-runs.ts";
 import { JournalRows } from "./journal-rows.ts";
-import { findBestSuccess, type ReplayRequest, requirePeriod, type Success, Successes } from "./successes.ts";
+import { findBestSuccess, periodOf, type ReplayRequest, requirePeriod, type Success, Successes } from "./successes.ts";
 
 /** So many tasks are read at a time, partition by partition. With more, one node would get them all for a while. */
 const READ_TASKS = 500;
@@ -61,13 +62,32 @@ const HOLDS_BACK: Warning = {
   ofAll: "the journal may lack follow-ups of these tasks, so they send none to a topic that has forgotten their time",
 };
 
+/** Whether a task runs only after its check has said "not-executed". Otherwise the operator's word stands for that. */
+function needsCheck({ again, didNotHappen }: ReplayRequest): boolean {
+  return again !== true && didNotHappen !== true;
+}
+
+/**
+ * Call this before the action's first line of progress, so that bad input gets the status 400 and the exit code 2.
+ * @throws VouchError "usage" if the request does not fit the topic or its journal
+ */
+export async function requireValidReplay(view: LocalTopicView, request: ReplayRequest): Promise<void> {
+  const type = view.node.options.tasks.find(({ topic }) => topic === view.topic);
+  if (type !== undefined && isUserDefined(type) && needsCheck(request) && !view.hasCheck) {
+    const choices = "add --did-not-happen if none had its effect, or --again for a second effect";
+    throw new VouchError("usage", `${view.topic} has no check, so every task would run: ${choices}`);
+  }
+  if (request.ids === undefined) await requirePeriod(view, periodOf(request));
+}
+
 export class Replay {
   readonly #context: ActionContext;
   readonly #request: ReplayRequest;
   readonly #order: RerunOrder;
   readonly #journal: JournalRows;
   readonly #earlier: EarlierReplays;
-  #period: Period | null = null;
+  readonly #period: Period | null;
+  readonly #needsCheck: boolean;
   #refused = 0;
   readonly #unlogged: string[] = [];
 
@@ -75,13 +95,10 @@ export class Replay {
     this.#context = context;
     this.#request = request;
     this.#order = order;
+    this.#period = request.ids === undefined ? periodOf(request) : null;
+    this.#needsCheck = needsCheck(request);
     this.#journal = new JournalRows(context.view, context.signal);
     this.#earlier = new EarlierReplays(context, this.#journal, request.dryRun === true);
-  }
-
-  /** Whether a task runs only after its check has said "not-executed". Otherwise the operator's word stands for that. */
-  get #needsCheck(): boolean {
-    return this.#request.again !== true && this.#request.didNotHappen !== true;
   }
 
   async run(): Promise<void> {
@@ -90,11 +107,6 @@ export class Replay {
     if (type === undefined)
       throw new VouchError("refused", `this node has no handler for ${view.topic}: ask one that has`);
     if (!isUserDefined(type)) throw new VouchError("refused", "a call of onFailed cannot be replayed");
-    if (this.#needsCheck && !view.hasCheck) {
-      const choices = "add --did-not-happen if none had its effect, or --again for a second effect";
-      throw new VouchError("refused", `${view.topic} has no check, so every task would run: ${choices}`);
-    }
-    if (this.#request.ids === undefined) this.#period = await requirePeriod(view, this.#request);
     try {
       await decide(this.#select(), tally);
       await this.#earlier.finish();

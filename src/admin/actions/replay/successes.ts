@@ -45,9 +45,12 @@ export function findBestSuccess(rows: readonly Row[]): Row | undefined {
   return all.findLast(({ outcome }) => !endedElsewhere(outcome)) ?? all[0];
 }
 
+export function periodOf({ since, until }: ReplayRequest): Period {
+  return { sinceMs: parseZonedTime(since!), untilMs: parseZonedTime(until!) };
+}
+
 /** @throws VouchError if the journal cannot have all tasks of the period. */
-export async function requirePeriod({ node }: LocalTopicView, request: ReplayRequest): Promise<Period> {
-  const period = { sinceMs: parseZonedTime(request.since!), untilMs: parseZonedTime(request.until!) };
+export async function requirePeriod({ node }: LocalTopicView, period: Period): Promise<void> {
   const nowMs = node.cellClock.nowMs();
   const text = (ms: number): string => new Date(ms).toISOString();
   if (period.untilMs > nowMs + FUTURE_SLACK_MS)
@@ -63,7 +66,6 @@ export async function requirePeriod({ node }: LocalTopicView, request: ReplayReq
     const expected = `a time from ${text(Math.ceil(beginsMs / 1_000) * 1_000)} on, where the journal begins`;
     throw new VouchError("usage", `since: expected ${expected}, got ${text(period.sinceMs)}`);
   }
-  return period;
 }
 
 export class Successes {

@@ -37,18 +37,21 @@ test("bad input is refused with what was expected, and nothing runs", async () =
     [["--since", at(0), "--until", at(-HOUR_MS)], /^2: .*since: expected a time before until/],
     [["--since", "2027-01-31T14:00", "--until", at(0)], /^2: .*--since: expected a time with its zone/],
     [["pay", "--again", "--did-not-happen"], /^2: .*got both/],
-    [["--since", at(-1_000), "--until", at(HOUR_MS)], /^3: until: expected a time up to now/],
-    [["--since", at(-HOUR_MS), "--until", at(0)], /^3: since: expected a time from \S+ on, where the journal begins/],
+    [["--since", at(-1_000), "--until", at(HOUR_MS)], /^2: .*until: expected a time up to now/],
+    [["--since", at(-HOUR_MS), "--until", at(0)], /^2: .*since: expected a time from \S+ on, where the journal begins/],
     [["nobody"], /^4: nobody: the journal has no success of this id/],
   ];
   for (const [argv, refusal] of refusals) expect(await vouch("replay", ...argv)).toMatch(refusal);
-  const body = JSON.stringify({ action: "replay", topic: "orders", by: "ann", since: "2027-01-31", until: at(0) });
-  const response = await fetch(`${url}/actions`, {
-    method: "POST",
-    headers: { "content-type": "application/json" },
-    body,
-  });
-  expect([response.status, await response.text(), runs]).toEqual([400, expect.stringContaining("since: expected"), 1]);
+  for (const since of ["2027-01-31", at(-HOUR_MS)]) {
+    const body = JSON.stringify({ action: "replay", topic: "orders", by: "ann", since, until: at(0) });
+    const response = await fetch(`${url}/actions`, {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body,
+    });
+    expect([response.status, await response.text()]).toEqual([400, expect.stringContaining("since: expected")]);
+  }
+  expect(runs).toBe(1);
 });
 
 test("a scheduled run, and a task of an earlier dedup epoch, are refused with their reasons", async () => {
