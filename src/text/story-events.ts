@@ -15,7 +15,9 @@ type SentTasks = Pick<TaskStory, "followUpStates" | "hasMoreFollowUps">;
 /** The end of a tick's id is its due time. */
 const TICK_TIME = /:(\d{4}-\d\d-\d\dT[\d:.]{8,12}Z)$/;
 
-export function buildStoryEvents({ timeline, sent = [], runs = [], text }: TaskStory): StoryEvent[] {
+export function buildStoryEvents({ timeline, records, sent = [], runs = [], text }: TaskStory): StoryEvent[] {
+  // A replay always begins with its check, so that shows no doubt.
+  const isReplay = records.some(({ end }) => end?.replay !== undefined);
   const sends = sent.map(({ at, topic, place }, index) => {
     const isFirst = sent.findIndex((each) => each.topic === topic) === index;
     return { at, topic, kind: "skipped", text: `${isFirst ? "sent" : "sent again"}: ${place}` } as const;
@@ -23,7 +25,7 @@ export function buildStoryEvents({ timeline, sent = [], runs = [], text }: TaskS
   // The timeline already has the run that succeeded.
   const calls = runs
     .filter(({ kind, result }) => kind === "check" || result !== "executed")
-    .flatMap((run) => (beginsWithCheck(runs, run) ? [doubtEvent(run), runEvent(run)] : [runEvent(run)]));
+    .flatMap((run) => (!isReplay && beginsWithCheck(runs, run) ? [doubtEvent(run), runEvent(run)] : [runEvent(run)]));
   const events: StoryEvent[] = [...timeline];
   // Insert each event by its time. The timeline is not sorted again, because it ends with the present state and the due
   // times, which must stay last.

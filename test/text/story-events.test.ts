@@ -10,7 +10,7 @@ function call(second: number, kind: TaskRun["kind"], result: string, topic = "pa
 }
 
 function textsOf(...runs: TaskRun[]): string[] {
-  return buildStoryEvents(partialFake<TaskStory>({ timeline: [], runs })).map(({ text }) => text);
+  return buildStoryEvents(partialFake<TaskStory>({ timeline: [], records: [], runs })).map(({ text }) => text);
 }
 
 test("a time line that begins with a check says why it was asked, once", () => {

@@ -3,6 +3,7 @@ import type { TaskReport } from "../../http-api/task-answer.ts";
 import type { TaskEvent } from "../../http-api/task-story.ts";
 import { boundedTaskId, defaultIdPrefix, type TaskName } from "../../records/task-id.ts";
 import { buildTimeline } from "../../reports/task-state/timeline.ts";
+import { HISTORY_HINT } from "../../util/released-texts.ts";
 import { findReplayIds } from "../actions/replay/known-replays.ts";
 import type { LocalTopicView } from "../actions/topic-view.ts";
 
@@ -13,6 +14,8 @@ export interface ReplaySource {
   readonly ask: (task: TaskName) => Promise<TaskReport>;
   readonly nowMs: number;
 }
+
+export const FIRST_RUN_FORGOTTEN = `unknown: the cell remembers its replay, but no longer its first run${HISTORY_HINT}`;
 
 /** Asks no node about a task without replays: the index in memory shows that. */
 export async function findReplayEvents(report: TaskReport, source: ReplaySource): Promise<TaskEvent[]> {

@@ -21,7 +21,7 @@ import { type ActivityNode, collectActivity } from "./activity.ts";
 import { askCellPromptly, type AskingNode, TaskLookUp } from "./cell-task.ts";
 import { parseTaskQuestion } from "./routes.ts";
 import { type CallSource, findFailureCalls } from "./failure-calls.ts";
-import { findReplayEvents } from "./replay-events.ts";
+import { findReplayEvents, FIRST_RUN_FORGOTTEN } from "./replay-events.ts";
 import { readSentRecords, type SentSource } from "./sent-records.ts";
 import { MAY_WAIT, searchStoredRecords } from "./stored-search.ts";
 import { withStop } from "./stopped-report.ts";
@@ -69,6 +69,7 @@ export const taskStoryRoute: Route<RouteContext> = {
     const story: TaskStory = {
       ...records,
       ...related,
+      ...(records.state === "unknown" && replays.length > 0 && { text: FIRST_RUN_FORGOTTEN }),
       timeline: [...buildTimeline(records.records[0]?.stopped ? records : report, unresolved.open, nowMs), ...replays],
       open: unresolved.open,
       ...(running && { activity: running.activity }),

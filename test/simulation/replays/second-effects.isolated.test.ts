@@ -2,6 +2,7 @@
 import { beforeAll, expect, test } from "bun:test";
 import { loadKeyHash } from "../../../native-ish/key-hash.ts";
 import { FailedForGood, OutcomeUnknown, Snooze } from "../../../src/definitions.ts";
+import { buildStoryEvents } from "../../../src/text/story-events.ts";
 import { FIRST_TOPIC, NEW_TOPIC } from "../partition-numbers.ts";
 import { JOURNAL } from "../task-log/kafka.ts";
 import { idsOf, inShop, now, textsOf } from "./shop.ts";
@@ -265,5 +266,31 @@ test("the story of a task shows its replays, with who and why", () => {
         expect.stringMatching(/^replay: executed by a/),
       ]);
     }
+  });
+});
+
+test("the story of a forgotten task names its replay, and that of the replay suspects no crash", () => {
+  inShop({ config: FORGETFUL }, async (shop) => {
+    await shop.badDeploy(() => shop.send(["pay"]));
+    await shop.forget();
+    await shop.replay({ ids: ["pay"] });
+    expect((await shop.client.task("pay")).text).toContain("remembers its replay, but no longer its first run");
+    const texts = buildStoryEvents(await shop.client.task("pay~vouch-replay-1")).map(({ text }) => text);
+    expect(texts.filter((text) => /^(check|in doubt):/.test(text))).toEqual([expect.stringMatching(/^check:/)]);
+  });
+});
+
+test("a replay that pays and loses the answer is not said to have done nothing", () => {
+  inShop({}, async (shop) => {
+    await shop.send(["pay"]);
+    let calls = 0;
+    shop.after = () => {
+      if (calls++ === 0) throw new OutcomeUnknown("no answer");
+    };
+    const { tasks } = await shop.replay({ ids: ["pay"], again: true });
+    expect(shop.paid).toEqual(["pay", "pay"]);
+    expect(tasks).toEqual([
+      { id: "pay", outcome: "checked", text: "its effect has happened, before or in this replay" },
+    ]);
   });
 });

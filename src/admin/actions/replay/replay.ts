@@ -57,6 +57,9 @@ const REFUSALS = {
   filtered: "the definition's filter now refuses its record",
 } as const;
 
+/** The replay can have had the effect itself, and then lost the receiver's answer. */
+const FOUND = "its effect has happened, before or in this replay";
+
 const HOLDS_BACK: Warning = {
   ofOne: "it sends no follow-up to a topic that has forgotten the ids of that time, and logs each",
   ofAll: "the journal may lack follow-ups of these tasks, so they send none to a topic that has forgotten their time",
@@ -282,7 +285,7 @@ export class Replay {
   /** These stay in memory until the result has come, so they must not share a closure with the record. */
   #resultHooks(task: Parameters<EarlierReplays["add"]>[0]): Pick<SelectedTask, "texts" | "onStale"> {
     return {
-      texts: { failed: describeFailure(task.replayId), cancelled: TAKEN_BACK },
+      texts: { failed: describeFailure(task.replayId), cancelled: TAKEN_BACK, checked: FOUND },
       onStale: () => this.#earlier.add(task, "unfinished"),
     };
   }
