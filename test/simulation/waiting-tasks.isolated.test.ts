@@ -158,12 +158,12 @@ test("look-ups that give up after 2 s find a waiting task in the end, although i
     const { unresolvedTasks } = servicesOf(cell, ownerIn(cell)!).node.parts;
     unresolvedTasks.locate = () => null;
     const found: unknown[] = [];
-    cell.nodes.get("a")!.process.enter(async () => {
-      for (let tries = 0; tries < 5; tries++) {
-        const { decisions } = servicesOf(cell, "a");
+    const { decisions } = servicesOf(cell, "a");
+    const lookUp = async () => {
+      while (found.length < 5)
         found.push((await decisions.findStored(FIRST_TOPIC, { inBacklog: [], inLater: ["task-1"] })).later);
-      }
-    });
+    };
+    cell.nodes.get("a")!.process.enter(() => void lookUp());
     cell.until(() => found.length === 5, 20_000);
     expect([found[0], found[4]]).toMatchObject([null, [{ state: "delayed" }]]);
   }));
