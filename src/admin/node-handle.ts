@@ -73,6 +73,8 @@ export interface RuntimeServices {
   readonly hasher: BatchHasher;
   /** Returns what distinguishes a topic from an earlier one with the same name. Default task ids contain it. */
   readonly identityOf: (topic: string) => string;
+  /** See `TopicRecord.renewal`. Only for a topic that this node has a handler for. */
+  readonly renewalOf: (topic: string) => number | undefined;
   /** After this, `identityOf` is right even on a node that has never read the topic. */
   readonly learnIdentity: (topic: string) => Promise<void>;
   readonly consumption: Consumption;

@@ -80,6 +80,11 @@ export function cellTopicOf({ kafkaGroupId }: Pick<NodeConfig, "kafkaGroupId">):
   return `${topicPrefix(kafkaGroupId)}.cell`;
 }
 
+/** Where the cell's records are, as `zookeeper:/vouch/default` or `kafka:default`. The journal stores this text. */
+export function cellLocationOf(config: Pick<NodeConfig, "coordinator" | "zookeeperRoot" | "cell">): string {
+  return config.coordinator === "kafka" ? `kafka:${config.cell}` : `zookeeper:${config.zookeeperRoot}/${config.cell}`;
+}
+
 /** The group's name, with `_` for characters that a topic's name cannot have. */
 function topicPrefix(group: string): string {
   return group.replaceAll(/[^A-Za-z0-9._-]/g, "_").slice(0, 240);

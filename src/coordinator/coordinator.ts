@@ -136,6 +136,11 @@ export type WatermarkRecord = readonly [
 /** What the cell remembers about one topic. The same shape also stores the journal's state and `<topic>@copies`. */
 export interface TopicRecord {
   readonly generation: number; // distinguishes a recreated topic from the earlier one with the same name
+  /**
+   * The generation that `vouch recover` gave the topic last, if it ever has. Requeued records and cancel markers carry
+   * it, because a task of the earlier topic can still wait with the same origin as a new one (J6).
+   */
+  readonly renewal?: number;
   readonly dedupEpoch: number;
   /**
    * Where the cell begins to read. "wait": the topic had records when the cell first saw it, and no operator has chosen
@@ -327,6 +332,8 @@ export interface CancelMarker {
   /** In another dedup epoch or generation of the topic, the offsets mean other tasks. */
   readonly dedupEpoch: number;
   readonly generation: number;
+  /** See `TopicRecord`. */
+  readonly renewal?: number | undefined;
   /** The end of each partition at the time of the cancel. The marker covers the offsets below. */
   readonly below?: readonly number[];
   readonly key?: string;

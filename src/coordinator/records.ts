@@ -160,6 +160,7 @@ const isUnresolvedTasksRecord = isShaped<UnresolvedTasksRecord>({
 
 export const decodeTopic = createDecoder<TopicRecord>({
   generation: isCount,
+  renewal: orAbsent(isCount),
   dedupEpoch: isCount,
   startAt: isStartAt,
   startOffsets: orAbsent(areCounts),
@@ -261,6 +262,7 @@ const isCancelMarker = isShaped<CancelMarker>({
   since: isCount,
   dedupEpoch: isCount,
   generation: isCount,
+  renewal: orAbsent(isCount),
   below: orAbsent(areCounts),
   delayed: orAbsent(isOneOf(true)),
   rerunsUntilMs: orAbsent(isCount),

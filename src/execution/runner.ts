@@ -90,6 +90,8 @@ export interface RunnerOptions {
   readonly killTimer?: Pick<KillTimer, "setArmed">;
   /** Distinguishes a topic from an earlier one of the same name. A task without an id gets one that includes this. */
   readonly identityOf: (topic: string) => string;
+  /** See `TopicRecord.renewal`. */
+  readonly renewalOf?: (topic: string) => number | undefined;
   /** See `DeadLetterContent`. */
   readonly hasFollowUpsByTask?: () => boolean;
   /** Whether the dedup window lacks task ids from that time on. */
@@ -256,8 +258,11 @@ export class Runner implements AsyncDisposable {
     const followsPolicy = attempts > 0 && maker.type.retryDelaysMs !== undefined && effect.isBacklog !== true;
     // A call of `onFailed` snoozes on a node that lacks the handler.
     const move = { ...effect, followsPolicy, visitsNodes: followsPolicy || maker.type.failuresOf !== undefined };
+    const renewal = record instanceof DueRecord ? record.renewal : this.#options.renewalOf?.(topic);
     const waiting =
-      kind === "later" ? computeWaitingState(record, move, this.#options.cellMs(), this.#options.nextTurn) : null;
+      kind === "later"
+        ? { ...computeWaitingState(record, move, this.#options.cellMs(), this.#options.nextTurn), renewal }
+        : null;
     const isReschedule = record instanceof DueRecord && record.decision?.action === "reschedule";
     const moveReason = waiting && this.#options.notes.recordMove({ ...move, dueAtMs: waiting.dueAtMs, isReschedule });
     const error = this.#failures.errorOf(partitionId, offset) ?? (record instanceof DueRecord ? record.error : null);

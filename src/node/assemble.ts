@@ -9,7 +9,7 @@ import { withHints } from "../task-types/hints.ts";
 import { withHashedIds, withIdWarnings } from "../records/task-id.ts";
 import packageJson from "../../package.json" with { type: "json" };
 import { advertisedAddress } from "../config/advertised.ts";
-import { cellTopicOf, coreSettings, journalTopicOf, parameterSet } from "../config/node-config.ts";
+import { cellLocationOf, cellTopicOf, coreSettings, journalTopicOf, parameterSet } from "../config/node-config.ts";
 import type { NodeConfig } from "../config/option-table.ts";
 import { canRemember, type DerivedConfig } from "../config/relations.ts";
 import { NodeCore } from "../core/node.ts";
@@ -75,6 +75,7 @@ export function assemble(
     singleNode: config.singleNode,
     recordBytesMax: config.recordBytesMax,
     coordinatorKind: config.coordinator,
+    cellLocation: cellLocationOf(config),
     cellTopic: cellTopicOf(config),
     journalTopic: journalTopicOf(config),
     journalIds: config.journalIds,

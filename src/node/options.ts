@@ -101,6 +101,8 @@ export interface RuntimeOptions extends AdminOptions {
   readonly singleNode: boolean;
   /** The embedded coordinator counts as "zookeeper". */
   readonly coordinatorKind: CoordinatorKind;
+  /** See `cellLocationOf`. */
+  readonly cellLocation?: string;
   /** The topic in which the Kafka coordinator keeps the cell, or would keep it. */
   readonly cellTopic: string;
   readonly journalTopic: string;

@@ -278,6 +278,7 @@ export async function openParts(
     topics,
     pauses,
     identityOf,
+    renewalOf: (topic: string) => identity.renewalOf(topic),
     learnIdentity: (topic: string) => identity.learn(topic),
     aclMonitor,
     schedules,

@@ -125,7 +125,11 @@ export function createTaskPipeline(
     name: options.journalTopic,
     lost,
     remember: options.remember,
-    identity: { clusterUuid: settings.clusterUuid, firstIdOf: (topic) => identity.firstIdOf(topic) },
+    identity: {
+      clusterUuid: settings.clusterUuid,
+      cellLocation: options.cellLocation ?? "",
+      firstIdOf: (topic) => identity.firstIdOf(topic),
+    },
     head: {
       revision: PROTOCOL_REVISION,
       group,
@@ -286,6 +290,7 @@ export function createTaskPipeline(
       const index = names.topics.indexOf(topic);
       return index < 0 ? null : dedupWindows().some((each) => each.topic === index && hasForgottenSince(each, sinceMs));
     },
+    renewalOf: (topic) => identity.renewalOf(topic),
     hasFollowUpsByTask: () => allSupportFollowUpsByTask(members()),
     dedupEpoch,
     group,

@@ -62,6 +62,8 @@ export const CONNECT_PREFIX = "__connect.errors.";
 export const STACK_HEADER = `${CONNECT_PREFIX}exception.stacktrace`;
 /** See `rerun-stamp.ts`. With this prefix, releases before 0.8.0 also know that the header is not the user's. */
 export const RERUN_HEADER = `${CONNECT_PREFIX}vouch-rerun`;
+/** Only in `<topic>.later`: see `DueRecord.renewal`. It has the prefix for the same reason. */
+export const RENEWAL_HEADER = `${CONNECT_PREFIX}vouch-renewal`;
 
 const OWN_HEADERS: ReadonlySet<string> = new Set(Object.values(DeadLetterHeader));
 

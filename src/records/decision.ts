@@ -17,7 +17,7 @@ import type { OutgoingHeader, OutgoingRecord, TaskRecord } from "../task-log/tas
 import { checkedHeader } from "./checked-header.ts";
 import { formatDecisionKey } from "./decision-key.ts";
 import { findHeader, VOUCH_PREFIX, RUN_AT, readHeaderText } from "./headers.ts";
-import { listHeaders, isBookkeepingHeader, DeadLetterHeader, STACK_HEADER } from "./dead-letter.ts";
+import { listHeaders, isBookkeepingHeader, DeadLetterHeader, RENEWAL_HEADER, STACK_HEADER } from "./dead-letter.ts";
 import { KEPT_PREFIX } from "./later.ts";
 import { type CellScope, parseAnyPosition } from "./redrive.ts";
 import { stampHeader } from "./rerun-stamp.ts";
@@ -150,6 +150,7 @@ const HISTORY_HEADERS: ReadonlySet<string> = new Set([
   DeadLetterHeader.dedupEpoch,
   DeadLetterHeader.firstEpoch,
   DeadLetterHeader.trigger,
+  RENEWAL_HEADER,
   ...["origin", "group", "decision", "parked-at", "dedup-epoch"].map((name) => KEPT_PREFIX + VOUCH_PREFIX + name),
 ]);
 

@@ -42,6 +42,7 @@ import {
   isBookkeepingHeader,
   DeadLetterHeader,
   parseTaskError,
+  RENEWAL_HEADER,
   STACK_HEADER,
   type TaskError,
 } from "./dead-letter.ts";
@@ -90,6 +91,8 @@ export interface WaitingState {
   readonly uncountedRetries?: Omit<UncountedRetryCount, "agoMs"> & { readonly sinceMs: number };
   /** For a task that visits all nodes. It grows with each requeue, and chooses the due partition in a round-robin. */
   readonly turn?: number;
+  /** See `DueRecord.renewal`. */
+  readonly renewal?: number | undefined;
 }
 
 /** With Vouch's headers, hardly any waiting record is smaller. */
@@ -186,7 +189,7 @@ function parseRuns(headers: TaskRecord["headers"]): { readonly runs: Runs; reado
 export function toWaitingRecord(
   record: TaskRecord,
   deadLetter: OutgoingRecord,
-  { dueAtMs, uncountedRetries, runs, isBacklog, turn }: WaitingState,
+  { dueAtMs, uncountedRetries, runs, isBacklog, turn, renewal }: WaitingState,
 ): OutgoingRecord {
   const { key = null, value } = deadLetter;
   const vouchHeaders = toHeaderList(deadLetter.headers).filter(
@@ -213,18 +216,21 @@ export function toWaitingRecord(
     );
   }
   if (turn !== undefined) laterHeaderList.push([DeadLetterHeader.turn, String(turn)]);
+  if (renewal !== undefined) laterHeaderList.push([RENEWAL_HEADER, String(renewal)]);
   const trigger = record.laterHeaders && findHeader(record.laterHeaders, DeadLetterHeader.trigger);
   if (trigger !== undefined) laterHeaderList.push([DeadLetterHeader.trigger, trigger]);
   // A task can leave a backlog before its due time, so its next waiting record can have the same due time. The prefix
   // keeps the two keys apart.
   const until = isBacklog ? `backlog-${dueAtMs}` : dueAtMs;
+  const epoch = vouchHeader(DeadLetterHeader.dedupEpoch) + (renewal === undefined ? "" : `.${renewal}`);
   return {
     ...deadLetter,
     partition: WAITING_PARTITION,
     // Each waiting record needs its own key. Otherwise a late tombstone for an earlier one would delete this one too.
     // The key has the group, because all cells of a topic share its `<topic>.later`.
-    // It has the dedup epoch, because after the loss of a log another task can have the same origin and due time.
-    key: `${vouchHeader(DeadLetterHeader.group)} ${record.rescheduledAt ?? vouchHeader(DeadLetterHeader.origin)} ${until} ${vouchHeader(DeadLetterHeader.dedupEpoch)}`,
+    // It has the dedup epoch and the renewal, because after the loss of a log another task can have the same origin and
+    // due time.
+    key: `${vouchHeader(DeadLetterHeader.group)} ${record.rescheduledAt ?? vouchHeader(DeadLetterHeader.origin)} ${until} ${epoch}`,
     value: value ?? "",
     headers: [...userHeaders, ...vouchHeaders, ...laterHeaderList],
   };
@@ -441,6 +447,11 @@ export class DueRecord implements TaskRecord {
   /** The dedup epoch in which `origin` was this task's position. In a later epoch, another task can be there (J6). */
   get dedupEpoch(): number {
     return parseCountHeader(this.laterHeaders, DeadLetterHeader.dedupEpoch) ?? 0;
+  }
+
+  /** The topic's renewal by `vouch recover` in which `origin` was this task's position; undefined before the first. */
+  get renewal(): number | undefined {
+    return parseCountHeader(this.laterHeaders, RENEWAL_HEADER) ?? undefined;
   }
 
   get attempts(): number {

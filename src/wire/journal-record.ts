@@ -73,10 +73,15 @@ export interface JournalHead {
 }
 
 /**
- * For `vouch recover`: the cell's UUID, Kafka's id of the journal, and Kafka's ids of the topics that this node's rows
- * are about from here on. An id is "" if it is not known.
+ * For `vouch recover`: the cell's UUID, Kafka's id of the journal, Kafka's ids of the topics that this node's rows are
+ * about from here on, and where the cell's records are (`cellLocationOf`). A text is "" if it is not known.
  */
-export type JournalIdentity = readonly [uuid: string, journalId: string, topics: readonly TopicAndId[]];
+export type JournalIdentity = readonly [
+  uuid: string,
+  journalId: string,
+  topics: readonly TopicAndId[],
+  location: string,
+];
 type TopicAndId = readonly [topic: string, id: string];
 
 /** Where a starting node must begin to read the journal, to rebuild the dedup window of the record's writer (J12). */
@@ -402,7 +407,7 @@ function parseRecord(record: Readonly<Record<string, unknown>>): DecodedRecord |
 function isIdentity(value: unknown): value is JournalIdentity {
   const isPair = (each: unknown): each is unknown[] =>
     Array.isArray(each) && typeof each[0] === "string" && typeof each[1] === "string";
-  return isPair(value) && Array.isArray(value[2]) && value[2].every(isPair);
+  return isPair(value) && Array.isArray(value[2]) && value[2].every(isPair) && typeof value[3] === "string";
 }
 
 function isShutdownMarker(value: unknown): value is ShutdownMarker {

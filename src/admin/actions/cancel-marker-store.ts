@@ -94,6 +94,7 @@ export function newMarker(
     dedupEpoch: cell.dedupEpoch,
     // Distinguishes topics that had the same name.
     generation: node.parts.coordination.generations.get(topic)!,
+    renewal: node.parts.renewalOf(topic),
     obeyedBy: [],
   };
 }

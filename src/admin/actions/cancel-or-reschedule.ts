@@ -151,6 +151,7 @@ export class CancelOrReschedule {
     tally.activity ||= SEARCHES;
     const found = await search;
     if (tally.activity === SEARCHES) tally.activity = "";
+    const originOf = (each: LaterRecord): string => describeOrigin(each, view);
     const decided = new Set(laterRecords.map(originOf));
     const unmoved = (): FoundRecord[] => {
       const moved = decided.union(new Set(laterRecords.map(originOf)));
@@ -205,7 +206,9 @@ export class CancelOrReschedule {
         // The id's other records got no decision while it ran, and its death does not end them.
         const origins = new Set([
           ...found.filter((each) => this.#requestedIds.get(each.id) === id).map((each) => positionOf(each).join()),
-          ...laterRecords.filter((each) => each.task && view.lazyIndex.index.isTask(each.unresolved, id)).map(originOf),
+          ...laterRecords
+            .filter((each) => each.task && view.lazyIndex.index.isTask(each.unresolved, id))
+            .map((each) => describeOrigin(each, view)),
         ]);
         if (state !== "failed" || origins.size < 2) return;
         tally.total++;
@@ -504,7 +507,12 @@ function positionOf({ partition, record }: FoundRecord): PositionInTopic {
   return [partition, record.offset];
 }
 
-/** "partition,offset" of the task's original record; only "," for a dead or parked task. */
-function originOf({ task }: LaterRecord): string {
-  return [task?.origin.partition, task?.origin.offset].join();
+/**
+ * "partition,offset" of the task's original record; only "," for a dead or parked task. An origin in a topic that was
+ * since created again is marked, so that it equals no position of the present one.
+ */
+function describeOrigin({ task }: LaterRecord, { node, topic }: CancelOrRescheduleOptions["view"]): string {
+  const position = [task?.origin.partition, task?.origin.offset].join();
+  const isOld = task !== null && task.renewal !== node.parts.renewalOf(topic);
+  return isOld ? `${position} of ${task.renewal}` : position;
 }

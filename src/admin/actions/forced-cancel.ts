@@ -19,7 +19,7 @@ import { DedupClass } from "../../core/protocol/outcomes.ts";
 import { DeadLetterHeader } from "../../records/dead-letter.ts";
 import { readHeaderText } from "../../records/headers.ts";
 import { belongsToRerun } from "../../records/rerun-stamp.ts";
-import { digestOfId } from "../../runtime/pauses/cancel-markers.ts";
+import { digestOfId, isOriginIn } from "../../runtime/pauses/cancel-markers.ts";
 import { endsWithin } from "../../util/waiting.ts";
 import { newMarker, type Patience, storeMarker } from "./cancel-marker-store.ts";
 import { CancelOrReschedule, type CancelOrRescheduleOptions } from "./cancel-or-reschedule.ts";
@@ -56,7 +56,8 @@ const UNANSWERED = "no task that waits has this id, and there was no time to loo
 const STAYS_FAILED = `it is dead or parked, and no rerun that has begun runs it, but ${LATER_RERUN}`;
 const WOULD_STOP: Result = { outcome: "pending", text: "it would get no further attempt, but may have had its effect" };
 const OTHER_EPOCH =
-  "it is from an earlier dedup epoch, and cannot be stopped by its id; `vouch pause --why TEXT` holds it back";
+  "it is from an earlier dedup epoch or from before `vouch recover`, and cannot be stopped by its id; " +
+  "`vouch pause --why TEXT` holds it back";
 
 export class ForcedCancel {
   #options: ForcedCancelOptions;
@@ -121,12 +122,12 @@ export class ForcedCancel {
     const search = records.inBacklog(ids, commits, signal);
     search.catch(() => undefined); // thrown below
     const later = await Array.fromAsync(records.inLaterTopic(ids, commits, signal));
+    const present = { dedupEpoch: view.cell.dedupEpoch, renewal: view.node.parts.renewalOf(view.topic) };
     for (const record of later) {
       const { task } = record;
       if (task === null || belongsToRerun(task, view.topic)) continue;
       if (task.decision !== null && !carriesTask(task.decision.action)) continue;
-      // In another epoch, the origin can be the position of another task.
-      if (task.dedupEpoch !== view.cell.dedupEpoch) this.#refusals.set(this.#idOf(record), OTHER_EPOCH);
+      if (!isOriginIn(task, present)) this.#refusals.set(this.#idOf(record), OTHER_EPOCH);
       else this.#origins.getOrInsert(this.#idOf(record), []).push([task.origin.partition, task.origin.offset]);
     }
     const markOrigins = async (): Promise<void> => {

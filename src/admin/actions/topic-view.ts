@@ -19,6 +19,7 @@ export type ActingNode = NodeWith<
   | "unresolvedTasks"
   | "hasher"
   | "identityOf"
+  | "renewalOf"
   | "journal"
   | "learnIdentity"
   | "pauses"

@@ -13,7 +13,8 @@ import type { Plan } from "./plan.ts";
 import { findRunningNodes, type Recovery } from "./read-facts.ts";
 import { runningRefusal } from "./refusal.ts";
 
-const STARTED_MEANWHILE = "a node has started during the recovery: stop all nodes, and repeat the command";
+const STARTED_MEANWHILE =
+  "a node or another vouch recover has used the cell meanwhile: stop all nodes, and repeat the command";
 
 export async function refuseWhileRunning(recovery: Recovery): Promise<void> {
   const running = await findRunningNodes(recovery);

@@ -9,7 +9,7 @@ export type Facts = KeptCellFacts | LostCellFacts;
 interface SharedFacts {
   readonly config: Pick<
     NodeConfig,
-    "cell" | "coordinator" | "kafkaGroupId" | "journalTopic" | "dedupEpoch" | "startAt"
+    "cell" | "coordinator" | "zookeeperRoot" | "kafkaGroupId" | "journalTopic" | "dedupEpoch" | "startAt"
   >;
   readonly operator: string;
   readonly nowMs: number;
@@ -67,12 +67,18 @@ export type DefinedTopic = Pick<
 /** What the journal's records say about the cell that wrote them. Each field is absent if no record has it. */
 export interface JournalSummary {
   readonly uuid?: string;
+  /** Where the cell had its records last (`cellLocationOf`). */
+  readonly location?: string;
   /** Kafka's id of the topic to which the newest such record was written. */
   readonly topicId?: string;
   readonly dedupEpoch?: number;
   readonly newestMs?: number;
   /** The topics with rows of the present dedup epoch. */
   readonly topics: ReadonlySet<string>;
+  /** The highest generation in the rows of each topic that has had more than one. */
+  readonly generations: ReadonlyMap<string, number>;
+  /** The topics whose newest rows are about an earlier topic of that name. */
+  readonly recreated: ReadonlySet<string>;
   /** The offsets of the calls of `onFailed` that have a row, by `topic#partition`, in no order. */
   readonly calls: ReadonlyMap<string, readonly number[]>;
   /** For partitions without a commit, by `topic#partition`: each record below this offset has a final row. */

@@ -16,7 +16,13 @@ export interface SummaryOptions {
   readonly topics: ReadonlyMap<string, TopicFacts>;
 }
 
-export const EMPTY_SUMMARY: JournalSummary = { topics: new Set(), calls: new Map(), finishedBelow: new Map() };
+export const EMPTY_SUMMARY: JournalSummary = {
+  topics: new Set(),
+  generations: new Map(),
+  recreated: new Set(),
+  calls: new Map(),
+  finishedBelow: new Map(),
+};
 
 const UUID = /^[0-9a-f]{32}$/;
 
@@ -35,8 +41,10 @@ export async function summarizeJournal(journal: NamedLog, options: SummaryOption
 class SummaryBuilder {
   readonly #options: SummaryOptions;
   readonly #tasks: ReadonlyMap<string, SummaryOptions["tasks"][number]>;
-  readonly #newest: { uuid?: string; topicId?: string; dedupEpoch?: number; newestMs?: number } = {};
+  readonly #newest: { uuid?: string; location?: string; topicId?: string; dedupEpoch?: number; newestMs?: number } = {};
   readonly #topics = new Set<string>();
+  readonly #generations = new Map<string, number>();
+  readonly #recreated = new Set<string>();
   readonly #calls = new Map<string, number[]>();
   readonly #prefixes = new Map<string, FinishedPrefix>();
   /** By node and topic: the topic id that the node's rows mean (`identity-stamps.ts`). */
@@ -49,7 +57,8 @@ class SummaryBuilder {
 
   add(record: DecodedRecord): void {
     const { identity, list, node, snapshot } = record;
-    const [uuid = "", topicId = list?.topicId ?? "", ids = []] = identity ?? [];
+    const [uuid = "", topicId = list?.topicId ?? "", ids = [], location = ""] = identity ?? [];
+    if (location !== "") this.#newest.location = location;
     if (UUID.test(uuid)) this.#newest.uuid = uuid;
     if (topicId !== "") this.#newest.topicId = topicId;
     this.#newest.dedupEpoch = Math.max(this.#newest.dedupEpoch ?? 0, record.dedupEpoch);
@@ -57,6 +66,7 @@ class SummaryBuilder {
     for (const [topic, id] of ids) this.#meantIds.set(`${node}/${topic}`, id);
     for (const rows of this.#rowsOf(record)) {
       this.#noteTopic(rows);
+      this.#compareIds(rows, node);
       this.#extendPrefix(rows, node);
     }
     // Nothing says which topic id the old rows in a snapshot mean.
@@ -67,18 +77,33 @@ class SummaryBuilder {
 
   build(): JournalSummary {
     const finishedBelow = new Map(this.#prefixes.entries().map(([name, { end }]) => [name, end]));
-    return { ...this.#newest, topics: this.#topics, calls: this.#calls, finishedBelow };
+    return {
+      ...this.#newest,
+      topics: this.#topics,
+      generations: this.#generations,
+      recreated: this.#recreated,
+      calls: this.#calls,
+      finishedBelow,
+    };
   }
 
   #rowsOf(record: DecodedRecord | null): readonly NamedRows[] {
     return record?.dedupEpoch === this.#options.dedupEpoch ? record.rows : [];
   }
 
-  #noteTopic({ topic, partition, offsets }: NamedRows): void {
+  #noteTopic({ topic, partition, offsets, topicGeneration = 1 }: NamedRows): void {
     this.#topics.add(topic);
+    if (topicGeneration > (this.#generations.get(topic) ?? 1)) this.#generations.set(topic, topicGeneration);
     if (isUserDefined(this.#tasks.get(topic) ?? {}) || partition >= LATER_FROM) return;
     const calls = this.#calls.getOrInsert(`${topic}#${partition}`, []);
     for (let i = 0; i < offsets.count; i++) calls.push(offsetAt(offsets, i));
+  }
+
+  #compareIds({ topic, partition }: NamedRows, node: string): void {
+    const [meant, found] = [this.#meantIds.get(`${node}/${topic}`), this.#options.topics.get(topic)?.id];
+    if (partition >= LATER_FROM || !meant || found === undefined) return;
+    if (meant === found) this.#recreated.delete(topic);
+    else this.#recreated.add(topic);
   }
 
   /** Only rows about the very topic that Kafka has now count. Those of an earlier one would skip tasks. */

@@ -1,5 +1,6 @@
 /** The cases in which `vouch recover` does not rebuild a lost cell, because its plan could lose or repeat a task. */
-import { journalTopicOf } from "../../config/node-config.ts";
+import { isUserDefined } from "../../api/task-type.ts";
+import { cellLocationOf, journalTopicOf } from "../../config/node-config.ts";
 import { parseMetadata } from "../../core/member/partition/metadata.ts";
 import { EPOCH_MAX } from "../../core/protocol/identity.ts";
 import { listCellCommits } from "../../runtime/compatibility/group-owner.ts";
@@ -28,6 +29,7 @@ export function refuseUnclearLoss(facts: LostCellFacts): void {
   refuseOtherJournal(facts);
   refuseForgottenTopics(facts);
   refuseForeignCommits(facts);
+  refuseStaleCommits(facts);
   refuseWrongClock(facts);
 }
 
@@ -52,6 +54,12 @@ function refuseWrongOptions(facts: LostCellFacts): void {
     throw new ConfigurationError([
       `the cell of group ${group} is not lost: ZooKeeper has it in ${folder}. Expected its --cell, got "${config.cell}"`,
     ]);
+  const location = cellLocationOf(config);
+  if (journal.location !== undefined && journal.location !== location)
+    throw new ConfigurationError([
+      `the cell of group ${group} has run last in ${journal.location}, not in ${location}: expected the --coordinator, ` +
+        `--zookeeper-root and --cell of its nodes. If it was moved since, see ${Runbook.byHand}`,
+    ]);
   const committed = commits.map(({ metadata, position }) => parseMetadata(metadata, position)?.dedupEpoch ?? -1);
   const dedupEpoch = Math.max(journal.dedupEpoch ?? -1, ...committed);
   if (dedupEpoch >= 0 && dedupEpoch !== config.dedupEpoch)
@@ -75,7 +83,7 @@ function refuseOtherJournal(facts: LostCellFacts): void {
 }
 
 /** A topic that the plan leaves out would look new to the next node that has its module. */
-function refuseForgottenTopics({ tasks, commits, journal, topics }: LostCellFacts): void {
+function refuseForgottenTopics({ config, tasks, commits, journal, topics }: LostCellFacts): void {
   // The dead-letter topics of a known definition have been read for an `onFailed` that it no longer has.
   const letterTopics = tasks.flatMap(({ deadTopic, parkedTopic }) => [deadTopic, parkedTopic]);
   const known = new Set([
@@ -91,7 +99,7 @@ function refuseForgottenTopics({ tasks, commits, journal, topics }: LostCellFact
   if (tasks.length > 0 && forgotten.length === 0) return;
   const what = forgotten.length === 0 ? "none" : `no definition of ${forgotten.toSorted().join(", ")}`;
   throw new ConfigurationError([
-    `the cell's records are lost: expected all task modules of the cell, got ${what}. The finished tasks of a topic ` +
+    `there is no cell in ${cellLocationOf(config)}. To restore it there: expected all task modules of the cell, got ${what}. The finished tasks of a topic ` +
       `that is left out could run again. For a topic that is out of use, give this command any definition of it`,
   ]);
 }
@@ -105,6 +113,20 @@ function refuseForeignCommits({ config, tasks, topics }: LostCellFacts): void {
         `another program has set the offsets of group ${config.kafkaGroupId} in ${topic}, so they do not say what has ` +
           `run. For a mirrored cluster, see ${Runbook.otherCluster}. Otherwise, delete these offsets and repeat the ` +
           `command, which puts the topic's tasks in doubt, or see ${Runbook.byHand}`,
+      );
+  }
+}
+
+/** A node can commit its position in a deleted topic into the new one (`plan-topics.ts`), which would skip tasks. */
+function refuseStaleCommits({ config, tasks, topics, journal }: LostCellFacts): void {
+  for (const { topic } of tasks.filter(isUserDefined)) {
+    if (!journal.recreated.has(topic)) continue;
+    const generations = topics.get(topic)!.partitions.flatMap((offset) => parseCommit(offset)?.topicGeneration ?? []);
+    if (generations.some((generation) => generation <= (journal.generations.get(topic) ?? 1)))
+      throw refusal(
+        `topic ${topic} was created again, and group ${config.kafkaGroupId} has offsets of the earlier topic in it. ` +
+          `Delete them (kafka-consumer-groups.sh --delete-offsets --group ${config.kafkaGroupId} --topic ${topic}) ` +
+          `and repeat the command, which puts the topic's tasks in doubt`,
       );
   }
 }

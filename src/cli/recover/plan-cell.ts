@@ -114,9 +114,13 @@ function planTopic(facts: LostCellFacts, task: DefinedTopic): TopicRecords {
   const due = listDuePartitions(facts.topics.get(laterTopic));
 
   const before = Math.max(1, ...[...partitions, ...due].map((offset) => parseCommit(offset)?.topicGeneration ?? 0));
-  // A topic without any commit may have been created again too, so that old positions mean other tasks.
-  const mayBeNew = isUserDefined(task) && partitions.every(({ committed }) => committed === null);
-  const generation = before + Number(mayBeNew);
+  // Unless a commit or a row is about this very topic, it may have been created again too. Then old positions mean
+  // other tasks.
+  const isKnown = ({ partition, committed }: GroupOffset): boolean =>
+    committed !== null || facts.journal.finishedBelow.has(`${topic}#${partition}`);
+  const mayBeNew = isUserDefined(task) && !partitions.some(isKnown);
+  const hasCommits = partitions.some(({ committed }) => committed !== null);
+  const generation = Math.max(before, hasCommits ? 1 : (facts.journal.generations.get(topic) ?? 1)) + Number(mayBeNew);
 
   const planStart = (name: string, offset: GroupOffset, rowGeneration: number): PartitionStart[] => {
     const row = (from: number, watermark: number): WatermarkRecord => [from, watermark, dedupEpoch, -1, rowGeneration];
@@ -160,7 +164,14 @@ function planTopic(facts: LostCellFacts, task: DefinedTopic): TopicRecords {
       onConflict,
       version: 1,
     },
-    record: { generation, dedupEpoch, startAt, ...(startAt === "latest" && { startOffsets: [] }), ...identity },
+    record: {
+      generation,
+      ...(generation > 1 && { renewal: generation }),
+      dedupEpoch,
+      startAt,
+      ...(startAt === "latest" && { startOffsets: [] }),
+      ...identity,
+    },
     starts,
     commits: carryOver(laterTopic, due, before, generation),
     recreations,

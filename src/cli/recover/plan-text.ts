@@ -1,5 +1,6 @@
 /** The plan of `vouch recover` in words: what has happened, what will run, and what the operator must do. */
 import { isUserDefined } from "../../api/task-type.ts";
+import { cellLocationOf } from "../../config/node-config.ts";
 import { counted, timeText } from "../../text/words.ts";
 import type { Facts } from "./facts.ts";
 import type { CellPlan, RestoredTopic } from "./plan-cell.ts";
@@ -34,7 +35,8 @@ function describeRenewal(
         `offsets past them: kafka-consumer-groups.sh --reset-offsets --group ${group} --topic ${topic}`,
     "The cell keeps the task ids of all topics, and the delayed, dead and parked tasks. Tasks that still waited in " +
       "the old topic are gone with it.",
-    losesCancels && `It begins paused, because its pending cancels end. Repeat them, then: vouch resume ${topic}`,
+    losesCancels &&
+      `It begins paused, because its pending cancels end. Once the nodes run, repeat them, then: vouch resume ${topic}`,
   ];
   return [`Topic ${topic} was deleted and created again.`, ...bullets(lines)];
 }
@@ -51,10 +53,10 @@ function describeCell({ records, isUuidNew, topics }: CellPlan, { config, nowMs 
     `Fencing tokens go on above epoch ${records.epoch}, by this machine's clock: ${timeText(nowMs)}.`,
     ...topics.map(describeRestored),
     "Schedules start afresh, and skip the runs that they have missed.",
-    "Pauses, limits and the cancels of waiting tasks are lost, so these topics begin paused. Repeat those, then:",
+    "Pauses, limits and the cancels of waiting tasks are lost, so these topics begin paused. Once the nodes run, repeat those, then:",
   ];
   return [
-    `The coordinator has lost cell "${config.cell}" of group ${config.kafkaGroupId}. ${elsewhere}`,
+    `The coordinator has lost cell "${config.cell}" of group ${config.kafkaGroupId}: ${cellLocationOf(config)} is empty. ${elsewhere}`,
     ...bullets(lines),
     ...topics.flatMap(({ task, isPaused }) => (isPaused ? `      vouch resume ${task.topic}` : [])),
   ];
@@ -72,7 +74,7 @@ function describeRestored({ task, inDoubt }: RestoredTopic): string | false {
       ? 'RUN AGAIN, because of onUnknown: "execute"'
       : "are PARKED, whether or not they have run, so no single answer may fit them all";
   const others = check === null ? `It has no check, so the others ${unanswered}` : "Its check decides the others";
-  return `${topic} has lost offsets: ${counted(inDoubt, "record")} in doubt. Those whose ids the cell remembers as done do not run. ${others}.`;
+  return `${topic} has lost offsets: ${counted(inDoubt, "record")} in doubt, also those of delayed and dead tasks. Those whose ids the cell remembers as done do not run. ${others}.`;
 }
 
 function bullets(lines: readonly (string | false)[]): string[] {

@@ -101,7 +101,7 @@ function planRenewal(facts: KeptCellFacts, old: CellTopic, before: TopicRecord):
   const shared = { generation, startAt: "committed", partitions: partitions.length } as const;
   return {
     entry: { ...old, ...shared, laterGeneration: old.laterGeneration + Number(isLaterNew) },
-    record: { ...shared, dedupEpoch: before.dedupEpoch, topicId: id! },
+    record: { ...shared, renewal: generation, dedupEpoch: before.dedupEpoch, topicId: id! },
     commits: [...stale.map((offset) => buildRemoval(topic, offset)), ...laterCommits],
     count,
     oldestMs: facts.oldestMs.get(topic),

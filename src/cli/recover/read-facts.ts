@@ -58,6 +58,8 @@ async function readKeptCell(recovery: Recovery, uuid: string): Promise<Omit<Kept
     recovery,
     stored.topicList.topics.flatMap(({ topic, laterTopic }) => [topic, laterTopic]),
   );
+  // A wrong group has no commits, so the plan would leave the old commits of the right one in place.
+  if (topics.has(journalTopicOf(recovery.config))) await refuseOthersJournal(recovery);
   const oldestMs = new Map<string, number>();
   for (const [name, record] of records) {
     if (!isRecreated(record, topics.get(name))) continue;
@@ -65,6 +67,13 @@ async function readKeptCell(recovery: Recovery, uuid: string): Promise<Omit<Kept
     if (Number.isFinite(atMs)) oldestMs.set(name, atMs);
   }
   return { kind: "kept", uuid, ...stored, records, topics, oldestMs };
+}
+
+async function refuseOthersJournal({ config, taskLog }: Servers): Promise<void> {
+  await using stack = new AsyncDisposableStack();
+  const name = journalTopicOf(config);
+  const topic = stack.adopt(taskLog.journal(name), (opened) => opened.close());
+  await refuseForeignJournal({ ...config, topic, name, group: config.kafkaGroupId });
 }
 
 async function readLostCell(recovery: Recovery): Promise<Omit<LostCellFacts, Shared>> {

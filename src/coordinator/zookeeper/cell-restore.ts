@@ -45,7 +45,10 @@ export class CellRestore {
   async write(records: CellRecords): Promise<void> {
     const cell = this.#cell;
     const { paths } = cell;
-    const inUse = new VouchError("refused", "a node has used the cell just now: stop it, and repeat the command");
+    const inUse = new VouchError(
+      "refused",
+      "a node or another vouch recover has used the cell just now: stop all nodes, and repeat the command",
+    );
     await cell.prepare();
     const listPath = paths.record(TOPIC_LIST.name);
     const list = await cell.readGuarded(listPath);

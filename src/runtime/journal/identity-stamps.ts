@@ -7,6 +7,7 @@ import type { JournalIdentity } from "../../wire/journal-record.ts";
 
 export interface IdentitySource {
   readonly clusterUuid: string;
+  readonly cellLocation: string;
   /** Kafka's id of a topic or a `<topic>.later`, as this process first saw it. */
   readonly firstIdOf: (topic: string) => string | undefined;
 }
@@ -34,7 +35,8 @@ export class IdentityStamps {
   stamp(topics: readonly string[] = []): JournalIdentity | undefined {
     const source = this.#source;
     if (source === undefined || this.journalId === null) return undefined;
-    return [source.clusterUuid, this.journalId, topics.map((topic) => [topic, source.firstIdOf(topic) ?? ""])];
+    const ids = topics.map((topic) => [topic, source.firstIdOf(topic) ?? ""] as const);
+    return [source.clusterUuid, this.journalId, ids, source.cellLocation];
   }
 
   acknowledged([, , topics]: JournalIdentity): void {

@@ -82,8 +82,7 @@ export class CancelMarkers {
     }
     if (record.decision !== null && record.decision.action !== "reschedule") return undefined;
     const named = this.#byPosition.get(record.origin.partition)?.get(record.origin.offset);
-    // In another dedup epoch, the same position can mean another task.
-    return record.dedupEpoch === named?.dedupEpoch ? named : this.findRangeMarker(record, partition);
+    return named !== undefined && isOriginIn(record, named) ? named : this.findRangeMarker(record, partition);
   }
 
   /** `record` is a record of the rerun, or the dead letter from which it is made. */
@@ -138,6 +137,17 @@ export class CancelMarkers {
     }
     return found;
   }
+}
+
+/**
+ * Whether the record's origin is a position of this dedup epoch and renewal of the topic. In others, the same position
+ * can mean another task. The origin of a tick or a replay is made up, and holds in any renewal.
+ */
+export function isOriginIn(
+  record: DueRecord,
+  { dedupEpoch, renewal }: Pick<CancelMarker, "dedupEpoch" | "renewal">,
+): boolean {
+  return record.dedupEpoch === dedupEpoch && (record.renewal === renewal || isMadeUpOffset(record.origin.offset));
 }
 
 function fitsKey(record: TaskRecord, key: Buffer | null): boolean {

@@ -56,6 +56,10 @@ export class TopicIdentity {
     return this.#assigned.get(topic) ?? this.#records.get(topic)?.topicId ?? this.#clusterUuid;
   }
 
+  renewalOf(topic: string): number | undefined {
+    return this.#records.get(topic)?.renewal;
+  }
+
   /** Also for a `<topic>.later`. It stays if the topic is created again, because tasks of the old one can still end. */
   firstIdOf(topic: string): string | undefined {
     return this.#firstAssigned.get(topic);

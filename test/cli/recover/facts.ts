@@ -43,6 +43,7 @@ function shared(given: Topics) {
   const config = {
     cell: "default",
     coordinator: "kafka",
+    zookeeperRoot: "/vouch",
     kafkaGroupId: "shop",
     journalTopic: "",
     dedupEpoch: 0,
@@ -88,6 +89,8 @@ export function lostCell(topics: Topics = {}, more: Partial<LostCellFacts> = {})
     topicId: "j",
     dedupEpoch: 0,
     topics: new Set(["orders", "mails"]),
+    generations: new Map(),
+    recreated: new Set<string>(),
     calls: new Map(),
     finishedBelow: new Map(),
   };

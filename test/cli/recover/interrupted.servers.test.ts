@@ -68,7 +68,7 @@ test.each([
     await node.close();
     states.add(found.join());
     const repeat = await restoreInZooKeeper(options, (target) => target.write(records)).then(() => "written", String);
-    expect(repeat).toContain(found[0] ? "a node has used the cell" : "written");
+    expect(repeat).toContain(found[0] ? "has used the cell" : "written");
     expect(await exportFromZooKeeper(options, (source) => source.readRecords())).toEqual(records);
   }
   expect([...states]).toEqual(["false,false,false", "true,true,true"]);

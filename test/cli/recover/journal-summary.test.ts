@@ -16,11 +16,12 @@ interface Rows extends Partial<JournalHead> {
   readonly topic?: string;
   readonly partition?: number;
   readonly end?: number;
+  readonly topicGeneration?: number;
 }
 
 function rows(
   offsets: number[],
-  { topic = "orders", partition = 0, end = JournalOutcome.executed, ...head }: Rows = {},
+  { topic = "orders", partition = 0, end = JournalOutcome.executed, topicGeneration, ...head }: Rows = {},
 ) {
   const words = { runMs: NO_WORDS, agoMs: NO_WORDS, hashes: NO_WORDS, payloads: NO_WORDS };
   const columns = {
@@ -29,12 +30,12 @@ function rows(
     firsts: new Float64Array(),
   };
   return encodeJournal({ ...HEAD, ...head }, [
-    { topic, partition, offsets: packAnyOrder(offsets), ids: [], ...words, ...columns },
+    { topic, partition, topicGeneration, offsets: packAnyOrder(offsets), ids: [], ...words, ...columns },
   ])[0]!;
 }
 
 function naming(name: string, id: string): Rows {
-  return { identity: [UUID, "j", [[name, id]]] };
+  return { identity: [UUID, "j", [[name, id]], "kafka:default"] };
 }
 
 async function summaryOf(...records: Uint8Array[]) {
@@ -60,14 +61,17 @@ const snapshotOf = (record: Uint8Array) =>
 test("the summary has the cell's identity, and each topic and call with a row, also in a snapshot", async () => {
   const summary = await summaryOf(
     rows([10], OWN),
-    snapshotOf(rows([1], { topic: "mails" })),
+    snapshotOf(rows([1], { topic: "mails", topicGeneration: 3 })),
     rows([4, 3], { topic: "orders.dead" }),
-    rows([0], { topic: "of-another-cell", group: "other", identity: ["c".repeat(32), "x", []] }),
+    rows([0], { topic: "of-another-cell", group: "other", identity: ["c".repeat(32), "x", [], "kafka:other"] }),
   );
   expect(summary).toEqual({
     uuid: UUID,
+    location: "kafka:default",
     topicId: "j",
     dedupEpoch: 0,
+    generations: new Map([["mails", 3]]),
+    recreated: new Set(),
     newestMs: 5,
     topics: new Set(["orders", "mails", "orders.dead"]),
     calls: new Map([["orders.dead#0", [4, 3]]]),
@@ -91,6 +95,12 @@ test.each([
   expect((await summaryOf(...records)).finishedBelow.get("orders#0")).toBe(end);
 });
 
+test("a topic counts as created again while its newest rows are about another id", async () => {
+  const old = rows([10], naming("orders", "earlier"));
+  expect((await summaryOf(old)).recreated).toEqual(new Set(["orders"]));
+  expect((await summaryOf(old, rows([10], OWN))).recreated).toEqual(new Set());
+});
+
 test("a due partition needs the id of .later, and a decision without its result is not finished", async () => {
   const due = { partition: 32_769 };
   expect((await summaryOf(rows([0], { ...due, ...OWN }))).finishedBelow).toEqual(new Map());
@@ -102,12 +112,16 @@ test("a due partition needs the id of .later, and a decision without its result 
 });
 
 test("a node names a topic's id in its rows until one such record is acknowledged", () => {
-  const stamps = new IdentityStamps({ clusterUuid: UUID, firstIdOf: (name) => ({ orders: "o" })[name] });
+  const stamps = new IdentityStamps({
+    clusterUuid: UUID,
+    cellLocation: "kafka:default",
+    firstIdOf: (name) => ({ orders: "o" })[name],
+  });
   stamps.journalId = "j";
   expect(stamps.forRows(["orders", "orders"])).toEqual(OWN.identity!);
   stamps.acknowledged(stamps.forRows(["orders"])!);
   expect([stamps.forRows(["orders"]), stamps.forRows(["orders", "mails"])]).toEqual([
     undefined,
-    [UUID, "j", [["mails", ""]]],
+    [UUID, "j", [["mails", ""]], "kafka:default"],
   ]);
 });

@@ -70,6 +70,9 @@ test.concurrent.each(KINDS)("with %s, a wrong group and a mirrored cluster are r
   expect(await cell.recover("--yes", "--kafka-group-id", `${cell.name}-typo`)).toMatchObject(
     isKafka ? refused(2, "no cell has run in group") : refused(3, "Check --kafka-brokers, --kafka-group-id"),
   );
+  expect(
+    await cell.recover("--yes", "--kafka-group-id", `${cell.name}-typo`, "--journal-topic", `${cell.name}.journal`),
+  ).toMatchObject(refused(2, `has the journal of consumer group ${cell.name}`));
   expect(await cell.admin.describeTopic(`${cell.name}-typo.cell`)).toBeNull();
   expect(await cell.recover("--yes", "--kafka-group-id", other.name)).toMatchObject(
     isKafka ? refused(2, "belongs to another cell") : refused(3, "the commits of another cell"),
@@ -77,6 +80,11 @@ test.concurrent.each(KINDS)("with %s, a wrong group and a mirrored cluster are r
   expect(await cell.recover("--yes", "--cell", "typo")).toMatchObject(
     refused(2, isKafka ? "belongs to another cell" : "is not lost: ZooKeeper has it in"),
   );
+
+  if (!isKafka)
+    expect(await cell.recover("--yes", "--zookeeper-root", "/typo")).toMatchObject(
+      refused(2, "not in zookeeper:/typo/"),
+    );
 
   // A mirror's topics have the same names and records, and other ids.
   for (const name of [cell.orders, `${cell.name}.journal`]) {

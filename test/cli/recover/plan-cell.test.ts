@@ -53,9 +53,9 @@ test("the journal's rows stand in for a lost commit, unless they reach beyond th
   const finishedBelow = new Map(Object.entries({ "orders#0": 110, "orders#32769": 4, "mails#0": 6 }));
   const { records, topics } = planCell(withJournal(lostCell(NO_OFFSETS), { finishedBelow }));
   expect(records.watermarks.partitions).toEqual({
-    "orders#0": [100, 110, 0, -1, 2],
+    "orders#0": [100, 110, 0, -1, 1],
     "orders#32769": [0, 4, 0, -1, 1],
-    "mails#0": [0, 0, 0, -1, 2],
+    "mails#0": [0, 0, 0, -1, 1],
   });
   expect(Object.fromEntries(topics.map(({ task, inDoubt }) => [task.topic, inDoubt]))).toEqual({
     orders: 20,
@@ -74,6 +74,29 @@ test("a topic without a commit may be a new one, so it gets the next generation,
   const { records, commits } = planCell(lostCell({ orders: NO_OFFSETS.orders }));
   expect(records.topics.get("orders")!.generation).toBe(2);
   expect(commits.map(({ metadata }) => metadata)).toEqual([committed(4, 4, { topicGeneration: 2 }).metadata!]);
+});
+
+test("without commits, a topic gets no generation that its rows have used, unless they are about this very topic", () => {
+  const recordWith = (finishedBelow: Map<string, number>) => {
+    const journal = { ...lostCell().journal, generations: new Map([["orders", 2]]), finishedBelow };
+    return planCell(lostCell(NO_OFFSETS, { journal })).records.topics.get("orders");
+  };
+  expect(recordWith(new Map())).toMatchObject({ generation: 3, renewal: 3 });
+  expect(recordWith(new Map([["orders#0", 0]]))).toMatchObject({ generation: 2, renewal: 2 });
+});
+
+test("an old position that a node has committed in a recreated topic is refused, unless it is of a later generation", () => {
+  const journal = { ...lostCell().journal, recreated: new Set(["orders"]) };
+  const answerWith = (topicGeneration: number) =>
+    answerTo(lostCell({ orders: topic("new", committed(20, 30, { topicGeneration })) }, { journal }));
+  expect(answerWith(1)).toContain("has offsets of the earlier topic");
+  expect(answerWith(2)).toContain("orders goes on where it was");
+});
+
+test("a cell that has run with another coordinator, root or name is not restored here", () => {
+  const answerWith = (location: string) => answerTo(withJournal(lostCell(), { location }));
+  expect(answerWith("zookeeper:/vouch/default")).toContain("in zookeeper:/vouch/default, not in kafka:default");
+  expect(answerWith("kafka:default")).toContain("kafka:default is empty");
 });
 
 test('startAt "latest" skips nothing after a recovery', () => {

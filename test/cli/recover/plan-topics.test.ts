@@ -10,7 +10,7 @@ test("a recreated topic gets the next generation in the same dedup epoch, and no
   const facts = keptCell(RECREATED, { oldestMs: new Map([["orders", NOW_MS]]) });
   const { renewals, list } = planTopics(facts);
   const changed = { generation: 2, startAt: "committed", partitions: 2 } as const;
-  expect(renewals.map(({ record }) => record)).toEqual([{ ...changed, dedupEpoch: 0, topicId: "new" }]);
+  expect(renewals.map(({ record }) => record)).toEqual([{ ...changed, renewal: 2, dedupEpoch: 0, topicId: "new" }]);
   expect(list.topics).toEqual([{ ...entryOf("orders"), ...changed, version: 4 }, entryOf("mails")]);
   expect(answerTo(facts)).toMatch(/32 records will run, the oldest from 2027-01-01 00:00:00 UTC.*backup.*RUN AGAIN/s);
 });

@@ -140,8 +140,9 @@ export async function newCell(stack: AsyncDisposableStack, kind: Kind, options: 
     recover: (...argv: string[]) => vouch("recover", ...modules, ...argv),
     operate: (...argv: string[]) => runHere(argv, ownEnvironment),
     alarms: (): string[] => logged.flatMap(({ alarm }) => alarm ?? []),
-    async start(clockBehindMs = 0): Promise<RunningNode> {
-      const config = nodeConfig({ ...place, nodeId: "n1", singleNode: true, peerListen: LOCAL, httpListen: null });
+    async start(clockBehindMs = 0, hasHttp = false): Promise<RunningNode> {
+      const ports = { peerListen: LOCAL, httpListen: hasHttp ? LOCAL : null };
+      const config = nodeConfig({ ...place, nodeId: "n1", singleNode: true, ...ports });
       const tasks = resolveTasks([{ name: "test", exported: [...definitions, ...(options.more ?? [])] }], config);
       const runtime = runtimeOptions(config, tasks, { logger });
       const self = { ...runtime.self, wallMs: () => Date.now() - clockBehindMs };

@@ -1,0 +1,52 @@
+/** After `vouch recover`, a task of the earlier topic and one of the new topic can wait with the same origin (J6). */
+import { expect, test } from "bun:test";
+import { buildDeadLetter } from "../../../src/records/dead-letter.ts";
+import { rescheduleRecord } from "../../../src/records/decision.ts";
+import { DueRecord, toWaitingRecord } from "../../../src/records/later.ts";
+import { CancelMarkers } from "../../../src/runtime/pauses/cancel-markers.ts";
+import { type OutgoingRecord, type TaskRecord, toHeaderList } from "../../../src/task-log/task-log.ts";
+
+const DUE_AT_MS = Date.UTC(2027, 0, 1);
+const CELL = { topic: "pay", group: "cell", dedupEpoch: 0 };
+
+function waitingRecord(renewal?: number): OutgoingRecord {
+  const record = { offset: 7, key: null, value: Buffer.from("1"), headers: {}, timestampMs: 1 };
+  const task = { record, partition: 0, taskId: "t", reason: "later", attempts: 0, keepsTime: true };
+  const copy = buildDeadLetter({ ...CELL, ...task, parked: null, error: null, conflict: null });
+  return toWaitingRecord(record, copy, { dueAtMs: DUE_AT_MS, renewal });
+}
+
+function stored({ key, headers }: OutgoingRecord): TaskRecord {
+  const list = toHeaderList(headers).map(([name, value]) => [name, Buffer.from(value!)]);
+  return {
+    offset: 0,
+    key: Buffer.from(key!),
+    value: Buffer.from("1"),
+    headers: Object.fromEntries(list),
+    timestampMs: 1,
+  };
+}
+
+const dueRecord = (record: OutgoingRecord): DueRecord => DueRecord.of(stored(record), "pay", "cell")!;
+
+test("compaction keeps the tasks of each renewal, and a topic without one keeps its keys", () => {
+  const keys = [undefined, 2, 3].map((renewal) => waitingRecord(renewal).key);
+  expect(keys[0]).toBe(`cell pay:0:7 ${DUE_AT_MS} 0`);
+  expect(new Set(keys).size).toBe(3);
+});
+
+test.each([[undefined], [2], [3]])("a cancel marker of the renewal %p covers only the task of that renewal", (own) => {
+  const places = [[0, 7] as const];
+  const markers = new CancelMarkers([
+    { ...CELL, id: "m", by: "Zoë", atMs: 1, since: 0, generation: 3, renewal: own, places },
+  ]);
+  const covered = [undefined, 2, 3].filter((renewal) => markers.findMarker(dueRecord(waitingRecord(renewal)), 0));
+  expect(covered).toStrictEqual([own]);
+});
+
+test("a rescheduled task keeps its renewal, and the handler does not see it", () => {
+  const target = { record: stored(waitingRecord(2)), taskId: "t", reason: "later", origin: "pay:0:7", checkedTo: 0 };
+  const task = dueRecord(rescheduleRecord(target, { ...CELL, by: "Zoë", partition: 1, runAtMs: DUE_AT_MS }).record);
+  expect(task.renewal).toBe(2);
+  expect(Object.keys(task.headers)).toEqual(["run-at"]);
+});
