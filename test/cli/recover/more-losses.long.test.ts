@@ -97,7 +97,7 @@ test.concurrent.each(KINDS)("with %s, a wrong group and a mirrored cluster are r
   await cell.loseRecords();
   expect(await cell.recover("--yes")).toMatchObject(asMirror);
   expect(await cell.recover("--yes", "--kafka-group-id", other.name)).toMatchObject(
-    refused(2, isKafka ? "belongs to another cell" : `no definition of ${other.mails}, ${other.orders}.`),
+    refused(2, isKafka ? "belongs to another cell" : `has run last in zookeeper:/${other.name}/`),
   );
 });
 
