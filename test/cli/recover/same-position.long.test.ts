@@ -53,7 +53,7 @@ test.concurrent("a new task with the same offset and run-at does not replace the
   await compact(cell, `${cell.orders}.later`);
   await cell.start();
   await cell.hasRun(numbered("new", 150));
-  await cell.dueTasksEnded(300).catch(() => {}); // the next line names the lost ones
+  await cell.hasRun(numbered("old", 150));
   expect(cell.ran.toSorted()).toEqual([...numbered("new", 150), ...numbered("old", 150)].toSorted());
 });
 

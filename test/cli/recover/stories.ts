@@ -43,6 +43,7 @@ async function expectEachOnce(cell: RealCell, before: Awaited<ReturnType<typeof 
   await cell.send(cell.mails, [...withId(before.mails), "last-mail"]);
   const all = [...before.delayed, ...before.orders, ...before.mails, ...more, "last-order", "last-mail"];
   await cell.committed();
+  await cell.hasRun(before.delayed);
   await cell.dueTasksEnded(before.delayed.length);
   expect(cell.ran.toSorted()).toEqual(all.toSorted());
   const newestBefore = before.tokens.map(String).toSorted().at(-1)!;
