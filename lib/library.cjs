@@ -1888,7 +1888,18 @@ function formatRunHeader(task, context, nodeKeys) {
   const { partition, offset, timestampMs } = task;
   const { attempt, isLastAttempt, group } = context;
   const reference = toIdempotencyKey(task.reference).includes("/") ? undefined : task.reference;
-  const fields = { partition, offset, timestampMs, attempt, isLastAttempt, group, reference, keys: nodeKeys.join(" ") };
+  const id = task.reference === `${task.topic}/${task.id}` ? undefined : task.id;
+  const fields = {
+    partition,
+    offset,
+    timestampMs,
+    attempt,
+    isLastAttempt,
+    group,
+    reference,
+    id,
+    keys: nodeKeys.join(" ")
+  };
   const header = new URLSearchParams;
   for (const [name, value] of Object.entries(fields))
     if (value !== undefined && value !== null)
@@ -7060,7 +7071,7 @@ function listHeaders(record) {
 function isBookkeepingHeader(name) {
   return OWN_HEADERS.has(name.toLowerCase()) || name.startsWith(CONNECT_PREFIX);
 }
-var DeadLetterHeader, CONNECT_PREFIX = "__connect.errors.", STACK_HEADER, RERUN_HEADER, OWN_HEADERS, REASONS;
+var DeadLetterHeader, CONNECT_PREFIX = "__connect.errors.", STACK_HEADER, RERUN_HEADER, RENEWAL_HEADER, OWN_HEADERS, REASONS;
 var init_dead_letter = __esm(() => {
   init_identity();
   init_headers2();
@@ -7101,6 +7112,7 @@ var init_dead_letter = __esm(() => {
   };
   STACK_HEADER = `${CONNECT_PREFIX}exception.stacktrace`;
   RERUN_HEADER = `${CONNECT_PREFIX}vouch-rerun`;
+  RENEWAL_HEADER = `${CONNECT_PREFIX}vouch-renewal`;
   OWN_HEADERS = new Set(Object.values(DeadLetterHeader));
   REASONS = {
     attempts: "every attempt failed",
@@ -7435,6 +7447,9 @@ class DueRecord {
   get dedupEpoch() {
     return parseCountHeader(this.laterHeaders, DeadLetterHeader.dedupEpoch) ?? 0;
   }
+  get renewal() {
+    return parseCountHeader(this.laterHeaders, RENEWAL_HEADER) ?? undefined;
+  }
   get attempts() {
     return Number(readHeaderText(this.laterHeaders, DeadLetterHeader.attempts)) || 0;
   }
@@ -7520,10 +7535,14 @@ function readReplay(record, topic) {
   return { id, offset, effectId, ...parseReplayId(ownId).replays > 0 && { followUps: parseFollowUps(followUps) } };
 }
 function parseFollowUps(value) {
-  const { ids, unlistedSinceMs } = isObject(value) ? value : {};
+  const { ids, unlistedSinceMs, hasLostNotes } = isObject(value) ? value : {};
   if (!isObject(ids) || !Object.values(ids).every(Array.isArray))
-    return { ids: {}, unlistedSinceMs: 0 };
-  return { ids, ...typeof unlistedSinceMs === "number" && { unlistedSinceMs } };
+    return { ids: {}, unlistedSinceMs: 0, hasLostNotes: true };
+  return {
+    ids,
+    ...typeof unlistedSinceMs === "number" && { unlistedSinceMs },
+    hasLostNotes: hasLostNotes === true
+  };
 }
 var init_replay = __esm(() => {
   init_values();
@@ -7719,10 +7738,13 @@ function boundedTaskId(id) {
   const isPlain = !id.startsWith(BYTES_DIGEST) && !id.startsWith(UNITS_DIGEST) && !id.includes("\x00");
   if (isPlain && id.length * 3 <= TASK_ID_BYTES_MAX)
     return id;
-  if (isReplayId(id))
-    return mapFirstId(id, (firstId) => DIGEST.test(firstId) ? firstId : boundedTaskId(firstId));
+  if (hasOneReplaySuffix(id))
+    return mapFirstId(id, (first) => DIGEST.test(first) ? first : boundedTaskId(first));
   const bytes = encoder.encode(id);
   return isPlain && bytes.length <= TASK_ID_BYTES_MAX ? id : computeDigest(BYTES_DIGEST, bytes);
+}
+function hasOneReplaySuffix(id) {
+  return isReplayId(id) && !isReplayId(parseReplayId(id).firstId);
 }
 function defaultIdPrefix(topic, identity) {
   return `${topic}@${identity}:`;
@@ -8822,6 +8844,7 @@ function parseCall(request, parsed) {
     parsed,
     isCheck,
     topic,
+    id: run.get("id") ?? reference.slice(topic.length + 1),
     reference,
     position: Object.fromEntries(numbers.map((name) => [name, Number(run.get(name))])),
     context: {
@@ -8854,11 +8877,11 @@ async function buildTaskForHandler({ decode }, call, value) {
     throw new FailedForGood("its payload is not valid", { cause });
   }
 }
-function buildTask({ topic, reference, position, request }, content) {
+function buildTask({ topic, id, reference, position, request }, content) {
   const header = (name) => String(request.headers[name.toLowerCase()] ?? throwMissingField(`header ${name}`));
   return guardMissingFields({
     topic,
-    id: reference.slice(topic.length + 1),
+    id,
     reference,
     header,
     ...position,
