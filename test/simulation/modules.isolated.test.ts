@@ -53,6 +53,7 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   "src/task-types/load.ts": "imports task modules from files",
   "src/task-types/own-imports.ts": "imports task modules from files",
   "src/coordinator/kafka/begun-move.ts": "finds an interrupted move; no simulated cell moves",
+  "src/coordinator/kafka/expired-cell.ts": "serves `vouch recover`, which runs while the cell is stopped",
   "src/execution/watchdog/watchdog-worker.ts": "the watchdog's thread; the simulated one runs the same WatchdogEye",
   "src/execution/watchdog/kernel-timer.ts": "a timer of the kernel; simulated nodes freeze without one",
   "src/node/node.ts": "opens the real servers; a simulation runs the parts that it assembles",
