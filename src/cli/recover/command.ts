@@ -22,7 +22,7 @@ const options = { yes: switchFlag("Recover", "carry the plan out"), ...runOption
 
 export const recoverCommand: Command = {
   name: "recover",
-  summary: "repairs a stopped cell after a topic was created again, or its coordinator lost it",
+  summary: "repairs a stopped cell: a recreated topic or a lost coordinator",
   details:
     "Stop all nodes, and give it the arguments of vouch run, with all task modules of the cell. It prints its plan, " +
     "and acts only with --yes. It is safe to repeat.",
