@@ -4,9 +4,9 @@
  */
 import { SendQueue } from "../client/send-queue.ts";
 import type { OutgoingTask } from "../client/outgoing-task.ts";
-import { changeOptions } from "./actions/confirmed-change.ts";
-import { runLimit } from "./actions/limit-action.ts";
-import { runPause } from "./actions/pause-action.ts";
+import { changeOptions } from "./actions/progress/confirmed-change.ts";
+import { runLimit } from "./actions/limit/limit-action.ts";
+import { runPause } from "./actions/pause/pause-action.ts";
 import { Decisions } from "./actions/decisions.ts";
 import type { ActionRunner } from "./actions/route.ts";
 import { FailedTasks } from "./failed/failed-tasks.ts";

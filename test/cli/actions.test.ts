@@ -3,7 +3,7 @@ import { hostname } from "node:os";
 import { runCli } from "../../src/cli/cli.ts";
 import { openEmbeddedCoordinator } from "../../src/coordinator/embedded/embedded-coordinator.ts";
 import type { ActionOutcome, ActionProgress } from "../../src/http-api/actions.ts";
-import { Tally } from "../../src/admin/actions/tally.ts";
+import { Tally } from "../../src/admin/actions/progress/tally.ts";
 import { actionsRoute } from "../../src/admin/actions/route.ts";
 import { HttpError } from "../../src/admin/http/route.ts";
 import { failureText } from "../../src/http-api/node-request.ts";

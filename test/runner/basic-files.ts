@@ -45,7 +45,7 @@ export const LEFT_OUT: readonly string[] = [
 /** These run in any case, so that each part of `src` has tests. */
 export const SAMPLES: readonly string[] = [
   "test/adapters/http.",
-  "test/admin/actions/decision-run.",
+  "test/admin/actions/progress/decision-run.",
   "test/admin/failed/routes.",
   "test/admin/lists/lists.",
   "test/admin/search/foreign-keys.",

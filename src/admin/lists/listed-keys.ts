@@ -8,7 +8,7 @@ import type { ListedTask, ListPage } from "../../http-api/task-list.ts";
 import { DueRecord } from "../../records/later.ts";
 import { PartitionReader } from "../../task-log/partition-reader.ts";
 import { endsWithin } from "../../util/waiting.ts";
-import type { LocalTopicView } from "../actions/topic-view.ts";
+import type { LocalTopicView } from "../actions/lookup/topic-view.ts";
 import { shownCall, shownKey } from "../failed/shown-tasks.ts";
 import { PAGE_MS } from "./paging.ts";
 

@@ -29,7 +29,7 @@ import { DueRecord, isInBacklog, readySinceMs, WAITING_PARTITION } from "../../r
 import { DeadLetterHeader } from "../../records/dead-letter.ts";
 import { isTickOffset } from "../../records/tick.ts";
 import { reasonMeansMayHaveRun } from "../../records/redrive.ts";
-import type { LocalTopicView } from "../actions/topic-view.ts";
+import type { LocalTopicView } from "../actions/lookup/topic-view.ts";
 import { plannedAttempts } from "../failed/shown-tasks.ts";
 import type { NodeWith } from "../node-handle.ts";
 import { compare, type Cursor, idMatcher, PAGE_BYTES, PAGE_MS, parseCursor } from "./paging.ts";

@@ -13,7 +13,7 @@ import type { NamedPosition } from "../../http-api/task-end.ts";
 import type { FoundTask, SampleKey } from "../../http-api/task-search.ts";
 import type { NamedLog } from "../../task-log/partition-reader.ts";
 import type { GroupOffset, TaskRecord } from "../../task-log/task-log.ts";
-import type { LocalTopicView } from "../actions/topic-view.ts";
+import type { LocalTopicView } from "../actions/lookup/topic-view.ts";
 import type { FailedTasks } from "../failed/failed-tasks.ts";
 import { shownCall, shownKey } from "../failed/shown-tasks.ts";
 import { type ScanPosition, UNREAD } from "./backward-scan.ts";

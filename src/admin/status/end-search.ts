@@ -9,7 +9,7 @@ import type { MemberInfo } from "../../coordinator/coordinator.ts";
 import type { TaskEnd } from "../../http-api/task-end.ts";
 import { deriveIdState, type IdState, isUnfinished, withoutEnded } from "../../reports/task-state/id-state.ts";
 import type { Decisions } from "../actions/decisions.ts";
-import { listRecords, type SearchLimits, type StoredRecord } from "../actions/stored-records.ts";
+import { listRecords, type SearchLimits, type StoredRecord } from "../actions/lookup/stored-records.ts";
 import type { NodeWith } from "../node-handle.ts";
 import { type IndexedTask, type IndexingNode, lookUpInIndex, readRows, readsToEnd } from "./indexed-rows.ts";
 import { collectRecords, type RecordsNode, withQueuedCancels } from "./live-records.ts";

@@ -7,7 +7,7 @@ import type { PolledStatus } from "../../http-api/polled-status.ts";
 import type { TaskInMemory } from "../../inspect/tasks-by-id.ts";
 import { candidateTaskIds } from "../../records/task-id.ts";
 import type { SeenRecord } from "../../reports/task-state/id-state.ts";
-import { stateOfEntry } from "../actions/stored-records.ts";
+import { stateOfEntry } from "../actions/lookup/stored-records.ts";
 import { isBareDecision } from "../lists/node-share.ts";
 import { type NodeWith, peerRequestOptions } from "../node-handle.ts";
 import { PeerReplies } from "../peer-replies.ts";

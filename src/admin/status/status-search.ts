@@ -21,7 +21,7 @@ import type { TaskEnd } from "../../http-api/task-end.ts";
 import { candidateTaskIds } from "../../records/task-id.ts";
 import { deriveIdState, isUnfinished, type SeenRecord } from "../../reports/task-state/id-state.ts";
 import { answerWithin, endsWithin, yieldToEventLoop } from "../../util/waiting.ts";
-import { listRecords, type StoredRecord } from "../actions/stored-records.ts";
+import { listRecords, type StoredRecord } from "../actions/lookup/stored-records.ts";
 import type { NodeWith } from "../node-handle.ts";
 import type { EndSources } from "./end-search.ts";
 import { lookUpInIndex, readRows, readsToEnd } from "./indexed-rows.ts";

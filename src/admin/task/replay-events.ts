@@ -5,7 +5,7 @@ import { boundedTaskId, defaultIdPrefix, type TaskName } from "../../records/tas
 import { buildTimeline } from "../../reports/task-state/timeline.ts";
 import { HISTORY_HINT } from "../../util/released-texts.ts";
 import { findReplayIds } from "../actions/replay/known-replays.ts";
-import type { LocalTopicView } from "../actions/topic-view.ts";
+import type { LocalTopicView } from "../actions/lookup/topic-view.ts";
 
 export interface ReplaySource {
   /** The cell's topics. */

@@ -5,7 +5,7 @@ import { parsePosition } from "../../records/redrive.ts";
 import { deriveIdState } from "../../reports/task-state/id-state.ts";
 import { storedRecordText } from "../../text/task-text.ts";
 import type { Decisions } from "../actions/decisions.ts";
-import { listRecords, type StoredRecord } from "../actions/stored-records.ts";
+import { listRecords, type StoredRecord } from "../actions/lookup/stored-records.ts";
 import type { FailedTasks } from "../failed/failed-tasks.ts";
 import type { NodeWith } from "../node-handle.ts";
 import type { WantedRecord } from "./sent-records.ts";

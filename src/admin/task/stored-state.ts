@@ -4,7 +4,7 @@ import { positionText } from "../../http-api/task-end.ts";
 import { deriveIdState, isEndWithoutSuccess } from "../../reports/task-state/id-state.ts";
 import { rowsOfNodes, toSeenRecords } from "../../reports/task-state/task-merge.ts";
 import { storedRecordText } from "../../text/task-text.ts";
-import type { StoredRecord } from "../actions/stored-records.ts";
+import type { StoredRecord } from "../actions/lookup/stored-records.ts";
 import { withQueuedCancels } from "../status/live-records.ts";
 
 /** Whether the report is about an id one of whose records has ended, and another record could change its state. */

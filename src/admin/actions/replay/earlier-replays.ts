@@ -12,8 +12,8 @@ import {
 } from "../../../core/protocol/outcomes.ts";
 import type { TaskActionResult } from "../../../http-api/actions.ts";
 import { idText } from "../../../util/escape.ts";
-import type { ActionContext } from "../cancel-marker-store.ts";
-import { catchUp } from "../catch-up.ts";
+import type { ActionContext } from "../markers/cancel-marker-store.ts";
+import { catchUp } from "../markers/catch-up.ts";
 import type { JournalRows, Row } from "./journal-rows.ts";
 
 export type ReplayState = "none" | "unfinished" | "done" | "failed" | "delayed" | "taken back" | "id taken";

@@ -14,7 +14,7 @@ import { parsePosition } from "../../../records/redrive.ts";
 import { formatReplayId, isReplayId, parseReplayId } from "../../../records/replay-id.ts";
 import type { EarlierFollowUps } from "../../../records/replay.ts";
 import { hashedTaskId, isPositionId } from "../../../records/task-id.ts";
-import type { LocalTopicView } from "../topic-view.ts";
+import type { LocalTopicView } from "../lookup/topic-view.ts";
 import type { JournalRows, Row } from "./journal-rows.ts";
 import { findBestSuccess, type Success } from "./successes.ts";
 

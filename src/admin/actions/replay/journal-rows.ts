@@ -14,7 +14,7 @@ import type { RecordWithOffset } from "../../../runtime/journal/journal-snapshot
 import type { OffsetRange, Period } from "../../../runtime/journal/journal-times.ts";
 import type { NamedRows } from "../../../wire/journal-record.ts";
 import { REPLAYS_FROM } from "../../../wire/revision.ts";
-import type { LocalTopicView } from "../topic-view.ts";
+import type { LocalTopicView } from "../lookup/topic-view.ts";
 
 export interface Row {
   readonly journalOffset: number;

@@ -1,8 +1,8 @@
 /** Finds the replays of a task that the dedup window has. The cell knows them as other tasks, under their own ids. */
 import { nextReplayId } from "../../../records/replay-id.ts";
-import type { ActionContext } from "../cancel-marker-store.ts";
-import type { Warning } from "../tally.ts";
-import type { LocalTopicView } from "../topic-view.ts";
+import type { ActionContext } from "../markers/cancel-marker-store.ts";
+import type { Warning } from "../progress/tally.ts";
+import type { LocalTopicView } from "../lookup/topic-view.ts";
 import { deriveReplayState, type ReplayState } from "./earlier-replays.ts";
 import { JournalRows } from "./journal-rows.ts";
 

@@ -9,7 +9,7 @@ import { boundedTaskId, defaultIdPrefix } from "../../../records/task-id.ts";
 import { findEarliestEndMs, type Period } from "../../../runtime/journal/journal-times.ts";
 import { VouchError } from "../../../util/errors.ts";
 import { parseZonedTime } from "../../../util/iso-time.ts";
-import type { LocalTopicView } from "../topic-view.ts";
+import type { LocalTopicView } from "../lookup/topic-view.ts";
 import type { JournalRows, Row } from "./journal-rows.ts";
 
 export type ReplayRequest = Extract<ActionRequest, { action: "replay" }>;

@@ -1,0 +1,208 @@
+/**
+ * Cancels all tasks that wait in a topic, or all with one key: `vouch cancel --waiting` (J16).
+ *
+ * It stores one cancel marker that covers all offsets below the partitions' current ends. That marker alone keeps the
+ * tasks from starting. Without `delayed`, it spares tasks whose `run-at` lies ahead. The action then counts the tasks, and
+ * follows the journal for their rows. Covered tasks in partition 0 of `<topic>.later`, such as retries, also get a
+ * decision each (J14), so that they end now and not when they are due.
+ *
+ * A task is identified by the position of its original record, called `first` below. A "row" is an entry of the
+ * journal.
+ */
+import type { CancelMarker } from "../../../coordinator/coordinator.ts";
+import { JournalOutcome } from "../../../core/protocol/outcomes.ts";
+import type { PositionInTopic } from "../../../core/protocol/events.ts";
+import { formatPartition } from "../../../core/protocol/identity.ts";
+import { operatorOf } from "../../../core/protocol/operator.ts";
+import type { ActionOutcome } from "../../../http-api/actions.ts";
+import type { TaskRecord } from "../../../task-log/task-log.ts";
+import { cancelRecord, checkableCancelRecord } from "../../../records/decision.ts";
+import { reasonMeansMayHaveRun } from "../../../records/redrive.ts";
+import { CancelMarkers, keysOf } from "../../../runtime/pauses/cancel-markers.ts";
+import type { SelectedTask } from "../progress/decision-run.ts";
+import {
+  type ActionContext,
+  newMarker,
+  ACTION_TIMEOUT_MS,
+  readCancels,
+  storeMarker,
+} from "../markers/cancel-marker-store.ts";
+import { isSettled } from "../markers/marker-cleaner.ts";
+import type { Commits, RecordStatus } from "../lookup/unfinished-records.ts";
+import { type DecisionRequest, Tally } from "../progress/tally.ts";
+import { PositionSet } from "./position-set.ts";
+import { SparedTasks } from "./spared-tasks.ts";
+
+type Request = Extract<DecisionRequest, { action: "cancel-waiting" }>;
+
+const POLL_MS = 100;
+const QUIET_MS = 500;
+const TOO_LATE = "it had begun or ended before the decision, but gets no further attempt";
+/**
+ * The result of a task that has got no row, by the status of its record. It is given only after no row at all has come
+ * for `quietMs`, because the row may still be on its way. The statuses are explained in `unfinished-records.ts`.
+ */
+const RESULT_WITHOUT_ROW: Readonly<Record<RecordStatus, readonly [outcome: ActionOutcome, quietMs: number]>> = {
+  final: ["too-late", 0],
+  unread: ["cancelled", 0],
+  unclaimed: ["cancelled", 3_000],
+  "may-run": ["too-late", 3_000],
+  claimed: ["pending", ACTION_TIMEOUT_MS],
+};
+
+export class CancelWaiting {
+  readonly #context: ActionContext;
+  readonly #request: Request;
+  /** The original records of the tasks that have no result yet. */
+  readonly #withoutResult = new PositionSet();
+  /** The original records of the tasks for which a decision was written. */
+  readonly #decided = new PositionSet();
+  /** The journal offset from which rows are read next. */
+  #position: number;
+  /** When a task last got its result. */
+  #lastResultAtMs = 0;
+
+  constructor(context: ActionContext, request: Request) {
+    this.#context = context;
+    this.#request = request;
+    this.#position = Math.max(0, context.view.node.parts.journal.end);
+  }
+
+  /** `awaitTurn` resolves when the node has time for the reads. */
+  async run(awaitTurn: () => Promise<void>): Promise<void> {
+    const { view, records, tally, signal } = this.#context;
+    const { key, dryRun = false, topic } = this.#request;
+    const older = view.node.parts.pauses.markersOf(topic).all.filter(({ below }) => below !== undefined);
+    const commits = await records.commits();
+    const marker = newMarker(view, {
+      ...operatorOf(this.#request),
+      below: commits.topic.map(({ logEnd }) => logEnd),
+      ...(key !== undefined && { key }),
+      ...(this.#request.delayed && { delayed: true }),
+    });
+    if (!dryRun) await storeMarker(this.#context, marker, commits);
+    await awaitTurn();
+    tally.activity = `counting the waiting tasks of ${topic}`;
+    const used = await this.#collectCovered(marker, older, commits);
+    tally.activity = "";
+    if (dryRun) return;
+    // Older markers are removed if they cover no unfinished task, are confirmed, and their actions no longer need them.
+    const unused = new Set(older.flatMap((each) => (isSettled(each, marker) && !used.has(each.id) ? each.id : [])));
+    if (unused.size > 0)
+      await view.node.options.coordinator.changePauses((record) => ({
+        ...record,
+        marks: (record.marks ?? []).filter(({ id }) => !unused.has(id)),
+      }));
+    for (let lookedAtMs = (this.#lastResultAtMs = performance.now()); this.#withoutResult.size > 0;) {
+      signal.throwIfAborted();
+      await Bun.sleep(POLL_MS);
+      await this.#readRows();
+      if (performance.now() < Math.max(this.#lastResultAtMs, lookedAtMs) + QUIET_MS) continue;
+      await this.#settleRemaining(marker);
+      lookedAtMs = performance.now();
+    }
+  }
+
+  /**
+   * Collects and counts the tasks that the marker covers. Returns the ids of the older markers that are still needed.
+   */
+  async #collectCovered(marker: CancelMarker, older: readonly CancelMarker[], commits: Commits): Promise<Set<string>> {
+    const { view, records, tally, signal } = this.#context;
+    const own = new CancelMarkers([marker]);
+    const others = new CancelMarkers(older);
+    const used = new Set<string>();
+    const spared = new SparedTasks(view, marker);
+    const take = (record: TaskRecord, first: PositionInTopic, id: () => string): void => {
+      const other = others.findNeededMarker(record, first[0]);
+      if (other !== undefined) used.add(other.id);
+      if (own.findMarker(record, first[0]) === undefined) return spared.add(record, first, id);
+      if (!this.#withoutResult.add(first)) return;
+      // If an older marker covers the task too, its row may already exist. So read the journal from that marker on.
+      this.#position = Math.min(this.#position, other?.since ?? Infinity);
+      tally.total++;
+      if (this.#request.dryRun === true) tally.countSelected(id());
+      else tally.sent++;
+    };
+    const removable = older.filter((each) => isSettled(each, marker) && this.#request.dryRun !== true);
+    await records.forEachUnfinished(commits, signal, take, keysOf([marker, ...removable]));
+    tally.advice = spared.describe({ withReruns: this.#request.reruns === undefined });
+    return used;
+  }
+
+  async #readRows(): Promise<void> {
+    const { view } = this.#context;
+    const { logEnd } = await view.node.parts.journal.scan.ends();
+    this.#position = await readCancels(view, [this.#position, logEnd], (first, end) =>
+      this.#count(
+        first,
+        end === JournalOutcome.cancelled ? "cancelled" : end === JournalOutcome.stale ? "stale" : "too-late",
+      ),
+    );
+  }
+
+  /**
+   * Runs when no rows have come for a while. It writes the decisions for tasks in partition 0 of `<topic>.later`. Once
+   * all remaining tasks have waited long enough, it gives each its result from `RESULT_WITHOUT_ROW`.
+   */
+  async #settleRemaining(marker: CancelMarker): Promise<void> {
+    const { records, tally, decide } = this.#context;
+    const commits = await records.commits();
+    const dueStatuses = new Map<string, RecordStatus>();
+    // These results go into a tally that is thrown away, because `#readRows` counts the same rows.
+    await decide(this.#decisionsForDelayed(marker, commits, dueStatuses), new Tally(this.#request));
+    await this.#readRows();
+    const statusOf = (first: PositionInTopic): RecordStatus =>
+      this.#decided.has(first) ? "claimed" : (dueStatuses.get(first.join()) ?? records.statusOf(first, commits));
+    const quietMs = performance.now() - this.#lastResultAtMs;
+    if (this.#withoutResult.all().some((first) => quietMs < RESULT_WITHOUT_ROW[statusOf(first)][1])) return;
+    for (const first of this.#withoutResult.all()) {
+      const [outcome] = RESULT_WITHOUT_ROW[statusOf(first)];
+      if (outcome === "cancelled") tally.activity = "those that no node has read yet get their rows when one does";
+      this.#count(first, outcome);
+    }
+  }
+
+  /**
+   * Yields a decision for each covered task in partition 0, and notes in `standings` the status of those that are due.
+   */
+  async *#decisionsForDelayed(
+    marker: CancelMarker,
+    commits: Commits,
+    standings: Map<string, RecordStatus>,
+  ): AsyncGenerator<SelectedTask> {
+    const { view, records, signal } = this.#context;
+    const { topic, cell } = view;
+    const own = new CancelMarkers([marker]);
+    for await (const { unresolved, task, due } of records.inLaterTopic(null, commits, signal, keysOf([marker]))) {
+      // `task` is null for a dead or parked task. `due` is null while the task waits in partition 0.
+      if (task === null || own.findMarker(task, 0) === undefined) continue;
+      const first = task.originalPosition(topic);
+      if (!this.#withoutResult.has(first)) continue;
+      if (due !== null) {
+        // If a task has two requeued records, one may be running while the other is unread.
+        const mayRun = reasonMeansMayHaveRun(unresolved.reason) || standings.has(first.join());
+        standings.set(first.join(), mayRun ? "may-run" : records.statusOf(due, commits));
+      } else if (this.#decided.add(first)) {
+        const recordOf =
+          view.mayHaveCheck && reasonMeansMayHaveRun(unresolved.reason) ? checkableCancelRecord : cancelRecord;
+        const decide: SelectedTask["decide"] = (partition) =>
+          recordOf(unresolved, { ...cell, topic, ...operatorOf(marker), partition });
+        yield { id: unresolved.taskId, entry: unresolved.record.offset, decide };
+      }
+    }
+  }
+
+  /**
+   * Gives a task its result, once. One that was not cancelled is listed by its position, which `vouch task` accepts.
+   */
+  #count(first: PositionInTopic, outcome: ActionOutcome): void {
+    if (!this.#withoutResult.delete(first)) return;
+    this.#lastResultAtMs = performance.now();
+    this.#context.tally.count(
+      // With "" as its id, the task is counted but not listed.
+      outcome === "cancelled" ? "" : `${formatPartition(this.#request.topic, first[0])}:${first[1]}`,
+      outcome,
+      outcome === "too-late" ? TOO_LATE : undefined,
+    );
+  }
+}

@@ -1,0 +1,155 @@
+/**
+ * Asks the node that owns partition 0 of `<topic>.later` where the entries of some tasks are. It has them in its index
+ * of unresolved tasks, and any other node would have to read the whole partition. `entry-lookup.ts` checks the answer.
+ */
+import type { MemberInfo } from "../../../coordinator/coordinator.ts";
+import { getFromMember } from "../../../http-api/node-request.ts";
+import type { EntryLocations } from "../../../runtime/unresolved/unresolved-task-index.ts";
+import { VouchError } from "../../../util/errors.ts";
+import { escapedJson } from "../../../util/escape.ts";
+import type { LazyFailureIndex } from "../../failed/lazy-failure-index.ts";
+import { HttpError, json, type Route } from "../../http/route.ts";
+import { type NodeWith, peerRequestOptions } from "../../node-handle.ts";
+
+type Node = NodeWith<"options" | "names", "coordination" | "hasher" | "self" | "unresolvedTasks">;
+type Hash = readonly [hi: number, lo: number];
+
+export interface OwnerAnswer extends EntryLocations {
+  readonly bootId: MemberInfo["bootId"];
+}
+
+/** So that a URL stays below 8 kB. */
+const HASHES_MAX = 250;
+const HASHES = /^\d{1,10}-\d{1,10}(\.\d{1,10}-\d{1,10})*$/;
+const REQUEST_TIMEOUT_MS = 1_500;
+const OWNER_AWAITED_MS = 5_000;
+const ASK_EVERY_MS = 100;
+
+/** Only other nodes call this. It is a GET, because without an admin token they may not POST. */
+export const entryLocationsRoute: Route<{ readonly node: Node }> = {
+  path: "/task/entries",
+  access: "read",
+  unlimited: true,
+  respond({ query }, { node }) {
+    const topic = query.get("topic") ?? "";
+    const text = query.get("hashes") ?? "";
+    if (!HASHES.test(text))
+      throw new HttpError(400, `hashes: expected a list such as 1-2.3-4, got ${escapedJson(text)}`);
+    const hashes = text.split(".").map((pair) => pair.split("-").map(Number) as [number, number]);
+    const answer = locateHere(node, topic, hashes);
+    if (answer === null) throw new HttpError(404, `this node has no index of ${escapedJson(topic)}`);
+    return json(answer);
+  },
+};
+
+function locateHere({ parts }: Node, topic: string, hashes: readonly Hash[]): OwnerAnswer | null {
+  const locations = parts.unresolvedTasks.locate(topic, hashes);
+  return locations && { ...locations, bootId: parts.self.bootId };
+}
+
+interface View {
+  readonly node: Node;
+  readonly topic: string;
+  /** This node's own index, whose first update reads the whole partition. */
+  readonly lazyIndex: Pick<LazyFailureIndex, "updatedAtMs" | "update">;
+}
+
+export class IndexOwner {
+  readonly #node: Node;
+  readonly #topic: string;
+  readonly #ownIndex: View["lazyIndex"];
+  /**
+   * By `performance.now`: since when no owner has answered. It outlasts a call, because a look-up that gives up after 2 s
+   * would otherwise never begin the own read.
+   */
+  #unansweredSinceMs: number | null = null;
+
+  constructor({ node, topic, lazyIndex }: View) {
+    this.#node = node;
+    this.#topic = topic;
+    this.#ownIndex = lazyIndex;
+  }
+
+  /**
+   * Returns null if the caller must use this node's own index.
+   *
+   * A partition with a snapshot is large, and its next owner is ready long before this node could read all of it. So
+   * the question is repeated. But no owner may ever answer, so the own read begins after a while, and the first result
+   * counts.
+   */
+  async locate(
+    storedIds: ReadonlySet<string>,
+    { hasSnapshot, signal }: { readonly hasSnapshot: boolean; readonly signal: AbortSignal },
+  ): Promise<OwnerAnswer | null> {
+    const isRead = (): boolean => this.#ownIndex.updatedAtMs > -Infinity;
+    if (isRead()) return null;
+    const { names, parts } = this.#node;
+    const topicIndex = names.topics.indexOf(this.#topic);
+    const hashes = [...storedIds].map((id) => parts.hasher.taskIdPair(topicIndex, id));
+    const awaitedMs = this.#expectsOwner ? OWNER_AWAITED_MS : 0;
+    // By boot id: the questions without a response. A dead machine's takes long, and must not hold up the others.
+    const open = new Map<string, Promise<OwnerAnswer>>();
+    const askOnce = (): Promise<OwnerAnswer | null> => {
+      const answer = Promise.any(this.#askOthers(hashes, open, signal)).catch(() => null);
+      const pause = hasSnapshot ? Bun.sleep(ASK_EVERY_MS).then(() => null) : answer;
+      return Promise.race([answer.then((each) => each ?? pause), pause]);
+    };
+    let ownRead: Promise<void> | undefined;
+    do {
+      const found = locateHere(this.#node, this.#topic, hashes) ?? (await askOnce());
+      signal.throwIfAborted();
+      if (found !== null || !hasSnapshot) {
+        this.#unansweredSinceMs = null;
+        return found;
+      }
+      this.#unansweredSinceMs ??= performance.now();
+      if (performance.now() >= this.#unansweredSinceMs + awaitedMs) ownRead ??= this.#ownIndex.update();
+    } while (!isRead());
+    return null;
+  }
+
+  /** Whether the topic will have an owner that this node can ask. Without the topic's handler, it cannot know that. */
+  get #expectsOwner(): boolean {
+    const { options, parts } = this.#node;
+    return (
+      options.tasks.some(({ topic }) => topic === this.#topic) &&
+      parts.coordination.lastView.members.every(
+        ({ nodeId, httpAddress }) => nodeId === options.nodeId || httpAddress !== "",
+      )
+    );
+  }
+
+  /** A question fails if the node is not the owner, is still reading, is unreachable, or is of an older release. */
+  #askOthers(
+    hashes: readonly Hash[],
+    open: Map<string, Promise<OwnerAnswer>>,
+    signal: AbortSignal,
+  ): Promise<OwnerAnswer>[] {
+    const { coordination, self } = this.#node.parts;
+    return coordination.lastView.members
+      .filter(({ nodeId }) => nodeId !== self.nodeId)
+      .map((member) =>
+        open.getOrInsertComputed(member.bootId, () =>
+          this.#ask(member, hashes, signal).catch((error: unknown) => {
+            open.delete(member.bootId);
+            throw error;
+          }),
+        ),
+      );
+  }
+
+  /** If it takes several requests, the answer is as old as the first. */
+  async #ask(member: MemberInfo, hashes: readonly Hash[], signal: AbortSignal): Promise<OwnerAnswer> {
+    const options = peerRequestOptions(this.#node.options, signal);
+    const answers: OwnerAnswer[] = [];
+    for (let from = 0; from === 0 || from < hashes.length; from += HASHES_MAX) {
+      const list = hashes.slice(from, from + HASHES_MAX).map((hash) => hash.join("-"));
+      const path = `${entryLocationsRoute.path}?topic=${this.#topic}&hashes=${list.join(".")}`;
+      const answer = (await getFromMember(member, path, REQUEST_TIMEOUT_MS, options)).body as OwnerAnswer | null;
+      if (answer?.bootId !== member.bootId || answer.version !== (answers[0] ?? answer).version)
+        throw new VouchError("unavailable", `node ${member.nodeId} has no index of ${this.#topic}`);
+      answers.push(answer);
+    }
+    return { ...answers[0]!, offsets: answers.flatMap(({ offsets }) => offsets) };
+  }
+}

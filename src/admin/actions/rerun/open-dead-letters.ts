@@ -1,0 +1,53 @@
+/**
+ * A cancel ends the records of an id that wait, but closes no dead letter. So if an id has died, was sent again and was
+ * cancelled, `vouch rerun --all` still runs it. The cancel's answer and the rerun's preview both warn of that.
+ */
+import { DedupClass, isDeadOrParked, JournalOutcome } from "../../../core/protocol/outcomes.ts";
+import type { UnresolvedEntry } from "../../../runtime/unresolved/entry-records.ts";
+import type { Warning } from "../progress/tally.ts";
+import { isExecuted } from "../lookup/too-late.ts";
+import type { LocalTopicView } from "../lookup/topic-view.ts";
+import type { LaterRecord } from "../lookup/unfinished-records.ts";
+
+export const OPEN_DEAD_LETTER: Warning = {
+  ofOne: "a dead letter of this id is still open, and a rerun would run it unless you close it",
+  ofAll: "a dead letter is still open, and a rerun would run it unless you close it",
+};
+export const CANCELLED_SINCE: Warning = {
+  ofOne: "a later send of this id was cancelled, but this dead letter is still open: close it if it must not run",
+  ofAll: "a later send was cancelled, but the dead letter is still open (close it if it must not run)",
+};
+
+/**
+ * Returns those of the stored `ids` that have a dead letter which a rerun can run. `found` has their records in
+ * `<topic>.later`, whose list of unresolved tasks may still lack the failures from the journal offset `listedTo` on.
+ */
+export async function findOpenDeadLetters(
+  view: LocalTopicView,
+  ids: ReadonlySet<string>,
+  { found, listedTo }: { readonly found: readonly LaterRecord[]; readonly listedTo: number },
+): Promise<string[]> {
+  const recordsById = Map.groupBy(found, ({ unresolved }) => view.lazyIndex.index.storedId(unresolved.taskId));
+  const isListed = (id: string): boolean =>
+    recordsById.get(id)?.some(({ task, unresolved }) => task === null && unresolved.reason !== "conflict") === true;
+  // The only row of a plain delayed task is that of its move, and is not worth a read.
+  const withPast = [...ids].filter((id) => view.locateRows(id).length > (recordsById.get(id)?.length ?? 0));
+  const recent = await view.readRows(new Set(withPast), DedupClass.failed, listedTo);
+  return [...ids].filter((id) => {
+    const rows = (recent.get(id) ?? []).filter(
+      ({ outcome, decision }) => outcome !== JournalOutcome.conflict && decision?.action !== "dismiss",
+    );
+    const last = rows.findLast(({ outcome }) => outcome === JournalOutcome.decided || isDeadOrParked(outcome));
+    return !isExecuted(rows) && (last === undefined ? isListed(id) : isDeadOrParked(last.outcome));
+  });
+}
+
+/** `checkedTo` is the journal offset of the failure's row. */
+export async function wasCancelledSince(
+  view: LocalTopicView,
+  { taskId, checkedTo }: UnresolvedEntry,
+): Promise<boolean> {
+  const id = view.lazyIndex.index.storedId(taskId);
+  const rows = await view.readRows(new Set([id]), DedupClass.unknown, (checkedTo ?? -1) + 1);
+  return rows.get(id)!.some(({ outcome }) => outcome === JournalOutcome.cancelled);
+}
